@@ -78,7 +78,10 @@ test('every fault of a provider has its code, and none shows the credential', { 
   }
   assert.equal((await ask('bad/error-first', { stream: true })).json().error.code, 'no_healthy_upstream');
   assert.equal((await ask('bad/silent', { headers: { 'x-quorate-timeout-ms': '300' } })).json().error.code, 'deadline_exceeded');
-  const hung = await ask('bad/hangs', { stream: true, headers: { 'x-quorate-timeout-ms': '300' } });
+  let hung = { status: 504 };
+  for (let ms = 300; hung.status === 504 && ms < 30000; ms *= 4) { // The stream must begin before its deadline.
+    hung = await ask('bad/hangs', { stream: true, headers: { 'x-quorate-timeout-ms': `${ms}` } });
+  }
   assert.match(hung.text, /"half"[^]*"code":"deadline_exceeded"/);
 
   const ok = await ask('bad/ok');

@@ -1,8 +1,10 @@
 // Providers that fail or ask for a pause: what one node learns spares the others, and who is well again is found out by one request.
 import assert from 'node:assert';
+import { once } from 'node:events';
 import http from 'node:http';
 import test from 'node:test';
 import { BadProvider } from './lib/badprovider.mjs';
+import { metric as nodeMetric } from './lib/chat.mjs';
 import { Cluster } from './lib/cluster.mjs';
 
 // Answers as it is told to, and counts.
@@ -63,6 +65,7 @@ test('a provider that fails is left alone by all nodes, probed by one, and comes
     return (await state('a/m')).open_in.length === 1;
   });
   assert.ok(answers.every((r) => r.from === 'b'), JSON.stringify(answers)); // The next candidate answers.
+  await cluster.caughtUp();
   const opened = a.seen;
   for (let i = 0; i < 100; i++) assert.equal((await ask(cluster.nodes[i % 3])).from, 'b');
   assert.ok(a.seen - opened <= 5, `${a.seen - opened} of 100 requests went to a provider that fails`); // Probes.
@@ -121,8 +124,8 @@ test('however a request ends, how its provider answered is told once', { timeout
     { kind: 'route', name: 'next', spec: { strategy: 'priority', targets: [{ provider: 'd', model: 'error-first' }, { provider: 'd', model: 'ok' }] } },
     { kind: 'route', name: 'late', spec: { strategy: 'priority', timeouts: { first_byte: '200ms' }, retries: { max: 0 }, targets: [{ provider: 'p', model: 'silent' }] } });
   const key = (await cluster.key({ team: 't' })).secret;
-  const ask = async (model, stream, leaves) => {
-    const r = await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, { method: 'POST', signal: AbortSignal.timeout(leaves ? 150 : 20000),
+  const ask = async (model, stream, signal) => {
+    const r = await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, { method: 'POST', signal,
       headers: { authorization: `Bearer ${key}`, 'content-type': 'application/json' },
       body: JSON.stringify({ model, stream, max_tokens: 5, messages: [{ role: 'user', content: 'hi' }] }) });
     await r.text();
@@ -132,7 +135,16 @@ test('however a request ends, how its provider answered is told once', { timeout
     ['p/ends-early', true, false, 0, 1], ['p/short-json', false, false, 0, 1], ['p/html-200', false, false, 0, 1], ['p/echo-500', false, false, 0, 1],
     ['p/echo-401', false, false, 0, 1], ['p/resets', false, false, 0, 1], ['p/error-in-200', false, false, 0, 1], ['p/echo-400', false, false, 0, 0],
     ['p/limited', false, false, 0, 0], ['p/later', false, true, 0, 0], ['d/later', false, true, 1, 0], ['late', false, false, 0, 1], ['next', true, false, 1, 1]];
-  await Promise.all(ways.map(([model, stream, leaves]) => ask(model, stream, leaves).catch(() => null)));
+  for (const [model, stream] of ways.filter(([, , leaves]) => leaves)) {
+    const client = new AbortController(), left = assert.rejects(ask(model, stream, client.signal));
+    const [release, res] = await once(bad.server, 'held');
+    client.abort();
+    await left;
+    await cluster.until('the call is canceled or drained', async () =>
+      res.destroyed || await nodeMetric(cluster, cluster.nodes[0], 'upstream_drained_total') > 0);
+    release();
+  }
+  await Promise.all(ways.map(([model, stream, leaves]) => leaves || ask(model, stream).catch(() => null)));
   const want = ways.flatMap(([model, , , good, bad_]) => model === 'next' ? [['d/error-first', 0, 1], ['d/ok', 1, 0]] : [[model === 'late' ? 'p/silent' : model, good, bad_]]);
   let got;
   await cluster.until('all has been told', async () => {

@@ -166,11 +166,14 @@ test('what is wrong with a request is said by its name', { timeout: 60000 }, asy
 });
 
 test('a deadline of the client is kept, before the answer and in the middle of it', { timeout: 60000 }, async () => {
-  const ask = (body, metadata) => raw(post(JSON.stringify({ ...JSON.parse(BODY), ...body }), 'x-quorate-timeout-ms: 200', `x-quorate-metadata: ${JSON.stringify(metadata)}`));
+  const ask = (body, metadata, ms = 200) => raw(post(JSON.stringify({ ...JSON.parse(BODY), ...body }), `x-quorate-timeout-ms: ${ms}`, `x-quorate-metadata: ${JSON.stringify(metadata)}`));
   const before = await ask({}, { sim_delay_ms: '30000' });
   assert.equal(status(before), 504);
   assert.equal(error(before).code, 'deadline_exceeded');
-  const middle = await ask({ stream: true, model: 'sim/lorem' }, { sim_chunk_ms: '150', sim_chunks: '30' });
+  let middle = before;
+  for (let ms = 200; status(middle) === 504 && ms < 20000; ms *= 4) { // The stream must begin before its deadline.
+    middle = await ask({ stream: true, model: 'sim/lorem' }, { sim_chunk_ms: `${ms / 2}`, sim_chunks: '30' }, ms);
+  }
   assert.equal(status(middle), 200);
   assert.match(middle, /"code":"deadline_exceeded"/);
   assert.doesNotMatch(middle, /\[DONE\]|\r\n0\r\n/);

@@ -18,7 +18,7 @@ function post(port, key, agent) {
 }
 
 test('asked to stop, a node tells load balancers first and serves on; HTTP/2 is warned', { timeout: 60000 }, async (t) => {
-  const c = await Cluster.start({ nodes: 1, limits: 'lame_duck: 2s' });
+  const c = await Cluster.start({ nodes: 1, limits: 'lame_duck: 10m' });
   t.after(() => c.stop());
   await c.apply({ kind: 'team', name: 'a', spec: {} });
   const { secret } = await c.key({ team: 'a' });
@@ -29,22 +29,23 @@ test('asked to stop, a node tells load balancers first and serves on; HTTP/2 is 
   const warned = new Promise((ok) => { h2.on('goaway', (code, last) => ok({ code, last })); });
   await new Promise((ok) => { h2.on('remoteSettings', ok); });
 
-  const began = Date.now(), gone = c.kill(n, 'SIGTERM');
+  n.process.kill('SIGTERM');
   await c.until('it is not ready', async () => (await fetch(`${c.gatewayUrl(n)}/readyz`)).status === 503);
   assert.deepEqual(await warned, { code: 0, last: 2 ** 31 - 1 });
   assert.deepEqual(await post(n.gateway, secret, agent), { status: 200, close: true }, 'on a connection that was open');
   assert.deepEqual(await post(n.gateway, secret), { status: 200, close: true }, 'on a new one');
-  assert.deepEqual(await gone, { code: 0, signal: null }, c.logs());
-  assert.ok(Date.now() - began >= 2000);
   h2.destroy();
+  assert.deepEqual(await c.kill(n, 'SIGTERM'), { code: 1, signal: null }); // Who does not want to wait says it again.
 
-  c.run(n); // Who does not want to wait says it again.
+  c.edit(n, (text) => text.replace('lame_duck: 10m', 'lame_duck: 2s'));
+  c.run(n);
   await c.ready();
-  n.process.kill('SIGTERM');
-  await c.until('it is not ready', async () => (await fetch(`${c.gatewayUrl(n)}/readyz`)).status === 503);
-  const again = Date.now();
-  assert.deepEqual(await c.kill(n, 'SIGTERM'), { code: 1, signal: null });
-  assert.ok(Date.now() - again < 1500);
+  const idle = http2.connect(c.gatewayUrl(n));
+  await new Promise((ok) => { idle.on('remoteSettings', ok); });
+  const began = Date.now();
+  assert.deepEqual(await c.kill(n, 'SIGTERM'), { code: 0, signal: null }, c.logs());
+  assert.ok(Date.now() - began >= 2000);
+  idle.destroy();
 });
 
 // Clients of the simplest kind: they know all nodes, keep connections open, and go to the next when one breaks.
@@ -60,8 +61,9 @@ test('one node after another is restarted under load: every request is answered'
   let stop = false, next = 0;
   const clients = Array.from({ length: 8 }, async () => {
     while (!stop) {
+      const first = next++;
       for (let tries = 0; ; tries++) {
-        const n = c.nodes[next++ % c.nodes.length];
+        const n = c.nodes[(first + tries) % c.nodes.length];
         try {
           const { status } = await post(n.gateway, secret, agent);
           counts[status] = (counts[status] ?? 0) + 1;

@@ -50,32 +50,33 @@ function load(w, nodes, key, { clients = 8, pauseMs = 10, ...request } = {}) {
       if (code !== '200') await sleep(pauseMs);
     }
   }));
-  return { counts, stop: async () => { stop = true; await Promise.all(all); return counts; } };
+  const reaches = (code, n = 1) => w.cluster.until(`${n} requests get ${code}`, async () => counts[code] >= n);
+  return { counts, reaches, stop: async () => { stop = true; await Promise.all(all); return counts; } };
 }
 
 test('40 requests a second: never over in any window, and nearly all of it on one node of three', { timeout: 120000 }, async (t) => {
   const w = await world(t, { t: { requests_per_second: 40 } });
   const even = load(w, w.cluster.nodes, w.keys.t, { clients: 4 });
-  await sleep(5000);
+  await even.reaches(200, 4 * 40);
   await even.stop();
+  const status = async (...args) => JSON.parse((await w.cluster.ctl('limit', 'status', ...args, '-o', 'json')).out);
+  let held;
   for (const node of w.cluster.nodes.slice(0, 2)) { // All of it here, then all of it there.
     const l = load(w, [node], w.keys.t);
-    await w.cluster.until(`${node.name} uses 95 % of it`, async () => {
-      const from = nowMs();
-      await sleep(2000);
-      const to = nowMs();
-      const { seen } = await w.stamps.read();
-      return seen.filter((x) => x.came >= from && x.came < to).length / (to - from) >= 40 * 0.95 / 1000;
+    // test_permit_cluster.c shows, in simulated time, that it also uses 95 %.
+    await w.cluster.until(`${node.name} holds 95 % of it`, async () => {
+      await l.reaches(200, (l.counts[200] ?? 0) + 40);
+      [held] = await status('t');
+      return held.nodes.find((n) => n.node === node.name).held >= 40 * 0.95;
     });
+    await l.reaches(200, l.counts[200] + 2 * 40);
+    await l.reaches('429 rate_limit_exceeded');
     const counts = await l.stop();
     assert.deepEqual(Object.keys(counts).sort(), ['200', '429 rate_limit_exceeded']);
   }
-  const status = async (...args) => JSON.parse((await w.cluster.ctl('limit', 'status', ...args, '-o', 'json')).out);
-  const [held] = await status('t'); // What nodes hold and what nobody does is the limit.
   assert.deepEqual([held.name, held.of, held.rate, held.limit, held.resets_after_ms], ['t', 'limit', 'requests_per_second', 40, 1000]);
   assert.equal(held.held + held.free, 40);
   assert.equal(held.held, held.nodes.reduce((sum, n) => sum + n.held, 0));
-  assert.ok(held.nodes.some((n) => n.held > 0), JSON.stringify(held));
   const direct = async () => (await w.cluster.admin('GET', 'status/limits')).items;
   const [listed, items] = await w.cluster.until('no permits move', async () => { // Nodes return them after the load has ended.
     const before = await direct(), between = await status();
@@ -92,7 +93,8 @@ test('40 requests a second: never over in any window, and nearly all of it on on
 test('what is under way at once never exceeds the limit, and none of it is lost', { timeout: 60000 }, async (t) => {
   const w = await world(t, { t: { concurrency: 5 } });
   const l = load(w, w.cluster.nodes, w.keys.t, { clients: 6, ms: 100 });
-  await sleep(6000);
+  await l.reaches(200, 150);
+  await l.reaches('429 concurrency_exceeded');
   const counts = await l.stop();
   const { seen, mostOpen } = await w.stamps.read();
   console.log('most at once', mostOpen, counts, seen.length);
@@ -101,14 +103,14 @@ test('what is under way at once never exceeds the limit, and none of it is lost'
   const again = await w.cluster.until('all five are usable on one node', async () => {
     const all = await Promise.all(Array.from({ length: 5 }, () => ask(w, w.cluster.nodes[1], w.keys.t, { ms: 300 })));
     return all.every((r) => r.status === 200);
-  }, 15000);
+  });
   assert.ok(again);
 });
 
 test('tokens a second: counted as they were used, bounds given back', { timeout: 60000 }, async (t) => {
   const w = await world(t, { t: { tokens_per_second: 2000 } });
   const l = load(w, w.cluster.nodes, w.keys.t, { clients: 4, tokens: 20, maxTokens: 60 });
-  await sleep(8000);
+  await l.reaches(200, 400); // More than four windows hold.
   const counts = await l.stop();
   const { seen } = await w.stamps.read();
   const most = mostInWindow(seen, 1000, (x) => x.tokens);
@@ -127,26 +129,28 @@ test('ten seconds without a leader: ample budgets refuse nobody, static keeps it
       { kind: 'budget', name: 'b', spec: { match: { team: 'b' }, unit: 'tokens', limit: 500_000_000, window: { every: 'once' }, mode: 'hard' } }] });
   const [stays, ...others] = w.cluster.nodes;
   const before = Object.values(w.keys).map((k) => load(w, w.cluster.nodes, k, { clients: 2 })); // Everybody uses it: floors are held.
-  await sleep(4000);
+  await Promise.all(before.map((l) => l.reaches(200, 4 * 40)));
+  await w.cluster.until('it has its floor', async () =>
+    (await w.cluster.admin('GET', 'status/limits?name=s')).items[0].nodes.find((n) => n.node === stays.name).floor === 4);
   await Promise.all(before.map((l) => l.stop()));
   await Promise.all(others.map((n) => w.cluster.kill(n)));
   await w.cluster.until('what it held above its floors has ended', async () =>
-    (await ask(w, stays, w.keys.o)).headers.get('x-ratelimit-degraded') === 'open', 15000);
+    (await ask(w, stays, w.keys.o)).headers.get('x-ratelimit-degraded') === 'open');
   const from = nowMs();
-  const l = load(w, [stays], w.keys.s, { clients: 4 }), budget = load(w, [stays], w.keys.b, { clients: 2, ms: 20, tokens: 1000, maxTokens: 1000 });
-  await sleep(10000);
-  await w.cluster.until('more than 100 requests are served from the budget', async () => budget.counts[200] > 100);
-  const counts = await l.stop(), spent = await budget.stop();
-  const to = nowMs();
+  const budget = load(w, [stays], w.keys.b, { clients: 2, ms: 20, tokens: 1000, maxTokens: 1000 });
+  while (nowMs() < from + 10000) {
+    await sleep(1200); // The window empties.
+    const burst = await Promise.all(Array.from({ length: 12 }, () => ask(w, stays, w.keys.s)));
+    assert.ok(burst.filter((r) => r.status === 200).length >= 4, 'the floor is usable all the time');
+  }
+  await budget.reaches(200, 101);
+  const spent = await budget.stop();
   console.log('of the budget', spent);
   assert.deepEqual(Object.keys(spent), ['200']);
   assert.ok(spent[200] > 100);
   const { seen } = await w.stamps.read();
   const alone = seen.filter((x) => x.asked >= from && x.tokens < 1000);
-  console.log('without a leader', alone.length, 'in', Math.round(to - from), 'ms', counts);
   assert.ok(mostInWindow(alone, 1000) <= 4, 'no more than the floor'); // 30 % of 40, of three nodes.
-  const stamps = [from, ...alone.map((x) => x.came), to];
-  assert.ok(stamps.every((at, i) => i === 0 || at - stamps[i - 1] < 3000), 'it goes on all the time');
   const closed = await ask(w, stays, w.keys.c);
   assert.equal(closed.status, 429);
   assert.match((await closed.json()).error.message, /no contact with a quorum/);
@@ -168,6 +172,7 @@ test('what clients are told, in each dialect', { timeout: 60000 }, async (t) => 
   const [node] = w.cluster.nodes;
   const unused = await fetch(`${w.cluster.gatewayUrl(node)}/v1/models`, { headers: { authorization: `Bearer ${w.keys.t}` } });
   assert.deepEqual(['remaining', 'reset'].map((x) => unused.headers.get(`x-ratelimit-${x}-requests`)), ['3', '0ms']);
+  const began = nowMs();
   const first = await ask(w, node, w.keys.t);
   assert.equal(first.status, 200);
   const h = first.headers;
@@ -196,7 +201,7 @@ test('what clients are told, in each dialect', { timeout: 60000 }, async (t) => 
   const refused = await ask(w, node, w.keys.t);
   assert.equal(refused.status, 429);
   assert.match(refused.headers.get('retry-after'), /^\d+$/);
-  assert.ok(Number(refused.headers.get('retry-after')) >= 50);
+  assert.ok(Number(refused.headers.get('retry-after')) >= 59 - (nowMs() - began) / 1000);
   assert.equal(refused.headers.get('x-should-retry'), 'true');
   assert.equal(refused.headers.get('x-ratelimit-remaining-requests'), '0');
   const error = (await refused.json()).error;
@@ -227,7 +232,8 @@ test('what a provider takes is not exceeded: the rest goes to the next one', { t
     return all.every((r) => r.status !== 404);
   });
   const l = load(w, w.cluster.nodes, w.keys.t, { model: 'r', clients: 3, ms: 50 });
-  await sleep(5000);
+  await w.cluster.until('the first has served four windows, and the second has helped', async () =>
+    (await w.stamps.read()).seen.length >= 40 && (await second.read()).seen.length > 10);
   const counts = await l.stop();
   const first = await w.stamps.read(), rest = await second.read();
   const most = mostInWindow(first.seen, 1000);

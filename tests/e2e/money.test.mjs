@@ -59,11 +59,19 @@ function twoChunks(times) {
   return 2n * WORST * BigInt(Math.max(4, Math.ceil(busiest / 2)));
 }
 
+// The clients go on trying for the rest of a spent budget.
+async function insist({ cluster }, load) {
+  await cluster.until('the budget is spent', async () => pusd((await cluster.admin('GET', 'budgets/a/status')).left) < WORST);
+  const before = load.late.length;
+  await cluster.until('every gateway refuses 200 more', async () =>
+    cluster.nodes.every((n) => load.late.slice(before).filter((x) => x.gateway === n.name).length >= 200));
+}
+
 async function drained({ cluster, bill }) { // All that was held is settled or given back.
   await cluster.until('nothing is in flight', async () => {
     const s = await cluster.admin('GET', 'budgets/a/status');
     return pusd(s.spent) >= bill.billed && pusd(s.left) < WORST;
-  }, 30000).catch(() => {});
+  }).catch(() => {});
   return cluster.admin('GET', 'budgets/a/status');
 }
 
@@ -73,8 +81,8 @@ test('one dollar, three gateways, 64 clients: never over, all but a little is us
   let over = false;
   const load = startLoad({ ...w, clients: 64 });
   const watching = watch(w, seen, () => over);
-  await w.cluster.until('the budget is spent', async () => pusd((await w.cluster.admin('GET', 'budgets/a/status')).left) < WORST, 60000);
-  await new Promise((ok) => setTimeout(ok, 10000)); // Ten seconds of trying for the rest.
+  await insist(w, load);
+  await w.cluster.until('the books are checked often', async () => seen.checks > 20);
   await load.stop();
   over = true;
   await watching;
@@ -84,20 +92,23 @@ test('one dollar, three gateways, 64 clients: never over, all but a little is us
   assert.deepEqual(odd, []);
   assert.ok(w.bill.billed <= USD);
   assert.ok(w.bill.billed * 100n >= USD * 97n, `only ${w.bill.billed} was used`);
-  assert.ok(seen.checks > 20);
 });
 
 test('more at once than a budget holds: one of them goes', { timeout: 120000 }, async (t) => {
   const w = await world(t);
   for (const [name, at] of [['cold', [0, 0]], ['spread', [0, 1, 2, 0, 1, 2]]]) {
-    await w.cluster.apply({ kind: 'team', name, spec: {} }, // Room for one bound of 0.0082 USD, not for two.
-      { kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', limit: 0.01, window: { every: 'once' } } });
+    await w.cluster.apply({ kind: 'team', name, spec: {} }, // Room for one bound of 0.005 USD, not for two.
+      { kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', limit: 0.006, window: { every: 'once' } } });
     const { secret } = await w.cluster.key({ team: name });
     const headers = { authorization: `Bearer ${secret}` };
     for (const g of w.gateways) await w.cluster.until('the key is known', async () => (await fetch(`${g.url}/v1/models`, { method: 'HEAD', headers })).status === 200);
-    const answers = await Promise.all(at.map((i) => fetch(`${w.gateways[i].url}/v1/chat/completions`, {
-      method: 'POST', headers: { ...headers, 'x-quorate-metadata': '{"sim_delay_ms":"4000","sim_output_tokens":"5"}' },
-      body: JSON.stringify({ model: 'sim/lorem', max_tokens: 4096, messages: [{ role: 'user', content: 'x' }] }) })));
+    const release = w.bill.hold(), before = w.bill.requests;
+    let ended = 0;
+    const asking = at.map((i) => fetch(`${w.gateways[i].url}/v1/chat/completions`, { method: 'POST', headers,
+      body: JSON.stringify({ model: 'bill/m', max_tokens: 50, messages: [{ role: 'user', content: 'x' }] }) }).finally(() => ended++));
+    await w.cluster.until('each is refused or at the provider', async () => ended + w.bill.requests - before === at.length);
+    release();
+    const answers = await Promise.all(asking);
     assert.deepEqual(answers.map((r) => r.status).sort(), [200, ...Array(at.length - 1).fill(429)], name);
   }
 });
@@ -118,11 +129,8 @@ test('the same with the leader killed in the middle and started again', { timeou
   w.cluster.run(leader);
   await w.cluster.ready([leader]);
   const backAt = Date.now();
-  await w.cluster.until('the budget is spent', async () => {
-    const s = await w.cluster.admin('GET', 'budgets/a/status');
-    return pusd(s.left) < WORST * 20n;
-  }, 60000).catch(() => {});
-  await new Promise((ok) => setTimeout(ok, 10000));
+  await new Promise((ok) => setTimeout(ok, 3000)); // From then on, no gateway may lack a leader.
+  await insist(w, load);
   await load.stop();
   over = true;
   await watching;
@@ -160,7 +168,7 @@ test('strict journal: all three killed under load: every acknowledged write is t
   const s = await w.cluster.until('nothing is presumed', async () => {
     const v = await w.cluster.admin('GET', 'budgets/a/status');
     return v.nodes.every((n) => pusd(n.presumed) === 0n) && pusd(v.held) === 0n ? v : null;
-  }, 20000).catch(async () => w.cluster.admin('GET', 'budgets/a/status'));
+  }).catch(async () => w.cluster.admin('GET', 'budgets/a/status'));
   const charged = pusd(s.spent) + pusd(s.held) + pusd(s.presumed);
   console.log('counts', load.counts, 'billed', billed, 'spent', s.spent, 'held', s.held, 'presumed', s.presumed);
   assert.ok(charged >= billed, `charged ${charged} for a bill of ${billed}`);
@@ -172,7 +180,7 @@ function charged(cluster) {
   return cluster.until('the lives before are charged', async () => {
     const v = await cluster.admin('GET', 'budgets/a/status');
     return v.nodes.every((n) => pusd(n.presumed) === 0n) && pusd(v.held) === 0n ? pusd(v.spent) : null;
-  }, 20000);
+  });
 }
 
 test('all three killed: beside what was in flight the budget is charged at most the documented amount', { timeout: 120000 }, async (t) => {
@@ -216,6 +224,7 @@ test('nodes with either journal, killed under load, each goes on with the other 
   let over = false;
   const load = startLoad({ ...w, clients: 24 });
   const watching = watch(w, seen, () => over);
+  await w.cluster.until('the new lives spend', async () => w.bill.billed > billed);
   await w.cluster.until('the budget is spent', async () => pusd((await w.cluster.admin('GET', 'budgets/a/status')).left) < USD / 10n, 60000);
   await load.stop();
   over = true;
@@ -223,5 +232,4 @@ test('nodes with either journal, killed under load, each goes on with the other 
   const end = await w.cluster.admin('GET', 'budgets/a/status');
   console.log('billed', billed, 'charged after the crash', spent, 'at the end', w.bill.billed, end.spent, 'checks', seen.checks);
   assert.ok(w.bill.billed <= USD);
-  assert.ok(w.bill.billed > billed, 'the new lives spend');
 });

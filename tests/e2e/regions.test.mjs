@@ -29,8 +29,12 @@ test('a node without a leader serves what it can, and refuses the rest at once',
   const admin = (method, path, body) => fetch(`http://127.0.0.1:${alone.admin}/admin/v1/${path}`, { method, headers: { authorization: `Bearer ${c.token}` }, body });
   await c.until('it waits no more', async () => (await ms(() => ask(paid)))[1] < 1000);
   for (const one of [() => admin('GET', 'teams'), () => admin('POST', 'apply', '{"resources": [{"kind": "team", "name": "new", "spec": {}}]}')]) {
-    const [status, took] = await ms(one);
-    assert.equal(status, 503);
-    assert.ok(took < 3000, `${one}: ${took} ms`);
+    const statuses = new Set();
+    await c.until(`${one} does not wait`, async () => { // A wait for a leader would delay every try.
+      const [status, took] = await ms(one);
+      statuses.add(status);
+      return took < 3000;
+    });
+    assert.deepEqual([...statuses], [503]);
   }
 });

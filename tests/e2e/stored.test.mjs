@@ -48,9 +48,10 @@ const parents = ({ items }) => ({ items: items.filter((x) => !x.name.includes('/
 const lasting = (all) => ({ ...all, budgets: parents(all.budgets), limits: parents(all.limits) });
 
 for (const format of formats) {
-  test(`what format ${format} stored opens whole, and goes on`, { timeout: 120000 }, async (t) => {
+  test(`what format ${format} stored opens whole, and goes on`, { timeout: 120000, skip: !FAKETIME && 'it needs libfaketime' }, async (t) => {
     const { stored, said } = unpack(t, format);
-    const c = await Cluster.start({ nodes: 1, stored, more: 'records: {keep: 3650d}' });
+    const clock = new FakeClock(Date.parse(said.at) + 86400000); // What a node keeps depends on its age.
+    const c = await clock.lend(() => Cluster.start({ nodes: 1, stored, more: 'records: {keep: 3650d}', env: clock.env }));
     t.after(() => c.stop());
 
     if (said.child) {
@@ -62,8 +63,7 @@ for (const format of formats) {
     assert.deepEqual(money(parents(says.budgets)), money(parents(said.budgets)));
     const items = await Promise.all(said.budgets.items.map((b) => c.admin('GET', `budgets/${encodeURIComponent(b.name)}/status`)));
     assert.deepEqual(money({ items }), money(said.budgets));
-    const days = (Date.now() - Date.parse(said.at)) / 86400000;
-    if (days < 365) holds(said.usage, says.usage, 'usage'); // It is kept for 13 months.
+    holds(said.usage, says.usage, 'usage');
     holds(said.audit, says.audit, 'audit');
     assert.equal((await c.ctl('audit', 'verify')).code, 0);
     if (said.rows) {

@@ -209,6 +209,7 @@ test('a refusal says what would fit, when to come back, and both are true', { ti
     return { after: r.headers.get('retry-after'), again: r.headers.get('x-should-retry'), left: r.headers.get('x-quorate-budget-remaining-usd'), ...(await r.json()).error };
   };
   // Spent: a time to come back only when the window ends within a minute, which clients wait for.
+  await c.until('no hour ends between two requests', async () => (Date.now() + 20000) % 3600000 > 25000);
   for (const team of ['hourly', 'monthly']) assert.equal((await ask(c, keys[team])).status, 200);
   const hour = await refused('hourly');
   const until = Date.parse(hour.resets_at) - Date.now();
@@ -225,14 +226,14 @@ test('a refusal says what would fit, when to come back, and both are true', { ti
   assert.equal((await refused('small', { max_tokens: 41 })).affordable_output_tokens, 40);
   assert.equal((await ask(c, keys.small, { max_tokens: 40 })).status, 200);
   // Held by a request in flight: it is enough to come back when told to.
-  bill.slowMs = 2500;
+  const release = bill.hold();
   const slow = ask(c, keys.busy);
   await c.until('it is in flight', async () => bill.requests === 10);
   const busy = await refused('busy');
   assert.deepEqual([busy.code, busy.again], ['budget_reserved', 'true']);
   assert.ok(Number(busy.after) >= 1 && Number(busy.after) <= 5);
+  release();
   assert.equal((await slow).status, 200);
-  bill.slowMs = 0;
   await new Promise((ok) => setTimeout(ok, Number(busy.after) * 1000)); // As a client does that believes it.
   assert.equal((await ask(c, keys.busy)).status, 200);
 });

@@ -54,7 +54,7 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
   let open;
   const begin = (r) => { open = stream(r); r.write(WORDS); };
   const draining = (n) => c.until('the client has left', async () => (await (await fetch(`http://127.0.0.1:${c.nodes[0].admin}/metrics`)).text())
-    .includes(`\nquorate_upstream_drained_total ${n}\n`), 15000);
+    .includes(`\nquorate_upstream_drained_total ${n}\n`));
   const left = (user) => c.until('the request is recorded', async () => (await c.admin('GET', 'requests')).items.find((r) => r.provider === user));
 
   // Each expects what the customer is charged, our cost, and what a hard budget that is not prepaid has counted.
@@ -153,7 +153,7 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
         const counted = await c.admin('GET', `budgets/${team}%2F${user}/status`).catch(() => ({}));
         found = [statement?.total_usd ?? '0', statement?.cost_usd ?? '0', counted.spent].slice(0, expected.length);
         return found.join() === expected.join();
-      }, 15000).catch(() => {});
+      }).catch(() => {});
       assert.deepEqual(found, expected);
       if (team === 'shop') {
         assert.equal((await c.admin('GET', `credit/accounts?budget=wallet&customer=${user}`)).items[0].charges, expected[0]);

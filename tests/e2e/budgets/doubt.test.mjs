@@ -34,6 +34,7 @@ test('doubt on three nodes', { timeout: 120000 }, async (t) => {
   await allFeatures(c);
   await c.apply(budget('hard', 'a', { alerts: [50] }), budget('soft', 'a', { mode: 'soft' }), budget('users', 'a', { each: 'user' }), budget('runs', 'b'));
   const [plain, parent] = [await c.key({ team: 'a' }), await c.key({ team: 'b', can: ['delegate'] })];
+  await c.caughtUp();
   await Promise.all(c.nodes.map((node) => cut(node, plain.secret)));
   const { cost_usd: cost, unconfirmed_usd: unconfirmed } = await usage('a', 3);
 
@@ -89,7 +90,7 @@ test('doubt on three nodes', { timeout: 120000 }, async (t) => {
     });
     assert.equal(nano(seen.spent - seen.doubt), nano((await usage('b', 1)).cost_usd));
     await keys(node, parent.secret, 'DELETE', `/${run.id}`);
-    await c.until('the budget has it', async () => (await status('runs')).doubt === seen.doubt, 40000);
+    await c.until('the budget has it', async () => (await status('runs')).doubt === seen.doubt);
     assert.equal((await status('runs')).spent, seen.spent);
   });
 

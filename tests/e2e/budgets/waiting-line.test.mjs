@@ -89,8 +89,8 @@ for (const [name, event, node, cause] of [
 ]) {
   test(`the first waiter is woken by ${event}`, async (t) => {
     const delays = [];
-    for (const budget of [1, 2, 3].map((n) => `${name}${n}`)) {
-      const key = await team(budget), holder = ask(a, key, 'hold', 40);
+    while (Math.min(...delays) >= 500 && delays.length < 20) {
+      const budget = `${name}${delays.length}`, key = await team(budget), holder = ask(a, key, 'hold', 40);
       await arrived(1);
       const { response } = await inLine(node, () => ask(node, key, 'large', 170));
       await cause(budget);

@@ -3,6 +3,7 @@ import assert from 'node:assert';
 import test from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { metric } from '../lib/chat.mjs';
+import { closeConnections, send } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 
 const TEAMS = 20, USERS = 300;
@@ -12,23 +13,17 @@ const BODY = JSON.stringify({ model: 'sim/echo', max_tokens: 10, messages: [{ ro
 
 test('the usage of thousands of users survives a kill and a clean stop', { timeout: 300000 }, async (t) => {
   const c = await Cluster.start();
-  t.after(() => c.stop());
+  t.after(() => { closeConnections(); return c.stop(); });
   const busy = c.nodes[2], teams = Array.from({ length: TEAMS }, (_, i) => `t${i}`.padEnd(100, 'x'));
   await c.apply(...teams.flatMap((team) => [{ kind: 'team', name: team, spec: {} },
     { kind: 'budget', name: team, spec: { match: { team }, unit: 'usd', limit: '1000', window: { every: 'month' }, mode: 'hard' } }]));
   const keys = await Promise.all(teams.map((team) => c.key({ team })));
-  const ask = async (key, user) => {
-    const r = await fetch(`${c.gatewayUrl(busy)}/v1/chat/completions`, { method: 'POST', body: BODY,
-      headers: { authorization: `Bearer ${key.secret}`, 'x-quorate-user': user, 'x-quorate-metadata': TAGS } });
-    await r.arrayBuffer();
-    return r.status;
-  };
-  const known = () => Promise.all(keys.map((key) => c.until('the key is known', async () => await ask(key, 'first') === 200, 30000)));
-  const sendAsManyUsers = async (name) => {
-    for (let user = 0; user < USERS; user++) {
-      assert.deepEqual(new Set(await Promise.all(keys.map((key) => ask(key, `${name}${user}`)))), new Set([200]));
-    }
-  };
+  const ask = async (key, user) =>
+    (await send(busy, key.secret, 'POST', '/v1/chat/completions', BODY, { 'x-quorate-user': user, 'x-quorate-metadata': TAGS })).status;
+  const known = () => Promise.all(keys.map((key) => c.until('the key is known', async () => await ask(key, 'first') === 200)));
+  const sendAsManyUsers = (name) => Promise.all(keys.map(async (key) => {
+    for (let user = 0; user < USERS; user++) assert.equal(await ask(key, `${name}${user}`), 200);
+  }));
   const waitForUsage = (name) => c.until(`the usage has every ${name}`, async () => {
     const requests = new Map();
     for (let after = ''; after !== undefined;) {
@@ -37,7 +32,7 @@ test('the usage of thousands of users survives a kill and a clean stop', { timeo
       after = page.next;
     }
     return teams.every((team) => Array.from({ length: USERS }, (_, i) => requests.get(`${team} ${name}${i}`)).every((n) => n === 1));
-  }, 30000);
+  });
   // The journal and the log share one queue of writes. Waiting for the ledger instead would leave nothing to recover.
   const waitForJournal = async () => {
     await sleep(2 * GATHER_MS);

@@ -142,7 +142,7 @@ test('a single node', options, async (t) => {
     await backupFollows();
     await restart(0);
     assert.deepEqual([await cached(parent), await cached(parent)], ['miss', 'hit']);
-    await assert.rejects(c.admin('POST', 'cluster/set-time', { to: '2030-01-01' }), /400.*servers' clocks/);
+    await assert.rejects(c.admin('POST', 'cluster/set-time', { to: `${new Date().getUTCFullYear() + 3}-01-01` }), /400.*servers' clocks/);
     assert.match((await c.ctl('cluster', 'set-time')).out, /^the cluster's time was 2\d+.*, and is now 2/);
     await follows(c, 0);
     await spent(3);

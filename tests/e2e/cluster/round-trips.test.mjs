@@ -40,7 +40,13 @@ test('a new user with a budget and a rate limit waits for one commit', async (t)
     assert.ok(times[0] > 0.9 * ROUND_TRIP_MS, 'the links are not delayed');
   }
   // A busy machine can only add time, so one fast user shows that no further round trip is needed.
+  // The links get slower with each miss, until they outweigh the machine.
+  let tripMs = ROUND_TRIP_MS;
   for (const [name, node, trips] of places) {
-    await c.until(`one commit is enough at ${name}`, async () => await newUserMs(node) < (trips + 0.9) * ROUND_TRIP_MS, 20000);
+    await c.until(`one commit is enough at ${name}`, async () => {
+      if (await newUserMs(node) < (trips + 0.9) * tripMs) return true;
+      if (tripMs < 1000) links.delay(tripMs += 100);
+      return false;
+    });
   }
 });

@@ -53,7 +53,7 @@ const ways = {
   empty: (req, res) => res.writeHead(200, json).end(),
   'no-content': (req, res) => res.writeHead(204).end(),
   silent() {},
-  later(req, res) { setTimeout(() => res.writeHead(200, json).end(JSON.stringify({ ...whole, usage })), 400); },
+  later(req, res) { req.socket.server.emit('held', () => res.writeHead(200, json).end(JSON.stringify({ ...whole, usage })), res); },
   'error-in-200': (req, res) => res.writeHead(200, json).end('{"error":{"message":"no today","code":502}}'),
   hangs(req, res) { stream(res, chunk({ content: 'half' })); },
   gzip: (req, res) => res.writeHead(200, { ...json, 'content-encoding': 'gzip' }).end(Buffer.from('1f8b0800', 'hex')),

@@ -15,6 +15,13 @@ export class Billing {
     return b;
   }
 
+  // Withholds all responses until the returned function is called.
+  hold() {
+    const { promise, resolve } = Promise.withResolvers();
+    this.released = promise;
+    return resolve;
+  }
+
   async serve(req, res, { tokens, chunks, chunkMs }) {
     const parts = [];
     for await (const p of req) parts.push(p);
@@ -22,7 +29,7 @@ export class Billing {
     const usage = { prompt_tokens: 1, completion_tokens: tokens, total_tokens: tokens + 1 };
     this.billed += this.costPusd; // From here on it is owed, whoever listens.
     this.requests++;
-    if (this.slowMs > 0) await new Promise((ok) => setTimeout(ok, this.slowMs));
+    await this.released;
     res.on('error', () => {});
     if (!body.stream) {
       await new Promise((ok) => setTimeout(ok, chunkMs * chunks));

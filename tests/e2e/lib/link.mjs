@@ -61,7 +61,7 @@ export class Links {
     return pipe;
   }
 
-  // From now on, every round trip between two nodes takes @ms longer. It can be set only once, or data would be reordered.
+  // From now on, every round trip between two nodes takes @ms longer. It may only grow, or data would be reordered.
   delay(ms) { this.delayMs = ms / 2; }
 
   cut() { for (const s of this.sockets) s.destroy(); }

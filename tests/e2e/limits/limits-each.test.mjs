@@ -107,6 +107,7 @@ test('rate limits of users and teams', { timeout: 120000 }, async (t) => {
     await cluster.admin('DELETE', `limits/${team}`);
     await cluster.apply({ kind: 'limit', name: team, spec });
     await meanwhile?.();
+    await cluster.caughtUp();
     first.writeHead(500).end('{}');
     return waiting;
   }

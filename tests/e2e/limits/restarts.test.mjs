@@ -16,15 +16,15 @@ async function world(t, rates) {
     { kind: 'team', name: 't', spec: {} },
     { kind: 'limit', name: 't', spec: { match: { team: 't' }, ...rates } });
   const { secret } = await cluster.key({ team: 't' });
-  const ask = async (node) => {
+  const ask = async (node, ms = 0) => {
     const r = await fetch(`${cluster.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST',
       headers: { authorization: `Bearer ${secret}`, 'content-type': 'application/json' },
-      body: JSON.stringify({ model: 'p/m', max_tokens: 10, messages: [{ role: 'user', content: content({ ms: 0, tokens: 1 }) }] }) });
+      body: JSON.stringify({ model: 'p/m', max_tokens: 10, messages: [{ role: 'user', content: content({ ms, tokens: 1 }) }] }) });
     await r.text();
     return r.status;
   };
   await cluster.until('every gateway knows the key', async () =>
-    (await Promise.all(cluster.nodes.map(ask))).every((status) => status === 200));
+    (await Promise.all(cluster.nodes.map((n) => ask(n)))).every((status) => status === 200));
   await cluster.until('all features are on', async () => {
     const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');
     return on === known;
@@ -63,8 +63,12 @@ test('after each of ten clean restarts requests are served at once, and none of 
 test('after ten kills under load the daily limit holds, and at most 1% of it is lost', { timeout: 240000 }, async (t) => {
   const w = await world(t, { requests_per_minute: 6000, requests_per_day: 1000 });
   for (let i = 0; i < 10; i++) {
-    const load = w.cluster.nodes.map(async (n) => { while (await w.ask(n).catch(() => 0) === 200) await sleep(20); });
-    await sleep(500);
+    await Promise.all(w.cluster.nodes.map(async (n) => { for (let k = 0; k < 15; k++) assert.equal(await w.ask(n), 200); }));
+    // A request that is killed on its way to the provider is lost. Only one can be, because the provider holds the others.
+    const busy = w.cluster.nodes[i % 3], load = w.cluster.nodes.filter((n) => n !== busy).map((n) => w.ask(n, 600000).catch(() => 0));
+    await w.cluster.until('the provider holds two requests', async () => (await w.stamps.read()).open === 2);
+    load.push((async () => { while (await w.ask(busy).catch(() => 0) === 200) await sleep(10); })());
+    await sleep(100);
     await w.restart('SIGKILL', load);
     for (const n of w.cluster.nodes) assert.equal(await w.ask(n), 200, `kill ${i + 1}, ${n.name}`);
   }
@@ -86,7 +90,7 @@ test('a node that was fenced while unreachable returns its unused permits', { ti
   await w.cluster.until('its next life has what it used, and the rest is free', async () => {
     const { nodes } = await status();
     return nodes.every((n) => !n.closing) && nodes.find((n) => n.node === silent.name)?.incarnation > before.incarnation;
-  }, 30000);
+  });
   assert.equal(await w.useUp(others[0], 300), 300);
 });
 

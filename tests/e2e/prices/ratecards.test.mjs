@@ -50,7 +50,7 @@ async function customer(team, card, keySpec) {
   await cluster.caughtUp();
   return secret;
 }
-const eventually = (read, expected) => cluster.until(`it is ${expected}`, async () => { assert.deepEqual(await read(), expected); return true; }, 20000);
+const eventually = (read, expected) => cluster.until(`it is ${expected}`, async () => { assert.deepEqual(await read(), expected); return true; });
 const total = async (filter) => (await cluster.admin('GET', `usage?total=true&filter=${filter}`)).total;
 const spent = async (name) => (await cluster.admin('GET', `budgets/${name}/status`)).spent;
 

@@ -13,7 +13,7 @@ import * as tasks from './apis/tasks.mjs';
 import { chargesOf, noUsage, priceOf } from './bill.mjs';
 import { checkMarks, PromptCaches } from './cache.mjs';
 import { checkHost, signatureOf } from './hosts.mjs';
-import { publishedLists } from './lists.mjs';
+import { listsMissing, publishedLists } from './lists.mjs';
 import { Reports } from './reports.mjs';
 import { Refusal, REGIONAL_HOSTS, rulesOf } from './rules.mjs';
 import { chooseModel, promptOf, spend } from './spend.mjs';
@@ -78,6 +78,7 @@ export class Simulator {
   #signatures = 0;
 
   static async start(port = 0) {
+    if (!listsMissing) publishedLists(); // Otherwise the first request would wait for this, while its timeout runs.
     const simulator = new Simulator();
     simulator.server = http.createServer({ keepAliveTimeout: 0 }, (req, res) => {
       const serving = simulator.#serve(req, res).finally(() => simulator.#serving.delete(serving));
