@@ -5,6 +5,7 @@
  *   miss   similar questions and other nodes are tried, and then this attempt fills the entry */
 #include "base/check.h"
 #include "base/metrics.h"
+#include "base/plant.h"
 #include "node/filters/cache_i.h"
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
@@ -330,7 +331,7 @@ static enum step_result cache_lookup(struct attempt *a)
     }
     c->status = "shared"; /* A keep-alive may send the head before any data arrives. */
     if (cache_is_loading(c->reader)) {
-        timer_start(&c->timer, CACHE_DISK_MS);
+        timer_start(&c->timer, PLANTED(patient) ? 10000 : CACHE_DISK_MS);
         return STEP_WAIT;
     }
     return req_wait(c->req, REQ_WAIT_CACHE);

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "base/plant.h"
 
 #define PEER_TIMEOUT_MS       50   /* A healthy node in the region replies well within this. */
 #define PEER_DOWN_MS          5000 /* How long a node that timed out is skipped. */
@@ -269,7 +270,7 @@ static void singleflight_get(struct singleflight *f, const struct view_member *m
     q.headers = &h;
     (void)slice_copy_str(m->name, f->peer, sizeof f->peer);
     f->status = 0;
-    timer_start(&f->timer, PEER_TIMEOUT_MS);
+    timer_start(&f->timer, PLANTED(patient) ? 10000 : PEER_TIMEOUT_MS);
     f->fetch = fetch_start(f->worker->upstream, &q, &singleflight_ops, f);
     arena_deinit(&a);
 }

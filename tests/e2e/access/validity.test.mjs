@@ -19,7 +19,7 @@ test('what stays open', { timeout: 120000 }, async (t) => {
     return { ...idp.config(), read_group: 'dev' };
   }, { nodes: 1 });
   const scim = await scimClient(cluster), server = await mcpServer(t), api = `http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1`;
-  await cluster.apply({ kind: 'mcp_server', name: 'live', spec: { url: server.url } }, { kind: 'team', name: 'a', spec: { tools: ['live'] } },
+  await cluster.apply({ kind: 'mcp_server', name: 'live', spec: { url: server.url, list_timeout: '2m' } }, { kind: 'team', name: 'a', spec: { tools: ['live'] } },
     { kind: 'key', name: 'sso', spec: { team: 'a', oidc_group: 'dev', can: ['read'] } });
   await useIssuer(t, { cluster, url, issuer: idp.issuer });
 
@@ -43,7 +43,7 @@ test('what stays open', { timeout: 120000 }, async (t) => {
     await once(ws, 'open');
     return stream;
   }
-  const ended = (...streams) => cluster.until('the streams end', async () => streams.every((s) => !s.isOpen), 15000);
+  const ended = (...streams) => cluster.until('the streams end', async () => streams.every((s) => !s.isOpen));
   const bystanders = [await notifications(await jwt('dee')), await socket(await jwt('dee')), await socket((await logIn('dee')).access_token)];
 
   await t.test('a deactivation ends the streams of a JWT and of a login, whatever else it carries', async () => {
@@ -55,7 +55,10 @@ test('what stays open', { timeout: 120000 }, async (t) => {
     const { code, active } = await scim.patch(user, { op: 'replace', value: { unknown: 1, displayName: '名'.repeat(90), emails, active: false } });
     assert.deepEqual([code, active], [200, false]);
     await ended(...streams);
-    const logins = (await cluster.admin('GET', 'audit?access=true')).changes.filter((e) => e.what === 'login' && e.who === 'ann@corp.example');
+    const logins = await cluster.until('both logins are audited', async () => {
+      const found = (await cluster.admin('GET', 'audit?access=true')).changes.filter((e) => e.what === 'login' && e.who === 'ann@corp.example');
+      return found.length >= 2 && found;
+    });
     assert.deepEqual(logins.map((e) => [e.kind, e.address]).sort(), [['person', '127.0.0.1'], ['session', '127.0.0.1']]);
     assert.equal((await get('/v1/models', token, cluster.gatewayUrl(cluster.nodes[0]))).status, 401);
     await cluster.until('the refusal is audited', async () => (await cluster.admin('GET', 'audit?access=true')).changes
@@ -83,7 +86,7 @@ test('what stays open', { timeout: 120000 }, async (t) => {
     assert.ok(Date.parse(link.urlExpiry) <= Date.now() + 1000 * (tokens.expires_in + 1));
     assert.equal((await fetch(link.url)).status, 200);
     assert.equal((await post('/oauth/revoke', { token: tokens.refresh_token })).status, 200);
-    await cluster.until('the link ends', async () => (await fetch(link.url)).status === 401, 15000);
+    await cluster.until('the link ends', async () => (await fetch(link.url)).status === 401);
   });
 
   assert.ok(bystanders.every((s) => s.isOpen));

@@ -3,44 +3,46 @@ import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
 import { setTimeout as wait } from 'node:timers/promises';
+import { metric } from '../lib/chat.mjs';
 import { provider, world } from '../lib/provider.mjs';
 
 const chunk = (delta, finish = null) => `data: ${JSON.stringify({ id: 'c', object: 'chat.completion.chunk', model: 'm', choices: [{ index: 0, delta, finish_reason: finish }] })}\n\n`;
 const usage = { prompt_tokens: 7, completion_tokens: 3, total_tokens: 10 };
 
 // A provider that streams word by word and counts requests. Keywords in the prompt select other behaviour.
-async function slowProvider(t) {
-  const seen = { n: 0, left: 0 };
+// After hold(), it completes no response until the returned function is called.
+async function gatedProvider(t) {
+  const seen = { n: 0 };
+  let gate;
+  const hold = () => (gate = Promise.withResolvers()).resolve;
   const server = http.createServer((q, r) => {
     const parts = [];
     q.on('data', (d) => parts.push(d)).on('end', async () => {
       const body = JSON.parse(Buffer.concat(parts));
       const text = body.messages.at(-1).content;
       const no = ++seen.n;
-      let gone = false;
-      r.on('close', () => { gone = !r.writableFinished; seen.left += gone; });
       if (body.model === 'limited' && text === 'pause') return void r.writeHead(429, { 'retry-after': '60' }).end('{"error":{"message":"later"}}');
       if (text.includes('fail')) return void r.writeHead(500, { 'content-type': 'application/json' }).end('{"error":{"message":"no"}}');
       if (!body.stream) {
-        await wait(text.includes('slow') ? 300 : 0);
+        await gate?.promise;
         const calls = text.includes('call') ? { tool_calls: [{ id: 'x', type: 'function', function: { name: 'f', arguments: '{}' } }] } : {};
         return void r.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify({ id: 'c', object: 'chat.completion', model: 'm', choices: [{ index: 0, message: { role: 'assistant', content: `answer ${no}`, ...calls }, finish_reason: 'stop' }], usage }));
       }
       r.writeHead(200, { 'content-type': 'text/event-stream' });
-      for (let i = 0; i < 6 && !gone; i++) {
+      for (let i = 0; i < 6; i++) {
         r.write(chunk({ content: `${no}.${i} ` }));
-        await wait(60);
+        await gate?.promise;
       }
       r.end(`${chunk({}, 'stop')}data: [DONE]\n\n`);
     });
   });
   await new Promise((ok) => { server.listen(0, '127.0.0.1', ok); });
   t.after(() => { server.close(); server.closeAllConnections(); });
-  return { seen, url: `http://127.0.0.1:${server.address().port}` };
+  return { seen, hold, url: `http://127.0.0.1:${server.address().port}` };
 }
 
 test('a route caches responses', { timeout: 60000 }, async (t) => {
-  const p = await slowProvider(t);
+  const p = await gatedProvider(t);
   const { cluster, url, secret } = await world(t, { own: { dialect: 'openai', base_url: p.url } });
   const route = (name, cache) => ({ kind: 'route', name, spec: { targets: [{ provider: 'own', model: 'm' }], retries: { max: 0 }, ...(cache ? { cache } : {}) } });
   await cluster.until('all features are on', async () => {
@@ -55,6 +57,13 @@ test('a route caches responses', { timeout: 60000 }, async (t) => {
   const ask = async (...args) => {
     const r = await post(...args);
     return { status: r.status, cache: r.headers.get('x-quorate-cache'), cost: r.headers.get('x-quorate-cost-usd'), text: await r.text() };
+  };
+  const read = (name) => metric(cluster, cluster.nodes[0], name);
+  // Returns the pending responses once all requests have reached the cache.
+  const askTogether = async (length, ...args) => {
+    const before = await read('cache_asked_total'), pending = Array.from({ length }, () => ask('kept', ...args));
+    await cluster.until('all have reached the cache', async () => await read('cache_asked_total') >= before + length);
+    return pending;
   };
   await cluster.until('the routes are known', async () => (await ask('calls', 'warm')).status === 200);
 
@@ -98,14 +107,15 @@ test('a route caches responses', { timeout: 60000 }, async (t) => {
       await ask(name, 'scope');
       assert.equal((await ask(name, 'scope', { key: other })).cache, want);
     }
-    await ask('short', 'time');
-    assert.equal((await ask('short', 'time')).cache, 'hit');
+    // A request that comes too late stores the entry again.
+    await cluster.until('a request is within the TTL', async () => (await ask('short', 'time')).cache === 'hit');
     await wait(1100);
     assert.equal((await ask('short', 'time')).cache, 'miss');
     const { code, out, err } = await cluster.ctl('cache', 'purge', 'kept');
     assert.equal(code, 0, err);
     assert.match(out, /route kept: purged/);
-    await cluster.until('it is purged', async () => (await ask('kept', 'scope')).cache === 'miss', 1000);
+    await cluster.caughtUp();
+    assert.equal((await ask('kept', 'scope')).cache, 'miss');
     assert.equal((await ask('team', 'scope')).cache, 'hit');
     for (const [name, why] of [['kpet', /route kpet not found/], ['plain', /route plain has no response cache/]]) {
       const refused = await cluster.ctl('cache', 'purge', name);
@@ -134,25 +144,30 @@ test('a route caches responses', { timeout: 60000 }, async (t) => {
 
   await t.test('concurrent identical requests make one provider call', async () => {
     const before = p.seen.n;
-    const streams = await Promise.all(Array.from({ length: 60 }, () => ask('kept', 'together', { stream: true })));
+    const together = async (n, stream) => {
+      const release = p.hold();
+      return Promise.all(await askTogether(n, 'together', { stream }).finally(release));
+    };
+    const streams = await together(60, true);
     assert.equal(new Set(streams.map((s) => s.text)).size, 1);
     assert.match(streams[0].text, /\[DONE\]\n\n$/);
     assert.ok(streams.some((s) => s.cache === 'shared'));
-    const whole = await Promise.all(Array.from({ length: 30 }, () => ask('kept', 'slow together')));
+    const whole = await together(30, false);
     assert.equal(new Set(whole.map((s) => s.text)).size, 1);
     assert.equal(p.seen.n, before + 2);
   });
 
   await t.test('waiting clients get their response when the first client disconnects', async () => {
     const before = p.seen.n;
-    for (const [content, stream, ms] of [['leaves', true, 150], ['slow leaves', false, 100]]) {
-      const gone = new AbortController();
-      const first = post('kept', content, { stream, signal: gone.signal }).then((r) => r.text()).catch(() => 'left');
-      await wait(ms / 2);
-      const others = [1, 2, 3].map(() => ask('kept', content, { stream }));
-      await wait(ms / 2);
+    for (const stream of [true, false]) {
+      const gone = new AbortController(), release = p.hold(), calls = p.seen.n;
+      const head = post('kept', 'leaves', { stream, signal: gone.signal }), first = head.then((r) => r.text()).catch(() => 'left');
+      await (stream ? head : cluster.until('the provider is called', async () => p.seen.n > calls));
+      const others = await askTogether(3, 'leaves', { stream }), open = await read('requests_open');
       gone.abort();
       assert.equal(await first, 'left');
+      await cluster.until('the gateway has noticed', async () => await read('requests_open') < open);
+      release();
       const texts = (await Promise.all(others)).map((s) => s.text);
       assert.equal(new Set(texts).size, 1);
       assert.match(texts[0], stream ? /\[DONE\]\n\n$/ : /answer/);

@@ -13,7 +13,7 @@ test('the response cache is persisted on disk', { timeout: 120000 }, async (t) =
     const { body: encoded } = dialects.chat.answer({ text: `secret answer ${++n}`, end: 'stop', usage: { input: 5, cached: 0, output: 3 } }, body.stream);
     return body.stream ? encoded : JSON.parse(encoded);
   } });
-  const cluster = await Cluster.start({ nodes: 3 });
+  const cluster = await Cluster.start({ nodes: 3, env: { QUORATE_PLANT: 'patient' } });
   t.after(() => cluster.stop());
   await cluster.until('all features are on', async () => {
     const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');

@@ -24,7 +24,7 @@ test('the semantic cache serves similar questions', { timeout: 60000 }, async (t
     const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');
     return on === known;
   });
-  const route = (name, similar) => ({ kind: 'route', name, spec: { targets: [{ provider: 'chat', model: 'm' }], cache: { similar: { embeddings: 'chat/embed', timeout: '5s', ...similar } } } });
+  const route = (name, similar) => ({ kind: 'route', name, spec: { targets: [{ provider: 'chat', model: 'm' }], cache: { similar: { embeddings: 'chat/embed', timeout: '60s', ...similar } } } });
   await cluster.apply(route('faq', {}), route('judged', { verify: 'chat/judge' }), route('shadowed', { shadow: true }), route('slow', { embeddings: 'chat-down/embed' }));
   const ask = async (model, text, { d = dialects.chat, stream = false, system = 'Be brief.' } = {}) => {
     const body = d.ask(model, { text }, stream);

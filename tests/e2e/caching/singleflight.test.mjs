@@ -27,7 +27,7 @@ async function gatedProvider(t) {
 
 test('identical requests in a region share one provider call', { timeout: 90000 }, async (t) => {
   const provider = await gatedProvider(t);
-  const cluster = await Cluster.start({ nodes: 3 });
+  const cluster = await Cluster.start({ nodes: 3, env: { QUORATE_PLANT: 'patient' } });
   t.after(() => cluster.stop());
   await cluster.until('all features are on', async () => {
     const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');

@@ -52,7 +52,7 @@ test('an id leads back to its account', { timeout: 120000 }, async (t) => {
     await cluster.until(`all nodes send ${JSON.stringify(body)} straight to ${account}`, async () => {
       for (let i = 0; i < 9; i++) if (!await isDirect()) return false;
       return true;
-    }, 10000);
+    });
   };
 
   const kinds = {

@@ -29,7 +29,7 @@ async function begin(options) {
 
 before(async () => {
   await once(provider.listen(0, '127.0.0.1'), 'listening');
-  cluster = await Cluster.start({ nodes: 1 });
+  cluster = await Cluster.start({ nodes: 1, limits: 'lame_duck: 0s, quiet: 0s' }); // A keep-alive could precede the first word.
   tokens.admin = cluster.token;
   tokens.viewer = (await cluster.until('roles are known', () => cluster.admin('POST', 'tokens', { name: 'viewer', role: 'viewer' }))).secret;
   await cluster.apply(
@@ -136,6 +136,8 @@ test('a stored prompt is expanded and recorded with its version', async () => {
 test('an item is created, replaced and deleted', async () => {
   const items = async () => (await cluster.admin('GET', 'datasets/cases/items')).items.map((x) => [x.id, x.input, x.expected, x.trace]);
   await cluster.admin('PUT', 'datasets/cases/items?id=a%26b', { input: { city: 'Oslo' }, expected: 'Norway', trace: 't1' });
+  const created = Date.now(); // Items are listed by their times, which have whole milliseconds.
+  await cluster.until('the next millisecond has begun', async () => Date.now() > created);
   await cluster.admin('PUT', 'datasets/cases/items?id=0', { input: '12' });
   assert.deepEqual(await items(), [['a&b', { city: 'Oslo' }, 'Norway', 't1'], ['0', '12', null, '']]);
   await cluster.admin('PUT', 'datasets/cases/items?id=a%26b', { input: { city: 'Oslo' }, expected: null });

@@ -50,7 +50,11 @@ test('scores as a column', async (t) => {
       const rest = await query({ from, filter: [{ field: 'session', op: 'exists' }, { not: { field, op: 'lt', value: 2 } }], measures: 'count' });
       assert.equal(rest.groups[0].count, calls.length - low.length, what);
       const page = await query({ from, filter: `${field}<2`, sort: `-${field}`, limit: 5, total: true, with: 'scores' });
-      assert.deepEqual([page.total, page.items.map((x) => x.session)], [low.length, low.reverse().sort((a, b) => b.value - a.value).slice(0, 5).map((x) => x.session)], what);
+      // Equal scores go by the stored times. A span's time has whole milliseconds, so it may precede a request that was sent before it.
+      const { items } = await query({ from, filter: 'session=*', limit: 100 });
+      assert.ok(items.every((x, i) => i === 0 || x.at_us <= items[i - 1].at_us), what);
+      const best = items.flatMap((item) => low.filter((x) => x.session === item.session)).sort((a, b) => b.value - a.value).slice(0, 5);
+      assert.deepEqual([page.total, page.items.map((x) => x.session)], [low.length, best.map((x) => x.session)], what);
     }
     const values = calls.flatMap((x) => x.value ?? []), sums = { from: 'scores', filter: 'team=app name=good', group: 'data_type', bucket: '1m', measures: 'count,sum(value)', since: '1h' };
     const { groups } = await query(sums);

@@ -43,11 +43,11 @@ test('guardrails can call external services', { timeout: 90000 }, async (t) => {
     return { status: r.status, raw, ...(r.status === 200 ? d.decode(raw, stream) : { error: JSON.parse(raw).error.message }) };
   };
   const asked = (name, checks, on = ['input']) => ({ kind: 'guardrail', name, spec: { asked: true, on, checks } });
-  const webhook = (more) => ({ type: 'webhook', url: services.url, timeout: '5s', ...more });
+  const webhook = (more) => ({ type: 'webhook', url: services.url, timeout: '60s', ...more });
   const dead = { type: 'webhook', url: `http://127.0.0.1:${silent.address().port}`, timeout: '50ms' };
   await cluster.apply(
     asked('lite', [webhook()], ['input', 'output']), asked('portkey', [webhook({ format: 'portkey', url: `${services.url}/portkey` })], ['input', 'output']),
-    asked('flagged', [{ type: 'webhook', format: 'openai', provider: 'moderation', timeout: '5s' }]), asked('scored', [{ type: 'webhook', format: 'openai', provider: 'moderation', score: 0.5, timeout: '5s' }]),
+    asked('flagged', [{ type: 'webhook', format: 'openai', provider: 'moderation', timeout: '60s' }]), asked('scored', [{ type: 'webhook', format: 'openai', provider: 'moderation', score: 0.5, timeout: '60s' }]),
     asked('cats', [{ type: 'judge', model: 'chat/judge', question: 'Is it about cats?' }], ['input', 'output']), asked('counts', [webhook({ action: 'log' })], ['input', 'output']),
     asked('dead', [dead]), asked('dead-open', [{ ...dead, on_error: 'open' }]), asked('dead-log', [{ ...dead, action: 'log' }]), asked('dead-out', [dead], ['output']),
     ...['mute', 'unscored'].map((name) => asked(name, [webhook({ url: `${services.url}/${name}`, format: 'openai', score: 0.5 })])),

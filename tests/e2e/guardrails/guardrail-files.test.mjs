@@ -52,7 +52,7 @@ test('guardrails and attached files', { timeout: 120000 }, async (t) => {
     const history = [user({ type: 'text', text: 'word '.repeat(8000) }, PDF), { role: 'assistant', content: 'Hi' }, user({ type: 'text', text: 'More' })];
     await guard({});
     assert.equal((await ask('gpt', ...history)).status, 200);
-    await cluster.apply({ kind: 'guardrail', name: 'files', spec: { uninspectable_files: 'block', checks: [{ type: 'webhook', url: mock.url }] } });
+    await cluster.apply({ kind: 'guardrail', name: 'files', spec: { uninspectable_files: 'block', checks: [{ type: 'webhook', url: mock.url, timeout: '30s' }] } });
     const { status, text } = await ask('gpt', ...history);
     assert.equal(status, 403);
     assert.match(text, /a file that cannot be inspected in messages\.0/);

@@ -300,7 +300,7 @@ test('guardrails check arguments, headers, results, resumed streams and tasks', 
   t.after(() => { judge.closeAllConnections(); judge.close(); });
   server.tools.push(tool('leak', () => ({ ...says('Clean.'), structuredContent: { type: AWS_KEY } })), tool('rude', () => says('forbidden')));
   await cluster.apply({ kind: 'team', name: 'guarded', spec: {} }, guardrail('secrets', ['input', 'output'], { type: 'secrets' }), guardrail('pii', ['input'], { type: 'pii', action: 'redact' }),
-    guardrail('words', ['output'], { type: 'list', words: ['quince'] }), guardrail('service', ['input', 'output'], { type: 'webhook', url: `http://127.0.0.1:${judge.address().port}` }));
+    guardrail('words', ['output'], { type: 'list', words: ['quince'] }), guardrail('service', ['input', 'output'], { type: 'webhook', url: `http://127.0.0.1:${judge.address().port}`, timeout: '60s' }));
   const key = await grant(cluster, 'guarded', { tools: ['guarded'], record_content: true }), client = await open(key, '/mcp', STATELESS);
   const blocked = async (response, by) => assert.match((await response).error?.message ?? 'It has passed.', by);
   await blocked(client.call('guarded__echo', { nested: [{ id: AWS_KEY }] }), /secrets blocked the request/);

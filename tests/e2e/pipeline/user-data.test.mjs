@@ -131,7 +131,7 @@ test("users' data", async (t) => {
       assert.equal(code, 0, err);
       const page = await cluster.admin('POST', 'query', { from: 'attempts', filter: 'error=true' });
       return out.includes('"error": true') && page;
-    }, 20000);
+    });
     assert.deepEqual([items[0].error, items[0].status], [true, 500]);
   });
 

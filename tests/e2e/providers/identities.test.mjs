@@ -93,7 +93,7 @@ test('nodes renew their tokens one at a time', { timeout: 180000 }, async (t) =>
     setTimeout(() => { open--; renewed++; give(r, 3600); }, 400); // A slow service exposes overlap.
   });
   await new Promise((ok) => { service.listen(0, '127.0.0.1', ok); });
-  const url = `http://127.0.0.1:${service.address().port}`, cluster = await Cluster.start({ nodes: 3, preset: 'lan' });
+  const url = `http://127.0.0.1:${service.address().port}`, cluster = await Cluster.start({ nodes: 3 });
   t.after(() => { service.close(); return cluster.stop(); });
   await cluster.until('nodes may ask each other', async () => (await cluster.admin('GET', 'cluster')).feature_level >= 6);
   const value = JSON.stringify({ type: 'authorized_user', client_id: 'i', client_secret: 's', refresh_token: 'r', token_uri: `${url}/token` });

@@ -88,7 +88,7 @@ test('recorded content', { timeout: 180000 }, async (t) => {
     const service = await provider(t, { '/beta/': ({ body }) => (/Project Zeta/.test(JSON.stringify(body)) ? { action: 'BLOCKED', blocked_reason: 'secret' } : { action: 'NONE' }) });
     reply = '{"reason": "Fine.", "score": 1}';
     await c.apply({ kind: 'guardrail', name: 'judged', spec: { match: { team: 'judged' }, roles: ['tool'], checks: [{ type: 'pii' }, { type: 'chars', max: 50 },
-      { type: 'webhook', format: 'litellm', url: service.url }] } },
+      { type: 'webhook', format: 'litellm', url: service.url, timeout: '60s' }] } },
     { kind: 'evaluator', name: 'relevant', spec: { team: 'judged', percent: 100, target: 'spans', type: 'relevance', model: 'p/m', key: 'quality' } });
     const turns = Array.from({ length: 100 }, (_, i) => ({ role: i % 2 ? 'assistant' : 'user', content: `Turn ${i}. ${'Earlier words. '.repeat(80)}` }));
     const before = mock.asked.length;

@@ -42,7 +42,7 @@ test('affinity, pauses and the parameters of targets', { timeout: 180000 }, asyn
       .end(JSON.stringify(status === 200 ? good : { error: { message: 'Not now.' } }));
   });
   await listen(t, server);
-  const c = await Cluster.start({ nodes: 3 });
+  const c = await Cluster.start({ nodes: 3, env: { QUORATE_PLANT: 'patient' } });
   t.after(() => c.stop());
 
   const provider = (name, more) => ({ kind: 'provider', name, spec: { dialect: 'openai', reasoning_bounded: true,

@@ -15,7 +15,7 @@ test('three nodes with four workers each coordinate their use of providers', { t
     (handlers[q.url.split('/')[1]] ?? (() => answer()))(answer, q, body.length > 0 && JSON.parse(body).messages[0].content);
   });
   await new Promise((ok) => { server.listen(0, '127.0.0.1', ok); });
-  const cluster = await Cluster.start({ workers: 4, preset: 'lan' });
+  const cluster = await Cluster.start({ workers: 4 });
   t.after(() => { server.close(); server.closeAllConnections(); return cluster.stop(); });
   const [n1, n2] = cluster.nodes;
   const provider = (name, more) => ({ kind: 'provider', name, spec: { dialect: 'openai', base_url: `http://127.0.0.1:${server.address().port}/${name}`, ...more } });

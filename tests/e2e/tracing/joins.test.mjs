@@ -259,6 +259,6 @@ test("messages in a span's metadata do not outlast its content", options, async 
   await c.apply({ kind: 'team', name: 'brief', spec: { record_content: true, record_content_keep: '1s' } });
   for (const from of ['records', 'traces']) {
     const metadata = async () => (await c.admin('POST', 'query', { from, filter: 'team=brief metadata.plan=pro' })).items.map((x) => x.metadata);
-    await c.until(`the ${from} have no messages`, async () => JSON.stringify(await metadata()) === '[{"plan":"pro"}]', 15000);
+    await c.until(`the ${from} have no messages`, async () => JSON.stringify(await metadata()) === '[{"plan":"pro"}]');
   }
 });

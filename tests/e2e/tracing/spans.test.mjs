@@ -91,9 +91,10 @@ test('traces sent by OTLP can be read on every node', { timeout: 120000 }, async
   const { secret: reader } = await c.key({ team: 'dev', name: 'reader', can: ['read'] });
   await c.until('the key is known', async () => (await call(reader, 'GET', 'projects')).status === 200);
   assert.equal((await call(reader, 'GET', 'projects')).json.data[0].id, 'dev');
+  const began = Date.now() - 60000;
   let a = await call(secret, 'POST', 'ingestion', { batch: [
-    { id: '1', type: 'generation-update', body: { id: 'g1', traceId: 't1', output: 'out', endTime: '2026-12-18T03:15:24.000Z', usageDetails: { input: 3, output: 2 }, costDetails: { total: 0.25 } } },
-    { id: '2', type: 'generation-create', body: { id: 'g1', traceId: 't1', name: 'ask', startTime: '2026-12-18T03:15:23.000Z', input: { a: 1 }, model: 'm' } },
+    { id: '1', type: 'generation-update', body: { id: 'g1', traceId: 't1', output: 'out', endTime: new Date(began + 1000), usageDetails: { input: 3, output: 2 }, costDetails: { total: 0.25 } } },
+    { id: '2', type: 'generation-create', body: { id: 'g1', traceId: 't1', name: 'ask', startTime: new Date(began), input: { a: 1 }, model: 'm' } },
     { id: '3', type: 'trace-create', body: { id: 't1', name: '<script>', userId: 'ann', tags: ['b'] } },
     { id: '4', type: 'nonsense', body: { id: 'x' } }] });
   assert.equal(a.status, 207);

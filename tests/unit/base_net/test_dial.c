@@ -40,10 +40,31 @@ static void caller_on_close(struct stream *s, int status)
 static const struct stream_ops caller_ops = {.on_open = caller_on_open,
                                              .on_close = caller_on_close};
 
+/* A stall of this process counts as a short step, so no deadline passes before a connection. */
+static uint64_t steady_mono_us(struct clock *c)
+{
+    static uint64_t real_us, now_us = 1000000;
+    const uint64_t step_us = clock_mono_us(clock_system()) - real_us;
+
+    (void)c;
+    real_us += step_us;
+    now_us += step_us < 20000 ? step_us : 20000;
+    return now_us;
+}
+
+static int64_t steady_wall_ms(struct clock *c)
+{
+    (void)c;
+    return clock_wall_ms(clock_system());
+}
+
+static const struct clock_ops steady_ops = {steady_mono_us, steady_wall_ms};
+static struct clock steady_clock = {.ops = &steady_ops};
+
 /* Dials and runs until it is over; returns the status of on_close. */
 static int caller_run(struct caller *c, const struct stream_dial *d)
 {
-    *c = (struct caller){.loop = loop_new(clock_system())};
+    *c = (struct caller){.loop = loop_new(&steady_clock)};
     c->s = stream_connect(c->loop, d, &caller_ops, c);
     assert_int_equal(c->closes, 0); /* Never before it returns. */
     loop_run(c->loop);

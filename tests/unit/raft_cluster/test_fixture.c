@@ -123,8 +123,8 @@ static void one_of_each_version_opens_and_means_the_same(void **state)
         char data[SCRATCH_PATH_BYTES], command[2 * SCRATCH_PATH_BYTES];
         struct meaning is, was;
         fixture_line(text, version, sizeof version, &was);
-        (void)snprintf(command, sizeof command, "tar -xzf " FIXTURES_DIR "/data-%s.tar.gz -C '%s'",
-                       version, dir);
+        (void)snprintf(command, sizeof command, "tar -xzf '%s/data-%s.tar.gz' -C '%s'",
+                       FIXTURES_DIR, version, dir);
         assert_int_equal(system(command), 0);
         (void)snprintf(data, sizeof data, "%s/data-%s", dir, version);
         is = fixture_open(data);

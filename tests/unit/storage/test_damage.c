@@ -151,7 +151,7 @@ static bool damage(const char *name, unsigned how)
         done = unlink(path) == 0;
     } else if (stat(old, &was) == 0) {
         char cmd[2300];
-        (void)snprintf(cmd, sizeof cmd, "cp %s %s", old, path);
+        (void)snprintf(cmd, sizeof cmd, "cp '%s' '%s'", old, path);
         done = system(cmd) == 0;
     }
     (void)close(fd);
@@ -238,7 +238,7 @@ static void a_torn_end_beyond_what_was_acknowledged_is_no_damage(void **state)
 
     (void)state;
     folder_copy(t.crash, t.f.dir);
-    (void)snprintf(cmd, sizeof cmd, "cd %s && printf 'abcdefghijkl' >> $(ls *.log | tail -1)",
+    (void)snprintf(cmd, sizeof cmd, "cd '%s' && printf 'abcdefghijkl' >> $(ls *.log | tail -1)",
                    t.f.dir);
     assert_int_equal(system(cmd), 0);
     assert_int_equal(folder_open(&t.f, &err), 0);
