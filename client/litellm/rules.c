@@ -128,6 +128,9 @@ static void rules_retries(struct litellm *l, struct slice name, size_t needed)
         jsonw_key(&l->out, "retries");
         jsonw_obj(&l->out);
         jsonw_ku64(&l->out, "max", needed > n ? needed : n);
+        if (set) {
+            jsonw_ku64(&l->out, "last_target", n);
+        }
         jsonw_obj_end(&l->out);
     }
 }

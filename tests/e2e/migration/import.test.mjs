@@ -138,8 +138,8 @@ test('fallbacks, defaults, prices and guardrails are imported', (t) => {
   const { spec, err } = runImport(t, JSON.stringify(broad));
   assert.match(spec('route', 'openai/big'), /^targets: - provider: openai model: big - provider: openai-2 model: big fallbacks: - provider: openai model: small retries: max: 2 /);
   assert.doesNotMatch(spec('route', 'spare'), /fallbacks/);
-  assert.match(spec('route', 'draw'), /fallbacks: - provider: groq model: other retries: max: 1 /);
-  assert.match(spec('route', 'thorough'), /model: small - provider: openai model: long retries: max: 9 timeouts: first_byte: 45s .* default: top_k: 7 reasoning_effort: high max_tokens: 8000 drop: - seed$/);
+  assert.match(spec('route', 'draw'), /fallbacks: - provider: groq model: other retries: max: 1 last_target: 0 /);
+  assert.match(spec('route', 'thorough'), /model: small - provider: openai model: long retries: max: 9 last_target: 9 timeouts: first_byte: 45s .* default: top_k: 7 reasoning_effort: high max_tokens: 8000 drop: - seed$/);
   assert.match(spec('route', 'mixed'), /filtered: next .* default: seed: 1$/);
   assert.doesNotMatch(spec('route', 'thorough'), /filtered/);
   assert.match(spec('model', 'openai/long'), /long_context: above_tokens: 200000 input_usd_per_mtok: 3 output_usd_per_mtok: 2 /);
