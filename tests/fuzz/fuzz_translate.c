@@ -303,7 +303,7 @@ static void fuzz_error(struct arena *a, struct slice body)
     (void)error_feature_of(&report, body_of_text(body), body.n % 2 == 0);
     (void)error_limit_read(&report, 1 + (int64_t)body.n * 31, body.n % 4);
     (void)error_is_about_reasoning(body);
-    (void)error_classify("bedrock", 400, body);
+    error_read_status("bedrock", body.n % 3 == 0 ? 503 : 400, body, &report);
     (void)error_matches(body, slice_of(body.p, body.n / 2));
     (void)finish_is_filtered_in(body);
     for (enum dialect d = 0; d < DIALECT_BEDROCK; d++) {

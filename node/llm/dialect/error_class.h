@@ -40,10 +40,6 @@ struct error_class error_classify(const char *vendor, int status, struct slice b
 /* Whether @body has a text of @kind, for an error without a status. */
 bool error_says(struct slice body, enum error_kind kind);
 enum error_suspicion error_suspicion_of(struct slice body);
-static inline bool error_is_policy(struct slice body)
-{
-    return error_suspicion_of(body) >= ERROR_SUSPICION_POLICY;
-}
 /* The provider cannot verify the signed or encrypted reasoning of an earlier turn. */
 bool error_is_about_reasoning(struct slice body);
 /* Whether a part of @body matches @pattern. Case is ignored, and * stands for any text. */

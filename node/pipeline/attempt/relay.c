@@ -379,8 +379,7 @@ struct response_error *attempt_stop_error(struct attempt *a, int http, const cha
 /* Tells the client, if there still is one. */
 static enum attempt_end attempt_report_stop(struct attempt *a, const struct response_error *e)
 {
-    if (!a->stream || !attempt_stream_has_failed(a) ||
-        error_is_policy(chat_answer_error(a->relay.parser))) {
+    if (!a->stream || !attempt_stream_has_failed(a) || attempt_was_refused(a)) {
         attempt_health_success(a);
     } else if (!a->upstream.failed) {
         attempt_health_failure(a);

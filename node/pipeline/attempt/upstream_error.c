@@ -168,7 +168,7 @@ void attempt_keep_block_page(struct attempt *a, struct slice page)
 {
     if (a->sm.state == ATTEMPT_PEEKING &&
         slice_starts(headers_get(&a->upstream.headers, "content-type"), SLICE("text/html")) &&
-        error_is_policy(page)) {
+        error_suspicion_of(page) >= ERROR_SUSPICION_POLICY) {
         a->relay.error_event = SLICE("{\"message\":\"A proxy's policy blocked the request.\"}");
     }
 }
