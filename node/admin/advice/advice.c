@@ -315,6 +315,7 @@ static void advice_route(struct advice *a, struct slice route)
     }
     advice_asks(a, who, s.route.cache.embeddings);
     advice_asks(a, who, s.route.cache.verify);
+    advice_honors(a, who, &s.route);
     if (s.route.strategy == SPEC_ROUTE_QUALITY) {
         advice_quality(a, who, &s.route.quality);
     }

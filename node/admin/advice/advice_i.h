@@ -5,6 +5,7 @@
 #include "base/spec/spec.h"
 #include "base/strmap.h"
 #include "node/admin/advice/advice.h"
+#include "node/gov/view/view.h"
 
 struct advice {
     const struct fsm *f;
@@ -29,7 +30,11 @@ void advice_alerts(struct advice *a, const struct advice_change *c);
 /* advice_brake.c */
 void advice_steps(struct advice *a, struct slice name, const char *cure);
 void advice_steps_taken(struct advice *a, const struct advice_change *c);
+/* advice_honors.c */
+void advice_honors(struct advice *a, const char *who, const struct spec_route *r);
 /* advice_target.c */
+/* Returns false for the simulator, and for a provider that does not exist. */
+bool advice_read_provider(struct advice *a, struct slice name, struct view_provider *ret);
 void advice_target(struct advice *a, const char *who, struct slice name);
 void advice_own_model(struct advice *a, struct slice name);
 void advice_provider(struct advice *a, struct slice provider);

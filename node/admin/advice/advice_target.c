@@ -204,20 +204,28 @@ static struct slice advice_vendor(const struct spec_provider *p, const struct ur
 }
 
 /* @name: provider/model. */
-void advice_target(struct advice *a, const char *who, struct slice name)
+bool advice_read_provider(struct advice *a, struct slice name, struct view_provider *ret)
 {
-    struct slice provider = slice_of(name.p, slice_find(name, '/'));
-    struct view_provider p = {.name = provider};
     struct errmsg ignored;
     struct spec s;
 
-    if (!advice_read(a, KIND_PROVIDER, provider, &s) || s.provider.dialect == SPEC_DIALECT_SIM ||
-        url_parse(s.provider.base_url, &p.url, &ignored) != 0) {
-        return; /* sim, which is built in. */
+    *ret = (struct view_provider){.name = name};
+    if (!advice_read(a, KIND_PROVIDER, name, &s) || s.provider.dialect == SPEC_DIALECT_SIM ||
+        url_parse(s.provider.base_url, &ret->url, &ignored) != 0) {
+        return false;
     }
-    p.spec = s.provider;
-    view_vendor(&p);
-    if (advice_can_ask(a, who, provider, &p.spec, p.vendor) && !spec_is_pattern(name)) {
+    ret->spec = s.provider;
+    view_vendor(ret);
+    return true;
+}
+
+void advice_target(struct advice *a, const char *who, struct slice name)
+{
+    struct slice provider = slice_of(name.p, slice_find(name, '/'));
+    struct view_provider p;
+
+    if (advice_read_provider(a, provider, &p) &&
+        advice_can_ask(a, who, provider, &p.spec, p.vendor) && !spec_is_pattern(name)) {
         advice_model(a, who, name, advice_vendor(&p.spec, &p.url), &p);
     }
 }

@@ -45,6 +45,9 @@ static bool restriction_is_in(const struct restriction *r, const struct chat_sca
         (r->api == RESTRICTION_GEMINI && (s == NULL || s->dialect != DIALECT_GEMINI))) {
         return false;
     }
+    if (r->scope == RESTRICTION_FALLBACKS) {
+        return body_type(body_get(member, r->key)) == BODY_FALSE;
+    }
     if (r->key[0] == 0) {
         return restriction_is_on(&off, member);
     }
@@ -88,6 +91,26 @@ bool restriction_is_known_at(const struct restriction *r, const char *vendor, en
     }
     while (rest.n > 0) {
         if (slice_eq(split_next(&rest, ' '), slice_str(vendor))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool restriction_may_be_proxy(const char *vendor)
+{
+    static const struct slice gateways[] = {SLICE_INIT("cloudflare"), SLICE_INIT("helicone"),
+                                            SLICE_INIT("requesty")};
+
+    return vendor == NULL || slice_is_among(slice_str(vendor), gateways, ARRAY_LEN(gateways));
+}
+
+bool restriction_any_is_known_at(const char *vendor, enum dialect d)
+{
+    for (size_t i = 0; i < ARRAY_LEN(restriction_rows); i++) {
+        const struct restriction *r = &restriction_rows[i];
+        if (restriction_is_known_at(r, vendor, d) && (!r->is_mcp_tool || d == DIALECT_RESPONSES) &&
+            (r->api != RESTRICTION_GEMINI || d == DIALECT_GEMINI)) {
             return true;
         }
     }

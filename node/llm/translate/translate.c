@@ -192,6 +192,7 @@ int translate_read(struct conv *c, enum dialect from, yyjson_doc *doc,
 {
     int rv;
 
+    c->is_regional = to->is_regional && c->origin == NULL;
     c->lenient = to->lenient && c->origin == NULL; /* A repair carries what the reader refuses. */
     c->stores = to->stores;
     c->previous_response = to->previous_response;

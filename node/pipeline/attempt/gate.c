@@ -2,8 +2,10 @@
 
 #include <stdio.h>
 
+#include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/call/restricted.h"
 #include "node/pipeline/request/key_cure.h"
+#include "node/policy/prompts/transform.h"
 #include "node/pricing/tariff.h"
 
 bool attempt_gate_other_models(struct attempt *a, chat_other_model_cb cb, void *arg)
@@ -109,6 +111,17 @@ static enum step_result attempt_gate(struct attempt *a)
 
 const struct attempt_step attempt_gate_step = {"gate", .run = attempt_gate};
 
+static enum step_result gate_drop_region(struct attempt *a)
+{
+    struct spec_member geo = {.name = SLICE("inference_geo")};
+    struct body_edit e;
+    const struct slice settings = body_edit_begin(&e, attempt_body(a), BODY_SETTINGS);
+
+    transform_body(&(struct spec_transform){.drop = {&geo, 1}}, a->dialect, true, settings, &e.out);
+    attempt_report_fitted(a, geo.name.p);
+    return attempt_edit_end(a, &e, true);
+}
+
 static enum step_result gate_check_body(struct attempt *a)
 {
     struct call *call = a->call;
@@ -120,7 +133,9 @@ static enum step_result gate_check_body(struct attempt *a)
     unmet = restricted_unmet(call, &a->candidate,
                              restriction_find(a->translation.scan, a->translation.body));
     if (unmet == NULL) {
-        return STEP_NEXT;
+        return a->dialect == DIALECT_ANTHROPIC && restricted_is_met_by_region(call, &a->candidate)
+                   ? attempt_borrow(a, gate_drop_region, NULL)
+                   : STEP_NEXT;
     }
     attempt_error(a, 400, "unsupported_parameter", "%s", restricted_message(call, unmet));
     call->last_error.param = unmet->member.p;

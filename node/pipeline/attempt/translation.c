@@ -15,6 +15,7 @@
 #include "node/pipeline/attempt/prompt_cache.h"
 #include "node/pipeline/attempt/repair.h"
 #include "node/pipeline/attempt/target_cure.h"
+#include "node/pipeline/call/restricted.h"
 #include "node/pipeline/call/translation_job.h"
 
 #define BYTES_PER_TOKEN  4
@@ -280,6 +281,7 @@ static enum step_result translate_with(struct attempt *a, struct translate_targe
     to->repairs = a->translation.repair;
     to->was_rejected = a->translation.plan != NULL && a->translation.plan->rules != 0;
     to->lenient = a->candidate.lenient;
+    to->is_regional = restricted_is_met_by_region(a->call, &a->candidate);
     to->stores = a->call->stores_items;
     to->previous_response = a->call->previous_response;
     to->no_user = vendor_refuses(to->vendor, SLICE("user"));

@@ -1,6 +1,9 @@
 #include "node/pipeline/call/restricted.h"
 
 #include "base/check.h"
+#include "node/gov/view/view_compatibility.h"
+
+#define RESTRICTED_LIST_MAX 256 /* A longer list of vendors is taken to name them all. */
 
 static bool restricted_lists(const struct spec_labels *list, const struct restriction *r)
 {
@@ -12,12 +15,55 @@ static bool restricted_is_mcp(const struct restriction *r)
     return slice_eq(r->kind, SLICE("mcp"));
 }
 
-static bool restricted_may_be_proxy(const struct vendor *v)
+static bool restricted_is_listed(const struct call *call, const struct view_provider *p,
+                                 const struct restriction *r)
 {
-    static const struct slice gateways[] = {SLICE_INIT("cloudflare"), SLICE_INIT("helicone"),
-                                            SLICE_INIT("requesty")};
+    const struct body request =
+        chat_body(call_is_passthrough(call) ? NULL : call->scan, &call->req->body.data);
+    const struct body list = body_get(body_get(request, r->member.p), r->key);
+    const struct slice vendor =
+        slice_str(arena_printf(call->req->arena, "\"%s\"", p->vendor->name));
+    struct body_iter it;
+    size_t n = 0;
 
-    return v == NULL || slice_is_among(slice_str(v->name), gateways, ARRAY_LEN(gateways));
+    for (body_iter_init(&it, list); body_type(list) == BODY_ARRAY && body_next(&it);) {
+        if (++n > RESTRICTED_LIST_MAX ||
+            (body_size(it.value) == vendor.n &&
+             slice_ieq(body_text(it.value, BODY_WHOLE, call->req->arena), vendor))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool restricted_concerns(const struct call *call, const struct candidate *c,
+                                const struct restriction *r)
+{
+    if (r->scope == RESTRICTION_ALL) {
+        return true;
+    }
+    if (!view_is_corrected(call->req->view, CORRECTION_RESTRICTED_PROVIDERS)) {
+        return false;
+    }
+    if (r->scope == RESTRICTION_FALLBACKS) {
+        return c->group > 0;
+    }
+    return c->provider->vendor != NULL && restricted_is_listed(call, c->provider, r);
+}
+
+bool restricted_is_met_by_region(const struct call *call, const struct candidate *c)
+{
+    const struct view_provider *p = c->provider;
+
+    for (uint32_t set = call->restrictions; set != 0; set &= set - 1) {
+        if (restriction_first(set)->is_region) {
+            return call->req->dialect == DIALECT_ANTHROPIC &&
+                   restricted_lists(&p->spec.honors, restriction_first(set)) &&
+                   (c->dialect == DIALECT_BEDROCK || p->form == VIEW_FORM_VERTEX ||
+                    p->form == VIEW_FORM_INVOKE);
+        }
+    }
+    return false;
 }
 
 static bool restricted_is_met(const struct call *call, const struct candidate *c,
@@ -25,6 +71,10 @@ static bool restricted_is_met(const struct call *call, const struct candidate *c
 {
     const struct view_provider *p = c->provider;
 
+    if (!restricted_concerns(call, c, r) ||
+        (r->is_region && restricted_is_met_by_region(call, c))) {
+        return true;
+    }
     if (r->is_label &&
         (restricted_lists(&p->spec.labels, r) || restricted_lists(&c->target->spec->labels, r))) {
         return true;
@@ -33,7 +83,8 @@ static bool restricted_is_met(const struct call *call, const struct candidate *c
         return restricted_is_mcp(r) && c->lenient;
     }
     /* Many vendors have adopted the tool, and the others reject a type that they do not know. */
-    if (p == call->trusted && (r->is_mcp_tool || restricted_may_be_proxy(p->vendor))) {
+    if (p == call->trusted &&
+        (r->is_mcp_tool || restriction_may_be_proxy(p->vendor != NULL ? p->vendor->name : NULL))) {
         return true;
     }
     return restricted_lists(&p->spec.honors, r) ||
@@ -61,27 +112,41 @@ static const struct restriction *restricted_predict(const struct call *call,
     return restricted_unmet(call, c, is_native ? call->restrictions : 0);
 }
 
-/* If no target is known to honor the restrictions, returns the provider that the route lists first.
- * The choice depends on neither balancing nor health, so the request never moves. */
+/* The later targets of a route by priority are fallbacks in all but name. */
+static bool restricted_is_fallback(const struct route_plan *p, const struct candidate *first,
+                                   const struct candidate *c)
+{
+    const struct view_route *common = c->route == first->route ? c->route : p->route;
+
+    return c->group > 0 || (c != first && common->spec.strategy == SPEC_ROUTE_PRIORITY);
+}
+
+/* If only fallbacks are known to honor the restrictions, or no target is, returns the provider that
+ * the route lists first. The choice depends on neither balancing nor health. */
 static const struct view_provider *restricted_choose_trusted(const struct call *call)
 {
+    const bool ignores_fallbacks =
+        view_is_corrected(call->req->view, CORRECTION_RESTRICTED_FIRST_TARGET);
     const struct route_plan *p = &call->plan;
     const struct candidate *first = NULL;
 
     for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        if (c->route == NULL) {
-            continue;
-        }
-        if (restricted_predict(call, c) == NULL &&
-            restricted_unmet(call, c, call->restrictions) == NULL) {
-            return NULL;
-        }
-        if (c->group == 0 && c->named.n > 0 &&
+        if (c->route != NULL && c->group == 0 && c->named.n > 0 &&
             (first == NULL || (c->route == first->route && c->target < first->target))) {
             first = c;
         }
     }
-    return first != NULL ? first->provider : NULL;
+    if (first == NULL) {
+        return NULL;
+    }
+    for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+        if (c->route != NULL && !(ignores_fallbacks && restricted_is_fallback(p, first, c)) &&
+            restricted_predict(call, c) == NULL &&
+            restricted_unmet(call, c, call->restrictions) == NULL) {
+            return NULL;
+        }
+    }
+    return first->provider;
 }
 
 static const char *restricted_name(const struct call *call, const struct restriction *r)
@@ -102,6 +167,7 @@ const struct restriction *restricted_prune(struct call *call, struct route_notes
     struct req *r = call->req;
     size_t n = 0;
 
+    call->trusted = NULL; /* A call can be routed again. */
     call->restrictions =
         restriction_find(call_is_passthrough(call) ? NULL : call->scan, &r->body.data);
     if (call->restrictions == 0) {

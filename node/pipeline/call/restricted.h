@@ -13,6 +13,9 @@ const struct restriction *restricted_prune(struct call *call, struct route_notes
 /* Returns a restriction that would be broken if @c got a body that has only @sent, or NULL. */
 const struct restriction *restricted_unmet(const struct call *call, const struct candidate *c,
                                            uint32_t sent);
+/* Whether @c is a cloud platform that honors the request's `inference_geo` by its own region, and
+ * would reject the field. */
+bool restricted_is_met_by_region(const struct call *call, const struct candidate *c);
 /* Returns the message for a request that cannot be served because of @r. */
 const char *restricted_message(const struct call *call, const struct restriction *r);
 

@@ -82,5 +82,46 @@ test('restrictions travel with the request', async (t) => {
     assert.equal(await ask({ inference_geo: 'us' }), '503 0');
   });
 
+  await t.test("OpenRouter's exclusions hold for the route's own targets", async () => {
+    const ask = await route([[down, 'chat', router]], [[ok, 'chat', deepseek], [ok, 'chat']]);
+    assert.equal(await ask({ provider: { ignore: ['DeepSeek'] } }), '200 0 2');
+    assert.equal(await ask({ provider: { ignore: ['deepinfra'], allow_fallbacks: true } }), '200 0 1');
+    assert.equal(await ask({ provider: { allow_fallbacks: false } }), '503 0');
+  });
+
+  await t.test('a cloud platform that declares its residency gets the request without the field', async () => {
+    for (const spec of [{ behaves_as: 'vertex' }, { behaves_as: 'bedrock' }, { dialect: 'bedrock' }]) {
+      assert.equal(await (await route([[down, 'messages', { behaves_as: 'anthropic' }]], [[down, 'messages', spec]]))({ inference_geo: 'us' }), '503 0');
+      const ask = await route([[down, 'messages', { ...spec, honors: ['residency'] }]]);
+      for (const text of ['hi', 'long '.repeat(100000)]) {
+        assert.equal(await ask({ inference_geo: 'us' }, 'messages', { text }), '503 0', JSON.stringify(spec));
+        assert.ok(!w.received.at(-1).raw.includes('inference_geo'));
+      }
+    }
+  });
+
+  await t.test('a fallback takes nothing from a proxy, once the compatibility level allows that', async () => {
+    for (const level of [0, 1]) {
+      await w.cluster.admin('PUT', 'settings/compatibility', { level });
+      for (const [api, vendor, , body] of RESTRICTIONS) {
+        const proxy = [ok, api], direct = [ok, api, { behaves_as: vendor }];
+        for (const ask of [await route([proxy], [direct]), await route([proxy, direct], [], { strategy: 'priority' })]) {
+          assert.equal(await ask(body), level ? '200 0' : '200 1', JSON.stringify(body));
+        }
+      }
+    }
+    assert.equal(await (await route([[down, 'chat']], [[ok, 'chat'], [ok, 'chat', router]]))(ZDR), '200 0 2');
+    assert.equal(await (await route([[ok, 'chat', deepseek]], [[ok, 'chat', router]]))(ZDR), '200 1');
+  });
+
+  await t.test('apply warns of a proxy that declares less than its fallback', async () => {
+    const spec = { targets: [{ provider: 'guard', model: 'm' }], fallbacks: [{ provider: 'vendor', model: 'm' }] };
+    for (const [api, vendor, more, warns] of [['messages', 'anthropic', {}, true], ['messages', 'anthropic', { honors: ['residency'] }, false],
+      ['chat', 'openai', { responses: true }, true], ['chat', 'openai', {}, false]]) {
+      const { warnings } = await w.cluster.apply(w.provider('guard', ok, api, more), w.provider('vendor', ok, api, { behaves_as: vendor }), { kind: 'route', name: `r${routes++}`, spec });
+      assert.equal(warnings.some((text) => text.includes('`honors`')), warns, warnings.join());
+    }
+  });
+
   await t.test('an unknown kind is refused', () => assert.rejects(route([[ok, 'chat', { honors: ['zrd'] }]]), /honors.*zdr/));
 });

@@ -199,7 +199,10 @@ static void anthropic_read_billing(struct conv *c, yyjson_val *request)
     } else {
         billing_read_tier(c, request, "service_tier");
     }
-    (void)take_word(c, request, "inference_geo", "global");
+    if (!take_word(c, request, "inference_geo", "global") && c->is_regional &&
+        take_str(c, request, "inference_geo").n > 0) {
+        conv_ignore(c, "inference_geo");
+    }
 }
 
 static int anthropic_read_request(struct conv *c, yyjson_val *request)

@@ -225,7 +225,8 @@ struct conv {
     bool snake_case;       /* A camelCase member may also be spelled in snake_case. */
 
     /* These fields report what could not be translated. */
-    bool lenient; /* The route has `unsupported: drop`, so unsupported fields are dropped. */
+    bool is_regional; /* See struct translate_target. */
+    bool lenient;     /* The route has `unsupported: drop`, so unsupported fields are dropped. */
     char ignored[CONV_IGNORED_BYTES]; /* The dropped fields, such as "seed, logit_bias". */
     struct errmsg error;              /* A complete sentence, or empty if there is no error. */
     const char *param;                /* The field that caused the error, or NULL. */

@@ -51,12 +51,13 @@ struct translate_target {
     const struct model_profile *profile;
     /* The most output tokens that the key and the model allow, or at most 0 if that is unknown. */
     int64_t max_output;
-    bool stream;  /* The client asked for a stream in its URL path. */
-    bool lenient; /* Drop unsupported fields instead of rejecting the request. */
-    bool counts;  /* The request counts prompt tokens instead of generating. */
-    bool limited; /* A budget or the key adds an output limit to a request that has none. */
-    bool vertex;  /* Gemini is served by Vertex AI, whose methods and bodies differ a little. */
-    bool no_user; /* The vendor rejects the end user's ID. */
+    bool stream;      /* The client asked for a stream in its URL path. */
+    bool is_regional; /* Its own region meets the request's `inference_geo`. */
+    bool lenient;     /* Drop unsupported fields instead of rejecting the request. */
+    bool counts;      /* The request counts prompt tokens instead of generating. */
+    bool limited;     /* A budget or the key adds an output limit to a request that has none. */
+    bool vertex;      /* Gemini is served by Vertex AI, whose methods and bodies differ a little. */
+    bool no_user;     /* The vendor rejects the end user's ID. */
     /* The response will not be translated back, so tools cannot be renamed or output wrapped. */
     bool one_way;
     bool was_rejected; /* The provider has rejected the request that is repaired. */
