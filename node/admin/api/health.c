@@ -33,6 +33,9 @@ static const char *health_word(const struct fsm *f, struct slice region,
     if (atomic_load(&r->cool_until_us) > now_us) {
         return "paused";
     }
+    if (silence_is_confirmed(&r->silence)) {
+        return "silent";
+    }
     if (atomic_load(&r->down)) {
         return "down";
     }
@@ -40,6 +43,15 @@ static const char *health_word(const struct fsm *f, struct slice region,
         return health_state(b);
     }
     return atomic_load(&r->ill_until_us) != 0 ? "failing here" : "ok";
+}
+
+/* Without a leader, only this node's attempts are known. */
+static uint32_t health_waiting(const struct health_record *r, uint64_t now_us)
+{
+    const uint32_t own = atomic_load(&r->silence.waiting),
+                   all = atomic_load(&r->silence.all_waiting);
+
+    return all > own && now_us < atomic_load(&r->all_us) + HEALTH_CHECK_US ? all : own;
 }
 
 /* For tables: the names of the regions that keep away. */
@@ -183,6 +195,7 @@ static void health_run(struct call *c)
         jsonw_kbool(&w, "retired", health_is_retired(c, name));
         jsonw_ku64(&w, "good", sums.good);
         jsonw_ku64(&w, "bad", sums.bad);
+        jsonw_ku64(&w, "waiting", health_waiting(r, now_us));
         jsonw_ku64(&w, "pause_ms", cool_us > now_us ? (cool_us - now_us) / 1000 : 0);
         jsonw_kbool(&w, "failing_here", atomic_load(&r->ill_until_us) != 0);
         jsonw_kbool(&w, "checked_here", atomic_load(&r->check.ours_us) > now_us);

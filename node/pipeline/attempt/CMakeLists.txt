@@ -23,7 +23,8 @@ q_library(node_attempt
     fixed_charge.c
     gate.c
     hide_cost_text.c
-    margin.c
+    late_outcome.c
+          margin.c
     issuer.c
     memory.c
     off_peak.c
@@ -43,7 +44,8 @@ q_library(node_attempt
     reservation.c response_id.c
     retry.c
     settle.c
-    sizing.c
+    silence_probe.c
+          sizing.c
     sizing_prompt.c
     target_cure.c
     translation.c
@@ -52,7 +54,8 @@ q_library(node_attempt
     upstream_error.c
     upstream_health.c
     upstream_platform.c
-    upstream_wait.c
+    upstream_progress.c
+          upstream_wait.c
     worst.c
   LINKS base base_spec base_net base_http node_http_server node_http_client node_admission node_bound node_dialect node_fields node_translate node_provider
         node_credentials node_gov node_guardrails node_pricing node_prompts node_routing node_recent node_request node_call)

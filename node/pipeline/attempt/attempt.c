@@ -10,6 +10,7 @@
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/failover.h"
+#include "node/pipeline/attempt/late_outcome.h"
 #include "node/pipeline/attempt/part_facts.h"
 #include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/attempt/repair.h"
@@ -71,12 +72,15 @@ void attempt_upstream_error(struct attempt *a, int http, const char *code, const
     char text[512];
     va_list ap;
 
-    if (a->req == NULL) {
-        return;
-    }
     va_start(ap, fmt);
     (void)vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
+    if (a->upstream.late != NULL) {
+        late_outcome_set_error(a, code, text);
+    }
+    if (a->req == NULL) {
+        return;
+    }
     attempt_error_set(a, http, code,
                       arena_printf(a->req->arena, "The provider %.*s failed: %s.",
                                    SLICE_FMT(a->candidate.provider->name), text),
@@ -161,6 +165,8 @@ static void attempt_free(struct attempt *a)
     if (a->req != NULL) {
         attempt_record_call(a);
         attempt_count_time(a);
+    } else if (a->upstream.late != NULL) {
+        late_outcome_end(a);
     }
     if (a->upstream.sim_alive != NULL) {
         *a->upstream.sim_alive = false;
@@ -411,7 +417,7 @@ void attempt_detach(struct attempt *a)
         attempt_read_error_event(a);
         attempt_record_stream_error(a);
     }
-    attempt_record_call(a);
+    late_outcome_begin(a);
     attempt_fees_late(a);
     /* Many clients disconnect after the final event, and need no estimate. */
     if (a->reservation.open != NULL && !attempt_is_free(a) && !attempt_has_result(a)) {

@@ -151,15 +151,23 @@ static void credential_cancel(struct attempt *a)
 const struct attempt_step attempt_credential_step = {"credential", .run = credential_choose,
                                                      .cancel = credential_cancel};
 
-bool attempt_credential_load(struct attempt *a)
+bool attempt_credential_grant(struct attempt *a)
 {
-    char why[CREDENTIAL_ERROR_BYTES];
-
     if (credential_get(a->credential.current, loop_wall_ms(a->worker->loop), &a->arena,
                        &a->credential.grant)) {
         a->credential.secret = a->credential.current->kind == CREDENTIAL_AWS
                                    ? a->credential.grant.aws.session
                                    : a->credential.grant.token;
+        return true;
+    }
+    return false;
+}
+
+bool attempt_credential_load(struct attempt *a)
+{
+    char why[CREDENTIAL_ERROR_BYTES];
+
+    if (attempt_credential_grant(a)) {
         return true;
     }
     credential_get_error(a->credential.current, why);

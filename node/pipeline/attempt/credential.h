@@ -33,7 +33,9 @@ struct attempt_secret {
 /* Chooses a credential, and waits if its first token is still being fetched. */
 extern const struct attempt_step attempt_credential_step;
 
-/* Obtains the grant for the chosen credential. Returns false after attempt_upstream_error(). */
+/* Obtains the grant for the chosen credential. Returns false if it has none yet. */
+bool attempt_credential_grant(struct attempt *a);
+/* The same, but returns false after attempt_upstream_error(). */
 bool attempt_credential_load(struct attempt *a);
 /* Updates the state of the credentials from the head of a response. */
 void attempt_credential_on_head(struct attempt *a);

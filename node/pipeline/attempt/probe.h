@@ -48,6 +48,9 @@ bool probe_has_greeting(const struct attempt *a);
 bool probe_is_possible(const struct attempt *a);
 /* Whether a probe is evidence only if it is rejected in the words of the attempt's error. */
 bool probe_needs_same_words(const struct attempt *a);
+int64_t probe_least_output(enum dialect d);
+/* Whether a probe that is in flight has streamed some content. */
+bool probe_request_has_content(struct attempt *a);
 /* Sends a->upstream.probe. */
 void probe_request_send(struct attempt *a);
 /* Reads and frees the response, also after a cancellation. Sets a->upstream.probe_bill unless the

@@ -164,9 +164,14 @@ static void probe_fetch_empty(struct attempt *a, struct fetch_request *q, struct
     probe_fetch(a, q, h);
 }
 
+int64_t probe_least_output(enum dialect d)
+{
+    return d == DIALECT_RESPONSES ? PROBE_RESPONSES_TOKENS : 1;
+}
+
 static int64_t probe_output_limit(const struct attempt *a)
 {
-    const int64_t least = a->dialect == DIALECT_RESPONSES ? PROBE_RESPONSES_TOKENS : 1;
+    const int64_t least = probe_least_output(a->dialect);
 
     if (a->api->output != CALL_OUTPUT_TEXT) {
         return 0;
@@ -261,7 +266,7 @@ static struct slice probe_parse(struct attempt *a, struct slice text, struct cha
         (void)chat_answer_end(parser, &out);
     }
     *usage = *chat_answer_usage(parser);
-    a->upstream.probe->has_content = chat_answer_content_sent(parser);
+    a->upstream.probe->has_content = a->stream && chat_answer_content_sent(parser);
     if (chat_answer_is_empty(parser)) {
         error = arena_slice(&a->arena, chat_answer_error(parser));
     }
@@ -270,6 +275,17 @@ static struct slice probe_parse(struct attempt *a, struct slice text, struct cha
     chat_answer_free(parser);
     block_unref(block);
     return slice_eq(error, SLICE(ERROR_IN_EVENT)) ? attempt_find_error_event(text) : error;
+}
+
+bool probe_request_has_content(struct attempt *a)
+{
+    const struct probe_request *p = a->upstream.probe;
+    struct chat_usage unused;
+
+    if (p->fetch.status < 300 && p->response.n > 0) {
+        (void)probe_parse(a, probe_unpack(a, buf_slice(&p->response)), &unused);
+    }
+    return p->has_content;
 }
 
 static bool probe_target_has_served(struct attempt *a)

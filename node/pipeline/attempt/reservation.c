@@ -156,9 +156,10 @@ static void attempt_reserved(void *owner, struct reservation *res, const struct 
     attempt_resume(a, res != NULL ? attempt_limits_renew(a) : sizing_after_refusal(a, why));
 }
 
-static enum step_result attempt_reserve(struct attempt *a)
+struct gov_reserve attempt_reserve_request(const struct attempt *a)
 {
-    struct req *r = a->req;
+    const struct admission_allowance *allowance = a->admission.allowance;
+    const struct req *r = a->req;
     struct gov_reserve q = {.view = a->view,
                             .key = r->caller.key,
                             .provider = a->candidate.provider->name,
@@ -169,9 +170,19 @@ static enum step_result attempt_reserve(struct attempt *a)
                             .is_rated = r->caller.attribution.card != NULL,
                             .park_ms = PARK_MS,
                             .timeout_ms = r->timeout_ms,
-                            .cb = attempt_reserved,
-                            .owner = a};
-    const struct admission_allowance *allowance;
+                            .path = r->budgets,
+                            .bound = a->admission.bound};
+
+    if (allowance != NULL && allowance->others < allowance->kind) {
+        q.surplus = &allowance->surplus;
+        q.surplus_below = allowance->kind;
+    }
+    return q;
+}
+
+static enum step_result attempt_reserve(struct attempt *a)
+{
+    struct gov_reserve q;
     enum step_result next;
 
     attempt_meter_begin(a);
@@ -179,13 +190,9 @@ static enum step_result attempt_reserve(struct attempt *a)
     if (next != STEP_NEXT) {
         return next;
     }
-    allowance = a->admission.allowance;
-    q.path = r->budgets;
-    q.bound = a->admission.bound;
-    if (allowance != NULL && allowance->others < allowance->kind) {
-        q.surplus = &allowance->surplus;
-        q.surplus_below = allowance->kind;
-    }
+    q = attempt_reserve_request(a);
+    q.cb = attempt_reserved;
+    q.owner = a;
     a->reservation.open = gov_reserve(a->worker->gov, &q, &a->reservation.pending);
     if (a->reservation.open == NULL) {
         return STEP_WAIT;

@@ -74,6 +74,8 @@ void attempt_margin_learn(struct attempt *a, const struct bound *cost);
 /* Finds the budgets and rate limits for the target, and computes the bound. */
 extern const struct attempt_step attempt_bound_step;
 extern const struct attempt_step attempt_reserve_step;
+/* Returns what asks for the bound in a->admission. The caller adds the callback. */
+struct gov_reserve attempt_reserve_request(const struct attempt *a);
 /* Sets the attempt's error. @reserved is what requests in flight hold of the budget, or -1. */
 void attempt_budget_refused(struct attempt *a, const struct gov_refusal *why, i128 reserved);
 /* Notes what the open reservation holds in the request's record. */

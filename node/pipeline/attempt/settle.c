@@ -148,7 +148,7 @@ static void settle_estimated(struct attempt *a, enum attempt_charge charge, stru
     attempt_limits_end(a, charge, &worst.cost);
 }
 
-/* The request itself was refused, so its probe is all that the provider bills. */
+/* The attempt has sent nothing else that the provider bills. */
 static void settle_probe(struct attempt *a, struct gov_actual *ret)
 {
     struct probe_bill *bill = a->upstream.probe_bill;
@@ -167,8 +167,9 @@ static void settle_probe(struct attempt *a, struct gov_actual *ret)
         ret->is_estimate = true;
         ret->doubt = doubt_beyond(&ret->cost, &worst);
     }
-    ret->error = true;
+    ret->error = ret->error || !a->upstream.is_probe;
     if (gov_is_for_customer(a->reservation.open)) {
+        ret->error = true;
         gov_actual_forgive(ret, 0);
     }
     attempt_limits_end(a, CHARGE_USAGE, &ret->cost);

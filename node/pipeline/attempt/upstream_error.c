@@ -273,7 +273,7 @@ void attempt_record_call(struct attempt *a)
     if (u->status == 0 && !u->sent && !u->failed) {
         return;
     }
-    if (rec->attempts == 1 && u->code == NULL && !u->failed) {
+    if (rec->attempts == 1 && u->code == NULL && !u->failed && u->late == NULL) {
         rec->is_one_call = true;
         return;
     }

@@ -5,6 +5,7 @@
 #include "node/gov/view/view_names.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/rejection.h"
+#include "node/pipeline/attempt/upstream_progress.h"
 
 /* Clients can invent any number of names that match a pattern, a family or a provider's price. */
 static bool attempt_is_configured(const struct attempt *a)
@@ -48,6 +49,7 @@ void attempt_health_success(struct attempt *a)
     if (a->call != NULL && a->call->rejection != NULL) {
         rejection_on_success(a);
     }
+    upstream_progress_on_output(a);
     if (r != NULL) {
         /* A request with only one target gets it whatever its health. */
         if (a->call != NULL && a->call->plan.n > 1) {
@@ -64,7 +66,7 @@ void attempt_health_failure(struct attempt *a)
     struct health_record *r = attempt_health_record(a);
 
     a->upstream.failed = true;
-    if (r != NULL) {
+    if (r != NULL && !upstream_progress_is_stale(a)) {
         if (a->upstream.reported) {
             health_cut(r, a->upstream.streak);
         }
@@ -126,6 +128,7 @@ void attempt_health_begin(struct attempt *a)
     if (r != NULL) {
         atomic_fetch_add_explicit(&r->open, 1, memory_order_relaxed);
     }
+    upstream_progress_begin(a);
 }
 
 void attempt_health_first_token(struct attempt *a)
@@ -163,6 +166,7 @@ void attempt_health_end(struct attempt *a)
 {
     struct candidate *c = &a->candidate;
 
+    upstream_progress_end(a);
     if (a->upstream.in_flight) {
         atomic_fetch_sub_explicit(&c->health->open, 1, memory_order_relaxed);
     }

@@ -12,6 +12,7 @@
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/exported.h"
+#include "node/pipeline/request/held_row.h"
 #include "node/pipeline/request/last_prompt.h"
 #include "node/pipeline/request/miss_watch.h"
 #include "node/pipeline/request/origin.h"
@@ -116,13 +117,6 @@ struct row_job {
     struct miss_watch *watch; /* It gets the row, unless it is NULL. */
 };
 
-static bool row_decode(const struct buf *encoded, struct row *ret)
-{
-    struct slice rows = buf_slice(encoded), bytes;
-
-    return row_next(&rows, &bytes) == 1 && row_read(bytes, ret) == 0;
-}
-
 static void row_job_run(struct pure_job *job)
 {
     struct row_job *j = (struct row_job *)job;
@@ -131,7 +125,7 @@ static void row_job_run(struct pure_job *job)
 
     arena_init(&texts, NULL);
     records_out_init_long(&j->row);
-    if (row_decode(&j->bare, &row)) {
+    if (held_row_decode(&j->bare, &row)) {
         row.input = row_join(&job->body, job->body.n_bytes, &texts);
         row_set_output(&row, &j->output, &j->policy.withhold, &texts);
         row_add(&j->row, &row);
@@ -296,7 +290,11 @@ static void row_write_calls(struct req *r, const struct row *request)
             .total_us = c->end_us - c->start_us,
             .first_byte_us = c->first_byte_us > c->start_us ? c->first_byte_us - c->start_us : 0};
 
-        records_out_add(&r->worker->rows, &row);
+        if (c->held != NULL) {
+            held_row_init(c->held, &row);
+        } else {
+            records_out_add(&r->worker->rows, &row);
+        }
     }
     buf_deinit(&meta);
 }
@@ -635,7 +633,7 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
         return;
     }
     buf_init(&out, 0);
-    if (l->row.n > 0 && row_decode(&l->row, &row)) {
+    if (l->row.n > 0 && held_row_decode(&l->row, &row)) {
         row.usage_facts = req_usage_facts(row.cost_pusd, row.usage_facts, &l->cost);
         row.cost_pusd = (uint64_t)i128_to_i64_sat(row.cost_pusd + l->cost.pusd);
         row.discount_pusd += (uint64_t)i128_to_i64_sat(l->cost.discount_pusd);

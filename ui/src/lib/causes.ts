@@ -8,6 +8,8 @@ const CAUSES = new Map([
   ['concurrency_exceeded', 'Concurrency limit'],
   ['circuit_breaker', 'Circuit breaker open'],
   ['cooldown', 'Cooling down after a rate limit'],
+  ['silence', 'Provider silent'],
+  ['unanswered', 'No response before the client left'],
   ['probe', 'Another target was probed'],
   ['guardrail_blocked', 'Blocked by a guardrail'],
   ['invalid_api_key', 'Invalid API key'],

@@ -11,7 +11,7 @@ import { useSchema } from '../editor/schema';
 import { ProviderActivity } from '../outage/ProviderActivity';
 import { ResourcePage } from '../ResourcePage';
 import { Definition, nameColumn, ResourceTable } from '../ResourceTable';
-import { HealthBadge, HealthCard, openDrill, openTest, setDrill, useHealth, worstState } from './health';
+import { HealthBadge, HealthCard, openDrill, openTest, setDrill, useHealth, WaitingStat, worstState } from './health';
 import { ProviderShares, Share } from './ProviderShares';
 
 interface ProviderSpec {
@@ -161,7 +161,8 @@ export function ProviderDetail({ name }: { name: string }): JSX.Element {
       {(provider) => (
         <>
           <DrillNotice provider={provider} />
-          <ProviderActivity provider={name} period={period} cost={cost} calls={total?.requests} withoutRecords={byTheHour} />
+          <ProviderActivity provider={name} period={period} cost={cost} calls={total?.requests} withoutRecords={byTheHour}
+            waiting={<WaitingStat health={health} provider={name} />} />
           {provider.spec.shares && <ProviderShares provider={name} shares={provider.spec.shares} />}
           <HealthCard health={health} provider={name} />
           <div className="grid top">

@@ -1,7 +1,7 @@
 // The state of providers and their models, and the tools that test it.
 import { useMemo } from 'react';
 import { apiPath, call, Paged, Remote, seesAll, useList } from '../../../api';
-import { Badge, Card, Column, Empty, Loaded, Notice, openDialog, Table, Tone } from '../../../design';
+import { Badge, Card, Column, Empty, Loaded, Notice, openDialog, Stat, Table, Tone } from '../../../design';
 import { count, duration, NONE } from '../../../lib';
 
 export interface Health {
@@ -10,6 +10,7 @@ export interface Health {
   retired?: boolean;
   good: number;
   bad: number;
+  waiting?: number;
   pause_ms: number;
   open_in: { region: string; next_ms: number }[];
 }
@@ -17,6 +18,7 @@ export interface Health {
 const STATES: Record<string, [string, Tone]> = {
   'ok': ['healthy', 'good'],
   'open': ['circuit breaker open', 'bad'],
+  'silent': ['silent', 'bad'],
   'retired': ['retired', 'warn'],
   'probing': ['probing', 'warn'],
   'recovering': ['recovering', 'warn'],
@@ -37,7 +39,8 @@ export const isOfProvider = ({ name }: Health, provider: string): boolean => nam
 export function worstState(all: Health[] | undefined, provider: string): string | undefined {
   const states = all?.filter((health) => isOfProvider(health, provider))
     .map(({ state }) => (state === 'retired' ? 'ok' : state)) ?? [];
-  return states.find((state) => state === 'open') ?? states.find((state) => state !== 'ok') ?? states[0];
+  return states.find((state) => state === 'open' || state === 'silent')
+    ?? states.find((state) => state !== 'ok') ?? states[0];
 }
 
 export function HealthBadge({ state }: { state?: string }): JSX.Element {
@@ -53,6 +56,7 @@ const COLUMNS: Column<Health>[] = [
   { id: 'state', title: 'Status', width: 170, value: (h) => h.state, cell: (h) => <HealthBadge state={h.state} /> },
   { id: 'good', title: 'Successes', numeric: true, value: (h) => h.good, cell: (h) => count(h.good) },
   { id: 'bad', title: 'Failures', numeric: true, value: (h) => h.bad, cell: (h) => count(h.bad) },
+  { id: 'waiting', title: 'Waiting', numeric: true, value: (h) => h.waiting, cell: (h) => count(h.waiting ?? 0) },
   {
     id: 'pause', title: 'Cooldown', numeric: true, value: (h) => h.pause_ms,
     cell: (h) => (h.pause_ms > 0 ? duration(h.pause_ms * 1000) : NONE),
@@ -70,6 +74,18 @@ export function HealthCard({ health, provider }: { health: Remote<Health[]>; pro
           empty={<Empty title="No recent calls">The built-in sim provider is not listed.</Empty>} />
       )}</Loaded>
     </Card>
+  );
+}
+
+// The request log has an attempt only once it has ended, which can take minutes.
+export function WaitingStat({ health, provider }: { health: Remote<Health[]>; provider: string }): JSX.Element | null {
+  const rows = health.data?.filter((row) => isOfProvider(row, provider));
+  if (!rows) return null;
+  const isSilent = rows.some(({ state }) => state === 'silent');
+  return (
+    <Stat label="Waiting attempts" value={count(rows.reduce((sum, { waiting = 0 }) => sum + waiting, 0))}
+      tone={isSilent ? 'bad' : undefined} note={isSilent ? 'A probe got no response either' : 'Right now'}
+      hint="Attempts on all nodes that have had no output for a second. They are logged when they end." />
   );
 }
 

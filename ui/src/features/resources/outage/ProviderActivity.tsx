@@ -10,16 +10,23 @@ import { Diversions } from './Diversions';
 import { Outages } from './Outages';
 import { listOf, narrow, queryOf, REFRESH, Selection } from './selection';
 
+// The client stopped waiting, and it is not known whether the provider would have responded.
+const ABANDONED = 'error=false code=unanswered';
+
 function Charts({ attempts, diverted }: { attempts: Selection; diverted: Selection }): JSX.Element {
   const measures = ['count', 'p50(latency)', 'p95(latency)'];
-  const history = useTimeline(attempts.period, { ...queryOf(attempts), group: ['error'], measures }, REFRESH);
+  const ended = narrow(attempts, `not (${ABANDONED})`);
+  const history = useTimeline(attempts.period, { ...queryOf(ended), group: ['error'], measures }, REFRESH);
   const { period } = history;
-  const avoided = narrow(diverted, 'diverted_reason=(circuit_breaker,cooldown)');
+  const avoided = narrow(diverted, 'diverted_reason=(circuit_breaker,cooldown,silence)');
   const moved = useGroups(history.data ? { ...queryOf(avoided), bucket: period.bucket } : null, REFRESH);
+  const abandoned = useGroups(history.data ? { ...queryOf(narrow(attempts, ABANDONED)), bucket: period.bucket } : null, REFRESH);
+  const left = abandoned.data?.groups ?? [];
   const part = (error: boolean, measure: string, label: string): Series => (
     { ...seriesOf(history.data?.groups.filter((g) => g.error === error) ?? [], measure, label), key: term('error', error) });
   const select = (params: Params, series?: Series): void => {
-    const clicked = series && !series.key ? avoided : narrow(attempts, series?.key ?? '');
+    const all = left.length > 0 && series?.key === term('error', false) ? ended : attempts;
+    const clicked = series && !series.key ? avoided : narrow(all, series?.key ?? '');
     if (period.bucket !== 'minute') setParams(params, { push: true });
     else navigate(listOf({ ...clicked, period: { ...period, params } }));
   };
@@ -31,6 +38,7 @@ function Charts({ attempts, diverted }: { attempts: Selection; diverted: Selecti
         <TimeChart label="Attempts" {...common} series={[
           { ...part(false, 'count', 'Answered'), color: '1' },
           { ...part(true, 'count', 'Failed'), color: 'bad' },
+          ...(left.length > 0 ? [{ ...seriesOf(left, 'count', 'Client left first'), key: ABANDONED, color: '2' as const }] : []),
           { ...seriesOf(moved.data?.groups ?? [], 'count', 'Avoided while failing'), color: 'other' },
         ]} />
       </Card>
@@ -54,12 +62,13 @@ export interface ProviderActivityProps {
   provider: string;
   period: Period;
   cost: ReactNode;
+  waiting: ReactNode;
   // The ledger outlasts records. These are its number of calls, and what to show of it where records are missing.
   calls?: number;
   withoutRecords: ReactNode;
 }
 
-export function ProviderActivity({ provider, period, cost, calls = 0, withoutRecords }: ProviderActivityProps): JSX.Element {
+export function ProviderActivity({ provider, period, cost, waiting, calls = 0, withoutRecords }: ProviderActivityProps): JSX.Element {
   const attempts: Selection = { from: 'attempts', period, filter: [term('provider', provider)] };
   const failed = narrow(attempts, 'error=true');
   const lost: Selection = { ...failed, from: 'requests' };
@@ -69,7 +78,7 @@ export function ProviderActivity({ provider, period, cost, calls = 0, withoutRec
   const [divertedTotal, lostTotal] = [useCount(diverted), useCount(lost)];
   const failures = totalOf(totals, 'sum(error)');
   if (totals.error && !totals.data) {
-    return <>{totals.error.status !== 404 && <Caveats of={totals} />}<Stats>{cost}</Stats>{withoutRecords}</>;
+    return <>{totals.error.status !== 404 && <Caveats of={totals} />}<Stats>{waiting}{cost}</Stats>{withoutRecords}</>;
   }
   const first = totalOf(totals, 'min(start)') / 1000;
   // The ledger counts whole hours and is read at another moment, so a small difference means nothing.
@@ -92,6 +101,7 @@ export function ProviderActivity({ provider, period, cost, calls = 0, withoutRec
         <Stat label="Failed attempts" value={shown(totals, 'sum(error)')} href={listOf(failed)}
           tone={failures > 0 ? 'bad' : undefined} note={failures > 0 && percent(failures / totalOf(totals))}
           hint="The provider was at fault. An invalid request does not count." />
+        {waiting}
         <Stat label="Diverted requests" value={shown(divertedTotal)} href={listOf(diverted)} note="Went to another target" />
         <Stat label="Failed requests" value={shown(lostTotal)} href={listOf(lost)} note="Ended here with an error" />
         {cost}
