@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
-"""Tests failover on three nodes when one of two providers dies, fails half its requests, or slows down tenfold.
+"""Tests failover on three nodes when one of two providers dies, fails, slows down, falls silent or breaks streams.
 
   script/chaos providers [--only STEP]... [--seconds N] [--rate N] [--dir DIR]
 
   --only STEP   run only this step; may be repeated. Steps: %s
-  --seconds N   how long the provider is unhealthy (20)
-  --rate N      requests per second across all nodes (300)
+  --seconds N   how long the provider is unhealthy (20; a silence lasts at least 45)
+  --rate N      requests per second across all nodes (300; at most 20 in a silence)
   --dir DIR     keep all files in DIR, which must not exist
 
 Reports the success rate, the time until traffic left the provider, and the time until it returned.
+The step "long" gives a healthy provider only five-minute jobs, of which none may move.
 """
 import argparse
 import itertools
@@ -22,6 +23,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
@@ -32,8 +34,14 @@ from world import Failed, World
 
 CLIENTS = 60
 MIN_SUCCESS_RATE = 0.999  # Minimum success rate.
-LEFT = {"dies": 0.9, "halves": 0.9, "slows": 0.9}  # Share of requests that must go directly to the other provider.
-LEAVE_SECONDS = {"dies": 1.0, "halves": 5.0, "slows": 5.0}  # Time allowed to reach that share.
+LEFT = 0.9  # Share of requests that must go directly to the other provider.
+# Time allowed to reach that share.
+LEAVE_SECONDS = {"dies": 1.0, "halves": 5.0, "slows": 5.0, "silent": 30.0, "pings": 30.0, "breaks": 5.0}
+SILENCES = ("silent", "pings")
+SILENCE_SECONDS = 45.0
+PATIENCE_SECONDS = 2.5  # In a silence, a client gives up in time for its next request.
+GREETING_GAP_SECONDS = 9.0  # The cluster sends one probe for silence in ten seconds.
+JOB_SECONDS = 300.0
 BACK_SECONDS = 15.0
 RETRIES = 0.1  # Maximum retries per request.
 PROBE_GAP_SECONDS = 0.5  # Probes closer together than this mean that nodes did not coordinate.
@@ -41,6 +49,8 @@ ANSWER = json.dumps({
     "id": "b", "object": "chat.completion", "created": 0, "model": "m",
     "choices": [{"index": 0, "message": {"role": "assistant", "content": "fine"}, "finish_reason": "stop"}],
     "usage": {"prompt_tokens": 1, "completion_tokens": 1, "total_tokens": 2}}).encode()
+FIRST_EVENT = b'data: {"choices":[{"index":0,"delta":{"content":"fine"}}]}\n\n'
+LAST_EVENTS = b'data: {"choices":[{"index":0,"delta":{},"finish_reason":"stop"}]}\n\ndata: [DONE]\n\n'
 
 
 class Server(ThreadingHTTPServer):
@@ -57,6 +67,8 @@ class Provider:
 
     def __init__(self, seconds: float) -> None:
         self.seconds, self.fails, self.port = seconds, 0.0, 0
+        self.silent = self.breaks = self.long = False
+        self.greetings: list[float] = []  # When the probes for silence arrived.
         self.open: set[socket.socket] = set()
         self.start()
 
@@ -78,8 +90,39 @@ class Provider:
             def log_message(self, *_: object) -> None:
                 pass
 
+            def chunk(self, data: bytes) -> None:
+                self.wfile.write(b"%x\r\n%s\r\n" % (len(data), data))
+
+            def stream(self) -> None:
+                self.send_response(200)
+                self.send_header("content-type", "text/event-stream")
+                self.send_header("transfer-encoding", "chunked")
+                self.end_headers()
+                is_lost = provider.silent
+                while is_lost:  # Until the gateway closes the connection.
+                    self.chunk(b": ping\n\n")
+                    time.sleep(2 * PATIENCE_SECONDS)
+                self.chunk(FIRST_EVENT)
+                time.sleep(provider.seconds)
+                self.close_connection = provider.breaks
+                if not self.close_connection:
+                    self.chunk(LAST_EVENTS)
+                    self.chunk(b"")
+
             def do_POST(self) -> None:
-                self.rfile.read(int(self.headers["content-length"]))
+                body = json.loads(self.rfile.read(int(self.headers["content-length"])))
+                if body["messages"][0]["content"] == "Hi":
+                    provider.greetings.append(time.monotonic())
+                else:
+                    until = time.monotonic() + JOB_SECONDS
+                    while provider.long and time.monotonic() < until:
+                        time.sleep(1)
+                if body.get("stream"):
+                    self.stream()
+                    return
+                if provider.silent:
+                    self.rfile.read()  # Until the gateway closes the connection.
+                    return
                 bad = random.random() < provider.fails
                 time.sleep(provider.seconds)
                 text = b'{"error":{"message":"no"}}' if bad else ANSWER
@@ -103,10 +146,15 @@ class Provider:
                 pass  # The connection is already closed.
 
 
+def request(route: str) -> dict[str, object]:
+    return {"model": route, "max_tokens": 5, "messages": [{"role": "user", "content": "hi"}]}
+
+
 class Load:
     """Sends `rate` requests per second and records the time, success, provider and attempt count of each."""
 
-    def __init__(self, world: World, secret: str, route: str, rate: float) -> None:
+    def __init__(self, world: World, secret: str, route: str, rate: float, step: str) -> None:
+        self.stream, self.is_silence = step in ("pings", "breaks"), step in SILENCES
         self.world, self.secret, self.route = world, secret, route
         self.results: list[tuple[float, bool, str, int]] = []
         self.failure = ""  # The most recent failure.
@@ -118,13 +166,14 @@ class Load:
     def run(self, i: int, pause: float) -> None:
         client, node = Client(self.world), self.world.nodes[i % len(self.world.nodes)]
         headers = {"authorization": f"Bearer {self.secret}", "content-type": "application/json"}
-        body = json.dumps({"model": self.route, "max_tokens": 5, "messages": [{"role": "user", "content": "hi"}]})
+        body = json.dumps({**request(self.route), "stream": self.stream})
+        patience = PATIENCE_SECONDS if self.is_silence else 30.0
         due = time.monotonic() + pause * i / CLIENTS
         while self.going:
             time.sleep(max(0.0, due - time.monotonic()))
             due = max(due + pause, time.monotonic() - 1.0)
             try:
-                answer = client.open(node.gateway, "POST", "/v1/chat/completions", body, headers, 30.0)
+                answer = client.open(node.gateway, "POST", "/v1/chat/completions", body, headers, patience)
                 text = client.read(node.gateway, answer)
                 if answer.status != 200:
                     self.failure = text.decode()
@@ -160,15 +209,18 @@ def play(world: World, secret: str, step: str, options: argparse.Namespace, a: P
     begin, end = STEPS[step]
     route = "quick" if step == "slows" else "first"
     back = 0.5 if step == "slows" else 0.99
-    load = Load(world, secret, route, options.rate)
+    seconds, rate = options.seconds, options.rate
+    if step in SILENCES:
+        seconds, rate = max(seconds, SILENCE_SECONDS), min(rate, CLIENTS / (PATIENCE_SECONDS + 0.5))
+    load = Load(world, secret, route, rate, step)
     began = time.monotonic()
     try:
         load.when("a", back, time.monotonic(), 30)
         time.sleep(10)  # Fill the breaker's window with successes, as in production.
         fault_at = time.monotonic()
         begin(a)
-        left = load.when("b", LEFT[step], fault_at, options.seconds)
-        time.sleep(max(0.0, fault_at + options.seconds - time.monotonic()))
+        left = load.when("b", LEFT, fault_at, seconds)
+        time.sleep(max(0.0, fault_at + seconds - time.monotonic()))
         recovered_at = time.monotonic()
         end(a)
         came = load.when("a", back, recovered_at, 4 * BACK_SECONDS)
@@ -176,6 +228,9 @@ def play(world: World, secret: str, step: str, options: argparse.Namespace, a: P
         end(a)
         load.stop()
     good = sum(ok for _, ok, _, _ in load.results) / len(load.results)
+    is_enough = good >= MIN_SUCCESS_RATE
+    if load.is_silence or load.stream:  # What reaches the provider is lost, so traffic must stay away.
+        is_enough = load.share("b", fault_at + LEAVE_SECONDS[step], recovered_at) >= LEFT
     retries = [attempts - 1 for at, _, _, attempts in load.results if fault_at <= at < recovered_at]
     probes = sorted(at for at, _, _, attempts in load.results if step == "dies" and attempts > 1 and at > fault_at + 1)
     together = sum(then - first < PROBE_GAP_SECONDS for first, then in itertools.pairwise(probes))
@@ -184,10 +239,39 @@ def play(world: World, secret: str, step: str, options: argparse.Namespace, a: P
             f"left after {left:.1f} s, back after {came:.1f} s")
     if step == "dies":
         summary += f"; probes failed after {', '.join(f'{at - fault_at:.1f}' for at in probes)} s"
+    if load.is_silence:
+        greetings = [at - fault_at for at in a.greetings if at > fault_at]
+        together = sum(then - first < GREETING_GAP_SECONDS for first, then in itertools.pairwise(greetings))
+        summary += f"; probed after {', '.join(f'{at:.1f}' for at in greetings)} s"
     if load.failure:
         summary += f"; last failure: {load.failure}"
-    if (good < MIN_SUCCESS_RATE or left > LEAVE_SECONDS[step] or came > BACK_SECONDS or together
+    if (not is_enough or left > LEAVE_SECONDS[step] or came > BACK_SECONDS or together
             or sum(retries) > RETRIES * len(retries)):
+        raise Failed(summary)
+    return summary
+
+
+def play_long(world: World, secret: str, a: Provider) -> str:
+    def served_by(i: int) -> str:
+        client, gateway = Client(world), world.nodes[i % len(world.nodes)].gateway
+        answer = client.open(gateway, "POST", "/v1/chat/completions", json.dumps(request("first")),
+                             {"authorization": f"Bearer {secret}"}, 2 * JOB_SECONDS)
+        client.read(gateway, answer)
+        client.close()
+        return answer.getheader("x-quorate-provider") if answer.status == 200 else ""
+
+    begin, end = STEPS["long"]
+    world.until("the provider is known to be quick", lambda: all(served_by(i) == "a" for i in range(CLIENTS)))
+    greetings, jobs = len(a.greetings), []
+    begin(a)
+    with ThreadPoolExecutor(2 * CLIENTS) as pool:
+        for i in range(CLIENTS + 2):
+            jobs.append(pool.submit(served_by, i))
+            time.sleep(JOB_SECONDS / CLIENTS)
+        end(a)
+    lost = sum(job.result() != "a" for job in jobs)
+    summary = f"{lost} of {len(jobs)} jobs moved or failed, with {len(a.greetings) - greetings} probes"
+    if lost:
         raise Failed(summary)
     return summary
 
@@ -214,6 +298,10 @@ STEPS: dict[str, tuple[Callable[[Provider], None], Callable[[Provider], None]]] 
     "dies": (Provider.die, revive),
     "halves": (set_to(fails=0.5), set_to(fails=0)),
     "slows": (set_to(seconds=0.3), set_to(seconds=0.03)),
+    "breaks": (set_to(breaks=True), set_to(breaks=False)),
+    "silent": (set_to(silent=True), set_to(silent=False)),
+    "pings": (set_to(silent=True), set_to(silent=False)),  # Streams get their headers and keep-alives.
+    "long": (set_to(long=True), set_to(long=False)),
 }
 
 
@@ -247,7 +335,8 @@ def main() -> int:
             if options.only and step not in options.only:
                 continue
             try:
-                print(f"ok      {step:<7} {play(world, secret, step, options, a)}", flush=True)
+                summary = play_long(world, secret, a) if step == "long" else play(world, secret, step, options, a)
+                print(f"ok      {step:<7} {summary}", flush=True)
             except Failed as e:
                 print(f"FAILED  {step:<7} {e}", flush=True)
                 failed += 1

@@ -409,6 +409,8 @@ static void test_reports_travel(void **state)
                                    .first_us = 5,
                                    .token_us = 6,
                                    .trips = 7,
+                                   .waiting = 8,
+                                   .sign_age_ms = {9, 0, UINT32_MAX},
                                    .checks = true,
                                    .verdict = HEALTH_DOWN}};
     struct health_report r = {.node = SLICE("n1"), .cells = cells, .n = 2}, got;
@@ -436,6 +438,9 @@ static void test_reports_travel(void **state)
     assert_true(got.cells[1].first_us == 5 && got.cells[1].token_us == 6 &&
                 got.cells[1].trips == 7);
     assert_true(got.cells[1].checks && got.cells[1].verdict == HEALTH_DOWN && !got.cells[0].checks);
+    assert_int_equal(got.cells[1].waiting, 8);
+    assert_memory_equal(got.cells[1].sign_age_ms, cells[1].sign_age_ms,
+                        sizeof cells[1].sign_age_ms);
     for (size_t n = 0; n < f.body.n; n++) {
         assert_int_not_equal(wire_read_health(slice_of(f.body.p, n), &a, &got), 0);
     }
