@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "base/spec/convert/mend.h"
 
 static const struct recommended recommended_rows[] = {
@@ -81,11 +82,19 @@ bool recommended_is_missing(const struct recommended *r, yyjson_val *spec, int l
            (r->beside == NULL || recommended_has_sibling(r, spec));
 }
 
-void recommended_describe(const struct recommended *r, struct buf *out)
+void recommended_write(const struct recommended *r, struct jsonw *w)
+{
+    jsonw_kstr(w, "kind", kind_name(r->kind));
+    jsonw_kstr(w, "field", r->field);
+    jsonw_kraw(w, "value", slice_str(r->value));
+    jsonw_kstr(w, "effect", r->effect);
+}
+
+static void recommended_describe(const struct recommended *r, struct buf *out)
 {
     const char *value = r->value + (r->value[0] == '"');
 
-    buf_printf(out, "%s: %.*s", r->field, (int)strcspn(value, "\""), value);
+    buf_printf(out, "  %s: %.*s (%s)\n", r->field, (int)strcspn(value, "\""), value, r->effect);
 }
 
 /* Returns whether it has added the setting. */
@@ -118,9 +127,7 @@ static struct slice recommended_complete(enum kind kind, yyjson_doc *given, yyjs
     for (size_t i = 0; (r = recommended_at(i)) != NULL; i++) {
         if (r->kind == kind && recommended_edit(r, recommended_is_missing(r, mended, level), doc) &&
             report != NULL) {
-            buf_add_str(report, "  ");
             recommended_describe(r, report);
-            buf_printf(report, " (%s)\n", r->effect);
         }
     }
     text = yyjson_mut_write(doc, 0, &n);

@@ -22,8 +22,8 @@ const struct recommended *recommended_at(size_t i);
 bool recommended_fits_level(const struct recommended *r, int level);
 /* Returns whether @r applies to @spec, which has been mended, and @spec does not name its field. */
 bool recommended_is_missing(const struct recommended *r, yyjson_val *spec, int level);
-/* Appends "clamp: true". */
-void recommended_describe(const struct recommended *r, struct buf *out);
+/* Writes the members kind, field, value and effect. */
+void recommended_write(const struct recommended *r, struct jsonw *w);
 
 /* Returns @spec, a JSON object, with the settings that are missing. A field that @spec sets stays,
  * and one that it sets to null is left out. Unless @report is NULL, it gets an indented line for

@@ -2,6 +2,9 @@ export { DeleteButton, EditorButton, mayWrite, partOfOwnTeam } from './editor/bu
 export { ModelInput, ResourcePicker, Suggesting } from './editor/pickers';
 export { NewSecret, ResourceEditor } from './editor/ResourceEditor';
 export type { ResourceEditorProps } from './editor/ResourceEditor';
+export { recommend } from './editor/recommended';
+export { createTogether } from './editor/requests';
+export { teamBudgets } from './editor/TeamBudget';
 export { Warnings } from './Warnings';
 export { useSchema } from './editor/schema';
 export type { Vendor } from './editor/schema';

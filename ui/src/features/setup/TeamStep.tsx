@@ -3,25 +3,12 @@ import { useState } from 'react';
 import { apiPath, call, Paged, refreshAll, useApi } from '../../api';
 import { amountIn, Checkbox, Field, Form, Input, Loaded, useSettled } from '../../design';
 import { currentZone } from '../../lib';
-import { Model, Suggesting } from '../resources';
+import { createTogether, Model, recommend, Suggesting, teamBudgets } from '../resources';
 
 export interface Access { team: string; limit: string; key: string; secret: string; model: string; warnings: string[] }
 
 // Inexpensive chat models, of which the first that the provider has is proposed.
 const PROPOSED = ['gpt-4o-mini', 'claude-haiku-4-5', 'gemini-2.5-flash', 'mistral-small-latest', 'deepseek-chat'];
-
-const PROTECT_LEVEL = 8; // The feature level of protect_records.
-
-interface Declared { kind: string; name: string; spec: object }
-interface Preview { resources: (Declared & { was: object | null })[] }
-interface Applied { keys: [{ secret: string }]; warnings?: string[] }
-
-async function create(resources: Declared[]): Promise<Applied> {
-  const preview = await call<Preview>('POST', 'apply?dry_run=true', { resources });
-  const taken = preview.resources.find(({ was }) => was !== null);
-  if (taken) throw new Error(`The ${taken.kind} ${taken.name} already exists. Choose another name.`);
-  return call<Applied>('POST', 'apply', { resources });
-}
 
 const pathOf = (model: string): string => apiPath(['prices'], { model });
 const hasPrice = ({ items }: Paged<Model>): boolean => items[0]?.input_usd_per_mtok !== undefined;
@@ -44,23 +31,20 @@ function TeamForm({ provider, models, onDone }: Props): JSX.Element {
 
   const submit = async (): Promise<void> => {
     const limit = amountIn('Monthly budget in USD', values.limit ?? '', { kind: 'money' });
+    if (limit === '') throw new Error('Enter a monthly budget.');
     const needsPrice = !hasPrice(await call('GET', pathOf(model)));
     const input = needsPrice && amountIn('Input price', values.input ?? '', { kind: 'rate' });
     const output = needsPrice && amountIn('Output price', values.output ?? '', { kind: 'rate' });
     if (needsPrice && !(input && output)) throw new Error(`Enter the prices of ${model}, which the budget needs.`);
     const prices = { input_usd_per_mtok: input, output_usd_per_mtok: output, reasoning_bounded: isBounded };
-    const window = { every: 'month', tz: currentZone() };
-    const { feature_level: level } = await call<{ feature_level: number }>('GET', 'cluster');
-    const protection = level >= PROTECT_LEVEL && { protect_records: true };
-    const { keys: [{ secret }], warnings = [] } = await create([
+    const { keys, warnings = [] } = await createTogether([
       ...needsPrice ? [{ kind: 'model', name: model, spec: prices }] : [],
-      { kind: 'team', name: team, spec: { ...isRecorded && { record_content: true }, ...protection } },
-      // Without clamp, a coding agent's large max_tokens would be rejected while much of the budget is left.
-      { kind: 'budget', name: `${team}-month`, spec: { match: { team }, unit: 'usd', limit, window, clamp: true } },
+      { kind: 'team', name: team, spec: await recommend('team', isRecorded ? { record_content: true } : {}) },
+      ...await teamBudgets(team, { amount: values.limit ?? '', every: 'month', tz: currentZone() }),
       { kind: 'key', name: key, spec: { team } },
     ]);
     refreshAll();
-    onDone({ team, limit, key, secret, model, warnings });
+    onDone({ team, limit, key, secret: keys?.[0]?.secret ?? '', model, warnings });
   };
   return (
     <Form button="Create team and key" onSubmit={submit}>
@@ -68,7 +52,7 @@ function TeamForm({ provider, models, onDone }: Props): JSX.Element {
         <Field label="Team name" hint="A team owns keys and is charged for their requests.">
           <Input {...bind('team')} />
         </Field>
-        <Field label="Monthly budget in USD" hint="A hard limit. Requests that could exceed it are rejected.">
+        <Field label="Monthly budget in USD" hint={`A hard limit, for calendar months in ${currentZone()}.`}>
           <Input inputMode="decimal" {...bind('limit')} />
         </Field>
         <Field label="Key name" hint="Not secret: it appears in logs and usage reports.">

@@ -9,7 +9,8 @@ import { ModelInput } from './pickers';
 import { readResource, Saved } from './requests';
 import { belongsTo, KindSchema, labelOf, rootOf, useSchema, Vendor, wordsOf } from './schema';
 import { ObjectFields } from './SpecForm';
-import { Templates } from './Templates';
+import { TeamBudgetFields } from './TeamBudget';
+import { BlockedFiles, Templates } from './Templates';
 import { Editing, Start, useEditing } from './useEditing';
 import { isSame, Spec, toJson, toYaml } from './values';
 import './editor.css';
@@ -38,6 +39,11 @@ export function NewSecret({ secret, label }: { secret: string; label: string }):
   );
 }
 
+function Budget({ editing: { budget, problem, change } }: { editing: Editing }): JSX.Element | null {
+  const error = problem?.path === 'budget' ? problem.text : undefined;
+  return budget ? <TeamBudgetFields value={budget} error={error} onChange={(next) => change({ budget: next })} /> : null;
+}
+
 function Fields({ kind, vendors, editing }: { kind: KindSchema; vendors: Vendor[]; editing: Editing }): JSX.Element {
   const { draft, problem, change } = editing;
   const name = { value: draft.name, onChange: (text: string) => change({ draft: { ...draft, name: text } }) };
@@ -45,6 +51,7 @@ function Fields({ kind, vendors, editing }: { kind: KindSchema; vendors: Vendor[
   return (
     <FormContext.Provider value={{ problem, vendors, root: draft.spec }}>
       {!editing.base && <Templates kind={kind} draft={draft} onChoose={(chosen) => change({ draft: chosen })} />}
+      {!editing.base && <BlockedFiles draft={draft} onChoose={(chosen) => change({ draft: chosen })} />}
       {!editing.base && (
         <Field label="Name" error={problem?.path === 'name' ? problem.text : undefined}>
           {kind.name === 'model'
@@ -52,6 +59,7 @@ function Fields({ kind, vendors, editing }: { kind: KindSchema; vendors: Vendor[
             : <Input {...name} placeholder={kind.name === 'setting' ? 'such as reporting' : undefined} />}
         </Field>
       )}
+      <Budget editing={editing} />
       <ObjectFields key={kind.name === 'setting' ? draft.name : ''} field={rootOf({ ...kind, fields })} path="spec"
         place={kind.name} value={draft.spec}
         onChange={(spec) => change({ draft: { ...draft, spec: spec as Spec } })} />
@@ -68,7 +76,7 @@ function Review({ kind, editing: { review, conflict } }: { kind: string; editing
       {review.warnings.map((warning) => <Warning key={warning} kind={kind} text={warning} />)}
       {isSame(review.was, review.spec)
         ? <Notice>Nothing changes.</Notice>
-        : <Diff label="Changes" before={text(review.was)} after={text(review.spec)} />}
+        : <Diff label="Changes" before={text(review.was)} after={[text(review.spec), ...review.budgets.map(toYaml)].join('---\n')} />}
       {hasForecast(kind, review.was !== null) && !isSame(review.was, review.spec)
         && <Forecast change={toJson({ resources: [{ kind, name: review.draft.name, spec: review.draft.spec }] })} />}
     </>
@@ -141,6 +149,7 @@ function Editor(props: ResourceEditorProps & { title: string; start: Start; vend
           {problem && (problem.path === '' || yaml !== undefined || (problem.path === 'name' && editing.base)) && (
             <Notice tone="bad">{problem.path && <code>{problem.path}</code>} {described(problem.original ?? problem.text)}</Notice>
           )}
+          {yaml !== undefined && <Budget editing={editing} />}
           {yaml === undefined ? <Fields kind={kind} vendors={vendors} editing={editing} /> : (
             <Field label="Resource as YAML" hint="The format of a configuration file.">
               <TextArea className="mono" rows={Math.max(18, yaml.split('\n').length + 1)} wrap="off" value={yaml}

@@ -1,10 +1,10 @@
 // Starting points for kinds whose blank form would require the manual.
-import { Button } from '../../../design';
+import { Button, Notice } from '../../../design';
 import { Draft } from './draft';
 import { blank, KindSchema, rootOf } from './schema';
 import { isSame } from './values';
 
-const TEMPLATES: Record<string, (Draft & { title: string })[]> = {
+const TEMPLATES: Record<string, (Draft & { title: string; effect?: string })[]> = {
   alert: [
     {
       title: 'Error rate', name: 'error-rate',
@@ -31,9 +31,9 @@ const TEMPLATES: Record<string, (Draft & { title: string })[]> = {
     { title: 'Contains the expected output', name: 'contains-expected', spec: { type: 'contains' } },
   ],
   guardrail: [
-    { title: 'Redact personal data', name: 'redact-pii',
+    { title: 'Redact personal data', name: 'redact-pii', effect: 'Replaces personal data with placeholders, also in tool definitions.',
       spec: { checks: [{ type: 'pii', action: 'redact' }], uninspectable_files: 'block', check_definitions: true } },
-    { title: 'Block secrets', name: 'block-secrets',
+    { title: 'Block secrets', name: 'block-secrets', effect: 'Blocks requests that contain secrets, also in tool definitions.',
       spec: { checks: [{ type: 'secrets', action: 'block' }], uninspectable_files: 'block', check_definitions: true } },
   ],
 };
@@ -49,11 +49,25 @@ export function Templates({ kind, draft, onChoose }: Props): JSX.Element | null 
   if (!templates || !(chosen || isSame(entered, blank(rootOf(kind))))) return null;
   const ownName = draft.name === chosen?.name ? '' : draft.name;
   return (
-    <div className="row" role="group" aria-label="Templates">
-      <span className="muted">Start from</span>
-      {templates.map(({ title, name, spec }) => (
-        <Button key={name} small onClick={() => onChoose({ name: ownName || name, spec: { ...spec, ...kept } })}>{title}</Button>
-      ))}
-    </div>
+    <>
+      <div className="row" role="group" aria-label="Templates">
+        <span className="muted">Start from</span>
+        {templates.map(({ title, name, spec }) => (
+          <Button key={name} small onClick={() => onChoose({ name: ownName || name, spec: { ...spec, ...kept } })}>{title}</Button>
+        ))}
+      </div>
+      {chosen?.effect && <Notice>{chosen.effect} Without a match, it applies to every team.</Notice>}
+    </>
+  );
+}
+
+// A template sets this field in a closed section of the form, so its effect is stated for as long as it is set.
+export function BlockedFiles({ draft, onChoose }: Omit<Props, 'kind'>): JSX.Element | null {
+  const { uninspectable_files: files, ...spec } = draft.spec;
+  if (files !== 'block') return null;
+  return (
+    <Notice tone="warn" action={<Button small onClick={() => onChoose({ ...draft, spec })}>Allow them unchecked</Button>}>
+      This guardrail also blocks every request with files that its checks cannot read, such as images, PDFs and audio.
+    </Notice>
   );
 }

@@ -5,6 +5,7 @@ import { pluralOf } from './schema';
 import { parseJson, Spec, toJson, Value } from './values';
 
 export interface Preview { was: Spec | null; spec: Spec; warnings: string[] }
+export type Declared = { kind: string; name: string; spec: Spec };
 export interface Saved { warnings?: string[]; keys?: { id: string; secret: string }[] }
 
 export const resourcePath = (kind: string, name: string): string => apiPath([pluralOf(kind), name]);
@@ -21,10 +22,19 @@ export function findResource(kind: string, name: string): Promise<Resource<Spec>
   return readResource(kind, name).catch((error) => (asApiError(error).status === 404 ? null : Promise.reject(error)));
 }
 
-export async function previewDraft(kind: string, { name, spec }: Draft): Promise<Preview> {
-  const { resources, warnings = [] } = await exchange<{ resources: [Preview]; warnings?: string[] }>(
-    'POST', 'apply?dry_run=true', { resources: [{ kind, name, spec }] });
+// Throws if one of `created` exists. The result describes the first resource.
+export async function previewChange(changed: Declared[], created: Declared[]): Promise<Preview> {
+  const { resources, warnings = [] } = await exchange<{ resources: [Preview & Declared]; warnings?: string[] }>(
+    'POST', 'apply?dry_run=true', { resources: [...changed, ...created] });
+  const taken = resources.slice(changed.length).find(({ was }) => was !== null);
+  if (taken) throw new Error(`The ${taken.kind} ${taken.name} already exists. Choose another name.`);
   return { ...resources[0], warnings };
+}
+
+// Creates all of them or none.
+export async function createTogether(resources: Declared[]): Promise<Saved> {
+  await previewChange([], resources);
+  return exchange('POST', 'apply', { resources });
 }
 
 // Revision 0 creates a resource, and fails if the name is taken.

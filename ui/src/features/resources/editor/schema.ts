@@ -16,7 +16,8 @@ export interface FieldSchema {
   fields?: FieldSchema[];
   item?: FieldSchema;
 }
-export interface KindSchema { name: string; plural: string; description: string; fields: FieldSchema[] }
+export interface Recommended { field: string; value: Value; unless?: string[]; beside?: string }
+export interface KindSchema { name: string; plural: string; description: string; fields: FieldSchema[]; recommended?: Recommended[] }
 export interface Vendor { name: string; dialect: string; base_url?: string; url_form?: string; key_env?: string }
 export interface Schema { kinds: KindSchema[]; vendors: Vendor[]; feature_level: number }
 
@@ -100,19 +101,6 @@ export function blank(field: FieldSchema): Value {
   if (field.type !== 'object') return '';
   const needed = (field.fields ?? []).filter((f) => f.required && !f.when && ['object', 'list'].includes(f.type));
   return Object.fromEntries(needed.map((f) => [f.name, blank(f)]));
-}
-
-// What a new resource starts with, where the default only serves the definitions of earlier releases.
-export const RECOMMENDED: Record<string, Spec> = { budget: { clamp: true }, mcp_server: { refusals: 'result' } };
-
-const ESTIMATES_LEVEL = 9; // The feature level of estimate_tokens.
-const hasTokenRate = (spec: object | undefined): boolean =>
-  Object.entries(spec ?? {}).some(([name, value]) => /tokens_per_/.test(name) && value !== undefined && value !== '');
-
-// The first token rate of a limit or provider counts use. An existing one stays as it is.
-export function withEstimates<T extends object>(spec: T, earlier: (object | undefined)[], schema = loaded): T {
-  const isFirst = hasTokenRate(spec) && !earlier.some(hasTokenRate);
-  return isFirst && (schema?.feature_level ?? 0) >= ESTIMATES_LEVEL ? { estimate_tokens: true, ...spec } : spec;
 }
 
 // The fields of the kind "setting" are divided among its resources. Those of all but one say so in their description.

@@ -1,10 +1,13 @@
 // The state of an editor: the draft, its review, and saving it.
 import { useEffect, useState } from 'react';
 import { asApiError, identity, messageOf, refreshAll, Resource } from '../../../api';
+import { FieldError } from '../../../design';
 import { Draft, draftFromYaml, draftToYaml, locate, Problem, rebase } from './draft';
 import { checkNumbers } from './numbers';
-import { findResource, Preview, previewDraft, saveDraft, Saved } from './requests';
-import { applies, blank, KindSchema, RECOMMENDED, rootOf, withEstimates, wordsOf } from './schema';
+import { withRecommended } from './recommended';
+import { createTogether, Declared, findResource, Preview, previewChange, saveDraft, Saved } from './requests';
+import { blank, KindSchema, rootOf, wordsOf } from './schema';
+import { NO_BUDGET, TeamBudget, teamBudgets } from './TeamBudget';
 import { isSame, Spec, toJson } from './values';
 
 export interface Start { kind: KindSchema; stored: Resource<Spec> | null; initial: Draft }
@@ -15,13 +18,15 @@ interface Work {
   base: Resource<Spec> | null;
   // The text of the YAML view while that is open. It then takes precedence over `draft`.
   yaml?: string;
+  // Only a new team has one.
+  budget?: TeamBudget;
 }
 
 export interface Editing extends Work {
   isDirty: boolean;
   isRestored: boolean;
   problem?: Problem;
-  review?: Preview & { draft: Draft };
+  review?: Preview & { draft: Draft; budgets: Declared[] };
   // Says what someone else did meanwhile.
   conflict?: string;
   change(changes: Partial<Work>): void;
@@ -56,25 +61,18 @@ async function catchUp(kind: string, base: Resource<Spec>, draft: Draft): Promis
   };
 }
 
-// A recommended value comes and goes with the setting that it depends on, as `clamp` does with the hard mode.
-function recommend({ name, fields }: KindSchema, was: Spec, is: Spec): Spec {
-  const recommended = RECOMMENDED[name] ?? {};
-  const changed = fields.filter((f) => f.name in recommended && applies(f, fields, was) !== applies(f, fields, is));
-  const kept = Object.entries(is).filter(([key]) => !changed.some((f) => f.name === key));
-  const added = changed.filter((f) => applies(f, fields, is)).map((f) => [f.name, recommended[f.name]]);
-  return Object.fromEntries([...kept, ...added]) as Spec;
-}
-
 export function useEditing({ kind, stored, initial }: Start): Editing {
   const [{ key, fresh, kept }] = useState(() => {
-    const spec = { ...(stored?.spec ?? { ...blank(rootOf(kind)) as Spec, ...RECOMMENDED[kind.name] }), ...initial.spec };
+    const spec = stored
+      ? { ...stored.spec, ...initial.spec } : withRecommended(kind, { ...blank(rootOf(kind)) as Spec, ...initial.spec });
     const id = toJson([kind.name, stored?.name ?? null, initial.name, initial.spec]);
     return { key: id, fresh: { name: stored?.name ?? initial.name, spec }, kept: draftsOfLogin().get(id) };
   });
-  const [work, setWork] = useState<Work>(kept ?? { draft: fresh, base: stored });
+  const [work, setWork] = useState<Work>(
+    kept ?? { draft: fresh, base: stored, budget: kind.name === 'team' && !stored ? NO_BUDGET : undefined });
   const [status, setStatus] = useState<Pick<Editing, 'problem' | 'review' | 'conflict'>>({});
-  const { draft, base, yaml } = work;
-  const isDirty = draft.name !== fresh.name || !isSame(draft.spec, fresh.spec)
+  const { draft, base, yaml, budget } = work;
+  const isDirty = draft.name !== fresh.name || !isSame(draft.spec, fresh.spec) || Boolean(budget?.amount)
     || (yaml !== undefined && yaml !== draftToYaml(kind, draft));
   useEffect(() => {
     if (isDirty) draftsOfLogin().set(key, work);
@@ -98,18 +96,22 @@ export function useEditing({ kind, stored, initial }: Start): Editing {
       if (next.draft.name === '') return setStatus({ problem: { path: 'name', text: 'Enter a name.' } });
       if (base) next = await catchUp(kind.name, base, next.draft);
       if (next.conflict) setWork({ base: next.base, draft: next.draft, yaml: yaml && draftToYaml(kind, next.draft) });
-      const preview = await previewDraft(kind.name, next.draft);
+      const budgets = budget ? await teamBudgets(next.draft.name, budget) : [];
+      const preview = await previewChange([{ kind: kind.name, ...next.draft }], budgets);
       const taken = { path: 'name', text: `The ${wordsOf(kind.name)} ${next.draft.name} already exists.` };
       return setStatus(!next.base && preview.was
-        ? { problem: taken } : { review: { ...preview, draft: next.draft }, conflict: next.conflict });
+        ? { problem: taken } : { review: { ...preview, draft: next.draft, budgets }, conflict: next.conflict });
     } catch (error) {
+      if (error instanceof FieldError) return setStatus({ problem: { path: 'budget', text: error.message } });
       return fail(error, next.draft.spec);
     }
   };
   const save = async (): Promise<Saved | undefined> => {
-    const reviewed = status.review?.draft ?? draft;
+    const { draft: reviewed, budgets } = status.review ?? { draft, budgets: [] };
     try {
-      const saved = await saveDraft(kind.name, reviewed, base?.revision ?? 0);
+      const saved = budgets.length > 0
+        ? await createTogether([{ kind: kind.name, ...reviewed }, ...budgets])
+        : await saveDraft(kind.name, reviewed, base?.revision ?? 0);
       draftsOfLogin().delete(key);
       refreshAll();
       return saved;
@@ -122,7 +124,7 @@ export function useEditing({ kind, stored, initial }: Start): Editing {
   const showYaml = (on: boolean): void => {
     try {
       if (on) setWork({ ...work, yaml: yaml ?? draftToYaml(kind, current()) });
-      else setWork({ base, draft: current() });
+      else setWork({ base, budget, draft: current() });
     } catch (error) {
       fail(error, draft.spec);
     }
@@ -131,8 +133,8 @@ export function useEditing({ kind, stored, initial }: Start): Editing {
     ...work, ...status, isDirty, isRestored: kept !== undefined, showYaml, startReview, save,
     change: (changes) => {
       const next = { ...work, ...changes };
-      const spec = stored ? next.draft.spec : recommend(kind, draft.spec, next.draft.spec);
-      setWork({ ...next, draft: { ...next.draft, spec: withEstimates(spec, [draft.spec, base?.spec]) } });
+      const spec = withRecommended(kind, next.draft.spec, { draft: draft.spec, stored: stored?.spec });
+      setWork({ ...next, draft: { ...next.draft, spec } });
       setStatus({});
     },
     endReview: () => setStatus({}),

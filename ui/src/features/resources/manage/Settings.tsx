@@ -19,7 +19,24 @@ const SETTINGS = [
   { name: 'offboarding', title: 'Offboarding', about: 'Who may log in without SCIM, and what ends when they leave.' },
 ];
 
+const COMPATIBILITY_LEVEL = 11; // The feature level from which that setting exists.
+
 const inWords = (text: string): string => (text === 'true' ? 'Yes' : text === 'false' ? 'No' : text);
+
+function Compatibility(): JSX.Element | null {
+  const cluster = useApi<{ feature_level: number; compatibility_level?: number; pending_corrections?: string[] }>('cluster').data;
+  if (cluster?.compatibility_level === undefined) return null;
+  const { compatibility_level: level, pending_corrections: pending = [] } = cluster;
+  const edit = cluster.feature_level >= COMPATIBILITY_LEVEL && <EditorButton small kind="setting" name="compatibility" />;
+  return (
+    <Card title="Compatibility" description="Corrections that an upgrade does not turn on by itself." actions={edit}>
+      <Facts items={[
+        ['Level', String(level)],
+        ['A higher level changes', pending.length > 0 ? pending.map((text) => <p key={text}>{text}</p>) : 'Nothing'],
+      ]} />
+    </Card>
+  );
+}
 
 function General(): JSX.Element {
   const settings = useList<Resource<Spec>>('settings');
@@ -39,6 +56,7 @@ function General(): JSX.Element {
             </Card>
           );
         })}
+        <Compatibility />
       </div>
     )}</Loaded>
   );

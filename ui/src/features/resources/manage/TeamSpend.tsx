@@ -29,7 +29,7 @@ function MonthForecast({ team }: { team: string }): JSX.Element {
 function Budgets({ team }: { team: string }): JSX.Element {
   const [budgets, matches] = [useBudgets(), useMatches()];
   const own = matches.data && budgets.data?.filter(({ name }) => matches.data?.get(name)?.team === team);
-  const monthly = { match: { team }, ...partOfOwnTeam(), unit: 'usd', window: { every: 'month' } };
+  const monthly = { match: { team }, ...partOfOwnTeam(), unit: 'usd', window: { every: 'month' }, mode: 'hard' };
   return (
     <Card title="Budgets" actions={mayManage(team) && <EditorButton small kind="budget" initial={monthly} />}>
       <Loaded of={{ ...budgets, data: own, error: budgets.error ?? matches.error }}>{(entries) => (

@@ -16,6 +16,8 @@ interface TeamSpec {
   org?: string;
   blocked?: boolean;
   record_content?: boolean;
+  protect_records?: boolean;
+  responses_keep?: string;
   require_targets?: string[];
   models?: string[];
   max_output_tokens?: number;
@@ -28,7 +30,11 @@ const TITLE = 'Teams and keys';
 const State = ({ spec }: { spec: TeamSpec }): JSX.Element =>
   <Badge state tone={spec.blocked ? 'bad' : 'good'}>{spec.blocked ? 'blocked' : 'active'}</Badge>;
 
-const recorded = (spec: TeamSpec): string => (spec.record_content ? 'metadata and content' : 'metadata only');
+// Without protect_records, spans are stored as they are sent, whatever record_content and the guardrails say.
+function recorded({ record_content: hasContent, protect_records: isProtected }: TeamSpec): string {
+  if (isProtected) return hasContent ? 'metadata and content' : 'metadata only';
+  return hasContent ? 'content, unredacted traces' : 'metadata, unredacted traces';
+}
 
 function TeamTable(): JSX.Element {
   const keys = useList<Key>('keys', { every: 15_000 }).data;
@@ -156,11 +162,13 @@ function openBlocking({ name, spec: { blocked } }: Team): void {
 }
 
 function About({ team: { spec } }: { team: Team }): JSX.Element {
+  const keep = spec.responses_keep ?? '24h';
   return (
     <Card title="Settings">
       <Facts items={[
         ['Organization', spec.org],
         ['Logging', recorded(spec)],
+        ['Translated Responses calls', /^0\D*$/.test(keep) ? 'not stored' : `stored for ${keep}, with content`],
         ['Models', spec.models ? spec.models.join(', ') || 'none' : 'all'],
         ['Output limit', spec.max_output_tokens ? `${spec.max_output_tokens} tokens` : 'none'],
         ['Allowed targets', spec.require_targets?.join(', ') || 'all'],

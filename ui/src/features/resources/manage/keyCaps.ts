@@ -2,7 +2,7 @@
 import { call, Paged, Resource } from '../../../api';
 import { FormField } from '../../../design';
 import { currentZone } from '../../../lib';
-import { loadSchema, withEstimates } from '../editor/schema';
+import { recommend } from '../editor/recommended';
 
 type Match = Record<string, string>;
 export interface CapSpec {
@@ -45,24 +45,23 @@ export function capFields({ budget, limit }: Caps): FormField[] {
   ];
 }
 
-function budgetOf(values: Values, old?: CapSpec): object | undefined {
+async function budgetOf(values: Values, old?: CapSpec): Promise<object | undefined> {
   const { every = 'month' } = values;
   const fresh = WINDOWS.includes(every) ? { every, tz: currentZone() } : { every };
   const window = old?.window?.every === every ? old.window : fresh;
-  // Without clamp, a coding agent's large max_tokens would be rejected while much of the budget is left.
-  return values.budget ? { ...old ?? { unit: 'usd', clamp: true }, limit: values.budget, window } : undefined;
+  return values.budget ? recommend('budget', { ...old ?? { unit: 'usd' }, limit: values.budget, window }, old) : undefined;
 }
 
 async function limitOf(values: Values, old?: CapSpec): Promise<object | undefined> {
   const rates = Object.keys(RATES).map((name) => [name, values[name] || undefined]);
   const spec: Record<string, unknown> = { ...old, ...Object.fromEntries(rates) as object };
   const hasRate = Object.entries(spec).some(([name, value]) => /_per_|^concurrency$/.test(name) && value !== undefined);
-  return hasRate ? withEstimates(spec, [old], await loadSchema()) : undefined;
+  return hasRate ? recommend('limit', spec, old) : undefined;
 }
 
 // The members of `POST keys` that create them together with the key.
 export const capsOf = async (values: Values): Promise<object> =>
-  ({ budget: budgetOf(values), limit: await limitOf(values) });
+  ({ budget: await budgetOf(values), limit: await limitOf(values) });
 
 // Returns the body of `POST apply`.
 export async function capsChange({ name, spec: { team } }: Resource<{ team?: string }>, old: Caps, values: Values) {
