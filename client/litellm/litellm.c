@@ -6,6 +6,8 @@
 #include "base/check.h"
 #include "base/money.h"
 #include "base/spec/convert/mend.h"
+#include "base/spec/recommended.h"
+#include "base/split.h"
 #include "client/litellm/dump.h"
 #include "client/litellm/litellm_i.h"
 
@@ -144,6 +146,29 @@ static int litellm_check(struct litellm *l, struct errmsg *err)
     return rv;
 }
 
+/* Adds the recommended settings to the spec that was just written, and notes each one once. */
+static void litellm_recommend(struct litellm *l)
+{
+    struct buf *out = l->out.out, report;
+    struct slice spec = slice_of(out->p + l->open.spec_from, out->n - l->open.spec_from);
+
+    buf_init(&report, SPEC_BYTES_MAX);
+    spec = recommended_add(l->open.kind, spec, CMD_LEVEL, &l->arena, &report);
+    if (report.n > 0) {
+        out->n = l->open.spec_from;
+        buf_add_slice(out, spec);
+    }
+    for (struct slice rest = buf_slice(&report); rest.n > 0;) {
+        const struct slice line = slice_trim(split_next(&rest, '\n'));
+
+        if (litellm_first_time(l, line)) {
+            litellm_note(l, "recommended, and set on %s: %.*s", kind_plural(l->open.kind),
+                         SLICE_FMT(line));
+        }
+    }
+    buf_deinit(&report);
+}
+
 void litellm_discard(struct litellm *l)
 {
     l->out = l->open.before;
@@ -157,6 +182,7 @@ bool litellm_close(struct litellm *l)
     struct errmsg err = {{0}};
 
     jsonw_obj_end(&l->out);
+    litellm_recommend(l);
     /* Keys, providers and MCP servers contain secrets, which only a node can validate. */
     if (kind != KIND_KEY && kind != KIND_PROVIDER && kind != KIND_MCP_SERVER &&
         litellm_check(l, &err) != 0) {
@@ -281,10 +307,9 @@ void litellm_add_limits(struct litellm *l, struct slice owner, const struct lite
     const struct {
         const char *key;
         struct slice value;
-        bool counts_tokens;
-    } rates[] = {{"requests_per_minute", b->rpm, false},
-                 {"tokens_per_minute", b->tpm, true},
-                 {"concurrency", b->parallel, false}};
+    } rates[] = {{"requests_per_minute", b->rpm},
+                 {"tokens_per_minute", b->tpm},
+                 {"concurrency", b->parallel}};
     struct jsonw *w = NULL;
     uint64_t n;
 
@@ -306,9 +331,6 @@ void litellm_add_limits(struct litellm *l, struct slice owner, const struct lite
             litellm_add_match(w, m);
         }
         jsonw_ku64(w, rates[i].key, n);
-        if (rates[i].counts_tokens) { /* LiteLLM counts use, not the worst case. */
-            jsonw_kbool(w, "estimate_tokens", true);
-        }
     }
     if (w != NULL) {
         litellm_close(l);

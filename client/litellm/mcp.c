@@ -345,7 +345,6 @@ static struct slice server_convert(struct server *s)
     name = server_name(s->l, s->alias);
     s->w = litellm_open(s->l, KIND_MCP_SERVER, name);
     jsonw_kslice(s->w, "url", url);
-    jsonw_kstr(s->w, "refusals", "result");
     server_put_credential(s);
     server_put_headers(s);
     server_put_tools(s);
