@@ -9,6 +9,11 @@ static const struct {
 #undef X
 };
 
+bool compatibility_is_setting(enum kind kind, struct slice name)
+{
+    return kind == KIND_SETTING && slice_eq(name, SLICE(SETTING_COMPATIBILITY));
+}
+
 bool compatibility_has(int64_t level, enum compatibility_correction c)
 {
     return level >= compatibility_rows[c].level;

@@ -3,8 +3,7 @@
 #ifndef BASE_SPEC_COMPATIBILITY_H_
 #define BASE_SPEC_COMPATIBILITY_H_
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "base/spec/spec.h"
 
 enum compatibility_correction {
 #define X(id, level, change) CORRECTION_##id,
@@ -13,6 +12,8 @@ enum compatibility_correction {
     CORRECTION_N_
 };
 
+/* Returns whether this resource is the one that holds the level. */
+bool compatibility_is_setting(enum kind kind, struct slice name);
 bool compatibility_has(int64_t level, enum compatibility_correction c);
 /* Returns a sentence that says what @c changes. */
 const char *compatibility_change(enum compatibility_correction c);

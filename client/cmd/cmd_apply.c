@@ -4,10 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/spec/compatibility.h"
 #include "base/spec/convert/move.h"
 #include "base/spec/spec.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_apply.h"
+#include "client/cmd/missing_settings.h"
 #include "client/output.h"
 #include "client/prune.h"
 #include "client/terminal.h"
@@ -67,7 +69,7 @@ static void apply_show(struct cli *cli, yyjson_val *answer, const struct file *f
 
 /* The node has looked at all of them by now, each by itself. What one part did is told at once, or
  * the secrets of its keys would be lost with a later one that is refused. */
-static int apply_parts(struct cli *cli, struct file *f)
+static int apply_parts(struct cli *cli, struct file *f, struct missing_settings *missing)
 {
     unsigned at = 0;
     int rc = CLI_OK;
@@ -79,6 +81,7 @@ static int apply_parts(struct cli *cli, struct file *f)
         rc = cli_call(cli, "POST", "/admin/v1/apply", &f->body, &doc);
         if (rc == CLI_OK) {
             apply_show(cli, yyjson_doc_get_root(doc), f, at, next);
+            missing_settings_add(missing, yyjson_doc_get_root(doc), &f->arena);
             at = next;
         }
         yyjson_doc_free(doc);
@@ -94,6 +97,7 @@ static int apply_parts(struct cli *cli, struct file *f)
 
 int cmd_apply_file(struct cli *cli, struct file *f)
 {
+    struct missing_settings missing = {NULL};
     yyjson_doc *doc = NULL;
     int rc;
 
@@ -102,9 +106,11 @@ int cmd_apply_file(struct cli *cli, struct file *f)
     cli->splits = false;
     if (rc == CLI_OK) {
         apply_show(cli, yyjson_doc_get_root(doc), f, 0, f->n);
+        missing_settings_add(&missing, yyjson_doc_get_root(doc), &f->arena);
     } else if (rc == CLI_TOO_LARGE) {
-        rc = apply_parts(cli, f);
+        rc = apply_parts(cli, f, &missing);
     }
+    missing_settings_print(&missing);
     yyjson_doc_free(doc);
     return rc;
 }
@@ -173,19 +179,35 @@ static int export_fetch(struct cli *cli, const char *kinds, yyjson_doc **ret, yy
     return rc;
 }
 
-/* Older nodes do not know the newest kinds. Other failures are left to
- * export_fetch(). */
-static bool export_lacks_kind(struct cli *cli, enum kind kind)
+/* Older nodes lack the newest kinds and settings. Other failures are left to the real request. */
+static bool export_lacks(struct cli *cli, const char *where, const char *query)
 {
     char path[64];
     struct http_call c = {.method = "GET", .path = path};
     struct errmsg err = {{0}};
     bool lacks;
 
-    (void)snprintf(path, sizeof path, "/admin/v1/%s?limit=1", kind_plural(kind));
+    (void)snprintf(path, sizeof path, "/admin/v1/%s%s", where, query);
     lacks = http_call(&cli->http, &c, &err) == 0 && c.status == 404;
     http_call_deinit(&c);
     return lacks;
+}
+
+/* An upgraded cluster does not list this setting until someone has changed it. */
+static int export_compatibility(struct cli *cli, struct buf *out)
+{
+    yyjson_doc *doc = NULL;
+    int rc;
+
+    if (export_lacks(cli, "settings/" SETTING_COMPATIBILITY, "")) {
+        return CLI_OK;
+    }
+    rc = cli_get(cli, "/admin/v1/settings/" SETTING_COMPATIBILITY, &doc);
+    if (rc == CLI_OK) {
+        output_add_resource(out, yyjson_doc_get_root(doc));
+    }
+    yyjson_doc_free(doc);
+    return rc;
 }
 
 /* Everything is fetched before anything is printed: half an export is none. */
@@ -210,19 +232,23 @@ int cmd_export(struct cli *cli)
         yyjson_doc *doc = NULL;
         yyjson_val *item, *items;
         size_t k, n;
-        if (i >= KIND_BACKUP && export_lacks_kind(cli, (enum kind)i)) {
+        if (i >= KIND_BACKUP && export_lacks(cli, kind_plural((enum kind)i), "?limit=1")) {
             continue;
         }
         rc = export_fetch(cli, kind_plural((enum kind)i), &doc, &items);
         if (rc == CLI_OK) {
             yyjson_arr_foreach(items, k, n, item)
             {
-                output_add_resource(&out, item);
+                if (!compatibility_is_setting((enum kind)i,
+                                              slice_str(cli_text(item, "name", "")))) {
+                    output_add_resource(&out, item);
+                }
                 export_note(&missing, &n_keys, kind_name((enum kind)i), item);
             }
         }
         yyjson_doc_free(doc);
     }
+    rc = rc != CLI_OK ? rc : export_compatibility(cli, &out);
     if (rc == CLI_OK) {
         output_flush(&out);
         export_say(&missing, n_keys);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/heartbeat.h"
 #include "base/rounded.h"
+#include "base/spec/spec.h"
 #include "client/cli.h"
 #include "client/doctor/checks_internal.h"
 
@@ -266,6 +267,26 @@ static void checks_versions(struct checks *c, yyjson_val *cluster)
         checks_report(c, CHECKS_WARNING,
                       "The feature level is held. Once every node runs the new version, 'cluster "
                       "finalize' ends the upgrade.");
+    }
+}
+
+/* Keeping the earlier behavior is a choice, so it is no warning. */
+static void checks_compatibility(struct checks *c, yyjson_val *cluster)
+{
+    yyjson_val *pending = yyjson_obj_get(cluster, "pending_corrections"), *change;
+    const bool is_ready = checks_number(cluster, "feature_level", 0) >= COMPATIBILITY_LEVEL;
+    size_t i, n;
+
+    if (yyjson_arr_size(pending) > 0) {
+        checks_report(c, CHECKS_OK,
+                      "The compatibility level is %lld. %s'set setting compatibility level=%d' "
+                      "would change this:",
+                      checks_number(cluster, "compatibility_level", 0),
+                      is_ready ? "" : "Once the upgrade is final, ", COMPATIBILITY_NEWEST);
+    }
+    yyjson_arr_foreach(pending, i, n, change)
+    {
+        checks_write(c, CHECKS_OK, yyjson_is_str(change) ? yyjson_get_str(change) : "?");
     }
 }
 
@@ -698,6 +719,7 @@ static const struct checks_row {
     {"quorum", NULL, checks_quorum, "The cluster survives the loss of a voter."},
     {"members", NULL, checks_members, "Every server is reachable."},
     {"versions", NULL, checks_versions, "All members run the same version."},
+    {"compatibility", NULL, checks_compatibility, "No correction waits for a higher level."},
     {"state", "nodes", checks_state, "No endpoint reports a different state."},
     {"clocks", NULL, checks_clocks, "No clock differs from the cluster's time."},
     {"records", NULL, checks_records, "No record lacks a copy."},

@@ -32,6 +32,9 @@ void advice_steps(struct advice *a, struct slice name, const char *cure);
 void advice_steps_taken(struct advice *a, const struct advice_change *c);
 /* advice_honors.c */
 void advice_honors(struct advice *a, const char *who, const struct spec_route *r);
+/* advice_recommended.c: returns the member "recommended", or "" if nothing is missing. */
+struct slice advice_recommended(const struct fsm *before, const struct advice_change *c,
+                                struct arena *arena);
 /* advice_target.c */
 /* Returns false for the simulator, and for a provider that does not exist. */
 bool advice_read_provider(struct advice *a, struct slice name, struct view_provider *ret);

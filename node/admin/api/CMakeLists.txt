@@ -9,6 +9,7 @@ q_library(node_admin
     ../advice/advice_address.c ../advice/advice_grants.c ../advice/advice_honors.c
     ../advice/advice_shares.c ../advice/advice_spelling.c ../advice/advice_spending.c
     ../advice/advice_stop.c ../advice/advice_tools.c
+    ../advice/advice_recommended.c
     annotations.c
     api.c
     audit.c

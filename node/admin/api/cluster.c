@@ -6,6 +6,7 @@
 #include "base/spec/convert/move.h"
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/replication/replication.h"
+#include "raft/state/fsm_compatibility.h"
 
 static void cluster_member_records(struct call *c, struct jsonw *w, const struct member *m)
 {
@@ -25,6 +26,21 @@ static void cluster_member_records(struct call *c, struct jsonw *w, const struct
     jsonw_ku64(w, "at_stake", replication_rows_at_stake(n, m));
     jsonw_ku64(w, "to_hand_over", s->is_leaving && s->is_reachable ? s->pending + s->loose : 0);
     jsonw_obj_end(w);
+}
+
+static void cluster_compatibility(const struct fsm *f, struct jsonw *w)
+{
+    const int64_t level = fsm_compatibility(f);
+
+    jsonw_ki64(w, "compatibility_level", level);
+    jsonw_key(w, "pending_corrections");
+    jsonw_arr(w);
+    for (enum compatibility_correction k = 0; k < CORRECTION_N_; k++) {
+        if (!compatibility_has(level, k)) {
+            jsonw_str(w, compatibility_change(k));
+        }
+    }
+    jsonw_arr_end(w);
 }
 
 static void cluster_records(struct call *c, struct jsonw *w)
@@ -130,6 +146,7 @@ static void cluster_run(struct call *c)
     jsonw_ku64(&w, "feature_level", s.level);
     jsonw_ku64(&w, "feature_level_known", s.level_known);
     upgrade_write_hold(consensus_fsm(c->api->cfg.consensus), &w);
+    cluster_compatibility(consensus_fsm(c->api->cfg.consensus), &w);
     jsonw_ku64(&w, "term", s.term);
     jsonw_ku64(&w, "last_index", s.last_index);
     jsonw_ku64(&w, "commit_index", s.commit_index);

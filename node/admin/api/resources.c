@@ -22,6 +22,7 @@
 #include "node/resources/prompt_versions.h"
 #include "node/telemetry/model/statement.h"
 #include "node/telemetry/store/row.h"
+#include "raft/state/fsm_compatibility.h"
 
 void resources_show(const struct call *c, const struct resource *r, struct buf *out)
 {
@@ -133,6 +134,11 @@ static bool resource_list_next(struct call *c, struct resource_list *l)
 {
     if (!fsm_next(listing_fsm(c), l->kind, &l->at)) {
         return false;
+    }
+    /* An upgrade by itself adds nothing to a list that programs read. */
+    if (compatibility_is_setting(l->kind, l->at.name) && l->at.revision == 0 &&
+        fsm_compatibility(listing_fsm(c)) == 0) {
+        return true;
     }
     if ((l->kind == KIND_BUDGET || l->kind == KIND_LIMIT) && spec_is_child(l->at.name)) {
         l->at.name = fsm_each_past(l->at.name, l->past);
@@ -391,6 +397,11 @@ static bool resource_may_delete(struct call *c, const struct cmd_resource_op *op
     if ((int)fsm_level(consensus_fsm(c->api->cfg.consensus)) < kind_table(op->kind)->level) {
         call_error(c, 404, "not_found", "%s %.*s does not exist", kind_name(op->kind),
                    SLICE_FMT(op->name));
+        return false;
+    }
+    if (compatibility_is_setting(op->kind, op->name)) {
+        call_error(c, 400, "invalid_request",
+                   "The setting compatibility cannot be deleted. Set its level instead.");
         return false;
     }
     return true;
