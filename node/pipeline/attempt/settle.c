@@ -157,7 +157,8 @@ static void settle_probe(struct attempt *a, struct gov_actual *ret)
     a->admission.searches = false;
     if (!is_reported) {
         const uint64_t tokens[BUCKET_N_] = {
-            [BUCKET_INPUT] = PROBE_PROMPT_TOKENS, [BUCKET_OUTPUT] = (uint64_t)bill->output_limit};
+            [BUCKET_INPUT] = PROBE_PROMPT_TOKENS,
+            [BUCKET_OUTPUT] = a->upstream.status != 0 ? (uint64_t)bill->output_limit : 0};
         usage_clear(&bill->usage);
         usage_supply(&bill->usage, tokens);
     }

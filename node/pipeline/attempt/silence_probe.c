@@ -9,7 +9,7 @@
 #include "node/pipeline/attempt/probe.h"
 #include "node/pipeline/request/held_row.h"
 
-#define SILENCE_PROBE_BYTES   128 /* Of its body, without the model's name. */
+#define SILENCE_PROBE_BYTES   128 /* More than its body has apart from the model's name. */
 #define SILENCE_PROBE_TICK_MS 250
 /* A probe stays open for this many times its wait, so that a slow target can still return. */
 #define SILENCE_PROBE_OPEN_TIMES 3
@@ -78,6 +78,7 @@ static void silence_probe_on_end(struct whole_fetch *f)
         outcome.code = "upstream_error";
         outcome.reason = "A probe for silence failed.";
     }
+    a->upstream.status = f->status;
     held_row_set_outcome(&a->late.row, &outcome);
     silence_probe_finish(p, !is_served);
 }
