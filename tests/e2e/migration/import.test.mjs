@@ -227,7 +227,7 @@ test('the imported file can be applied, and Bedrock models are priced', async (t
   ], { tables: { VerificationToken: [key('one')] } });
   assert.doesNotMatch(out, /https:/);
   assert.doesNotMatch(err, /fix it before you apply the file|skipped/);
-  assert.match(spec('route', 'GPT-4'), /model: b weight: 750 .* model: c weight: 250$/);
+  assert.match(spec('route', 'GPT-4'), /model: b weight: 750 .* model: c weight: 250 retries: last_target: 2$/);
   const cluster = await Cluster.start({ nodes: 1 });
   t.after(() => cluster.stop());
   fs.writeFileSync(path.join(cluster.dir, 'cluster.yaml'), out);
