@@ -396,9 +396,9 @@ static const struct field budget_rows[] = {
      .doc = "Lowers max_tokens to fit the remaining budget instead of rejecting the request, if "
             "that leaves room for a useful response."},
     {"broken_streams", FIELD_WORD, FIELD_AT(spec_budget, broken_streams), .values = "running ended",
-     .otherwise = "running", .level = BUDGET_LEVEL_BREAKS, BUDGET_HARD,
+     .otherwise = "running", .level = BUDGET_LEVEL_BREAKS,
      .doc = "What to assume when the provider's side breaks a stream that has begun. With running, "
-            "the budget counts the whole output limit. With ended, it counts only what could have "
+            "a hard budget counts the whole output limit. With ended, it counts what could have "
             "been generated until the break, so it can be exceeded if a proxy in between lets the "
             "provider continue."},
     {"max_request_share", FIELD_DECIMAL, FIELD_FILLED, FIELD_AT(spec_budget, share_millionth),

@@ -46,3 +46,11 @@ test('imported resources lack nothing', async (t) => {
   assert.equal((await c.admin('GET', 'teams/shop')).spec.protect_records, true);
   assert.deepEqual((await c.admin('GET', 'budgets')).items.map(({ spec }) => spec.clamp), [true, true]);
 });
+
+test("a shortcut's budget becomes soft by the same command as in version 0.5.0", async (t) => {
+  const { c } = await start(t);
+  for (const command of ['team create lab --budget 5usd/day', 'set budget lab-day mode=soft clamp-']) {
+    const { code, err } = await c.ctl(...command.split(' '));
+    assert.equal(code, 0, err);
+  }
+});

@@ -23,7 +23,7 @@ const ACCEPTED: Rules = {
     'url prefix region access_key_id secret_access_key allow_private': without('directory'),
   },
   'budget': {
-    'limit window alerts near_end counts max_request_share': without('prepaid'),
+    'limit window alerts near_end counts max_request_share broken_streams': without('prepaid'),
     'low_balance release_after': beside('prepaid'),
     'unit': ({ prepaid, unit = 'usd' }) => !prepaid || unit === 'usd',
     'mode': ({ prepaid, mode = 'hard' }) => !prepaid || mode === 'hard',
@@ -67,7 +67,11 @@ const ACCEPTED: Rules = {
 // These have no use otherwise, are beyond the role, or are written by the cluster or another screen.
 const USEFUL: Rules = {
   'backup': { 'prefix region access_key_id secret_access_key allow_private': beside('url') },
-  'budget': { 'unit mode': without('prepaid'), 'prepaid counts on_quorum_loss': mayChange },
+  'budget': {
+    'unit mode': without('prepaid'),
+    'prepaid counts on_quorum_loss': mayChange,
+    'broken_streams': ({ mode = 'hard' }) => mode === 'hard',
+  },
   'budget.match': { org: mayChange },
   'key': {
     'hash oidc_group see_amounts byok': mayChange,
