@@ -111,19 +111,19 @@ const both = async (what) => { for (const over of ['h1', 'h2']) await what(over)
 test('who waits for a stream gets signs of life, and the next target is still tried', { timeout: 240000 }, async (t) => {
   const { ask, openai, anthropic } = await world(t, '200ms');
   await both(async (over) => {
-    const slow = await ask(over, 'p/slow', { until: /(: waiting\n\n){2}/ });
+    const slow = await ask(over, 'p/slow', { until: /(: waiting\n){2}/ });
     assert.equal(slow.status, 200);
-    assert.match(slow.text, /^(: waiting\n\n){2,}data: [^]*fine[^]*\[DONE\]\n\n$/);
+    assert.match(slow.text, /^(: waiting\n){2,}data: [^]*fine[^]*\[DONE\]\n\n$/);
     assert.equal(slow.headers.get('content-type'), 'text/event-stream; charset=utf-8');
     assert.equal(slow.headers.get('x-accel-buffering'), 'no');
     const pinged = await ask(over, 'q/slow-message', { path: 'messages', until: /(event: ping\n[^]*){2}/ });
     assert.match(pinged.text, /^(event: ping\ndata: {"type": "ping"}\n\n){2,}event: message_start\n/);
-    assert.match((await ask(over, 'p/quiet-inside', { until: /half [^]*: waiting/ })).text, /half [^]*(: waiting\n\n)+data: [^]*fine/);
-    assert.match((await ask(over, 'then-slow-500')).text, /^(: waiting\n\n)+data: [^]*"fine"[^]*\[DONE\]\n\n$/);
+    assert.match((await ask(over, 'p/quiet-inside', { until: /half [^]*: waiting/ })).text, /half [^]*(: waiting\n)+data: [^]*fine/);
+    assert.match((await ask(over, 'then-slow-500')).text, /^(: waiting\n)+data: [^]*"fine"[^]*\[DONE\]\n\n$/);
     for (const [model, why] of [['p/slow-500', /oops/], ['p/slow-400', /context_length_exceeded/]]) { // Too late for a status.
       const r = await ask(over, model);
       assert.ok(r.status === 200 && r.broken, model);
-      assert.match(r.text, /^(: waiting\n\n)+data: {"error":[^]*}\n\n$/);
+      assert.match(r.text, /^(: waiting\n)+data: {"error":[^]*}\n\n$/);
       assert.match(r.text, why);
     }
   });

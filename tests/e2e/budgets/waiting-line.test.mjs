@@ -118,7 +118,7 @@ test('a stream gets no status before it is admitted, and keep-alives afterwards'
   assert.deepEqual([await holder, response.status, response.headers.get('x-quorate-wait-reason')], [200, 200, 'budget']);
   await arrived(2);
   asked[1].release();
-  assert.match(await response.text(), /^: waiting\n\n[^]*"Hi"/);
+  assert.match(await response.text(), /^(: waiting\n)+data: [^]*"Hi"/);
 });
 
 test('a request that needs a lease outlasts an election', async () => {

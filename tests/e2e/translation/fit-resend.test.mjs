@@ -68,6 +68,65 @@ test('repairs and resends', async (t) => {
     assert.deepEqual([fixed.status, fixed.sent.length], [400, 1]);
   });
 
+  const message = (model, more, respond) => ask('/v1/messages', { model, max_tokens: 4000, messages: [user('Go')], ...more }, respond);
+  const mustReason = (sent) => /"none"|"disabled"|"enabled":false|"thinkingBudget":0/.test(sent) && refuse('Reasoning is mandatory for this endpoint and cannot be disabled.');
+  const THINKS = { thinking: { type: 'enabled', budget_tokens: 2000 } };
+
+  await t.test('a model that must reason rejects only the first request that turns reasoning off', async () => {
+    await cluster.apply(route('thinker', 'claude', 'unlisted'));
+    await cluster.caughtUp();
+    for (const model of ['router/acme/unlisted', 'google/gemini-2.5-flash', 'converse/anthropic.claude-sonnet-4-6', 'thinker']) {
+      for (const [text, calls] of [['Go', 2], ['Go', 1], ['Go '.repeat(100000), 1]]) {
+        const r = await message(model, { thinking: { type: 'disabled' }, messages: [user(text)] }, mustReason);
+        assert.deepEqual([r.status, r.sent.length, r.ignored], [200, calls, 'thinking'], model);
+      }
+      assert.match(JSON.stringify((await message(model, THINKS, mustReason)).sent), /reasoning|thinking/, model);
+    }
+    const named = await message('claude/unlisted', { thinking: { type: 'disabled' } }, mustReason);
+    assert.deepEqual([named.status, named.sent.length], [400, 1]);
+  });
+
+  await t.test('other errors about reasoning teach nothing', async () => {
+    const model = 'router/acme/moody';
+    const served = await message(model, THINKS, (sent) => sent.includes('reasoning') && refuse('This host does not support thinking.'));
+    const failed = await message(model, { thinking: { type: 'disabled' } }, () => refuse('Bad text: "reasoning".'));
+    assert.deepEqual([served.status, served.ignored, failed.status, failed.sent.length], [200, 'thinking', 400, 2]);
+    for (const more of [THINKS, { thinking: { type: 'disabled' } }]) assert.match(JSON.stringify((await message(model, more)).sent), /reasoning/);
+  });
+
+  await t.test('between_tools reaches the Claude that has it', async () => {
+    const thinking = { type: 'between_tools' };
+    const [newer, older] = [await message('converse/anthropic.claude-sonnet-5-5', { thinking }), await message('converse/anthropic.claude-sonnet-4-6', { thinking })];
+    assert.deepEqual([newer.sent[0].additionalModelRequestFields, newer.ignored], [{ thinking }, null]);
+    assert.deepEqual([older.sent[0].additionalModelRequestFields, older.ignored], [undefined, 'thinking.type']);
+  });
+
+  await t.test("a translated web search takes Google's own API", async () => {
+    await cluster.apply({ kind: 'provider', name: 'studio', spec: spec('openai', { behaves_as: 'gemini', base_url: `${mock.url}/v1beta/openai`, allow_private: true }) });
+    await cluster.caughtUp();
+    const r = await message('studio/gemini-3-flash', { tools: [{ type: 'web_search_20250305', name: 'web_search' }] });
+    assert.deepEqual([r.status, r.sent[0]?.tools], [200, [{ googleSearch: {} }]]);
+    assert.ok((await message('studio/gemini-3-flash', { tools: [{ name: 'f', input_schema: { type: 'object' } }] })).sent[0].messages);
+  });
+
+  await t.test('agent messages and videos reach the models that can read them', async () => {
+    const relay = (part) => ask('/v1/responses', { model: 'claude/m', input: [{ type: 'agent_message', author: '/root', recipient: '/root/a', content: [part] }] });
+    const plain = await relay({ type: 'input_text', text: 'Go' });
+    assert.deepEqual([plain.status, plain.sent[0]?.messages[0].role], [200, 'user'], JSON.stringify(plain.body));
+    assert.match((await relay({ type: 'encrypted_content', encrypted_content: 'AAAA' })).body.error.message, /only OpenAI models/);
+    const messages = [user([{ type: 'video_url', video_url: { url: 'data:video/webm;base64,AAAA' } }, { type: 'text', text: 'Go' }])];
+    assert.deepEqual((await complete({ model: 'google/m', messages })).sent[0].contents[0].parts[0], { inlineData: { mimeType: 'video/webm', data: 'AAAA' } });
+    assert.match((await complete({ model: 'claude/m', messages })).body.error.message, /does not accept video/);
+  });
+
+  await t.test("duplicates leave a schema's required", async () => {
+    const tools = [{ type: 'function', function: { name: 'f', parameters: { type: 'object', properties: { a: {}, b: {} }, required: ['a', 'b', 'a'] } } }];
+    for (const model of ['chat/m', 'claude/m']) {
+      const r = await complete({ model, tools }, (sent) => sent.includes('"b","a"') && refuse('Invalid schema: it has non-unique elements.'));
+      assert.match(JSON.stringify(r.sent.at(-1)), /"required":\["a","b"\]/, model);
+    }
+  });
+
   await t.test('a blocked request is not sent again', async () => {
     const r = await complete({ temperature: 0.5, messages: INTERRUPTED }, () => refuse('The text about temperature was blocked.', { code: 'content_filter' }));
     assert.deepEqual([r.status, r.sent.length], [400, 1]);
