@@ -14,6 +14,7 @@ import { here } from './lib/here.mjs';
 import { provider } from './lib/provider.mjs';
 import { python } from './lib/python.mjs';
 import { listsMissing, Simulator } from './lib/vendors/simulator.mjs';
+import { long } from './lib/tier.mjs';
 
 const root = path.resolve(here, '../..');
 const pages = ['README.md', ...pagesOf(root)];
@@ -111,6 +112,7 @@ for (const page of pages) {
     if (script === null) return;
     if (skip) return t.skip(skip);
     if (firstPages.includes(page)) return runWithVendor(t, script);
+    if (long && page.startsWith('docs/guides/')) return; // The last test runs its examples too.
     const { run } = await startCluster(t);
     await run(setup + script);
   });

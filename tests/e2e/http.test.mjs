@@ -4,6 +4,7 @@ import http2 from 'node:http2';
 import net from 'node:net';
 import test, { after, before } from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
+import { long } from './lib/tier.mjs';
 
 const CHAT = '/v1/chat/completions';
 const BODY = JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: 'hi' }] });
@@ -192,7 +193,7 @@ test('HTTP/2: who waits for 100 is told to go on; a huge header is refused on it
   assert.equal((await new Promise((ok) => large.on('response', ok)))[':status'], 431);
 });
 
-test('HTTP/2: heads and bodies that are too large, resets and stalls harm no other stream', { timeout: 120000 }, async (t) => {
+test('HTTP/2: heads and bodies that are too large, resets and stalls harm no other stream', { skip: long, timeout: 120000 }, async (t) => {
   const session = http2.connect(`http://127.0.0.1:${port}`, { maxSendHeaderBlockLength: 1 << 20 });
   t.after(() => session.destroy());
   const ask = (headers, body) => new Promise((ok, no) => {

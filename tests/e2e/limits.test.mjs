@@ -5,6 +5,7 @@ import test from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { Cluster } from './lib/cluster.mjs';
 import { content, mostInWindow, nowMs, Stamps } from './lib/stamps.mjs';
+import { long } from './lib/tier.mjs';
 
 const sleep = (ms) => new Promise((ok) => setTimeout(ok, ms));
 
@@ -54,7 +55,7 @@ function load(w, nodes, key, { clients = 8, pauseMs = 10, ...request } = {}) {
   return { counts, reaches, stop: async () => { stop = true; await Promise.all(all); return counts; } };
 }
 
-test('40 requests a second: never over in any window, and nearly all of it on one node of three', { timeout: 120000 }, async (t) => {
+test('40 requests a second: never over in any window, and nearly all of it on one node of three', { skip: long, timeout: 120000 }, async (t) => {
   const w = await world(t, { t: { requests_per_second: 40 } });
   const even = load(w, w.cluster.nodes, w.keys.t, { clients: 4 });
   await even.reaches(200, 4 * 40);
@@ -107,7 +108,7 @@ test('what is under way at once never exceeds the limit, and none of it is lost'
   assert.ok(again);
 });
 
-test('tokens a second: counted as they were used, bounds given back', { timeout: 60000 }, async (t) => {
+test('tokens a second: counted as they were used, bounds given back', { skip: long, timeout: 60000 }, async (t) => {
   const w = await world(t, { t: { tokens_per_second: 2000 } });
   const l = load(w, w.cluster.nodes, w.keys.t, { clients: 4, tokens: 20, maxTokens: 60 });
   await l.reaches(200, 400); // More than four windows hold.
@@ -122,7 +123,7 @@ test('tokens a second: counted as they were used, bounds given back', { timeout:
   assert.match((await large.json()).error.message, /Lower max_tokens or shorten the prompt/);
 });
 
-test('ten seconds without a leader: ample budgets refuse nobody, static keeps its floor, closed nothing, open everything', { timeout: 120000 }, async (t) => {
+test('ten seconds without a leader: ample budgets refuse nobody, static keeps its floor, closed nothing, open everything', { skip: long, timeout: 120000 }, async (t) => {
   const rate = { requests_per_second: 40 };
   const w = await world(t, { b: null, s: rate, c: { ...rate, on_quorum_loss: 'closed' }, o: { ...rate, on_quorum_loss: 'open' } },
     { provider: { reasoning_bounded: true }, more: [ // An hour of what is used of it here.

@@ -7,6 +7,7 @@ import test from 'node:test';
 import tls from 'node:tls';
 import { Cluster } from './lib/cluster.mjs';
 import { Links } from './lib/link.mjs';
+import { long } from './lib/tier.mjs';
 
 const members = (c, n) => c.admin('GET', 'cluster', undefined, n).then((v) => v.members);
 const log = (c, n) => fs.readFileSync(path.join(c.dir, `${n.name}.log`), 'utf8');
@@ -65,7 +66,7 @@ function writer(t, c) {
   return w;
 }
 
-test('one node grows to three, to five, and shrinks to three under load', { timeout: 180000 }, async (t) => {
+test('one node grows to three, to five, and shrinks to three under load', { skip: long, timeout: 180000 }, async (t) => {
   const c = await Cluster.start({ nodes: 1 });
   t.after(() => c.stop());
   for (const how of ['demote', 'remove']) {
@@ -289,7 +290,7 @@ test('authority and certificates change on SIGHUP, without an election', { timeo
   await c.until('they are refused', async () => /the old certificates stay.*expected a certificate with DNS:n1/.test(log(c, n1)));
 });
 
-test('a snapshot comes over a slow line, through cuts and a crash, without an election', { timeout: 180000 }, async (t) => {
+test('a snapshot comes over a slow line, through cuts and a crash, without an election', { skip: long, timeout: 180000 }, async (t) => {
   const links = new Links();
   const c = await Cluster.start({ advertise: (n) => links.before(n.name, n.peer) });
   t.after(() => { links.close(); return c.stop(); });

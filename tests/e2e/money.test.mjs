@@ -6,6 +6,7 @@ import test from 'node:test';
 import { Billing } from './lib/billing.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { startLoad } from './lib/load.mjs';
+import { long } from './lib/tier.mjs';
 
 const USD = 10n ** 12n;
 const WORST = USD / 200n; // half a cent: 50 tokens of output at 100 USD a million
@@ -75,7 +76,7 @@ async function drained({ cluster, bill }) { // All that was held is settled or g
   return cluster.admin('GET', 'budgets/a/status');
 }
 
-test('one dollar, three gateways, 64 clients: never over, all but a little is used', { timeout: 120000 }, async (t) => {
+test('one dollar, three gateways, 64 clients: never over, all but a little is used', { skip: long, timeout: 120000 }, async (t) => {
   const w = await world(t);
   const seen = { checks: 0 };
   let over = false;
@@ -94,7 +95,7 @@ test('one dollar, three gateways, 64 clients: never over, all but a little is us
   assert.ok(w.bill.billed * 100n >= USD * 97n, `only ${w.bill.billed} was used`);
 });
 
-test('more at once than a budget holds: one of them goes', { timeout: 120000 }, async (t) => {
+test('more at once than a budget holds: one of them goes', { skip: long, timeout: 120000 }, async (t) => {
   const w = await world(t);
   for (const [name, at] of [['cold', [0, 0]], ['spread', [0, 1, 2, 0, 1, 2]]]) {
     await w.cluster.apply({ kind: 'team', name, spec: {} }, // Room for one bound of 0.005 USD, not for two.
@@ -183,7 +184,7 @@ function charged(cluster) {
   });
 }
 
-test('all three killed: beside what was in flight the budget is charged at most the documented amount', { timeout: 120000 }, async (t) => {
+test('all three killed: beside what was in flight the budget is charged at most the documented amount', { skip: long, timeout: 120000 }, async (t) => {
   const w = await world(t);
   const headers = { authorization: `Bearer ${w.key}`, 'content-type': 'application/json' };
   const body = JSON.stringify({ model: 'bill/m', max_tokens: 50, messages: [{ role: 'user', content: 'x' }] });
@@ -203,7 +204,7 @@ test('all three killed: beside what was in flight the budget is charged at most 
   assert.ok(more <= allowed, `${more} more than billed, ${allowed} allowed`);
 });
 
-test('nodes with either journal, killed under load, each goes on with the other one: covered, and never over', { timeout: 180000 }, async (t) => {
+test('nodes with either journal, killed under load, each goes on with the other one: covered, and never over', { skip: long, timeout: 180000 }, async (t) => {
   const w = await world(t, { journal: (n) => (n.name === 'n1' ? 'strict' : null) });
   const seen = { checks: 0 };
   const before = startLoad({ ...w, clients: 24 });

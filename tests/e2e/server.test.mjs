@@ -7,6 +7,7 @@ import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 import { promisify } from 'node:util';
+import { long } from './lib/tier.mjs';
 
 const root = process.env.QUORATE_ROOT ?? path.resolve(import.meta.dirname, '../..');
 const quorated = process.env.QUORATED;
@@ -114,7 +115,7 @@ test('the folder, the settings, the line that answers; a second start goes on', 
   for (const g of gateways) assert.equal((await chat(g, s.QUORATE_KEY)).status, 200);
 });
 
-test('a node that is started again by hand belongs to it', { timeout: 180000 }, async (t) => {
+test('a node that is started again by hand belongs to it', { skip: long, timeout: 180000 }, async (t) => {
   const dir = await folder(t), base = await freeBase();
   await server(dir, ['--base-port', `${base}`, '--detach'], { QUORATED: quorated });
   const s = await settings(dir), [, killed] = pids(dir), url = s.QUORATE_GATEWAYS.split(' ')[1];
@@ -185,7 +186,7 @@ test('a port that is taken is told, and no part of a cluster is left', { timeout
   assert.match(await refused(server(dir, ['--base-port', `${base}`, '--detach'], { QUORATED: quorated })), new RegExp(`--base-port ${other};`));
 });
 
-test('a node that was replaced is left out from then on, the first one too', { timeout: 180000 }, async (t) => {
+test('a node that was replaced is left out from then on, the first one too', { skip: long, timeout: 180000 }, async (t) => {
   const dir = await folder(t), base = await freeBase();
   const start = (...more) => server(dir, [...more, '--detach'], { QUORATED: quorated });
   const members = async () => (await ctl(dir, 'cluster', 'status')).members.map((m) => m.name).join();

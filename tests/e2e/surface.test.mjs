@@ -12,6 +12,7 @@ import { promisify } from 'node:util';
 import { Billing } from './lib/billing.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { Receiver } from './lib/receiver.mjs';
+import { long } from './lib/tier.mjs';
 
 const USD = 10n ** 12n;
 const budget = (name, match, limit, more = {}) => ({ kind: 'budget', name,
@@ -388,7 +389,7 @@ test('events: each threshold once, on every node, through a change of leader; re
 });
 
 const canCut = spawnSync('unshare', ['-n', 'nft', 'list', 'tables']).status === 0;
-test('an event stream ends half a minute after its client\'s machine has vanished', { timeout: 180000, skip: !canCut && 'no network namespace or nft here' }, async () => {
+test('an event stream ends half a minute after its client\'s machine has vanished', { timeout: 180000, skip: long || !canCut && 'no network namespace or nft here' }, async () => {
   const { stdout } = await promisify(execFile)('unshare', ['-n', process.execPath, fileURLToPath(new URL('lib/vanish.mjs', import.meta.url))]);
   const { closed, seconds } = JSON.parse(stdout);
   assert.ok(closed && seconds >= 15 && seconds <= 45, stdout);
@@ -470,7 +471,7 @@ test('a webhook is told every event, signed, in order, again until it takes it, 
   for (const n of c.nodes.filter((x) => x.process)) assert.deepEqual(await c.kill(n, 'SIGTERM'), { code: 0, signal: null }, c.logs());
 });
 
-test('presumed credit of a node that is gone is resolved by its real figure, for the budget that is named', { timeout: 180000 }, async (t) => {
+test('presumed credit of a node that is gone is resolved by its real figure, for the budget that is named', { skip: long, timeout: 180000 }, async (t) => {
   const { c, bill } = await world(t, { nodes: 3, resources: [budget('b', { team: 'a' }, 1), budget('other', { team: 'a' }, 1)] });
   const { secret } = await c.key({ team: 'a' });
   const leader = await c.leader();

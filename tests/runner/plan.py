@@ -47,6 +47,7 @@ class Step:
     timeout: int = 600
     seconds: int = 10
     zones: list[str] = field(default_factory=list)
+    replaces: bool = False
     file: str = ""  # Of an end-to-end test, from the root.
 
     @property
@@ -190,9 +191,15 @@ def with_prerequisites(steps: list[Step], names: Iterable[str]) -> list[Step]:
     return list(wanted.values())
 
 
+def without_replaced(steps: list[Step], planned: list[Step]) -> list[Step]:
+    files = {step.file for step in planned if step.replaces}
+    return [step for step in steps if step.file not in files or step.is_variant]
+
+
 def up_to(steps: list[Step], tier: str) -> list[Step]:
     """Returns the tests of a tier and of those before it."""
-    return [step for step in steps if step.is_test and TIERS.index(step.tier) <= TIERS.index(tier)]
+    tests = [step for step in steps if step.is_test and TIERS.index(step.tier) <= TIERS.index(tier)]
+    return without_replaced(tests, tests)
 
 
 def named(steps: list[Step], word: str, tier: str) -> list[str]:

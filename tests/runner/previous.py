@@ -1,4 +1,4 @@
-"""Runs the end-to-end tests of the last release's quick tier against the programs in build/dev.
+"""Runs the end-to-end tests of the last release's .ci/run that need no browser or sanitizer against the programs in build/dev.
 
 A test may fail only if tests/corrected.toml lists it. Each file's output is in build/previous-release/build/test.
 """
@@ -17,6 +17,8 @@ import plan
 from execute import Outcome
 from main import JOBS, ROOT, run
 from results import Count, count_plain
+
+RELEASED_COMPATIBILITY_LEVEL = "0"  # That of the last release's new clusters.
 
 
 @dataclass
@@ -84,8 +86,10 @@ def run_files(files: list[str], jobs: int) -> int:
     tree = check_out(ROOT)
     released, present = plan.load(tree), {step.name: step for step in plan.load(ROOT)}
     steps = [step for step in released if not step.is_test]
-    for step in plan.up_to(released, "quick"):
-        if step.build == "dev" and step.run.endswith(plan.E2E_SUFFIX):
+    # The clusters behave as if they had been upgraded from that release.
+    os.environ.update(QUORATE_COMPATIBILITY_LEVEL=RELEASED_COMPATIBILITY_LEVEL, QUORATE_TEST_LONG="1")
+    for step in released:
+        if step.file and step.tier != "slow" and step.build == "dev" and "ci-tools" not in step.needs:
             today = present.get(step.name, step)
             steps.append(replace(step, build="", seconds=today.seconds, zones=today.zones))
     names = plan.longest_first(step for step in steps if step.is_test)

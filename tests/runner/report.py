@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable
 
 from execute import URGENT, Execution, Outcome
-from plan import Step
+from plan import Step, without_replaced
 from results import Count, excerpt
 
 SLOWEST_SHOWN = 10
@@ -71,7 +71,7 @@ class Report:
         ended = {outcome.step.name for outcome in self.outcomes}
         if late := [step.name for step in self.planned if step.is_test and step.name not in ended]:
             show_names("The time was up", late)
-        planned = {step.name for step in self.planned}
+        planned, steps = {step.name for step in self.planned}, without_replaced(steps, self.planned)
         for tier, command in COMMANDS.items():
             left = [step.name for step in steps if step.is_test and step.tier == tier and step.name not in planned]
             if left:

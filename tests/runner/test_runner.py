@@ -92,6 +92,19 @@ class RunnerTest(unittest.TestCase):
         with self.assertRaisesRegex(plan.PlanError, "would both be the step login"):
             self.load("")
 
+    def test_a_whole_file_replaces_its_quick_part(self):
+        (self.root / "tests/e2e/new.test.mjs").touch()
+        steps = self.load('e2e-variant.whole = { files = ["new"], tier = "ci", replaces = true }')
+        self.assertEqual([plan.longest_first(plan.up_to(steps, tier)) for tier in ("quick", "ci")], [["new"], ["whole-new"]])
+
+    def test_the_quick_tier_installs_only_pinned_packages(self):
+        steps = plan.load(E2E.parents[1])
+        quick = plan.with_prerequisites(steps, plan.longest_first(plan.up_to(steps, "quick")))
+        installs = [step.run for step in quick if step.run.startswith("tests/e2e/install")]
+        self.assertTrue(installs)
+        for command in installs:
+            self.assertRegex(command, r"install (npm|prices|pip \w+ --no-deps( \S+==[\w.]+)+)$")
+
     def test_every_file_opens_with_a_sentence(self):
         (self.root / "a").write_text("// Tests a.b, over\n// two lines. And more.\nimport x;\n// Other.")
         self.assertEqual(plan.opening_sentence(self.root / "a"), "Tests a.b, over two lines.")

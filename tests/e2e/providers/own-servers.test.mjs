@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import { APIS, capped } from '../lib/capped.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { provider } from '../lib/provider.mjs';
+import { long } from '../lib/tier.mjs';
 
 let cluster;
 before(async () => { cluster = await Cluster.start({ nodes: 1 }); });
@@ -217,7 +218,7 @@ test("a vendor's own list replaces the price list, whose current names stand in 
   assert.deepEqual((await own.json()).items.map(({ id }) => id).filter((id) => id.startsWith('silent/')), names.map((name) => `silent/${name}`));
 });
 
-test("names that have only a provider's price leave health records for routes", async (t) => {
+test("names that have only a provider's price leave health records for routes", { skip: long }, async (t) => {
   const UNNAMED = 2048, mock = await provider(t, likeOllama); // llama.cpp answers to any name.
   await add(t, 'wide', '--url', `${mock.url}/v1`, '--price', '0');
   const { send } = await capped(cluster, 1);
