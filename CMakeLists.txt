@@ -116,6 +116,7 @@ set(Q_FOLDERS
     node/endpoints/*
     node/endpoints
     ui
+    node/admin/input
     node/admin/describe
     node/sandbox
     node/secrets

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "base/split.h"
 #include "base/textfile.h"
 #include "base/version/version.h"
 #include "client/args.h"
@@ -131,6 +132,7 @@ int http_init(struct http *h, const struct args *a, struct errmsg *err)
     if (http_read_token(h, a->value[OPT_TOKEN_FILE], err)) {
         return Q_EINVAL;
     }
+    http_add_header(h, "Prefer: report-ignored"); /* Earlier versions cannot read that report. */
     return http_open(h, a->value[OPT_CACERT], a->value[OPT_PROXY], err);
 }
 
@@ -192,8 +194,15 @@ static size_t http_on_body(char *p, size_t size, size_t n, void *arg)
 static size_t http_on_header(char *p, size_t size, size_t n, void *arg)
 {
     struct http_call *c = arg;
+    struct slice value = slice_of(p, n);
 
-    c->is_gateway = c->is_gateway || slice_ieq(slice_of(p, n < 10 ? n : 10), SLICE("x-quorate-"));
+    if (slice_ieq(split_next(&value, ':'), SLICE("x-quorate-ignored")) &&
+        slice_starts(slice_str(c->path), SLICE("/admin/"))) {
+        terminal_eprintf("quoratectl: warning: the node ignored: %.*s\n",
+                         SLICE_FMT(slice_trim(value)));
+    } else if (slice_ieq(slice_of(p, n < 10 ? n : 10), SLICE("x-quorate-"))) {
+        c->is_gateway = true;
+    }
     return size * n;
 }
 

@@ -330,7 +330,7 @@ int cmd_alert_status(struct cli *cli)
 {
     yyjson_doc *doc = NULL;
     yyjson_val *items;
-    const int rc = cli_list(cli, "/admin/v1/status/alerts", &doc, &items);
+    const int rc = cli_pages(cli, "/admin/v1/status/alerts", &doc, &items);
 
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
         events_show_alerts(cli, items);

@@ -479,7 +479,7 @@ int cmd_provider_status(struct cli *cli)
                                                   {"why", "WHY", false}};
     yyjson_doc *doc = NULL;
     yyjson_val *items;
-    int rc = cli_list(cli, "/admin/v1/status/providers", &doc, &items);
+    int rc = cli_pages(cli, "/admin/v1/status/providers", &doc, &items);
 
     if (rc == CLI_OK) {
         cli_show(cli, items, columns, ARRAY_LEN(columns));

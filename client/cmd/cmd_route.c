@@ -61,7 +61,7 @@ int cmd_route_explain(struct cli *cli)
     }
     buf_add_u8(&path, 0);
     rc = path.full ? cli_fail(CLI_USAGE, "the arguments are too long")
-                   : cli_list(cli, path.p, &doc, &items);
+                   : cli_pages(cli, path.p, &doc, &items);
     if (rc == CLI_OK) {
         rc = route_show(cli, items, yyjson_obj_get(yyjson_doc_get_root(doc), "quality"));
     }

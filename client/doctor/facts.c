@@ -69,6 +69,13 @@ static yyjson_doc *facts_get_json(struct facts *f, int endpoint, const char *pat
     return doc;
 }
 
+/* For a list that has pages. Others would report the limit as ignored. */
+static const char *facts_paged(struct facts *f, const char *where)
+{
+    return arena_printf(&f->arena, "%s%climit=%d", where, strchr(where, '?') != NULL ? '&' : '?',
+                        CLI_PAGE);
+}
+
 /* Writes all pages of a list. @table describes the items' specs; NULL for a status list. */
 static void facts_list(struct facts *f, int endpoint, const char *key, const char *where,
                        const struct field_table *table)
@@ -78,8 +85,8 @@ static void facts_list(struct facts *f, int endpoint, const char *key, const cha
     jsonw_key(&f->w, key);
     jsonw_arr(&f->w);
     for (const char *after = ""; after != NULL;) {
-        const char *path = arena_printf(&f->arena, "/admin/v1/%s%cstale=true&limit=%d%s", where,
-                                        strchr(where, '?') != NULL ? '&' : '?', CLI_PAGE, after);
+        const char *path = arena_printf(&f->arena, "/admin/v1/%s%cstale=true%s", where,
+                                        strchr(where, '?') != NULL ? '&' : '?', after);
         yyjson_doc *doc = facts_get_json(f, endpoint, path, &err);
         yyjson_val *root = yyjson_doc_get_root(doc), *item;
         const char *next = cli_text(root, "next", NULL);
@@ -207,7 +214,7 @@ static void facts_resources(struct facts *f)
     for (int k = 0; k < KIND_N_; k++) {
         const char *plural = kind_plural((enum kind)k);
         if (k != KIND_OBJECT) { /* These name clients' files and jobs, and are no configuration. */
-            facts_list(f, f->source, plural, plural, kind_table((enum kind)k));
+            facts_list(f, f->source, plural, facts_paged(f, plural), kind_table((enum kind)k));
         }
     }
     jsonw_obj_end(&f->w);
@@ -233,9 +240,9 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
     jsonw_arr_end(&f.w);
     if (f.source >= 0) {
         facts_list(&f, f.source, "backups", "status/backups", NULL);
-        facts_list(&f, f.source, "health", "health", NULL);
-        facts_list(&f, f.source, "budgets", "status/budgets?each=true", NULL);
-        facts_list(&f, f.source, "credit", "credit", NULL);
+        facts_list(&f, f.source, "health", facts_paged(&f, "health"), NULL);
+        facts_list(&f, f.source, "budgets", facts_paged(&f, "status/budgets?each=true"), NULL);
+        facts_list(&f, f.source, "credit", facts_paged(&f, "credit"), NULL);
     }
     if (f.level >= CMD_LEVEL_DOUBT) {
         facts_list(&f, f.source, "presumed", "status/presumed", NULL);
@@ -244,7 +251,7 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
         facts_list(&f, f.source, "price_changes", "price_changes", NULL);
     }
     if (f.level >= PERSON_LEVEL_ID && !resources) { /* A support bundle names no people. */
-        facts_list(&f, f.source, "people", "status/people", NULL);
+        facts_list(&f, f.source, "people", facts_paged(&f, "status/people"), NULL);
     }
     if (f.source >= 0 && !resources) { /* A support bundle has no errors of receivers. */
         facts_webhooks(&f);

@@ -15,7 +15,6 @@
 #include "base/prompt.h"
 #include "base/reclaim/reclaim.h"
 #include "base/version/version.h"
-#include "node/admin/api/dataset_files.h"
 #include "node/admin/api/forward.h"
 #include "node/auth/oidc_config.h"
 #include "node/daemon/rotation.h"
@@ -221,7 +220,7 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
                               .addr = n->cfg.listen_admin,
                               .descriptors = DESCRIPTORS_ADMIN,
                               .tls = n->tls,
-                              .body_bytes_max = DATASET_FILES_BYTES_MAX,
+                              .body_bytes_max = API_FILE_BYTES_MAX,
                               .trusted_proxies = n->cfg.trusted_proxies,
                               .client_ip_header = n->cfg.client_ip_header,
                               .on_request = api_on_request};

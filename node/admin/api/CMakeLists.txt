@@ -74,4 +74,4 @@ q_library(node_admin
     usage_sum.c
     usage_write.c
     webhooks.c
-  LINKS node_describe ui base base_net base_http storage raft_core node_http_server node_fields node_gov node_provider node_alerts node_usage node_statements node_scim node_self node_webhooks node_mcp node_backup node_secrets node_auth node_recent node_guardrails node_review node_store node_formats node_model node_parts node_query node_annotations node_evals node_resources node_prompts node_routing node_prices node_replay)
+  LINKS node_admin_input node_describe ui base base_net base_http storage raft_core node_http_server node_fields node_gov node_provider node_alerts node_usage node_statements node_scim node_self node_webhooks node_mcp node_backup node_secrets node_auth node_recent node_guardrails node_review node_store node_formats node_model node_parts node_query node_annotations node_evals node_resources node_prompts node_routing node_prices node_replay)

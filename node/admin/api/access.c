@@ -19,9 +19,10 @@ static void access_add_call(const struct call *c, struct access_event e)
 
 void access_note(const struct call *c, enum access_type type, const char *name)
 {
-    access_add_call(c, (struct access_event){.type = type,
-                                             .name = slice_str(name),
-                                             .session = type == ACCESS_LOGIN ? c->login_ms : 0});
+    access_add_call(
+        c, (struct access_event){.type = type,
+                                 .name = slice_str(name),
+                                 .session = type == ACCESS_LOGIN ? c->credential.login_ms : 0});
 }
 
 void access_note_bad_token(const struct api *a, struct slice who, struct slice address,

@@ -27,7 +27,7 @@ struct adjustment {
 static void adjust_done(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
-    const struct adjustment *a = (struct adjustment *)(void *)c->ops;
+    const struct adjustment *a = CALL_STATE(c, adjustment);
     struct jsonw w;
 
     /* The state machine says that the amount is too large. It decides all the same, because a
@@ -80,7 +80,7 @@ static bool adjust_wants_amount(const struct adjustment *a)
 
 static void adjust_run(struct call *c)
 {
-    struct adjustment *a = (struct adjustment *)(void *)c->ops;
+    struct adjustment *a = CALL_STATE(c, adjustment);
     struct consensus *k = c->api->cfg.consensus;
     struct cmd cmd = {.type = CMD_ADJUST};
     struct account_view v;
@@ -121,68 +121,15 @@ static void adjust_run(struct call *c)
     }
 }
 
-static struct slice adjust_text(struct call *c, yyjson_val *root, const char *field)
-{
-    yyjson_val *v = yyjson_obj_get(root, field);
-
-    if (yyjson_is_raw(v)) {
-        return arena_slice(&c->arena, slice_of(yyjson_get_raw(v), yyjson_get_len(v)));
-    }
-    return arena_slice(&c->arena, json_slice(v));
-}
-
-/* A misspelt `key` would be a change that is made twice, a misspelt `until` an override that
- * ends. */
-static bool adjust_is_known(struct call *c, yyjson_val *root, const struct adjustment *a,
-                            const char *amount)
-{
-    const char *more = a->what == CMD_ADJUST_OVERRIDE  ? "until"
-                       : a->what == CMD_ADJUST_RESOLVE ? "node"
-                                                       : "";
-    yyjson_val *key, *value;
-    size_t i, n;
-
-    yyjson_obj_foreach(root, i, n, key, value)
-    {
-        struct slice name = json_slice(key);
-        if (!slice_eq(name, slice_str(amount)) && !slice_eq(name, SLICE("key")) &&
-            !slice_eq(name, SLICE("reason")) && (!more[0] || !slice_eq(name, slice_str(more)))) {
-            call_refuse(c, 400, "invalid_request",
-                        "%.*s: unknown field; valid fields: %s reason key %s", SLICE_FMT(name),
-                        amount, more);
-            return false;
-        }
-    }
-    return true;
-}
-
 /* Reads the body; false: refused. */
 static bool adjust_read(struct call *c, struct adjustment *a, const char *amount)
 {
-    yyjson_doc *doc;
-    yyjson_val *root;
-    struct slice until;
+    const struct slice until = call_member(c, "until");
 
-    if (json_parse_raw_numbers(buf_slice(&c->body), &doc, NULL) != 0) {
-        call_refuse(c, 400, "invalid_request", "Expected a JSON object with %s and reason.",
-                    amount);
-        return false;
-    }
-    root = yyjson_doc_get_root(doc);
-    if (a->what == CMD_ADJUST_RESOLVE && yyjson_obj_get(root, "doubt") != NULL) {
-        a->what = CMD_ADJUST_DOUBT;
-        amount = "doubt";
-    }
-    if (!adjust_is_known(c, root, a, amount)) {
-        yyjson_doc_free(doc);
-        return false;
-    }
-    a->amount = adjust_text(c, root, amount);
-    a->key = adjust_text(c, root, "key");
-    a->reason = adjust_text(c, root, "reason");
-    a->node = adjust_text(c, root, "node");
-    until = adjust_text(c, root, "until");
-    yyjson_doc_free(doc);
+    a->amount = call_member(c, amount);
+    a->key = call_member(c, "key");
+    a->reason = call_member(c, "reason");
+    a->node = call_member(c, "node");
     if (a->reason.n == 0 || a->reason.n > CMD_REASON_BYTES_MAX || a->key.n > NAME_BYTES_MAX) {
         call_refuse(c, 400, "invalid_request",
                     "Expected a reason of 1 to %d bytes and a key of at most %d.",
@@ -207,36 +154,39 @@ static bool adjust_read(struct call *c, struct adjustment *a, const char *amount
     return true;
 }
 
-static void adjust_begin(struct call *c, struct slice name, enum cmd_adjust what,
-                         const char *amount)
+static void adjust_begin(struct call *c, enum cmd_adjust what, const char *amount)
 {
-    struct adjustment *a = arena_zalloc(&c->arena, sizeof *a);
+    struct adjustment *a = CALL_STATE_NEW(c, adjustment);
 
     a->what = what;
-    a->budget = name;
-    if (name.n > NAME_BYTES_MAX) {
+    a->budget = c->wanted;
+    if (c->wanted.n > NAME_BYTES_MAX) {
         call_refuse(c, 404, "not_found", "Budget not found. `quoratectl get budgets` lists them.");
-        return;
+    } else if (adjust_read(c, a, amount)) {
+        call_to_raft(c, adjust_run, true);
     }
-    if (!adjust_read(c, a, amount)) {
-        return;
-    }
-    c->ops = (struct cmd_resource_op *)(void *)a;
-    call_to_raft(c, adjust_run, true);
 }
 
-void adjust_post(struct call *c, struct slice name)
+void adjust_post(struct call *c)
 {
-    adjust_begin(c, name, CMD_ADJUST_SPENT, "amount");
+    adjust_begin(c, CMD_ADJUST_SPENT, "amount");
 }
 
 /* Without `until` an override that holds is taken back. */
-void adjust_override(struct call *c, struct slice name)
+void adjust_override(struct call *c)
 {
-    adjust_begin(c, name, CMD_ADJUST_OVERRIDE, "limit");
+    adjust_begin(c, CMD_ADJUST_OVERRIDE, "limit");
 }
 
-void adjust_resolve(struct call *c, struct slice name)
+void adjust_resolve(struct call *c)
 {
-    adjust_begin(c, name, CMD_ADJUST_RESOLVE, "actual");
+    yyjson_val *body = c->input.body;
+
+    if (yyjson_obj_get(body, "doubt") == NULL) {
+        adjust_begin(c, CMD_ADJUST_RESOLVE, "actual");
+    } else if (yyjson_obj_get(body, "actual") != NULL || yyjson_obj_get(body, "node") != NULL) {
+        call_refuse(c, 400, "invalid_request", "doubt: it cannot be combined with actual or node.");
+    } else {
+        adjust_begin(c, CMD_ADJUST_DOUBT, "doubt");
+    }
 }

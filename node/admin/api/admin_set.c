@@ -141,11 +141,11 @@ static void admin_set_read_share(struct call *c)
     char bytes[ADMIN_SET_ENTRY_BYTES];
     struct chain_link l;
 
-    c->team_set = arena_alloc(&c->arena, sizeof *c->team_set);
-    strmap_init(c->team_set);
+    c->change.team_set = arena_alloc(&c->arena, sizeof *c->change.team_set);
+    strmap_init(c->change.team_set);
     for (uint64_t no = 0; (no = fsm_quota_note_after(f, no, c->within)) != 0;) {
         if (fsm_note_next(f, no - 1, &l) && l.no == no) {
-            (void)strmap_put(c->team_set, admin_set_subject(bytes, body_of_text(l.text)),
+            (void)strmap_put(c->change.team_set, admin_set_subject(bytes, body_of_text(l.text)),
                              (void *)ADMIN_SET_UNREAD);
         }
     }
@@ -156,16 +156,17 @@ static void admin_set_read_log(struct call *c)
     const struct fsm *f = admin_set_fsm(c);
     const uint64_t first = fsm_quota_note_after(f, 0, c->within);
 
-    strmap_deinit(c->team_set);
-    strmap_init(c->team_set);
+    strmap_deinit(c->change.team_set);
+    strmap_init(c->change.team_set);
     for (struct chain_link l = {.no = first - 1}; fsm_note_next(f, l.no, &l);) {
         const bool is_by_team = fsm_quota_note_is_of(f, l.no, c->within);
         const struct body entry = body_of_text(l.text);
         char bytes[ADMIN_SET_ENTRY_BYTES];
         const struct slice of = admin_set_subject(bytes, entry);
-        const uintptr_t bits = (uintptr_t)strmap_get(c->team_set, of);
+        const uintptr_t bits = (uintptr_t)strmap_get(c->change.team_set, of);
         if (is_by_team || bits != 0) {
-            (void)strmap_put(c->team_set, of, (void *)admin_set_replay(entry, is_by_team, bits));
+            (void)strmap_put(c->change.team_set, of,
+                             (void *)admin_set_replay(entry, is_by_team, bits));
         }
     }
 }
@@ -176,13 +177,13 @@ static uintptr_t admin_set_logged(struct call *c, const struct resource *r)
     char bytes[ADMIN_SET_ENTRY_BYTES];
     const struct slice of = admin_set_entry(bytes, slice_str(kind_name(r->kind)), r->name);
 
-    if (c->team_set == NULL) {
+    if (c->change.team_set == NULL) {
         admin_set_read_share(c);
     }
-    if ((uintptr_t)strmap_get(c->team_set, of) == ADMIN_SET_UNREAD) {
+    if ((uintptr_t)strmap_get(c->change.team_set, of) == ADMIN_SET_UNREAD) {
         admin_set_read_log(c);
     }
-    return (uintptr_t)strmap_get(c->team_set, of);
+    return (uintptr_t)strmap_get(c->change.team_set, of);
 }
 
 /* --- what is stored --- */
@@ -230,7 +231,7 @@ static void admin_set_by_admin(struct call *c, struct cmd_resource_op *op, struc
     set = key_limits_read(text, &c->arena);
     was = key_limits_read(old, &c->arena);
     is = key_limits_read(op->spec, &c->arena);
-    patch = key_limits_read(c->is_patch ? buf_slice(&c->body) : SLICE(""), &c->arena);
+    patch = key_limits_read(c->change.is_patch ? buf_slice(&c->body) : SLICE(""), &c->arena);
     for (size_t i = 0; i < KEY_LIMIT_N_; i++) {
         if (!slice_eq(was.of[i], is.of[i]) || patch.of[i].n > 0) {
             set.of[i] = is.of[i];
@@ -255,7 +256,7 @@ static bool admin_set_by_team(struct call *c, struct cmd_resource_op *op,
             key_limits_within(&key, &bound, i)) {
             continue;
         }
-        if (!set.is_team_made || c->is_patch || is.of[i].n > 0) {
+        if (!set.is_team_made || c->change.is_patch || is.of[i].n > 0) {
             call_error(c, 403, "forbidden",
                        "key %.*s: an admin has set its %s to %s. A team admin can tighten that, "
                        "but cannot loosen or remove it.",
@@ -308,10 +309,10 @@ bool admin_set_change(struct call *c)
 {
     struct second_key second = {.call = c};
 
-    if (c->is_own_change) {
+    if (c->change.is_own) {
         return true;
     }
-    for (struct cmd_resource_op *op = c->ops; op < c->ops + c->n_ops; op++) {
+    for (struct cmd_resource_op *op = c->change.ops; op < c->change.ops + c->change.n_ops; op++) {
         if (op->is_delete && op->kind == KIND_KEY && c->within.n > 0 &&
             !second_key_may_delete(&second, op->name)) {
             return false;

@@ -6,7 +6,7 @@
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/key_limits.h"
 
-/* Checks c->ops, and notes in their specs who has set what. On false, the error response has been
+/* Checks c->change.ops, and notes in their specs who has set what. On false, the error response has been
  * sent. */
 bool admin_set_change(struct call *c);
 /* These two are for a call within a team. The first returns what an admin has set on a stored key.

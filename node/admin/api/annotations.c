@@ -87,7 +87,7 @@ static bool notes_read_team(struct call *c, struct annotations_call *op)
     return asked.n == 0 || datasets_spec(c, KIND_TEAM, asked, &spec);
 }
 
-static void notes_run(struct call *c)
+void annotations_serve(struct call *c)
 {
     struct notes *n = arena_zalloc(&c->arena, sizeof *n);
     const struct slice after = call_param(c, "after");
@@ -107,7 +107,7 @@ static void notes_run(struct call *c)
                 .author = c->who,
                 .seen_us = (uint64_t)clock_cluster_ms(clock_system()) * 1000},
         .body = buf_slice(&c->body),
-        .query = c->query,
+        .query = c->input.query,
         .others = "team limit after stale",
         .offset = offset,
         .is_admin = true};
@@ -115,14 +115,4 @@ static void notes_run(struct call *c)
     if (notes_read_team(c, &n->op) && page_limit(c, NOTES_LIMIT, &n->op.limit)) {
         annotations_begin(&n->op);
     }
-}
-
-void annotations_serve(struct call *c)
-{
-    datasets_call(c, SLICE(""), notes_run);
-}
-
-void annotations_serve_named(struct call *c, struct slice id)
-{
-    datasets_call(c, id, notes_run);
 }

@@ -2,7 +2,6 @@
 #include "base/split.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/reword.h"
-#include "node/telemetry/formats/media.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -14,8 +13,6 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/admin/api/access.h"
-#include "node/admin/api/dataset_files.h"
-#include "node/admin/api/replays.h"
 #include "node/admin/api/scim.h"
 #include "node/admin/api/ui.h"
 #include "node/admin/scim/schema.h"
@@ -55,22 +52,39 @@ void call_free(struct call *c)
     struct api *a = c->api;
     struct arena arena = c->arena;
 
-    if (!backups_release(c)) {
-        return;
-    }
     call_note_read(c);
     buf_deinit(&c->body);
     buf_deinit(&c->cmd);
     buf_deinit(&c->out);
-    usage_scan_free(c->usage);
-    trial_free(c->trial);
-    if (c->team_set != NULL) {
-        strmap_deinit(c->team_set);
+    if (c->state.deinit != NULL) {
+        c->state.deinit(c);
+    }
+    input_deinit(&c->input);
+    if (c->change.team_set != NULL) {
+        strmap_deinit(c->change.team_set);
     }
     mem_wipe(c->key_text, sizeof c->key_text);
     declare_wipe_secrets(c);
     arena_deinit(&arena);
     api_call_ended(a);
+}
+
+/* Up to 0.5, quoratectl takes any x-quorate- header for a sign of the gateway's port, and fails. */
+static bool call_takes_report(const struct headers *h)
+{
+    return !slice_starts(headers_get(h, "user-agent"), SLICE("quoratectl/")) ||
+           slice_eq(headers_get(h, "prefer"), SLICE("report-ignored"));
+}
+
+void call_begin_head(const struct call *c, struct headers *ret)
+{
+    headers_init(ret, exchange_arena(c->exchange));
+    for (size_t i = 0; i < c->headers.n; i++) {
+        headers_add(ret, c->headers.v[i].name, c->headers.v[i].value);
+    }
+    if (c->input.ignored.n > 0 && call_takes_report(&exchange_request(c->exchange)->headers)) {
+        headers_add(ret, SLICE("x-quorate-ignored"), c->input.ignored);
+    }
 }
 
 static void call_send(struct call *c)
@@ -84,19 +98,13 @@ static void call_send(struct call *c)
         return;
     }
     call_note_read(c);
-    headers_init(&h, exchange_arena(c->exchange));
+    call_begin_head(c, &h);
     if (c->status == 401) {
         headers_add_str(&h, "www-authenticate", API_CHALLENGE);
     }
     if (c->revision > 0) {
         (void)snprintf(etag, sizeof etag, "\"%llu\"", (unsigned long long)c->revision);
         headers_add_str(&h, "etag", etag);
-    }
-    if (c->location != NULL) {
-        headers_add_str(&h, "location", c->location);
-    }
-    if (c->is_media) {
-        media_add_headers(&h);
     }
     if (c->status == 503) {
         headers_add_str(&h, "retry-after", "1");
@@ -132,13 +140,13 @@ static void call_deliver_stream(struct letter *l)
     if (c->exchange == NULL) {
         call_free(c);
     } else {
-        c->stream(c);
+        c->run(c);
     }
 }
 
 void call_stream(struct call *c, void (*begin)(struct call *c))
 {
-    c->stream = begin;
+    c->run = begin;
     c->letter.deliver = call_deliver_stream;
     mailbox_send(c->api->mailbox, &c->letter);
 }
@@ -299,6 +307,7 @@ static void call_on_raft(struct letter *l)
 void call_to_raft(struct call *c, void (*run)(struct call *c), bool linearizable)
 {
     c->run = run;
+    linearizable = linearizable && !(slice_eq(c->method, SLICE("GET")) && call_flag(c, "stale"));
     c->letter.deliver = linearizable ? call_on_raft_read : call_on_raft;
     mailbox_send(c->api->cfg.raft_mailbox, &c->letter);
 }
@@ -316,10 +325,10 @@ bool call_awaits_level(struct call *c, void (*again)(struct call *c))
     return level_wait(&c->level, c->api->cfg.gov, call_on_level);
 }
 
-static enum cmd_by call_by(const struct call *c)
+static enum cmd_by call_by(const struct call *c, const struct cmd *cmd)
 {
     if (c->role == TOKEN_SCIM) {
-        return c->locks_out ? CMD_BY_SCIM_LOCKOUT : CMD_BY_SCIM;
+        return cmd->by == CMD_BY_SCIM_LOCKOUT ? CMD_BY_SCIM_LOCKOUT : CMD_BY_SCIM;
     }
     if (c->role == TOKEN_ADMIN || c->within.n > 0) {
         return CMD_BY_ADMIN;
@@ -331,6 +340,7 @@ int call_submit(struct call *c, struct cmd *cmd, void (*done)(struct submit *s))
 {
     struct consensus *k = c->api->cfg.consensus;
 
+    ASSERT(!c->input.dry_run);
     if (fsm_level(consensus_fsm(k)) >= CMD_LEVEL_AUDIT) {
         cmd->who = c->who;
     }
@@ -339,7 +349,9 @@ int call_submit(struct call *c, struct cmd *cmd, void (*done)(struct submit *s))
     }
     if (fsm_level(consensus_fsm(k)) >= AUDIT_LEVEL_ACCESS) {
         cmd->address = c->address;
-        cmd->by = call_by(c);
+        cmd->by = call_by(c, cmd);
+    } else {
+        cmd->by = CMD_BY_ADMIN;
     }
     consensus_origin(k, &cmd->origin, &cmd->origin_inc);
     cmd->reqno = consensus_reqno(k);
@@ -350,6 +362,25 @@ int call_submit(struct call *c, struct cmd *cmd, void (*done)(struct submit *s))
         .cmd = buf_slice(&c->cmd), .needs_leader = true, .follows_hooks = true, .cb = done};
     consensus_submit(k, &c->submit);
     return 0;
+}
+
+static void call_on_committed(struct submit *done)
+{
+    struct call *c = CONTAINER_OF(done, struct call, submit);
+
+    if (done->result.status != 0) {
+        call_result(c, &done->result);
+    } else {
+        c->run(c);
+    }
+}
+
+void call_commit(struct call *c, struct cmd *cmd, void (*then)(struct call *c))
+{
+    c->run = then;
+    if (call_submit(c, cmd, call_on_committed) != 0) {
+        call_too_large(c);
+    }
 }
 
 static void call_confirmed(struct confirm *k)
@@ -387,7 +418,7 @@ static void call_change_done(struct submit *s)
         return;
     }
     c->revision = s->result.revision;
-    if (confirm_is_needed(consensus_fsm(c->api->cfg.consensus), c->ops, c->n_ops) ||
+    if (confirm_is_needed(consensus_fsm(c->api->cfg.consensus), c->change.ops, c->change.n_ops) ||
         call_gives_key(c)) {
         confirm_begin(&c->confirm, c->api->cfg.finder->confirmer, c->revision, &c->arena,
                       call_confirmed);
@@ -411,14 +442,14 @@ void call_change(struct call *c, void (*then)(struct call *c))
         return;
     }
     resources_warn_omitted(c);
-    admitted.status = team_quota_admit_change(consensus_fsm(c->api->cfg.consensus), c->ops,
-                                              c->n_ops, &admitted.err);
+    admitted.status = team_quota_admit_change(consensus_fsm(c->api->cfg.consensus), c->change.ops,
+                                              c->change.n_ops, &admitted.err);
     if (admitted.status != 0) {
         call_result(c, &admitted);
         return;
     }
-    cmd.resources.ops = c->ops;
-    cmd.resources.n = c->n_ops;
+    cmd.resources.ops = c->change.ops;
+    cmd.resources.n = c->change.n_ops;
     c->run = then;
     if (call_submit(c, &cmd, call_change_done) != 0) {
         call_too_large(c);
@@ -434,16 +465,49 @@ struct slice call_decode(struct call *c, struct slice s)
 
 struct slice call_param(struct call *c, const char *name)
 {
-    struct slice rest = c->query;
-    size_t n = strlen(name);
+    const struct slice value = input_param(c->input.query, slice_str(name));
 
-    while (rest.n > 0) {
-        const struct slice pair = split_next(&rest, '&');
-        if (pair.n > n && pair.p[n] == '=' && memcmp(pair.p, name, n) == 0) {
-            return call_decode(c, slice_of(pair.p + n + 1, pair.n - n - 1));
+    return slice_find(value, '%') < value.n ? call_decode(c, value) : value;
+}
+
+bool call_flag(const struct call *c, const char *name)
+{
+    return slice_eq(input_param(c->input.query, slice_str(name)), SLICE("true"));
+}
+
+uint64_t call_number(struct call *c, const char *name, uint64_t otherwise)
+{
+    uint64_t n;
+
+    return scan_u64(call_param(c, name), INT64_MAX, &n) == 0 ? n : otherwise;
+}
+
+struct slice call_member(const struct call *c, const char *name)
+{
+    return input_member(&c->input, slice_str(name));
+}
+
+void call_ignore(struct call *c, const char *names)
+{
+    for (struct slice rest = slice_str(names), name; split_next_trimmed(&rest, ' ', &name);) {
+        if (input_param(c->input.query, name).n + input_member(&c->input, name).n > 0) {
+            input_ignore(&c->input, name);
         }
     }
-    return SLICE("");
+}
+
+void *call_state_new(struct call *c, const char *type, size_t size)
+{
+    ASSERT(c->state.deinit == NULL);
+    c->state.type = type;
+    c->state.data = arena_zalloc(&c->arena, size);
+    return c->state.data;
+}
+
+void *call_state(const struct call *c, const char *type)
+{
+    ASSERT(strcmp(c->state.type, type) == 0);
+    return c->state.data;
 }
 
 static void api_on_body(struct exchange *e, struct block *block, const char *p, size_t n)
@@ -459,12 +523,12 @@ void api_go_on(struct call *c)
     if (c->done || c->is_verifying || !c->is_whole) {
         return;
     }
-    if (c->is_too_large || c->body.full) {
+    if (c->body.full) {
         call_refuse(c, 413, "request_too_large",
                     "The request body is larger than the limit of %zu MiB.", c->body.cap >> 20);
         return;
     }
-    if (c->is_login) {
+    if (login_is_path(exchange_request(c->exchange)->path)) {
         login_route(c);
     } else {
         dispatch_call(c);
@@ -485,14 +549,12 @@ static void api_on_close(struct exchange *e, int status)
 
     (void)status;
     c->exchange = NULL;
-    replays_cancel(c);
     if (c->inner != NULL) {
         subrequest_cancel(c->inner);
         c->done = true;
     }
-    c->done = c->done || trial_is_waiting(c->trial);
-    if (c->follows && events_on_close(c)) {
-        return;
+    if (c->state.on_close != NULL) {
+        c->state.on_close(c);
     }
     /* Else it is on its way through the raft loop, and freed when it comes back. */
     if (c->done || (!c->is_whole && !c->is_verifying)) {
@@ -506,8 +568,8 @@ static void api_on_writable(struct exchange *e)
 
     if (c->inner != NULL) {
         subrequest_resume(c->inner);
-    } else {
-        (c->follows ? events_on_writable : backups_on_writable)(c);
+    } else if (c->state.on_writable != NULL) {
+        c->state.on_writable(c);
     }
 }
 
@@ -515,7 +577,7 @@ static void api_on_body_too_large(struct exchange *e)
 {
     struct call *c = exchange_owner(e);
 
-    c->is_whole = c->is_too_large = true;
+    c->is_whole = c->body.full = true;
     api_go_on(c);
 }
 
@@ -562,6 +624,7 @@ static struct call *call_new(struct api *a, struct exchange *e)
     c->api = a;
     c->exchange = e;
     c->team = SLICE("");
+    headers_init(&c->headers, &c->arena);
     c->address = arena_slice(&c->arena, exchange_request(e)->client_ip);
     c->address.n = c->address.n < CMD_ADDRESS_BYTES_MAX ? c->address.n : CMD_ADDRESS_BYTES_MAX;
     a->n_calls++;
@@ -581,7 +644,7 @@ void api_on_metrics_request(struct exchange *e, void *arg)
         c->role = TOKEN_ANALYST;
         c->method = SLICE("GET");
         c->path = SLICE("metrics");
-        c->who = c->query = c->if_match = SLICE("");
+        c->who = SLICE("");
         exchange_accept(e, &api_exchange_ops, c);
     } else if (!api_open_path(arg, e, q->path)) {
         exchange_reply(e, 404, "text/plain", SLICE("The metrics are at /metrics.\n"), NULL);
@@ -677,16 +740,14 @@ void api_on_request(struct exchange *e, void *arg)
     }
     c = call_new(a, e);
     c->who = who == AUTH_ADMIN ? SLICE("admin") : SLICE("");
-    memcpy(c->token_hash, hash, sizeof c->token_hash);
+    memcpy(c->credential.token_hash, hash, sizeof c->credential.token_hash);
     c->method = arena_slice(&c->arena, q->method);
     c->path = arena_slice(&c->arena,
                           slice_of(q->path.p + sizeof prefix - 1, q->path.n - (sizeof prefix - 1)));
-    c->query = arena_slice(&c->arena, q->query);
-    c->if_match = arena_slice(&c->arena, headers_get(&q->headers, "if-match"));
-    c->is_login = login_is_path(q->path);
-    c->is_verifying = !c->is_login && who != AUTH_ADMIN;
+    c->change.if_match = arena_slice(&c->arena, headers_get(&q->headers, "if-match"));
+    c->is_verifying = !login_is_path(q->path) && who != AUTH_ADMIN;
     if (slice_starts(c->path, SLICE("datasets/")) && slice_ends(c->path, SLICE("/import"))) {
-        c->body.cap = DATASET_FILES_BYTES_MAX;
+        c->body.cap = API_FILE_BYTES_MAX;
     } else if (slice_starts(c->path, SLICE(SCIM_PATH))) {
         c->body.cap = SCIM_BODY_BYTES_MAX;
         c->content_type = "application/scim+json";

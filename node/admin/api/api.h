@@ -19,6 +19,8 @@
 #include "node/telemetry/recent/record.h"
 #include "raft/cluster/consensus.h"
 
+#define API_FILE_BYTES_MAX (16u << 20) /* Of a dataset that is uploaded. */
+
 struct access_log;
 struct api;
 struct events;

@@ -104,14 +104,6 @@ static uint64_t audit_changes(const struct fsm *f, bool with_access, uint64_t af
     return last;
 }
 
-static uint64_t audit_after(struct call *c)
-{
-    uint64_t after = 0;
-
-    (void)scan_u64(call_param(c, "after"), INT64_MAX, &after);
-    return after;
-}
-
 /* Returns the cursor before the last @n entries. Below the chain, each number counts as one. */
 static uint64_t audit_before_newest(const struct fsm *f, bool with_access, uint64_t n)
 {
@@ -125,20 +117,17 @@ static uint64_t audit_before_newest(const struct fsm *f, bool with_access, uint6
 }
 
 /* `items` is for clients that predate pagination, so it is complete unless a limit is given. */
-static void audit_run(struct call *c)
+void audit_get(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    struct audit_view a = {.no = audit_after(c)};
+    struct audit_view a = {.no = call_number(c, "after", 0)};
     uint64_t newest;
     bool whole = call_param(c, "limit").n == 0;
-    const bool with_access = slice_eq(call_param(c, "access"), SLICE("true"));
+    const bool with_access = call_flag(c, "access");
     uint64_t last;
     struct jsonw w;
-    size_t limit;
+    const size_t limit = call_number(c, "limit", AUDIT_PAGE);
 
-    if (!page_limit(c, AUDIT_PAGE, &limit)) {
-        return;
-    }
     if (scan_u64(call_param(c, "newest"), INT64_MAX, &newest) == 0) {
         a.no = audit_before_newest(f, with_access, newest);
     }
@@ -165,19 +154,16 @@ static void audit_link(struct jsonw *w, uint64_t no, const uint8_t hash[CHAIN_HA
     jsonw_kstr(w, "hash", hex);
 }
 
-static void audit_run_chain(struct call *c)
+void audit_chain(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     uint8_t hash[CHAIN_HASH_BYTES];
-    uint64_t after = audit_after(c), start = fsm_note_start(f, hash);
+    uint64_t after = call_number(c, "after", 0), start = fsm_note_start(f, hash);
     struct chain_link l = {.no = after};
     struct jsonw w;
-    size_t limit;
+    const size_t limit = call_number(c, "limit", AUDIT_PAGE);
     bool more;
 
-    if (!page_limit(c, AUDIT_PAGE, &limit)) {
-        return;
-    }
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     if (after == 0) {
@@ -201,11 +187,4 @@ static void audit_run_chain(struct call *c)
     }
     jsonw_obj_end(&w);
     call_answer(c, 200);
-}
-
-void audit_get(struct call *c, struct slice rest)
-{
-    bool stale = slice_eq(call_param(c, "stale"), SLICE("true"));
-
-    call_to_raft(c, rest.n > 0 ? audit_run_chain : audit_run, !stale);
 }

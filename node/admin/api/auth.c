@@ -112,7 +112,7 @@ static bool auth_look_up(struct call *c)
     struct consensus *k = c->api->cfg.consensus;
     struct token_view t;
 
-    if (!fsm_token_find(consensus_fsm(k), c->token_hash, &t)) {
+    if (!fsm_token_find(consensus_fsm(k), c->credential.token_hash, &t)) {
         return false;
     }
     if (auth_is_past(t.expires_ms)) {
@@ -177,14 +177,15 @@ static void auth_on_handover(struct submit *s)
     struct call *c = CONTAINER_OF(s, struct call, submit);
 
     buf_clear(&c->cmd);
-    c->n_ops++;
+    c->credential.n_handovers++;
     auth_run_person(c);
 }
 
-/* Nobody acts under a name that is still another's. c->n_ops counts the tries. */
+/* Nobody acts under a name that is still another's.  */
 static void auth_await_name(struct call *c, const struct cmd_person *news)
 {
-    if (c->n_ops == AUTH_HANDOVER_TRIES || (c->n_ops > 0 && c->submit.result.status != 0) ||
+    if (c->credential.n_handovers == AUTH_HANDOVER_TRIES ||
+        (c->credential.n_handovers > 0 && c->submit.result.status != 0) ||
         call_submit(c, &(struct cmd){.type = CMD_PERSON, .person = *news}, auth_on_handover) != 0) {
         call_error(c, 503, "no_quorum", "Your name cannot be assigned to you yet. Try again.");
     }
@@ -194,11 +195,12 @@ static void auth_await_name(struct call *c, const struct cmd_person *news)
 static bool auth_is_logged_out(const struct call *c, const struct view_person *person)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    const int64_t ends_ms = c->login_ms + LOGIN_MS_MAX;
+    const int64_t ends_ms = c->credential.login_ms + LOGIN_MS_MAX;
 
     return person->is_locked_out || ends_ms <= person->logout_ms ||
            ends_ms <= fsm_token_logout_ms(f, c->who) ||
-           (fsm_level(f) < PERSON_LEVEL_ID && ends_ms <= fsm_token_logout_ms(f, c->claims->name));
+           (fsm_level(f) < PERSON_LEVEL_ID &&
+            ends_ms <= fsm_token_logout_ms(f, c->credential.claims->name));
 }
 
 static void auth_run_person(struct call *c)
@@ -212,13 +214,12 @@ static void auth_run_person(struct call *c)
         return;
     }
     if (view != NULL) {
-        view_person(view, c->claims, &c->arena, &person);
+        view_person(view, c->credential.claims, &c->arena, &person);
     }
     if (person.awaits_name) {
         auth_await_name(c, &person.news);
         return;
     }
-    c->n_ops = 0;
     if (person.has_news) {
         learn_person_here(c->api->cfg.gov, &person.news);
     }
@@ -234,7 +235,7 @@ static void auth_run_person(struct call *c)
 
 void auth_verify(struct call *c)
 {
-    call_to_raft(c, c->login_ms > 0 ? auth_run_person : auth_run, false);
+    call_to_raft(c, c->credential.login_ms > 0 ? auth_run_person : auth_run, false);
 }
 
 bool auth_has_ended(const struct call *c)
@@ -245,16 +246,17 @@ bool auth_has_ended(const struct call *c)
     struct arena arena;
     bool has_ended;
 
-    if (c->login_ms == 0) {
+    if (c->credential.login_ms == 0) {
         return !slice_eq(c->who, SLICE("admin")) &&
-               (!fsm_token_find(consensus_fsm(c->api->cfg.consensus), c->token_hash, &t) ||
+               (!fsm_token_find(consensus_fsm(c->api->cfg.consensus), c->credential.token_hash,
+                                &t) ||
                 auth_is_past(t.expires_ms));
     }
     arena_init(&arena, NULL);
     if (view != NULL) {
-        view_person(view, c->claims, &arena, &person);
+        view_person(view, c->credential.claims, &arena, &person);
     }
-    has_ended = auth_is_past(c->expires_ms) || auth_is_logged_out(c, &person) ||
+    has_ended = auth_is_past(c->credential.expires_ms) || auth_is_logged_out(c, &person) ||
                 !view_person_has_name(&person, c->who);
     arena_deinit(&arena);
     return has_ended;
@@ -286,7 +288,7 @@ static void auth_accept_admin(struct call *c)
 
 static void auth_run_key(struct call *c)
 {
-    const struct auth_key *sent = (const struct auth_key *)(void *)c->ops;
+    const struct auth_key *sent = CALL_STATE(c, auth_key);
     const struct self_world w = {consensus_fsm(c->api->cfg.consensus), gov_newest(c->api->cfg.gov),
                                  clock_expiry_ms(clock_system()), &c->arena};
     const struct people people = people_of(w.fsm);
@@ -295,7 +297,6 @@ static void auth_run_key(struct call *c)
     const enum key_verdict v =
         w.view != NULL ? self_caller_of_key(&w, slice_str(sent->secret), &self, &key) : KEY_UNKNOWN;
 
-    c->ops = NULL;
     if ((v == KEY_MALFORMED || v == KEY_UNKNOWN) && c->api->cfg.token_file == NULL) {
         forward_check_token(c, sent->secret, sent->client_ip, auth_accept_admin);
         return;
@@ -327,11 +328,10 @@ static void auth_run_key(struct call *c)
 
 void auth_verify_key(struct call *c, struct slice token)
 {
-    struct auth_key *sent = arena_alloc(&c->arena, sizeof *sent);
+    struct auth_key *sent = CALL_STATE_NEW(c, auth_key);
 
     sent->secret = arena_strdup(&c->arena, token);
     sent->client_ip = arena_slice(&c->arena, exchange_request(c->exchange)->client_ip);
-    c->ops = (struct cmd_resource_op *)(void *)sent;
     c->role = TOKEN_ANALYST;
     c->is_self = true;
     call_to_raft(c, auth_run_key, false);

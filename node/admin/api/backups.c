@@ -5,15 +5,15 @@
 
 struct download {
     struct backup_stream *stream;
-    bool is_reading, has_ended, has_telemetry;
+    bool is_reading, has_ended;
 };
 
 static void backups_on_piece(void *arg, const struct backup_piece *p);
 
 static void backups_read(struct call *c)
 {
-    c->download->is_reading = true;
-    backup_stream_next(c->download->stream, c->api->mailbox, backups_on_piece, c);
+    CALL_STATE(c, download)->is_reading = true;
+    backup_stream_next(CALL_STATE(c, download)->stream, c->api->mailbox, backups_on_piece, c);
 }
 
 static void backups_send(struct call *c, const struct backup_piece *p)
@@ -23,8 +23,8 @@ static void backups_send(struct call *c, const struct backup_piece *p)
     bool has_room;
 
     if (!exchange_responded(c->exchange)) {
-        access_note(c, ACCESS_BACKUP, c->download->has_telemetry ? "state and records" : "state");
-        headers_init(&h, exchange_arena(c->exchange));
+        access_note(c, ACCESS_BACKUP, call_flag(c, "telemetry") ? "state and records" : "state");
+        call_begin_head(c, &h);
         headers_add_str(&h, "content-type", "application/octet-stream");
         exchange_respond(c->exchange, 200, &h, -1);
     }
@@ -45,8 +45,8 @@ static void backups_on_piece(void *arg, const struct backup_piece *p)
 {
     struct call *c = arg;
 
-    c->download->is_reading = false;
-    c->download->has_ended = p->is_last;
+    CALL_STATE(c, download)->is_reading = false;
+    CALL_STATE(c, download)->has_ended = p->is_last;
     if (c->exchange == NULL) {
         call_free(c);
     } else if (p->status == 0 || exchange_responded(c->exchange)) {
@@ -58,22 +58,30 @@ static void backups_on_piece(void *arg, const struct backup_piece *p)
     }
 }
 
-void backups_on_writable(struct call *c)
+static void backups_on_writable(struct call *c)
 {
-    if (c->download != NULL && !c->download->is_reading && !c->download->has_ended) {
+    if (!CALL_STATE(c, download)->is_reading && !CALL_STATE(c, download)->has_ended) {
         backups_read(c);
     }
 }
 
-bool backups_release(struct call *c)
+/* A read that is in flight frees the call. */
+static void backups_on_close(struct call *c)
 {
-    if (c->download != NULL && c->download->is_reading) {
-        return false;
+    c->done = c->done && !CALL_STATE(c, download)->is_reading;
+}
+
+static void backups_deinit(struct call *c)
+{
+    if (CALL_STATE(c, download)->stream != NULL) {
+        backup_stream_free(CALL_STATE(c, download)->stream);
     }
-    if (c->download != NULL) {
-        backup_stream_free(c->download->stream);
-    }
-    return true;
+}
+
+static void backups_begin(struct call *c)
+{
+    c->state.on_writable = backups_on_writable;
+    backups_read(c);
 }
 
 static void backups_run_download(struct call *c)
@@ -82,25 +90,19 @@ static void backups_run_download(struct call *c)
     const struct backup_sources from = {cfg->raft_mailbox, cfg->consensus, cfg->finder->authored,
                                         cfg->finder->replication};
 
-    c->download = arena_zalloc(&c->arena, sizeof *c->download);
-    c->download->has_telemetry = slice_eq(call_param(c, "telemetry"), SLICE("true"));
-    c->download->stream = backup_stream_new(&from, c->download->has_telemetry);
-    call_stream(c, backups_read);
+    CALL_STATE(c, download)->stream = backup_stream_new(&from, call_flag(c, "telemetry"));
+    call_stream(c, backups_begin);
 }
 
 void backups_download(struct call *c)
 {
-    const struct slice telemetry = call_param(c, "telemetry");
-
-    if (telemetry.n > 0 && !slice_eq(telemetry, SLICE("true")) &&
-        !slice_eq(telemetry, SLICE("false"))) {
-        call_refuse(c, 400, "invalid_request", "telemetry: expected true or false.");
-        return;
-    }
+    (void)CALL_STATE_NEW(c, download);
+    c->state.deinit = backups_deinit;
+    c->state.on_close = backups_on_close;
     call_to_raft(c, backups_run_download, true);
 }
 
-static void backups_run_status(struct call *c)
+void backups_status(struct call *c)
 {
     struct jsonw w;
 
@@ -110,9 +112,4 @@ static void backups_run_status(struct call *c)
     schedule_write_status(c->api->cfg.consensus, &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
-}
-
-void backups_status(struct call *c)
-{
-    call_to_raft(c, backups_run_status, !slice_eq(call_param(c, "stale"), SLICE("true")));
 }

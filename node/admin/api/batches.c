@@ -85,7 +85,7 @@ static const char *batches_refused(const struct spec_key *k, const struct spec_t
                            : NULL;
 }
 
-static void batches_run(struct call *c)
+void batches_status(struct call *c)
 {
     struct batches *b = arena_zalloc(&c->arena, sizeof *b);
     struct spec key, team = {.team.blocked = false};
@@ -101,9 +101,4 @@ static void batches_run(struct call *c)
         batches_search(b, &b->kinds[i], row_kind_text(ROW_SPAN + i));
     }
     batches_search(b, &b->problem, "event&name=spans+refused");
-}
-
-void batches_status(struct call *c, struct slice key)
-{
-    datasets_call(c, key, batches_run);
 }

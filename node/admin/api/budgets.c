@@ -267,7 +267,7 @@ static bool budget_read_parent(struct call *c, struct slice name, struct spec *r
            budget_has_each(c, &b, ret);
 }
 
-static void budget_run_status(struct call *c)
+void budgets_status(struct call *c)
 {
     struct budget_report r;
     struct account_view a;
@@ -454,7 +454,7 @@ static void budget_values_end(struct call *c)
     budgets_report_end(&budget_list_of(c)->report);
 }
 
-static void budget_run_values(struct call *c)
+void budgets_values(struct call *c)
 {
     struct budget_list *l = arena_zalloc(&c->arena, sizeof *l);
     struct resource b;
@@ -464,7 +464,8 @@ static void budget_run_values(struct call *c)
         budgets_not_found(c, c->wanted);
     } else if (!budget_has_each(c, &b, &l->summary.spec)) {
         call_error(c, 400, "invalid_request", "Budget %.*s has no `each`.", SLICE_FMT(c->wanted));
-    } else if (page_limit(c, BUDGET_VALUES, &l->summary.limit)) {
+    } else {
+        l->summary.limit = call_number(c, "limit", BUDGET_VALUES);
         jsonw_init(&l->listing.w, &c->out);
         budget_summary_begin(c, &l->summary, b.name, call_param(c, "prefix"));
         budget_list_start(c, l, budget_values_step, budget_values_end);
@@ -492,7 +493,7 @@ static void budget_list_value(struct call *c, struct budget_list *l)
     struct account_view a;
 
     if (!slice_eq(parent, l->parent_name)) {
-        if (l->folds || !subtree_shows(c, KIND_BUDGET, parent) ||
+        if (l->folds || !subtree_lists(c, KIND_BUDGET, parent) ||
             !budget_read_parent(c, l->at, &l->parent)) {
             l->parent_name = SLICE("");
             l->at = fsm_each_past(l->at, l->past);
@@ -516,7 +517,7 @@ static void budget_list_budget(struct call *c, struct budget_list *l)
     struct resource b;
     bool has_account;
 
-    if (!fsm_get(l->report.fsm, KIND_BUDGET, l->at, &b) || !subtree_shows(c, KIND_BUDGET, b.name) ||
+    if (!fsm_get(l->report.fsm, KIND_BUDGET, l->at, &b) || !subtree_lists(c, KIND_BUDGET, b.name) ||
         !page_take(&l->listing.page, b.name)) {
         return;
     }
@@ -552,14 +553,15 @@ static void budget_list_end(struct call *c)
     budget_values_end(c);
 }
 
-static void budget_run_statuses(struct call *c)
+void budgets_list(struct call *c)
 {
     struct budget_list *l = arena_zalloc(&c->arena, sizeof *l);
 
-    if (!page_begin(c, NAME_BYTES_MAX, &l->listing.page) || !page_values(c, &l->summary.limit)) {
+    if (!page_begin(c, NAME_BYTES_MAX, &l->listing.page)) {
         return;
     }
-    l->folds = slice_eq(call_param(c, "each"), SLICE("true"));
+    l->summary.limit = call_number(c, "values", 1);
+    l->folds = call_flag(c, "each");
     l->at = l->listing.page.after;
     l->parent_name = SLICE("");
     listing_open(c, &l->listing);
@@ -605,7 +607,7 @@ static void budget_change(const struct call *c, struct jsonw *w, const struct au
     jsonw_obj_end(w);
 }
 
-static void budget_run_history(struct call *c)
+void budgets_history(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct budget_period list[BUDGET_HISTORY_MAX];
@@ -630,26 +632,4 @@ static void budget_run_history(struct call *c)
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
-}
-
-static void budgets_read(struct call *c, struct slice name, void (*run)(struct call *c))
-{
-    c->wanted = name;
-    call_to_raft(c, run, !slice_eq(call_param(c, "stale"), SLICE("true")));
-}
-
-/* @name empty: all. */
-void budgets_status(struct call *c, struct slice name)
-{
-    budgets_read(c, name, name.n > 0 ? budget_run_status : budget_run_statuses);
-}
-
-void budgets_values(struct call *c, struct slice name)
-{
-    budgets_read(c, name, budget_run_values);
-}
-
-void budgets_history(struct call *c, struct slice name)
-{
-    budgets_read(c, name, budget_run_history);
 }

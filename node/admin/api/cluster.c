@@ -123,7 +123,7 @@ static void cluster_gateways(struct call *c, struct jsonw *w)
     jsonw_arr_end(w);
 }
 
-static void cluster_run(struct call *c)
+void cluster_get(struct call *c)
 {
     struct consensus_peer peers[MEMBERS_MAX];
     struct consensus_status s;
@@ -180,9 +180,4 @@ static void cluster_run(struct call *c)
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
-}
-
-void cluster_get(struct call *c)
-{
-    call_to_raft(c, cluster_run, false);
 }

@@ -6,17 +6,9 @@
 #include "raft/state/credit.h"
 
 /* credit_read.c */
-void credit_get(struct call *c);
-void credit_get_accounts(struct call *c);
-void credit_get_entries(struct call *c);
 /* Raft loop. @name is the account's. */
 void credit_write_entry(struct call *c, struct jsonw *w, struct slice name,
                         const struct credit_entry *e);
 void credit_write_account(struct call *c, struct jsonw *w, const struct credit_account *a);
-
-/* credit_write.c */
-void credit_post_entries(struct call *c);
-void credit_post_release(struct call *c);
-void credit_post_resume(struct call *c);
 
 #endif /* NODE_ADMIN_API_CREDIT_H_ */

@@ -226,13 +226,14 @@ static bool prepaid_list_step(struct call *c)
     if (!budget_name_next(fsm_of(c), &l->at)) {
         return false;
     }
-    if (prepaid_find(c, l->at, &p) && page_take(&l->listing.page, l->at)) {
+    if (prepaid_find(c, l->at, &p) && subtree_lists(c, KIND_BUDGET, l->at) &&
+        page_take(&l->listing.page, l->at)) {
         write_budget(c, &l->listing.w, &p);
     }
     return !l->listing.page.more;
 }
 
-static void credit_run_budgets(struct call *c)
+void credit_get(struct call *c)
 {
     const int64_t restored_ms = credit_suspended_ms(fsm_of(c));
     struct prepaid_list *l = arena_zalloc(&c->arena, sizeof *l);
@@ -299,7 +300,7 @@ static void account_list_start(struct call *c, struct account_list *l)
     listing_start(c, &l->listing, account_list_step, listing_close);
 }
 
-static void credit_run_accounts(struct call *c)
+void credit_get_accounts(struct call *c)
 {
     struct account_list *l = arena_zalloc(&c->arena, sizeof *l);
     const struct prepaid *p = &l->budget;
@@ -309,13 +310,14 @@ static void credit_run_accounts(struct call *c)
         !credit_page_begin(c, NAME_BYTES_MAX, &l->listing.page)) {
         return;
     }
-    l->presumed_only = slice_eq(call_param(c, "presumed"), SLICE("true"));
+    l->presumed_only = call_flag(c, "presumed");
     listing_open(c, &l->listing);
     if (customer.n > 0 || p->totals.each.n == 0) {
         struct credit_account a = {.budget = p->totals.name, .customer = customer};
         (void)credit_account_find(fsm_of(c), credit_account_name(&c->arena, a.budget, customer),
                                   &a);
         write_account(c, &l->listing.w, p, &a);
+        call_ignore(c, "prefix presumed after");
     } else if (!l->presumed_only || p->totals.presumed != 0) {
         account_list_start(c, l);
         return;
@@ -369,7 +371,7 @@ static void entry_list_start(struct call *c, struct entry_list *l, struct slice 
     listing_start(c, &l->listing, entry_list_step, listing_close);
 }
 
-static void credit_run_entries(struct call *c)
+void credit_get_entries(struct call *c)
 {
     struct entry_list *l = arena_zalloc(&c->arena, sizeof *l);
     const struct slice id = call_param(c, "id");
@@ -386,28 +388,9 @@ static void credit_run_entries(struct call *c)
         entry_list_start(c, l, p.totals.name, customer);
         return;
     }
+    call_ignore(c, "budget customer after");
     if (credit_entry_find(fsm_of(c), id, &name, &e) && subtree_shows(c, KIND_BUDGET, name)) {
         credit_write_entry(c, &l->listing.w, name, &e);
     }
     list_end(c, &l->listing.w, &l->listing.page);
-}
-
-static void credit_read(struct call *c, void (*run)(struct call *c))
-{
-    call_to_raft(c, run, !slice_eq(call_param(c, "stale"), SLICE("true")));
-}
-
-void credit_get(struct call *c)
-{
-    credit_read(c, credit_run_budgets);
-}
-
-void credit_get_accounts(struct call *c)
-{
-    credit_read(c, credit_run_accounts);
-}
-
-void credit_get_entries(struct call *c)
-{
-    credit_read(c, credit_run_entries);
 }

@@ -28,7 +28,7 @@ struct credit_call { /* In the call's arena. */
 
 static struct credit_call *credit_of(struct call *c)
 {
-    return (struct credit_call *)(void *)c->ops;
+    return CALL_STATE(c, credit_call);
 }
 
 /* --- on the raft loop --- */
@@ -327,18 +327,12 @@ static bool read_body(struct call *c, yyjson_val *root, struct errmsg *err)
 
 static void credit_post(struct call *c, enum credit_op op)
 {
-    struct credit_call *k = arena_zalloc(&c->arena, sizeof *k);
+    struct credit_call *k = CALL_STATE_NEW(c, credit_call);
     struct errmsg err = {{0}};
-    yyjson_doc *doc = NULL;
-    bool is_valid;
 
     k->call = c;
     k->cmd.op = op;
-    c->ops = (struct cmd_resource_op *)(void *)k;
-    (void)json_parse_raw_numbers(buf_slice(&c->body), &doc, NULL);
-    is_valid = read_body(c, yyjson_doc_get_root(doc), &err);
-    yyjson_doc_free(doc);
-    if (is_valid) {
+    if (read_body(c, c->input.body, &err)) {
         call_to_raft(c, credit_run, false);
     } else {
         call_refuse(c, 400, "invalid_request", "%s.", err.text);

@@ -2,7 +2,6 @@
  *   GET  datasets/NAME/export   ?format=jsonl|csv
  *
  * Both read the stored items first. A file can be large, so a separate thread then works on it. */
-#include "node/admin/api/dataset_files.h"
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -105,7 +104,7 @@ static void files_import(struct files *f)
 
     arena_init(&arena, NULL);
     rv = item_file_read(&f->file, &c->body, &arena, &f->err);
-    f->rv = rv == Q_ENOTFOUND && c->dry_run ? 0 : rv;
+    f->rv = rv == Q_ENOTFOUND && c->input.dry_run ? 0 : rv;
     if (f->rv == 0) {
         const size_t n = rv == 0 ? f->file.table.n : 0;
 
@@ -174,7 +173,7 @@ static void files_on_worked(struct letter *l)
     struct call *c = f->call;
 
     paged_query_end(&f->look);
-    if (f->rv == 0 && !c->dry_run && f->write.rows.n > 0) {
+    if (f->rv == 0 && !c->input.dry_run && f->write.rows.n > 0) {
         f->write.reply = c->api->mailbox;
         f->write.done = files_on_stored;
         authored_ingest(c->api->cfg.finder->authored, &f->write, &f->err);
@@ -209,7 +208,7 @@ static void files_on_found(struct paged_query *l)
 }
 
 /* Runs on the Raft loop, which can look up the dataset. */
-static void files_run(struct call *c)
+void dataset_files_serve(struct call *c)
 {
     struct files *f = arena_zalloc(&c->arena, sizeof *f);
     const bool is_csv = slice_eq(call_param(c, "format"), SLICE("csv"));
@@ -236,27 +235,4 @@ static void files_run(struct call *c)
                          SLICE_FMT(c->wanted), SLICE_FMT(spec.dataset.team));
     paged_query_begin(&f->look, c->api->cfg.finder, slice_str(query), 0, c->api->mailbox,
                       files_on_found);
-}
-
-void dataset_files_import(struct call *c, struct slice name)
-{
-    const struct slice dry_run = call_param(c, "dry_run");
-
-    c->dry_run = slice_eq(dry_run, SLICE("true"));
-    if (dry_run.n > 0 && !c->dry_run && !slice_eq(dry_run, SLICE("false"))) {
-        call_refuse(c, 400, "invalid_request", "dry_run: expected true or false.");
-    } else {
-        datasets_call(c, name, files_run);
-    }
-}
-
-void dataset_files_export(struct call *c, struct slice name)
-{
-    const struct slice format = call_param(c, "format");
-
-    if (format.n > 0 && !slice_eq(format, SLICE("csv")) && !slice_eq(format, SLICE("jsonl"))) {
-        call_refuse(c, 400, "invalid_request", "format: expected jsonl or csv.");
-    } else {
-        datasets_call(c, name, files_run);
-    }
 }

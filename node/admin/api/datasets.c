@@ -219,7 +219,7 @@ static void fill_found(struct request_list *l)
 }
 
 /* Runs on the Raft loop, which can look up the dataset. */
-static void fill_run(struct call *c)
+void datasets_fill(struct call *c)
 {
     struct fill *f = arena_zalloc(&c->arena, sizeof *f);
     struct spec spec;
@@ -235,7 +235,7 @@ static void fill_run(struct call *c)
                                     .reply = c->api->mailbox,
                                     .done = fill_found,
                                     .team = f->set.team};
-    if (list_params_read(c->query, &c->arena, &f->list.params, &f->err) != 0) {
+    if (list_params_read(c->input.query, &c->arena, &f->list.params, &f->err) != 0) {
         call_error(c, 400, "invalid_request", "%s", f->err.text);
         return;
     }
@@ -302,9 +302,10 @@ static void edit_found(struct paged_query *l)
     authored_ingest(c->api->cfg.finder->authored, &e->write, &e->err);
 }
 
-/* Returns @v as JSON in the call's arena, or "" for null. */
-static struct slice edit_json(struct call *c, yyjson_val *v)
+/* Returns a member as JSON in the call's arena, or "" for null. */
+static struct slice edit_json(struct call *c, const char *name)
 {
+    yyjson_val *v = yyjson_obj_get(c->input.body, name);
     size_t n = 0;
     char *text = yyjson_is_null(v) ? NULL : yyjson_val_write(v, 0, &n);
     struct slice json = text != NULL ? arena_slice(&c->arena, slice_of(text, n)) : SLICE("");
@@ -313,66 +314,40 @@ static struct slice edit_json(struct call *c, yyjson_val *v)
     return json;
 }
 
-/* Returns what is wrong with the member, or NULL. */
-static const char *edit_read_member(struct call *c, struct slice name, yyjson_val *v,
-                                    struct row *item)
-{
-    struct slice *json = slice_eq(name, SLICE("input"))      ? &item->input
-                         : slice_eq(name, SLICE("expected")) ? &item->output
-                         : slice_eq(name, SLICE("metadata")) ? &item->meta
-                                                             : NULL;
-    struct slice *id = slice_eq(name, SLICE("trace"))  ? &item->ran
-                       : slice_eq(name, SLICE("span")) ? &item->parent
-                                                       : NULL;
-
-    if (json != NULL) {
-        *json = edit_json(c, v);
-        return json->n > ITEM_PART_BYTES_MAX ? "expected at most 320 KiB" : NULL;
-    }
-    if (id == NULL) {
-        return "unknown member; expected input, expected, metadata, trace or span";
-    }
-    *id = arena_slice(&c->arena, json_slice(v));
-    return yyjson_is_str(v) && id->n <= EDIT_ID_BYTES_MAX ? NULL
-                                                          : "expected an id of at most 255 bytes";
-}
-
 /* On false, the error response has been sent. */
 static bool edit_read(struct call *c, struct row *item)
 {
-    struct slice name = SLICE("");
-    const char *fault = NULL;
-    yyjson_val *key, *value;
-    yyjson_doc *doc = NULL;
-    size_t i, n;
-
-    (void)json_parse_raw_numbers(buf_slice(&c->body), &doc, NULL);
-    yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, value)
-    {
-        if (fault == NULL) {
-            name = arena_slice(&c->arena, json_slice(key));
-            fault = edit_read_member(c, name, value, item);
-        }
-    }
-    yyjson_doc_free(doc);
-    if (fault != NULL) {
-        call_error(c, 400, "invalid_request", "%.*s: %s.", SLICE_FMT(name), fault);
-        return false;
-    }
-    if (item->input.n == 0) {
+    item->input = edit_json(c, "input");
+    item->output = edit_json(c, "expected");
+    item->meta = edit_json(c, "metadata");
+    item->ran = call_member(c, "trace");
+    item->parent = call_member(c, "span");
+    if (item->input.n > ITEM_PART_BYTES_MAX || item->output.n > ITEM_PART_BYTES_MAX ||
+        item->meta.n > ITEM_PART_BYTES_MAX) {
+        call_error(c, 400, "invalid_request",
+                   "expected, metadata and input: expected at most 320 KiB each.");
+    } else if (item->ran.n > EDIT_ID_BYTES_MAX || item->parent.n > EDIT_ID_BYTES_MAX) {
+        call_error(c, 400, "invalid_request",
+                   "trace and span: expected an id of at most 255 bytes.");
+    } else if (item->input.n == 0) {
         call_error(c, 400, "invalid_request", "Expected a JSON object with the item's input.");
-        return false;
+    } else {
+        return true;
     }
-    return true;
+    return false;
 }
 
-static void edit_run(struct call *c)
+void datasets_edit(struct call *c)
 {
     const uint64_t now_us = (uint64_t)clock_cluster_ms(clock_system()) * 1000;
     struct edit *e = arena_zalloc(&c->arena, sizeof *e);
     struct spec spec;
     struct buf query;
 
+    if (call_param(c, "id").n > EDIT_ID_BYTES_MAX) {
+        call_error(c, 400, "invalid_request", "id: expected at most 255 bytes.");
+        return;
+    }
     if (!datasets_find(c, &spec)) {
         return;
     }
@@ -401,46 +376,22 @@ static void edit_run(struct call *c)
     buf_deinit(&query);
 }
 
-void datasets_edit(struct call *c, struct slice name)
-{
-    const struct slice id = call_param(c, "id");
-
-    if (id.n == 0 || id.n > EDIT_ID_BYTES_MAX) {
-        call_refuse(c, 400, "invalid_request", "Name the item with ?id=, of at most 255 bytes.");
-    } else {
-        datasets_call(c, name, edit_run);
-    }
-}
-
-/* --- calls --- */
-
-void datasets_call(struct call *c, struct slice name, void (*run)(struct call *c))
-{
-    if (c->api->cfg.finder->records == NULL) {
-        call_refuse(c, 404, "not_found", "Records are disabled on this node: records.size is 0.");
-        return;
-    }
-    c->wanted = name;
-    call_to_raft(c, run, true);
-}
-
-void datasets_fill(struct call *c, struct slice name)
-{
-    datasets_call(c, name, fill_run);
-}
-
 /* --- titles, by which SDKs know datasets, while their spans carry the name --- */
+
+struct resolving {
+    void (*then)(struct call *c);
+};
 
 static void resolve_on_worker(struct letter *l)
 {
     struct call *c = CONTAINER_OF(l, struct call, letter);
 
-    c->then(c);
+    CALL_STATE(c, resolving)->then(c);
 }
 
 static void resolve_rewrite(struct call *c, struct slice name)
 {
-    struct slice rest = c->query;
+    struct slice rest = c->input.query;
     struct buf query;
 
     buf_init(&query, rest.n + name.n + 16);
@@ -451,7 +402,7 @@ static void resolve_rewrite(struct call *c, struct slice name)
             buf_printf(&query, "&%.*s", SLICE_FMT(one));
         }
     }
-    c->query = arena_slice(&c->arena, buf_slice(&query));
+    c->input.query = arena_slice(&c->arena, buf_slice(&query));
     buf_deinit(&query);
 }
 
@@ -476,6 +427,6 @@ void datasets_resolve(struct call *c, void (*then)(struct call *c))
         then(c);
         return;
     }
-    c->then = then;
+    CALL_STATE_NEW(c, resolving)->then = then;
     call_to_raft(c, resolve_run, false);
 }

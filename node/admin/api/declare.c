@@ -104,8 +104,8 @@ static struct slice declare_generate(struct call *c, struct slice name, bool rev
     k->id = arena_strdup(&c->arena, name);
     gov_key_make(gov_pepper(c->api->cfg.gov), k->id, k->text, mac);
     if (reveal) {
-        k->next = c->new_secrets;
-        c->new_secrets = k;
+        k->next = c->change.new_secrets;
+        c->change.new_secrets = k;
     }
     return declare_stored(c, mac);
 }
@@ -160,12 +160,12 @@ int declare_key(struct call *c, struct cmd_resource_op *op, const struct resourc
 
 void declare_write_secrets(const struct call *c, struct jsonw *w)
 {
-    if (c->new_secrets == NULL) {
+    if (c->change.new_secrets == NULL) {
         return;
     }
     jsonw_key(w, "keys");
     jsonw_arr(w);
-    for (const struct key_secret *k = c->new_secrets; k != NULL; k = k->next) {
+    for (const struct key_secret *k = c->change.new_secrets; k != NULL; k = k->next) {
         jsonw_obj(w);
         jsonw_kstr(w, "id", k->id);
         jsonw_kstr(w, "secret", k->text);
@@ -176,7 +176,7 @@ void declare_write_secrets(const struct call *c, struct jsonw *w)
 
 void declare_wipe_secrets(struct call *c)
 {
-    for (struct key_secret *k = c->new_secrets; k != NULL; k = k->next) {
+    for (struct key_secret *k = c->change.new_secrets; k != NULL; k = k->next) {
         mem_wipe(k->text, sizeof k->text);
     }
 }

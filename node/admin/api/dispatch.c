@@ -1,18 +1,9 @@
-/* Finds a call's handler in calls.def and runs it if the caller's role allows that. */
+/* Finds a call's row in calls.def, enforces what the row says, and runs its handler. */
 #include "base/check.h"
 #include "node/admin/api/access.h"
 #include "node/admin/api/api_i.h"
-#include "node/admin/api/credit.h"
-#include "node/admin/api/dataset_files.h"
 #include "node/admin/api/forward.h"
-#include "node/admin/api/months.h"
-#include "node/admin/api/people.h"
-#include "node/admin/api/price_changes.h"
-#include "node/admin/api/queries.h"
-#include "node/admin/api/quotas.h"
 #include "node/admin/api/relief.h"
-#include "node/admin/api/replays.h"
-#include "node/admin/api/scim.h"
 #include "node/admin/describe/forms.h"
 #include "node/admin/describe/openapi.h"
 #include "node/http/server/subrequest.h"
@@ -28,25 +19,26 @@ enum {
     MAY_SELF = 1 << TOKEN_ROLE_N_
 };
 
-static void dispatch_describe(struct call *c)
-{
-    static const struct openapi_route routes[] = {
-#define X(method, path, who, handler, description) {#method, path, description},
+static const struct api_row dispatch_rows[] = {
+#define X(method, path, roles, handler, ...) \
+    {#method, path, roles, handler, .description = __VA_ARGS__},
 #include "node/admin/api/calls.def"
 #undef X
-    };
+};
 
-    openapi_write(routes, ARRAY_LEN(routes), c->api->cfg.version, &c->out);
+void dispatch_describe(struct call *c)
+{
+    openapi_write(dispatch_rows, ARRAY_LEN(dispatch_rows), c->api->cfg.version, &c->out);
     call_reply(c, 200);
 }
 
-static void dispatch_schema(struct call *c)
+void dispatch_schema(struct call *c)
 {
     forms_write(&c->out, fsm_level(consensus_fsm(c->api->cfg.consensus)));
     call_reply(c, 200);
 }
 
-static void dispatch_gateway(struct call *c)
+void dispatch_gateway(struct call *c)
 {
     struct jsonw w;
 
@@ -57,23 +49,9 @@ static void dispatch_gateway(struct call *c)
     call_reply(c, 200);
 }
 
-static const struct dispatch_row {
-    const char *method, *path;
-    unsigned who;
-    void (*plain)(struct call *c);
-    void (*named)(struct call *c, struct slice name);
-    void (*rest)(struct call *c, struct slice rest);
-    void (*list)(struct call *c, enum kind k);
-    void (*one)(struct call *c, enum kind k, struct slice name);
-} dispatch_rows[] = {
-#define X(method, path, who, handler, description) {#method, path, who, handler},
-#include "node/admin/api/calls.def"
-#undef X
-};
-
 struct dispatch_match {
     enum kind kind;
-    struct slice name, rest; /* Still percent-encoded. */
+    struct slice name; /* Still percent-encoded. */
 };
 
 static struct slice dispatch_from(struct slice s, size_t at)
@@ -86,7 +64,7 @@ static bool dispatch_fits(struct slice pattern, struct slice path, struct dispat
 {
     size_t slash = slice_find(path, '/'), star;
 
-    *ret = (struct dispatch_match){.name = SLICE(""), .rest = dispatch_from(path, slash + 1)};
+    *ret = (struct dispatch_match){.name = SLICE("")};
     if (pattern.p[0] == '@') {
         if (kind_parse(slice_of(path.p, slash), &ret->kind) != 0) {
             return false;
@@ -108,14 +86,13 @@ static bool dispatch_fits(struct slice pattern, struct slice path, struct dispat
 
 /* A person may have both a role and a team. A call that the role does not allow is restricted to
  * the team. */
-static bool dispatch_allows(struct call *c, const struct dispatch_row *row)
+static bool dispatch_allows(struct call *c, const struct api_row *row)
 {
-    bool checks =
-        row->plain == resources_apply && slice_eq(call_param(c, "dry_run"), SLICE("true"));
-    unsigned who = MAY_ADMIN | row->who | (checks ? MAY_READ : 0);
+    bool checks = (row->flags & API_OPEN_PREVIEW) != 0 && c->input.dry_run;
+    unsigned who = MAY_ADMIN | row->roles | (checks ? MAY_READ : 0);
 
     if (c->is_self) {
-        return (row->who & MAY_SELF) != 0;
+        return (row->roles & MAY_SELF) != 0;
     }
     if (c->role != TOKEN_TEAM && (who & 1u << c->role) != 0) {
         return true;
@@ -150,92 +127,84 @@ static void dispatch_forbid(struct call *c)
         return;
     }
     call_refuse(c, 403, "forbidden", "%s%.*s may only %s%.*s.",
-                c->login_ms > 0 ? "" : "The admin token ", SLICE_FMT(c->who), may, SLICE_FMT(team));
+                c->credential.login_ms > 0 ? "" : "The admin token ", SLICE_FMT(c->who), may,
+                SLICE_FMT(team));
 }
 
 /* Revocations, deletions and membership changes stay possible on a nearly full disk. Changes of
  * resources are judged later, by what they change. */
-static bool dispatch_needs_disk(const struct call *c, const struct dispatch_row *row)
+static bool dispatch_needs_disk(const struct call *c, const struct api_row *row)
 {
-    const struct slice path = slice_str(row->path);
-
     return !slice_eq(c->method, SLICE("GET")) && !slice_eq(c->method, SLICE("DELETE")) &&
-           !slice_ends(path, SLICE("/revoke")) && !slice_eq(path, SLICE("keys/*/rotate")) &&
-           row->rest != members_post && row->one == NULL && row->plain != resources_apply &&
-           row->plain != queries_post && row->plain != replays_post &&
-           row->plain != tokens_log_out && row->named != scim_serve;
+           (row->flags & (API_READS | API_LOW_DISK)) == 0;
 }
 
-/* A gateway handles reads, tests, model calls and imports of datasets itself. An export of secrets
- * writes to the audit log. */
-static bool dispatch_needs_server(struct call *c, const struct dispatch_row *row)
+/* An export of secrets writes to the audit log. */
+static bool dispatch_needs_server(struct call *c, const struct api_row *row)
 {
     if (slice_eq(c->method, SLICE("GET"))) {
         return row->path[0] == '@' && call_param(c, "secrets_for").n > 0;
     }
-    return !slice_ends(slice_str(row->path), SLICE("/test")) && row->plain != queries_post &&
-           row->plain != playground_post && row->named != playground_try &&
-           row->plain != replays_post && row->plain != transcribe_post &&
-           row->named != dataset_files_import;
+    return (row->flags & (API_READS | API_GATEWAY)) == 0;
 }
 
 /* Lists count too, because their rows have previews. Analysts see content only in their teams. */
-static bool dispatch_reads_records(const struct call *c, const struct dispatch_row *row)
+static bool dispatch_reads_records(const struct call *c, const struct api_row *row)
 {
     if (c->is_self || (c->role == TOKEN_ANALYST && c->n_teams == 0)) {
         return false;
     }
-    return row->plain == queries_post || row->plain == queries_get ||
-           row->plain == queries_values || row->named == queries_trace ||
-           row->named == queries_session || row->plain == requests_list ||
-           row->rest == requests_get || row->named == datasets_fill ||
-           (row->who & MAY_READ) == MAY_CONTENT;
+    return (row->flags & API_CONTENT) != 0 || (row->roles & MAY_READ) == MAY_CONTENT;
 }
 
-static void dispatch_run(struct call *c, const struct dispatch_row *row,
-                         const struct dispatch_match *m)
+static void dispatch_run(struct call *c, const struct api_row *row, const struct dispatch_match *m)
 {
+    const struct exchange_request *q = exchange_request(c->exchange);
+
+    if (c->forward == NULL) { /* Otherwise no server could take it, and this is the second pass. */
+        input_init(&c->input, row, q->query, &q->headers, buf_slice(&c->body), &c->arena);
+    }
+    c->kind = m->kind;
+    c->wanted = call_decode(c, m->name);
     c->reads_records = dispatch_reads_records(c, row);
     if (!dispatch_allows(c, row)) {
         dispatch_forbid(c);
+    } else if (c->input.refusal != NULL) {
+        call_refuse(c, 400, "invalid_request", "%s", c->input.refusal);
     } else if (c->api->cfg.is_gateway && c->forward == NULL && dispatch_needs_server(c, row)) {
         c->reads_records = false; /* The server records that. */
         forward_call(c);
-    } else if (exchange_is_subrequest(c->exchange) && row->plain != auth_whoami &&
+    } else if (exchange_is_subrequest(c->exchange) && (row->flags & API_FORWARDED) == 0 &&
                !dispatch_needs_server(c, row)) {
         call_refuse(c, 403, "forbidden", "A gateway may not forward this request.");
     } else if (gov_is_stalled(c->api->cfg.gov) && !slice_eq(c->method, SLICE("GET"))) {
         call_refuse(c, 503, "disk_stalled", "The disk of this node is stalled. Use another node.");
     } else if (dispatch_needs_disk(c, row) && c->api->cfg.is_disk_low(c->api->cfg.arg)) {
         call_refuse(c, 503, "disk_low", RELIEF_REFUSAL);
-    } else if (row->plain != NULL) {
-        row->plain(c);
-    } else if (row->named != NULL) {
-        row->named(c, call_decode(c, m->name));
-    } else if (row->rest != NULL) {
-        row->rest(c, m->rest);
-    } else if (row->list != NULL) {
-        row->list(c, m->kind);
+    } else if ((row->flags & API_RECORDS) != 0 && c->api->cfg.finder->records == NULL) {
+        call_refuse(c, 404, "not_found", "Records are disabled on this node: records.size is 0.");
+    } else if ((row->flags & (API_RAFT | API_LOCAL)) != 0) {
+        call_to_raft(c, row->handler, (row->flags & API_RAFT) != 0);
     } else {
-        row->one(c, m->kind, call_decode(c, m->name));
+        row->handler(c);
     }
 }
 
 void dispatch_call(struct call *c)
 {
     struct slice path = c->path;
-    const struct dispatch_row *read = NULL;
+    const struct api_row *read = NULL;
     struct dispatch_match read_match = {0};
     const char *others = NULL;
 
-    if (c->login_ms > 0 && !c->is_self && !exchange_is_subrequest(c->exchange)) {
+    if (c->credential.login_ms > 0 && !c->is_self && !exchange_is_subrequest(c->exchange)) {
         access_note(c, ACCESS_LOGIN, "admin API");
     }
     if (path.n > 0 && slice_find(path, '/') == path.n - 1) {
         path.n--; /* "teams/" */
     }
     for (size_t i = 0; i < ARRAY_LEN(dispatch_rows); i++) {
-        const struct dispatch_row *row = &dispatch_rows[i];
+        const struct api_row *row = &dispatch_rows[i];
         struct dispatch_match m;
         if (!dispatch_fits(slice_str(row->path), path, &m)) {
             continue;

@@ -80,7 +80,7 @@ void erase_call(struct call *c)
 
     erase_init(e);
     e->team = c->within.n > 0 ? c->within : SLICE(ERASURE_ALL_TEAMS);
-    for (struct slice rest = c->query; is_valid && rest.n > 0;) {
+    for (struct slice rest = c->input.query; is_valid && rest.n > 0;) {
         const struct slice pair = split_next(&rest, '&');
         is_valid = pair.n == 0 || erase_call_param(c, e, ids, pair);
     }

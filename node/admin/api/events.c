@@ -1,12 +1,12 @@
 /* GET events: what happened to budgets, in the order of the log; the same ids on every node.
  *
  *   worker                            raft loop
- *   events_get ── call ─────────────► events_run: the next EVENTS_PART_MAX after c->after
+ *   events_get ── call ─────────────► events_run: the next EVENTS_PART_MAX after `after`
  *   events_begin ◄─ call_stream ──────┘
  *   send, client keeps up ── ball ──► some: back at once;  none: a watcher until
  *   events_take ◄── ball ────────────────────────────────── events_on_applied
  *
- * The call is a ball: one side has it at a time (c->away: the raft loop). When the client leaves
+ * The call is a ball: one side has it at a time (`away`: the raft loop). When the client leaves
  * while it is away, a letter of its own asks for it back; it is counted as a call until it has
  * returned, so that the api does not end before. Comments keep the connection warm and find clients
  * whose machine has vanished: half a minute later. A client that comes back says the last id it has
@@ -28,6 +28,15 @@
 #define EVENTS_BEAT_MS  10000
 #define EVENTS_DEAD_MS  20000 /* A client whose machine acknowledges nothing for so long is gone. */
 
+struct follower {
+    struct call *call;
+    uint64_t after; /* The last event that the client has. */
+    bool away;
+    _Atomic bool gone; /* The client disconnected while the call was on the Raft loop. */
+    struct list watch; /* Raft loop: in events.watchers. */
+    struct timer beat;
+};
+
 /* --- raft loop --- */
 
 void events_init(struct events *e)
@@ -38,6 +47,7 @@ void events_init(struct events *e)
 /* Up to EVENTS_PART_MAX as text/event-stream; what is gone already is said in their place. */
 static bool events_gather(struct call *c, const struct fsm *f)
 {
+    struct follower *s = CALL_STATE(c, follower);
     struct event_view e;
     struct jsonw w;
 
@@ -45,17 +55,17 @@ static bool events_gather(struct call *c, const struct fsm *f)
         c->status = 401; /* The stream ends. */
         return true;
     }
-    for (int i = 0; i < EVENTS_PART_MAX && fsm_event_next(f, c->after, &e); i++) {
-        if (e.no != c->after + 1) {
+    for (int i = 0; i < EVENTS_PART_MAX && fsm_event_next(f, s->after, &e); i++) {
+        if (e.no != s->after + 1) {
             char digits[SLICE_U64_BYTES];
             buf_add_str(&c->out, "event: gap\ndata: ");
             jsonw_init_obj(&w, &c->out);
-            jsonw_kslice(&w, "from", slice_u64(c->after + 1, digits));
+            jsonw_kslice(&w, "from", slice_u64(s->after + 1, digits));
             jsonw_kslice(&w, "to", slice_u64(e.no - 1, digits));
             jsonw_obj_end(&w);
             buf_add_str(&c->out, "\n\n");
         }
-        c->after = e.no;
+        s->after = e.no;
         buf_printf(&c->out, "id: %llu\nevent: %s\ndata: ", (unsigned long long)e.no,
                    event_type(&e));
         jsonw_init(&w, &c->out);
@@ -78,17 +88,18 @@ static void events_ask(struct letter *l)
     struct call *c = CONTAINER_OF(l, struct call, letter);
     struct events *all = c->api->cfg.events;
 
-    if (atomic_load(&c->gone) || events_gather(c, consensus_fsm(c->api->cfg.consensus))) {
+    if (atomic_load(&CALL_STATE(c, follower)->gone) ||
+        events_gather(c, consensus_fsm(c->api->cfg.consensus))) {
         events_give_back(c);
     } else {
-        list_push_back(&all->watchers, &c->watch);
+        list_push_back(&all->watchers, &CALL_STATE(c, follower)->watch);
     }
 }
 
 void events_on_applied(struct events *e)
 {
     LIST_EACH_SAFE (it, &e->watchers) {
-        struct call *c = LIST_ENTRY(it, struct call, watch);
+        struct call *c = LIST_ENTRY(it, struct follower, watch)->call;
         if (events_gather(c, consensus_fsm(c->api->cfg.consensus))) {
             list_remove(it);
             events_give_back(c);
@@ -117,8 +128,8 @@ static void events_call_back(struct letter *l)
     struct events_leave *leave = CONTAINER_OF(l, struct events_leave, letter);
 
     LIST_EACH_SAFE (it, &leave->api->cfg.events->watchers) {
-        struct call *c = LIST_ENTRY(it, struct call, watch);
-        if (c->api == leave->api && atomic_load(&c->gone)) {
+        struct call *c = LIST_ENTRY(it, struct follower, watch)->call;
+        if (c->api == leave->api && atomic_load(&CALL_STATE(c, follower)->gone)) {
             list_remove(it);
             events_give_back(c);
         }
@@ -127,21 +138,23 @@ static void events_call_back(struct letter *l)
     mailbox_send(leave->api->mailbox, &leave->letter);
 }
 
-bool events_on_close(struct call *c)
+/* A call that is away is freed when it returns. */
+static void events_on_close(struct call *c)
 {
+    struct follower *s = CALL_STATE(c, follower);
     struct events_leave *leave;
 
-    timer_stop(&c->beat);
-    if (!c->away) {
-        return false;
+    timer_stop(&s->beat);
+    if (!s->away) {
+        return;
     }
+    c->done = false;
     leave = mem_zalloc(sizeof *leave);
     leave->api = c->api;
     leave->letter.deliver = events_call_back;
     c->api->n_calls++;
-    atomic_store(&c->gone, true);
+    atomic_store(&s->gone, true);
     mailbox_send(c->api->cfg.raft_mailbox, &leave->letter);
-    return true;
 }
 
 /* --- worker --- */
@@ -160,15 +173,15 @@ static bool events_send(struct call *c, struct slice text)
 
 static void events_beat(struct timer *t)
 {
-    struct call *c = CONTAINER_OF(t, struct call, beat);
+    struct call *c = CONTAINER_OF(t, struct follower, beat)->call;
 
     (void)events_send(c, SLICE(": still here\n\n"));
-    timer_start(&c->beat, EVENTS_BEAT_MS);
+    timer_start(t, EVENTS_BEAT_MS);
 }
 
 static void events_ask_more(struct call *c)
 {
-    c->away = true;
+    CALL_STATE(c, follower)->away = true;
     c->letter.deliver = events_ask;
     mailbox_send(c->api->cfg.raft_mailbox, &c->letter);
 }
@@ -180,16 +193,16 @@ static void events_pass_on(struct call *c)
 
     buf_clear(&c->out);
     if (c->status == 401) {
-        timer_stop(&c->beat);
+        timer_stop(&CALL_STATE(c, follower)->beat);
         exchange_end(c->exchange, NULL);
     } else if (more) {
         events_ask_more(c);
     }
 }
 
-void events_on_writable(struct call *c)
+static void events_on_writable(struct call *c)
 {
-    if (!c->away && c->status != 401) {
+    if (!CALL_STATE(c, follower)->away && c->status != 401) {
         events_ask_more(c);
     }
 }
@@ -198,7 +211,7 @@ static void events_take(struct letter *l)
 {
     struct call *c = CONTAINER_OF(l, struct call, letter);
 
-    c->away = false;
+    CALL_STATE(c, follower)->away = false;
     if (c->exchange == NULL) {
         call_free(c);
     } else {
@@ -208,31 +221,35 @@ static void events_take(struct letter *l)
 
 static void events_begin(struct call *c)
 {
+    struct follower *s = CALL_STATE(c, follower);
     struct headers h;
 
-    headers_init(&h, exchange_arena(c->exchange));
+    call_begin_head(c, &h);
     headers_add_str(&h, "content-type", "text/event-stream");
     headers_add_str(&h, "cache-control", "no-store");
     exchange_respond(c->exchange, 200, &h, -1);
     exchange_watch(c->exchange, EVENTS_DEAD_MS);
-    timer_init(&c->beat, c->api->cfg.loop, events_beat);
-    timer_start(&c->beat, EVENTS_BEAT_MS);
-    c->follows = true;
+    timer_init(&s->beat, c->api->cfg.loop, events_beat);
+    timer_start(&s->beat, EVENTS_BEAT_MS);
+    c->state.on_close = events_on_close;
+    c->state.on_writable = events_on_writable;
     (void)events_send(c, SLICE(": events of this cluster\n\n"));
     events_pass_on(c);
 }
 
 static void events_run(struct call *c)
 {
+    struct follower *s = CALL_STATE(c, follower);
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
 
-    c->after = c->after == UINT64_MAX ? fsm_event_last(f) : c->after;
+    s->after = s->after == UINT64_MAX ? fsm_event_last(f) : s->after;
     (void)events_gather(c, f);
     call_stream(c, events_begin);
 }
 
 static void events_list(struct call *c)
 {
+    struct follower *s = CALL_STATE(c, follower);
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct event_view e;
     struct jsonw w;
@@ -245,13 +262,13 @@ static void events_list(struct call *c)
     jsonw_obj(&w);
     jsonw_key(&w, "items");
     jsonw_arr(&w);
-    for (size_t i = 0; i < limit && fsm_event_next(f, c->after, &e); i++) {
+    for (size_t i = 0; i < limit && fsm_event_next(f, s->after, &e); i++) {
         event_json(&e, &w);
-        c->after = e.no;
+        s->after = e.no;
     }
     jsonw_arr_end(&w);
-    if (fsm_event_next(f, c->after, &e)) {
-        jsonw_ku64(&w, "next", c->after);
+    if (fsm_event_next(f, s->after, &e)) {
+        jsonw_ku64(&w, "next", s->after);
     }
     jsonw_obj_end(&w);
     call_answer(c, 200);
@@ -261,58 +278,56 @@ static void events_list(struct call *c)
  * with what comes next. */
 void events_get(struct call *c)
 {
+    struct follower *s = CALL_STATE_NEW(c, follower);
     const struct headers *h = &exchange_request(c->exchange)->headers;
     bool list = slice_eq(call_param(c, "follow"), SLICE("false"));
     struct slice after = call_param(c, "after");
 
+    s->call = c;
     after = after.n > 0 ? after : headers_get(h, "last-event-id");
-    c->after = list ? 0 : UINT64_MAX;
-    if (after.n > 0 && scan_u64(after, INT64_MAX, &c->after) != 0) {
+    s->after = list ? 0 : UINT64_MAX;
+    if (after.n > 0 && scan_u64(after, INT64_MAX, &s->after) != 0) {
         call_refuse(c, 400, "invalid_request", "after: expected the id of an event.");
         return;
     }
     if (list) {
-        call_to_raft(c, events_list, !slice_eq(call_param(c, "stale"), SLICE("true")));
+        call_to_raft(c, events_list, true);
     } else {
-        c->expires_ms =
-            c->login_ms > 0 ? oidc_until_ms(auth_token(exchange_request(c->exchange))) : 0;
+        call_ignore(c, "limit");
+        c->credential.expires_ms = c->credential.login_ms > 0
+                                       ? oidc_until_ms(auth_token(exchange_request(c->exchange)))
+                                       : 0;
         call_to_raft(c, events_run, false);
     }
 }
 
 /* --- webhooks --- */
 
-static void events_webhook_run(struct call *c)
+void events_webhook(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     uint64_t told, last = fsm_event_last(f);
     struct jsonw w;
 
-    if (!fsm_hook(f, c->if_match, &told) || !subtree_shows(c, KIND_WEBHOOK, c->if_match)) {
+    if (!fsm_hook(f, c->wanted, &told) || !subtree_shows(c, KIND_WEBHOOK, c->wanted)) {
         call_error(c, 404, "not_found",
                    "Webhook %.*s not found. `quoratectl get webhooks` lists them.",
-                   SLICE_FMT(c->if_match));
+                   SLICE_FMT(c->wanted));
         return;
     }
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
-    jsonw_kslice(&w, "name", c->if_match);
+    jsonw_kslice(&w, "name", c->wanted);
     jsonw_ku64(&w, "told", told);
     jsonw_ku64(&w, "newest", last);
-    backlog_write_status(f, c->if_match, clock_cluster_ms(clock_system()), &w);
+    backlog_write_status(f, c->wanted, clock_cluster_ms(clock_system()), &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }
 
-void events_webhook(struct call *c, struct slice name)
-{
-    c->if_match = name; /* Kept here, as budgets_status() does. */
-    call_to_raft(c, events_webhook_run, !slice_eq(call_param(c, "stale"), SLICE("true")));
-}
-
 /* --- alerts --- */
 
-static void events_alerts_run(struct call *c)
+void events_alerts(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct jsonw w;
@@ -322,16 +337,11 @@ static void events_alerts_run(struct call *c)
     jsonw_key(&w, "items");
     jsonw_arr(&w);
     for (struct resource r = {0}; fsm_next(f, KIND_ALERT, &r);) {
-        if (subtree_shows(c, KIND_ALERT, r.name)) {
+        if (subtree_lists(c, KIND_ALERT, r.name)) {
             alerts_write_status(f, r.name, c->within, &w);
         }
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
-}
-
-void events_alerts(struct call *c)
-{
-    call_to_raft(c, events_alerts_run, !slice_eq(call_param(c, "stale"), SLICE("true")));
 }

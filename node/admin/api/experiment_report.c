@@ -117,7 +117,7 @@ static struct show *show_new(struct call *c, struct slice team)
     return show_page(c, &s->page) ? s : NULL;
 }
 
-static void show_run(struct call *c)
+void experiment_report_dataset(struct call *c)
 {
     struct resource stored;
     const char *query;
@@ -142,12 +142,7 @@ static void show_run(struct call *c)
                       show_found);
 }
 
-void experiment_report_dataset(struct call *c, struct slice name)
-{
-    datasets_call(c, name, show_run);
-}
-
-static void show_run_without_dataset(struct call *c)
+void experiment_report_team(struct call *c)
 {
     const struct slice asked = call_param(c, "team"), team = asked.n > 0 ? asked : c->within;
     struct spec spec;
@@ -165,9 +160,4 @@ static void show_run_without_dataset(struct call *c)
         return;
     }
     experiment_traces_begin(&s->all);
-}
-
-void experiment_report_team(struct call *c)
-{
-    datasets_call(c, SLICE(""), show_run_without_dataset);
 }

@@ -251,8 +251,7 @@ static bool experiments_read(struct call *c, yyjson_val *root, struct experiment
 
     x->n = yyjson_arr_size(variants);
     if (plan.key.n == 0 || x->n == 0 || x->n > REPORT_COLUMNS_MAX ||
-        yyjson_arr_size(judges) > EVAL_JUDGES_MAX ||
-        yyjson_obj_size(root) != 2u + yyjson_is_arr(judges)) {
+        yyjson_arr_size(judges) > EVAL_JUDGES_MAX) {
         call_error(c, 400, "invalid_request",
                    "Expected a JSON object with key, 1 to %d variants and up to %d evaluators.",
                    REPORT_COLUMNS_MAX, EVAL_JUDGES_MAX);
@@ -289,24 +288,16 @@ static bool experiments_read(struct call *c, yyjson_val *root, struct experiment
     return true;
 }
 
-static void experiments_run(struct call *c)
+void experiments_post(struct call *c)
 {
     struct experiments *x = arena_zalloc(&c->arena, sizeof *x);
-    yyjson_doc *doc = NULL;
 
     x->call = c;
-    (void)json_parse(buf_slice(&c->body), &doc, NULL);
-    if (experiments_read(c, yyjson_doc_get_root(doc), x)) {
+    if (experiments_read(c, c->input.body, x)) {
         paged_query_begin(
             &x->look, c->api->cfg.finder,
             slice_str(arena_printf(&c->arena, "content=1&kind=item&dataset=%.*s&team=%.*s",
                                    SLICE_FMT(c->wanted), SLICE_FMT(x->plans[0].team))),
             0, c->api->mailbox, experiments_found);
     }
-    yyjson_doc_free(doc);
-}
-
-void experiments_post(struct call *c, struct slice dataset)
-{
-    datasets_call(c, dataset, experiments_run);
 }

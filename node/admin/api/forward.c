@@ -9,7 +9,8 @@
 #include "node/http/server/subrequest.h"
 #include "raft/cluster/gateway_rights.h"
 
-#define FORWARD_WAIT_MS 120000 /* An erasure or a rotation of the master key can take long. */
+#define FORWARD_WAIT_MS       120000 /* An erasure or a rotation of the master key can take long. */
+#define FORWARD_LEVEL_DRY_RUN 11     /* Older servers preview only `apply?dry_run=true`. */
 
 /* Requests hold tokens, and responses may hold new secrets. */
 static void forward_wipe(struct buf *b)
@@ -26,6 +27,7 @@ struct forward { /* In the call's arena. */
     struct buf request;
     uint64_t servers[MEMBERS_MAX]; /* Those that have not been tried, with the best one last. */
     size_t n_servers;
+    uint32_t level;                   /* What a server must know. */
     struct headers headers;           /* Of the response. */
     void (*on_token)(struct call *c); /* Set if only a token is checked. */
 };
@@ -97,7 +99,7 @@ static void forward_try_next(struct forward *f)
         return;
     }
     forward_wipe(&f->request);
-    if (f->on_token == NULL && fsm_level(consensus_fsm(k)) < GATEWAY_RIGHTS_LEVEL) {
+    if (f->on_token == NULL && fsm_level(consensus_fsm(k)) < f->level) {
         call_stream(c, forward_run_here);
     } else {
         call_error(c, 503, "no_quorum",
@@ -135,7 +137,7 @@ static void forward_send(struct call *c)
     for (int pass = 0; pass < 2; pass++) {
         for (const struct member *m = NULL; (m = fsm_member_next(consensus_fsm(k), m)) != NULL;) {
             if (slice_eq(m->name, slice_str(consensus_upstream(k))) == (pass == 1) &&
-                m->level >= GATEWAY_RIGHTS_LEVEL && consensus_can_call(k, m)) {
+                m->level >= f->level && consensus_can_call(k, m)) {
                 ASSERT(f->n_servers < ARRAY_LEN(f->servers));
                 f->servers[f->n_servers++] = m->raft_id;
             }
@@ -150,6 +152,11 @@ static struct forward *forward_new(struct call *c, const struct exchange_request
     struct forward *f = c->forward = arena_zalloc(&c->arena, sizeof *f);
 
     f->call = c;
+    f->level = GATEWAY_RIGHTS_LEVEL;
+    if (c->input.dry_run &&
+        !(slice_eq(c->path, SLICE("apply")) && slice_starts(q->query, SLICE("dry_run=true")))) {
+        f->level = FORWARD_LEVEL_DRY_RUN;
+    }
     buf_init(&f->request, WIRE_CALL_BYTES_MAX);
     forward_wire_write_request(q, &f->request);
     buf_add_slice(&f->request, body);

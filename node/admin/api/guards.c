@@ -23,7 +23,7 @@
 
 static void guards_refuse(struct call *c)
 {
-    call_error(c, 400, "invalid_request", "%s", c->trouble);
+    call_error(c, 400, "invalid_request", "%s", c->change.trouble);
 }
 
 /* Within a team, a guardrail is rejected later, without having been compiled. */
@@ -38,9 +38,9 @@ static bool guards_needs_barrier(const struct call *c)
 {
     bool needs = false;
 
-    for (size_t i = 0; i < c->n_ops; i++) {
-        needs = needs || c->ops[i].kind == KIND_PROMPT ||
-                (c->ops[i].kind == KIND_EVALUATOR && c->within.n > 0);
+    for (size_t i = 0; i < c->change.n_ops; i++) {
+        needs = needs || c->change.ops[i].kind == KIND_PROMPT ||
+                (c->change.ops[i].kind == KIND_EVALUATOR && c->within.n > 0);
     }
     return needs;
 }
@@ -58,8 +58,8 @@ static bool guards_compile(struct call *c, const struct cmd_resource_op *op)
                    &err) == 0 && /* The Raft loop reports parse errors. */
         (op->kind == KIND_GUARDRAIL ? guard_rules_validate(&spec.guardrail, &err)
                                     : rule_validate(&spec.evaluator, &err)) != 0) {
-        c->trouble = arena_printf(&c->arena, "%s %.*s: %s", kind_name(op->kind),
-                                  SLICE_FMT(op->name), err.text);
+        c->change.trouble = arena_printf(&c->arena, "%s %.*s: %s", kind_name(op->kind),
+                                         SLICE_FMT(op->name), err.text);
         good = false;
     }
     arena_deinit(&arena);
@@ -71,26 +71,27 @@ static void guards_thread(void *arg)
     struct call *c = arg;
     bool good = true;
 
-    for (size_t i = 0; i < c->n_ops && good; i++) {
-        good = guards_compile(c, &c->ops[i]);
+    for (size_t i = 0; i < c->change.n_ops && good; i++) {
+        good = guards_compile(c, &c->change.ops[i]);
     }
-    call_to_raft(c, good ? c->then : guards_refuse, good && guards_needs_barrier(c));
+    call_to_raft(c, good ? c->change.then : guards_refuse, good && guards_needs_barrier(c));
 }
 
 void guards_validate(struct call *c, void (*then)(struct call *c))
 {
     bool some = false;
 
-    for (size_t i = 0; i < c->n_ops; i++) {
-        some = some || guards_has_patterns(c, &c->ops[i]);
+    for (size_t i = 0; i < c->change.n_ops; i++) {
+        some = some || guards_has_patterns(c, &c->change.ops[i]);
     }
     if (!some) {
         call_to_raft(c, then, guards_needs_barrier(c));
         return;
     }
-    c->then = then;
+    c->change.then = then;
     if (thread_run_detached("patterns", guards_thread, c) != 0) {
-        c->trouble = "this node could not start a thread to test guardrails; try another node";
+        c->change.trouble =
+            "this node could not start a thread to test guardrails; try another node";
         call_to_raft(c, guards_refuse, false);
     }
 }
@@ -112,16 +113,15 @@ struct trial {
     uint64_t until_ms;
 };
 
-bool trial_is_waiting(const struct trial *t)
+static void trial_on_close(struct call *c)
 {
-    return t != NULL && t->waiting;
+    c->done = c->done || CALL_STATE(c, trial)->waiting;
 }
 
-void trial_free(struct trial *t)
+static void trial_deinit(struct call *c)
 {
-    if (t == NULL) {
-        return;
-    }
+    struct trial *t = CALL_STATE(c, trial);
+
     if (t->waiting) {
         timer_stop(&t->timer);
         review_cancel(t->review);
@@ -315,7 +315,7 @@ static void trial_on_timer(struct timer *timer)
 
 static void trial_begin(struct call *c)
 {
-    struct trial *t = c->trial;
+    struct trial *t = CALL_STATE(c, trial);
 
     t->waiting = true;
     t->until_ms = loop_now_ms(c->api->cfg.loop) + TRIAL_WAIT_MS;
@@ -328,7 +328,7 @@ static void trial_find(struct call *c)
 {
     const struct view *v = gov_newest(c->api->cfg.gov);
     struct guard_rules *rules = v != NULL ? view_guard_named(v, c->wanted) : NULL;
-    struct trial *t = c->trial;
+    struct trial *t = CALL_STATE(c, trial);
     bool input = t->kind == DOC_REQUEST;
 
     if (rules == NULL) {
@@ -344,13 +344,14 @@ static void trial_find(struct call *c)
     }
 }
 
-static struct trial *trial_new(struct call *c, struct slice text, struct slice role,
-                               struct slice key)
+static void trial_init(struct call *c, struct slice text, struct slice role, struct slice key)
 {
     static const struct chunkq no_request = {.n_bytes = 0};
-    struct trial *t = arena_zalloc(&c->arena, sizeof *t);
+    struct trial *t = CALL_STATE_NEW(c, trial);
     struct jsonw w;
 
+    c->state.deinit = trial_deinit;
+    c->state.on_close = trial_on_close;
     t->call = c;
     t->kind = slice_eq(role, SLICE("response")) ? DOC_RESPONSE : DOC_REQUEST;
     t->key = arena_slice(&c->arena, key);
@@ -374,42 +375,20 @@ static struct trial *trial_new(struct call *c, struct slice text, struct slice r
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    return t;
 }
 
-static bool trial_is_role(struct slice role)
+void trial_post(struct call *c)
 {
-    bool known = slice_eq(role, SLICE("response"));
+    const struct slice role = call_member(c, "role");
 
-    for (unsigned bit = SPEC_ROLE_SYSTEM; bit <= SPEC_ROLE_TOOL; bit <<= 1) {
-        known = known || slice_eq(role, slice_str(dialog_role_name(bit)));
+    if (yyjson_obj_get(c->input.body, "role") != NULL && role.n == 0) {
+        call_refuse(c, 400, "invalid_request", "role: it is empty. Leave it out for user.");
+        return;
     }
-    return known;
-}
-
-void trial_post(struct call *c, struct slice guardrail)
-{
-    yyjson_doc *doc = NULL;
-    yyjson_val *root, *text, *role, *key;
-
-    (void)json_parse(buf_slice(&c->body), &doc, NULL);
-    root = yyjson_doc_get_root(doc);
-    text = yyjson_obj_get(root, "text");
-    role = yyjson_obj_get(root, "role");
-    key = yyjson_obj_get(root, "key");
-    if (!yyjson_is_str(text) || (role != NULL && !trial_is_role(json_slice(role))) ||
-        (key != NULL && !yyjson_is_str(key)) ||
-        yyjson_obj_size(root) != 1u + (role != NULL) + (key != NULL)) {
-        call_refuse(c, 400, "invalid_request",
-                    "Expected text, and optionally key and a role: user, system, assistant, tool "
-                    "or response.");
-    } else if (key != NULL && c->role != TOKEN_ADMIN) {
+    if (yyjson_obj_get(c->input.body, "key") != NULL && c->role != TOKEN_ADMIN) {
         call_refuse(c, 403, "forbidden", "Only an admin may charge a test to a key.");
-    } else {
-        c->wanted = arena_slice(&c->arena, guardrail);
-        c->trial = trial_new(c, json_slice(text), role != NULL ? json_slice(role) : SLICE("user"),
-                             json_slice(key));
-        call_to_raft(c, trial_find, true);
+        return;
     }
-    yyjson_doc_free(doc);
+    trial_init(c, call_member(c, "text"), role.n > 0 ? role : SLICE("user"), call_member(c, "key"));
+    call_to_raft(c, trial_find, true);
 }

@@ -156,7 +156,7 @@ static size_t health_sorted(struct health *h, struct health_record ***ret)
     return n;
 }
 
-static void health_run(struct call *c)
+void health_status(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     const struct member *me = fsm_member(f, slice_str(c->api->cfg.node_name));
@@ -210,11 +210,6 @@ static void health_run(struct call *c)
     jsonw_obj_end(&w);
     mem_free(list);
     call_answer(c, 200);
-}
-
-void health_status(struct call *c)
-{
-    call_to_raft(c, health_run, false);
 }
 
 static void health_run_metrics(struct call *c)

@@ -24,31 +24,26 @@ struct key_edit { /* What a key's new spec is made of. */
     uint8_t mac[32];
 };
 
-static struct key_edit *key_edit_of(struct call *c)
-{
-    return (struct key_edit *)(void *)c->ops;
-}
-
 static void key_made(struct call *c)
 {
     struct jsonw w;
 
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
-    jsonw_kstr(&w, "id", c->key_id);
+    jsonw_kslice(&w, "id", c->change.ops[0].name);
     if (c->key_text[0] != 0) {
         jsonw_kstr(&w, "secret", c->key_text);
     }
-    if (c->n_ops > 1 && c->ops[1].kind == KIND_USER) {
-        jsonw_kslice(&w, "created_user", c->ops[1].name);
+    if (c->change.n_ops > 1 && c->change.ops[1].kind == KIND_USER) {
+        jsonw_kslice(&w, "created_user", c->change.ops[1].name);
     }
-    if (c->advice != NULL) {
-        c->advice->newest = gov_newest(c->api->cfg.gov);
-        advice_write(consensus_fsm(c->api->cfg.consensus), c->advice, c->warning, &w);
-    } else if (c->warning.n > 0) {
+    if (c->change.advice != NULL) {
+        c->change.advice->newest = gov_newest(c->api->cfg.gov);
+        advice_write(consensus_fsm(c->api->cfg.consensus), c->change.advice, c->change.warning, &w);
+    } else if (c->change.warning.n > 0) {
         jsonw_key(&w, "warnings");
         jsonw_arr(&w);
-        jsonw_slice(&w, c->warning);
+        jsonw_slice(&w, c->change.warning);
         jsonw_arr_end(&w);
     }
     call_tell_unconfirmed(c, &w);
@@ -161,13 +156,13 @@ static struct cmd_resource_op key_new_user(struct call *c, const struct spec_key
     return op;
 }
 
-/* Adds a budget or limit for the key c->ops[0] alone, so that the key never exists without it. On
+/* Adds a budget or limit for the key c->change.ops[0] alone, so that the key never exists without it. On
  * false, the error response has been sent. */
 static bool key_add_cap(struct call *c, enum kind kind, struct slice members,
                         const struct spec_key *key)
 {
-    const struct slice id = c->ops[0].name;
-    struct cmd_resource_op *op = &c->ops[c->n_ops];
+    const struct slice id = c->change.ops[0].name;
+    struct cmd_resource_op *op = &c->change.ops[c->change.n_ops];
     struct jsonw w;
     struct buf text;
 
@@ -190,13 +185,13 @@ static bool key_add_cap(struct call *c, enum kind kind, struct slice members,
         .kind = kind, .name = slice_str(arena_printf(&c->arena, "key-%.*s", SLICE_FMT(id)))};
     op->spec = resources_mend(c, kind, arena_slice(&c->arena, buf_slice(&text)));
     buf_deinit(&text);
-    c->n_ops++;
+    c->change.n_ops++;
     return resources_prepare(c, op);
 }
 
 static void key_run(struct call *c)
 {
-    struct key_edit e = *key_edit_of(c);
+    struct key_edit e = *CALL_STATE(c, key_edit);
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct resource r = {.revision = 0};
     struct errmsg err = {{0}};
@@ -219,31 +214,31 @@ static void key_run(struct call *c)
         buf_deinit(&text);
         return;
     }
-    c->ops = arena_zalloc(&c->arena, 4 * sizeof *c->ops);
-    c->n_ops = 1;
-    c->ops[0].kind = KIND_KEY;
-    c->ops[0].name = e.id;
-    c->ops[0].spec = resources_mend(c, KIND_KEY, buf_slice(&text));
+    c->change.ops = arena_zalloc(&c->arena, 4 * sizeof *c->change.ops);
+    c->change.n_ops = 1;
+    c->change.ops[0].kind = KIND_KEY;
+    c->change.ops[0].name = e.id;
+    c->change.ops[0].spec = resources_mend(c, KIND_KEY, buf_slice(&text));
     buf_deinit(&text);
     (void)fsm_get(f, KIND_KEY, e.id, &r);
-    c->ops[0].expect_revision = e.what == KEY_CREATE ? 0 : (int64_t)r.revision;
-    if (spec_parse(KIND_KEY, e.id, c->ops[0].spec, &c->arena, &spec, &err) != 0 ||
-        (e.what == KEY_CREATE && level_check_key(f, e.id, c->ops[0].spec, &err) != 0)) {
+    c->change.ops[0].expect_revision = e.what == KEY_CREATE ? 0 : (int64_t)r.revision;
+    if (spec_parse(KIND_KEY, e.id, c->change.ops[0].spec, &c->arena, &spec, &err) != 0 ||
+        (e.what == KEY_CREATE && level_check_key(f, e.id, c->change.ops[0].spec, &err) != 0)) {
         call_error(c, 400, "invalid_request", "key: %s", err.text);
         return;
     }
     if (e.what == KEY_CREATE && spec.key.user.n > 0 &&
         !fsm_get(f, KIND_USER, spec.key.user, NULL)) {
-        c->ops[c->n_ops++] = key_new_user(c, &spec.key);
+        c->change.ops[c->change.n_ops++] = key_new_user(c, &spec.key);
     }
     if (e.what == KEY_CREATE &&
         (spec.key.n_models > 0 || (c->api->cfg.oidc != NULL && advice_has_split_user(&spec.key)))) {
-        c->advice = arena_alloc(&c->arena, sizeof *c->advice);
-        *c->advice = (struct advice_change){.ops = c->ops,
-                                            .n = 1,
-                                            .secrets = gov_secrets(c->api->cfg.gov),
-                                            .is_by_team = c->within.n > 0,
-                                            .has_sso = c->api->cfg.oidc != NULL};
+        c->change.advice = arena_alloc(&c->arena, sizeof *c->change.advice);
+        *c->change.advice = (struct advice_change){.ops = c->change.ops,
+                                                   .n = 1,
+                                                   .secrets = gov_secrets(c->api->cfg.gov),
+                                                   .is_by_team = c->within.n > 0,
+                                                   .has_sso = c->api->cfg.oidc != NULL};
     }
     if (key_add_cap(c, KIND_BUDGET, e.budget, &spec.key) &&
         key_add_cap(c, KIND_LIMIT, e.limit, &spec.key)) {
@@ -343,47 +338,46 @@ static bool key_new_id(struct call *c, struct key_edit *e, struct slice name)
     return true;
 }
 
-void keys_post(struct call *c, struct slice rest)
+static void key_begin(struct call *c, struct key_edit *e)
 {
-    struct key_edit *e = arena_zalloc(&c->arena, sizeof *e);
-    struct slice body = c->body.n > 0 ? buf_slice(&c->body) : SLICE("{}");
-    struct errmsg err = {{0}};
-    struct slice overlap;
-    yyjson_doc *doc;
-    bool good = true;
-
-    if (json_parse_raw_numbers(body, &doc, &err) != 0 || !yyjson_is_obj(yyjson_doc_get_root(doc))) {
-        call_refuse(c, 400, "invalid_request", "Expected a JSON object. %s", err.text);
+    if (c->body.n > 0 && !yyjson_is_obj(c->input.body)) {
+        call_refuse(c, 400, "invalid_request", "Expected a JSON object.");
         return;
     }
-    c->ops = (struct cmd_resource_op *)(void *)e;
-    e->overlap_ms = KEY_OVERLAP_MS;
-    overlap = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "overlap"));
-    if (rest.n == 0) {
-        e->what = KEY_CREATE;
-        good = key_new_id(c, e, json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "name"))) &&
-               key_read_hash(c, e, yyjson_obj_get(yyjson_doc_get_root(doc), "hash")) &&
-               key_members(c, e, yyjson_doc_get_root(doc));
-    } else if (slice_ends(rest, SLICE("/rotate"))) {
-        e->what = KEY_ROTATE;
-        e->id = call_decode(c, slice_of(rest.p, rest.n - 7));
-        if (overlap.n > 0 && scan_duration_ms(overlap, &e->overlap_ms) != 0) {
-            call_refuse(c, 400, "invalid_request", "overlap: expected a duration, like 24h.");
-            good = false;
-        }
-    } else {
-        e->what = KEY_REVOKE;
-        e->id = call_decode(c, slice_of(rest.p, rest.n - 7));
-    }
-    yyjson_doc_free(doc);
-    if (!good) {
-        return;
-    }
-    c->key_id = arena_strdup(&c->arena, e->id);
     if (e->what != KEY_REVOKE && !e->is_brought) {
-        gov_key_make(gov_pepper(c->api->cfg.gov), c->key_id, c->key_text, e->mac);
+        gov_key_make(gov_pepper(c->api->cfg.gov), arena_strdup(&c->arena, e->id), c->key_text,
+                     e->mac);
     }
     call_to_raft(c, key_run, false);
+}
+
+void keys_create(struct call *c)
+{
+    struct key_edit *e = CALL_STATE_NEW(c, key_edit);
+
+    e->what = KEY_CREATE;
+    if (key_new_id(c, e, call_member(c, "name")) &&
+        key_read_hash(c, e, yyjson_obj_get(c->input.body, "hash")) &&
+        key_members(c, e, c->input.body)) {
+        key_begin(c, e);
+    }
+}
+
+void keys_rotate(struct call *c)
+{
+    struct key_edit *e = CALL_STATE_NEW(c, key_edit);
+
+    *e = (struct key_edit){.id = c->wanted, .what = KEY_ROTATE, .overlap_ms = KEY_OVERLAP_MS};
+    (void)scan_duration_ms(call_member(c, "overlap"), &e->overlap_ms);
+    key_begin(c, e);
+}
+
+void keys_revoke(struct call *c)
+{
+    struct key_edit *e = CALL_STATE_NEW(c, key_edit);
+
+    *e = (struct key_edit){.id = c->wanted, .what = KEY_REVOKE};
+    key_begin(c, e);
 }
 
 /* --- child keys --- */
@@ -439,7 +433,7 @@ static bool keys_child_list_step(struct call *c)
     return !l->listing.page.more;
 }
 
-static void keys_run_list_children(struct call *c)
+void keys_list_children(struct call *c)
 {
     struct keys_child_list *l = arena_zalloc(&c->arena, sizeof *l);
     const struct table *records = keys_children(c).records;
@@ -451,17 +445,12 @@ static void keys_run_list_children(struct call *c)
     page->left = page->left != SIZE_MAX ? page->left : CHILD_JSON_KEYS_MAX;
     l->root = call_param(c, "key");
     l->team = call_param(c, "team");
-    l->only_top = slice_eq(call_param(c, "top"), SLICE("true"));
+    l->only_top = call_flag(c, "top");
     l->prefix = keys_children_prefix(c, l->bytes);
     l->rec = slice_cmp(page->after, l->prefix) < 0 ? table_next(records, l->prefix, true)
                                                    : table_next(records, page->after, false);
     listing_open(c, &l->listing);
     listing_start(c, &l->listing, keys_child_list_step, listing_close);
-}
-
-void keys_list_children(struct call *c)
-{
-    call_to_raft(c, keys_run_list_children, !slice_eq(call_param(c, "stale"), SLICE("true")));
 }
 
 /* On false, the error response has been sent. */
@@ -475,7 +464,7 @@ static bool keys_find_child(struct call *c, struct child *ret)
     return false;
 }
 
-static void keys_run_get_child(struct call *c)
+void keys_get_child(struct call *c)
 {
     struct child child;
     struct jsonw w;
@@ -489,24 +478,7 @@ static void keys_run_get_child(struct call *c)
     }
 }
 
-void keys_get_child(struct call *c, struct slice id)
-{
-    c->wanted = id;
-    call_to_raft(c, keys_run_get_child, !slice_eq(call_param(c, "stale"), SLICE("true")));
-}
-
-static void keys_on_child_revoked(struct submit *s)
-{
-    struct call *c = CONTAINER_OF(s, struct call, submit);
-
-    if (s->result.status != 0) {
-        call_result(c, &s->result);
-    } else {
-        keys_run_get_child(c);
-    }
-}
-
-static void keys_run_revoke_child(struct call *c)
+void keys_revoke_child(struct call *c)
 {
     struct cmd cmd = {.type = CMD_CHILD};
     struct child child;
@@ -518,14 +490,6 @@ static void keys_run_revoke_child(struct call *c)
     buf_init(&body, CMD_CHILD_BYTES_MAX);
     child_cmd_add(&body, &(struct child_cmd){.op = CHILD_REVOKE, .id = c->wanted});
     cmd.child = buf_slice(&body);
-    if (call_submit(c, &cmd, keys_on_child_revoked) != 0) {
-        call_too_large(c);
-    }
+    call_commit(c, &cmd, keys_get_child);
     buf_deinit(&body);
-}
-
-void keys_revoke_child(struct call *c, struct slice id)
-{
-    c->wanted = id;
-    call_to_raft(c, keys_run_revoke_child, true);
 }

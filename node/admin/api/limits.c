@@ -306,7 +306,7 @@ static bool limit_list_step(struct call *c)
     is_new = slice_cmp(limit_cursor(l, p, space), page->after) > 0;
     if (l->name.n > 0 && !slice_eq(is_summed ? limit_parent(p) : p->name, l->name)) {
         *run = NULL;
-    } else if (!subtree_shows(c, p->owner, p->name) ||
+    } else if (!subtree_lists(c, p->owner, p->name) ||
                (is_summed && !(is_new && limit_read_each(c, limit_parent(p), &l->summary.spec) &&
                                l->summary.spec.limit.rates.of[p->meter] > 0))) {
         *run = limit_pass(f, p);
@@ -359,16 +359,17 @@ static void limit_on_report(struct share_report *report)
     listing_start(c, &l->listing, limit_list_step, listing_close);
 }
 
-static void limit_run_status(struct call *c)
+void limits_status(struct call *c)
 {
     struct limit_list *l = arena_zalloc(&c->arena, sizeof *l);
 
-    if (!page_begin(c, sizeof l->cursor, &l->listing.page) || !page_values(c, &l->n_values)) {
+    if (!page_begin(c, sizeof l->cursor, &l->listing.page)) {
         return;
     }
+    l->n_values = call_number(c, "values", 1);
     l->name = call_param(c, "name");
     l->prefix = call_param(c, "prefix");
-    l->folds = slice_eq(call_param(c, "each"), SLICE("true"));
+    l->folds = call_flag(c, "each");
     if (l->prefix.n > 0 && !l->folds) {
         call_error(c, 400, "invalid_request", "prefix: it needs each=true.");
         return;
@@ -377,9 +378,4 @@ static void limit_run_status(struct call *c)
         share_report_local(c->api->cfg.gov, &c->arena, &l->report);
     }
     share_report_gather(&l->report, c->api->cfg.gov, &c->arena, limit_on_report, c);
-}
-
-void limits_status(struct call *c)
-{
-    call_to_raft(c, limit_run_status, !slice_eq(call_param(c, "stale"), SLICE("true")));
 }

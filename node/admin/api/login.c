@@ -91,9 +91,9 @@ static int login_rights(struct login *l, const struct oidc_user *who, struct err
     struct call *c = l->call;
     const struct oidc_cfg *cfg = oidc_cfg(c->api->cfg.oidc);
 
-    c->claims = arena_dup(&c->arena, &who->claims, sizeof who->claims);
+    c->credential.claims = arena_dup(&c->arena, &who->claims, sizeof who->claims);
     c->who = who->claims.name;
-    c->login_ms = l->began_ms != 0 ? l->began_ms : who->claims.issued_ms;
+    c->credential.login_ms = l->began_ms != 0 ? l->began_ms : who->claims.issued_ms;
     c->role = oidc_in_group(who, cfg->admin_group)      ? TOKEN_ADMIN
               : oidc_in_group(who, cfg->operator_group) ? TOKEN_OPERATOR
               : oidc_in_group(who, cfg->read_group)     ? TOKEN_READ
@@ -321,7 +321,7 @@ void login_route(struct call *c)
 {
     struct login *l = login_new(c);
 
-    if (c->claims != NULL) { /* A refreshed token has been verified. */
+    if (c->credential.claims != NULL) { /* A refreshed token has been verified. */
         buf_add_slice(&c->out, c->wanted);
         call_reply(c, 200);
         return;

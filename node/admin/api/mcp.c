@@ -197,15 +197,9 @@ static void test_respond(struct mcp_job *j)
     call_answer(c, 200);
 }
 
-static void test_run(struct call *c)
+void mcp_servers_test(struct call *c)
 {
     job_start(c, false, test_respond);
-}
-
-void mcp_servers_test(struct call *c, struct slice name)
-{
-    c->wanted = name;
-    call_to_raft(c, test_run, true);
 }
 
 /* --- tools --- */
@@ -259,67 +253,41 @@ static void tools_respond(struct mcp_job *j)
     call_answer(c, 200);
 }
 
-static void tools_run(struct call *c)
+void mcp_servers_tools(struct call *c)
 {
     job_start(c, true, tools_respond);
-}
-
-void mcp_servers_tools(struct call *c, struct slice name)
-{
-    c->wanted = name;
-    call_to_raft(c, tools_run, true);
 }
 
 /* --- approve --- */
 
 /* The caller names the digests that it has reviewed, so a later change is never approved unseen. */
-void mcp_servers_approve(struct call *c, struct slice name)
+void mcp_servers_approve(struct call *c)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *tools;
-    struct buf patch;
-    struct jsonw w;
+    yyjson_val *tools = yyjson_obj_get(c->input.body, "tools");
+    struct jsonw_object patch;
 
-    (void)json_parse_raw_numbers(buf_slice(&c->body), &doc, NULL);
-    tools = yyjson_obj_get(yyjson_doc_get_root(doc), "tools");
-    if (!yyjson_is_obj(tools) || yyjson_obj_size(yyjson_doc_get_root(doc)) != 1 ||
-        !spec_shallow(tools, 1)) {
-        yyjson_doc_free(doc);
-        call_refuse(c, 400, "invalid_request",
-                    "Expected {\"tools\": {NAME: DIGEST}}, with at most 1024 tools.");
+    if (!spec_shallow(tools, 1)) {
+        call_error(c, 400, "invalid_request",
+                   "Expected {\"tools\": {NAME: DIGEST}}, with at most 1024 tools.");
         return;
     }
-    buf_init(&patch, 2 * API_BODY_BYTES_MAX);
-    jsonw_init(&w, &patch);
-    jsonw_obj(&w);
-    jsonw_kbool(&w, "pinned", true);
-    jsonw_key(&w, "pins");
-    spec_write(&w, tools);
-    jsonw_obj_end(&w);
-    yyjson_doc_free(doc);
-    c->ops = arena_zalloc(&c->arena, sizeof *c->ops);
-    c->n_ops = 1;
-    c->ops[0] = (struct cmd_resource_op){.kind = KIND_MCP_SERVER,
-                                         .name = name,
-                                         .spec = arena_slice(&c->arena, buf_slice(&patch)),
-                                         .expect_revision = -1};
-    buf_deinit(&patch);
-    call_to_raft(c, resources_run_patch, true);
+    jsonw_kbool(jsonw_begin(&patch), "pinned", true);
+    jsonw_key(&patch.w, "pins");
+    spec_write(&patch.w, tools);
+    resources_patch_with(c, KIND_MCP_SERVER, jsonw_finish(&patch, &c->arena));
 }
 
 /* --- users' logins --- */
 
 /* A parameter that was ignored would delete too much. Responds if it returns false. */
-static bool logins_read_filter(struct call *c, const char *known, struct mcp_login_id *ret)
+static bool logins_read_filter(struct call *c, struct mcp_login_id *ret)
 {
-    const struct url_params all = url_params_read(c->query, &c->arena);
+    const struct url_params all = url_params_read(c->input.query, &c->arena);
     struct slice team = url_params_get(&all, SLICE("team"));
 
     for (size_t i = 0; i < all.n; i++) {
-        if (!url_params_is_listed(slice_str(known), all.v[i].name) || all.v[i].is_repeat ||
-            all.v[i].value.n == 0) {
-            call_refuse(c, 400, "invalid_request",
-                        "Each parameter needs one value. The parameters are: %s.", known);
+        if (all.v[i].value.n == 0) {
+            call_refuse(c, 400, "invalid_request", "Each parameter needs one value.");
             return false;
         }
     }
@@ -367,7 +335,8 @@ static bool logins_list_step(struct call *c)
     struct page *page = &l->listing.page;
     struct mcp_login login;
 
-    if (!mcp_logins_after(fsm_mcp_logins(listing_fsm(c)), c->mcp_logins, page->after, &login) ||
+    if (!mcp_logins_after(fsm_mcp_logins(listing_fsm(c)), CALL_STATE(c, mcp_login_id), page->after,
+                          &login) ||
         !page_take(page, page->after)) {
         return false;
     }
@@ -388,8 +357,7 @@ static void logins_run_list(struct call *c)
 
 void mcp_list_logins(struct call *c)
 {
-    c->mcp_logins = arena_alloc(&c->arena, sizeof *c->mcp_logins);
-    if (logins_read_filter(c, "server user team limit after stale", c->mcp_logins)) {
+    if (logins_read_filter(c, CALL_STATE_NEW(c, mcp_login_id))) {
         call_to_raft(c, logins_run_list, true);
     }
 }
@@ -435,7 +403,7 @@ static void logins_on_worker(struct letter *l)
     if (c->api->closing) {
         logins_on_deleted(d, Q_ECANCELED, 0);
     } else {
-        mcp_logout(c->api->cfg.mcp_host, d->view, c->mcp_logins, c->who, c->within,
+        mcp_logout(c->api->cfg.mcp_host, d->view, CALL_STATE(c, mcp_login_id), c->who, c->within,
                    c->role == TOKEN_OPERATOR ? CMD_BY_OPERATOR : CMD_BY_ADMIN, logins_on_deleted,
                    d);
     }
@@ -458,11 +426,10 @@ static void logins_run_delete(struct call *c)
 
 void mcp_delete_logins(struct call *c)
 {
-    c->mcp_logins = arena_alloc(&c->arena, sizeof *c->mcp_logins);
-    if (slice_find(c->query, '=') == c->query.n) {
+    if (slice_find(c->input.query, '=') == c->input.query.n) {
         call_refuse(c, 400, "invalid_request",
                     "Name the logins with at least one of `server`, `user` and `team`.");
-    } else if (logins_read_filter(c, "server user team", c->mcp_logins)) {
+    } else if (logins_read_filter(c, CALL_STATE_NEW(c, mcp_login_id))) {
         call_to_raft(c, logins_run_delete, true);
     }
 }

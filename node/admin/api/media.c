@@ -17,7 +17,7 @@ static void media_call_found(struct cluster_query *f)
     if (is_found) {
         buf_add_slice(&c->out, f->page.rows[0].input);
         c->content_type = arena_strdup(&c->arena, f->page.rows[0].name);
-        c->is_media = true;
+        media_add_headers(&c->headers);
     }
     cluster_query_end(f);
     if (is_found) {
@@ -27,19 +27,20 @@ static void media_call_found(struct cluster_query *f)
     }
 }
 
-void media_call(struct call *c, struct slice id)
+void media_call(struct call *c)
 {
     struct media_call *m = arena_zalloc(&c->arena, sizeof *m);
     const struct slice team = c->within.n > 0 ? c->within : call_param(c, "team");
     struct buf query;
 
-    if (c->api->cfg.finder->records == NULL || id.n != MEDIA_ID_CHARS || team.n > NAME_BYTES_MAX) {
+    if (c->api->cfg.finder->records == NULL || c->wanted.n != MEDIA_ID_CHARS ||
+        team.n > NAME_BYTES_MAX) {
         call_refuse(c, 404, "not_found", MEDIA_NOT_FOUND);
         return;
     }
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "kind=media&content=1&limit=1");
-    query_add_param(&query, "id", id);
+    query_add_param(&query, "id", c->wanted);
     if (team.n > 0) {
         query_add_param(&query, "team", team);
     }

@@ -25,19 +25,14 @@ const char *members_wish_text(enum member_wish w)
 
 /* --- on the raft loop --- */
 
-static void members_done(struct submit *s)
+static void members_done(struct call *c)
 {
-    struct call *c = CONTAINER_OF(s, struct call, submit);
     struct jsonw w;
 
-    if (s->result.status != 0) {
-        call_result(c, &s->result);
-        return;
-    }
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
-    jsonw_kslice(&w, "name", c->member);
-    jsonw_kstr(&w, "wish", members_wish_text(c->wish));
+    jsonw_kslice(&w, "name", c->wanted);
+    jsonw_kstr(&w, "wish", members_wish_text(CALL_STATE(c, members_action)->wish));
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }
@@ -46,12 +41,10 @@ static void members_submit(struct call *c)
 {
     struct cmd cmd = {.type = CMD_MEMBER};
 
-    cmd.member.name = c->member;
-    cmd.member.wish = c->wish;
-    cmd.member.invite = c->invite;
-    if (call_submit(c, &cmd, members_done) != 0) {
-        call_error(c, 400, "invalid_request", "The name is too long.");
-    }
+    cmd.member.name = c->wanted;
+    cmd.member.wish = CALL_STATE(c, members_action)->wish;
+    cmd.member.invite = CALL_STATE(c, members_action)->invite;
+    call_commit(c, &cmd, members_done);
 }
 
 /* Without this voter, would those that are left and answer us be a majority? The leader looks again
@@ -66,7 +59,7 @@ static bool members_is_needed(struct call *c)
 
     for (size_t i = 0; i < n; i++) {
         bool voter = slice_eq(slice_str(peers[i].role), SLICE("voter"));
-        if (slice_eq(peers[i].name, c->member)) {
+        if (slice_eq(peers[i].name, c->wanted)) {
             votes = voter;
         } else if (voter) {
             voters++;
@@ -80,41 +73,31 @@ static bool members_is_needed(struct call *c)
     }
     if (voters == 0) {
         call_error(c, 409, "conflict", "%.*s is the only voter: promote another member first.",
-                   SLICE_FMT(c->member));
+                   SLICE_FMT(c->wanted));
     } else {
         call_error(
             c, 409, "conflict",
             "Without %.*s, %u of %u voters would be reachable and current: no majority. First "
             "restore the other voters, or remove those that are lost.",
-            SLICE_FMT(c->member), reachable, voters);
+            SLICE_FMT(c->wanted), reachable, voters);
     }
     return true;
 }
 
 static void members_run_wish(struct call *c)
 {
-    if (c->wish != WISH_STANDBY || !members_is_needed(c)) {
+    if (CALL_STATE(c, members_action)->wish != WISH_STANDBY || !members_is_needed(c)) {
         members_submit(c);
     }
-}
-
-static bool members_allows_loss(const struct call *c)
-{
-    yyjson_doc *doc = NULL;
-    bool allows = json_parse(buf_slice(&c->body), &doc, NULL) == 0 &&
-                  yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "allow_data_loss"));
-
-    yyjson_doc_free(doc);
-    return allows;
 }
 
 /* The leader looks again and waits until the records are safe; here it is said at once. */
 static void members_run_remove(struct call *c)
 {
     struct replication *n = c->api->cfg.finder->replication;
-    const struct member *m = fsm_member(consensus_fsm(c->api->cfg.consensus), c->member);
+    const struct member *m = fsm_member(consensus_fsm(c->api->cfg.consensus), c->wanted);
     uint64_t at_stake = m != NULL ? replication_rows_at_stake(n, m) : 0;
-    bool allows_loss = members_allows_loss(c);
+    bool allows_loss = slice_eq(call_member(c, "allow_data_loss"), SLICE("true"));
 
     if (members_is_needed(c)) {
         return;
@@ -124,7 +107,7 @@ static void members_run_remove(struct call *c)
             c, 409, "conflict",
             "%.*s has the last copy of %llu records, and %s. To remove it and lose them, pass "
             "--i-know, or \"allow_data_loss\": true to the API.",
-            SLICE_FMT(c->member), (unsigned long long)at_stake,
+            SLICE_FMT(c->wanted), (unsigned long long)at_stake,
             replication_member(n, m->raft_id)->is_reachable
                 ? "no other node can take them: start or add one that has room and matches their "
                   "residency"
@@ -144,7 +127,7 @@ static bool members_is_silent(struct call *c)
     size_t n = consensus_peers(c->api->cfg.consensus, peers, MEMBERS_MAX);
 
     for (size_t i = 0; i < n; i++) {
-        if (slice_eq(peers[i].name, c->member) && peers[i].match_known &&
+        if (slice_eq(peers[i].name, c->wanted) && peers[i].match_known &&
             (peers[i].heard_ms < 0 || peers[i].heard_ms > MEMBERS_SILENT_MS)) {
             return true;
         }
@@ -154,12 +137,12 @@ static bool members_is_silent(struct call *c)
 
 static void members_transfer(struct call *c)
 {
-    int rv = consensus_transfer(c->api->cfg.consensus, c->member);
+    int rv = consensus_transfer(c->api->cfg.consensus, c->wanted);
 
     if (rv == Q_ENOTFOUND) {
         call_error(c, 404, "not_found",
                    "No voter is named %.*s. `quoratectl cluster status` lists the members.",
-                   SLICE_FMT(c->member));
+                   SLICE_FMT(c->wanted));
     } else if (rv != 0) {
         call_error(c, 503, "no_quorum",
                    "There is no leader to transfer leadership from. Retry after the election.");
@@ -169,34 +152,23 @@ static void members_transfer(struct call *c)
     }
 }
 
-static void members_noted(struct submit *s)
-{
-    struct call *c = CONTAINER_OF(s, struct call, submit);
-
-    if (s->result.status != 0) {
-        call_result(c, &s->result);
-    } else {
-        members_transfer(c);
-    }
-}
-
 /* Who leads is not in the state: that it was asked for has a record of its own, first. */
 static void members_run_transfer(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    struct cmd cmd = {.type = CMD_NOTE, .note = {SLICE("transfer"), SLICE("member"), c->member}};
+    struct cmd cmd = {.type = CMD_NOTE, .note = {SLICE("transfer"), SLICE("member"), c->wanted}};
 
     if (members_is_silent(c)) {
         call_error(c, 409, "conflict",
                    "%.*s does not respond to the leader, so it cannot take over. `quoratectl "
                    "cluster status` shows which members are reachable.",
-                   SLICE_FMT(c->member));
+                   SLICE_FMT(c->wanted));
         return;
     }
-    if (fsm_level(f) < CMD_LEVEL_AUDIT || (c->member.n > 0 && fsm_member(f, c->member) == NULL)) {
+    if (fsm_level(f) < CMD_LEVEL_AUDIT || (c->wanted.n > 0 && fsm_member(f, c->wanted) == NULL)) {
         members_transfer(c);
-    } else if (call_submit(c, &cmd, members_noted) != 0) {
-        call_error(c, 400, "invalid_request", "The name is too long.");
+    } else {
+        call_commit(c, &cmd, members_transfer);
     }
 }
 
@@ -220,31 +192,9 @@ static const struct members_action *members_find(struct slice name)
     return NULL;
 }
 
-/* {"name": NAME, "role": "auto" | "voter" | "standby"} */
-static bool members_read(struct call *c)
+void members_post(struct call *c)
 {
-    yyjson_doc *doc = NULL;
-    struct slice role;
-
-    if (c->body.n > 0 && json_parse(buf_slice(&c->body), &doc, NULL) != 0) {
-        return false;
-    }
-    c->member =
-        arena_slice(&c->arena, json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "name")));
-    role = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "role"));
-    c->wish = role.n == 0 ? WISH_AUTO : WISH_N_;
-    for (int w = WISH_AUTO; w <= WISH_STANDBY; w++) {
-        if (slice_eq(role, slice_str(members_wishes[w]))) {
-            c->wish = (enum member_wish)w;
-        }
-    }
-    yyjson_doc_free(doc);
-    return c->wish != WISH_N_;
-}
-
-void members_post(struct call *c, struct slice action)
-{
-    const struct members_action *a = members_find(action);
+    const struct members_action *a = members_find(c->wanted);
     struct errmsg err = {{0}};
 
     if (a == NULL) {
@@ -252,17 +202,23 @@ void members_post(struct call *c, struct slice action)
                     "Unknown membership operation. Use add, promote, demote, remove or transfer.");
         return;
     }
-    if (!members_read(c) || c->member.n > NAME_BYTES_MAX ||
-        (c->member.n == 0 && a->run != members_run_transfer)) {
+    c->wanted = call_member(c, "name");
+    if (c->wanted.n > NAME_BYTES_MAX || (c->wanted.n == 0 && a->run != members_run_transfer)) {
         call_refuse(c, 400, "invalid_request",
                     "Expected {\"name\": NAME}; add also takes \"role\": auto, voter or standby.");
         return;
     }
-    if (a->invite && spec_check_name(KIND_TEAM, c->member, &err) != 0) { /* As in its file. */
+    if (a->invite && spec_check_name(KIND_TEAM, c->wanted, &err) != 0) { /* As in its file. */
         call_refuse(c, 400, "invalid_request", "%s", err.text);
         return;
     }
-    c->wish = a->wish != WISH_NONE ? a->wish : c->wish;
-    c->invite = a->invite;
+    *CALL_STATE_NEW(c, members_action) = *a;
+    for (enum member_wish w = WISH_AUTO; a->wish == WISH_NONE && w <= WISH_STANDBY; w++) {
+        if (w == WISH_AUTO || slice_eq(call_member(c, "role"), slice_str(members_wishes[w]))) {
+            CALL_STATE(c, members_action)->wish = w;
+        }
+    }
+    call_ignore(c, a->invite ? "" : "role");
+    call_ignore(c, a->wish == WISH_LEAVE ? "" : "allow_data_loss");
     call_to_raft(c, a->run, false);
 }

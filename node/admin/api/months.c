@@ -20,11 +20,6 @@ struct months_call {
     struct jsonw w;
 };
 
-static struct months_call *months_call(struct call *c)
-{
-    return (struct months_call *)(void *)c->ops;
-}
-
 /* A write takes no name such as last-month, because a retry could then close another month. */
 static bool months_parse_exact(struct call *c, struct slice name, uint32_t *ret)
 {
@@ -79,9 +74,8 @@ bool months_has(struct call *c, uint32_t month, void (*again)(struct call *c))
 
 static struct months_call *months_begin(struct call *c)
 {
-    struct months_call *m = arena_zalloc(&c->arena, sizeof *m);
+    struct months_call *m = CALL_STATE_NEW(c, months_call);
 
-    c->ops = (struct cmd_resource_op *)(void *)m;
     m->report.arena = &c->arena;
     return m;
 }
@@ -89,17 +83,12 @@ static struct months_call *months_begin(struct call *c)
 /* Raft loop. */
 static void months_read_state(struct call *c)
 {
-    struct month_report *r = &months_call(c)->report;
+    struct month_report *r = &CALL_STATE(c, months_call)->report;
 
     r->fsm = consensus_fsm(c->api->cfg.consensus);
     r->zone = view_zone_name(r->fsm, &c->arena);
     r->zone = r->zone.n > 0 ? arena_slice(&c->arena, r->zone) : SLICE("UTC");
-    jsonw_init(&months_call(c)->w, &c->out);
-}
-
-static bool months_is_linearizable(struct call *c)
-{
-    return !slice_eq(call_param(c, "stale"), SLICE("true"));
+    jsonw_init(&CALL_STATE(c, months_call)->w, &c->out);
 }
 
 /* --- reading --- */
@@ -115,7 +104,7 @@ static void months_write_item(struct months_call *m, uint32_t month)
 /* Months without use are listed too, because a balance has a statement in each. */
 static void months_run_list(struct call *c)
 {
-    struct months_call *m = months_call(c);
+    struct months_call *m = CALL_STATE(c, months_call);
     uint32_t now, first = 0;
 
     months_read_state(c);
@@ -138,14 +127,14 @@ static void months_run_list(struct call *c)
 void months_list(struct call *c)
 {
     (void)months_begin(c);
-    call_to_raft(c, months_run_list, months_is_linearizable(c));
+    call_to_raft(c, months_run_list, true);
 }
 
 /* The worker also serves requests, so many lines take several turns. */
 static void months_write_lines(struct letter *letter)
 {
     struct call *c = CONTAINER_OF(letter, struct call, letter);
-    struct months_call *m = months_call(c);
+    struct months_call *m = CALL_STATE(c, months_call);
     struct month_line l;
     size_t n = 0;
 
@@ -169,7 +158,7 @@ static void months_write_lines(struct letter *letter)
 
 static void months_run_get(struct call *c)
 {
-    struct months_call *m = months_call(c);
+    struct months_call *m = CALL_STATE(c, months_call);
 
     if (!months_has(c, m->report.month, months_run_get)) {
         return;
@@ -184,14 +173,14 @@ static void months_run_get(struct call *c)
     mailbox_send(c->api->mailbox, &c->letter);
 }
 
-void months_get(struct call *c, struct slice name)
+void months_get(struct call *c)
 {
     struct month_report *r = &months_begin(c)->report;
 
     r->providers = call_param(c, "provider");
-    r->with_recovered = slice_eq(call_param(c, "recovered"), SLICE("true"));
-    if (months_parse(c, name, &r->month)) {
-        call_to_raft(c, months_run_get, months_is_linearizable(c));
+    r->with_recovered = call_flag(c, "recovered");
+    if (months_parse(c, c->wanted, &r->month)) {
+        call_to_raft(c, months_run_get, true);
     }
 }
 
@@ -221,7 +210,7 @@ static void months_refuse(struct call *c, const struct fsm_result *r)
 static void months_on_closed(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
-    struct months_call *m = months_call(c);
+    struct months_call *m = CALL_STATE(c, months_call);
     struct month_report *r = &m->report;
     struct month_invoice invoice;
 
@@ -255,7 +244,7 @@ static bool months_fit_level(struct month_cmd *m, uint32_t level)
 
 static void months_run_close(struct call *c)
 {
-    struct months_call *m = months_call(c);
+    struct months_call *m = CALL_STATE(c, months_call);
     struct cmd cmd = {.type = CMD_MONTH};
     struct buf bytes;
     bool fits;
@@ -288,33 +277,24 @@ static void months_run_close(struct call *c)
     }
 }
 
-/* A caller who sends an invoice here must not close the month without it. */
-void months_close(struct call *c, struct slice name)
+void months_close(struct call *c)
 {
     struct months_call *m = months_begin(c);
-    yyjson_doc *doc = NULL;
-    const bool is_empty = c->body.n == 0 || (json_parse(buf_slice(&c->body), &doc, NULL) == 0 &&
-                                             yyjson_is_obj(yyjson_doc_get_root(doc)) &&
-                                             yyjson_obj_size(yyjson_doc_get_root(doc)) == 0);
 
-    yyjson_doc_free(doc);
     m->cmd.op = MONTH_OP_CLOSE;
-    if (!is_empty) {
-        call_refuse(c, 400, "invalid_request",
-                    "Send an empty object. An invoice goes to months/MONTH/invoices.");
-    } else if (months_parse_exact(c, name, &m->report.month)) {
+    if (months_parse_exact(c, c->wanted, &m->report.month)) {
         call_to_raft(c, months_run_close, true);
     }
 }
 
-void months_add_invoice(struct call *c, struct slice name)
+void months_add_invoice(struct call *c)
 {
     struct months_call *m = months_begin(c);
     struct errmsg err = {{0}};
 
     if (invoice_body_read(buf_slice(&c->body), &c->arena, &m->cmd, &err) != 0) {
         call_refuse(c, 400, "invalid_request", "%s", err.text);
-    } else if (months_parse_exact(c, name, &m->report.month)) {
+    } else if (months_parse_exact(c, c->wanted, &m->report.month)) {
         call_to_raft(c, months_run_close, true);
     }
 }

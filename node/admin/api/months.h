@@ -5,16 +5,9 @@
 #include "node/admin/api/api_i.h"
 
 /* months.c */
-void months_list(struct call *c);
-void months_get(struct call *c, struct slice name);
-void months_close(struct call *c, struct slice name);
-void months_add_invoice(struct call *c, struct slice name);
 /* Parses "2026-11". On false, the error response has been sent. */
 bool months_parse(struct call *c, struct slice name, uint32_t *ret);
 /* Raft loop: whether the state has @month. If not, this responds, or waits and runs @again. */
 bool months_has(struct call *c, uint32_t month, void (*again)(struct call *c));
-
-/* statements.c */
-void statements_get(struct call *c);
 
 #endif /* NODE_ADMIN_API_MONTHS_H_ */

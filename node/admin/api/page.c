@@ -20,19 +20,6 @@ bool page_limit(struct call *c, size_t otherwise, size_t *ret)
     return true;
 }
 
-bool page_values(struct call *c, size_t *ret)
-{
-    const struct slice text = call_param(c, "values");
-    uint64_t n = 1;
-
-    if (text.n > 0 && (scan_u64(text, PAGE_VALUES_MAX, &n) != 0 || n == 0)) {
-        call_error(c, 400, "invalid_request", "values: expected 1 to %d.", PAGE_VALUES_MAX);
-        return false;
-    }
-    *ret = n;
-    return true;
-}
-
 bool page_begin(struct call *c, size_t max, struct page *ret)
 {
     struct slice text = call_param(c, "after");

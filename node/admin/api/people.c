@@ -176,7 +176,7 @@ static bool people_list_step(struct call *c)
     return !l->listing.page.more;
 }
 
-static void people_run_status(struct call *c)
+void people_status(struct call *c)
 {
     struct people_list *l = arena_zalloc(&c->arena, sizeof *l);
 
@@ -185,9 +185,4 @@ static void people_run_status(struct call *c)
         listing_open(c, &l->listing);
         listing_start(c, &l->listing, people_list_step, listing_close);
     }
-}
-
-void people_status(struct call *c)
-{
-    call_to_raft(c, people_run_status, !slice_eq(call_param(c, "stale"), SLICE("true")));
 }

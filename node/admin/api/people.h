@@ -17,7 +17,4 @@ void people_report(struct call *c, uint64_t no);
 /* Writes `created_by`, which is null if @who is "". */
 void people_write_creator(struct slice who, struct jsonw *w);
 
-/* GET status/people */
-void people_status(struct call *c);
-
 #endif /* NODE_ADMIN_API_PEOPLE_H_ */

@@ -51,7 +51,7 @@ static bool playground_begin(struct call *c, struct headers *h)
         return false;
     }
     headers_init(h, &c->arena);
-    if (c->key_id == NULL) {
+    if (call_param(c, "key").n == 0) {
         headers_add(h, SLICE("x-api-key"), playground_secret(c));
     }
     if (c->is_self && team.n > 0) { /* A person's groups may lead to several teams. */
@@ -78,8 +78,8 @@ static bool playground_check_prompt(struct call *c)
     const struct view_key *k = NULL;
     struct resource r;
 
-    if (v != NULL && c->key_id != NULL) {
-        k = view_key_find(v, slice_str(c->key_id));
+    if (v != NULL && call_param(c, "key").n > 0) {
+        k = view_key_find(v, call_param(c, "key"));
     } else if (v != NULL && view_key_check(v, memo, slice_str(c->key_text),
                                            clock_expiry_ms(clock_system()), &k) != KEY_OK) {
         k = NULL;
@@ -128,16 +128,16 @@ static void playground_check_try(struct call *c)
     }
 }
 
-void playground_try(struct call *c, struct slice name)
+void playground_try(struct call *c)
 {
     struct slice key = playground_secret(c);
 
-    if (key.n == 0 || c->body.n == 0 || name.n == 0 || slice_find(name, '/') < name.n) {
+    if (key.n == 0 || c->body.n == 0 || c->wanted.n == 0 ||
+        slice_find(c->wanted, '/') < c->wanted.n) {
         call_refuse(c, 400, "invalid_request",
                     "Expected a prompt's name, a key in x-api-key and {\"variables\": {...}}.");
         return;
     }
-    c->wanted = arena_slice(&c->arena, name);
     (void)snprintf(c->key_text, sizeof c->key_text, "%.*s", SLICE_FMT(key));
     call_to_raft(c, playground_check_try, false);
 }
@@ -153,7 +153,7 @@ static void playground_on_head(void *owner, int status, const struct headers *fr
 
     p->request_id = arena_slice(&c->arena, headers_get(from, "x-request-id"));
     p->is_stream = slice_starts(headers_get(from, "content-type"), SLICE("text/event-stream"));
-    headers_init(&h, &c->arena);
+    call_begin_head(c, &h);
     headers_add_str(&h, "content-type", p->is_stream ? "text/event-stream" : "application/json");
     headers_add_str(&h, "cache-control", "no-store");
     headers_add_str(&h, "x-accel-buffering", "no");
@@ -266,23 +266,22 @@ static void playground_relay(struct call *c)
     }
     p->call = c;
     playground_attribute(c, &h);
-    c->inner = subrequest_relay(
-        c->exchange,
-        &(struct subrequest_relay){.to = c->api->cfg.gateway,
-                                   .key = c->key_id != NULL ? slice_str(c->key_id) : SLICE(""),
-                                   .path = playground_path(c),
-                                   .body = buf_slice(&c->body),
-                                   .headers = &h,
-                                   .on_head = playground_on_head,
-                                   .on_end = playground_on_end,
-                                   .owner = p});
+    c->inner =
+        subrequest_relay(c->exchange, &(struct subrequest_relay){.to = c->api->cfg.gateway,
+                                                                 .key = call_param(c, "key"),
+                                                                 .path = playground_path(c),
+                                                                 .body = buf_slice(&c->body),
+                                                                 .headers = &h,
+                                                                 .on_head = playground_on_head,
+                                                                 .on_end = playground_on_end,
+                                                                 .owner = p});
 }
 
 static void playground_check(struct call *c)
 {
     struct spec key;
 
-    if ((c->key_id == NULL || datasets_spec(c, KIND_KEY, slice_str(c->key_id), &key)) &&
+    if ((call_param(c, "key").n == 0 || datasets_spec(c, KIND_KEY, call_param(c, "key"), &key)) &&
         (c->wanted.n == 0 || c->is_self || playground_check_prompt(c))) {
         call_stream(c, playground_relay);
     }
@@ -305,7 +304,6 @@ void playground_post(struct call *c)
                     "Expected a chat completion request, and in ?prompt= at most a prompt's name.");
     } else {
         if (name.n > 0) {
-            c->key_id = arena_strdup(&c->arena, name);
             c->within = c->role == TOKEN_ADMIN ? c->within : c->team;
         }
         (void)snprintf(c->key_text, sizeof c->key_text, "%.*s", SLICE_FMT(secret));

@@ -8,8 +8,6 @@
 #include "raft/state/child/child.h"
 #include "raft/state/ledger.h"
 
-#define PRESUMED_SPENT_ERROR "spent: expected active, none or all."
-
 struct presumed_budget { /* The values of `each` are added up, and so are all child keys. */
     enum unit unit;
     bool prepaid;
@@ -17,18 +15,12 @@ struct presumed_budget { /* The values of `each` are added up, and so are all ch
     i128 held, spent;
 };
 
-static bool presumed_read_spent(struct slice text, enum cmd_spent *ret)
+static enum cmd_spent presumed_spent(struct slice word)
 {
-    static const char *const words[] = {
-        [CMD_SPENT_ACTIVE] = "active", [CMD_SPENT_NONE] = "none", [CMD_SPENT_ALL] = "all"};
-
-    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
-        if (text.n == 0 || slice_eq(text, slice_str(words[i]))) {
-            *ret = (enum cmd_spent)i;
-            return true;
-        }
+    if (slice_eq(word, SLICE("none"))) {
+        return CMD_SPENT_NONE;
     }
-    return false;
+    return slice_eq(word, SLICE("all")) ? CMD_SPENT_ALL : CMD_SPENT_ACTIVE;
 }
 
 /* --- GET status/presumed --- */
@@ -124,19 +116,15 @@ static void presumed_list_end(struct call *c)
     listing_close(c);
 }
 
-static void presumed_run_list(struct call *c)
+void presumed_list(struct call *c)
 {
     struct presumed_list *l = arena_zalloc(&c->arena, sizeof *l);
     const struct slice name = call_param(c, "node");
 
     l->only = name.n > 0 ? fsm_member_find(listing_fsm(c), name) : NULL;
-    l->next = slice_eq(call_param(c, "open"), SLICE("true")) ? ledger_outstanding_next
-                                                             : ledger_presumed_next;
+    l->next = call_flag(c, "open") ? ledger_outstanding_next : ledger_presumed_next;
     l->at.node = l->only != NULL ? l->only->node : 0;
-    if (!presumed_read_spent(call_param(c, "spent"), &l->spent)) {
-        call_error(c, 400, "invalid_request", PRESUMED_SPENT_ERROR);
-        return;
-    }
+    l->spent = presumed_spent(call_param(c, "spent"));
     if (name.n > 0 && l->only == NULL) {
         call_error(c, 404, "not_found", "No node was ever called %.*s.", SLICE_FMT(name));
         return;
@@ -144,11 +132,6 @@ static void presumed_run_list(struct call *c)
     strmap_init(&l->budgets);
     listing_open(c, &l->listing);
     listing_start(c, &l->listing, presumed_list_step, presumed_list_end);
-}
-
-void presumed_list(struct call *c)
-{
-    call_to_raft(c, presumed_run_list, !slice_eq(call_param(c, "stale"), SLICE("true")));
 }
 
 /* --- POST cluster/settle --- */
@@ -160,18 +143,13 @@ struct presumed_settlement {
 
 static void presumed_run_settle(struct call *c);
 
-static void presumed_on_settled(struct submit *s)
+static void presumed_on_settled(struct call *c)
 {
-    struct call *c = CONTAINER_OF(s, struct call, submit);
-    struct presumed_settlement *all = (void *)c->ops;
+    struct presumed_settlement *all = CALL_STATE(c, presumed_settlement);
     struct jsonw w;
 
-    if (s->result.status != 0) {
-        call_result(c, &s->result);
-        return;
-    }
-    all->n_leases += s->result.revision;
-    if (s->result.revision == LEDGER_SETTLE_MAX) { /* There may be another slice. */
+    all->n_leases += c->submit.result.revision;
+    if (c->submit.result.revision == LEDGER_SETTLE_MAX) { /* There may be another slice. */
         buf_clear(&c->cmd);
         call_to_raft(c, presumed_run_settle, false);
         return;
@@ -185,10 +163,7 @@ static void presumed_on_settled(struct submit *s)
 static void presumed_run_settle(struct call *c)
 {
     if (fsm_level(consensus_fsm(c->api->cfg.consensus)) >= CMD_LEVEL_DOUBT) {
-        if (call_submit(c, &((struct presumed_settlement *)(void *)c->ops)->cmd,
-                        presumed_on_settled) != 0) {
-            call_too_large(c);
-        }
+        call_commit(c, &CALL_STATE(c, presumed_settlement)->cmd, presumed_on_settled);
     } else if (!call_awaits_level(c, presumed_run_settle)) {
         call_error(c, 409, "conflict",
                    "A node can be settled once the upgrade is finalized. Until then, use "
@@ -198,33 +173,19 @@ static void presumed_run_settle(struct call *c)
 
 void presumed_settle(struct call *c)
 {
-    struct presumed_settlement *all = arena_zalloc(&c->arena, sizeof *all);
-    struct cmd *cmd = &all->cmd;
-    yyjson_doc *doc = NULL;
-    yyjson_val *root, *spent;
+    struct cmd *cmd = &CALL_STATE_NEW(c, presumed_settlement)->cmd;
 
-    (void)json_parse(buf_slice(&c->body), &doc, NULL);
-    root = yyjson_doc_get_root(doc);
-    spent = yyjson_obj_get(root, "spent");
     cmd->type = CMD_ADJUST;
     cmd->adjust.what = CMD_ADJUST_SETTLE;
     cmd->adjust.who = c->who;
-    cmd->adjust.node = arena_slice(&c->arena, json_slice(yyjson_obj_get(root, "name")));
-    cmd->adjust.reason = arena_slice(&c->arena, json_slice(yyjson_obj_get(root, "reason")));
-    c->ops = (struct cmd_resource_op *)(void *)all;
-    /* A misspelt `spent` would settle otherwise than was meant. */
-    if (yyjson_obj_size(root) != (spent != NULL ? 3 : 2) || cmd->adjust.node.n == 0 ||
-        cmd->adjust.node.n > NAME_BYTES_MAX || cmd->adjust.reason.n == 0 ||
-        cmd->adjust.reason.n > CMD_REASON_BYTES_MAX) {
+    cmd->adjust.node = call_member(c, "name");
+    cmd->adjust.reason = call_member(c, "reason");
+    cmd->adjust.spent = presumed_spent(call_member(c, "spent"));
+    if (cmd->adjust.node.n == 0 || cmd->adjust.node.n > NAME_BYTES_MAX ||
+        cmd->adjust.reason.n == 0 || cmd->adjust.reason.n > CMD_REASON_BYTES_MAX) {
         call_refuse(c, 400, "invalid_request",
-                    "Expected a node's name, a reason of 1 to %d bytes, optionally spent, and no "
-                    "other field.",
-                    CMD_REASON_BYTES_MAX);
-    } else if ((spent != NULL && !yyjson_is_str(spent)) ||
-               !presumed_read_spent(json_slice(spent), &cmd->adjust.spent)) {
-        call_refuse(c, 400, "invalid_request", PRESUMED_SPENT_ERROR);
+                    "Expected a node's name, and a reason of 1 to %d bytes.", CMD_REASON_BYTES_MAX);
     } else {
         call_to_raft(c, presumed_run_settle, false);
     }
-    yyjson_doc_free(doc);
 }

@@ -3,7 +3,6 @@
 #include "node/admin/advice/advice.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/price_changes.h"
-#include "node/admin/api/replays.h"
 
 static void preview_spec(const struct call *c, struct jsonw *w, const char *key,
                          const struct fsm *f, const struct cmd_resource_op *op)
@@ -22,11 +21,6 @@ static void preview_spec(const struct call *c, struct jsonw *w, const char *key,
     buf_deinit(&spec);
 }
 
-static bool preview_wants_prices(struct call *c)
-{
-    return slice_eq(call_param(c, "price_changes"), SLICE("true"));
-}
-
 /* Responds, and frees @after. */
 static void preview_answer(struct call *c, const struct fsm *before, struct fsm *after)
 {
@@ -34,22 +28,23 @@ static void preview_answer(struct call *c, const struct fsm *before, struct fsm 
 
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
+    jsonw_kbool(&w, "dry_run", true);
     jsonw_ku64(&w, "revision", fsm_revision(before));
-    jsonw_ku64(&w, "applied", c->n_ops);
+    jsonw_ku64(&w, "applied", c->change.n_ops);
     jsonw_key(&w, "resources");
     jsonw_arr(&w);
-    for (size_t i = 0; i < c->n_ops; i++) {
+    for (size_t i = 0; i < c->change.n_ops; i++) {
         jsonw_obj(&w);
-        jsonw_kstr(&w, "kind", kind_name(c->ops[i].kind));
-        jsonw_kslice(&w, "name", c->ops[i].name);
-        preview_spec(c, &w, "was", before, &c->ops[i]);
-        preview_spec(c, &w, "spec", after, &c->ops[i]);
+        jsonw_kstr(&w, "kind", kind_name(c->change.ops[i].kind));
+        jsonw_kslice(&w, "name", c->change.ops[i].name);
+        preview_spec(c, &w, "was", before, &c->change.ops[i]);
+        preview_spec(c, &w, "spec", after, &c->change.ops[i]);
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);
-    c->advice->newest = gov_newest(c->api->cfg.gov);
-    advice_write(after, c->advice, c->warning, &w);
-    if (preview_wants_prices(c)) {
+    c->change.advice->newest = gov_newest(c->api->cfg.gov);
+    advice_write(after, c->change.advice, c->change.warning, &w);
+    if (call_flag(c, "price_changes")) {
         price_changes_finish(c, after);
         return;
     }
@@ -69,13 +64,15 @@ void preview_run(struct call *c)
         return;
     }
     resources_warn_omitted(c);
-    if (preview_wants_prices(c) && c->within.n > 0) {
+    if (call_flag(c, "price_changes") && c->within.n > 0) {
         call_error(c, 403, "forbidden", "price_changes needs a role in the whole cluster.");
         return;
     }
-    cmd.resources.ops = c->ops;
-    cmd.resources.n = c->n_ops;
-    if (!c->parts && cmd_encode(&cmd, &c->cmd) != 0) {
+    cmd.resources.ops = c->change.ops;
+    cmd.resources.n = c->change.n_ops;
+    /* A preview may exceed the size of one change, if that will be applied in parts. */
+    if (!call_flag(c, "parts") && c->change.on_previewed == NULL &&
+        cmd_encode(&cmd, &c->cmd) != 0) {
         call_too_large(c);
         return;
     }
@@ -83,8 +80,8 @@ void preview_run(struct call *c)
     if (result.status != 0) {
         call_result(c, &result);
         fsm_free(after);
-    } else if (c->replay != NULL) {
-        replays_start(c, after);
+    } else if (c->change.on_previewed != NULL) {
+        c->change.on_previewed(c, after);
     } else {
         preview_answer(c, now, after);
     }

@@ -70,7 +70,7 @@ void price_changes_finish(struct call *c, struct fsm *after)
     call_error(c, 503, "overloaded", "Too many price changes are being evaluated. Retry shortly.");
 }
 
-static void price_changes_run_list(struct call *c)
+void price_changes_list(struct call *c)
 {
     struct jsonw w;
 
@@ -78,41 +78,31 @@ static void price_changes_run_list(struct call *c)
     price_changes_finish(c, NULL);
 }
 
-void price_changes_list(struct call *c)
-{
-    call_to_raft(c, price_changes_run_list, !slice_eq(call_param(c, "stale"), SLICE("true")));
-}
-
 /* --- decisions --- */
 
-static void price_changes_on_decided(struct submit *s)
+static void price_changes_on_decided(struct call *c)
 {
-    struct call *c = CONTAINER_OF(s, struct call, submit);
     struct jsonw w;
 
-    if (s->result.status != 0) {
-        call_result(c, &s->result);
-        return;
-    }
     jsonw_init_obj(&w, &c->out);
-    jsonw_ku64(&w, "revision", s->result.revision);
+    jsonw_ku64(&w, "revision", c->submit.result.revision);
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }
 
-/* Returns NULL unless the document is {"ids": [...]} with at least one string. */
-static yyjson_val *price_changes_ids(yyjson_doc *doc)
+/* Whether the list has at least one item, and only strings. */
+static bool price_changes_are_ids(yyjson_val *ids)
 {
-    yyjson_val *ids = yyjson_obj_get(yyjson_doc_get_root(doc), "ids"), *id;
+    yyjson_val *id;
     size_t i, n;
 
     yyjson_arr_foreach(ids, i, n, id)
     {
         if (json_slice(id).n == 0) {
-            return NULL;
+            return false;
         }
     }
-    return yyjson_arr_size(ids) > 0 && yyjson_obj_size(yyjson_doc_get_root(doc)) == 1 ? ids : NULL;
+    return n > 0;
 }
 
 static void price_changes_decide(struct call *c, enum holds_decision decision)
@@ -120,47 +110,32 @@ static void price_changes_decide(struct call *c, enum holds_decision decision)
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct fsm_result result = {.status = Q_EINVAL};
     struct cmd cmd = {.type = CMD_PRICES};
-    yyjson_doc *doc = NULL;
+    yyjson_val *ids = yyjson_obj_get(c->input.body, "ids");
     struct buf body;
 
     buf_init(&body, CMD_PRICES_BYTES_MAX);
-    (void)json_parse_raw_numbers(buf_slice(&c->body), &doc, NULL);
-    if (price_changes_ids(doc) == NULL) {
+    if (!price_changes_are_ids(ids)) {
         errmsg_set(&result.err, "Expected {\"ids\": [...]}, with IDs from GET price_changes.");
     } else {
-        result.status =
-            holds_decide(f, c->wanted, price_changes_ids(doc), decision, &body, &result.err);
+        result.status = holds_decide(f, c->wanted, ids, decision, &body, &result.err);
     }
     cmd.prices = buf_slice(&body);
     if (result.status != 0) {
         call_result(c, &result);
     } else if (c->api->cfg.is_disk_low(c->api->cfg.arg)) {
         call_error(c, 503, "disk_low", RELIEF_REFUSAL);
-    } else if (call_submit(c, &cmd, price_changes_on_decided) != 0) {
-        call_too_large(c);
+    } else {
+        call_commit(c, &cmd, price_changes_on_decided);
     }
-    yyjson_doc_free(doc);
     buf_deinit(&body);
 }
 
-static void price_changes_run_approve(struct call *c)
+void price_changes_approve(struct call *c)
 {
     price_changes_decide(c, HOLDS_APPROVE);
 }
 
-static void price_changes_run_reject(struct call *c)
+void price_changes_reject(struct call *c)
 {
     price_changes_decide(c, HOLDS_REJECT);
-}
-
-void price_changes_approve(struct call *c, struct slice vendor)
-{
-    c->wanted = vendor;
-    call_to_raft(c, price_changes_run_approve, true);
-}
-
-void price_changes_reject(struct call *c, struct slice vendor)
-{
-    c->wanted = vendor;
-    call_to_raft(c, price_changes_run_reject, true);
 }

@@ -4,9 +4,6 @@
 
 #include "node/admin/api/api_i.h"
 
-void price_changes_list(struct call *c);
-void price_changes_approve(struct call *c, struct slice vendor);
-void price_changes_reject(struct call *c, struct slice vendor);
 /* Raft loop. Adds the effect of the state @after to the open object in c->out, or the held changes
  * if that is NULL. Then it responds, and frees @after. */
 void price_changes_finish(struct call *c, struct fsm *after);

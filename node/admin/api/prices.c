@@ -230,7 +230,7 @@ static void prices_used(struct prices_writer *t, const struct view *v)
     }
 }
 
-static void prices_run(struct call *c)
+void prices_get(struct call *c)
 {
     const struct view *v = gov_view_here(c->api->cfg.gov);
     struct prices_writer t = {
@@ -243,8 +243,9 @@ static void prices_run(struct call *c)
     jsonw_arr(&t.w);
     if (v != NULL && call_param(c, "model").n > 0) {
         prices_one(&t, v, call_param(c, "model"));
+        call_ignore(c, "all used");
     } else if (v != NULL) {
-        if (slice_eq(call_param(c, "all"), SLICE("true"))) {
+        if (call_flag(c, "all")) {
             view_models_each(v, prices_write_listed, &t);
         }
         view_prices_each(v, prices_write_model, &t);
@@ -254,9 +255,4 @@ static void prices_run(struct call *c)
     jsonw_obj_end(&t.w);
     strmap_deinit(&t.seen);
     call_answer(c, 200);
-}
-
-void prices_get(struct call *c)
-{
-    call_to_raft(c, prices_run, false);
 }

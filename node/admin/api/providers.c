@@ -61,7 +61,7 @@ static void providers_write_credential(struct call *c, struct slice name, struct
     jsonw_obj_end(w);
 }
 
-static void providers_run_status(struct call *c)
+void providers_status(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     const struct view *v = gov_newest(c->api->cfg.gov);
@@ -80,11 +80,6 @@ static void providers_run_status(struct call *c)
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
-}
-
-void providers_status(struct call *c)
-{
-    call_to_raft(c, providers_run_status, false);
 }
 
 /* --- test: building the request --- */
@@ -260,24 +255,32 @@ static const char *providers_verdict(struct call *c, const struct view_provider 
 
 /* --- test: each credential in turn --- */
 
+struct providers_test {
+    size_t at;          /* The index of the credential that is being tested. */
+    struct slice model; /* One that the provider has listed, or "". */
+    struct jsonw items;
+};
+
 static void providers_next(struct call *c);
 
 static void providers_add_result(struct call *c, const struct credential *pass, bool good,
                                  const char *says)
 {
-    jsonw_obj(&c->items);
-    jsonw_kstr(&c->items, "credential", pass != NULL ? pass->from : "none");
-    jsonw_kbool(&c->items, "good", good);
-    jsonw_kstr(&c->items, "says", says);
-    jsonw_obj_end(&c->items);
-    c->at++;
+    struct providers_test *t = CALL_STATE(c, providers_test);
+
+    jsonw_obj(&t->items);
+    jsonw_kstr(&t->items, "credential", pass != NULL ? pass->from : "none");
+    jsonw_kbool(&t->items, "good", good);
+    jsonw_kstr(&t->items, "says", says);
+    jsonw_obj_end(&t->items);
+    t->at++;
 }
 
 static const struct view_provider *providers_find(struct call *c)
 {
     const struct view *v = gov_newest(c->api->cfg.gov);
 
-    return v != NULL ? view_provider_find(v, c->member) : NULL;
+    return v != NULL ? view_provider_find(v, c->wanted) : NULL;
 }
 
 static void providers_send(struct call *c, const struct view_provider *v, struct credential *pass,
@@ -317,28 +320,29 @@ static void providers_send(struct call *c, const struct view_provider *v, struct
 
 static void providers_finish(struct call *c)
 {
-    jsonw_obj_end(&c->items);
+    jsonw_obj_end(&CALL_STATE(c, providers_test)->items);
     call_answer(c, 200);
 }
 
 static void providers_on_limit(struct post *p)
 {
     struct call *c = p->owner;
+    struct providers_test *t = CALL_STATE(c, providers_test);
 
-    jsonw_key(&c->items, "output_limit");
-    limit_check_write_result(c->wanted, p->status, buf_slice(&p->answer), &c->arena, &c->items);
+    jsonw_key(&t->items, "output_limit");
+    limit_check_write_result(t->model, p->status, buf_slice(&p->answer), &c->arena, &t->items);
     post_free(p);
     providers_finish(c);
 }
 
-/* c->wanted is a model that the provider has listed, or "". */
 static void providers_check_limit(struct call *c, const struct view_provider *v)
 {
+    struct providers_test *t = CALL_STATE(c, providers_test);
     struct credential *pass = v != NULL && v->n_passes > 0 ? v->passes[0] : NULL;
     const int64_t now_ms = clock_wall_ms(loop_clock(c->api->cfg.loop));
     struct cred_grant grant = {.expires_ms = 0};
 
-    if (v == NULL || c->wanted.n == 0 || !limit_check_applies(v) ||
+    if (v == NULL || t->model.n == 0 || !limit_check_applies(v) ||
         (pass != NULL &&
          (pass->broken != NULL || !credential_get(pass, now_ms, &c->arena, &grant)))) {
         providers_finish(c);
@@ -347,15 +351,16 @@ static void providers_check_limit(struct call *c, const struct view_provider *v)
     providers_send(c, v, pass, &grant,
                    (struct providers_probe){
                        "POST", arena_printf(&c->arena, "%s/chat/completions", v->url.path),
-                       limit_check_request(v, c->wanted, &c->arena), providers_on_limit,
+                       limit_check_request(v, t->model, &c->arena), providers_on_limit,
                        LIMIT_CHECK_TIMEOUT_MS});
 }
 
 static void providers_on_response(struct post *p)
 {
     struct call *c = p->owner;
+    struct providers_test *t = CALL_STATE(c, providers_test);
     const struct view_provider *v = providers_find(c);
-    const struct credential *pass = v != NULL && c->at < v->n_passes ? v->passes[c->at] : NULL;
+    const struct credential *pass = v != NULL && t->at < v->n_passes ? v->passes[t->at] : NULL;
     bool good = false;
 
     if (v != NULL) {
@@ -369,7 +374,7 @@ static void providers_on_response(struct post *p)
         providers_add_result(c, pass, good, own != NULL ? own : says);
     }
     if (good && limit_check_applies(v)) {
-        (void)providers_count(&c->arena, buf_slice(&p->answer), call_param(c, "model"), &c->wanted);
+        (void)providers_count(&c->arena, buf_slice(&p->answer), call_param(c, "model"), &t->model);
     }
     post_free(p);
     providers_next(c);
@@ -391,11 +396,12 @@ static void providers_send_probe(struct call *c, const struct view_provider *v,
 
 static void providers_next(struct call *c)
 {
+    struct providers_test *t = CALL_STATE(c, providers_test);
     const struct view_provider *v = providers_find(c);
     struct cred_grant grant = {.expires_ms = 0};
 
-    while (v != NULL && c->at < v->n_passes) {
-        struct credential *pass = v->passes[c->at];
+    while (v != NULL && t->at < v->n_passes) {
+        struct credential *pass = v->passes[t->at];
         char why[CREDENTIAL_ERROR_BYTES];
         if (pass->broken == NULL &&
             credential_get(pass, clock_wall_ms(loop_clock(c->api->cfg.loop)), &c->arena, &grant)) {
@@ -408,28 +414,29 @@ static void providers_next(struct call *c)
                              : why[0] != 0        ? why
                                                   : "its identity service has not responded yet");
     }
-    if (v != NULL && c->at == 0) {
+    if (v != NULL && t->at == 0) {
         providers_send_probe(c, v, NULL, &grant);
         return;
     }
-    jsonw_arr_end(&c->items);
+    jsonw_arr_end(&t->items);
     providers_check_limit(c, v);
 }
 
-static void providers_run_test(struct call *c)
+void providers_test(struct call *c)
 {
+    struct providers_test *t = CALL_STATE_NEW(c, providers_test);
     const struct view_provider *v = providers_find(c);
 
     if (v == NULL) {
         call_error(c, 404, "not_found",
                    "Provider %.*s not found. `quoratectl get providers` lists them.",
-                   SLICE_FMT(c->member));
+                   SLICE_FMT(c->wanted));
         return;
     }
-    jsonw_init(&c->items, &c->out);
-    jsonw_obj(&c->items);
-    jsonw_key(&c->items, "items");
-    jsonw_arr(&c->items);
+    jsonw_init(&t->items, &c->out);
+    jsonw_obj(&t->items);
+    jsonw_key(&t->items, "items");
+    jsonw_arr(&t->items);
     if (v->spec.dialect == SPEC_DIALECT_SIM) {
         providers_add_result(c, NULL, true, "it is simulated inside the gateway");
     } else if (v->trouble != NULL && v->n_passes == 0) {
@@ -438,15 +445,8 @@ static void providers_run_test(struct call *c)
         providers_next(c);
         return;
     }
-    jsonw_arr_end(&c->items);
+    jsonw_arr_end(&t->items);
     providers_finish(c);
-}
-
-void providers_test(struct call *c, struct slice name)
-{
-    c->member = name;
-    c->wanted = SLICE("");
-    call_to_raft(c, providers_run_test, true);
 }
 
 /* --- margins (raft/state/fsm_condition.h) --- */
@@ -459,7 +459,7 @@ static void margins_write_time(struct jsonw *w, const char *key, int64_t at_ms)
     jsonw_kstr(w, key, text);
 }
 
-static void margins_run_list(struct call *c)
+void providers_list_margins(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct margin m = {0};
@@ -494,45 +494,28 @@ static void margins_run_list(struct call *c)
     call_answer(c, 200);
 }
 
-void providers_list_margins(struct call *c)
+static void margins_on_reset(struct call *c)
 {
-    call_to_raft(c, margins_run_list, !slice_eq(call_param(c, "stale"), SLICE("true")));
-}
-
-static void margins_on_reset(struct submit *s)
-{
-    struct call *c = CONTAINER_OF(s, struct call, submit);
-
-    if (s->result.status != 0) {
-        call_result(c, &s->result);
-        return;
-    }
     buf_add_str(&c->out, "{}");
     call_answer(c, 200);
 }
 
-static void margins_run_reset(struct call *c)
+void providers_reset_margins(struct call *c)
 {
-    const size_t slash = slice_find(c->wanted, '/');
-    const struct slice provider = slice_of(c->wanted.p, slash);
-    const struct slice model = slash < c->wanted.n
-                                   ? slice_of(c->wanted.p + slash + 1, c->wanted.n - slash - 1)
-                                   : SLICE("");
+    const struct slice name = call_param(c, "name");
+    const size_t slash = slice_find(name, '/');
+    const struct slice provider = slice_of(name.p, slash);
+    const struct slice model =
+        slash < name.n ? slice_of(name.p + slash + 1, name.n - slash - 1) : SLICE("");
     struct cmd cmd = fsm_margin_reset_cmd(provider, model);
 
     if (provider.n == 0 || provider.n > NAME_BYTES_MAX || model.n > CMD_CONDITION_KEY_BYTES_MAX ||
-        provider.n + 1 == c->wanted.n) {
+        provider.n + 1 == name.n) {
         call_error(c, 400, "invalid_request", "name: expected PROVIDER or PROVIDER/MODEL.");
     } else if (fsm_level(consensus_fsm(c->api->cfg.consensus)) < CMD_LEVEL_MARGINS) {
         call_error(c, 404, "not_found", "There are no margins below feature level %d.",
                    CMD_LEVEL_MARGINS);
-    } else if (call_submit(c, &cmd, margins_on_reset) != 0) {
-        call_too_large(c);
+    } else {
+        call_commit(c, &cmd, margins_on_reset);
     }
-}
-
-void providers_reset_margins(struct call *c)
-{
-    c->wanted = call_param(c, "name");
-    call_to_raft(c, margins_run_reset, true);
 }

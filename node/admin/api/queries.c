@@ -223,7 +223,7 @@ void queries_post(struct call *c)
 
 static struct slice queries_param(struct call *c, const char *name)
 {
-    const struct url_params all = url_params_read(c->query, &c->arena);
+    const struct url_params all = url_params_read(c->input.query, &c->arena);
 
     return url_params_get(&all, slice_str(name));
 }
@@ -232,7 +232,7 @@ static struct slice queries_param(struct call *c, const char *name)
  * known, or is given twice, makes the query invalid. */
 static void queries_open(struct call *c, const char *own, struct jsonw *w)
 {
-    const struct url_params all = url_params_read(c->query, &c->arena);
+    const struct url_params all = url_params_read(c->input.query, &c->arena);
 
     jsonw_init(w, &c->out);
     jsonw_obj(w);
@@ -241,9 +241,8 @@ static void queries_open(struct call *c, const char *own, struct jsonw *w)
             continue;
         }
         jsonw_key_slice(w, p->name);
-        if (slice_eq(p->name, SLICE("total")) &&
-            url_params_is_listed(SLICE("true false 1 0"), p->value)) {
-            jsonw_bool(w, url_params_is_listed(SLICE("true 1"), p->value));
+        if (slice_eq(p->name, SLICE("total")) && input_boolean(p->value).n > 0) {
+            jsonw_bool(w, slice_eq(input_boolean(p->value), SLICE("true")));
         } else {
             jsonw_slice(w, p->value);
         }
@@ -356,12 +355,15 @@ static void queries_ask_parts(struct call *c, const char *from, const char *only
     const struct slice since = queries_param(c, "since");
     struct jsonw w;
 
-    queries_open(c, "group limit turns since filter", &w);
+    queries_open(c, "group limit turns since filter team", &w);
     jsonw_kstr(&w, "from", from);
     jsonw_kslice(&w, "since", since.n > 0 ? since : SLICE("7d"));
     jsonw_karr(&w, "filter");
     jsonw_slice(&w, queries_param(c, "filter"));
     jsonw_str(&w, only);
+    if (call_param(c, "team").n > 0) {
+        queries_write_term(&w, SLICE("team"), "eq", call_param(c, "team"));
+    }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
 }
@@ -383,43 +385,17 @@ static void queries_find_unread(struct asking *a)
         c, (struct asking){.write = queries_write_parts, .session = a, .savings = a->savings});
 }
 
-static bool queries_read_parts_option(const struct url_param *p, struct savings *s,
-                                      struct errmsg *err)
-{
-    uint64_t limit = 0;
-
-    if (slice_eq(p->name, SLICE("group"))) {
-        return savings_group_by(s, p->value, err) == 0;
-    }
-    if (slice_eq(p->name, SLICE("limit"))) {
-        errmsg_set(err, "limit: expected a whole number from 1 to %d.", STATEMENT_ITEMS_MAX);
-        s->limit = scan_u64(p->value, STATEMENT_ITEMS_MAX, &limit) == 0 ? (size_t)limit : 0;
-        return s->limit > 0;
-    }
-    if (slice_eq(p->name, SLICE("turns"))) {
-        errmsg_set(err, "turns: expected true or false.");
-        s->has_turns = url_params_is_listed(SLICE("true 1"), p->value);
-        return url_params_is_listed(SLICE("true false 1 0"), p->value);
-    }
-    errmsg_set(err, "This call takes since, until, zone, filter, group, limit and turns.");
-    return url_params_is_listed(SLICE("since until zone filter"), p->name);
-}
-
 void queries_parts(struct call *c)
 {
-    const struct url_params all = url_params_read(c->query, &c->arena);
     struct savings *s = arena_alloc(&c->arena, sizeof *s);
     struct errmsg err = {{0}};
 
     savings_init(s, call_sees_cost(c) ? PART_COST : PART_CHARGED);
-    for (size_t i = 0; i < all.n; i++) {
-        if (all.v[i].is_repeat) {
-            errmsg_set(&err, "A parameter is given twice.");
-        }
-        if (all.v[i].is_repeat || !queries_read_parts_option(&all.v[i], s, &err)) {
-            queries_refuse(c, Q_EINVAL, &err);
-            return;
-        }
+    s->limit = call_number(c, "limit", s->limit);
+    s->has_turns = call_flag(c, "turns");
+    if (savings_group_by(s, queries_param(c, "group"), &err) != 0) {
+        queries_refuse(c, Q_EINVAL, &err);
+        return;
     }
     queries_ask_parts(c, "requests", "");
     queries_begin(c, (struct asking){.write = queries_find_unread, .savings = s});
@@ -485,12 +461,11 @@ static void queries_write_trace(struct asking *a)
     }
 }
 
-void queries_trace(struct call *c, struct slice id)
+void queries_trace(struct call *c)
 {
     const struct slice with = queries_param(c, "with");
     struct jsonw w;
 
-    c->wanted = id;
     queries_open(c, "team with", &w);
     jsonw_kstr(&w, "from", "traces");
     jsonw_kslice(&w, "with", with.n > 0 ? with : SLICE("spans,scores,content"));
@@ -532,11 +507,10 @@ static void queries_on_session(struct asking *a)
     }
 }
 
-void queries_session(struct call *c, struct slice id)
+void queries_session(struct call *c)
 {
     struct jsonw w;
 
-    c->wanted = id;
     queries_open(c, "team with cursor limit", &w);
     jsonw_kstr(&w, "from", "sessions");
     jsonw_kstr(&w, "with", "scores");

@@ -5,13 +5,6 @@
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/model/statement.h"
 
-void queries_post(struct call *c);
-void queries_get(struct call *c);
-void queries_fields(struct call *c);
-void queries_values(struct call *c);
-void queries_parts(struct call *c);
-void queries_trace(struct call *c, struct slice id);
-void queries_session(struct call *c, struct slice id);
 /* Whether @s reads what an analyst may not see. */
 bool queries_read_content(const struct statement *s);
 /* Responds with the outcome of a query that has failed. */

@@ -75,7 +75,7 @@ void quotas_write(struct call *c, struct jsonw *w, struct slice team)
 }
 
 /* A page covers a number of teams, so it can be empty and still have a successor. */
-static void quotas_run_get(struct call *c)
+void quotas_get(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct page page;
@@ -88,7 +88,9 @@ static void quotas_run_get(struct call *c)
     quotas_begin(c, &w);
     for (struct resource r = {.name = page.after};
          fsm_next(f, KIND_TEAM, &r) && page_take(&page, r.name);) {
-        quotas_write_items(c, &w, r.name, false);
+        if (subtree_lists(c, KIND_TEAM, r.name)) {
+            quotas_write_items(c, &w, r.name, false);
+        }
     }
     jsonw_arr_end(&w);
     page_end(&page, &w);
@@ -96,50 +98,20 @@ static void quotas_run_get(struct call *c)
     call_answer(c, 200);
 }
 
-void quotas_get(struct call *c)
+static void quotas_done(struct call *c)
 {
-    call_to_raft(c, quotas_run_get, !slice_eq(call_param(c, "stale"), SLICE("true")));
-}
-
-static void quotas_done(struct submit *s)
-{
-    struct call *c = CONTAINER_OF(s, struct call, submit);
     struct jsonw w;
 
-    if (s->result.status != 0) {
-        call_result(c, &s->result);
-        return;
-    }
     jsonw_init_obj(&w, &c->out);
-    jsonw_kraw(&w, "enforced", c->wanted);
+    jsonw_kraw(&w, "enforced", call_member(c, "enforced"));
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }
 
-static void quotas_run_put(struct call *c)
-{
-    struct cmd cmd = {.type = CMD_QUOTAS, .quotas = {slice_eq(c->wanted, SLICE("true"))}};
-
-    if (call_submit(c, &cmd, quotas_done) != 0) {
-        call_too_large(c);
-    }
-}
-
 void quotas_put(struct call *c)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *enforced;
-    bool good;
+    struct cmd cmd = {.type = CMD_QUOTAS,
+                      .quotas = {slice_eq(call_member(c, "enforced"), SLICE("true"))}};
 
-    (void)json_parse(buf_slice(&c->body), &doc, NULL);
-    enforced = yyjson_obj_get(yyjson_doc_get_root(doc), "enforced");
-    good = yyjson_is_bool(enforced) && yyjson_obj_size(yyjson_doc_get_root(doc)) == 1;
-    c->wanted = yyjson_is_true(enforced) ? SLICE("true") : SLICE("false");
-    yyjson_doc_free(doc);
-    if (good) {
-        call_to_raft(c, quotas_run_put, false);
-    } else {
-        call_refuse(c, 400, "invalid_request",
-                    "Expected {\"enforced\": true} or {\"enforced\": false}.");
-    }
+    call_commit(c, &cmd, quotas_done);
 }

@@ -4,8 +4,6 @@
 
 #include "node/admin/api/api_i.h"
 
-void quotas_get(struct call *c);
-void quotas_put(struct call *c);
 /* Raft loop: writes the member `quotas`, with the limits of @team and its use of them. */
 void quotas_write(struct call *c, struct jsonw *w, struct slice team);
 

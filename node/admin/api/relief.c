@@ -36,7 +36,8 @@ bool relief_allows(struct call *c)
     bool relieves = false;
     struct resource old;
 
-    for (const struct cmd_resource_op *op = c->ops; op < c->ops + c->n_ops; op++) {
+    for (const struct cmd_resource_op *op = c->change.ops; op < c->change.ops + c->change.n_ops;
+         op++) {
         if (!op->is_delete && !fsm_get(f, op->kind, op->name, &old)) {
             return false;
         }

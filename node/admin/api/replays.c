@@ -4,7 +4,7 @@
  *     worker      sends progress, and cancels when the client leaves
  *     "replay"    does the work
  *     Raft loop   writes the report, with the names that the caller may see */
-#include "node/admin/api/replays.h"
+#include "node/admin/api/api_i.h"
 
 #include "base/clock.h"
 #include "base/jsonw.h"
@@ -12,7 +12,6 @@
 #include "base/reporting_zone.h"
 #include "base/thread.h"
 #include "node/replay/reader.h"
-#include "node/telemetry/formats/url_params.h"
 #include "node/telemetry/model/calendar.h"
 #include "node/telemetry/query/cluster_query.h"
 
@@ -48,6 +47,11 @@ static void replays_send(struct call *c, struct buf *line)
     chunkq_deinit(&q);
 }
 
+static void replays_cancel(struct call *c)
+{
+    atomic_store(&CALL_STATE(c, replay_job)->reader.is_canceled, true);
+}
+
 static void replays_on_progress(struct timer *t)
 {
     struct replay_job *j = CONTAINER_OF(t, struct replay_job, progress);
@@ -72,13 +76,6 @@ static void replays_on_progress(struct timer *t)
     timer_start(t, REPLAYS_PROGRESS_MS);
 }
 
-void replays_cancel(struct call *c)
-{
-    if (c->replay != NULL) {
-        atomic_store(&c->replay->reader.is_canceled, true);
-    }
-}
-
 static void replays_on_begun(struct letter *l)
 {
     struct replay_job *j = CONTAINER_OF(l, struct replay_job, begun);
@@ -86,7 +83,7 @@ static void replays_on_begun(struct letter *l)
     struct headers h;
 
     if (c->exchange != NULL) {
-        headers_init(&h, exchange_arena(c->exchange));
+        call_begin_head(c, &h);
         headers_add_str(&h, "content-type", "application/x-ndjson");
         headers_add_str(&h, "cache-control", "no-store");
         headers_add_str(&h, "x-accel-buffering", "no");
@@ -118,8 +115,8 @@ static bool replays_shows(void *call, enum kind kind, struct slice name)
     const struct call *c = call;
     bool shows = subtree_shows(c, kind, name);
 
-    for (size_t i = 0; i < c->n_ops && !shows; i++) {
-        shows = c->ops[i].kind == kind && slice_eq(c->ops[i].name, name);
+    for (size_t i = 0; i < c->change.n_ops && !shows; i++) {
+        shows = c->change.ops[i].kind == kind && slice_eq(c->change.ops[i].name, name);
     }
     return shows;
 }
@@ -162,14 +159,15 @@ static void replays_work(void *arg)
     mailbox_send(j->call->api->cfg.raft_mailbox, &j->done);
 }
 
-void replays_start(struct call *c, struct fsm *after)
+/* Responds to a dry run that has passed, and frees @after. */
+static void replays_start(struct call *c, struct fsm *after)
 {
-    struct replay_job *j = c->replay;
+    struct replay_job *j = CALL_STATE(c, replay_job);
 
     j->cfg.present = j->present = fsm_clone(consensus_fsm(c->api->cfg.consensus));
     j->cfg.proposed = j->proposed = after;
-    j->cfg.ops = c->ops;
-    j->cfg.n_ops = c->n_ops;
+    j->cfg.ops = c->change.ops;
+    j->cfg.n_ops = c->change.n_ops;
     if (replays_running < (c->within.n > 0 ? REPLAYS_TEAMS_MAX : REPLAYS_MAX) &&
         thread_start(&j->thread, "replay", replays_work, j) == 0) {
         replays_running++;
@@ -195,16 +193,8 @@ static bool replays_read_time(const struct calendar *now, struct slice text, uin
 static bool replays_read_period(struct call *c, struct replay_cfg *ret)
 {
     const struct calendar now = {.now_us = ((uint64_t)clock_cluster_ms(clock_system()) + 1) * 1000};
-    const struct url_params all = url_params_read(c->query, &c->arena);
     struct slice since = call_param(c, "since"), until = call_param(c, "until");
 
-    for (size_t i = 0; i < all.n; i++) {
-        if (all.v[i].is_repeat || !url_params_is_listed(SLICE("since until"), all.v[i].name)) {
-            call_refuse(c, 400, "invalid_request",
-                        "A replay takes only `since` and `until`, each once.");
-            return false;
-        }
-    }
     (void)reporting_zone_resolve(&since, &until, &c->arena); /* An empty one is refused below. */
     if (!replays_read_time(&now, since.n > 0 ? since : SLICE("7d"), &ret->since_us) ||
         !replays_read_time(&now, until.n > 0 ? until : SLICE("now"), &ret->until_us)) {
@@ -224,7 +214,7 @@ static bool replays_read_period(struct call *c, struct replay_cfg *ret)
 
 void replays_post(struct call *c)
 {
-    struct replay_job *j = c->replay = arena_alloc(&c->arena, sizeof *j);
+    struct replay_job *j = CALL_STATE_NEW(c, replay_job);
 
     *j = (struct replay_job){
         .call = c,
@@ -236,6 +226,9 @@ void replays_post(struct call *c)
         call_refuse(c, 400, "invalid_request",
                     "Records are disabled on this node: records.size is 0.");
     } else if (replays_read_period(c, &j->cfg)) {
+        c->state.on_close = replays_cancel;
+        c->change.on_previewed = replays_start;
+        c->input.dry_run = true;
         resources_apply(c);
     }
 }

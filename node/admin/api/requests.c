@@ -222,7 +222,7 @@ static bool requests_allows_analyst(const struct list_params *p, enum requests_f
 
 static void requests_begin_sums(struct letter *letter)
 {
-    struct requests *q = (void *)CONTAINER_OF(letter, struct call, letter)->ops;
+    struct requests *q = CALL_STATE(CONTAINER_OF(letter, struct call, letter), requests);
     const struct request_list *l = &q->list;
 
     q->sums = (struct trace_query){.by = l->by,
@@ -237,7 +237,7 @@ static void requests_begin_sums(struct letter *letter)
 /* Raft loop. Older nodes would refuse a query for the other amounts. */
 static void requests_read_level(struct call *c)
 {
-    struct requests *q = (void *)c->ops;
+    struct requests *q = CALL_STATE(c, requests);
 
     q->list.params.has_amounts =
         q->list.sees_cost && fsm_level(consensus_fsm(c->api->cfg.consensus)) >= DISCOUNT_LEVEL;
@@ -247,7 +247,7 @@ static void requests_read_level(struct call *c)
 
 static void requests_search(struct call *c, struct slice query, enum requests_form form)
 {
-    struct requests *q = arena_zalloc(&c->arena, sizeof *q);
+    struct requests *q = CALL_STATE_NEW(c, requests);
     struct request_list *l = &q->list;
     struct errmsg err = {{0}};
 
@@ -266,7 +266,6 @@ static void requests_search(struct call *c, struct slice query, enum requests_fo
                     "%.*s may not search recorded content, messages or the metadata of spans.",
                     SLICE_FMT(c->who));
     } else if (form == REQUESTS_SUMS) {
-        c->ops = (struct cmd_resource_op *)(void *)q;
         call_to_raft(c, requests_read_level, false);
     } else {
         request_list_begin(l);
@@ -275,7 +274,7 @@ static void requests_search(struct call *c, struct slice query, enum requests_fo
 
 static void requests_list_resolved(struct call *c)
 {
-    requests_search(c, c->query, REQUESTS_LIST);
+    requests_search(c, c->input.query, REQUESTS_LIST);
 }
 
 void requests_list(struct call *c)
@@ -358,7 +357,7 @@ static void requests_recall(struct call *c, struct slice json)
 static void requests_found(void *owner, struct slice json)
 {
     struct call *c = owner;
-    const struct slice id = call_decode(c, c->wanted);
+    const struct slice id = c->wanted;
     struct buf query;
 
     if (json.n > 0 && c->within.n == 0 && c->role != TOKEN_ANALYST) {
@@ -376,12 +375,12 @@ static void requests_found(void *owner, struct slice json)
     buf_deinit(&query);
 }
 
-void requests_get(struct call *c, struct slice id)
+void requests_sums(struct call *c)
 {
-    if (slice_eq(id, SLICE("sums"))) {
-        requests_search(c, c->query, REQUESTS_SUMS);
-        return;
-    }
-    c->wanted = id;
-    c->api->cfg.find_record(c->api->cfg.arg, call_decode(c, id), requests_found, c);
+    requests_search(c, c->input.query, REQUESTS_SUMS);
+}
+
+void requests_get(struct call *c)
+{
+    c->api->cfg.find_record(c->api->cfg.arg, c->wanted, requests_found, c);
 }

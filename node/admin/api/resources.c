@@ -26,10 +26,7 @@
 
 void resources_show(const struct call *c, const struct resource *r, struct buf *out)
 {
-    if (c->moves) {
-        spec_show_moved(r->kind, r->name, r->spec, gov_seal_key(c->api->cfg.gov), c->public_key,
-                        out);
-    } else if (c->role == TOKEN_ADMIN) {
+    if (c->role == TOKEN_ADMIN) {
         spec_show(r->kind, r->spec, out);
     } else {
         spec_show_reader(r->kind, r->spec, out);
@@ -38,15 +35,24 @@ void resources_show(const struct call *c, const struct resource *r, struct buf *
 
 static bool resource_has_quotas(struct call *c, enum kind k)
 {
-    return k == KIND_TEAM && slice_eq(call_param(c, "quotas"), SLICE("true"));
+    return k == KIND_TEAM && call_flag(c, "quotas");
 }
+
+struct resource_export { /* Credentials are encrypted for the cluster that owns this key. */
+    uint8_t public_key[32];
+};
 
 static void resource_json(struct call *c, struct jsonw *w, const struct resource *r, bool warns)
 {
     struct buf spec;
 
     buf_init(&spec, SPEC_BYTES_MAX * 2);
-    resources_show(c, r, &spec);
+    if (call_param(c, "secrets_for").n > 0) {
+        spec_show_moved(r->kind, r->name, r->spec, gov_seal_key(c->api->cfg.gov),
+                        CALL_STATE(c, resource_export)->public_key, &spec);
+    } else {
+        resources_show(c, r, &spec);
+    }
     jsonw_obj(w);
     jsonw_kstr(w, "kind", kind_name(r->kind));
     jsonw_kslice(w, "name", r->name);
@@ -57,7 +63,7 @@ static void resource_json(struct call *c, struct jsonw *w, const struct resource
         jsonw_kbool(w, "read_only", true);
     }
     /* Only on request, because `apply` refuses a file with other members. */
-    if (r->kind == KIND_KEY && slice_eq(call_param(c, "creator"), SLICE("true"))) {
+    if (r->kind == KIND_KEY && call_flag(c, "creator")) {
         const struct people people = people_of(listing_fsm(c));
         struct provenance p;
 
@@ -75,52 +81,31 @@ static void resource_json(struct call *c, struct jsonw *w, const struct resource
     buf_deinit(&spec);
 }
 
-struct wanted {
-    enum kind kind;
-    struct slice name;
-};
-static struct wanted *resource_wanted(struct call *c)
+/* One row serves all kinds, but some parameters apply only to some. */
+static void resource_ignore_others(struct call *c)
 {
-    return (struct wanted *)(void *)c->ops;
+    call_ignore(c, c->kind == KIND_TEAM ? "" : "quotas");
+    call_ignore(c, c->kind == KIND_KEY ? "" : "creator");
+    call_ignore(c, subtree_has_team(c->kind) ? "" : "team");
 }
 
-static void resource_want(struct call *c, enum kind k, struct slice name)
+void resources_get(struct call *c)
 {
-    struct wanted *w = arena_zalloc(&c->arena, sizeof *w);
-
-    *w = (struct wanted){k, name};
-    c->ops = (struct cmd_resource_op *)(void *)w;
-}
-
-static bool resource_is_stale(struct call *c)
-{
-    return slice_eq(call_param(c, "stale"), SLICE("true"));
-}
-
-static void resource_run_get(struct call *c)
-{
-    struct wanted *want = resource_wanted(c);
     struct resource r;
     struct jsonw w;
 
-    if (!fsm_get(consensus_fsm(c->api->cfg.consensus), want->kind, want->name, &r) ||
-        !subtree_shows(c, want->kind, want->name)) {
-        call_error(c, 404, "not_found", "The %s %.*s does not exist.", kind_name(want->kind),
-                   SLICE_FMT(want->name));
+    if (!fsm_get(consensus_fsm(c->api->cfg.consensus), c->kind, c->wanted, &r) ||
+        !subtree_shows(c, c->kind, c->wanted)) {
+        call_error(c, 404, "not_found", "The %s %.*s does not exist.", kind_name(c->kind),
+                   SLICE_FMT(c->wanted));
         return;
     }
+    resource_ignore_others(c);
     jsonw_init(&w, &c->out);
     /* Warnings name routes and providers, which a team admin does not see. */
-    resource_json(c, &w, &r,
-                  c->within.n == 0 && slice_eq(call_param(c, "warnings"), SLICE("true")));
+    resource_json(c, &w, &r, c->within.n == 0 && call_flag(c, "warnings"));
     c->revision = r.revision;
     call_answer(c, 200);
-}
-
-void resources_get(struct call *c, enum kind k, struct slice name)
-{
-    resource_want(c, k, name);
-    call_to_raft(c, resource_run_get, !resource_is_stale(c));
 }
 
 struct resource_list {
@@ -142,7 +127,9 @@ static bool resource_list_next(struct call *c, struct resource_list *l)
     }
     if ((l->kind == KIND_BUDGET || l->kind == KIND_LIMIT) && spec_is_child(l->at.name)) {
         l->at.name = fsm_each_past(l->at.name, l->past);
-    } else if (subtree_shows(c, l->kind, l->at.name) && page_take(&l->listing.page, l->at.name)) {
+    } else if ((subtree_has_team(l->kind) ? subtree_lists : subtree_shows)(c, l->kind,
+                                                                           l->at.name) &&
+               page_take(&l->listing.page, l->at.name)) {
         resource_json(c, &l->listing.w, &l->at, false);
     }
     return !l->listing.page.more;
@@ -160,7 +147,7 @@ static void resource_run_list(struct call *c)
     if (!page_begin(c, NAME_BYTES_MAX, &l->listing.page)) {
         return;
     }
-    l->kind = resource_wanted(c)->kind;
+    l->kind = c->kind;
     l->at.name = l->listing.page.after;
     listing_open(c, &l->listing);
     if (!resource_has_quotas(c, l->kind)) {
@@ -174,17 +161,6 @@ static void resource_run_list(struct call *c)
     page_end(&l->listing.page, &l->listing.w);
     jsonw_obj_end(&l->listing.w);
     call_answer(c, 200);
-}
-
-static void resource_noted(struct submit *s)
-{
-    struct call *c = CONTAINER_OF(s, struct call, submit);
-
-    if (s->result.status != 0) {
-        call_result(c, &s->result);
-    } else {
-        resource_run_list(c);
-    }
 }
 
 /* Credentials leave the cluster: that is on record before it is done. */
@@ -201,27 +177,24 @@ static void resource_run_moved(struct call *c)
         return;
     }
     cmd.note.what = SLICE("export_secrets");
-    cmd.note.kind = slice_str(kind_name(resource_wanted(c)->kind));
-    if (call_submit(c, &cmd, resource_noted) != 0) {
-        call_too_large(c);
-    }
+    cmd.note.kind = slice_str(kind_name(c->kind));
+    call_commit(c, &cmd, resource_run_list);
 }
 
-void resources_list(struct call *c, enum kind k)
+void resources_list(struct call *c)
 {
     struct slice other = call_param(c, "secrets_for");
     struct errmsg err = {{0}};
 
-    resource_want(c, k, SLICE(""));
+    resource_ignore_others(c);
     if (other.n == 0) {
-        call_to_raft(c, resource_run_list, !resource_is_stale(c));
+        call_to_raft(c, resource_run_list, true);
     } else if (c->role != TOKEN_ADMIN) {
         call_refuse(c, 403, "forbidden", "The admin token %.*s may not export secrets.",
                     SLICE_FMT(c->who));
-    } else if (move_key_parse(other, c->public_key, &err) != 0) {
+    } else if (move_key_parse(other, CALL_STATE_NEW(c, resource_export)->public_key, &err) != 0) {
         call_refuse(c, 400, "invalid_request", "secrets_for: %s.", err.text);
     } else {
-        c->moves = true;
         call_to_raft(c, resource_run_moved, true);
     }
 }
@@ -236,13 +209,13 @@ static int resource_check_zone(struct call *c, struct slice name, struct errmsg 
     struct tz zone;
     int rv;
 
-    if (name.n == 0 || slice_eq(name, c->zone)) {
+    if (name.n == 0 || slice_eq(name, c->change.zone)) {
         return 0;
     }
     arena_init(&arena, NULL);
     rv = tz_load(name, &arena, &zone, err);
     if (rv == 0) {
-        c->zone = name;
+        c->change.zone = name;
     }
     arena_deinit(&arena);
     return rv;
@@ -409,14 +382,15 @@ static bool resource_may_delete(struct call *c, const struct cmd_resource_op *op
 
 void resources_warn_omitted(struct call *c)
 {
-    const struct slice omitted = advice_omitted(consensus_fsm(c->api->cfg.consensus), c->ops,
-                                                c->is_blind ? c->n_ops : 0, &c->arena);
+    const struct slice omitted =
+        advice_omitted(consensus_fsm(c->api->cfg.consensus), c->change.ops,
+                       c->change.is_blind ? c->change.n_ops : 0, &c->arena);
 
-    if (omitted.n > 0 && c->warning.n > 0) {
-        c->warning = slice_str(
-            arena_printf(&c->arena, "%.*s; %.*s", SLICE_FMT(omitted), SLICE_FMT(c->warning)));
+    if (omitted.n > 0 && c->change.warning.n > 0) {
+        c->change.warning = slice_str(arena_printf(&c->arena, "%.*s; %.*s", SLICE_FMT(omitted),
+                                                   SLICE_FMT(c->change.warning)));
     } else if (omitted.n > 0) {
-        c->warning = omitted;
+        c->change.warning = omitted;
     }
 }
 
@@ -427,11 +401,11 @@ static void resource_written(struct call *c)
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     jsonw_ku64(&w, "revision", c->revision);
-    jsonw_ku64(&w, "applied", c->n_ops);
+    jsonw_ku64(&w, "applied", c->change.n_ops);
     declare_write_secrets(c, &w);
     call_tell_unconfirmed(c, &w);
-    c->advice->newest = gov_newest(c->api->cfg.gov);
-    advice_write(consensus_fsm(c->api->cfg.consensus), c->advice, c->warning, &w);
+    c->change.advice->newest = gov_newest(c->api->cfg.gov);
+    advice_write(consensus_fsm(c->api->cfg.consensus), c->change.advice, c->change.warning, &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }
@@ -453,35 +427,35 @@ static const char *resource_login_cure(const struct api_cfg *cfg)
 
 static void resource_run_write(struct call *c)
 {
-    for (size_t i = 0; i < c->n_ops; i++) {
-        struct cmd_resource_op *op = &c->ops[i];
-        if (!op->is_delete && !c->is_patch) {
+    for (size_t i = 0; i < c->change.n_ops; i++) {
+        struct cmd_resource_op *op = &c->change.ops[i];
+        if (!op->is_delete && !c->change.is_patch) {
             ownership_keep(&c->arena, consensus_fsm(c->api->cfg.consensus), op);
         }
         op->spec = op->is_delete ? op->spec : resources_mend(c, op->kind, op->spec);
     }
-    if (level_is_lacking(consensus_fsm(c->api->cfg.consensus), c->ops, c->n_ops) &&
+    if (level_is_lacking(consensus_fsm(c->api->cfg.consensus), c->change.ops, c->change.n_ops) &&
         call_awaits_level(c, resource_run_write)) {
         return;
     }
-    for (size_t i = 0; i < c->n_ops; i++) {
-        struct cmd_resource_op *op = &c->ops[i];
+    for (size_t i = 0; i < c->change.n_ops; i++) {
+        struct cmd_resource_op *op = &c->change.ops[i];
         if (!subtree_may_touch(c, op->kind, op->name) ||
             !(op->is_delete ? resource_may_delete(c, op) : resources_prepare(c, op))) {
             return;
         }
     }
-    c->is_blind = !c->is_patch && c->if_match.n == 0;
-    c->advice = arena_alloc(&c->arena, sizeof *c->advice);
-    *c->advice = (struct advice_change){.ops = c->ops,
-                                        .n = c->n_ops,
-                                        .secrets = gov_secrets(c->api->cfg.gov),
-                                        .newest = gov_newest(c->api->cfg.gov),
-                                        .is_by_team = c->within.n > 0,
-                                        .has_sso = c->api->cfg.oidc != NULL,
-                                        .login_cure = resource_login_cure(&c->api->cfg)};
-    advice_prepare(consensus_fsm(c->api->cfg.consensus), c->advice, &c->arena);
-    if (c->dry_run) {
+    c->change.is_blind = !c->change.is_patch && c->change.if_match.n == 0;
+    c->change.advice = arena_alloc(&c->arena, sizeof *c->change.advice);
+    *c->change.advice = (struct advice_change){.ops = c->change.ops,
+                                               .n = c->change.n_ops,
+                                               .secrets = gov_secrets(c->api->cfg.gov),
+                                               .newest = gov_newest(c->api->cfg.gov),
+                                               .is_by_team = c->within.n > 0,
+                                               .has_sso = c->api->cfg.oidc != NULL,
+                                               .login_cure = resource_login_cure(&c->api->cfg)};
+    advice_prepare(consensus_fsm(c->api->cfg.consensus), c->change.advice, &c->arena);
+    if (c->input.dry_run) {
         preview_run(c);
         return;
     }
@@ -495,7 +469,7 @@ static void resource_run_write(struct call *c)
 /* If-Match: "17" or 17; "*" is any that exists (not supported: named). */
 static bool resource_expect(struct call *c, int64_t *ret)
 {
-    struct slice s = slice_trim(c->if_match);
+    struct slice s = slice_trim(c->change.if_match);
 
     *ret = -1;
     if (s.n == 0) {
@@ -507,13 +481,13 @@ static bool resource_expect(struct call *c, int64_t *ret)
     return scan_i64(s, 0, INT64_MAX, ret) == 0;
 }
 
-static bool resource_one(struct call *c, enum kind k, struct slice name)
+static bool resource_one(struct call *c)
 {
-    c->ops = arena_zalloc(&c->arena, sizeof *c->ops);
-    c->n_ops = 1;
-    c->ops[0].kind = k;
-    c->ops[0].name = name;
-    if (!resource_expect(c, &c->ops[0].expect_revision)) {
+    c->change.ops = arena_zalloc(&c->arena, sizeof *c->change.ops);
+    c->change.n_ops = 1;
+    c->change.ops[0].kind = c->kind;
+    c->change.ops[0].name = c->wanted;
+    if (!resource_expect(c, &c->change.ops[0].expect_revision)) {
         call_refuse(c, 400, "invalid_request", "If-Match: expected a revision.");
         return false;
     }
@@ -553,12 +527,12 @@ static bool resource_merge(struct call *c, const struct resource *r, struct cmd_
     return text != NULL;
 }
 
-void resources_run_patch(struct call *c)
+static void resources_run_patch(struct call *c)
 {
-    struct cmd_resource_op *op = &c->ops[0];
+    struct cmd_resource_op *op = &c->change.ops[0];
     struct resource r;
 
-    c->is_patch = true;
+    c->change.is_patch = true;
     if (!subtree_may_touch(c, op->kind, op->name)) {
         return;
     }
@@ -573,6 +547,16 @@ void resources_run_patch(struct call *c)
     } else if (resource_merge(c, &r, op)) {
         guards_validate(c, resource_run_write);
     }
+}
+
+void resources_patch_with(struct call *c, enum kind k, struct slice patch)
+{
+    const struct cmd_resource_op op = {
+        .kind = k, .name = c->wanted, .spec = patch, .expect_revision = -1};
+
+    c->change.ops = arena_dup(&c->arena, &op, sizeof op);
+    c->change.n_ops = 1;
+    resources_run_patch(c);
 }
 
 /* The body of a PUT or PATCH: JSON that is not too long. */
@@ -594,26 +578,26 @@ static bool resource_body(struct call *c)
     return true;
 }
 
-void resources_put(struct call *c, enum kind k, struct slice name)
+void resources_put(struct call *c)
 {
-    if (resource_body(c) && resource_one(c, k, name)) {
-        c->ops[0].spec = buf_slice(&c->body);
+    if (resource_body(c) && resource_one(c)) {
+        c->change.ops[0].spec = buf_slice(&c->body);
         guards_validate(c, resource_run_write);
     }
 }
 
-void resources_patch(struct call *c, enum kind k, struct slice name)
+void resources_patch(struct call *c)
 {
-    if (resource_body(c) && resource_one(c, k, name)) {
-        c->ops[0].spec = buf_slice(&c->body);
+    if (resource_body(c) && resource_one(c)) {
+        c->change.ops[0].spec = buf_slice(&c->body);
         call_to_raft(c, resources_run_patch, true); /* What is merged into is not an old one. */
     }
 }
 
-void resources_delete(struct call *c, enum kind k, struct slice name)
+void resources_delete(struct call *c)
 {
-    if (resource_one(c, k, name)) {
-        c->ops[0].is_delete = true;
+    if (resource_one(c)) {
+        c->change.ops[0].is_delete = true;
         call_to_raft(c, resource_run_write, false);
     }
 }
@@ -666,39 +650,27 @@ static bool resource_read_deletion(struct call *c, yyjson_val *v, struct cmd_res
 
 void resources_apply(struct call *c)
 {
-    struct errmsg err = {{0}};
-    yyjson_doc *doc;
-    yyjson_val *list, *deletions, *v;
+    yyjson_val *list = yyjson_obj_get(c->input.body, "resources"), *v;
+    yyjson_val *deletions = yyjson_obj_get(c->input.body, "delete");
+    size_t i, n = yyjson_arr_size(list) + yyjson_arr_size(deletions);
     bool good = true;
-    size_t i, n;
 
-    if (json_parse_raw_numbers(buf_slice(&c->body), &doc, &err) != 0) {
-        call_refuse(c, 400, "invalid_request", "%s", err.text);
-        return;
-    }
-    list = yyjson_obj_get(yyjson_doc_get_root(doc), "resources");
-    deletions = yyjson_obj_get(yyjson_doc_get_root(doc), "delete");
-    n = yyjson_arr_size(list) + yyjson_arr_size(deletions);
-    if (!yyjson_is_arr(list) || (deletions != NULL && !yyjson_is_arr(deletions)) ||
-        (n == 0 && c->replay == NULL)) {
-        yyjson_doc_free(doc);
+    if (n == 0 && c->change.on_previewed == NULL) {
         call_refuse(c, 400, "invalid_request",
                     "Expected {\"resources\": [...]}, optionally with \"delete\": [...].");
         return;
     }
-    c->ops = arena_zalloc(&c->arena, n * sizeof *c->ops);
+    call_ignore(c, c->input.dry_run ? "" : "parts price_changes");
+    c->change.ops = arena_zalloc(&c->arena, n * sizeof *c->change.ops);
     yyjson_arr_foreach(list, i, n, v)
     {
-        good = good && resource_read_one(c, v, &c->ops[c->n_ops++]);
+        good = good && resource_read_one(c, v, &c->change.ops[c->change.n_ops++]);
     }
     yyjson_arr_foreach(deletions, i, n, v)
     {
-        good = good && resource_read_deletion(c, v, &c->ops[c->n_ops++]);
+        good = good && resource_read_deletion(c, v, &c->change.ops[c->change.n_ops++]);
     }
-    yyjson_doc_free(doc);
     if (good) {
-        c->dry_run = c->replay != NULL || slice_eq(call_param(c, "dry_run"), SLICE("true"));
-        c->parts = c->replay != NULL || slice_eq(call_param(c, "parts"), SLICE("true"));
         guards_validate(c, resource_run_write);
     }
 }

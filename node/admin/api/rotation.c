@@ -30,15 +30,15 @@ static const struct fsm *rotation_state(const struct call *c)
     return consensus_fsm(c->api->cfg.consensus);
 }
 
-/* Returns the number of stale credentials. c->ops gets as many replacements as fit in a command. */
+/* Returns the number of stale credentials. c->change.ops gets as many replacements as fit in a command. */
 static size_t rotation_find_stale(struct call *c)
 {
     size_t n_stale = 0, bytes = 0;
     struct buf spec;
 
     buf_init(&spec, SPEC_BYTES_MAX + 1);
-    c->ops = arena_alloc(&c->arena, RESEAL_OPS_MAX * sizeof *c->ops);
-    c->n_ops = 0;
+    c->change.ops = arena_alloc(&c->arena, RESEAL_OPS_MAX * sizeof *c->change.ops);
+    c->change.n_ops = 0;
     for (enum kind k = 0; k < KIND_N_; k++) {
         for (struct resource r = {0};
              spec_has_credentials(k) && fsm_next(rotation_state(c), k, &r);) {
@@ -47,10 +47,10 @@ static size_t rotation_find_stale(struct call *c)
             buf_add_slice(&spec, r.spec);
             n = spec_reseal(k, r.name, spec.p, spec.n, gov_seal_key(c->api->cfg.gov));
             n_stale += n;
-            if (n > 0 && c->n_ops < RESEAL_OPS_MAX &&
-                (c->n_ops == 0 || bytes + spec.n <= CMD_BYTES_MAX / 2)) {
+            if (n > 0 && c->change.n_ops < RESEAL_OPS_MAX &&
+                (c->change.n_ops == 0 || bytes + spec.n <= CMD_BYTES_MAX / 2)) {
                 bytes += spec.n;
-                c->ops[c->n_ops++] =
+                c->change.ops[c->change.n_ops++] =
                     (struct cmd_resource_op){.kind = k,
                                              .name = arena_slice(&c->arena, r.name),
                                              .spec = arena_slice(&c->arena, buf_slice(&spec)),
@@ -175,14 +175,15 @@ static void rotation_reseal(struct key_rotation *r)
     } else if (rotation_find_stale(c) == 0) {
         rotation_reseal_logins(r);
     } else {
-        rotation_submit(c, &(struct cmd){.type = CMD_RESOURCES, .resources = {c->ops, c->n_ops}});
+        rotation_submit(
+            c, &(struct cmd){.type = CMD_RESOURCES, .resources = {c->change.ops, c->change.n_ops}});
     }
 }
 
 static void rotation_on_committed(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
-    struct key_rotation *r = c->rotation;
+    struct key_rotation *r = CALL_STATE(c, key_rotation);
 
     if (s->result.status == 0 ||
         (s->result.status == Q_ECONFLICT && ++r->n_conflicts < RESEAL_CONFLICTS_MAX)) {
@@ -271,38 +272,24 @@ static void rotation_run(struct call *c)
     struct errmsg err = {{0}};
     const int rv = master_key_reload(cfg->master_key, &err);
 
-    if (rv == Q_EAGAIN && rotation_awaits_kms(c->rotation)) {
+    if (rv == Q_EAGAIN && rotation_awaits_kms(CALL_STATE(c, key_rotation))) {
         return;
     }
     if (rv != 0) {
         call_error(c, 409, "conflict", "On %s, %s.", cfg->node_name, err.text);
     } else {
-        master_key_survey_start(&c->rotation->survey, cfg->master_key, cfg->consensus, &c->arena);
+        master_key_survey_start(&CALL_STATE(c, key_rotation)->survey, cfg->master_key,
+                                cfg->consensus, &c->arena);
     }
 }
 
-static void rotation_begin(struct call *c, bool rotates, bool forces)
+void rotation_serve(struct call *c)
 {
-    c->rotation = arena_alloc(&c->arena, sizeof *c->rotation);
-    *c->rotation = (struct key_rotation){
-        .survey.done = rotation_on_surveyed, .call = c, .rotates = rotates, .forces = forces};
-    c->rotation->checks = c->rotation->survey.probes =
-        !rotates && slice_eq(call_param(c, "check"), SLICE("true"));
-    call_to_raft(c, rotation_run, true);
-}
-
-void rotation_get(struct call *c)
-{
-    rotation_begin(c, false, false);
-}
-
-void rotation_post(struct call *c)
-{
-    const struct slice force = call_param(c, "force");
-
-    if (force.n > 0 && !slice_eq(force, SLICE("true")) && !slice_eq(force, SLICE("false"))) {
-        call_refuse(c, 400, "invalid_request", "force: expected true or false.");
-    } else {
-        rotation_begin(c, true, slice_eq(force, SLICE("true")));
-    }
+    *CALL_STATE_NEW(c, key_rotation) = (struct key_rotation){
+        .survey = {.done = rotation_on_surveyed, .probes = call_flag(c, "check")},
+        .call = c,
+        .rotates = slice_eq(c->method, SLICE("POST")),
+        .forces = call_flag(c, "force"),
+        .checks = call_flag(c, "check")};
+    rotation_run(c);
 }

@@ -4,8 +4,6 @@
 #include "node/admin/api/route_report.h"
 #include "node/policy/routing/route.h"
 
-#define ROUTES_PROMPT_MAX 100000000
-
 struct routes_query { /* The hypothetical request that the query describes. */
     struct view_key key;
     struct view_facts facts;
@@ -62,20 +60,15 @@ static bool routes_key(struct call *c, const struct view *v, struct view_key *re
 
 static bool routes_read(struct call *c, const struct view *v, struct routes_query *ret)
 {
-    struct slice prompt = call_param(c, "prompt"), asked = call_param(c, "model");
-    uint64_t tokens = 0;
+    struct slice asked = call_param(c, "model");
 
     ret->facts.user = call_param(c, "user");
     ret->facts.session = call_param(c, "session");
-    ret->facts.asked = asked.n > 0 ? asked : c->route;
+    ret->facts.asked = asked.n > 0 ? asked : c->wanted;
     ret->chat = (struct chat_facts){.max_output = -1, .n = 1};
-    ret->chat.n_tools = slice_eq(call_param(c, "tools"), SLICE("true"));
-    ret->chat.media = slice_eq(call_param(c, "media"), SLICE("true"));
-    if (prompt.n > 0 && scan_u64(prompt, ROUTES_PROMPT_MAX, &tokens) != 0) {
-        call_error(c, 400, "invalid_request", "prompt: expected a number of tokens.");
-        return false;
-    }
-    ret->chat.body_bytes = tokens * 4;
+    ret->chat.n_tools = call_flag(c, "tools");
+    ret->chat.media = call_flag(c, "media");
+    ret->chat.body_bytes = call_number(c, "prompt", 0) * 4;
     if (!routes_tags(c, call_param(c, "tag"), &ret->facts)) {
         call_error(c, 400, "invalid_request", "tag: expected name=value pairs, such as app=chat.");
         return false;
@@ -104,7 +97,7 @@ static void routes_write(struct call *c, const struct route_notes *notes)
 /* A team sees no plan, because that reveals the providers' settings and health. */
 static void routes_answer_team(struct call *c, const struct view *v)
 {
-    const struct view_route *r = view_route_find(v, c->route);
+    const struct view_route *r = view_route_find(v, c->wanted);
 
     if (r == NULL || !route_report_follows(r, c->within)) {
         call_error(c, 403, "forbidden",
@@ -116,7 +109,7 @@ static void routes_answer_team(struct call *c, const struct view *v)
     route_report_answer(c, v, r);
 }
 
-static void routes_run(struct call *c)
+void routes_explain(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     const struct member *me = fsm_member(f, slice_str(c->api->cfg.node_name));
@@ -134,6 +127,7 @@ static void routes_run(struct call *c)
         return;
     }
     if (c->within.n > 0) {
+        call_ignore(c, "team key model user session tools media tag prompt");
         routes_answer_team(c, v);
         return;
     }
@@ -143,7 +137,7 @@ static void routes_run(struct call *c)
     rng_init_system(&rng);
     notes->arena = &c->arena;
     q = (struct route_request){.view = v,
-                               .model = c->route,
+                               .model = c->wanted,
                                .dialect = DIALECT_OPENAI,
                                .key = &ask.key,
                                .facts = &ask.facts,
@@ -157,7 +151,7 @@ static void routes_run(struct call *c)
                                .notes = notes};
     if (route_plan(&q, &c->arena, &plan) != 0) {
         call_error(c, 404, "not_found", "Route %.*s not found. `quoratectl get routes` lists them.",
-                   SLICE_FMT(c->route));
+                   SLICE_FMT(c->wanted));
         return;
     }
     route_preview_health(&plan, gov_health_of(c->api->cfg.gov), q.now_us);
@@ -168,10 +162,4 @@ static void routes_run(struct call *c)
     } else {
         call_answer(c, 200);
     }
-}
-
-void routes_explain(struct call *c, struct slice name)
-{
-    c->route = name;
-    call_to_raft(c, routes_run, false);
 }

@@ -33,7 +33,7 @@ struct scim_call { /* In the call's arena. */
 
 static struct scim_call *scim_call_of(struct call *c)
 {
-    return (struct scim_call *)(void *)c->ops;
+    return CALL_STATE(c, scim_call);
 }
 
 static bool scim_method_is(const struct call *c, const char *method)
@@ -82,9 +82,10 @@ static void scim_run_get(struct call *c)
         jsonw_init(&w, &c->out);
         scim_show(c, &r, &w);
         if (scim_method_is(c, "POST")) {
-            c->location = arena_join(&c->arena, scim_call_of(c)->users_url, r.id);
+            headers_add_str(&c->headers, "location",
+                            arena_join(&c->arena, scim_call_of(c)->users_url, r.id));
         }
-        call_answer(c, c->location != NULL ? 201 : 200);
+        call_answer(c, scim_method_is(c, "POST") ? 201 : 200);
     }
 }
 
@@ -230,6 +231,7 @@ static void scim_run_change(struct call *c)
     struct scim_record r = {.id = scim_call_of(c)->id, .is_active = true};
     struct cmd cmd = {.type = CMD_SCIM};
     struct slice before;
+    bool was_active;
 
     if (fsm_level(consensus_fsm(c->api->cfg.consensus)) < CMD_LEVEL_SCIM) {
         if (!call_awaits_level(c, scim_run_change)) {
@@ -243,13 +245,14 @@ static void scim_run_change(struct call *c)
         return;
     }
     before = r.json;
-    c->locks_out = r.is_active && !scim_method_is(c, "POST");
+    was_active = r.is_active && !scim_method_is(c, "POST");
     if (scim_method_is(c, "DELETE")) {
         r = (struct scim_record){.id = r.id, .version = r.version, .json = SLICE("")};
     } else if (!scim_edit(c, &r)) {
         return;
     }
-    c->locks_out = scim_method_is(c, "DELETE") || (c->locks_out && !r.is_active);
+    cmd.by = scim_method_is(c, "DELETE") || (was_active && !r.is_active) ? CMD_BY_SCIM_LOCKOUT
+                                                                         : CMD_BY_SCIM;
     cmd.scim = fsm_scim_encode(&r, &c->arena);
     if (slice_eq(before, r.json)) {
         scim_run_get(c);
@@ -299,12 +302,12 @@ static bool scim_read_integer(struct slice text, int64_t *ret)
 /* Entra ID writes a space as a plus sign. Beside %20, a plus sign is part of an address. */
 static void scim_mend_query(struct call *c)
 {
-    if (slice_search(c->query, SLICE("%20")) == c->query.n) {
-        char *query = arena_strdup(&c->arena, c->query);
+    if (slice_search(c->input.query, SLICE("%20")) == c->input.query.n) {
+        char *query = arena_strdup(&c->arena, c->input.query);
         for (char *plus = strchr(query, '+'); plus != NULL; plus = strchr(plus, '+')) {
             *plus = ' ';
         }
-        c->query.p = query;
+        c->input.query.p = query;
     }
 }
 
@@ -337,13 +340,28 @@ static bool scim_read_params(struct call *c, bool is_search)
     return ok;
 }
 
+/* Identity providers send many attributes that are not stored. SCIM's names have no case. */
+static void scim_report_unknown(struct call *c, bool is_search)
+{
+    const char *known =
+        is_search ? "schemas|attributes|excludedAttributes|filter|startIndex|count"
+                  : "schemas|id|meta|Operations|userName|externalId|active|displayName|name|emails";
+    yyjson_obj_iter members = yyjson_obj_iter_with(c->input.body);
+
+    for (yyjson_val *key; (key = yyjson_obj_iter_next(&members)) != NULL;) {
+        if (input_word(slice_str(known), json_slice(key)).n == 0) {
+            input_ignore(&c->input, json_slice(key));
+        }
+    }
+}
+
 static void scim_start(struct call *c, struct slice id, void (*run)(struct call *c))
 {
     const struct exchange_request *q = exchange_request(c->exchange);
     const bool is_https =
         q->tls || slice_starts(headers_get(&q->headers, "x-forwarded-proto"), SLICE("https"));
     const struct oidc *oidc = c->api->cfg.oidc;
-    struct scim_call *s = arena_alloc(&c->arena, sizeof *s);
+    struct scim_call *s = CALL_STATE_NEW(c, scim_call);
     struct errmsg ignored = {{0}};
     struct url issuer;
 
@@ -353,22 +371,24 @@ static void scim_start(struct call *c, struct slice id, void (*run)(struct call 
     if (oidc != NULL && url_parse(slice_str(oidc_cfg(oidc)->issuer), &issuer, &ignored) == 0) {
         s->at_issuer = slice_str(arena_printf(&c->arena, "@%s", issuer.host));
     }
-    c->ops = (struct cmd_resource_op *)(void *)s;
+    if ((c->input.row->flags & API_OWN_BODY) != 0) {
+        scim_report_unknown(c, run == scim_run_list);
+    }
     if (scim_read_params(c, run == scim_run_list && scim_method_is(c, "POST"))) {
         call_to_raft(c, run, true);
     }
 }
 
-void scim_serve(struct call *c, struct slice path)
+void scim_serve(struct call *c)
 {
-    struct slice id = path;
+    struct slice id = c->wanted;
     const bool is_user = slice_ieq(split_next(&id, '/'), SLICE("Users"));
     const bool gets = scim_method_is(c, "GET"), posts = scim_method_is(c, "POST");
     char new_id[SCIM_ID_CHARS + 1];
     struct jsonw w;
 
     jsonw_init(&w, &c->out);
-    if ((posts && slice_eq(is_user ? id : path, SLICE(".search"))) ||
+    if ((posts && slice_eq(is_user ? id : c->wanted, SLICE(".search"))) ||
         (gets && is_user && id.n == 0)) {
         scim_start(c, id, scim_run_list);
     } else if (is_user && posts && id.n == 0) {
@@ -376,11 +396,12 @@ void scim_serve(struct call *c, struct slice path)
         scim_start(c, slice_str(new_id), scim_run_change);
     } else if (is_user && !posts && id.n > 0) {
         scim_start(c, id, gets ? scim_run_get : scim_run_change);
-    } else if (gets && slice_ieq(path, SLICE("Groups"))) { /* Tests of the connection ask this. */
+    } else if (gets &&
+               slice_ieq(c->wanted, SLICE("Groups"))) { /* Tests of the connection ask this. */
         scim_list_begin(&w);
         scim_list_end(&w, 1, 0, 0);
         call_reply(c, 200);
-    } else if (!is_user && !scim_describe(path, &w)) {
+    } else if (!is_user && !scim_describe(c->wanted, &w)) {
         call_refuse(
             c, 404, "not_found",
             "Unknown path. Only Users can be provisioned; groups come from single sign-on.");

@@ -7,7 +7,4 @@
 #define SCIM_PATH           "scim/v2/"
 #define SCIM_BODY_BYTES_MAX (1u << 20)
 
-/* @path is what follows SCIM_PATH. */
-void scim_serve(struct call *c, struct slice path);
-
 #endif /* NODE_ADMIN_API_SCIM_H_ */

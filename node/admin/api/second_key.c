@@ -199,10 +199,10 @@ static void second_key_inherit(struct call *c, struct cmd_resource_op *op,
                                   key_limits_name(i));
         }
     }
-    if (fields[0] != 0 && c->warning.n < SECOND_KEY_WARNING_BYTES) {
-        c->warning = slice_str(arena_printf(
+    if (fields[0] != 0 && c->change.warning.n < SECOND_KEY_WARNING_BYTES) {
+        c->change.warning = slice_str(arena_printf(
             &c->arena, "%.*s%skey %.*s inherits what an admin has set on the key %.*s: %s",
-            SLICE_FMT(c->warning), c->warning.n > 0 ? "; " : "", SLICE_FMT(op->name),
+            SLICE_FMT(c->change.warning), c->change.warning.n > 0 ? "; " : "", SLICE_FMT(op->name),
             SLICE_FMT(from->id), fields));
     }
 }

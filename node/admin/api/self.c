@@ -54,11 +54,6 @@ static const struct field_table self_key_table = {FIELD_ROWS(self_key_rows)},
                                 self_approval_table = {FIELD_ROWS(self_decision_rows)},
                                 self_comment_table = {.rows = self_decision_rows, .n = 1};
 
-static struct self_input *self_input_of(const struct call *c)
-{
-    return (struct self_input *)(void *)c->ops;
-}
-
 bool self_read_body(struct call *c, const struct field_table *t, void *to)
 {
     struct errmsg err = {{0}};
@@ -78,14 +73,14 @@ bool self_read_body(struct call *c, const struct field_table *t, void *to)
     return r.rv == 0;
 }
 
-/* Parses the body into self_input_of(). On false, the error response has been sent. */
+/* Parses the body into the call's state. On false, the error response has been sent. */
 static bool self_read(struct call *c, const struct field_table *t)
 {
     const struct slice none = SLICE("");
     const struct self_input empty = {none, none, .budget = none, .amount = none, .reason = none};
-    struct self_input *in = arena_dup(&c->arena, &empty, sizeof empty);
+    struct self_input *in = CALL_STATE_NEW(c, self_input);
 
-    c->ops = (struct cmd_resource_op *)(void *)in;
+    *in = empty;
     return self_read_body(c, t, in);
 }
 
@@ -106,11 +101,6 @@ static bool self_has_caller(struct call *c)
                     "self_service to be enabled.");
     }
     return c->self != NULL;
-}
-
-static void self_read_state(struct call *c, void (*run)(struct call *c))
-{
-    call_to_raft(c, run, !slice_eq(call_param(c, "stale"), SLICE("true")));
 }
 
 /* Leaves the object open. */
@@ -212,7 +202,7 @@ static void self_run_get(struct call *c)
 void self_get(struct call *c)
 {
     if (self_has_caller(c)) {
-        self_read_state(c, self_run_get);
+        call_to_raft(c, self_run_get, true);
     }
 }
 
@@ -244,7 +234,7 @@ static void self_key_changed(struct call *c)
 
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
-    jsonw_kslice(&w, "id", c->ops[0].name);
+    jsonw_kslice(&w, "id", c->change.ops[0].name);
     if (c->key_text[0] != 0) {
         jsonw_kstr(&w, "secret", c->key_text);
         jsonw_kslice(&w, "expires_at", c->wanted);
@@ -257,17 +247,17 @@ static void self_key_changed(struct call *c)
 /* The change takes from @team's share of the audit log. */
 static void self_change_key(struct call *c, const struct cmd_resource_op *op, struct slice team)
 {
-    c->ops = arena_dup(&c->arena, op, sizeof *op);
-    c->n_ops = 1;
+    c->change.ops = arena_dup(&c->arena, op, sizeof *op);
+    c->change.n_ops = 1;
     c->within = arena_slice(&c->arena, team);
-    c->is_own_change = true;
+    c->change.is_own = true;
     call_change(c, self_key_changed);
 }
 
 static void self_run_key_create(struct call *c)
 {
     const struct self_world world = self_world_of(c);
-    const struct self_input *in = self_input_of(c);
+    const struct self_input *in = CALL_STATE(c, self_input);
     struct personal_key_draft d = {.source = personal_key_source(&world, c->self, in->team),
                                    .label = in->label};
     struct cmd_resource_op op = {.kind = KIND_KEY};
@@ -275,7 +265,8 @@ static void self_run_key_create(struct call *c)
     struct spec_setting setting;
 
     /* The token was checked before the body arrived, which a client can delay. */
-    if (c->login_ms > 0 && c->login_ms + LOGIN_MS_MAX <= fsm_token_logout_ms(world.fsm, c->who)) {
+    if (c->credential.login_ms > 0 &&
+        c->credential.login_ms + LOGIN_MS_MAX <= fsm_token_logout_ms(world.fsm, c->who)) {
         call_error(c, 401, "token_expired", "This session has ended. Log in again.");
     } else if (!self_is_enabled(world.fsm, world.arena, &setting) || setting.personal_keys == 0) {
         call_error(c, 403, "forbidden", "Personal keys are turned off.");
@@ -344,10 +335,9 @@ static void self_run_key_delete(struct call *c)
     call_error(c, 404, "not_found", "You have no personal key of that name.");
 }
 
-void self_key_delete(struct call *c, struct slice name)
+void self_key_delete(struct call *c)
 {
     if (self_may_manage_keys(c)) {
-        c->wanted = name;
         call_to_raft(c, self_run_key_delete, true);
     }
 }
@@ -356,8 +346,8 @@ void self_keys_end(struct call *c, struct slice person, void (*then)(struct call
 {
     const struct self_world world = self_world_of(c);
 
-    c->n_ops = personal_keys_deletions(&world, person, &c->ops);
-    if (c->n_ops == 0) {
+    c->change.n_ops = personal_keys_deletions(&world, person, &c->change.ops);
+    if (c->change.n_ops == 0) {
         then(c);
     } else {
         call_change(c, then);
@@ -393,7 +383,7 @@ void self_request_respond(struct call *c, int status, const char *approval_url)
 static void self_request_done(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
-    const struct self_input *in = self_input_of(c);
+    const struct self_input *in = CALL_STATE(c, self_input);
 
     self_request_respond(c, in->id == 0 ? 201 : 200, in->approval_url);
 }
@@ -401,7 +391,7 @@ static void self_request_done(struct submit *s)
 /* Adds the caller's input to @r, and submits it. */
 static void self_request_submit(struct call *c, struct cmd_budget_request r, enum unit unit)
 {
-    const struct self_input *in = self_input_of(c);
+    const struct self_input *in = CALL_STATE(c, self_input);
     struct cmd cmd = {.type = CMD_BUDGET_REQUEST};
     bool is_positive;
 
@@ -423,7 +413,7 @@ static void self_request_submit(struct call *c, struct cmd_budget_request r, enu
 static void self_ask_for_team(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    const struct slice name = self_input_of(c)->budget;
+    const struct slice name = CALL_STATE(c, self_input)->budget;
     struct resource r;
     struct spec s;
 
@@ -444,7 +434,7 @@ static void self_run_request_create(struct call *c)
 {
     const struct self_world world = self_world_of(c);
     const struct self_budgets *own = c->self != NULL ? self_budgets_find(&world, c->self) : NULL;
-    struct self_input *in = self_input_of(c);
+    struct self_input *in = CALL_STATE(c, self_input);
 
     for (size_t i = 0; own != NULL && i < own->n; i++) {
         const struct self_budget *b = &own->v[i];
@@ -466,7 +456,7 @@ static void self_run_request_create(struct call *c)
 void self_request_create(struct call *c)
 {
     if ((self_leads_team(c) || self_has_caller(c)) && self_read(c, &self_request_table)) {
-        self_input_of(c)->dashboard = url_reachable(
+        CALL_STATE(c, self_input)->dashboard = url_reachable(
             c->api->cfg.admin_url, exchange_request(c->exchange)->authority, &c->arena);
         call_to_raft(c, self_run_request_create, true);
     }
@@ -495,7 +485,7 @@ static bool self_shows_request(const struct call *c, const struct budget_request
 static void self_run_request_decide(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    const struct self_input *in = self_input_of(c);
+    const struct self_input *in = CALL_STATE(c, self_input);
     const bool withdraws = in->status == BUDGET_REQUEST_WITHDRAWN;
     struct budget_request r;
 
@@ -512,35 +502,35 @@ static void self_run_request_decide(struct call *c)
     }
 }
 
-static void self_request_decide(struct call *c, struct slice id, enum budget_request_status status)
+static void self_request_decide(struct call *c, enum budget_request_status status)
 {
     if (self_read(c,
                   status == BUDGET_REQUEST_APPROVED ? &self_approval_table : &self_comment_table)) {
-        struct self_input *in = self_input_of(c);
+        struct self_input *in = CALL_STATE(c, self_input);
 
         in->status = status;
-        if (scan_u64(id, INT64_MAX, &in->id) != 0) {
+        if (scan_u64(c->wanted, INT64_MAX, &in->id) != 0) {
             in->id = 0; /* No request has it. */
         }
         call_to_raft(c, self_run_request_decide, true);
     }
 }
 
-void self_request_withdraw(struct call *c, struct slice id)
+void self_request_withdraw(struct call *c)
 {
     if (self_leads_team(c) || self_has_caller(c)) {
-        self_request_decide(c, id, BUDGET_REQUEST_WITHDRAWN);
+        self_request_decide(c, BUDGET_REQUEST_WITHDRAWN);
     }
 }
 
-void self_request_approve(struct call *c, struct slice id)
+void self_request_approve(struct call *c)
 {
-    self_request_decide(c, id, BUDGET_REQUEST_APPROVED);
+    self_request_decide(c, BUDGET_REQUEST_APPROVED);
 }
 
-void self_request_decline(struct call *c, struct slice id)
+void self_request_decline(struct call *c)
 {
-    self_request_decide(c, id, BUDGET_REQUEST_DECLINED);
+    self_request_decide(c, BUDGET_REQUEST_DECLINED);
 }
 
 /* The amounts help to decide. A team admin sees only those of the team's budgets. */
@@ -558,8 +548,9 @@ static void self_write_pending(struct call *c, const struct budget_request *r, s
     }
 }
 
-static void self_run_requests_list(struct call *c)
+void self_requests_list(struct call *c)
 {
+    const struct slice status = call_param(c, "status");
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     const struct table *requests = fsm_budget_requests(f);
     struct jsonw w;
@@ -570,9 +561,8 @@ static void self_run_requests_list(struct call *c)
     jsonw_key(&w, "items");
     jsonw_arr(&w);
     for (struct budget_request r = {0}; budget_request_next(requests, fsm_now_ms(f), &r);) {
-        if (!self_shows_request(c, &r) ||
-            (c->wanted.n > 0 &&
-             !slice_eq(c->wanted, slice_str(budget_request_status_name(r.status))))) {
+        if (!subtree_lists(c, KIND_TEAM, r.team) ||
+            (status.n > 0 && !slice_eq(status, slice_str(budget_request_status_name(r.status))))) {
             continue;
         }
         self_open_request(&r, &c->arena, &w);
@@ -584,21 +574,4 @@ static void self_run_requests_list(struct call *c)
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
-}
-
-void self_requests_list(struct call *c)
-{
-    bool is_known;
-
-    c->wanted = call_param(c, "status");
-    is_known = c->wanted.n == 0;
-    for (enum budget_request_status s = 0; s < BUDGET_REQUEST_STATUS_N_; s++) {
-        is_known = is_known || slice_eq(c->wanted, slice_str(budget_request_status_name(s)));
-    }
-    if (is_known) {
-        self_read_state(c, self_run_requests_list);
-    } else {
-        call_refuse(c, 400, "invalid_request",
-                    "status: expected pending, approved, declined or withdrawn.");
-    }
 }

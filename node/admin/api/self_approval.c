@@ -41,11 +41,6 @@ static const struct field approval_confirm_rows[] = {
 static const struct field_table approval_begin_table = {FIELD_ROWS(approval_begin_rows)},
                                 approval_confirm_table = {FIELD_ROWS(approval_confirm_rows)};
 
-static struct approval *approval_of(const struct call *c)
-{
-    return (struct approval *)(void *)c->ops;
-}
-
 static struct oauth_sealer approval_sealer(const struct call *c)
 {
     return (struct oauth_sealer){.key = gov_seal_key(c->api->cfg.gov),
@@ -56,16 +51,16 @@ static struct oauth_sealer approval_sealer(const struct call *c)
 /* Worker. On NULL, the error response has been sent. */
 static struct approval *approval_read(struct call *c, const struct field_table *t)
 {
-    struct approval *p = arena_zalloc(&c->arena, sizeof *p);
+    struct approval *p = CALL_STATE_NEW(c, approval);
 
-    if (c->self == NULL || c->claims == NULL || !c->claims->is_home || c->claims->subject.n == 0) {
+    if (c->self == NULL || c->credential.claims == NULL || !c->credential.claims->is_home ||
+        c->credential.claims->subject.n == 0) {
         call_refuse(c, 403, "forbidden",
                     "Approving your own budget needs self-service, and a single sign-on login in "
                     "the dashboard. No key or admin token is accepted.");
         return NULL;
     }
     p->call = c;
-    c->ops = (struct cmd_resource_op *)(void *)p;
     return self_read_body(c, t, p) ? p : NULL;
 }
 
@@ -75,7 +70,7 @@ static const struct self_budget *approval_find(struct call *c, i128 *ret_limit)
 {
     const struct self_world world = self_world_of(c);
     const struct self_budgets *own = self_budgets_find(&world, c->self);
-    const struct approval *p = approval_of(c);
+    const struct approval *p = CALL_STATE(c, approval);
     const struct self_budget *b = own->v;
     struct budget_step step;
 
@@ -105,8 +100,9 @@ static const struct self_budget *approval_find(struct call *c, i128 *ret_limit)
 
 static void approval_run_begin(struct call *c)
 {
-    const struct approval *p = approval_of(c);
-    const struct slice fields[APPROVAL_FIELDS] = {c->claims->subject, p->budget, p->limit};
+    const struct approval *p = CALL_STATE(c, approval);
+    const struct slice fields[APPROVAL_FIELDS] = {c->credential.claims->subject, p->budget,
+                                                  p->limit};
     const struct oauth_sealer by = approval_sealer(c);
     struct slice challenge;
     struct jsonw w;
@@ -189,7 +185,8 @@ static void approval_verify(struct oidc_wait *w)
     }
     if (rv != 0) {
         refusal = err.text;
-    } else if (!who.claims.is_home || !slice_eq(who.claims.subject, c->claims->subject)) {
+    } else if (!who.claims.is_home ||
+               !slice_eq(who.claims.subject, c->credential.claims->subject)) {
         refusal = "it is another person's";
     } else {
         refusal = fresh_login_refusal(p->token, oauth_pkce_challenge(p->challenge, &c->arena),
@@ -228,7 +225,7 @@ void self_approval_confirm(struct call *c)
     }
     if (oauth_open_until(&by, APPROVAL_PURPOSE, p->challenge, fields, APPROVAL_FIELDS, &expires_ms,
                          &c->arena) != 0 ||
-        !slice_eq(fields[APPROVAL_SUBJECT], c->claims->subject)) {
+        !slice_eq(fields[APPROVAL_SUBJECT], c->credential.claims->subject)) {
         call_refuse(c, 403, "forbidden",
                     "You did not begin this approval within the last %d minutes. Try again.",
                     APPROVAL_MINUTES);

@@ -45,11 +45,6 @@ struct statements {
     struct jsonw w;
 };
 
-static struct statements *statements_of_call(struct call *c)
-{
-    return (struct statements *)(void *)c->ops;
-}
-
 /* --- writing, on the worker --- */
 
 /* Merges the teams that have lines with those that may have only a balance. */
@@ -163,7 +158,7 @@ static void statements_end(struct call *c, struct statements *s)
 static void statements_turn(struct letter *l)
 {
     struct call *c = CONTAINER_OF(l, struct call, letter);
-    struct statements *s = statements_of_call(c);
+    struct statements *s = CALL_STATE(c, statements);
     bool goes_on = c->exchange != NULL && !c->out.full;
     struct slice cursor;
     struct arena arena;
@@ -347,6 +342,9 @@ static bool statements_read_page(struct call *c, struct statements *s)
     if (s->of != STATEMENTS_OF_TEAMS && s->of != STATEMENTS_OF_USERS &&
         s->of != STATEMENTS_OF_BUDGET && s->of != STATEMENTS_OF_SUBJECTS) {
         s->page.left = SIZE_MAX;
+        call_ignore(c, call_number(c, "limit", 0) > 0 && call_number(c, "limit", 0) >= s->n_accounts
+                           ? "after"
+                           : "limit after");
         return true;
     }
     return page_begin(c, USAGE_TEXT_BYTES_MAX + 1, &s->page) &&
@@ -356,7 +354,7 @@ static bool statements_read_page(struct call *c, struct statements *s)
 static void statements_run(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    struct statements *s = statements_of_call(c);
+    struct statements *s = CALL_STATE(c, statements);
     const uint32_t month = s->statement.month != 0 ? s->statement.month : credit_month_now(f);
 
     if (!months_has(c, month, statements_run)) {
@@ -437,13 +435,13 @@ static const char *statements_parse_part(struct call *c, struct statements *s, s
 
 static const char *statements_parse_subject(struct call *c, struct statements *s)
 {
-    const bool is_unassigned = slice_eq(call_param(c, "unassigned"), SLICE("true"));
+    const bool is_unassigned = call_flag(c, "unassigned");
     const struct slice by = call_param(c, "by");
 
     s->team = call_param(c, "team");
     s->budget = call_param(c, "budget");
     s->customer = call_param(c, "customer");
-    if (statements_has_empty_name(c->query)) {
+    if (statements_has_empty_name(c->input.query)) {
         return "The name of the team, budget, customer, key, user or tag is empty.";
     }
     if (s->team.n > NAME_BYTES_MAX || s->budget.n > NAME_BYTES_MAX ||
@@ -476,11 +474,6 @@ static const char *statements_parse(struct call *c, struct statements *s)
         s->format = STATEMENTS_CSV;
     } else if (slice_eq(format, SLICE("html"))) {
         s->format = STATEMENTS_HTML;
-    } else if (format.n > 0 && !slice_eq(format, SLICE("json"))) {
-        return "format: expected json, csv or html.";
-    }
-    if (cost.n > 0 && !slice_eq(cost, SLICE("true")) && !slice_eq(cost, SLICE("false"))) {
-        return "cost: expected true or false.";
     }
     s->statement.shows_cost = call_sees_cost(c) && statements_wants_cost(s, cost);
     if (s->format != STATEMENTS_JSON && call_param(c, "limit").n + call_param(c, "after").n > 0) {
@@ -491,16 +484,15 @@ static const char *statements_parse(struct call *c, struct statements *s)
 
 void statements_get(struct call *c)
 {
-    struct statements *s = arena_zalloc(&c->arena, sizeof *s);
+    struct statements *s = CALL_STATE_NEW(c, statements);
     const struct slice month = call_param(c, "month");
     const char *wrong = statements_parse(c, s);
 
-    c->ops = (struct cmd_resource_op *)(void *)s;
     if (wrong != NULL) {
         call_refuse(c, 400, "invalid_request", "%s", wrong);
     } else if (c->is_self && statements_is_in_team(s)) {
         call_refuse(c, 403, "forbidden", "Only its admins may read a team's statement.");
     } else if (month.n == 0 || months_parse(c, month, &s->statement.month)) {
-        call_to_raft(c, statements_run, !slice_eq(call_param(c, "stale"), SLICE("true")));
+        call_to_raft(c, statements_run, true);
     }
 }

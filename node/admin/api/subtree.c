@@ -124,6 +124,41 @@ bool subtree_shows(const struct call *c, enum kind k, struct slice name)
     return subtree_find(c, k, name, &r) && subtree_test(c, &r, subtree_is_own);
 }
 
+bool subtree_has_team(enum kind k)
+{
+    return subtree_is_development(k) || k == KIND_TEAM || k == KIND_KEY || k == KIND_USER ||
+           k == KIND_ALERT || k == KIND_WEBHOOK || k == KIND_BUDGET || k == KIND_LIMIT ||
+           k == KIND_GUARDRAIL || k == KIND_RATECARD || k == KIND_OBJECT;
+}
+
+/* A filter grants no access, so it also knows the kinds that no team may read. */
+static bool subtree_is_of_team(const struct call *c, const struct spec *s)
+{
+    const struct spec_match *m = subtree_match(s);
+    struct slice team = s->kind == KIND_OBJECT ? s->object.team : subtree_team(s);
+
+    if (s->kind == KIND_GUARDRAIL || s->kind == KIND_RATECARD) {
+        m = s->kind == KIND_GUARDRAIL ? &s->guardrail.match : &s->ratecard.match;
+        team = m->team;
+    }
+    return team.n > 0 ? slice_eq(team, c->input.team)
+                      : m != NULL && subtree_lists(c, KIND_KEY, m->key);
+}
+
+bool subtree_lists(const struct call *c, enum kind k, struct slice name)
+{
+    struct resource r;
+
+    if (!subtree_shows(c, k, name)) {
+        return false;
+    }
+    if (c->input.team.n == 0 || k == KIND_TEAM) {
+        return c->input.team.n == 0 || slice_eq(name, c->input.team);
+    }
+    name.n = k == KIND_BUDGET || k == KIND_LIMIT ? slice_find(name, '/') : name.n;
+    return subtree_find(c, k, name, &r) && subtree_test(c, &r, subtree_is_of_team);
+}
+
 /* --- changes --- */
 
 /* A resource that does not exist yet must be created by the same change, and is checked there. */
@@ -139,8 +174,9 @@ static bool subtree_may_charge(const struct call *c, struct slice key)
 {
     bool may = key.n == 0 || subtree_shows(c, KIND_KEY, key);
 
-    for (size_t i = 0; i < c->n_ops && !may; i++) {
-        may = c->ops[i].kind == KIND_KEY && !c->ops[i].is_delete && slice_eq(c->ops[i].name, key);
+    for (size_t i = 0; i < c->change.n_ops && !may; i++) {
+        may = c->change.ops[i].kind == KIND_KEY && !c->change.ops[i].is_delete &&
+              slice_eq(c->change.ops[i].name, key);
     }
     return may;
 }
@@ -334,11 +370,11 @@ static bool subtree_has_too_many(const struct call *c, enum kind k)
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     size_t added = 0, removed = 0, n = 0;
 
-    for (size_t i = 0; i < c->n_ops; i++) {
-        if (c->ops[i].kind == k) {
-            const bool exists = fsm_get(f, k, c->ops[i].name, NULL);
-            added += !exists && !c->ops[i].is_delete;
-            removed += exists && c->ops[i].is_delete;
+    for (size_t i = 0; i < c->change.n_ops; i++) {
+        if (c->change.ops[i].kind == k) {
+            const bool exists = fsm_get(f, k, c->change.ops[i].name, NULL);
+            added += !exists && !c->change.ops[i].is_delete;
+            removed += exists && c->change.ops[i].is_delete;
         }
     }
     for (struct resource r = {0}; added > 0 && fsm_next(f, k, &r);) {
@@ -353,9 +389,9 @@ static bool subtree_read_changed(struct call *c, enum kind k, struct slice name,
     struct resource r = {.spec = SLICE("")};
 
     (void)subtree_find(c, k, name, &r);
-    for (size_t i = 0; i < c->n_ops && name.n > 0; i++) {
-        if (c->ops[i].kind == k && slice_eq(c->ops[i].name, name)) {
-            r.spec = c->ops[i].is_delete ? SLICE("") : c->ops[i].spec;
+    for (size_t i = 0; i < c->change.n_ops && name.n > 0; i++) {
+        if (c->change.ops[i].kind == k && slice_eq(c->change.ops[i].name, name)) {
+            r.spec = c->change.ops[i].is_delete ? SLICE("") : c->change.ops[i].spec;
         }
     }
     return r.spec.n > 0 && spec_parse(k, name, r.spec, &c->arena, ret, NULL) == 0;
@@ -382,9 +418,10 @@ static bool subtree_check_alerts(struct call *c)
 {
     bool is_valid = true, has_webhook = false;
 
-    for (size_t i = 0; i < c->n_ops && is_valid; i++) {
-        has_webhook = has_webhook || c->ops[i].kind == KIND_WEBHOOK;
-        is_valid = c->ops[i].kind != KIND_ALERT || subtree_check_alert(c, c->ops[i].name);
+    for (size_t i = 0; i < c->change.n_ops && is_valid; i++) {
+        has_webhook = has_webhook || c->change.ops[i].kind == KIND_WEBHOOK;
+        is_valid =
+            c->change.ops[i].kind != KIND_ALERT || subtree_check_alert(c, c->change.ops[i].name);
     }
     for (struct resource r = {0};
          has_webhook && is_valid && fsm_next(listing_fsm(c), KIND_ALERT, &r);) {
@@ -397,7 +434,8 @@ static bool subtree_check_alerts(struct call *c)
  * `pin.user`, because keys that break the rule are stored, and must stay editable. */
 static bool subtree_check_pins(struct call *c)
 {
-    for (const struct cmd_resource_op *op = c->ops; op < c->ops + c->n_ops; op++) {
+    for (const struct cmd_resource_op *op = c->change.ops; op < c->change.ops + c->change.n_ops;
+         op++) {
         struct resource old;
         struct spec was, is, user;
         struct slice team;
@@ -435,8 +473,8 @@ bool subtree_may_change(struct call *c)
             return false;
         }
     }
-    for (size_t i = 0; i < c->n_ops && c->within.n > 0 && !c->is_own_change; i++) {
-        struct cmd_resource_op *op = &c->ops[i];
+    for (size_t i = 0; i < c->change.n_ops && c->within.n > 0 && !c->change.is_own; i++) {
+        struct cmd_resource_op *op = &c->change.ops[i];
         struct resource old, next = {.kind = op->kind, .name = op->name, .spec = op->spec};
         int64_t checked = subtree_find(c, op->kind, op->name, &old) ? (int64_t)old.revision : 0;
         if (!subtree_may_touch(c, op->kind, op->name)) {

@@ -64,7 +64,7 @@ static void token_write_people(const struct fsm *f, struct slice name, struct js
     }
 }
 
-static void tokens_run_list(struct call *c)
+void tokens_list(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct token_view t = {.role = TOKEN_ADMIN};
@@ -80,7 +80,10 @@ static void tokens_run_list(struct call *c)
     jsonw_obj(&w);
     jsonw_key(&w, "items");
     jsonw_arr(&w);
-    while (fsm_token_next(f, &t) && page_take(&page, t.name)) {
+    while (!page.more && fsm_token_next(f, &t)) {
+        if (!subtree_lists(c, KIND_TEAM, t.team) || !page_take(&page, t.name)) {
+            continue;
+        }
         jsonw_obj(&w);
         token_members(&w, t.name, t.role, t.team, t.expires_ms);
         civil_text(t.created_ms, at);
@@ -95,11 +98,6 @@ static void tokens_run_list(struct call *c)
 }
 
 /* --- changes --- */
-
-static struct token_edit *token_edit_of(struct call *c)
-{
-    return (struct token_edit *)(void *)c->ops;
-}
 
 static void token_answer_ended(struct call *c)
 {
@@ -177,7 +175,7 @@ static void token_answer_revoked(struct call *c)
 static void token_done(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
-    const struct token_edit *e = token_edit_of(c);
+    const struct token_edit *e = CALL_STATE(c, token_edit);
     struct jsonw w;
 
     people_revoke_logins(c);
@@ -234,7 +232,7 @@ static uint32_t token_level(const struct token_edit *e)
 
 static void token_run(struct call *c)
 {
-    const struct token_edit *e = token_edit_of(c);
+    const struct token_edit *e = CALL_STATE(c, token_edit);
     struct cmd cmd = {.type = CMD_TOKEN};
 
     if (fsm_level(consensus_fsm(c->api->cfg.consensus)) < token_level(e)) {
@@ -293,40 +291,18 @@ static bool token_read_role(struct slice word, enum token_role *ret)
 /* Parses the body. On false, the error response has been sent. */
 static bool token_read(struct call *c, struct token_edit *e)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *root, *key, *value;
+    yyjson_val *root = c->input.body;
     struct errmsg err = {{0}};
-    bool good = true, has_good_expiry = true;
-    size_t i, n;
+    bool good;
 
-    if (json_parse(buf_slice(&c->body), &doc, &err) != 0 ||
-        !yyjson_is_obj(yyjson_doc_get_root(doc))) {
-        yyjson_doc_free(doc);
-        call_refuse(c, 400, "invalid_request", "Expected a JSON object with name. %s", err.text);
-        return false;
-    }
-    root = yyjson_doc_get_root(doc);
+    e->name = call_member(c, "name");
+    e->team = call_member(c, "team");
+    e->owner = call_member(c, "for");
     e->role = yyjson_obj_get(root, "team") != NULL ? TOKEN_TEAM : TOKEN_ADMIN;
-    yyjson_obj_foreach(root, i, n, key, value)
-    {
-        struct slice member = json_slice(key);
-        if (slice_eq(member, SLICE("name"))) {
-            e->name = arena_slice(&c->arena, json_slice(value));
-        } else if (slice_eq(member, SLICE("role"))) {
-            good = good && token_read_role(json_slice(value), &e->role);
-        } else if (slice_eq(member, SLICE("team"))) {
-            e->team = arena_slice(&c->arena, json_slice(value));
-        } else if (slice_eq(member, SLICE("for"))) {
-            e->owner = arena_slice(&c->arena, json_slice(value));
-            good = good && token_is_address(e->owner);
-        } else if (slice_eq(member, SLICE("expires"))) {
-            has_good_expiry = has_good_expiry && token_read_expires(c, value, &e->expires_ms);
-        } else {
-            good = false;
-        }
-    }
-    yyjson_doc_free(doc);
-    if (!has_good_expiry) {
+    good = (yyjson_obj_get(root, "role") == NULL ||
+            token_read_role(call_member(c, "role"), &e->role)) &&
+           (yyjson_obj_get(root, "for") == NULL || token_is_address(e->owner));
+    if (!token_read_expires(c, yyjson_obj_get(root, "expires"), &e->expires_ms)) {
         call_refuse(c, 400, "invalid_request",
                     "expires: expected a duration such as 90d, or a future time.");
         return false;
@@ -350,23 +326,9 @@ static bool token_read(struct call *c, struct token_edit *e)
     return true;
 }
 
-static struct token_edit *token_edit_new(struct call *c, struct token_edit edit)
-{
-    struct token_edit *e = arena_alloc(&c->arena, sizeof *e);
-
-    *e = edit;
-    c->ops = (struct cmd_resource_op *)(void *)e;
-    return e;
-}
-
-void tokens_list(struct call *c)
-{
-    call_to_raft(c, tokens_run_list, !slice_eq(call_param(c, "stale"), SLICE("true")));
-}
-
 void tokens_create(struct call *c)
 {
-    struct token_edit *e = token_edit_new(c, (struct token_edit){.is_delete = false});
+    struct token_edit *e = CALL_STATE_NEW(c, token_edit);
 
     if (token_read(c, e)) {
         auth_token_make(c->key_text, e->hash);
@@ -374,9 +336,9 @@ void tokens_create(struct call *c)
     }
 }
 
-void tokens_delete(struct call *c, struct slice name)
+void tokens_delete(struct call *c)
 {
-    (void)token_edit_new(c, (struct token_edit){.is_delete = true, .name = name});
+    *CALL_STATE_NEW(c, token_edit) = (struct token_edit){.is_delete = true, .name = c->wanted};
     call_to_raft(c, token_run, false);
 }
 
@@ -397,13 +359,14 @@ static bool tokens_user_search_step(struct call *c)
 
 static void tokens_refuse_user(struct call *c)
 {
-    call_error(c, 404, "not_found", "There is no user %.*s.", SLICE_FMT(token_edit_of(c)->name));
+    call_error(c, 404, "not_found", "There is no user %.*s.",
+               SLICE_FMT(CALL_STATE(c, token_edit)->name));
 }
 
 /* Anybody may have an address at the identity provider, but another name must be known here. */
 static void tokens_run_end_user(struct call *c)
 {
-    const struct slice name = token_edit_of(c)->name;
+    const struct slice name = CALL_STATE(c, token_edit)->name;
     const struct self_world world = self_world_of(c);
     struct cmd_resource_op *personal;
 
@@ -421,29 +384,29 @@ static void tokens_end_until(struct call *c, struct slice person, int64_t issued
 {
     const bool is_user = agents_too && !token_is_address(person) && person.n <= NAME_BYTES_MAX;
 
-    (void)token_edit_new(c, (struct token_edit){.is_delete = agents_too,
-                                                .name = person,
-                                                .role = TOKEN_LOGOUT,
-                                                .expires_ms = issued_ms + LOGIN_MS_MAX});
+    *CALL_STATE_NEW(c, token_edit) = (struct token_edit){.is_delete = agents_too,
+                                                         .name = person,
+                                                         .role = TOKEN_LOGOUT,
+                                                         .expires_ms = issued_ms + LOGIN_MS_MAX};
     call_to_raft(c, is_user ? tokens_run_end_user : token_run, is_user);
 }
 
 void tokens_log_out(struct call *c)
 {
-    if (c->login_ms == 0) {
+    if (c->credential.login_ms == 0) {
         call_refuse(c, 400, "invalid_request",
                     c->is_self
                         ? "An API key has no session to end."
                         : "An admin token cannot log out. Revoke it with DELETE tokens/NAME.");
     } else {
-        tokens_end_until(c, c->who, c->login_ms, false);
+        tokens_end_until(c, c->who, c->credential.login_ms, false);
     }
 }
 
 /* The issuer's clock may be ahead of ours. */
-void tokens_end_logins(struct call *c, struct slice person)
+void tokens_end_logins(struct call *c)
 {
-    tokens_end_until(c, person, loop_cluster_ms(c->api->cfg.loop) + (int64_t)JWT_SKEW_S * 1000,
+    tokens_end_until(c, c->wanted, loop_cluster_ms(c->api->cfg.loop) + (int64_t)JWT_SKEW_S * 1000,
                      true);
 }
 
@@ -494,7 +457,7 @@ static bool tokens_agent_list_step(struct call *c)
     return !l->listing.page.more;
 }
 
-static void tokens_run_list_agents(struct call *c)
+void tokens_list_agents(struct call *c)
 {
     struct tokens_agent_list *l = arena_zalloc(&c->arena, sizeof *l);
 
@@ -507,21 +470,9 @@ static void tokens_run_list_agents(struct call *c)
     }
 }
 
-void tokens_list_agents(struct call *c)
+static void tokens_on_agent_ended(struct call *c)
 {
-    call_to_raft(c, tokens_run_list_agents, !slice_eq(call_param(c, "stale"), SLICE("true")));
-}
-
-static void tokens_on_agent_ended(struct submit *s)
-{
-    struct call *c = CONTAINER_OF(s, struct call, submit);
-
-    if (s->result.status != 0) {
-        buf_clear(&c->out);
-        call_result(c, &s->result);
-    } else {
-        call_answer(c, 200);
-    }
+    call_answer(c, 200);
 }
 
 /* The response is written first, because an ended login no longer has its client and team. */
@@ -531,7 +482,6 @@ static void tokens_submit_agent_end(struct call *c, const struct login_record *l
     struct cmd cmd = {.type = CMD_LOGIN};
     struct buf body;
     struct jsonw w;
-    int rv;
 
     jsonw_init(&w, &c->out);
     tokens_write_agent(l, &w);
@@ -539,8 +489,7 @@ static void tokens_submit_agent_end(struct call *c, const struct login_record *l
     buf_init(&body, CMD_LOGIN_BYTES_MAX);
     logins_change_write(&change, &body);
     cmd.login = buf_slice(&body);
-    rv = call_submit(c, &cmd, tokens_on_agent_ended);
-    ASSERT(rv == 0);
+    call_commit(c, &cmd, tokens_on_agent_ended);
     buf_deinit(&body);
 }
 
@@ -557,7 +506,7 @@ static void tokens_refuse_agent(struct call *c)
 
 static void tokens_on_agent_found(struct call *c)
 {
-    const struct tokens_agent_search *s = (const void *)c->ops;
+    const struct tokens_agent_search *s = CALL_STATE(c, tokens_agent_search);
     struct login_record l;
 
     if (logins_find(fsm_logins(listing_fsm(c)), s->person, s->id, &l) && l.stage == LOGIN_LIVE) {
@@ -569,7 +518,7 @@ static void tokens_on_agent_found(struct call *c)
 
 static bool tokens_agent_search_step(struct call *c)
 {
-    struct tokens_agent_search *s = (void *)c->ops;
+    struct tokens_agent_search *s = CALL_STATE(c, tokens_agent_search);
     struct login_record l;
 
     if (!logins_next_live(fsm_logins(listing_fsm(c)), clock_cluster_ms(clock_system()), &s->at,
@@ -586,17 +535,10 @@ static bool tokens_agent_search_step(struct call *c)
     return false;
 }
 
-static void tokens_run_end_agent(struct call *c)
+void tokens_end_agent(struct call *c)
 {
-    struct tokens_agent_search *s = arena_zalloc(&c->arena, sizeof *s);
+    struct tokens_agent_search *s = CALL_STATE_NEW(c, tokens_agent_search);
 
     s->at = SLICE("");
-    c->ops = (struct cmd_resource_op *)(void *)s;
     listing_search(c, &s->listing, tokens_agent_search_step, tokens_refuse_agent);
-}
-
-void tokens_end_agent(struct call *c, struct slice id)
-{
-    c->wanted = id;
-    call_to_raft(c, tokens_run_end_agent, true);
 }

@@ -33,13 +33,9 @@ static void upgrade_answer(struct call *c)
     call_answer(c, 200);
 }
 
-static void upgrade_on_held(struct submit *s)
+static void upgrade_on_held(struct call *c)
 {
-    struct call *c = CONTAINER_OF(s, struct call, submit);
-
-    if (s->result.status != 0) {
-        call_result(c, &s->result);
-    } else if (fsm_level_hold(upgrade_state(c)) == 0) {
+    if (fsm_level_hold(upgrade_state(c)) == 0) {
         call_error(c, 409, "conflict",
                    "The hold did not take effect: the feature level is now %u. Check `quoratectl "
                    "cluster status`.",
@@ -49,7 +45,7 @@ static void upgrade_on_held(struct submit *s)
     }
 }
 
-static void upgrade_run_hold(struct call *c)
+void upgrade_hold(struct call *c)
 {
     struct fsm_hold_name name;
     struct cmd cmd = fsm_level_hold_cmd(fsm_level(upgrade_state(c)), false, &name);
@@ -57,27 +53,11 @@ static void upgrade_run_hold(struct call *c)
     if (fsm_level_hold(upgrade_state(c)) == fsm_level(upgrade_state(c))) {
         upgrade_answer(c);
     } else {
-        ASSERT(call_submit(c, &cmd, upgrade_on_held) == 0);
+        call_commit(c, &cmd, upgrade_on_held);
     }
 }
 
-void upgrade_hold(struct call *c)
-{
-    call_to_raft(c, upgrade_run_hold, true);
-}
-
-static void upgrade_on_finalized(struct submit *s)
-{
-    struct call *c = CONTAINER_OF(s, struct call, submit);
-
-    if (s->result.status != 0) {
-        call_result(c, &s->result);
-    } else {
-        upgrade_answer(c);
-    }
-}
-
-static void upgrade_run_finalize(struct call *c)
+void upgrade_finalize(struct call *c)
 {
     const struct fsm *f = upgrade_state(c);
     struct cmd cmd = {.type = CMD_GATE, .gate = {.level = cmd_level_known()}};
@@ -99,10 +79,5 @@ static void upgrade_run_finalize(struct call *c)
         }
         cmd = fsm_level_hold_cmd(fsm_level_hold(f), true, &name);
     }
-    ASSERT(call_submit(c, &cmd, upgrade_on_finalized) == 0);
-}
-
-void upgrade_finalize(struct call *c)
-{
-    call_to_raft(c, upgrade_run_finalize, true);
+    call_commit(c, &cmd, upgrade_answer);
 }

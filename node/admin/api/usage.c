@@ -126,7 +126,7 @@ static void usage_begin_spans(struct usage_query *q, const struct fsm *fsm)
 
 static bool usage_next_row(struct usage_query *q, struct usage_row *ret)
 {
-    if (!usage_scan_next(q->call->usage, ret)) {
+    if (!usage_scan_next(q->scan, ret)) {
         return q->booked != NULL && usage_booked_next(q->booked, ret);
     }
     if (q->booked != NULL) {
@@ -200,7 +200,7 @@ static void usage_run(struct call *c)
     (void)fsm_cluster(fsm, uuid, check);
     hex_encode(uuid, sizeof uuid, q->found->cluster);
     period_hours(&q->period, &first, &last);
-    c->usage = usage_scan_new(fsm, first, last);
+    q->scan = usage_scan_new(fsm, first, last);
     if (q->is_focus) {
         q->booked = usage_booked_new(fsm, first, last, q->period.zone, call_sees_cost(c));
     } else if (q->reads_corrections) {
@@ -217,10 +217,10 @@ static void usage_run(struct call *c)
             q->routes[q->n_routes++] = arena_slice(&c->arena, r.name);
         }
     }
-    usage_filter_resolve(&q->filter, c->usage);
+    usage_filter_resolve(&q->filter, q->scan);
     for (struct usage_by *f = q->scope; f < q->scope + q->n_scope; f++) {
         if (f->field == FIELD_DIM && f->dim == USAGE_USER) {
-            f->wanted = usage_scan_user(c->usage, f->wanted);
+            f->wanted = usage_scan_user(q->scan, f->wanted);
         }
     }
     c->letter.deliver = usage_slice;
@@ -231,12 +231,17 @@ static void usage_run(struct call *c)
     }
 }
 
+static void usage_deinit(struct call *c)
+{
+    usage_scan_free(usage_query(c)->scan);
+}
+
 void usage_get(struct call *c)
 {
-    struct usage_query *q = arena_zalloc(&c->arena, sizeof *q);
+    struct usage_query *q = CALL_STATE_NEW(c, usage_query);
     const char *wrong = usage_parse(c, q);
-    struct spec_kv scope[SELF_SCOPE_TERMS] = {{SLICE("team"), c->within}};
-    const size_t n_scope = c->is_self ? self_scope_terms(c->self, scope) : c->within.n > 0;
+    struct spec_kv scope[SELF_SCOPE_TERMS + 1] = {{SLICE("team"), c->within}};
+    size_t n_scope = c->is_self ? self_scope_terms(c->self, scope) : c->within.n > 0;
     const struct usage_found *kept = NULL;
 
     if (wrong != NULL) {
@@ -246,6 +251,10 @@ void usage_get(struct call *c)
         return;
     }
     q->call = c;
+    c->state.deinit = usage_deinit;
+    if (c->input.team.n > 0) {
+        scope[n_scope++] = (struct spec_kv){SLICE("team"), c->input.team};
+    }
     for (size_t i = 0; i < n_scope; i++) {
         (void)usage_parse_field(scope[i].key, &q->scope[q->n_scope]);
         q->scope[q->n_scope++].wanted = scope[i].value;
@@ -254,7 +263,6 @@ void usage_get(struct call *c)
         call_refuse(c, 400, "invalid_request", "The parameters are too long.");
         return;
     }
-    c->ops = (struct cmd_resource_op *)(void *)q;
     if (q->after.n > 0) {
         kept = usage_cache_find(&c->api->usage, q->question, q->after, q->limit);
     }
@@ -263,5 +271,5 @@ void usage_get(struct call *c)
         call_reply(c, 200);
         return;
     }
-    call_to_raft(c, usage_run, !slice_eq(call_param(c, "stale"), SLICE("true")));
+    call_to_raft(c, usage_run, true);
 }

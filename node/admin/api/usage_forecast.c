@@ -22,6 +22,7 @@ struct outlook_team {
 
 struct outlook {
     struct call *call;
+    struct usage_scan *scan;
     struct slice team; /* "" for all. */
     struct period month;
     struct slice month_name;
@@ -30,11 +31,6 @@ struct outlook {
     struct outlook_team all;
     struct trace_query recent;
 };
-
-static struct outlook *outlook_of(struct call *c)
-{
-    return (struct outlook *)(void *)c->ops;
-}
 
 static struct outlook_team outlook_new_team(const struct outlook *o, struct slice name)
 {
@@ -171,11 +167,11 @@ static void outlook_on_recent(struct trace_query *q)
 static void outlook_read_usage(struct letter *l)
 {
     struct call *c = CONTAINER_OF(l, struct call, letter);
-    struct outlook *o = outlook_of(c);
+    struct outlook *o = CALL_STATE(c, outlook);
     struct usage_row r;
     size_t n = 0;
 
-    for (; n < OUTLOOK_ROWS_A_TURN && c->exchange != NULL && usage_scan_next(c->usage, &r); n++) {
+    for (; n < OUTLOOK_ROWS_A_TURN && c->exchange != NULL && usage_scan_next(o->scan, &r); n++) {
         if (o->team.n == 0 || slice_eq(o->team, r.dims.at[USAGE_TEAM])) {
             outlook_add_row(o, &r);
         }
@@ -200,7 +196,7 @@ static void outlook_read_usage(struct letter *l)
 static void outlook_run(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    struct outlook *o = outlook_of(c);
+    struct outlook *o = CALL_STATE(c, outlook);
     const char *wrong = period_parse(view_zone_name(f, &c->arena), SLICE("this-month"), SLICE(""),
                                      o->now_ms, &c->arena, &o->month);
     const uint32_t hour = (uint32_t)(o->now_ms / OUTLOOK_HOUR_MS);
@@ -218,20 +214,25 @@ static void outlook_run(struct call *c)
             &c->arena, named_period_month(SLICE("this-month"), o->now_ms, &o->month.tz, text));
         strmap_init(&o->teams);
         o->all = outlook_new_team(o, SLICE(""));
-        c->usage = usage_scan_new(f, hour > OUTLOOK_HOURS ? hour - OUTLOOK_HOURS : 0, hour + 1);
+        o->scan = usage_scan_new(f, hour > OUTLOOK_HOURS ? hour - OUTLOOK_HOURS : 0, hour + 1);
         c->letter.deliver = outlook_read_usage;
         mailbox_send(c->api->mailbox, &c->letter);
     }
 }
 
+static void outlook_deinit(struct call *c)
+{
+    usage_scan_free(CALL_STATE(c, outlook)->scan);
+}
+
 void usage_forecast(struct call *c)
 {
-    struct outlook *o = arena_zalloc(&c->arena, sizeof *o);
+    struct outlook *o = CALL_STATE_NEW(c, outlook);
     const struct slice team = call_param(c, "team");
 
     o->call = c;
+    c->state.deinit = outlook_deinit;
     o->team = team.n > 0 ? arena_slice(&c->arena, team) : c->within;
     o->now_ms = clock_cluster_ms(clock_system());
-    c->ops = (struct cmd_resource_op *)(void *)o;
-    call_to_raft(c, outlook_run, !slice_eq(call_param(c, "stale"), SLICE("true")));
+    call_to_raft(c, outlook_run, true);
 }

@@ -35,7 +35,7 @@ struct usage_by {
     struct slice wanted; /* Of a term of the caller's scope. */
 };
 struct usage_query {
-    struct usage_by by[FOCUS_VALUES], scope[SELF_SCOPE_TERMS];
+    struct usage_by by[FOCUS_VALUES], scope[SELF_SCOPE_TERMS + 1];
     size_t n_by, n_scope;
     struct slice filter_text;
     struct usage_filter filter;
@@ -54,6 +54,7 @@ struct usage_query {
     struct slice routes[USAGE_ROUTES_MAX]; /* Named as a model, which no row has had so far. */
     size_t n_routes;
     struct call *call;
+    struct usage_scan *scan;
     struct slice zone, from, to; /* As asked for. */
     int64_t now_ms;
     struct period period;
@@ -73,7 +74,7 @@ struct usage_query {
 
 static inline struct usage_query *usage_query(struct call *c)
 {
-    return (struct usage_query *)(void *)c->ops;
+    return CALL_STATE(c, usage_query);
 }
 
 /* --- usage_parse.c --- */

@@ -7,7 +7,6 @@
 
 #define USAGE_BY_MAX         8 /* Dimensions of one question; refuse. */
 #define USAGE_PAGE           1000
-#define USAGE_PAGE_MAX       10000
 #define USAGE_QUESTION_BYTES 16384 /* Longer than any request's line. */
 #define USAGE_DIMENSIONS \
     "org, team, key, user, model, provider, tag.NAME, node, hour, day, month, tier"
@@ -153,16 +152,16 @@ static struct slice usage_param(struct call *c, const char *name, const char *al
 {
     struct slice s = call_param(c, name);
 
+    call_ignore(c, s.n > 0 ? also : "");
     return s.n > 0 ? s : call_param(c, also);
 }
 
 /* Corrections add rows and columns, which programs for released versions do not expect. */
-static bool usage_wants_corrections(struct call *c)
+static bool usage_wants_corrections(struct call *c, struct slice from)
 {
     const struct slice wish = call_param(c, "corrections");
 
-    return wish.n > 0 ? !slice_eq(wish, SLICE("false"))
-                      : named_period_is(usage_param(c, "from", "since"));
+    return wish.n > 0 ? !slice_eq(wish, SLICE("false")) : named_period_is(from);
 }
 
 static const char *usage_parse_order(struct call *c, struct usage_query *q)
@@ -197,18 +196,14 @@ static const char *usage_parse_order(struct call *c, struct usage_query *q)
 
 const char *usage_parse(struct call *c, struct usage_query *q)
 {
-    struct slice by = usage_param(c, "group_by", "by"), limit = call_param(c, "limit");
+    struct slice by = usage_param(c, "group_by", "by");
     const struct slice format = call_param(c, "format");
-    uint64_t n = USAGE_PAGE;
     const char *wrong;
 
     q->is_csv = slice_eq(format, SLICE("csv")) || slice_eq(format, SLICE("focus_csv"));
     q->is_focus = slice_eq(format, SLICE("focus")) || slice_eq(format, SLICE("focus_csv"));
-    q->wants_total = slice_eq(call_param(c, "total"), SLICE("true"));
+    q->wants_total = call_flag(c, "total");
     q->search = call_param(c, "search");
-    if (format.n > 0 && !q->is_focus && !q->is_csv && !slice_eq(format, SLICE("json"))) {
-        return "format: expected json or focus, or csv or focus_csv for a file.";
-    }
     if (q->is_focus && by.n > 0) {
         return "A FOCUS export has a fixed grouping. Remove group_by.";
     }
@@ -224,7 +219,8 @@ const char *usage_parse(struct call *c, struct usage_query *q)
         return wrong;
     }
     q->reads_spans = !q->is_focus && usage_wants_spans(c, q);
-    q->reads_corrections = !q->is_focus && !c->is_self && usage_wants_corrections(c);
+    q->from = usage_param(c, "from", "since");
+    q->reads_corrections = !q->is_focus && !c->is_self && usage_wants_corrections(c, q->from);
     q->only_warns = slice_eq(call_param(c, "corrections"), SLICE("warn"));
     q->corrections = (struct usage_corrections){
         .period = &q->period, .by = SLICE(""), .add = usage_sum_correction};
@@ -232,13 +228,9 @@ const char *usage_parse(struct call *c, struct usage_query *q)
     q->is_unfiltered = q->is_undivided;
     usage_choose_subject(q, q->by, q->n_by, &c->arena);
     q->zone = usage_param(c, "tz", "zone");
-    q->from = usage_param(c, "from", "since");
     q->to = usage_param(c, "to", "until");
     q->now_ms = loop_cluster_ms(c->api->cfg.loop);
-    if (limit.n > 0 && (scan_u64(limit, USAGE_PAGE_MAX, &n) != 0 || n == 0)) {
-        return "limit: expected 1 to 10000.";
-    }
-    q->limit = n;
+    q->limit = call_number(c, "limit", USAGE_PAGE);
     return usage_parse_cursor(c, call_param(c, "after"), &q->after)
                ? usage_parse_order(c, q)
                : "after: expected the value of `next` from the previous page.";
@@ -263,6 +255,7 @@ bool usage_question(struct usage_query *q, struct arena *a)
         buf_add_slice(&b, q->scope[i].wanted);
     }
     buf_add_u64le(&b, q->call->is_self ? (uint64_t)q->call->self->since_ms : 0);
+    buf_add_u8(&b, call_sees_cost(q->call));
     buf_add_u8(&b, q->reads_spans);
     buf_add_u8(&b, q->reads_corrections);
     buf_add_u8(&b, q->only_warns);

@@ -129,7 +129,7 @@ void usage_sum_row(struct usage_query *q, struct usage_row *r)
     }
     while (q->reads_spans && !is_flat && !usage_is_empty(&r->sums) &&
            period_place(&q->period, r, &at) && usage_spans_split(&q->spans, r, &part)) {
-        part.dims.at[USAGE_USER] = usage_scan_user(q->call->usage, part.dims.at[USAGE_USER]);
+        part.dims.at[USAGE_USER] = usage_scan_user(q->scan, part.dims.at[USAGE_USER]);
         usage_add(q, &part, USAGE_OF_USE);
         is_split = true;
     }
@@ -158,7 +158,7 @@ void usage_sum_correction(struct usage_corrections *c, struct usage_row *r, stru
     if (slice_eq(c->by, SLICE("key"))) {
         r->dims.at[USAGE_KEY] = value;
     } else if (slice_eq(c->by, SLICE("user"))) {
-        r->dims.at[USAGE_USER] = usage_scan_user(q->call->usage, value);
+        r->dims.at[USAGE_USER] = usage_scan_user(q->scan, value);
     } else if (value.n > 0) {
         const struct spec_kv tag = {slice_of(c->by.p + prefix.n, c->by.n - prefix.n), value};
 
@@ -180,7 +180,7 @@ bool usage_sum_traced(struct usage_query *q)
     }
     org = strmap_get(&q->orgs, r.dims.at[USAGE_TEAM]);
     r.dims.at[USAGE_ORG] = slice_str(org != NULL ? org : "");
-    r.dims.at[USAGE_USER] = usage_scan_user(q->call->usage, r.dims.at[USAGE_USER]);
+    r.dims.at[USAGE_USER] = usage_scan_user(q->scan, r.dims.at[USAGE_USER]);
     r.sums.cost_pusd = pusd;
     usage_add(q, &r, USAGE_OF_TRACES);
     return true;

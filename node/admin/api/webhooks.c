@@ -69,11 +69,11 @@ static void webhooks_send(struct call *c, bool resolves, void (*done)(struct pos
     struct resource webhook;
     int rv;
 
-    if (!fsm_get(consensus_fsm(cfg.consensus), KIND_WEBHOOK, c->member, &webhook) ||
-        !subtree_shows(c, KIND_WEBHOOK, c->member)) {
+    if (!fsm_get(consensus_fsm(cfg.consensus), KIND_WEBHOOK, c->wanted, &webhook) ||
+        !subtree_shows(c, KIND_WEBHOOK, c->wanted)) {
         call_error(c, 404, "not_found",
                    "Webhook %.*s not found. `quoratectl get webhooks` lists them.",
-                   SLICE_FMT(c->member));
+                   SLICE_FMT(c->wanted));
     } else if ((rv = hooks_test(&cfg, &webhook, resolves, done, c, &err)) != 0) {
         webhooks_answer(c, rv == Q_ENOTFOUND,
                         rv == Q_ENOTFOUND ? "the receiver accepted a test event" : err.text);
@@ -103,13 +103,7 @@ static void webhooks_on_response(struct post *p)
     }
 }
 
-static void webhooks_run_test(struct call *c)
+void webhooks_test(struct call *c)
 {
     webhooks_send(c, false, webhooks_on_response);
-}
-
-void webhooks_test(struct call *c, struct slice name)
-{
-    c->member = name;
-    call_to_raft(c, webhooks_run_test, true);
 }

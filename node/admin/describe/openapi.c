@@ -8,21 +8,13 @@
 #include "base/spec/schema.h"
 #include "base/spec/spec.h"
 #include "base/split.h"
-
-static const struct openapi_details {
-    const char *route, *names, *query, *body, *schema, *returns, *result, *media, *error;
-} openapi_details[] = {
-#define X(name, ...) {.route = name, __VA_ARGS__},
-#include "node/admin/describe/details.def"
-#undef X
-};
+#include "node/admin/input/input.h"
 
 /* A route, or for a route with @, its instance for one kind. */
 struct openapi_operation {
     const char *path; /* "/admin/v1/teams/{name}" */
     const char *kind; /* NULL if the route has no @. */
-    const struct openapi_route *route;
-    struct openapi_details details;
+    const struct api_row *route;
 };
 
 struct openapi {
@@ -32,23 +24,7 @@ struct openapi {
     size_t n;
 };
 
-struct openapi_field {
-    struct slice name, type;
-    bool is_required;
-};
-
 /* --- schemas --- */
-
-static bool openapi_next_field(struct slice *rest, struct openapi_field *ret)
-{
-    struct slice word = split_next(rest, ' ');
-
-    ret->is_required = slice_ends(word, SLICE("!"));
-    word.n -= ret->is_required;
-    ret->name = split_next(&word, ':');
-    ret->type = word.n > 0 ? word : SLICE("string");
-    return ret->name.n > 0;
-}
 
 static void openapi_ref(struct openapi *o, struct slice name)
 {
@@ -60,13 +36,23 @@ static void openapi_ref(struct openapi *o, struct slice name)
 static void openapi_type(struct openapi *o, struct slice type)
 {
     bool is_enum = slice_find(type, '|') < type.n;
+    uint64_t min, max;
 
-    if (isupper((unsigned char)type.p[0])) {
-        openapi_ref(o, type);
+    if (!is_enum && isupper((unsigned char)type.p[0])) {
+        openapi_ref(o,
+                    input_word(SLICE("Variants|Categories"), type).n > 0 ? SLICE("Objects") : type);
         return;
     }
     jsonw_obj(&o->w);
-    jsonw_kslice(&o->w, "type", is_enum ? SLICE("string") : type);
+    if (input_range(type, &min, &max)) {
+        jsonw_kstr(&o->w, "type", "integer");
+        jsonw_ku64(&o->w, "minimum", min);
+        jsonw_ku64(&o->w, "maximum", max);
+    } else if (is_enum || input_word(SLICE("text|duration"), type).n > 0) {
+        jsonw_kstr(&o->w, "type", "string");
+    } else if (!slice_eq(type, SLICE("any"))) {
+        jsonw_kslice(&o->w, "type", type);
+    }
     if (is_enum) {
         jsonw_key(&o->w, "enum");
         jsonw_arr(&o->w);
@@ -81,21 +67,21 @@ static void openapi_type(struct openapi *o, struct slice type)
 static void openapi_object(struct openapi *o, const char *fields)
 {
     const struct slice all = slice_str(fields != NULL ? fields : "");
-    struct openapi_field f;
+    struct api_field f;
 
     jsonw_obj(&o->w);
     jsonw_kstr(&o->w, "type", "object");
     jsonw_key(&o->w, "properties");
     jsonw_obj(&o->w);
-    for (struct slice rest = all; openapi_next_field(&rest, &f);) {
+    for (struct slice rest = all; input_next_field(&rest, &f);) {
         jsonw_key_slice(&o->w, f.name);
         openapi_type(o, f.type);
     }
     jsonw_obj_end(&o->w);
     jsonw_key(&o->w, "required");
     jsonw_arr(&o->w);
-    for (struct slice rest = all; openapi_next_field(&rest, &f);) {
-        if (f.is_required) {
+    for (struct slice rest = all; input_next_field(&rest, &f);) {
+        if (input_has_mark(&f, '!')) {
             jsonw_slice(&o->w, f.name);
         }
     }
@@ -174,12 +160,12 @@ static void openapi_schemas(struct openapi *o)
 
 /* --- operations --- */
 
-static void openapi_parameter(struct openapi *o, const char *in, const struct openapi_field *f)
+static void openapi_parameter(struct openapi *o, const char *in, const struct api_field *f)
 {
     jsonw_obj(&o->w);
     jsonw_kslice(&o->w, "name", f->name);
     jsonw_kstr(&o->w, "in", in);
-    jsonw_kbool(&o->w, "required", f->is_required);
+    jsonw_kbool(&o->w, "required", input_has_mark(f, '!'));
     jsonw_key(&o->w, "schema");
     openapi_type(o, f->type);
     jsonw_obj_end(&o->w);
@@ -187,9 +173,9 @@ static void openapi_parameter(struct openapi *o, const char *in, const struct op
 
 static void openapi_parameters(struct openapi *o, const struct openapi_operation *op)
 {
-    const struct openapi_details *d = &op->details;
-    struct openapi_field f = {SLICE("name"), slice_str(d->names != NULL ? d->names : "string"),
-                              true};
+    const struct api_row *d = op->route;
+    struct api_field f = {SLICE("name"), slice_str(d->names != NULL ? d->names : "string"),
+                          SLICE("!")};
 
     jsonw_key(&o->w, "parameters");
     jsonw_arr(&o->w);
@@ -197,12 +183,18 @@ static void openapi_parameters(struct openapi *o, const struct openapi_operation
         openapi_parameter(o, "path", &f);
     }
     for (struct slice rest = slice_str(d->query != NULL ? d->query : "");
-         openapi_next_field(&rest, &f);) {
-        openapi_parameter(o, "query", &f);
+         input_next_field(&rest, &f);) {
+        if (!input_has_mark(&f, '-')) {
+            openapi_parameter(o, "query", &f);
+        }
     }
-    if (op->kind != NULL && strcmp(op->route->method, "GET") != 0) {
-        openapi_parameter(o, "header",
-                          &(struct openapi_field){SLICE("If-Match"), SLICE("integer"), false});
+    if ((d->flags & API_PREVIEWS) != 0) {
+        openapi_parameter(o, "query",
+                          &(struct api_field){SLICE("dry_run"), SLICE("boolean"), SLICE("")});
+    }
+    for (struct slice rest = slice_str(d->headers != NULL ? d->headers : "");
+         input_next_field(&rest, &f);) {
+        openapi_parameter(o, "header", &f);
     }
     jsonw_arr_end(&o->w);
 }
@@ -232,22 +224,23 @@ static void openapi_content(struct openapi *o, const char *schema, const char *f
 
 static void openapi_body(struct openapi *o, const struct openapi_operation *op)
 {
-    const struct openapi_details *d = &op->details;
+    const struct api_row *d = op->route;
     const char *method = op->route->method;
 
-    if (strcmp(method, "GET") == 0 || strcmp(method, "DELETE") == 0) {
+    if (strcmp(method, "GET") == 0 || (strcmp(method, "DELETE") == 0 && d->body == NULL)) {
         return;
     }
     jsonw_key(&o->w, "requestBody");
     jsonw_obj(&o->w);
     jsonw_kbool(&o->w, "required",
-                strcmp(method, "POST") != 0 || (d->body != NULL && strchr(d->body, '!') != NULL));
+                strcmp(method, "PUT") == 0 || strcmp(method, "PATCH") == 0 ||
+                    (d->body != NULL && strchr(d->body, '!') != NULL));
     openapi_content(o, d->schema != NULL && d->schema[0] == '@' ? op->kind : d->schema, d->body,
                     NULL);
     jsonw_obj_end(&o->w);
 }
 
-static void openapi_responses(struct openapi *o, const struct openapi_details *d)
+static void openapi_responses(struct openapi *o, const struct api_row *d)
 {
     const char *error =
         arena_printf(&o->arena, "#/components/responses/%s", d->error != NULL ? d->error : "Error");
@@ -298,18 +291,17 @@ static void openapi_operation(struct openapi *o, const struct openapi_operation 
     jsonw_arr_end(&o->w);
     openapi_parameters(o, op);
     openapi_body(o, op);
-    openapi_responses(o, &op->details);
+    openapi_responses(o, op->route);
     jsonw_obj_end(&o->w);
 }
 
 /* --- paths --- */
 
 /* @kind is ignored unless the route has an @. */
-static void openapi_add(struct openapi *o, const struct openapi_route *route, enum kind kind)
+static void openapi_add(struct openapi *o, const struct api_row *route, enum kind kind)
 {
     const bool has_kind = route->path[0] == '@';
     const char *rest = route->path + has_kind, *star = rest + strcspn(rest, "*");
-    const char *key = arena_printf(&o->arena, "%s %s", route->method, route->path);
     struct openapi_operation op = {
         .path =
             arena_printf(&o->arena, "/admin/v1/%s%.*s%s%s", has_kind ? kind_plural(kind) : "",
@@ -321,11 +313,6 @@ static void openapi_add(struct openapi *o, const struct openapi_route *route, en
         if (strcmp(o->operations[i].path, op.path) == 0 &&
             strcmp(o->operations[i].route->method, route->method) == 0) {
             return;
-        }
-    }
-    for (size_t i = 0; i < ARRAY_LEN(openapi_details); i++) {
-        if (strcmp(openapi_details[i].route, key) == 0) {
-            op.details = openapi_details[i];
         }
     }
     o->operations[o->n++] = op;
@@ -368,8 +355,7 @@ static void openapi_components(struct openapi *o)
     jsonw_obj_end(&o->w);
 }
 
-void openapi_write(const struct openapi_route *routes, size_t n, const char *version,
-                   struct buf *out)
+void openapi_write(const struct api_row *routes, size_t n, const char *version, struct buf *out)
 {
     struct openapi o = {.n = 0};
 

@@ -50,6 +50,10 @@ export class Page {
     // Chromium warns if a preloaded font is not used within three seconds, which depends on the machine's load.
     const isAboutTiming = (line) => line.text().includes('was preloaded using link preload but not used within a few seconds');
     p.tab.on('console', (line) => { if (['error', 'warning'].includes(line.type()) && !isAboutTiming(line)) p.wrong.push(line.text()); });
+    p.tab.on('response', (response) => { // The playground passes on what the gateway has ignored.
+      const ignored = response.headers()['x-quorate-ignored'];
+      if (ignored && /\/admin\/v1\/(?!playground)/.test(response.url())) p.wrong.push(`${response.url()} ignored ${ignored}`);
+    });
     p.tab.on('pageerror', (e) => p.wrong.push(String(e)));
     await p.tab.goto(`${url}/ui/`);
     if (token) await p.logIn(token);

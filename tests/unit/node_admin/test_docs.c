@@ -167,26 +167,13 @@ static void test_every_route_is_documented(void **state)
     (void)state;
     buf_init(&table, PAGE_BYTES_MAX);
     buf_add_str(&table, "\n| Method | Path | Roles | Description |\n|---|---|---|---|\n");
-#define X(method, path, roles, handler, description) \
-    add_route(&table, #method, path, roles, description);
+#define FIRST(description, ...) description
+#define X(method, path, roles, handler, ...) \
+    add_route(&table, #method, path, roles, FIRST(__VA_ARGS__, 0));
 #include "node/admin/api/calls.def"
 #undef X
     assert_page_ends_with(DOCS_DIR "/admin-api.md", buf_slice(&table));
     buf_deinit(&table);
-}
-
-static void test_openapi_details_name_existing_routes(void **state)
-{
-    static const char routes[] = "\n"
-#define X(method, path, roles, handler, description) #method " " path "\n"
-#include "node/admin/api/calls.def"
-#undef X
-        ;
-
-    (void)state;
-#define X(route, ...) assert_non_null(strstr(routes, "\n" route "\n"));
-#include "node/admin/describe/details.def"
-#undef X
 }
 
 int main(void)
@@ -194,7 +181,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_metric_is_documented),
         cmocka_unit_test(test_every_route_is_documented),
-        cmocka_unit_test(test_openapi_details_name_existing_routes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
