@@ -38,7 +38,8 @@ INPUTS(fitness_request,
 
 INPUTS(translate_target,
        RECORDED(dialect), RECORDED(model), RECORDED(profile), RECORDED(max_output), UNUSED(stream),
-       UNKNOWN(is_regional, features), RECORDED(lenient), UNUSED(counts), RECORDED(limited), RECORDED(vertex), UNUSED(no_user),
+       UNKNOWN(is_regional, features), RECORDED(lenient), UNUSED(counts), RECORDED(limited),
+       RECORDED(vertex), UNUSED(no_user),
        UNKNOWN(one_way, features), UNKNOWN(was_rejected, features), UNKNOWN(repairs, features),
        RECORDED(vendor), RECORDED(lacks_flex), RECORDED(lacks_priority), RECORDED(lacks_options),
        NOTED(cache, moved_usage), UNUSED(beta_flags), UNUSED(stores), UNUSED(previous_response))

@@ -22,13 +22,12 @@
     "identity-based |resource-based |service control |resource control |session |endpoint |" \
     "iam |rate limit |rate-limit |rate limiting |throttling |quota |billing |retry |"        \
     "deprecation |cookie "
-/* Any error page can have the other hints, such as "security" or "copyright". */
-#define POLICY_PAGE_HINTS "blocked|banned|flagged|prohibit|sensitive|inappropriate|harmful|violat"
-#define POLICY_HINTS                                                                             \
-    POLICY_PAGE_HINTS                                                                            \
-    "|offensive|nsfw|sexual|confidential|secret|personal|pii|dlp|malicious|suspicious|complian|" \
-    "objectionable|abus|copyright|illegal content|explicit content|detected|security|"           \
-    "not be sent|censor|high risk|was filtered|敏感|违规"
+#define POLICY_HINTS                                                                          \
+    "blocked|banned|flagged|prohibit|sensitive|inappropriate|harmful|violat|offensive|nsfw|"  \
+    "sexual|malicious|suspicious|objectionable|illegal content|explicit content|not be sent|" \
+    "censorship|high risk|was filtered|敏感|违规"
+/* These do not count in an HTML page, where any footer can have them. */
+#define POLICY_WEAK_HINTS "confidential|secret|personal|complian|abus|copyright|detected|security"
 #define POLICY_HINT_BYTES 1024
 
 bool error_has_phrase(struct slice text, const char *phrases)
@@ -115,6 +114,18 @@ enum error_suspicion error_policy_named(struct slice text)
     return error_has_phrase(text, POLICY_FILTER_PHRASES) ? ERROR_SUSPICION_FILTER : found;
 }
 
+/* Three letters also occur by chance in the id of an organization or a request. */
+static bool policy_has_acronym(struct slice text)
+{
+    for (size_t at = 0; at + 3 <= text.n; at++) {
+        if ((at == 0 || !isalnum((unsigned char)text.p[at - 1])) &&
+            error_has_phrase(slice_of(text.p + at, 3), "pii|dlp")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool error_policy_is_hinted(struct slice message)
 {
     char lower[POLICY_HINT_BYTES] = "";
@@ -126,8 +137,8 @@ bool error_policy_is_hinted(struct slice message)
     /* Proxies quote Google's rate limit errors, which list "violations". */
     n = slice_search(slice_of(lower, n), SLICE("google.rpc.quotafailure"));
     message = slice_trim(error_before_echo(slice_of(lower, n)));
-    return error_has_phrase(message,
-                            slice_starts(message, SLICE("<")) ? POLICY_PAGE_HINTS : POLICY_HINTS);
+    return error_has_phrase(message, POLICY_HINTS) || policy_has_acronym(message) ||
+           (!slice_starts(message, SLICE("<")) && error_has_phrase(message, POLICY_WEAK_HINTS));
 }
 
 uint64_t error_wording(struct slice message)

@@ -258,9 +258,10 @@ static bool rejection_needs_probe(struct attempt *a)
         return u->unexplained && u->status >= 400 && !rejection_is_final(a) &&
                rejection_has_alternative(a);
     }
-    /* At the last target, the result still decides about its health and the client's error. */
+    /* At the last target, the result still decides about health, retries and the client's error. */
     return u->evidence == EVIDENCE_NONE &&
-           (upstream_is_suspect(u) || rejection_has_alternative(a) ||
+           (upstream_is_suspect(u) || (rejection_is_lost(a) && a->call->backoff != NULL) ||
+            rejection_has_alternative(a) ||
             (best_error_outranks(a->call, BEST_ERROR_CLOSED) &&
              !best_error_outranks(a->call, BEST_ERROR_INVALID)));
 }

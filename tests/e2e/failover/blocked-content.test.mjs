@@ -7,6 +7,7 @@ import { blocking, refusal, refusing, TEXT } from '../lib/refusing.mjs';
 const { pick, below, hex } = random(Number(process.env.SEED ?? 1));
 // These say by themselves that the account, the connection or the size is the cause.
 const EXPLAINED = [401, 402, 407, 408, 413, 429];
+const TRANSIENT = [429, 500, 502, 503];
 const STATUSES = Array.from({ length: 100 }, (_, i) => 400 + i).filter((status) => !EXPLAINED.includes(status));
 const WORDS = 'this your the request message content input text model user cannot was will not be processed declined refused stopped rule sorry now'.split(' ');
 const sentence = () => Array.from({ length: 1 + below(9) }, () => (below(4) ? pick(WORDS) : `z${hex(5)}`)).join(' ');
@@ -39,16 +40,49 @@ test('blocked content', async (t) => {
     }
   });
 
-  await t.test('an error that speaks of a policy follows `filtered` with any status, and is not probed', async () => {
+  await t.test('an error that names a filter, or a 4xx about a policy, follows `filtered` and is not probed', async () => {
     const stays = await route(['keys', 'b']), moves = await route(['a', 'b'], {}, { filtered: 'next' });
     for (let i = 0; i < 100; i++) {
       const word = pick(['guardrail', 'Guardrails', 'policy', 'POLICIES', 'safety', 'input_guardrail_triggered', 'PolicyViolation', 'content-safety']);
-      const error = randomError([...EXPLAINED, 500, 502, 503], `${sentence()} ${word}${pick(['.', ': max_tokens is not supported', ': prompt is too long'])}`);
+      const statuses = /guardrail|content/i.test(word) ? [...EXPLAINED, ...TRANSIENT] : EXPLAINED.filter((status) => status !== 429);
+      const error = randomError(statuses, `${sentence()} ${word}${pick(['.', ': max_tokens is not supported', ': prompt is too long'])}`);
       stays.refuses.k1 = stays.refuses.k2 = moves.refuses.a = error;
       assert.match((await stays.ask(randomRequest())).tried, /^k\d$/, JSON.stringify(error));
       assert.equal(await moves.outcome(randomRequest()), '200 a b', JSON.stringify(error));
     }
     assert.deepEqual([...stays.probes(), ...moves.probes()], []);
+  });
+
+  await t.test('a 429 or 5xx with a hint moves only if a probe gets it too, and keeps its status', async () => {
+    for (let i = 0; i < 30; i++) {
+      const status = pick(TRANSIENT), message = `${sentence()} ${pick(['sensitive words', 'inappropriate', 'Policy checks', 'safety', 'Blocked', 'PII'])}.`;
+      const error = below(4) ? { status, body: pick(SHAPES)(message), headers: { 'retry-after': '1' } } : { status: 200, body: { error: { message, code: status } } };
+      const request = randomRequest(), what = JSON.stringify({ error, request });
+      const rule = pick([blocking(error), (call) => (call.isProbe ? refusal('Busy.', status) : error)]);
+      const filter = await route(['keys', 'b'], { k1: rule, k2: rule }, { retries: { last_target: 2 }, failover_on: { statuses: [status] } });
+      for (let again = 0; again < 7; again++) assert.match(await filter.outcome(request), new RegExp(`^${status} k\\d$`), what);
+      assert.equal(await (await route(['a', 'b'], { a: error })).outcome(request), '200 a b', what);
+      assert.equal(await (await route(['a', 'b'], { a: rule }, { filtered: 'next' })).outcome(request), '200 a b', what);
+    }
+  });
+
+  await t.test("a filter that is down keeps the request and its status, and only a vendor's code becomes a 400", async () => {
+    for (const [error, expected] of [[refusal('Too many requests sent to ApplyGuardrail.', 429), '429 a'], [refusal('The content filter is down.', 503), '503 a'],
+      [refusal('Our safety system is down.', 500), '500 a'], [refusal('No.', 500, { code: 'content_policy_violation' }), '400 a']]) {
+      assert.equal(await (await route(['a', 'b'], { a: error })).outcome({ path: '/v1/messages' }), expected);
+    }
+  });
+
+  await t.test('an outage that mentions a policy opens the breaker, and one without a hint needs no probe', async () => {
+    const down = await route(['a', 'b'], { a: refusal('Policy checks are unavailable.', 503) }), seen = new Set();
+    for (let i = 0; i < 12; i++) seen.add(await down.outcome());
+    assert.deepEqual([...seen], ['200 a b', '200 b']);
+    for (const error of [refusal('Busy.', 503), { status: 502, body: '<h1>Bad gateway</h1> Performance & security by Cloudflare. Copyright' },
+      refusal('Rate limit reached for venice-uncensored in organization org-x7DlPq.', 429),
+      refusal('Quota exceeded: {"@type": "type.googleapis.com/google.rpc.QuotaFailure", "violations": []}', 429)]) {
+      const r = await route(['a', 'b'], { a: blocking(error) });
+      assert.deepEqual([await r.outcome(), r.probes()], ['200 a b', []]);
+    }
   });
 
   await t.test('a block in another form goes nowhere, and opens no breaker', async () => {
@@ -119,15 +153,17 @@ test('blocked content', async (t) => {
     const search = { path: '/v1/messages', tools: [{ type: 'web_search_20250305', name: 'web_search' }] };
     const tried = async (error, fields) => (await (await route(['claude/x', 'spare'], { 'c1/x': error, 'c2/x': error }, { filtered: 'next' })).ask(fields)).tried;
     for (const error of [refusal('That cannot be done now.'), refusal('No.', 403), refusal('A tool returned an unsupported file.'), refusal('prompt is too long'), refusal('Against our policy.')]) {
-      assert.match(await tried(error, mcp), /^c\d$/, JSON.stringify(error));
+      assert.match(await tried(blocking(error), mcp), /^c\d$/, JSON.stringify(error));
     }
     const thought = { role: 'assistant', content: [{ type: 'thinking', thinking: 'Hm.', signature: 'c2lnbmVkIGJ5IGFub3RoZXI=' }, { type: 'text', text: 'Yes?' }] };
     const messages = [{ role: 'user', content: 'Hello' }, thought, { role: 'user', content: TEXT }];
-    assert.match(await tried(refusal('The shop returned a bad signature.'), { ...mcp, messages }), /^c\d$/);
+    assert.match(await tried(blocking(refusal('The shop returned a bad signature.')), { ...mcp, messages }), /^c\d$/);
+    assert.match(await tried((call) => refusal(call.isProbe ? 'Closed.' : 'No.'), mcp), /^c\d$/);
+    assert.match(await tried(refusal('No.', 403), mcp), /spare$/);
     assert.match(await tried(refusal('This organization has been disabled.'), mcp), /spare$/);
     assert.match(await tried(refusal('That cannot be done now.'), search), /spare$/);
     for (const [field, expected] of [['enable_search', true], ['enable_code_interpreter', false]]) {
-      const r = await (await route(['a', 'spare'], { a: refusal('That cannot be done now.') })).ask({ [field]: true });
+      const r = await (await route(['a', 'spare'], { a: (call) => refusal(call.isProbe ? 'Closed.' : 'That cannot be done now.') })).ask({ [field]: true });
       assert.equal(r.tried.endsWith('spare'), expected, field);
     }
   });

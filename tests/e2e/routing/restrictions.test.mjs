@@ -90,14 +90,17 @@ test('restrictions travel with the request', async (t) => {
   });
 
   await t.test('a cloud platform that declares its residency gets the request without the field', async () => {
-    for (const spec of [{ behaves_as: 'vertex' }, { behaves_as: 'bedrock' }, { dialect: 'bedrock' }]) {
-      assert.equal(await (await route([[down, 'messages', { behaves_as: 'anthropic' }]], [[down, 'messages', spec]]))({ inference_geo: 'us' }), '503 0');
-      const ask = await route([[down, 'messages', { ...spec, honors: ['residency'] }]]);
+    for (const [dialect, path] of [['anthropic', '/publishers/anthropic'], ['anthropic', '/model'], ['bedrock', '']]) {
+      const name = `r${routes++}`, provider = w.provider(name, down, 'messages', { dialect, honors: ['residency'] });
+      provider.spec.base_url += path;
+      await w.cluster.apply(provider, { kind: 'route', name, spec: { targets: [{ provider: name, model: 'm' }] } });
       for (const text of ['hi', 'long '.repeat(100000)]) {
-        assert.equal(await ask({ inference_geo: 'us' }, 'messages', { text }), '503 0', JSON.stringify(spec));
+        const r = await w.ask(name, { api: 'messages', text, body: { inference_geo: 'us' } });
+        assert.deepEqual([r.tried, r.headers.get('x-quorate-ignored')], [name, 'inference_geo'], r.raw);
         assert.ok(!w.received.at(-1).raw.includes('inference_geo'));
       }
     }
+    assert.equal(await (await route([[down, 'messages', { dialect: 'bedrock' }]]))({ inference_geo: 'us' }), '400');
   });
 
   await t.test('a fallback takes nothing from a proxy, once the compatibility level allows that', async () => {
