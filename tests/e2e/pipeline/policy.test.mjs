@@ -206,7 +206,7 @@ async function timeouts(t, w) {
 
   await t.test('a provider\'s keep-alives reach the client without waiting for the gateway\'s own', async () => {
     await cluster.apply(provider('slow', drips(': queued\n\n', 24))); // It ends before limits.quiet.
-    assert.match((await ask('slow/m', { stream: true })).raw, /^(: waiting\n)+data: /);
+    assert.match((await ask('slow/m', { stream: true })).raw, /^(: waiting\n)+: queued/);
   });
 }
 
