@@ -117,12 +117,35 @@ static int args_add_word(struct args *a, const char *word, struct errmsg *err)
     return 0;
 }
 
+static int args_add_field(struct args *a, struct slice flag, const char *value, struct errmsg *err)
+{
+    if (value != NULL && value[0] == 0) {
+        errmsg_set(err, "%.*s needs a value", SLICE_FMT(flag));
+        return Q_EINVAL;
+    }
+    if (a->n_fields == ARGS_FIELDS_MAX) {
+        errmsg_set(err, "too many flags: the maximum is %d", ARGS_FIELDS_MAX);
+        return Q_EINVAL;
+    }
+    a->fields[a->n_fields++] = (struct args_field){slice_of(flag.p + 2, flag.n - 2), value};
+    return 0;
+}
+
 /* The option at argv[*i]; moves *i over its value. */
-static int args_take_option(struct args *a, int argc, char **argv, int *i, struct errmsg *err)
+static int args_take_option(struct args *a, int argc, char **argv, int *i, void *arg,
+                            args_classify_cb classify, struct errmsg *err)
 {
     const char *value;
     enum args_option o = args_find(argv[*i], &value);
+    const struct slice flag = slice_of(argv[*i], strcspn(argv[*i], value != NULL ? "=" : ""));
+    const enum args_meaning meaning = classify != NULL ? classify(arg, flag, &o) : ARGS_OPTION;
 
+    if (meaning == ARGS_FIELD && value == NULL) {
+        value = *i + 1 < argc && strncmp(argv[*i + 1], "--", 2) != 0 ? argv[++*i] : "";
+    }
+    if (meaning != ARGS_OPTION) {
+        return args_add_field(a, flag, value, err);
+    }
     if (o == OPT_COUNT_) {
         a->unknown_flag = argv[*i];
         errmsg_set(err, "unknown flag '%s'", argv[*i]);
@@ -153,6 +176,12 @@ static bool args_is_word(const char *text)
 
 int args_init(struct args *a, int argc, char **argv, struct errmsg *err)
 {
+    return args_init_with(a, argc, argv, NULL, NULL, err);
+}
+
+int args_init_with(struct args *a, int argc, char **argv, void *arg, args_classify_cb classify,
+                   struct errmsg *err)
+{
     bool only_words = false;
 
     *a = (struct args){0};
@@ -170,7 +199,7 @@ int args_init(struct args *a, int argc, char **argv, struct errmsg *err)
         if (only_words || args_is_word(argv[i])) {
             rc = args_add_word(a, argv[i], err);
         } else {
-            rc = args_take_option(a, argc, argv, &i, err);
+            rc = args_take_option(a, argc, argv, &i, arg, classify, err);
         }
         if (rc) {
             return rc;
@@ -210,6 +239,7 @@ int args_env(struct args *a, struct errmsg *err)
 
 void args_deinit(struct args *a)
 {
+    buf_deinit(&a->filter);
     mem_free(a->env_endpoints);
     a->env_endpoints = NULL;
 }

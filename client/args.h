@@ -6,9 +6,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 
 #define ARGS_WORDS_MAX      35
+#define ARGS_FIELDS_MAX     64
 #define ARGS_ENDPOINTS_MAX  16
 #define ARGS_CONDITIONS_MAX 3
 
@@ -127,12 +129,21 @@ enum output {
     OUTPUT_CSV, /* Of usage. */
 };
 
+/* A flag that names a field of a resource or a report, rather than an option. */
+struct args_field {
+    struct slice name; /* Without its dashes. */
+    const char *value; /* NULL for a switch. */
+};
+
 /* Borrows argv; only the endpoints of the environment are copied. */
 struct args {
     const char *words[ARGS_WORDS_MAX]; /* "key", "create" */
     unsigned n_words;
     char **program;                /* What follows "run" and its options: an argv, or NULL. */
     const char *value[OPT_COUNT_]; /* NULL: not given; "" for an option without value. */
+    struct args_field fields[ARGS_FIELDS_MAX];
+    unsigned n_fields;
+    struct buf filter; /* Holds the value of --filter, once fields have been added to it. */
     const char *endpoints[ARGS_ENDPOINTS_MAX];
     unsigned n_endpoints;
     const char *conditions[ARGS_CONDITIONS_MAX]; /* Each --fail-on. */
@@ -143,8 +154,15 @@ struct args {
     char *env_endpoints;      /* Owned: the cut copy of QUORATE_ENDPOINT. */
 };
 
+enum args_meaning { ARGS_OPTION, ARGS_FIELD, ARGS_SWITCH };
+/* Decides what the flag @name is, and may change *@option, which is OPT_COUNT_ if it is unknown. */
+typedef enum args_meaning (*args_classify_cb)(void *arg, struct slice name,
+                                              enum args_option *option);
+
 /* Q_EINVAL with a sentence when an option is unknown, repeated or lacks its value. */
 int args_init(struct args *a, int argc, char **argv, struct errmsg *err);
+int args_init_with(struct args *a, int argc, char **argv, void *arg, args_classify_cb classify,
+                   struct errmsg *err);
 void args_deinit(struct args *a);
 /* Fills what was not given from the environment. */
 int args_env(struct args *a, struct errmsg *err);

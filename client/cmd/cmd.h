@@ -7,6 +7,8 @@
 
 int cmd_apply(struct cli *cli);
 int cmd_diff(struct cli *cli);
+int cmd_create(struct cli *cli);
+int cmd_update(struct cli *cli);
 int cmd_set(struct cli *cli);
 int cmd_edit(struct cli *cli);
 int cmd_reconcile(struct cli *cli);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_budget_brief.h"
+#include "client/cmd/scope.h"
 #include "client/output.h"
 #include "client/terminal.h"
 
@@ -101,10 +102,10 @@ static int budget_get_one(struct cli *cli, const char *name, yyjson_doc **ret)
 static int budget_get_all(struct cli *cli, yyjson_doc **ret, yyjson_val **ret_items)
 {
     if (cli_is_brief(cli) && !cli_opt(cli, OPT_ALL)) {
-        return cli_pages(cli, BUDGET_LIST "?each=true&limit=1000&values=" BUDGET_VALUES_OF_EACH,
-                         ret, ret_items);
+        return scope_list(cli, BUDGET_LIST "?each=true&limit=1000&values=" BUDGET_VALUES_OF_EACH,
+                          ret, ret_items);
     }
-    return cli_list(cli, BUDGET_LIST, ret, ret_items);
+    return scope_list(cli, BUDGET_LIST "?limit=1000", ret, ret_items);
 }
 
 /* The limit in the table is the one that holds. */
@@ -192,15 +193,28 @@ int cmd_budget_status(struct cli *cli)
 {
     bool watch = cli_opt(cli, OPT_WATCH);
     bool clear = watch && cli->args.output == OUTPUT_TABLE && isatty(STDOUT_FILENO);
+    bool is_team = false;
     int rc = CLI_OK;
 
+    if (cli->args.n_words == 1 && cli_opt(cli, OPT_TEAM)) {
+        return cli_fail(CLI_USAGE, "--team lists a team's budgets, and takes no name");
+    }
     if (cli->args.n_words == 1 && cli_opt(cli, OPT_ALL)) {
         return cli_fail(CLI_USAGE, "--all lists all budgets, and takes no name");
     }
+    cli->probes = cli->args.n_words == 1;
     if (!watch && cli->args.n_words == 1 && cli_is_brief(cli)) {
         rc = budget_await_report(cli);
     }
     rc = rc != CLI_OK ? rc : budget_status_once(cli, clear);
+    cli->probes = false;
+    if (rc == CLI_NO_MATCH) { /* Unless the name is a team's, the second call reports the error. */
+        rc = scope_is_team(cli, KIND_BUDGET, cli->args.words[0], &is_team);
+        if (is_team) {
+            cli->args.value[OPT_TEAM] = cli->args.words[--cli->args.n_words];
+        }
+        rc = rc != CLI_OK ? rc : budget_status_once(cli, clear);
+    }
     /* Until Ctrl-C, or until the reader of the pipe has gone. A node that is down for a while is
      * waited for; a refusal ends the watch. */
     while (watch && (rc == CLI_OK || rc == CLI_UNREACHABLE) && !ferror(stdout)) {

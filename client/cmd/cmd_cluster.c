@@ -146,8 +146,17 @@ int cmd_feature_level(struct cli *cli, int *ret)
 {
     yyjson_doc *doc = NULL;
     uint64_t level = 0;
-    int rc = cli_get(cli, "/admin/v1/cluster", &doc);
+    int rc;
 
+    /* A team's token may read only the schema, which lacks the level in early versions. */
+    cli->probes = true;
+    rc = cli_get(cli, "/admin/v1/schema", &doc);
+    cli->probes = false;
+    if ((rc == CLI_OK || rc == CLI_NO_MATCH) &&
+        yyjson_obj_get(yyjson_doc_get_root(doc), "feature_level") == NULL) {
+        yyjson_doc_free(doc);
+        rc = cli_get(cli, "/admin/v1/cluster", &doc);
+    }
     if (rc == CLI_OK) {
         (void)scan_u64(slice_str(cli_text(yyjson_doc_get_root(doc), "feature_level", "0")),
                        INT32_MAX, &level);

@@ -271,7 +271,7 @@ static int diff_show(struct cli *cli, const struct buf *body, yyjson_val *respon
     buf_init(&out, OUTPUT_BYTES_MAX);
     yyjson_arr_foreach(items, i, n, item)
     {
-        n_changed += diff_resource(&out, item, is_replay);
+        n_changed += diff_resource(&out, item, preview_flag(cli) != NULL);
     }
     buf_printf(&out, "%u of %zu would change\n", n_changed, n);
     if (cli->args.is_markdown) {

@@ -156,8 +156,12 @@ static int edit_run(struct update *u)
 int cmd_edit(struct cli *cli)
 {
     struct update u;
-    int rc = update_init(&u, cli);
+    enum kind kind = KIND_N_;
+    int rc;
 
+    (void)kind_parse(slice_str(cli->args.words[0]), &kind);
+    update_init(&u, cli, kind, false);
+    rc = update_open(&u, cli->args.words[1], true);
     rc = rc != CLI_OK ? rc : edit_run(&u);
     update_deinit(&u);
     return rc;

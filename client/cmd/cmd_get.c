@@ -8,6 +8,7 @@
 #include "client/cmd/cmd_diff.h"
 #include "client/cmd/cmd_model.h"
 #include "client/cmd/cmd_quota.h"
+#include "client/cmd/scope.h"
 #include "client/cmd/titles.h"
 #include "client/output.h"
 #include "client/preview/preview.h"
@@ -112,17 +113,14 @@ static void get_path(struct buf *path, const char *kind, const char *name, const
     buf_add_u8(path, 0);
 }
 
-/* @name NULL: all of them, in *ret_items. */
 static int get_fetch(struct cli *cli, const char *kind, const char *name, const char *query,
-                     yyjson_doc **ret, yyjson_val **ret_items)
+                     yyjson_doc **ret)
 {
     struct buf path;
     int rc;
 
     get_path(&path, kind, name, query);
-    rc = path.full      ? cli_fail(CLI_USAGE, "the name is too long")
-         : name == NULL ? cli_list(cli, path.p, ret, ret_items)
-                        : cli_get(cli, path.p, ret);
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_get(cli, path.p, ret);
     buf_deinit(&path);
     return rc;
 }
@@ -206,6 +204,7 @@ static int get_list(struct cli *cli, const char *kind)
 {
     yyjson_doc *doc = NULL;
     yyjson_val *items;
+    char path[96];
     struct buf out;
     size_t i, n;
     yyjson_val *item;
@@ -214,13 +213,11 @@ static int get_list(struct cli *cli, const char *kind)
     if (strcmp(kind, "model") == 0 && cli->args.output == OUTPUT_TABLE) {
         return get_models(cli);
     }
-    if (strcmp(kind, "key") == 0 && cli->args.output == OUTPUT_TABLE) {
-        char path[64];
-        (void)snprintf(path, sizeof path, "/admin/v1/keys?creator=true&limit=%d", CLI_PAGE);
-        rc = cli_pages(cli, path, &doc, &items);
-    } else {
-        rc = get_fetch(cli, kind, NULL, "", &doc, &items);
-    }
+    (void)snprintf(path, sizeof path, "/admin/v1/%ss?%slimit=%d", kind,
+                   strcmp(kind, "key") == 0 && cli->args.output == OUTPUT_TABLE ? "creator=true&"
+                                                                                : "",
+                   CLI_PAGE);
+    rc = scope_list(cli, path, &doc, &items);
     if (rc) {
         yyjson_doc_free(doc);
         return rc;
@@ -251,7 +248,7 @@ static int get_one(struct cli *cli, const char *kind, const char *name, const ch
     struct buf out;
     int rc = titles_resolve(cli, kind, &name, &found);
 
-    rc = rc != CLI_OK ? rc : get_fetch(cli, kind, name, query, &doc, NULL);
+    rc = rc != CLI_OK ? rc : get_fetch(cli, kind, name, query, &doc);
     if (rc) {
         return rc;
     }
@@ -276,6 +273,15 @@ static int get_one(struct cli *cli, const char *kind, const char *name, const ch
     return CLI_OK;
 }
 
+static bool get_has_team(const char *name)
+{
+    enum kind kind;
+
+    return kind_parse(slice_str(name), &kind) == 0 &&
+           (field_find(kind_table(kind), SLICE("team")) != NULL ||
+            field_find(kind_table(kind), SLICE("match")) != NULL);
+}
+
 int cmd_get(struct cli *cli)
 {
     const char *kind = cli_kind(cli->args.words[0]);
@@ -283,8 +289,17 @@ int cmd_get(struct cli *cli)
     if (!kind) {
         return CLI_USAGE;
     }
+    if (cli_opt(cli, OPT_TEAM) != NULL && (cli->args.n_words > 1 || !get_has_team(kind))) {
+        return cli_fail(CLI_USAGE, "--team only narrows the list of a kind that has a team");
+    }
     if (cli->args.n_words == 1) {
-        return get_list(cli, kind);
+        const int rc = get_list(cli, kind);
+        if (rc == CLI_OK && cli_is_brief(cli) && strcmp(kind, "budget") == 0) {
+            terminal_eprintf("'quoratectl budget status' shows what has been spent.\n");
+        } else if (rc == CLI_OK && cli_is_brief(cli) && strcmp(kind, "model") == 0) {
+            terminal_eprintf("'quoratectl models' lists all that your key can call.\n");
+        }
+        return rc;
     }
     return get_one(cli, kind, cli->args.words[1], "",
                    cli->args.output == OUTPUT_TABLE ? OUTPUT_YAML : cli->args.output);
@@ -350,7 +365,9 @@ static int get_preview_deletion(struct cli *cli, const char *kind, const char *n
     rc = cmd_diff_run(cli, &body);
     buf_deinit(&body);
     (void)fflush(stdout); /* The note follows the forecast, also in a pipe. */
-    return rc != CLI_OK ? rc : cli_fail(CLI_OK, "nothing was deleted; omit --replay to delete it");
+    return rc != CLI_OK
+               ? rc
+               : cli_fail(CLI_OK, "nothing was deleted; omit %s to delete it", preview_flag(cli));
 }
 
 int cmd_delete(struct cli *cli)
@@ -374,7 +391,7 @@ int cmd_delete(struct cli *cli)
         return cli_fail(CLI_REFUSED, "%s %s has the resource name %s; use that name to delete it",
                         kind, cli->args.words[1], name);
     }
-    if (cli_opt(cli, OPT_REPLAY) != NULL) {
+    if (preview_flag(cli) != NULL) {
         return get_preview_deletion(cli, kind, name);
     }
     get_path(&path, kind, cli->args.words[1], "");

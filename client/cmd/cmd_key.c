@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/split.h"
 #include "client/cmd/cmd.h"
+#include "client/cmd/draft.h"
 #include "client/output.h"
 #include "client/terminal.h"
 
@@ -44,8 +45,27 @@ void cmd_write_list(struct jsonw *w, const char *key, const char *models)
     jsonw_arr_end(w);
 }
 
-int cmd_key_request(struct cli *cli, yyjson_doc **ret)
+/* The node creates the key's budget and limit in the same revision. */
+static int key_send(struct draft *d, yyjson_doc **ret)
 {
+    yyjson_mut_doc *doc = d->parts->update.doc;
+    struct buf body;
+    int rc;
+
+    for (const struct draft_part *p = d->parts + 1; p < d->parts + d->n_parts; p++) {
+        (void)yyjson_mut_obj_add_val(doc, d->parts->spec, kind_name(p->update.kind),
+                                     yyjson_mut_val_mut_copy(doc, p->spec));
+    }
+    buf_init(&body, KEY_BODY_BYTES_MAX);
+    buf_add_slice(&body, update_json(d->parts->spec, &d->changes.arena));
+    rc = cli_call(d->cli, "POST", "/admin/v1/keys", &body, ret);
+    buf_deinit(&body);
+    return rc;
+}
+
+static int key_create(struct draft *d, yyjson_doc **ret)
+{
+    const struct cli *cli = d->cli;
     static const struct {
         enum args_option option;
         const char *key;
@@ -60,7 +80,7 @@ int cmd_key_request(struct cli *cli, yyjson_doc **ret)
     struct jsonw w;
     int rc;
 
-    if (!cli_opt(cli, OPT_TEAM)) {
+    if (!cli_opt(cli, OPT_TEAM) && changes_find(&d->changes, KIND_KEY, "team") == NULL) {
         return cli_fail(CLI_USAGE, "--team is required: every key belongs to a team");
     }
     if (output != NULL && (scan_u64(slice_str(output), INT32_MAX, &tokens) != 0 || tokens == 0)) {
@@ -88,21 +108,46 @@ int cmd_key_request(struct cli *cli, yyjson_doc **ret)
         cmd_write_list(&w, "can", cli_opt(cli, OPT_CAN));
     }
     jsonw_obj_end(&w);
-    rc = cli_call(cli, "POST", "/admin/v1/keys", &body, ret);
+    d->base = buf_slice(&body);
+    rc = draft_prepare(d);
     buf_deinit(&body);
+    return rc != CLI_OK ? rc : key_send(d, ret);
+}
+
+int cmd_key_request(struct cli *cli, yyjson_doc **ret)
+{
+    struct draft d;
+    int rc = draft_init(&d, cli, DRAFT_CREATE, KIND_KEY, cli->args.n_words);
+
+    rc = rc != CLI_OK ? rc : key_create(&d, ret);
+    draft_deinit(&d);
     return rc;
 }
 
 int cmd_key_create(struct cli *cli)
 {
     yyjson_doc *doc = NULL;
-    const int rc = cmd_key_request(cli, &doc);
+    struct draft d;
+    int rc = draft_init(&d, cli, DRAFT_CREATE, KIND_KEY, 0);
 
+    if (rc == CLI_OK && d.name != NULL && (cli_opt(cli, OPT_NAME) != NULL || d.name[0] == 0)) {
+        rc = cli_fail(CLI_USAGE, "give the key one name, either as an argument or with --name");
+    } else if (d.name != NULL) {
+        cli->args.value[OPT_NAME] = d.name;
+    }
+    rc = rc != CLI_OK ? rc : key_create(&d, &doc);
     if (rc == CLI_OK) {
         key_show(cli, yyjson_doc_get_root(doc));
+        for (const struct draft_part *p = d.parts; p < d.parts + d.n_parts; p++) {
+            if (p != d.parts) {
+                terminal_eprintf("The key has its own %s.\n", kind_name(p->update.kind));
+            }
+            draft_report_choices(p);
+        }
         cli_warn(yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
+    draft_deinit(&d);
     return rc;
 }
 

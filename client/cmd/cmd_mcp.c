@@ -8,6 +8,7 @@
 #include "base/spec/spec.h"
 #include "base/split.h"
 #include "client/cmd/cmd.h"
+#include "client/cmd/draft.h"
 #include "client/login/gateway.h"
 #include "client/terminal.h"
 
@@ -36,24 +37,13 @@ static int mcp_call(struct cli *cli, const char *method, const char *action, con
 
 /* --- add --- */
 
-static int mcp_write_server(struct cli *cli, int level, struct buf *body)
+static int mcp_write_server(struct cli *cli, struct buf *body)
 {
     struct jsonw w;
     int rc = CLI_OK;
 
-    jsonw_init(&w, body);
-    jsonw_obj(&w);
-    jsonw_key(&w, "resources");
-    jsonw_arr(&w);
-    jsonw_obj(&w);
-    jsonw_kstr(&w, "kind", "mcp_server");
-    jsonw_kstr(&w, "name", cli->args.words[0]);
-    jsonw_key(&w, "spec");
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, body);
     jsonw_kstr(&w, "url", cli->args.words[1]);
-    if (level >= MCP_POLICY_LEVEL) {
-        jsonw_kstr(&w, "refusals", "result");
-    }
     if (cli_opt(cli, OPT_KEY_FILE)) {
         rc = cmd_write_key_file(&w, cli_opt(cli, OPT_KEY_FILE));
     } else if (cli_opt(cli, OPT_KEY_ENV)) {
@@ -68,35 +58,33 @@ static int mcp_write_server(struct cli *cli, int level, struct buf *body)
         cmd_write_list(&w, "tools", cli_opt(cli, OPT_TOOLS));
     }
     jsonw_obj_end(&w);
-    jsonw_obj_end(&w);
-    jsonw_arr_end(&w);
-    jsonw_obj_end(&w);
     return rc;
 }
 
 int cmd_mcp_add(struct cli *cli)
 {
     const char *name = cli->args.words[0];
-    yyjson_doc *doc = NULL;
+    struct draft d;
     struct buf body;
-    int rc, level = 0;
+    int rc;
 
     if (cli_opt(cli, OPT_KEY_FILE) && cli_opt(cli, OPT_KEY_ENV)) {
         return cli_fail(CLI_USAGE, "use only one of --key-env and --key-file");
     }
     buf_init(&body, MCP_BODY_BYTES_MAX);
-    rc = cli_refuse_existing(cli, "mcp_server", name);
-    rc = rc ? rc : cmd_feature_level(cli, &level);
-    rc = rc ? rc : mcp_write_server(cli, level, &body);
-    rc = rc ? rc : cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
+    rc = draft_init(&d, cli, DRAFT_CREATE, KIND_MCP_SERVER, cli->args.n_words);
+    rc = rc ? rc : cli_refuse_existing(cli, "mcp_server", name);
+    rc = rc ? rc : mcp_write_server(cli, &body);
+    d.name = name;
+    d.base = buf_slice(&body);
+    rc = rc ? rc
+            : draft_write(&d, arena_printf(&d.changes.arena, ", served at /mcp and /mcp/%s", name));
     if (rc == CLI_OK) {
-        terminal_printf("mcp_server %s: created, served at /mcp and /mcp/%s\n", name, name);
-        cli_warn(yyjson_doc_get_root(doc));
         terminal_eprintf("No key may use it until %s is in the tools of its team. To check the "
                          "connection, run: quoratectl mcp test %s\n",
                          name, name);
     }
-    yyjson_doc_free(doc);
+    draft_deinit(&d);
     mem_wipe(body.p, body.n);
     buf_deinit(&body);
     return rc;

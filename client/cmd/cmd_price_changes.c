@@ -163,7 +163,7 @@ int cmd_prices_held(struct cli *cli)
     return rc;
 }
 
-static yyjson_val *changes_find(yyjson_val *items, struct slice id)
+static yyjson_val *held_find(yyjson_val *items, struct slice id)
 {
     yyjson_val *item;
     size_t i, n;
@@ -195,7 +195,7 @@ static int changes_decide_list(struct cli *cli, yyjson_val *items, const char *v
     jsonw_init_obj(&w, &body);
     jsonw_karr(&w, "ids");
     for (struct slice id; split_next_trimmed(&ids, ',', &id);) {
-        yyjson_val *item = changes_find(items, id);
+        yyjson_val *item = held_find(items, id);
         if (strcmp(cli_text(item, "pricelist", ""), vendor) == 0) {
             jsonw_slice(&w, id);
             buf_printf(&report, "%s/", vendor);
@@ -231,7 +231,7 @@ static int changes_decide(struct cli *cli, const char *verb, const char *done)
 
     items = yyjson_obj_get(yyjson_doc_get_root(doc), "items");
     for (; rc == CLI_OK && split_next_trimmed(&ids, ',', &id); n++) {
-        if (changes_find(items, id) == NULL) {
+        if (held_find(items, id) == NULL) {
             rc = cli_fail(CLI_REFUSED,
                           "there is no change %.*s: it was approved, or the feed has replaced it. "
                           "'prices held' lists the present ones",

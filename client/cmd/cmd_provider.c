@@ -12,6 +12,7 @@
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_provider_full.h"
+#include "client/cmd/draft.h"
 #include "client/terminal.h"
 
 #define PROVIDER_BODY_BYTES_MAX (4u << 20)
@@ -126,10 +127,13 @@ static int provider_find_url(struct provider_options *w, const char *vendor)
     return CLI_OK;
 }
 
-static int provider_read_options(struct cli *cli, struct provider_options *w)
+static int provider_read_options(const struct cli *cli, const struct changes *changes,
+                                 struct provider_options *w)
 {
     const char *vendor = cli_opt(cli, OPT_VENDOR) ? cli_opt(cli, OPT_VENDOR) : cli->args.words[0];
-    bool has_other_credential = cli_opt(cli, OPT_KEY_FILE) || cli_opt(cli, OPT_IDENTITY);
+    const bool has_key = changes_find(changes, KIND_PROVIDER, "api_key") != NULL ||
+                         changes_find(changes, KIND_PROVIDER, "api_keys") != NULL;
+    bool has_other_credential = has_key || cli_opt(cli, OPT_KEY_FILE) || cli_opt(cli, OPT_IDENTITY);
     int rc;
 
     *w = (struct provider_options){.name = cli->args.words[0],
@@ -153,6 +157,9 @@ static int provider_read_options(struct cli *cli, struct provider_options *w)
     }
     if (cli_opt(cli, OPT_AS_VENDOR) && w->vendor == NULL) {
         return cli_fail(CLI_USAGE, "--as-vendor needs a known vendor: pass --vendor");
+    }
+    if (has_key && (w->env || cli_opt(cli, OPT_KEY_FILE))) {
+        return cli_fail(CLI_USAGE, "use only one of --api-key, --key-env and --key-file");
     }
     if (has_other_credential && w->env) {
         return cli_fail(CLI_USAGE, "use only one of --key-env, --key-file and --identity");
@@ -256,15 +263,7 @@ static int provider_write(struct cli *cli, const struct provider_options *option
     struct jsonw w;
     int rc = CLI_OK;
 
-    jsonw_init(&w, body);
-    jsonw_obj(&w);
-    jsonw_key(&w, "resources");
-    jsonw_arr(&w);
-    jsonw_obj(&w);
-    jsonw_kstr(&w, "kind", "provider");
-    jsonw_kstr(&w, "name", options->name);
-    jsonw_key(&w, "spec");
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, body);
     discover_write_members(&provider, &w);
     provider_write_terms(options, &w);
     if (cli_opt(cli, OPT_KEY_FILE)) {
@@ -274,9 +273,6 @@ static int provider_write(struct cli *cli, const struct provider_options *option
     } else if (options->env) {
         provider_add_variables(&w, options->env);
     }
-    jsonw_obj_end(&w);
-    jsonw_obj_end(&w);
-    jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     return rc;
 }
@@ -355,9 +351,9 @@ static void provider_warn_of_url(const struct provider_options *w)
     }
 }
 
-static int provider_create(struct cli *cli, const struct provider_options *options)
+static int provider_create(struct draft *d, const struct provider_options *options)
 {
-    yyjson_doc *doc = NULL;
+    struct cli *cli = d->cli;
     struct buf body;
     int rc = cli_refuse_existing(cli, "provider", options->name);
 
@@ -367,24 +363,23 @@ static int provider_create(struct cli *cli, const struct provider_options *optio
     buf_init(&body, PROVIDER_BODY_BYTES_MAX);
     rc = provider_write(cli, options, &body);
     if (rc == CLI_OK) {
-        rc = cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
+        d->base = buf_slice(&body);
+        rc = draft_write(d, arena_printf(&d->changes.arena, ", %.*s at %.*s",
+                                         SLICE_FMT(options->dialect), SLICE_FMT(options->url)));
     }
     if (rc == CLI_OK) {
-        terminal_printf("provider %s: created, %.*s at %.*s\n", options->name,
-                        SLICE_FMT(options->dialect), SLICE_FMT(options->url));
-        cli_warn(yyjson_doc_get_root(doc));
         provider_warn_of_url(options);
         terminal_eprintf("Call its models as %s/MODEL. To check the connection, run: quoratectl "
                          "provider test %s\n",
                          options->name, options->name);
     }
-    if (rc == CLI_OK && options->is_own && options->input_price.n == 0) {
+    if (rc == CLI_OK && options->is_own &&
+        yyjson_mut_obj_get(d->parts->spec, "input_usd_per_mtok") == NULL) {
         terminal_eprintf(
             "Under a hard dollar budget its models need a price: quoratectl set provider %s "
             "input_usd_per_mtok=0 output_usd_per_mtok=0\n",
             options->name);
     }
-    yyjson_doc_free(doc);
     mem_wipe(body.p, body.n);
     buf_deinit(&body);
     return rc;
@@ -394,18 +389,22 @@ int cmd_provider_add(struct cli *cli)
 {
     struct provider_options options;
     struct buf path;
-    int rc = provider_read_options(cli, &options);
+    struct draft d;
+    int rc = draft_init(&d, cli, DRAFT_CREATE, KIND_PROVIDER, 0);
 
+    rc = rc != CLI_OK ? rc : provider_read_options(cli, &d.changes, &options);
     if (rc != CLI_OK) {
+        draft_deinit(&d);
         return rc;
     }
     buf_init(&path, CLI_PATH_BYTES_MAX);
     buf_add_str(&path, "/admin/v1/providers");
     http_add_segment(&path, options.name);
     buf_add_u8(&path, 0);
-    rc = !path.full && provider_lacks_key(cli, &options, path.p)
+    rc = !path.full && d.changes.first == NULL && provider_lacks_key(cli, &options, path.p)
              ? provider_store_key(cli, &options, path.p)
-             : provider_create(cli, &options);
+             : provider_create(&d, &options);
+    draft_deinit(&d);
     buf_deinit(&path);
     return rc;
 }

@@ -6,7 +6,9 @@
 #include "base/check.h"
 #include "base/rounded.h"
 #include "base/spec/field.h"
+#include "base/spec/recommended.h"
 #include "base/version/version.h"
+#include "client/cmd/cmd.h"
 #include "client/cmd/cmd_model.h"
 #include "client/cmd/cmd_provider_full.h"
 #include "client/output.h"
@@ -57,7 +59,13 @@ static void full_create_key(struct probe *p)
     jsonw_init_obj(&w, &body);
     jsonw_karr(&w, "resources");
     if (!has_team) {
-        jsonw_raw(&w, SLICE("{\"kind\":\"team\",\"name\":\"" FULL_KEY "\",\"spec\":{}}"));
+        int level = 0;
+        p->rc = p->rc != CLI_OK ? p->rc : cmd_feature_level(p->cli, &level);
+        jsonw_obj(&w);
+        jsonw_kstr(&w, "kind", "team");
+        jsonw_kstr(&w, "name", FULL_KEY);
+        jsonw_kraw(&w, "spec", recommended_add(KIND_TEAM, SLICE("{}"), level, &p->arena, NULL));
+        jsonw_obj_end(&w);
     }
     jsonw_raw(&w, SLICE("{\"kind\":\"key\",\"name\":\"" FULL_KEY "\",\"spec\":{\"team\":\"" FULL_KEY
                         "\"}}"));

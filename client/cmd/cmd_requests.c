@@ -76,15 +76,23 @@ static int requests_path(const struct cli *cli, const char *since, const char *a
 /* Fetches the first non-empty page. Earlier versions return empty pages while they search. */
 static int requests_fetch(struct cli *cli, const char *since, const char *after, yyjson_doc **ret)
 {
+    const char *asked = cli_opt(cli, OPT_LIMIT);
+    uint64_t limit = cli_opt(cli, OPT_FOLLOW) ? REQUESTS_PAGE_MAX : 100;
     unsigned pages = 0;
     struct buf path;
     int rc;
 
+    if (asked != NULL &&
+        (cli_opt(cli, OPT_FOLLOW) || scan_u64(slice_str(asked), REQUESTS_PAGE_MAX, &limit) != 0 ||
+         limit == 0)) {
+        return cli_fail(CLI_USAGE,
+                        "--limit takes a number from 1 to %d, and cannot be combined with --follow",
+                        REQUESTS_PAGE_MAX);
+    }
     buf_init(&path, CLI_PATH_BYTES_MAX);
     do {
         rc = pages++ < REQUESTS_PAGES_MAX
-                 ? requests_path(cli, since, after,
-                                 cli_opt(cli, OPT_FOLLOW) ? REQUESTS_PAGE_MAX : 100, &path)
+                 ? requests_path(cli, since, after, (unsigned)limit, &path)
                  : cli_fail(CLI_REFUSED, "the search takes too long: narrow it with --since");
         yyjson_doc_free(*ret);
         *ret = NULL;

@@ -1,76 +1,89 @@
-/* set: changes some fields of a resource, and keeps the others. */
-#include "base/mem.h"
+/* The commands that write the fields of a resource: create, update and set. */
 #include "client/cmd/cmd.h"
-#include "client/cmd/update.h"
+#include "client/cmd/draft.h"
 #include "client/preview/preview.h"
-#include "client/update/assign.h"
+#include "client/update/flag.h"
 
-struct set_changes {
-    struct assign of[ARGS_WORDS_MAX];
-    unsigned n;
-    struct buf input; /* The value of FIELD=@-. */
-};
-
-static int set_read_input(struct buf *input, struct slice *ret)
+/* A guardrail named pii or secrets has that check, unless the command names its checks. */
+static int set_check_by_name(struct draft *d)
 {
-    const int rc = input->n > 0 ? cli_fail(CLI_USAGE, "only one field can be read from stdin")
-                                : cli_read_file("-", SPEC_BYTES_MAX, input);
-
-    *ret = buf_slice(input);
-    while (slice_ends(*ret, SLICE("\n")) || slice_ends(*ret, SLICE("\r"))) {
-        ret->n--;
+    if (d->name != NULL && field_is_word("block log", slice_str(d->name)) &&
+        d->cli->args.n_fields > 0 &&
+        changes_find(&d->changes, KIND_GUARDRAIL, FLAG_EVERY_CHECK "action") == NULL) {
+        return cli_fail(CLI_USAGE, "'%s' would be the guardrail's name; write NAME --action %s",
+                        d->name, d->name);
     }
-    return rc == CLI_OK && ret->n == 0 ? cli_fail(CLI_USAGE, "stdin is empty") : rc;
-}
-
-static int set_parse(const struct args *args, struct set_changes *changes)
-{
-    struct errmsg err = {{0}};
-    int rc = CLI_OK;
-
-    for (unsigned i = 2; i < args->n_words && rc == CLI_OK; i++) {
-        struct assign *a = &changes->of[changes->n++];
-        if (assign_parse(slice_str(args->words[i]), a, &err) != 0) {
-            rc = cli_fail(CLI_USAGE, "change %u: %s", changes->n, err.text);
-        } else if (a->op == ASSIGN_VERBATIM) {
-            rc = set_read_input(&changes->input, &a->value);
+    for (const struct change *c = d->changes.first; c != NULL; c = c->next) {
+        if (slice_starts(c->assign.path, SLICE("checks")) &&
+            !slice_starts(c->assign.path, SLICE(FLAG_EVERY_CHECK))) {
+            return CLI_OK;
         }
     }
+    return d->name != NULL && field_is_word("pii secrets", slice_str(d->name))
+               ? changes_add_flag(&d->changes, SLICE("check"), d->name)
+               : CLI_OK;
+}
+
+/* Supplies what a new resource requires, where the rest of the command implies it. */
+static int set_complete(struct draft *d)
+{
+    const struct change *team = changes_find(&d->changes, d->kind, "match.team");
+
+    if (d->kind == KIND_DATASET && d->name != NULL &&
+        changes_find(&d->changes, d->kind, "title") == NULL) {
+        changes_add_text(&d->changes, d->kind, "title", d->name);
+    } else if (d->kind == KIND_GUARDRAIL && d->name == NULL && team != NULL) {
+        d->name = arena_join(&d->changes.arena, team->assign.value, SLICE("-guardrail"));
+    }
+    return d->kind == KIND_GUARDRAIL ? set_check_by_name(d) : CLI_OK;
+}
+
+/* With KIND_N_, the first argument is the kind. */
+static int set_run(struct cli *cli, enum draft_verb verb, enum kind kind)
+{
+    const bool names_kind = kind == KIND_N_;
+    struct draft d;
+    int rc;
+
+    if (names_kind) {
+        (void)kind_parse(slice_str(cli->args.words[0]), &kind);
+    }
+    rc = draft_init(&d, cli, verb, kind, names_kind);
+    rc = rc != CLI_OK ? rc : preview_check_flags(cli);
+    if (rc == CLI_OK && verb == DRAFT_CREATE) {
+        rc = set_complete(&d);
+    } else if (rc == CLI_OK && d.changes.first == NULL) {
+        rc = cli_fail(CLI_USAGE,
+                      "the command is missing an argument: FIELD=VALUE, or a flag from 'quoratectl "
+                      "%s update --help'",
+                      kind_name(kind));
+    }
+    rc = rc != CLI_OK ? rc : draft_write(&d, names_kind ? NULL : "");
+    draft_deinit(&d);
     return rc;
 }
 
-static int set_change(struct update *u, yyjson_mut_val *spec, void *arg)
+int cmd_create(struct cli *cli)
 {
-    const struct set_changes *changes = arg;
-    struct errmsg err = {{0}};
+    return set_run(cli, DRAFT_CREATE, KIND_N_);
+}
 
-    for (const struct assign *a = changes->of; a < changes->of + changes->n; a++) {
-        if (assign_apply(a, kind_table(u->kind), u->doc, spec, &err) != 0) {
-            return cli_fail(CLI_REFUSED, "%s %s: %s\n'quoratectl explain %s' describes the fields.",
-                            kind_name(u->kind), u->name, err.text, kind_name(u->kind));
-        }
-        /* By repeating a key's limit, an admin keeps the team from loosening it. */
-        (void)yyjson_mut_arr_add_strncpy(u->doc, u->named, a->path.p, slice_find(a->path, '.'));
-    }
-    return CLI_OK;
+int cmd_update(struct cli *cli)
+{
+    return set_run(cli, DRAFT_UPDATE, KIND_N_);
 }
 
 int cmd_set(struct cli *cli)
 {
-    struct set_changes changes = {.n = 0};
-    struct update u;
-    int rc = preview_check_flags(cli);
+    return set_run(cli, DRAFT_SET, KIND_N_);
+}
 
-    rc = rc != CLI_OK ? rc : set_parse(&cli->args, &changes);
-    if (rc == CLI_OK) {
-        rc = update_init(&u, cli);
-        if (rc == CLI_OK) {
-            rc = cli_opt(cli, OPT_REPLAY) != NULL ? update_preview(&u, &changes, set_change)
-                                                  : update_commit(&u, &changes, set_change);
-        }
-        update_deinit(&u);
-    }
-    mem_wipe(changes.input.p, changes.input.n);
-    buf_deinit(&changes.input);
-    return rc;
+int cmd_team_create(struct cli *cli)
+{
+    return set_run(cli, DRAFT_CREATE, KIND_TEAM);
+}
+
+int cmd_budget_create(struct cli *cli)
+{
+    return set_run(cli, DRAFT_CREATE, KIND_BUDGET);
 }

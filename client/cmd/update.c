@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/jsonw.h"
 #include "base/mem.h"
 #include "client/cmd/cmd_diff.h"
 #include "client/output.h"
@@ -22,27 +21,29 @@ static yyjson_val *update_spec(yyjson_doc *item)
     return yyjson_obj_get(yyjson_doc_get_root(item), "spec");
 }
 
-/* To users, settings and providers' models exist without a resource. A route is created only by
- * naming its first provider first, so that a mistyped name is otherwise an error. */
-static bool update_may_create(const struct update *u)
+static int update_read_reply(struct update *u, const struct http_call *c, yyjson_doc **ret)
 {
-    const struct args *args = &u->cli->args;
-
-    return u->kind == KIND_SETTING || u->kind == KIND_MODEL ||
-           (u->kind == KIND_ROUTE && args->n_words > 3 &&
-            slice_starts(slice_str(args->words[2]), SLICE("targets.0.provider=")));
+    return c->status == 200 && !c->is_gateway &&
+                   json_parse_wrapped(buf_slice(&c->reply), ret, NULL) == 0
+               ? CLI_OK
+               : cli_fail_reply(u->cli, c);
 }
 
 /* After a failure @u is unchanged. */
 static int update_read(struct update *u, bool *ret_has_changed)
 {
+    struct http_call c = {.method = "GET", .path = u->path.p};
+    struct errmsg err = {{0}};
     yyjson_doc *item = NULL;
-    int rc;
+    int rc = http_call(&u->cli->http, &c, &err);
 
-    u->cli->probes = update_may_create(u);
-    rc = cli_get(u->cli, u->path.p, &item);
-    u->cli->probes = false;
-    if (rc != CLI_OK && rc != CLI_NO_MATCH) {
+    if (rc != 0) {
+        rc = cli_fail_err(rc, &err);
+    } else if (c.status != 404 || !u->may_create) {
+        rc = update_read_reply(u, &c, &item);
+    }
+    http_call_deinit(&c);
+    if (rc != CLI_OK) {
         return rc;
     }
     *ret_has_changed = strcmp(update_revision(item), update_revision(u->item)) != 0;
@@ -53,16 +54,25 @@ static int update_read(struct update *u, bool *ret_has_changed)
     return CLI_OK;
 }
 
-int update_init(struct update *u, struct cli *cli)
+void update_init(struct update *u, struct cli *cli, enum kind kind, bool may_create)
+{
+    *u = (struct update){.cli = cli,
+                         .kind = kind,
+                         .may_create = may_create || update_is_implicit(kind),
+                         .name = "(new)",
+                         .doc = yyjson_mut_doc_new(NULL)};
+    u->spec = yyjson_mut_obj(u->doc);
+    u->named = yyjson_mut_arr(u->doc);
+    buf_init(&u->path, CLI_PATH_BYTES_MAX);
+}
+
+int update_open(struct update *u, const char *name, bool or_title)
 {
     bool exists;
     int rc;
 
-    *u = (struct update){.cli = cli, .name = cli->args.words[1], .doc = yyjson_mut_doc_new(NULL)};
-    u->named = yyjson_mut_arr(u->doc);
-    buf_init(&u->path, CLI_PATH_BYTES_MAX);
-    (void)kind_parse(slice_str(cli->args.words[0]), &u->kind);
-    rc = titles_resolve(cli, kind_name(u->kind), &u->name, &u->resolved);
+    u->name = name;
+    rc = or_title ? titles_resolve(u->cli, kind_name(u->kind), &u->name, &u->resolved) : CLI_OK;
     buf_printf(&u->path, "/admin/v1/%s", kind_plural(u->kind));
     http_add_segment(&u->path, u->name);
     buf_add_u8(&u->path, 0);
@@ -120,9 +130,9 @@ static int update_send(struct update *u, yyjson_mut_val *spec, struct http_call 
 }
 
 /* The stored form is shown, because the node completes values and encrypts secrets. */
-static void update_show_difference(struct update *u, const char *revision)
+void update_show_difference(struct update *u, const char *change, yyjson_doc *reply)
 {
-    const char *change = u->item == NULL && u->kind != KIND_SETTING ? "new" : "changed";
+    const char *revision = update_revision(reply);
     yyjson_doc *now = NULL;
     struct buf lines;
     bool is_ours;
@@ -135,23 +145,26 @@ static void update_show_difference(struct update *u, const char *revision)
         cmd_diff_add(&lines, kind_table(u->kind), update_spec(u->item), update_spec(now));
     }
     terminal_printf("%s %s: %s\n", kind_name(u->kind), u->name,
-                    is_ours && lines.n == 0 ? "unchanged" : change);
+                    is_ours && lines.n == 0 && strcmp(change, "created") != 0 ? "unchanged"
+                                                                              : change);
     cmd_diff_hide(&lines, u->kind);
     terminal_printf("%.*s", SLICE_FMT(buf_slice(&lines)));
     buf_deinit(&lines);
     yyjson_doc_free(now);
 }
 
-static int update_show(struct update *u, const struct http_call *c)
+int update_commit(struct update *u, void *arg, update_cb change)
 {
-    const char *owner = cli_text(update_spec(u->item), MANAGED_BY, "");
     yyjson_doc *reply = NULL;
+    const int rc = update_store(u, arg, change, &reply);
+    const char *owner = cli_text(update_spec(u->item), MANAGED_BY, "");
 
-    if (c->status != 200 || json_parse_wrapped(buf_slice(&c->reply), &reply, NULL) != 0) {
-        return cli_fail_reply(u->cli, c);
+    if (rc != CLI_OK) {
+        return rc;
     }
     if (u->cli->args.output == OUTPUT_TABLE) {
-        update_show_difference(u, update_revision(reply));
+        update_show_difference(u, u->item == NULL && u->kind != KIND_SETTING ? "new" : "changed",
+                               reply);
     } else {
         output_print(u->cli->args.output, yyjson_doc_get_root(reply));
     }
@@ -164,38 +177,17 @@ static int update_show(struct update *u, const struct http_call *c)
     return CLI_OK;
 }
 
-int update_preview(struct update *u, void *arg, update_cb change)
+struct slice update_json(yyjson_mut_val *spec, struct arena *a)
 {
-    yyjson_mut_val *spec = yyjson_mut_val_mut_copy(u->doc, u->spec);
-    int rc = change(u, spec, arg);
-    struct buf body;
-    struct jsonw w;
     size_t n = 0;
-    char *text = rc == CLI_OK ? yyjson_mut_val_write(spec, 0, &n) : NULL;
+    char *text = yyjson_mut_val_write(spec, 0, &n);
+    const struct slice json = text != NULL ? arena_slice(a, slice_of(text, n)) : SLICE("");
 
-    if (text == NULL) {
-        return rc != CLI_OK ? rc : cli_fail(CLI_USAGE, "a field or value is not valid UTF-8");
-    }
-    buf_init(&body, CLI_FILE_BYTES_MAX);
-    jsonw_init_obj(&w, &body);
-    jsonw_karr(&w, "resources");
-    jsonw_obj(&w);
-    jsonw_kstr(&w, "kind", kind_name(u->kind));
-    jsonw_kstr(&w, "name", u->name);
-    jsonw_kraw(&w, "spec", slice_of(text, n));
-    jsonw_obj_end(&w);
-    jsonw_arr_end(&w);
-    jsonw_obj_end(&w);
-    rc = cmd_diff_run(u->cli, &body);
-    mem_wipe(body.p, body.n);
-    buf_deinit(&body);
-    mem_wipe(text, n);
     free(text);
-    (void)fflush(stdout); /* The note follows the forecast, also in a pipe. */
-    return rc != CLI_OK ? rc : cli_fail(CLI_OK, "nothing was changed; omit --replay to apply it");
+    return json;
 }
 
-int update_commit(struct update *u, void *arg, update_cb change)
+int update_store(struct update *u, void *arg, update_cb change, yyjson_doc **ret_reply)
 {
     bool again = true;
     int rc = CLI_OK;
@@ -210,7 +202,7 @@ int update_commit(struct update *u, void *arg, update_cb change)
             rc = update_read(u, &again); /* With the same revision, 409 has another cause. */
         }
         if (rc == CLI_OK && !again) {
-            rc = update_show(u, &c);
+            rc = update_read_reply(u, &c, ret_reply);
         }
         http_call_deinit(&c);
     }

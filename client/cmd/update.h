@@ -13,10 +13,11 @@
 struct update {
     struct cli *cli;
     enum kind kind;
+    bool may_create;
     const char *name;
     struct titles_name resolved;
     struct buf path;
-    yyjson_doc *item;      /* As last read; NULL for a setting or model that was never stored. */
+    yyjson_doc *item;      /* As last read; NULL if it does not exist. */
     yyjson_mut_doc *doc;   /* Holds every version of the spec. */
     yyjson_mut_val *spec;  /* That of `item`. */
     yyjson_mut_val *named; /* An array of the fields to send even if they are unchanged. */
@@ -25,11 +26,22 @@ struct update {
 /* Changes @spec, a copy of u->spec. It runs again after each conflict. */
 typedef int (*update_cb)(struct update *u, yyjson_mut_val *spec, void *arg);
 
-/* Reads the resource that the first two arguments name. update_deinit() follows in any case. */
-int update_init(struct update *u, struct cli *cli);
+/* To users, settings and providers' models exist without a resource. */
+static inline bool update_is_implicit(enum kind kind)
+{
+    return kind == KIND_SETTING || kind == KIND_MODEL;
+}
+
+void update_init(struct update *u, struct cli *cli, enum kind kind, bool may_create);
 void update_deinit(struct update *u);
-/* Prints the change and its replay, and writes nothing. */
-int update_preview(struct update *u, void *arg, update_cb change);
+/* Reads the resource, which must exist unless it may be created. See titles.h for @or_title. */
+int update_open(struct update *u, const char *name, bool or_title);
+/* Returns @spec as JSON, or "" if it is not valid UTF-8. */
+struct slice update_json(yyjson_mut_val *spec, struct arena *a);
+/* Writes the change, and gives the node's response, which the caller frees. */
+int update_store(struct update *u, void *arg, update_cb change, yyjson_doc **ret_reply);
+/* Prints "KIND NAME: @change", and the fields that the write with this @reply has changed. */
+void update_show_difference(struct update *u, const char *change, yyjson_doc *reply);
 /* Writes the change, and prints it. */
 int update_commit(struct update *u, void *arg, update_cb change);
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/spec/spec.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_quota.h"
 #include "client/import/cmd_import.h"
@@ -25,11 +26,8 @@ const struct command_flag command_global_flags[] = {
     {OPT_PROXY, "URL",
      "Proxy for all connections, including imports. The http_proxy variable is ignored."},
     {OPT_OUTPUT, "FORMAT",
-     "Output format: table (default), wide for all columns, json or yaml; also csv for usage and "
-     "exports, or "
-     "excel for CSV that a spreadsheet can open safely; markdown with --replay. "
-     "Commands that only confirm a change, such as team create, delete and budget adjust, print "
-     "plain text in every format."},
+     "Output format: table (default), wide, json or yaml; csv or excel for reports; markdown with "
+     "--replay. Confirmations are always plain text."},
     {OPT_HELP, "", "Show the help for a command. Short form: -h."},
     {0},
 };
@@ -58,9 +56,14 @@ static bool command_flags_have(const struct command_flag *flags, enum args_optio
     return flags->description != NULL;
 }
 
+bool command_is_global(enum args_option option)
+{
+    return command_flags_have(command_global_flags, option);
+}
+
 bool command_accepts(const struct command *c, enum args_option option)
 {
-    return command_flags_have(c->flags, option) || command_flags_have(command_global_flags, option);
+    return command_flags_have(c->flags, option) || command_is_global(option);
 }
 
 /* Returns how many of @words name @c, or 0 if they name another command. */
@@ -101,7 +104,7 @@ bool command_has_subcommands(struct slice word)
             return true;
         }
     }
-    return false;
+    return field_is_word(kind_names(), word);
 }
 
 int command_check(const struct command *c, const struct args *a, struct errmsg *err)

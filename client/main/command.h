@@ -39,14 +39,22 @@ struct command_example {
     const char *line;    /* The shell command line, without the leading "quoratectl ". */
 };
 
+/* Whether the fields of a resource are flags too (client/update/flag.h). */
+enum command_fields {
+    COMMAND_NO_FIELDS,
+    COMMAND_MORE_FIELDS, /* The function reads the row's flags, and the others are fields. */
+    COMMAND_ONLY_FIELDS, /* The row's flags are also read as fields, where there is one. */
+};
+
 struct command {
     const char *words; /* "key create" */
     enum command_group group;
     int (*run)(struct cli *cli);
     unsigned args_min, args_max;
-    bool is_local;       /* It needs no node, or calls cli_connect() itself. */
-    bool has_csv;        /* It accepts -o csv. */
-    bool takes_kind;     /* Its first argument is a resource kind. */
+    bool is_local;   /* It needs no node, or calls cli_connect() itself. */
+    bool has_csv;    /* It accepts -o csv. */
+    bool takes_kind; /* Its first argument is a resource kind. */
+    enum command_fields fields;
     const char *usage;   /* Arguments, then required flags. Shell completion reads the arguments. */
     const char *summary; /* One line for lists of commands, without a full stop. */
     const char *description;
@@ -63,9 +71,10 @@ const char *command_group_title(enum command_group group);
 struct slice command_noun(const struct command *c);
 /* Returns whether @option is one of the flags of @c, or a global one. */
 bool command_accepts(const struct command *c, enum args_option option);
+bool command_is_global(enum args_option option);
 /* Returns the longest command that @words begin with, or NULL. Sets *ret_n to its word count. */
 const struct command *command_find(const char *const *words, unsigned n_words, unsigned *ret_n);
-/* Returns whether @word is the first word of a two-word command. */
+/* Returns whether @word is a kind, or the first word of a two-word command. */
 bool command_has_subcommands(struct slice word);
 /* Checks the arguments and flags in @a, whose words no longer include the command's own. Returns
  * Q_EINVAL with a message if @c does not accept them. */

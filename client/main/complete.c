@@ -7,7 +7,9 @@
 #include "base/split.h"
 #include "client/explain.h"
 #include "client/main/command.h"
+#include "client/main/grammar.h"
 #include "client/output.h"
+#include "client/update/flag.h"
 
 #define COMPLETE_WORDS_MAX 8
 
@@ -33,6 +35,7 @@ static void complete_read(struct complete_line *l, int n_words, char **words)
             l->words[l->n++] = words[i];
         }
     }
+    grammar_rewrite(l->words, &l->n);
 }
 
 /* How many words of @c are there; *ret_next is the one after them, "" when all are. False: it is
@@ -150,6 +153,24 @@ static void complete_options(const struct command *c, struct buf *out)
     }
 }
 
+/* Offers what every kind has: its name, its verbs, and its fields as flags. */
+static void complete_kinds(const struct complete_line *l, struct slice begun, struct buf *out)
+{
+    struct buf flags;
+    enum kind kind;
+
+    if (l->n == 0) {
+        complete_words(slice_str(kind_names()), ' ', out);
+    } else if (l->n == 1 && field_is_word(kind_names(), slice_str(l->words[0]))) {
+        complete_words(SLICE(GRAMMAR_VERBS), ' ', out);
+    } else if (slice_starts(begun, SLICE("-")) && grammar_field_kind(l->words, l->n, &kind)) {
+        buf_init(&flags, OUTPUT_BYTES_MAX);
+        flag_add_names(kind, &flags);
+        complete_words(buf_slice(&flags), ' ', out);
+        buf_deinit(&flags);
+    }
+}
+
 /* --- all of it --- */
 
 /* Keeps the lines of @all that go on what is @begun, each once. */
@@ -192,6 +213,8 @@ void complete_add(struct cli *cli, int n_words, char **words, struct buf *out)
     }
     if (l.open != OPT_COUNT_) {
         complete_value(cli, &l, &all);
+    } else {
+        complete_kinds(&l, begun, &all);
     }
     complete_filter(buf_slice(&all), begun, out);
     buf_deinit(&all);

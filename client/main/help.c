@@ -5,9 +5,11 @@
 
 #include "base/check.h"
 #include "base/spec/spec.h"
+#include "client/main/grammar.h"
 #include "client/output.h"
 #include "client/suggest.h"
 #include "client/terminal.h"
+#include "client/update/flag.h"
 
 #define HELP_SUMMARY_COLUMN 21
 #define HELP_FLAG_COLUMN    24
@@ -79,7 +81,8 @@ static void help_add_summary(struct buf *out, const struct command *c)
 
 static void help_add_kinds(struct buf *out)
 {
-    buf_add_str(out, "\nResource kinds:\n  ");
+    buf_add_str(out,
+                "\nResource kinds, each with 'quoratectl KIND list|get|create|update|delete':\n  ");
     help_add_wrapped(out, kind_names(), 2, 2, HELP_COLUMNS);
 }
 
@@ -132,6 +135,22 @@ static void help_add_subcommands(struct buf *out, struct slice noun)
             help_add_summary(out, c);
         }
     }
+    if (field_is_word(kind_names(), noun)) {
+        buf_printf(out, "  %.*s list|get|create|update|delete, as for every kind\n",
+                   SLICE_FMT(noun));
+    }
+}
+
+static void help_add_fields(struct buf *out, enum kind kind)
+{
+    struct buf names;
+
+    buf_init(&names, OUTPUT_BYTES_MAX);
+    flag_add_names(kind, &names);
+    buf_add_u8(&names, 0);
+    buf_printf(out, "\nFields as flags (see 'quoratectl explain %s'):\n  ", kind_name(kind));
+    help_add_wrapped(out, names.p, 2, 2, HELP_COLUMNS);
+    buf_deinit(&names);
 }
 
 static void help_add_example(struct buf *out, const struct command_example *e)
@@ -170,10 +189,9 @@ static void help_add_noun(struct buf *out, const char *noun)
 {
     buf_printf(out, "Usage:\n  quoratectl %s SUBCOMMAND [arguments] [flags]\n", noun);
     help_add_subcommands(out, slice_str(noun));
-    buf_add_str(out, "\nExamples:");
-    for (size_t i = 0; i < command_count; i++) {
+    for (size_t i = 0, n = 0; i < command_count; i++) {
         if (slice_eq(command_noun(&command_all[i]), slice_str(noun))) {
-            buf_add_u8(out, '\n');
+            buf_add_str(out, n++ == 0 ? "\nExamples:\n" : "\n");
             help_add_example(out, &command_all[i].examples[0]);
         }
     }
@@ -186,6 +204,7 @@ bool help_print(const struct args *a)
     unsigned n;
     const struct command *c = command_find(a->words, a->n_words, &n);
     struct buf out;
+    enum kind kind;
     bool found;
 
     buf_init(&out, OUTPUT_BYTES_MAX);
@@ -195,6 +214,9 @@ bool help_print(const struct args *a)
         help_add_command(&out, c);
     } else if (a->n_words == 1 && command_has_subcommands(slice_str(a->words[0]))) {
         help_add_noun(&out, a->words[0]);
+    }
+    if (grammar_field_kind(a->words, a->n_words, &kind)) {
+        help_add_fields(&out, kind);
     }
     found = out.n > 0;
     output_flush(&out);
@@ -223,30 +245,14 @@ static struct suggest help_suggest_subcommand(struct slice noun, const char *typ
             suggest_offer(&verb, slice_str(c->words + noun.n + 1));
         }
     }
+    for (struct slice rest = SLICE(GRAMMAR_VERBS);
+         rest.n > 0 && field_is_word(kind_names(), noun);) {
+        suggest_offer(&verb, scan_word(&rest));
+    }
     if (verb.best[0] != 0) {
         (void)snprintf(whole.best, sizeof whole.best, "%.*s %.24s", SLICE_FMT(noun), verb.best);
     }
     return whole;
-}
-
-/* Recognizes the right words in the wrong order: "create key", "team delete" or "list teams". */
-static struct suggest help_suggest_order(const char *first, const char *second)
-{
-    const char *swapped[] = {second, first};
-    struct suggest s = {0};
-    enum kind kind;
-    unsigned n;
-    const struct command *c = command_find(swapped, 2, &n);
-
-    if (n == 2) {
-        (void)snprintf(s.best, sizeof s.best, "%s", c->words);
-    } else if (c != NULL && c->takes_kind && kind_parse(slice_str(first), &kind) == 0) {
-        (void)snprintf(s.best, sizeof s.best, "%s %s", c->words, kind_name(kind));
-    } else if ((strcmp(second, "list") == 0 && kind_parse(slice_str(first), &kind) == 0) ||
-               (strcmp(first, "list") == 0 && kind_parse(slice_str(second), &kind) == 0)) {
-        (void)snprintf(s.best, sizeof s.best, "get %s", kind_plural(kind));
-    }
-    return s;
 }
 
 static struct suggest help_suggest_command(const struct args *a)
@@ -256,10 +262,8 @@ static struct suggest help_suggest_command(const struct args *a)
     for (size_t i = 0; i < command_count; i++) {
         suggest_offer(&noun, command_noun(&command_all[i]));
     }
+    suggest_offer_kinds(&noun);
     if (a->n_words > 1) {
-        whole = help_suggest_order(a->words[0], a->words[1]);
-    }
-    if (a->n_words > 1 && whole.best[0] == 0) {
         whole = help_suggest_subcommand(slice_str(noun.best), a->words[1]);
     }
     if (whole.best[0] != 0 || command_has_subcommands(noun.typed)) {
@@ -299,34 +303,47 @@ bool help_is_mistyped_subcommand(const struct command *c, const struct args *a, 
     return a->n_words > n && help_suggest_subcommand(slice_str(c->words), a->words[n]).best[0] != 0;
 }
 
+static void help_suggest_field(struct suggest *s, enum kind kind)
+{
+    struct buf names;
+
+    buf_init(&names, OUTPUT_BYTES_MAX);
+    flag_add_names(kind, &names);
+    for (struct slice rest = buf_slice(&names); rest.n > 0;) {
+        suggest_offer(s, scan_word(&rest));
+    }
+    buf_deinit(&names);
+}
+
 int help_fail_flag(const struct args *a)
 {
-    /* The usual long names of the flags that only have a short one. */
-    static const struct {
-        const char *name;
-        enum args_option option;
-    } synonyms[] = {{"--output", OPT_OUTPUT}, {"--format", OPT_OUTPUT}, {"--file", OPT_FILE}};
     unsigned n;
     const struct command *c = command_find(a->words, a->n_words, &n);
     struct suggest s = {.typed = slice_of(a->unknown_flag, strcspn(a->unknown_flag, "="))};
+    const bool has_kind = c != NULL && c->takes_kind && a->n_words > 1;
+    enum kind kind;
 
+    if (c == NULL && a->n_words > 0) {
+        return help_fail_command(a);
+    }
+    if (has_kind && cli_kind(a->words[1]) == NULL) {
+        return CLI_USAGE;
+    }
     for (unsigned o = 0; o < OPT_COUNT_; o++) {
         if (c == NULL || command_accepts(c, (enum args_option)o)) {
             suggest_offer(&s, slice_str(args_option_name((enum args_option)o)));
         }
     }
-    for (size_t i = 0; i < ARRAY_LEN(synonyms); i++) {
-        if ((c == NULL || command_accepts(c, synonyms[i].option)) &&
-            slice_eq(s.typed, slice_str(synonyms[i].name))) {
-            (void)snprintf(s.best, sizeof s.best, "%s", args_option_name(synonyms[i].option));
-        }
+    if (grammar_field_kind(a->words, a->n_words, &kind)) {
+        help_suggest_field(&s, kind);
     }
     if (c == NULL) {
-        suggest_offer(&s, SLICE("version"));
+        suggest_offer(&s, SLICE("--version"));
     }
-    return cli_fail(
-        CLI_USAGE, "unknown flag '%.*s'.%s\nRun 'quoratectl %s%s--help' to list the flags.",
-        SLICE_FMT(s.typed), suggest_sentence(&s), c != NULL ? c->words : "", c != NULL ? " " : "");
+    return cli_fail(CLI_USAGE,
+                    "unknown flag '%.*s'.%s\nRun 'quoratectl %s%s%s%s--help' to list the flags.",
+                    SLICE_FMT(s.typed), suggest_sentence(&s), c != NULL ? c->words : "",
+                    c != NULL ? " " : "", has_kind ? a->words[1] : "", has_kind ? " " : "");
 }
 
 int help_fail_usage(const struct command *c, const struct args *a, const char *problem)

@@ -10,6 +10,7 @@
 #include "client/main/cmd_help.h"
 #include "client/main/command.h"
 #include "client/main/complete.h"
+#include "client/main/grammar.h"
 #include "client/main/help.h"
 #include "client/main/manual.h"
 #include "client/output.h"
@@ -81,7 +82,7 @@ int main(int argc, char **argv)
     if (argc == 2 && strcmp(argv[1], "__man") == 0) {
         return main_man();
     }
-    rc = args_init(&cli.args, argc, argv, &err);
+    rc = grammar_parse(&cli.args, argc, argv, &err);
     if (rc == 0) {
         rc = main_run(&cli);
     } else {

@@ -29,6 +29,13 @@ static bool preview_may_be_time(const char *text)
                : digits > 0 || strcmp(text, "now") == 0 || named_period_is(slice_str(text));
 }
 
+const char *preview_flag(const struct cli *cli)
+{
+    const enum args_option o = cli_opt(cli, OPT_REPLAY) != NULL ? OPT_REPLAY : OPT_DRY_RUN;
+
+    return cli_opt(cli, o) != NULL ? args_option_name(o) : NULL;
+}
+
 int preview_check_flags(const struct cli *cli)
 {
     static const enum args_option dependent[] = {OPT_FAIL_ON, OPT_UNTIL};

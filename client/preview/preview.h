@@ -7,6 +7,8 @@
 
 /* Refuses invalid flags, and those that need a missing --replay. Returns the exit code. */
 int preview_check_flags(const struct cli *cli);
+/* Returns the flag that asks to change nothing, --replay or --dry-run, or else NULL. */
+const char *preview_flag(const struct cli *cli);
 /* Previews @body, a request of `apply`. @resources is the result of its dry run, and @diff the same
  * as text. Returns the exit code. */
 int preview_run(struct cli *cli, const struct buf *body, yyjson_val *resources, struct slice diff);

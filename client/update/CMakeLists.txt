@@ -1,1 +1,1 @@
-q_library(client_update SOURCES assign.c patch.c LINKS base base_spec)
+q_library(client_update SOURCES assign.c flag.c patch.c LINKS base base_spec)

@@ -70,7 +70,7 @@ int assign_parse(struct slice word, struct assign *ret, struct errmsg *err)
 
 /* --- values --- */
 
-static bool assign_is_secret(const struct field *f)
+bool assign_is_secret(const struct field *f)
 {
     return f != NULL && f->table != NULL && field_find(f->table, SLICE("sealed")) != NULL;
 }

@@ -24,5 +24,7 @@ int assign_parse(struct slice word, struct assign *ret, struct errmsg *err);
 /* Changes @spec, an object of @table in @doc. After a failure it may be partly changed. */
 int assign_apply(const struct assign *a, const struct field_table *table, yyjson_mut_doc *doc,
                  yyjson_mut_val *spec, struct errmsg *err);
+/* Returns whether @f, which may be NULL, holds a credential. */
+bool assign_is_secret(const struct field *f);
 
 #endif /* CLIENT_UPDATE_ASSIGN_H_ */

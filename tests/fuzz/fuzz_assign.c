@@ -1,11 +1,12 @@
 /* The name of a kind, and then arguments of `quoratectl set`, one on each line. Replaying each
- * change on the previous spec must give the new one. */
+ * change on the previous spec must give the new one. Each line is also tried as a flag. */
 #include <stddef.h>
 #include <stdint.h>
 
 #include "base/check.h"
 #include "base/spec/spec.h"
 #include "client/update/assign.h"
+#include "client/update/flag.h"
 #include "client/update/patch.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -26,6 +27,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         yyjson_mut_val *next = yyjson_mut_val_mut_copy(doc, spec);
         struct errmsg err = {{0}};
         struct assign a;
+        struct flag flag;
+        ASSERT(!flag_find(kind, line, &flag) || flag.path[0] != 0);
         if (assign_parse(line, &a, &err) != 0 ||
             assign_apply(&a, kind_table(kind), doc, next, &err) != 0) {
             ASSERT(err.text[0] != 0);

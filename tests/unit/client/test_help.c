@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "client/main/complete.h"
+#include "client/main/grammar.h"
 #include "client/main/help.h"
 #include "client/main/manual.h"
 #include "client/suggest.h"
@@ -39,7 +40,9 @@ static int split(char *line, char *argv[WORDS_MAX])
 }
 
 /* Returns the command that accepts @text, or NULL with the reason in @err. */
-static const struct command *parse(const char *text, struct errmsg *err)
+static const struct command *parse(const char *text,
+                                   int (*parser)(struct args *, int, char **, struct errmsg *),
+                                   struct errmsg *err)
 {
     char line[512], *argv[WORDS_MAX] = {NULL};
     const struct command *c;
@@ -47,13 +50,15 @@ static const struct command *parse(const char *text, struct errmsg *err)
     unsigned n;
 
     assert_true(slice_copy_str(slice_str(text), line, sizeof line));
-    if (args_init(&a, split(line, argv), argv, err) != 0) {
+    if (parser(&a, split(line, argv), argv, err) != 0) {
         return NULL;
     }
     c = command_find(a.words, a.n_words, &n);
     a.n_words -= n;
     memmove(a.words, a.words + n, a.n_words * sizeof a.words[0]);
-    return c != NULL && command_check(c, &a, err) == 0 ? c : NULL;
+    c = c != NULL && command_check(c, &a, err) == 0 ? c : NULL;
+    args_deinit(&a);
+    return c;
 }
 
 static bool is_sentence(const char *text)
@@ -89,7 +94,7 @@ static void test_every_example_parses_as_its_command(void **state)
     {
         for (const struct command_example *e = c->examples; e->purpose != NULL; e++) {
             struct errmsg err = {{0}};
-            if (parse(e->line, &err) != c) {
+            if (parse(e->line, grammar_parse, &err) != c) {
                 fail_msg("'%s' is not a valid '%s': %s", e->line, c->words, err.text);
             }
         }
@@ -123,7 +128,7 @@ static bool parser_accepts(const struct command *c, enum args_option o)
 
     (void)snprintf(line, sizeof line, "%s%.*s %s %s", c->words, (int)c->args_min * 2, " x x x",
                    args_option_name(o), args_option_takes_value(o) ? value : "");
-    return parse(line, &err) == c;
+    return parse(line, args_init, &err) == c;
 }
 
 static void test_help_lists_exactly_the_accepted_flags(void **state)
