@@ -18,7 +18,8 @@ async function world(t) {
     { kind: 'team', name: 'a', spec: {} },
     provider('bad', { base_url: bad.url, reasoning_bounded: true }),
     provider('gone', { base_url: 'http://127.0.0.1:9/v1' }), provider('plain', { base_url: bad.url.replace('http', 'https') }),
-    provider('nameless', { base_url: 'https://no-such-host.invalid' }), provider('no-ca', { base_url: bad.url.replace('http', 'https'), ca: '/nowhere.pem' }),
+    // A label of 64 characters fits into no DNS query, so the machine's resolver is not asked.
+    provider('nameless', { base_url: `https://${'a'.repeat(64)}` }), provider('no-ca', { base_url: bad.url.replace('http', 'https'), ca: '/nowhere.pem' }),
     provider('no-key', { base_url: bad.url, api_key: { env: 'QUORATE_SECRET_NOT_SET' } }), provider('no-file', { base_url: bad.url, api_key: { file: '/etc/passwd' } }),
     { kind: 'route', name: 'second', spec: { strategy: 'priority', targets: [{ provider: 'no-key', model: 'ok' }, { provider: 'bad', model: 'ok' }] } },
     ...BadProvider.ways.map((w) => ({ kind: 'model', name: `bad/${w}`, spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 10, max_output_tokens: 50 } })),
