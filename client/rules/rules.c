@@ -9,9 +9,6 @@ static const struct rule rules[] = {
 #include "client/rules/operations.def"
 #include "client/rules/traffic.def"
 #undef RULE
-#define X(id, level, change) {"setting.level", "From level " #level ": " change},
-#include "base/spec/corrections.def"
-#undef X
 };
 
 const struct rule *rules_at(size_t i)

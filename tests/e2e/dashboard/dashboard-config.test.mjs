@@ -199,7 +199,8 @@ async function routeByForm() {
   await assert.rejects(specOf('routes/smart'), /does not exist/);
   await save();
   assert.deepEqual(await specOf('routes/smart'), {
-    targets: [{ provider: 'sim', model: 'lorem', weight: 3 }, { provider: 'sim', model: 'echo' }], timeouts: { connect: '2s' } });
+    targets: [{ provider: 'sim', model: 'lorem', weight: 3 }, { provider: 'sim', model: 'echo' }], timeouts: { connect: '2s' },
+    retries: { last_target: 2 } });
 
   await p.press('New route');
   await view('YAML');
