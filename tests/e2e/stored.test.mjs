@@ -7,6 +7,7 @@ import { checkStatements } from '../fixtures/sample-statements.mjs';
 import { accountMemoryOf, checkAccounts, MEMORY_BYTES } from '../fixtures/sample-accounts.mjs';
 import { checkAllowances } from '../fixtures/sample-allowances.mjs';
 import { expectAudit } from '../fixtures/sample-audit.mjs';
+import { checkBreaks } from '../fixtures/sample-breaks.mjs';
 import { checkDiscounts } from '../fixtures/sample-discounts.mjs';
 import { lookAtDiversions } from '../fixtures/sample-diversion.mjs';
 import { checkDoubt } from '../fixtures/sample-doubt.mjs';
@@ -16,6 +17,7 @@ import { checkInvoices } from '../fixtures/sample-invoices.mjs';
 import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
+import { checkRetries } from '../fixtures/sample-retries.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
 import { checkUnitPrice } from '../fixtures/sample-unit-prices.mjs';
 import { Cluster } from './lib/cluster.mjs';
@@ -219,6 +221,15 @@ test('format 10 keeps people, creators, audited access, unsent entries and the a
   await checkAccounts(t, c, said.accounts);
   await checkPeople(c, sign, said.people);
   await c.until("the server's new memory budget replaces the stored one", async () => await accountMemoryOf(c) === MEMORY_BYTES / 2 * 5 / 8);
+});
+
+test("format 11 keeps the compatibility level, freed doubt and a route's retries", { timeout: 120000 }, async (t) => {
+  const { stored, said } = unpack(t, 11), c = await Cluster.start({ nodes: 1, stored });
+  t.after(() => c.stop());
+  await c.caughtUp();
+  assert.equal((await c.admin('GET', 'cluster')).compatibility_level, 1);
+  await checkBreaks(c, said.breaks);
+  await checkRetries(c);
 });
 
 test('there is a stored folder', () => assert.ok(formats.includes('1')));
