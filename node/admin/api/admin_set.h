@@ -6,8 +6,8 @@
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/key_limits.h"
 
-/* Checks c->change.ops, and notes in their specs who has set what. On false, the error response has been
- * sent. */
+/* Checks c->change.ops, and notes in their specs who has set what. On false, the error response has
+ * been sent. */
 bool admin_set_change(struct call *c);
 /* These two are for a call within a team. The first returns what an admin has set on a stored key.
  * The second returns whether @r is an admin's budget or rate limit for one key. */

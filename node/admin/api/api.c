@@ -87,6 +87,18 @@ void call_begin_head(const struct call *c, struct headers *ret)
     }
 }
 
+bool call_send_part(struct call *c, struct slice bytes)
+{
+    struct chunkq q;
+    bool has_room;
+
+    chunkq_init(&q);
+    chunkq_add_copy(&q, bytes.p, bytes.n);
+    has_room = exchange_send(c->exchange, &q);
+    chunkq_deinit(&q);
+    return has_room;
+}
+
 static void call_send(struct call *c)
 {
     struct headers h;

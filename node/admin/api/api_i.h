@@ -140,7 +140,8 @@ struct call {
 #undef X
 #pragma GCC diagnostic pop
 
-/* The first makes the handler's state, a zeroed `struct TYPE` in the arena. The second returns it, and asserts its type. */
+/* The first makes the handler's state, a zeroed `struct TYPE` in the arena. The second returns it,
+ * and asserts its type. */
 #define CALL_STATE_NEW(c, type) ((struct type *)call_state_new(c, #type, sizeof(struct type)))
 #define CALL_STATE(c, type)     ((struct type *)call_state(c, #type))
 void *call_state_new(struct call *c, const char *type, size_t size);
@@ -159,7 +160,8 @@ void call_free(struct call *c);
 bool call_awaits_level(struct call *c, void (*again)(struct call *c));
 /* Counts a call as finished. The last one completes a pending close. */
 void api_call_ended(struct api *a);
-/* Worker: hands the call to the raft loop; @linearizable waits for a barrier first, unless a read has `stale`. */
+/* Worker: hands the call to the raft loop; @linearizable waits for a barrier first, unless a read
+ * has `stale`. */
 void call_to_raft(struct call *c, void (*run)(struct call *c), bool linearizable);
 /* Raft loop: returns the call to the worker, which sends the response. */
 void call_answer(struct call *c, int status);
@@ -184,6 +186,7 @@ void call_refuse(struct call *c, int status, const char *code, const char *fmt, 
     __attribute__((format(printf, 4, 5)));
 /* Worker: starts the headers of a response that the handler sends itself. */
 void call_begin_head(const struct call *c, struct headers *ret);
+bool call_send_part(struct call *c, struct slice bytes); /* Returns whether more may follow now. */
 /* These return a parameter that the row declares. It is "", false or @otherwise when absent. */
 struct slice call_param(struct call *c, const char *name);
 bool call_flag(const struct call *c, const char *name);
@@ -192,8 +195,8 @@ struct slice call_member(const struct call *c, const char *name); /* Likewise, o
 /* Reports those of the space-separated @names that were sent, because they have no effect here. */
 void call_ignore(struct call *c, const char *names);
 struct slice call_decode(struct call *c, struct slice percent);
-/* Raft loop: submits c->change.ops as one atomic change. @then runs once it has been applied and, where
- * required, confirmed by the other nodes. */
+/* Raft loop: submits c->change.ops as one atomic change. @then runs once it has been applied and,
+ * where required, confirmed by the other nodes. */
 void call_change(struct call *c, void (*then)(struct call *c));
 /* Writes `unconfirmed`, if any node did not confirm the change. */
 void call_tell_unconfirmed(const struct call *c, struct jsonw *w);
@@ -209,8 +212,8 @@ bool subtree_shows(const struct call *c, enum kind k, struct slice name);
 /* The same for an item of a list, which must also belong to the parameter `team`, if given. */
 bool subtree_lists(const struct call *c, enum kind k, struct slice name);
 bool subtree_has_team(enum kind k);
-/* These check the stored resource, and c->change.ops as they will be stored. On false, the error response
- * has been sent. */
+/* These check the stored resource, and c->change.ops as they will be stored. On false, the error
+ * response has been sent. */
 bool subtree_may_touch(struct call *c, enum kind k, struct slice name);
 bool subtree_may_change(struct call *c);
 /* Returns whether the caller acts for a team, and can neither replace nor delete @r. */
@@ -291,8 +294,8 @@ void resources_warn_omitted(struct call *c);
 bool resources_prepare(struct call *c, struct cmd_resource_op *op);
 /* Raft loop: merges @patch into the resource c->wanted, and responds. */
 void resources_patch_with(struct call *c, enum kind k, struct slice patch);
-/* guards.c: runs @then on the Raft loop if the guardrail patterns in c->change.ops compile, and rejects
- * the call otherwise. */
+/* guards.c: runs @then on the Raft loop if the guardrail patterns in c->change.ops compile, and
+ * rejects the call otherwise. */
 void guards_validate(struct call *c, void (*then)(struct call *c));
 /* preview.c: Raft loop. Reports what c->change.ops would change. */
 void preview_run(struct call *c);

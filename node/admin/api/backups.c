@@ -19,7 +19,6 @@ static void backups_read(struct call *c)
 static void backups_send(struct call *c, const struct backup_piece *p)
 {
     struct headers h;
-    struct chunkq q;
     bool has_room;
 
     if (!exchange_responded(c->exchange)) {
@@ -28,10 +27,7 @@ static void backups_send(struct call *c, const struct backup_piece *p)
         headers_add_str(&h, "content-type", "application/octet-stream");
         exchange_respond(c->exchange, 200, &h, -1);
     }
-    chunkq_init(&q);
-    chunkq_add_copy(&q, p->bytes.p, p->bytes.n);
-    has_room = exchange_send(c->exchange, &q);
-    chunkq_deinit(&q);
+    has_room = call_send_part(c, p->bytes);
     if (p->status != 0) {
         exchange_abort(c->exchange);
     } else if (p->is_last) {

@@ -159,23 +159,11 @@ static void events_on_close(struct call *c)
 
 /* --- worker --- */
 
-static bool events_send(struct call *c, struct slice text)
-{
-    struct chunkq q;
-    bool more;
-
-    chunkq_init(&q);
-    chunkq_add_copy(&q, text.p, text.n);
-    more = exchange_send(c->exchange, &q);
-    chunkq_deinit(&q);
-    return more;
-}
-
 static void events_beat(struct timer *t)
 {
     struct call *c = CONTAINER_OF(t, struct follower, beat)->call;
 
-    (void)events_send(c, SLICE(": still here\n\n"));
+    (void)call_send_part(c, SLICE(": still here\n\n"));
     timer_start(t, EVENTS_BEAT_MS);
 }
 
@@ -189,7 +177,7 @@ static void events_ask_more(struct call *c)
 /* What has come is sent; more is asked for once the client has room for it. */
 static void events_pass_on(struct call *c)
 {
-    bool more = c->out.n == 0 || events_send(c, buf_slice(&c->out));
+    bool more = c->out.n == 0 || call_send_part(c, buf_slice(&c->out));
 
     buf_clear(&c->out);
     if (c->status == 401) {
@@ -233,7 +221,7 @@ static void events_begin(struct call *c)
     timer_start(&s->beat, EVENTS_BEAT_MS);
     c->state.on_close = events_on_close;
     c->state.on_writable = events_on_writable;
-    (void)events_send(c, SLICE(": events of this cluster\n\n"));
+    (void)call_send_part(c, SLICE(": events of this cluster\n\n"));
     events_pass_on(c);
 }
 

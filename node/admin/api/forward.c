@@ -153,8 +153,8 @@ static struct forward *forward_new(struct call *c, const struct exchange_request
 
     f->call = c;
     f->level = GATEWAY_RIGHTS_LEVEL;
-    if (c->input.dry_run &&
-        !(slice_eq(c->path, SLICE("apply")) && slice_starts(q->query, SLICE("dry_run=true")))) {
+    if (c->input.dry_run && !(slice_eq(c->path, SLICE("apply")) &&
+                              slice_eq(input_param(q->query, SLICE("dry_run")), SLICE("true")))) {
         f->level = FORWARD_LEVEL_DRY_RUN;
     }
     buf_init(&f->request, WIRE_CALL_BYTES_MAX);

@@ -156,8 +156,8 @@ static struct cmd_resource_op key_new_user(struct call *c, const struct spec_key
     return op;
 }
 
-/* Adds a budget or limit for the key c->change.ops[0] alone, so that the key never exists without it. On
- * false, the error response has been sent. */
+/* Adds a budget or limit for the key c->change.ops[0] alone, so that the key never exists without
+ * it. On false, the error response has been sent. */
 static bool key_add_cap(struct call *c, enum kind kind, struct slice members,
                         const struct spec_key *key)
 {

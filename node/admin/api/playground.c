@@ -199,7 +199,6 @@ static void playground_on_record(void *owner, struct slice json)
 {
     struct call *c = owner;
     yyjson_doc *doc = NULL;
-    struct chunkq q;
 
     c->done = true;
     if (c->exchange == NULL) {
@@ -209,10 +208,7 @@ static void playground_on_record(void *owner, struct slice json)
     if (json.n > 0 && json_parse(json, &doc, NULL) == 0) {
         playground_write_figures(c, yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
-        chunkq_init(&q);
-        chunkq_add_copy(&q, c->out.p, c->out.n);
-        (void)exchange_send(c->exchange, &q);
-        chunkq_deinit(&q);
+        (void)call_send_part(c, buf_slice(&c->out));
     }
     exchange_end(c->exchange, NULL);
 }

@@ -9,7 +9,8 @@
     "The disk of this node is nearly full, so it accepts only revocations, deletions and changes " \
     "that free space. Free some space, or use another node."
 
-/* Whether c->change.ops create nothing, and at least one of them deletes or restricts a resource. */
+/* Whether c->change.ops create nothing, and at least one of them deletes or restricts a
+ * resource. */
 bool relief_allows(struct call *c);
 
 #endif /* NODE_ADMIN_API_RELIEF_H_ */

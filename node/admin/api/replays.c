@@ -38,13 +38,8 @@ static unsigned replays_running; /* Raft loop. */
 
 static void replays_send(struct call *c, struct buf *line)
 {
-    struct chunkq q;
-
     buf_add_u8(line, '\n');
-    chunkq_init(&q);
-    chunkq_add_copy(&q, line->p, line->n);
-    (void)exchange_send(c->exchange, &q);
-    chunkq_deinit(&q);
+    (void)call_send_part(c, buf_slice(line));
 }
 
 static void replays_cancel(struct call *c)

@@ -30,7 +30,8 @@ static const struct fsm *rotation_state(const struct call *c)
     return consensus_fsm(c->api->cfg.consensus);
 }
 
-/* Returns the number of stale credentials. c->change.ops gets as many replacements as fit in a command. */
+/* Returns the number of stale credentials. c->change.ops gets as many replacements as fit in a
+ * command. */
 static size_t rotation_find_stale(struct call *c)
 {
     size_t n_stale = 0, bytes = 0;

@@ -100,6 +100,7 @@ unsigned dry_run_in_text(struct slice text)
     for (size_t i = 0; i < text.n; i++) {
         for (size_t n = strlen("dryrun"); n <= strlen("dry_run") && i + n <= text.n; n++) {
             if (tolower((unsigned char)text.p[i]) == 'd' &&
+                tolower((unsigned char)text.p[i + n - 1]) == 'n' &&
                 dry_run_is_name(slice_of(text.p + i, n))) {
                 return DRY_RUN_UNCLEAR;
             }

@@ -1,5 +1,6 @@
-/* Checks the query, headers and body of an admin call against its row. Each name is honored, refused
- * or reported as ignored, and handlers see only what is honored, in one spelling. Does no I/O. */
+/* Checks the query, headers and body of an admin call against its row. Each name is honored,
+ * refused or reported as ignored, and handlers see only what is honored, in one spelling. Does no
+ * I/O. */
 #ifndef NODE_ADMIN_INPUT_INPUT_H_
 #define NODE_ADMIN_INPUT_INPUT_H_
 

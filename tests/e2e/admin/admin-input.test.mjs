@@ -107,10 +107,10 @@ test('a dry run is found in any usual spelling or place, also through a gateway 
 });
 
 test('a call that declines a dry run, or only has the word in its data, is applied', async () => {
-  const resources = [{ kind: 'budget', name: 'tagged', spec: budget(1, { tags: { dry_run: 'true' } }) }];
+  const resources = [{ kind: 'prompt', name: 'worded', spec: { model: 'sim/echo', params: { dry_run: true } } }];
   assert.deepEqual((await send('POST', 'apply?dry_run=False', { resources, dry_run: null })).ignored, []);
-  assert.equal((await send('DELETE', 'budgets/tagged?dry_run=0')).status, 200);
-  assert.equal((await send('GET', 'budgets/tagged')).status, 404);
+  assert.equal((await send('DELETE', 'prompts/worded?dry_run=0')).status, 200);
+  assert.equal((await send('GET', 'prompts/worded')).status, 404);
   await cluster.admin('PUT', 'datasets/y/items?id=one', { input: { dry_run: true } });
   await cluster.admin('POST', 'datasets/y/import', { input: 'a', dry_run: true });
   assert.equal((await cluster.admin('GET', 'datasets/y/items')).items.length, 2);
@@ -201,10 +201,11 @@ test('every route refuses or reports an unknown name and each wrong type', async
     }
     for (const [name, ...flaw] of flaws) {
       const { status, ignored } = await call(...flaw);
-      // These handlers check the caller or the path before the body. The admin token has no self-service.
-      const isRefused = status === 400 || (/^(self|score_configs|queue_items|comments|views|scim)\//.test(where) && status > 400);
+      // These handlers look for the object or the caller's self-service first, and find none.
+      const isLate = method === 'PATCH' || /^(self|sessions)\//.test(where);
+      const isRefused = status === 400 || (isLate && [403, 404].includes(status));
       if (status >= 500 || !(isRefused || ignored.includes(name))) silent.push(`${method} ${where} ${JSON.stringify(flaw)}: ${status}`);
     }
   }
-  assert.deepEqual(silent, []);
+  assert.ok(silent.length === 0, silent.join('\n'));
 });
