@@ -45,8 +45,7 @@ static void adjust_done(struct submit *s)
         call_result(c, &s->result);
         return;
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_ku64(&w, "audit", s->result.revision);
     jsonw_obj_end(&w);
     call_answer(c, 200);

@@ -14,8 +14,7 @@ struct notes { /* In the call's arena. */
 
 static void notes_write_page(struct jsonw *w, struct call *c, const struct annotations_call *op)
 {
-    jsonw_key(w, "items");
-    jsonw_arr(w);
+    jsonw_karr(w, "items");
     for (size_t i = 0; i < op->n; i++) {
         jsonw_obj(w);
         annotations_write(w, op, &op->rows[i]);
@@ -39,8 +38,7 @@ static void notes_on_done(struct annotations_call *op)
         call_refuse(c, op->http, op->code, "%s", op->err.text);
         return;
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     if (op->action == ANNOTATIONS_LIST) {
         notes_write_page(&w, c, op);
     } else {

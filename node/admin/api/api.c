@@ -176,8 +176,7 @@ static void call_write_error(struct call *c, int status, const char *code, const
         return;
     }
     jsonw_obj(&w);
-    jsonw_key(&w, "error");
-    jsonw_obj(&w);
+    jsonw_kobj(&w, "error");
     jsonw_kstr(&w, "code", code);
     jsonw_kstr(&w, "message", message);
     if (status == 400 && reword_field(message).n > 0) {
@@ -407,8 +406,7 @@ void call_tell_unconfirmed(const struct call *c, struct jsonw *w)
     if (c->confirm.n_missing == 0) {
         return;
     }
-    jsonw_key(w, "unconfirmed");
-    jsonw_arr(w);
+    jsonw_karr(w, "unconfirmed");
     for (size_t i = 0; i < c->confirm.n_missing; i++) {
         jsonw_slice(w, c->confirm.missing[i]);
     }

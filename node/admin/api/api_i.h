@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 #include "base/arena.h"
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "base/limits.h"
 #include "base/list.h"
 #include "base/strmap.h"

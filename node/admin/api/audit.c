@@ -83,8 +83,7 @@ static uint64_t audit_changes(const struct fsm *f, bool with_access, uint64_t af
     bool old = fsm_audit_next(f, after, &a), link = audit_next(f, with_access, after, &l);
     uint64_t last = after;
 
-    jsonw_key(w, "changes");
-    jsonw_arr(w);
+    jsonw_karr(w, "changes");
     for (size_t n = 0; (old || link) && n < limit; n++) {
         if (link && (!old || l.no <= a.no)) { /* An entry in both lists is one change. */
             old = old && l.no == a.no ? fsm_audit_next(f, a.no, &a) : old;
@@ -131,11 +130,9 @@ void audit_get(struct call *c)
     if (scan_u64(call_param(c, "newest"), INT64_MAX, &newest) == 0) {
         a.no = audit_before_newest(f, with_access, newest);
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     last = audit_changes(f, with_access, a.no, limit, &w);
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "items");
     while (fsm_audit_next(f, a.no, &a) && (whole || a.no <= last)) {
         audit_row(&w, &a);
     }
@@ -164,15 +161,13 @@ void audit_chain(struct call *c)
     const size_t limit = call_number(c, "limit", AUDIT_PAGE);
     bool more;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     if (after == 0) {
         jsonw_key(&w, "start");
         audit_link(&w, start, hash);
         jsonw_obj_end(&w);
     }
-    jsonw_key(&w, "links");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "links");
     more = fsm_note_next(f, l.no, &l);
     for (size_t n = 0; more && n < limit; n++) {
         after = l.no;

@@ -343,8 +343,7 @@ void auth_whoami(struct call *c)
     const enum token_role role = c->role == TOKEN_TEAM ? in_team : c->role;
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kslice(&w, "name", c->who);
     jsonw_kstr(&w, "role", c->is_self ? "self" : fsm_token_role_name(role));
     if (c->role != TOKEN_TEAM && c->team.n > 0 && c->is_developer) {
@@ -355,8 +354,7 @@ void auth_whoami(struct call *c)
     }
     if (c->n_teams > 0) {
         jsonw_kslice(&w, "team", c->team);
-        jsonw_key(&w, "teams");
-        jsonw_arr(&w);
+        jsonw_karr(&w, "teams");
         for (size_t i = 0; i < c->n_teams; i++) {
             jsonw_slice(&w, c->teams[i]);
         }

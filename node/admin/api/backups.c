@@ -102,8 +102,7 @@ void backups_status(struct call *c)
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_key(&w, "items");
     schedule_write_status(c->api->cfg.consensus, &w);
     jsonw_obj_end(&w);

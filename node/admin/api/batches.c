@@ -45,8 +45,7 @@ static void batches_found(struct paged_query *l)
         last_us = l->n > 0 && l->rows[0].seen_us > last_us ? l->rows[0].seen_us : last_us;
         paged_query_end(l);
     }
-    jsonw_init(&w, &b->call->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &b->call->out);
     jsonw_kslice(&w, "key", b->call->wanted);
     batches_time(&w, "last_batch_at", last_us);
     batches_time(&w, "last_problem_at", problem->n > 0 ? problem->rows[0].seen_us : 0);

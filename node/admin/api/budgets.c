@@ -125,8 +125,7 @@ static void budget_nodes(const struct fsm *f, struct jsonw *w, const struct acco
         nodes = mem_realloc(nodes, max * sizeof *nodes);
         n = fsm_account_nodes(f, a->acct, nodes, max);
     }
-    jsonw_key(w, "nodes");
-    jsonw_arr(w);
+    jsonw_karr(w, "nodes");
     for (size_t i = 0; i < n; i++) {
         jsonw_obj(w);
         jsonw_kslice(w, "node", nodes[i].node);
@@ -573,8 +572,7 @@ void budgets_list(struct call *c)
 static void budget_periods(struct jsonw *w, const char *key, const struct budget_period *list,
                            size_t n, enum unit unit)
 {
-    jsonw_key(w, key);
-    jsonw_arr(w);
+    jsonw_karr(w, key);
     for (size_t i = 0; i < n; i++) {
         jsonw_obj(w);
         budgets_time(w, "ends_at", list[i].ends_at_ms);
@@ -617,13 +615,11 @@ void budgets_history(struct call *c)
     if (!budget_find(c, c->wanted, &a)) {
         return;
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     budgets_time(&w, "starts_at", budget_history_start_ms(f, &a));
     budget_periods(&w, "windows", list, budget_history_windows(f, &a, list), a.unit);
     budget_periods(&w, "buckets", list, budget_history_buckets(f, &a, list), a.unit);
-    jsonw_key(&w, "changes");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "changes");
     for (struct audit_view e = {0}; fsm_audit_next(f, e.no, &e);) {
         if (slice_eq(e.budget, a.budget) && e.unit == a.unit) {
             budget_change(c, &w, &e);

@@ -16,8 +16,7 @@ static void cluster_member_records(struct call *c, struct jsonw *w, const struct
     if (s == NULL) {
         return;
     }
-    jsonw_key(w, "records");
-    jsonw_obj(w);
+    jsonw_kobj(w, "records");
     jsonw_kbool(w, "reachable", s->is_reachable);
     jsonw_kbool(w, "off", s->is_off);
     jsonw_ku64(w, "rows", s->rows + s->loose);
@@ -33,8 +32,7 @@ static void cluster_compatibility(const struct fsm *f, struct jsonw *w)
     const int64_t level = fsm_compatibility(f);
 
     jsonw_ki64(w, "compatibility_level", level);
-    jsonw_key(w, "pending_corrections");
-    jsonw_arr(w);
+    jsonw_karr(w, "pending_corrections");
     for (enum compatibility_correction k = 0; k < CORRECTION_N_; k++) {
         if (!compatibility_has(level, k)) {
             jsonw_str(w, compatibility_change(k));
@@ -50,8 +48,7 @@ static void cluster_records(struct call *c, struct jsonw *w)
     if (!n->has_status) {
         return;
     }
-    jsonw_key(w, "records");
-    jsonw_obj(w);
+    jsonw_kobj(w, "records");
     jsonw_ku64(w, "rows", n->status.rows);
     jsonw_ku64(w, "under_replicated", n->status.under_replicated);
     jsonw_ku64(w, "lost", n->status.lost);
@@ -105,8 +102,7 @@ static void cluster_gateways(struct call *c, struct jsonw *w)
     if (consensus_is_gateway(k)) {
         jsonw_kstr(w, "upstream", consensus_upstream(k));
     }
-    jsonw_key(w, "gateways");
-    jsonw_arr(w);
+    jsonw_karr(w, "gateways");
     while ((m = fsm_node_next(consensus_fsm(k), m)) != NULL && m->gateway) {
         bool is_self = slice_eq(m->name, slice_str(c->api->cfg.node_name));
         jsonw_obj(w);
@@ -136,8 +132,7 @@ void cluster_get(struct call *c)
     (void)snprintf(hash, sizeof hash, "%016llx", (unsigned long long)hash_value);
     consensus_status(c->api->cfg.consensus, &s);
     n = consensus_peers(c->api->cfg.consensus, peers, MEMBERS_MAX);
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kstr(&w, "node", c->api->cfg.node_name);
     jsonw_kstr(&w, "leader", s.leader);
     if (s.aside != NULL) {
@@ -157,8 +152,7 @@ void cluster_get(struct call *c)
     jsonw_kstr(&w, "hash", hash);
     move_key_text(gov_seal_key(c->api->cfg.gov), key);
     jsonw_kstr(&w, "public_key", key);
-    jsonw_key(&w, "members");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "members");
     for (size_t i = 0; i < n; i++) {
         cluster_member(c, &w, &peers[i]);
     }
@@ -166,14 +160,12 @@ void cluster_get(struct call *c)
     cluster_gateways(c, &w);
     cluster_time_write(c->api->cfg.consensus, &w);
     jsonw_ki64(&w, "failure_tolerance", consensus_census(c->api->cfg.consensus).failure_tolerance);
-    jsonw_key(&w, "data");
-    jsonw_obj(&w);
+    jsonw_kobj(&w, "data");
     cluster_records(c, &w);
     jsonw_key(&w, "authored");
     authored_status_json(c->api->cfg.finder->authored, &w);
     jsonw_obj_end(&w);
-    jsonw_key(&w, "warnings");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "warnings");
     if (s.warning[0] != 0) {
         jsonw_str(&w, s.warning);
     }

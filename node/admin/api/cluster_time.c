@@ -14,8 +14,7 @@ void cluster_time_write(struct consensus *k, struct jsonw *w)
 {
     const struct consensus_time t = consensus_time(k);
 
-    jsonw_key(w, "time");
-    jsonw_obj(w);
+    jsonw_kobj(w, "time");
     cluster_time_write_at(w, "now", t.now_ms);
     jsonw_ki64(w, "skew_seconds", t.skew_ms / 1000);
     if (t.has_majority) {
@@ -28,8 +27,7 @@ static void cluster_time_on_set(struct call *c)
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     cluster_time_write_at(&w, "before", (int64_t)c->submit.result.revision);
     cluster_time_write_at(&w, "after", fsm_now_ms(consensus_fsm(c->api->cfg.consensus)));
     jsonw_obj_end(&w);

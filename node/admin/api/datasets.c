@@ -142,8 +142,7 @@ static void fill_reply(struct fill *f)
     struct call *c = f->call;
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_ku64(&w, "added", f->n);
     jsonw_ku64(&w, "left_out", f->n_left);
     jsonw_obj_end(&w);
@@ -266,8 +265,7 @@ static void edit_stored(struct records_ingest *k)
                                             : "The item could not be stored. Retry later.");
         return;
     }
-    jsonw_init(&w, &e->call->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &e->call->out);
     jsonw_kslice(&w, "id", e->item.id);
     jsonw_obj_end(&w);
     call_reply(e->call, 200);

@@ -163,8 +163,7 @@ void declare_write_secrets(const struct call *c, struct jsonw *w)
     if (c->change.new_secrets == NULL) {
         return;
     }
-    jsonw_key(w, "keys");
-    jsonw_arr(w);
+    jsonw_karr(w, "keys");
     for (const struct key_secret *k = c->change.new_secrets; k != NULL; k = k->next) {
         jsonw_obj(w);
         jsonw_kstr(w, "id", k->id);

@@ -42,8 +42,7 @@ void dispatch_gateway(struct call *c)
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kstr(&w, "url", c->api->cfg.public_url);
     jsonw_obj_end(&w);
     call_reply(c, 200);

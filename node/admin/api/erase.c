@@ -27,8 +27,7 @@ static void erase_call_done(struct erase *e)
         jsonw_ku64(&w, "mcp_logins", e->n_logins);
         jsonw_kraw(&w, "kept", e->kept);
         jsonw_kslice(&w, "team", e->team);
-        jsonw_key(&w, "audit_names");
-        jsonw_arr(&w);
+        jsonw_karr(&w, "audit_names");
         for (size_t i = 0; i < e->n; i++) {
             jsonw_slice(&w, e->audit_names[i]);
         }

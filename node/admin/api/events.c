@@ -246,10 +246,8 @@ static void events_list(struct call *c)
     if (!page_limit(c, EVENTS_LIST_MAX, &limit)) {
         return;
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &c->out);
+    jsonw_karr(&w, "items");
     for (size_t i = 0; i < limit && fsm_event_next(f, s->after, &e); i++) {
         event_json(&e, &w);
         s->after = e.no;
@@ -303,8 +301,7 @@ void events_webhook(struct call *c)
                    SLICE_FMT(c->wanted));
         return;
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kslice(&w, "name", c->wanted);
     jsonw_ku64(&w, "told", told);
     jsonw_ku64(&w, "newest", last);
@@ -320,10 +317,8 @@ void events_alerts(struct call *c)
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &c->out);
+    jsonw_karr(&w, "items");
     for (struct resource r = {0}; fsm_next(f, KIND_ALERT, &r);) {
         if (subtree_lists(c, KIND_ALERT, r.name)) {
             alerts_write_status(f, r.name, c->within, &w);

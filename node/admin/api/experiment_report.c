@@ -23,8 +23,7 @@ static void show_reply(struct experiment_traces *x)
     struct jsonw w;
     int rv = 0;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     if (x->page != NULL) {
         rv = report_table(&w, x->rows, x->n, x->page, now_us);
     } else {

@@ -45,10 +45,8 @@ static void experiments_stored(struct records_ingest *k)
         datasets_refuse(c, k->status, x->err.text);
         return;
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "ids");
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &c->out);
+    jsonw_karr(&w, "ids");
     for (size_t i = 0; i < x->n; i++) {
         jsonw_slice(&w, eval_experiment_id(x->made[i]));
         eval_experiment_start(x->made[i]);

@@ -139,8 +139,7 @@ static void trial_write_findings(const struct trial *t, struct jsonw *w)
     static const char *const actions[] = {
         [SPEC_GUARD_BLOCK] = "block", [SPEC_GUARD_REDACT] = "redact", [SPEC_GUARD_LOG] = "log"};
 
-    jsonw_key(w, "findings");
-    jsonw_arr(w);
+    jsonw_karr(w, "findings");
     for (const struct guard_finding *f = t->guard.findings; f != NULL; f = f->next) {
         jsonw_obj(w);
         jsonw_ku64(w, "check", (uint64_t)(f->check - guard_rules_spec(f->rules)->checks));
@@ -193,8 +192,7 @@ static void trial_reply(struct trial *t, enum review_verdict verdict)
     struct jsonw w;
 
     t->waiting = false;
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kstr(&w, "result", trial_result(t, verdict));
     trial_write_findings(t, &w);
     trial_write_tags(t, &w);
@@ -202,8 +200,7 @@ static void trial_reply(struct trial *t, enum review_verdict verdict)
         guard_texts_read(t->kind, buf_slice(&t->doc), &c->arena, &texts)) {
         jsonw_kslice(&w, "text", texts.n > 0 ? texts.raw[0] : SLICE(""));
     }
-    jsonw_key(&w, "warnings");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "warnings");
     if (t->notes.n > 0) {
         jsonw_slice(&w, buf_slice(&t->notes));
     }

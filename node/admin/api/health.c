@@ -72,8 +72,7 @@ static void health_where(struct jsonw *w, const struct fsm *f, struct slice cell
 
 static void health_regions(struct jsonw *w, const struct fsm *f, struct slice cell)
 {
-    jsonw_key(w, "open_in");
-    jsonw_arr(w);
+    jsonw_karr(w, "open_in");
     for (const struct breaker *b = NULL; (b = breaker_of(f, cell, b)) != NULL;) {
         int64_t left_ms = b->until_ms - fsm_now_ms(f);
         jsonw_obj(w);
@@ -173,10 +172,8 @@ void health_status(struct call *c)
         return;
     }
     n = health_sorted(h, &list);
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &c->out);
+    jsonw_karr(&w, "items");
     for (size_t i = 0; i < n; i++) {
         const struct health_record *r = list[i];
         struct slice name = slice_of(r->name, r->name_n);

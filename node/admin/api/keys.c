@@ -28,8 +28,7 @@ static void key_made(struct call *c)
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kslice(&w, "id", c->change.ops[0].name);
     if (c->key_text[0] != 0) {
         jsonw_kstr(&w, "secret", c->key_text);
@@ -41,8 +40,7 @@ static void key_made(struct call *c)
         c->change.advice->newest = gov_newest(c->api->cfg.gov);
         advice_write(consensus_fsm(c->api->cfg.consensus), c->change.advice, c->change.warning, &w);
     } else if (c->change.warning.n > 0) {
-        jsonw_key(&w, "warnings");
-        jsonw_arr(&w);
+        jsonw_karr(&w, "warnings");
         jsonw_slice(&w, c->change.warning);
         jsonw_arr_end(&w);
     }
@@ -105,8 +103,7 @@ static bool key_spec(struct call *c, const struct key_edit *e, struct buf *out)
     yyjson_doc *doc = NULL;
     struct jsonw w;
 
-    jsonw_init(&w, out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, out);
     if (e->what == KEY_CREATE) {
         key_mac_member(&w, "mac", e->mac);
         if (e->members.n > 0) {
@@ -145,8 +142,7 @@ static struct cmd_resource_op key_new_user(struct call *c, const struct spec_key
     struct buf text;
 
     buf_init(&text, SPEC_BYTES_MAX);
-    jsonw_init(&w, &text);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &text);
     if (key->team.n > 0) {
         jsonw_kslice(&w, "team", key->team);
     }
@@ -170,10 +166,8 @@ static bool key_add_cap(struct call *c, enum kind kind, struct slice members,
         return true;
     }
     buf_init(&text, 2 * SPEC_BYTES_MAX);
-    jsonw_init(&w, &text);
-    jsonw_obj(&w);
-    jsonw_key(&w, "match");
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &text);
+    jsonw_kobj(&w, "match");
     if (key->team.n > 0) {
         jsonw_kslice(&w, "team", key->team);
     }
@@ -277,8 +271,7 @@ static bool key_members(struct call *c, struct key_edit *e, yyjson_val *root)
     struct buf b;
 
     buf_init(&b, SPEC_BYTES_MAX);
-    jsonw_init(&w, &b);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &b);
     yyjson_obj_foreach(root, i, n, key, val)
     {
         struct slice name = json_slice(key);
@@ -470,8 +463,7 @@ void keys_get_child(struct call *c)
     struct jsonw w;
 
     if (keys_find_child(c, &child)) {
-        jsonw_init(&w, &c->out);
-        jsonw_obj(&w);
+        jsonw_init_obj(&w, &c->out);
         child_json_tree(&w, keys_children(c), &child);
         jsonw_obj_end(&w);
         call_answer(c, 200);

@@ -15,8 +15,7 @@ static void limit_nodes(struct jsonw *w, const struct fsm *f, const struct permi
 {
     const struct permit_share *s = NULL;
 
-    jsonw_key(w, "nodes");
-    jsonw_arr(w);
+    jsonw_karr(w, "nodes");
     while ((s = permit_share_next(f, p->key, s)) != NULL) {
         bool lives;
         struct slice node = permit_share_owner(f, s, &lives);

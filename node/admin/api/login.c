@@ -163,8 +163,7 @@ static void login_reply_config(struct call *c)
     const struct oidc *o = c->api->cfg.oidc;
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_key(&w, "issuer");
     if (o == NULL) {
         jsonw_null(&w);
@@ -227,8 +226,7 @@ static void login_write_grant(const struct login *l, const struct oidc_grant *gr
         grant->refresh_token.n > 0 ? grant->refresh_token : l->redeem.refresh_token;
     struct jsonw w;
 
-    jsonw_init(&w, out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, out);
     jsonw_kslice(&w, "token", grant->token);
     jsonw_ki64(&w, "expires_in", grant->lifetime_s);
     if (refresh_token.n > 0) {

@@ -171,8 +171,7 @@ static void test_respond(struct mcp_job *j)
     struct call *c = j->call;
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kbool(&w, "good", good);
     jsonw_kstr(
         &w, "says",
@@ -183,8 +182,7 @@ static void test_respond(struct mcp_job *j)
         jsonw_kslice(&w, "name", mcp_text(mcp_get(p->info, "name")));
         jsonw_kslice(&w, "version", mcp_text(mcp_get(p->info, "version")));
         jsonw_ku64(&w, "tools", n);
-        jsonw_key(&w, "revisions");
-        jsonw_arr(&w);
+        jsonw_karr(&w, "revisions");
         if (p->sessions) {
             jsonw_str(&w, p->version);
         }
@@ -240,11 +238,9 @@ static void tools_respond(struct mcp_job *j)
                    SLICE_FMT(c->wanted), j->probe.failure.why);
         return;
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kbool(&w, "pinned", j->probe.link.server->spec.pinned);
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "items");
     for (yyjson_mut_val *tool; (tool = yyjson_mut_arr_iter_next(&tools)) != NULL;) {
         tools_write_one(j, tool, &w);
     }

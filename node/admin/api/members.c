@@ -29,8 +29,7 @@ static void members_done(struct call *c)
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kslice(&w, "name", c->wanted);
     jsonw_kstr(&w, "wish", members_wish_text(CALL_STATE(c, members_action)->wish));
     jsonw_obj_end(&w);

@@ -114,8 +114,7 @@ static void months_run_list(struct call *c)
     }
     first = month_seek(m->report.fsm, &first) && first < now ? first : now;
     jsonw_obj(&m->w);
-    jsonw_key(&m->w, "items");
-    jsonw_arr(&m->w);
+    jsonw_karr(&m->w, "items");
     for (uint32_t month = now; month >= first && month + MONTH_KEPT >= now; month--) {
         months_write_item(m, month);
     }
@@ -166,8 +165,7 @@ static void months_run_get(struct call *c)
     months_read_state(c);
     jsonw_obj(&m->w);
     month_json_summary(&m->report, &m->w);
-    jsonw_key(&m->w, "lines");
-    jsonw_arr(&m->w);
+    jsonw_karr(&m->w, "lines");
     m->report.fsm = m->clone = fsm_clone(m->report.fsm);
     c->letter.deliver = months_write_lines;
     mailbox_send(c->api->mailbox, &c->letter);

@@ -177,8 +177,7 @@ static void playground_write_figures(struct call *c, yyjson_val *record)
     struct jsonw w;
 
     buf_add_str(out, "event: record\ndata: ");
-    jsonw_init(&w, out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, out);
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         jsonw_kslice(&w, texts[i], json_slice(yyjson_obj_get(record, texts[i])));
     }
@@ -241,8 +240,7 @@ static void playground_attribute(struct call *c, struct headers *h)
     struct buf tags;
 
     buf_init(&tags, 6 * c->who.n + 32);
-    jsonw_init(&w, &tags);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &tags);
     jsonw_kslice(&w, "playground", c->who);
     jsonw_obj_end(&w);
     headers_add(h, SLICE("x-quorate-metadata"), buf_slice(&tags));

@@ -59,8 +59,7 @@ static void presumed_write_node(struct jsonw *w, const struct fsm_member *m,
     jsonw_obj(w);
     jsonw_kslice(w, "node", m->pub.name);
     jsonw_kbool(w, "removed", m->removed);
-    jsonw_key(w, "budgets");
-    jsonw_arr(w);
+    jsonw_karr(w, "budgets");
     for (size_t i = 0; (e = strmap_next(budgets, &i)) != NULL;) {
         const struct presumed_budget *b = e->value;
         const int decimals = unit_decimals(b->unit);

@@ -26,13 +26,11 @@ static void preview_answer(struct call *c, const struct fsm *before, struct fsm 
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kbool(&w, "dry_run", true);
     jsonw_ku64(&w, "revision", fsm_revision(before));
     jsonw_ku64(&w, "applied", c->change.n_ops);
-    jsonw_key(&w, "resources");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "resources");
     for (size_t i = 0; i < c->change.n_ops; i++) {
         jsonw_obj(&w);
         jsonw_kstr(&w, "kind", kind_name(c->change.ops[i].kind));

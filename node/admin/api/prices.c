@@ -100,8 +100,7 @@ static void prices_write_profile(struct prices_writer *t, const struct view *v,
     struct buf value;
 
     buf_init(&value, 1024);
-    jsonw_key(&t->w, "profile");
-    jsonw_arr(&t->w);
+    jsonw_karr(&t->w, "profile");
     for (size_t i = 0; profile_name(i) != NULL; i++) {
         buf_clear(&value);
         profile_add_value(profile, i, &value);
@@ -178,8 +177,7 @@ static void prices_write_capabilities(struct jsonw *w, const struct model_profil
                {"prompt_cache", p->cache != PROFILE_CACHE_NONE},
                {"web_search", p->web_search != PROFILE_SEARCH_NONE}};
 
-    jsonw_key(w, "capabilities");
-    jsonw_arr(w);
+    jsonw_karr(w, "capabilities");
     for (size_t i = 0; i < ARRAY_LEN(all); i++) {
         if (all[i].has) {
             jsonw_str(w, all[i].name);
@@ -237,10 +235,8 @@ void prices_get(struct call *c)
         .c = c, .view = v, .now_ms = clock_cluster_ms(loop_clock(c->api->cfg.loop))};
 
     strmap_init(&t.seen);
-    jsonw_init(&t.w, &c->out);
-    jsonw_obj(&t.w);
-    jsonw_key(&t.w, "items");
-    jsonw_arr(&t.w);
+    jsonw_init_obj(&t.w, &c->out);
+    jsonw_karr(&t.w, "items");
     if (v != NULL && call_param(c, "model").n > 0) {
         prices_one(&t, v, call_param(c, "model"));
         call_ignore(c, "all used");

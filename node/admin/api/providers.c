@@ -67,10 +67,8 @@ void providers_status(struct call *c)
     const struct view *v = gov_newest(c->api->cfg.gov);
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &c->out);
+    jsonw_karr(&w, "items");
     for (struct resource r = {0}; v != NULL && fsm_next(f, KIND_PROVIDER, &r);) {
         const struct view_provider *p = view_provider_find(v, r.name);
         for (size_t i = 0; p != NULL && i < p->n_passes; i++) {
@@ -433,10 +431,8 @@ void providers_test(struct call *c)
                    SLICE_FMT(c->wanted));
         return;
     }
-    jsonw_init(&t->items, &c->out);
-    jsonw_obj(&t->items);
-    jsonw_key(&t->items, "items");
-    jsonw_arr(&t->items);
+    jsonw_init_obj(&t->items, &c->out);
+    jsonw_karr(&t->items, "items");
     if (v->spec.dialect == SPEC_DIALECT_SIM) {
         providers_add_result(c, NULL, true, "it is simulated inside the gateway");
     } else if (v->trouble != NULL && v->n_passes == 0) {
@@ -475,10 +471,8 @@ void providers_list_margins(struct call *c)
         m.provider = slice_of(page.after.p, slash);
         m.model = slice_of(page.after.p + slash + 1, page.after.n - slash - 1);
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &c->out);
+    jsonw_karr(&w, "items");
     while (fsm_margin_next(f, &m) &&
            page_take(&page, slice_str(arena_printf(&c->arena, "%.*s/%.*s", SLICE_FMT(m.provider),
                                                    SLICE_FMT(m.model))))) {

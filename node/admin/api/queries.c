@@ -206,8 +206,7 @@ static void queries_write_result(struct asking *a)
     const struct output o = queries_output(a);
     struct jsonw w;
 
-    jsonw_init(&w, &a->call->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &a->call->out);
     output_result(&o, &a->query.result, &w);
     jsonw_obj_end(&w);
     queries_reply(a);
@@ -234,8 +233,7 @@ static void queries_open(struct call *c, const char *own, struct jsonw *w)
 {
     const struct url_params all = url_params_read(c->input.query, &c->arena);
 
-    jsonw_init(w, &c->out);
-    jsonw_obj(w);
+    jsonw_init_obj(w, &c->out);
     for (const struct url_param *p = all.v; all.n > 0 && p < all.v + all.n; p++) {
         if (!p->is_repeat && url_params_is_listed(slice_str(own), p->name)) {
             continue;
@@ -283,8 +281,7 @@ void queries_fields(struct call *c)
         call_refuse(c, 400, "invalid_request", STATEMENT_FROM_EXPECTED);
         return;
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_key(&w, "items");
     output_fields(kind == ROW_ATTEMPT ? FROM_ATTEMPTS : source, &w);
     jsonw_obj_end(&w);
@@ -299,10 +296,8 @@ static void queries_write_values(struct asking *a)
     const struct slice prefix = queries_param(a->call, "prefix");
     struct jsonw w;
 
-    jsonw_init(&w, &a->call->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &a->call->out);
+    jsonw_karr(&w, "items");
     for (const struct result_group *g = r->groups; g < r->groups + r->n_groups; g++) {
         if (prefix.n == 0 || slice_starts(g->keys->text, prefix)) {
             jsonw_obj(&w);
@@ -327,12 +322,10 @@ void queries_values(struct call *c)
     queries_open(c, "field prefix filter limit", &w);
     jsonw_kslice(&w, "limit", limit.n > 0 ? limit : SLICE(QUERIES_VALUES));
     jsonw_kstr(&w, "measures", "count");
-    jsonw_key(&w, "group");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "group");
     jsonw_slice(&w, field);
     jsonw_arr_end(&w);
-    jsonw_key(&w, "filter");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "filter");
     jsonw_slice(&w, queries_param(c, "filter"));
     queries_write_term(&w, field, prefix.n > 0 ? "starts_with" : "exists", prefix);
     jsonw_arr_end(&w);
@@ -406,8 +399,7 @@ void queries_parts(struct call *c)
 /* Closes a query with the filter that @field is c->wanted, in @team if that is not "". */
 static void queries_close_for(struct call *c, const char *field, struct slice team, struct jsonw *w)
 {
-    jsonw_key(w, "filter");
-    jsonw_arr(w);
+    jsonw_karr(w, "filter");
     queries_write_term(w, slice_str(field), "eq", c->wanted);
     if (team.n > 0) {
         queries_write_term(w, SLICE("team"), "eq", team);
@@ -493,8 +485,7 @@ static void queries_on_session(struct asking *a)
     struct jsonw w;
 
     if (queries_found_one(a, "session")) {
-        jsonw_init(&w, &c->out);
-        jsonw_obj(&w);
+        jsonw_init_obj(&w, &c->out);
         jsonw_kstr(&w, "from", "traces");
         jsonw_kstr(&w, "sort", "start");
         jsonw_kslice(&w, "with", with.n > 0 ? with : SLICE("scores,content"));

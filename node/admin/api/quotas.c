@@ -61,8 +61,7 @@ static void quotas_begin(struct call *c, struct jsonw *w)
 {
     jsonw_obj(w);
     jsonw_kbool(w, "enforced", fsm_quota_enforced(consensus_fsm(c->api->cfg.consensus)));
-    jsonw_key(w, "items");
-    jsonw_arr(w);
+    jsonw_karr(w, "items");
 }
 
 void quotas_write(struct call *c, struct jsonw *w, struct slice team)

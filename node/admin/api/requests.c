@@ -322,8 +322,7 @@ static void requests_recalled(struct records_query *a)
         (void)json_parse_wrapped(buf_slice(&c->out), &row, NULL);
         buf_clear(&c->out);
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     requests_add_members(&w, remembered, NULL);
     requests_add_members(&w, yyjson_doc_get_root(row), remembered);
     jsonw_obj_end(&w);

@@ -398,8 +398,7 @@ static void resource_written(struct call *c)
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_ku64(&w, "revision", c->revision);
     jsonw_ku64(&w, "applied", c->change.n_ops);
     declare_write_secrets(c, &w);

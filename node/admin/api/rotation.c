@@ -94,8 +94,7 @@ static void rotation_write_key(struct jsonw *w, const char *name, const struct c
     char id[2 * KEY_ID_BYTES + 1];
 
     hex_encode(k->check, KEY_ID_BYTES, id);
-    jsonw_key(w, name);
-    jsonw_obj(w);
+    jsonw_kobj(w, name);
     jsonw_ku64(w, "number", k->number);
     jsonw_kstr(w, "id", id);
     jsonw_obj_end(w);
@@ -119,13 +118,11 @@ static void rotation_answer(const struct key_rotation *r, size_t n_stale)
     const struct cmd_master_key active = fsm_master_key(rotation_state(r->call));
     struct jsonw w;
 
-    jsonw_init(&w, &r->call->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &r->call->out);
     rotation_write_key(&w, "active", &active);
     rotation_write_key(&w, "newest", &r->survey.newest);
     jsonw_ku64(&w, "stale_credentials", n_stale);
-    jsonw_key(&w, "nodes");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "nodes");
     for (size_t i = 0; i < r->survey.n_nodes; i++) {
         jsonw_obj(&w);
         jsonw_kslice(&w, "name", r->survey.nodes[i].name);

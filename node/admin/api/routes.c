@@ -80,10 +80,8 @@ static void routes_write(struct call *c, const struct route_notes *notes)
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &c->out);
+    jsonw_karr(&w, "items");
     for (size_t i = 0; i < notes->n; i++) {
         jsonw_obj(&w);
         jsonw_kstr(&w, "target", notes->of[i].name);

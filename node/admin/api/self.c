@@ -146,8 +146,7 @@ static void self_write_key_policy(const struct self_world *world, const struct s
     } else if (refusal == NULL && personal_key_source(world, who, SLICE("")) == NULL) {
         refusal = "You have no access to models through a team. Ask an admin for it.";
     }
-    jsonw_key(w, "personal_keys");
-    jsonw_obj(w);
+    jsonw_kobj(w, "personal_keys");
     jsonw_ki64(w, "max", setting.personal_keys);
     jsonw_ku64(w, "lifetime_seconds", setting.key_lifetime_ms / 1000);
     jsonw_kbool(w, "may_delete", personal_keys_refusal(who) == NULL);
@@ -164,8 +163,7 @@ static void self_run_get(struct call *c)
     char since[CIVIL_TEXT_BYTES];
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kslice(&w, "name", c->who);
     jsonw_kslice(&w, "user", c->self->user);
     if (c->self->person != 0) {
@@ -175,8 +173,7 @@ static void self_run_get(struct call *c)
         civil_text(c->self->since_ms, since);
         jsonw_kstr(&w, "since", since);
     }
-    jsonw_key(&w, "aliases");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "aliases");
     for (size_t i = 0; i < c->self->n_aliases; i++) {
         jsonw_slice(&w, c->self->aliases[i]);
     }
@@ -186,8 +183,7 @@ static void self_run_get(struct call *c)
     jsonw_key(&w, "keys");
     personal_keys_write(&world, c->self, &w);
     self_write_key_policy(&world, c->self, &w);
-    jsonw_key(&w, "budget_requests");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "budget_requests");
     for (struct budget_request r = {0}; budget_request_next(requests, fsm_now_ms(world.fsm), &r);) {
         if (self_owns_request(c, &r)) {
             self_open_request(&r, &c->arena, &w);
@@ -211,8 +207,7 @@ static void self_run_models(struct call *c)
     const struct self_world world = self_world_of(c);
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_key(&w, "items");
     self_models_write(&world, c->self, &w);
     jsonw_obj_end(&w);
@@ -232,8 +227,7 @@ static void self_key_changed(struct call *c)
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kslice(&w, "id", c->change.ops[0].name);
     if (c->key_text[0] != 0) {
         jsonw_kstr(&w, "secret", c->key_text);
@@ -555,11 +549,9 @@ void self_requests_list(struct call *c)
     const struct table *requests = fsm_budget_requests(f);
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kbool(&w, "enabled", self_is_enabled(f, &c->arena, NULL));
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "items");
     for (struct budget_request r = {0}; budget_request_next(requests, fsm_now_ms(f), &r);) {
         if (!subtree_lists(c, KIND_TEAM, r.team) ||
             (status.n > 0 && !slice_eq(status, slice_str(budget_request_status_name(r.status))))) {

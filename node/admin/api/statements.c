@@ -327,12 +327,10 @@ static void statements_begin(struct call *c, struct statements *s)
     } else if (s->format == STATEMENTS_HTML) {
         monthly_html_begin(month, &c->out);
     } else {
-        jsonw_init(&s->w, &c->out);
-        jsonw_obj(&s->w);
+        jsonw_init_obj(&s->w, &c->out);
         month_json_month(&s->w, "month", month);
         month_json_month(&s->w, "current_month", credit_month_now(s->clone));
-        jsonw_key(&s->w, "items");
-        jsonw_arr(&s->w);
+        jsonw_karr(&s->w, "items");
     }
 }
 

@@ -76,10 +76,8 @@ void tokens_list(struct call *c)
         return;
     }
     t.name = page.after;
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &c->out);
+    jsonw_karr(&w, "items");
     while (!page.more && fsm_token_next(f, &t)) {
         if (!subtree_lists(c, KIND_TEAM, t.team) || !page_take(&page, t.name)) {
             continue;
@@ -103,8 +101,7 @@ static void token_answer_ended(struct call *c)
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kslice(&w, "name", c->wanted);
     jsonw_obj_end(&w);
     call_answer(c, 200);
@@ -193,8 +190,7 @@ static void token_done(struct submit *s)
     } else if (e->role == TOKEN_LOGOUT) {
         token_answer_ended(c);
     } else {
-        jsonw_init(&w, &c->out);
-        jsonw_obj(&w);
+        jsonw_init_obj(&w, &c->out);
         token_members(&w, e->name, e->role, e->team, e->expires_ms);
         if (e->owner.n > 0) {
             jsonw_kslice(&w, "for", e->owner);

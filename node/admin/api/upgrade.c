@@ -25,8 +25,7 @@ static void upgrade_answer(struct call *c)
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_ku64(&w, "feature_level", fsm_level(upgrade_state(c)));
     upgrade_write_hold(upgrade_state(c), &w);
     jsonw_obj_end(&w);

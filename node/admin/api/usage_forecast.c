@@ -134,8 +134,7 @@ static void outlook_write(struct outlook *o, const char *doubt)
         jsonw_kstr(&w, "warning",
                    arena_printf(&c->arena, "A sudden rise may be missing. %s", doubt));
     }
-    jsonw_key(&w, "items");
-    jsonw_arr(&w);
+    jsonw_karr(&w, "items");
     for (size_t i = 0; i < n; i++) {
         jsonw_obj(&w);
         jsonw_kslice(&w, "team", teams[i].name);

@@ -73,8 +73,7 @@ static void usage_write_notes(const struct usage_query *q, const struct usage_fo
     struct buf text;
 
     if (q->wants_total) {
-        jsonw_key(w, "total");
-        jsonw_obj(w);
+        jsonw_kobj(w, "total");
         usage_write_sums(w, &found->total, q);
         jsonw_obj_end(w);
     }
@@ -114,10 +113,8 @@ void usage_write(struct call *c, const struct usage_found *found)
     q->has_traced = found->has_traced;
     q->has_corrections = found->has_corrections;
     q->focus = (struct focus){.arena = &c->arena, .account = slice_str(found->cluster)};
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "rows");
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &c->out);
+    jsonw_karr(&w, "rows");
     for (last = key; usage_found_next(found, last, &key, &g, &end) && n < q->limit; n++) {
         usage_write_group(&w, q, key, &g);
         last = key;
@@ -200,10 +197,8 @@ void usage_write_sorted(struct call *c)
         mailbox_send(c->api->mailbox, &c->letter);
         return;
     }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "rows");
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &c->out);
+    jsonw_karr(&w, "rows");
     for (size_t i = q->offset; i < q->n_sorted && i < q->offset + q->limit; i++) {
         usage_write_group(&w, q, q->sorted[i].key, &q->sorted[i].group);
     }

@@ -9,8 +9,7 @@ static void webhooks_answer(struct call *c, bool good, const char *says)
 {
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
+    jsonw_init_obj(&w, &c->out);
     jsonw_kbool(&w, "good", good);
     jsonw_kstr(&w, "says", says);
     jsonw_obj_end(&w);

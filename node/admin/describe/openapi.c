@@ -54,8 +54,7 @@ static void openapi_type(struct openapi *o, struct slice type)
         jsonw_kslice(&o->w, "type", type);
     }
     if (is_enum) {
-        jsonw_key(&o->w, "enum");
-        jsonw_arr(&o->w);
+        jsonw_karr(&o->w, "enum");
         while (type.n > 0) {
             jsonw_slice(&o->w, split_next(&type, '|'));
         }
@@ -71,15 +70,13 @@ static void openapi_object(struct openapi *o, const char *fields)
 
     jsonw_obj(&o->w);
     jsonw_kstr(&o->w, "type", "object");
-    jsonw_key(&o->w, "properties");
-    jsonw_obj(&o->w);
+    jsonw_kobj(&o->w, "properties");
     for (struct slice rest = all; input_next_field(&rest, &f);) {
         jsonw_key_slice(&o->w, f.name);
         openapi_type(o, f.type);
     }
     jsonw_obj_end(&o->w);
-    jsonw_key(&o->w, "required");
-    jsonw_arr(&o->w);
+    jsonw_karr(&o->w, "required");
     for (struct slice rest = all; input_next_field(&rest, &f);) {
         if (input_has_mark(&f, '!')) {
             jsonw_slice(&o->w, f.name);
@@ -130,8 +127,7 @@ static void openapi_schemas(struct openapi *o)
         {"limit", FIELD_MAP, .doc = "The spec of a rate limit for this key alone, without match."}};
     static const struct field_table key_extra = {FIELD_ROWS(key_rows)};
 
-    jsonw_key(&o->w, "schemas");
-    jsonw_obj(&o->w);
+    jsonw_kobj(&o->w, "schemas");
     for (int k = 0; k < KIND_N_; k++) {
         jsonw_key(&o->w, kind_name((enum kind)k));
         schema_write(&o->w, kind_table((enum kind)k), NULL);
@@ -177,8 +173,7 @@ static void openapi_parameters(struct openapi *o, const struct openapi_operation
     struct api_field f = {SLICE("name"), slice_str(d->names != NULL ? d->names : "string"),
                           SLICE("!")};
 
-    jsonw_key(&o->w, "parameters");
-    jsonw_arr(&o->w);
+    jsonw_karr(&o->w, "parameters");
     if (strchr(op->route->path, '*') != NULL) {
         openapi_parameter(o, "path", &f);
     }
@@ -203,14 +198,12 @@ static void openapi_parameters(struct openapi *o, const struct openapi_operation
 static void openapi_content(struct openapi *o, const char *schema, const char *fields,
                             const char *other)
 {
-    jsonw_key(&o->w, "content");
-    jsonw_obj(&o->w);
+    jsonw_kobj(&o->w, "content");
     if (other != NULL) {
         openapi_raw(o, other, "{}");
     }
     if (other == NULL || fields != NULL) {
-        jsonw_key(&o->w, "application/json");
-        jsonw_obj(&o->w);
+        jsonw_kobj(&o->w, "application/json");
         jsonw_key(&o->w, "schema");
         if (schema != NULL) {
             openapi_ref(o, slice_str(schema));
@@ -230,8 +223,7 @@ static void openapi_body(struct openapi *o, const struct openapi_operation *op)
     if (strcmp(method, "GET") == 0 || (strcmp(method, "DELETE") == 0 && d->body == NULL)) {
         return;
     }
-    jsonw_key(&o->w, "requestBody");
-    jsonw_obj(&o->w);
+    jsonw_kobj(&o->w, "requestBody");
     jsonw_kbool(&o->w, "required",
                 strcmp(method, "PUT") == 0 || strcmp(method, "PATCH") == 0 ||
                     (d->body != NULL && strchr(d->body, '!') != NULL));
@@ -246,10 +238,8 @@ static void openapi_responses(struct openapi *o, const struct api_row *d)
         arena_printf(&o->arena, "#/components/responses/%s", d->error != NULL ? d->error : "Error");
     const struct slice ref = jsonw_single(&o->arena, "$ref", slice_str(error));
 
-    jsonw_key(&o->w, "responses");
-    jsonw_obj(&o->w);
-    jsonw_key(&o->w, "2XX");
-    jsonw_obj(&o->w);
+    jsonw_kobj(&o->w, "responses");
+    jsonw_kobj(&o->w, "2XX");
     jsonw_kstr(&o->w, "description", "Success.");
     openapi_content(o, d->result, d->returns, d->media);
     jsonw_obj_end(&o->w);
@@ -280,13 +270,11 @@ static void openapi_operation(struct openapi *o, const struct openapi_operation 
 {
     const char *method = op->route->method, *path = op->path + strlen("/admin/v1/");
 
-    jsonw_key(&o->w, openapi_identifier(o, method));
-    jsonw_obj(&o->w);
+    jsonw_kobj(&o->w, openapi_identifier(o, method));
     jsonw_kstr(&o->w, "operationId",
                openapi_identifier(o, arena_printf(&o->arena, "%s %s", method, path)));
     jsonw_kstr(&o->w, "description", op->route->description);
-    jsonw_key(&o->w, "tags");
-    jsonw_arr(&o->w);
+    jsonw_karr(&o->w, "tags");
     jsonw_slice(&o->w, slice_of(path, strcspn(path, "/.")));
     jsonw_arr_end(&o->w);
     openapi_parameters(o, op);
@@ -320,15 +308,13 @@ static void openapi_add(struct openapi *o, const struct api_row *route, enum kin
 
 static void openapi_paths(struct openapi *o)
 {
-    jsonw_key(&o->w, "paths");
-    jsonw_obj(&o->w);
+    jsonw_kobj(&o->w, "paths");
     for (size_t i = 0; i < o->n; i++) {
         const char *path = o->operations[i].path;
         if (path == NULL) {
             continue;
         }
-        jsonw_key(&o->w, path);
-        jsonw_obj(&o->w);
+        jsonw_kobj(&o->w, path);
         for (size_t k = i; k < o->n; k++) {
             if (o->operations[k].path != NULL && strcmp(o->operations[k].path, path) == 0) {
                 openapi_operation(o, &o->operations[k]);
@@ -342,8 +328,7 @@ static void openapi_paths(struct openapi *o)
 
 static void openapi_components(struct openapi *o)
 {
-    jsonw_key(&o->w, "components");
-    jsonw_obj(&o->w);
+    jsonw_kobj(&o->w, "components");
     openapi_raw(o, "securitySchemes", "{\"token\":{\"type\":\"http\",\"scheme\":\"bearer\"}}");
     openapi_raw(o, "responses",
                 "{\"Error\":{\"description\":\"An error. Test its code, not its message.\","
@@ -366,11 +351,9 @@ void openapi_write(const struct api_row *routes, size_t n, const char *version, 
             openapi_add(&o, &routes[i], (enum kind)k);
         }
     }
-    jsonw_init(&o.w, out);
-    jsonw_obj(&o.w);
+    jsonw_init_obj(&o.w, out);
     jsonw_kstr(&o.w, "openapi", "3.1.0");
-    jsonw_key(&o.w, "info");
-    jsonw_obj(&o.w);
+    jsonw_kobj(&o.w, "info");
     jsonw_kstr(&o.w, "title", "Quorate admin API");
     jsonw_kstr(&o.w, "version", version);
     jsonw_obj_end(&o.w);
