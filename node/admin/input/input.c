@@ -155,7 +155,9 @@ void input_ignore(struct input *in, struct slice name)
 static void input_refuse(struct input *in, struct slice name, const char *what, const char *detail)
 {
     if (in->refusal == NULL) {
-        in->refusal = arena_printf(in->arena, "%s: %s%s.", input_printable(in, name), what, detail);
+        const char *hint = in->row->hint != NULL ? in->row->hint : "";
+        in->refusal = arena_printf(in->arena, "%s: %s%s.%s%s", input_printable(in, name), what,
+                                   detail, hint[0] != 0 ? " " : "", hint);
     }
 }
 

@@ -42,13 +42,14 @@ struct api_row {
     const char *description;
     unsigned flags;
     const char *query, *body, *headers; /* Lists of fields. A `body` must be JSON. */
-    /* The rest is only for the OpenAPI description. */
-    const char *returns; /* The main fields of the response. */
-    const char *schema;  /* Of the whole body. @ stands for the resource kind. */
-    const char *result;  /* The schema of the whole response. */
-    const char *names;   /* The words that may replace the * in the path. */
-    const char *media;   /* A content type that the response may have instead of JSON. */
-    const char *error;   /* The response that errors have, if it is not Error. */
+    const char *hint;                   /* A sentence that follows a refusal of input. */
+                                        /* The rest is only for the OpenAPI description. */
+    const char *returns;                /* The main fields of the response. */
+    const char *schema;                 /* Of the whole body. @ stands for the resource kind. */
+    const char *result;                 /* The schema of the whole response. */
+    const char *names;                  /* The words that may replace the * in the path. */
+    const char *media; /* A content type that the response may have instead of JSON. */
+    const char *error; /* The response that errors have, if it is not Error. */
 };
 
 struct api_field {

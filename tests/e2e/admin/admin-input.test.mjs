@@ -38,7 +38,8 @@ function routesOf(names) {
     if (/^(scores|score_configs|queues|comments)$/.test(where)) query.team = 'x';
     const body = Object.fromEntries(members.filter(([name]) => schema.required.includes(name))
       .map(([name, of]) => [name, sample(of)]));
-    const target = where.replace('{name}', names[where.split('/')[0]] ?? 'x');
+    const target = where.replace('{name}', names[where.split('/')[0]] ?? 'x')
+      .replace(/Users$/, method === 'post' ? 'Users' : 'Users/x');
     return { where, parameters, members, method: method.toUpperCase(),
       call: (moreQuery, moreBody, headers) => send(method.toUpperCase(),
         `${target}?${new URLSearchParams({ ...query, ...moreQuery })}`,
