@@ -34,7 +34,7 @@ void late_outcome_set_error(struct attempt *a, const char *code, const char *rea
     a->upstream.late->outcome.reason = arena_strdup(&a->arena, slice_str(reason));
 }
 
-/* An attempt that was closed has no outcome. Only a probe shows whether waiting would have helped. */
+/* A closed attempt has no outcome. Only a probe shows whether waiting would have helped. */
 static void late_outcome_judge(const struct attempt *a, struct record_call *o)
 {
     const struct attempt_upstream *u = &a->upstream;

@@ -5,6 +5,7 @@
  *
  * It uses the attempt's credential and reservation. A probe that is rejected costs nothing, and
  * after any other the attempt ends, so the reservation pays for one response at most.
+ * A probe for silence is an attempt of its own (silence_probe.h).
  * Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_PROBE_H_
 #define NODE_PIPELINE_ATTEMPT_PROBE_H_

@@ -51,6 +51,9 @@ static void progress_on_tick(struct timer *t)
         upstream_progress_on_output(a);
     } else {
         progress_set_waiting(a, true);
+        if (upstream_progress_is_stale(a)) {
+            return;
+        }
         silence_on_wait(&a->candidate.health->silence, loop_now_us(a->worker->loop));
         /* One probe is enough for a long job, because new requests send their own. */
         if (a->call != NULL && a->call->plan.n > 1 && !p->has_probed) {

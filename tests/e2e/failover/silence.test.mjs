@@ -5,6 +5,7 @@ import { json } from 'node:stream/consumers';
 import test from 'node:test';
 import { listen, teamKey } from '../lib/chat.mjs';
 import { Cluster } from '../lib/cluster.mjs';
+import { browserMissing, Page } from '../lib/page.mjs';
 import { refusesList } from '../lib/provider.mjs';
 
 const USAGE = { prompt_tokens: 8, completion_tokens: 1, total_tokens: 9 };
@@ -30,7 +31,7 @@ async function mock(t, name) {
   }));
   p.resources = (spec) => [
     { kind: 'provider', name, spec: { dialect: 'openai', base_url: `http://127.0.0.1:${port}/v1`, behaves_as: 'openai', ...spec } },
-    { kind: 'model', name: `${name}/m`, spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 2, max_output_tokens: 1000 } }];
+    { kind: 'model', name: `${name}/m`, spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 2, max_output_tokens: 1000, reasoning_bounded: true } }];
   return p;
 }
 
@@ -92,7 +93,7 @@ test('silent targets', { concurrency: true, timeout: 240_000 }, async (t) => {
     }),
 
     t.test('pings are silence, a probe finds the recovery, and late failures do not undo it', async () => {
-      const p = await world('pings', { provider: { concurrency: 60 } }), jobs = [];
+      const p = await world('pings', { provider: { concurrency: 60, cancel: 'bounded' } }), jobs = [];
       p.holds = () => true;
       for (let i = 0; i < 8; i++) jobs.push(await p.begin(n2, { stream: true }));
       await p.shows('state', 'silent');
@@ -134,10 +135,45 @@ test('silent targets', { concurrency: true, timeout: 240_000 }, async (t) => {
       for (const job of jobs) job.answer();
     }),
 
+    t.test('every API has a probe, and a customer does not pay for one that is given up', async () => {
+      const calls = [], messages = [{ role: 'user', content: 'private' }], chat = ['chat/completions', { messages, max_tokens: 20 }];
+      const port = await listen(t, http.createServer(async (q, r) => {
+        if (!refusesList(q, r)) calls.push({ url: q.url, headers: JSON.stringify(q.headers), body: JSON.stringify(await json(q)) });
+      }));
+      const apis = Object.entries({
+        claude: [{ dialect: 'anthropic' }, ...chat], google: [{ dialect: 'gemini' }, ...chat], aws: [{ dialect: 'bedrock' }, ...chat],
+        responses: [{ responses: true }, 'responses', { input: 'private', max_output_tokens: 20, stream: true }],
+        embeddings: [{}, 'embeddings', { input: 'private' }], legacy: [{}, 'completions', { prompt: 'private', max_tokens: 20 }],
+      });
+      await c.apply({ kind: 'team', name: 'shop', spec: {} }, { kind: 'budget', name: 'wallet', spec: { match: { team: 'shop' }, each: 'user', prepaid: true } },
+        ...apis.flatMap(([name, [spec]]) => [
+          { kind: 'provider', name, spec: { dialect: 'openai', base_url: `http://127.0.0.1:${port}/${name}`, api_key: 'vendor-key', ...spec } },
+          { kind: 'model', name: `${name}/m`, spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 2, reasoning_bounded: true } },
+          { kind: 'route', name, spec: { targets: [{ provider: name, model: 'm' }], fallbacks: [{ provider: 'spare', model: 'm' }] } }]));
+      await c.admin('POST', 'credit/entries', { budget: 'wallet', customer: 'ann', amount: '1', id: 'first' });
+      const headers = { authorization: `Bearer ${(await c.key({ team: 'shop' })).secret}`, 'x-quorate-user': 'ann' };
+      await c.caughtUp();
+      for (const [model, [, path, body]] of apis) {
+        fetch(`${c.gatewayUrl(n1)}/v1/${path}`, { method: 'POST', headers, body: JSON.stringify({ model, ...body }) }).then((r) => r.text()).catch(() => {});
+      }
+      for (const [name] of apis) {
+        const row = await c.until(`the probe of ${name} is given up`, async () => (
+          await c.admin('POST', 'query', { from: 'requests', filter: `provider=${name} name=internal` })).items[0], 120_000);
+        assert.deepEqual([row.code, row.user, Number(row.cost_usd), Number(row.charged_usd)], ['upstream_timeout', 'ann', 0.000008, 0]);
+        const [request, probe] = calls.filter(({ url }) => url.startsWith(`/${name}/`));
+        assert.equal(probe.url, request.url);
+        assert.match(probe.headers, /vendor-key/);
+        assert.doesNotMatch(probe.body, /private/);
+      }
+    }),
+
     t.test('an attempt whose client has left shows what the provider did', async () => {
       const p = await world('late', { route: { silence: 'ignore' } });
       p.holds = () => true;
-      const [served, broken, closed] = [await p.begin(n1), await p.begin(n1), await p.begin(n1, { stream: true })];
+      const [served, broken] = [await p.begin(n1), await p.begin(n1)];
+      await c.apply(...p.resources({ cancel: 'bounded' })); // From now on, the gateway does not read on for the usage.
+      await c.caughtUp();
+      const closed = await p.begin(n1, { stream: true });
       for (const job of [served, broken, closed]) job.leave();
       await p.rows('attempts', 'error=false code=unanswered', 1);
       served.answer();
@@ -146,4 +182,17 @@ test('silent targets', { concurrency: true, timeout: 240_000 }, async (t) => {
       assert.deepEqual(rows.map((row) => [row.error, row.code]).sort(), [[false, ''], [true, 'upstream_unreachable']]);
     }),
   ]);
+
+  await t.test("the provider's page shows waiting and abandoned attempts", { skip: browserMissing }, async () => {
+    const page = await Page.open(t, `http://127.0.0.1:${n2.admin}`, { token: c.token });
+    await page.go('providers/claude');
+    await page.sees('A probe got no response either');
+    assert.equal(await page.stat('Waiting attempts').textContent(), '1');
+    await page.shot('silent-provider');
+    await page.go('providers/late');
+    await page.sees('Client left first');
+    const lines = (await page.chartValues('Attempts')).flat();
+    const sum = (label) => lines.filter((line) => line.startsWith(label)).reduce((n, line) => n + Number(line.replace(/\D/g, '')), 0);
+    assert.deepEqual(['Answered', 'Failed', 'Client left first'].map(sum), [1, 1, 1]);
+  });
 });
