@@ -93,6 +93,7 @@ static yyjson_val *list, *object, *place;
     X(safety_settings, 0, c->safety_settings = list)                                             \
     X(guardrail_config, 0, c->guardrail_config = place)                                          \
     X(moderation, 0, c->moderation = place)                                                      \
+    X(thinking_between_tools, 0, c->thinking_between_tools = true)                               \
     X(logprobs, 0, c->logprobs = true)                                                           \
     X(top_logprobs, c->logprobs = true, c->top_logprobs = 3)
 
@@ -108,6 +109,8 @@ static const char *const others[] = {
     " deferred client_searches_tools provider_searches_tools found withheld ",
     /* Readers apply them; see test_lenient.c. */
     " tool_changes removed summary n_client_tools ",
+    /* It only names a part in a refusal. */
+    " video ",
     /* They identify something without instructing the model. */
     " id schema_name ",
     /* Gemini and Claude always enforce a schema; test_fit.c has the other providers. */

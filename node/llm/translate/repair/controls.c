@@ -1,5 +1,6 @@
 #include "node/llm/translate/repair/controls.h"
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "node/llm/dialect/error_class.h"
 #include "node/llm/translate/repair/patch.h"
@@ -32,22 +33,23 @@ bool controls_are_named(struct slice text)
 bool controls_are_off(struct slice settings)
 {
     static const struct {
-        const char *path, *json;
+        const char *path, *value;
     } switches[] = {
-        {"reasoning_effort", "\"none\""},
-        {"reasoning.effort", "\"none\""},
+        {"reasoning_effort", "none"},
+        {"reasoning.effort", "none"},
         {"reasoning.enabled", "false"},
-        {"thinking.type", "\"disabled\""},
+        {"thinking.type", "disabled"},
         {"enable_thinking", "false"},
         {"generationConfig.thinkingConfig.thinkingBudget", "0"},
-        {"additionalModelRequestFields.thinking.type", "\"disabled\""},
-        {"additionalModelRequestFields.reasoning_effort", "\"none\""},
+        {"additionalModelRequestFields.thinking.type", "disabled"},
+        {"additionalModelRequestFields.reasoning_effort", "none"},
     };
     bool is_off = false;
 
     for (size_t i = 0; i < ARRAY_LEN(switches); i++) {
         const struct slice json = patch_get(settings, switches[i].path);
-        if (json.n > 0 && !slice_eq(json, slice_str(switches[i].json))) {
+        const struct slice off = slice_str(switches[i].value);
+        if (json.n > 0 && !slice_eq(json, off) && !body_is(body_of_text(json), off)) {
             return false;
         }
         is_off = is_off || json.n > 0;
