@@ -101,9 +101,8 @@ static yyjson_val *list, *object, *place;
 static const char *const others[] = {
     /* They hold the conversation together, or the state of a translation. */
     " next last kind parts turns tools last_tool search at turn_at pair next_same_id called arena ",
-    " n_stops choice_set schema_as_tool is_regional lenient ignored error param unsupported "
-    "turns_name ",
-    " parts_name request marks n_marks origin carried snake_case edit kept droppable ",
+    " n_stops choice_set schema_as_tool is_regional lenient ignored error param unsupported ",
+    " turns_name parts_name request marks n_marks origin carried snake_case edit kept droppable ",
     /* They are in the provider's URL, or concern only the client's response. */
     " model stream include_usage functions echo group local_name stores previous_response ",
     /* Readers use them to choose the tools; see test_tool_search.c. */
