@@ -66,6 +66,7 @@ for (const format of formats) {
     const items = await Promise.all(said.budgets.items.map((b) => c.admin('GET', `budgets/${encodeURIComponent(b.name)}/status`)));
     assert.deepEqual(money({ items }), money(said.budgets));
     holds(said.usage, says.usage, 'usage');
+    assert.equal((await c.admin('GET', 'cluster')).compatibility_level, format < 11 ? 0 : 1);
     holds(said.audit, says.audit, 'audit');
     assert.equal((await c.ctl('audit', 'verify')).code, 0);
     if (said.rows) {
@@ -223,11 +224,10 @@ test('format 10 keeps people, creators, audited access, unsent entries and the a
   await c.until("the server's new memory budget replaces the stored one", async () => await accountMemoryOf(c) === MEMORY_BYTES / 2 * 5 / 8);
 });
 
-test("format 11 keeps the compatibility level, freed doubt and a route's retries", { timeout: 120000 }, async (t) => {
+test("format 11 keeps freed doubt and a route's retries", { timeout: 120000 }, async (t) => {
   const { stored, said } = unpack(t, 11), c = await Cluster.start({ nodes: 1, stored });
   t.after(() => c.stop());
   await c.caughtUp();
-  assert.equal((await c.admin('GET', 'cluster')).compatibility_level, 1);
   await checkBreaks(c, said.breaks);
   await checkRetries(c);
 });

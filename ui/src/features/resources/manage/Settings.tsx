@@ -27,12 +27,13 @@ function Compatibility(): JSX.Element | null {
   const cluster = useApi<{ feature_level: number; compatibility_level?: number; pending_corrections?: string[] }>('cluster').data;
   if (cluster?.compatibility_level === undefined) return null;
   const { compatibility_level: level, pending_corrections: pending = [] } = cluster;
+  const changes = <div className="stack">{pending.map((text) => <p key={text}>{text}</p>)}</div>;
   const edit = cluster.feature_level >= COMPATIBILITY_LEVEL && <EditorButton small kind="setting" name="compatibility" />;
   return (
     <Card title="Compatibility" description="Corrections that an upgrade does not turn on by itself." actions={edit}>
       <Facts items={[
         ['Level', String(level)],
-        ['A higher level changes', pending.length > 0 ? pending.map((text) => <p key={text}>{text}</p>) : 'Nothing'],
+        ['Pending corrections', pending.length > 0 ? changes : 'None'],
       ]} />
     </Card>
   );
