@@ -141,7 +141,7 @@ void fsm_result_fail(struct fsm_result *ret, int status, const char *fmt, ...)
 int fsm_resource_bind(void *head, struct slice key, struct slice value);
 void fsm_resource_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 int fsm_resource_index(struct fsm *f, const struct resource *r, struct errmsg *err);
-/* Creates a resource with revision 0, as no change of the configuration. It may refer to nothing. */
+/* Creates a resource with revision 0, which counts as no change. It must not refer to others. */
 void fsm_resource_preset(struct fsm *f, enum kind kind, struct slice name, struct slice spec);
 /* Changes only the time of its last change. @r must not point into the table. */
 void fsm_resource_redate(struct fsm *f, const struct resource *r, int64_t changed_ms);
