@@ -19,6 +19,7 @@ import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
 import { checkRetries } from '../fixtures/sample-retries.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
+import { checkSilence } from '../fixtures/sample-silence.mjs';
 import { checkUnitPrice } from '../fixtures/sample-unit-prices.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { FakeClock, FAKETIME } from './lib/fake-clock.mjs';
@@ -224,12 +225,13 @@ test('format 10 keeps people, creators, audited access, unsent entries and the a
   await c.until("the server's new memory budget replaces the stored one", async () => await accountMemoryOf(c) === MEMORY_BYTES / 2 * 5 / 8);
 });
 
-test("format 11 keeps freed doubt and a route's retries", { timeout: 120000 }, async (t) => {
+test("format 11 keeps freed doubt and a route's retries and silence", { timeout: 120000 }, async (t) => {
   const { stored, said } = unpack(t, 11), c = await Cluster.start({ nodes: 1, stored });
   t.after(() => c.stop());
   await c.caughtUp();
   await checkBreaks(c, said.breaks);
   await checkRetries(c);
+  await checkSilence(c);
 });
 
 test('there is a stored folder', () => assert.ok(formats.includes('1')));
