@@ -41,6 +41,7 @@ SILENCES = ("silent", "pings")
 SILENCE_SECONDS = 45.0
 PATIENCE_SECONDS = 2.5  # In a silence, a client gives up in time for its next request.
 GREETING_GAP_SECONDS = 9.0  # The cluster sends one probe for silence in ten seconds.
+SILENCE_BACK_SECONDS = 20.0  # By then, those probes are 15 seconds apart.
 JOB_SECONDS = 300.0
 BACK_SECONDS = 15.0
 RETRIES = 0.1  # Maximum retries per request.
@@ -245,7 +246,8 @@ def play(world: World, secret: str, step: str, options: argparse.Namespace, a: P
         summary += f"; probed after {', '.join(f'{at:.1f}' for at in greetings)} s"
     if load.failure:
         summary += f"; last failure: {load.failure}"
-    if (not is_enough or left > LEAVE_SECONDS[step] or came > BACK_SECONDS or together
+    back_seconds = SILENCE_BACK_SECONDS if load.is_silence else BACK_SECONDS
+    if (not is_enough or left > LEAVE_SECONDS[step] or came > back_seconds or together
             or sum(retries) > RETRIES * len(retries)):
         raise Failed(summary)
     return summary
