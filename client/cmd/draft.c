@@ -129,7 +129,7 @@ int draft_change(struct update *u, yyjson_mut_val *spec, void *arg)
 /* --- parts --- */
 
 /* A mistyped name must stay an error. So `set` creates nothing that is complete without any field,
- * such as a team, and nothing to whose lists it only adds. */
+ * such as a team, nothing to whose lists it only adds, and no guardrail that lacks a `match`. */
 static bool draft_set_may_create(const struct draft *d, enum kind kind)
 {
     const struct field_table *t = kind_table(kind);
@@ -142,7 +142,14 @@ static bool draft_set_may_create(const struct draft *d, enum kind kind)
         }
         may = may || (c != NULL && (c->flag.n > 0 || c->assign.op != ASSIGN_APPEND));
     }
-    return may || kind == KIND_PROMPT || kind == KIND_BACKUP; /* These require one of two fields. */
+    if (kind == KIND_PROMPT) {
+        const struct change *messages = changes_find(&d->changes, kind, "messages");
+        return messages != NULL && messages->assign.op != ASSIGN_APPEND;
+    }
+    if (kind == KIND_GUARDRAIL) {
+        return may && changes_find(&d->changes, kind, "match") != NULL;
+    }
+    return may || kind == KIND_BACKUP; /* It requires one of two fields. */
 }
 
 /* A NULL @name stands for a resource that the node creates together with a key. */
@@ -303,9 +310,10 @@ static int draft_prepare_budget_alert(struct draft *d)
                                    "NAME, with --at PERCENT and --slack URL; "
                                    "an alert on a query takes --measure, with --above or --below");
     }
-    d->verb = DRAFT_UPDATE;
     rc = draft_add_scoped(d, KIND_BUDGET, d->changes.budget, DRAFT_UPDATE);
-    return rc != CLI_OK ? rc : draft_attach_webhook(d, d->name);
+    rc = rc != CLI_OK ? rc : draft_attach_webhook(d, d->name);
+    d->verb = DRAFT_UPDATE; /* Only now, so that `create` replaces no webhook's URL. */
+    return rc;
 }
 
 int draft_prepare(struct draft *d)

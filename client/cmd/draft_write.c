@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "client/cmd/cmd_diff.h"
 #include "client/cmd/draft.h"
+#include "client/cmd/scope.h"
 #include "client/preview/preview.h"
 #include "client/terminal.h"
 
@@ -119,6 +120,10 @@ static int draft_update(struct draft *d, const struct buf *body)
             (void)cli_fail(rc, "%s %s does not exist, and was not created",
                            kind_name(p->update.kind), p->update.name);
         }
+    }
+    if (rc == CLI_OK && changes_find(&d->changes, KIND_KEY, "team") != NULL) {
+        scope_warn_of_move(d->cli, KIND_BUDGET, d->name, draft_text(d->parts, "/team", ""));
+        scope_warn_of_move(d->cli, KIND_LIMIT, d->name, draft_text(d->parts, "/team", ""));
     }
     return rc;
 }

@@ -1,6 +1,7 @@
 #include "client/cmd/scope.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -181,6 +182,32 @@ int scope_name(struct cli *cli, struct changes *c, enum kind kind, const char **
     yyjson_doc_free(doc);
     yyjson_doc_free(taken);
     return rc;
+}
+
+void scope_warn_of_move(struct cli *cli, enum kind kind, const char *key, const char *team)
+{
+    yyjson_val *items = NULL, *item;
+    yyjson_doc *all = NULL;
+    char path[64];
+    size_t i, n;
+    int rc;
+
+    (void)snprintf(path, sizeof path, "/admin/v1/%s", kind_plural(kind));
+    rc = cli_list(cli, path, &all, &items);
+    yyjson_arr_foreach(rc == CLI_OK ? items : NULL, i, n, item)
+    {
+        yyjson_val *match = table_at(item, "spec.match");
+        const char *name = cli_text(item, "name", "?");
+        if (strcmp(cli_text(match, "key", ""), key) == 0 &&
+            strcmp(cli_text(match, "team", team), team) != 0) {
+            (void)cli_fail(CLI_OK,
+                           "warning: %s %s no longer applies to the key. To keep it, run: "
+                           "quoratectl set %s %s match.team%s%s",
+                           kind_name(kind), name, kind_name(kind), name, team[0] != 0 ? "=" : "-",
+                           team);
+        }
+    }
+    yyjson_doc_free(all);
 }
 
 int scope_list(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items)

@@ -12,6 +12,8 @@ int scope_is_team(struct cli *cli, enum kind kind, const char *name, bool *ret);
 int scope_find(struct cli *cli, struct changes *c, enum kind kind, const char **ret_name);
 /* Gives the default name of a new one, such as research-month or research-rate. */
 int scope_name(struct cli *cli, struct changes *c, enum kind kind, const char **ret_name);
+/* Warns of each resource of @kind that is for @key, but only while it is in another @team. */
+void scope_warn_of_move(struct cli *cli, enum kind kind, const char *key, const char *team);
 /* Fetches all pages of @path, which has a query. With --team, it fetches only that team's items. */
 int scope_list(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items);
 

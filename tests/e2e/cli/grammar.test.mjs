@@ -93,6 +93,7 @@ test('Slack at 80 % takes one command', async (t) => {
     `budget create people --team watched --each user --budget 5requests --alert 80 --slack ${url('user')}`]) {
     assert.doesNotMatch(await ctl(line), /\/hook\//);
   }
+  assert.match(await ctl(`alert create early --team watched --at 90 --slack ${url('other')}`, 1), /webhook early already exists/);
   assert.deepEqual((await specOf('budgets/watched-once')).alerts, [80, 100]);
   assert.equal(await served(4, key), 4);
   for (const [name, budget] of [['team', 'watched-once'], ['user', 'people']]) {
@@ -124,6 +125,15 @@ test("a team's or key's budget is found by its owner", async () => {
   assert.equal(await served(4, secret), 2);
 });
 
+test('moving a key to another team names the budget and limit that it leaves behind', async () => {
+  await team('joined');
+  await ctl('key create moved --team lab --budget 1usd/day --rpm 5');
+  const cures = [...(await ctl('key update moved --team joined')).matchAll(/no longer applies.*quoratectl (.*)/g)].map((m) => m[1]);
+  assert.deepEqual(cures, ['budget', 'limit'].map((kind) => `set ${kind} key-moved match.team=joined`));
+  for (const cure of cures) await ctl(cure);
+  assert.doesNotMatch(await ctl('key update moved --team joined'), /no longer applies/);
+});
+
 test("a team's admin can cap its keys, and no other team", async () => {
   await team('led');
   const file = path.join(cluster.dir, 'lead.token');
@@ -150,6 +160,8 @@ test('mistakes and dry runs change nothing', async () => {
     ['set team kpet blocked=true', 1, /does not exist/],
     ['set key kpet team=kept disabled=true', 1, /does not exist/],
     ['set guardrail kpet checks+=secrets', 1, /does not exist/],
+    ['set guardrail kpet checks=secrets', 1, /does not exist/],
+    ['set prompt kpet model=sim/echo', 1, /does not exist/],
     ['team update kpet --rpm 5', 1, /does not exist/],
     ['budget update --team kept --budget 5usd/week', 1, /does not exist/],
     ['limit create everyone --rpm 5', 2, /--team, --key, --user or --org is required/],
