@@ -24,7 +24,7 @@ for (const journal of ['watermark', 'strict']) {
       const r = await fetch(`${url}/v1/${path}`, { method: 'POST', headers: { authorization: `Bearer ${secret}`, 'x-quorate-user': user },
         body: JSON.stringify({ model: 'p/m', stream: true, max_tokens: 128000, messages: [{ role: 'user', content: `${n}` }] }) });
       let text = '';
-      await r.body.pipeTo(new WritableStream({ write(bytes) { text += Buffer.from(bytes); } })).catch(() => {});
+      await Array.fromAsync(r.body, (bytes) => { text += Buffer.from(bytes); }).catch(() => {});
       return text;
     }
 
