@@ -16,6 +16,8 @@
 #define METER_WAIT_MS  5000 /* The provider goes on generating meanwhile, so it is short. */
 #define METER_BURST_MS 20   /* A stream that uses its reserve this fast left no time to get more. */
 
+#define METER_TOKENS_PER_MS 1 /* The same rate as for hidden output in worst.c. */
+
 void attempt_meter_learn(struct attempt *a, uint64_t output_tokens)
 {
     output_limit_check_usage(a, output_tokens);
@@ -44,13 +46,29 @@ void attempt_meter_begin(struct attempt *a)
     }
 }
 
-uint64_t attempt_output_seen(const struct attempt *a)
+static uint64_t meter_output_read(const struct attempt *a)
 {
     if (attempt_is_passthrough(a)) {
         return a->reservation.assumed_output;
     }
     return a->stream && closing_stops_billing(a) ? chat_answer_output_bytes(a->relay.parser)
                                                  : chat_answer_text_bytes(a->relay.parser);
+}
+
+/* Returns a bound on what the provider has generated during the current wait. */
+static int64_t meter_output_unread(const struct attempt *a)
+{
+    const uint64_t until_ms = a->reservation.meter_wait_until_ms;
+
+    if (until_ms == 0) {
+        return 0;
+    }
+    return (int64_t)(loop_now_ms(a->worker->loop) + METER_WAIT_MS - until_ms) * METER_TOKENS_PER_MS;
+}
+
+uint64_t attempt_output_seen(const struct attempt *a)
+{
+    return meter_output_read(a) + (uint64_t)meter_output_unread(a);
 }
 
 /* A nearly exhausted budget may still have room for a smaller piece. */
@@ -124,6 +142,20 @@ static const struct response_error *meter_cut(struct attempt *a)
     return e;
 }
 
+/* Whether the budgets can pay for the output that piles up behind @seen tokens. It raises only once,
+ * because each raise starts the wait for the disk anew. */
+static bool meter_covers_wait(struct attempt *a, int64_t seen)
+{
+    const int64_t total = meter_total(a);
+    const int64_t so_far = (int64_t)i128_min(seen + meter_output_unread(a), total);
+    const int64_t most = (int64_t)i128_min(seen + METER_WAIT_MS * METER_TOKENS_PER_MS, total);
+
+    if (so_far > a->admission.facts.metered_output && a->reservation.meter_short_ms == 0) {
+        meter_raise(a, most);
+    }
+    return so_far <= a->admission.facts.metered_output || meter_is_ample(a, most);
+}
+
 /* The output is ahead of the durable reservation. A steady stream that finds no credit does not
  * wait, because nothing would pay for what is generated meanwhile. */
 static const struct response_error *meter_wait(struct attempt *a, int64_t seen)
@@ -143,7 +175,7 @@ static const struct response_error *meter_wait(struct attempt *a, int64_t seen)
     if (!is_waiting) {
         r->meter_wait_until_ms = now_ms + METER_WAIT_MS;
     }
-    if (now_ms < r->meter_wait_until_ms) {
+    if (now_ms < r->meter_wait_until_ms && (!is_held || meter_covers_wait(a, seen))) {
         return NULL;
     }
     if (!is_held) {
@@ -164,7 +196,7 @@ static void meter_note_durable(struct attempt *a)
 const struct response_error *attempt_meter_check(struct attempt *a)
 {
     const int64_t total = meter_total(a), held = a->admission.facts.metered_output;
-    const int64_t seen = (int64_t)attempt_output_seen(a) + CANCEL_MARGIN_TOKENS;
+    const int64_t seen = (int64_t)meter_output_read(a) + CANCEL_MARGIN_TOKENS;
     /* Once the whole bound is reserved, the provider enforces the limit itself. */
     const int64_t needed = seen < total ? seen : total;
     /* Refused raises add up to the next lease, so the rest of a burst does not ask again. */

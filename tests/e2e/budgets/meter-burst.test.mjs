@@ -12,11 +12,11 @@ for (const journal of ['watermark', 'strict']) {
     const disks = new SlowDisks();
     t.after(() => disks.remove());
     let onRequest;
-    const mock = await provider(t, { '/chat/completions': ({ body }) => { onRequest?.(); return burst(Number(body.messages[0].content)); } });
+    const mock = await provider(t, { '/chat/completions': ({ body }) => onRequest?.() ?? burst(Number(body.messages[0].content)) });
     const { cluster, url, secret } = await world(t, { p: { dialect: 'openai', base_url: `${mock.url}/v1`, cancel: 'bounded', reasoning_bounded: true } },
       { journal: (n) => { disks.attach(n); return journal; } });
     const budget = (name, match, limit) => ({ kind: 'budget', name, spec: { match, unit: 'usd', limit, window: { every: 'once' } } });
-    await cluster.apply(budget('large', { team: 'a' }, 100), budget('small', { team: 'a', user: 'poor' }, 0.2),
+    await cluster.apply(budget('large', { team: 'a' }, 100), budget('small', { team: 'a', user: 'poor' }, 0.2), budget('stalled', { team: 'a', user: 'stalled' }, 100),
       { kind: 'model', name: 'p/m', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 10, max_input_tokens: 1000000, max_output_tokens: 128000 } });
     await cluster.caughtUp();
 
@@ -38,10 +38,20 @@ for (const journal of ['watermark', 'strict']) {
     assert.equal((await cluster.admin('GET', 'budgets/large/status')).overrun, '0');
 
     if (journal === 'strict') {
-      onRequest = () => disks.set(cluster.nodes[0], 'syncs');
-      const text = await ask(200);
+      onRequest = () => {
+        disks.set(cluster.nodes[0], 'syncs');
+        return chunk({ content: 'abc '.repeat(5000) });
+      };
+      const text = await ask(200, 'stalled');
       disks.heal(cluster.nodes[0]);
       assert.match(text.slice(-500), /cut off.*budget_unavailable/);
+      const status = await cluster.until('it is settled', async () => {
+        const s = await cluster.admin('GET', 'budgets/stalled/status');
+        return Number(s.spent) > 0 && s;
+      });
+      // The 20,000 bytes that were read may cost 0.20 USD, and the provider was free to go on during the wait.
+      assert.ok(Number(status.spent) > 0.205, JSON.stringify(status));
+      assert.equal(status.overrun, '0');
     }
   });
 }
