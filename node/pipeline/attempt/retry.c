@@ -42,7 +42,7 @@ static bool retry_spend(const struct view_target *t)
     return false;
 }
 
-/* After a timeout, the provider may still be working on the request. */
+/* After a timeout, also a proxy's, the provider may still be working on the request. */
 static bool retry_may_help(const struct attempt *a)
 {
     const struct attempt_upstream *u = &a->upstream;
@@ -50,7 +50,7 @@ static bool retry_may_help(const struct attempt *a)
     if (u->status == 0) {
         return u->code != NULL && strcmp(u->code, "upstream_unreachable") == 0;
     }
-    if (upstream_must_stay(u) ||
+    if (upstream_must_stay(u) || attempt_error_charge(a) != CHARGE_NOTHING ||
         slice_eq(headers_get(&u->headers, "x-should-retry"), SLICE("false"))) {
         return false;
     }

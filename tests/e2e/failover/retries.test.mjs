@@ -53,6 +53,7 @@ test('retries of the last target', async (t) => {
   await t.test('a timeout is not retried', async () => {
     const r = await (await route(['a'], { a: () => new Promise(() => {}) }, { ...TWICE, timeouts: { first_byte: '100ms' } })).ask();
     assert.deepEqual([r.status, r.headers['x-quorate-attempts']], [504, '1']);
+    await expect([504, 524].map((status) => ['502 a', ['a'], { a: { status, body: '<html>Timeout</html>', headers: { 'content-type': 'text/html' } } }]));
   });
 
   await t.test('a 404 without a body is retried in place, without a setting', () => expect([
