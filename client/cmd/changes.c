@@ -121,10 +121,14 @@ static int changes_add_amount(struct changes *c, const char *text)
 /* A flag replaces a list, and repeating it adds to the new one. A switch only adds its item. */
 static void changes_add_items(struct changes *c, const struct flag *f, const char *text)
 {
-    const char separator = strpbrk(text, "{([\"") != NULL ? 0 : ',';
+    const char separator = assign_may_nest(slice_str(text)) ? 0 : ',';
     const struct slice path = slice_str(f->path);
+    bool replaces = f->implied == NULL;
 
-    if (f->implied == NULL && changes_find(c, f->kind, f->path) == NULL) {
+    for (const struct change *one = c->first; one != NULL; one = one->next) {
+        replaces = replaces && !slice_eq(one->assign.path, path);
+    }
+    if (replaces) {
         changes_add(c, f->kind, ASSIGN_SET, path, SLICE("[]"));
     }
     for (struct slice rest = slice_str(text), item; split_next_trimmed(&rest, separator, &item);) {

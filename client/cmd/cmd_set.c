@@ -43,13 +43,15 @@ static int set_run(struct cli *cli, enum draft_verb verb, enum kind kind)
 {
     const bool names_kind = kind == KIND_N_;
     struct draft d;
-    int rc;
+    int rc = preview_check_flags(cli);
 
+    if (rc != CLI_OK) {
+        return rc;
+    }
     if (names_kind) {
         (void)kind_parse(slice_str(cli->args.words[0]), &kind);
     }
     rc = draft_init(&d, cli, verb, kind, names_kind);
-    rc = rc != CLI_OK ? rc : preview_check_flags(cli);
     if (rc == CLI_OK && verb == DRAFT_CREATE) {
         rc = set_complete(&d);
     } else if (rc == CLI_OK && d.changes.first == NULL) {

@@ -183,7 +183,7 @@ static int draft_check_amount(const struct draft *d, enum kind kind)
                           SLICE_FMT(first->flag));
 }
 
-/* Adds a budget or limit. Without a @name, it is the one for the requests that the changes select. */
+/* Adds a budget or limit. Without a @name, it is the one with the scope that the changes set. */
 static int draft_add_scoped(struct draft *d, enum kind kind, const char *name, enum draft_verb verb)
 {
     bool has_match = changes_find(&d->changes, kind, "match") != NULL, is_team = false;

@@ -43,7 +43,7 @@ int scope_is_team(struct cli *cli, enum kind kind, const char *name, bool *ret)
     return rc;
 }
 
-/* Gives the scope that @c sets. With @mends, it is as a node would store it: "monthly" is "month". */
+/* Gives the scope that @c sets. With @mends, it has the stored form: "monthly" is "month". */
 static int scope_read(struct changes *c, enum kind kind, bool mends, yyjson_doc **ret)
 {
     yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
@@ -152,7 +152,7 @@ static const char *scope_owner(yyjson_val *match, struct arena *a)
     return name;
 }
 
-/* Of a team's budget and that for each of its users, the second to be created gets a longer name. */
+/* Of a team's budget and that for each of its users, the later one gets a longer name. */
 int scope_name(struct cli *cli, struct changes *c, enum kind kind, const char **ret_name)
 {
     yyjson_doc *doc = NULL, *taken = NULL;

@@ -7,7 +7,7 @@
 
 /* Finds out whether @name is that of a team, and of no resource of @kind. */
 int scope_is_team(struct cli *cli, enum kind kind, const char *name, bool *ret);
-/* Gives the one resource with the `match` and `each` that @c sets, and its unit and period if @c has
+/* Gives the resource with the `match` and `each` that @c sets, and its unit and period if @c has
  * them. It gives NULL if there is none, and fails if there are several. */
 int scope_find(struct cli *cli, struct changes *c, enum kind kind, const char **ret_name);
 /* Gives the default name of a new one, such as research-month or research-rate. */

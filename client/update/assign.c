@@ -161,6 +161,11 @@ static yyjson_mut_val *assign_value(struct assign_place *p, const struct field *
     return y.value != NULL ? y.value : yyjson_mut_strncpy(p->doc, text.p, text.n);
 }
 
+bool assign_may_nest(struct slice text)
+{
+    return assign_has_any(text, "{([\"");
+}
+
 /* Reads "[a, b]", "a,b" or a single item. */
 static yyjson_mut_val *assign_list(struct assign_place *p, struct slice text)
 {
@@ -170,7 +175,8 @@ static yyjson_mut_val *assign_list(struct assign_place *p, struct slice text)
     if (slice_starts(text, SLICE("["))) {
         return assign_value(p, NULL, text);
     }
-    if (!is_single && assign_has_any(text, ",") && assign_has_any(text, " {([\"")) {
+    if (!is_single && assign_has_any(text, ",") &&
+        (assign_has_any(text, " ") || assign_may_nest(text))) {
         errmsg_set(p->err, "the comma is ambiguous; write [a, b], or [\"a, b\"] for one item");
         return NULL;
     }

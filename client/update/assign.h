@@ -26,5 +26,7 @@ int assign_apply(const struct assign *a, const struct field_table *table, yyjson
                  yyjson_mut_val *spec, struct errmsg *err);
 /* Returns whether @f, which may be NULL, holds a credential. */
 bool assign_is_secret(const struct field *f);
+/* Returns whether a comma in @text may belong to an item, as in a regular expression. */
+bool assign_may_nest(struct slice text);
 
 #endif /* CLIENT_UPDATE_ASSIGN_H_ */

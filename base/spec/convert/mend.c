@@ -376,16 +376,18 @@ static void mend_whole(const struct field_table *t, yyjson_val *v, struct jsonw 
     struct slice second = slice_str(t->whole), text = field_text(v);
     const struct slice first = split_next(&second, '/');
 
+    if (second.n > 0 && slice_find(text, '/') == text.n) {
+        mend_copy(w, v); /* A single word may be either member. */
+        return;
+    }
     jsonw_obj(w);
     jsonw_key_slice(w, first);
     if (second.n == 0) {
         mend_scalar(field_find(t, first), v, w);
     } else {
         jsonw_slice(w, split_next(&text, '/'));
-        if (text.n > 0) {
-            jsonw_key_slice(w, second);
-            jsonw_slice(w, text);
-        }
+        jsonw_key_slice(w, second);
+        jsonw_slice(w, text);
     }
     jsonw_obj_end(w);
 }

@@ -84,6 +84,8 @@ test('a PII guardrail takes one command', async () => {
   assert.match(await (await chat(key, { content })).text(), /Write to <EMAIL_/);
   await ctl('guardrail update pii --action block --check pii,secrets');
   assert.equal((await chat(key, { content })).status, 403);
+  await ctl('guardrail update pii --action log --check secrets');
+  assert.deepEqual((await specOf('guardrails/pii')).checks, [{ type: 'secrets', action: 'log' }]);
 });
 
 test('Slack at 80 % takes one command', async (t) => {
