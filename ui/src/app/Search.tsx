@@ -24,7 +24,8 @@ async function gather(lookups: Promise<Result[]>[]): Promise<{ data: Result[] }>
 
 async function listNames(screen: Screen, signal: AbortSignal): Promise<Result[]> {
   if (!screen.searchable) return [];
-  const path = apiPath([screen.searchable], { limit: NAMES_PER_KIND });
+  // The list of prices has no pages.
+  const path = apiPath([screen.searchable], screen.searchable === 'prices' ? {} : { limit: NAMES_PER_KIND });
   let page = await call<Paged<Titled>>('GET', path, undefined, { signal });
   const items = [...page.items];
   while (page.next) {
