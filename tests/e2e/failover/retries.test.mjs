@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { refusal, refusing } from '../lib/refusing.mjs';
 import { says, targets } from '../lib/targets.mjs';
+import { long } from '../lib/tier.mjs';
 
 const BUSY = refusal('Busy.', 503), TWICE = { retries: { last_target: 2 } };
 const limited = (after) => ({ ...refusal('Slow down.', 429), headers: { 'retry-after': after } });
@@ -78,7 +79,7 @@ test('retries of the last target', async (t) => {
     assert.equal(tried(r), 'a');
   });
 
-  await t.test("an outage gets a tenth more requests, and uses up no other target's retries", async () => {
+  await t.test("an outage gets a tenth more requests, and uses up no other target's retries", { skip: long }, async () => {
     const r = await route(['a'], { a: BUSY }, TWICE);
     const all = await Promise.all(Array.from({ length: 600 }, (_, i) => r.ask({ node: i % 3 }))), n = tried(r).split(' ').length;
     assert.deepEqual(new Set(all.map(({ status }) => status)), new Set([503]));
