@@ -68,7 +68,18 @@ static int64_t meter_output_unread(const struct attempt *a)
 
 uint64_t attempt_output_seen(const struct attempt *a)
 {
-    return meter_output_read(a) + (uint64_t)meter_output_unread(a);
+    return (uint64_t)(i128_max(meter_output_read(a), a->reservation.meter_generated) +
+                      meter_output_unread(a));
+}
+
+int64_t attempt_meter_unreserved(const struct attempt *a)
+{
+    if (a->reservation.meter_wait_until_ms == 0 && a->reservation.meter_generated == 0) {
+        return 0;
+    }
+    return (int64_t)i128_max(
+        0, i128_min(attempt_output_seen(a) + CANCEL_MARGIN_TOKENS, meter_total(a)) -
+               a->admission.facts.metered_output);
 }
 
 /* A nearly exhausted budget may still have room for a smaller piece. */
@@ -211,7 +222,10 @@ const struct response_error *attempt_meter_check(struct attempt *a)
     if (needed > a->reservation.metered_durable) {
         return meter_wait(a, needed);
     }
-    a->reservation.meter_wait_until_ms = 0;
+    if (a->reservation.meter_wait_until_ms != 0) {
+        a->reservation.meter_generated = attempt_output_seen(a);
+        a->reservation.meter_wait_until_ms = 0;
+    }
     return NULL;
 }
 

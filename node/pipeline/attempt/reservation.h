@@ -41,6 +41,7 @@ struct attempt_reservation {
 
     int64_t metered_durable;      /* The part of the metered output that is already on disk. */
     uint64_t meter_wait_until_ms; /* Not 0 while the output is ahead of that. */
+    uint64_t meter_generated;     /* At most this output existed when the last wait ended. */
     uint64_t meter_short_ms;      /* Since when the node has lacked credit for a raise; or 0. */
     struct chat_observer meter;
 };
@@ -92,6 +93,8 @@ void attempt_meter_observe(struct attempt *a);
 const struct response_error *attempt_meter_check(struct attempt *a);
 /* Returns an upper bound on the output tokens seen so far. */
 uint64_t attempt_output_seen(const struct attempt *a);
+/* Returns the output beyond the reservation that may have piled up while the stream waited. */
+int64_t attempt_meter_unreserved(const struct attempt *a);
 /* Records the length of a response, to size the first piece of later ones. */
 void attempt_meter_learn(struct attempt *a, uint64_t output_tokens);
 

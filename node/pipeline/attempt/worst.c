@@ -14,7 +14,14 @@ static struct bound worst_reserved(const struct attempt *a)
 {
     const struct admission *r = &a->admission;
     struct quote_prices prices = admission_prices(&a->admission);
+    const int64_t unreserved = attempt_meter_unreserved(a);
 
+    if (unreserved > 0) { /* The provider bills it, although no lease came for it. */
+        struct quote_facts facts = r->facts;
+        facts.metered_output += unreserved;
+        prices.held = NULL;
+        return quote(&facts, &prices, admission_policy(r, NULL));
+    }
     if (prices.held == NULL || r->facts.choices == 0 ||
         quote(&r->facts, &prices, admission_policy(&a->admission, NULL)).amount[UNIT_USD] !=
             r->bound.amount[UNIT_USD]) {

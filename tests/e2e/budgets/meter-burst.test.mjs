@@ -52,6 +52,16 @@ for (const journal of ['watermark', 'strict']) {
       // The 20,000 bytes that were read may cost 0.20 USD, and the provider was free to go on during the wait.
       assert.ok(Number(status.spent) > 0.205, JSON.stringify(status));
       assert.equal(status.overrun, '0');
+
+      // This burst is larger than the node's lease, and no further lease can be stored.
+      await cluster.apply(budget('unleased', { team: 'a', user: 'unleased' }, 30));
+      onRequest = () => {
+        disks.set(cluster.nodes[0], 'syncs');
+        return chunk({ content: 'abc '.repeat(30000) });
+      };
+      assert.match((await ask(200, 'unleased')).slice(-800), /cut off/);
+      disks.heal(cluster.nodes[0]);
+      await cluster.until('the burst and the wait are counted', async () => Number((await cluster.admin('GET', 'budgets/unleased/status')).spent) > 1.24);
     }
   });
 }
