@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "base/rounded.h"
+#include "base/spec/convert/recommended.h"
 #include "base/spec/field.h"
-#include "base/spec/recommended.h"
 #include "base/version/version.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_model.h"

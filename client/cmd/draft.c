@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/spec/recommended.h"
+#include "base/spec/convert/recommended.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/scope.h"
 

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/money.h"
 #include "base/spec/convert/mend.h"
-#include "base/spec/recommended.h"
+#include "base/spec/convert/recommended.h"
 #include "base/split.h"
 #include "client/litellm/dump.h"
 #include "client/litellm/litellm_i.h"

@@ -26,7 +26,8 @@ struct advice_change {
 
 /* Notes in @change which of its possible effects hold already, allocating from @arena. */
 void advice_prepare(const struct fsm *before, struct advice_change *change, struct arena *arena);
-/* Writes the member "warnings", with a sentence for each, and perhaps "recommended". @omitted is from advice_omitted(). */
+/* Writes the member "warnings", with a sentence for each, and perhaps "recommended".
+ * @omitted is from advice_omitted(). */
 void advice_write(const struct fsm *after, const struct advice_change *change, struct slice omitted,
                   struct jsonw *w);
 /* The same for a resource as it is. */

@@ -1,7 +1,7 @@
 /* Reports which recommended settings the new resources of a change lack. That is no warning,
  * because the defaults work as they are documented. */
 #include "base/jsonw.h"
-#include "base/spec/recommended.h"
+#include "base/spec/convert/recommended.h"
 #include "node/admin/advice/advice_i.h"
 
 static bool advice_is_new_without(const struct fsm *before, const struct cmd_resource_op *op,

@@ -1,7 +1,7 @@
 #include "node/admin/describe/forms.h"
 
 #include "base/check.h"
-#include "base/spec/recommended.h"
+#include "base/spec/convert/recommended.h"
 
 static void forms_fields(struct jsonw *w, const struct field_table *t);
 

@@ -153,8 +153,8 @@ static const struct response_error *meter_cut(struct attempt *a)
     return e;
 }
 
-/* Whether the budgets can pay for the output that piles up behind @seen tokens. It raises only once,
- * because each raise starts the wait for the disk anew. */
+/* Whether the budgets can pay for the output that piles up behind @seen tokens. It raises only
+ * once, because each raise starts the wait for the disk anew. */
 static bool meter_covers_wait(struct attempt *a, int64_t seen)
 {
     const int64_t total = meter_total(a);

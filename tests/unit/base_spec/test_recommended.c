@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/spec/compatibility.h"
-#include "base/spec/recommended.h"
+#include "base/spec/convert/recommended.h"
 
 static void expect(enum kind kind, int level, const char *given, const char *wanted)
 {

@@ -1,4 +1,4 @@
-// Applies the server's table of recommended settings, by the rules of base/spec/recommended.c.
+// Applies the server's table of recommended settings, by the rules of base/spec/convert/recommended.c.
 import { withMember } from './draft';
 import { applies, KindSchema, loadSchema, Recommended } from './schema';
 import { isSame, isSpec, Spec, Value } from './values';

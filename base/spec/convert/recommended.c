@@ -1,4 +1,4 @@
-#include "base/spec/recommended.h"
+#include "base/spec/convert/recommended.h"
 
 #include <stdlib.h>
 #include <string.h>
