@@ -370,16 +370,21 @@ static void mend_scalar(const struct field *f, yyjson_val *v, struct jsonw *w)
     buf_deinit(&mended);
 }
 
+/* Whether the text @v stands for an object of @t. Of two members, a single word may be either. */
+static bool mend_is_whole(const struct field_table *t, yyjson_val *v)
+{
+    const struct slice text = field_text(v);
+
+    return t->whole != NULL && text.n > 0 &&
+           (strchr(t->whole, '/') == NULL || slice_find(text, '/') < text.n);
+}
+
 /* The second of two members keeps any further slashes, which the names of models may have. */
 static void mend_whole(const struct field_table *t, yyjson_val *v, struct jsonw *w)
 {
     struct slice second = slice_str(t->whole), text = field_text(v);
     const struct slice first = split_next(&second, '/');
 
-    if (second.n > 0 && slice_find(text, '/') == text.n) {
-        mend_copy(w, v); /* A single word may be either member. */
-        return;
-    }
     jsonw_obj(w);
     jsonw_key_slice(w, first);
     if (second.n == 0) {
@@ -402,7 +407,7 @@ static void mend_value(const struct field *f, yyjson_val *v, struct jsonw *w, un
 
     if (f != NULL && f->table != NULL && yyjson_is_obj(v) && depth < MEND_DEPTH_MAX) {
         mend_object(f->table, v, w, depth + 1);
-    } else if (f != NULL && f->table != NULL && f->table->whole != NULL && field_text(v).n > 0) {
+    } else if (f != NULL && f->table != NULL && mend_is_whole(f->table, v)) {
         mend_whole(f->table, v, w);
     } else if (f != NULL && f->item != NULL && yyjson_is_arr(v)) {
         jsonw_arr(w);
@@ -412,8 +417,8 @@ static void mend_value(const struct field *f, yyjson_val *v, struct jsonw *w, un
         }
         jsonw_arr_end(w);
     } else if (f != NULL && f->item != NULL &&
-               (f->item->table == NULL || f->item->table->whole != NULL) && field_text(v).n > 0 &&
-               slice_find(field_text(v), ',') == field_text(v).n) {
+               (f->item->table == NULL || mend_is_whole(f->item->table, v)) &&
+               field_text(v).n > 0 && slice_find(field_text(v), ',') == field_text(v).n) {
         jsonw_arr(w); /* A list of one. */
         mend_value(f->item, v, w, depth);
         jsonw_arr_end(w);
