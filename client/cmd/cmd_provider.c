@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/money.h"
 #include "base/spec/convert/discover.h"
