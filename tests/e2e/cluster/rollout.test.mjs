@@ -5,6 +5,7 @@ import path from 'node:path';
 import test from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '../lib/cluster.mjs';
+import { long } from '../lib/tier.mjs';
 
 const options = { timeout: 180000 };
 const status = async (c, n, query = 'rollout=1') => (await (await fetch(`${c.gatewayUrl(n)}/readyz?${query}`)).json()).status;
@@ -31,7 +32,7 @@ test('a server with a new disk is ready once it votes, and stays ready without a
   assert.equal(await status(c, n2), 'ready');
 });
 
-test('while a server is missing after a restart of all, one serves and the other holds up the rollout', options, async (t) => {
+test('while a server is missing after a restart of all, one serves and the other holds up the rollout', { skip: long }, options, async (t) => {
   const c = await start(t), [n1, n2, n3] = c.nodes;
   await Promise.all(c.nodes.map((n) => c.kill(n)));
   for (const n of [n2, n3]) c.run(n);
@@ -43,14 +44,14 @@ test('while a server is missing after a restart of all, one serves and the other
   await released(c, n1, n3);
 });
 
-test('the only server of a region does not wait for a lost region', options, async (t) => {
+test('the only server of a region does not wait for a lost region', { skip: long }, options, async (t) => {
   const c = await start(t, { region: (n) => n.name }), [n1, , n3] = c.nodes;
   await Promise.all([c.kill(n1), c.kill(n3)]);
   c.run(n3);
   await released(c, n3);
 });
 
-test('clusters that can never lose a server become ready, and so does a standby', options, async (t) => {
+test('clusters that can never lose a server become ready, and so does a standby', { skip: long }, options, async (t) => {
   const c = await start(t, { nodes: 1 });
   for (const name of ['n2', 'n3', 'n4']) await released(c, await c.add(name));
 });
