@@ -27,7 +27,8 @@ test('dead accounts', async (t) => {
   async function post(path, body, headers) {
     const from = w.received.length;
     const r = await fetch(`${w.url}/v1/${path}`, { method: 'POST', headers: { authorization: `Bearer ${w.secret}`, ...headers }, body });
-    return { status: r.status, text: await r.text(), seen: w.received.slice(from) };
+    // The node polls an accepted video in the background.
+    return { status: r.status, text: await r.text(), seen: w.received.slice(from).filter(({ url }) => url !== '/spare/v1/videos/file-1') };
   }
   await w.cluster.apply(w.provider('spare', serves));
 
