@@ -43,7 +43,7 @@ struct spec_route {
     uint64_t connect_ms, first_byte_ms, idle_ms, total_ms; /* 0: default */
     uint64_t first_token_ms;                               /* 0: none */
     int64_t retries_max, attempts_max;                     /* attempts_max 0: no limit */
-    int64_t last_retries;
+    int64_t last_retries;                                  /* -1: as in the outer route */
     enum { SPEC_UNSUPPORTED_REFUSE, SPEC_UNSUPPORTED_DROP } unsupported;
     enum { SPEC_FILTERED_REFUSE, SPEC_FILTERED_NEXT } filtered;
     enum { SPEC_REJECTED_NEXT, SPEC_REJECTED_REFUSE, SPEC_REJECTED_ANY } rejected;
@@ -223,7 +223,7 @@ static const struct field route_retry_rows[] = {
     {"max", FIELD_COUNT, FIELD_AT(spec_route, retries_max), ROUTE_RETRIES_MAX, .otherwise = "2",
      .doc = "The maximum number of other targets to try after the first attempt. Fallbacks do not "
             "count."},
-    {"last_target", FIELD_COUNT, FIELD_AT(spec_route, last_retries), ROUTE_RETRIES_MAX,
+    {"last_target", FIELD_COUNT, FIELD_AT(spec_route, last_retries), ROUTE_RETRIES_MAX, .unset = -1,
      .level = ROUTE_LEVEL_RETRY,
      .doc = "How often the last target is retried after a 429, a 5xx or a failed connection, when "
             "no other remains. Retries use exponential backoff and honor retry-after. By default "

@@ -20,7 +20,7 @@ unsigned backoff_limit(const struct candidate *c)
     const struct route_chain own = {c->route, c->outer};
 
     for (const struct route_chain *r = &own; r != NULL; r = r->outer) {
-        if (r->route != NULL && r->route->spec.last_retries > 0) {
+        if (r->route != NULL && r->route->spec.last_retries >= 0) {
             return (unsigned)r->route->spec.last_retries;
         }
     }

@@ -99,4 +99,9 @@ test('a broken connection is retried in a nested route, and a passing error is b
   faults.push((res) => res.writeHead(503).end());
   const busy = await w.ask('outer');
   assert.deepEqual([busy.tried, busy.headers.get('x-quorate-cost-usd')], ['p p', '0.015']);
+
+  await w.cluster.apply({ kind: 'route', name: 'inner', spec: { targets: [{ provider: 'p', model: 'm' }], retries: { last_target: 0 } } });
+  await w.cluster.caughtUp();
+  faults.push((res) => res.writeHead(503).end());
+  assert.equal((await w.ask('outer')).tried, 'p', 'the inner route turns retries off');
 });
