@@ -10,13 +10,12 @@
 #include "node/pipeline/attempt/added_limit.h"
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/output_limit.h"
+#include "node/pipeline/attempt/worst.h"
 #include "node/pipeline/request/budget_cure.h"
 
 #define METER_LEAST    128
 #define METER_WAIT_MS  5000 /* The provider goes on generating meanwhile, so it is short. */
 #define METER_BURST_MS 20   /* A stream that uses its reserve this fast left no time to get more. */
-
-#define METER_TOKENS_PER_MS 1 /* The same rate as for hidden output in worst.c. */
 
 void attempt_meter_learn(struct attempt *a, uint64_t output_tokens)
 {
@@ -63,7 +62,8 @@ static int64_t meter_output_unread(const struct attempt *a)
     if (until_ms == 0) {
         return 0;
     }
-    return (int64_t)(loop_now_ms(a->worker->loop) + METER_WAIT_MS - until_ms) * METER_TOKENS_PER_MS;
+    return (int64_t)(loop_now_ms(a->worker->loop) + METER_WAIT_MS - until_ms) *
+           HIDDEN_TOKENS_PER_SECOND / 1000;
 }
 
 uint64_t attempt_output_seen(const struct attempt *a)

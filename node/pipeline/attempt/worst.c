@@ -6,9 +6,6 @@
 #include "node/pipeline/attempt/probe.h"
 #include "node/pipeline/attempt/sizing.h"
 
-/* No model that hides its output generates faster than this. */
-#define HIDDEN_TOKENS_PER_SECOND 1000
-
 /* Returns the reservation at the approved prices. A job's is no quote, and is left as it is. */
 static struct bound worst_reserved(const struct attempt *a)
 {

@@ -5,6 +5,9 @@
 
 #include "node/pipeline/attempt/attempt.h"
 
+/* No model that hides its output generates faster than this. */
+#define HIDDEN_TOKENS_PER_SECOND 1000
+
 /* @charge is CHARGE_OBSERVED or CHARGE_BOUND. */
 struct bound worst_case(struct attempt *a, enum attempt_charge charge);
 /* Whether the provider's side has broken a stream, which a budget may assume to have ended. */
