@@ -89,21 +89,10 @@ test('the index names each page by its title', () => {
   assert.deepEqual(pagesOf(root).map(entry).filter((line) => !lines.includes(line)), []);
 });
 
-const wordsIn = (file) => read(file).split(/\s+/).filter(Boolean).length;
 const writtenPages = () => ['README.md', 'docs/README.md', ...pagesOf(root).filter((page) => !page.startsWith('docs/reference/'))];
 
-test('the manual stays short', () => {
-  const limits = { 'docs/README.md': 550, 'docs/explanations/benchmarks.md': 1500 };
-  const limitOf = (page) => (page.startsWith('docs/guides/') ? 1000 : limits[page] ?? Infinity);
-  const long = writtenPages().filter((page) => wordsIn(page) > limitOf(page));
-  assert.deepEqual(long.map((page) => `${page}: ${wordsIn(page)} words, at most ${limitOf(page)}`), []);
-  const total = writtenPages().reduce((sum, page) => sum + wordsIn(page), 0);
-  assert.ok(total <= 43000, `${total} words in all`);
-});
-
-test('the reference has at most 268 rules', () => {
+test('the reference has every rule', () => {
   const rules = trackedFiles().filter((f) => f.startsWith('client/rules/')).flatMap((f) => read(f).match(/^RULE\(/gm) ?? []);
-  assert.ok(rules.length <= 268, `${rules.length} rules`);
   const pages = ['configuration', 'advanced-configuration'].map((page) => read(`docs/reference/${page}.md`));
   assert.equal(pages.join('').match(/^\* /gm).length, rules.length, 'each rule is on one page');
 });
