@@ -145,5 +145,6 @@
 #define ROUTE_LEVEL_RETRY   11 /* A route can retry its last target. */
 #define SILENCE_LEVEL       11 /* Silence is a health signal, which a route can ignore. */
 #define BUDGET_LEVEL_BREAKS 11 /* A budget can assume that a broken stream has ended. */
+#define PERSON_LEVEL_NAMES  11 /* An admin ends a person by any name that SCIM knows. */
 
 #endif /* BASE_LEVELS_H_ */
