@@ -137,6 +137,11 @@ enum permit_pressure {
     PERMIT_REFUSING, /* It has been refusing requests for a while. */
     PERMIT_QUEUEING  /* Requests wait in a provider's queue. */
 };
+#define PERMIT_RELEASES_MAX 64
+struct permit_release { /* So many used permits are free again after that time. */
+    uint64_t after_ms;
+    int64_t n;
+};
 struct permit_wish { /* node -> leader */
     struct slice pool;
     uint64_t epoch;
@@ -149,6 +154,8 @@ struct permit_wish { /* node -> leader */
     int64_t need;      /* What its requests wait for. */
     int64_t size;      /* The smallest of those or, if none waits, a large recent request. */
     enum permit_pressure pressure;
+    const struct permit_release *releases; /* The earliest first. */
+    size_t n_releases;
 };
 struct permit_ask {
     struct slice node;
@@ -168,6 +175,8 @@ struct permit_grant {         /* leader -> node */
     int64_t elsewhere; /* What nobody holds, and what other nodes hold but do not use. */
     const struct permit_allotment *allotments;
     size_t n_allotments;
+    /* When the cluster has room for the wish's `size` again. Zero if it has now, or nobody knows. */
+    struct permit_release next;
 };
 struct permit_answer {
     uint32_t inc;

@@ -155,6 +155,7 @@ struct reservation {
         struct gov_each *pending; /* NULL if this entry is free. */
     } requests[VIEW_EACH_MAX];
     size_t n_requests;
+    struct unopened *unopened; /* See unopened.h; usually NULL. */
 };
 
 static inline i128 worker_surplus(const struct reservation *r, const struct view_budget *b)
@@ -244,6 +245,7 @@ struct gov_worker {
     size_t n_writes;         /* Under way. */
     _Atomic size_t n_eaches; /* Questions without an answer. owners_record() adds on any thread. */
     struct list deferred;    /* worker_revive.c: costs that wait for their account. */
+    struct list unopened;    /* unopened.c: the same for accounts that are new. */
     uint64_t rid_next;
     struct strmap cells;         /* inc|hour|dims -> struct worker_cell */
     struct strmap tallies;       /* inc|hour|team -> how many of them */

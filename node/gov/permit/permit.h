@@ -50,6 +50,9 @@ struct permit {
      * were short by @due_us. */
     _Atomic int64_t due;
     _Atomic uint64_t due_us;
+    /* The leader has said that the cluster has room for @fits again at @fits_us. */
+    _Atomic int64_t fits;
+    _Atomic uint64_t fits_us;
     _Atomic int64_t elsewhere;      /* Unused in the rest of the cluster, as last heard. */
     _Atomic uint64_t first_cool_us; /* Nothing cools earlier; see permit_cool_due(). */
     /* PERMIT_RING words: bucket 24 bits | count 40 bits. NULL: see permit_new_bare(). */
@@ -133,6 +136,9 @@ bool permit_cool(struct permit *p, uint64_t now_us);
 void permit_cool_due(struct permit *p, uint64_t now_us);
 /* Until @n of those that cool have cooled, or all when they are fewer; 0: nothing cools. */
 uint64_t permit_next_us(const struct permit *p, int64_t n, uint64_t now_us);
+/* Lists when those that cool are free again. Returns the number of entries. */
+size_t permit_releases(const struct permit *p, uint64_t now_us,
+                       struct permit_release ret[PERMIT_RELEASES_MAX]);
 
 /* Thread: raft. T changes by grants, returns, and by a share's new epoch. */
 void permit_learn(struct permit *p, uint64_t epoch, uint64_t ver, int64_t G, int64_t floor);

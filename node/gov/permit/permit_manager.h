@@ -104,6 +104,8 @@ bool permit_demand_look(struct permit *p, uint64_t now_us); /* Returns whether t
 void permit_demand_trim(struct permit *p, uint64_t now_us); /* Returns what is not to be kept. */
 void permit_demand_note_owed(struct permit *p);
 void permit_demand_report(struct permit *p, struct permit_wish *ret);
+void permit_demand_add_releases(const struct permit *p, uint64_t now_us, struct arena *a,
+                                struct permit_wish *w);
 bool permit_demand_is_worth_repeating(const struct permit *p);
 bool permit_demand_is_idle(const struct permit *p, uint64_t now_us);
 int64_t permit_demand_used(const struct permit *p);

@@ -36,7 +36,8 @@ struct gacct {
     _Atomic bool is_dormant;   /* Then `active` links it among the dormant ones: lease/forget.c. */
     _Atomic bool woken;        /* A letter to the manager is under way. */
     _Atomic uint64_t refused_us;  /* A request was refused for good. */
-    _Atomic uint64_t answered_us; /* When the leader last answered about it. */
+    _Atomic uint64_t answered_us; /* When the leader last answered about it, */
+    _Atomic uint64_t denied_us;   /* and when it last said that it has no more to lend. */
     _Atomic uint32_t refs;
     /* Raft loop only. */
     struct list slots;  /* Current first, then old windows with reservations open. */
