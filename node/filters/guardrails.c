@@ -12,6 +12,7 @@
 #include "node/filters/guardrails_i.h"
 #include "node/gov/view/view_guards.h"
 #include "node/http/server/subrequest.h"
+#include "node/pipeline/request/covered.h"
 
 #define GUARD_WAIT_MS 15000 /* How long a request waits for patterns to be compiled. */
 
@@ -203,6 +204,10 @@ bool guardrails_find(struct req *r, unsigned traffic, struct guard_rules *ret[GU
                        "merge some.",
                        GUARD_RULES_MAX);
         return false;
+    }
+    if (view_has_guards(r->view)) {
+        covered_begin(r, COVERAGE_GUARDRAILS);
+        covered_end_guardrails(r, ret, *ret_n);
     }
     return true;
 }

@@ -11,6 +11,7 @@
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/gate.h"
+#include "node/pipeline/request/covered.h"
 
 struct rule_set {
     struct guard_rules *of[GUARD_RULES_MAX];
@@ -120,7 +121,9 @@ static bool target_find(struct attempt *a, const struct guardrails_state *g, str
     struct target_search s = {a->req, g, target_way(a), ret, .ok = false};
 
     ret->n = 0;
+    covered_begin(a->req, COVERAGE_GUARDRAILS);
     s.ok = target_add(a->req, g, &s.way, ret);
+    covered_end_guardrails(a->req, ret->of, ret->n);
     if (!attempt_gate_other_models(a, target_add_other, &s)) {
         return false;
     }

@@ -2,6 +2,7 @@ q_library(node_gov_view
   SOURCES catalogue.c
           catalogue_level7.c
           catalogue_rows.c
+          coverage.c
           gacct.c
           keyring.c
           view.c

@@ -40,6 +40,7 @@ struct view_budget {
     uint64_t acct;
     struct spec_budget spec;
     uint64_t revision; /* Of the resource. A value's is below its parent's until it has followed. */
+    struct coverage *coverage; /* It lives as long as the view. NULL for a value. */
 };
 /* A child key has the id of its root, so that whatever matches the root also applies to it. */
 struct view_key {
@@ -47,6 +48,15 @@ struct view_key {
     struct slice user;
     struct spec_key spec;
     const struct view_child *child; /* NULL unless it is a child key; see view_child.h. */
+};
+/* For which rules a request has been counted; see coverage.h. */
+struct coverage_notes {
+    struct coverage_note *first;
+    struct arena *arena;
+    int64_t at_ms;
+    struct view_facts *named; /* The facts with what the client has named in vain, or NULL. */
+    unsigned stages;
+    bool is_supposed; /* The current search is for those facts. */
 };
 /* What a request says of itself beside its key: headers, or what the key pins. */
 struct view_facts {
@@ -60,6 +70,7 @@ struct view_facts {
     const struct slice *aliases; /* The other names of a user who has a JWT. */
     size_t n_aliases;
     const struct spec_ratecard *card; /* The rate card that follows from these; NULL if none. */
+    struct coverage_notes *notes;     /* Set while a search counts for the rules' coverage. */
 };
 /* The budgets of one attempt in canonical order: root to leaf, then by account. */
 struct view_path {

@@ -411,11 +411,13 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     v->scope.prompts = pmap_clone(&b->scope.now.prompts);
     v->scope.budgets.map = pmap_clone(&b->scope.now.budgets.map);
     v->scope.limits.map = pmap_clone(&b->scope.now.limits.map);
+    v->scope.coverage = pmap_clone(&b->scope.now.coverage);
+    v->scope.coverage_scopes = pmap_clone(&b->scope.now.coverage_scopes);
 #define SHARED(table, now) (old != NULL && old->table->stamp == (now))
     v->providers = SHARED(providers, providers) ? view_table_ref(old->providers)
                                                 : view_build_providers(b, f, providers);
-    v->limits = SHARED(limits, limits) ? view_table_ref(old->limits)
-                                       : view_build_limits(b, f, v->providers, limits);
+    v->limits =
+        SHARED(limits, limits) ? view_table_ref(old->limits) : view_build_limits(b, f, v, limits);
     v->models = SHARED(models, models)
                     ? view_table_ref(old->models)
                     : view_build_models(f, v->providers, CATALOGUE_CURRENT, models);

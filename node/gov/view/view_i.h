@@ -109,6 +109,13 @@ bool view_key_allows_either(const struct view *v, const struct view_key *k, stru
 bool view_groups_have(const struct view_groups *g, const struct view_key *k);
 
 /* --- view_scope.c --- */
+enum view_owner {
+    VIEW_OWNER_KEY,
+    VIEW_OWNER_TEAM,
+    VIEW_OWNER_ORG,
+    VIEW_OWNER_CLUSTER,
+    VIEW_OWNERS
+};
 struct view_scope {
     struct pmap keys;          /* id -> struct view_key_entry */
     struct pmap grouped;       /* The same, of those with an oidc_group */
@@ -121,6 +128,8 @@ struct view_scope {
     uint64_t newest_child;     /* child_newest() */
     size_t n_requiring;        /* Teams that ask for labels of targets. */
     size_t n_limiting;         /* Teams with a list of models or an output limit. */
+    struct pmap coverage, coverage_scopes; /* See coverage.c. */
+    size_t n_coverage_scopes[VIEW_OWNERS];
 };
 static inline bool view_team_has_limits(const struct view_team *t)
 {
@@ -296,7 +305,7 @@ struct view_limit_entry *view_limit_pack(const struct view_limit *l);
 /* view_limits.c */
 uint64_t view_learned_stamp(const struct fsm *f);
 struct view_table *view_build_limits(struct view_builder *b, const struct fsm *f,
-                                     const struct view_table *providers, uint64_t stamp);
+                                     const struct view *v, uint64_t stamp);
 void view_limits_init(struct view_lists *l);
 /* A limit has changed. @was or @is is NULL if it is new or has gone. */
 void view_limits_change(struct view_follow *s, const struct resource *was,

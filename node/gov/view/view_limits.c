@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/memory_count.h"
 #include "node/gov/permit/permit_class.h"
+#include "node/gov/view/coverage.h"
 #include "node/gov/view/view_i.h"
 
 static void view_limit_free(void *entry)
@@ -97,8 +98,9 @@ static void view_divide_limit(const struct view_limit *l, const struct view_tabl
 }
 
 struct view_table *view_build_limits(struct view_builder *b, const struct fsm *f,
-                                     const struct view_table *providers, uint64_t stamp)
+                                     const struct view *v, uint64_t stamp)
 {
+    const struct view_table *providers = v->providers;
     struct view_table *t = view_table_new(stamp);
     char past[NAME_BYTES_MAX + 1];
     struct strmap_entry *e;
@@ -109,8 +111,10 @@ struct view_table *view_build_limits(struct view_builder *b, const struct fsm *f
         if (spec_is_child(r.name)) {
             r.name = fsm_each_past(r.name, past);
         } else if (view_parse(&t->arena, &r, &s)) {
-            view_add_limit(b, t, KIND_LIMIT, arena_slice(&t->arena, r.name), &s.limit)
-                ->pub.revision = r.revision;
+            struct view_limit *l =
+                view_add_limit(b, t, KIND_LIMIT, arena_slice(&t->arena, r.name), &s.limit);
+            l->pub.revision = r.revision;
+            l->pub.coverage = coverage_find(v, KIND_LIMIT, r.name);
         }
     }
     for (size_t i = 0; (e = strmap_next(&providers->map, &i)) != NULL;) {

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/split.h"
+#include "node/gov/view/coverage.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_guards.h"
 #include "node/gov/view/view_i.h"
@@ -157,6 +158,9 @@ static void view_found(struct view_search *s, const struct view_budget *b)
 
 static void view_met(struct view_search *s, const struct view_budget *b)
 {
+    if (s->facts->notes != NULL) {
+        coverage_match(s->facts, b);
+    }
     /* A payment from before the budget became prepaid was not taken from its balance. */
     if (s->of_child && b->spec.unit == UNIT_USD && !b->spec.prepaid &&
         view_child_has_paid(s->key, b->name)) {

@@ -20,6 +20,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "node/gov/view/coverage.h"
 #include "node/gov/view/view_i.h"
 
 #define SCOPE_STEPS      32 /* What a change costs, beside one step for a record passed over. */
@@ -58,6 +59,8 @@ void view_scope_deinit(struct view_scope *s)
     pmap_deinit(&s->prompts);
     pmap_deinit(&s->budgets.map);
     pmap_deinit(&s->limits.map);
+    pmap_deinit(&s->coverage);
+    pmap_deinit(&s->coverage_scopes);
 }
 
 /* A team that a change may have brought or taken a key. */
@@ -83,6 +86,7 @@ void view_follow_init(struct view_follow *s, struct view_builder *b)
     pmap_init(&s->now.teams, scope_entry_free);
     view_lists_init(&s->now.budgets, view_budget_ref, scope_list_free);
     view_limits_init(&s->now.limits);
+    coverage_init(&s->now);
     pmap_init(&s->now.prompts, view_prompts_set_free);
     strmap_init(&s->prompt_drafts);
     strmap_init(&s->orgs);
@@ -103,6 +107,31 @@ void view_follow_deinit(struct view_follow *s)
     fsm_resources_free(s->was);
     strmap_deinit(&s->orgs);
     arena_pool_deinit(&s->pool);
+}
+
+/* --- coverage --- */
+
+static void scope_cover_budget(struct view_follow *s, struct view_budget *b)
+{
+    b->coverage = coverage_add(&s->now, KIND_BUDGET, b->name, b->revision, &b->spec.match);
+}
+
+/* A limit or guardrail has changed. @was or @is is NULL if it is new or has gone. */
+static void scope_cover(struct view_follow *s, const struct resource *was,
+                        const struct resource *is)
+{
+    struct arena arena;
+    struct spec spec;
+
+    if (was != NULL) {
+        coverage_remove(&s->now, was->kind, was->name);
+    }
+    arena_init(&arena, &s->pool);
+    if (is != NULL && !spec_is_child(is->name) && view_parse(&arena, is, &spec)) {
+        (void)coverage_add(&s->now, is->kind, is->name, is->revision,
+                           is->kind == KIND_LIMIT ? &spec.limit.match : &spec.guardrail.match);
+    }
+    arena_deinit(&arena);
 }
 
 /* --- budgets --- */
@@ -146,6 +175,7 @@ static void scope_budget_add(struct view_follow *s, struct view_budget_entry *e)
 {
     char text[VIEW_LIST_NAME_BYTES];
 
+    scope_cover_budget(s, &e->pub);
     (void)view_list_edit(&s->now.budgets, view_list_of(&e->pub.spec.match, text), e->pub.name,
                          &e->pub);
     s->changed = true;
@@ -206,6 +236,7 @@ static void scope_budget(struct view_follow *s, const struct resource *was,
     arena_init(&arena, &s->pool);
     if (was != NULL) {
         scope_budget_drop(s, &arena, was);
+        coverage_remove(&s->now, KIND_BUDGET, was->name);
     }
     scope_budget_gone(s, is != NULL ? is->name : was->name, is == NULL);
     e = is != NULL ? scope_budget_new(s, &arena, is) : NULL;
@@ -247,6 +278,7 @@ static void scope_enter(struct view_follow *s, enum view_list_kind kind, enum ki
                 room = 2 * room + 4;
                 list = mem_realloc(list, room * sizeof *list);
             }
+            scope_cover_budget(s, &e->pub);
             list[n++] = &e->pub;
         }
     }
@@ -472,6 +504,19 @@ static bool scope_first_limits(struct view_follow *s)
             return true;
         }
         view_limits_change(s, NULL, &s->at);
+        scope_cover(s, NULL, &s->at);
+        scope_spend(s, SCOPE_STEPS);
+    }
+    return false;
+}
+
+static bool scope_first_guardrails(struct view_follow *s)
+{
+    while (s->steps > 0) {
+        if (!fsm_next(s->f, KIND_GUARDRAIL, &s->at)) {
+            return true;
+        }
+        scope_cover(s, NULL, &s->at);
         scope_spend(s, SCOPE_STEPS);
     }
     return false;
@@ -519,6 +564,10 @@ static void scope_look_at_budget(void *arg, const struct resource *was, const st
         scope_spend(s, SCOPE_STEPS);
     } else if ((is != NULL ? is : was)->kind == KIND_LIMIT) {
         view_limits_change(s, was, is);
+        scope_cover(s, was, is);
+        scope_spend(s, SCOPE_STEPS);
+    } else if ((is != NULL ? is : was)->kind == KIND_GUARDRAIL) {
+        scope_cover(s, was, is);
         scope_spend(s, SCOPE_STEPS);
     }
 }
@@ -562,13 +611,9 @@ static bool scope_changed_budgets(struct view_follow *s)
 
 void view_follow_begin(struct view_follow *s, struct fsm *f)
 {
-    static bool (*const first[])(struct view_follow * s) = {scope_first_keys,
-                                                            view_child_follow,
-                                                            scope_first_teams,
-                                                            scope_first_budgets,
-                                                            scope_first_limits,
-                                                            scope_first_prompts,
-                                                            NULL};
+    static bool (*const first[])(struct view_follow * s) = {
+        scope_first_keys,   view_child_follow,      scope_first_teams,   scope_first_budgets,
+        scope_first_limits, scope_first_guardrails, scope_first_prompts, NULL};
     static bool (*const next[])(struct view_follow * s) = {
         scope_changed_keys, view_child_follow, scope_touched_teams, scope_changed_budgets, NULL};
 

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/reservation.h"
+#include "node/pipeline/request/covered.h"
 #include "node/pricing/tariff.h"
 
 static void charge_amounts(const struct fixed_charge *c, i128 pusd, struct bound *ret)
@@ -42,9 +43,13 @@ enum step_result fixed_charge_limit(struct fixed_charge *c)
     const struct view_facts *facts = &r->caller.attribution;
     struct permit_refusal why;
     struct bound bound;
+    bool is_whole;
 
-    if (!view_path_find(r->view, r->caller.key, facts, c->provider, c->model, &r->budgets) ||
-        !view_permits_find(r->view, r->caller.key, facts, c->provider, c->model, &r->limits)) {
+    covered_begin(r, COVERAGE_ADMISSION);
+    is_whole = view_path_find(r->view, r->caller.key, facts, c->provider, c->model, &r->budgets) &&
+               view_permits_find(r->view, r->caller.key, facts, c->provider, c->model, &r->limits);
+    covered_end_admission(r, c->provider, c->model);
+    if (!is_whole) {
         return req_fail(r, 400, "invalid_request",
                         "Too many budgets or rate limits match this request. Ask your operator to "
                         "merge some, or to make their matches narrower.");

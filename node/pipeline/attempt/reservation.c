@@ -4,6 +4,7 @@
 #include "node/pipeline/attempt/added_limit.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/sizing.h"
+#include "node/pipeline/request/covered.h"
 
 #define TOO_MANY_LOG_US 60000000
 
@@ -47,6 +48,7 @@ static void attempt_scope_byok(struct req *r)
     const size_t n_budgets = p->n;
     size_t n = 0;
 
+    covered_note_budgets(r, UNIT_USD, COVERAGE_OWN_KEY);
     view_path_clear(p);
     for (size_t i = 0; i < n_budgets; i++) {
         if (p->budgets[i]->spec.unit != UNIT_USD) {
@@ -70,16 +72,20 @@ static enum step_result attempt_match(struct attempt *a)
 {
     struct call *call = a->call;
     struct req *r = a->req;
-    bool whole = view_path_find(r->view, r->caller.key, &r->caller.attribution,
-                                a->candidate.provider->name, a->candidate.model, &r->budgets);
+    const struct slice provider = a->candidate.provider->name, model = a->candidate.model;
+    const struct view_facts *facts = &r->caller.attribution;
+    bool has_budgets, whole;
 
+    covered_begin(r, COVERAGE_ADMISSION);
+    has_budgets = view_path_find(r->view, r->caller.key, facts, provider, model, &r->budgets);
+    whole = has_budgets &&
+            view_permits_find(r->view, r->caller.key, facts, provider, model, &r->limits);
+    covered_end_admission(r, provider, model);
     call->keepalive.is_admitted = false;
-    if (!whole) {
+    if (!has_budgets) {
         attempt_too_many(a, "budgets", PATH_BUDGETS_MAX);
         return STEP_REFUSED;
     }
-    whole = view_permits_find(r->view, r->caller.key, &r->caller.attribution,
-                              a->candidate.provider->name, a->candidate.model, &r->limits);
     if (!whole) {
         attempt_too_many(a, "limits (counting each rate)", PERMIT_PATH_MAX);
     }

@@ -13,6 +13,7 @@
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/attempt/worst.h"
+#include "node/pipeline/request/covered.h"
 #include "node/pipeline/request/exported.h"
 
 /* --- what is known --- */
@@ -261,6 +262,9 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
     }
     if (a->req != NULL) {
         req_add_cost(a->req, &cost);
+        if (cost.is_unpriced && cost.markup_pusd == 0) {
+            covered_note_budgets(a->req, UNIT_USD, COVERAGE_UNPRICED);
+        }
         if (actual->is_estimate && cost.pusd > 0) {
             settle_explain_estimate(a, settle_doubt_pusd(&a->req->budgets, actual));
         }

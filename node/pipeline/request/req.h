@@ -191,6 +191,7 @@ struct req {
     struct req_error error;
     struct record *record; /* Status, attempts, tokens and cost, for the request log. */
     struct req_log log;
+    struct coverage_notes coverage;
 };
 
 /* --- control flow (req.c) --- */
