@@ -629,7 +629,8 @@ static const struct field guardrail_rows[] = {
     {"uninspectable_files", FIELD_WORD, FIELD_AT(spec_guardrail, uninspectable_files), .level = 8,
      .values = "allow block", .otherwise = "allow",
      .doc = "With block, a request is refused if it has a file that the checks cannot read, such "
-            "as a PDF or a file given by URL or id. Text files are always checked."},
+            "as a PDF or a file given by URL or id, or if its text is sent as token ids. Text "
+            "files are always checked."},
     {"check_definitions", FIELD_BOOL, FIELD_AT(spec_guardrail, check_definitions), .level = 8,
      .otherwise = "false",
      .doc = "Also checks a request's tool definitions, its response schema and the names in its "

@@ -33,6 +33,7 @@ struct spec_team {
     bool blocked, record_content, protect_records;
     uint64_t record_keep_ms, record_content_keep_ms, record_bytes_max; /* 0: no bound. */
     uint64_t responses_keep_ms; /* 0: translated responses are not stored. */
+    bool sets_responses_keep;
     enum spec_object_owner object_owner;
     struct spec_labels residency; /* The regions that may store its records; none: all. */
     struct spec_patterns models, tools;
@@ -98,7 +99,8 @@ static const struct field team_rows[] = {
     {"responses_keep", FIELD_DURATION, FIELD_AT(spec_team, responses_keep_ms), .otherwise = "24h",
      .level = 7,
      .doc = "How long the gateway stores a translated Responses API call, so that later requests "
-            "can refer to it. 0s stores none."},
+            "can refer to it. 0s stores none. Unless it is set, a shorter `record_content_keep` or "
+            "`record_keep` applies."},
     LABELS_WANTED_ROW(spec_team),
     MCP_GRANT_ROW(spec_team, "The MCP servers and tools that the team's keys may use, such as "
                              "github or jira__get_*. By default there are none."),
@@ -120,9 +122,21 @@ static const struct field team_rows[] = {
             "lower."},
     MANAGED_BY_ROW,
 };
+
+static void team_note_given(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
+                            void *to)
+{
+    yyjson_val *keep = yyjson_obj_get(obj, "responses_keep");
+
+    (void)r;
+    (void)at;
+    ((struct spec_team *)to)->sets_responses_keep = keep != NULL && !yyjson_is_null(keep);
+}
+
 static const struct field_table team_table = {
     .doc =
         "A team owns keys and is charged for their requests. Budgets and rate limits can match it.",
+    .check = team_note_given,
     FIELD_ROWS(team_rows)};
 #endif
 

@@ -12,6 +12,7 @@
 #include "node/llm/dialect/dialog.h"
 #include "node/llm/dialect/shape.h"
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/request/egress.h"
 
 #define CAPTURE_ESCAPE_BYTES 6 /* The most that one byte takes in a JSON string. */
 
@@ -216,7 +217,7 @@ static void capture_begin(struct attempt *a)
         return;
     }
     team = view_team_find(a->req->view, a->req->caller.key);
-    if (team == NULL || !team->record_content) {
+    if (team == NULL || !team->record_content || !egress_may_record(a->req, team)) {
         return;
     }
     a->relay.hold_document = true;

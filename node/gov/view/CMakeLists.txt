@@ -12,6 +12,7 @@ q_library(node_gov_view
           view_child.c
           view_family.c
           view_guards.c
+          view_labels.c
           view_limits.c view_list.c
           view_logins.c
           view_logouts.c
@@ -34,5 +35,5 @@ q_library(node_gov_view
           view_connection.c view_secret.c
           view_show.c
           view_zone.c
-  LINKS base base_net base_http raft_core node_auth node_credentials node_gov_permit node_guardrails node_pricing node_profile node_quality)
+  LINKS base base_body base_net base_http raft_core node_auth node_credentials node_gov_permit node_guardrails node_pricing node_profile node_quality)
 target_sources(node_gov_view PRIVATE view_mcp.c view_mcp_health.c view_members.c view_prompts.c)

@@ -1,6 +1,7 @@
 /* What workers know of the replicated state: an immutable copy at an epoch, published by mail,
  * shared by reference, replaced piecewise (what did not change is shared with the view before). Of
- * teams and budgets it has those that a key's request can come under, and no others.
+ * teams and budgets it has those that a key's request can come under, and the teams that require
+ * labels.
  * Thread: built on the raft loop; read on any worker that holds a reference. */
 #ifndef NODE_GOV_VIEW_H_
 #define NODE_GOV_VIEW_H_
@@ -23,13 +24,14 @@ uint64_t view_epoch(const struct view *v);
 
 struct view_team {
     struct slice name, org;
-    bool blocked, record_content, protect_records;
+    bool blocked, record_content, protect_records, sets_responses_keep;
     struct spec_labels require;
     struct spec_patterns models, tools;
     int64_t max_output_tokens; /* 0: none */
     /* The quotas that each node enforces by itself. */
     uint64_t ingest_size_per_second, spans_per_second, body_memory;
     uint64_t responses_keep_ms;
+    uint64_t content_keep_ms; /* The shorter of its two retentions, or UINT64_MAX. */
     enum spec_object_owner object_owner;
 };
 uint32_t view_feature_level(const struct view *v); /* The cluster's feature level. */

@@ -123,6 +123,14 @@ static void pack_team(struct view_pack *p, struct view_team *t)
     pack_text(p, &t->org);
 }
 
+static uint64_t pack_content_keep_ms(const struct spec_team *t)
+{
+    const uint64_t all_ms = t->record_keep_ms > 0 ? t->record_keep_ms : UINT64_MAX;
+    const uint64_t ms = t->record_content_keep_ms;
+
+    return ms > 0 && ms < all_ms ? ms : all_ms;
+}
+
 struct view_team_entry *view_team_pack(struct slice name, const struct spec_team *spec)
 {
     struct view_team team = {.name = name,
@@ -135,6 +143,8 @@ struct view_team_entry *view_team_pack(struct slice name, const struct spec_team
                              .tools = spec->tools,
                              .max_output_tokens = spec->max_output_tokens,
                              .responses_keep_ms = spec->responses_keep_ms,
+                             .sets_responses_keep = spec->sets_responses_keep,
+                             .content_keep_ms = pack_content_keep_ms(spec),
                              .object_owner = spec->object_owner,
                              .ingest_size_per_second =
                                  spec->quotas.of[QUOTA_ingest_size_per_second],
@@ -159,6 +169,8 @@ bool view_team_same(const struct view_team_entry *a, const struct view_team_entr
                 a->pub.record_content == b->pub.record_content &&
                 a->pub.protect_records == b->pub.protect_records &&
                 a->pub.responses_keep_ms == b->pub.responses_keep_ms &&
+                a->pub.sets_responses_keep == b->pub.sets_responses_keep &&
+                a->pub.content_keep_ms == b->pub.content_keep_ms &&
                 a->pub.object_owner == b->pub.object_owner &&
                 a->pub.ingest_size_per_second == b->pub.ingest_size_per_second &&
                 a->pub.spans_per_second == b->pub.spans_per_second &&

@@ -18,6 +18,7 @@
  * copy that does not change meanwhile (fsm_clone), and what has changed since is another way. */
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/view/coverage.h"
@@ -397,11 +398,13 @@ static void scope_org_count(struct view_follow *s, struct slice org, bool more)
     }
 }
 
-static bool scope_team_has_key(const struct view_follow *s, struct slice name)
+/* Another team's key can send the datasets of a team that has no key of its own. */
+static bool scope_team_is_needed(const struct view_follow *s, const struct resource *team)
 {
     struct slice key = SLICE("");
 
-    return fsm_referrer_next(s->f, KIND_TEAM, name, KIND_KEY, &key);
+    return fsm_referrer_next(s->f, KIND_TEAM, team->name, KIND_KEY, &key) ||
+           body_may_have(body_of_text(team->spec), "require_targets");
 }
 
 static struct view_team_entry *scope_team_new(struct view_follow *s, const struct resource *r)
@@ -418,7 +421,7 @@ static struct view_team_entry *scope_team_new(struct view_follow *s, const struc
     return e;
 }
 
-/* @is: the team as it is now, or NULL when no key leads to it. */
+/* @is: the team as it is now, or NULL when it is not needed. */
 static void scope_team(struct view_follow *s, struct slice name, const struct resource *is)
 {
     const struct view_team_entry *old = (const void *)pmap_get(&s->now.teams, name);
@@ -472,7 +475,7 @@ static bool scope_first_teams(struct view_follow *s)
         if (!fsm_next(s->f, KIND_TEAM, &s->at)) {
             return true;
         }
-        if (scope_team_has_key(s, s->at.name)) {
+        if (scope_team_is_needed(s, &s->at)) {
             scope_team(s, s->at.name, &s->at);
             scope_spend(s, SCOPE_STEPS);
         } else {
@@ -596,7 +599,7 @@ static bool scope_touched_teams(struct view_follow *s)
         struct scope_touched *t = LIST_FIRST(&s->touched, struct scope_touched, link);
         struct slice name = slice_of(t->team, t->n);
         struct resource r;
-        bool is_here = scope_team_has_key(s, name) && fsm_get(s->f, KIND_TEAM, name, &r);
+        bool is_here = fsm_get(s->f, KIND_TEAM, name, &r) && scope_team_is_needed(s, &r);
         scope_team(s, name, is_here ? &r : NULL);
         scope_touched_free(t);
         scope_spend(s, SCOPE_STEPS);

@@ -7,6 +7,9 @@
 
 /* In an evaluator's request, this header names the team whose content it has. */
 #define SUBREQUEST_JUDGED_TEAM "x-quorate-judged-team"
+/* Whose text an evaluator or experiment sends: a team, and a header for each key. */
+#define SUBREQUEST_SOURCE_TEAM "x-quorate-source-team"
+#define SUBREQUEST_SOURCE_KEY  "x-quorate-source-key"
 /* The `owners` of its record, if it quotes another request or a span. */
 #define SUBREQUEST_OWNERS "x-quorate-owners"
 

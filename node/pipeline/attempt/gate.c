@@ -2,8 +2,10 @@
 
 #include <stdio.h>
 
+#include "node/gov/view/view_labels.h"
 #include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/call/restricted.h"
+#include "node/pipeline/request/egress.h"
 #include "node/pipeline/request/key_cure.h"
 #include "node/policy/prompts/transform.h"
 #include "node/pricing/tariff.h"
@@ -88,7 +90,8 @@ static enum step_result attempt_gate(struct attempt *a)
 {
     const struct candidate *c = &a->candidate;
     struct req_caller *caller = &a->req->caller;
-    struct slice label = route_lacking_label(a->view, caller->key, c);
+    struct slice label = view_labels_lacking(egress_labels(a->req), &c->provider->spec,
+                                             c->target != NULL ? c->target->spec : NULL);
 
     if (label.n > 0 && gate_sends_data(a)) {
         attempt_error(a, 403, "model_not_allowed",

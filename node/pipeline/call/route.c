@@ -5,6 +5,7 @@
 #include "node/pipeline/call/backoff.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/call/restricted.h"
+#include "node/pipeline/request/egress.h"
 #include "node/pipeline/request/origin.h"
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_terms.h"
@@ -87,8 +88,9 @@ static enum step_result route_nobody(struct req *r, struct slice model)
     if (call->plan.unmet.n > 0) {
         return req_fail(r, 403, "model_not_allowed",
                         "No target of %.*s has the label %.*s, which is required for this "
-                        "key (require_targets).",
-                        SLICE_FMT(model), SLICE_FMT(call->plan.unmet));
+                        "%s (require_targets).",
+                        SLICE_FMT(model), SLICE_FMT(call->plan.unmet),
+                        egress_source_labels(r) != NULL ? "text" : "key");
     }
     return req_fail(r, 400, "invalid_request",
                     "No target of the route %.*s matches this request. Send "
@@ -306,6 +308,7 @@ static enum step_result call_route(struct req *r)
         /* OpenAI counts tokens only in its Responses API. */
         .dialect = call->api->output == CALL_OUTPUT_TOKEN_COUNT ? DIALECT_RESPONSES : r->dialect,
         .key = r->caller.key,
+        .quoted = egress_source_labels(r),
         .facts = route_facts(call),
         .chat = call->facts,
         .conversation = call_has_prompt(call) ? route_read_conversation : NULL,

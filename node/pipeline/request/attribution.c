@@ -8,6 +8,7 @@
 #include "node/gov/view/view_rates.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
+#include "node/pipeline/request/egress.h"
 #include "node/pipeline/request/origin.h"
 
 static bool facts_refuse(struct req *r, const char *what, const char *why)
@@ -156,6 +157,7 @@ void req_subrequest_headers(const struct req *r, struct arena *a, const char *ta
     jsonw_obj_end(&w);
     headers_add(ret, SLICE("x-quorate-metadata"), buf_slice(&tags));
     headers_add(ret, SLICE(SUBREQUEST_OWNERS), origin_owners_of_copy(r, a));
+    egress_pass_on(r, ret);
     headers_add_static(ret, SLICE("content-type"), SLICE("application/json"));
     buf_deinit(&tags);
 }

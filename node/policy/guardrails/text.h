@@ -33,6 +33,7 @@ struct guard_context {
     const struct guard_rules *blocked_by;
     const struct spec_check *blocked_check;
     const char *what;
+    bool lacks_label; /* Its check may not get the text, so a retry cannot help. */
     unsigned n_found, n_redacted;
     unsigned n_removed;               /* Blocked texts that were removed from earlier turns. */
     struct guard_finding *findings;   /* See finding.h. */

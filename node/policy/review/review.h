@@ -34,8 +34,9 @@ struct review_query {
     struct loop *loop;
     struct upstream *upstream;
     const struct view *view;
-    struct guard_context *guard; /* Its arena holds the review's strings. */
-    struct arena *texts;         /* For copies of texts, until the review has ended. */
+    const struct spec_labels *required; /* Of every provider that gets the text, or NULL. */
+    struct guard_context *guard;        /* Its arena holds the review's strings. */
+    struct arena *texts;                /* For copies of texts, until the review has ended. */
     enum review_scope scope;
     enum doc_kind kind;
     struct slice doc;

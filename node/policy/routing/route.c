@@ -183,21 +183,12 @@ static void route_walk_root(struct route_walk *w, const struct view_route *r)
 static void route_require(struct route_walk *w)
 {
     w->n_wanted = view_requires(w->q->view, w->q->key, w->wanted) ? 2 : 0;
+    if (w->q->quoted != NULL) {
+        w->wanted[w->n_wanted++] = w->q->quoted;
+    }
     if (w->q->wants != NULL) {
         w->wanted[w->n_wanted++] = w->q->wants;
     }
-}
-
-struct slice route_lacking_label(const struct view *v, const struct view_key *key,
-                                 const struct candidate *c)
-{
-    struct route_walk w;
-
-    if (!view_requires(v, key, w.wanted)) {
-        return SLICE("");
-    }
-    w.n_wanted = 2;
-    return route_missing_label(&w, c->provider, c->target != NULL ? c->target->spec : NULL);
 }
 
 int route_plan(const struct route_request *q, struct arena *a, struct route_plan *ret)

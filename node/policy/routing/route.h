@@ -126,6 +126,7 @@ struct route_request {
     struct slice (*trace)(void *arg); /* Returns the id of its trace, or "". It may be NULL. */
     void *conversation_arg;           /* For both. */
     const struct spec_labels *wants;  /* Labels that the request requires, or NULL. */
+    const struct spec_labels *quoted; /* Those that the owners of its text require, or NULL. */
     enum {
         ROUTE_AS_CONFIGURED,
         ROUTE_BY_COST,
@@ -161,9 +162,6 @@ void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_u
 struct fetch_timeouts route_timeouts(const struct route_plan *p, const struct candidate *c);
 /* Returns the time limit for the first content of a stream from @c, or 0 if there is none. */
 uint64_t route_first_token_ms(const struct route_plan *p, const struct candidate *c);
-/* Returns the first label that @key or its team requires and @c lacks, or "". */
-struct slice route_lacking_label(const struct view *v, const struct view_key *key,
-                                 const struct candidate *c);
 
 /* --- explaining a decision --- */
 

@@ -7,7 +7,7 @@
 struct route_walk {
     const struct route_request *q;
     struct route_plan *plan;
-    const struct spec_labels *wanted[3]; /* Labels required by the key, its team and the request. */
+    const struct spec_labels *wanted[4]; /* Those of the key and its team, `quoted` and `wants`. */
     size_t n_wanted;
     const struct route_chain *outer; /* The routes that lead to the one being walked. */
     struct arena *arena;

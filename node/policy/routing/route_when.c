@@ -1,5 +1,6 @@
 /* Evaluates a target's `when` conditions and the labels that a request requires. */
 #include "base/tz.h"
+#include "node/gov/view/view_labels.h"
 #include "node/policy/routing/route_i.h"
 
 static bool route_when_is_user(struct slice pattern, const struct view_facts *f)
@@ -90,12 +91,10 @@ const char *route_when(const struct route_request *q, const struct view_target *
 struct slice route_missing_label(const struct route_walk *w, const struct view_provider *p,
                                  const struct spec_target *t)
 {
-    struct slice region = t != NULL && t->region.n > 0 ? t->region : p->spec.region;
     struct slice missing = SLICE("");
 
     for (size_t i = 0; i < w->n_wanted && missing.n == 0; i++) {
-        missing =
-            labels_lacking(w->wanted[i], region, &p->spec.labels, t != NULL ? &t->labels : NULL);
+        missing = view_labels_lacking(w->wanted[i], &p->spec, t);
     }
     return missing;
 }
