@@ -146,6 +146,23 @@ static void spec_require_token_prices(struct field_reader *r, const struct field
     }
 }
 
+static void spec_require_alert_events(struct field_reader *r, const struct field_at *at,
+                                      yyjson_val *webhook)
+{
+    yyjson_val *event;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(webhook, "events"), i, n, event)
+    {
+        if (json_slice(yyjson_obj_get(webhook, "team")).n > 0 &&
+            !slice_starts(json_slice(event), SLICE("alert."))) {
+            field_fail(r, &(struct field_at){at, "events", 0},
+                       "a team's webhook gets only alert.firing and alert.resolved until all nodes "
+                       "run this version");
+        }
+    }
+}
+
 int spec_check_level(enum kind kind, struct slice name, struct slice json, int level,
                      struct errmsg *err)
 {
@@ -176,6 +193,9 @@ int spec_check_level(enum kind kind, struct slice name, struct slice json, int l
         return Q_EINVAL;
     }
     field_check_level(&r, &top, kind_table(kind), yyjson_doc_get_root(doc), level);
+    if (kind == KIND_WEBHOOK && level < EVENT_LEVEL_TEAM) {
+        spec_require_alert_events(&r, &top, yyjson_doc_get_root(doc));
+    }
     if (kind == KIND_MODEL && level < MODEL_LEVEL_UNITS) {
         spec_require_token_prices(&r, &top, yyjson_doc_get_root(doc));
     }

@@ -7,14 +7,16 @@
 #define SPEC_EVENTS_ALL      UINT32_MAX
 #define SPEC_EVENTS_ALERTS   (3u << 4) /* alert.firing and alert.resolved */
 #define SPEC_EVENTS_BREAKERS (3u << 9)
+#define SPEC_EVENTS_BUDGETS  (15u | 3u << 7 | 1u << 14 | 1u << 17) /* budget.* and credit.low */
 enum webhook_format { WEBHOOK_JSON, WEBHOOK_SLACK, WEBHOOK_OTLP, WEBHOOK_TEAMS, WEBHOOK_PAGERDUTY };
 struct spec_webhook {
     struct slice url;
     struct spec_secret secret; /* Sealed. */
     struct slice ca;           /* PEM file of each node; "" system store. */
     bool allow_private;
-    uint32_t events; /* Bit 0: EVENT_ALERT, and so on. */
-    bool audit;      /* It gets the entries of the audit log. */
+    uint32_t events;           /* Bit 0: EVENT_ALERT, and so on. */
+    uint32_t corrected_events; /* It also gets these under CORRECTION_TEAM_BUDGET_EVENTS. */
+    bool audit;                /* It gets the entries of the audit log. */
     enum webhook_format format;
     struct slice names; /* Patterns, separated by commas; "" for all. */
     struct slice team;
@@ -66,6 +68,7 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
         w->events = w->audit ? 0 : SPEC_EVENTS_ALL;
         if (w->team.n > 0) {
             w->events &= SPEC_EVENTS_ALERTS;
+            w->corrected_events = w->format == WEBHOOK_PAGERDUTY ? 0 : SPEC_EVENTS_BUDGETS;
         } else if (w->format == WEBHOOK_PAGERDUTY) { /* Only these incidents end by themselves. */
             w->events = SPEC_EVENTS_ALERTS | SPEC_EVENTS_BREAKERS;
         }
@@ -86,9 +89,11 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
     } else if (w->audit && (!is_generic || w->names.n > 0)) {
         field_fail(r, &(struct field_at){at, "events", 0},
                    "audit sends the whole log, so it needs the format json or otlp, and no names");
-    } else if (w->team.n > 0 && (w->audit || (w->events & ~SPEC_EVENTS_ALERTS) != 0)) {
+    } else if (w->team.n > 0 &&
+               (w->audit || (w->events & ~(SPEC_EVENTS_ALERTS | SPEC_EVENTS_BUDGETS)) != 0)) {
         field_fail(r, &(struct field_at){at, "events", 0},
-                   "a team's webhook gets only alert.firing and alert.resolved");
+                   "a team's webhook gets only alert.firing, alert.resolved, credit.low and the "
+                   "events of budgets");
     }
 }
 
@@ -147,8 +152,8 @@ static const struct field webhook_rows[] = {
      .doc = "The payload: the event as JSON, a Slack message, audit entries as OTLP logs, a card "
             "for Microsoft Teams, or a PagerDuty event."},
     {"team", FIELD_NAME, FIELD_AT(spec_webhook, team), .of = KIND_TEAM, .level = ALERT_LEVEL_TEAMS,
-     .doc = "Gives the webhook to a team. It then gets only that team's alerts, and the team's "
-            "admins can see and test it."},
+     .doc = "Gives the webhook to a team. It then gets only the events of that team's alerts and "
+            "budgets, and the team's admins can see and test it."},
     {"names", FIELD_TEXT, FIELD_AT(spec_webhook, names), 4096, .level = 7,
      .doc = "Sends only the events of the budgets, alerts, providers and servers with these names, "
             "separated by commas. `*` is a wildcard. Events about prices and retirements then "

@@ -200,6 +200,7 @@ struct event_view { /* What happened to a budget; the last LEDGER_EVENTS_MAX are
     i128 limit, amount;  /* amount: spent; OVERRUN: beyond the limit. */
     struct slice budget; /* Or the name of the resource that has the condition. */
     struct slice details;
+    struct slice team; /* Whose budget it was at the time, or "". */
 };
 /* The first above @after. */
 bool fsm_event_next(const struct fsm *f, uint64_t after, struct event_view *ret);

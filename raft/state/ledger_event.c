@@ -42,6 +42,7 @@ int ledger_event_bind(void *head, struct slice key, struct slice value)
     e->amount = record_amount(&v);
     e->budget = record_text(&v);
     e->details = what >= EVENT_CONDITION_FIRST || v.rest.n > 0 ? record_text(&v) : SLICE("");
+    e->team = v.rest.n > 0 ? record_text(&v) : SLICE("");
     if (what < EVENT_ALERT || what > EVENT_LAST || unit >= UNIT_N_ || mode > SPEC_MODE_SHADOW ||
         record_end(&k) != 0) {
         return Q_EPROTO;
@@ -67,8 +68,40 @@ uint64_t fsm_event_last(const struct fsm *f)
     return f->s.event_next;
 }
 
+static bool event_read(const struct fsm *f, enum kind kind, struct slice name, struct arena *arena,
+                       struct spec *ret)
+{
+    struct resource r;
+
+    return name.n > 0 && fsm_get(f, kind, name, &r) &&
+           spec_parse(kind, name, r.spec, arena, ret, NULL) == 0;
+}
+
+/* Returns the team whose admins may read the budget of @e, or "". The event keeps it, because the
+ * budget may belong to another team by the time of a delivery. No team learns of our cost, or of a
+ * provider's margin. */
+static struct slice event_team(const struct fsm *f, const struct event_view *e, struct arena *arena)
+{
+    const struct slice parent = slice_of(e->budget.p, slice_find(e->budget, '/'));
+    struct spec s, key;
+
+    if (fsm_level(f) < EVENT_LEVEL_TEAM || (SPEC_EVENTS_BUDGETS >> (e->what - 1) & 1) == 0 ||
+        (e->what == EVENT_OVERRUN && e->details.n > 0) ||
+        !event_read(f, KIND_BUDGET, parent, arena, &s) ||
+        budget_counted(&s.budget) == COUNTED_COST) {
+        return SLICE("");
+    }
+    return s.budget.match.team.n == 0 && event_read(f, KIND_KEY, s.budget.match.key, arena, &key)
+               ? key.key.team
+               : s.budget.match.team;
+}
+
 static void event_put(struct fsm *f, const struct event_view *e)
 {
+    struct arena arena;
+
+    arena_init(&arena, NULL);
+    const struct slice team = event_team(f, e, &arena);
     struct buf *v = fsm_value(f);
 
     record_key_u64(fsm_key(f), ++f->s.event_next);
@@ -82,9 +115,13 @@ static void event_put(struct fsm *f, const struct event_view *e)
     record_add_i128(v, e->limit);
     record_add_i128(v, e->amount);
     record_add_text(v, e->budget);
-    if (e->what >= EVENT_CONDITION_FIRST || e->details.n > 0) {
-        record_add_text(v, e->details);
+    if (e->what >= EVENT_CONDITION_FIRST || e->details.n + team.n > 0) {
+        record_add_text(v, e->details.n > 0 ? e->details : SLICE(""));
     }
+    if (team.n > 0) {
+        record_add_text(v, team);
+    }
+    arena_deinit(&arena);
     fsm_put(f, FSM_T_EVENT);
     while (f->tables[FSM_T_EVENT].n > LEDGER_EVENTS_MAX) {
         const struct ledger_event *oldest = fsm_numbered_next(f, FSM_T_EVENT, 0);

@@ -22,6 +22,7 @@
 #include "node/admin/webhooks/price_event.h"
 #include "node/admin/webhooks/retry.h"
 #include "raft/state/fsm_audit.h"
+#include "raft/state/fsm_compatibility.h"
 
 #define HOOKS_BACKOFF_MS_MIN     1000
 #define HOOKS_BACKOFF_MS_MAX     (5 * 60 * 1000)
@@ -32,7 +33,10 @@
 #define HOOKS_GAUGES_MS          1000
 
 static_assert(SPEC_EVENTS_ALERTS == 3u << (EVENT_FIRING - 1) &&
-                  SPEC_EVENTS_BREAKERS == 3u << (EVENT_BREAKER_OPENED - 1),
+                  SPEC_EVENTS_BREAKERS == 3u << (EVENT_BREAKER_OPENED - 1) &&
+                  SPEC_EVENTS_BUDGETS ==
+                      (15u | 3u << (EVENT_BUDGET_REQUESTED - 1) | 1u << (EVENT_CREDIT_LOW - 1) |
+                       1u << (EVENT_RUNNING_OUT - 1)),
               "an event has the bit below its number");
 
 enum hook_state { HOOK_IDLE, HOOK_POSTING, HOOK_WAITING, HOOK_TELLING };
@@ -53,7 +57,7 @@ struct hook {
     struct url url;
     struct tls_ctx *tls; /* With its own `ca`; NULL: the default. */
     bool usable, allow_private;
-    uint32_t events;
+    uint32_t events, corrected_events;
     enum webhook_format format;
     char *names;         /* As in the resource. */
     struct slice secret; /* In memory that is wiped. */
@@ -180,6 +184,7 @@ static struct hook *hook_add(struct hooks *h, const struct resource *r, struct e
     arena_init(&arena, NULL);
     if (spec_parse(KIND_WEBHOOK, r->name, r->spec, &arena, &s, err) == 0) {
         k->events = s.webhook.events;
+        k->corrected_events = s.webhook.corrected_events;
         k->format = s.webhook.format;
         k->names = s.webhook.names.n > 0 ? mem_strndup(s.webhook.names.p, s.webhook.names.n) : NULL;
         (void)slice_copy_str(s.webhook.team, k->team, sizeof k->team);
@@ -553,10 +558,12 @@ int hooks_test(const struct hooks_cfg *cfg, const struct resource *webhook, bool
 /* An alert notifies only webhooks of its own team, so that no team can page another's on-call. */
 static bool hook_is_addressed(const struct hook *k, const struct event_view *e)
 {
-    return (e->what != EVENT_FIRING && e->what != EVENT_RESOLVED) ||
-           (condition_has(e->details, "team", slice_str(k->team)) &&
-            (condition_has(e->details, "webhook", SLICE("")) ||
-             condition_has(e->details, "webhook", slice_str(k->name))));
+    if (e->what != EVENT_FIRING && e->what != EVENT_RESOLVED) {
+        return k->team[0] == 0 || slice_eq(e->team, slice_str(k->team));
+    }
+    return condition_has(e->details, "team", slice_str(k->team)) &&
+           (condition_has(e->details, "webhook", SLICE("")) ||
+            condition_has(e->details, "webhook", slice_str(k->name)));
 }
 
 /* Returns whether the `names` of @k select @e. Gives @e the details that @k may see, in @space. */
@@ -581,6 +588,8 @@ static bool hook_follows(const struct hook *k, struct event_view *e, struct buf 
 static bool hook_find_event(struct hook *k, const struct fsm *f, struct event_view *ret,
                             struct buf *space)
 {
+    const uint32_t events =
+        k->events | (fsm_is_corrected(f, CORRECTION_TEAM_BUDGET_EVENTS) ? k->corrected_events : 0);
     uint64_t told;
 
     if (!fsm_hook(f, slice_str(k->name), &told)) {
@@ -588,7 +597,7 @@ static bool hook_find_event(struct hook *k, const struct fsm *f, struct event_vi
     }
     k->passed = k->passed > told ? k->passed : told;
     while (fsm_event_next(f, k->passed, ret)) {
-        bool wanted = (k->events >> (ret->what - 1) & 1) != 0 && hook_is_addressed(k, ret) &&
+        bool wanted = (events >> (ret->what - 1) & 1) != 0 && hook_is_addressed(k, ret) &&
                       hook_follows(k, ret, space);
         if (wanted && ret->t_ms > fsm_now_ms(f) - HOOKS_GIVE_UP_MS) {
             return true;

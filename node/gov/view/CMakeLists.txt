@@ -13,6 +13,7 @@ q_library(node_gov_view
           view_family.c
           view_guards.c
           view_labels.c
+          view_identity.c
           view_limits.c view_list.c
           view_logins.c
           view_logouts.c

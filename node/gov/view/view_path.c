@@ -3,18 +3,18 @@
  * A budget is on the list of the rarest thing that it matches (view_list.c): session, a tag, user,
  * key, team, org, provider, and a pattern of models last. What an attempt knows of itself leads to
  * the few lists that can hold budgets of it; each budget on them is then compared as a whole. */
-#include <stdio.h>
-
 #include "base/check.h"
 #include "base/split.h"
 #include "node/gov/view/coverage.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_guards.h"
 #include "node/gov/view/view_i.h"
+#include "node/gov/view/view_identity.h"
 #include "node/gov/view/view_rules.h"
 #include "node/policy/guardrails/rules.h"
 
 struct view_search {
+    const struct view *view;
     const struct view_lists *lists; /* Of budgets, or of limits. */
     const struct view_key *key;
     const struct view_team *team; /* The key's; NULL none. */
@@ -87,32 +87,21 @@ static bool view_matches_facts(const struct spec_match *m, const struct view_fac
     return true;
 }
 
-/* "gpt-4o", "openai/gpt-4o" and "gpt-4o-2024-08-06" are all meant by "gpt-4o": a dated name is no
- * way around. So is what a route of that name leads to: @asked is the client's name for it. */
-static bool view_matches_model(const struct spec_match *m, struct slice asked,
-                               struct slice provider, struct slice model)
+static bool view_matches_target(const struct view_budget *b, const struct view_search *s)
 {
-    char full[4 * NAME_BYTES_MAX];
-    struct slice undated;
-    int n;
+    const struct spec_match *m = &b->spec.match;
+    const struct view_facts *f = s->facts;
 
-    if (m->provider.n > 0 && !slice_eq(m->provider, provider)) {
-        return false;
-    }
-    if (m->model.n == 0) {
+    if (m->model.n + m->provider.n == 0 ||
+        (f->listed.n > 0 && view_matches_spelling(m, f->listed, s->provider, s->model))) {
         return true;
     }
-    undated = view_undated(model);
-    if (slice_glob(m->model, model) || slice_glob(m->model, undated) ||
-        slice_glob(m->model, asked)) {
-        return true;
+    /* A learned limit is that of one deployment, whichever model it runs. */
+    if (s->lists == &s->view->limits->lists &&
+        ((const struct view_limit *)(const void *)b)->owner == KIND_MODEL) {
+        return view_matches_spelling(m, f->asked, s->provider, s->model);
     }
-    n = snprintf(full, sizeof full, "%.*s/%.*s", SLICE_FMT(provider), SLICE_FMT(model));
-    if (n > 0 && (size_t)n < sizeof full && slice_glob(m->model, slice_of(full, (size_t)n))) {
-        return true;
-    }
-    n = snprintf(full, sizeof full, "%.*s/%.*s", SLICE_FMT(provider), SLICE_FMT(undated));
-    return n > 0 && (size_t)n < sizeof full && slice_glob(m->model, slice_of(full, (size_t)n));
+    return view_matches_model(s->view, m, f->asked, s->provider, s->model);
 }
 
 /* --- order --- */
@@ -192,9 +181,7 @@ __attribute__((noinline)) static void view_search_named(struct view_search *s,
         const struct spec_match *m = &l->budgets[i]->spec.match;
         if (view_matches_key(m, s) && view_matches_facts(m, s->facts) &&
             !view_is_child_of_alias(l->budgets[i], s->facts) &&
-            (s->any_model || view_matches_model(m, s->facts->asked, s->provider, s->model) ||
-             (s->facts->listed.n > 0 &&
-              view_matches_model(m, s->facts->listed, s->provider, s->model)))) {
+            (s->any_model || view_matches_target(l->budgets[i], s))) {
             view_met(s, l->budgets[i]);
         }
     }
@@ -245,6 +232,7 @@ static void view_search_facts(struct view_search *s)
 
 static bool view_search_of(struct view_search *s, const struct view *v)
 {
+    s->view = v;
     s->team = s->lists->map.n > 0 ? view_team_find(v, s->key) : NULL;
     view_path_clear(s->path);
     if (s->of_child) { /* The ledger applies the amounts of its ancestors to this one. */
@@ -558,13 +546,13 @@ bool view_is_prepaid(const struct view *v, const struct view_key *k, const struc
 /* --- guardrails --- */
 
 /* Routes in routes have no circles (raft/state/fsm_route.c). */
-static bool view_guards_route(const struct spec_match *m, const struct view_route *r,
-                              struct slice asked)
+static bool view_guards_route(const struct view *v, const struct spec_match *m,
+                              const struct view_route *r, struct slice asked)
 {
     for (size_t i = 0; r != NULL && i < r->n; i++) {
         const struct spec_target *t = r->targets[i].spec;
-        if (t->route.n > 0 ? view_guards_route(m, r->targets[i].route, asked)
-                           : view_matches_model(m, asked, t->provider, t->model)) {
+        if (t->route.n > 0 ? view_guards_route(v, m, r->targets[i].route, asked)
+                           : view_matches_model(v, m, asked, t->provider, t->model)) {
             return true;
         }
     }
@@ -577,9 +565,9 @@ static bool view_guards_model(const struct view *v, const struct spec_match *m, 
     size_t slash = slice_find(asked, '/');
 
     return m->model.n == 0 || slice_glob(m->model, asked) ||
-           view_guards_route(m, view_route_find(v, asked), asked) ||
+           view_guards_route(v, m, view_route_find(v, asked), asked) ||
            (slash < asked.n &&
-            view_matches_model(m, asked, slice_of(asked.p, slash),
+            view_matches_model(v, m, asked, slice_of(asked.p, slash),
                                slice_of(asked.p + slash + 1, asked.n - slash - 1)));
 }
 
@@ -600,10 +588,11 @@ static bool view_guards_caller(const struct spec_guardrail *g, const struct view
     return !g->asked && view_matches_key(&g->match, s) && view_matches_facts(&g->match, f);
 }
 
-static bool view_guards_way(const struct spec_match *m, const struct view_way *way)
+static bool view_guards_way(const struct view *v, const struct spec_match *m,
+                            const struct view_way *way)
 {
     for (size_t i = 0; i < way->n_names && m->model.n + m->provider.n > 0; i++) {
-        if (view_matches_model(m, way->names[i], way->provider, way->model)) {
+        if (view_matches_model(v, m, way->names[i], way->provider, way->model)) {
             return true;
         }
     }
@@ -625,7 +614,7 @@ bool view_guards_on_way(const struct view *v, const struct view_key *k, const st
     *ret_n = 0;
     for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
         const struct spec_guardrail *g = guard_rules_spec(e->value);
-        if ((g->applies_to & SPEC_APPLIES_MODELS) == 0 || !view_guards_way(&g->match, way) ||
+        if ((g->applies_to & SPEC_APPLIES_MODELS) == 0 || !view_guards_way(v, &g->match, way) ||
             !view_guards_caller(g, &s, f)) {
             continue;
         }
@@ -655,7 +644,7 @@ bool view_guards_of_tool(const struct view *v, const struct view_key *k, const s
         if ((g->applies_to & SPEC_APPLIES_TOOLS) == 0 ||
             (!view_guards_named(f, guard_rules_name(e->value)) &&
              !(view_guards_caller(g, &s, f) &&
-               (f->asked.n == 0 || view_matches_model(&g->match, f->asked, provider, tool))))) {
+               (f->asked.n == 0 || view_matches_model(v, &g->match, f->asked, provider, tool))))) {
             continue;
         }
         if (*ret_n == max) {

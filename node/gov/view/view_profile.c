@@ -184,6 +184,19 @@ bool view_model_is_retired(const struct view *v, const struct view_provider *p, 
     return profile.retires_ms > 0 && profile.retires_ms <= now_ms;
 }
 
+struct slice view_same_as(const struct view *v, struct slice provider, struct slice model)
+{
+    const struct view_stated *stated = view_stated_of(v->models, provider, model);
+
+    /* Only the search for a price knows that Ollama's ":latest" is optional. */
+    if (stated == NULL && (v->models->has_latest || slice_ends(model, SLICE(":latest")))) {
+        const struct spec_model *m = view_table_model(v->models, provider, model);
+
+        stated = m != NULL && m->model.n > 0 ? view_stated_of(v->models, provider, m->model) : NULL;
+    }
+    return stated != NULL && stated->model.n > 0 ? stated->model : SLICE("");
+}
+
 bool view_has_model(const struct view *v, struct slice provider, struct slice model)
 {
     char name[VIEW_MODEL_NAME_BYTES];

@@ -22,6 +22,9 @@ bool view_has_custom_profile(const struct view *v, const struct view_provider *p
 bool view_model_is_retired(const struct view *v, const struct view_provider *p, struct slice model,
                            int64_t now_ms);
 
+/* Returns the model in the `same_as` of this model's resource, without its vendor, or "". */
+struct slice view_same_as(const struct view *v, struct slice provider, struct slice model);
+
 /* Whether a `model` resource has exactly this name. */
 bool view_has_model(const struct view *v, struct slice provider, struct slice model);
 

@@ -54,7 +54,7 @@ test("a team's alerts", async (t) => {
     assert.deepEqual(items.map((w) => w.spec.format), ['teams', 'pagerduty']);
     assert.doesNotMatch(JSON.stringify(items), new RegExp(`sig=|${pager.key}`));
     for (const [spec, why] of [
-      [{ url: teams.url, team: 'shop', events: ['budget.alert'] }, /only alert.firing/],
+      [{ url: teams.url, team: 'shop', events: ['breaker.opened'] }, /only alert.firing/],
       [{ url: central.url, team: 'shop', format: 'otlp' }, /only alert.firing/],
       [{ format: 'teams', secret: { value: `${teams.url} x` } }, /URL of a Teams webhook/],
       [{ format: 'pagerduty', url: pager.url, secret: { value: 'short' } }, /32 characters/],
