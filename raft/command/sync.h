@@ -68,7 +68,8 @@ enum sync_flag {
     SYNC_EXHAUSTED = 1,
     SYNC_ROLLED = 2,
     SYNC_FROZEN = 4,
-    SYNC_SUSPENDED = 8 /* As in struct account_view. */
+    SYNC_SUSPENDED = 8, /* As in struct account_view. */
+    SYNC_REVOKED = 16   /* The ledger does not cover all of the lease, so none may be reserved. */
 };
 
 struct sync_grant { /* leader -> node, per account */
@@ -87,12 +88,13 @@ struct sync_grant { /* leader -> node, per account */
 };
 
 struct sync_reply { /* also sent unasked: GRANT (seq 0) */
-    int status;     /* 0, Q_ENOTLEADER, Q_EPERM (fenced or old incarnation: register again) */
+    int status;     /* 0, Q_ENOTLEADER, Q_EPERM (a closed incarnation: register again) */
     uint32_t inc;   /* The ledger's incarnation of that node. */
     uint64_t seq;
     int64_t now_ms; /* Ledger time. */
     struct sync_grant *grants;
     size_t n_grants;
+    uint32_t resumes; /* As in struct member. */
 };
 
 struct sync_recall { /* leader -> node: return what is idle of it, now */

@@ -118,7 +118,8 @@ struct policy {
     struct list tickets;
     size_t n_tickets;
     uint64_t seen_round, serve_round;
-    bool fences; /* Some node's `fence` may be set. */
+    bool fences;          /* Some node's `fence` may be set. */
+    int64_t inherited_ms; /* The ledger's time as the previous leader left it. */
 };
 struct policy_batch {
     struct policy *p;

@@ -33,6 +33,14 @@ bool credit_release_doubt(struct fsm *f, struct ledger_at *at, i128 amount);
 void credit_release_posted(struct fsm *f, struct ledger_at *at, i128 amount);
 /* Posts use whose lease has been released. credit_cover() books what the balance cannot pay. */
 void credit_post_late(struct fsm *f, struct ledger_at *at, i128 amount);
+/* Of released credit, a node has used @used, of which @waived is not billed, and not @unused. */
+void credit_released_report(struct fsm *f, struct ledger_at *at, i128 used, i128 waived,
+                            i128 unused);
+/* Keeps a claim for the revoked lease @l, because its account @a is about to lose its number. */
+void credit_claim_keep(struct fsm *f, const struct ledger_account *a, const struct ledger_lease *l);
+/* Books what a resumed node reports of such a lease. */
+void credit_claim_report(struct fsm *f, uint32_t node, uint32_t inc,
+                         const struct cmd_sync_item *it);
 /* Books what a journal proves of a released lease. Returns false if @told names none. */
 bool credit_claim_prove(struct fsm *f, uint32_t node, uint32_t inc, const struct cmd_final *told);
 /* No journal of @node can come any more. With @is_proved, what it has not named was unused. */

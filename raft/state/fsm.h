@@ -271,6 +271,7 @@ struct account_node {
     struct slice node;
     uint32_t inc;
     i128 G, S, R, O, presumed;
+    i128 revoked; /* Of G - S - R: what is neither held nor presumed (ledger_resume.c). */
 };
 size_t fsm_account_nodes(const struct fsm *f, uint64_t acct, struct account_node *out, size_t max);
 /* The same, but only the leases of which something is held. */
@@ -296,6 +297,10 @@ struct member {
     bool prefer_leader;
     bool gateway;          /* It is not in Raft's configuration, and stores nothing for others. */
     uint64_t memory_bytes; /* A server's memory budget; 0: it has not said. */
+    /* From LEDGER_LEVEL_RESUME on. */
+    bool may_resume;  /* It is fenced only for its silence, which its next SYNC ends. */
+    uint32_t resumes; /* How often this incarnation has resumed. */
+    int64_t heard_ms; /* The ledger's time at its last SYNC or REGISTER. */
 };
 #define GATEWAYS_MAX 1000
 const struct member *fsm_member(const struct fsm *f, struct slice name);

@@ -11,7 +11,8 @@
  * presumed = sum of G-S-R of the presumed ones; every term >= 0.
  *
  * A lease is open while its incarnation is the node's and not fenced; after FENCE, or after a
- * REGISTER without a journal, it is presumed: it counts as if spent until a proof says less.
+ * REGISTER without a journal, it is presumed: it counts as if spent until a proof says less,
+ * or until the node resumes (ledger_resume.c).
  * Only customers' credit returns by time (credit_doubt.c). Otherwise the window's end plus
  * LEDGER_CLOSE_MS turns presumed into posted, for good. */
 #ifndef RAFT_LEDGER_H_
@@ -83,6 +84,9 @@ struct ledger_lease {
     /* From CMD_LEVEL_DOUBT on. */
     int64_t active_ms;   /* When requests last used it; 0 if it only stands ready. */
     int64_t presumed_ms; /* Of a prepaid account: since when it is presumed; 0 if unknown. */
+    /* From LEDGER_LEVEL_RESUME on. */
+    i128 revoked; /* Settled or released during a fence, although the node may still have it. */
+    i128 excused; /* Of that: posted or waived by an admin, so its use is not charged again. */
 };
 
 /* An account and one of its windows, opened for a change. */
@@ -95,7 +99,12 @@ struct ledger_at {
 
 static inline i128 ledger_out(const struct ledger_lease *l)
 {
-    return l->G - l->S - l->R;
+    return l->G - l->S - l->R - l->revoked;
+}
+/* Whether a presumed lease only keeps its counters for a node that may resume. */
+static inline bool ledger_is_vacant(const struct ledger_lease *l)
+{
+    return l->presumed && l->G == l->S + l->R && l->O == 0;
 }
 static inline i128 ledger_avail(const struct ledger_window *w)
 {
@@ -300,13 +309,26 @@ void ledger_calendar_apply(struct fsm *f, const struct cmd *c, struct fsm_result
 /* ledger_sync.c */
 void ledger_sync(struct fsm *f, const struct cmd_sync *s);
 
+/* ledger_resume.c. The caller saves @at, and except for ledger_revoke() also @l. */
+/* Ends the fence of @node, whose presumed leases are held again. */
+void ledger_resume(struct fsm *f, struct slice node);
+/* Revokes the presumed lease @l. Does nothing and returns false if its node cannot resume. */
+bool ledger_revoke(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l, i128 excused);
+/* Books the part of a report of @settled and @returned that falls on revoked credit. */
+void ledger_revoked_report(struct fsm *f, struct ledger_at *at, struct ledger_lease *l,
+                           i128 settled, i128 returned);
+/* Replaces revoked credit with a new grant, as far as the window has room. */
+void ledger_revoked_replace(struct fsm *f, struct ledger_at *at, struct ledger_lease *l);
+
 /* ledger_close.c */
 /* In the revision of REGISTER's result, beside the incarnation: the node's disk is no old copy. */
 #define LEDGER_BELIEVED (1ull << 32)
 void ledger_register(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 void ledger_release(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
-bool ledger_holds(struct fsm *f, uint32_t node, uint32_t inc); /* Whether it has any lease. */
+bool ledger_holds(struct fsm *f, uint32_t node, uint32_t inc); /* A lease that is not vacant. */
 void ledger_fence(struct fsm *f, struct slice node, uint32_t inc);
+/* The same for a node that is only silent, and may resume. */
+void ledger_fence_silent(struct fsm *f, struct slice node, uint32_t inc);
 /* What is presumed of that node in that window, over all of its lives. */
 i128 ledger_presumed_of(const struct fsm *f, uint64_t acct, uint32_t wid, uint32_t node);
 /* Closes the presumed lease @l, of whose outstanding credit @spent was spent. */

@@ -367,7 +367,9 @@ static int ledger_lease_read_amounts(struct slice value, struct ledger_lease *l)
     l->active_ms = v.rest.n > 0 ? (int64_t)record_var(&v) : 0;
     l->presumed_ms = v.rest.n > 0 ? (int64_t)record_var(&v) : 0;
     l->doubt = v.rest.n > 0 ? record_var_amount(&v) : 0;
-    v.bad = v.bad || l->active_ms < 0 || l->presumed_ms < 0;
+    l->revoked = v.rest.n > 0 ? record_var_amount(&v) : 0;
+    l->excused = l->revoked > 0 ? record_var_amount(&v) : 0;
+    v.bad = v.bad || l->active_ms < 0 || l->presumed_ms < 0 || l->excused > l->revoked;
     return ledger_out(l) < 0 || state > LEASE_IN_DOUBT ? Q_EPROTO : record_end(&v);
 }
 
@@ -418,7 +420,7 @@ bool ledger_lease_find(const struct fsm *f, struct ledger_lease *l, struct table
     int rv;
 
     if (rec == NULL) {
-        l->G = l->S = l->R = l->O = l->unsure = l->doubt = 0;
+        l->G = l->S = l->R = l->O = l->unsure = l->doubt = l->revoked = l->excused = 0;
         l->presumed = l->in_doubt = false;
         l->active_ms = l->presumed_ms = 0;
         return false;
@@ -493,11 +495,12 @@ void ledger_lease_put_at(struct fsm *f, const struct ledger_lease *l, bool found
                          const struct table_place *place)
 {
     struct buf *v = fsm_value(f);
-    char *at = buf_reserve(v, LEDGER_LEASE_BYTES + 16 + 3 * RECORD_VAR_BYTES);
-    const bool has_times = l->active_ms > 0 || l->presumed_ms > 0 || l->doubt > 0;
+    char *at = buf_reserve(v, LEDGER_LEASE_BYTES + 16 + 5 * RECORD_VAR_BYTES);
+    const bool has_doubt = l->doubt > 0 || l->revoked > 0;
+    const bool has_times = l->active_ms > 0 || l->presumed_ms > 0 || has_doubt;
     char key[LEDGER_LEASE_KEY_BYTES];
 
-    ASSERT(ledger_out(l) >= 0);
+    ASSERT(ledger_out(l) >= 0 && l->excused >= 0 && l->excused <= l->revoked);
     buf_add_slice(fsm_key(f), ledger_lease_key(key, l->acct, l->wid, l->node, l->inc));
     at = record_put_i128(at, l->G);
     at = record_put_i128(at, l->S);
@@ -511,8 +514,12 @@ void ledger_lease_put_at(struct fsm *f, const struct ledger_lease *l, bool found
         at = record_put_var(at, (uint64_t)l->active_ms);
         at = record_put_var(at, (uint64_t)l->presumed_ms);
     }
-    if (l->doubt > 0) {
+    if (has_doubt) {
         at = record_put_var(at, (unsigned __int128)l->doubt);
+    }
+    if (l->revoked > 0) {
+        at = record_put_var(at, (unsigned __int128)l->revoked);
+        at = record_put_var(at, (unsigned __int128)l->excused);
     }
     v->n = (size_t)(at - v->p);
     fsm_put_at(f, FSM_T_LEASE, place);

@@ -103,6 +103,7 @@ struct gov {
     uint64_t ping_round, pong_round;
     size_t pings_due;
     uint64_t told_seq; /* The newest SYNC that was answered. */
+    uint32_t resumes;  /* Of this incarnation, as far as answers have told. */
 
     /* mark.c */
     struct mark_write *marks; /* The write of this turn, or NULL. */
@@ -201,6 +202,8 @@ void ticket_deinit(struct gov *g);
 /* overdraft.c */
 void overdraft_init(struct gov *g);
 void overdraft_on_leader(struct gov *g, bool known);
+void overdraft_on_sync(struct gov *g);   /* A SYNC has left. */
+void overdraft_on_answer(struct gov *g); /* The leader has answered one, or a REGISTER. */
 
 /* stray.c */
 void stray_gather(struct gov *g, struct gacct *a, struct slot *s);
@@ -244,6 +247,8 @@ void mcells_deinit(struct gov *g);
 /* Up to @max cells that the leader has not confirmed; borrowed until the next letter. */
 size_t mcells_take(struct gov *g, uint64_t seq, struct sync_cell *out, size_t max);
 void mcells_acked(struct gov *g, uint64_t seq);
+void mcells_resend(struct gov *g);                        /* Earlier SYNCs will not be answered. */
+struct usage_sums mcells_unreported(const struct gov *g); /* What the ledger lacks of them. */
 void mcells_forget(struct gov *g);
 /* Copies of all in @a. */
 struct sync_cell *mcells_all(const struct gov *g, struct arena *a, size_t *ret_n);

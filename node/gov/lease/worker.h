@@ -27,6 +27,7 @@ struct gov_shared {
     _Atomic uint64_t
         fresh_until_us;             /* Escrow may be spent until then (last SYNC answer + stale). */
     _Atomic uint64_t leaderless_us; /* Since when; 0: a leader is known. */
+    _Atomic uint64_t overdraft_us;  /* Overdrafts are open from then on; 0: the leader answers. */
     _Atomic bool disk_stalled;
     struct permit_contact permits;
     struct health *health;
