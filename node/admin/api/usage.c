@@ -42,9 +42,8 @@ static bool usage_take_records(struct usage_query *q, const struct trace_query *
     const enum usage_spans_source source = q->source;
     const char *doubt = usage_doubt(t);
 
-    if (source == SPANS_OF_RECORDS && q->spans.teams == NULL && t->status == 0 &&
-        t->result.total > t->result.n_groups) {
-        q->source = SPANS_OF_TEAMS;
+    if (source == SPANS_OF_RECORDS && doubt != NULL && !q->spans.is_narrow) {
+        q->spans.is_narrow = true; /* The teams without spans may have most of the users. */
         return true;
     }
     if (doubt != NULL) {
@@ -119,7 +118,7 @@ static void usage_begin_spans(struct usage_query *q, const struct fsm *fsm)
             (void)strmap_put(&q->orgs, r.name, arena_strdup(a, s.team.org));
         }
     }
-    usage_ask_records(q, SPANS_OF_RECORDS);
+    usage_ask_records(q, SPANS_OF_TEAMS);
 }
 
 /* --- the call --- */

@@ -24,6 +24,7 @@ void usage_spans_init(struct usage_spans *s)
     strmap_init(&s->queues);
     s->all = NULL;
     s->teams = NULL;
+    s->is_narrow = false;
 }
 
 void usage_spans_deinit(struct usage_spans *s)
@@ -60,7 +61,7 @@ struct slice usage_spans_query(const struct usage_spans *s, enum usage_spans_sou
     /* The ledger has only the requests that reached a provider. */
     jsonw_kstr(w, "filter",
                arena_printf(s->arena, "user=* (kind!=request or provider=*)%s",
-                            s->teams != NULL ? s->teams : ""));
+                            s->is_narrow ? s->teams : ""));
     jsonw_karr(w, "group");
     jsonw_str(w, "kind");
     jsonw_str(w, "team");

@@ -23,7 +23,7 @@ enum usage_spans_key { /* What a report tells apart, besides teams and users. */
 enum usage_spans_source {
     SPANS_OF_RECORDS,
     SPANS_OF_REQUESTS,
-    SPANS_OF_TEAMS /* Those in which spans matter. It is asked if all teams have too many users. */
+    SPANS_OF_TEAMS /* Those in which spans matter. It is asked first. */
 };
 
 struct usage_claim;
@@ -37,6 +37,7 @@ struct usage_spans {
     struct strmap queues; /* Maps a key to the first of its claims that is still open. */
     struct usage_claim *all;
     const char *teams; /* A term that narrows the filter, or NULL. */
+    bool is_narrow;    /* The caller sets it to use that term. */
 };
 
 void usage_spans_init(struct usage_spans *s);
@@ -45,7 +46,7 @@ void usage_spans_deinit(struct usage_spans *s);
  * which arrives between the two is not claimed. */
 struct slice usage_spans_query(const struct usage_spans *s, enum usage_spans_source source);
 void usage_spans_add(struct usage_spans *s, enum usage_spans_source source, const struct result *r);
-/* Narrows later queries to the teams in @r, of SPANS_OF_TEAMS. Returns false if there are none. */
+/* Notes the teams in @r, of SPANS_OF_TEAMS. Returns false if there are none. */
 bool usage_spans_narrow(struct usage_spans *s, const struct result *r);
 /* Moves a claimed part of the ledger's row @rest to @ret. Returns false if nothing is claimed. */
 bool usage_spans_split(struct usage_spans *s, struct usage_row *rest, struct usage_row *ret);
