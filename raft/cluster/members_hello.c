@@ -4,6 +4,8 @@
 
 #include "raft/cluster/consensus_i.h"
 
+#define MEMBERS_RUNNING_MS 7000 /* Even an idle server repeats its hello every five seconds. */
+
 /* The name that raft's configuration gives to @id: it is known before anything was applied. */
 static bool members_is_others(struct consensus *c, raft_id id, struct slice name)
 {
@@ -75,6 +77,20 @@ static const char *members_refuse(struct consensus *c, struct inbound *from, con
     return why;
 }
 
+/* A server that has moved has left its old address. Two that share a raft id could vote twice. */
+static bool members_runs_elsewhere(struct consensus *c, const struct wire_hello *h)
+{
+    LIST_EACH (it, &c->peers.inbounds) {
+        const struct inbound *i = LIST_ENTRY(it, struct inbound, link);
+        if (i->id == h->raft_id && !i->refused && i->addr[0] != 0 &&
+            !slice_eq(slice_str(i->addr), h->peer_addr) &&
+            loop_now_ms(c->loop) < i->heard_ms + MEMBERS_RUNNING_MS) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *members_on_hello(void *ctx, struct inbound *from, const struct wire_hello *h)
 {
     struct consensus *c = ctx;
@@ -100,6 +116,11 @@ const char *members_on_hello(void *ctx, struct inbound *from, const struct wire_
     if (members_is_out(c, h->name, h->raft_id)) {
         members_say_gone(c, from, h->name, h->raft_id);
         return members_may_stay(c, from, h->raft_id) ? NULL : "it is not a member any more";
+    }
+    if (members_runs_elsewhere(c, h)) {
+        return members_refuse(c, from,
+                              "a server with this name is already running at another address; if "
+                              "this data directory is a copy, stop this node");
     }
     /* A shared certificate proves no name, so a gateway waits until we have its record. */
     return m == NULL && h->sender != WIRE_SERVER ? "" : NULL;

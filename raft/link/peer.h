@@ -69,6 +69,7 @@ struct inbound { /* Somebody who sends to us. */
     uint64_t no;       /* Of this process: never used again. */
     uint64_t heard_ms; /* When bytes came last. */
     char name[NAME_BYTES_MAX + 1];
+    char addr[PEER_ADDR_BYTES]; /* The one that a server advertises. */
     bool is_gateway;
     bool can_be_via; /* A gateway's link for the log and leases, not for calls. */
     bool told_gone;

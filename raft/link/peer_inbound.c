@@ -110,6 +110,7 @@ static void inbound_of_server(struct inbound *i, const struct wire_hello *h)
     struct peers *all = i->peers;
     struct peer *p = peers_get(all, h->raft_id, h->name, h->peer_addr);
 
+    (void)slice_copy_str(h->peer_addr, i->addr, sizeof i->addr);
     inbound_note_clock(p, h);
     p->heard_ms = loop_now_ms(all->loop);
     peer_dial_now(p); /* It is there: no need to wait. */
