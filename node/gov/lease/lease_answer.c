@@ -96,6 +96,9 @@ static void lease_grant(struct gov *g, const struct sync_grant *r, uint64_t seq,
                  (r->flags & SYNC_EXHAUSTED) != 0 ? 0 : i128_to_i64_sat(s->target * 3 / 4));
     atomic_store_explicit(&s->left_at_us, loop_now_us(g->loop), memory_order_release);
     atomic_store(&a->answered_us, loop_now_us(g->loop));
+    if ((r->flags & SYNC_EXHAUSTED) != 0) {
+        atomic_store(&a->denied_us, loop_now_us(g->loop));
+    }
     lease_yield(g, a, s, r);
     mark_look(g, a, s);
 }

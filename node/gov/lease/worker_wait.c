@@ -67,13 +67,29 @@ bool worker_waits_in_vain(struct gov_worker *w, struct reservation *r)
            (!overdraft_await(r) && worker_is_alone(w, r));
 }
 
+/* Any other reply may be to an earlier SYNC, or precede a grant. A request under several budgets
+ * is granted all or nothing, so the one that is short need not be the one that it waits for. */
+static bool worker_is_denied(const struct reservation *r, uint64_t now_us)
+{
+    for (size_t i = 0; i < r->path.n; i++) {
+        const struct view_budget *b = r->path.budgets[i];
+        const uint64_t denied_us = atomic_load(&view_budget_acct(b)->denied_us);
+
+        if (b->spec.mode == SPEC_MODE_HARD && denied_us != 0 &&
+            (r->give_up_us != 0 ? denied_us >= r->parked_us
+                                : denied_us + WORKER_SILENCE_US > now_us)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool worker_is_answered(const struct reservation *r, uint64_t now_us)
 {
     const uint64_t answered_us = atomic_load(&view_budget_acct(r->short_of)->answered_us);
 
     return atomic_load(&r->worker->shared->inc) != GOV_NO_INC && r->missing == NULL &&
-           answered_us + WORKER_SILENCE_US > now_us &&
-           (answered_us >= r->parked_us || r->give_up_us == 0);
+           answered_us + WORKER_SILENCE_US > now_us && worker_is_denied(r, now_us);
 }
 
 uint64_t worker_extension_ms(struct reservation *r, bool is_answered, uint64_t now_us)
