@@ -92,6 +92,10 @@ int consensus_permit(struct consensus *c, const struct permit_ask *a)
         for (size_t i = 0; i < a->n; i++) {
             struct permit_wish *w = &m->permit_ask.wishes[i];
             w->pool = arena_slice(&m->arena, w->pool);
+            if (w->n_releases > 0) {
+                w->releases =
+                    arena_dup(&m->arena, w->releases, w->n_releases * sizeof *w->releases);
+            }
             if (w->n_claims > 0) {
                 w->claims = arena_dup(&m->arena, w->claims, w->n_claims * sizeof *w->claims);
             }

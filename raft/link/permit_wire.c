@@ -1,7 +1,8 @@
 /* What nodes and the leader say to each other about permits, as frames.
  *
  * Older programs neither send nor read the last fields: an array of claims or allotments for each
- * pool that may have classes, and then what a node uses of each pool, or the leader's index. */
+ * pool that may have classes, and then what a node uses of each pool, or the leader's index.
+ * Release times follow those. */
 #include "base/check.h"
 #include "raft/link/wire.h"
 #include "raft/link/wire_i.h"
@@ -11,6 +12,7 @@
 #define GRANT_FIELDS     8
 #define CLAIM_FIELDS     8
 #define ALLOTMENT_FIELDS 4
+#define RELEASE_FIELDS   2
 
 static int64_t permit_read_count(struct reader *r)
 {
@@ -93,11 +95,37 @@ static void permit_read_allotments(struct reader *pools, struct arena *a, struct
     read_end(pools, &list);
 }
 
+static void permit_pack_release(struct packer *k, struct permit_release r)
+{
+    pack_u64(k, r.after_ms);
+    pack_u64(k, (uint64_t)r.n);
+}
+
+static struct permit_release permit_read_release(struct reader *r)
+{
+    const uint64_t after_ms = read_u64(r, UINT32_MAX);
+
+    return (struct permit_release){after_ms, permit_read_amount(r)};
+}
+
+static void permit_read_releases(struct reader *pools, struct arena *a, struct permit_wish *w)
+{
+    struct reader list = read_array(pools, PERMIT_RELEASES_MAX * RELEASE_FIELDS);
+    struct permit_release *all;
+
+    w->n_releases = list.n / RELEASE_FIELDS;
+    w->releases = all = arena_alloc(a, (w->n_releases + 1) * sizeof *all);
+    for (size_t i = 0; i < w->n_releases; i++) {
+        all[i] = permit_read_release(&list);
+    }
+    read_end(pools, &list);
+}
+
 void wire_permit(struct buf *out, const struct permit_ask *m)
 {
     struct packer k;
 
-    pack_begin(&k, out, WIRE_PERMIT, 6);
+    pack_begin(&k, out, WIRE_PERMIT, 7);
     pack_bin(&k, m->node);
     pack_u64(&k, m->inc);
     pack_u64(&k, m->seq);
@@ -115,6 +143,13 @@ void wire_permit(struct buf *out, const struct permit_ask *m)
         pack_u64(&k, (uint64_t)m->wishes[i].need);
         pack_u64(&k, (uint64_t)m->wishes[i].size);
         pack_u64(&k, m->wishes[i].pressure);
+    }
+    pack_array(&k, (uint32_t)m->n);
+    for (size_t i = 0; i < m->n; i++) {
+        pack_array(&k, (uint32_t)m->wishes[i].n_releases * RELEASE_FIELDS);
+        for (size_t j = 0; j < m->wishes[i].n_releases; j++) {
+            permit_pack_release(&k, m->wishes[i].releases[j]);
+        }
     }
     pack_end(&k);
 }
@@ -155,6 +190,13 @@ int wire_read_permit(struct slice body, struct arena *a, struct permit_ask *ret)
         }
         read_end(&f.r, &list);
     }
+    if (f.r.i < f.r.n) {
+        list = read_array(&f.r, PERMIT_WISHES_MAX);
+        for (size_t i = 0; i < ret->n; i++) {
+            permit_read_releases(&list, a, &ret->wishes[i]);
+        }
+        read_end(&f.r, &list);
+    }
     return frame_close(&f);
 }
 
@@ -162,7 +204,7 @@ void wire_permit_answer(struct buf *out, const struct permit_answer *m)
 {
     struct packer k;
 
-    pack_begin(&k, out, WIRE_PERMIT_ANSWER, 5);
+    pack_begin(&k, out, WIRE_PERMIT_ANSWER, 6);
     pack_u64(&k, m->inc);
     pack_u64(&k, m->seq);
     pack_array(&k, (uint32_t)m->n * GRANT_FIELDS);
@@ -179,6 +221,10 @@ void wire_permit_answer(struct buf *out, const struct permit_answer *m)
     }
     permit_pack_allotments(&k, m);
     pack_u64(&k, m->applied);
+    pack_array(&k, (uint32_t)m->n * RELEASE_FIELDS);
+    for (size_t i = 0; i < m->n; i++) {
+        permit_pack_release(&k, m->grants[i].next);
+    }
     pack_end(&k);
 }
 
@@ -213,5 +259,12 @@ int wire_read_permit_answer(struct slice body, struct arena *a, struct permit_an
         read_end(&f.r, &list);
     }
     ret->applied = f.r.i < f.r.n ? read_u64(&f.r, UINT64_MAX) : 0;
+    if (f.r.i < f.r.n) {
+        list = read_array(&f.r, PERMIT_WISHES_MAX * RELEASE_FIELDS);
+        for (size_t i = 0; i < ret->n; i++) {
+            ret->grants[i].next = permit_read_release(&list);
+        }
+        read_end(&f.r, &list);
+    }
     return frame_close(&f);
 }

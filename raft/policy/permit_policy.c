@@ -44,9 +44,24 @@ struct permit_policy *permit_policy_new(const struct fsm *f, const struct permit
     return p;
 }
 
+static void permit_note_releases(struct permit_demand *d, const struct permit_release *all,
+                                 size_t n)
+{
+    if (n != d->n_releases) {
+        metric_add(METRIC_memory_permits_bytes,
+                   ((int64_t)n - (int64_t)d->n_releases) * (int64_t)sizeof *all);
+        mem_free(d->releases);
+        d->releases = n > 0 ? mem_alloc(n * sizeof *all) : NULL;
+    }
+    for (d->n_releases = 0; d->n_releases < n; d->n_releases++) {
+        d->releases[d->n_releases] = all[d->n_releases];
+    }
+}
+
 static void permit_demand_free(struct permit_demand *d)
 {
     list_remove(&d->link);
+    permit_note_releases(d, NULL, 0);
     mem_free(d->claims);
     mem_free(d->allotments);
     mem_free(memory_count_out(METRIC_memory_permits_bytes, d));
@@ -156,6 +171,7 @@ void permit_note_wish(struct permit_demand *d, const struct permit_wish *w, uint
     }
     d->is_older = w->pressure == PERMIT_UNREPORTED;
     permit_note_claims(d, w);
+    permit_note_releases(d, w->releases, w->n_releases);
 }
 
 static bool permit_is_busy(uint64_t since_ms, uint64_t now_ms)
@@ -220,6 +236,45 @@ static int64_t permit_unused_by_others(const struct permit_policy *p,
     return sum;
 }
 
+/* Returns how many of the permits that nodes have reported as used are free again at @at_ms. */
+static i128 permit_released_by(const struct permit_demand_pool *dp, uint64_t at_ms)
+{
+    i128 sum = 0;
+
+    LIST_EACH (it, &dp->demands) {
+        const struct permit_demand *d = LIST_ENTRY(it, struct permit_demand, link);
+        for (size_t i = 0; i < d->n_releases && d->wished_ms + d->releases[i].after_ms <= at_ms;
+             i++) {
+            sum += d->releases[i].n;
+        }
+    }
+    return sum;
+}
+
+/* Finds when the cluster, which has @room now, has room for @size. */
+static struct permit_release permit_next_room(const struct permit_demand_pool *dp, int64_t size,
+                                              int64_t room, uint64_t now_ms)
+{
+    uint64_t early_ms = 0, late_ms = 1;
+
+    if (room >= size || room + permit_released_by(dp, now_ms + INT32_MAX) < size) {
+        return (struct permit_release){0};
+    }
+    while (room + permit_released_by(dp, now_ms + late_ms) < size) {
+        early_ms = late_ms;
+        late_ms *= 2;
+    }
+    while (late_ms - early_ms > 1) {
+        const uint64_t ms = (early_ms + late_ms) / 2;
+        if (room + permit_released_by(dp, now_ms + ms) < size) {
+            early_ms = ms;
+        } else {
+            late_ms = ms;
+        }
+    }
+    return (struct permit_release){late_ms, size};
+}
+
 static struct permit_grant permit_grant_now(const struct permit_policy *p,
                                             const struct permit_demand_pool *dp,
                                             const struct permit_demand *d, uint64_t now_ms)
@@ -229,16 +284,18 @@ static struct permit_grant permit_grant_now(const struct permit_policy *p,
     int64_t left = pool != NULL ? pool->limit - permit_held(p->f, dp->key) : 0;
 
     left += permit_unused_by_others(p, dp, d, now_ms);
-    return (struct permit_grant){.pool = dp->key,
-                                 .epoch = s != NULL ? s->epoch : 0,
-                                 .ver = s != NULL ? s->ver : fsm_applied(p->f),
-                                 .G = s != NULL ? s->G : 0,
-                                 .floor = s != NULL ? s->floor : 0,
-                                 .cap = d->cap,
-                                 .due = PERMIT_UNDECIDED,
-                                 .elsewhere = left > 0 ? left : 0,
-                                 .allotments = d->allotments,
-                                 .n_allotments = d->n_allotments};
+    return (struct permit_grant){
+        .pool = dp->key,
+        .epoch = s != NULL ? s->epoch : 0,
+        .ver = s != NULL ? s->ver : fsm_applied(p->f),
+        .G = s != NULL ? s->G : 0,
+        .floor = s != NULL ? s->floor : 0,
+        .cap = d->cap,
+        .due = PERMIT_UNDECIDED,
+        .elsewhere = left > 0 ? left : 0,
+        .next = permit_next_room(dp, d->size, left + permit_size(s) - d->used, now_ms),
+        .allotments = d->allotments,
+        .n_allotments = d->n_allotments};
 }
 
 void permit_tell(struct permit_policy *p, struct permit_demand_pool *dp, struct permit_demand *d,

@@ -18,6 +18,8 @@ struct permit_demand { /* What one node has and wants of one pool. */
     uint64_t epoch, wished_ms;
     int64_t R, want, used, need, size;
     enum permit_pressure pressure;
+    struct permit_release *releases;
+    size_t n_releases;
     bool is_older; /* Its program reports only `want`. */
     /* Times; 0: it is not so. */
     uint64_t since_ms;  /* It has been short since then, which is its place in the line. */

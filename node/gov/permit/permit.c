@@ -307,27 +307,54 @@ bool permit_cool(struct permit *p, uint64_t now_us)
     return free > 0;
 }
 
+/* Returns the count of @bucket. Unless that is 0, it sets the time until it has cooled. */
+static int64_t permit_cooling(const struct permit *p, uint64_t bucket, uint64_t now_us,
+                              uint64_t *ret_us)
+{
+    const uint32_t no = (uint32_t)bucket & RING_NO_MASK;
+    const uint64_t word = atomic_load_explicit(&p->ring[no % PERMIT_RING], memory_order_relaxed);
+    const uint64_t cool_us = (bucket + 1) * p->bucket_us + p->window_us;
+
+    if (ring_no(word) != no || ring_count(word) == 0) {
+        return 0;
+    }
+    *ret_us = cool_us > now_us ? cool_us - now_us : 1;
+    return (int64_t)ring_count(word);
+}
+
 uint64_t permit_next_us(const struct permit *p, int64_t n, uint64_t now_us)
 {
-    const _Atomic uint64_t *const ring = p->ring;
-    uint64_t next = 0, at;
-    int64_t cooled = 0;
+    uint64_t next_us = 0;
 
-    if (ring == NULL || p->bucket_us == 0) {
+    if (permit_is_bare(p) || p->bucket_us == 0) {
         return 0;
     }
     now_us += p->ahead_us;
-    at = now_us / p->bucket_us;
-    for (uint64_t past = PERMIT_RING; past > 0 && cooled < n; past--) {
-        uint32_t no = (uint32_t)(at - past + 1) & RING_NO_MASK; /* The oldest first. */
-        uint64_t word = atomic_load_explicit(&ring[no % PERMIT_RING], memory_order_relaxed);
-        uint64_t cool_us = (at - past + 2) * p->bucket_us + p->window_us;
-        if (ring_no(word) == no && ring_count(word) > 0) {
-            next = cool_us > now_us ? cool_us - now_us : 1;
-            cooled += (int64_t)ring_count(word);
+    for (uint64_t at = now_us / p->bucket_us, age = PERMIT_RING; age-- > 0 && n > 0;) {
+        n -= permit_cooling(p, at - age, now_us, &next_us);
+    }
+    return next_us;
+}
+
+size_t permit_releases(const struct permit *p, uint64_t now_us,
+                       struct permit_release ret[PERMIT_RELEASES_MAX])
+{
+    size_t n = 0;
+
+    _Static_assert(PERMIT_RING <= PERMIT_RELEASES_MAX, "each bucket has an entry");
+    if (permit_is_bare(p) || p->bucket_us == 0) {
+        return 0;
+    }
+    now_us += p->ahead_us;
+    for (uint64_t at = now_us / p->bucket_us, age = PERMIT_RING; age-- > 0;) {
+        uint64_t us = 0;
+        const int64_t count = permit_cooling(p, at - age, now_us, &us);
+        if (count > 0) {
+            ret[n++] =
+                (struct permit_release){us / 1000 + 1, count < PERMIT_MAX ? count : PERMIT_MAX};
         }
     }
-    return next;
+    return n;
 }
 
 void permit_cool_due(struct permit *p, uint64_t now_us)

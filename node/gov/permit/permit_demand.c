@@ -6,6 +6,10 @@
 #define PERMIT_FORGET_US 30000000
 #define PERMIT_AHEAD_S   4
 #define PERMIT_TAU_MS    2000
+/* A lost node takes its share away for a window. If that is longer than this, it keeps only a small
+ * part of what is left in reserve. */
+#define PERMIT_BRIEF_MS      60000
+#define PERMIT_RESERVE_PARTS 16
 /* PERMIT_REFUSING begins after a second of refusals with no long pause between them. */
 #define PERMIT_REFUSING_US 1000000
 #define PERMIT_PAUSE_US    600000
@@ -69,15 +73,19 @@ static int64_t permits_want(const struct permit *p, uint64_t now_us)
     int64_t used = atomic_load(&p->total) - atomic_load(&p->free),
             most = p->of_class != NULL ? atomic_load(&p->wmax) : p->largest;
     int64_t ahead_ms = permit_window_ms(p->meter) == 0 ? 1000 : permit_window_ms(p->meter), ahead;
-    i128 want;
+    i128 reserve, want;
 
     if (now_us - p->offered_us > PERMIT_IDLE_US && need == 0 && atomic_load(&p->debt) == 0) {
         return 0;
     }
     ahead_ms = ahead_ms > PERMIT_AHEAD_S * 1000 ? PERMIT_AHEAD_S * 1000 : ahead_ms;
     ahead = (int64_t)((i128)p->per_s * ahead_ms / 1000000);
-    want = (i128)(used > 0 ? used : 0) + ahead + 2 * permits_root(ahead) * permits_root(most) +
-           2 * (i128)most + need;
+    reserve = (i128)ahead + 2 * permits_root(ahead) * permits_root(most) + 2 * (i128)most;
+    if (permit_window_ms(p->meter) > PERMIT_BRIEF_MS && p->of_class == NULL) {
+        const i128 left = (i128)atomic_load(&p->elsewhere) + atomic_load(&p->free);
+        reserve = i128_min(reserve, i128_max(most, left / PERMIT_RESERVE_PARTS));
+    }
+    want = (used > 0 ? used : 0) + reserve + need;
     return want < limit ? (int64_t)want : limit;
 }
 
@@ -183,6 +191,15 @@ void permit_demand_report(struct permit *p, struct permit_wish *ret)
     p->said_need = ret->need;
     p->said_used = ret->used;
     p->news = p->is_polled = false;
+}
+
+void permit_demand_add_releases(const struct permit *p, uint64_t now_us, struct arena *a,
+                                struct permit_wish *w)
+{
+    struct permit_release all[PERMIT_RELEASES_MAX];
+
+    w->n_releases = permit_releases(p, now_us, all);
+    w->releases = arena_dup(a, all, w->n_releases * sizeof *all);
 }
 
 /* A return may be lost, so it is repeated until the share is gone. With classes, a new leader must

@@ -11,7 +11,7 @@ static uint64_t permit_reset_us(const struct permit *p, const struct permit_view
     if (v->limit <= 0 || (i128)v->remaining * 3 > (i128)v->limit * 2) {
         return 0;
     }
-    next_us = v->remaining == 0 ? permit_hold_next_us(p, now_us, 1) : 0;
+    next_us = v->remaining == 0 ? permit_hold_retry_us(p, now_us, 1) : 0;
     return next_us > 0 ? next_us : (p->window_us - 1) / (uint64_t)v->limit + 1;
 }
 

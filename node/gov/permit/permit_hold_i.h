@@ -17,6 +17,8 @@ bool permit_hold_try(struct permit_hold *h); /* All or none; false sets short_of
 /* Takes the permit @i; a class's also takes the pool's, which follows it. */
 bool permit_hold_take_one(struct permit_hold *h, size_t i, uint64_t now_us, bool connected);
 uint64_t permit_hold_next_us(const struct permit *p, uint64_t now_us, int64_t n);
+/* The same for clients, who may come back to any node. */
+uint64_t permit_hold_retry_us(const struct permit *p, uint64_t now_us, int64_t n);
 void permit_hold_refusal(const struct permit_hold *h, struct permit_refusal *ret);
 /* The same, unless only the leader's answer is missing. Then the refusal is `undecided`. */
 void permit_hold_give_up(const struct permit_hold *h, struct permit_refusal *ret);

@@ -150,7 +150,8 @@ static void line_on_late(struct timer *t)
 
     permit_line_leave(h);
     permit_hold_uncount(h, h->short_of);
-    if (atomic_load(&h->desk->contact->lost)) {
+    if (atomic_load(&h->desk->contact->lost) ||
+        atomic_load(&h->desk->contact->heard_us) < h->short_us) {
         permit_hold_give_up(h, &why);
     } else {
         permit_hold_refusal(h, &why);

@@ -167,7 +167,7 @@ static void permits_wake_some(struct permit_manager *m, struct list *from, uint6
 /* --- asking --- */
 
 /* What does not fit is first next time. */
-static void permits_wishes(struct permit_manager *m, struct permit_ask *ask)
+static void permits_wishes(struct permit_manager *m, struct arena *a, struct permit_ask *ask)
 {
     struct list said;
 
@@ -179,7 +179,8 @@ static void permits_wishes(struct permit_manager *m, struct permit_ask *ask)
             break;
         }
         if (p->news) {
-            permit_demand_report(p, &ask->wishes[ask->n++]);
+            permit_demand_report(p, &ask->wishes[ask->n]);
+            permit_demand_add_releases(p, loop_now_us(m->loop), a, &ask->wishes[ask->n++]);
             list_remove(it);
             list_push_back(&said, it);
             permit_manager_note_urgent(m, p);
@@ -204,7 +205,7 @@ static void permits_ask(struct permit_manager *m)
     m->is_ask_held = false;
     arena_init(&arena, loop_arena_pool(m->loop));
     ask.wishes = arena_alloc(&arena, PERMIT_WISHES_MAX * sizeof *ask.wishes);
-    permits_wishes(m, &ask);
+    permits_wishes(m, &arena, &ask);
     if (ask.n > 0 || m->must_ask) {
         ask.seq = ++m->seq;
         m->must_ask = false;

@@ -228,6 +228,8 @@ static bool share_grant(struct permit_manager *m, uint32_t inc, const struct per
     permit_classes_learn(p, g, now_us); /* First, or another class takes the grant. */
     if (g->ver >= p->ver) {
         atomic_store(&p->elsewhere, g->elsewhere);
+        atomic_store(&p->fits, g->next.n);
+        atomic_store(&p->fits_us, g->next.n > 0 ? now_us + g->next.after_ms * 1000 : 0);
     }
     permit_learn(p, g->epoch, g->ver, g->G, g->floor);
     p->cap = g->cap;

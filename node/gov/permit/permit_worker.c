@@ -167,6 +167,18 @@ uint64_t permit_hold_next_us(const struct permit *p, uint64_t now_us, int64_t n)
     return (uint64_t)((i128)p->window_us * n / limit);
 }
 
+uint64_t permit_hold_retry_us(const struct permit *p, uint64_t now_us, int64_t n)
+{
+    const uint64_t own_us = permit_hold_next_us(p, now_us, n), fits_us = atomic_load(&p->fits_us);
+    const int64_t fits = atomic_load(&p->fits);
+
+    /* A node that holds the whole limit knows best. */
+    if (fits_us <= now_us || atomic_load(&p->total) >= atomic_load(&p->limit)) {
+        return own_us;
+    }
+    return n <= fits || fits_us - now_us > own_us ? fits_us - now_us : own_us;
+}
+
 /* Whether nothing says that the limit is full: neither the use of this node, nor the leader. */
 static bool hold_is_undecided(const struct permit_hold *h)
 {
@@ -198,7 +210,7 @@ void permit_hold_refusal(const struct permit_hold *h, struct permit_refusal *ret
 {
     struct permit *p = h->path.permits[h->short_of];
     uint64_t now_us = permit_hold_now_us(h->desk);
-    uint64_t next_us = permit_hold_next_us(permit_class_pool(p), now_us, h->amounts[h->short_of]);
+    uint64_t next_us = permit_hold_retry_us(permit_class_pool(p), now_us, h->amounts[h->short_of]);
     struct slice name;
     enum kind owner = permit_owner(p, &name);
 
@@ -241,6 +253,32 @@ void permit_hold_give_up(const struct permit_hold *h, struct permit_refusal *ret
                                    .undecided = true};
     (void)slice_copy_str(name, ret->name, sizeof ret->name);
     metric_inc(METRIC_budget_unavailable_total);
+}
+
+/* The last try. An `open` limit must not refuse for lack of an answer, but the node counts as
+ * connected for some seconds after the leader's last reply. */
+static bool hold_try_open(struct permit_hold *h)
+{
+    const uint64_t now_us = permit_hold_now_us(h->desk);
+    const bool connected = permit_hold_is_connected(h->desk, now_us);
+
+    if (atomic_load(&permit_class_pool(h->path.permits[h->short_of])->loss) != SPEC_LOSS_OPEN) {
+        return false;
+    }
+    for (h->short_of = 0; h->short_of < h->path.n;) {
+        const struct permit *p = h->path.permits[h->short_of];
+        const bool is_open =
+            atomic_load(&permit_class_pool(p)->loss) == SPEC_LOSS_OPEN && hold_is_undecided(h);
+
+        if (!permit_hold_take_one(h, h->short_of, now_us, connected && !is_open)) {
+            hold_undo(h, h->short_of);
+            return false;
+        }
+        h->short_of += p->of_class != NULL ? 2 : 1;
+    }
+    h->taken_us = now_us;
+    h->step = HOLD_TAKEN;
+    return true;
 }
 
 /* --- parking --- */
@@ -381,8 +419,10 @@ static bool hold_retry(struct permit_hold *h, struct permit_refusal *why)
             permit_line_enter(h);
             return false;
         }
-        (behind ? permit_hold_refusal : permit_hold_give_up)(h, why);
-        h->step = HOLD_NONE;
+        if (behind || !hold_try_open(h)) {
+            (behind ? permit_hold_refusal : permit_hold_give_up)(h, why);
+            h->step = HOLD_NONE;
+        }
         return true;
     }
     if (h->short_of != was) {
@@ -475,7 +515,7 @@ enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
     h->short_us = permit_hold_now_us(d);
     behind = permit_line_is_ahead(h);
     if (behind || park_ms == 0 || !hold_may_wait(h)) {
-        if (!behind && permit_hold_try(h)) {
+        if (!behind && (permit_hold_try(h) || (park_ms > 0 && hold_try_open(h)))) {
             return PERMIT_TAKEN;
         }
         if (permit_line_admits(h)) {

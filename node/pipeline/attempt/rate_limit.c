@@ -199,10 +199,14 @@ static void attempt_limit_extra(struct req *r, const struct permit_refusal *why,
     buf_deinit(&b);
 }
 
-/* Adds jitter, so that refused clients do not all come back at once. */
+/* Adds jitter, so that refused clients do not all come back at once. It depends only on the
+ * caller, so that every node gives the same answer. */
 static int64_t attempt_retry_s(struct req *r, const struct permit_refusal *why)
 {
-    uint64_t ms = why->retry_ms + rng_below(&r->worker->rng, why->retry_ms / 10 + 1);
+    const struct view_facts *f = &r->caller.attribution;
+    const uint64_t caller =
+        slice_hash(f->session, slice_hash(f->user, slice_hash(r->caller.key->id, 0)));
+    const uint64_t ms = why->retry_ms + why->retry_ms * (caller % 100) / 1000;
 
     return (int64_t)(ms / 1000) + 1;
 }
