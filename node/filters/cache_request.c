@@ -99,6 +99,7 @@ static bool cache_key_users(const struct req *r, const struct compat_options *co
     bool ok = json_parse_loose_raw(body, &doc) == 0;
 
     scope_add(&s, f->user);
+    scope_add(&s, headers_get(&exchange_request(r->exchange)->headers, "x-openwebui-user-id"));
     scope_add(&s, req_own_header(r, "x-quorate-user"));
     for (size_t i = 0; i < ARRAY_LEN(members); i++) {
         scope_add_member(&s, yyjson_doc_get_root(doc), members[i]);

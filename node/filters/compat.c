@@ -5,7 +5,7 @@
 #include "base/body/document.h"
 #include "node/filters/filters.h"
 #include "node/pipeline/request/borrow.h"
-#include "node/pipeline/request/origin.h"
+#include "node/pipeline/request/naming.h"
 
 struct compat_options *compat_filter_attach(struct req *r, enum compat_gateway of)
 {
@@ -42,10 +42,10 @@ static void compat_apply(struct req *r, const struct compat_options *h)
     struct jsonw w;
     struct buf tags;
 
-    compat_default_header(r, "x-quorate-user", h->user);
-    for (size_t i = 0; i < h->users.n; i++) {
-        origin_add_user(r, h->users.v[i]);
+    for (size_t i = 0; i < h->users.n; i++) { /* The body may have lost its `metadata`. */
+        naming_offer_user(r, NAMING_BODY_METADATA, h->users.v[i]);
     }
+    compat_default_header(r, "x-quorate-user", h->user);
     compat_default_header(r, "x-quorate-session", h->session);
     compat_default_header(r, "x-quorate-cache", slice_str(h->cache != NULL ? h->cache : ""));
     if (h->n_tags > 0) {

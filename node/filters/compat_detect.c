@@ -1,6 +1,7 @@
 /* Recognizes a client of another gateway by its path, its headers or its body. */
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
+#include "node/pipeline/request/naming.h"
 
 static bool detect_alias(struct slice path, struct arena *a, struct slice *ret)
 {
@@ -33,8 +34,14 @@ static enum step_result detect_in_head(struct req *r)
         of = COMPAT_LITELLM; /* The path came without /v1. */
         foreign = true;
     }
-    for (size_t i = 0; i < from->n && !foreign; i++) {
-        foreign = from->v[i].name.n >= 7 && detect_is_foreign(from->v[i].name);
+    for (size_t i = 0; i < from->n; i++) {
+        const struct header *one = &from->v[i];
+
+        if (slice_eq(one->name, SLICE("x-openwebui-user-id"))) {
+            naming_offer_user(r, NAMING_APPLICATION_HEADER, one->value);
+        } else if (one->name.n >= 7 && detect_is_foreign(one->name)) {
+            foreign = true;
+        }
     }
     if (!foreign) {
         return STEP_NEXT;
@@ -43,6 +50,10 @@ static enum step_result detect_in_head(struct req *r)
     h->provider = provider;
     for (size_t i = 0; i < from->n; i++) {
         compat_read_header(h, from->v[i].name, from->v[i].value);
+    }
+    naming_offer_user(r, NAMING_GATEWAY_HEADER, h->user.n > 0 ? h->user : h->users.v[0]);
+    for (size_t i = 0; i < h->n_tags; i++) {
+        naming_offer_tag(r, h->tag_names[i], h->tag_values[i]);
     }
     return STEP_NEXT;
 }

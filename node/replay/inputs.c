@@ -47,12 +47,14 @@ INPUTS(translate_target,
 INPUTS(view_facts,
        RECORDED(user), RECORDED(session), RECORDED(asked), UNKNOWN(listed, routing), RECORDED(tags),
        RECORDED(n_tags), UNKNOWN(guards, guardrail), UNKNOWN(n_guards, guardrail),
-       UNKNOWN(aliases, attribution), UNKNOWN(n_aliases, attribution), RECORDED(card))
+       UNKNOWN(aliases, attribution), UNKNOWN(n_aliases, attribution), RECORDED(card),
+       UNUSED(notes), RECORDED(counted))
 
 INPUTS(route_request,
        RECORDED(view), RECORDED(model), RECORDED(dialect), RECORDED(key), RECORDED(facts),
        RECORDED(chat), NOTED(conversation, moved_usage), NOTED(trace, live_routing),
-       UNUSED(conversation_arg), UNKNOWN(wants, routing), UNKNOWN(sort, routing),
+       UNUSED(conversation_arg), UNKNOWN(wants, routing), UNKNOWN(quoted, routing),
+       UNKNOWN(sort, routing),
        UNUSED(is_preview), UNKNOWN(region, routing), NOTED(gov, live_routing),
        NOTED(health, live_routing), RECORDED(wall_ms), RECORDED(now_us), RECORDED(rng),
        UNUSED(notes))

@@ -72,6 +72,7 @@ q_library(raft_state
           people_identify.c
           people_import.c
           people_learn.c
+          people_name.c
           people_record.c
           people_scim.c
           provenance.c

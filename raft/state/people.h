@@ -60,6 +60,11 @@ void people_identify(const struct people *p, const struct people_token *t, struc
 
 /* --- names --- */
 
+/* Returns an address in lower case, in @room, and any other name as it is. */
+struct slice people_fold_address(struct slice name, char room[NAME_BYTES_MAX]);
+/* Returns the name under which @name is counted, which may be in @room. */
+struct slice people_current_name(const struct people *p, struct slice name,
+                                 char room[NAME_BYTES_MAX]);
 /* Returns the id of the person who holds @name, or 0. */
 uint64_t people_id_of(const struct people *p, struct slice name);
 /* Returns the name under which reports count @name. */

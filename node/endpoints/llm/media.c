@@ -5,6 +5,7 @@
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/media_bill.h"
 #include "node/endpoints/llm/media_gemini.h"
+#include "node/pipeline/request/naming.h"
 #include "node/pipeline/request/pure_job.h"
 #include "node/policy/guardrails/doc.h"
 
@@ -22,7 +23,7 @@
 struct media_call {
     bool is_video, is_form, has_files, has_model, has_quality, is_valid;
     bool is_pending; /* Another thread reads the body, and then parse() is called again. */
-    struct slice model, size;
+    struct slice model, size, user;
     size_t model_at, model_end; /* Where the model's name is in the body. */
     bool insert;                /* The body names no model, so one is added. */
     bool needs_quotes;          /* Its model is not a string. */
@@ -90,6 +91,8 @@ static bool media_take(struct media_call *p, struct slice name, struct slice val
             return false;
         }
         p->size = value;
+    } else if (slice_eq(name, SLICE("user")) && p->user.n == 0) {
+        p->user = value;
     } else if (p->is_video && slice_eq(name, SLICE("seconds"))) {
         return p->seconds == 0 && scan_u64(value, MEDIA_NUMBER_MAX, &p->seconds) == 0 &&
                p->seconds > 0;
@@ -173,6 +176,7 @@ static void media_read_fields(void *state, const struct pure_input *from)
         p->is_form ? media_read_form(p, from->text, from->argument) : media_read_json(p, from);
     p->model = arena_slice(from->arena, p->model);
     p->size = arena_slice(from->arena, p->size);
+    p->user = arena_slice(from->arena, p->user);
 }
 
 static void media_on_read(void *req)
@@ -223,6 +227,7 @@ static struct media_call *media_read(struct call *call, struct media_call fresh)
                        p->is_form ? "a form (multipart/form-data)" : "a JSON object");
         return NULL;
     }
+    naming_offer_user(r, NAMING_BODY_USER, p->user);
     if (!p->has_model && p->model.n > 0 && !p->is_form) {
         p->has_model = p->insert = true;
     }

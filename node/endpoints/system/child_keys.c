@@ -431,6 +431,7 @@ static void keys_attribute(struct req *r)
     facts->session = spec->pin_session;
     facts->tags = spec->pin_tags;
     facts->n_tags = spec->n_pin_tags;
+    view_user_count(r->view, r->caller.key, facts, r->arena);
 }
 
 static enum step_result keys_submit(struct req *r)

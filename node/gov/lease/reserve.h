@@ -186,11 +186,11 @@ void gov_output_was(struct gov_worker *w, struct slice key, struct slice model, 
  * a second. */
 struct gov_quota_line {
     const struct view_budget *budget; /* Of the view that was asked with. */
-    char name[2 * NAME_BYTES_MAX]; /* The budget's, or that of an idle customer's account in it. */
-    char scope[GOV_SCOPE_BYTES];   /* "team research" */
-    bool known;                    /* Its account is there; else what follows is not. */
-    i128 limit, left, overrun;     /* left: limit less what is posted and presumed; may be < 0 */
-    int64_t resets_at_ms;          /* 0: never, or nothing of it is used. */
+    char name[2 * NAME_BYTES_MAX];    /* The budget's, or that of an idle value's account in it. */
+    char scope[GOV_SCOPE_BYTES];      /* "team research" */
+    bool known;                       /* Its account is there; else what follows is not. */
+    i128 limit, left, overrun;        /* left: limit less what is posted and presumed; may be < 0 */
+    int64_t resets_at_ms;             /* 0: never, or nothing of it is used. */
 };
 struct gov_quota;
 typedef void (*gov_quota_cb)(void *owner, const struct gov_quota_line *lines, size_t n);
@@ -198,7 +198,7 @@ typedef void (*gov_quota_cb)(void *owner, const struct gov_quota_line *lines, si
  * reference until then. */
 struct gov_quota *gov_quota(struct gov_worker *w, struct view *v, const struct view_path *p,
                             gov_quota_cb cb, void *owner);
-/* The same for all budgets of a caller, with the balances of a customer who is idle. */
+/* The same for all budgets of a caller, also those of values that are idle or new. */
 struct gov_quota *gov_quota_of(struct gov_worker *w, struct view *v, const struct view_key *k,
                                const struct view_facts *facts, bool *ret_truncated, gov_quota_cb cb,
                                void *owner);

@@ -18,6 +18,7 @@ q_library(node_gov_view
           view_logins.c
           view_logouts.c
           view_margin.c
+          view_user.c
           view_ranking.c
           view_models.c
           view_names.c

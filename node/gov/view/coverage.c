@@ -226,8 +226,10 @@ void coverage_miss(struct coverage_notes *n, struct coverage *c, enum coverage_r
 
 static enum coverage_reason coverage_of_each(struct slice each, const struct view_facts *f)
 {
+    const struct view_facts *who = view_facts_counted(f);
+
     if (slice_eq(each, SLICE("user"))) {
-        return f->user.n > 0 ? COVERAGE_APPLIED : COVERAGE_NO_USER;
+        return who->user.n > 0 ? COVERAGE_APPLIED : COVERAGE_NO_USER;
     }
     if (slice_eq(each, SLICE("session"))) {
         return f->session.n > 0 ? COVERAGE_APPLIED : COVERAGE_NO_SESSION;
@@ -235,9 +237,9 @@ static enum coverage_reason coverage_of_each(struct slice each, const struct vie
     if (!slice_starts(each, SLICE("tag."))) {
         return COVERAGE_APPLIED;
     }
-    for (size_t i = 0; i < f->n_tags; i++) {
-        if (slice_eq(f->tags[i].key, slice_of(each.p + 4, each.n - 4))) {
-            return f->tags[i].value.n > 0 ? COVERAGE_APPLIED : COVERAGE_NO_TAG;
+    for (size_t i = 0; i < who->n_tags; i++) {
+        if (slice_eq(who->tags[i].key, slice_of(each.p + 4, each.n - 4))) {
+            return who->tags[i].value.n > 0 ? COVERAGE_APPLIED : COVERAGE_NO_TAG;
         }
     }
     return COVERAGE_NO_TAG;

@@ -73,7 +73,15 @@ struct view_facts {
     size_t n_aliases;
     const struct spec_ratecard *card; /* The rate card that follows from these; NULL if none. */
     struct coverage_notes *notes;     /* Set while a search counts for the rules' coverage. */
+    /* The user, aliases and tags that are counted (view_user.h), or NULL for the above. */
+    const struct view_facts *counted;
 };
+/* Returns the user, aliases and tags for budgets, limits, usage and the log. Whatever grants or
+ * bills goes by @f itself. */
+static inline const struct view_facts *view_facts_counted(const struct view_facts *f)
+{
+    return f->counted != NULL ? f->counted : f;
+}
 /* The budgets of one attempt in canonical order: root to leaf, then by account. */
 struct view_path {
     const struct view_budget *budgets[PATH_BUDGETS_MAX];

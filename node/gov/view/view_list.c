@@ -6,14 +6,19 @@
 #include "base/mem.h"
 #include "base/memory_count.h"
 #include "node/gov/view/view_i.h"
+#include "raft/state/people.h"
 
 /* kind a 0 b: no name holds a 0. */
 struct slice view_list_name(char out[VIEW_LIST_NAME_BYTES], enum view_list_kind kind,
                             struct slice a, struct slice b)
 {
+    char folded[NAME_BYTES_MAX];
     size_t n = 0;
 
     ASSERT(a.n <= NAME_BYTES_MAX && b.n <= NAME_BYTES_MAX);
+    if (kind == VIEW_LIST_USER) { /* All spellings of an address share a list. */
+        a = people_fold_address(a, folded);
+    }
     out[n++] = (char)kind;
     if (a.n > 0) {
         memcpy(out + n, a.p, a.n);

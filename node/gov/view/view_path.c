@@ -12,6 +12,7 @@
 #include "node/gov/view/view_identity.h"
 #include "node/gov/view/view_rules.h"
 #include "node/policy/guardrails/rules.h"
+#include "raft/state/people.h"
 
 struct view_search {
     const struct view *view;
@@ -58,29 +59,47 @@ static bool view_is_user(const struct view_facts *f, struct slice name)
     return found;
 }
 
-/* What `each: user` made for an alias is not the person's, who has a child of their own. A child's
- * name ends with its value, or with ~ and the value's hash. */
-static bool view_is_child_of_alias(const struct view_budget *b, const struct view_facts *f)
+/* Whether `each: user` made @b for another name than @user, who has a child of their own. */
+static bool view_is_child_of_other(const struct view_budget *b, struct slice user)
 {
-    const struct spec_match *m = &b->spec.match;
-    size_t at = b->spec.of.n + 1;
+    const struct slice named = b->spec.match.user;
+    struct arena arena;
+    bool is;
 
-    if (f->n_aliases == 0 || b->spec.of.n == 0 || m->user.n == 0 || slice_eq(m->user, f->user) ||
-        at >= b->name.n) {
+    if (b->spec.of.n == 0 || named.n == 0 || slice_eq(named, user)) {
         return false;
     }
-    return b->name.p[at] == '~' ? m->session.n == 0 && m->n_tags == 0
-                                : slice_eq(slice_of(b->name.p + at, b->name.n - at), m->user);
+    arena_init(&arena, NULL);
+    is = slice_eq(fsm_each_name(&arena, b->spec.of, named), b->name);
+    arena_deinit(&arena);
+    return is;
 }
 
-static bool view_matches_facts(const struct spec_match *m, const struct view_facts *f)
+/* A balance is spent only by whoever is named exactly, in the credential or for the gateway. */
+static const struct view_facts *view_facts_for(const struct view_budget *b,
+                                               const struct view_facts *f)
 {
-    if ((m->user.n > 0 && !view_is_user(f, m->user)) ||
+    return f->counted == NULL || b->spec.prepaid ? f : f->counted;
+}
+
+static bool view_matches_user(struct slice name, const struct view_facts *f, bool ignores_case)
+{
+    char folded[NAME_BYTES_MAX];
+
+    return view_is_user(f, name) ||
+           (ignores_case && view_is_user(f, people_fold_address(name, folded)));
+}
+
+/* @who has the user and the tags. It is @f or f->counted. */
+static bool view_matches_facts(const struct spec_match *m, const struct view_facts *f,
+                               const struct view_facts *who)
+{
+    if ((m->user.n > 0 && !view_matches_user(m->user, who, who != f)) ||
         (m->session.n > 0 && !slice_eq(m->session, f->session))) {
         return false;
     }
     for (size_t i = 0; i < m->n_tags; i++) {
-        if (!view_has_tag(f, &m->tags[i])) {
+        if (!view_has_tag(who, &m->tags[i])) {
             return false;
         }
     }
@@ -179,8 +198,9 @@ __attribute__((noinline)) static void view_search_named(struct view_search *s,
     l = view_list_find(s->lists, view_list_name(name, kind, a, b));
     for (size_t i = 0; l != NULL && i < l->n; i++) {
         const struct spec_match *m = &l->budgets[i]->spec.match;
-        if (view_matches_key(m, s) && view_matches_facts(m, s->facts) &&
-            !view_is_child_of_alias(l->budgets[i], s->facts) &&
+        const struct view_facts *who = view_facts_for(l->budgets[i], s->facts);
+        if (view_matches_key(m, s) && view_matches_facts(m, s->facts, who) &&
+            !view_is_child_of_other(l->budgets[i], who->user) &&
             (s->any_model || view_matches_target(l->budgets[i], s))) {
             view_met(s, l->budgets[i]);
         }
@@ -210,23 +230,53 @@ static void view_search_key(struct view_search *s)
     view_search_list(s, VIEW_LIST_KEY, s->key->id, none);
 }
 
-/* By what is said of the request beside its key. */
+/* The counted user, the attributed one, and then the aliases. */
+static struct slice view_nth_name(const struct view_facts *f, size_t i)
+{
+    if (i >= 2) {
+        return view_facts_counted(f)->aliases[i - 2];
+    }
+    return i == 0 ? view_facts_counted(f)->user : f->user;
+}
+
+static bool view_share_list(struct slice a, struct slice b)
+{
+    char room_a[NAME_BYTES_MAX], room_b[NAME_BYTES_MAX];
+
+    return a.n == b.n && (slice_eq(a, b) ||
+                          slice_eq(people_fold_address(a, room_a), people_fold_address(b, room_b)));
+}
+
+/* A list that was searched twice would charge its budgets twice. */
+static void view_search_users(struct view_search *s)
+{
+    for (size_t i = 0; i < 2 + view_facts_counted(s->facts)->n_aliases; i++) {
+        const struct slice name = view_nth_name(s->facts, i);
+        bool is_new = name.n > 0;
+
+        for (size_t k = 0; k < i && is_new; k++) {
+            is_new = !view_share_list(name, view_nth_name(s->facts, k));
+        }
+        if (is_new) {
+            view_search_named(s, VIEW_LIST_USER, name, SLICE(""));
+        }
+    }
+}
+
+/* By what is said of the request beside its key. The counted tags include the others. */
 static void view_search_facts(struct view_search *s)
 {
-    const struct view_facts *f = s->facts;
+    const struct view_facts *f = view_facts_counted(s->facts);
     const struct slice none = SLICE("");
 
-    if (f->session.n > 0) {
-        view_search_list(s, VIEW_LIST_SESSION, f->session, none);
+    if (s->facts->session.n > 0) {
+        view_search_list(s, VIEW_LIST_SESSION, s->facts->session, none);
     }
     for (size_t i = 0; i < f->n_tags; i++) {
         view_search_list(s, VIEW_LIST_TAG, f->tags[i].key, f->tags[i].value);
     }
-    if (f->user.n > 0) {
-        view_search_list(s, VIEW_LIST_USER, f->user, none);
-    }
-    for (size_t i = 0; i < f->n_aliases; i++) {
-        view_search_list(s, VIEW_LIST_USER, f->aliases[i], none);
+    if (view_lists_have(s->lists, VIEW_LIST_USER)) {
+        view_search_users(s);
     }
 }
 
@@ -325,15 +375,16 @@ bool view_budgets_of(const struct view *v, const struct view_key *k, const struc
 
 /* --- one for every value --- */
 
-static struct slice view_each_value(struct slice each, const struct view_search *s)
+static struct slice view_each_value(const struct view_budget *b, const struct view_search *s)
 {
-    const struct view_facts *f = s->facts;
+    const struct view_facts *f = view_facts_for(b, s->facts);
+    const struct slice each = b->spec.each;
 
     if (slice_eq(each, SLICE("user"))) {
         return f->user;
     }
     if (slice_eq(each, SLICE("session"))) {
-        return f->session;
+        return s->facts->session;
     }
     if (slice_eq(each, SLICE("key"))) {
         return s->key->id;
@@ -370,7 +421,7 @@ bool view_rules_find(const struct view *v, const struct view_key *k, const struc
         }
     }
     for (size_t i = 0; i < s.n_eaches; i++) {
-        const struct slice value = view_each_value(s.eaches[i]->spec.each, &s);
+        const struct slice value = view_each_value(s.eaches[i], &s);
 
         if (value.n > 0) {
             ret->v[ret->n++] = (struct view_rule){s.eaches[i], kind, .value = value};
@@ -415,7 +466,7 @@ size_t view_each_lacking(const struct view *v, const struct view_key *k, const s
             view_search_values(&s, v);
         }
         for (size_t e = 0; e < s.n_eaches && n < VIEW_EACH_MAX; e++) {
-            struct slice value = view_each_value(s.eaches[e]->spec.each, &s);
+            struct slice value = view_each_value(s.eaches[e], &s);
             const struct view_budget *prepaid = s.eaches[e]->spec.prepaid ? s.eaches[e] : NULL;
             if ((value.n > 0 || prepaid != NULL) && !view_has_child(v, &found, s.eaches[e])) {
                 ret[n++] = (struct view_each){.kind = kinds[i],
@@ -585,7 +636,9 @@ static bool view_guards_named(const struct view_facts *f, struct slice name)
 static bool view_guards_caller(const struct spec_guardrail *g, const struct view_search *s,
                                const struct view_facts *f)
 {
-    return !g->asked && view_matches_key(&g->match, s) && view_matches_facts(&g->match, f);
+    return !g->asked && view_matches_key(&g->match, s) &&
+           (view_matches_facts(&g->match, f, f) ||
+            (f->counted != NULL && view_matches_facts(&g->match, f, f->counted)));
 }
 
 static bool view_guards_way(const struct view *v, const struct spec_match *m,

@@ -5,6 +5,7 @@
 #include "node/gov/view/view.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_rates.h"
+#include "node/gov/view/view_user.h"
 
 /* Returns the user that @k is bound to, or "". */
 static inline struct slice view_personal_user(const struct view_key *k)
@@ -45,7 +46,7 @@ static inline bool view_personal_sees(const struct view *v, const struct view_ke
 
     return !view_hides_amounts(v, k, budget_counted(b)) &&
            (k->spec.see_amounts || m->key.n > 0 || m->team.n > 0 ||
-            (m->user.n > 0 && slice_eq(m->user, user)));
+            (m->user.n > 0 && view_user_is_same(v, m->user, user)));
 }
 
 #endif /* NODE_GOV_VIEW_VIEW_PERSONAL_H_ */

@@ -1,7 +1,7 @@
 /* Admission of a model call: its headers are checked, its body is scanned as it arrives, and the
  * key must be allowed to use the model. */
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/origin.h"
+#include "node/pipeline/request/naming.h"
 
 #include "base/body/bulk.h"
 #include "base/check.h"
@@ -341,12 +341,12 @@ static enum step_result call_authorize(struct req *r)
     r->record->stream = call->facts->stream;
     call_note_facts(call);
     r->caller.attribution.asked = model;
-    if (!req_attribute(r)) {
-        return STEP_REFUSED;
-    }
     if (call->facts->may_name_user ||
         (call_is_passthrough(call) && r->body.data.n_bytes <= THRESHOLD_PARSE_BYTES)) {
-        origin_read_body(r);
+        naming_read_body(r);
+    }
+    if (!req_attribute(r)) {
+        return STEP_REFUSED;
     }
     if (!call_allows_model(call, model)) {
         (void)req_fail(r, 403, "model_not_allowed",

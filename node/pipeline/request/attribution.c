@@ -9,6 +9,7 @@
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/egress.h"
+#include "node/pipeline/request/naming.h"
 #include "node/pipeline/request/origin.h"
 
 static bool facts_refuse(struct req *r, const char *what, const char *why)
@@ -98,10 +99,12 @@ bool req_attribution_read(struct req *r)
     }
     if (r->has_own_headers) {
         origin_read_headers(r);
+        naming_inherit(r);
     }
     if (r->caller.agent != NULL && r->caller.attribution.session.n == 0) {
         r->caller.attribution.session = agent_session(r);
     }
+    naming_resolve(r);
     (void)view_path_find(r->view, r->caller.key, &r->caller.attribution, SLICE(""), SLICE(""),
                          &r->budgets);
     r->budgets_found = true;
@@ -158,6 +161,7 @@ void req_subrequest_headers(const struct req *r, struct arena *a, const char *ta
     headers_add(ret, SLICE("x-quorate-metadata"), buf_slice(&tags));
     headers_add(ret, SLICE(SUBREQUEST_OWNERS), origin_owners_of_copy(r, a));
     egress_pass_on(r, ret);
+    naming_pass_on(r, a, ret);
     headers_add_static(ret, SLICE("content-type"), SLICE("application/json"));
     buf_deinit(&tags);
 }

@@ -33,9 +33,7 @@ static struct view_facts covered_supposed(const struct req *r)
 {
     struct view_facts f = r->caller.attribution;
 
-    f.user = r->coverage.named->user;
-    f.tags = r->coverage.named->tags;
-    f.n_tags = r->coverage.named->n_tags;
+    f.counted = r->coverage.named;
     return f;
 }
 

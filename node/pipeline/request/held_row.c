@@ -22,7 +22,7 @@ bool held_row_decode(const struct buf *held, struct row *ret)
 void held_row_of_probe(const struct req *r, struct slice provider, struct slice model,
                        struct buf *ret)
 {
-    const struct view_facts *facts = &r->caller.attribution;
+    const struct view_facts *facts = req_counted(r);
     char id[RECORD_ID_BYTES] = "req_";
     struct row row = {.at_us = (uint64_t)loop_cluster_ms(r->worker->loop) * 1000,
                       .node = r->worker->node,

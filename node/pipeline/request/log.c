@@ -242,9 +242,9 @@ static void row_meta(const struct req *r, const struct record_attempt *earlier, 
     if (earlier != NULL) {
         row_attempts(&w, earlier);
     }
-    for (size_t i = 0; i < r->caller.attribution.n_tags; i++) {
-        jsonw_key_slice(&w, r->caller.attribution.tags[i].key);
-        jsonw_slice(&w, r->caller.attribution.tags[i].value);
+    for (size_t i = 0; i < req_counted(r)->n_tags; i++) {
+        jsonw_key_slice(&w, req_counted(r)->tags[i].key);
+        jsonw_slice(&w, req_counted(r)->tags[i].value);
     }
     jsonw_obj_end(&w);
 }
@@ -255,7 +255,7 @@ static void row_write_calls(struct req *r, const struct row *request)
     struct buf meta;
 
     buf_init(&meta, META_BYTES);
-    if (r->caller.attribution.n_tags > 0) {
+    if (req_counted(r)->n_tags > 0) {
         row_meta(r, NULL, &meta);
     }
     for (const struct record_call *c = r->record->calls; c != NULL; c = c->next) {
@@ -446,7 +446,7 @@ static void row_write(struct req *r)
             row_write_calls(r, &row);
         }
     }
-    if (r->caller.attribution.n_tags == 0 && rec->earlier == NULL) {
+    if (req_counted(r)->n_tags == 0 && rec->earlier == NULL) {
         row_send(r, &row);
         return;
     }

@@ -4,9 +4,9 @@
 
 #include "base/check.h"
 #include "node/http/server/subrequest.h"
-#include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/customer.h"
+#include "node/pipeline/request/naming.h"
 #include "node/telemetry/query/cluster_query.h"
 #include "node/telemetry/store/owner_list.h"
 
@@ -17,53 +17,15 @@
 
 void origin_add_user(struct req *r, struct slice name)
 {
-    if (name.n > 0 && !slice_eq(name, r->caller.attribution.user)) {
+    if (name.n > 0 && !slice_eq(name, req_counted(r)->user)) {
         owner_list_add(&r->log.owners, r->arena, ERASE_USER, name);
     }
 }
 
-static bool origin_is_user_tag(struct slice key)
+bool origin_is_user_tag(struct slice key)
 {
     return slice_eq(key, SLICE("user")) || slice_eq(key, SLICE("user_id")) ||
            slice_eq(key, SLICE("_user"));
-}
-
-static struct slice origin_add_value(struct req *r, struct body v)
-{
-    const struct slice name =
-        body_type(v) == BODY_NUMBER ? body_text(v, BODY_WHOLE, r->arena) : body_string(v, r->arena);
-
-    origin_add_user(r, name);
-    return name;
-}
-
-/* A cache key or an agent's session is no person, so those are only among the owners. */
-void origin_read_body(struct req *r)
-{
-    struct slice names[3] = {0}; /* In order of precedence. */
-    struct body_iter it, tag;
-
-    for (body_iter_init(&it, req_body(r)); body_next(&it);) {
-        if (slice_eq(it.key, SLICE("user"))) {
-            names[0] = origin_add_value(r, it.value);
-        } else if (slice_eq(it.key, SLICE("safety_identifier"))) {
-            names[1] = origin_add_value(r, it.value);
-        } else if (slice_eq(it.key, SLICE("prompt_cache_key"))) {
-            (void)origin_add_value(r, it.value);
-        } else if (slice_eq(it.key, SLICE("metadata"))) {
-            for (body_iter_init(&tag, it.value); body_next(&tag);) {
-                const struct slice name =
-                    origin_is_user_tag(tag.key) ? origin_add_value(r, tag.value) : SLICE("");
-
-                names[2] = slice_eq(tag.key, SLICE("user_id")) ? name : names[2];
-            }
-        }
-    }
-    for (size_t i = 0; i < ARRAY_LEN(names) && r->log.body_user.n == 0; i++) {
-        if (names[i].n > 0 && names[i].n <= NAME_BYTES_MAX && !agent_is_session_id(names[i])) {
-            r->log.body_user = arena_slice(r->arena, names[i]);
-        }
-    }
 }
 
 void origin_read_headers(struct req *r)
@@ -110,7 +72,7 @@ static struct slice origin_mask(struct slice text, struct slice name, struct are
 /* A budget's name can contain them, and so can a provider's message. */
 const char *origin_without_users(const struct req *r, const char *text)
 {
-    struct slice masked = origin_mask(slice_str(text), r->caller.attribution.user, r->arena);
+    struct slice masked = origin_mask(slice_str(text), req_counted(r)->user, r->arena);
     struct owner_list_iter it;
 
     for (owner_list_begin(&it, &(struct row){.owners = r->log.owners}); owner_list_next(&it);) {
@@ -129,15 +91,11 @@ void origin_fill(const struct req *r, struct row *row)
     row->id = slice_str(r->record->id);
     row->seen_us = (uint64_t)borrow_wall_ms(r) * 1000;
     row->team = slice_str(r->record->team);
-    row->user = r->caller.attribution.user;
     row->session = r->caller.attribution.session;
     if (r->log.owners.n > 0 && view_feature_level(r->view) >= OWNER_LIST_LEVEL) {
         row->owners = r->log.owners;
-        if (row->user.n == 0 && r->log.body_user.n > 0) {
-            row->user = r->log.body_user;
-            row->flags |= ROW_USER_OF_BODY;
-        }
     }
+    naming_fill(r, row);
     if (v.n >= TRACEPARENT_CHARS && v.p[2] == '-' && v.p[35] == '-') {
         row->trace = slice_of(v.p + 3, 32);
         row->parent = slice_of(v.p + 36, 16);

@@ -7,9 +7,9 @@
 
 /* Notes that the client has named the user @name. That affects only the record and erasure. */
 void origin_add_user(struct req *r, struct slice name);
-/* Notes the users that a JSON body names. */
-void origin_read_body(struct req *r);
-/* Notes those in headers and tags, and the owners that the node gives a request of its own. */
+/* Whether the value of a tag with this name is a user. */
+bool origin_is_user_tag(struct slice key);
+/* Notes the users in headers and tags, and the owners that the node gives a request of its own. */
 void origin_read_headers(struct req *r);
 /* Returns the owners for a request that quotes @r. */
 struct slice origin_owners_of_copy(const struct req *r, struct arena *a);

@@ -51,10 +51,11 @@ struct req_caller {
     struct slice secret;                /* The key or personal key as it was sent; empty if none. */
     const struct person_claims *claims; /* Of a JWT or login token; otherwise NULL. */
     struct view_facts attribution;      /* User, session and tags; set by req_attribute(). */
-    const struct agent *agent; /* The coding agent that it comes from, or NULL; see agent.h. */
-    struct slice vendor_key;   /* The client's own provider key (`byok: allow`); empty if none. */
-    bool several_vendor_keys;  /* The client sent different provider keys. */
-    bool has_old_secret;       /* It sent the secret that a rotation of its key has replaced. */
+    struct naming_offers *offers; /* Further users and tags that it names, or NULL; see naming.h. */
+    const struct agent *agent;    /* The coding agent that it comes from, or NULL; see agent.h. */
+    struct slice vendor_key;  /* The client's own provider key (`byok: allow`); empty if none. */
+    bool several_vendor_keys; /* The client sent different provider keys. */
+    bool has_old_secret;      /* It sent the secret that a rotation of its key has replaced. */
 };
 
 struct req_body {
@@ -125,7 +126,6 @@ struct req_log {
     struct slice traceparent;   /* The W3C header as the client sent it. */
     struct slice trace;         /* The trace id to use if there is no such header. */
     struct slice prompt;        /* The stored prompt that was expanded into the request. */
-    struct slice body_user;     /* The user that the body names. Nothing is charged to it. */
     struct slice owners;        /* As in a row. */
     struct slice route_targets; /* As in a row, for the latest attempt. */
     /* The first choice, if health has put another target before it. */
@@ -247,6 +247,11 @@ static inline struct slice req_bound_user(const struct req *r)
     return r->caller.key->user.n > 0 ? r->caller.key->user
            : r->caller.subject.n > 0 ? r->caller.subject
                                      : r->caller.key->spec.pin_user;
+}
+/* Returns the user and tags that budgets, limits, usage and the log go by. */
+static inline const struct view_facts *req_counted(const struct req *r)
+{
+    return view_facts_counted(&r->caller.attribution);
 }
 /* Returns the output limit of the caller's key and team, or 0 if there is none. */
 static inline int64_t req_output_max(const struct req *r)

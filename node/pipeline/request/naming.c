@@ -1,0 +1,269 @@
+#include "node/pipeline/request/naming.h"
+
+#include "base/crypto.h"
+#include "base/jsonw.h"
+#include "node/admission/access.h"
+#include "node/gov/view/view_compatibility.h"
+#include "node/gov/view/view_user.h"
+#include "node/http/server/subrequest.h"
+#include "node/pipeline/request/agent.h"
+#include "node/pipeline/request/covered.h"
+#include "node/pipeline/request/origin.h"
+
+#define NAMING_INHERITED    "x-quorate-counted"
+#define NAMING_DIGEST_BYTES 16
+#define NAMING_HASHED_BYTES 4096
+/* No tag is longer in JSON, even with every byte escaped. */
+#define NAMING_TAG_JSON_BYTES (6 * NAME_BYTES_MAX + 2)
+
+struct naming_user {
+    enum naming_source source;
+    struct slice name;
+};
+
+struct naming_offers {
+    struct naming_user best;
+    struct naming_user logged; /* The body's, which the log shows below the compatibility level. */
+    struct spec_kv *tags;      /* NULL, or room for TAGS_MAX. */
+    size_t n_tags;
+};
+
+/* --- offers --- */
+
+static struct naming_offers *naming_offers(struct req *r)
+{
+    if (r->caller.offers == NULL) {
+        const struct slice own = req_own_header(r, "x-quorate-user");
+        const struct naming_offers first = {
+            .best = {own.n > 0 ? NAMING_OWN_HEADER : NAMING_NONE, own},
+            .logged.source = NAMING_NONE};
+
+        r->caller.offers = arena_dup(r->arena, &first, sizeof first);
+    }
+    return r->caller.offers;
+}
+
+/* A name that cannot be stored counts under its hash, so that it neither fails nor escapes. */
+static struct slice naming_storable(struct slice name, struct arena *a)
+{
+    char hex[2 * NAMING_DIGEST_BYTES + 1];
+    uint8_t hash[SHA256_BYTES];
+
+    if (name.n <= NAME_BYTES_MAX && slice_find(name, 0) == name.n) {
+        return arena_slice(a, name);
+    }
+    name.n = name.n < NAMING_HASHED_BYTES ? name.n : NAMING_HASHED_BYTES;
+    crypto_sha256(name, hash);
+    hex_encode(hash, NAMING_DIGEST_BYTES, hex);
+    return slice_str(arena_join(a, SLICE("sha256:"), slice_str(hex)));
+}
+
+void naming_offer_user(struct req *r, enum naming_source source, struct slice name)
+{
+    struct naming_offers *o;
+
+    if (name.n == 0) {
+        return;
+    }
+    origin_add_user(r, name);
+    o = naming_offers(r);
+    if (name.n <= NAMING_HASHED_BYTES && agent_is_session_id(name)) {
+        return;
+    }
+    if (source < o->best.source) {
+        o->best = (struct naming_user){source, naming_storable(name, r->arena)};
+    }
+    if (source >= NAMING_BODY_USER && source < o->logged.source && name.n <= NAME_BYTES_MAX) {
+        o->logged = (struct naming_user){source, arena_slice(r->arena, name)};
+    }
+}
+
+static bool naming_fits_tag(struct slice text)
+{
+    return text.n > 0 && text.n <= NAME_BYTES_MAX && slice_find(text, 0) == text.n;
+}
+
+static void naming_add_tag(struct req *r, struct slice key, struct slice value)
+{
+    struct naming_offers *o = naming_offers(r);
+
+    if (!naming_fits_tag(key) || !naming_fits_tag(value) || o->n_tags == TAGS_MAX ||
+        access_find_tag(o->tags, o->n_tags, key) != NULL) {
+        return;
+    }
+    if (o->tags == NULL) {
+        o->tags = arena_alloc(r->arena, TAGS_MAX * sizeof *o->tags);
+    }
+    o->tags[o->n_tags++] =
+        (struct spec_kv){arena_slice(r->arena, key), arena_slice(r->arena, value)};
+}
+
+/* Our header replaces all other tags, so that an application's metadata, which is often unique to a
+ * request, cannot crowd them out of usage reports. */
+static bool naming_takes_tags(const struct req *r)
+{
+    return req_own_header(r, "x-quorate-metadata").n == 0;
+}
+
+void naming_offer_tag(struct req *r, struct slice key, struct slice value)
+{
+    if (naming_takes_tags(r)) {
+        naming_add_tag(r, key, value);
+    }
+}
+
+/* --- the body --- */
+
+static struct slice naming_id(struct req *r, struct body v)
+{
+    return body_type(v) == BODY_NUMBER ? body_text(v, BODY_WHOLE, r->arena)
+                                       : body_string(v, r->arena);
+}
+
+static struct slice naming_tag_text(struct req *r, struct body v)
+{
+    return body_size(v) <= NAMING_TAG_JSON_BYTES ? body_string(v, r->arena) : SLICE("");
+}
+
+/* Only OpenAI's `metadata` is meant for tags. LiteLLM's clients add a list of labels to it. */
+static void naming_read_metadata(struct req *r, struct body metadata)
+{
+    const bool has_tags =
+        (r->dialect == DIALECT_OPENAI || r->dialect == DIALECT_RESPONSES) && naming_takes_tags(r);
+    struct body_iter it, label;
+    size_t n = 0;
+
+    for (body_iter_init(&it, metadata); body_next(&it);) {
+        if (slice_eq(it.key, SLICE("user_id"))) {
+            naming_offer_user(r, NAMING_BODY_METADATA, naming_id(r, it.value));
+        } else if (origin_is_user_tag(it.key)) {
+            origin_add_user(r, naming_id(r, it.value));
+        }
+        if (!has_tags || slice_eq(it.key, SLICE("session_id")) || n++ >= 2 * TAGS_MAX) {
+            continue;
+        }
+        if (slice_eq(it.key, SLICE("tags")) && body_type(it.value) == BODY_ARRAY) {
+            for (body_iter_init(&label, it.value); body_next(&label) && n++ < 2 * TAGS_MAX;) {
+                naming_add_tag(r, naming_tag_text(r, label.value), SLICE("true"));
+            }
+        } else {
+            naming_add_tag(r, it.key, naming_tag_text(r, it.value));
+        }
+    }
+}
+
+void naming_read_body(struct req *r)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, req_body(r)); body_next(&it);) {
+        if (slice_eq(it.key, SLICE("user"))) {
+            naming_offer_user(r, NAMING_BODY_USER, naming_id(r, it.value));
+        } else if (slice_eq(it.key, SLICE("safety_identifier"))) {
+            naming_offer_user(r, NAMING_BODY_SAFETY_IDENTIFIER, naming_id(r, it.value));
+        } else if (slice_eq(it.key, SLICE("prompt_cache_key"))) {
+            origin_add_user(r, naming_id(r, it.value)); /* It need not be a person. */
+        } else if (slice_eq(it.key, SLICE("metadata"))) {
+            naming_read_metadata(r, it.value);
+        }
+    }
+}
+
+/* --- the choice --- */
+
+static void naming_merge_tags(struct view_facts *f, const struct naming_offers *o, struct arena *a)
+{
+    struct spec_kv *tags = arena_alloc(a, (f->n_tags + o->n_tags) * sizeof *tags);
+
+    for (size_t i = 0; i < f->n_tags; i++) {
+        tags[i] = f->tags[i];
+    }
+    f->tags = tags;
+    for (size_t i = 0; i < o->n_tags && f->n_tags < TAGS_MAX; i++) {
+        if (access_find_tag(tags, f->n_tags, o->tags[i].key) == NULL) {
+            tags[f->n_tags++] = o->tags[i];
+        }
+    }
+}
+
+void naming_resolve(struct req *r)
+{
+    const struct naming_offers *o = r->caller.offers;
+    struct view_facts *f = &r->caller.attribution, *counted;
+
+    f->counted = NULL;
+    if (o == NULL && f->user.n == 0) {
+        return;
+    }
+    if (req_bound_user(r).n > 0) {
+        counted = view_user_counted(r->view, r->caller.key, f, f->user, r->arena);
+    } else {
+        counted = view_user_counted(r->view, NULL, f, o != NULL ? o->best.name : f->user, r->arena);
+    }
+    if (o != NULL && o->n_tags > 0) {
+        naming_merge_tags(counted, o, r->arena);
+    }
+    if (view_is_corrected(r->view, CORRECTION_ONE_USER)) {
+        f->counted = counted;
+        origin_add_user(r, f->user); /* An erasure may use either name. */
+    } else if (!slice_eq(counted->user, f->user) || counted->n_tags > f->n_tags) {
+        covered_suppose(r, counted);
+    }
+}
+
+void naming_fill(const struct req *r, struct row *row)
+{
+    const struct view_facts *f = &r->caller.attribution;
+    const struct naming_offers *o = r->caller.offers;
+
+    row->user = view_facts_counted(f)->user;
+    if (o == NULL || f->user.n > 0) {
+        return;
+    }
+    if (row->user.n > 0) {
+        row->flags |= ROW_USER_OF_BODY | ROW_USER_COUNTED;
+    } else if (row->owners.n > 0 && o->logged.name.n > 0 && req_bound_user(r).n == 0) {
+        row->user = o->logged.name;
+        row->flags |= ROW_USER_OF_BODY;
+    }
+}
+
+/* --- subrequests --- */
+
+void naming_pass_on(const struct req *r, struct arena *a, struct headers *h)
+{
+    const struct view_facts *counted = r->caller.attribution.counted;
+    struct jsonw_object names;
+    struct jsonw *w;
+
+    if (counted == NULL || r->caller.offers == NULL) {
+        return;
+    }
+    w = jsonw_begin(&names);
+    jsonw_kslice(w, "user", counted->user);
+    jsonw_key(w, "tags");
+    jsonw_obj(w);
+    for (size_t i = r->caller.attribution.n_tags; i < counted->n_tags; i++) {
+        jsonw_key_slice(w, counted->tags[i].key);
+        jsonw_slice(w, counted->tags[i].value);
+    }
+    jsonw_obj_end(w);
+    headers_add(h, SLICE(NAMING_INHERITED), jsonw_finish(&names, a));
+}
+
+void naming_inherit(struct req *r)
+{
+    const struct slice text = req_own_header(r, NAMING_INHERITED);
+    struct naming_offers *o;
+    struct body_iter it;
+
+    if (text.n == 0 || !subrequest_is_internal(r->exchange)) {
+        return;
+    }
+    o = naming_offers(r);
+    o->best.source = NAMING_OWN_HEADER;
+    o->best.name = naming_storable(naming_id(r, body_get(body_of_text(text), "user")), r->arena);
+    for (body_iter_init(&it, body_get(body_of_text(text), "tags")); body_next(&it);) {
+        naming_add_tag(r, it.key, naming_tag_text(r, it.value));
+    }
+}

@@ -1,0 +1,37 @@
+/* Names the user and tags under which budgets, limits, usage and the log count a request. Whatever
+ * reads a header or a body offers what it finds, and naming_resolve() chooses.
+ *
+ * The result only counts and restricts. Balances, ownership, access, rate cards, routing and
+ * `require` go by the attribution itself. Thread: worker, or a borrower. */
+#ifndef NODE_PIPELINE_REQUEST_NAMING_H_
+#define NODE_PIPELINE_REQUEST_NAMING_H_
+
+#include "node/pipeline/request/req.h"
+
+/* In order of precedence. The credential's user comes before all of them. */
+enum naming_source {
+    NAMING_OWN_HEADER,
+    NAMING_GATEWAY_HEADER,
+    NAMING_APPLICATION_HEADER,
+    NAMING_BODY_USER,
+    NAMING_BODY_SAFETY_IDENTIFIER,
+    NAMING_BODY_METADATA,
+    NAMING_NONE
+};
+
+/* These copy their texts. A filter must offer a user before it sets x-quorate-user itself. */
+void naming_offer_user(struct req *r, enum naming_source source, struct slice name);
+void naming_offer_tag(struct req *r, struct slice key, struct slice value);
+/* Offers what a JSON body names. */
+void naming_read_body(struct req *r);
+
+/* Sets r->caller.attribution.counted, from the attribution and the offers. */
+void naming_resolve(struct req *r);
+/* Sets the user of a request's @row, and the flags that say where it comes from. */
+void naming_fill(const struct req *r, struct row *row);
+
+/* These two make a subrequest count under the names of the request that has caused it. */
+void naming_pass_on(const struct req *r, struct arena *a, struct headers *h);
+void naming_inherit(struct req *r);
+
+#endif /* NODE_PIPELINE_REQUEST_NAMING_H_ */
