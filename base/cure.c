@@ -97,6 +97,19 @@ const char *cure_sentence(struct arena *a, const char *who, const char *command)
     return "";
 }
 
+char *cure_disarm(char *text)
+{
+    for (char *p = text; (p = strchr(p, '`')) != NULL;) {
+        *p = '\'';
+    }
+    return text;
+}
+
+bool cure_is_imitated(const char *text)
+{
+    return strchr(text, '`') != NULL && strstr(text, "can run") != NULL;
+}
+
 const char *cure_approval_url(struct arena *a, const char *admin_url, struct slice budget)
 {
     return arena_printf(a, "%s/ui/#/approve/%s", admin_url,

@@ -22,6 +22,10 @@ const char *cure_both(struct arena *a, const char *first, const char *second);
 /* Returns the sentence, after a space. It is "" if @command is NULL, or might not reach its reader
  * unchanged, because a damaged command can do something else. */
 const char *cure_sentence(struct arena *a, const char *who, const char *command);
+/* Replaces the backticks in @text, so that what it quotes of a client cannot pass for a command. */
+char *cure_disarm(char *text);
+/* Whether @text, which has no cure of its own, seems to have one. */
+bool cure_is_imitated(const char *text);
 /* Returns the page of the dashboard at @admin_url on which its user can raise @budget. */
 const char *cure_approval_url(struct arena *a, const char *admin_url, struct slice budget);
 /* Rounds up to two significant digits, and to a multiple of @step, which is a power of ten. */

@@ -127,7 +127,7 @@ static bool rights_allow(const struct cmd *c, struct slice name, uint64_t raft_i
         return child_cmd_read(c->child, &child) == 0 && child.caller.root.n > 0;
     case CMD_CREDIT:
         return credit_cmd_read(c->credit, &credit) == 0 &&
-               (credit.op == CREDIT_OP_REFUSED ||
+               (credit.op == CREDIT_OP_REFUSED || credit.op == CREDIT_OP_SHORT ||
                 (credit.op == CREDIT_OP_OPEN && slice_eq(credit.node, name)));
     case CMD_NOOP:
     case CMD_RECONCILE:

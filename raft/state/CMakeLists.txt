@@ -53,6 +53,7 @@ q_library(raft_state
           ledger_forecast.c
           ledger_loss.c
           ledger_record.c
+          ledger_refusal.c
           ledger_rewind.c
           ledger_rolling.c
           ledger_settle.c

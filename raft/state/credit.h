@@ -104,6 +104,7 @@ enum credit_op {
     CREDIT_OP_RESUME,
     CREDIT_OP_MONTH,   /* The leader announces a month and its end. */
     CREDIT_OP_REFUSED, /* A request was refused for lack of credit. */
+    CREDIT_OP_SHORT,   /* A hard budget of any kind refused a request (ledger_refusal.h). */
     CREDIT_OP_N_
 };
 struct credit_cmd { /* The result's revision counts the new entries, or the released accounts. */
@@ -111,6 +112,7 @@ struct credit_cmd { /* The result's revision counts the new entries, or the rele
     struct slice entries; /* credit_order_add() */
     struct slice budget, customer, node, reason;
     i128 lease; /* Of CREDIT_OP_OPEN, which has no entries. */
+    i128 need;  /* Of CREDIT_OP_SHORT. */
     uint32_t inc, month;
     int64_t end_ms;
     uint64_t entry_no; /* Of CREDIT_OP_REFUSED: what credit_refusal_is_news() gave. */

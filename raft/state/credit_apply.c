@@ -5,6 +5,7 @@
 #include "base/plant.h"
 #include "raft/state/credit_i.h"
 #include "raft/state/fsm_open.h"
+#include "raft/state/ledger_refusal.h"
 #include "raft/state/month_account.h"
 
 /* Replicas below CREDIT_LEVEL_SIZED grant this much, so a log of that level must too. */
@@ -379,6 +380,9 @@ void credit_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
         break;
     case CREDIT_OP_REFUSED:
         credit_refused(f, &asked);
+        break;
+    case CREDIT_OP_SHORT:
+        ledger_refusal_apply(f, asked.budget, asked.need);
         break;
     case CREDIT_OP_N_:
         UNREACHABLE();

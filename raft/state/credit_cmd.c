@@ -82,6 +82,8 @@ struct slice credit_cmd_write(const struct credit_cmd *c, struct arena *a)
         record_add_var(&b, (unsigned __int128)c->lease);
     } else if (c->op == CREDIT_OP_REFUSED) {
         buf_add_u64le(&b, c->entry_no);
+    } else if (c->op == CREDIT_OP_SHORT) {
+        record_add_var(&b, (unsigned __int128)c->need);
     } else if (c->entries.n > 0) {
         buf_add_slice(&b, c->entries);
     }
@@ -107,6 +109,7 @@ int credit_cmd_read(struct slice bytes, struct credit_cmd *ret)
     ret->end_ms = record_i64(&r);
     ret->lease = op == CREDIT_OP_OPEN && r.rest.n > 0 ? record_var_amount(&r) : 0;
     ret->entry_no = op == CREDIT_OP_REFUSED ? record_u64(&r) : 0;
+    ret->need = op == CREDIT_OP_SHORT ? record_var_amount(&r) : 0;
     ret->entries = r.rest;
     while (!r.bad && n < CREDIT_ENTRIES_MAX && credit_order_next(&r.rest, &o)) {
         n++;
@@ -124,6 +127,9 @@ uint32_t credit_cmd_level(const struct credit_cmd *c)
     struct slice entries = c->entries;
     bool is_new = c->op == CREDIT_OP_REFUSED;
 
+    if (c->op == CREDIT_OP_SHORT) {
+        return BUDGET_LEVEL_SHORT;
+    }
     for (struct credit_order o; !is_new && entries.n > 0 && credit_order_next(&entries, &o);) {
         is_new = o.kind == CREDIT_CHARGEBACK || o.at_ms != 0;
     }

@@ -47,6 +47,10 @@ struct ledger_window {
     i128 doubt;        /* Of that: what is no cost, but might have been billed. */
     uint8_t marks;     /* ledger_event.c: thresholds that were told, bit by bit; */
     uint8_t over_bits; /* and how long a number the overrun was when it was last told. */
+
+    /* The current window's last refusal (ledger_refusal.h), or 0. */
+    int64_t refused_ms;
+    i128 refused_left; /* It holds while no more than this is left. */
 };
 struct ledger_account {
     uint64_t id;

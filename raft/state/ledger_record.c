@@ -134,10 +134,11 @@ const struct ledger_window *ledger_old_next(const struct fsm *f, uint64_t acct, 
 
 /* Accounts are many and mostly idle: numbers take the bytes that they need, and what is as the
  * budget states it takes none. */
-#define LEDGER_ACCOUNT_BYTES_MAX (8 + UINT8_MAX + SPEC_ALERTS_MAX + 31 * RECORD_VAR_BYTES)
+#define LEDGER_ACCOUNT_BYTES_MAX (9 + UINT8_MAX + SPEC_ALERTS_MAX + 33 * RECORD_VAR_BYTES)
 /* Doubt follows this byte, where the fields of a prepaid account begin with 0 or 1. */
 #define LEDGER_DOUBT_MARK 2
 #define LEDGER_PACE_MARK  3 /* The same for the pace, which comes before both. */
+#define LEDGER_SHORT_MARK 4 /* The same for a refusal, which follows the pace. */
 
 static void ledger_account_read(struct record_reader *k, struct record_reader *v,
                                 struct ledger_account *a)
@@ -185,6 +186,14 @@ static void ledger_account_read(struct record_reader *k, struct record_reader *v
         a->pace.recent.us = (int64_t)record_var(v);
         a->pace.busy_ms = (uint16_t)record_var(v);
         a->warned_ms = (int64_t)record_var(v);
+    }
+    w->refused_ms = 0;
+    w->refused_left = 0;
+    if (v->rest.n > 0 && v->rest.p[0] == LEDGER_SHORT_MARK) {
+        (void)record_u8(v);
+        w->refused_ms = (int64_t)record_var(v);
+        w->refused_left = record_var_amount(v);
+        v->bad = v->bad || w->refused_ms <= 0;
     }
     w->doubt = 0;
     if (v->rest.n > 0 && v->rest.p[0] == LEDGER_DOUBT_MARK) {
@@ -312,10 +321,10 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
     at = record_put_var(at, (unsigned __int128)(w->ceil - w->limit));
     *at++ = (char)w->marks;
     *at++ = (char)w->over_bits;
-    if (w->unsure > 0 || has_trend || a->prepaid) {
+    if (w->unsure > 0 || has_trend || a->prepaid || w->refused_ms > 0) {
         at = record_put_var(at, (unsigned __int128)w->unsure);
     }
-    if (has_trend || a->prepaid || w->doubt > 0) {
+    if (has_trend || a->prepaid || w->doubt > 0 || w->refused_ms > 0) {
         at = record_put_var(at, (uint64_t)a->pace.trend.sum);
     }
     if (a->pace.trend.us > 0) {
@@ -325,6 +334,11 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
         at = record_put_var(at, (uint64_t)a->pace.recent.us);
         at = record_put_var(at, a->pace.busy_ms);
         at = record_put_var(at, (uint64_t)a->warned_ms);
+    }
+    if (w->refused_ms > 0) {
+        *at++ = LEDGER_SHORT_MARK;
+        at = record_put_var(at, (uint64_t)w->refused_ms);
+        at = record_put_var(at, (unsigned __int128)w->refused_left);
     }
     if (w->doubt > 0) {
         ASSERT(!a->prepaid && w->doubt <= w->unsure);

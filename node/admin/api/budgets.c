@@ -11,6 +11,7 @@
 #include "raft/state/credit.h"
 #include "raft/state/ledger.h"
 #include "raft/state/ledger_forecast.h"
+#include "raft/state/ledger_refusal.h"
 #include "raft/usage/budget_history.h"
 
 #define BUDGET_VALUES 100 /* How many values of a budget with `each` are listed by default. */
@@ -169,8 +170,9 @@ bool budgets_is_refusing(const struct budget_report *r, const struct account_vie
     const i128 left = a->limit - a->posted;
 
     return a->mode == SPEC_MODE_HARD &&
-           (left <= a->presumed || (budget_history_is_exhausted(r->fsm, a) &&
-                                    left <= budget_noted(&r->left, a->budget, a->limit / 10)));
+           (left <= a->presumed || ledger_refusal_holds(r->fsm, a) ||
+            (budget_history_is_exhausted(r->fsm, a) &&
+             left <= budget_noted(&r->left, a->budget, a->limit / 10)));
 }
 
 /* Returns when the budget was last edited, adjusted, overridden or reset. */

@@ -1,11 +1,14 @@
-/* Tells the ledger that a request was refused for lack of prepaid credit, so that the shop gets an
- * event. Only the first refusal after a top-up reaches the log. If the command is lost, the next
- * refusal sends another. */
+/* Tells the ledger that a request was refused, so that the budget's status says so and a shop gets
+ * an event. Only a refusal that is news reaches the log. If the command is lost, a later refusal
+ * sends another. */
+#include "node/gov/lease/refused.h"
+
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/worker.h"
 #include "raft/state/credit.h"
+#include "raft/state/ledger_refusal.h"
 
 struct refused {
     struct letter letter;
@@ -13,6 +16,7 @@ struct refused {
     struct gov *gov;
     struct submit submit;
     struct buf cmd;
+    i128 need; /* 0 for the shop's event. */
     char account[NAME_BYTES_MAX + 1];
 };
 
@@ -39,12 +43,16 @@ static void refused_deliver(struct letter *l)
 {
     struct refused *r = CONTAINER_OF(l, struct refused, letter);
     struct consensus *consensus = r->gov->consensus;
-    struct credit_cmd refusal = {.op = CREDIT_OP_REFUSED, .budget = slice_str(r->account)};
+    struct credit_cmd refusal = {.op = r->need > 0 ? CREDIT_OP_SHORT : CREDIT_OP_REFUSED,
+                                 .budget = slice_str(r->account),
+                                 .need = r->need};
+    const struct fsm *f = consensus_fsm(consensus);
     struct cmd c = {.type = CMD_CREDIT};
     struct arena arena;
     int rv;
 
-    if (!credit_refusal_is_news(consensus_fsm(consensus), refusal.budget, &refusal.entry_no)) {
+    if (r->need > 0 ? !ledger_refusal_is_news(f, refusal.budget, r->need)
+                    : !credit_refusal_is_news(f, refusal.budget, &refusal.entry_no)) {
         refused_return(&r->submit);
         return;
     }
@@ -61,10 +69,11 @@ static void refused_deliver(struct letter *l)
     consensus_submit(consensus, &r->submit);
 }
 
-void gov_credit_refused(struct gov_worker *w, struct slice account)
+static void refused_send(struct gov_worker *w, struct slice account, i128 need)
 {
     struct refused *r = mem_zalloc(sizeof *r);
 
+    r->need = need;
     r->worker = w;
     r->gov = w->gov;
     w->n_eaches++;
@@ -72,4 +81,21 @@ void gov_credit_refused(struct gov_worker *w, struct slice account)
     buf_init(&r->cmd, CMD_BYTES_MAX);
     r->letter.deliver = refused_deliver;
     mailbox_send(w->shared->mailbox, &r->letter);
+}
+
+void gov_credit_refused(struct gov_worker *w, struct slice account)
+{
+    refused_send(w, account, 0);
+}
+
+void gov_budget_refused(struct gov_worker *w, const struct view_budget *b,
+                        const struct gov_refusal *why)
+{
+    /* A flood of refusals sends one letter a second, and another when the limit changes. */
+    const uint32_t id =
+        (uint32_t)(clock_mono_us(w->shared->clock) / 1000000) + (uint32_t)why->limit;
+
+    if (atomic_exchange_explicit(&view_budget_acct(b)->reported, id, memory_order_relaxed) != id) {
+        refused_send(w, b->name, i128_to_i64_sat(i128_max(why->need, why->left + 1)));
+    }
 }

@@ -39,6 +39,7 @@ struct gacct {
     _Atomic uint64_t answered_us; /* When the leader last answered about it, */
     _Atomic uint64_t denied_us;   /* and when it last said that it has no more to lend. */
     _Atomic uint32_t refs;
+    _Atomic uint32_t reported; /* Identifies the last refusal that lease/refused.c reported. */
     /* Raft loop only. */
     struct list slots;  /* Current first, then old windows with reservations open. */
     struct list active; /* In gov's list of accounts that SYNC looks at, */

@@ -22,6 +22,7 @@ q_library(node_attempt
     fitting.c
     fixed_charge.c
     gate.c
+    headline.c
     hide_cost_text.c
     late_outcome.c
           margin.c

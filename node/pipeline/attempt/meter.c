@@ -145,7 +145,7 @@ static const struct response_error *meter_cut(struct attempt *a)
     const int status = meter_status(a);
     struct response_error *e = attempt_stop_error(
         a, status > 0 ? status : SPEC_BUDGET_STATUS, "budget_exceeded",
-        arena_printf(&a->arena, "The budget is exhausted, so the response was cut off.%s",
+        arena_printf(&a->arena, "The budget is exhausted, so the response was cut off%s.",
                      a->req != NULL ? budget_cure_cut(a->req) : ""));
 
     metric_inc(METRIC_budget_cut_total);
@@ -159,7 +159,8 @@ static bool meter_covers_wait(struct attempt *a, int64_t seen)
 {
     const int64_t total = meter_total(a);
     const int64_t so_far = (int64_t)i128_min(seen + meter_output_unread(a), total);
-    const int64_t most = (int64_t)i128_min(seen + METER_WAIT_MS * METER_TOKENS_PER_MS, total);
+    const int64_t most =
+        (int64_t)i128_min(seen + METER_WAIT_MS * HIDDEN_TOKENS_PER_SECOND / 1000, total);
 
     if (so_far > a->admission.facts.metered_output && a->reservation.meter_short_ms == 0) {
         meter_raise(a, most);

@@ -1,5 +1,5 @@
-/* Turns a budget's refusal into a quote for the client: what the request needs, what the budget
- * has, the largest part of the bound, and the step that would help. */
+/* Turns a budget's refusal into an error. The client gets a headline, what the request needs, and the
+ * step that would help. The request's record gets the arithmetic, which `explain` shows. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,11 +8,13 @@
 #include "base/format.h"
 #include "base/json.h"
 #include "node/gov/lease/overdraft.h"
+#include "node/gov/lease/refused.h"
 #include "node/gov/view/gacct.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_output.h"
 #include "node/gov/view/view_personal.h"
 #include "node/gov/view/view_rates.h"
+#include "node/pipeline/attempt/headline.h"
 #include "node/pipeline/attempt/output_limit.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/sizing.h"
@@ -33,7 +35,7 @@ struct req_error refusal_error(struct req *r, int http, const char *code, const 
     va_end(ap);
     return (struct req_error){.http = http,
                               .code = code,
-                              .message = arena_strdup(r->arena, slice_of(text, n)),
+                              .message = cure_disarm(arena_strdup(r->arena, slice_of(text, n))),
                               .retry_after_s = -1,
                               .should_retry = -1};
 }
@@ -54,14 +56,19 @@ static void refusal_make_room(const struct attempt *a, const char *message)
     }
 }
 
-void refusal_set(struct attempt *a, const struct req_error *e)
+static void refusal_record(struct attempt *a, const struct req_error *e, const char *explanation)
 {
     if (a->req != NULL) {
-        refusal_make_room(a, e->message);
+        refusal_make_room(a, explanation);
     }
-    attempt_error(a, e->http, e->code, "%s", e->message);
+    attempt_error(a, e->http, e->code, "%s", explanation);
     a->call->last_error = *e;
     a->call->last_error.logged = true;
+}
+
+void refusal_set(struct attempt *a, const struct req_error *e)
+{
+    refusal_record(a, e, e->message);
 }
 
 static const char *attempt_window_name(const struct gov_refusal *why, char *text)
@@ -93,6 +100,10 @@ static const char *refusal_amount(struct req *r, enum unit unit, i128 amount, bo
     char text[AMOUNT_TEXT_BYTES];
     int64_t step = unit == UNIT_USD ? (int64_t)(PUSD_PER_USD / 100) : 1;
 
+    if (unit == UNIT_REQUESTS) {
+        return arena_printf(r->arena, "%s request%s", amount_text(amount, 0, text),
+                            amount == 1 ? "" : "s");
+    }
     if (amount == 0) {
         return unit == UNIT_USD ? "0 USD" : "0 tokens";
     }
@@ -109,6 +120,13 @@ static bool refusal_shows_need(const struct req *r, const struct gov_refusal *wh
     return why->unit != UNIT_REQUESTS && !view_hides_amounts(r->view, r->caller.key, why->counted);
 }
 
+static bool refusal_shows_funds(const struct req *r, const struct view_budget *b,
+                                const struct gov_refusal *why)
+{
+    return b != NULL && !view_hides_amounts(r->view, r->caller.key, why->counted) &&
+           view_personal_sees(r->view, r->caller.key, req_bound_user(r), &b->spec);
+}
+
 /* Returns the sentence with the amounts that the caller may see, after a space and before @rest. */
 static const char *refusal_amounts(struct req *r, const struct gov_refusal *why, i128 reserved,
                                    const char *rest)
@@ -121,9 +139,9 @@ static const char *refusal_amounts(struct req *r, const struct gov_refusal *why,
     }
     need = refusal_amount(r, why->unit, why->need, true);
     left = refusal_amount(r, why->unit, why->left, false);
-    /* attempt_child_exceeded() has already said what is left. */
-    if (b == NULL || (why->code == GOV_EXCEEDED && attempt_is_child_amount(r, why)) ||
-        !view_personal_sees(r->view, r->caller.key, req_bound_user(r), &b->spec)) {
+    /* refusal_cause() has already said what a child key has left. */
+    if (!refusal_shows_funds(r, b, why) ||
+        (why->code == GOV_EXCEEDED && attempt_is_child_amount(r, why))) {
         return arena_printf(r->arena, " The request needs %s.%s", need, rest);
     }
     if (reserved < 0 || b->spec.share_millionth > 0) {
@@ -136,17 +154,65 @@ static const char *refusal_amounts(struct req *r, const struct gov_refusal *why,
         need, left, refusal_amount(r, why->unit, reserved, false), rest);
 }
 
-static struct req_error attempt_child_exceeded(struct req *r, const struct gov_refusal *why,
-                                               struct refusal_advice advice)
+/* Returns the sentence that names the budget, without its full stop. */
+static const char *refusal_cause(struct req *r, const struct gov_refusal *why)
 {
-    if (atomic_load(&view_budget_acct(r->caller.key->child->budget)->ended)) {
-        return refusal_error(r, 401, "key_revoked", "This child key has ended.");
+    char window[WINDOW_TEXT_BYTES];
+
+    if (why->code == GOV_RESERVED) {
+        return arena_printf(r->arena,
+                            "The rest of the budget %s (%s) is reserved by requests in flight",
+                            why->budget, why->scope);
     }
-    return refusal_error(r, why->status, "budget_exceeded",
-                         "The child key %s has %s left, which is too little for this "
-                         "request%s.%s",
-                         why->budget, refusal_amount(r, UNIT_USD, why->left, false), advice.clause,
-                         advice.sentences);
+    if (attempt_is_child_amount(r, why)) {
+        return arena_printf(r->arena,
+                            "The child key %s has %s left, which is too little for this request",
+                            why->budget, refusal_amount(r, UNIT_USD, why->left, false));
+    }
+    if (why->prepaid) {
+        return arena_printf(
+            r->arena, "The prepaid budget %s (%s) has too little credit left for this request",
+            why->budget, why->scope);
+    }
+    if (why->too_large) {
+        return arena_printf(r->arena,
+                            "This request may cost more than the budget %s (%s) allows for a "
+                            "single request (max_request_share)",
+                            why->budget, why->scope);
+    }
+    return arena_printf(
+        r->arena, "The budget %s (%s) has too little left for this request in this window (%s)",
+        why->budget, why->scope, attempt_window_name(why, window));
+}
+
+/* Returns what follows the headline. The usual cause would only repeat that, so it is shortened. */
+static const char *refusal_details(struct req *r, const struct view_budget *b,
+                                   const struct gov_refusal *why, struct refusal_advice advice)
+{
+    const bool is_usual = why->code == GOV_EXCEEDED && !why->prepaid && !why->too_large &&
+                          !attempt_is_child_amount(r, why);
+    const i128 reserved = why->code == GOV_RESERVED ? advice.reserved : -1;
+
+    if (is_usual && why->left > 0 && refusal_shows_need(r, why) && refusal_shows_funds(r, b, why)) {
+        return arena_printf(r->arena, "The budget %s has %s left, and the request needs %s%s.%s",
+                            why->budget, refusal_amount(r, why->unit, why->unspent, false),
+                            refusal_amount(r, why->unit, why->need, true), advice.clause,
+                            advice.sentences);
+    }
+    return arena_printf(
+        r->arena, "%s%s.%s",
+        is_usual ? arena_printf(r->arena, "The budget %s has too little left", why->budget)
+                 : refusal_cause(r, why),
+        advice.clause,
+        why->left > 0 ? refusal_amounts(r, why, reserved, advice.sentences) : advice.sentences);
+}
+
+static const char *refusal_headline(struct req *r, const struct view_budget *b,
+                                    const struct gov_refusal *why)
+{
+    return headline_of_budget(
+        r, b, why,
+        refusal_shows_funds(r, b, why) ? refusal_amount(r, why->unit, why->limit, false) : NULL);
 }
 
 static void attempt_extra(struct req *r, const struct gov_refusal *why,
@@ -214,30 +280,21 @@ static void attempt_tell_reset(struct req *r, const struct gov_refusal *why, str
     }
 }
 
-static struct req_error refusal_exceeded(struct req *r, const struct gov_refusal *why,
+static struct req_error refusal_exceeded(struct req *r, const struct view_budget *b,
+                                         const struct gov_refusal *why,
                                          struct refusal_advice advice)
 {
-    char window[WINDOW_TEXT_BYTES];
+    const bool is_child = attempt_is_child_amount(r, why);
     struct req_error e;
 
-    if (attempt_is_child_amount(r, why)) {
-        e = attempt_child_exceeded(r, why, advice);
-    } else if (why->prepaid) {
-        e = refusal_error(r, why->status, "budget_exceeded",
-                          "The prepaid budget %s (%s) has too little credit left for this "
-                          "request%s.%s",
-                          why->budget, why->scope, advice.clause, advice.sentences);
-    } else if (why->too_large) {
-        e = refusal_error(r, why->status, "budget_exceeded",
-                          "This request may cost more than the budget %s (%s) allows for a "
-                          "single request (max_request_share)%s.%s",
-                          why->budget, why->scope, advice.clause, advice.sentences);
+    if (is_child && atomic_load(&view_budget_acct(r->caller.key->child->budget)->ended)) {
+        e = refusal_error(r, 401, "key_revoked", "This child key has ended.");
     } else {
-        e = refusal_error(
-            r, why->status, "budget_exceeded",
-            "The budget %s (%s) has too little left for this request in this window (%s)%s.%s",
-            why->budget, why->scope, attempt_window_name(why, window), advice.clause,
-            advice.sentences);
+        e = refusal_error(r, why->status, "budget_exceeded", "%s %s", refusal_headline(r, b, why),
+                          refusal_details(r, b, why, advice));
+    }
+    if (b != NULL && !is_child && !why->too_large) {
+        gov_budget_refused(r->worker->gov, b, why);
     }
     e.should_retry = 0;
     e.http_is_set = why->status_is_set;
@@ -265,7 +322,7 @@ static struct req_error refusal_unavailable(struct req *r, const struct gov_refu
 
 /* Returns @rest, after a sentence about doubt if the request would fit without that. */
 static const char *refusal_doubt(struct req *r, const struct view_budget *b,
-                                 const struct gov_refusal *why, const char *rest)
+                                 const struct gov_refusal *why, const char *hint, const char *rest)
 {
     if (why->need <= why->unspent || why->need > why->unspent + why->doubt ||
         key_cure_is_customer(r)) {
@@ -277,7 +334,7 @@ static const char *refusal_doubt(struct req *r, const struct view_budget *b,
         view_personal_sees(r->view, r->caller.key, req_bound_user(r), &b->spec)
             ? refusal_amount(r, why->unit, why->doubt, true)
             : "an amount",
-        attempt_is_child_amount(r, why) ? "" : " (see quoratectl budget resolve --help)", rest);
+        attempt_is_child_amount(r, why) ? "" : hint, rest);
 }
 
 struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
@@ -293,28 +350,24 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
     }
     if (gov_refusal_must_wait(why)) {
         e = refusal_error(r, 429, "budget_reserved",
-                          "Credit of the prepaid budget %s (%s) is reserved or presumed spent for "
-                          "requests whose outcome is not known yet. No payment is needed. "
-                          "Retry later.",
-                          why->budget, why->scope);
+                          "%s Credit of the prepaid budget %s (%s) is reserved or presumed spent "
+                          "for requests whose outcome is not known yet. No payment is needed.",
+                          refusal_headline(r, b, why), why->budget, why->scope);
         e.should_retry = 1;
         e.retry_after_s = RESERVED_RETRY_S_MAX;
         attempt_extra(r, why, advice, &e);
         return e;
     }
     if (b != NULL) {
-        advice.sentences = refusal_doubt(r, b, why, advice.sentences);
+        advice.sentences = refusal_doubt(r, b, why, "", advice.sentences);
     }
-    advice.sentences = refusal_amounts(r, why, advice.reserved, advice.sentences);
     switch (why->code) {
     case GOV_EXCEEDED:
-        e = refusal_exceeded(r, why, advice);
+        e = refusal_exceeded(r, b, why, advice);
         break;
     case GOV_RESERVED:
-        e = refusal_error(r, 429, "budget_reserved",
-                          "The rest of the budget %s (%s) is reserved by requests in flight. "
-                          "Retry shortly.%s",
-                          why->budget, why->scope, advice.sentences);
+        e = refusal_error(r, 429, "budget_reserved", "%s %s", refusal_headline(r, b, why),
+                          refusal_details(r, b, why, advice));
         e.should_retry = 1;
         e.retry_after_s = attempt_reserved_s(r, why);
         break;
@@ -450,8 +503,8 @@ static const char *advice_more_money(const struct attempt *a, const struct gov_r
     if (why->too_large) {
         return " Ask your operator to raise max_request_share.";
     }
-    if (b->spec.step > 0) { /* The cure says whether that takes an admin. */
-        return " The budget must be raised.";
+    if (b->spec.step > 0) { /* The link or the cure says who can raise it. */
+        return "";
     }
     return why->prepaid ? " Add credit." : " Ask your operator to raise the budget.";
 }
@@ -620,8 +673,9 @@ static const char *advice_limit_field(const struct attempt *a)
     return d == DIALECT_GEMINI ? " (as maxOutputTokens)" : "";
 }
 
-static void advice_give(struct attempt *a, const struct view_budget *b, struct gov_refusal *why,
-                        struct refusal_advice *ret)
+/* Returns the advice for the record, which starts with the arithmetic. */
+static const char *advice_give(struct attempt *a, const struct view_budget *b,
+                               struct gov_refusal *why, struct refusal_advice *ret)
 {
     struct quote_facts *f = &a->admission.facts;
     const int64_t fits =
@@ -633,6 +687,7 @@ static void advice_give(struct attempt *a, const struct view_budget *b, struct g
                                                     : fits;
     const char *cure = advice_cure(a, why, b, fits, &ret->cure);
 
+    ret->sentences = cure;
     if (ret->cure.need == 0 && why->code == GOV_EXCEEDED) {
         const int64_t ample = advice_ample_output(a, b);
         ret->cure.need = ample < f->output && f->choices > 0
@@ -654,7 +709,6 @@ static void advice_give(struct attempt *a, const struct view_budget *b, struct g
     }
     why->need = admission_need(&a->admission, &b->spec);
     ret->output_tokens = suggested;
-    ret->sentences = advice_largest(a, why, &b->spec, cure);
     if (why->code == GOV_EXCEEDED && suggested > 0) {
         ret->clause = arena_printf(a->req->arena, "; max_tokens %lld would fit%s%s",
                                    (long long)suggested, advice_limit_field(a),
@@ -662,6 +716,16 @@ static void advice_give(struct attempt *a, const struct view_budget *b, struct g
                                        ? ", but budget_tokens alone may exceed that"
                                        : "");
     }
+    return advice_largest(a, why, &b->spec, cure);
+}
+
+static const char *refusal_explanation(struct req *r, const struct view_budget *b,
+                                       const struct gov_refusal *why, struct refusal_advice advice,
+                                       const char *rest)
+{
+    rest = refusal_doubt(r, b, why, " (see quoratectl budget resolve --help)", rest);
+    return cure_disarm(arena_printf(r->arena, "%s%s.%s", refusal_cause(r, why), advice.clause,
+                                    refusal_amounts(r, why, advice.reserved, rest)));
 }
 
 void attempt_budget_refused(struct attempt *a, const struct gov_refusal *why, i128 reserved)
@@ -669,11 +733,17 @@ void attempt_budget_refused(struct attempt *a, const struct gov_refusal *why, i1
     const struct view_budget *b = refusal_budget(a->req, why);
     struct refusal_advice advice = {"", "", .reserved = reserved};
     struct gov_refusal quoted = *why;
+    const bool is_short = b != NULL && gov_refusal_is_for_credit(why);
+    const char *arithmetic = "";
     struct req_error e;
 
-    if (b != NULL && gov_refusal_is_for_credit(why) && why->unit != UNIT_REQUESTS) {
-        advice_give(a, b, &quoted, &advice);
+    if (is_short && why->unit != UNIT_REQUESTS) {
+        arithmetic = advice_give(a, b, &quoted, &advice);
     }
     e = refusal_of_budget(a->req, &quoted, advice);
-    refusal_set(a, &e);
+    if (is_short && !why->suspended && !gov_refusal_must_wait(why) && e.http != 401) {
+        refusal_record(a, &e, refusal_explanation(a->req, b, &quoted, advice, arithmetic));
+    } else {
+        refusal_set(a, &e);
+    }
 }

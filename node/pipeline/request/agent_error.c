@@ -45,17 +45,6 @@ static const char *agent_unix_time(struct req *r, int64_t at_ms)
     return arena_u64(r->arena, (uint64_t)(at_ms + 999) / 1000);
 }
 
-static void agent_tell_reset(struct req *r)
-{
-    char text[CIVIL_TEXT_BYTES];
-
-    if (r->error.resets_at_ms > 0) {
-        civil_text(r->error.resets_at_ms, text);
-        r->error.message =
-            arena_printf(r->arena, "%s The budget resets at %s.", r->error.message, text);
-    }
-}
-
 /* --- Claude Code --- */
 
 static void agent_claude_resets(struct req *r, int64_t at_ms, struct headers *h)
@@ -97,7 +86,6 @@ static void agent_shape_for_claude(struct req *r, struct headers *h)
     if (agent_is_out_of_budget(e)) {
         agent_set_budget_status(e, 429);
         e->retry_after_s = -1; /* That one would be cut to a minute. */
-        agent_tell_reset(r);
         headers_add_str(h, CLAUDE_HEADER("status"), "rejected");
         headers_add_str(h, CLAUDE_HEADER("overage-disabled-reason"), "org_spend_cap_reached");
         agent_claude_resets(r, e->resets_at_ms, h);
@@ -162,7 +150,6 @@ void agent_shape_error(struct req *r, struct headers *h)
         if (e->http != 429) { /* After a 429, only the quota's id keeps Gemini CLI from retrying. */
             e->quota_id = NULL; /* It would print its own text about a daily quota. */
         }
-        agent_tell_reset(r);
     } else if (e->http == 429 && e->should_retry == 0) {
         e->http = 400;
     }

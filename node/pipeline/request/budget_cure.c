@@ -129,6 +129,9 @@ static const char *cure_child(const struct req *r, const struct view_budget *b,
     if (limit == why->limit) {
         return "";
     }
+    if (b->spec.clamp) { /* The key of a run always has it. */
+        return run;
+    }
     top_up = arena_printf(
         r->arena,
         "curl \"${QUORATE_GATEWAYS%%%%[ ,]*}/v1/quorate/keys/%.*s/top-up\" "
@@ -136,9 +139,7 @@ static const char *cure_child(const struct req *r, const struct view_budget *b,
         SLICE_FMT(b->name),
         jsonw_single(r->arena, "amount", slice_str(cure_amount(r, UNIT_USD, limit - why->limit)))
             .p);
-    /* The key of a run always has clamp. */
-    return arena_printf(r->arena, "%s%s", b->spec.clamp ? run : "",
-                        cure_sentence(r->arena, "The parent key's holder", top_up));
+    return cure_sentence(r->arena, "The parent key's holder", top_up);
 }
 
 static struct slice cure_customer(const struct req *r, const struct view_budget *b)
@@ -184,23 +185,40 @@ static const char *cure_ask(const struct req *r, const struct view_budget *b, i1
 }
 
 /* Whether the caller's user could log in, and would find @b among their budgets. */
-static bool cure_has_steps(const struct req *r, const struct view_budget *b)
+static bool cure_can_log_in(const struct req *r, const struct view_budget *b)
 {
     const struct slice user = r->caller.key->user.n > 0 ? r->caller.key->user : r->caller.subject;
 
-    return b->spec.step > 0 && r->worker->oidc != NULL && view_has_self_service(r->view) &&
+    return r->worker->oidc != NULL && view_has_self_service(r->view) &&
            slice_find(user, '@') < user.n && r->exchange != NULL &&
            !view_hides_amounts(r->view, r->caller.key, budget_counted(&b->spec));
 }
 
-/* Words follow the link, because a terminal may take a full stop for a part of it. */
-static const char *cure_step(const struct req *r, const struct view_budget *b)
+static bool cure_has_steps(const struct req *r, const struct view_budget *b)
 {
-    const char *dashboard =
-        url_reachable(r->worker->admin_url, exchange_request(r->exchange)->authority, r->arena);
+    return b->spec.step > 0 && cure_can_log_in(r, b);
+}
 
-    return arena_printf(r->arena, " To approve more yourself, open %s in a browser and log in.",
-                        cure_approval_url(r->arena, dashboard, b->name));
+static bool cure_may_ask(const struct req *r, const struct view_budget *b)
+{
+    return view_has_self_service(r->view) && req_bound_user(r).n > 0 &&
+           slice_eq(b->spec.match.user, req_bound_user(r));
+}
+
+static const char *cure_dashboard(const struct req *r)
+{
+    return url_reachable(r->worker->admin_url, exchange_request(r->exchange)->authority, r->arena);
+}
+
+/* Words follow the link, because a terminal may take a full stop for a part of it. */
+static const char *cure_open(const struct req *r, const char *purpose, const char *url)
+{
+    return arena_printf(r->arena, "%s, open %s in a browser and log in", purpose, url);
+}
+
+static const char *cure_step(const struct req *r, const struct view_budget *b, const char *purpose)
+{
+    return cure_open(r, purpose, cure_approval_url(r->arena, cure_dashboard(r), b->name));
 }
 
 static bool cure_steps_suffice(const struct spec_budget *b, const struct gov_refusal *why)
@@ -211,6 +229,21 @@ static bool cure_steps_suffice(const struct spec_budget *b, const struct gov_ref
            why->need <= why->unspent + room;
 }
 
+const char *budget_cure_link(const struct req *r, const struct view_budget *b,
+                             const struct gov_refusal *why)
+{
+    if (why->code != GOV_EXCEEDED || why->too_large || why->prepaid || !cure_can_log_in(r, b)) {
+        return "";
+    }
+    if (b->spec.step > 0 && cure_steps_suffice(&b->spec, why)) {
+        return cure_step(r, b, "; to approve more yourself");
+    }
+    return cure_may_ask(r, b) && !key_cure_is_customer(r)
+               ? cure_open(r, "; to ask for more",
+                           arena_printf(r->arena, "%s/ui/#/me", cure_dashboard(r)))
+               : "";
+}
+
 static const char *cure_visible(const struct req *r, const struct view_budget *b,
                                 const struct gov_refusal *why, const struct budget_cure *c)
 {
@@ -218,32 +251,23 @@ static const char *cure_visible(const struct req *r, const struct view_budget *b
     const i128 limit = cure_limit(why, c->need);
     const bool is_teams = s->of.n > 0 && s->match.team.n > 0 && s->match.key.n == 0 &&
                           budget_counted(s) != COUNTED_COST;
-    const char *changes = cure_changes(r, b, c), *override = NULL, *cure;
-    bool may_ask;
+    const char *changes = cure_changes(r, b, c), *override = NULL;
 
     if (s->share_millionth > 0 && limit > 0 && c->need > limit * s->share_millionth / 1000000) {
         char text[AMOUNT_TEXT_BYTES];
         changes = arena_printf(r->arena, "%s max_request_share=%s", changes,
                                amount_text(i128_min(100, 110 * c->need / limit + 1), 2, text));
     }
-    may_ask = changes[0] == 0 && limit > why->limit && view_has_self_service(r->view) &&
-              req_bound_user(r).n > 0 && slice_eq(s->match.user, req_bound_user(r));
+    if (changes[0] == 0 && limit > why->limit && cure_may_ask(r, b)) {
+        return cure_ask(r, b, limit - why->limit);
+    }
     if (limit > why->limit && (s->of.n > 0 || why->limit != s->limit)) {
         override = cure_override(r, b, why, limit);
     } else if (limit > why->limit) {
         changes = arena_printf(r->arena, "%s limit=%s", changes, cure_amount(r, s->unit, limit));
     }
-    cure = cure_sentence(r->arena, is_teams && override == NULL ? "A team admin" : CURE_ADMIN,
+    return cure_sentence(r->arena, is_teams && override == NULL ? "A team admin" : CURE_ADMIN,
                          cure_both(r->arena, cure_set_budget(r, b, changes), override));
-    if (is_teams && override != NULL &&
-        why->limit == s->limit) { /* A team admin cannot override. */
-        changes = arena_printf(r->arena, "%s limit=%s", changes, cure_amount(r, s->unit, limit));
-        cure = arena_printf(r->arena, "%s%s", cure,
-                            cure_sentence(r->arena, "To raise it for everyone, a team admin",
-                                          cure_set_budget(r, b, changes)));
-    }
-    return may_ask ? arena_printf(r->arena, "%s%s", cure, cure_ask(r, b, limit - why->limit))
-                   : cure;
 }
 
 static const char *cure_hidden(const struct req *r, const struct view_budget *b,
@@ -277,9 +301,7 @@ const char *budget_cure_shortage(const struct req *r, const struct view_budget *
         const i128 missing = cure_rounded(why->unit, i128_max(0, why->need - why->unspent));
 
         /* The dashboard may be out of reach, or an admin's override may allow no step. */
-        return arena_printf(
-            r->arena, "%s%s", cure_step(r, b),
-            key_cure_is_customer(r) ? "" : cure_ask(r, b, i128_max(b->spec.step, missing)));
+        return key_cure_is_customer(r) ? "" : cure_ask(r, b, i128_max(b->spec.step, missing));
     }
     if (key_cure_is_customer(r) || view_hides_amounts(r->view, r->caller.key, why->counted)) {
         return "";
@@ -294,8 +316,7 @@ const char *budget_cure_cut(const struct req *r)
     for (size_t i = 0; i < r->budgets.n; i++) {
         const struct view_budget *b = r->budgets.budgets[i];
         if (b->spec.unit != UNIT_REQUESTS && cure_has_steps(r, b)) {
-            return arena_printf(r->arena, " That budget may be %.*s.%s", SLICE_FMT(b->name),
-                                cure_step(r, b));
+            return cure_step(r, b, "; to check yours and approve more");
         }
     }
     return "";
@@ -320,8 +341,10 @@ const char *budget_cure_set_aside(const struct req *r, const char *why, i128 amo
                                            b->spec.of.n > 0 ? " for everyone" : "");
             const char *cure = cure_sentence(
                 r->arena, who, cure_set_budget(r, b, arena_printf(r->arena, " limit+=%s", more)));
-            return cure_has_steps(r, b) ? arena_printf(r->arena, "%s%s", cure_step(r, b), cure)
-                                        : cure;
+            return cure_has_steps(r, b)
+                       ? arena_printf(r->arena, "%s.%s",
+                                      cure_step(r, b, " To approve more yourself"), cure)
+                       : cure;
         }
     }
     return "";

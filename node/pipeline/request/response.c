@@ -1,5 +1,8 @@
 /* Responses that the gateway writes itself, errors, and the headers that every response has. */
+#include <string.h>
+
 #include "base/check.h"
+#include "base/cure.h"
 #include "base/percent.h"
 #include "node/gov/view/view_rates.h"
 #include "node/pipeline/request/agent.h"
@@ -153,9 +156,13 @@ void req_begin_upgrade(struct req *r, struct headers *h)
 const char *req_error_text(const struct req *r)
 {
     const struct req_error *e = &r->error;
+    const char *message = e->message;
 
-    return e->cure != NULL ? arena_join(r->arena, slice_str(e->message), slice_str(e->cure))
-                           : e->message;
+    /* Only a team's quota has its cure in the message, which quotes no client. */
+    if (cure_is_imitated(message) && strcmp(e->code, "quota_exceeded") != 0) {
+        message = cure_disarm(arena_strdup(r->arena, slice_str(message)));
+    }
+    return e->cure != NULL ? arena_join(r->arena, slice_str(message), slice_str(e->cure)) : message;
 }
 
 struct dialect_error req_dialect_error(const struct req *r)

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/cure.h"
 #include "base/format.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -122,6 +123,9 @@ void record_why(struct record *r, const char *fmt, ...)
         memcpy(r->why + sizeof r->why - sizeof "...", "...", sizeof "...");
     }
     va_end(ap);
+    if (cure_is_imitated(r->why + n)) {
+        (void)cure_disarm(r->why + n);
+    }
 }
 
 void record_list_add(struct slice *list, struct arena *a, struct slice entry)
