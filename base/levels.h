@@ -147,6 +147,7 @@
 #define AUDIT_LEVEL_URGENT  11 /* An audit backlog spares brakes, payments and provisioning. */
 #define EVENT_LEVEL_TEAM    11 /* A budget's events name its team, whose webhooks get them. */
 #define BUDGET_LEVEL_SHORT  11 /* An account remembers that it has refused a request. */
+#define COVERAGE_LEVEL      11 /* A node reports what its rules have matched and skipped. */
 #define SILENCE_LEVEL       11 /* Silence is a health signal, which a route can ignore. */
 #define BUDGET_LEVEL_BREAKS 11 /* A budget can assume that a broken stream has ended. */
 #define PERSON_LEVEL_NAMES  11 /* An admin ends a person by any name that SCIM knows. */

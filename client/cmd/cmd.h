@@ -51,6 +51,10 @@ int cmd_prompt_label(struct cli *cli);
 int cmd_health(struct cli *cli);
 int cmd_top(struct cli *cli);
 int cmd_drill(struct cli *cli);
+int cmd_coverage(struct cli *cli);
+/* Reports the gaps of the rules of @kind that the command has shown. */
+void cmd_coverage_notes(struct cli *cli, const char *kind);
+int cmd_guardrail_status(struct cli *cli);
 int cmd_guardrail_test(struct cli *cli);
 int cmd_route_explain(struct cli *cli);
 int cmd_limit_status(struct cli *cli);

@@ -184,6 +184,7 @@ static int budget_status_once(struct cli *cli, bool clear)
             terminal_control(stdout, "\033[H\033[2J");
         }
         budget_show(cli, one ? yyjson_doc_get_root(doc) : items, one);
+        cmd_coverage_notes(cli, "budget");
     }
     yyjson_doc_free(doc);
     return rc;

@@ -192,6 +192,9 @@ int cmd_limit_status(struct cli *cli)
             limit_show_shares(cli, item);
         }
     }
+    if (items != NULL) {
+        cmd_coverage_notes(cli, "limit");
+    }
     yyjson_doc_free(doc);
     buf_deinit(&path);
     return rc;

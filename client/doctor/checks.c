@@ -24,7 +24,7 @@
 
 static void checks_write(struct checks *c, enum checks_status status, const char *detail)
 {
-    static const char *const words[] = {"ok", "warning", "failed"};
+    static const char *const words[] = {"ok", "info", "warning", "failed"};
 
     jsonw_obj(c->w);
     jsonw_kstr(c->w, "check", c->name);
@@ -734,6 +734,7 @@ static const struct checks_row {
     {"credentials", "nodes", checks_credentials, "No provider credential is failing."},
     {"providers", "health", checks_provider, "No circuit breaker is open."},
     {"budgets", "budgets", checks_budget, "No hard budget is exhausted."},
+    {"coverage", NULL, checks_coverage, "No budget, limit or guardrail is known to miss requests."},
     {"credit", "credit", checks_credit, "No prepaid credit is suspended."},
     {"people", NULL, checks_people, "No provisioned user or login is known to lack a match."},
     {"prices", NULL, checks_prices, "No price change awaits approval."},

@@ -4,7 +4,7 @@
 
 #include "base/json.h"
 
-enum checks_status { CHECKS_OK, CHECKS_WARNING, CHECKS_FAILED };
+enum checks_status { CHECKS_OK, CHECKS_INFO, CHECKS_WARNING, CHECKS_FAILED };
 
 /* Writes an array of {check, status, detail}, with at least one element for each check that could
  * run. Returns the worst status. */

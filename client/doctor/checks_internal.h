@@ -33,4 +33,8 @@ void checks_prices(struct checks *c, yyjson_val *cluster);
 void checks_people(struct checks *c, yyjson_val *cluster);
 void checks_backups(struct checks *c, yyjson_val *cluster);
 
+/* --- checks_coverage.c --- */
+
+void checks_coverage(struct checks *c, yyjson_val *cluster);
+
 #endif /* CLIENT_DOCTOR_CHECKS_INTERNAL_H_ */

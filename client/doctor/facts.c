@@ -250,6 +250,9 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
     if (f.level >= FACTS_HOLDS_LEVEL) {
         facts_list(&f, f.source, "price_changes", "price_changes", NULL);
     }
+    if (f.level >= COVERAGE_LEVEL) {
+        facts_list(&f, f.source, "coverage", facts_paged(&f, "status/coverage"), NULL);
+    }
     if (f.level >= PERSON_LEVEL_ID && !resources) { /* A support bundle names no people. */
         facts_list(&f, f.source, "people", facts_paged(&f, "status/people"), NULL);
     }

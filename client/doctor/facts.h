@@ -2,7 +2,7 @@
  *
  *   nodes     for each endpoint: endpoint, and either error or cluster, metrics and providers;
  *             not_ready, the reason, if /readyz fails
- *   backups, health, budgets, credit, price_changes    the items of these status lists
+ *   backups, health, budgets, credit, coverage, price_changes    the items of these status lists
  *   missing   the paths that could not be read
  *
  * Reads use the nodes' own copies, so that they work without a quorum. */

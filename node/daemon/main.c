@@ -55,6 +55,7 @@
 #include "node/endpoints/jobs/poller.h"
 #include "node/filters/filters.h"
 #include "node/gov/access_log.h"
+#include "node/gov/coverage_report.h"
 #include "node/gov/health/health.h"
 #include "node/gov/health/placement.h"
 #include "node/gov/key_labels.h"
@@ -173,6 +174,8 @@ static void node_on_called(void *arg, const struct consensus_called *q)
                                 loop_now_ms(n->loop));
     } else if (q->what == ASK_SHARES) {
         share_report_called(((struct node *)arg)->gov, q);
+    } else if (q->what == ASK_COVERAGE) {
+        coverage_report_called(((struct node *)arg)->gov, q);
     } else if (q->what == ASK_CONFIRM) {
         confirmer_called(&((struct node *)arg)->confirmer, q);
     } else if (!item_store_on_called(((struct node *)arg)->items, q) &&

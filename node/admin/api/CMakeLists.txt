@@ -19,6 +19,7 @@ q_library(node_admin
     budgets.c budgets_own.c
     cluster.c
     cluster_time.c
+    coverage.c
           credit_read.c
           credit_write.c
     dataset_files.c

@@ -3,6 +3,8 @@
  * such a rule have no counter, and cost a request nothing. */
 #include "node/gov/view/coverage.h"
 
+#include <pthread.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -18,6 +20,12 @@ struct coverage_counter {
     _Atomic int64_t last_ms;
 };
 
+struct coverage_skips {
+    struct coverage_counter of[COVERAGE_N_];
+    char unpriced[NAME_BYTES_MAX]; /* Guarded by coverage_lock. */
+};
+static pthread_mutex_t coverage_lock = PTHREAD_MUTEX_INITIALIZER;
+
 struct coverage_scope {
     struct pmap_entry e;
     size_t n_rules; /* Only the raft loop uses it. */
@@ -31,7 +39,7 @@ struct coverage {
     struct coverage_scope *scope; /* NULL if the rule matches all requests in its scope. */
     uint64_t earlier;             /* The scope's requests before the rule. */
     struct coverage_counter matched;
-    _Atomic(struct coverage_counter *) skipped; /* By reason; NULL until it skips a request. */
+    _Atomic(struct coverage_skips *) skipped; /* NULL until it skips a request. */
     char key[];
 };
 
@@ -164,14 +172,14 @@ static void coverage_tick(struct coverage_counter *c, int64_t at_ms)
     atomic_store_explicit(&c->last_ms, at_ms, memory_order_relaxed);
 }
 
-static struct coverage_counter *coverage_skipped(struct coverage *c)
+static struct coverage_skips *coverage_skipped(struct coverage *c)
 {
-    struct coverage_counter *all = atomic_load(&c->skipped), *made;
+    struct coverage_skips *all = atomic_load(&c->skipped), *made;
 
     if (all != NULL) {
         return all;
     }
-    made = mem_zalloc(COVERAGE_N_ * sizeof *made);
+    made = mem_zalloc(sizeof *made);
     if (atomic_compare_exchange_strong(&c->skipped, &all, made)) {
         return made;
     }
@@ -205,7 +213,7 @@ void coverage_note(struct coverage_notes *n, struct coverage *c, enum coverage_r
         coverage_tick(&c->matched, n->at_ms);
     }
     if (why > note->why) {
-        struct coverage_counter *skipped = coverage_skipped(c);
+        struct coverage_counter *skipped = coverage_skipped(c)->of;
 
         if (note->why != COVERAGE_APPLIED) {
             atomic_fetch_sub(&skipped[note->why].n, 1);
@@ -222,6 +230,18 @@ void coverage_miss(struct coverage_notes *n, struct coverage *c, enum coverage_r
     if (note == NULL || note->why != COVERAGE_APPLIED) {
         coverage_note(n, c, why);
     }
+}
+
+/* The name is only an example, so no request waits for the lock. */
+void coverage_note_unpriced(struct coverage_notes *n, struct coverage *c, struct slice provider,
+                            struct slice model)
+{
+    if (c != NULL && pthread_mutex_trylock(&coverage_lock) == 0) {
+        (void)snprintf(coverage_skipped(c)->unpriced, NAME_BYTES_MAX, "%.*s/%.*s",
+                       SLICE_FMT(provider), SLICE_FMT(model));
+        pthread_mutex_unlock(&coverage_lock);
+    }
+    coverage_note(n, c, COVERAGE_UNPRICED);
 }
 
 static enum coverage_reason coverage_of_each(struct slice each, const struct view_facts *f)
@@ -300,12 +320,17 @@ static struct coverage_count coverage_load(const struct coverage_counter *c)
 /* The counters are read in the opposite order of their increments, so that parts fit in totals. */
 void coverage_read(const struct coverage *c, struct coverage_figures *ret)
 {
-    const struct coverage_counter *skipped = atomic_load(&c->skipped);
+    const struct coverage_skips *skipped = atomic_load(&c->skipped);
 
     *ret = (struct coverage_figures){.revision = c->revision,
                                      .age_ms = clock_mono_ms(clock_system()) - c->started_ms};
     for (size_t i = COVERAGE_N_; skipped != NULL && i-- > 0;) {
-        ret->skipped[i] = coverage_load(&skipped[i]);
+        ret->skipped[i] = coverage_load(&skipped->of[i]);
+    }
+    if (skipped != NULL) {
+        pthread_mutex_lock(&coverage_lock);
+        memcpy(ret->unpriced, skipped->unpriced, sizeof ret->unpriced);
+        pthread_mutex_unlock(&coverage_lock);
     }
     ret->matched = coverage_load(&c->matched);
     ret->requests = c->scope != NULL ? coverage_in_scope(c) - c->earlier : 0;

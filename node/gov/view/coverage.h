@@ -26,6 +26,7 @@ struct coverage_figures {
     uint64_t revision, age_ms;
     uint64_t requests; /* In its scope, whether they have matched or not. */
     struct coverage_count matched, skipped[COVERAGE_N_];
+    char unpriced[NAME_BYTES_MAX]; /* The latest model without a price, or "". */
 };
 
 /* @name may be that of a value. The result lives as long as @v, and is NULL if @v lacks the rule. */
@@ -36,6 +37,9 @@ void coverage_read(const struct coverage *c, struct coverage_figures *ret);
 void coverage_note(struct coverage_notes *n, struct coverage *c, enum coverage_reason why);
 /* The same, unless the rule has already applied to the request. */
 void coverage_miss(struct coverage_notes *n, struct coverage *c, enum coverage_reason why);
+/* The same for COVERAGE_UNPRICED. */
+void coverage_note_unpriced(struct coverage_notes *n, struct coverage *c, struct slice provider,
+                            struct slice model);
 /* The budget or limit @b matches a request with the facts @f, which has notes. */
 void coverage_match(const struct view_facts *f, const struct view_budget *b);
 /* Counts a request of @k for the rules that it could have matched. */

@@ -17,8 +17,13 @@ void covered_note(struct req *r, enum kind k, struct slice name, enum coverage_r
 void covered_note_budgets(struct req *r, enum unit unit, enum coverage_reason why)
 {
     for (size_t i = 0; i < r->budgets.n; i++) {
-        if (r->budgets.budgets[i]->spec.unit == unit) {
-            covered_note(r, KIND_BUDGET, r->budgets.budgets[i]->name, why);
+        const struct view_budget *b = r->budgets.budgets[i];
+
+        if (b->spec.unit == unit && why == COVERAGE_UNPRICED) {
+            coverage_note_unpriced(covered_notes(r), coverage_find(r->view, KIND_BUDGET, b->name),
+                                   slice_str(r->record->provider), slice_str(r->record->model));
+        } else if (b->spec.unit == unit) {
+            covered_note(r, KIND_BUDGET, b->name, why);
         }
     }
 }

@@ -3,7 +3,7 @@ import { ReactNode, useEffect } from 'react';
 import { apiPath, mayOperate, Remote, Resource, seesAll, term, useApi } from '../../api';
 import { Badge, Button, Card, Facts, Loaded, Notice, Page, Stat, Stats, Time } from '../../design';
 import { amount, exactMoney, link, navigate, percent, relativeTime } from '../../lib';
-import { Warnings } from '../resources';
+import { Coverage, Warnings } from '../resources';
 import { adjust, clearOverride, override, resolve } from './actions';
 import { accountLink } from './credit/model';
 import { EditButtons } from './EditButtons';
@@ -158,6 +158,7 @@ function SingleBudget({ name, resource }: { name: string; resource: Remote<Resou
                 )}
                 <Terms budget={budget} spec={spec} />
               </div>
+              {!owner && <Coverage kind="budget" name={name} />}
               {history && match && <Spenders budget={budget} history={history} match={match} countsCost={countsCost(spec)} />}
               {history && history.windows.length > 0 && <PastWindows windows={history.windows} unit={budget.unit} />}
               {history && history.changes.length > 0 && <Changes changes={history.changes} unit={budget.unit} />}

@@ -2,7 +2,7 @@ import wallet from 'icons/wallet2.svg';
 import { seesAll } from '../../api';
 import { Card, Empty, Loaded, Page } from '../../design';
 import { link } from '../../lib';
-import { EditorButton, partOfOwnTeam } from '../resources';
+import { CoverageGaps, EditorButton, partOfOwnTeam } from '../resources';
 import { BudgetRequests, SelfServiceOffer } from '../self';
 import { BudgetMeter } from './BudgetMeter';
 import { BudgetTable } from './BudgetTable';
@@ -28,6 +28,7 @@ export function BudgetsScreen(): JSX.Element {
         <BudgetTable label="Budgets" empty={empty}
           rows={rows.filter(({ prepaid }) => !prepaid).map((row) => ({ ...row, match: matches?.get(row.name) }))} />
       )}</Loaded>
+      <CoverageGaps kind="budget" />
       {credit.length > 0 && (
         <Card title="Prepaid credit">
           {credit.map((entry) => (

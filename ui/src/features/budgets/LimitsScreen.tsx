@@ -3,7 +3,7 @@ import icon from 'icons/speedometer2.svg';
 import { apiPath, Resource, seesAll, useList } from '../../api';
 import { Button, Column, Empty, Input, Loaded, Meter, Page, Table } from '../../design';
 import { count, duration, link, plural, setParams, useParam } from '../../lib';
-import { DeleteButton, EditorButton, partOfOwnTeam } from '../resources';
+import { CoverageGaps, DeleteButton, EditorButton, partOfOwnTeam } from '../resources';
 import { LimitShares, SharedLimit } from './LimitShares';
 import { describeMatch, Match } from './scope';
 
@@ -171,6 +171,7 @@ export function LimitsScreen(): JSX.Element {
           Only the values that hold the most are shown. Search to find others, or run <code>quoratectl limit status --all</code>.
         </p>
       )}
+      <CoverageGaps kind="limit" />
       <LimitShares limits={rows} />
     </Page>
   );

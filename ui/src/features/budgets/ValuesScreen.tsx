@@ -2,7 +2,7 @@
 import { apiPath, Resource, useApi } from '../../api';
 import { Badge, Caveats, Empty, Input, Loading, Page, Stat, Stats } from '../../design';
 import { amount, count, link, setParams, useParam } from '../../lib';
-import { Warnings } from '../resources';
+import { Coverage, Warnings } from '../resources';
 import { BudgetTable } from './BudgetTable';
 import { EditButtons } from './EditButtons';
 import { describeMatch } from './scope';
@@ -73,6 +73,7 @@ export function ValuesScreen({ budget }: { budget: Resource<BudgetSpec> }): JSX.
           These are the {count(shown.items.length)} most used of {count(shown.values)}. Search to find others.
         </p>
       )}
+      <Coverage kind="budget" name={name} />
     </Page>
   );
 }

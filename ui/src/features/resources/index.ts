@@ -5,6 +5,7 @@ export type { ResourceEditorProps } from './editor/ResourceEditor';
 export { recommend } from './editor/recommended';
 export { createTogether } from './editor/requests';
 export { teamBudgets } from './editor/TeamBudget';
+export { Coverage, CoverageGaps } from './Coverage';
 export { Warnings } from './Warnings';
 export { useSchema } from './editor/schema';
 export type { Vendor } from './editor/schema';

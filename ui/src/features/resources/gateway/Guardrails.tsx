@@ -4,6 +4,7 @@ import { apiPath, call, mayChange, mayOperate, Resource } from '../../../api';
 import { Badge, Button, Card, Code, Column, Facts, Field, Form, Notice, Page, Select, TextArea,
   Tone } from '../../../design';
 import { link, plural } from '../../../lib';
+import { Coverage, CoverageGaps } from '../Coverage';
 import { EditorButton } from '../editor/buttons';
 import { ResourcePicker } from '../editor/pickers';
 import { ResourcePage } from '../ResourcePage';
@@ -40,6 +41,7 @@ export function Guardrails(): JSX.Element {
       actions={<><Button href={BLOCKED}>View blocked requests</Button><EditorButton kind="guardrail" /></>}>
       <ResourceTable kind="guardrail" icon={icon} columns={COLUMNS} href={(g) => link(['guardrails', g.name])}
         about="Add one to redact personal data, block secrets, or call a moderation service." />
+      <CoverageGaps kind="guardrail" />
     </Page>
   );
 }
@@ -111,6 +113,7 @@ export function GuardrailDetail({ name }: { name: string }): JSX.Element {
         <div className="grid">
           {mayOperate() && <TestBox guardrail={guardrail} />}
           <Card title="Definition"><Definition resource={guardrail} /></Card>
+          <Coverage kind="guardrail" name={name} />
         </div>
       )}
     </ResourcePage>

@@ -1,0 +1,96 @@
+/* coverage and guardrail status, and the notes on coverage below the other status commands. */
+#include "base/check.h"
+#include "client/cmd/cmd.h"
+#include "client/terminal.h"
+
+#define COVERAGE_NOTES_MAX 10
+
+/* @kind may be NULL. The nodes count without a quorum, so reading needs none either. */
+static void coverage_path(const struct cli *cli, const char *kind, struct buf *ret)
+{
+    buf_init(ret, CLI_PATH_BYTES_MAX);
+    buf_printf(ret, "/admin/v1/status/coverage?stale=true&limit=%d", CLI_PAGE);
+    if (kind != NULL) {
+        buf_printf(ret, "&kind=%s", kind);
+    }
+    if (cli->args.n_words > 0) {
+        buf_add_str(ret, "&name=");
+        http_add_query(ret, cli->args.words[0]);
+    }
+    if (cli_opt(cli, OPT_TEAM) != NULL) {
+        buf_add_str(ret, "&team=");
+        http_add_query(ret, cli_opt(cli, OPT_TEAM));
+    }
+}
+
+static int coverage_show(struct cli *cli, const char *kind)
+{
+    static const struct table_column columns[] = {{"kind", "KIND", false},
+                                                  {"name", "NAME", false},
+                                                  {"state", "STATE", false},
+                                                  {"since", "SINCE", false},
+                                                  {"message", "DETAIL", false}};
+    const unsigned first = kind != NULL;
+    yyjson_val *items = NULL;
+    yyjson_doc *doc = NULL;
+    struct buf path;
+    int rc;
+
+    coverage_path(cli, kind, &path);
+    buf_add_u8(&path, 0);
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
+                   : cli_pages(cli, path.p, &doc, &items);
+    if (rc == CLI_OK && cli->args.n_words > 0 && yyjson_arr_size(items) == 0) {
+        rc = cli_fail(CLI_REFUSED, "no %s is named %s; 'quoratectl coverage' lists them",
+                      kind != NULL ? kind : "budget, limit or guardrail", cli->args.words[0]);
+    }
+    if (rc == CLI_OK) {
+        cli_show(cli, items, columns + first, (unsigned)ARRAY_LEN(columns) - first);
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+    return rc;
+}
+
+int cmd_coverage(struct cli *cli)
+{
+    return coverage_show(cli, NULL);
+}
+
+int cmd_guardrail_status(struct cli *cli)
+{
+    return coverage_show(cli, "guardrail");
+}
+
+/* Standard error leaves the table as scripts know it. An older node has no such route. */
+void cmd_coverage_notes(struct cli *cli, const char *kind)
+{
+    const bool probes = cli->probes;
+    yyjson_val *items = NULL, *item;
+    yyjson_doc *doc = NULL;
+    struct buf path;
+    size_t i, n;
+
+    coverage_path(cli, kind, &path);
+    buf_add_str(&path, "&gaps=true");
+    buf_add_u8(&path, 0);
+    cli->probes = true;
+    if (cli->args.output != OUTPUT_TABLE || path.full ||
+        cli_pages(cli, path.p, &doc, &items) != CLI_OK) {
+        items = NULL;
+    }
+    cli->probes = probes;
+    (void)fflush(stdout);
+    yyjson_arr_foreach(items, i, n, item)
+    {
+        if (i == COVERAGE_NOTES_MAX) {
+            terminal_eprintf("'quoratectl coverage' shows %zu more.\n", n - i);
+            break;
+        }
+        terminal_eprintf("%sCoverage of %s since %s: %s\n", i == 0 ? "\n" : "",
+                         cli_text(item, "name", ""), cli_text(item, "since", ""),
+                         cli_text(item, "message", ""));
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+}

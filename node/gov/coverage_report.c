@@ -1,0 +1,197 @@
+/* A question lists rules by kind, revision and name. The reply has, for each of them, a byte that
+ * says whether the node counts it, and then its figures. Reasons go by name, because versions may
+ * know different ones; an empty name ends them. */
+#include "node/gov/coverage_report.h"
+
+#include "base/check.h"
+#include "node/gov/lease/manager.h"
+#include "raft/table/record.h"
+
+#define COVERAGE_WAIT_MS   1000
+#define COVERAGE_BYTES_MAX (12u << 20)
+#define COVERAGE_VALUE_MAX (UINT64_C(1) << 47) /* Sums and dates stay in range. */
+
+struct coverage_call {
+    struct consensus_call call;
+    struct coverage_report *report;
+    struct slice node;
+};
+
+static const char *const coverage_names[COVERAGE_N_] = {
+    "",
+#define X(NAME, reason, ...) reason,
+#include "node/gov/view/coverage.def"
+#undef X
+};
+
+/* --- replying --- */
+
+static void coverage_encode_count(struct buf *out, struct coverage_count c)
+{
+    buf_add_u64le(out, c.n);
+    buf_add_u64le(out, (uint64_t)c.last_ms);
+}
+
+static void coverage_encode_figures(struct buf *out, const struct coverage_figures *f)
+{
+    buf_add_u64le(out, f->age_ms);
+    buf_add_u64le(out, f->requests);
+    coverage_encode_count(out, f->matched);
+    record_add_text(out, slice_str(f->unpriced));
+    for (size_t i = 0; i < COVERAGE_N_; i++) {
+        if (f->skipped[i].n > 0) {
+            record_add_text(out, slice_str(coverage_names[i]));
+            coverage_encode_count(out, f->skipped[i]);
+        }
+    }
+    record_add_text(out, SLICE(""));
+}
+
+static void coverage_encode(const struct view *v, struct slice question, struct buf *out)
+{
+    buf_init(out, COVERAGE_BYTES_MAX);
+    for (struct record_reader in = {question, false}; in.rest.n > 0 && !in.bad;) {
+        const enum kind kind = record_u8(&in);
+        const uint64_t revision = record_u64(&in);
+        const struct slice name = record_text(&in);
+        const struct coverage *c = v != NULL && !in.bad ? coverage_find(v, kind, name) : NULL;
+        struct coverage_figures f;
+
+        if (c != NULL) {
+            coverage_read(c, &f);
+        }
+        if (c != NULL && f.revision == revision) {
+            buf_add_u8(out, 1);
+            coverage_encode_figures(out, &f);
+        } else {
+            buf_add_u8(out, 0);
+        }
+    }
+}
+
+void coverage_report_called(struct gov *g, const struct consensus_called *q)
+{
+    struct buf out;
+
+    coverage_encode(gov_newest(g), q->body, &out);
+    consensus_answer(g->consensus, q, out.full ? Q_ETOOBIG : 0,
+                     out.full ? SLICE("") : buf_slice(&out));
+    buf_deinit(&out);
+}
+
+/* --- adding up --- */
+
+static uint64_t coverage_decode_value(struct record_reader *in)
+{
+    return (uint64_t)i128_min(record_u64(in), COVERAGE_VALUE_MAX);
+}
+
+static void coverage_decode_count(struct record_reader *in, struct coverage_count *sum)
+{
+    sum->n += coverage_decode_value(in);
+    sum->last_ms = (int64_t)i128_max(sum->last_ms, coverage_decode_value(in));
+}
+
+static void coverage_decode_row(struct record_reader *in, struct coverage_row *row)
+{
+    struct coverage_figures *sum = &row->sum;
+    const int64_t unpriced_ms = sum->skipped[COVERAGE_UNPRICED].last_ms;
+    const uint64_t age_ms = coverage_decode_value(in);
+    struct slice model;
+
+    sum->age_ms = (uint64_t)i128_max(sum->age_ms, age_ms);
+    if (row->n_nodes++ == 0 || age_ms < row->least_age_ms) {
+        row->least_age_ms = age_ms;
+    }
+    sum->requests += coverage_decode_value(in);
+    coverage_decode_count(in, &sum->matched);
+    model = record_text(in);
+    for (struct slice reason; (reason = record_text(in)).n > 0 && !in->bad;) {
+        size_t i = COVERAGE_N_ - 1;
+
+        while (i > COVERAGE_OTHER && !slice_eq(reason, slice_str(coverage_names[i]))) {
+            i--;
+        }
+        coverage_decode_count(in, &sum->skipped[i]);
+    }
+    if (model.n > 0 && sum->skipped[COVERAGE_UNPRICED].last_ms > unpriced_ms) {
+        (void)slice_copy_str(model, sum->unpriced, sizeof sum->unpriced);
+    }
+}
+
+bool coverage_report_add(struct coverage_row *rows, struct slice reply)
+{
+    struct record_reader in = {reply, false};
+
+    for (struct coverage_row *row = rows; row != NULL && !in.bad; row = row->next) {
+        if (record_u8(&in) != 0) {
+            coverage_decode_row(&in, row);
+        }
+    }
+    return !in.bad;
+}
+
+static void coverage_on_reply(struct consensus_call *k, int status, struct slice reply)
+{
+    const struct coverage_call *c = CONTAINER_OF(k, struct coverage_call, call);
+    struct coverage_report *r = c->report;
+
+    if (status != 0 || !coverage_report_add(r->rows, reply)) {
+        r->missing[r->n_missing++] = c->node;
+    }
+    if (--r->n_pending == 0) {
+        r->done(r);
+    }
+}
+
+static void coverage_ask(struct coverage_report *r, struct gov *g, struct arena *a,
+                         struct slice question)
+{
+    const struct fsm *f = consensus_fsm(g->consensus);
+    size_t n = 1;
+
+    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
+        n++;
+    }
+    r->missing = arena_zalloc(a, n * sizeof *r->missing);
+    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
+        if (m->level >= COVERAGE_LEVEL && consensus_can_call(g->consensus, m)) {
+            struct coverage_call *c = arena_zalloc(a, sizeof *c);
+
+            c->call = (struct consensus_call){.to = m->raft_id,
+                                              .what = ASK_COVERAGE,
+                                              .body = question,
+                                              .wait_ms = COVERAGE_WAIT_MS,
+                                              .cb = coverage_on_reply};
+            c->report = r;
+            c->node = arena_slice(a, m->name);
+            r->n_pending++;
+            consensus_call(g->consensus, &c->call);
+        } else if (!slice_eq(m->name, slice_str(g->name))) {
+            r->missing[r->n_missing++] = arena_slice(a, m->name);
+        }
+    }
+}
+
+void coverage_report_gather(struct coverage_report *r, struct gov *g, struct arena *a)
+{
+    struct buf question, own;
+
+    buf_init(&question, COVERAGE_BYTES_MAX);
+    for (const struct coverage_row *row = r->rows; row != NULL; row = row->next) {
+        buf_add_u8(&question, (uint8_t)row->kind);
+        buf_add_u64le(&question, row->sum.revision);
+        record_add_text(&question, row->name);
+    }
+    if (r->rows != NULL) {
+        coverage_encode(gov_newest(g), buf_slice(&question), &own);
+        ASSERT(!question.full && !own.full);
+        (void)coverage_report_add(r->rows, buf_slice(&own));
+        buf_deinit(&own);
+        coverage_ask(r, g, a, buf_slice(&question));
+    }
+    buf_deinit(&question);
+    if (r->n_pending == 0) {
+        r->done(r);
+    }
+}
