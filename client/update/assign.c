@@ -340,7 +340,8 @@ static bool assign_starts_empty(const struct field *f)
 static int assign_check_filled(const struct assign_place *p, yyjson_mut_val *v)
 {
     return yyjson_mut_is_arr(v) && yyjson_mut_arr_size(v) == 0
-               ? assign_fail(p->err, "the list would be empty; set it to [], or remove the field")
+               ? assign_fail(p->err, "the list would be empty; set it to [], or remove the field. "
+                                     "Either may allow everything")
                : 0;
 }
 

@@ -1,5 +1,8 @@
 #include "node/admin/advice/advice.h"
 
+#include <stdarg.h>
+#include <stdio.h>
+
 #include "base/body/body.h"
 #include "base/check.h"
 #include "base/jsonw.h"
@@ -45,6 +48,17 @@ void advice_say(struct advice *a, struct slice text)
     }
 }
 
+void advice_sayf(struct advice *a, const char *format, ...)
+{
+    char text[8 * NAME_BYTES_MAX];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    advice_say(a, slice_str(text));
+}
+
 bool advice_read(struct advice *a, enum kind kind, struct slice name, struct spec *ret)
 {
     struct errmsg err;
@@ -65,7 +79,7 @@ bool advice_is_new(struct advice *a, const char *what)
 
 /* --- names that lead nowhere --- */
 
-static const struct view *advice_names(struct advice *a)
+const struct view *advice_names(struct advice *a)
 {
     a->names = a->names != NULL ? a->names : view_build_names(a->f, a->newest);
     return a->names;
@@ -430,7 +444,7 @@ static void advice_written(struct advice *a, const struct advice_change *c)
         }
     }
     advice_steps_taken(a, c);
-    const char *clamp = advice_clamp(a->f, c->ops, c->n, &a->arena);
+    const char *clamp = advice_clamp(a->f, a->newest, c->ops, c->n, &a->arena);
     if (clamp != NULL) {
         advice_say(a, slice_str(clamp));
     }
@@ -554,6 +568,7 @@ void advice_write(const struct fsm *after, const struct advice_change *change, s
         advice_say(&a, omitted);
     }
     advice_alerts(&a, change);
+    advice_scopes(&a, change);
     if (!change->is_by_team) {
         advice_written(&a, change);
     }
@@ -581,6 +596,7 @@ void advice_write_standing(const struct fsm *f, const struct resource *r,
     advice_init(&a, f, &same, w);
     jsonw_key(w, "warnings");
     jsonw_arr(w);
+    advice_scopes(&a, &same);
     advice_written(&a, &same);
     jsonw_arr_end(w);
     advice_deinit(&a);

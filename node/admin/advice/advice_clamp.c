@@ -4,7 +4,9 @@
 #include "base/http/url.h"
 #include "base/rounded.h"
 #include "base/spec/profile/profile.h"
+#include "base/split.h"
 #include "node/gov/view/catalogue.h"
+#include "node/gov/view/view_identity.h"
 #include "node/gov/view/view_output.h"
 #include "node/pricing/price.h"
 
@@ -20,6 +22,7 @@ struct clamp_model {
 
 struct clamp_advice {
     const struct fsm *f;
+    const struct view *view; /* May be NULL. */
     struct arena *arena;
     struct clamp_model *models; /* NULL until a budget needs them. */
     size_t n, n_rows;
@@ -111,17 +114,18 @@ static bool clamp_matches(struct slice pattern, struct slice name)
     return slice_glob(pattern, name) || slice_glob(pattern, slice_of(name.p + skip, name.n - skip));
 }
 
-static bool clamp_may_use(const struct spec_match *match, const struct spec_team *team,
-                          struct slice name)
+static bool clamp_may_use(const struct view *v, const struct spec_match *match,
+                          const struct spec_team *team, struct slice name)
 {
+    struct slice model = name;
+    const struct slice provider = split_next(&model, '/');
     bool is_allowed = !team->models.given;
 
     for (size_t i = 0; !is_allowed && i < team->models.n; i++) {
         is_allowed = clamp_matches(team->models.of[i], name);
     }
-    return is_allowed && (match->model.n == 0 || clamp_matches(match->model, name)) &&
-           (match->provider.n == 0 ||
-            slice_eq(match->provider, slice_of(name.p, slice_find(name, '/'))));
+    return is_allowed && (v != NULL ? view_matches_model(v, match, name, provider, model)
+                                    : view_matches_spelling(match, name, provider, model));
 }
 
 /* Returns the model whose output alone exceeds the budget by the least, or "". That one is more
@@ -144,7 +148,7 @@ static struct slice clamp_too_large(struct clamp_advice *c, const struct spec_bu
         const int64_t tokens = most > 0 && most < m->tokens ? most : m->tokens;
         const i128 needed = b->unit == UNIT_USD ? price_of_text(m->price, tokens) : tokens;
         if (needed > room && (found.n == 0 || needed < *ret_needed) &&
-            clamp_may_use(&b->match, &team.team, m->name)) {
+            clamp_may_use(c->view, &b->match, &team.team, m->name)) {
             found = m->name;
             *ret_needed = needed;
         }
@@ -152,10 +156,10 @@ static struct slice clamp_too_large(struct clamp_advice *c, const struct spec_bu
     return found;
 }
 
-const char *advice_clamp(const struct fsm *f, const struct cmd_resource_op *ops, size_t n,
-                         struct arena *arena)
+const char *advice_clamp(const struct fsm *f, const struct view *v,
+                         const struct cmd_resource_op *ops, size_t n, struct arena *arena)
 {
-    struct clamp_advice c = {.f = f, .arena = arena};
+    struct clamp_advice c = {.f = f, .view = v, .arena = arena};
     char amount[AMOUNT_TEXT_BYTES];
     const char *first = NULL;
     size_t looks = 0, more = 0;

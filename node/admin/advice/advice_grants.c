@@ -58,6 +58,10 @@ const char *advice_grants_fault(const struct fsm *f, const struct view *v, struc
     const bool is_served = view_name_resolve(v, NULL, entry, &o);
     struct slice meant = SLICE("");
 
+    if (slice_starts(entry, SLICE("!"))) {
+        return "excludes nothing, because models is an allowlist; to block a model, give it a rate "
+               "limit of 0";
+    }
     if (view_name_is_glob(entry)) {
         return is_served || grants_may_match(f, v, entry) ? NULL : "matches no route or model";
     }

@@ -18,11 +18,13 @@ struct advice {
     struct slice hard;   /* A hard budget that needs bounds; "": there is none. */
     bool hard_usd;       /* And prices. */
     struct strmap seen;  /* Routes and models that were looked at. */
-    size_t n, n_looks, n_brake_keys;
+    size_t n, n_looks, n_brake_keys, n_comparisons;
 };
 
 bool advice_is_known(struct advice *a, struct slice text);
 void advice_say(struct advice *a, struct slice text);
+__attribute__((format(printf, 2, 3))) void advice_sayf(struct advice *a, const char *format, ...);
+const struct view *advice_names(struct advice *a);
 bool advice_read(struct advice *a, enum kind kind, struct slice name, struct spec *ret);
 bool advice_is_new(struct advice *a, const char *what);
 /* advice_alert.c */
@@ -35,6 +37,13 @@ void advice_honors(struct advice *a, const char *who, const struct spec_route *r
 /* advice_recommended.c: returns the member "recommended", or "" if nothing is missing. */
 struct slice advice_recommended(const struct fsm *before, const struct advice_change *c,
                                 struct arena *arena);
+/* advice_pattern.c */
+void advice_pattern_of_rule(struct advice *a, const char *who, const struct spec_match *m,
+                            unsigned applies_to);
+void advice_pattern_of_field(struct advice *a, const char *who, const struct spec *s,
+                             struct slice provider, struct slice pattern);
+/* advice_scope.c */
+void advice_scopes(struct advice *a, const struct advice_change *c);
 /* advice_target.c */
 /* Returns false for the simulator, and for a provider that does not exist. */
 bool advice_read_provider(struct advice *a, struct slice name, struct view_provider *ret);

@@ -7,6 +7,7 @@
 #include "base/http/form.h"
 #include "base/json.h"
 #include "node/endpoints/files/files_i.h"
+#include "node/endpoints/files/mixed_batch.h"
 #include "node/endpoints/jobs/admit.h"
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/jobs/tracker.h"
@@ -299,7 +300,8 @@ static void files_found(struct files_call *k)
                                              ? k->input->work.unbounded
                                              : SLICE("its input was not uploaded through this "
                                                      "gateway; upload it again"))));
-    } else if (!files_check_guardrails(k)) {
+    } else if (!files_check_guardrails(k) ||
+               (k->starts == JOB_BATCH && !mixed_batch_admit(k->call, k->input))) {
         req_resume(r, STEP_REFUSED);
     } else if (!k->deletes || k->input->job.kind == JOB_NONE) {
         req_resume(r, files_route(k, k->input->provider));

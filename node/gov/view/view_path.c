@@ -7,6 +7,7 @@
 #include "base/split.h"
 #include "node/gov/view/coverage.h"
 #include "node/gov/view/view_child.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_guards.h"
 #include "node/gov/view/view_i.h"
 #include "node/gov/view/view_identity.h"
@@ -106,6 +107,14 @@ static bool view_matches_facts(const struct spec_match *m, const struct view_fac
     return true;
 }
 
+/* Whether the coverage must show that only the compatibility level keeps @m from matching. */
+static bool view_misses_host(const struct view *v, const struct view_facts *f,
+                             const struct spec_match *m, struct slice provider, struct slice model)
+{
+    return f->notes != NULL && m->model.n > 0 && !view_is_corrected(v, CORRECTION_MODEL_IDENTITY) &&
+           view_matches_identity(v, m, provider, model);
+}
+
 static bool view_matches_target(const struct view_budget *b, const struct view_search *s)
 {
     const struct spec_match *m = &b->spec.match;
@@ -120,7 +129,13 @@ static bool view_matches_target(const struct view_budget *b, const struct view_s
         ((const struct view_limit *)(const void *)b)->owner == KIND_MODEL) {
         return view_matches_spelling(m, f->asked, s->provider, s->model);
     }
-    return view_matches_model(s->view, m, f->asked, s->provider, s->model);
+    if (view_matches_model(s->view, m, f->asked, s->provider, s->model)) {
+        return true;
+    }
+    if (view_misses_host(s->view, f, m, s->provider, s->model)) {
+        coverage_note(f->notes, b->coverage, COVERAGE_OTHER_HOST);
+    }
+    return false;
 }
 
 /* --- order --- */
@@ -644,7 +659,7 @@ static bool view_guards_caller(const struct spec_guardrail *g, const struct view
 static bool view_guards_way(const struct view *v, const struct spec_match *m,
                             const struct view_way *way)
 {
-    for (size_t i = 0; i < way->n_names && m->model.n + m->provider.n > 0; i++) {
+    for (size_t i = 0; i < way->n_names; i++) {
         if (view_matches_model(v, m, way->names[i], way->provider, way->model)) {
             return true;
         }
@@ -667,8 +682,16 @@ bool view_guards_on_way(const struct view *v, const struct view_key *k, const st
     *ret_n = 0;
     for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
         const struct spec_guardrail *g = guard_rules_spec(e->value);
-        if ((g->applies_to & SPEC_APPLIES_MODELS) == 0 || !view_guards_way(v, &g->match, way) ||
-            !view_guards_caller(g, &s, f)) {
+        if ((g->applies_to & SPEC_APPLIES_MODELS) == 0 ||
+            g->match.model.n + g->match.provider.n == 0 || !view_guards_caller(g, &s, f)) {
+            continue;
+        }
+        if (!view_guards_way(v, &g->match, way)) {
+            if (view_misses_host(v, f, &g->match, way->provider, way->model)) {
+                coverage_miss(f->notes,
+                              coverage_find(v, KIND_GUARDRAIL, guard_rules_name(e->value)),
+                              COVERAGE_OTHER_HOST);
+            }
             continue;
         }
         if (*ret_n == max) {

@@ -24,10 +24,11 @@ struct checker_check {
     struct health_record *record; /* The provider's record, not a model's. */
     struct whole_fetch request;
     struct provider_token token;
-    uint64_t tick;    /* The last tick at which the provider was in the view. */
-    uint64_t sent_ms; /* 0 if none was sent since this node was picked. */
-    unsigned fails;   /* Consecutive failures. */
-    size_t turn;      /* Rotates through the provider's credentials. */
+    uint64_t tick;       /* The last tick at which the provider was in the view. */
+    uint64_t sent_ms;    /* 0 if none was sent since this node was picked. */
+    unsigned fails;      /* Consecutive failures. */
+    bool has_wrong_path; /* The last check got 404 or 405. */
+    size_t turn;         /* Rotates through the provider's credentials. */
 };
 
 /* --- one check --- */
@@ -62,7 +63,14 @@ static void checker_record(struct checker_check *k, const char *why)
 static void checker_on_done(struct whole_fetch *f)
 {
     struct checker_check *k = CONTAINER_OF(f, struct checker_check, request);
+    const bool is_wrong = f->error == 0 && (f->status == 404 || f->status == 405);
 
+    if (is_wrong && !k->has_wrong_path) {
+        LOG_WARN("provider does not serve its health_check.path, so the check shows only that it "
+                 "is reachable",
+                 LOG_SLICE("provider", slice_of(k->record->name, k->record->name_n)));
+    }
+    k->has_wrong_path = is_wrong;
     (void)provider_get_end(&k->token, whole_fetch_status(f));
     if (f->error != 0) {
         checker_record(k, f->why.text);

@@ -1,0 +1,202 @@
+/* Warns of a protection that covers less than its name suggests. What depends on the traffic is
+ * left to the rule's coverage. */
+#include "base/body/body.h"
+#include "node/admin/advice/advice_i.h"
+#include "node/gov/view/view_compatibility.h"
+
+#define SCOPE_RESOURCES_MAX 1000
+
+static void scope_literal(struct advice *a, const char *who, const char *field, struct slice value)
+{
+    if (spec_is_pattern(value)) {
+        advice_sayf(
+            a, "%smatch.%s %.*s matches only that exact text; * is a wildcard only in match.model",
+            who, field, SLICE_FMT(value));
+    }
+}
+
+static void scope_match(struct advice *a, const struct advice_change *c, const char *who,
+                        const struct spec_match *m, unsigned applies_to)
+{
+    struct spec s;
+
+    scope_literal(a, who, "user", m->user);
+    scope_literal(a, who, "session", m->session);
+    for (size_t i = 0; i < m->n_tags; i++) {
+        scope_literal(a, who, arena_printf(&a->arena, "tag.%.*s", SLICE_FMT(m->tags[i].key)),
+                      m->tags[i].value);
+    }
+    if (m->key.n > 0 && m->team.n > 0 && advice_read(a, KIND_KEY, m->key, &s) &&
+        !slice_eq(s.key.team, m->team)) {
+        advice_sayf(a, "%smatches no request, because the key %.*s is not in the team %.*s", who,
+                    SLICE_FMT(m->key), SLICE_FMT(m->team));
+    }
+    if (m->team.n > 0 && m->org.n > 0 && advice_read(a, KIND_TEAM, m->team, &s) &&
+        !slice_eq(s.team.org, m->org)) {
+        advice_sayf(a, "%smatches no request, because the team %.*s is not in the org %.*s", who,
+                    SLICE_FMT(m->team), SLICE_FMT(m->org));
+    }
+    if (!c->is_by_team) {
+        advice_pattern_of_rule(a, who, m, applies_to);
+    }
+}
+
+static void scope_guardrail(struct advice *a, const char *who, const struct spec_guardrail *g)
+{
+    struct spec s;
+
+    if (g->check_definitions && (g->on & SPEC_ON_INPUT) == 0) {
+        advice_sayf(
+            a, "%scheck_definitions has no effect, because definitions are input; add input to on",
+            who);
+    }
+    if (g->asked || g->match.team.n == 0 || !advice_read(a, KIND_TEAM, g->match.team, &s) ||
+        !s.team.protect_records || !s.team.record_content) {
+        return;
+    }
+    for (size_t i = 0; i < g->n_checks; i++) {
+        if (spec_check_is_outside(&g->checks[i]) && g->checks[i].action == SPEC_GUARD_REDACT) {
+            advice_sayf(a,
+                        "%swhat checks.%zu redacts stays in the spans of the team %.*s, because "
+                        "protect_records runs no external check",
+                        who, i, SLICE_FMT(g->match.team));
+        }
+    }
+}
+
+static void scope_key(struct advice *a, const char *who, const struct spec_key *k, struct body spec)
+{
+    struct spec s;
+
+    if (k->n_models == 0 && body_type(body_get(spec, "models")) == BODY_ARRAY) {
+        advice_sayf(a,
+                    "%smodels: [] allows every model%s; list the allowed ones, or set disabled: "
+                    "true to allow none",
+                    who, k->team.n > 0 ? " that its team may use" : "");
+    }
+    if (k->allowed_ips.n == 0 && body_type(body_get(spec, "allowed_ips")) == BODY_ARRAY) {
+        advice_sayf(a,
+                    "%sallowed_ips: [] allows every address; list the allowed ones, or set "
+                    "disabled: true to allow none",
+                    who);
+    }
+    if (k->byok == SPEC_BYOK_ALLOW &&
+        (k->require.n > 0 ||
+         (k->team.n > 0 && advice_read(a, KIND_TEAM, k->team, &s) && s.team.require.n > 0))) {
+        advice_sayf(a,
+                    "%swith byok, require_targets assumes that a provider's labels also hold for "
+                    "the client's own account there",
+                    who);
+    }
+}
+
+static void scope_tools(struct advice *a, const char *who, const struct spec_labels *required,
+                        const struct spec_patterns *tools)
+{
+    if (required->n > 0 && tools->n > 0) {
+        advice_sayf(a,
+                    "%srequire_targets does not apply to MCP servers; list only those in tools "
+                    "that may get its data",
+                    who);
+    }
+}
+
+/* A provider's region may be a part of a node's, as eu-west is of eu. */
+static bool scope_has_region(const struct spec_labels *residency, struct slice region, bool or_part)
+{
+    for (size_t i = 0; i < residency->n; i++) {
+        if (slice_glob(residency->of[i], region) ||
+            (or_part && slice_starts(region, residency->of[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void scope_residency(struct advice *a, const char *who, const struct spec_team *t)
+{
+    const struct view_provider *p;
+    bool has_server = false;
+
+    if (t->residency.n == 0) {
+        return;
+    }
+    for (const struct member *m = NULL; !has_server && (m = fsm_node_next(a->f, m)) != NULL;) {
+        has_server = !m->gateway && scope_has_region(&t->residency, m->region, false);
+    }
+    if (!has_server) {
+        advice_sayf(
+            a, "%sno server is in a region of its residency, so its records cannot be stored%s",
+            who,
+            t->require.n > 0 ? "" : "; to restrict where prompts are sent, set require_targets");
+        return;
+    }
+    for (size_t at = 0;
+         t->require.n == 0 && (p = view_provider_next(advice_names(a), &at)) != NULL;) {
+        if (p->spec.region.n > 0 && !scope_has_region(&t->residency, p->spec.region, true)) {
+            advice_sayf(a,
+                        "%sresidency covers only records, and does not keep prompts from the "
+                        "provider %.*s in %.*s; set require_targets for that",
+                        who, SLICE_FMT(p->name), SLICE_FMT(p->spec.region));
+            return;
+        }
+    }
+}
+
+static void scope_resource(struct advice *a, const struct advice_change *c,
+                           const struct cmd_resource_op *op, const struct spec *s)
+{
+    const char *who =
+        arena_printf(&a->arena, "%s %.*s: ", kind_name(op->kind), SLICE_FMT(op->name));
+
+    if (s->kind == KIND_BUDGET || s->kind == KIND_LIMIT) {
+        scope_match(a, c, who, s->kind == KIND_BUDGET ? &s->budget.match : &s->limit.match,
+                    SPEC_APPLIES_MODELS | SPEC_APPLIES_TOOLS);
+    } else if (s->kind == KIND_GUARDRAIL) {
+        scope_match(a, c, who, &s->guardrail.match, s->guardrail.applies_to);
+        scope_guardrail(a, who, &s->guardrail);
+    } else if (s->kind == KIND_KEY && !s->key.revoked && !s->key.disabled) {
+        scope_key(a, who, &s->key, body_of_text(op->spec));
+        scope_tools(a, who, &s->key.require, &s->key.tools);
+    } else if (c->is_by_team) {
+        return;
+    } else if (s->kind == KIND_TEAM) {
+        scope_residency(a, who, &s->team);
+        scope_tools(a, who, &s->team.require, &s->team.tools);
+    } else if (s->kind == KIND_EVALUATOR && s->evaluator.target == SPEC_EVALUATOR_REQUESTS) {
+        advice_pattern_of_field(a, who, s, SLICE(""), s->evaluator.asked);
+    } else if (s->kind == KIND_RATECARD) {
+        for (size_t i = 0; i < s->ratecard.n_rates; i++) {
+            advice_pattern_of_field(a, who, s, SLICE(""), s->ratecard.rates[i].prices.model);
+        }
+    } else if (s->kind == KIND_PROVIDER) {
+        for (size_t i = 0; i < s->provider.discounts.n; i++) {
+            advice_pattern_of_field(a, who, s, op->name, s->provider.discounts.of[i].model);
+        }
+    } else if (s->kind == KIND_WEBHOOK && s->webhook.corrected_events != 0 &&
+               !view_is_corrected(advice_names(a), CORRECTION_TEAM_BUDGET_EVENTS)) {
+        advice_sayf(a,
+                    "%sgets no events of its team's budgets; list them in events, or raise the "
+                    "compatibility level",
+                    who);
+    }
+}
+
+void advice_scopes(struct advice *a, const struct advice_change *c)
+{
+    static const bool has_scope[KIND_N_] = {
+        [KIND_BUDGET] = true,   [KIND_LIMIT] = true,    [KIND_GUARDRAIL] = true,
+        [KIND_KEY] = true,      [KIND_TEAM] = true,     [KIND_EVALUATOR] = true,
+        [KIND_RATECARD] = true, [KIND_PROVIDER] = true, [KIND_WEBHOOK] = true};
+    size_t n_read[KIND_N_] = {0}; /* Many keys must not hide a guardrail. */
+    struct spec s;
+
+    for (size_t i = 0; i < c->n; i++) {
+        const struct cmd_resource_op *op = &c->ops[i];
+
+        if (has_scope[op->kind] && !op->is_delete && !spec_is_child(op->name) &&
+            n_read[op->kind]++ < SCOPE_RESOURCES_MAX && advice_read(a, op->kind, op->name, &s)) {
+            scope_resource(a, c, op, &s);
+        }
+    }
+}
