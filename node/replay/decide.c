@@ -4,8 +4,10 @@
 
 #include "base/check.h"
 #include "node/admission/access.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_names.h"
 #include "node/gov/view/view_rates.h"
+#include "node/gov/view/view_user.h"
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_terms.h"
 #include "node/replay/attempt.h"
@@ -377,6 +379,10 @@ static void decide_pin(struct replay_attempt *a)
         }
         f->tags = tags;
         f->n_tags = n;
+    }
+    if (a->call->user.n + user.n > 0 && view_is_corrected(a->side->view, CORRECTION_ONE_USER)) {
+        f->counted = view_user_counted(a->side->view, user.n > 0 ? a->key : NULL, f,
+                                       user.n > 0 ? user : a->call->user, a->arena);
     }
     f->card = view_card_find(a->side->view, a->key, user, f);
 }

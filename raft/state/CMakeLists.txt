@@ -25,6 +25,7 @@ q_library(raft_state
           child/child.c
           child/child_tree.c
           fsm_each.c
+          fsm_each_read.c
           fsm_each_sweep.c
           fsm_each_team.c
           fsm_item.c

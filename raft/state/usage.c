@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/plant.h"
+#include "raft/state/fsm_compatibility.h"
 #include "raft/state/fsm_memory.h"
 #include "raft/state/fsm_time.h"
 #include "raft/state/month.h"
@@ -400,9 +401,15 @@ static void usage_rest(struct fsm *f, enum fsm_table t, const struct usage_cell 
 {
     uint32_t most =
         f->tables[t].n < usage_rows_max(f) / 2 ? USAGE_ROWS_TEAM_MAX : USAGE_ROWS_TEAM_FAIR;
-    struct usage_dims dims = usage_dims_folded(
-        &c->dims, usage_count(f, t, c) < most ? USAGE_FOLD_NONE : USAGE_FOLD_BOTH);
+    const uint32_t n = usage_count(f, t, c);
+    enum usage_fold fold = n < most ? USAGE_FOLD_NONE : USAGE_FOLD_BOTH;
+    struct usage_dims dims;
 
+    /* An application that invents a user for each request must not cost its team the tags. */
+    if (n >= most && n < most + most / 4 && fsm_is_corrected(f, CORRECTION_ONE_USER)) {
+        fold = USAGE_FOLD_USER;
+    }
+    dims = usage_dims_folded(&c->dims, fold);
     usage_rest_at(f, t, c, &dims);
 }
 

@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "raft/state/fsm_compatibility.h"
+#include "raft/state/people.h"
 #include "raft/state/roster.h"
 #include "raft/state/usage_flat.h"
 
@@ -11,7 +13,8 @@ static const enum fsm_table usage_scan_tables[] = {FSM_T_USAGE_DAY, FSM_T_USAGE_
 
 struct usage_scan {
     struct table tables[USAGE_SCAN_TABLES];
-    struct table people;
+    struct table people, provisioned;
+    bool has_one_user; /* All spellings of an address are one user. */
     size_t at;
     const struct table_rec *last; /* The last row of tables[at]; NULL: none yet. */
     uint32_t from, to;
@@ -40,6 +43,8 @@ struct usage_scan *usage_scan_new(const struct fsm *f, uint32_t from, uint32_t t
         s->tables[i] = table_clone(&f->tables[usage_scan_tables[i]]);
     }
     s->people = table_clone(&f->tables[FSM_T_PERSON]);
+    s->provisioned = table_clone(people_of(f).provisioned);
+    s->has_one_user = fsm_is_corrected(f, CORRECTION_ONE_USER);
     arena_init(&s->arena, NULL);
     s->from = from;
     s->to = to;
@@ -56,6 +61,7 @@ void usage_scan_free(struct usage_scan *s)
         table_deinit(&s->tables[i]);
     }
     table_deinit(&s->people);
+    table_deinit(&s->provisioned);
     table_deinit(&s->members);
     usage_flat_end(&s->flat);
     arena_deinit(&s->arena);
@@ -75,13 +81,22 @@ static const struct table_rec *usage_scan_step(struct usage_scan *s)
     return table_next(&s->tables[s->at], slice_of(from, sizeof from), true);
 }
 
-struct slice usage_scan_user(const struct usage_scan *s, struct slice name)
+struct slice usage_scan_user(struct usage_scan *s, struct slice name)
 {
-    return fsm_person_of_alias(&s->people, name);
+    char room[NAME_BYTES_MAX];
+    struct slice user;
+
+    if (!s->has_one_user) {
+        return fsm_person_of_alias(&s->people, name);
+    }
+    user = people_current_name(&(struct people){&s->people, &s->provisioned}, name, room);
+    if (user.p != room) {
+        return user;
+    }
+    return slice_eq(user, name) ? name : arena_slice(&s->arena, user);
 }
 
-static void usage_scan_row(const struct usage_scan *s, const struct usage_cell *c,
-                           struct usage_row *ret)
+static void usage_scan_row(struct usage_scan *s, const struct usage_cell *c, struct usage_row *ret)
 {
     *ret = (struct usage_row){.hour = c->hour,
                               .is_day = usage_scan_tables[s->at] == FSM_T_USAGE_DAY,

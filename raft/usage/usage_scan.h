@@ -28,6 +28,6 @@ void usage_scan_free(struct usage_scan *s);
  * are valid until usage_scan_free(). Shares of flat costs are rows too (state/usage_flat.h). */
 bool usage_scan_next(struct usage_scan *s, struct usage_row *ret);
 /* Returns the user under whom the rows of @name appear: a person, if @name is an alias. */
-struct slice usage_scan_user(const struct usage_scan *s, struct slice name);
+struct slice usage_scan_user(struct usage_scan *s, struct slice name);
 
 #endif /* RAFT_USAGE_SCAN_H_ */

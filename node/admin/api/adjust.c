@@ -15,6 +15,7 @@
 #include "base/limits.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/budgets.h"
+#include "raft/state/fsm_each_read.h"
 #include "raft/state/ledger.h"
 
 struct adjustment {
@@ -157,6 +158,7 @@ static void adjust_begin(struct call *c, enum cmd_adjust what, const char *amoun
 {
     struct adjustment *a = CALL_STATE_NEW(c, adjustment);
 
+    c->wanted = fsm_each_read_name(consensus_fsm(c->api->cfg.consensus), c->wanted, &c->arena);
     a->what = what;
     a->budget = c->wanted;
     if (c->wanted.n > NAME_BYTES_MAX) {

@@ -9,6 +9,7 @@
 #include "node/admin/api/listing.h"
 #include "raft/state/child/child.h"
 #include "raft/state/credit.h"
+#include "raft/state/fsm_each_read.h"
 #include "raft/state/ledger.h"
 #include "raft/state/ledger_forecast.h"
 #include "raft/state/ledger_refusal.h"
@@ -85,6 +86,7 @@ static bool budget_find(struct call *c, struct slice name, struct account_view *
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
 
+    name = fsm_each_read_name(f, name, &c->arena);
     if (fsm_account_by_budget(f, name, ret) != 0 || !(ret->live || fsm_budget_rests(f, name)) ||
         !subtree_shows(c, KIND_BUDGET, name)) {
         budgets_not_found(c, name);

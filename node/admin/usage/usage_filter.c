@@ -64,7 +64,7 @@ int usage_filter_read(struct slice list, struct arena *a, struct usage_filter *r
     return 0;
 }
 
-static void filter_resolve(struct predicate *p, const struct usage_scan *scan)
+static void filter_resolve(struct predicate *p, struct usage_scan *scan)
 {
     for (struct predicate *c = p->first; c != NULL; c = c->next) {
         filter_resolve(c, scan);
@@ -77,7 +77,7 @@ static void filter_resolve(struct predicate *p, const struct usage_scan *scan)
     }
 }
 
-void usage_filter_resolve(struct usage_filter *f, const struct usage_scan *scan)
+void usage_filter_resolve(struct usage_filter *f, struct usage_scan *scan)
 {
     filter_resolve(f->root, scan);
 }

@@ -20,7 +20,7 @@ struct usage_filter {
 int usage_filter_read(struct slice list, struct arena *a, struct usage_filter *ret,
                       struct errmsg *err);
 /* Replaces each user that the filter names with the person under whom that user's rows appear. */
-void usage_filter_resolve(struct usage_filter *f, const struct usage_scan *scan);
+void usage_filter_resolve(struct usage_filter *f, struct usage_scan *scan);
 /* Returns whether a term compares `model` with exactly @name. */
 bool usage_filter_names_model(const struct usage_filter *f, struct slice name);
 /* @values are those of f->names. */

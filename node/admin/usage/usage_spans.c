@@ -58,9 +58,11 @@ struct slice usage_spans_query(const struct usage_spans *s, enum usage_spans_sou
         jsonw_kstr(w, "measures", "count");
         return jsonw_finish(&query, s->arena);
     }
-    /* The ledger has only the requests that reached a provider. */
+    /* The ledger has only the requests that reached a provider. One that it has under an
+     * inferred user must not claim the usage of an anonymous one. */
     jsonw_kstr(w, "filter",
-               arena_printf(s->arena, "user=* (kind!=request or provider=*)%s",
+               arena_printf(s->arena, "user=* (kind!=request or provider=*)%s%s",
+                            s->knows_inferred ? " user_inferred=false" : "",
                             s->is_narrow ? s->teams : ""));
     jsonw_karr(w, "group");
     jsonw_str(w, "kind");

@@ -127,13 +127,13 @@ static void claude_on_budgets(void *owner, const struct gov_quota_line *lines, s
 
 static enum step_result claude_usage(struct req *r)
 {
-    struct view_path all;
+    bool is_truncated;
 
     if (!req_attribution_read(r)) {
         return STEP_REFUSED;
     }
-    (void)view_budgets_of(r->view, r->caller.key, &r->caller.attribution, &all);
-    r->ctx = gov_quota(r->worker->gov, r->view, &all, claude_on_budgets, r);
+    r->ctx = gov_quota_of(r->worker->gov, r->view, r->caller.key, &r->caller.attribution,
+                          &is_truncated, claude_on_budgets, r);
     return STEP_WAIT;
 }
 

@@ -133,20 +133,6 @@ static void quota_key(struct jsonw *w, const struct view *v, const struct view_k
     jsonw_obj_end(w);
 }
 
-/* Whether a budget with `each` applies, which is listed only once it has an account. */
-static bool quota_has_unopened(const struct req *r)
-{
-    struct view_each idle[VIEW_EACH_MAX];
-    const size_t n = view_each_lacking(r->view, r->caller.key, &r->caller.attribution, idle);
-
-    for (size_t i = 0; i < n; i++) {
-        if (idle[i].kind == KIND_BUDGET && idle[i].prepaid == NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void quota_write(const struct req *r, const struct gov_quota_line *lines, size_t n, bool truncated,
                  struct buf *out)
 {
@@ -162,9 +148,6 @@ void quota_write(const struct req *r, const struct gov_quota_line *lines, size_t
         quota_budget(&w, r, &lines[i]);
     }
     jsonw_arr_end(&w);
-    if (quota_has_unopened(r)) {
-        jsonw_kbool(&w, "unopened", true);
-    }
     if (truncated) {
         jsonw_kbool(&w, "more", true);
     }

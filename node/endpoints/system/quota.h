@@ -4,7 +4,7 @@
 
 #include "node/pipeline/request/req.h"
 
-/* Writes what gov_quota() has found for the caller of @r. @truncated: more budgets apply. */
+/* Writes what gov_quota_of() has found for the caller of @r. @truncated: more budgets apply. */
 void quota_write(const struct req *r, const struct gov_quota_line *lines, size_t n, bool truncated,
                  struct buf *out);
 

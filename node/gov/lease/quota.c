@@ -3,7 +3,9 @@
  * it stands, not to spend. The asker may be gone when the answer comes. */
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
+#include "node/gov/view/view_child.h"
 #include "raft/state/child/child_tree.h"
+#include "raft/state/fsm_each_read.h"
 
 struct gov_quota {
     struct letter letter;
@@ -12,6 +14,7 @@ struct gov_quota {
     struct view *view;
     gov_quota_cb cb; /* NULL: nobody waits any more. */
     void *owner;
+    struct arena arena;
     size_t n;
     struct gov_quota_line lines[PATH_BUDGETS_MAX];
 };
@@ -24,7 +27,16 @@ static void quota_deliver_answer(struct letter *l)
         q->cb(q->owner, q->lines, q->n);
     }
     view_unref(q->view);
+    arena_deinit(&q->arena);
     mem_free(q);
+}
+
+/* A value may have become idle since the view was made, which changes its account's number. */
+static bool quota_account(const struct fsm *f, const struct gov_quota_line *line,
+                          struct account_view *ret)
+{
+    return (line->budget->spec.each.n == 0 && fsm_account_by_id(f, line->budget->acct, ret) == 0) ||
+           fsm_each_read_account(f, slice_str(line->name), ret) == 0;
 }
 
 static void quota_deliver_ask(struct letter *l)
@@ -42,7 +54,7 @@ static void quota_deliver_ask(struct letter *l)
                 line->left = a.limit - a.posted - a.presumed;
                 line->overrun = a.overrun;
             }
-        } else if (fsm_account_by_id(f, line->budget->acct, &a) == 0) {
+        } else if (quota_account(f, line, &a)) {
             line->known = true;
             line->limit = a.limit;
             line->left = child_is_account(a.budget) ? child_tree_funds(fsm_children(f), a.acct).left
@@ -55,39 +67,57 @@ static void quota_deliver_ask(struct letter *l)
     mailbox_send(q->worker->mailbox, &q->letter);
 }
 
-static void quota_add(struct gov_quota *q, const struct view_budget *b, struct slice name)
+static void quota_set(struct gov_quota_line *line, const struct view_budget *b, struct slice name)
 {
-    struct gov_quota_line *line = &q->lines[q->n++];
-
     line->budget = b;
     (void)slice_copy_str(name, line->name, sizeof line->name);
     worker_scope(&b->spec.match, line->scope, sizeof line->scope);
 }
 
-static struct gov_quota *quota_new(struct gov_worker *w, struct view *v, const struct view_path *p,
-                                   gov_quota_cb cb, void *owner)
+/* Returns the budget that `each` would make for a value. */
+static const struct view_budget *quota_child(const struct view_each *e, struct arena *a)
 {
-    struct gov_quota *q = mem_zalloc(sizeof *q);
+    struct view_budget *b = arena_dup(a, e->parent, sizeof *b);
+    const struct slice each = b->spec.each, value = arena_slice(a, e->value);
+    struct spec_match *m = &b->spec.match;
 
-    q->gov = w->gov;
-    q->worker = w;
-    q->view = view_ref(v);
-    q->cb = cb;
-    q->owner = owner;
-    q->letter.deliver = quota_deliver_ask;
-    for (size_t i = 0; i < p->n; i++) {
-        quota_add(q, p->budgets[i], p->budgets[i]->name);
+    if (slice_eq(each, SLICE("user"))) {
+        m->user = value;
+    } else if (slice_eq(each, SLICE("key"))) {
+        m->key = value;
+    } else if (slice_eq(each, SLICE("session"))) {
+        m->session = value;
+    } else {
+        struct spec_kv *tags = arena_alloc(a, (m->n_tags + 1) * sizeof *tags);
+
+        for (size_t i = 0; i < m->n_tags; i++) {
+            tags[i] = m->tags[i];
+        }
+        tags[m->n_tags++] = (struct spec_kv){slice_of(each.p + 4, each.n - 4), value};
+        m->tags = tags;
     }
-    return q;
+    return b;
 }
 
-struct gov_quota *gov_quota(struct gov_worker *w, struct view *v, const struct view_path *p,
-                            gov_quota_cb cb, void *owner)
+/* Lists a value that is new, idle, or behind a change of its parent. False: there is no room. */
+static bool quota_add_value(struct gov_quota *q, const struct view_key *k,
+                            const struct view_each *e)
 {
-    struct gov_quota *q = quota_new(w, v, p, cb, owner);
+    const struct slice name = fsm_each_name(&q->arena, e->name, e->value);
+    size_t at = 0;
 
-    mailbox_send(w->shared->mailbox, &q->letter);
-    return q;
+    if (k->child != NULL && e->prepaid == NULL && view_child_has_paid(k, name)) {
+        return true;
+    }
+    while (at < q->n && !slice_eq(slice_str(q->lines[at].name), name)) {
+        at++;
+    }
+    if (at == PATH_BUDGETS_MAX) {
+        return false;
+    }
+    quota_set(&q->lines[at], e->prepaid != NULL ? e->prepaid : quota_child(e, &q->arena), name);
+    q->n += at == q->n;
+    return true;
 }
 
 struct gov_quota *gov_quota_of(struct gov_worker *w, struct view *v, const struct view_key *k,
@@ -96,24 +126,25 @@ struct gov_quota *gov_quota_of(struct gov_worker *w, struct view *v, const struc
 {
     struct view_each idle[VIEW_EACH_MAX];
     const size_t n_idle = view_each_lacking(v, k, facts, idle);
+    struct gov_quota *q = mem_zalloc(sizeof *q);
     struct view_path all;
-    struct gov_quota *q;
-    struct arena arena;
 
+    q->gov = w->gov;
+    q->worker = w;
+    q->view = view_ref(v);
+    q->cb = cb;
+    q->owner = owner;
+    q->letter.deliver = quota_deliver_ask;
+    arena_init(&q->arena, NULL);
     *ret_truncated = !view_budgets_of(v, k, facts, &all);
-    q = quota_new(w, v, &all, cb, owner);
-    arena_init(&arena, NULL);
-    for (size_t i = 0; i < n_idle; i++) {
-        if (idle[i].prepaid == NULL || idle[i].value.n == 0) {
-            continue;
-        }
-        if (q->n == PATH_BUDGETS_MAX) {
-            *ret_truncated = true;
-            break;
-        }
-        quota_add(q, idle[i].prepaid, fsm_each_name(&arena, idle[i].name, idle[i].value));
+    for (; q->n < all.n; q->n++) {
+        quota_set(&q->lines[q->n], all.budgets[q->n], all.budgets[q->n]->name);
     }
-    arena_deinit(&arena);
+    for (const struct view_each *e = idle; e < idle + n_idle; e++) {
+        if (e->kind == KIND_BUDGET && e->value.n > 0 && !quota_add_value(q, k, e)) {
+            *ret_truncated = true;
+        }
+    }
     mailbox_send(w->shared->mailbox, &q->letter);
     return q;
 }

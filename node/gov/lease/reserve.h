@@ -185,7 +185,7 @@ void gov_output_was(struct gov_worker *w, struct slice key, struct slice model, 
  * it is behind the leader by the time of a message, and settled spending comes into the ledger once
  * a second. */
 struct gov_quota_line {
-    const struct view_budget *budget; /* Of the view that was asked with. */
+    const struct view_budget *budget; /* Valid during the callback. */
     char name[2 * NAME_BYTES_MAX];    /* The budget's, or that of an idle value's account in it. */
     char scope[GOV_SCOPE_BYTES];      /* "team research" */
     bool known;                       /* Its account is there; else what follows is not. */
@@ -194,11 +194,8 @@ struct gov_quota_line {
 };
 struct gov_quota;
 typedef void (*gov_quota_cb)(void *owner, const struct gov_quota_line *lines, size_t n);
-/* @cb follows exactly once, never before returning, unless gov_quota_cancel(). @v is kept by a
- * reference until then. */
-struct gov_quota *gov_quota(struct gov_worker *w, struct view *v, const struct view_path *p,
-                            gov_quota_cb cb, void *owner);
-/* The same for all budgets of a caller, also those of values that are idle or new. */
+/* Reads all budgets of a caller, also those of values that are idle or new. @cb follows exactly
+ * once, never before returning, unless gov_quota_cancel(). @v is kept by a reference until then. */
 struct gov_quota *gov_quota_of(struct gov_worker *w, struct view *v, const struct view_key *k,
                                const struct view_facts *facts, bool *ret_truncated, gov_quota_cb cb,
                                void *owner);

@@ -4,6 +4,7 @@
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/reservation.h"
 #include "node/pipeline/request/covered.h"
+#include "node/pipeline/request/naming.h"
 #include "node/pricing/tariff.h"
 
 static void charge_amounts(const struct fixed_charge *c, i128 pusd, struct bound *ret)
@@ -104,7 +105,7 @@ enum step_result fixed_charge_reserve(struct fixed_charge *c)
                             .path = r->budgets,
                             .provider = c->provider,
                             .model = c->model,
-                            .user = req_counted(r)->user,
+                            .user = naming_usage_user(r),
                             .tags = req_counted(r)->tags,
                             .n_tags = req_counted(r)->n_tags,
                             .is_rated = r->caller.attribution.card != NULL,

@@ -5,6 +5,7 @@
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/request/covered.h"
+#include "node/pipeline/request/naming.h"
 
 #define TOO_MANY_LOG_US 60000000
 
@@ -170,7 +171,7 @@ struct gov_reserve attempt_reserve_request(const struct attempt *a)
                             .key = r->caller.key,
                             .provider = a->candidate.provider->name,
                             .model = a->candidate.model,
-                            .user = req_counted(r)->user,
+                            .user = naming_usage_user(r),
                             .tags = req_counted(r)->tags,
                             .n_tags = req_counted(r)->n_tags,
                             .is_rated = r->caller.attribution.card != NULL,

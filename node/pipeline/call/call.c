@@ -348,6 +348,7 @@ static enum step_result call_authorize(struct req *r)
     if (!req_attribute(r)) {
         return STEP_REFUSED;
     }
+    FACT_SET(&r->log.facts, has_aliases, req_counted(r)->n_aliases > 0);
     if (!call_allows_model(call, model)) {
         (void)req_fail(r, 403, "model_not_allowed",
                        "This key may not use the model %.*s. GET /v1/models lists the "

@@ -45,7 +45,7 @@ void call_note_facts(struct call *call)
     *f = facts_of_request(r->dialect, endpoint, call->facts);
     FACT_SET(f, has_priority_header,
              note_has_priority_header(&exchange_request(r->exchange)->headers));
-    FACT_SET(f, has_aliases, r->caller.attribution.n_aliases > 0);
+    FACT_SET(f, has_aliases, req_counted(r)->n_aliases > 0);
     if (endpoint < FACTS_OTHER && r->worker->rows.to != NULL) {
         FACT_SET(f, parameters, parameters_read(call->scan, &r->body.data));
     }

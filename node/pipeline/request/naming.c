@@ -211,6 +211,23 @@ void naming_resolve(struct req *r)
     }
 }
 
+/* Invoices are made from usage, so a customer keeps their spelling there. Reports join it with the
+ * counted name. */
+struct slice naming_usage_user(const struct req *r)
+{
+    const struct view_facts *f = &r->caller.attribution;
+    bool is_billed = f->card != NULL;
+
+    if (f->counted == NULL) {
+        return f->user;
+    }
+    for (size_t i = 0; i < r->budgets.n; i++) {
+        is_billed = is_billed || r->budgets.budgets[i]->spec.prepaid;
+    }
+    return is_billed && view_user_is_same(r->view, f->user, f->counted->user) ? f->user
+                                                                              : f->counted->user;
+}
+
 void naming_fill(const struct req *r, struct row *row)
 {
     const struct view_facts *f = &r->caller.attribution;

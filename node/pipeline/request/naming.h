@@ -27,6 +27,8 @@ void naming_read_body(struct req *r);
 
 /* Sets r->caller.attribution.counted, from the attribution and the offers. */
 void naming_resolve(struct req *r);
+/* Returns the user for the usage of an attempt under r->budgets. */
+struct slice naming_usage_user(const struct req *r);
 /* Sets the user of a request's @row, and the flags that say where it comes from. */
 void naming_fill(const struct req *r, struct row *row);
 

@@ -212,6 +212,8 @@ static unsigned sql_flag_of(enum operand_how how)
         return ROW_FAILED;
     case HOW_UNPRICED:
         return ROW_UNPRICED;
+    case HOW_USER_INFERRED:
+        return ROW_USER_COUNTED;
     case HOW_CACHE_HIT:
         return ROW_CACHE_HIT;
     default:

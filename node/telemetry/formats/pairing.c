@@ -14,6 +14,12 @@
 #define PAIRING_FAR         256 /* Further ones that are compared with a span that remains. */
 #define PAIRING_EDGES_BYTES (1u << 30)
 
+/* The log has an address in lower case, and a span has it as the application spells it. */
+static bool pairing_is_same_user(struct slice a, struct slice b)
+{
+    return slice_find(a, '@') < a.n ? slice_ieq(a, b) : slice_eq(a, b);
+}
+
 enum evidence {
     BY_REQUEST_ID,
     BY_PARENT_AND_RESPONSE,
@@ -379,7 +385,7 @@ static void pairing_mark_guesses(struct pairing *t, struct ranked *room)
             span->flags &= ~(uint64_t)ROW_GUESSED;
         } else if (!pairing_is_supported(r, span) ||
                    (span->user.n > 0 && !row_yields_user(r, span) &&
-                    !slice_eq(r->user, span->user))) {
+                    !pairing_is_same_user(r->user, span->user))) {
             span->flags |= ROW_GUESSED;
         }
     }

@@ -355,6 +355,8 @@ uint64_t operand_number(const struct operand *o, const struct entity *e)
         return row_is_uncharged(r);
     case HOW_UNPRICED:
         return (r->flags & ROW_UNPRICED) != 0;
+    case HOW_USER_INFERRED:
+        return (r->flags & ROW_USER_COUNTED) != 0;
     case HOW_CACHE_HIT:
         return (r->flags & ROW_CACHE_HIT) != 0;
     case HOW_ROOT:

@@ -87,6 +87,7 @@ enum operand_how {
     HOW_FAILED,
     HOW_STREAM,
     HOW_CACHE_HIT,
+    HOW_USER_INFERRED,
     HOW_UNPRICED,
     HOW_UNCHARGED,
     HOW_ROOT,

@@ -104,14 +104,33 @@ static bool word_is_pattern(const struct word *w)
     return !w->quoted && slice_find(w->text, '*') < w->text.n;
 }
 
+/* The log has addresses in lower case. Returns false unless @text is another spelling of one. */
+static bool text_lower_address(struct cursor *c, const struct operand *o, struct slice text,
+                               struct value *ret)
+{
+    char *lower;
+
+    if (o->field->tag != QUERY_TAG_user || slice_find(text, '@') == text.n) {
+        return false;
+    }
+    lower = arena_alloc(c->r->arena, text.n);
+    for (size_t i = 0; i < text.n; i++) {
+        lower[i] = (char)(text.p[i] >= 'A' && text.p[i] <= 'Z' ? text.p[i] | 0x20 : text.p[i]);
+    }
+    *ret = (struct value){.type = VALUE_TEXT, .text = slice_of(lower, text.n)};
+    return !slice_eq(ret->text, text);
+}
+
 static struct predicate *text_term(struct cursor *c, const struct operand *o, const char *op,
                                    const struct word *w)
 {
-    struct value *v = arena_alloc(c->r->arena, sizeof *v);
+    struct value *v = arena_alloc(c->r->arena, 2 * sizeof *v);
 
     *v = (struct value){.type = VALUE_TEXT, .text = w->text};
     if (strcmp(op, "eq") == 0 && word_is_pattern(w)) {
         op = w->text.n == 1 ? "exists" : "like";
+    } else if (strcmp(op, "eq") == 0 && text_lower_address(c, o, w->text, &v[1])) {
+        return predicate_term(c->r, o, c->source, SLICE("in"), v, 2);
     }
     return predicate_term(c->r, o, c->source, slice_str(op), v, strcmp(op, "exists") != 0);
 }
@@ -139,8 +158,9 @@ static struct predicate *text_set(struct cursor *c, const struct operand *o)
             ok = *end != NULL;
             end = ok ? &(*end)->next : end;
         } else if (ok) {
-            buf_add(&values, &(struct value){.type = VALUE_TEXT, .text = w.text},
-                    sizeof(struct value));
+            struct value v[2] = {{.type = VALUE_TEXT, .text = w.text}};
+
+            buf_add(&values, v, text_lower_address(c, o, w.text, &v[1]) ? sizeof v : sizeof v[0]);
         }
     } while (ok && !values.full && text_take(c, ","));
     if (ok && (values.full || !text_take(c, ")"))) {

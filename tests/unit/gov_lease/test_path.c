@@ -144,15 +144,16 @@ static bool quota_is_told(struct lone *l)
 static void test_a_quota_is_the_ledgers_word(void **state)
 {
     struct view *v;
-    struct view_path p;
+    const struct view_key *key;
+    bool more;
 
     (void)state;
     seen = (struct quota_seen){.n_called = 0};
     lone_start(&n);
     v = gov_view(n.workers[0]);
-    assert_true(view_budgets_of(v, view_key_find(v, SLICE("k0000000001")), &n.facts, &p));
-    gov_quota_cancel(gov_quota(n.workers[0], v, &p, quota_came, &seen));
-    (void)gov_quota(n.workers[1], v, &p, quota_came, &seen);
+    key = view_key_find(v, SLICE("k0000000001"));
+    gov_quota_cancel(gov_quota_of(n.workers[0], v, key, &n.facts, &more, quota_came, &seen));
+    (void)gov_quota_of(n.workers[1], v, key, &n.facts, &more, quota_came, &seen);
     assert_int_equal(seen.n_called, 0);
     lone_run(&n, quota_is_told);
     assert_int_equal(seen.n_called, 1);
@@ -164,8 +165,8 @@ static void test_a_quota_is_the_ledgers_word(void **state)
     seen.n_called = 0;
     lone_start(&n);
     v = gov_view(n.workers[0]);
-    assert_true(view_budgets_of(v, view_key_find(v, SLICE("k0000000001")), &n.facts, &p));
-    (void)gov_quota(n.workers[0], v, &p, quota_came, &seen);
+    key = view_key_find(v, SLICE("k0000000001"));
+    (void)gov_quota_of(n.workers[0], v, key, &n.facts, &more, quota_came, &seen);
     lone_run(&n, quota_is_told);
     assert_true(seen.b.left == 8 * LONE_USD);
     lone_stop(&n, true);
