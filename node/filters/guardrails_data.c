@@ -159,8 +159,8 @@ static enum step_result data_end_external(struct guardrails_data *g)
     if (x->verdict == REVIEW_FAILED) {
         return req_fail(g->req, 503, "guardrail_unavailable",
                         "A guardrail got no verdict from its external check, so the %s is "
-                        "blocked. Retry later.",
-                        data_subject(g));
+                        "blocked. %s",
+                        data_subject(g), guardrails_failure_advice(g->req, g->c));
     }
     return (x->sent ? x->verdict == REVIEW_REFUSED : g->c->blocked_by != NULL) ? data_refuse(g)
                                                                                : STEP_NEXT;

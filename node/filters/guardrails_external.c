@@ -5,6 +5,8 @@
 #include "node/filters/guardrails_i.h"
 #include "node/pipeline/request/body_memory.h"
 #include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/covered.h"
+#include "node/pipeline/request/egress.h"
 #include "node/policy/guardrails/finding.h"
 
 #define NOTES_BYTES_MAX (64u << 10)
@@ -18,6 +20,17 @@ static struct subrequest *external_ask(void *arg, struct slice guardrail, struct
 
     req_subrequest_headers(r, r->arena, "guardrail", guardrail, &h);
     return subrequest_start(r->exchange, path, &h, body, cb, owner);
+}
+
+static void external_on_skipped(void *req, struct slice guardrail, enum coverage_reason why)
+{
+    covered_note(req, KIND_GUARDRAIL, guardrail, why);
+}
+
+const char *guardrails_failure_advice(struct req *r, const struct guard_context *c)
+{
+    return c->lacks_label ? arena_printf(r->arena, "An admin must change the check: %s.", c->what)
+                          : "Retry later.";
 }
 
 static void external_note(struct req *r, struct buf *notes)
@@ -151,6 +164,7 @@ static bool round_send(struct guardrails_round *x)
     const struct review_query q = {.loop = r->worker->loop,
                                    .upstream = r->worker->upstream,
                                    .view = r->view,
+                                   .required = egress_labels(r),
                                    .guard = x->guard,
                                    .texts = &x->texts,
                                    .scope = x->scope,
@@ -171,6 +185,7 @@ static bool round_send(struct guardrails_round *x)
                                              .n_tags = caller->n_tags,
                                              .stream = r->record->stream},
                                    .ask = external_ask,
+                                   .skipped = external_on_skipped,
                                    .ask_arg = r,
                                    .done = round_on_reviewed,
                                    .owner = x};
@@ -277,6 +292,11 @@ void guardrails_record_findings(struct req *r, struct guard_context *c, const ch
 
     for (const struct guard_finding *f = c->findings; f != NULL; f = f->next) {
         external_list_finding(r, f, document);
+    }
+    for (size_t i = 0; c->passed_files != 0; i++, c->passed_files >>= 1) {
+        if ((c->passed_files & 1) != 0 && i < c->n_rules) {
+            covered_note(r, KIND_GUARDRAIL, guard_rules_name(c->rules[i]), COVERAGE_UNINSPECTABLE);
+        }
     }
     if (c->findings != NULL) {
         buf_init(&notes, NOTES_BYTES_MAX);

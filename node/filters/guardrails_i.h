@@ -125,6 +125,8 @@ void guardrails_note_refusal(struct guardrails_state *g, const struct guard_cont
                              bool in_response);
 /* guardrails_judged.c: adds those of the team that an evaluator judges. False after req_fail(). */
 bool guardrails_add_judged(struct req *r, struct guard_rules *rules[GUARD_RULES_MAX], size_t *n);
+/* guardrails_token_ids.c: refuses or reports a text that is sent as token ids. */
+enum step_result guardrails_check_token_ids(struct guardrails_state *g);
 /* guardrails_response.c: the filter's send() hook. */
 void guardrails_check_response(struct attempt *a);
 /* guardrails_reply.c: responds with @text as if a model had generated it. */
@@ -137,6 +139,8 @@ enum step_result guardrails_reply(struct call *call, struct slice text);
 bool guardrails_round_start(struct guardrails_round *x);
 /* Cancels the round if it is running, and frees its result. @x may be NULL or zeroed. */
 void guardrails_round_end(struct guardrails_round *x);
+/* Returns a sentence on what to do after REVIEW_FAILED. */
+const char *guardrails_failure_advice(struct req *r, const struct guard_context *c);
 /* Moves the findings of @c into the record. @document is "request" or "response". */
 void guardrails_record_findings(struct req *r, struct guard_context *c, const char *document);
 

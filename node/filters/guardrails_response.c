@@ -155,8 +155,10 @@ static bool guard_apply_verdict(struct guard_response *g)
     } else if (x->verdict == REVIEW_FAILED) {
         e = attempt_stop_error(
             a, 503, "guardrail_unavailable",
-            "A guardrail got no verdict from its external check, so the response "
-            "is blocked. Retry later.");
+            arena_printf(&a->arena,
+                         "A guardrail got no verdict from its external check, so the response "
+                         "is blocked. %s",
+                         guardrails_failure_advice(a->req, &g->c)));
     } else {
         return false;
     }

@@ -26,9 +26,14 @@ static enum step_result review_apply_verdict(struct guardrails_state *g)
     if (x->verdict == REVIEW_FAILED) {
         (void)req_fail(r, 503, "guardrail_unavailable",
                        "The guardrail %.*s got no verdict from its external check, so the "
-                       "request is blocked. Retry later.",
-                       SLICE_FMT(guard_rules_name(g->c.blocked_by)));
-        r->error.retry_after_s = 1;
+                       "request is blocked. %s",
+                       SLICE_FMT(guard_rules_name(g->c.blocked_by)),
+                       guardrails_failure_advice(r, &g->c));
+        if (g->c.lacks_label) {
+            r->error.should_retry = 0;
+        } else {
+            r->error.retry_after_s = 1;
+        }
         return STEP_REFUSED;
     }
     if (x->verdict == REVIEW_REFUSED) {

@@ -22,6 +22,7 @@
 #include "base/strmap.h"
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/origin.h"
@@ -346,7 +347,7 @@ static enum step_result stored_accept(struct stored_items *s, struct slice name,
     struct stored_value *read = arena_alloc(r->arena, sizeof *read);
     struct slice customer;
 
-    value = origin_unless_erased(r, value, &customer);
+    value = stored_items_open(r, value, &customer);
     stored_note_owner(s, customer);
     s->bytes += value.n;
     if (s->bytes > r->worker->body_bytes_max || ++s->n_reads > READS_MAX) {
@@ -438,15 +439,35 @@ static void stored_keep_input(struct stored_items *s)
     }
 }
 
+/* Returns the retention of the team's content if that limits its responses, or else UINT64_MAX. */
+static uint64_t stored_retention_ms(const struct req *r)
+{
+    const struct view_team *team = view_team_find(r->view, r->caller.key);
+
+    return team != NULL && !team->sets_responses_keep &&
+                   view_is_corrected(r->view, CORRECTION_CONTENT_RETENTION)
+               ? team->content_keep_ms
+               : UINT64_MAX;
+}
+
 uint64_t stored_items_keep_ms(const struct req *r)
 {
     const struct view_team *team;
+    uint64_t keep_ms, retention_ms;
 
     if (r->worker->items == NULL) {
         return 0;
     }
     team = view_team_find(r->view, r->caller.key);
-    return team != NULL ? team->responses_keep_ms : TEAM_RESPONSES_KEEP_MS;
+    keep_ms = team != NULL ? team->responses_keep_ms : TEAM_RESPONSES_KEEP_MS;
+    retention_ms = stored_retention_ms(r);
+    return keep_ms < retention_ms ? keep_ms : retention_ms;
+}
+
+/* The retention may have been shortened since the value got its expiry time. */
+struct slice stored_items_open(const struct req *r, struct slice value, struct slice *ret_customer)
+{
+    return origin_unless_erased(r, value, stored_retention_ms(r), ret_customer);
 }
 
 static enum step_result stored_run(struct req *r)

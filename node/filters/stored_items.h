@@ -12,6 +12,8 @@
 
 /* Returns how long the caller's responses are kept, or 0 if they are not. */
 uint64_t stored_items_keep_ms(const struct req *r);
+/* Returns the content of a stored @value as origin_unless_erased() does, within the retention. */
+struct slice stored_items_open(const struct req *r, struct slice value, struct slice *ret_customer);
 /* Stores @json beside the finished response of @r, if that has been stored. A borrower may call
  * this too. */
 void stored_items_put_summary(struct req *r, struct slice json);

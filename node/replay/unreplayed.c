@@ -120,6 +120,8 @@ static bool unreplayed_may_lose_object(const struct replay_outcome *o,
         return was != is;
     }
     return !slice_eq(was->name, is->name) || is->responses_keep_ms < was->responses_keep_ms ||
+           (!is->sets_responses_keep && is->content_keep_ms < was->responses_keep_ms &&
+            (was->sets_responses_keep || is->content_keep_ms < was->content_keep_ms)) ||
            is->object_owner != was->object_owner ||
            ((is->object_owner == SPEC_OWNER_USER || o->balances != 0) &&
             !unreplayed_has_same_pins(s[0].key, s[1].key));

@@ -444,6 +444,7 @@ static void advice_written(struct advice *a, const struct advice_change *c)
         }
     }
     advice_steps_taken(a, c);
+    advice_labels_written(a, c);
     const char *clamp = advice_clamp(a->f, a->newest, c->ops, c->n, &a->arena);
     if (clamp != NULL) {
         advice_say(a, slice_str(clamp));
@@ -494,6 +495,7 @@ static void advice_others(struct advice *a, const struct advice_change *c)
     for (size_t i = 0; i < c->n; i++) {
         advice_dependents(a, &c->ops[i]);
     }
+    advice_labels_effects(a, c);
     /* What other budgets demand of the remaining models is no effect of this change. */
     a->hard = SLICE("");
     a->hard_usd = false;

@@ -6,7 +6,7 @@ q_library(node_admin
     ../advice/advice.c ../advice/advice_clamp.c ../advice/advice_pattern.c ../advice/advice_scope.c
     ../advice/advice_alert.c ../advice/advice_brake.c ../advice/advice_target.c
     ../advice/advice_omitted.c ../advice/advice_prepaid.c ../advice/advice_reasoning.c
-    ../advice/advice_address.c ../advice/advice_grants.c ../advice/advice_honors.c
+    ../advice/advice_address.c ../advice/advice_grants.c ../advice/advice_honors.c ../advice/advice_labels.c
     ../advice/advice_shares.c ../advice/advice_spelling.c ../advice/advice_spending.c
     ../advice/advice_stop.c ../advice/advice_tools.c
     ../advice/advice_recommended.c

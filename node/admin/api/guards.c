@@ -11,6 +11,7 @@
 #include "base/thread.h"
 #include "node/admin/api/api_i.h"
 #include "node/gov/view/view_guards.h"
+#include "node/gov/view/view_labels.h"
 #include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/finding.h"
 #include "node/policy/guardrails/inspect.h"
@@ -261,6 +262,13 @@ static struct subrequest *trial_ask(void *arg, struct slice guardrail, struct sl
     return subrequest_start_as_key(c->api->cfg.gateway, t->key, path, &h, body, cb, owner);
 }
 
+static const struct spec_labels *trial_labels(const struct trial *t)
+{
+    const struct view_key *k = t->key.n > 0 ? view_key_find(t->view, t->key) : NULL;
+
+    return k != NULL ? view_labels_add(t->view, k, NULL, t->guard.arena) : NULL;
+}
+
 static void trial_on_reviewed(void *owner)
 {
     struct trial *t = owner;
@@ -296,6 +304,7 @@ static void trial_on_timer(struct timer *timer)
     t->review = review_start(&(struct review_query){.loop = cfg->loop,
                                                     .upstream = cfg->poster->upstream,
                                                     .view = t->view,
+                                                    .required = trial_labels(t),
                                                     .guard = &t->guard,
                                                     .texts = t->guard.arena,
                                                     .kind = t->kind,

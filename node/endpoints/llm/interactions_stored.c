@@ -6,7 +6,6 @@
 #include "node/llm/translate/interactions/interactions.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/customer.h"
-#include "node/pipeline/request/origin.h"
 #include "node/policy/items/item_store.h"
 #include "node/policy/items/stored_id.h"
 
@@ -76,7 +75,7 @@ static enum step_result kept_accept(struct req *r, struct slice value)
     struct kept *k = r->ctx;
     struct slice customer;
 
-    value = origin_unless_erased(r, value, &customer);
+    value = stored_items_open(r, value, &customer);
     if (value.n == 0 || !spec_object_is_for(customer, customer_attributes(r))) {
         return kept_not_found(r);
     }

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "node/pipeline/request/record_policy.h"
 #include "node/telemetry/formats/span_content.h"
+#include "node/telemetry/store/row_content.h"
 
 /* The user, the session and other ids stay as they are, as in a request. Erasure needs them. */
 void protect_span(struct spans *s, struct row *r)
@@ -15,7 +16,12 @@ void protect_span(struct spans *s, struct row *r)
     bool is_checked = true;
 
     if (policy->drops_content) {
-        span_content_drop(s, r);
+        row_drop_content(r);
+        if (policy->drops_nested) {
+            (void)row_content_strip(r, &s->arena);
+        } else {
+            row_content_strip_top(r, &s->arena);
+        }
     }
     for (size_t i = 0; i < ARRAY_LEN(texts) && w->n > 0; i++) {
         /* Attributes and events repeat the response. */

@@ -120,14 +120,16 @@ static struct erasures *origin_erasures(const struct req *r)
     return env != NULL && env->authored != NULL ? authored_erasures(env->authored) : NULL;
 }
 
-struct slice origin_unless_erased(const struct req *r, struct slice stored,
+struct slice origin_unless_erased(const struct req *r, struct slice stored, uint64_t keep_ms,
                                   struct slice *ret_customer)
 {
+    const uint64_t now_ms = (uint64_t)borrow_wall_ms(r);
     struct slice bytes;
     struct row row;
 
     *ret_customer = SLICE("");
     if (row_next(&stored, &bytes) != 1 || row_read(bytes, &row) != 0 ||
+        (now_ms > keep_ms && row.seen_us / 1000 < now_ms - keep_ms) ||
         erasures_cover(origin_erasures(r), &row)) {
         return SLICE("");
     }

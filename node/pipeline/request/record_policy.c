@@ -1,5 +1,6 @@
 #include "node/pipeline/request/record_policy.h"
 
+#include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_guards.h"
 
 void record_policy_find(const struct req *r, struct arena *a, struct record_policy *ret)
@@ -12,6 +13,7 @@ void record_policy_find(const struct req *r, struct arena *a, struct record_poli
         return;
     }
     ret->drops_content = !team->record_content;
+    ret->drops_nested = view_is_corrected(r->view, CORRECTION_CONTENT_RETENTION);
     ret->withhold.rules = view_guards_of_team(r->view, team->name, a, &ret->withhold.n);
     ret->withhold.clean = r->worker->seen;
     if (ret->withhold.n > 0) {

@@ -134,16 +134,16 @@ static int request_inspect(struct guard_context *c, struct slice body, struct bu
     enum doc_result result;
     bool only_logs;
 
-    if (scan.text == NULL && files.rules == 0) {
+    if (scan.text == NULL && files.rules == 0 && !c->has_media) {
         return 0;
     }
     if (trace != NULL) {
         e.gaps = (const struct doc_gap *)(const void *)trace->gaps.p;
         e.n_gaps = trace->gaps.n / sizeof *e.gaps;
     }
-    e.on_file = files.rules != 0 ? request_on_file : NULL;
+    e.on_file = request_on_file;
     e.definitions = scan.text != NULL && guard_text_checks_definitions(c);
-    e.places = files.needs_places || (scan.text != NULL && guard_text_needs_places(scan.text));
+    e.places = files.needs_places || scan.text == NULL || guard_text_needs_places(scan.text);
     only_logs = !files.blocks && (scan.text == NULL || guard_text_only_logs(scan.text));
     buf_init(&scan.edited, out->cap);
     c->where = e.where;

@@ -163,7 +163,7 @@ size_t inspect_unseen_init(struct inspect_unseen *u, struct guard_context *c, st
     const bool needs_whole = inspect_needs_whole(c);
     const struct uninspectable files = uninspectable_of(c);
 
-    u->has_checks = text != NULL || needs_whole || files.rules != 0;
+    u->has_checks = text != NULL || needs_whole || files.rules != 0 || c->has_media;
     w.bytes_left = bytes_max;
     if (u->has_checks && !needs_whole && c->clean != NULL) {
         w.rules = files.rules ^ (text != NULL ? guard_text_rules_id(text) << 1 : 0);

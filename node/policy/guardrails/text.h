@@ -24,7 +24,9 @@ struct guard_context {
     uint8_t key[32];             /* The hash key for placeholder names. */
     struct guard_rules *rules[GUARD_RULES_MAX];
     size_t n_rules;
-    struct clean_cache *clean;              /* The node's cache of clean texts, or NULL. */
+    bool has_media;            /* The request is known to have more than text. */
+    uint32_t passed_files;     /* A bit for each of `rules` that has let a file pass unread. */
+    struct clean_cache *clean; /* The node's cache of clean texts, or NULL. */
     struct guard_placeholder *placeholders; /* The placeholders to restore in the response. */
     struct guard_placeholder
         *known;        /* The placeholders that a schema check resolves before validating. */

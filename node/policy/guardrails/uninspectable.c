@@ -38,9 +38,23 @@ static const struct spec_check *uninspectable_check(const struct spec_guardrail 
     return found;
 }
 
-static bool uninspectable_add(struct guard_context *c, const struct guard_rules *rules,
-                              unsigned side, struct turns_place place, bool is_image)
+/* An external check reports for itself which images it has not read. */
+static bool uninspectable_is_missed(const struct spec_guardrail *g, unsigned side,
+                                    struct turns_place place, bool is_image)
 {
+    for (const struct spec_check *c = g->checks; (g->on & side) != 0 && c < g->checks + g->n_checks;
+         c++) {
+        if (!is_image || !spec_check_is_outside(c) || c->images == SPEC_IMAGES_SKIP) {
+            return uninspectable_check(g, side, place, is_image) != NULL;
+        }
+    }
+    return false;
+}
+
+static bool uninspectable_add(struct guard_context *c, size_t i, unsigned side,
+                              struct turns_place place, bool is_image)
+{
+    const struct guard_rules *rules = c->rules[i];
     const struct spec_guardrail *g = guard_rules_spec(rules);
     const struct guard_match m = {.rules = rules,
                                   .check = g->uninspectable_files == SPEC_FILES_BLOCK
@@ -51,13 +65,16 @@ static bool uninspectable_add(struct guard_context *c, const struct guard_rules 
                                   .what = is_image ? "an image that cannot be inspected"
                                                    : "a file that cannot be inspected"};
 
+    if ((m.check == NULL || g->only_logs) && uninspectable_is_missed(g, side, place, is_image)) {
+        c->passed_files |= 1u << i;
+    }
     return m.check == NULL || finding_add(c, &m);
 }
 
 bool uninspectable_report(struct guard_context *c, struct turns_place place, bool is_image)
 {
     for (size_t i = 0; i < c->n_rules; i++) {
-        if (!uninspectable_add(c, c->rules[i], SPEC_ON_INPUT, place, is_image)) {
+        if (!uninspectable_add(c, i, SPEC_ON_INPUT, place, is_image)) {
             return false;
         }
     }
@@ -70,9 +87,17 @@ bool uninspectable_report_data(struct guard_context *c, unsigned side, bool is_i
 
     for (size_t i = 0; i < c->n_rules; i++) {
         if ((guard_rules_spec(c->rules[i])->on & side) != 0 &&
-            !uninspectable_add(c, c->rules[i], side, place, is_image)) {
+            !uninspectable_add(c, i, side, place, is_image)) {
             return false;
         }
     }
     return true;
+}
+
+bool uninspectable_misses_prompt(const struct spec_guardrail *g)
+{
+    const struct turns_place place = {.role = SPEC_ROLE_USER};
+
+    return (g->on & SPEC_ON_INPUT) != 0 &&
+           uninspectable_check(g, SPEC_ON_INPUT, place, false) != NULL;
 }

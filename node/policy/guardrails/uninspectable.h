@@ -17,5 +17,7 @@ struct uninspectable uninspectable_of(const struct guard_context *c);
 bool uninspectable_report(struct guard_context *c, struct turns_place place, bool is_image);
 /* The same for a file that goes to a tool or comes from one. Only the guardrails of @side count. */
 bool uninspectable_report_data(struct guard_context *c, unsigned side, bool is_image);
+/* Whether a check of @g would have read a prompt that is no conversation. */
+bool uninspectable_misses_prompt(const struct spec_guardrail *g);
 
 #endif /* NODE_POLICY_GUARDRAILS_UNINSPECTABLE_H_ */

@@ -1,6 +1,8 @@
 #include "node/policy/review/review.h"
 
 #include "base/check.h"
+#include "node/gov/view/view_compatibility.h"
+#include "node/gov/view/view_labels.h"
 #include "node/policy/guardrails/adapters/edits.h"
 #include "node/policy/guardrails/clean_cache.h"
 #include "node/policy/guardrails/finding.h"
@@ -110,6 +112,8 @@ static void check_choose(struct review_check *c)
                 ((adapter->reads & CONTENT_IMAGE) != 0 || c->spec->images == SPEC_IMAGES_REQUIRE)) {
                 check_skip_image(c, "the service does not take its format or a URL");
                 check_count_open(c, item, 1);
+            } else if (item->kind == CONTENT_IMAGE && !check_routes(c)) {
+                check_report_skip(c, COVERAGE_UNINSPECTABLE);
             }
             continue;
         }
@@ -268,6 +272,24 @@ static void check_on_timer(struct timer *t)
     check_finish(c);
 }
 
+/* A check by a model passes the pipeline's gate instead. */
+static void check_require_labels(struct review_check *c)
+{
+    const struct review_query *q = &c->review->query;
+    const struct view_provider *p =
+        c->spec->provider.n > 0 ? view_provider_find(q->view, c->spec->provider) : NULL;
+    const struct slice label =
+        p != NULL ? view_labels_lacking(q->required, &p->spec, NULL) : SLICE("");
+
+    if (label.n > 0 && c->n_calls > 0 && view_is_corrected(q->view, CORRECTION_SIDE_CALL_LABELS)) {
+        c->failure = arena_printf(q->guard->arena,
+                                  "its provider %.*s lacks the label %.*s (require_targets)",
+                                  SLICE_FMT(p->name), SLICE_FMT(label));
+        c->lacks_label = true;
+        c->n_calls = 0;
+    }
+}
+
 static void check_plan(struct review_check *c)
 {
     const struct review_query *q = &c->review->query;
@@ -280,6 +302,7 @@ static void check_plan(struct review_check *c)
     const struct adapter_part *parts = adapter_split(&whole, q->texts, &c->n_calls);
 
     c->failure = parts == NULL ? "the content needs too many calls" : NULL;
+    check_require_labels(c);
     c->calls = arena_zalloc(q->guard->arena, (c->n_calls + 1) * sizeof *c->calls);
     for (size_t i = 0; parts != NULL && i < c->n_calls; i++) {
         c->calls[i] =

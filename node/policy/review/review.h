@@ -5,6 +5,7 @@
 #ifndef NODE_POLICY_REVIEW_REVIEW_H_
 #define NODE_POLICY_REVIEW_REVIEW_H_
 
+#include "node/gov/view/coverage.h"
 #include "node/gov/view/view.h"
 #include "node/http/client/fetch.h"
 #include "node/http/server/subrequest.h"
@@ -49,7 +50,9 @@ struct review_query {
     /* Calls a model for @guardrail. Returns NULL if there is no key to charge. */
     struct subrequest *(*ask)(void *arg, struct slice guardrail, struct slice path,
                               struct slice body, subrequest_cb cb, void *cb_owner);
-    void *ask_arg;
+    /* Reports that @guardrail lets something pass unchecked. It may be NULL. */
+    void (*skipped)(void *arg, struct slice guardrail, enum coverage_reason why);
+    void *ask_arg;             /* For both. */
     void (*done)(void *owner); /* Called once, never from inside review_start(). */
     void *owner;
 };

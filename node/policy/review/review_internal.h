@@ -17,6 +17,7 @@ struct review_check {
     size_t n_calls, n_started, n_open;
     struct timer timer;
     bool over;
+    bool lacks_label;    /* Its provider may not get the text. */
     const char *blocked; /* What it has refused, or NULL. */
     const char *failure; /* Why it has no verdict, or NULL. */
     const char *unread;  /* Why it has not checked an image, or NULL. */
@@ -48,6 +49,15 @@ static inline bool check_routes(const struct review_check *c)
 static inline bool check_refuses(const struct review_check *c)
 {
     return !check_only_logs(c) && (c->blocked != NULL || (c->failure != NULL && !c->spec->open));
+}
+
+static inline void check_report_skip(const struct review_check *c, enum coverage_reason why)
+{
+    const struct review_query *q = &c->review->query;
+
+    if (q->skipped != NULL) {
+        q->skipped(q->ask_arg, guard_rules_name(c->rules), why);
+    }
 }
 
 static inline struct guard_match check_match(const struct review_check *c,

@@ -56,6 +56,15 @@ static void review_note(const struct review_check *c, struct buf *notes)
     }
 }
 
+static void review_report_skips(const struct review_check *c)
+{
+    if (c->failure != NULL) {
+        check_report_skip(c, c->lacks_label ? COVERAGE_CHECK_BARRED : COVERAGE_CHECK_FAILED);
+    } else if (c->unread != NULL) {
+        check_report_skip(c, COVERAGE_UNINSPECTABLE);
+    }
+}
+
 /* Records the spans of a check that logs, and appends those of any other to @edits. A span in a
  * call is also in the texts that the call consists of. */
 static void review_collect(const struct review_check *c, struct buf *edits)
@@ -128,7 +137,9 @@ enum review_verdict review_end(struct review *r, struct buf *out, struct buf *no
             verdict = REVIEW_FAILED;
             guard->blocked_by = c->rules;
             guard->what = c->failure;
+            guard->lacks_label = c->lacks_label;
         } else {
+            review_report_skips(c);
             review_collect(c, &r->edits);
         }
     }

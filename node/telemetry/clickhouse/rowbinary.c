@@ -1,6 +1,8 @@
 #include "node/telemetry/clickhouse/rowbinary.h"
 
 #include "node/telemetry/clickhouse/sql.h"
+#include "node/telemetry/model/joined.h"
+#include "node/telemetry/store/row_content.h"
 
 static void rowbinary_put_time(struct buf *out, uint64_t s)
 {
@@ -13,8 +15,10 @@ size_t rowbinary_write(struct slice rows, bool joined, const struct retention *r
     struct slice bytes;
     struct row r;
     struct buf meta;
+    struct arena a;
     size_t n = 0;
 
+    arena_init(&a, NULL);
     buf_init(&meta, ROW_LONG_TEXT_BYTES_MAX);
     while (row_next(&rows, &bytes) == 1) {
         const struct retention_rule *rule;
@@ -25,6 +29,9 @@ size_t rowbinary_write(struct slice rows, bool joined, const struct retention *r
         rule = retention_of(rules, r.team);
         if (rule != NULL && rule->content_ms > 0) { /* A TTL cannot remove a part of a column. */
             row_purge_meta_content(&r, &meta);
+            if (rules->covers_metadata && row_content_strip(&r, &a) && r.kind == JOINED_SUMMARY) {
+                r.joined |= JOINED_ABRIDGED;
+            }
         }
 #define PUT_TEXT             row_add_text
 #define PUT_NUM              buf_add_u64le
@@ -39,6 +46,7 @@ size_t rowbinary_write(struct slice rows, bool joined, const struct retention *r
         n++;
     }
     buf_deinit(&meta);
+    arena_deinit(&a);
     return n;
 }
 

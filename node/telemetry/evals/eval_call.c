@@ -105,6 +105,7 @@ void eval_call_send(struct eval_call *q, struct slice key, struct sample_request
     headers_add_str(&q->headers, "x-quorate-timeout-ms", CALL_TIMEOUT_MS);
     headers_add_str(&q->headers, "x-quorate-metadata", jsonw_single(q->arena, tag, value).p);
     headers_add(&q->headers, SLICE(SUBREQUEST_OWNERS), q->owners);
+    headers_add(&q->headers, SLICE(SUBREQUEST_SOURCE_TEAM), q->team);
     q->key = key;
     q->request = request;
     q->result.ran = slice_str(trace);
@@ -134,7 +135,10 @@ void eval_call_judge(struct eval_call *q, const struct eval_judge *judge,
     if (EVALUATOR_CALLS_MODEL(spec->type)) {
         eval_call_send(q, spec->key, sample_judge(q->arena, spec, sample), "evaluator",
                        judge->name);
-        headers_add(&q->headers, SLICE(SUBREQUEST_JUDGED_TEAM), sample->team); /* Not sent yet. */
+        headers_add(&q->headers, SLICE(SUBREQUEST_JUDGED_TEAM), q->team); /* Not sent yet. */
+        for (size_t i = 0; i < sample->n_keys; i++) {
+            headers_add(&q->headers, SLICE(SUBREQUEST_SOURCE_KEY), sample->keys[i]);
+        }
         return;
     }
     q->result = (struct row){.at_us = eval_now_us(q->eval)};

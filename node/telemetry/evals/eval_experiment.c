@@ -69,8 +69,8 @@ static void experiment_next_judge(struct experiment_run *run)
         const struct sample sample = {.input = run->item->input,
                                       .output = run->output,
                                       .expected = run->item->output,
-                                      .context = sample_item_context(&run->arena, run->item->input),
-                                      .team = x->head.team};
+                                      .context =
+                                          sample_item_context(&run->arena, run->item->input)};
 
         eval_call_judge(&run->call, &x->plan.judges[run->n_judged], &sample);
         return;
@@ -155,6 +155,7 @@ static void experiment_advance(struct experiment *x)
         buf_init(&run->rows, EXPERIMENT_RUN_BYTES);
         run->call = (struct eval_call){
             .eval = x->eval, .arena = &run->arena, .done = experiment_on_response};
+        run->call.team = x->head.team;
         run->call.owners = experiment_owners(run->item, &run->arena);
         eval_call_send(&run->call, x->plan.key,
                        sample_run(&run->arena, x->plan.target, run->item->input), "experiment",

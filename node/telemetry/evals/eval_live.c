@@ -168,12 +168,31 @@ static void live_on_judged(struct eval_call *q)
     live_store(CONTAINER_OF(q, struct live, call), score);
 }
 
+static void live_list_keys(struct live *s, const struct item *item, struct sample *sample)
+{
+    struct slice *keys = arena_alloc(&s->arena, (item->n_listed + 2) * sizeof *keys);
+    struct strmap listed;
+
+    sample->keys = keys;
+    keys[sample->n_keys++] = s->row.key;
+    strmap_init(&listed);
+    for (size_t i = 0; i <= item->n_listed; i++) {
+        const struct slice key = i < item->n_listed ? item->spans[i].key : item->row.key;
+
+        if (key.n > 0 && strmap_put(&listed, key, s) == NULL) {
+            keys[sample->n_keys++] = key;
+        }
+    }
+    strmap_deinit(&listed);
+}
+
 /* A trace without an input or output of its own has those of its first and last model call. */
 static struct sample live_sample_of(struct live *s, const struct item *item)
 {
     const struct row *first = &item->row, *last = &item->row;
-    struct sample sample = {.team = s->row.team};
+    struct sample sample = {.n_keys = 0};
 
+    live_list_keys(s, item, &sample);
     for (size_t i = 0; i < item->n_listed; i++) {
         const struct row *r = &item->spans[i];
 
@@ -297,7 +316,8 @@ static void live_advance(struct eval *e)
                                              .output = s->row.output,
                                              .input_meta = s->row.meta,
                                              .output_meta = s->row.meta,
-                                             .team = s->row.team});
+                                             .keys = &s->row.key,
+                                             .n_keys = 1});
         }
     }
 }
@@ -425,6 +445,7 @@ static void live_sample(struct eval *e, const struct eval_judge *judge, const st
                           .seen_us = r->seen_us,
                           .trace = arena_slice(&s->arena, r->trace),
                           .team = arena_slice(&s->arena, r->team),
+                          .key = arena_slice(&s->arena, r->key),
                           .user = arena_slice(&s->arena, r->user),
                           .project = arena_slice(&s->arena, r->project),
                           .environment = arena_slice(&s->arena, r->environment),
@@ -432,6 +453,7 @@ static void live_sample(struct eval *e, const struct eval_judge *judge, const st
                           .input = looks_up ? SLICE("") : arena_slice(&s->arena, r->input),
                           .output = looks_up ? SLICE("") : arena_slice(&s->arena, r->output)};
     s->call = (struct eval_call){.eval = e, .arena = &s->arena, .done = live_on_judged};
+    s->call.team = s->row.team;
     s->call.owners = owner_list_of_copy(r, &s->arena);
     if (of == SPEC_EVALUATOR_TRACES) { /* The judge reads all its spans, whoever they name. */
         owner_list_add(&s->call.owners, &s->arena, ERASE_ANONYMOUS, r->trace);

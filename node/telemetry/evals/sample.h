@@ -16,7 +16,6 @@ struct sample { /* What is scored. The first three are in their recorded form. *
     struct slice input, output, expected;
     struct slice context;                 /* The retrieved documents, as text. */
     struct slice input_meta, output_meta; /* Of the spans that have them. */
-    struct slice team;                    /* Its guardrails apply to what a judge gets. */
     const struct slice *keys;             /* Those that have sent it. */
     size_t n_keys;
 };

@@ -5,11 +5,11 @@
 #include "base/body/body.h"
 #include "base/check.h"
 #include "base/jsonw.h"
+#include "node/telemetry/store/row_content.h"
 
 /* Nothing is added to a text beyond this, because row_add() will cut it anyway. */
-#define CONTENT_ENOUGH_BYTES    (3 * ROW_LONG_TEXT_BYTES_MAX)
-#define CONTENT_LABEL_BYTES_MAX 256 /* A longer value counts as content. */
-#define CONTENT_TRACE_PREFIX    "langfuse.trace.metadata."
+#define CONTENT_ENOUGH_BYTES (3 * ROW_LONG_TEXT_BYTES_MAX)
+#define CONTENT_TRACE_PREFIX "langfuse.trace.metadata."
 
 struct member {     /* Of an object that is being written. */
     uint64_t group; /* Members are written by group, then in the order of the attributes. */
@@ -119,22 +119,6 @@ static struct slice content_meta_key(struct slice key)
     return key;
 }
 
-/* Whether the attribute is a part of the conversation, which each turn repeats. */
-static bool content_is_message(struct slice key)
-{
-    static const char *const prefixes[] = {
-        "llm.input_messages.", "llm.output_messages.",    "llm.tools.",
-        "llm.prompts",         "llm.request.functions.",  "gen_ai.prompt.",
-        "gen_ai.completion.",  "gen_ai.tool.definitions", "gen_ai.system_instructions",
-        "ai.prompt.tools"};
-    bool is = false;
-
-    for (size_t i = 0; i < ARRAY_LEN(prefixes) && !is; i++) {
-        is = key.p[0] == prefixes[i][0] && slice_starts(key, slice_str(prefixes[i]));
-    }
-    return is;
-}
-
 static struct slice content_trace_meta(struct spans *s, const struct span *span)
 {
     struct jsonw w;
@@ -167,7 +151,7 @@ void span_content_meta(struct spans *s, const struct span *span, struct row *r)
         const struct span_attr *a = &span->attrs[i];
         if (!a->is_taken) {
             const struct slice key = content_meta_key(a->key);
-            members_add(s, (struct member){content_is_message(key), key, a,
+            members_add(s, (struct member){row_content_is_message(key), key, a,
                                            slice_starts(a->key, SLICE(CONTENT_TRACE_PREFIX))});
         }
     }
@@ -192,82 +176,12 @@ void span_content_mark(struct row *r)
 
     r->flags &= UINT32_MAX;
     for (body_iter_init(&it, body_of_text(r->meta)); was_marked && body_next(&it);) {
-        if (it.key.n > 0 && content_is_message(it.key)) {
+        if (it.key.n > 0 && row_content_is_message(it.key)) {
             r->flags |= at << ROW_META_CONTENT_SHIFT;
             return;
         }
         at = body_offset(it.value) + body_size(it.value);
     }
-}
-
-/* --- metadata without content --- */
-
-/* Instrumentations keep adding attributes, so this goes by the last word of the key, as in
- * "retrieval.documents.0.document.content" or "tool_input", and by the length of the value. */
-static bool content_may_quote(struct slice key, struct body value)
-{
-    static const char *const words =
-        "content contents text texts message messages prompt prompts input inputs output outputs "
-        "arguments args result response request query body command value values variables template "
-        "instructions reasoning completion documents embedding embeddings vector toolCalls object "
-        "question answer context stacktrace";
-    size_t at = key.n;
-
-    while (at > 0 && key.p[at - 1] != '.' && key.p[at - 1] != '_') {
-        at--;
-    }
-    if (body_type(value) < BODY_STRING) {
-        return key.n == 0 || content_is_message(key);
-    }
-    for (struct slice rest = slice_str(words); rest.n > 0;) {
-        if (slice_ieq(scan_word(&rest), slice_of(key.p + at, key.n - at))) {
-            return true;
-        }
-    }
-    return key.n == 0 || content_is_message(key) || body_size(value) > CONTENT_LABEL_BYTES_MAX;
-}
-
-static struct slice content_without(struct slice meta,
-                                    bool (*goes)(struct slice key, struct body v), struct arena *a)
-{
-    struct jsonw_object o;
-    struct jsonw *w = jsonw_begin(&o);
-    struct body_iter it;
-
-    for (body_iter_init(&it, body_of_text(meta)); body_next(&it);) {
-        if (!goes(it.key, it.value)) {
-            jsonw_key_slice(w, it.key.n > 0 ? it.key : body_string(it.name, a));
-            jsonw_raw(w, body_text(it.value, BODY_WHOLE, a));
-        }
-    }
-    meta = jsonw_finish(&o, a);
-    return meta.n > 2 ? meta : SLICE("");
-}
-
-static bool content_is_dialog_member(struct slice key, struct body value)
-{
-    (void)value;
-    return key.n > 0 && content_is_message(key);
-}
-
-struct slice span_content_without_messages(struct slice meta, struct arena *a)
-{
-    struct body_iter it;
-
-    for (body_iter_init(&it, body_of_text(meta)); body_next(&it);) {
-        if (content_is_dialog_member(it.key, it.value)) {
-            return content_without(meta, content_is_dialog_member, a);
-        }
-    }
-    return meta;
-}
-
-void span_content_drop(struct spans *s, struct row *r)
-{
-    row_drop_content(r);
-    r->meta = content_without(r->meta, content_may_quote, &s->arena);
-    r->trace_meta = content_without(r->trace_meta, content_may_quote, &s->arena);
-    r->flags &= UINT32_MAX;
 }
 
 /* --- lists of messages: "gen_ai.prompt.0.role", "llm.input_messages.0.message.content" --- */

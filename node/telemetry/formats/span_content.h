@@ -11,10 +11,6 @@ void span_content_meta(struct spans *s, const struct span *span, struct row *r);
 struct slice span_content_messages(struct spans *s, const struct span *span, const char *prefix);
 /* Sets r->events and r->links, and takes a missing input or output from the events. */
 void span_content_events(struct spans *s, struct row *r);
-/* Removes the input, the output, the events, and the metadata that may quote them. */
-void span_content_drop(struct spans *s, struct row *r);
-/* Returns @meta without the members that are messages, wherever a merge has put them. */
-struct slice span_content_without_messages(struct slice meta, struct arena *a);
 /* Corrects the offset of ROW_META_CONTENT_SHIFT after `meta` has changed. */
 void span_content_mark(struct row *r);
 

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/split.h"
 #include "node/telemetry/formats/pairing.h"
-#include "node/telemetry/formats/span_content.h"
+#include "node/telemetry/store/row_content.h"
 
 #define JOINED_SEPARATOR '\xff' /* No valid text has it. */
 
@@ -69,7 +69,7 @@ static void joined_add(struct row *r, struct buf *out)
     struct arena a;
 
     arena_init(&a, NULL);
-    r->meta = span_content_without_messages(r->meta, &a);
+    r->meta = row_content_without_messages(r->meta, &a);
     r->joined |= r->kind == JOINED_SUMMARY && r->meta.n != meta_bytes ? JOINED_ABRIDGED : 0;
     row_add(out, r);
     arena_deinit(&a);

@@ -8,6 +8,7 @@
 #include "node/telemetry/store/retention.h"
 #include "raft/cluster/gateway_rights.h"
 #include "raft/state/fsm_authored.h"
+#include "raft/state/fsm_compatibility.h"
 
 #define REPLICATION_POLL_MS 200 /* No event says that a link has come up or gone down. */
 
@@ -82,18 +83,21 @@ static void replication_rules(struct letter *l)
     struct replication *n = m->owner;
     struct retention *rules;
     const struct fsm *f;
+    uint64_t revision;
 
     mem_free(m);
     if (n->closing) {
         return;
     }
     f = consensus_fsm(n->consensus);
+    revision = fsm_kind_revision(f, KIND_TEAM) + fsm_kind_revision(f, KIND_SETTING) + fsm_level(f);
     /* A node that is catching up must not delete by rules that have since been lifted. */
-    if (n->rules_revision > fsm_kind_revision(f, KIND_TEAM) || !replication_is_current(n)) {
+    if (n->rules_revision > revision || !replication_is_current(n)) {
         return;
     }
-    n->rules_revision = fsm_kind_revision(f, KIND_TEAM) + 1;
+    n->rules_revision = revision + 1;
     rules = retention_new();
+    rules->covers_metadata = fsm_is_corrected(f, CORRECTION_CONTENT_RETENTION);
     for (struct resource r = {0}; fsm_next(f, KIND_TEAM, &r);) {
         if (body_may_have(body_of_text(r.spec), "record_*")) { /* Most teams have no rules. */
             replication_add_rule(rules, &r);

@@ -188,6 +188,13 @@ static void thinning_keep(struct thinning *t, uint64_t position)
     }
 }
 
+/* A row changes only by losing some of these. */
+static size_t thinning_text_bytes(const struct row *r)
+{
+    return r->input.n + r->output.n + r->events.n + r->input_preview.n + r->output_preview.n +
+           r->meta.n + r->trace_meta.n + r->details.n + r->links.n;
+}
+
 static void thinning_filter(struct thinning *t, store_keep keep, void *arg)
 {
     struct slice rest = buf_slice(&t->rows), bytes;
@@ -195,14 +202,14 @@ static void thinning_filter(struct thinning *t, store_keep keep, void *arg)
     struct row r;
 
     for (; row_next(&rest, &bytes) == 1 && row_read_stored(bytes, &r) == 0; position++) {
-        const bool had_content = row_has_content(&r);
+        const size_t had_bytes = thinning_text_bytes(&r);
         position = head_next_position(&t->head, position);
         if (!keep(arg, &r, bytes)) {
             t->changed = true;
             continue;
         }
         thinning_keep(t, position);
-        if (row_has_content(&r) != had_content) {
+        if (thinning_text_bytes(&r) != had_bytes) {
             t->changed = true;
             row_add(&t->kept_rows, &r);
         } else { /* A newer node's row may have fields that this version does not know. */

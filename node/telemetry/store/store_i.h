@@ -31,6 +31,8 @@ struct store_block { /* An entry of the index, which is ordered by key. */
     bool can_expire;     /* It has rows that are not permanent. */
     bool may_have_permanent, datasets_checked;
     bool may_have_lists; /* See purge_lists.c. */
+    /* Under the rules with this hash, no content expires until that time. See sweep.c. */
+    uint64_t swept_rules, swept_until_ms;
     void *cached; /* From walk_cache(), which was called after the erasure `cached_erased_no`. */
     uint64_t cached_bytes, cached_erased_no;
 };

@@ -1,6 +1,10 @@
 /* Teams share blocks, so their retention limits cannot be enforced by dropping ranges. A sweep
  * walks the headers from newest to oldest, adds up each team's bytes, and rewrites only the blocks
- * that exceed a limit. An interrupted sweep needs no recovery. */
+ * that exceed a limit. An interrupted sweep needs no recovery.
+ *
+ * A header does not show content in metadata. So a block that is old enough is read once after each
+ * start, and the index remembers when to read it again. */
+#include "node/telemetry/store/row_content.h"
 #include "node/telemetry/store/store_i.h"
 
 struct sweep_pass {
@@ -10,7 +14,9 @@ struct sweep_pass {
     bool by_size;    /* The rules have counted the teams' newer bytes. */
     uint64_t purged; /* The rows of the current block that a time limit has removed or stripped. */
     bool paused;
-    struct buf meta; /* Of the row that has just lost its content. */
+    struct buf meta;    /* Of the row that has just lost its content. */
+    struct arena arena; /* Likewise. */
+    uint64_t next_ms;   /* When the next content of the current block expires. */
 };
 
 static bool sweep_is_old(const struct sweep_pass *p, uint64_t seen_us, uint64_t keep_ms)
@@ -38,6 +44,36 @@ static bool sweep_is_due(const struct sweep_pass *p, const struct head *h)
     return !h->has_teams;
 }
 
+/* Returns a hash of the rules by which metadata of the block may have expired, or 0 if none has. */
+static uint64_t sweep_metadata_rules(const struct sweep_pass *p, const struct head *h)
+{
+    struct head_team t;
+    uint64_t hash = 0;
+
+    for (struct slice teams = h->teams; p->rules->covers_metadata && head_next_team(&teams, &t);) {
+        const struct retention_rule *rule = retention_of(p->rules, t.name);
+        if (rule != NULL && sweep_is_old(p, t.oldest_us, rule->content_ms)) {
+            hash += slice_hash(t.name, rule->content_ms) | 1;
+        }
+    }
+    return hash;
+}
+
+static void sweep_content(struct sweep_pass *p, struct row *r, uint64_t keep_ms)
+{
+    const uint64_t until_ms = r->seen_us / 1000 + keep_ms;
+    bool had_content = row_has_content(r);
+
+    if (!sweep_is_old(p, r->seen_us, keep_ms)) {
+        p->next_ms = until_ms < p->next_ms ? until_ms : p->next_ms;
+        return;
+    }
+    row_purge_content(r);
+    row_purge_meta_content(r, &p->meta);
+    had_content |= p->rules->covers_metadata && row_content_strip(r, &p->arena);
+    p->purged += had_content;
+}
+
 static bool sweep_keeps(void *arg, struct row *r, struct slice bytes)
 {
     struct sweep_pass *p = arg;
@@ -52,10 +88,8 @@ static bool sweep_keeps(void *arg, struct row *r, struct slice bytes)
         p->purged += 2; /* More than for its content alone. */
         return false;
     }
-    if (row_has_content(r) && sweep_is_old(p, r->seen_us, rule->content_ms)) {
-        row_purge_content(r);
-        row_purge_meta_content(r, &p->meta);
-        p->purged++;
+    if (rule->content_ms > 0) {
+        sweep_content(p, r, rule->content_ms);
     }
     if (sweep_is_full(p, rule)) {
         expiry_note_evicted(p->store, r);
@@ -66,20 +100,31 @@ static bool sweep_keeps(void *arg, struct row *r, struct slice bytes)
 static void sweep_block(struct sweep_pass *p, uint64_t at, const struct head *h)
 {
     struct store *s = p->store;
+    const uint64_t rules = sweep_metadata_rules(p, h);
+    struct store_block *b = blocks_get(s, at);
     struct copy *c;
 
-    if (!sweep_is_due(p, h)) {
+    if (!sweep_is_due(p, h) &&
+        (rules == 0 || b == NULL || (b->swept_rules == rules && p->now_ms <= b->swept_until_ms))) {
         return;
     }
     c = store_copy(s, h->segment);
     p->purged = 0;
+    p->next_ms = UINT64_MAX;
     store_begin(s);
     buf_init(&p->meta, ROW_LONG_TEXT_BYTES_MAX);
+    arena_init(&p->arena, NULL);
     (void)store_thin(s, at, sweep_keeps, p);
+    arena_deinit(&p->arena);
     buf_deinit(&p->meta);
     c->segment.purged += p->purged;
     segment_save(s, c);
     (void)store_commit(s);
+    b = blocks_get(s, at);
+    if (b != NULL) {
+        b->swept_rules = rules;
+        b->swept_until_ms = p->next_ms;
+    }
 }
 
 void sweep_one(struct store *s, struct retention *rules, uint64_t at)
@@ -133,7 +178,8 @@ int sweep_begin(struct store *s, struct retention *rules, int64_t now_ms, struct
     }
     buf_init(&open, HEAD_BYTES_MAX);
     head_make(buf_slice(&s->open), 0, &open);
-    due = head_read(buf_slice(&open), &h) && sweep_is_due(&p, &h);
+    due = head_read(buf_slice(&open), &h) &&
+          (sweep_is_due(&p, &h) || sweep_metadata_rules(&p, &h) != 0);
     buf_deinit(&open);
     return store_report(s, due ? store_seal(s) : 0, err);
 }

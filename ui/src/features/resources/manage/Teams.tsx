@@ -162,7 +162,7 @@ function openBlocking({ name, spec: { blocked } }: Team): void {
 }
 
 function About({ team: { spec } }: { team: Team }): JSX.Element {
-  const keep = spec.responses_keep ?? '24h';
+  const keep = spec.responses_keep ?? (spec.record_content_keep || spec.record_keep ? 'at most 24h' : '24h');
   return (
     <Card title="Settings">
       <Facts items={[

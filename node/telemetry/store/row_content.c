@@ -1,0 +1,211 @@
+#include "node/telemetry/store/row_content.h"
+
+#include "base/body/body.h"
+#include "base/check.h"
+#include "base/jsonw.h"
+
+#define CONTENT_LABEL_BYTES_MAX 256 /* A longer value counts as content. */
+
+typedef bool (*content_test)(struct slice key, struct body value);
+
+/* --- what is content --- */
+
+bool row_content_is_message(struct slice key)
+{
+    static const char *const prefixes[] = {
+        "llm.input_messages.", "llm.output_messages.",    "llm.tools.",
+        "llm.prompts",         "llm.request.functions.",  "gen_ai.prompt.",
+        "gen_ai.completion.",  "gen_ai.tool.definitions", "gen_ai.system_instructions",
+        "ai.prompt.tools"};
+    bool is = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(prefixes) && !is; i++) {
+        is = key.p[0] == prefixes[i][0] && slice_starts(key, slice_str(prefixes[i]));
+    }
+    return is;
+}
+
+/* Instrumentations keep adding attributes, so this goes by the last word of the key, as in
+ * "retrieval.documents.0.document.content" or "tool_input", and by the length of the value. */
+static bool content_may_quote(struct slice key, struct body value)
+{
+    static const char *const words =
+        "content contents text texts message messages prompt prompts input inputs output outputs "
+        "arguments args result response request query body command value values variables template "
+        "instructions reasoning completion documents embedding embeddings vector toolCalls object "
+        "question answer context stacktrace";
+    size_t at = key.n;
+
+    while (at > 0 && key.p[at - 1] != '.' && key.p[at - 1] != '_') {
+        at--;
+    }
+    if (body_type(value) < BODY_STRING) {
+        return key.n == 0 || row_content_is_message(key);
+    }
+    for (struct slice rest = slice_str(words); rest.n > 0;) {
+        if (slice_ieq(scan_word(&rest), slice_of(key.p + at, key.n - at))) {
+            return true;
+        }
+    }
+    return key.n == 0 || row_content_is_message(key) || body_size(value) > CONTENT_LABEL_BYTES_MAX;
+}
+
+static bool content_is_dialog_member(struct slice key, struct body value)
+{
+    (void)value;
+    return key.n > 0 && row_content_is_message(key);
+}
+
+static bool content_is_or_has_quote(struct slice key, struct body value);
+
+/* CONTENT_LABEL_BYTES_MAX bounds the depth. */
+static bool content_has_quote(struct body value)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, value); body_next(&it);) {
+        if (body_type(value) == BODY_ARRAY ? content_has_quote(it.value)
+                                           : content_is_or_has_quote(it.key, it.value)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool content_is_or_has_quote(struct slice key, struct body value)
+{
+    return content_may_quote(key, value) || content_has_quote(value);
+}
+
+/* In a call's parameters these are prompts, while an attribute such as gen_ai.system is not. */
+static bool content_is_quoting_parameter(struct slice key, struct body value)
+{
+    return slice_starts(key, SLICE("system")) || slice_eq(key, SLICE("suffix")) ||
+           content_is_or_has_quote(key, value);
+}
+
+/* --- removing it --- */
+
+/* What is no object has no names to go by, so all of it counts. */
+static bool content_is_in(struct body object, content_test test)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, object); body_next(&it);) {
+        if (test(it.key, it.value)) {
+            return true;
+        }
+    }
+    return body_type(object) != BODY_OBJECT && test(SLICE(""), object);
+}
+
+static void content_copy_member(struct jsonw *w, const struct body_iter *it, struct arena *a)
+{
+    jsonw_key_slice(w, it->key.n > 0 ? it->key : body_string(it->name, a));
+    jsonw_raw(w, body_text(it->value, BODY_WHOLE, a));
+}
+
+static void content_copy_others(struct jsonw *w, struct body object, content_test test,
+                                struct arena *a)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, object); body_next(&it);) {
+        if (!test(it.key, it.value)) {
+            content_copy_member(w, &it, a);
+        }
+    }
+}
+
+static bool content_remove(struct slice *object, content_test test, struct arena *a)
+{
+    struct jsonw_object o;
+
+    if (object->n == 0 || !content_is_in(body_of_text(*object), test)) {
+        return false;
+    }
+    content_copy_others(jsonw_begin(&o), body_of_text(*object), test, a);
+    *object = jsonw_finish(&o, a);
+    *object = object->n > 2 ? *object : SLICE("");
+    return true;
+}
+
+/* The same within the member @name of @object. */
+static bool content_remove_below(struct slice *object, struct slice name, content_test test,
+                                 struct arena *a)
+{
+    const struct body inner = body_member(body_of_text(*object), name);
+    struct jsonw_object o;
+    struct body_iter it;
+    struct jsonw *w;
+
+    if (!body_is_given(inner) || !content_is_in(inner, test)) {
+        return false;
+    }
+    w = jsonw_begin(&o);
+    for (body_iter_init(&it, body_of_text(*object)); body_next(&it);) {
+        if (slice_eq(it.key, name)) {
+            jsonw_key_slice(w, name);
+            jsonw_obj(w);
+            content_copy_others(w, it.value, test, a);
+            jsonw_obj_end(w);
+        } else {
+            content_copy_member(w, &it, a);
+        }
+    }
+    *object = jsonw_finish(&o, a);
+    return true;
+}
+
+static bool content_remove_from_links(struct slice *links, struct arena *a)
+{
+    bool any = false;
+    struct body_iter it;
+    struct jsonw w;
+    struct buf out;
+
+    buf_init(&out, ROW_LONG_BYTES_MAX);
+    jsonw_init(&w, &out);
+    jsonw_arr(&w);
+    for (body_iter_init(&it, body_of_text(*links)); body_next(&it);) {
+        struct slice link = body_text(it.value, BODY_WHOLE, a);
+
+        any |= content_remove_below(&link, SLICE("attributes"), content_is_or_has_quote, a);
+        jsonw_raw(&w, link);
+    }
+    jsonw_arr_end(&w);
+    *links = any ? arena_slice(a, buf_slice(&out)) : *links;
+    buf_deinit(&out);
+    return any;
+}
+
+struct slice row_content_without_messages(struct slice meta, struct arena *a)
+{
+    (void)content_remove(&meta, content_is_dialog_member, a);
+    return meta;
+}
+
+void row_content_strip_top(struct row *r, struct arena *a)
+{
+    (void)content_remove(&r->meta, content_may_quote, a);
+    (void)content_remove(&r->trace_meta, content_may_quote, a);
+    r->flags &= UINT32_MAX;
+}
+
+bool row_content_strip(struct row *r, struct arena *a)
+{
+    const uint64_t kind = r->kind % ROW_JOINED;
+    bool any;
+
+    /* The metadata of the gateway's own requests are tags, which are recorded without content. */
+    if (kind > ROW_TRACE || (kind == ROW_REQUEST && r->source.n == 0)) {
+        return false;
+    }
+    any = content_remove(&r->meta, content_is_or_has_quote, a);
+    any |= content_remove(&r->trace_meta, content_is_or_has_quote, a);
+    any |= r->details.n > 0 &&
+           content_remove_below(&r->details, SLICE("parameters"), content_is_quoting_parameter, a);
+    any |= r->links.n > 0 && content_remove_from_links(&r->links, a);
+    r->flags &= UINT32_MAX;
+    return any;
+}
