@@ -634,6 +634,18 @@ static bool checks_audit_webhooks(struct checks *c)
     return is_named;
 }
 
+/* Those that get the audit log are reported with their lag. */
+static void checks_webhook(struct checks *c, yyjson_val *webhook)
+{
+    if (yyjson_is_true(yyjson_obj_get(webhook, "failing")) &&
+        yyjson_obj_get(webhook, "audit_lag_s") == NULL) {
+        checks_report(c, CHECKS_WARNING,
+                      "The webhook %s did not take its last event (%s). Run 'webhook test %s'.",
+                      cli_text(webhook, "name", "?"), cli_text(webhook, "last_error", "none"),
+                      cli_text(webhook, "name", "?"));
+    }
+}
+
 /* These gauges come from the replicated state, so one node's are enough. */
 static void checks_audit(struct checks *c, yyjson_val *cluster)
 {
@@ -738,6 +750,7 @@ static const struct checks_row {
     {"credit", "credit", checks_credit, "No prepaid credit is suspended."},
     {"people", NULL, checks_people, "No provisioned user or login is known to lack a match."},
     {"prices", NULL, checks_prices, "No price change awaits approval."},
+    {"webhooks", "webhooks", checks_webhook, "No webhook for events or alerts is failing."},
     {"audit", NULL, checks_audit, "No webhook is behind the audit log."},
     {"backups", NULL, checks_backups, "Scheduled backups are up to date."},
 };

@@ -9,8 +9,8 @@
 #define BACKLOG_ENTRIES_MIN 5000 /* Also for a team with a smaller share. */
 
 enum backlog_need {
-    BACKLOG_NEVER,    /* The command is never refused. */
-    BACKLOG_ROTATION, /* It is urgent, but could be repeated until entries are dropped. */
+    BACKLOG_NEVER,  /* The command is never refused. */
+    BACKLOG_URGENT, /* It cannot wait, but could be repeated until entries are dropped. */
     BACKLOG_ORDINARY
 };
 
@@ -34,7 +34,7 @@ static enum backlog_need backlog_need_of_op(const struct fsm *f, const struct cm
     if (slice_eq(what, SLICE("revoke")) || slice_eq(what, SLICE("disable"))) {
         return BACKLOG_NEVER;
     }
-    return slice_eq(what, SLICE("rotate")) ? BACKLOG_ROTATION : BACKLOG_ORDINARY;
+    return slice_eq(what, SLICE("rotate")) ? BACKLOG_URGENT : BACKLOG_ORDINARY;
 }
 
 static enum backlog_need backlog_need(const struct fsm *f, const struct cmd *c)
@@ -46,8 +46,11 @@ static enum backlog_need backlog_need(const struct fsm *f, const struct cmd *c)
         const enum backlog_need of_op = backlog_need_of_op(f, &c->resources.ops[i]);
         need = of_op > need ? of_op : need;
     }
-    if (c->type == CMD_ADJUST || c->type == CMD_CREDIT || c->type == CMD_BUDGET_REQUEST ||
-        c->type == CMD_CONDITION || (c->type == CMD_SCIM && c->by != CMD_BY_SCIM_LOCKOUT) ||
+    if (c->type == CMD_CREDIT || (c->type == CMD_SCIM && c->by != CMD_BY_SCIM_LOCKOUT) ||
+        (c->type == CMD_BUDGET_REQUEST && c->budget_request.what == CMD_BUDGET_STEP)) {
+        return f->s.level >= AUDIT_LEVEL_URGENT ? BACKLOG_URGENT : BACKLOG_ORDINARY;
+    }
+    if (c->type == CMD_ADJUST || c->type == CMD_BUDGET_REQUEST || c->type == CMD_CONDITION ||
         (c->type == CMD_AUTHORED && c->authored.what == AUTHORED_ERASE)) {
         return BACKLOG_ORDINARY;
     }
@@ -71,7 +74,7 @@ bool fsm_note_refuses(const struct fsm *f, const struct cmd *c, struct fsm_resul
     need = backlog_need(f, c);
     far = fsm_quota_limits(f, share).of[QUOTA_audit_entries] + FSM_NOTES_UNSENT_MAX / 2;
     if (need == BACKLOG_NEVER ||
-        (need == BACKLOG_ROTATION && !fsm_note_is_backed_up(f, share, far))) {
+        (need == BACKLOG_URGENT && !fsm_note_is_backed_up(f, share, far))) {
         return false;
     }
     fsm_result_fail(ret, Q_EBUSY,

@@ -363,10 +363,9 @@ static void hook_judge(struct hook *k, const struct post *p)
     if (p->status == 0) {
         (void)snprintf(error, sizeof error, "no response: %s", p->why);
     } else {
-        (void)snprintf(error, sizeof error, "status %d",
-                       step == RETRY_REFUSED ? k->retry.refusal : p->status);
+        (void)snprintf(error, sizeof error, "status %d", p->status);
     }
-    k->failures = step == RETRY_DELIVERED || step == RETRY_REFUSED ? 0 : k->failures;
+    k->failures = step == RETRY_LATER ? k->failures : 0;
     if (k->format == WEBHOOK_PAGERDUTY && p->status == 400) { /* It forbids a retry. */
         metric_inc(METRIC_webhook_given_up_total);
         LOG_ERROR("PagerDuty refused an event, which is dropped; check the integration key",
@@ -382,11 +381,11 @@ static void hook_judge(struct hook *k, const struct post *p)
         } else {
             hook_tell(k, NULL);
         }
-    } else if (step == RETRY_REFUSED && k->audit.n_posted == 1) {
+    } else if (k->audit.n_posted == 1) {
         k->n_refusals++;
         hook_advance(k, 1, error);
     } else { /* One entry must not take the others of its batch with it. */
-        k->audit.singly_to = step == RETRY_REFUSED ? k->at : k->audit.singly_to;
+        k->audit.singly_to = k->at;
         sm_move(&k->sm, HOOK_IDLE);
         hook_next(k);
     }
@@ -488,7 +487,7 @@ static void hook_post(struct hook *k, const struct event_view *e)
     buf_deinit(&event);
 }
 
-/* Posts the next entries of the audit log, if any, or the probe that retry.h asks for. */
+/* Posts the next entries of the audit log, if any. */
 static void hook_post_audit(struct hook *k, const struct fsm *f)
 {
     struct buf events;
@@ -500,15 +499,13 @@ static void hook_post_audit(struct hook *k, const struct fsm *f)
         k->retry = (struct retry){0};
     }
     buf_init(&events, HOOKS_BODY_MAX);
-    if (k->retry.probe == RETRY_NO_PROBE) {
-        /* A batch may have failed for its size, so a retry has one entry. */
-        audit_cursor_gather(&k->audit, f, k->format == WEBHOOK_OTLP && k->failures == 0, &events);
-    }
+    /* A batch may have failed for its size, so a retry has one entry. */
+    audit_cursor_gather(&k->audit, f, k->format == WEBHOOK_OTLP && k->failures == 0, &events);
     sm_move(&k->sm, HOOK_POSTING);
     k->at = k->audit.last;
     k->at_audit = true;
     hook_send(k, post_new(k->all->cfg.poster, hook_posted, hook_job_new(k)), k->at, AUDIT_EVENT,
-              events.n > 0 ? buf_slice(&events) : SLICE(""));
+              buf_slice(&events));
     buf_deinit(&events);
 }
 
@@ -628,7 +625,6 @@ static void hook_next(struct hook *k)
 
     ASSERT(k->sm.state == HOOK_IDLE);
     if (h->stopped || !k->usable || !hooks_leads(h)) {
-        k->retry = (struct retry){0}; /* Another leader may deliver what a probe would judge. */
         return;
     }
     buf_init(&space, HOOKS_BODY_MAX);

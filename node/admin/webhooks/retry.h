@@ -1,9 +1,8 @@
 /* What a receiver's response means for the audit entries that it was sent. Pure.
  *
- * OTLP allows a retry only without a response, or after 429, 502, 503 or 504. But an expired
- * credential must not discard the whole log. So after another status than 400, which blames the
- * data, a request without entries is sent. If that is accepted, the entries were at fault.
- * Otherwise they are kept, and only the empty request is repeated until the receiver works. */
+ * OTLP allows a retry only without a response, or after 429, 502, 503 or 504. We depart from that,
+ * because an expired credential or a backend's passing 500 must not lose an audit entry. Only a
+ * status that blames the data is final. */
 #ifndef NODE_ADMIN_WEBHOOKS_RETRY_H_
 #define NODE_ADMIN_WEBHOOKS_RETRY_H_
 
@@ -15,13 +14,10 @@
 enum retry_step {
     RETRY_DELIVERED,
     RETRY_REFUSED, /* The receiver will never take these entries. */
-    RETRY_NOW,     /* Send the next request, which is empty if `probe` says so. */
-    RETRY_LATER    /* The same, after a backoff. */
+    RETRY_LATER    /* Send them again after a backoff. */
 };
 
 struct retry { /* Initially zero. */
-    enum { RETRY_NO_PROBE, RETRY_FIRST_PROBE, RETRY_LATER_PROBE } probe;
-    int refusal; /* The status that the entries got. */
     unsigned n_too_large;
 };
 

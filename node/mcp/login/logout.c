@@ -1,6 +1,7 @@
 #include "node/mcp/login/logout.h"
 
 #include "base/check.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/percent.h"
 #include "node/llm/credentials/cred.h"
@@ -38,6 +39,12 @@ static void logout_on_revoked(struct post *p)
 {
     struct logout *l = CONTAINER_OF(p->owner, struct logout, work);
 
+    if (p->status < 200 || p->status >= 300) {
+        LOG_WARN("an MCP login has ended, but its issuer did not revoke the token, which may stay "
+                 "valid there",
+                 LOG_STR("host", p->url.host), LOG_I64("status", p->status),
+                 LOG_STR("why", p->why));
+    }
     post_free(p);
     logout_go_on(l);
 }

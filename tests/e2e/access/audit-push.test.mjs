@@ -87,18 +87,28 @@ async function picky(t, name, judge) {
 const teams = (...names) => cluster.apply(...names.map((name) => ({ kind: 'team', name, spec: {} })));
 
 test('an entry that an OTLP receiver refuses is reported, and takes no other with it', async (t) => {
-  const otlp = await picky(t, 'picky', (names) => names.map((name) => ({ bad: 400, crash: 500 })[name]).find(Boolean) ?? 200);
-  await teams('good1', 'bad', 'crash', 'good2');
+  const otlp = await picky(t, 'picky', (names) => names.map((name) => ({ bad: 400, large: 413 })[name]).find(Boolean) ?? 200);
+  await teams('good1', 'bad', 'large', 'good2');
   const status = await caughtUp('picky');
   assert.deepEqual([otlp.taken().slice(1).sort(), status.audit_lost], [['good1', 'good2'], 2]);
-  assert.match(status.last_error, /^status [45]00$/);
-  for (const name of ['bad', 'crash']) assert.equal(otlp.requests.filter((q) => q.names.join() === name).length, 1, name);
+  assert.match(status.last_error, /^status (400|413)$/);
+  for (const name of ['bad', 'large']) assert.equal(otlp.requests.filter((q) => q.names.join() === name).length, 1, name);
   await cluster.until('doctor reports it', async () => /audit +warning +Webhooks have missed 2 /.test((await cluster.ctl('doctor')).out));
+});
+
+test('an entry survives a passing error that OTLP would not retry', async (t) => {
+  const receivers = [];
+  for (const status of [401, 404, 408, 500]) {
+    const faults = [status];
+    receivers.push([`once${status}`, await picky(t, `once${status}`, (names) => (names.includes('survivor') && faults.pop()) || 200)]);
+  }
+  await teams('survivor');
+  for (const [name, otlp] of receivers) assert.deepEqual([(await caughtUp(name)).audit_lost, otlp.taken().includes('survivor')], [0, true], name);
 });
 
 test('a receiver that refuses every entry does not use up the log', async (t) => {
   const otlp = await picky(t, 'broken', () => 200);
-  otlp.judge = (names) => (names.length > 0 ? 500 : 200);
+  otlp.judge = () => 400;
   await teams(...Array.from({ length: 50 }, (_, i) => `many${i}`));
   await cluster.until('it backs off', async () => (await statusOf('broken')).audit_lost >= 4);
   otlp.judge = () => 200;
@@ -110,8 +120,7 @@ test('entries wait for an OTLP receiver that refuses everything, and for Retry-A
   const otlp = await picky(t, 'locked', () => 200);
   otlp.judge = () => 401;
   await teams('kept');
-  await cluster.until('it asks without entries', async () => otlp.requests.filter((q) => q.names.length === 0).length >= 2);
-  assert.equal(otlp.requests.filter((q) => q.names.includes('kept')).length, 1);
+  await cluster.until('it is sent again', async () => otlp.requests.filter((q) => q.names.includes('kept')).length >= 2);
   for (const n of cluster.nodes) await cluster.until('every node knows', async () => await metric(cluster, n, 'audit_webhooks_failing') === 1);
   assert.match((await cluster.ctl('doctor')).out, /audit +warning +The webhook locked is failing.*last error: status 401/);
   otlp.judge = () => 200;

@@ -8,6 +8,7 @@ export const SCOPE = 'issues:read';
 
 // A refresh token works once, and its reuse ends the grant. Tokens are only issued for the URLs in `resources`.
 // `onToken(request, response)` sees each request to the token endpoint, and returns true if it responds itself or never will.
+// `onRevoke` does the same for revocations.
 export async function authorizationServer(t, clients = [], host = '127.0.0.1') {
   const server = http.createServer(), issuer = `http://${host}:${await listen(t, server)}`;
   const as = { issuer, resources: [], lifetime: 3600, refreshes: 0, onToken: null, issued: [] };
@@ -37,7 +38,7 @@ export async function authorizationServer(t, clients = [], host = '127.0.0.1') {
     return found?.aud === resource && found.scopes.has(SCOPE) ? found.accountId : undefined;
   };
   const answer = as.provider.callback();
-  server.on('request', (q, r) => (q.url === '/token' && as.onToken?.(q, r)) || answer(q, r));
+  server.on('request', (q, r) => (q.url === '/token' && as.onToken?.(q, r)) || (q.url === '/token/revocation' && as.onRevoke?.(q, r)) || answer(q, r));
   return as;
 }
 

@@ -313,6 +313,14 @@ const cases = {
     assert.deepEqual(await logins('server=fixed'), []);
   },
 
+  async 'a revocation that fails is logged'() {
+    const key = await newUser('moe');
+    as.onRevoke = (q, r) => r.writeHead(503).end('down');
+    assert.match(await ctlAs(key, 'mcp', 'logout', 'tracker'), /logged out/);
+    await cluster.until('it is logged', async () => cluster.nodes.some((n) => /did not revoke the token.*503/.test(cluster.log(n.name))));
+    as.onRevoke = null;
+  },
+
   async 'users and admins list and end logins, and erasing a user removes them'() {
     const key = await keyOf('ned');
     await consent((await ctlAs(key, 'mcp', 'login', 'tracker')).trim(), as, { key, account: 'ned' });

@@ -100,9 +100,11 @@ test("a team's alerts", async (t) => {
     pager.faults.push([400, '{"status":"invalid event"}']);
     await lead('PUT', 'alerts/first', fixed);
     await cluster.until('the error is shown', async () => /status 400/.test(JSON.stringify(await lead('GET', 'webhooks/pager/status'))));
+    await cluster.until('doctor warns', async () => /webhooks +warning +The webhook pager .*status 400/.test((await cluster.ctl('doctor')).out));
     await lead('PUT', 'alerts/second', fixed);
     await cluster.until('the next arrives', async () => pager.open.size > 0);
     assert.deepEqual([...pager.open.values()].map((p) => p.custom_details.alert), ['second']);
+    await cluster.until('the warning ends', async () => /webhooks +ok/.test((await cluster.ctl('doctor')).out));
     await lead('DELETE', 'alerts/second');
     await cluster.until('deleting resolves it', async () => pager.open.size === 0);
   });

@@ -322,6 +322,33 @@ static void test_a_lesser_role_waits_and_displaces_nothing(void **state)
     assert_int_equal(fsm_note_used(kit.f, SLICE("t")), 5000);
 }
 
+static void test_a_backlog_spares_steps_and_credit_from_level_11(void **state)
+{
+    struct cmd c = {.type = CMD_NOTE, .who = SLICE("lead")};
+    struct fsm_result r = {0};
+
+    (void)state;
+    kit_raise_level_to(&kit, AUDIT_LEVEL_ACCESS);
+    assert_int_equal(put_as("a", KIND_WEBHOOK, "w",
+                            "{\"format\":\"otlp\",\"url\":\"http://127.0.0.1:9/v1/logs\"}"),
+                     0);
+    c.team = SLICE(FSM_NOTE_SHARE_CREDIT); /* So that both kinds of command use this share. */
+    c.note.what = c.note.kind = c.note.name = SLICE("x");
+    for (size_t i = 0; i < 5010; i++) {
+        assert_int_equal(kit_apply(&kit, &c), 0);
+    }
+    for (int is_spared = 0; is_spared < 2; is_spared++) {
+        c.type = CMD_CREDIT;
+        assert_int_equal(fsm_note_refuses(kit.f, &c, &r), !is_spared);
+        c.type = CMD_BUDGET_REQUEST;
+        c.budget_request.what = CMD_BUDGET_STEP;
+        assert_int_equal(fsm_note_refuses(kit.f, &c, &r), !is_spared);
+        c.budget_request.what = 0;
+        assert_true(fsm_note_refuses(kit.f, &c, &r));
+        kit_raise_level(&kit);
+    }
+}
+
 static void test_losses_and_errors_are_kept_once(void **state)
 {
     const uint64_t no = add_receiver();
@@ -354,6 +381,7 @@ int main(void)
         T(test_tokens),
         T(test_logouts),
         T(test_a_lesser_role_waits_and_displaces_nothing),
+        T(test_a_backlog_spares_steps_and_credit_from_level_11),
         T(test_losses_and_errors_are_kept_once),
     };
 

@@ -92,11 +92,12 @@ static void test_an_import_waits_for_the_audit_webhook_but_a_lockout_does_not(vo
     assert_int_equal(kit_put(&kit, KIND_WEBHOOK, "w",
                              "{\"format\":\"otlp\",\"url\":\"http://127.0.0.1:9/v1/logs\"}"),
                      0);
-    for (unsigned user = 0; rv == 0 && user < 6000; user++) {
+    for (unsigned user = 0; rv == 0 && user < 100000; user++) {
         c = change(user, ACTIVE);
         c.who = SLICE("idp");
         c.by = CMD_BY_SCIM;
         rv = kit_apply(&kit, &c);
+        assert_true(rv == 0 || user > 20000);
     }
     assert_int_equal(rv, Q_EBUSY);
     c = change(0, INACTIVE);
