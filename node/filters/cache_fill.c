@@ -7,6 +7,7 @@
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/record_policy.h"
 #include "node/policy/cache/content.h"
 
 struct cache_filler {
@@ -234,6 +235,7 @@ void cache_fill_begin(struct attempt *a)
     f->entry = c->fill;
     c->fill = NULL;
     f->semantic = c->semantic != NULL ? cache_semantic_copy(a, c->semantic) : NULL;
-    f->ttl_ms = c->spec->ttl_ms;
+    f->ttl_ms = record_policy_keep_ms(a->req);
+    f->ttl_ms = c->spec->ttl_ms < f->ttl_ms ? c->spec->ttl_ms : f->ttl_ms;
     f->allows_tools = c->spec->tools;
 }

@@ -22,10 +22,10 @@
 #include "base/strmap.h"
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
-#include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/origin.h"
+#include "node/pipeline/request/record_policy.h"
 #include "node/policy/items/item_store.h"
 #include "node/policy/items/stored_id.h"
 
@@ -444,10 +444,7 @@ static uint64_t stored_retention_ms(const struct req *r)
 {
     const struct view_team *team = view_team_find(r->view, r->caller.key);
 
-    return team != NULL && !team->sets_responses_keep &&
-                   view_is_corrected(r->view, CORRECTION_CONTENT_RETENTION)
-               ? team->content_keep_ms
-               : UINT64_MAX;
+    return team != NULL && team->sets_responses_keep ? UINT64_MAX : record_policy_keep_ms(r);
 }
 
 uint64_t stored_items_keep_ms(const struct req *r)

@@ -3,6 +3,7 @@
 #include "base/body/body.h"
 #include "node/admin/advice/advice_i.h"
 #include "node/gov/view/view_compatibility.h"
+#include "raft/state/fsm_compatibility.h"
 
 #define SCOPE_RESOURCES_MAX 1000
 
@@ -101,6 +102,28 @@ static void scope_tools(struct advice *a, const char *who, const struct spec_lab
     }
 }
 
+static void scope_retention(struct advice *a, const char *who, const struct spec_team *t)
+{
+    const uint64_t ms =
+        t->record_content_keep_ms > 0 ? t->record_content_keep_ms : t->record_keep_ms;
+
+    if (ms == 0 || fsm_is_corrected(a->f, CORRECTION_CONTENT_RETENTION)) {
+        return;
+    }
+    if (t->record_content_keep_ms > 0) {
+        advice_sayf(a,
+                    "%srecord_content_keep leaves documents in spans' metadata until the "
+                    "compatibility level is raised",
+                    who);
+    }
+    if (!t->sets_responses_keep && ms < t->responses_keep_ms) {
+        advice_sayf(a,
+                    "%sstored responses outlast its retention; set responses_keep, or raise the "
+                    "compatibility level",
+                    who);
+    }
+}
+
 /* A provider's region may be a part of a node's, as eu-west is of eu. */
 static bool scope_has_region(const struct spec_labels *residency, struct slice region, bool or_part)
 {
@@ -162,6 +185,7 @@ static void scope_resource(struct advice *a, const struct advice_change *c,
         return;
     } else if (s->kind == KIND_TEAM) {
         scope_residency(a, who, &s->team);
+        scope_retention(a, who, &s->team);
         scope_tools(a, who, &s->team.require, &s->team.tools);
     } else if (s->kind == KIND_EVALUATOR && s->evaluator.target == SPEC_EVALUATOR_REQUESTS) {
         advice_pattern_of_field(a, who, s, SLICE(""), s->evaluator.asked);

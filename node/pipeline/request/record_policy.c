@@ -20,3 +20,12 @@ void record_policy_find(const struct req *r, struct arena *a, struct record_poli
         view_mark_key(r->view, key, ret->withhold.key);
     }
 }
+
+uint64_t record_policy_keep_ms(const struct req *r)
+{
+    const struct view_team *team = view_team_find(r->view, r->caller.key);
+
+    return team != NULL && view_is_corrected(r->view, CORRECTION_CONTENT_RETENTION)
+               ? team->content_keep_ms
+               : UINT64_MAX;
+}

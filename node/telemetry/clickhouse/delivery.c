@@ -78,7 +78,9 @@ uint64_t delivery_rules(const struct clickhouse *c)
 {
     const struct retention *rules = records_rules(c->records);
 
-    return rules != NULL ? rules->hash + c->keep_ms + DELIVERY_RETAIN_VERSION : 0;
+    return rules != NULL
+               ? rules->hash + rules->covers_metadata + c->keep_ms + DELIVERY_RETAIN_VERSION
+               : 0;
 }
 
 void delivery_witness(struct clickhouse *c, uint64_t seen_us, uint64_t expires_s)

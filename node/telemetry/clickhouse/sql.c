@@ -175,6 +175,7 @@ void sql_retain(const char *table, const struct retention *rules, uint64_t keep_
     buf_add_str(out, " OR ");
     sql_expiry(rules, keep_ms, true, "!=", out);
     sql_purge_lists(out);
+    sql_content_strip(rules, out);
 }
 
 /* --- erasure --- */

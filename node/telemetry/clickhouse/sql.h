@@ -41,6 +41,8 @@ void sql_insert(const char *table, struct buf *out); /* rowbinary_write() must f
 /* Recomputes the expiry of existing rows under @rules, and removes foreign lists from them. */
 void sql_retain(const char *table, const struct retention *rules, uint64_t keep_ms,
                 struct buf *out);
+/* Adds a command to that ALTER, which does what row_content_strip() does to new rows. */
+void sql_content_strip(const struct retention *rules, struct buf *out);
 void sql_list(const struct query *q, struct buf *out); /* rowbinary_list() reads the result. */
 
 /* Returns how long rows, or their @content, are retained under @rule, which may be NULL. */

@@ -4,23 +4,28 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 
-#define CONTENT_LABEL_BYTES_MAX 256 /* A longer value counts as content. */
-
 typedef bool (*content_test)(struct slice key, struct body value);
 
 /* --- what is content --- */
 
+static const char *const content_prefixes[] = {
+    "llm.input_messages.", "llm.output_messages.",    "llm.tools.",
+    "llm.prompts",         "llm.request.functions.",  "gen_ai.prompt.",
+    "gen_ai.completion.",  "gen_ai.tool.definitions", "gen_ai.system_instructions",
+    "ai.prompt.tools"};
+static const char *const content_words =
+    "content contents text texts message messages prompt prompts input inputs output outputs "
+    "arguments args result response request query body command value values variables template "
+    "instructions reasoning completion documents embedding embeddings vector toolCalls object "
+    "question answer context stacktrace";
+
 bool row_content_is_message(struct slice key)
 {
-    static const char *const prefixes[] = {
-        "llm.input_messages.", "llm.output_messages.",    "llm.tools.",
-        "llm.prompts",         "llm.request.functions.",  "gen_ai.prompt.",
-        "gen_ai.completion.",  "gen_ai.tool.definitions", "gen_ai.system_instructions",
-        "ai.prompt.tools"};
     bool is = false;
 
-    for (size_t i = 0; i < ARRAY_LEN(prefixes) && !is; i++) {
-        is = key.p[0] == prefixes[i][0] && slice_starts(key, slice_str(prefixes[i]));
+    for (size_t i = 0; i < ARRAY_LEN(content_prefixes) && !is; i++) {
+        is =
+            key.p[0] == content_prefixes[i][0] && slice_starts(key, slice_str(content_prefixes[i]));
     }
     return is;
 }
@@ -29,11 +34,6 @@ bool row_content_is_message(struct slice key)
  * "retrieval.documents.0.document.content" or "tool_input", and by the length of the value. */
 static bool content_may_quote(struct slice key, struct body value)
 {
-    static const char *const words =
-        "content contents text texts message messages prompt prompts input inputs output outputs "
-        "arguments args result response request query body command value values variables template "
-        "instructions reasoning completion documents embedding embeddings vector toolCalls object "
-        "question answer context stacktrace";
     size_t at = key.n;
 
     while (at > 0 && key.p[at - 1] != '.' && key.p[at - 1] != '_') {
@@ -42,12 +42,13 @@ static bool content_may_quote(struct slice key, struct body value)
     if (body_type(value) < BODY_STRING) {
         return key.n == 0 || row_content_is_message(key);
     }
-    for (struct slice rest = slice_str(words); rest.n > 0;) {
+    for (struct slice rest = slice_str(content_words); rest.n > 0;) {
         if (slice_ieq(scan_word(&rest), slice_of(key.p + at, key.n - at))) {
             return true;
         }
     }
-    return key.n == 0 || row_content_is_message(key) || body_size(value) > CONTENT_LABEL_BYTES_MAX;
+    return key.n == 0 || row_content_is_message(key) ||
+           body_size(value) > ROW_CONTENT_LABEL_BYTES_MAX;
 }
 
 static bool content_is_dialog_member(struct slice key, struct body value)
@@ -58,7 +59,7 @@ static bool content_is_dialog_member(struct slice key, struct body value)
 
 static bool content_is_or_has_quote(struct slice key, struct body value);
 
-/* CONTENT_LABEL_BYTES_MAX bounds the depth. */
+/* ROW_CONTENT_LABEL_BYTES_MAX bounds the depth. */
 static bool content_has_quote(struct body value)
 {
     struct body_iter it;
@@ -82,6 +83,19 @@ static bool content_is_quoting_parameter(struct slice key, struct body value)
 {
     return slice_starts(key, SLICE("system")) || slice_eq(key, SLICE("suffix")) ||
            content_is_or_has_quote(key, value);
+}
+
+void row_content_pattern(bool of_parameter, struct buf *out)
+{
+    buf_add_str(out, of_parameter ? "^.(?:system|suffix\\x22)|\\x22(?:" : "\\x22(?:");
+    for (size_t i = 0; i < ARRAY_LEN(content_prefixes); i++) {
+        buf_printf(out, "%s\\Q%s\\E", i > 0 ? "|" : "", content_prefixes[i]);
+    }
+    buf_add_str(out, ")[^\\x22]*\\x22:|[\\x22._](?i:");
+    for (const char *c = content_words; *c != 0; c++) {
+        buf_add_u8(out, (uint8_t)(*c == ' ' ? '|' : *c));
+    }
+    buf_add_str(out, ")\\x22:[\\x22{[]");
 }
 
 /* --- removing it --- */

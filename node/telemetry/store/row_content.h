@@ -6,6 +6,8 @@
 #include "base/arena.h"
 #include "node/telemetry/store/row.h"
 
+#define ROW_CONTENT_LABEL_BYTES_MAX 256 /* A longer value counts as content. */
+
 /* Whether the attribute is a part of the conversation, which each turn repeats. */
 bool row_content_is_message(struct slice key);
 /* Returns @meta without the members that are messages, wherever a merge has put them. */
@@ -15,5 +17,8 @@ struct slice row_content_without_messages(struct slice meta, struct arena *a);
 bool row_content_strip(struct row *r, struct arena *a);
 /* The same for only the top level of the metadata, as at compatibility level 0. */
 void row_content_strip_top(struct row *r, struct arena *a);
+/* For an archive: appends an RE2 pattern that finds content by its name in a member of compact
+ * JSON. */
+void row_content_pattern(bool of_parameter, struct buf *out);
 
 #endif /* NODE_TELEMETRY_STORE_ROW_CONTENT_H_ */
