@@ -61,7 +61,7 @@ enum step_result guardrails_refuse(struct guardrails_state *g, const char *where
 enum step_result guardrails_filter_check_deferred(struct req *r, const struct spec_guardrail *g,
                                                   struct slice name)
 {
-    return (g->on & SPEC_ON_OUTPUT) == 0 || g->only_logs
+    return (g->on & SPEC_ON_OUTPUT) == 0
                ? STEP_NEXT
                : req_fail(r, 403, "guardrail_blocked",
                           "The guardrail %.*s applies to this request but cannot inspect "
@@ -246,12 +246,8 @@ void guardrails_filter_cache_key(const struct req *r, struct buf *b)
 
 /* --- local checks of the request --- */
 
-/* Refuses a call that the guardrail could not inspect, rather than letting it through unchecked. */
-static enum step_result guard_check_api(struct call *call, const struct guard_rules *rules)
+static enum step_result guard_ask_api(struct call *call, const struct guard_rules *rules)
 {
-    if (guard_rules_spec(rules)->only_logs) {
-        return STEP_NEXT;
-    }
     if (call->api->check_guardrail != NULL) {
         return call->api->check_guardrail(call, guard_rules_spec(rules), guard_rules_name(rules));
     }
@@ -259,6 +255,20 @@ static enum step_result guard_check_api(struct call *call, const struct guard_ru
                ? guardrails_filter_check_deferred(call->req, guard_rules_spec(rules),
                                                   guard_rules_name(rules))
                : STEP_NEXT;
+}
+
+enum step_result guardrails_filter_check_api(struct call *call, const struct guard_rules *rules)
+{
+    struct req *r = call->req;
+    const struct req_error before = r->error;
+    const enum step_result next = guard_ask_api(call, rules);
+
+    if (next == STEP_NEXT || !guard_rules_spec(rules)->only_logs) {
+        return next;
+    }
+    r->error = before;
+    covered_note(r, KIND_GUARDRAIL, guard_rules_name(rules), COVERAGE_ENDPOINT);
+    return STEP_NEXT;
 }
 
 static void guard_on_inspected(struct guardrails_state *g)
@@ -321,7 +331,7 @@ enum step_result guardrails_check_local(struct guardrails_state *g)
 
     for (size_t i = 0; i < g->c.n_rules && g->job == NULL; i++) {
         enum guard_ready ready = guard_rules_ready(g->c.rules[i]);
-        if (guard_check_api(g->call, g->c.rules[i]) != STEP_NEXT) {
+        if (guardrails_filter_check_api(g->call, g->c.rules[i]) != STEP_NEXT) {
             return STEP_REFUSED;
         }
         if (ready == GUARD_COMPILING && loop_now_ms(r->worker->loop) < g->until_ms) {

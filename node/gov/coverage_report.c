@@ -17,7 +17,7 @@ struct coverage_call {
     struct slice node;
 };
 
-static const char *const coverage_names[COVERAGE_N_] = {
+static const char *const coverage_names[COVERAGE_REASONS] = {
     "",
 #define X(NAME, reason, ...) reason,
 #include "node/gov/view/coverage.def"
@@ -38,7 +38,7 @@ static void coverage_encode_figures(struct buf *out, const struct coverage_figur
     buf_add_u64le(out, f->requests);
     coverage_encode_count(out, f->matched);
     record_add_text(out, slice_str(f->unpriced));
-    for (size_t i = 0; i < COVERAGE_N_; i++) {
+    for (size_t i = 0; i < COVERAGE_REASONS; i++) {
         if (f->skipped[i].n > 0) {
             record_add_text(out, slice_str(coverage_names[i]));
             coverage_encode_count(out, f->skipped[i]);
@@ -54,7 +54,7 @@ static void coverage_encode(const struct view *v, struct slice question, struct 
         const enum kind kind = record_u8(&in);
         const uint64_t revision = record_u64(&in);
         const struct slice name = record_text(&in);
-        const struct coverage *c = v != NULL && !in.bad ? coverage_find(v, kind, name) : NULL;
+        const struct rule_coverage *c = v != NULL && !in.bad ? coverage_find(v, kind, name) : NULL;
         struct coverage_figures f;
 
         if (c != NULL) {
@@ -107,7 +107,7 @@ static void coverage_decode_row(struct record_reader *in, struct coverage_row *r
     coverage_decode_count(in, &sum->matched);
     model = record_text(in);
     for (struct slice reason; (reason = record_text(in)).n > 0 && !in->bad;) {
-        size_t i = COVERAGE_N_ - 1;
+        size_t i = COVERAGE_REASONS - 1;
 
         while (i > COVERAGE_OTHER && !slice_eq(reason, slice_str(coverage_names[i]))) {
             i--;

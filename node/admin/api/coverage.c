@@ -17,7 +17,7 @@
 static const enum kind coverage_kinds[] = {KIND_BUDGET, KIND_LIMIT, KIND_GUARDRAIL};
 static const struct {
     const char *name, *clause, *advice;
-} coverage_reasons[COVERAGE_N_] = {
+} coverage_reasons[COVERAGE_REASONS] = {
 #define X(NAME, ...) [COVERAGE_##NAME] = {__VA_ARGS__},
 #include "node/gov/view/coverage.def"
 #undef X
@@ -42,7 +42,7 @@ static uint64_t coverage_applied(const struct coverage_figures *f)
 {
     i128 n = f->matched.n;
 
-    for (size_t i = 0; i < COVERAGE_N_; i++) {
+    for (size_t i = 0; i < COVERAGE_REASONS; i++) {
         n -= f->skipped[i].n;
     }
     return (uint64_t)i128_max(n, 0);
@@ -50,7 +50,7 @@ static uint64_t coverage_applied(const struct coverage_figures *f)
 
 static bool coverage_has_gap(const struct coverage_figures *f)
 {
-    for (size_t i = 0; i < COVERAGE_N_; i++) {
+    for (size_t i = 0; i < COVERAGE_REASONS; i++) {
         if (f->skipped[i].n > 0 &&
             f->matched.last_ms - f->skipped[i].last_ms < COVERAGE_CLOSED_MS) {
             return true;
@@ -94,7 +94,7 @@ static void coverage_describe(const struct coverage_figures *f, struct buf *out)
         buf_printf(out, "It covered %" PRIu64 " of %" PRIu64 " request%s in its scope.",
                    coverage_applied(f), f->requests, plural);
     }
-    for (size_t i = 0; i < COVERAGE_N_; i++) {
+    for (size_t i = 0; i < COVERAGE_REASONS; i++) {
         if (f->skipped[i].n > 0) {
             coverage_describe_skips(f, i, out);
         }
@@ -141,7 +141,7 @@ static void coverage_write_row(struct coverage_list *l, const struct coverage_ro
     jsonw_ku64(w, "applied", coverage_applied(f));
     coverage_write_time(w, "last_matched_at", f->matched.last_ms);
     jsonw_karr(w, "skipped");
-    for (size_t i = 0; i < COVERAGE_N_; i++) {
+    for (size_t i = 0; i < COVERAGE_REASONS; i++) {
         if (f->skipped[i].n > 0) {
             jsonw_obj(w);
             jsonw_kstr(w, "reason", coverage_reasons[i].name);

@@ -13,6 +13,7 @@
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/passthrough.h"
 #include "node/filters/guardrails.h"
+#include "node/pipeline/request/covered.h"
 #include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/key_cure.h"
 #include "node/pipeline/request/pure_job.h"
@@ -273,9 +274,8 @@ static bool files_check_guardrails(struct files_call *k)
         return false;
     }
     for (size_t i = 0; i < n; i++) {
-        if (!guard_rules_spec(found[i])->only_logs &&
-            files_check_guardrail(k->call, guard_rules_spec(found[i]),
-                                  guard_rules_name(found[i])) != STEP_NEXT) {
+        covered_note(r, KIND_GUARDRAIL, guard_rules_name(found[i]), COVERAGE_APPLIED);
+        if (guardrails_filter_check_api(k->call, found[i]) != STEP_NEXT) {
             return false;
         }
     }

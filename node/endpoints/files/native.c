@@ -6,6 +6,7 @@
 #include "base/split.h"
 #include "node/endpoints/files/files.h"
 #include "node/endpoints/llm/passthrough.h"
+#include "node/pipeline/request/covered.h"
 
 /* Rejects "..", its encodings, and anything else that could escape the allowed paths. */
 static bool native_path_is_safe(struct slice path)
@@ -69,6 +70,7 @@ static enum step_result native_parse(struct call *call)
     buf_deinit(&target);
     call->forwards_type = headers_get(&q->headers, "content-type").n > 0;
     call->raw_response = call->any_model = true;
+    r->coverage.lacks_model = true;
     passthrough_set_facts(call, "native");
     return STEP_NEXT;
 }
@@ -111,6 +113,9 @@ static struct slice native_target(struct attempt *a)
     struct slice base = slice_str(a->candidate.provider->url.path);
     struct slice path = slice_str(a->call->operation);
 
+    covered_note_budgets(a->req, UNIT_USD, COVERAGE_UNMETERED);
+    covered_note_budgets(a->req, UNIT_TOKENS, COVERAGE_UNMETERED);
+    covered_note_token_limits(a->req, COVERAGE_UNMETERED);
     return slice_starts(path, base) && path.n > base.n && path.p[base.n] == '/'
                ? path
                : slice_str(arena_join(&a->arena, base, path));

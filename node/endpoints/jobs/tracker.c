@@ -9,6 +9,7 @@
 #include "node/endpoints/jobs/bill.h"
 #include "node/endpoints/jobs/unreported.h"
 #include "node/gov/view/view_output.h"
+#include "node/pipeline/request/covered.h"
 #include "node/pipeline/request/customer.h"
 #include "node/pricing/quote_job.h"
 
@@ -362,6 +363,13 @@ bool tracker_bound(struct attempt *a)
         attempt_error(a, 400, "invalid_request", "This batch cannot run under a hard budget: %s.",
                       why);
         return false;
+    }
+    covered_note_token_limits(a->req, COVERAGE_UNMETERED);
+    if (o->job.kind == JOB_VIDEO) {
+        covered_note_budgets(a->req, UNIT_TOKENS, COVERAGE_UNMETERED);
+    }
+    if (!priced && !a->req->budgets.hard_usd) {
+        covered_note_budgets(a->req, UNIT_USD, COVERAGE_UNPRICED);
     }
     return priced || !a->req->budgets.hard_usd || attempt_bound_unpriced(a);
 }

@@ -21,7 +21,7 @@ struct coverage_counter {
 };
 
 struct coverage_skips {
-    struct coverage_counter of[COVERAGE_N_];
+    struct coverage_counter of[COVERAGE_REASONS];
     char unpriced[NAME_BYTES_MAX]; /* Guarded by coverage_lock. */
 };
 static pthread_mutex_t coverage_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -33,7 +33,7 @@ struct coverage_scope {
     char key[];
 };
 
-struct coverage {
+struct rule_coverage {
     struct pmap_entry e;
     uint64_t revision, started_ms;
     struct coverage_scope *scope; /* NULL if the rule matches all requests in its scope. */
@@ -45,7 +45,7 @@ struct coverage {
 
 struct coverage_note {
     struct coverage_note *next;
-    const struct coverage *rule;
+    const struct rule_coverage *rule;
     enum coverage_reason why;
 };
 
@@ -66,7 +66,7 @@ static void *coverage_get(const struct pmap *m, unsigned kind, struct slice name
     return pmap_get(m, coverage_key(key, kind, name));
 }
 
-static uint64_t coverage_in_scope(const struct coverage *c)
+static uint64_t coverage_in_scope(const struct rule_coverage *c)
 {
     const bool is_guardrail = c->key[0] == KIND_GUARDRAIL;
 
@@ -83,7 +83,7 @@ static void coverage_entry_free(struct pmap_entry *e)
 
 static void coverage_rule_free(struct pmap_entry *e)
 {
-    mem_free(atomic_load(&CONTAINER_OF(e, struct coverage, e)->skipped));
+    mem_free(atomic_load(&CONTAINER_OF(e, struct rule_coverage, e)->skipped));
     coverage_entry_free(e);
 }
 
@@ -124,10 +124,10 @@ static struct coverage_scope *coverage_scope_add(struct view_scope *s, const str
     return scope;
 }
 
-struct coverage *coverage_add(struct view_scope *s, enum kind k, struct slice name,
-                              uint64_t revision, const struct spec_match *m)
+struct rule_coverage *coverage_add(struct view_scope *s, enum kind k, struct slice name,
+                                   uint64_t revision, const struct spec_match *m)
 {
-    struct coverage *c;
+    struct rule_coverage *c;
 
     if (spec_is_child(name)) {
         return NULL;
@@ -136,7 +136,7 @@ struct coverage *coverage_add(struct view_scope *s, enum kind k, struct slice na
     if (c != NULL) {
         return c;
     }
-    c = coverage_put(&s->coverage, offsetof(struct coverage, key), k, name);
+    c = coverage_put(&s->coverage, offsetof(struct rule_coverage, key), k, name);
     c->revision = revision;
     c->started_ms = clock_mono_ms(clock_system());
     if (m->user.n + m->session.n + m->n_tags + m->provider.n + m->model.n > 0) {
@@ -148,7 +148,8 @@ struct coverage *coverage_add(struct view_scope *s, enum kind k, struct slice na
 
 void coverage_remove(struct view_scope *s, enum kind k, struct slice name)
 {
-    const struct coverage *c = spec_is_child(name) ? NULL : coverage_get(&s->coverage, k, name);
+    const struct rule_coverage *c =
+        spec_is_child(name) ? NULL : coverage_get(&s->coverage, k, name);
     char key[COVERAGE_KEY_BYTES];
 
     if (c == NULL) {
@@ -172,7 +173,7 @@ static void coverage_tick(struct coverage_counter *c, int64_t at_ms)
     atomic_store_explicit(&c->last_ms, at_ms, memory_order_relaxed);
 }
 
-static struct coverage_skips *coverage_skipped(struct coverage *c)
+static struct coverage_skips *coverage_skipped(struct rule_coverage *c)
 {
     struct coverage_skips *all = atomic_load(&c->skipped), *made;
 
@@ -188,7 +189,7 @@ static struct coverage_skips *coverage_skipped(struct coverage *c)
 }
 
 static struct coverage_note *coverage_noted(const struct coverage_notes *n,
-                                            const struct coverage *c)
+                                            const struct rule_coverage *c)
 {
     struct coverage_note *it = n->first;
 
@@ -198,7 +199,7 @@ static struct coverage_note *coverage_noted(const struct coverage_notes *n,
     return it;
 }
 
-void coverage_note(struct coverage_notes *n, struct coverage *c, enum coverage_reason why)
+void coverage_note(struct coverage_notes *n, struct rule_coverage *c, enum coverage_reason why)
 {
     struct coverage_note *note;
 
@@ -223,7 +224,7 @@ void coverage_note(struct coverage_notes *n, struct coverage *c, enum coverage_r
     }
 }
 
-void coverage_miss(struct coverage_notes *n, struct coverage *c, enum coverage_reason why)
+void coverage_miss(struct coverage_notes *n, struct rule_coverage *c, enum coverage_reason why)
 {
     const struct coverage_note *note = n != NULL ? coverage_noted(n, c) : NULL;
 
@@ -233,8 +234,8 @@ void coverage_miss(struct coverage_notes *n, struct coverage *c, enum coverage_r
 }
 
 /* The name is only an example, so no request waits for the lock. */
-void coverage_note_unpriced(struct coverage_notes *n, struct coverage *c, struct slice provider,
-                            struct slice model)
+void coverage_note_unpriced(struct coverage_notes *n, struct rule_coverage *c,
+                            struct slice provider, struct slice model)
 {
     if (c != NULL && pthread_mutex_trylock(&coverage_lock) == 0) {
         (void)snprintf(coverage_skipped(c)->unpriced, NAME_BYTES_MAX, "%.*s/%.*s",
@@ -306,7 +307,7 @@ void coverage_enter(struct coverage_notes *n, const struct view *v, const struct
 
 /* --- reading --- */
 
-struct coverage *coverage_find(const struct view *v, enum kind k, struct slice name)
+struct rule_coverage *coverage_find(const struct view *v, enum kind k, struct slice name)
 {
     name.n = slice_find(name, '/');
     return name.n <= NAME_BYTES_MAX ? coverage_get(&v->scope.coverage, k, name) : NULL;
@@ -318,13 +319,13 @@ static struct coverage_count coverage_load(const struct coverage_counter *c)
 }
 
 /* The counters are read in the opposite order of their increments, so that parts fit in totals. */
-void coverage_read(const struct coverage *c, struct coverage_figures *ret)
+void coverage_read(const struct rule_coverage *c, struct coverage_figures *ret)
 {
     const struct coverage_skips *skipped = atomic_load(&c->skipped);
 
     *ret = (struct coverage_figures){.revision = c->revision,
                                      .age_ms = clock_mono_ms(clock_system()) - c->started_ms};
-    for (size_t i = COVERAGE_N_; skipped != NULL && i-- > 0;) {
+    for (size_t i = COVERAGE_REASONS; skipped != NULL && i-- > 0;) {
         ret->skipped[i] = coverage_load(&skipped->of[i]);
     }
     if (skipped != NULL) {

@@ -11,7 +11,7 @@ enum coverage_reason {
 #define X(NAME, ...) COVERAGE_##NAME,
 #include "node/gov/view/coverage.def"
 #undef X
-    COVERAGE_N_
+    COVERAGE_REASONS
 };
 
 /* A guardrail may refuse a request before it comes to budgets and limits, so each stage has its own
@@ -25,21 +25,21 @@ struct coverage_count {
 struct coverage_figures {
     uint64_t revision, age_ms;
     uint64_t requests; /* In its scope, whether they have matched or not. */
-    struct coverage_count matched, skipped[COVERAGE_N_];
+    struct coverage_count matched, skipped[COVERAGE_REASONS];
     char unpriced[NAME_BYTES_MAX]; /* The latest model without a price, or "". */
 };
 
 /* @name may be that of a value. The result lives as long as @v, and is NULL if @v lacks the rule. */
-struct coverage *coverage_find(const struct view *v, enum kind k, struct slice name);
-void coverage_read(const struct coverage *c, struct coverage_figures *ret);
+struct rule_coverage *coverage_find(const struct view *v, enum kind k, struct slice name);
+void coverage_read(const struct rule_coverage *c, struct coverage_figures *ret);
 
 /* These count a request once, however often they are called. @n and @c may be NULL. */
-void coverage_note(struct coverage_notes *n, struct coverage *c, enum coverage_reason why);
+void coverage_note(struct coverage_notes *n, struct rule_coverage *c, enum coverage_reason why);
 /* The same, unless the rule has already applied to the request. */
-void coverage_miss(struct coverage_notes *n, struct coverage *c, enum coverage_reason why);
+void coverage_miss(struct coverage_notes *n, struct rule_coverage *c, enum coverage_reason why);
 /* The same for COVERAGE_UNPRICED. */
-void coverage_note_unpriced(struct coverage_notes *n, struct coverage *c, struct slice provider,
-                            struct slice model);
+void coverage_note_unpriced(struct coverage_notes *n, struct rule_coverage *c,
+                            struct slice provider, struct slice model);
 /* The budget or limit @b matches a request with the facts @f, which has notes. */
 void coverage_match(const struct view_facts *f, const struct view_budget *b);
 /* Counts a request of @k for the rules that it could have matched. */
@@ -50,8 +50,8 @@ void coverage_enter(struct coverage_notes *n, const struct view *v, const struct
 struct view_scope;
 void coverage_init(struct view_scope *s);
 /* Returns the counters of a rule, which start now unless it has them; NULL for a value. */
-struct coverage *coverage_add(struct view_scope *s, enum kind k, struct slice name,
-                              uint64_t revision, const struct spec_match *m);
+struct rule_coverage *coverage_add(struct view_scope *s, enum kind k, struct slice name,
+                                   uint64_t revision, const struct spec_match *m);
 void coverage_remove(struct view_scope *s, enum kind k, struct slice name);
 
 #endif /* NODE_GOV_VIEW_COVERAGE_H_ */

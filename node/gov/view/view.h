@@ -42,7 +42,7 @@ struct view_budget {
     uint64_t acct;
     struct spec_budget spec;
     uint64_t revision; /* Of the resource. A value's is below its parent's until it has followed. */
-    struct coverage *coverage; /* It lives as long as the view. NULL for a value. */
+    struct rule_coverage *coverage; /* It lives as long as the view. NULL for a value. */
 };
 /* A child key has the id of its root, so that whatever matches the root also applies to it. */
 struct view_key {
@@ -58,6 +58,7 @@ struct coverage_notes {
     int64_t at_ms;
     struct view_facts *named; /* The facts with what the client has named in vain, or NULL. */
     unsigned stages;
+    bool lacks_model; /* The gateway does not know which model the request is for. */
     bool is_supposed; /* The current search is for those facts. */
 };
 /* What a request says of itself beside its key: headers, or what the key pins. */

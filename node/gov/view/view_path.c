@@ -115,6 +115,13 @@ static bool view_misses_host(const struct view *v, const struct view_facts *f,
            view_matches_identity(v, m, provider, model);
 }
 
+static bool view_lacks_model(const struct view_facts *f, const struct spec_match *m,
+                             struct slice provider)
+{
+    return f->notes != NULL && f->notes->lacks_model &&
+           (m->provider.n == 0 || slice_eq(m->provider, provider));
+}
+
 static bool view_matches_target(const struct view_budget *b, const struct view_search *s)
 {
     const struct spec_match *m = &b->spec.match;
@@ -134,6 +141,8 @@ static bool view_matches_target(const struct view_budget *b, const struct view_s
     }
     if (view_misses_host(s->view, f, m, s->provider, s->model)) {
         coverage_note(f->notes, b->coverage, COVERAGE_OTHER_HOST);
+    } else if (view_lacks_model(f, m, s->provider)) {
+        coverage_note(f->notes, b->coverage, COVERAGE_UNKNOWN_MODEL);
     }
     return false;
 }
@@ -691,6 +700,10 @@ bool view_guards_on_way(const struct view *v, const struct view_key *k, const st
                 coverage_miss(f->notes,
                               coverage_find(v, KIND_GUARDRAIL, guard_rules_name(e->value)),
                               COVERAGE_OTHER_HOST);
+            } else if (view_lacks_model(f, &g->match, way->provider)) {
+                coverage_miss(f->notes,
+                              coverage_find(v, KIND_GUARDRAIL, guard_rules_name(e->value)),
+                              COVERAGE_UNKNOWN_MODEL);
             }
             continue;
         }

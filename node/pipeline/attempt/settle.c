@@ -265,6 +265,11 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
         if (cost.is_unpriced && cost.markup_pusd == 0) {
             covered_note_budgets(a->req, UNIT_USD, COVERAGE_UNPRICED);
         }
+        if (cost.input_tokens + cost.output_tokens == 0 && !actual->error &&
+            a->upstream.status / 100 == 2 && !a->api->reserves_nothing) {
+            covered_note_budgets(a->req, UNIT_TOKENS, COVERAGE_UNMETERED);
+            covered_note_token_limits(a->req, COVERAGE_UNMETERED);
+        }
         if (actual->is_estimate && cost.pusd > 0) {
             settle_explain_estimate(a, settle_doubt_pusd(&a->req->budgets, actual));
         }

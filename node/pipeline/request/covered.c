@@ -18,12 +18,26 @@ void covered_note_budgets(struct req *r, enum unit unit, enum coverage_reason wh
 {
     for (size_t i = 0; i < r->budgets.n; i++) {
         const struct view_budget *b = r->budgets.budgets[i];
+        const bool has_tokens = b->spec.unit != UNIT_USD && b->spec.unit != UNIT_REQUESTS;
+        const bool is_of_unit = unit == (has_tokens ? UNIT_TOKENS : b->spec.unit);
 
-        if (b->spec.unit == unit && why == COVERAGE_UNPRICED) {
+        if (is_of_unit && why == COVERAGE_UNPRICED) {
             coverage_note_unpriced(covered_notes(r), coverage_find(r->view, KIND_BUDGET, b->name),
                                    slice_str(r->record->provider), slice_str(r->record->model));
-        } else if (b->spec.unit == unit) {
+        } else if (is_of_unit) {
             covered_note(r, KIND_BUDGET, b->name, why);
+        }
+    }
+}
+
+void covered_note_token_limits(struct req *r, enum coverage_reason why)
+{
+    for (size_t i = 0; i < r->limits.n; i++) {
+        const struct permit *p = r->limits.permits[i];
+        struct slice name;
+
+        if (permit_unit(p->meter) != UNIT_REQUESTS && permit_owner(p, &name) == KIND_LIMIT) {
+            covered_note(r, KIND_LIMIT, name, why);
         }
     }
 }

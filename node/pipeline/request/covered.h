@@ -8,8 +8,10 @@
 
 /* The rule @name, or the rule of the value @name, has applied to @r, or has skipped it. */
 void covered_note(struct req *r, enum kind k, struct slice name, enum coverage_reason why);
-/* The same for those of r->budgets that count in @unit. */
+/* The same for those of r->budgets that count in @unit. UNIT_TOKENS stands for any tokens. */
 void covered_note_budgets(struct req *r, enum unit unit, enum coverage_reason why);
+/* The same for those of r->limits that count tokens. */
+void covered_note_token_limits(struct req *r, enum coverage_reason why);
 /* The client has named a user or tags that r->caller.attribution leaves out. @named is what the
  * attribution would be with them. Its user and tags must live as long as the request. */
 void covered_suppose(struct req *r, const struct view_facts *named);
