@@ -28,7 +28,7 @@ void checks_each(struct checks *c, yyjson_val *list,
 
 void checks_provider(struct checks *c, yyjson_val *item);
 void checks_credit(struct checks *c, yyjson_val *item);
-void checks_budget(struct checks *c, yyjson_val *item);
+void checks_budgets(struct checks *c, yyjson_val *cluster);
 void checks_prices(struct checks *c, yyjson_val *cluster);
 void checks_people(struct checks *c, yyjson_val *cluster);
 void checks_backups(struct checks *c, yyjson_val *cluster);

@@ -67,7 +67,7 @@ static void checks_doubt(struct checks *c, yyjson_val *item, yyjson_val *fullest
     }
 }
 
-void checks_budget(struct checks *c, yyjson_val *item)
+static void checks_budget(struct checks *c, yyjson_val *item)
 {
     /* A budget with `each` lists its most used value. */
     yyjson_val *values = yyjson_obj_get(item, "items");
@@ -94,6 +94,18 @@ void checks_budget(struct checks *c, yyjson_val *item)
                       checks_is(item, "unit", "usd") ? rounded_usd_text(amount, usd) : amount,
                       cli_text(item, "unit", ""));
     }
+}
+
+static void checks_overdraft(struct checks *c, yyjson_val *item)
+{
+    checks_report(c, CHECKS_WARNING, "%s.", cli_text(item, "message", "?"));
+}
+
+void checks_budgets(struct checks *c, yyjson_val *cluster)
+{
+    (void)cluster;
+    checks_each(c, yyjson_obj_get(c->facts, "budgets"), checks_budget);
+    checks_each(c, yyjson_obj_get(c->facts, "overdrafts"), checks_overdraft);
 }
 
 void checks_prices(struct checks *c, yyjson_val *cluster)

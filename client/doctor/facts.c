@@ -247,6 +247,9 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
     if (f.level >= CMD_LEVEL_DOUBT) {
         facts_list(&f, f.source, "presumed", "status/presumed", NULL);
     }
+    if (f.level >= COMPATIBILITY_LEVEL) {
+        facts_list(&f, f.source, "overdrafts", "status/overdrafts", NULL);
+    }
     if (f.level >= FACTS_HOLDS_LEVEL) {
         facts_list(&f, f.source, "price_changes", "price_changes", NULL);
     }

@@ -9,6 +9,7 @@
 #include "node/admin/advice/advice_clamp.h"
 #include "node/admin/advice/advice_grants.h"
 #include "node/admin/advice/advice_i.h"
+#include "node/admin/advice/advice_overdraft.h"
 #include "node/admin/advice/advice_prepaid.h"
 #include "node/admin/advice/advice_shares.h"
 #include "node/admin/advice/advice_spending.h"
@@ -575,6 +576,7 @@ void advice_write(const struct fsm *after, const struct advice_change *change, s
         advice_written(&a, change);
     }
     advice_split_users(&a, change);
+    advice_overdraft(&a, change);
     for (const struct advice_known *k = change->known; k != NULL; k = k->next) {
         (void)strmap_put(&a.known, k->text, &a);
     }
@@ -600,6 +602,7 @@ void advice_write_standing(const struct fsm *f, const struct resource *r,
     jsonw_arr(w);
     advice_scopes(&a, &same);
     advice_written(&a, &same);
+    advice_overdraft(&a, &same);
     jsonw_arr_end(w);
     advice_deinit(&a);
 }

@@ -43,6 +43,7 @@ q_library(node_admin
     mcp.c
     members.c
     months.c
+    overdrafts.c ../advice/advice_overdraft.c
     page.c
           people.c
     playground.c
