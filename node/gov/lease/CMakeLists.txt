@@ -27,6 +27,7 @@ q_library(node_gov_lease
           slot.c
           standing.c
           stray.c
+          unopened.c
           survey.c
           ticket.c
           worker.c

@@ -252,7 +252,7 @@ static int each_check_item(struct gov_each *e, const struct each_item *item)
         e->err = last->err;
         return Q_EQUOTA;
     }
-    return account_memory_admit_value(f, e->team, item->asked.value, &e->err);
+    return account_memory_admit_value(f, e->team, item->asked.value, !item->is_hard, &e->err);
 }
 
 /* Returns why this node's state would refuse the command, or 0. */

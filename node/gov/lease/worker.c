@@ -209,7 +209,7 @@ static bool worker_try(struct gov_worker *w, struct reservation *r)
                now_us < atomic_load_explicit(&w->shared->fresh_until_us, memory_order_relaxed);
 
     ASSERT(r->n_slots == 0);
-    if (r->missing != NULL) { /* A soft one too, because its old account would lose the cost. */
+    if (r->missing != NULL) {
         worker_is_short_of(r, r->missing);
         return false;
     }

@@ -246,7 +246,6 @@ struct gov_worker {
     size_t n_writes;         /* Under way. */
     _Atomic size_t n_eaches; /* Questions without an answer. owners_record() adds on any thread. */
     struct list deferred;    /* worker_revive.c: costs that wait for their account. */
-    struct list unopened;    /* unopened.c: the same for accounts that are new. */
     uint64_t rid_next;
     struct strmap cells;         /* inc|hour|dims -> struct worker_cell */
     struct strmap tallies;       /* inc|hour|team -> how many of them */

@@ -3,6 +3,7 @@
  * child made again and moves the reservation to the account that it has then. */
 #include "base/mem.h"
 #include "node/gov/lease/each.h"
+#include "node/gov/lease/unopened.h"
 #include "node/gov/lease/worker.h"
 
 #define REVIVE_DEFER_MS 5000 /* After this, a deferred cost goes to the old account. */
@@ -74,20 +75,26 @@ bool worker_revive(struct reservation *r)
     bool changed = false;
 
     r->missing = r->changed = NULL;
-    for (size_t i = 0; i < r->path.n && newest != r->view; i++) {
+    for (size_t i = 0; i < r->path.n && newest != r->view;) {
         const struct view_budget *was = r->path.budgets[i];
         const struct view_budget *is = revive_applies(was) ? view_budget_again(newest, was) : was;
 
         if (is != NULL) {
             changed = revive_replace(r, i, is) || changed;
-        } else if (view_each_again(newest, r->key, was, &lacking[n_lacking])) {
+        } else if (!view_each_again(newest, r->key, was, &lacking[n_lacking])) {
+            r->changed = was;
+        } else if (was->spec.mode != SPEC_MODE_HARD &&
+                   lacking[n_lacking].parent->spec.mode != SPEC_MODE_HARD) {
+            unopened_add(r, lacking[n_lacking].parent, lacking[n_lacking].value);
+            memmove(&r->path.budgets[i], &r->path.budgets[i + 1], (--r->path.n - i) * sizeof was);
+            continue;
+        } else {
             lacking[n_lacking].bound = worker_need(r, was);
             ended[n_lacking++] = was;
             awaited += was->acct;
             r->missing = was;
-        } else {
-            r->changed = was;
         }
+        i++;
     }
     if (awaited == r->awaited) {
         return changed;
@@ -167,6 +174,9 @@ void worker_revive_soft(struct reservation *r, const struct gov_actual *a)
 {
     const struct view *newest = r->worker->view;
 
+    if (r->unopened != NULL) {
+        unopened_settle(r, a);
+    }
     for (size_t i = newest != r->view ? r->n_slots : 0; i-- > 0;) {
         const struct view_budget *was = r->path.budgets[i], *is;
         struct view_each lacking;
@@ -188,6 +198,11 @@ void worker_revive_soft(struct reservation *r, const struct gov_actual *a)
 
 void worker_revive_release(struct reservation *r)
 {
+    static const struct gov_actual unsent;
+
+    if (r->unopened != NULL) {
+        unopened_settle(r, &unsent);
+    }
     while (r->n_revived > 0) {
         view_budget_unref(r->revived[--r->n_revived]);
     }

@@ -11,6 +11,7 @@
 #include "base/pool.h"
 #include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/release_watch.h"
+#include "node/gov/lease/unopened.h"
 #include "node/gov/lease/worker.h"
 #include "node/gov/view/view_child.h"
 #include "raft/state/child/child.h"
@@ -293,6 +294,7 @@ void gov_settle_job(struct gov_worker *w, struct reservation *r, struct arena *a
     const struct slice held = SLICE(USAGE_TAGS_HELD);
     size_t n_hard = 0;
 
+    unopened_settle(r, NULL);
     worker_describe_job(r, a, ret);
     ret->holds = SLICE("");
     for (size_t i = 0; i < r->n_slots; i++) {

@@ -48,11 +48,13 @@ static int account_memory_admit(const struct fsm *f, struct account_memory *m, s
 }
 
 int account_memory_admit_value(const struct fsm *f, struct slice team, struct slice value,
-                               struct errmsg *err)
+                               bool is_soft, struct errmsg *err)
 {
     struct account_memory m;
 
-    if (account_memory_is_ample(f, &m) || fsm_memory_knows(f, team, value)) {
+    (void)account_memory_is_ample(f, &m);
+    m.limit_bytes -= is_soft ? m.limit_bytes / 4 : 0;
+    if (account_memory_has_room(&m) || fsm_memory_knows(f, team, value)) {
         return 0;
     }
     return account_memory_admit(f, &m, team, SLICE(""), err);

@@ -224,6 +224,23 @@ void coverage_note(struct coverage_notes *n, struct rule_coverage *c, enum cover
     }
 }
 
+void coverage_note_late(struct rule_coverage *c, enum coverage_reason why, int64_t at_ms)
+{
+    struct coverage_counter *skipped;
+    uint64_t n = 0;
+
+    if (c == NULL) {
+        return;
+    }
+    skipped = coverage_skipped(c)->of;
+    for (size_t i = 0; i < COVERAGE_REASONS; i++) {
+        n += atomic_load(&skipped[i].n);
+    }
+    if (n < atomic_load(&c->matched.n)) { /* Each attempt of a request comes here. */
+        coverage_tick(&skipped[why], at_ms);
+    }
+}
+
 void coverage_miss(struct coverage_notes *n, struct rule_coverage *c, enum coverage_reason why)
 {
     const struct coverage_note *note = n != NULL ? coverage_noted(n, c) : NULL;

@@ -40,6 +40,8 @@ void coverage_miss(struct coverage_notes *n, struct rule_coverage *c, enum cover
 /* The same for COVERAGE_UNPRICED. */
 void coverage_note_unpriced(struct coverage_notes *n, struct rule_coverage *c,
                             struct slice provider, struct slice model);
+/* A request that has ended, and to which the rule had applied, was skipped after all. */
+void coverage_note_late(struct rule_coverage *c, enum coverage_reason why, int64_t at_ms);
 /* The budget or limit @b matches a request with the facts @f, which has notes. */
 void coverage_match(const struct view_facts *f, const struct view_budget *b);
 /* Counts a request of @k for the rules that it could have matched. */

@@ -24,6 +24,7 @@ static void view_limit_fill(struct view_builder *b, struct view_limit *l, enum k
     l->pub.spec.match = spec->match;
     l->pub.spec.each = spec->each;
     l->pub.spec.of = spec->of;
+    l->pub.spec.on_loss = spec->on_loss == SPEC_LOSS_OPEN ? BUDGET_LOSS_OPEN : BUDGET_LOSS_STATIC;
     for (int m = 0; m < METER_N_; m++) {
         if (spec->rates.of[m] >= 0 && spec->each.n == 0) {
             l->permits[l->n++] = view_permit(b, owner, name, (enum meter)m, spec);

@@ -170,17 +170,39 @@ static bool view_is_before(const struct view_budget *a, const struct view_budget
 
 /* --- searching --- */
 
+/* The list @all is full. A soft budget must not refuse the request, so it is left out. Returns
+ * whether there is room for @b then. */
+static bool view_make_room(struct view_search *s, const struct view_budget **all, size_t *n,
+                           const struct view_budget *b)
+{
+    const struct view_budget *out = b;
+    size_t at = *n;
+
+    while (out->spec.mode == SPEC_MODE_HARD && at > 0) {
+        out = all[--at];
+    }
+    s->full = s->full || s->any_model || out->spec.mode == SPEC_MODE_HARD;
+    if (out->spec.mode == SPEC_MODE_HARD) {
+        return false;
+    }
+    coverage_note(s->facts->notes, coverage_find(s->view, KIND_BUDGET, out->name),
+                  COVERAGE_TOO_MANY);
+    if (out != b) {
+        memmove(all + at, all + at + 1, (--*n - at) * sizeof b);
+    }
+    return out != b;
+}
+
 /* Into its place: paths are short. */
 static void view_found(struct view_search *s, const struct view_budget *b)
 {
     struct view_path *p = s->path;
-    size_t at = p->n;
+    size_t at;
 
-    if (p->n == PATH_BUDGETS_MAX) {
-        s->full = true;
+    if (p->n == PATH_BUDGETS_MAX && !view_make_room(s, p->budgets, &p->n, b)) {
         return;
     }
-    for (; at > 0 && view_is_before(b, p->budgets[at - 1]); at--) {
+    for (at = p->n; at > 0 && view_is_before(b, p->budgets[at - 1]); at--) {
         p->budgets[at] = p->budgets[at - 1];
     }
     p->budgets[at] = b;
@@ -202,10 +224,8 @@ static void view_met(struct view_search *s, const struct view_budget *b)
         if (!s->eaches_only || b->spec.of.n > 0) {
             view_found(s, b);
         }
-    } else if (s->n_eaches < VIEW_EACH_MAX) {
+    } else if (s->n_eaches < VIEW_EACH_MAX || view_make_room(s, s->eaches, &s->n_eaches, b)) {
         s->eaches[s->n_eaches++] = b;
-    } else {
-        s->full = true;
     }
 }
 
@@ -467,6 +487,17 @@ static bool view_has_child(const struct view *v, const struct view_path *p,
     return false;
 }
 
+/* A soft budget's instance may stay missing, so it must not hide a limit's. */
+static bool view_each_make_room(struct view_each all[VIEW_EACH_MAX], size_t *n)
+{
+    for (size_t i = 0; *n == VIEW_EACH_MAX && i < VIEW_EACH_MAX; i++) {
+        if (all[i].parent->spec.mode != SPEC_MODE_HARD) {
+            all[i] = all[--*n];
+        }
+    }
+    return *n < VIEW_EACH_MAX;
+}
+
 size_t view_each_lacking(const struct view *v, const struct view_key *k, const struct view_facts *f,
                          struct view_each ret[VIEW_EACH_MAX])
 {
@@ -489,10 +520,11 @@ size_t view_each_lacking(const struct view *v, const struct view_key *k, const s
         if (kinds[i] == KIND_LIMIT) {
             view_search_values(&s, v);
         }
-        for (size_t e = 0; e < s.n_eaches && n < VIEW_EACH_MAX; e++) {
+        for (size_t e = 0; e < s.n_eaches; e++) {
             struct slice value = view_each_value(s.eaches[e], &s);
             const struct view_budget *prepaid = s.eaches[e]->spec.prepaid ? s.eaches[e] : NULL;
-            if ((value.n > 0 || prepaid != NULL) && !view_has_child(v, &found, s.eaches[e])) {
+            if ((value.n > 0 || prepaid != NULL) && !view_has_child(v, &found, s.eaches[e]) &&
+                view_each_make_room(ret, &n)) {
                 ret[n++] = (struct view_each){.kind = kinds[i],
                                               .name = s.eaches[e]->name,
                                               .value = value,

@@ -79,6 +79,9 @@ static enum step_result charge_on_granted(struct fixed_charge *c)
 {
     struct permit_refusal late;
 
+    if (c->req->skipped != NULL) {
+        req_each_admitted(c->req, c->open, c->provider, c->model);
+    }
     if (!permit_hold_renew(&c->permits, &late)) {
         return charge_refuse(c, attempt_limits_error(c->req, &late));
     }

@@ -143,6 +143,10 @@ static void attempt_record_capped(const struct attempt *a)
 static void attempt_on_granted(struct attempt *a)
 {
     a->call->keepalive.is_admitted = true;
+    if (a->req != NULL && a->req->skipped != NULL) {
+        req_each_admitted(a->req, a->reservation.open, a->candidate.provider->name,
+                          a->candidate.model);
+    }
     attempt_record_reserved(a);
     if (a->reservation.sizing != NULL) {
         sizing_on_reserved(a);

@@ -1,23 +1,106 @@
 /* A budget or limit with `each` has a separate instance for every value, such as every user. The
  * first request with a new value waits until the cluster has created the instance, so that it is
- * limited like all later ones. */
+ * limited like all later ones. Soft and shadow budgets never refuse, and `open` limits not for lack
+ * of a quorum, so the request may go on without theirs. */
 #include "node/gov/lease/each.h"
 #include "base/json.h"
 #include "base/limits.h"
+#include "node/gov/lease/unopened.h"
 #include "node/gov/view/view_free.h"
+#include "node/gov/view/view_rules.h"
+#include "node/pipeline/request/covered.h"
 #include "node/pipeline/request/key_cure.h"
 #include "node/pipeline/request/req.h"
 
 /* Older levels create one instance at a time, and one may end before the request comes back. */
 #define EACH_ASKS_MAX (2 * VIEW_EACH_MAX + 2)
 
+#define EACH_SOFT_WAIT_MS 250 /* This is usually enough, and spares a second command. */
+
+/* Instances are created in this order, until one fails. So a customer without credit gets no other,
+ * and a soft budget's full quota holds up nothing else. */
+enum each_rank { EACH_PREPAID, EACH_STRICT, EACH_OPEN_LIMIT, EACH_SOFT };
+
+struct each_skip {
+    struct each_skip *next;
+    enum kind kind;
+    struct slice name;
+    enum coverage_reason why;
+};
+
 struct each_wait {
     struct req *req;
     struct gov_each *pending;              /* The request to the cluster, or NULL. */
     struct view_each asked[VIEW_EACH_MAX]; /* Of r->view. */
+    size_t n_asked;
     unsigned n_asks;
     struct timer deadline;
 };
+
+static enum each_rank each_rank(const struct view_each *e)
+{
+    if (e->parent->spec.mode != SPEC_MODE_HARD) {
+        return EACH_SOFT;
+    }
+    if (e->kind == KIND_LIMIT && e->parent->spec.on_loss == BUDGET_LOSS_OPEN) {
+        return EACH_OPEN_LIMIT;
+    }
+    return e->prepaid != NULL ? EACH_PREPAID : EACH_STRICT;
+}
+
+static void each_skip(struct req *r, const struct view_each *e, enum coverage_reason why)
+{
+    struct each_skip *s = arena_alloc(r->arena, sizeof *s);
+
+    *s = (struct each_skip){r->skipped, e->kind, arena_slice(r->arena, e->name), why};
+    r->skipped = s;
+}
+
+static const struct each_skip *each_skipped(const struct req *r, enum kind kind, struct slice name)
+{
+    const struct each_skip *s = r->skipped;
+
+    while (s != NULL && (s->kind != kind || !slice_eq(s->name, name))) {
+        s = s->next;
+    }
+    return s;
+}
+
+/* An instance may have come since, or only be behind its parent. */
+static bool each_is_on_path(const struct view_path *p, struct slice parent)
+{
+    for (size_t i = 0; i < p->n; i++) {
+        if (slice_eq(p->budgets[i]->spec.of, parent)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void req_each_admitted(struct req *r, struct reservation *open, struct slice provider,
+                       struct slice model)
+{
+    static const enum kind kinds[] = {KIND_BUDGET, KIND_LIMIT};
+    struct view_rules rules;
+
+    for (size_t k = 0; k < ARRAY_LEN(kinds); k++) {
+        (void)view_rules_find(r->view, r->caller.key, &r->caller.attribution, provider, model,
+                              kinds[k], &rules);
+        for (const struct view_rule *it = rules.v; it < rules.v + rules.n; it++) {
+            const struct each_skip *s = each_skipped(r, kinds[k], it->of->name);
+
+            if (s == NULL || it->value.n == 0 ||
+                (s->kind == KIND_BUDGET && each_is_on_path(&r->budgets, s->name))) {
+                continue;
+            }
+            if (it->of->spec.mode != SPEC_MODE_HARD && s->why == COVERAGE_NO_QUORUM) {
+                unopened_add(open, it->of, it->value);
+            } else {
+                covered_note(r, s->kind, s->name, s->why);
+            }
+        }
+    }
+}
 
 static enum step_result each_fail_unavailable(struct req *r)
 {
@@ -29,9 +112,28 @@ static enum step_result each_fail_unavailable(struct req *r)
     return STEP_REFUSED;
 }
 
+/* The cluster does not create the @n instances, which are in order of rank. */
+static enum step_result each_go_without(struct req *r, const struct view_each *lacking, size_t n)
+{
+    if (each_rank(lacking) <= EACH_STRICT) {
+        return each_fail_unavailable(r);
+    }
+    for (size_t i = 0; i < n; i++) {
+        each_skip(r, &lacking[i], COVERAGE_NO_QUORUM);
+    }
+    return STEP_AGAIN;
+}
+
 static enum step_result each_fail(struct req *r, const struct view_each *what, int status,
                                   const char *why)
 {
+    if (each_rank(what) == EACH_SOFT) {
+        each_skip(r, what, unopened_reason(status));
+        return STEP_AGAIN;
+    }
+    if (each_rank(what) <= EACH_STRICT) {
+        covered_note(r, what->kind, what->name, COVERAGE_APPLIED);
+    }
     if (status == Q_ENOSPC && what->prepaid != NULL) {
         (void)req_fail(r, (int)what->prepaid->spec.status, "budget_exceeded",
                        "The %.*s %.*s has no credit left in the prepaid budget %.*s. Add credit to "
@@ -58,7 +160,7 @@ static enum step_result each_fail(struct req *r, const struct view_each *what, i
         r->error.should_retry = 0;
         return STEP_REFUSED;
     }
-    return each_fail_unavailable(r);
+    return each_go_without(r, what, 1);
 }
 
 static void each_on_created(void *owner, const struct gov_each_result *result)
@@ -80,7 +182,7 @@ static void each_on_deadline(struct timer *t)
 
     gov_each_cancel(w->pending);
     w->pending = NULL;
-    req_resume(w->req, each_fail_unavailable(w->req));
+    req_resume(w->req, each_go_without(w->req, w->asked, w->n_asked));
 }
 
 /* Switches the request to the newest view, and looks up its key and budgets there. */
@@ -119,22 +221,20 @@ static bool each_is_text(struct slice value)
     return is_text;
 }
 
-/* Finds the instances that the request lacks. Prepaid ones are first, so that a customer without
- * credit gets no other. */
+/* Finds the instances that the request lacks and has not skipped, in order of rank. */
 static size_t each_lacking(const struct req *r, bool is_charged, struct view_each *ret)
 {
     struct view_each all[VIEW_EACH_MAX];
     const size_t n_all = view_each_lacking(r->view, r->caller.key, &r->caller.attribution, all);
     size_t n = 0;
 
-    for (size_t i = 0; is_charged && i < n_all; i++) {
-        if (all[i].prepaid != NULL) {
-            ret[n++] = all[i];
-        }
-    }
-    for (size_t i = 0; i < n_all; i++) {
-        if (all[i].prepaid == NULL) {
-            ret[n++] = all[i];
+    for (enum each_rank rank = is_charged ? EACH_PREPAID : EACH_STRICT;
+         n_all > 0 && rank <= EACH_SOFT; rank++) {
+        for (size_t i = 0; i < n_all; i++) {
+            if (each_rank(&all[i]) == rank &&
+                (rank <= EACH_STRICT || each_skipped(r, all[i].kind, all[i].name) == NULL)) {
+                ret[n++] = all[i];
+            }
         }
     }
     return n;
@@ -155,9 +255,14 @@ static enum step_result each_refuse_anonymous(struct req *r, const struct view_b
 static enum step_result each_check(struct req *r, const struct view_each *lacking)
 {
     if (lacking->value.n == 0) {
+        covered_note(r, lacking->kind, lacking->name, COVERAGE_APPLIED);
         return each_refuse_anonymous(r, lacking->prepaid);
     }
     if (!each_is_text(lacking->value)) {
+        if (each_rank(lacking) == EACH_SOFT) {
+            each_skip(r, lacking, COVERAGE_INVALID_VALUE);
+            return STEP_AGAIN;
+        }
         return req_fail(r, 400, "invalid_request",
                         "The %s %.*s applies to each user, session or tag, so that value must be "
                         "UTF-8 without NUL characters. Check the request's headers.",
@@ -186,10 +291,23 @@ static void each_size(struct req *r, req_each_estimate estimate, struct view_eac
     }
 }
 
+/* Returns how long a request waits for an instance of @rank; 0 for not at all. */
+static uint64_t each_wait_ms(const struct gov_worker *gov, enum each_rank rank)
+{
+    if (rank <= EACH_STRICT) {
+        return gov_leader_is_overdue(gov) ? 0 : gov_leader_wait_ms(gov);
+    }
+    if (!gov_has_leader(gov)) {
+        return 0;
+    }
+    return rank == EACH_SOFT ? EACH_SOFT_WAIT_MS : PARK_MS;
+}
+
 static enum step_result each_await(struct req *r, bool is_charged, req_each_estimate estimate)
 {
     struct each_wait *w = r->step_state;
     struct view_each lacking[VIEW_EACH_MAX];
+    uint64_t wait_ms;
     size_t n;
 
     if (each_lacking(r, is_charged, lacking) == 0) {
@@ -203,8 +321,9 @@ static enum step_result each_await(struct req *r, bool is_charged, req_each_esti
         return STEP_NEXT;
     }
     for (size_t i = 0; i < n; i++) {
-        if (each_check(r, &lacking[i]) != STEP_NEXT) {
-            return STEP_REFUSED;
+        const enum step_result next = each_check(r, &lacking[i]);
+        if (next != STEP_NEXT) {
+            return next;
         }
     }
     if (w == NULL) {
@@ -212,13 +331,15 @@ static enum step_result each_await(struct req *r, bool is_charged, req_each_esti
         w->req = r;
         timer_init(&w->deadline, r->worker->loop, each_on_deadline);
     }
-    if (++w->n_asks > EACH_ASKS_MAX || gov_leader_is_overdue(r->worker->gov)) {
-        return each_fail_unavailable(r);
+    wait_ms = each_wait_ms(r->worker->gov, each_rank(lacking));
+    if (++w->n_asks > EACH_ASKS_MAX || wait_ms == 0) {
+        return each_go_without(r, lacking, n);
     }
     each_size(r, estimate, lacking, n);
     memcpy(w->asked, lacking, n * sizeof lacking[0]);
+    w->n_asked = n;
     w->pending = gov_each(r->worker->gov, lacking, n, each_on_created, w);
-    timer_start(&w->deadline, gov_leader_wait_ms(r->worker->gov));
+    timer_start(&w->deadline, wait_ms);
     return STEP_WAIT;
 }
 

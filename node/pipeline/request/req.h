@@ -177,7 +177,8 @@ struct req {
     struct view *view; /* The configuration that the request sees; set by the auth step. */
     struct req_old_view *old_views; /* Those that it saw earlier; see req_switch_view(). */
     struct req_caller caller;
-    struct view_path budgets; /* The caller's budgets; later, those of the latest attempt. */
+    struct view_path budgets;  /* The caller's budgets; later, those of the latest attempt. */
+    struct each_skip *skipped; /* Rules with `each` whose instances it did not wait for. */
     bool budgets_found;
     struct permit_path limits; /* The rate limits of the latest attempt. */
     bool has_own_headers;      /* There may be an x-quorate-* header; saves lookups if not. */
@@ -275,6 +276,9 @@ typedef bool (*req_each_estimate)(struct req *r, struct bound *ret);
 enum step_result req_each_sized(struct req *r, req_each_estimate estimate);
 /* Runs that step without regard to prepaid budgets, for a request that is not charged to them. */
 enum step_result req_each_unpaid(struct req *r);
+/* Has the rules in r->skipped count the attempt with @open later, or reports that they cannot. */
+void req_each_admitted(struct req *r, struct reservation *open, struct slice provider,
+                       struct slice model);
 /* Fills @ret for a request that the gateway sends to itself on the caller's behalf
  * (node/http/server/subrequest.h): the caller's credentials and attribution, and one more tag. */
 void req_subrequest_headers(const struct req *r, struct arena *a, const char *tag,

@@ -146,6 +146,7 @@ static struct sync_grant lone_answer(const struct sync_item *it, uint32_t inc)
 {
     struct account_node node = {0};
     struct account_view v = {0};
+    uint32_t flags;
     bool current;
 
     if (fsm_account_by_id(lone->kit.f, it->acct, &v) != 0) {
@@ -153,11 +154,12 @@ static struct sync_grant lone_answer(const struct sync_item *it, uint32_t inc)
             .acct = it->acct, .wid = it->wid, .flags = SYNC_FROZEN, .win_left_ms = -1};
     }
     current = it->wid == v.wid;
+    flags = it->need > 0 && v.posted + v.presumed + v.held >= v.limit ? SYNC_EXHAUSTED : 0;
     (void)fsm_lease(lone->kit.f, it->acct, current ? v.wid : it->wid, SLICE("n1"), inc, &node);
     return (struct sync_grant){.acct = it->acct,
                                .wid = current ? v.wid : it->wid,
                                .G = node.G,
-                               .flags = current ? 0 : SYNC_ROLLED,
+                               .flags = current ? flags : SYNC_ROLLED,
                                .left = v.limit - v.posted - v.presumed,
                                .limit = v.limit,
                                .win_left_ms = -1};

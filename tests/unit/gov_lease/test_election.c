@@ -82,6 +82,13 @@ static void test_silence_is_not_reported_as_reserved_money(void **state)
     assert_true(ms_until_refused(9 * LONE_USD, GOV_UNAVAILABLE) >= LEADER_WAIT_MS - PARK_MS);
 }
 
+static void test_a_reply_that_decides_nothing_is_no_refusal(void **state)
+{
+    (void)state;
+    n.stingy = true;
+    assert_true(ms_until_refused(9 * LONE_USD, GOV_UNAVAILABLE) >= LEADER_WAIT_MS - PARK_MS);
+}
+
 static void test_held_or_spent_money_is_waited_for_no_longer(void **state)
 {
     struct reservation *holder = lone_admit(&n, 0, 6 * LONE_USD);
@@ -107,6 +114,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_request_outlasts_an_election, setup, teardown),
         cmocka_unit_test_setup_teardown(test_silence_is_not_reported_as_reserved_money, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_reply_that_decides_nothing_is_no_refusal, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_held_or_spent_money_is_waited_for_no_longer, setup,
                                         teardown),

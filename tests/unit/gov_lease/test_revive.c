@@ -210,6 +210,25 @@ static void test_a_soft_budget_counts_the_request(void **state)
     stop_with_posted(LONE_USD / 16);
 }
 
+static void test_a_soft_child_that_has_ended_needs_no_quorum(void **state)
+{
+    struct reservation *r;
+
+    (void)state;
+    mode = "soft";
+    assert_int_equal(kit_delete(&n.kit, KIND_BUDGET, "b"), 0);
+    n.facts.user = SLICE("alice");
+    start("user", "alice");
+    let_child_end();
+    show_changes();
+    n.no_quorum = true;
+    r = lone_admit(&n, 0, LONE_USD / 8);
+    n.no_quorum = false;
+    lone_settle(&n, 0, r, LONE_USD / 16);
+    lone_run(&n, cost_is_posted);
+    stop_with_posted(LONE_USD / 16);
+}
+
 static void test_a_soft_child_ends_and_returns_during_the_request(void **state)
 {
     struct reservation *r;
@@ -296,6 +315,7 @@ int main(void)
         T(test_a_soft_budget_counts_the_request),
         T(test_a_soft_child_ends_and_returns_during_the_request),
         T(test_a_soft_child_that_has_ended_is_created_again_for_the_cost),
+        T(test_a_soft_child_that_has_ended_needs_no_quorum),
         T(test_a_full_quota_is_refused_at_once),
         T(test_a_parent_that_has_changed_makes_no_child),
     };

@@ -286,9 +286,11 @@ static void test_what_answers_tell(void **state)
 
 static void test_frames_round_trip(void **state)
 {
-    struct permit_wish wish = {.pool = rpm(), .epoch = 7, .R = 8, .want = 9};
+    const struct permit_release releases[] = {{100, 1}, {59000, 19}};
+    struct permit_wish wish = {
+        .pool = rpm(), .epoch = 7, .R = 8, .want = 9, .releases = releases, .n_releases = 2};
     struct permit_ask ask = {.node = SLICE("n1"), .inc = 2, .seq = 3, .wishes = &wish, .n = 1}, a;
-    struct permit_grant grant = {rpm(), 7, 8, 100, 30, -1, 5, 6, NULL, 0};
+    struct permit_grant grant = {rpm(), 7, 8, 100, 30, -1, 5, 6, NULL, 0, {59000, 2}};
     struct permit_answer answer = {.inc = 2, .seq = 3, .grants = &grant, .n = 1}, b;
     struct wire_frame f;
     struct arena arena;
@@ -307,6 +309,8 @@ static void test_frames_round_trip(void **state)
     assert_true(slice_eq(a.wishes[0].pool, wish.pool));
     assert_int_equal(a.wishes[0].R, 8);
     assert_int_equal(a.wishes[0].want, 9);
+    assert_int_equal(a.wishes[0].n_releases, 2);
+    assert_memory_equal(a.wishes[0].releases, releases, sizeof releases);
     buf_clear(&out);
     wire_permit_answer(&out, &answer);
     assert_int_equal(wire_next(buf_slice(&out), &f, &n), 1);
@@ -317,6 +321,7 @@ static void test_frames_round_trip(void **state)
     assert_int_equal(b.grants[0].cap, -1);
     assert_int_equal(b.grants[0].due, 5);
     assert_int_equal(b.grants[0].elsewhere, 6);
+    assert_memory_equal(&b.grants[0].next, &grant.next, sizeof grant.next);
     buf_deinit(&out);
     arena_deinit(&arena);
 }
