@@ -14,6 +14,7 @@
 #include "base/crypto.h"
 #include "base/rng.h"
 #include "node/telemetry/store/erasures.h"
+#include "node/telemetry/store/row_content.h"
 #include "node/telemetry/store/segment.h"
 #include "node/telemetry/store/store_i.h"
 #include "tests/unit/scratch.h"
@@ -365,6 +366,76 @@ static void test_short_messages_in_metadata_expire_too(void **state)
     arena_deinit(&a);
 }
 
+/* Returns how many of the two rows still have their document at that time. */
+static size_t documents_after_sweep(struct retention *rules, uint64_t at_us)
+{
+    struct row r[2];
+    struct arena a;
+    size_t n = 0;
+
+    arena_init(&a, NULL);
+    assert_int_equal(sweep_begin(nodes[0].store, rules, (int64_t)(at_us / 1000), NULL), 0);
+    while (sweep_step(nodes[0].store, rules, UINT64_MAX, NULL) > 0) {
+    }
+    assert_int_equal(search(&nodes[0], "content=1&name=old", &a, &r[0]), 1);
+    assert_int_equal(search(&nodes[0], "content=1&name=new", &a, &r[1]), 1);
+    for (size_t i = 0; i < 2; i++) {
+        n += !slice_eq(r[i].meta, SLICE("{\"plan\":\"pro\"}"));
+    }
+    arena_deinit(&a);
+    return n;
+}
+
+static void test_the_documents_of_a_block_expire_one_by_one(void **state)
+{
+    struct row r = {.kind = ROW_SPAN,
+                    .name = SLICE("old"),
+                    .meta = SLICE("{\"document.content\":\"Hi\",\"plan\":\"pro\"}")};
+    struct retention *rules = retention_new();
+    uint64_t between_us;
+
+    (void)state;
+    add(r);
+    between_us = now_us();
+    r.name = SLICE("new");
+    add(r);
+    retention_add(rules, SLICE("a"), &(struct retention_rule){.content_ms = 1000});
+    assert_int_equal(documents_after_sweep(rules, now_us() + 1000000), 2);
+    rules->covers_metadata = true;
+    assert_int_equal(documents_after_sweep(rules, between_us + 1000000), 1);
+    assert_int_equal(documents_after_sweep(rules, now_us() + 1000000), 0);
+    retention_free(rules);
+}
+
+/* Early versions cut a long text anywhere. */
+static void test_stripping_takes_truncated_and_damaged_json(void **state)
+{
+    static const char json[] = "[{\"attributes\":{\"query\":\"Z\",\"n\":1},\"parameters\":{"
+                               "\"system\":\"Z\",\"n\":[{\"text\":\"Z\"}]},\"k\":\"v\"},{}]";
+    struct rng g;
+
+    (void)state;
+    rng_init_seed(&g, 1);
+    for (size_t i = 2; i < 20000; i++) {
+        const bool is_damaged = i >= sizeof json;
+        const size_t n = is_damaged ? 2 + rng_below(&g, sizeof json - 2) : i;
+        struct row r = {.kind = ROW_SPAN};
+        struct arena a;
+        char *text;
+
+        arena_init(&a, NULL);
+        text = arena_dup(&a, json, n);
+        if (is_damaged) {
+            text[rng_below(&g, n)] = json[rng_below(&g, sizeof json)];
+        }
+        r.links = slice_of(text, n);
+        r.meta = r.details = slice_of(text + 1, n - 1);
+        (void)row_content_strip(&r, &a);
+        assert_true(is_damaged || slice_find(r.meta, 'Z') == r.meta.n);
+        arena_deinit(&a);
+    }
+}
+
 static void test_shared_content_counts_toward_the_size_limit(void **state)
 {
     struct buf input;
@@ -537,6 +608,8 @@ int main(void)
         TEST(test_erased_rows_stay_hidden_while_rewriting_yields),
         TEST(test_retention_removes_shared_content),
         TEST(test_short_messages_in_metadata_expire_too),
+        TEST(test_the_documents_of_a_block_expire_one_by_one),
+        TEST(test_stripping_takes_truncated_and_damaged_json),
         TEST(test_shared_content_counts_toward_the_size_limit),
         TEST(test_random_histories_survive_erasures_repairs_and_restarts),
         TEST(test_cut_json_stays_valid_and_is_marked),
