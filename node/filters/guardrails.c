@@ -296,6 +296,7 @@ static enum step_result guard_check_body(struct guardrails_state *g)
     if (chunkq_empty(&g->request)) {
         chunkq_share(&g->request, &r->body.data);
     }
+    g->c.has_media = g->call->facts->media;
     chunkq_init(&result.body);
     buf_init(&result.edited, GUARD_BODY_BYTES_MAX);
     if (!guardrails_job_inspect(g, guard_on_inspected, &result)) {
@@ -341,6 +342,12 @@ enum step_result guardrails_check_local(struct guardrails_state *g)
         if (ready != GUARD_READY && !guard_rules_spec(g->c.rules[i])->only_logs) {
             return guardrails_refuse_unready(r, g->c.rules[i]);
         }
+        if (ready != GUARD_READY) {
+            covered_note(r, KIND_GUARDRAIL, guard_rules_name(g->c.rules[i]), COVERAGE_CHECK_FAILED);
+        }
+    }
+    if (g->job == NULL && guardrails_check_token_ids(g) != STEP_NEXT) {
+        return STEP_REFUSED;
     }
     return guard_check_body(g);
 }

@@ -104,7 +104,7 @@ static void add(struct row r)
     r.team = r.team.n > 0 ? r.team : SLICE("a");
     r.kind = ROW_GENERATION;
     r.flags |= ROW_LONG;
-    r.seen_us = now_us() - 1000000 + n_rows;
+    r.seen_us = r.seen_us > 0 ? r.seen_us : now_us() - 1000000 + n_rows;
     buf_init(&rows, BIG_BYTES);
     row_add(&rows, &r);
     hashes[n_rows % ROWS_MAX] = hash_of(&r);
@@ -392,18 +392,19 @@ static void test_the_documents_of_a_block_expire_one_by_one(void **state)
                     .name = SLICE("old"),
                     .meta = SLICE("{\"document.content\":\"Hi\",\"plan\":\"pro\"}")};
     struct retention *rules = retention_new();
-    uint64_t between_us;
+    const uint64_t start_us = now_us() - 60000000;
 
     (void)state;
+    r.seen_us = start_us;
     add(r);
-    between_us = now_us();
+    r.seen_us += 10000000;
     r.name = SLICE("new");
     add(r);
     retention_add(rules, SLICE("a"), &(struct retention_rule){.content_ms = 1000});
-    assert_int_equal(documents_after_sweep(rules, now_us() + 1000000), 2);
+    assert_int_equal(documents_after_sweep(rules, start_us + 2000000), 2);
     rules->covers_metadata = true;
-    assert_int_equal(documents_after_sweep(rules, between_us + 1000000), 1);
-    assert_int_equal(documents_after_sweep(rules, now_us() + 1000000), 0);
+    assert_int_equal(documents_after_sweep(rules, start_us + 2000000), 1);
+    assert_int_equal(documents_after_sweep(rules, start_us + 12000000), 0);
     retention_free(rules);
 }
 
