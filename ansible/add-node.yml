@@ -12,8 +12,11 @@
         quiet: true
       run_once: true
 
+- name: Leave out dead hosts
+  ansible.builtin.import_playbook: find-unreachable.yml
+
 - name: Allow the server to join
-  hosts: "quorate:!{{ quorate_add | default('all') }}"
+  hosts: "quorate:!quorate_unreachable:!{{ quorate_add | default('all') }}"
   gather_facts: false
   any_errors_fatal: true
   tasks:

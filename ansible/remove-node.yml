@@ -12,11 +12,23 @@
         quiet: true
       run_once: true
 
+- name: Leave out dead hosts
+  ansible.builtin.import_playbook: find-unreachable.yml
+
+- name: Find out whether it runs
+  hosts: "{{ quorate_remove | default('!all', true) }}:!quorate_unreachable"
+  gather_facts: false
+  tasks:
+    - name: Ask
+      ansible.builtin.import_role:
+        name: quorate
+        tasks_from: running
+
 - name: Take it out of the load balancers
   ansible.builtin.import_playbook: balancers.yml
 
 - name: Hand over its vote and its records
-  hosts: quorate
+  hosts: "quorate:!quorate_unreachable"
   gather_facts: false
   any_errors_fatal: true
   tasks:

@@ -10,7 +10,7 @@
         tasks_from: controller
 
 - name: Install programs, certificates and configuration; nothing is restarted yet
-  hosts: quorate
+  hosts: "quorate:!quorate_unreachable"
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -21,7 +21,7 @@
 
 # After stop.yml, no server can elect a leader until a majority runs.
 - name: Start the stopped servers that have data, all at once
-  hosts: quorate
+  hosts: "quorate:!quorate_unreachable"
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -47,7 +47,7 @@
   ansible.builtin.import_playbook: balancers.yml
 
 - name: Restart or reload what runs with something older, one node at a time
-  hosts: quorate
+  hosts: "quorate:!quorate_unreachable"
   gather_facts: false
   serial: 1
   max_fail_percentage: 0
@@ -60,7 +60,7 @@
         quorate_steps: [restart, reload]
 
 - name: Check the cluster
-  hosts: quorate
+  hosts: "quorate:!quorate_unreachable"
   gather_facts: false
   tasks:
     - name: Check

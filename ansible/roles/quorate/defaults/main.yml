@@ -1,6 +1,7 @@
 # --- the cluster ---
 # Who begins a new cluster. It matters once; see "the first node lost its data" in the README.
-quorate_first: "{{ quorate_servers | first }}"
+# A host that add-node.yml adds never does.
+quorate_first: "{{ quorate_servers | reject('equalto', quorate_add | default('')) | first }}"
 # The authority's key, the admin token and the master key: on the machine that runs Ansible.
 quorate_secrets_dir: >-
   {{ hostvars[groups['quorate'][0]].quorate_secrets_dir | default(hostvars[groups['quorate'][0]].inventory_dir ~ '/secrets') }}

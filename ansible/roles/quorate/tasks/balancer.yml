@@ -1,4 +1,11 @@
 ---
+- name: Preview a new host
+  ansible.builtin.import_tasks: preview_new.yml
+  vars:
+    quorate_last_file: /etc/haproxy/quorate/ca.pem
+    quorate_new_files: HAProxy, a certificate and haproxy.cfg
+  when: ansible_check_mode
+
 - name: Look for HAProxy
   ansible.builtin.stat:
     path: /usr/sbin/haproxy

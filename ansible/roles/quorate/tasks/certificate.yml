@@ -10,12 +10,13 @@
     argv: [openssl, pkey, -in, "{{ quorate_certificate_dir }}/{{ quorate_certificate }}.key", -pubout]
   register: quorate_public_key
   changed_when: false
+  check_mode: false
 
 - name: "Sign ({{ quorate_certificate }})"
   ansible.builtin.command:
     argv:
       - "{{ role_path }}/files/authority"
-      - sign
+      - "{{ 'due' if ansible_check_mode else 'sign' }}"
       - "{{ quorate_secrets_dir }}"
       - "{{ inventory_hostname }}.{{ quorate_certificate }}"
       - "{{ quorate_certificate_subject }}"
@@ -25,7 +26,8 @@
       - "{{ quorate_certificate_days }}"
     stdin: "{{ quorate_public_key.stdout }}"
   register: quorate_signed
-  changed_when: "'made' in quorate_signed.stdout"
+  changed_when: quorate_signed.stdout in ['made', 'due']
+  check_mode: false
   delegate_to: localhost
   become: false
 
@@ -34,3 +36,4 @@
     src: "{{ quorate_secrets_dir }}/{{ inventory_hostname }}.{{ quorate_certificate }}.pem"
     dest: "{{ quorate_certificate_dir }}/{{ quorate_certificate }}.{{ quorate_certificate_suffix | default('pem') }}"
     mode: "0644"
+  when: quorate_signed.stdout != 'due'

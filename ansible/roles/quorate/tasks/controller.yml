@@ -9,6 +9,13 @@
   vars:
     node: "{{ groups['quorate'][0] }}"
 
+- name: Preview a new host
+  ansible.builtin.import_tasks: preview_new.yml
+  vars:
+    quorate_last_file: "{{ quorate_secrets_dir }}/master.key"
+    quorate_new_files: a CA, an admin token and a master key in {{ quorate_secrets_dir }}
+  when: ansible_check_mode
+
 - name: Folder of the secrets
   ansible.builtin.file:
     path: "{{ quorate_secrets_dir }}"

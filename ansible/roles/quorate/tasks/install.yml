@@ -15,6 +15,13 @@
     key: "quorate_start_{{ 'first' if inventory_hostname == quorate_first else quorate_role }}"
   changed_when: false
 
+- name: Preview a new host
+  ansible.builtin.import_tasks: preview_new.yml
+  vars:
+    quorate_last_file: "{{ quorate_etc_dir }}/env"
+    quorate_new_files: the programs, certificates, secrets and configuration of a {{ quorate_role }}
+  when: ansible_check_mode
+
 - name: Install the package or the binaries
   ansible.builtin.include_tasks: "install_{{ 'package' if quorate_package else 'binaries' }}.yml"
 
@@ -24,6 +31,7 @@
   register: quorate_version
   changed_when: false
   failed_when: false
+  check_mode: false
 
 - name: Say which libraries are missing
   ansible.builtin.fail:

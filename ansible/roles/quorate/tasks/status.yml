@@ -4,6 +4,7 @@
     argv: ["{{ quorate_script }}", ctl, -o, json, cluster, status]
   register: quorate_status
   changed_when: false
+  check_mode: false
   when: quorate_role == 'server'
   until:
     - quorate_status.rc == 0

@@ -1,0 +1,31 @@
+---
+# add-node.yml and remove-node.yml begin with this, so that a dead host does not block its replacement.
+- name: Find the hosts that are unreachable
+  hosts: "quorate:quorate_balancers"
+  gather_facts: false
+  any_errors_fatal: true
+  tasks:
+    - name: Reach the host
+      ansible.builtin.ping:
+      register: quorate_ping
+      ignore_unreachable: "{{ inventory_hostname != quorate_add | default('') }}"
+
+    - name: Leave it out of this run
+      ansible.builtin.group_by:
+        key: quorate_unreachable
+      changed_when: false
+      when: quorate_ping is unreachable
+
+    - name: A server is left
+      ansible.builtin.assert:
+        that: others | map('extract', hostvars) | map(attribute='quorate_role', default='server') | select('equalto', 'server') | list | length > 0
+        fail_msg: No other server is reachable.
+        quiet: true
+      run_once: true
+      vars:
+        others: "{{ groups['quorate'] | difference(groups['quorate_unreachable'] | default([]) + [quorate_add | default('')]) }}"
+
+    - name: What is left out
+      ansible.builtin.debug:
+        msg: "{{ inventory_hostname }} is unreachable, so this run leaves it out. Run site.yml if it returns."
+      when: quorate_ping is unreachable and inventory_hostname != quorate_remove | default('')
