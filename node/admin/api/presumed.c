@@ -4,6 +4,7 @@
  *   POST cluster/settle  {"name", "spent", "reason"} */
 #include "base/jsonw.h"
 #include "base/strmap.h"
+#include "node/admin/api/budgets.h"
 #include "node/admin/api/listing.h"
 #include "raft/state/child/child.h"
 #include "raft/state/ledger.h"
@@ -12,7 +13,7 @@ struct presumed_budget { /* The values of `each` are added up, and so are all ch
     enum unit unit;
     bool prepaid;
     uint64_t leases;
-    i128 held, spent;
+    i128 held, spent, presumed;
 };
 
 static enum cmd_spent presumed_spent(struct slice word)
@@ -46,6 +47,7 @@ static void presumed_add(struct call *c, struct strmap *budgets, const struct le
     }
     b->leases++;
     b->held += ledger_out(l);
+    b->presumed += l->presumed ? ledger_out(l) : 0;
     b->spent += ledger_settle_spent(&a, l, spent);
 }
 
@@ -54,11 +56,13 @@ static void presumed_write_node(struct jsonw *w, const struct fsm_member *m,
 {
     char text[AMOUNT_TEXT_BYTES];
     const struct strmap_entry *e;
-    i128 usd = 0;
+    i128 usd = 0, presumed_usd = 0;
 
     jsonw_obj(w);
     jsonw_kslice(w, "node", m->pub.name);
     jsonw_kbool(w, "removed", m->removed);
+    jsonw_kslice(w, "region", m->pub.region);
+    budgets_time(w, "reported_at", m->pub.heard_ms);
     jsonw_karr(w, "budgets");
     for (size_t i = 0; (e = strmap_next(budgets, &i)) != NULL;) {
         const struct presumed_budget *b = e->value;
@@ -73,9 +77,11 @@ static void presumed_write_node(struct jsonw *w, const struct fsm_member *m,
         jsonw_kstr(w, "freed", amount_text(b->held - b->spent, decimals, text));
         jsonw_obj_end(w);
         usd += b->unit == UNIT_USD ? b->held : 0;
+        presumed_usd += b->unit == UNIT_USD ? b->presumed : 0;
     }
     jsonw_arr_end(w);
     jsonw_kstr(w, "held_usd", amount_text(usd, 12, text));
+    jsonw_kstr(w, "presumed_usd", amount_text(presumed_usd, 12, text));
     jsonw_obj_end(w);
 }
 

@@ -26,7 +26,7 @@ export { RouteDetail, Routes } from '../features/resources/gateway/Routes';
 export { TeamRoute, TeamRoutes } from '../features/resources/gateway/TeamRoutes';
 export { Alerts } from '../features/resources/manage/Alerts';
 export { Audit } from '../features/resources/manage/Audit';
-export { Cluster } from '../features/resources/manage/Cluster';
+export { Cluster } from '../features/resources/cluster/Cluster';
 export { KeyPage } from '../features/resources/manage/KeyPage';
 export { RateCards } from '../features/resources/manage/RateCards';
 export { Settings, TokensTab as Tokens } from '../features/resources/manage/Settings';

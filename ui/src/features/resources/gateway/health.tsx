@@ -12,13 +12,15 @@ export interface Health {
   bad: number;
   waiting?: number;
   pause_ms: number;
-  open_in: { region: string; next_ms: number }[];
+  open_in: { region: string; state: string; next_ms: number }[];
 }
 
 const STATES: Record<string, [string, Tone]> = {
   'ok': ['healthy', 'good'],
   'open': ['circuit breaker open', 'bad'],
   'silent': ['silent', 'bad'],
+  'down': ['down', 'bad'],
+  'failing': ['calls have failed', 'warn'],
   'retired': ['retired', 'warn'],
   'probing': ['probing', 'warn'],
   'recovering': ['recovering', 'warn'],

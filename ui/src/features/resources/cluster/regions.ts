@@ -1,0 +1,101 @@
+// Joins the cluster's members with their traffic, their money and their calls to providers.
+import { Group } from '../../../api';
+import { toMs } from '../../../lib';
+import { Health } from '../gateway/health';
+
+interface Place { name: string; region?: string; gateway?: string; version?: string }
+interface Member extends Place { role: string; fenced?: boolean; connected: boolean; heard_ms: number; match_index: number | null }
+interface Gateway extends Place { healthy: boolean }
+
+export interface Status {
+  node: string;
+  leader: string;
+  term: number;
+  last_index: number;
+  commit_index: number;
+  feature_level: number;
+  feature_level_known: number;
+  feature_level_hold?: number | null;
+  failure_tolerance: number;
+  members: Member[];
+  gateways?: Gateway[];
+  data?: { records?: { rows: number; under_replicated: number; lost: number } };
+  warnings: string[];
+}
+
+// `held_usd` includes `presumed_usd`. Nodes of earlier versions lack the optional fields.
+export interface Leases { node: string; held_usd: string; presumed_usd?: string; region?: string; reported_at?: string | null }
+
+export interface Node extends Place {
+  role?: string;
+  isServer?: boolean;
+  state: 'connected' | 'unreachable' | 'out of service' | 'gone';
+  // These are undefined while they are not known.
+  silentMs?: number;
+  lag?: number;
+  traffic?: Group;
+  held?: number;
+  presumed?: number;
+}
+
+export interface ProviderUse { name: string; state?: string; calls: number; failed: number }
+
+export const RECENT = '5m';
+export const regionName = (region?: string): string => region || 'No region';
+export const isReachable = ({ state }: Node): boolean => state === 'connected' || state === 'out of service';
+
+function server(cluster: Status, m: Member): Node {
+  const reached = m.fenced ? 'out of service' : 'connected';
+  return {
+    ...m, isServer: true, state: m.connected ? reached : 'unreachable', silentMs: m.heard_ms < 0 ? undefined : m.heard_ms,
+    lag: m.name === cluster.leader || m.match_index === null ? undefined : Math.max(0, cluster.last_index - m.match_index),
+  };
+}
+
+export function nodesOf(cluster: Status, leases?: Leases[], traffic?: Group[]): Node[] {
+  const members = [
+    ...cluster.members.map((m) => server(cluster, m)),
+    ...(cluster.gateways ?? []).map((g): Node => ({ ...g, role: 'gateway', state: g.healthy ? 'connected' : 'unreachable' })),
+  ];
+  // A node that has left stays listed for as long as money is presumed of it.
+  const gone = (leases ?? []).filter(({ node }) => !members.some(({ name }) => name === node))
+    .map(({ node, region }): Node => ({ name: node, region, state: 'gone' }));
+  return [...members, ...gone].map((node) => {
+    const own = leases?.find((row) => row.node === node.name);
+    const presumed = Number(own?.presumed_usd ?? 0);
+    const reported = own?.reported_at && !isReachable(node) ? Math.max(0, Date.now() - toMs(own.reported_at)) : undefined;
+    return {
+      ...node,
+      ...leases && { presumed, held: Number((Number(own?.held_usd ?? 0) - presumed).toFixed(9)) },
+      silentMs: node.silentMs ?? reported,
+      traffic: traffic && (traffic.find((group) => group.node === node.name) ?? {}),
+    };
+  });
+}
+
+// A provider counts as failing before its circuit breaker opens if this share of its calls has failed.
+const FAILING_SHARE = 0.1;
+
+export function providersOf(cluster: Status, region: string, nodes: Node[], attempts: Group[], health: Health[]): ProviderUse[] {
+  const isOwn = nodes.some(({ name }) => name === cluster.node);
+  const all = new Map<string, ProviderUse>();
+  const entry = (name: string): ProviderUse => {
+    const use = all.get(name) ?? { name, calls: 0, failed: 0 };
+    all.set(name, use);
+    return use;
+  };
+  for (const group of attempts.filter(({ node }) => nodes.some(({ name }) => name === node))) {
+    const use = entry(String(group.provider));
+    use.calls += Number(group.count);
+    use.failed += group.error ? Number(group.count) : 0;
+    use.state = use.failed >= use.calls * FAILING_SHARE ? 'failing' : 'ok';
+  }
+  for (const row of health) {
+    const name = row.name.split('/')[0] ?? '';
+    // Every region's circuit breakers are replicated, but a node knows silence and cooldowns only in its own.
+    const own = isOwn && !['ok', 'retired'].includes(row.state) ? row.state : undefined;
+    const state = row.open_in.find((breaker) => breaker.region === region)?.state ?? own;
+    if (state && entry(name).state !== 'open') entry(name).state = state;
+  }
+  return [...all.values()].sort((a, b) => a.name.localeCompare(b.name));
+}
