@@ -121,8 +121,8 @@ test('coding agents', { timeout: 400000 }, async (t) => {
 
     for (const stopped of [await respond(poor, AI_SDK), await generate(poor, GEMINI)]) {
       assert.equal(stopped.status, 402);
-      assert.match(stopped.error.message,
-        new RegExp(`The budget resets at ${plain.error.resets_at}\\. An admin can run: \`quoratectl set budget poor limit=[\\d.]+\`\\.$`));
+      assert.match(stopped.error.message, new RegExp(`^[^;]*; it renews on ${new Date(plain.error.resets_at).getUTCDate()} \\w+ at 00:00 UTC\\. `));
+      assert.match(stopped.error.message, /An admin can run: `quoratectl set budget poor limit=[\d.]+`\.$/);
     }
     const google = await generate(poor);
     assert.deepEqual([google.status, google.error.details[1].violations[0].quotaId], [429, 'BudgetPerDay']);

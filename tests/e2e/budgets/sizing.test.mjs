@@ -65,14 +65,19 @@ function refused({ status, body }, expected, ...texts) {
   for (const text of texts) assert.match(body.error.message, text);
 }
 
+async function explained(r, message, why) {
+  refused(r, 429, message);
+  assert.match((await recordOf(r)).why, why);
+}
+
 test('a refusal does not blame the prompt if the output alone is too expensive', async () => {
   const key = await team({ limit: 0.0008, clamp: true });
-  refused(await ask(key, 'xai/plain', 'Hi', { max_tokens: 50 }), 429, /for the output\. Ask your operator to raise the budget/);
+  await explained(await ask(key, 'xai/plain', 'Hi', { max_tokens: 50 }), /Ask your operator/, /for the output\. Ask your operator to raise the budget/);
 });
 
 test('a refusal says why a limit that would fit is not clamped to', async () => {
-  refused(await ask(await team({ limit: 0.002, clamp: true }), 'xai/plain', 'Hi'), 429, /max_tokens \d+ would fit/, /Clamping does not go below 256 tokens\./);
-  refused(await ask(await team({ limit: 0.000001, clamp: true }), 'xai/plain', 'Hi'), 429, /^(?!.*would fit)/, /Clamping does not go below 256 tokens\./);
+  await explained(await ask(await team({ limit: 0.002, clamp: true }), 'xai/plain', 'Hi'), /max_tokens \d+ would fit/, /Clamping does not go below 256 tokens\./);
+  await explained(await ask(await team({ limit: 0.000001, clamp: true }), 'xai/plain', 'Hi'), /^(?!.*would fit)/, /Clamping does not go below 256 tokens\./);
 });
 
 test('the length of a link to audio does not bound its cost', async () => {
@@ -136,13 +141,12 @@ test('the wait ends with a refusal that names what is reserved, and never with a
 
 test('a refusal names the amounts, the largest part and the cure', async () => {
   const key = await team({ limit: 2, clamp: true });
-  refused(await ask(key, 'xai/thinker', 'Hi'), 429, /needs 3\.01 USD, and the budget has 2 USD left, including 0 USD reserved/,
-    /largest part is 3 USD for hidden reasoning/, /set allowance on the budget t\d+\. An admin can run: /);
+  await explained(await ask(key, 'xai/thinker', 'Hi'), /has 2 USD left, and the request needs 3\.01 USD.*set allowance on the budget t\d+\. An admin can run: /,
+    /needs 3\.01 USD, and the budget has 2 USD left, including 0 USD reserved\. The largest part is 3 USD for hidden reasoning/);
   refused(await greet(await child(await team({ limit: 50 })), 'xai/thinker'), 429, /has 2 USD left.*needs 3\.01 USD\. /, /run --allowance/);
-  const long = await greet(key, 'xai/thinker'), { why } = await recordOf(long);
-  assert.ok(why.endsWith(`... xai: ${long.body.error.message.split(' An admin')[0]} No provider was called.`), why);
+  assert.match((await recordOf(await greet(key, 'xai/thinker'))).why, /\.\.\. xai: The budget .* on the budget t\d+\. No provider was called\.$/);
   const fee = await greet(key, 'xai/fee');
-  refused(fee, 429, /largest part is 3 USD for the prompt and the model's fee per request\./);
+  await explained(fee, /^(?!.*largest part)/, /largest part is 3 USD for the prompt and the model's fee per request\./);
   assert.match((await recordOf(fee)).why, /No provider was called\.$/);
   refused(await greet(key, 'openrouter/openrouter/auto'), 429, /A router counts as the most expensive model.*set allowance/);
   refused(await greet(key, 'xai/endless'), 400, /no known limit.*or allowance on the budget/);

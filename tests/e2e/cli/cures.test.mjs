@@ -47,6 +47,7 @@ async function setUp({ budgets = [], limit, team = {}, key = {}, name = `t${team
 async function refusal(request) {
   const { status, body } = await request();
   assert.ok(status >= 400 && status < 500, `${status}`);
+  assert.ok(curesOf(body.error.message).length <= 1, body.error.message);
   return body.error.message;
 }
 // A node hears of a new limit with its next lease, which may take a moment.
@@ -128,12 +129,9 @@ test('an overspent budget, and one with an override', async () => {
   }
 });
 
-test('a team admin raises the budget of a user, or the user asks', async () => {
-  const { name, secret } = await setUp({ budgets: [usd(1, { each: 'user' })], key: { pin: { user: 'ada' } } });
-  const lead = await cluster.admin('POST', 'tokens', { name, role: 'team', team: name });
+test('a user asks for more', async () => {
+  const { secret } = await setUp({ budgets: [usd(1, { each: 'user' })], key: { pin: { user: 'ada' } } });
   const request = () => ask(node, secret, 'openai/fee');
-  await cured(request, /for everyone/, { who: /team admin/, env: tokenFile(lead.secret) });
-  await served(request);
   await runCure(cluster, await refusal(request), { who: /you$/, env: tokenFile(secret) });
   const [{ id }] = JSON.parse((await cluster.ctl('budget', 'requests', '-o', 'json')).out);
   assert.equal((await cluster.ctl('budget', 'approve', String(id))).code, 0);

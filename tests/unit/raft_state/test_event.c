@@ -8,8 +8,10 @@
 
 #include <cmocka.h>
 
+#include "raft/state/credit.h"
 #include "raft/state/ledger.h"
 #include "raft/state/ledger_forecast.h"
+#include "raft/state/ledger_refusal.h"
 #include "tests/unit/raft_state/kit.h"
 
 static struct kit kit;
@@ -152,6 +154,51 @@ static void test_a_budget_that_refuses_is_told(void **state)
     report(1900, 0);
     expect("exhausted 100:1900");
     has_refused = false;
+}
+
+static void refuse(i128 need)
+{
+    const struct credit_cmd c = {.op = CREDIT_OP_SHORT, .budget = SLICE("b"), .need = need};
+    struct arena arena;
+
+    arena_init(&arena, NULL);
+    assert_int_equal(
+        kit_apply(&kit, &(struct cmd){.type = CMD_CREDIT, .credit = credit_cmd_write(&c, &arena)}),
+        0);
+    arena_deinit(&arena);
+}
+
+static bool is_refusing(void)
+{
+    const struct account_view v = kit_view(&kit, "b");
+
+    return ledger_refusal_holds(kit.f, &v);
+}
+
+static void test_a_refusal_holds_until_there_is_more_or_others_are_served(void **state)
+{
+    (void)state;
+    put("100", "year", "");
+    report(0, 0);
+    refuse(50); /* The spending that caused it is still on its way. */
+    assert_false(is_refusing());
+    report(60, 0);
+    assert_true(is_refusing());
+    assert_false(ledger_refusal_is_news(kit.f, SLICE("b"), 70));
+    pass(600000);
+    assert_true(is_refusing());
+    report(61, 0);
+    assert_false(is_refusing());
+    refuse(50);
+    assert_true(is_refusing());
+    put("200", "year", "");
+    refuse(50); /* The raise has overtaken it. */
+    assert_false(is_refusing());
+    put("200", "hour", "");
+    refuse(500);
+    assert_true(is_refusing());
+    pass(3600000);
+    assert_false(is_refusing());
 }
 
 static void test_what_wavers_is_not_told_again_and_what_has_fallen_is(void **state)
@@ -479,6 +526,7 @@ int main(void)
         T(test_a_threshold_is_told_once_a_window),
         T(test_a_hard_budget_is_used_up_a_little_before_its_end),
         T(test_a_budget_that_refuses_is_told),
+        T(test_a_refusal_holds_until_there_is_more_or_others_are_served),
         T(test_what_wavers_is_not_told_again_and_what_has_fallen_is),
         T(test_a_rolling_window_tells_again_when_it_has_aged),
         T(test_a_soft_budget_tells_when_it_is_passed),
