@@ -17,6 +17,7 @@ import { checkInvoices } from '../fixtures/sample-invoices.mjs';
 import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
+import { checkRefusal } from '../fixtures/sample-refusal.mjs';
 import { checkRetries } from '../fixtures/sample-retries.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
 import { checkSilence } from '../fixtures/sample-silence.mjs';
@@ -232,6 +233,7 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
   await checkBreaks(c, said.breaks);
   await checkRetries(c);
   await checkSilence(c);
+  await checkRefusal(c);
 });
 
 test('there is a stored folder', () => assert.ok(formats.includes('1')));

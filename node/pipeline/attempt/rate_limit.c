@@ -10,6 +10,7 @@
 #include "node/gov/view/view_permits.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
+#include "node/pipeline/attempt/headline.h"
 #include "node/pipeline/attempt/rate_bound.h"
 #include "node/pipeline/request/key_cure.h"
 
@@ -285,14 +286,9 @@ struct req_error attempt_limits_error(struct req *r, const struct permit_refusal
         e = refusal_error(r, 429, code,
                           "The provider %s has reached its rate limit (%s: %lld). Retry later%s.",
                           why->name, rate, (long long)why->limit, raise);
-    } else if (busy) {
-        e = refusal_error(r, 429, "concurrency_exceeded",
-                          "The limit %s allows %lld concurrent requests, and that many are in "
-                          "flight. Retry when one has finished%s.",
-                          why->name, (long long)why->limit, raise);
     } else {
-        e = refusal_error(r, 429, code, "The limit %s has been reached (%s: %lld). Retry later%s.",
-                          why->name, rate, (long long)why->limit, raise);
+        e = refusal_error(r, 429, busy ? "concurrency_exceeded" : code,
+                          "That is the limit %s. Retry later%s.", why->name, raise);
     }
     e.cure = attempt_limits_cure(r, why);
     e.try_next = provider;
@@ -300,6 +296,10 @@ struct req_error attempt_limits_error(struct req *r, const struct permit_refusal
     e.should_retry = !why->too_large;
     if (!why->too_large) {
         e.retry_after_s = attempt_retry_s(r, why);
+    }
+    if (why->limit > 0) {
+        e.message =
+            arena_printf(r->arena, "%s %s", headline_of_limit(r, why, e.retry_after_s), e.message);
     }
     if (!why->too_large && !provider && !busy) {
         const struct permit_view reached = {.name = arena_slice(r->arena, slice_str(why->name)),
@@ -324,9 +324,9 @@ static const char *attempt_share_message(const struct attempt *a, const struct p
 
     return arena_printf(
         r->arena,
-        "The provider %.*s has no capacity left for %s (%s: %lld for all shares). Retry later.",
-        SLICE_FMT(a->candidate.provider->name), who, permit_meter_name(why->meter),
-        (long long)why->limit);
+        "%s The provider %.*s has no capacity left for %s (%s: %lld for all shares). Retry later.",
+        headline_of_limit(r, why, 0), SLICE_FMT(a->candidate.provider->name), who,
+        permit_meter_name(why->meter), (long long)why->limit);
 }
 
 void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why)

@@ -136,10 +136,10 @@ static enum step_result each_fail(struct req *r, const struct view_each *what, i
     }
     if (status == Q_ENOSPC && what->prepaid != NULL) {
         (void)req_fail(r, (int)what->prepaid->spec.status, "budget_exceeded",
-                       "The %.*s %.*s has no credit left in the prepaid budget %.*s. Add credit to "
-                       "continue.",
-                       SLICE_FMT(what->prepaid->spec.each), SLICE_FMT(what->value),
-                       SLICE_FMT(what->name));
+                       "Your balance is used up. The %.*s %s has no credit left in the prepaid "
+                       "budget %.*s. Add credit to continue.",
+                       SLICE_FMT(what->prepaid->spec.each),
+                       cure_disarm(arena_strdup(r->arena, what->value)), SLICE_FMT(what->name));
         gov_credit_refused(r->worker->gov, fsm_each_name(r->arena, what->name, what->value));
         r->error.cure = key_cure_credit(r, what->name, what->value,
                                         cure_round(i128_max(1, 2 * what->bound), PUSD_PER_USD));
@@ -155,7 +155,8 @@ static enum step_result each_fail(struct req *r, const struct view_each *what, i
     }
     if (status == Q_ETOOBIG || status == Q_EQUOTA) {
         (void)req_fail(r, 429, what->kind == KIND_LIMIT ? "rate_limit_exceeded" : "budget_exceeded",
-                       "%s%s", why, status == Q_ETOOBIG ? ". Ask your operator." : "");
+                       "This service cannot take more users or sessions right now. %s%s", why,
+                       status == Q_ETOOBIG ? ". Ask your operator." : "");
         r->error.cure = key_cure_quota(r, "each_values", why, " has ");
         r->error.should_retry = 0;
         return STEP_REFUSED;

@@ -178,6 +178,7 @@ static bool is_refusing(void)
 static void test_a_refusal_holds_until_there_is_more_or_others_are_served(void **state)
 {
     (void)state;
+    kit_raise_level(&kit);
     put("100", "year", "");
     report(0, 0);
     refuse(50); /* The spending that caused it is still on its way. */
