@@ -16,6 +16,7 @@ import { checkFacts } from '../fixtures/sample-facts.mjs';
 import { checkInvoices } from '../fixtures/sample-invoices.mjs';
 import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
+import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
 import { checkRefusal } from '../fixtures/sample-refusal.mjs';
 import { checkRetries } from '../fixtures/sample-retries.mjs';
@@ -231,6 +232,7 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
   t.after(() => c.stop());
   await c.caughtUp();
   await checkBreaks(c, said.breaks);
+  await checkTeamEvents(c);
   await checkRetries(c);
   await checkSilence(c);
   await checkRefusal(c);

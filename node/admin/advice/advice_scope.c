@@ -51,6 +51,10 @@ static void scope_guardrail(struct advice *a, const char *who, const struct spec
             a, "%scheck_definitions has no effect, because definitions are input; add input to on",
             who);
     }
+    if (g->uninspectable_files == SPEC_FILES_BLOCK && g->only_logs) {
+        advice_sayf(a, "%suninspectable_files: block refuses nothing while all checks only log",
+                    who);
+    }
     if (g->asked || g->match.team.n == 0 || !advice_read(a, KIND_TEAM, g->match.team, &s) ||
         !s.team.protect_records || !s.team.record_content) {
         return;

@@ -581,12 +581,22 @@ static bool hook_follows(const struct hook *k, struct event_view *e, struct buf 
     return false;
 }
 
+/* A new leader reads on from the last delivery, and must not send what was unwanted at its time. */
+static uint32_t hook_events(const struct hook *k, const struct fsm *f, int64_t at_ms)
+{
+    struct resource setting;
+    const bool is_corrected = k->corrected_events != 0 &&
+                              fsm_is_corrected(f, CORRECTION_TEAM_BUDGET_EVENTS) &&
+                              fsm_get(f, KIND_SETTING, SLICE(SETTING_COMPATIBILITY), &setting) &&
+                              setting.changed_ms <= at_ms;
+
+    return k->events | (is_corrected ? k->corrected_events : 0);
+}
+
 /* The first event that it wants and has not been told; what is too old is passed over. */
 static bool hook_find_event(struct hook *k, const struct fsm *f, struct event_view *ret,
                             struct buf *space)
 {
-    const uint32_t events =
-        k->events | (fsm_is_corrected(f, CORRECTION_TEAM_BUDGET_EVENTS) ? k->corrected_events : 0);
     uint64_t told;
 
     if (!fsm_hook(f, slice_str(k->name), &told)) {
@@ -594,8 +604,8 @@ static bool hook_find_event(struct hook *k, const struct fsm *f, struct event_vi
     }
     k->passed = k->passed > told ? k->passed : told;
     while (fsm_event_next(f, k->passed, ret)) {
-        bool wanted = (events >> (ret->what - 1) & 1) != 0 && hook_is_addressed(k, ret) &&
-                      hook_follows(k, ret, space);
+        bool wanted = (hook_events(k, f, ret->t_ms) >> (ret->what - 1) & 1) != 0 &&
+                      hook_is_addressed(k, ret) && hook_follows(k, ret, space);
         if (wanted && ret->t_ms > fsm_now_ms(f) - HOOKS_GIVE_UP_MS) {
             return true;
         }

@@ -138,6 +138,7 @@ test('the scope of rules', async (t) => {
       ['guardrail', { match: { model: 'gpt-4o' }, applies_to: ['tools'], ...blocking.guardrail }, /matches no MCP tool/],
       ['guardrail', { match: { team: 'traced' }, on: ['output'], check_definitions: true, ...blocking.guardrail }, /has no effect/],
       ['guardrail', { match: { team: 'traced' }, checks: [{ type: 'webhook', format: 'presidio', url: mock.url, action: 'redact' }] }, /stays in the spans/],
+      ['guardrail', { match: { team: 'traced' }, uninspectable_files: 'block', checks: [{ type: 'pii', action: 'log' }] }, /refuses nothing/],
       ['ratecard', { match: { team: 'traced' }, prices: [price('gpt-4o*')] }, /misses azure\/prod/],
       ['ratecard', { match: { team: 'narrow' }, prices: [price('gpt-4o*'), price('azure/prod')] }],
       ['key', { team: 'a', models: [] }, /allows every model/],
@@ -182,7 +183,9 @@ test('the scope of rules', async (t) => {
     await cross('company', { match: { model: '*' } });
     await cross('cost', { match: { team: 'b' }, unit: 'usd', counts: 'cost', limit: '0.000001' });
     await cross('users', { match: { team: 'b' }, each: 'user' });
+    await cluster.kill(cluster.nodes[0], 'SIGTERM');
     receiver.answer = () => 204;
+    cluster.run(cluster.nodes[0]);
     await cluster.until('the last event arrives', () => ['default', 'listed'].every((name) => got(name).includes('users/ann')));
     assert.deepEqual([got('default'), got('listed')], [['keyed', 'users/ann'], ['early', 'keyed', 'users/ann']]);
   });
