@@ -3,18 +3,29 @@
 - name: Find the hosts that are unreachable
   hosts: "quorate:quorate_balancers"
   gather_facts: false
-  any_errors_fatal: true
   tasks:
     - name: Reach the host
       ansible.builtin.ping:
       register: quorate_ping
-      ignore_unreachable: "{{ inventory_hostname != quorate_add | default('') }}"
+      ignore_unreachable: true
 
     - name: Leave it out of this run
       ansible.builtin.group_by:
         key: quorate_unreachable
       changed_when: false
       when: quorate_ping is unreachable
+
+- name: Check that enough hosts are left
+  hosts: "quorate:quorate_balancers"
+  gather_facts: false
+  any_errors_fatal: true
+  tasks:
+    - name: The new host is reachable
+      ansible.builtin.assert:
+        that: quorate_ping is reachable
+        fail_msg: "{{ inventory_hostname }} is unreachable."
+        quiet: true
+      when: inventory_hostname == quorate_add | default('')
 
     - name: A server is left
       ansible.builtin.assert:
