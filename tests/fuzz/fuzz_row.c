@@ -11,6 +11,7 @@
 #include "node/telemetry/clickhouse/sql.h"
 #include "node/telemetry/placement/placement.h"
 #include "node/telemetry/store/head.h"
+#include "node/telemetry/store/row_content.h"
 #include "node/telemetry/store/store_i.h"
 
 /* The input is repeated until it must be cut. */
@@ -25,6 +26,13 @@ static void fuzz_cut(struct slice bytes, struct arena *a)
     }
     ASSERT(row_cut(buf_slice(&text), ROW_TEXT_BYTES_MAX, a).n <= ROW_TEXT_BYTES_MAX);
     buf_deinit(&text);
+}
+
+static void fuzz_content(struct slice bytes, struct arena *a)
+{
+    struct row r = {.kind = ROW_SPAN, .meta = bytes, .details = bytes, .links = bytes};
+
+    (void)row_content_strip(&r, a);
 }
 
 static void fuzz_erasures(struct slice things, struct buf *out)
@@ -128,6 +136,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     fuzz_erasures(bytes, &out);
     if (n % 8 == 0) {
         fuzz_cut(all, &a);
+        fuzz_content(all, &a);
     }
     (void)rowbinary_list(bytes, n % 2 == 0, &q, &out);
     search_merge(&bytes, 1, 10, &a, &page);

@@ -17,6 +17,8 @@ interface TeamSpec {
   blocked?: boolean;
   record_content?: boolean;
   protect_records?: boolean;
+  record_content_keep?: string;
+  record_keep?: string;
   responses_keep?: string;
   require_targets?: string[];
   models?: string[];
