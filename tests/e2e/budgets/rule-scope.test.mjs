@@ -120,6 +120,16 @@ test('the scope of rules', async (t) => {
     await remove('budget');
   });
 
+  await t.test('the coverage shows an address in a field that no check reads', async () => {
+    for (const [fields, reasons] of [[{ user: 'u1', metadata: { app: 'shop' } }, []], [{ user: 'ann@example.com' }, ['metadata']],
+      [{ metadata: { by: 'ann@example.com' } }, ['metadata']]]) {
+      await put('guardrail', 'rule', { checks: [{ type: 'pii' }] });
+      assert.equal(await post('/v1/chat/completions', { model: 'azure/prod', messages, ...fields }), 200);
+      assert.deepEqual(await skipped('guardrail'), reasons);
+      await remove('guardrail');
+    }
+  });
+
   await t.test('apply warns of what a protection does not cover', async () => {
     await put('mcp_server', 'wiki', { url: `${mock.url}/mcp` });
     await put('team', 'traced', { record_content: true, protect_records: true });
