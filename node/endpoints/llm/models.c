@@ -9,9 +9,11 @@
 #include "base/strmap.h"
 #include "node/endpoints/llm/gemini.h"
 #include "node/filters/compat.h"
+#include "node/gov/view/view_labels.h"
 #include "node/gov/view/view_names.h"
 #include "node/gov/view/view_profile.h"
 #include "node/gov/view/view_rates.h"
+#include "node/pipeline/request/egress.h"
 #include "node/policy/routing/model_cache.h"
 #include "node/policy/routing/route.h"
 
@@ -143,7 +145,7 @@ static void models_add(struct listing *l, struct slice id, struct slice owner)
 static bool models_may_use(const struct req *r, const struct view_provider *p)
 {
     return p != NULL && p->trouble == NULL &&
-           route_lacking_label(r->view, r->caller.key, &(struct candidate){.provider = p}).n == 0;
+           view_labels_lacking(egress_labels(r), &p->spec, NULL).n == 0;
 }
 
 /* A hard dollar budget rejects a model that has no price. */
