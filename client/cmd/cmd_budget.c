@@ -184,6 +184,8 @@ static int budget_status_once(struct cli *cli, bool clear)
             terminal_control(stdout, "\033[H\033[2J");
         }
         budget_show(cli, one ? yyjson_doc_get_root(doc) : items, one);
+    }
+    if (rc == CLI_OK || rc == CLI_REFUSED) { /* A budget with `each` has no status of its own. */
         cmd_coverage_notes(cli, "budget");
     }
     yyjson_doc_free(doc);

@@ -266,7 +266,7 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
             covered_note_budgets(a->req, UNIT_USD, COVERAGE_UNPRICED);
         }
         if (cost.input_tokens + cost.output_tokens == 0 && !actual->error &&
-            a->upstream.status / 100 == 2 && !a->api->reserves_nothing) {
+            a->upstream.status / 100 == 2 && !attempt_is_free(a) && !a->api->reserves_nothing) {
             covered_note_budgets(a->req, UNIT_TOKENS, COVERAGE_UNMETERED);
             covered_note_token_limits(a->req, COVERAGE_UNMETERED);
         }
