@@ -40,7 +40,12 @@ static bool metadata_concerns(const struct spec_guardrail *g)
 void guardrails_note_metadata(const struct guardrails_state *g)
 {
     struct req *r = g->call->req;
+    const struct call_api *api = g->call->api;
 
+    if (api->input != CALL_INPUT_CHAT && api->input != CALL_INPUT_PROMPT &&
+        api->output != CALL_OUTPUT_EMBEDDINGS) {
+        return; /* The body may not be JSON. */
+    }
     for (size_t i = 0; i < g->c.n_rules; i++) {
         if (metadata_concerns(guard_rules_spec(g->c.rules[i])) &&
             metadata_has_address(req_body(r))) {

@@ -57,7 +57,7 @@ async function startCluster(t) {
   const vendor = await Simulator.start(), { base_url: url, api_key: { value: credential } } = vendor.provider('openai');
   t.after(() => vendor.stop());
   vendor.respond = () => ({ text: 'Hello from the vendor.' });
-  const cluster = await Cluster.start({ nodes: 1, region: () => 'eu', ...await nodeSettings(t, url) });
+  const cluster = await Cluster.start({ nodes: 1, ...await nodeSettings(t, url) });
   t.after(() => cluster.stop());
   await cluster.until('all features are on', async () => {
     const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');

@@ -34,6 +34,8 @@ void advice_write(const struct fsm *after, const struct advice_change *change, s
 void advice_write_standing(const struct fsm *f, const struct resource *r,
                            const struct view_secrets *secrets, const struct view *newest,
                            struct jsonw *w);
+/* Whether a key with @spec restricts something, and so may need a warning. */
+bool advice_concerns_key(struct slice spec);
 /* Returns whether single sign-on would spell the user of @key differently. */
 bool advice_has_split_user(const struct spec_key *key);
 

@@ -69,6 +69,17 @@ static void scope_guardrail(struct advice *a, const char *who, const struct spec
     }
 }
 
+bool advice_concerns_key(struct slice spec)
+{
+    bool has_field = false;
+
+    for (struct slice rest = SLICE("models allowed_ips byok require_targets");
+         !has_field && rest.n > 0;) {
+        has_field = body_is_given(body_member(body_of_text(spec), scan_word(&rest)));
+    }
+    return has_field;
+}
+
 static void scope_key(struct advice *a, const char *who, const struct spec_key *k, struct body spec)
 {
     struct spec s;

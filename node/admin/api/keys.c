@@ -225,8 +225,8 @@ static void key_run(struct call *c)
         !fsm_get(f, KIND_USER, spec.key.user, NULL)) {
         c->change.ops[c->change.n_ops++] = key_new_user(c, &spec.key);
     }
-    if (e.what == KEY_CREATE &&
-        (spec.key.n_models > 0 || (c->api->cfg.oidc != NULL && advice_has_split_user(&spec.key)))) {
+    if (e.what == KEY_CREATE && (advice_concerns_key(c->change.ops[0].spec) ||
+                                 (c->api->cfg.oidc != NULL && advice_has_split_user(&spec.key)))) {
         c->change.advice = arena_alloc(&c->arena, sizeof *c->change.advice);
         *c->change.advice = (struct advice_change){.ops = c->change.ops,
                                                    .n = 1,

@@ -177,7 +177,7 @@ test('the scope of rules', async (t) => {
     const cross = async (name, spec) => {
       await put('budget', name, { ...requests(1), mode: 'soft', alerts: [80], ...spec });
       assert.equal(await ask('azure/prod', spec.match.team === 'a' ? secret : key.secret), 200);
-      await cluster.until(`${name} has an event`, () => got('all').some((budget) => budget.startsWith(name)));
+      await cluster.until(`${name} has an event`, async () => got('all').some((budget) => budget.startsWith(name)));
     };
     await level(0);
     await hook('all', {});
@@ -196,7 +196,7 @@ test('the scope of rules', async (t) => {
     await cluster.kill(cluster.nodes[0], 'SIGTERM');
     receiver.answer = () => 204;
     cluster.run(cluster.nodes[0]);
-    await cluster.until('the last event arrives', () => ['default', 'listed'].every((name) => got(name).includes('users/ann')));
+    await cluster.until('the last event arrives', async () => ['default', 'listed'].every((name) => got(name).includes('users/ann')));
     assert.deepEqual([got('default'), got('listed')], [['keyed', 'users/ann'], ['early', 'keyed', 'users/ann']]);
   });
 });

@@ -68,6 +68,7 @@ test('the three-region guide gives a cluster that fails over between regions', {
   });
   for (const command of ['quoratectl cluster status', 'quoratectl team create', 'quoratectl key create']) assert.ok(commands.includes(command));
   const [key] = shell(commands).match(/qk-[\w-]{40,}/);
+  assert.doesNotMatch(shell(`exec 2>&1\n${exports}\n${block('sh', 'residency')}`), /warning/);
 
   shell('cat eu1-https.pem eu1-https.key > public.pem');
   fs.writeFileSync(path.join(dir, 'haproxy.cfg'), onLoopback(block('haproxy', 'frontend'))
