@@ -129,7 +129,8 @@ void checks_prices(struct checks *c, yyjson_val *cluster)
 
 #define CHECKS_NAMES_SHOWN 5
 
-static void checks_unmatched(struct checks *c, const char *status, bool has_left, const char *what)
+static size_t checks_unmatched(struct checks *c, const char *status, bool has_left,
+                               const char *what)
 {
     size_t i, n, found = 0;
     yyjson_val *item;
@@ -152,15 +153,19 @@ static void checks_unmatched(struct checks *c, const char *status, bool has_left
         checks_report(c, CHECKS_WARNING, "%s: %.*s.", what, SLICE_FMT(buf_slice(&names)));
     }
     buf_deinit(&names);
+    return found;
 }
 
+/* While every login matches, the other users have merely never logged in. */
 void checks_people(struct checks *c, yyjson_val *cluster)
 {
     (void)cluster;
     checks_unmatched(c, "never_matched", true, "No login had matched these deactivated users");
-    checks_unmatched(c, "never_matched", false, "No login has matched these provisioned users");
-    checks_unmatched(c, "not_provisioned", false,
-                     "SCIM cannot lock out these unprovisioned logins");
+    if (checks_unmatched(c, "not_provisioned", false,
+                         "SCIM may fail to lock out, and require_provisioning would refuse, these "
+                         "unprovisioned logins") > 0) {
+        checks_unmatched(c, "never_matched", false, "No login has matched these provisioned users");
+    }
 }
 
 static void checks_backup(struct checks *c, yyjson_val *item)

@@ -11,6 +11,7 @@
 #include "node/gov/lease/worker.h"
 #include "node/gov/quota/account_memory.h"
 #include "node/gov/view/view_child.h"
+#include "raft/state/fsm_person.h"
 
 #define CALL_SUBMIT_MS 5000
 #define CALL_WAIT_MS   3000 /* For recalled credit: to set it aside, or for the final bill. */
@@ -103,11 +104,12 @@ static void call_on_barrier(struct barrier *b, int status)
         jsonw_init(&w, &c->json);
         jsonw_obj(&w);
         jsonw_kstr(&w, "object", "list");
-        child_json_list(&w, call_tree(c), &c->cmd.caller, child_no_of_id(c->cmd.id));
+        child_json_list(&w, consensus_fsm(c->gov->consensus), &c->cmd.caller,
+                        child_no_of_id(c->cmd.id));
         jsonw_obj_end(&w);
         call_answer(c, 0);
     } else if (child_tree_find(call_tree(c), c->cmd.id, &child) &&
-               child_is_below(&child, &c->cmd.caller, true)) {
+               fsm_person_manages(consensus_fsm(c->gov->consensus), &child, &c->cmd.caller, true)) {
         call_describe(c, &child);
     } else {
         call_answer(c, Q_ENOTFOUND);

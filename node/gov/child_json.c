@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "raft/state/fsm_person.h"
 
 static void write_text(struct jsonw *w, const char *key, struct slice text)
 {
@@ -133,6 +134,7 @@ struct walk {
     struct child_tree tree;
     const struct child_caller *caller; /* NULL shows all. */
     size_t left;
+    const struct fsm *fsm; /* With a caller. */
 };
 
 static void write_children(struct walk *walk, const char *key, const struct child *parent,
@@ -144,7 +146,7 @@ static void write_children(struct walk *walk, const char *key, const struct chil
     jsonw_key(walk->w, key);
     jsonw_arr(walk->w);
     for (; !has_more && next_sibling(walk->tree, parent, after, &c); after = child_no(&c)) {
-        if (walk->caller != NULL && !child_is_below(&c, walk->caller, false)) {
+        if (walk->caller != NULL && !fsm_person_manages(walk->fsm, &c, walk->caller, false)) {
             continue;
         }
         has_more = walk->left == 0;
@@ -163,16 +165,17 @@ static void write_children(struct walk *walk, const char *key, const struct chil
 void child_json_tree(struct jsonw *w, struct child_tree t, const struct child *c)
 {
     child_json_members(w, t, c);
-    write_children(&(struct walk){w, t, NULL, CHILD_JSON_KEYS_MAX}, "children", c, 0);
+    write_children(&(struct walk){w, t, NULL, CHILD_JSON_KEYS_MAX, NULL}, "children", c, 0);
 }
 
-void child_json_list(struct jsonw *w, struct child_tree t, const struct child_caller *caller,
+void child_json_list(struct jsonw *w, const struct fsm *f, const struct child_caller *caller,
                      uint64_t after)
 {
+    const struct child_tree t = fsm_children(f);
     struct child parent = {.root = caller->root};
 
     if (caller->no != 0 && !child_tree_get(t, caller->no, &parent)) {
         parent = (struct child){.root = SLICE("")}; /* It has ended, and so have its children. */
     }
-    write_children(&(struct walk){w, t, caller, CHILD_JSON_KEYS_MAX}, "data", &parent, after);
+    write_children(&(struct walk){w, t, caller, CHILD_JSON_KEYS_MAX, f}, "data", &parent, after);
 }

@@ -12,7 +12,8 @@ void child_json_members(struct jsonw *w, struct child_tree t, const struct child
 /* The same, and its subtree as `children`. */
 void child_json_tree(struct jsonw *w, struct child_tree t, const struct child *c);
 /* Writes `data`: the caller's own children with numbers above @after, each with its subtree. */
-void child_json_list(struct jsonw *w, struct child_tree t, const struct child_caller *caller,
+struct fsm;
+void child_json_list(struct jsonw *w, const struct fsm *f, const struct child_caller *caller,
                      uint64_t after);
 
 #endif /* NODE_GOV_CHILD_JSON_H_ */

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "raft/policy/policy_i.h"
+#include "raft/state/ledger_merge.h"
 
 #define POLICY_KEY_BYTES (sizeof(uint64_t) + NAME_BYTES_MAX)
 
@@ -453,7 +454,8 @@ static struct slice policy_alone(const struct policy *p, const struct policy_acc
     return !policy_ticket_stands(p, a) || slice_eq(node, waits) ? waits : slice_of(NULL, 0);
 }
 
-void policy_recall_holders(struct policy *p, uint64_t acct, struct slice except, uint64_t now_ms)
+static void policy_recall_account(struct policy *p, uint64_t acct, struct slice except,
+                                  uint64_t now_ms)
 {
     struct account_node *nodes;
     struct account_view v;
@@ -473,6 +475,21 @@ void policy_recall_holders(struct policy *p, uint64_t acct, struct slice except,
         }
     }
     mem_free(nodes);
+}
+
+void policy_recall_holders(struct policy *p, uint64_t acct, struct slice except, uint64_t now_ms)
+{
+    struct account_view v, linked;
+
+    if (fsm_account_alone(p->f, acct, &v) != 0) {
+        return;
+    }
+    policy_recall_account(p, acct, except, now_ms);
+    for (struct slice at = SLICE(""); ledger_merge_next(p->f, v.budget, &at);) {
+        if (fsm_account_by_budget(p->f, at, &linked) == 0) {
+            policy_recall_account(p, linked.acct, SLICE(""), now_ms);
+        }
+    }
 }
 
 /* Nodes return what is of no use to them: idle credit, and fragments that none of their own parked

@@ -53,6 +53,7 @@ q_library(raft_state
           ledger_event.c
           ledger_forecast.c
           ledger_loss.c
+          ledger_merge.c
           ledger_record.c
           ledger_refusal.c
           ledger_rewind.c
@@ -76,6 +77,7 @@ q_library(raft_state
           people_learn.c
           people_name.c
           people_record.c
+          people_rename.c
           people_scim.c
           provenance.c
           permit.c

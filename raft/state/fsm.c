@@ -18,6 +18,7 @@
 #include "raft/state/fsm_ranking.h"
 #include "raft/state/fsm_time.h"
 #include "raft/state/ledger.h"
+#include "raft/state/ledger_merge.h"
 #include "raft/state/login/logins.h"
 #include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/mcp/mcp_sessions.h"
@@ -477,7 +478,7 @@ bool fsm_cluster(const struct fsm *f, uint8_t uuid[16], uint8_t key_check[32])
 
 /* The window of now is the stored one, or an empty one when nothing has touched the account since
  * that one ended; of a rolling one what has aged out since is not in it any more. */
-int fsm_account_by_id(const struct fsm *f, uint64_t acct, struct account_view *ret)
+int fsm_account_alone(const struct fsm *f, uint64_t acct, struct account_view *ret)
 {
     struct ledger_account a;
     struct ledger_window w;
@@ -526,6 +527,16 @@ int fsm_account_by_id(const struct fsm *f, uint64_t acct, struct account_view *r
     ret->unsure = i128_min(w.unsure, ret->posted);
     ret->doubt = i128_min(w.doubt, ret->posted);
     return 0;
+}
+
+int fsm_account_by_id(const struct fsm *f, uint64_t acct, struct account_view *ret)
+{
+    const int rv = fsm_account_alone(f, acct, ret);
+
+    if (rv == 0) {
+        ledger_merge_add_linked(f, ret);
+    }
+    return rv;
 }
 
 int fsm_account_by_budget(const struct fsm *f, struct slice budget, struct account_view *ret)

@@ -18,6 +18,8 @@
 #define CHILD_RETRY_MS    2000
 #define CHILD_SWEEP_MAX   1024 /* For each command. */
 #define CHILD_LIFETIME_MS (24ll * 3600 * 1000)
+#include "raft/state/fsm_person.h"
+#include "raft/state/ledger_merge.h"
 #include "raft/state/login/logins.h"
 
 static_assert(CHILD_DEPTH_MAX == KEY_DEPTH_MAX, "a key's delegate_depth fits into a path");
@@ -52,6 +54,16 @@ static void child_update(struct fsm *f, const struct child *c)
 }
 
 /* --- accounts --- */
+
+void fsm_child_follow_mergers(struct fsm *f)
+{
+    for (struct child c = {.n_path = 0}; child_next(&f->tables[FSM_T_CHILD], NULL, &c);) {
+        if (fsm_child_move_payments(f, &c)) {
+            child_keep(f, &c);
+            child_update(f, &c);
+        }
+    }
+}
 
 void fsm_child_books(struct fsm *f, const struct ledger_account *a, const struct ledger_window *w)
 {
@@ -415,7 +427,7 @@ static bool child_target(struct fsm *f, const struct child_cmd *cmd, struct chil
                          struct fsm_result *ret)
 {
     if (!child_tree_find(fsm_children(f), cmd->id, c) ||
-        !child_is_below(c, &cmd->caller, cmd->op == CHILD_REVOKE)) {
+        !fsm_person_manages(f, c, &cmd->caller, cmd->op == CHILD_REVOKE)) {
         fsm_result_fail(ret, Q_ENOTFOUND, "There is no such child key.");
         return false;
     }

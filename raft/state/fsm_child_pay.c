@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/ledger.h"
+#include "raft/state/ledger_merge.h"
 
 #define CHILD_PAID_BYTES  (2 * PATH_BUDGETS_MAX * (NAME_BYTES_MAX + 2))
 #define CHILD_CHARGES_ALL 1024 /* Of all a child's budgets, so that they fit into its record. */
@@ -180,6 +181,53 @@ void fsm_child_pay(struct fsm *f, struct child *c, i128 more)
     c->payments = child_keep_list(f, &payments);
     c->charges = child_keep_list(f, &charges);
     c->paid = i128_min(c->paid + more, CHILD_AMOUNT_MAX);
+}
+
+/* Only the present window's spend has moved, so only its charges can still be refunded. */
+static void child_move_payment(struct fsm *f, struct child_payment *p, struct child_charges *all)
+{
+    struct account_view was, is;
+    size_t n = 0;
+
+    if (!child_budget(f, p->budget, &was) ||
+        !child_budget(f, ledger_merge_successor(f, p->budget), &is)) {
+        return;
+    }
+    for (size_t i = 0; i < all->n; i++) {
+        if (all->of[i].wid == was.wid) {
+            all->of[n] = all->of[i];
+            all->of[n++].wid = is.wid;
+        }
+    }
+    all->n = n;
+    all->budget = is.budget;
+    *p = (struct child_payment){is.budget, is.wid, p->wid == was.wid ? p->amount : 0};
+}
+
+bool fsm_child_move_payments(struct fsm *f, struct child *c)
+{
+    struct buf payments, charges;
+    struct child_charges all;
+    struct child_payment p;
+    bool moves = false;
+
+    for (struct slice rest = c->payments; !moves && child_payment_next(&rest, &p);) {
+        moves = ledger_merge_successor(f, p.budget).n > 0;
+    }
+    if (!moves) {
+        return false;
+    }
+    buf_init(&payments, CHILD_PAID_BYTES);
+    buf_init(&charges, UINT16_MAX);
+    for (struct slice rest = c->payments; child_payment_next(&rest, &p);) {
+        child_charges_of(c, &p, &all);
+        child_move_payment(f, &p, &all);
+        child_payment_add(&payments, &p);
+        child_charges_add(&charges, &all);
+    }
+    c->payments = child_keep_list(f, &payments);
+    c->charges = child_keep_list(f, &charges);
+    return true;
 }
 
 static void child_mark_charges(struct fsm *f, uint64_t acct, const struct child_charges *all,

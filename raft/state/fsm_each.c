@@ -21,6 +21,7 @@
 #include "raft/state/credit_i.h"
 #include "raft/state/fsm_quota.h"
 #include "raft/state/ledger.h"
+#include "raft/state/ledger_merge.h"
 
 #define EACH_DIGEST_BYTES 16
 
@@ -233,6 +234,9 @@ void fsm_each_apply(struct fsm *f, const struct cmd *asked, struct fsm_result *r
         fsm_resource_apply(f, &one, ret);
         if (ret->status == 0 && of_team) {
             fsm_each_team_take(f, op.kind, op.name, c->team);
+        }
+        if (ret->status == 0 && op.kind == KIND_BUDGET) {
+            ledger_merge_opened(f, c->each.name, c->each.value);
         }
     }
     yyjson_doc_free(doc);

@@ -96,6 +96,7 @@ void fsm_gate_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
         people_begin(f);
     }
     fsm_compatibility_on_gate(f, before);
+    people_follow_compatibility(f);
     fsm_prices_on_gate(f, before);
     if (f->s.level >= FSM_LEVEL_HOLDS && c->who.n > 0) {
         fsm_gate_note(f, c, before);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/jsonw.h"
+#include "raft/state/child/child.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/fsm_mcp.h"
 #include "raft/state/mcp/mcp_logins.h"
@@ -133,7 +134,20 @@ void fsm_person_apply(struct fsm *f, const struct cmd_person *p)
     }
 }
 
-/* --- personal keys --- */
+/* --- personal keys and child keys --- */
+
+bool fsm_person_manages(const struct fsm *f, const struct child *c,
+                        const struct child_caller *caller, bool or_self)
+{
+    const struct people people = people_of(f);
+    struct child_caller as = *caller;
+
+    if (as.person.n > 0 && people_have_one_name(&people) &&
+        slice_eq(fsm_person_of(f, as.person), fsm_person_of(f, c->person))) {
+        as.person = c->person;
+    }
+    return child_is_below(c, &as, or_self);
+}
 
 /* The children of a budget or limit with `each` are deleted with their key. */
 static bool person_key_is_named(const struct fsm *f, struct slice key)
@@ -148,7 +162,7 @@ static bool person_key_is_named(const struct fsm *f, struct slice key)
     return false;
 }
 
-static struct slice person_key_revoked(struct slice spec, struct arena *a)
+static struct slice person_key_flagged(struct slice spec, const char *flag, struct arena *a)
 {
     struct jsonw_object text;
     struct jsonw *w = jsonw_begin(&text);
@@ -160,10 +174,10 @@ static struct slice person_key_revoked(struct slice spec, struct arena *a)
 
     ASSERT(rv == 0); /* It was parsed when it came in. */
     pairs = arena_alloc(a, (yyjson_obj_size(yyjson_doc_get_root(doc)) + 1) * sizeof *pairs);
-    pairs[0] = (struct spec_pair){SLICE("revoked"), NULL};
+    pairs[0] = (struct spec_pair){slice_str(flag), NULL};
     yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, name, value)
     {
-        if (!yyjson_equals_str(name, "revoked")) {
+        if (!yyjson_equals_str(name, flag)) {
             spec_pair_insert(pairs, n_pairs++, (struct spec_pair){json_slice(name), value});
         }
     }
@@ -179,10 +193,11 @@ static struct slice person_key_revoked(struct slice spec, struct arena *a)
     return jsonw_finish(&text, a);
 }
 
-struct cmd_resource_op fsm_person_key_revocation(const struct resource *key, struct arena *a)
+struct cmd_resource_op fsm_person_key_flagging(const struct resource *key, const char *flag,
+                                               struct arena *a)
 {
     return (struct cmd_resource_op){false, KIND_KEY, arena_slice(a, key->name),
-                                    person_key_revoked(key->spec, a), (int64_t)key->revision};
+                                    person_key_flagged(key->spec, flag, a), (int64_t)key->revision};
 }
 
 struct cmd_resource_op fsm_person_key_ending(const struct fsm *f, const struct resource *key,
@@ -193,7 +208,7 @@ struct cmd_resource_op fsm_person_key_ending(const struct fsm *f, const struct r
     if (!person_key_is_named(f, name)) {
         return (struct cmd_resource_op){true, KIND_KEY, name, SLICE(""), -1};
     }
-    return fsm_person_key_revocation(key, a);
+    return fsm_person_key_flagging(key, "revoked", a);
 }
 
 /* --- people's logins at MCP servers --- */

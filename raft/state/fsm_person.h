@@ -27,11 +27,19 @@ bool fsm_person_next(const struct table *t, struct person_record *at);
 /* Returns the name under which reports count @name, at any level. Valid until the next apply. */
 struct slice fsm_person_of(const struct fsm *f, struct slice name);
 
+/* As child_is_below(), but a person also manages what they have created under another name. */
+struct child;
+struct child_caller;
+bool fsm_person_manages(const struct fsm *f, const struct child *c,
+                        const struct child_caller *caller, bool or_self);
+
 /* Returns the change that deletes the personal key @key. If another resource names the key, a
  * deletion would fail, so it revokes the key instead. */
 struct cmd_resource_op fsm_person_key_ending(const struct fsm *f, const struct resource *key,
                                              struct arena *a);
-struct cmd_resource_op fsm_person_key_revocation(const struct resource *key, struct arena *a);
+/* Returns the change that sets the boolean field @flag of @key. */
+struct cmd_resource_op fsm_person_key_flagging(const struct resource *key, const char *flag,
+                                               struct arena *a);
 
 /* Whether what @p says of its subject should replace the link @old. Pure. */
 bool fsm_person_replaces(const struct cmd_person *p, const struct person_record *old);

@@ -8,6 +8,7 @@
  *
  *   'm'                               -> whether quotas are enforced
  *   'e', 'o'                          fsm_each_team.c
+ *   'g'                               ledger_merge.c
  *   'w'                               fsm_each_sweep.c
  *   'f', 'k', 'n', 's'                fsm_audit.c */
 #include "raft/state/fsm_quota.h"

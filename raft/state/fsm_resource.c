@@ -570,6 +570,9 @@ void fsm_resource_apply(struct fsm *f, const struct cmd *asked, struct fsm_resul
         table_deinit(&resources);
         table_deinit(&refs);
         table_deinit(&use);
+        if (f->s.kind_revision[KIND_SETTING] == f->s.revision) {
+            people_follow_compatibility(f);
+        }
     } else {
         table_deinit(&f->tables[FSM_T_RESOURCE]);
         table_deinit(&f->tables[FSM_X_REF]);

@@ -211,6 +211,24 @@ struct scim_owner fsm_scim_owner(const struct table *t, struct slice name)
     return o;
 }
 
+void fsm_scim_prefer_user_name(const struct table *t, struct slice name, struct scim_owner *o)
+{
+    struct scim_key k;
+    const struct slice claims = scim_key(&k, 'n', name, SLICE(""));
+    struct scim_record user;
+
+    for (const struct table_rec *rec = table_next(t, claims, false);
+         o->is_shared && rec != NULL && slice_starts(table_key(rec), claims);
+         rec = table_next(t, table_key(rec), false)) {
+        const struct slice id = slice_of(table_key(rec).p + claims.n, table_key(rec).n - claims.n);
+
+        if (fsm_scim_find(t, id, &user) && user.is_active && slice_ieq(user.names[0].text, name)) {
+            (void)slice_copy_str(id, o->id, sizeof o->id);
+            o->is_shared = false;
+        }
+    }
+}
+
 bool fsm_scim_logout_next(const struct fsm *f, struct slice *digest, int64_t *ret_ms)
 {
     struct scim_key k;
@@ -445,6 +463,7 @@ static void scim_add_folded_names(struct scim_record *r, struct arena *a)
 static size_t scim_list_claims(const struct fsm *f, const struct scim_record *was,
                                const struct scim_record *is, struct people_claim *ret)
 {
+    const struct people people = people_of(f);
     size_t n = 0;
 
     for (size_t i = 0; i < was->n_names + is->n_names; i++) {
@@ -456,8 +475,7 @@ static size_t scim_list_claims(const struct fsm *f, const struct scim_record *wa
             is_new = !slice_eq(ret[k].name, name);
         }
         if (is_new) {
-            ret[n++] =
-                (struct people_claim){name, fsm_scim_owner(&f->tables[FSM_T_SCIM], name), false};
+            ret[n++] = (struct people_claim){name, people_claimant(&people, name), false};
         }
     }
     return n;
@@ -472,6 +490,9 @@ static void scim_change_person(struct fsm *f, const struct cmd *c, const struct 
     struct slice name;
     size_t n;
 
+    if (is->json.n == 0) {
+        people_remember_user(f, was);
+    }
     scim_add_folded_names(is, &f->arena);
     n = scim_list_claims(f, was, is, claims);
     scim_store(f, was, is);
@@ -507,6 +528,13 @@ void fsm_scim_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
     is.created_ms = was.created_ms;
     is.changed_ms = f->s.now_ms;
     is.is_active = is.is_active && is.json.n > 0;
+    if (people_user_is_reused(&people, &is)) { /* It is a deletion and a creation. */
+        struct scim_record gone = {.id = is.id, .json = SLICE("")};
+
+        scim_keep_former_names(&was, &gone);
+        scim_change_person(f, c, &was, &gone);
+        was = (struct scim_record){.version = 0};
+    }
     scim_keep_former_names(&was, &is);
     if (people_have_ids(&people)) {
         scim_change_person(f, c, &was, &is);

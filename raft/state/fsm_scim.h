@@ -61,5 +61,7 @@ struct scim_owner { /* The strongest claim to a name. */
     char id[SCIM_ID_CHARS + 1]; /* Of such a user; "" if they are all deleted. */
 };
 struct scim_owner fsm_scim_owner(const struct table *t, struct slice name);
+/* Narrows the shared claim @o to the active user whose userName is @name, if there is one. */
+void fsm_scim_prefer_user_name(const struct table *t, struct slice name, struct scim_owner *o);
 
 #endif /* RAFT_STATE_FSM_SCIM_H_ */

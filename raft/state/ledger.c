@@ -10,6 +10,7 @@
 #include "raft/state/credit_i.h"
 #include "raft/state/fsm_time.h"
 #include "raft/state/ledger_loss.h"
+#include "raft/state/ledger_merge.h"
 
 /* --- windows --- */
 
@@ -243,7 +244,10 @@ i128 ledger_room(struct fsm *f, const struct ledger_account *a, const struct led
         return 0;
     }
     if (!child_is_account(a->budget) || PLANTED(child_unbounded)) {
-        return ledger_avail(w);
+        struct account_view linked = {.budget = a->budget, .live = a->live};
+
+        ledger_merge_add_linked(f, &linked);
+        return i128_max(0, ledger_avail(w) - linked.posted - linked.held - linked.presumed);
     }
     fsm_child_books(f, a, w);
     return child_tree_funds(fsm_children(f), a->id).avail;
@@ -617,7 +621,7 @@ static void ledger_sweep_account(struct fsm *f, uint64_t acct)
         }
         w = ledger_old_next(f, acct, wid, false);
     }
-    if (!ledger_account(f, acct, &a)) {
+    if (!ledger_account(f, acct, &a) || ledger_merge_sweep(f, a.budget)) {
         return;
     }
     if (a.cur.end_ms == LEDGER_PENDING && a.cur.posted > 0 && f->s.level >= CMD_LEVEL_SET_TIME) {

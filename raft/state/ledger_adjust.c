@@ -19,6 +19,7 @@
 #include "raft/state/child/child_tree.h"
 #include "raft/state/credit_i.h"
 #include "raft/state/fsm_quota.h"
+#include "raft/state/ledger_merge.h"
 #include "raft/state/usage.h"
 
 /* --- the record --- */
@@ -471,7 +472,7 @@ static uint64_t adjust_hold_account(const struct fsm *f, struct slice name, uint
     struct child c;
 
     if (!child_is_account(name)) { /* The account of a value that was idle has a new number. */
-        return spec_is_child(name) ? ledger_budget_account(f, name) : acct;
+        return spec_is_child(name) ? ledger_merge_account(f, name) : acct;
     }
     path = scan_word(&name);
     path = slice_of(path.p + 1, path.n - 1);

@@ -1,6 +1,7 @@
 #include "raft/state/offboard.h"
 
 #include "raft/state/child/child.h"
+#include "raft/state/fsm_compatibility.h"
 #include "raft/state/fsm_person.h"
 #include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/people_i.h"
@@ -15,10 +16,11 @@ enum offboard_count {
     OFFBOARD_MCP_LOGINS,
     OFFBOARD_TOKENS,
     OFFBOARD_KEYS,
+    OFFBOARD_DISABLED_KEYS,
     OFFBOARD_COUNT_N_
 };
 static const char *const offboard_count_names[OFFBOARD_COUNT_N_] = {
-    "logins", "personal_keys", "child_keys", "mcp_logins", "tokens", "keys"};
+    "logins", "personal_keys", "child_keys", "mcp_logins", "tokens", "keys", "disabled_keys"};
 
 struct offboard_item { /* A person, or else a name. */
     struct offboard_item *next;
@@ -141,29 +143,64 @@ void offboard_add_name(struct offboard *o, struct slice name, bool holder_follow
     }
 }
 
-/* Someone whom an admin means by @name. One without an @ is only the user of keys. */
-static struct offboard *offboard_of_name(const struct fsm *f, struct slice name, struct arena *a)
+/* Finds the user whose deactivation would lock out @name. */
+static bool offboard_claimant(const struct offboard *o, struct slice name, struct person *ret)
 {
-    struct offboard *o = offboard_new(f, a);
+    const struct scim_owner claim = people_claimant(&o->people, name);
+
+    *ret = (struct person){.id = 0};
+    return !claim.is_shared &&
+           (claim.claim == SCIM_CLAIM_PRIMARY || o->fsm->s.level >= PERSON_LEVEL_NAMES) &&
+           people_of_user(&o->people, slice_str(claim.id), ret);
+}
+
+static void offboard_add_named(struct offboard *o, struct slice name)
+{
     struct scim_record user;
     struct person who, owner;
 
-    if (slice_find(name, '@') == name.n) {
-        offboard_add_text(o, name);
-        o->token = name;
-        return o;
-    }
     offboard_add_name(o, name, true);
-    if (people_holder(&o->people, name, &who) || people_owner(&o->people, name, &who)) {
+    if (people_holder(&o->people, name, &who) || offboard_claimant(o, name, &who)) {
         offboard_add_person(o, &who);
     }
-    if (who.is_provisioned &&
-        fsm_scim_find(o->people.provisioned, slice_of(who.scim_id, SCIM_ID_CHARS), &user)) {
-        for (const struct scim_name *n = user.names; n < user.names + user.n_names; n++) {
-            if (people_owner(&o->people, n->text, &owner) && owner.id == who.id) {
-                offboard_add_name(o, n->text, true);
-            }
+    if (!people_user_record(&o->people, &who, &user)) {
+        return;
+    }
+    for (const struct scim_name *n = user.names; n < user.names + user.n_names; n++) {
+        /* Whoever else holds a former address has taken it over. */
+        if (offboard_claimant(o, n->text, &owner) && owner.id == who.id &&
+            (people_claimant(&o->people, n->text).claim != SCIM_CLAIM_FORMER ||
+             people_id_of(&o->people, n->text) == 0)) {
+            offboard_add_name(o, n->text, true);
         }
+    }
+}
+
+bool offboard_is_user_name(const struct fsm *f, struct slice name)
+{
+    const struct people people = people_of(f);
+    struct person user;
+
+    return f->s.level >= PERSON_LEVEL_NAMES && table_get(&f->tables[FSM_T_TOKEN], name) == NULL &&
+           people_owner(&people, name, &user);
+}
+
+/* Someone whom an admin means by @name. One without an @ may be only the user of keys. */
+static struct offboard *offboard_of_name(const struct fsm *f, struct slice name, struct arena *a)
+{
+    const struct slice folded = people_fold(name, arena_alloc(a, name.n + 1));
+    struct offboard *o = offboard_new(f, a);
+
+    if (slice_find(name, '@') == name.n) {
+        o->token = name;
+        if (!offboard_is_user_name(f, name)) {
+            offboard_add_text(o, name);
+            return o;
+        }
+    }
+    offboard_add_named(o, name);
+    if (f->s.level >= PERSON_LEVEL_NAMES && !slice_ieq(folded, name)) {
+        offboard_add_named(o, folded);
     }
     return o;
 }
@@ -293,9 +330,25 @@ static bool offboard_change_key(struct fsm *f, const struct cmd *c, struct cmd_r
     return result.status == 0;
 }
 
+/* A user whom neither the directory nor a login has shown may be one that the leaver made up. */
+static bool offboard_is_for_colleague(const struct offboard *o, const struct spec_key *key,
+                                      const struct provenance_party *owner)
+{
+    const struct slice user = key->user.n > 0 ? key->user : key->pin_user;
+    struct person who;
+    const bool is_known = owner->is_detached ? people_get(&o->people, owner->person, &who)
+                                             : people_holder(&o->people, user, &who) ||
+                                                   offboard_claimant(o, user, &who);
+
+    return is_known && (who.is_provisioned || !who.is_ended) &&
+           !people_is_out(&o->people, &who, NULL);
+}
+
 /* A group's key stays in any case: without it, all of its members would be locked out. */
 static void offboard_end_keys(struct fsm *f, const struct cmd *c, struct offboard *o, bool all)
 {
+    /* The directory also deactivates people for a while, and nobody reviews that. */
+    const bool spares = all && c->type == CMD_SCIM && fsm_is_corrected(f, CORRECTION_SPARED_KEYS);
     const struct offboard_item *at = o->keys;
 
     for (struct resource r; offboard_next_key(o, &at, &r);) {
@@ -312,9 +365,14 @@ static void offboard_end_keys(struct fsm *f, const struct cmd *c, struct offboar
         if (tie == OFFBOARD_OWN) {
             o->ended[OFFBOARD_PERSONAL_KEYS] +=
                 offboard_change_key(f, c, fsm_person_key_ending(f, &r, o->arena)) && is_valid;
-        } else if (is_valid && s.key.oidc_group.n == 0) {
+        } else if (!is_valid || s.key.oidc_group.n > 0) {
+            continue;
+        } else if (tie == OFFBOARD_ISSUED || !spares) {
             o->ended[OFFBOARD_KEYS] +=
-                offboard_change_key(f, c, fsm_person_key_revocation(&r, o->arena));
+                offboard_change_key(f, c, fsm_person_key_flagging(&r, "revoked", o->arena));
+        } else if (!s.key.disabled && !offboard_is_for_colleague(o, &s.key, &origin.owner)) {
+            o->ended[OFFBOARD_DISABLED_KEYS] +=
+                offboard_change_key(f, c, fsm_person_key_flagging(&r, "disabled", o->arena));
         }
     }
 }
@@ -524,19 +582,23 @@ static void offboard_write_lists(const struct offboard *o, size_t max, struct js
 {
     const bool is_person = o->persons != NULL || o->names != NULL;
     const struct offboard_item *at = o->keys;
-    struct buf issued, keys, tokens;
+    struct buf issued, keys, disabled, tokens;
     struct provenance origin;
     size_t unlisted;
     struct spec s;
 
     buf_init(&issued, SIZE_MAX / 2);
     buf_init(&keys, SIZE_MAX / 2);
+    buf_init(&disabled, SIZE_MAX / 2);
     buf_init(&tokens, SIZE_MAX / 2);
     for (struct resource r; offboard_next_key(o, &at, &r);) {
         const enum offboard_tie tie = offboard_tie_of_key(o, &r, &origin);
 
         if (tie != OFFBOARD_NONE && offboard_key_is_valid(o, &r, &s)) {
-            offboard_list_add(tie == OFFBOARD_CREATED ? &keys : &issued, r.name);
+            struct buf *created =
+                s.key.disabled && o->ended[OFFBOARD_DISABLED_KEYS] > 0 ? &disabled : &keys;
+
+            offboard_list_add(tie == OFFBOARD_CREATED ? created : &issued, r.name);
         }
     }
     for (struct token_view t = {.role = TOKEN_ADMIN}; fsm_token_next(o->fsm, &t);) {
@@ -547,6 +609,7 @@ static void offboard_write_lists(const struct offboard *o, size_t max, struct js
     }
     unlisted = offboard_list_write(&issued, "issued_keys", is_person, max, w);
     unlisted += offboard_list_write(&keys, "created_keys", false, max, w);
+    unlisted += offboard_list_write(&disabled, "disabled_keys", false, max, w);
     unlisted += offboard_list_write(&tokens, "created_tokens", false, max, w);
     if (unlisted > 0) {
         jsonw_ku64(w, "unlisted", unlisted);

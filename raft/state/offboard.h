@@ -14,6 +14,9 @@ void offboard_write_remaining(const struct fsm *f, struct slice name, int64_t no
 void offboard_write_created(const struct fsm *f, struct slice token, int64_t now_ms,
                             struct arena *a, struct jsonw *w);
 
+/* Whether an admin means a provisioned user by @name, which has no @. An admin token goes first. */
+bool offboard_is_user_name(const struct fsm *f, struct slice name);
+
 /* Reads the setting `offboarding`. */
 struct spec_setting offboard_setting(const struct fsm *f, struct arena *a);
 

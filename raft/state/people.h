@@ -21,6 +21,10 @@ struct people {
 struct people people_of(const struct fsm *f);
 /* False until the cluster has reached PERSON_LEVEL_ID. */
 bool people_have_ids(const struct people *p);
+/* Whether each person has one current name, which waits for the compatibility level. */
+bool people_have_one_name(const struct people *p);
+/* Renames people and merges their accounts if that level has changed. Thread: raft. */
+void people_follow_compatibility(struct fsm *f);
 
 /* --- tokens --- */
 
@@ -48,8 +52,9 @@ enum people_news { /* What the state lacks, and CMD_PERSON would add. */
 };
 struct people_match {
     enum people_verdict verdict;
-    uint64_t id;       /* 0 if the person is not recorded yet. */
-    struct slice name; /* The user of the token's requests. */
+    uint64_t id;           /* 0 if the person is not recorded yet. */
+    struct slice name;     /* The user of the token's requests. */
+    struct slice known_as; /* Their name in the state, which CMD_PERSON may be about to change. */
     bool is_address;
     bool is_provisioned;
     int64_t ended_ms; /* The sessions that began by then have ended; 0 if none. */
@@ -76,10 +81,12 @@ size_t people_others_of(const struct people *p, struct slice name,
 int64_t people_since_ms(const struct people *p, struct slice name);
 /* As fsm_token_logout_ms(), for what offboarding has done to the holder of @name. */
 int64_t people_logout_ms(const struct people *p, struct slice name);
+/* Whether an issuer or the directory has given @name to its holder, who has not just chosen it. */
+bool people_is_proven(const struct people *p, struct slice name);
 bool people_is_locked_out(const struct people *p, struct slice name);
 bool people_is_provisioned(const struct people *p, struct slice name);
 
-/* A provisioned user whom no login has matched, or a login that matches no provisioned user. */
+/* A provisioned user whom no login has matched, or a login that `require_provisioning` refuses. */
 struct people_unmatched {
     struct slice cursor; /* "" to begin. */
     struct slice name;   /* "" if the record at the cursor is neither. */

@@ -11,18 +11,20 @@
 #define LOGOUT_AHEAD_MS     60000 /* An issuer's clock may be ahead of ours. */
 
 enum people_sort {
-    PEOPLE_COUNTER = 'B', /* -> the last id */
-    PEOPLE_HINT = 'H',    /* length, folded hint, id -> nothing */
-    PEOPLE_KEY = 'K',     /* key -> struct provenance */
-    PEOPLE_MEMBER = 'M',  /* id, then PEOPLE_NAME and a name, PEOPLE_HINT and an id,
+    PEOPLE_ONE_NAME = 'A', /* -> nothing; see people_have_one_name() */
+    PEOPLE_COUNTER = 'B',  /* -> the last id */
+    PEOPLE_HINT = 'H',     /* length, folded hint, id -> nothing */
+    PEOPLE_KEY = 'K',      /* key -> struct provenance */
+    PEOPLE_MEMBER = 'M',   /* id, then PEOPLE_NAME and a name, PEOPLE_HINT and an id,
                              * or PEOPLE_USER and the digest of a name with which they left */
-    PEOPLE_NAME = 'N',    /* name -> struct people_name */
-    PEOPLE_ACCOUNT = 'O', /* account -> id */
-    PEOPLE_PERSON = 'P',  /* id -> struct person */
-    PEOPLE_SUBJECT = 'S', /* subject -> struct people_link */
-    PEOPLE_SINCE = 'T',   /* digest of a name -> when it changed hands */
-    PEOPLE_USER = 'U',    /* id of a provisioned user -> id */
-    PEOPLE_TOKEN = 'Z'    /* admin token -> struct provenance */
+    PEOPLE_NAME = 'N',     /* name -> struct people_name */
+    PEOPLE_ACCOUNT = 'O',  /* account -> id */
+    PEOPLE_PERSON = 'P',   /* id -> struct person */
+    PEOPLE_SUBJECT = 'S',  /* subject -> struct people_link */
+    PEOPLE_SINCE = 'T',    /* digest of a name -> when it changed hands */
+    PEOPLE_USER = 'U',     /* id of a provisioned user -> id */
+    PEOPLE_DELETED = 'X',  /* digest of a deleted user's externalId -> id */
+    PEOPLE_TOKEN = 'Z'     /* admin token -> struct provenance */
 };
 
 struct people_key {
@@ -66,6 +68,9 @@ struct person {
 bool people_get(const struct people *p, uint64_t id, struct person *ret);
 bool people_holder(const struct people *p, struct slice name, struct person *ret);
 bool people_of_user(const struct people *p, struct slice scim_id, struct person *ret);
+bool people_user_record(const struct people *p, const struct person *who, struct scim_record *ret);
+/* As fsm_scim_owner(), but a shared address belongs to the user whose userName it is. */
+struct scim_owner people_claimant(const struct people *p, struct slice name);
 /* The person whose provisioned user alone has @name as a primary name. */
 bool people_owner(const struct people *p, struct slice name, struct person *ret);
 /* Whether @who has left, or shares a leaver's lockout. @ret_leaver may be NULL. */
@@ -125,6 +130,18 @@ struct people_plan {
 };
 void people_plan(const struct people *p, const struct people_token *t, struct people_plan *ret);
 
+/* people_rename.c */
+/* Advances @at, as in people_next(), to the next name that the person @id holds. */
+bool people_name_next(const struct people *p, uint64_t id, struct people_key *at,
+                      struct slice *ret);
+/* Returns the name that the person will have, in @a. @is_latest says that the plan's name is an
+ * address which they have just proven. */
+struct slice people_choose_name(const struct people *p, const struct people_plan *plan,
+                                bool is_latest, struct arena *a);
+void people_rename(struct people_edit *e, const struct people_plan *plan, struct slice current);
+/* Does both for the person @id, who may be 0, if people have one name. */
+void people_update_name(struct people_edit *e, uint64_t id);
+
 /* people_learn.c */
 void people_learn(struct fsm *f, struct slice token);
 /* Makes the person @id a part of @into, whom the caller stores. */
@@ -135,6 +152,7 @@ void people_hold(struct people_edit *e, struct slice name, uint64_t id, bool is_
 bool people_count_under(struct people_edit *e, struct slice other, struct slice user);
 /* The person @id will share the lockout of @to, whatever becomes of their names. */
 void people_tie(struct people_edit *e, uint64_t id, uint64_t to);
+void people_forget_name(struct people_edit *e, struct slice name);
 /* Takes @name from the person @previous, who may be 0, and ends what is stored under it. */
 void people_release(struct people_edit *e, struct slice name, uint64_t previous);
 
@@ -147,6 +165,13 @@ struct people_claim { /* A name that a change of a provisioned user concerns. */
 /* Finds or creates the person of the stored user @r. */
 void people_provision(struct people_edit *e, const struct scim_record *r,
                       const struct people_claim *claims, size_t n, struct person *ret);
+/* Whether @r makes a leaver's user active with another externalId. */
+bool people_user_is_reused(const struct people *p, const struct scim_record *r);
+/* The user @r is about to be deleted. One with the same externalId will be the same person. */
+void people_remember_user(struct fsm *f, const struct scim_record *r);
+/* Whether the inactive @holder keeps their userName @name, because @owner has another address. */
+bool people_is_reserved(const struct people *p, struct slice name, const struct person *holder,
+                        const struct person *owner);
 struct offboard;
 /* Follows the change of the user @r. Returns what it has ended, or NULL if nobody is locked out. */
 const struct offboard *people_follow_user(struct fsm *f, const struct cmd *c,

@@ -131,11 +131,32 @@ static bool identify_by_id(struct identify *s, struct slice name)
     return is_exact;
 }
 
+/* Whether the token may be that of another user who shares the address of @owner. */
+static bool identify_is_second_account(const struct identify *s, struct slice address,
+                                       const struct person *owner)
+{
+    const bool is_shared = fsm_scim_owner(s->people->provisioned, address).is_shared;
+    struct person other;
+
+    for (size_t i = 0; i < PEOPLE_HINTS_MAX && is_shared; i++) {
+        if (people_owner(s->people, s->token->hints[i], &other) && other.id != owner->id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool identify_by_address(struct identify *s, struct slice address)
 {
     struct person owner, leaver;
+    char room[NAME_BYTES_MAX];
 
-    if (!people_owner(s->people, address, &owner) || owner.has_left ||
+    if (!people_owner(s->people, address, &owner) && people_have_one_name(s->people) &&
+        !slice_eq(people_fold(address, room), address)) {
+        address = slice_of(room, address.n);
+        (void)people_owner(s->people, address, &owner);
+    }
+    if (owner.id == 0 || owner.has_left || identify_is_second_account(s, address, &owner) ||
         identify_is_outdated(s, address) || identify_is_stranger(s, &owner) ||
         (people_is_out(s->people, &s->bound, &leaver) &&
          !identify_may_be_rehired(s, &leaver, &owner))) {
@@ -315,6 +336,10 @@ static enum identify_use identify_use_address(const struct identify *s, struct s
     }
     if (ret_holder->id == 0) {
         return IDENTIFY_OWN;
+    }
+    if (is_owner && people_have_one_name(s->people) &&
+        people_is_reserved(s->people, address, ret_holder, &owner)) {
+        return IDENTIFY_TAKEN;
     }
     return !n.is_proven || (is_owner && ret_holder->is_provisioned)
                ? IDENTIFY_HANDOVER

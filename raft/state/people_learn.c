@@ -1,6 +1,7 @@
 /* Records what a token shows (CMD_PERSON), and moves names between people. A worker runs the same
  * steps without writing, so it proposes the command exactly while that would change something. */
 #include "base/check.h"
+#include "raft/state/ledger_merge.h"
 #include "raft/state/offboard.h"
 #include "raft/state/people_i.h"
 
@@ -91,7 +92,7 @@ bool people_count_under(struct people_edit *e, struct slice other, struct slice 
     return true;
 }
 
-static void learn_forget_name(struct people_edit *e, struct slice name)
+void people_forget_name(struct people_edit *e, struct slice name)
 {
     struct slice others[PEOPLE_OTHERS_MAX];
     const size_t count = people_others_of(&e->people, name, others);
@@ -120,6 +121,25 @@ static void learn_forget_name(struct people_edit *e, struct slice name)
     }
 }
 
+/* The person @id has lost @name. Its spellings go with it, and nothing counts under it any more. */
+static void learn_detach_names(struct people_edit *e, struct slice name, uint64_t id)
+{
+    char room[NAME_BYTES_MAX], other_room[NAME_BYTES_MAX];
+    const struct slice folded = people_fold_address(name, room);
+    struct people_name n;
+    struct slice other;
+
+    for (struct people_key at = {.n = 0}; people_name_next(&e->people, id, &at, &other);) {
+        if (slice_eq(people_fold(other, other_room), folded)) {
+            ledger_merge_end(e->fsm, other);
+            people_forget_name(e, other);
+        } else if (people_name_get(&e->people, other, &n) && slice_eq(n.user, name)) {
+            n.user = SLICE("");
+            people_put_name(e, other, &n);
+        }
+    }
+}
+
 void people_tie(struct people_edit *e, uint64_t id, uint64_t to)
 {
     const uint64_t bytes = htobe64(id);
@@ -137,7 +157,11 @@ void people_release(struct people_edit *e, struct slice name, uint64_t previous)
     struct slice id;
 
     offboard_name(e->fsm, e->cmd, name, previous);
-    learn_forget_name(e, name);
+    people_forget_name(e, name);
+    if (e->fsm->s.level >= PERSON_LEVEL_NAMES) {
+        ledger_merge_end(e->fsm, name);
+        learn_detach_names(e, name, previous);
+    }
     /* Whoever has shown the name as a hint still shares the fate of its previous holder. */
     while (people_next(&e->people, people_key_of_hint(&prefix, name, 0), &at, &id)) {
         if (previous != 0) {
@@ -147,6 +171,7 @@ void people_release(struct people_edit *e, struct slice name, uint64_t previous)
     }
     people_put_number(e, people_key(&k, PEOPLE_SINCE, fsm_scim_digest(name, digest)),
                       (uint64_t)e->fsm->s.now_ms);
+    people_update_name(e, previous);
 }
 
 /* --- the steps --- */
@@ -188,12 +213,12 @@ static bool learn_name(struct learning *l, struct slice name, enum learn_right r
     return true;
 }
 
-/* What was spent under @other moves to the person's address. */
+/* What was spent under @other moves to the token's address, unless people_rename() follows. */
 static void learn_other_name(struct learning *l, struct slice other, enum learn_right right)
 {
     const struct people_match *m = &l->plan->match;
 
-    if (learn_name(l, other, right) && m->is_address &&
+    if (learn_name(l, other, right) && m->is_address && !people_have_one_name(&l->edit->people) &&
         people_count_under(l->edit, other, m->name) && l->edit->fsm != NULL) {
         fsm_each_merge_user(l->edit->fsm, other, m->name);
     }
@@ -243,6 +268,19 @@ static void learn_set_former(struct learning *l, struct slice address, int64_t f
 }
 
 /* An address can change. The newer token wins, so that two tokens do not take turns. */
+static bool learn_is_latest(const struct people_token *t, const struct people_plan *plan)
+{
+    const struct people_link *link = &plan->link;
+
+    if (t->address.n == 0 || !slice_eq(t->address, plan->match.name)) {
+        return false;
+    }
+    return link->address.n == 0 ||
+           (t->verified != link->verified
+                ? t->verified
+                : !slice_eq(link->address, t->address) && t->issued_ms > link->issued_ms);
+}
+
 static void learn_link(struct learning *l)
 {
     const struct people_token *t = l->token;
@@ -253,9 +291,7 @@ static void learn_link(struct learning *l)
     if (link.person == 0) {
         link = (struct people_link){l->who->id, SLICE(""), false, t->issued_ms};
     }
-    if (t->address.n > 0 && slice_eq(t->address, l->plan->match.name) &&
-        (link.address.n == 0 ||
-         (t->verified != link.verified ? t->verified : moves && t->issued_ms > link.issued_ms))) {
+    if (learn_is_latest(t, l->plan)) {
         if (moves && link.address.n > 0) {
             learn_set_former(l, link.address, t->issued_ms);
             learn_set_former(l, t->address, 0);
@@ -367,14 +403,39 @@ static bool learn_is_possible(const struct people *p, const struct people_token 
     return plan->is_handover || p->records->n < max;
 }
 
+/* A subject's first token may be older than the person's rename. */
+static struct slice learn_choose_name(const struct people *p, const struct people_token *t,
+                                      const struct people_plan *plan, struct arena *a)
+{
+    struct people_name n;
+
+    (void)people_name_get(p, t->address, &n);
+    return people_choose_name(
+        p, plan, learn_is_latest(t, plan) && (plan->is_handover || t->issued_ms >= n.former_ms), a);
+}
+
+/* Returns the current name of the token's holder, as far as the state knows it. */
+static struct slice learn_known_name(const struct people *p, const struct people_plan *plan,
+                                     struct arena *a)
+{
+    struct people_key at = {.n = 0};
+    struct slice name;
+
+    return people_name_next(p, plan->person.id, &at, &name)
+               ? arena_slice(a, people_user_of(p->records, name))
+               : plan->match.name;
+}
+
 void people_identify(const struct people *p, const struct people_token *t, struct arena *a,
                      struct people_match *ret)
 {
     struct people_edit trial = {.people = *p, .arena = a};
+    const bool has_one_name = people_have_one_name(p);
     struct people_plan plan;
 
     people_plan(p, t, &plan);
     *ret = plan.match;
+    ret->name = ret->known_as = has_one_name ? learn_known_name(p, &plan, a) : plan.match.name;
     if (!learn_is_possible(p, t, &plan)) {
         return;
     }
@@ -382,6 +443,9 @@ void people_identify(const struct people *p, const struct people_token *t, struc
         plan.person.id == 0 || plan.merged[0] != 0 || plan.merged[1] != 0 || plan.is_handover;
     if (!trial.has_changed) {
         learn_all(&trial, t, &plan);
+    }
+    if (trial.has_changed && has_one_name) {
+        ret->name = learn_choose_name(p, t, &plan, a);
     }
     if (plan.is_handover) {
         ret->news = PEOPLE_NEWS_HANDOVER;
@@ -397,6 +461,7 @@ void people_learn(struct fsm *f, struct slice token)
     struct people_edit e = people_edit_of(f, &cluster);
     struct people_token t;
     struct people_plan plan;
+    struct people_match match;
 
     if (people_token_decode(token, &t) != 0) {
         return;
@@ -405,6 +470,7 @@ void people_learn(struct fsm *f, struct slice token)
     if (!learn_is_possible(&e.people, &t, &plan)) {
         return;
     }
+    people_identify(&e.people, &t, e.arena, &match);
     plan.match.name = arena_slice(e.arena, plan.match.name); /* These outlast the writes. */
     plan.link.address = arena_slice(e.arena, plan.link.address);
     people_put_person(&e, &plan.person);
@@ -415,4 +481,7 @@ void people_learn(struct fsm *f, struct slice token)
         people_release(&e, plan.match.name, people_id_of(&e.people, plan.match.name));
     }
     learn_all(&e, &t, &plan);
+    if (match.news != PEOPLE_NEWS_NONE && people_have_one_name(&e.people)) {
+        people_rename(&e, &plan, match.name);
+    }
 }

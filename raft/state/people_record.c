@@ -18,6 +18,13 @@ bool people_have_ids(const struct people *p)
     return table_get(p->records, people_key(&k, PEOPLE_COUNTER, SLICE(""))) != NULL;
 }
 
+bool people_have_one_name(const struct people *p)
+{
+    struct people_key k;
+
+    return table_get(p->records, people_key(&k, PEOPLE_ONE_NAME, SLICE(""))) != NULL;
+}
+
 /* --- keys --- */
 
 static struct slice people_key_add(struct people_key *k, struct slice more)
@@ -181,7 +188,9 @@ int people_bind(struct slice key, struct slice value)
     case PEOPLE_ACCOUNT:
     case PEOPLE_SINCE:
     case PEOPLE_USER:
+    case PEOPLE_DELETED:
         return value.n == 8 && (uint8_t)value.p[7] < 0x40 ? 0 : Q_EPROTO;
+    case PEOPLE_ONE_NAME:
     case PEOPLE_HINT:
     case PEOPLE_MEMBER:
         return value.n == 0 ? 0 : Q_EPROTO;
@@ -309,9 +318,29 @@ bool people_of_user(const struct people *p, struct slice scim_id, struct person 
     return people_get(p, people_number(p, people_key(&k, PEOPLE_USER, scim_id)), ret);
 }
 
+/* A reused user has its id, but is no longer the leaver's. */
+bool people_user_record(const struct people *p, const struct person *who, struct scim_record *ret)
+{
+    const struct slice id = slice_of(who->scim_id, SCIM_ID_CHARS);
+    struct person user;
+
+    return who->is_provisioned && people_of_user(p, id, &user) && user.id == who->id &&
+           fsm_scim_find(p->provisioned, id, ret);
+}
+
+struct scim_owner people_claimant(const struct people *p, struct slice name)
+{
+    struct scim_owner o = fsm_scim_owner(p->provisioned, name);
+
+    if (o.is_shared && people_have_one_name(p)) {
+        fsm_scim_prefer_user_name(p->provisioned, name, &o);
+    }
+    return o;
+}
+
 bool people_owner(const struct people *p, struct slice name, struct person *ret)
 {
-    const struct scim_owner o = fsm_scim_owner(p->provisioned, name);
+    const struct scim_owner o = people_claimant(p, name);
 
     *ret = (struct person){.id = 0};
     return o.claim == SCIM_CLAIM_PRIMARY && !o.is_shared && people_of_user(p, slice_str(o.id), ret);
@@ -387,6 +416,13 @@ int64_t people_logout_ms(const struct people *p, struct slice name)
     return own_ms > name_ms ? own_ms : name_ms;
 }
 
+bool people_is_proven(const struct people *p, struct slice name)
+{
+    struct people_name n;
+
+    return people_name_get(p, name, &n) && n.is_proven;
+}
+
 bool people_is_locked_out(const struct people *p, struct slice name)
 {
     return name.n > 0 && people_logout_ms(p, name) == SCIM_LOCKED_OUT;
@@ -427,8 +463,8 @@ bool people_unmatched_next(const struct people *p, struct people_unmatched *at)
     *at = (struct people_unmatched){table_key(rec), SLICE(""), SLICE(""), 0, false};
     rest = slice_of(at->cursor.p + 1, at->cursor.n - 1);
     if (at->cursor.p[0] == PEOPLE_NAME && people_name_get(p, rest, &n) && n.is_used &&
-        n.former_ms == 0 && people_get(p, n.holder, &who) && !who.is_provisioned &&
-        !who.is_matched && !who.is_ended) {
+        n.former_ms == 0 && n.user.n == 0 && people_get(p, n.holder, &who) && !who.is_ended &&
+        !people_is_provisioned(p, rest) && !people_is_locked_out(p, rest)) {
         *at = (struct people_unmatched){at->cursor, rest, SLICE(""), who.id, false};
     } else if (at->cursor.p[0] == PEOPLE_USER && people_of_user(p, rest, &who) && !who.is_matched &&
                fsm_scim_find(p->provisioned, rest, &user)) {

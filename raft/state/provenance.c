@@ -44,6 +44,28 @@ bool provenance_speaks_for(const struct people *p, struct slice key, struct slic
     return !o.owner.is_detached && !people_is_locked_out(p, user);
 }
 
+/* A key stays with the address that its owner had on leaving, as their spend does. */
+struct slice provenance_counted_user(const struct people *p, struct slice key, struct slice user)
+{
+    const struct table_rec *rec;
+    struct provenance o;
+    struct people_key k;
+    struct person owner;
+    struct slice names;
+
+    if (!provenance_get(p, PROVENANCE_KEY, key, &o) || !o.owner.is_detached ||
+        !people_get(p, o.owner.person, &owner) ||
+        ((owner.is_ended || people_is_out(p, &owner, NULL)) &&
+         people_since_ms(p, user) >= owner.ended_ms)) {
+        return user;
+    }
+    names = people_key_of_member(&k, owner.id, PEOPLE_NAME, SLICE(""));
+    rec = table_next(p->records, names, false);
+    return rec != NULL && slice_starts(table_key(rec), names)
+               ? slice_of(table_key(rec).p + names.n, table_key(rec).n - names.n)
+               : user;
+}
+
 /* --- changes --- */
 
 static void provenance_add_party(struct buf *out, const struct provenance_party *party)

@@ -26,6 +26,8 @@ bool provenance_get(const struct people *p, enum provenance_kind kind, struct sl
                     struct provenance *ret);
 /* Whether the key @key may still act for its @user in self-service and at MCP servers. */
 bool provenance_speaks_for(const struct people *p, struct slice key, struct slice user);
+/* Returns @user, or if that name has changed hands, one that the key's owner still holds. */
+struct slice provenance_counted_user(const struct people *p, struct slice key, struct slice user);
 
 /* --- for the state machine --- */
 

@@ -19,6 +19,7 @@
 #include "node/gov/view/view_names.h"
 #include "node/policy/guardrails/schema/schema.h"
 #include "node/policy/quality/quality.h"
+#include "raft/state/fsm_compatibility.h"
 
 #define ADVICE_MAX       20
 #define ADVICE_LOOKS_MAX 1000
@@ -575,7 +576,10 @@ void advice_write(const struct fsm *after, const struct advice_change *change, s
     if (!change->is_by_team) {
         advice_written(&a, change);
     }
-    advice_split_users(&a, change);
+    advice_provisioning(&a, change);
+    if (!fsm_is_corrected(after, CORRECTION_ONE_USER)) {
+        advice_split_users(&a, change);
+    }
     advice_overdraft(&a, change);
     for (const struct advice_known *k = change->known; k != NULL; k = k->next) {
         (void)strmap_put(&a.known, k->text, &a);

@@ -4,6 +4,7 @@ q_library(node_admin
     adjust.c
     admin_set.c
     ../advice/advice.c ../advice/advice_clamp.c ../advice/advice_pattern.c ../advice/advice_scope.c
+    ../advice/advice_provisioning.c
     ../advice/advice_alert.c ../advice/advice_brake.c ../advice/advice_target.c
     ../advice/advice_omitted.c ../advice/advice_prepaid.c ../advice/advice_reasoning.c
     ../advice/advice_address.c ../advice/advice_grants.c ../advice/advice_honors.c ../advice/advice_labels.c

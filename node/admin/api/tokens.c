@@ -21,6 +21,7 @@
 #include "node/auth/oidc.h"
 #include "raft/state/fsm_person.h"
 #include "raft/state/login/walk.h"
+#include "raft/state/offboard.h"
 
 #define AGENT_ID_CHARS 10
 
@@ -366,7 +367,7 @@ static void tokens_run_end_user(struct call *c)
     const struct self_world world = self_world_of(c);
     struct cmd_resource_op *personal;
 
-    if (fsm_get(world.fsm, KIND_USER, name, NULL) ||
+    if (fsm_get(world.fsm, KIND_USER, name, NULL) || offboard_is_user_name(world.fsm, name) ||
         personal_keys_deletions(&world, name, &personal) > 0) {
         token_run(c);
     } else {

@@ -1,7 +1,9 @@
 #include "node/admin/self/caller.h"
 
+#include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_logins.h"
 #include "node/gov/view/view_logouts.h"
+#include "node/gov/view/view_user.h"
 #include "raft/state/fsm_person.h"
 #include "raft/state/provenance.h"
 
@@ -35,6 +37,7 @@ void self_caller_date(const struct fsm *f, struct self_caller *who)
 static void caller_describe(const struct self_world *w, const struct view_key *presented,
                             const struct view_key *key, struct self_caller *ret)
 {
+    char room[NAME_BYTES_MAX];
     struct view_person person;
 
     ret->key = arena_slice(w->arena, key->id);
@@ -51,6 +54,7 @@ static void caller_describe(const struct self_world *w, const struct view_key *p
         ret->aliases = arena_dup(w->arena, person.aliases, sizeof person.aliases);
         ret->n_aliases = person.n_aliases;
     }
+    ret->counted = arena_slice(w->arena, view_user_name(w->view, ret->user, room));
     self_caller_date(w->fsm, ret);
 }
 
@@ -111,12 +115,31 @@ static void caller_add_group_keys(const struct self_world *w, const struct self_
     }
 }
 
+size_t self_caller_n_names(const struct self_world *w, const struct self_caller *who)
+{
+    return view_is_corrected(w->view, CORRECTION_ONE_USER) ? 1 + who->n_aliases : 1;
+}
+
+static void caller_add_issued_keys(const struct self_world *w, struct slice user,
+                                   struct self_keys *ret)
+{
+    const struct people people = people_of(w->fsm);
+    const struct view_key *key;
+    struct slice id = SLICE("");
+
+    while (ret->n < SELF_KEYS_MAX && fsm_referrer_next(w->fsm, KIND_USER, user, KIND_KEY, &id)) {
+        if (view_key_of_id(w->view, id, w->now_ms, &key) == KEY_OK &&
+            provenance_speaks_for(&people, id, user)) {
+            caller_add_key(ret, key);
+        }
+    }
+}
+
 void self_caller_keys(const struct self_world *w, const struct self_caller *who,
                       struct self_keys *ret)
 {
     const struct people people = people_of(w->fsm);
     const struct view_key *key;
-    struct slice id = SLICE("");
 
     ret->n = 0;
     if (who->key.n > 0) {
@@ -127,11 +150,9 @@ void self_caller_keys(const struct self_world *w, const struct self_caller *who,
         return;
     }
     caller_add_group_keys(w, who, ret);
-    while (ret->n < SELF_KEYS_MAX &&
-           fsm_referrer_next(w->fsm, KIND_USER, who->user, KIND_KEY, &id)) {
-        if (view_key_of_id(w->view, id, w->now_ms, &key) == KEY_OK &&
-            provenance_speaks_for(&people, id, who->user)) {
-            caller_add_key(ret, key);
+    for (size_t i = 0; i < self_caller_n_names(w, who); i++) {
+        if (i == 0 || people_is_proven(&people, self_caller_name(who, i))) {
+            caller_add_issued_keys(w, self_caller_name(who, i), ret);
         }
     }
 }

@@ -18,7 +18,8 @@ struct self_caller {   /* It and its texts are in the call's arena. */
     const char *refusal; /* Why they cannot log in while self-service is off, or NULL. */
     /* With a key. For a personal key, `key` is the one that it stands for. */
     struct slice key, team;
-    struct slice owner; /* The name of its login; for a personal key, that of its owner's. */
+    struct slice counted; /* The name that the log has for `user`. */
+    struct slice owner;   /* The name of its login; for a personal key, that of its owner's. */
     bool is_personal;
     bool has_old_secret;                   /* A rotation has replaced the secret. */
     char tie[SPEC_PERSONAL_TIE_CHARS + 1]; /* Of the secret that `key` had at the login. */
@@ -39,6 +40,13 @@ bool self_is_enabled(const struct fsm *f, struct arena *a, struct spec_setting *
  * KEY_UNKNOWN, because they would see the requests of their whole tree. */
 enum key_verdict self_caller_of_key(const struct self_world *w, struct slice secret,
                                     struct self_caller *ret, const struct view_key **ret_key);
+
+/* The names under which the caller may have keys, with their own first. */
+size_t self_caller_n_names(const struct self_world *w, const struct self_caller *who);
+static inline struct slice self_caller_name(const struct self_caller *who, size_t i)
+{
+    return i == 0 ? who->user : who->aliases[i - 1];
+}
 
 /* Sets who->since_ms, once it has its names. */
 void self_caller_date(const struct fsm *f, struct self_caller *who);

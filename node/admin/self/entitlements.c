@@ -2,6 +2,7 @@
 #include "base/strmap.h"
 #include "node/gov/view/view_names.h"
 #include "node/gov/view/view_profile.h"
+#include "node/gov/view/view_user.h"
 
 /* --- budgets --- */
 
@@ -76,16 +77,18 @@ static struct slice budgets_value(const struct self_world *w, const struct spec_
 static void budgets_of_key(const struct budget_search *s)
 {
     const struct self_world *w = s->world;
-    const struct view_facts facts = {.user = s->who->user,
-                                     .session = s->key->spec.pin_session,
-                                     .tags = s->key->spec.pin_tags,
-                                     .n_tags = s->key->spec.n_pin_tags,
-                                     .aliases = s->who->aliases,
-                                     .n_aliases = s->who->n_aliases};
+    struct view_facts facts = {.user = s->who->user,
+                               .session = s->key->spec.pin_session,
+                               .tags = s->key->spec.pin_tags,
+                               .n_tags = s->key->spec.n_pin_tags,
+                               .aliases = s->who->aliases,
+                               .n_aliases = s->who->n_aliases};
     struct view_each idle[VIEW_EACH_MAX];
-    const size_t n_idle = view_each_lacking(w->view, s->key, &facts, idle);
     struct view_path path;
+    size_t n_idle;
 
+    view_user_count(w->view, s->key, &facts, w->arena);
+    n_idle = view_each_lacking(w->view, s->key, &facts, idle);
     (void)view_budgets_of(w->view, s->key, &facts, &path);
     for (size_t i = 0; i < path.n; i++) {
         const struct view_budget *v = path.budgets[i];

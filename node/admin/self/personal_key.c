@@ -48,9 +48,19 @@ static bool personal_key_read(const struct self_world *w, const struct self_call
 struct personal_keys *personal_keys_find(const struct self_world *w, const struct self_caller *who)
 {
     struct personal_keys *keys = arena_zalloc(w->arena, sizeof *keys);
+    struct self_caller as = *who;
 
-    for (size_t slot = 0; slot < PERSONAL_KEYS_MAX && who->user.n > 0; slot++) {
-        keys->n += personal_key_read(w, who, slot, &keys->v[keys->n]);
+    for (size_t i = 0; i < self_caller_n_names(w, who) && who->user.n > 0; i++) {
+        bool is_new = true;
+
+        as.user = self_caller_name(who, i);
+        for (size_t k = 0; k < i && is_new; k++) {
+            is_new = !slice_ieq(as.user, self_caller_name(who, k));
+        }
+        for (size_t slot = 0; is_new && slot < PERSONAL_KEYS_MAX && keys->n < PERSONAL_KEYS_MAX;
+             slot++) {
+            keys->n += personal_key_read(w, &as, slot, &keys->v[keys->n]);
+        }
     }
     return keys;
 }
@@ -110,9 +120,11 @@ const struct view_key *personal_key_source(const struct self_world *w,
     self_caller_keys(w, who, &keys);
     for (size_t i = 0; i < keys.n; i++) {
         const struct slice own = keys.v[i]->spec.team;
+        const bool is_named_alike =
+            keys.v[i]->spec.oidc_group.n > 0 || slice_eq(view_personal_user(keys.v[i]), who->user);
 
         /* Without a team, no quota would bound the keys and their audit entries. */
-        if (own.n > 0 && (team.n == 0 || slice_eq(own, team))) {
+        if (own.n > 0 && is_named_alike && (team.n == 0 || slice_eq(own, team))) {
             return keys.v[i];
         }
     }
@@ -122,7 +134,14 @@ const struct view_key *personal_key_source(const struct self_world *w,
 bool personal_key_slot(const struct self_world *w, const struct self_caller *who, size_t n_slots,
                        struct cmd_resource_op *op)
 {
-    for (size_t slot = 0; slot < n_slots; slot++) {
+    const struct personal_keys *own = personal_keys_find(w, who);
+    size_t n_valid = 0, n_former = 0;
+
+    for (const struct personal_key *k = own->v; k < own->v + own->n; k++) {
+        n_valid += k->spec.expires_ms == 0 || k->spec.expires_ms > w->now_ms;
+        n_former += !slice_ieq(k->spec.personal.user, who->user);
+    }
+    for (size_t slot = 0; slot < n_slots && (n_former == 0 || n_valid < n_slots); slot++) {
         struct personal_key k;
         const bool is_own = personal_key_read(w, who, slot, &k);
 

@@ -31,6 +31,9 @@ static void scope_write(const struct self_caller *who, struct jsonw *w)
         jsonw_key(w, "value");
         jsonw_arr(w);
         jsonw_slice(w, t->value);
+        if (who->counted.n > 0 && slice_eq(t->key, SLICE("user"))) {
+            jsonw_slice(w, who->counted);
+        }
         /* Records keep the name that the person had at the time. */
         for (size_t i = 0; i < who->n_aliases && slice_eq(t->key, SLICE("user")); i++) {
             jsonw_slice(w, who->aliases[i]);

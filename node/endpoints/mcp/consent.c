@@ -12,6 +12,7 @@
 #include "node/endpoints/mcp/link.h"
 #include "node/endpoints/oauth/identify.h"
 #include "node/endpoints/oauth/page.h"
+#include "node/gov/view/view_people.h"
 #include "node/gov/view/view_personal.h"
 #include "node/llm/credentials/cred.h"
 #include "node/mcp/login/discovery.h"
@@ -184,7 +185,7 @@ static bool consent_check_person(struct visit *v, const struct mcp_login_id *id)
 {
     const struct slice person = identify_person(v);
 
-    if (slice_eq(person, id->user)) {
+    if (slice_eq(person, id->user) || slice_eq(person, view_people_current(v->view, id->user))) {
         return true;
     }
     if (person.n > 0) {

@@ -24,6 +24,7 @@ bool mcp_link_user(const struct req *r, struct mcp_login_id *ret)
     }
     ret->realm = SLICE(MCP_REALM_SSO);
     ret->user = r->caller.subject;
+    view_people_find_mcp_login(r->view, r->arena, ret);
     return mcp_logins_id_fits(ret);
 }
 

@@ -3,6 +3,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/endpoints/mcp/link.h"
+#include "node/gov/view/view_people.h"
 #include "node/mcp/login/logout.h"
 #include "node/mcp/tools.h"
 
@@ -48,9 +49,17 @@ static void logins_end(struct logins_call *c, int status,
 static void logins_on_raft(struct mcp_txn *t, const struct table *logins)
 {
     struct logins_call *c = CONTAINER_OF(t, struct logins_call, txn);
+    const struct view_mcp_server *s;
 
-    for (struct mcp_login at = {0}; mcp_logins_next(logins, &c->id, &at);) {
-        struct mcp_login *copy = arena_dup(&c->work.arena, &at, sizeof at);
+    for (size_t i = 0; (s = view_mcp_next(c->work.view, &i)) != NULL;) {
+        struct mcp_login_id id = {c->id.realm, c->id.user, s->link.name};
+        struct mcp_login at, *copy;
+
+        view_people_find_mcp_login(c->work.view, &c->work.arena, &id);
+        if (!mcp_logins_get(logins, &id, &at)) {
+            continue;
+        }
+        copy = arena_dup(&c->work.arena, &at, sizeof at);
         copy->id = mcp_work_copy_id(&c->work, &at.id);
         copy->sealed = arena_slice(&c->work.arena, at.sealed);
         (void)strmap_put(&c->found, copy->id.server, copy);
@@ -62,7 +71,7 @@ static void logins_write_one(struct logins_call *c, const struct view_mcp_server
 {
     const struct req *r = c->req;
     const struct mcp_login *l = strmap_get(&c->found, s->link.name);
-    const struct mcp_login_id id = {c->id.realm, c->id.user, s->link.name};
+    const struct mcp_login_id id = {c->id.realm, l != NULL ? l->id.user : c->id.user, s->link.name};
     const bool may_use =
         s->spec.user_oauth.enabled &&
         mcp_key_access(r->view, r->caller.key, s->link.name, SLICE("")) != MCP_ACCESS_NONE;

@@ -72,10 +72,10 @@ static void policy_add_fact(struct headers *h, const char *name, struct slice va
 }
 
 /* The client's own x-quorate-user proves nothing, so it is never passed on. */
-static void policy_add_identity(const struct req *r, struct slice server, struct headers *h)
+static void policy_add_identity(const struct req *r, struct headers *h)
 {
     const struct view_team *team = view_team_find(r->view, r->caller.key);
-    struct mcp_login_id id = {.server = server};
+    struct mcp_login_id id = {.server = SLICE("")};
 
     policy_add_fact(h, "x-quorate-key", r->caller.key->id, r->arena);
     policy_add_fact(h, "x-quorate-team", r->caller.key->spec.team, r->arena);
@@ -120,7 +120,7 @@ void mcp_policy_introduce(const struct mcp_exchange *x, struct mcp_link *link)
     h = arena_alloc(r->arena, sizeof *h);
     headers_init(h, r->arena);
     if (s->forward_identity) {
-        policy_add_identity(r, link->server->link.name, h);
+        policy_add_identity(r, h);
     }
     for (size_t i = 0; i < from->n; i++) {
         bool chosen = false;

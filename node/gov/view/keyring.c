@@ -18,6 +18,7 @@
 #include "node/gov/view/keyring.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_i.h"
+#include "node/gov/view/view_people.h"
 #include "raft/state/child/child.h"
 
 #define KEY_ID_CHARS      10
@@ -195,7 +196,7 @@ static enum key_verdict keyring_verdict(const struct view *v, const struct view_
     if (k->spec.revoked) {
         return KEY_REVOKED;
     }
-    if (k->spec.disabled) {
+    if (k->spec.disabled || (k->child != NULL && view_people_lacks_creator(v, k))) {
         return KEY_DISABLED;
     }
     if (k->spec.expires_ms != 0 && now_ms >= k->spec.expires_ms) {

@@ -47,6 +47,7 @@ void view_table_unref(struct view_table *t)
     view_table_unref(t->held);
     table_deinit(&t->people);
     table_deinit(&t->provisioned);
+    table_deinit(&t->mcp_logins);
     strmap_deinit(&t->map);
     strmap_deinit(&t->profiles);
     strmap_deinit(&t->families);

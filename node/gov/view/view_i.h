@@ -196,7 +196,7 @@ struct view_table {
     size_t n_changing;           /* Routes that change requests. */
     struct view_member *members; /* One after the other. */
     size_t n_members;
-    struct table people, provisioned; /* Logouts only: clones, for view_people.c. */
+    struct table people, provisioned, mcp_logins; /* Logouts only: clones, for view_people.c. */
     bool requires_provisioning;
     void (*entry_free)(void *entry); /* For what does not live in the arena; may be NULL. */
 };

@@ -1,8 +1,12 @@
 #include "node/gov/view/view_people.h"
 
 #include "node/auth/oidc.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_i.h"
+#include "node/gov/view/view_personal.h"
+#include "raft/state/fsm_mcp.h"
 #include "raft/state/fsm_scim.h"
+#include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/offboard.h"
 #include "raft/state/provenance.h"
 
@@ -19,6 +23,7 @@ bool view_people_add(struct view_table *t, const struct fsm *f)
     if (people_have_ids(&p)) {
         t->people = table_clone(p.records);
         t->provisioned = table_clone(p.provisioned);
+        t->mcp_logins = table_clone(fsm_mcp_logins(f));
         t->requires_provisioning = offboard_setting(f, &t->arena).require_provisioning;
     }
     return t->people.n > 0;
@@ -41,31 +46,49 @@ static void people_refuse(struct view_person *person, const char *why)
     person->refusal = why;
 }
 
+static void people_add_alias(struct view_person *person, struct slice name, struct arena *a)
+{
+    if (name.n > 0 && person->n_aliases < ARRAY_LEN(person->aliases) &&
+        !view_person_has_name(person, name)) {
+        person->aliases[person->n_aliases++] = arena_slice(a, name);
+    }
+}
+
+static void people_add_aliases(const struct people *p, struct slice current, struct arena *a,
+                               struct view_person *person)
+{
+    struct slice others[PEOPLE_OTHERS_MAX];
+    const size_t n = people_others_of(p, current, others);
+
+    people_add_alias(person, current, a);
+    for (size_t i = 0; i < n; i++) {
+        people_add_alias(person, others[i], a);
+    }
+}
+
+struct slice view_people_current(const struct view *v, struct slice name)
+{
+    return view_is_corrected(v, CORRECTION_ONE_USER) ? people_user_of(&v->logouts->people, name)
+                                                     : name;
+}
+
 void view_people_named(const struct view *v, struct slice name, struct arena *a,
                        struct view_person *ret)
 {
     const struct people p = people_in(v);
 
     *ret = (struct view_person){.name = arena_slice(a, name)};
-    ret->n_aliases = people_others_of(&p, name, ret->aliases);
-    for (size_t i = 0; i < ret->n_aliases; i++) {
-        ret->aliases[i] = arena_slice(a, ret->aliases[i]);
-    }
+    people_add_aliases(&p, view_people_current(v, name), a, ret);
 }
 
 /* Adds a name of the token that the state has not counted under the person's name. */
-static void people_add_own(const struct people *p, uint64_t id, struct slice name,
+static void people_add_own(const struct people *p, struct slice name, struct arena *a,
                            struct view_person *person)
 {
-    bool is_new = name.n > 0 && !slice_eq(name, person->name);
-
-    for (size_t i = 0; i < person->n_aliases && is_new; i++) {
-        is_new = !slice_eq(person->aliases[i], name);
-    }
-    if (is_new) {
+    if (name.n > 0 && !view_person_has_name(person, name)) {
         const uint64_t holder = people_id_of(p, name);
-        if (holder == 0 || holder == id) {
-            person->aliases[person->n_aliases++] = name;
+        if (holder == 0 || holder == person->id) {
+            people_add_alias(person, name, a);
         }
     }
 }
@@ -90,15 +113,14 @@ bool view_people_identify(const struct view *v, const struct person_claims *clai
 
     memcpy(t.hints, claims->hints, sizeof t.hints);
     people_identify(&p, &t, a, &m);
-    view_people_named(v, m.name, a, ret);
-    ret->id = m.id;
-    if (m.news == PEOPLE_NEWS_HANDOVER) { /* They are the previous holder's. */
-        ret->n_aliases = 0;
+    *ret = (struct view_person){.id = m.id, .name = arena_slice(a, m.name)};
+    if (m.news != PEOPLE_NEWS_HANDOVER) { /* Otherwise they may be the previous holder's. */
+        people_add_aliases(&p, m.known_as, a, ret);
     }
     if (m.is_address) {
-        people_add_own(&p, m.id, t.subject_name, ret);
-        people_add_own(&p, m.id, slice_ieq(t.name, m.name) ? t.name : SLICE(""), ret);
-        people_add_own(&p, m.id, t.login, ret);
+        people_add_own(&p, t.subject_name, a, ret);
+        people_add_own(&p, slice_ieq(t.name, m.name) ? t.name : SLICE(""), a, ret);
+        people_add_own(&p, t.login, a, ret);
     }
     ret->logout_ms = m.ended_ms > 0 ? m.ended_ms + LOGIN_MS_MAX : 0;
     if (m.verdict != PEOPLE_ADMITTED) {
@@ -145,4 +167,31 @@ bool view_people_key_speaks_for(const struct view *v, const struct view_key *k, 
     const struct people p = people_in(v);
 
     return !view_people_have_ids(v) || provenance_speaks_for(&p, k->id, user);
+}
+
+bool view_people_lacks_creator(const struct view *v, const struct view_key *k)
+{
+    return v->logouts->requires_provisioning && k->child->person.n > 0 &&
+           view_is_corrected(v, CORRECTION_UNPROVISIONED_CHILD_KEYS) &&
+           !view_personal_is_unconfirmed(k, k->child->person) &&
+           view_people_lacks(v, k->child->person);
+}
+
+/* A login is sealed with its user's name, so a rename cannot move it. */
+void view_people_find_mcp_login(const struct view *v, struct arena *a, struct mcp_login_id *id)
+{
+    struct view_person person;
+    struct mcp_login login;
+
+    if (!view_is_corrected(v, CORRECTION_ONE_USER) || !slice_eq(id->realm, SLICE(MCP_REALM_SSO))) {
+        return;
+    }
+    view_people_named(v, view_people_current(v, id->user), a, &person);
+    for (size_t i = 0; i <= person.n_aliases && id->server.n > 0; i++) {
+        id->user = i == 0 ? person.name : person.aliases[i - 1];
+        if (mcp_logins_id_fits(id) && mcp_logins_get(&v->logouts->mcp_logins, id, &login)) {
+            return;
+        }
+    }
+    id->user = person.name;
 }

@@ -24,5 +24,14 @@ void view_people_check(const struct view *v, struct view_person *person);
 bool view_people_lacks(const struct view *v, struct slice name);
 /* Whether @k may still act for its @user in self-service and at MCP servers. */
 bool view_people_key_speaks_for(const struct view *v, const struct view_key *k, struct slice user);
+/* Whether view_people_lacks() the person who has created the child key @k. */
+bool view_people_lacks_creator(const struct view *v, const struct view_key *k);
+
+/* Returns the current name of the person who has logged in as @name. */
+struct slice view_people_current(const struct view *v, struct slice name);
+/* Sets id->user to the name under which that person has a login at id->server, or else to their
+ * current name. */
+struct mcp_login_id;
+void view_people_find_mcp_login(const struct view *v, struct arena *a, struct mcp_login_id *id);
 
 #endif /* NODE_GOV_VIEW_VIEW_PEOPLE_H_ */

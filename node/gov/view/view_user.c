@@ -4,6 +4,7 @@
 #include "node/gov/view/view_i.h"
 #include "node/gov/view/view_personal.h"
 #include "raft/state/people.h"
+#include "raft/state/provenance.h"
 
 static struct people view_user_people(const struct view *v)
 {
@@ -38,6 +39,9 @@ struct view_facts *view_user_counted(const struct view *v, const struct view_key
     *c = (struct view_facts){.user = SLICE(""), .tags = f->tags, .n_tags = f->n_tags};
     if (user.n == 0) {
         return c;
+    }
+    if (k != NULL && slice_eq(user, view_personal_user(k))) {
+        user = provenance_counted_user(&p, k->id, user);
     }
     c->user = arena_slice(a, view_user_of_caller(&p, k, user, room));
     n_others = people_others_of(&p, c->user, others);

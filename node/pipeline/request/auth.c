@@ -16,6 +16,7 @@
 #include "node/gov/access_log.h"
 #include "node/gov/view/keyring.h"
 #include "node/gov/view/view_child.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_logouts.h"
 #include "node/gov/view/view_personal.h"
 #include "node/http/server/subrequest.h"
@@ -396,6 +397,13 @@ static void req_key_accepted(struct req *r, struct presented *p)
         r->caller.attribution.aliases = k->child->aliases;
         r->caller.attribution.n_aliases =
             view_personal_marks_child(k->child) ? 0 : k->child->n_aliases;
+        if (r->caller.attribution.n_aliases > 0 &&
+            view_is_corrected(r->view, CORRECTION_ONE_USER)) {
+            struct view_person person; /* A stored alias may have changed hands since. */
+
+            view_person_named(r->view, k->child->person, r->arena, &person);
+            auth_set_person(r, &person, KEY_OK);
+        }
     } else if (k->spec.old_until_ms != 0 &&
                loop_expiry_ms(r->worker->loop) < k->spec.old_until_ms) {
         r->caller.has_old_secret = req_key_check(r, p, k->spec.old_until_ms, &later) == KEY_REVOKED;

@@ -1,5 +1,5 @@
-// Draws hirings, logins at two issuers, renames, departures, returns and reused addresses, and compares every credential and every
-// audit entry with a model after each step. PEOPLE_SEED and PEOPLE_STEPS choose another history.
+// Draws hirings, logins at two issuers, renames, departures, returns, reused addresses and spending. After each step, it compares
+// every credential, audit entry and budget with a model. PEOPLE_SEED and PEOPLE_STEPS choose another history.
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { People } from '../lib/people.mjs';
@@ -13,13 +13,14 @@ const DIRECTORIES = [
   (id, email) => ({ externalId: `nick-${id}`, home: { sub: `h${id}`, email }, second: { sub: `s${id}`, upn: email } }),
 ];
 const ENDING = ['logins', 'personal_keys', 'child_keys', 'mcp_logins', 'tokens']; // These end with their person.
+const LIMIT = 9; // Requests of each user.
 
-let w, state = SEED, serial = 0;
+let w, shared, state = SEED, serial = 0;
 const below = (n) => Math.floor((state = Math.imul(state, 1664525) + 1013904223 >>> 0) / 2 ** 32 * n);
 const pick = (list) => list[below(list.length)];
 
-// A human has an `account` while they are provisioned, and a new one when they are rehired. A credential belongs to an account.
-const humans = [], owners = new Map();
+// A human has an `account` while they are provisioned, and the same one when they are rehired. A credential belongs to an account.
+const humans = [], owners = new Map(), spent = Object.fromEntries(ADDRESSES.map((a) => [a, 0]));
 let credentials = [];
 const claimsOf = (h) => DIRECTORIES[h.id % DIRECTORIES.length](h.id, h.address);
 const active = () => humans.filter((h) => h.account?.isActive);
@@ -37,6 +38,8 @@ function end(which) {
 // Returns the audit entries for giving @address to @h.
 function assign(h, address) {
   const isNew = owners.get(address) !== h.account;
+  // Spend follows its person to a new address. A leaver's stays with the address.
+  if (owners.get(h.address) === h.account && h.address !== address) [spent[address], spent[h.address]] = [spent[address] + spent[h.address], 0];
   owners.set(h.address = address, h.account);
   // A token that names its holder only in an unverified claim may be locked out with that name's next holder.
   credentials = credentials.filter((c) => !(isNew && c.hint === address && c.isValid));
@@ -47,10 +50,29 @@ function assign(h, address) {
 async function provision(h) {
   const address = pick(free());
   await w.later();
-  h.account = { isActive: true };
+  h.account = Object.assign(h.deleted ?? {}, { isActive: true });
   const entries = assign(h, address);
   h.account.user = await w.provision((scim) => scim.create(address, { externalId: claimsOf(h).externalId }));
   return [...entries, { what: 'create', name: h.account.user.id }];
+}
+
+// The names of someone who never logged in go with their user.
+function forget(h) {
+  for (const [address, owner] of owners) if (owner === h.account && !owner.isBound) owners.delete(address);
+  [h.deleted, h.account] = [h.account, null];
+}
+
+// Sends parallel requests, each in one of the ways in which @h can be named. It does not wait for the nodes to report them.
+async function spend(h, n) {
+  const addresses = ADDRESSES.filter((a) => owners.get(a) === h.account), spelled = () => pick([(a) => a, (a) => a.toUpperCase()])(pick(addresses));
+  const own = credentials.filter((c) => c.account === h.account && c.isValid && c.isBound && /jwt|^logins|(personal|child|issued)_keys/.test(c.kind));
+  const ways = [() => w.chat(shared, { user: spelled() }), () => w.chat(shared, {}, { 'x-quorate-user': spelled() }),
+    () => w.chat(shared, {}, { 'x-openwebui-user-id': spelled() }), ...own.map((c) => () => w.chat(c.secret, { user: pick(ADDRESSES) }))];
+  const codes = (await Promise.all(Array.from({ length: n }, () => pick(ways)()))).map((r) => r.code).sort();
+  const served = Math.max(0, Math.min(n, LIMIT - spent[h.address]));
+  assert.deepEqual(codes, [...Array(served).fill(200), ...Array(n - served).fill(429)], `${h.address} had spent ${spent[h.address]}`);
+  spent[h.address] += served;
+  return [];
 }
 
 async function depart(h, what, change) {
@@ -71,8 +93,10 @@ async function logIn(h, issuer) {
   const claims = { ...claimsOf(h)[issuer], groups: ['staff', 'platform'] }, token = await w[issuer].sign(claims), id = `c${serial++}`;
   assert.ok(await w.accepts(token), 'an active person gets in');
   await w.cluster.caughtUp();
-  const name = await w.nameOf(token), add = (kind, secret, more) => credentials.push({ account: h.account, kind, secret, name, id, isValid: true, ...more });
-  assert.match(name, claims.email ? new RegExp(`^${h.address}$`) : new RegExp(`^${claims.sub}@`));
+  const isBound = Boolean(claims.email ?? claims.oid);
+  const name = await w.nameOf(token), add = (kind, secret, more) => credentials.push({ account: h.account, kind, secret, name, id, isBound, isValid: true, ...more });
+  h.account.isBound ||= isBound;
+  assert.match(name, isBound ? new RegExp(`^${h.address}$`) : new RegExp(`^${claims.sub}@`));
   h.account.hasLoggedIn = h.seen[issuer] = true;
   add('jwt', token, { hint: claims.oid ? undefined : claims.upn });
   const kinds = {
@@ -84,10 +108,10 @@ async function logIn(h, issuer) {
   for (const [kind, create] of Object.entries(kinds)) if (below(2)) add(kind, await create());
   if (issuer === 'second') return [];
   if (below(2)) add('logins', (await w.agentLogin(claims)).access_token);
-  if (below(2)) add('issued_keys', await w.created(w.cluster.key({ name: `${id}-issued`, team: 'a', pin: { user: name } }), 'secret'), { id: `${id}-issued` });
+  if (below(2)) add('issued_keys', await w.created(w.cluster.key({ name: `${id}-issued`, team: 'a', pin: { user: pick([name, name.toUpperCase()]) } }), 'secret'), { id: `${id}-issued` });
   // It is for the person, and so it survives the loss of their address.
   if (below(2)) add('tokens', await w.created(w.cluster.admin('POST', 'tokens', { name: `${id}-own`, for: name }), 'secret'), { name: undefined });
-  const mcp = credentials.find((c) => c.kind === 'mcp_logins' && c.isValid && c.name === name), seen = await w.mcpAccount(token);
+  const mcp = credentials.find((c) => c.kind === 'mcp_logins' && c.isValid && c.account === h.account), seen = await w.mcpAccount(token);
   assert.equal(seen.data?.code ?? seen, mcp?.id ?? 'login_required', 'the MCP account is their own');
   if (!mcp && below(2)) add('mcp_logins', await w.mcpLogin(token, id, claims));
   return [];
@@ -100,10 +124,22 @@ const steps = {
   'log in': [3, active, (h) => logIn(h, 'home')],
   'log in at the second issuer': [2, active, (h) => logIn(h, 'second')],
   rename: [3, () => (free().length > 0 ? active() : []), async (h) => {
-    const entries = assign(h, pick(free()));
     await w.later();
+    await spend(h, below(3));
+    const entries = assign(h, pick(free()));
     await w.provision((scim) => scim.patch(h.account.user, { op: 'replace', path: 'userName', value: h.address }));
+    await spend(h, below(3));
     return [...entries, { what: 'change', name: h.account.user.id }];
+  }],
+  spend: [4, active, (h) => spend(h, 1 + below(4))],
+  'reuse the user of': [2, () => humans.filter((h) => h.account && !h.account.isActive), async (leaver) => {
+    const { user } = leaver.account, h = { id: humans.length, seen: {}, account: { isActive: true, user } };
+    await w.later();
+    forget(leaver);
+    humans.push(h);
+    const entries = assign(h, leaver.address);
+    await w.provision((scim) => scim.patch(user, { op: 'replace', value: { active: true, externalId: claimsOf(h).externalId } }));
+    return [{ what: 'delete', name: user.id }, ...entries, { what: 'create', name: user.id }];
   }],
   deactivate: [1, active, (h) => depart(h, 'disable', (scim) => scim.setActive(h.account.user, false))],
   reactivate: [1, () => humans.filter((h) => h.account && !h.account.isActive), async (h) => {
@@ -112,7 +148,7 @@ const steps = {
   }],
   delete: [2, () => humans.filter((h) => h.account), async (h) => {
     const entries = await depart(h, 'delete', (scim) => scim.call('DELETE', `Users/${h.account.user.id}`));
-    h.account = null;
+    forget(h);
     return entries;
   }],
 };
@@ -133,6 +169,8 @@ async function checkCredentials() {
 
 test(`credentials and audit entries follow the model (seed ${SEED})`, { timeout: 60000 + 20000 * STEPS }, async (t) => {
   w = await People.start(t, { nodes: Number(process.env.PEOPLE_NODES ?? 1) });
+  await w.cluster.apply({ kind: 'budget', name: 'each', spec: { match: { team: 'a', model: 'sim/echo' }, each: 'user', unit: 'requests', limit: LIMIT, window: 'once' } });
+  shared = await w.created(w.cluster.key({ team: 'a' }), 'secret');
   const history = [];
   let read = (await w.audit()).at(-1).no;
   t.after(() => t.diagnostic(history.join('; ')));
@@ -147,4 +185,5 @@ test(`credentials and audit entries follow the model (seed ${SEED})`, { timeout:
       await checkCredentials();
     }
   }
+  for (const h of active()) await spend(h, LIMIT + 1);
 });

@@ -55,6 +55,11 @@ const cases = {
     for (const user of users) await w.provision((scim) => scim.setActive(user, true));
     assert.deepEqual(await accepted(await sign()), forms.map(() => true));
     assert.deepEqual(await accepted(tokens), forms.map(() => false));
+    const again = await sign();
+    await w.later();
+    for (const user of users) await w.cluster.admin('DELETE', `logins/${encodeURIComponent(user.userName)}`);
+    await w.cluster.caughtUp();
+    assert.deepEqual(await accepted([...again, bystander]), [...forms.map(() => false), true], 'an admin ends the same forms');
   },
 
   async 'the next holder of an address inherits nothing, and the leaver stays out'() {

@@ -64,14 +64,17 @@ export class People {
 
   node() { return this.cluster.nodes[this.turn++ % this.cluster.nodes.length]; }
 
-  async call(port, secret, method, where, body) {
-    const r = await fetch(`http://127.0.0.1:${port}${where}`, { method, headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify(body) });
+  async call(port, secret, method, where, body, headers) {
+    const r = await fetch(`http://127.0.0.1:${port}${where}`, { method, headers: { authorization: `Bearer ${secret}`, ...headers }, body: JSON.stringify(body) });
     return { ...await r.json(), code: r.status };
   }
 
   admin(secret, method, where, body) { return this.call(this.node().admin, secret, method, `/admin/v1/${where}`, body); }
   gateway(secret, method, where, body) { return this.call(this.node().gateway, secret, method, where, body); }
-  chat(secret) { return this.gateway(secret, 'POST', '/v1/chat/completions', { model: 'sim/echo', max_tokens: 5, messages: [{ role: 'user', content: 'x' }] }); }
+  chat(secret, more, headers) {
+    const body = { model: 'sim/echo', max_tokens: 5, messages: [{ role: 'user', content: 'x' }], ...more };
+    return this.call(this.node().gateway, secret, 'POST', '/v1/chat/completions', body, headers);
+  }
 
   // Whether the gateway, or for an admin token the admin API, accepts @secret.
   async accepts(secret) {

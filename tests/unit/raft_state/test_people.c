@@ -105,12 +105,30 @@ static struct people_match identify(const struct people_token *t)
     return m;
 }
 
+static void set_compatibility(int level)
+{
+    assert_int_equal(
+        kit_put(&kit, KIND_SETTING, "compatibility", arena_printf(&arena, "{\"level\":%d}", level)),
+        0);
+}
+
+static void check_names(const struct people *p, const struct people_match *m)
+{
+    struct slice name;
+
+    for (struct people_key at = {.n = 0};
+         people_have_one_name(p) && people_name_next(p, m->id, &at, &name);) {
+        assert_true(slice_eq(people_user_of(p->records, name), m->name));
+    }
+}
+
 /* Otherwise each request would cost a commit, or act under a name that is not its holder's. */
 static void test_what_a_token_shows_is_learned_and_then_known(void **state)
 {
     size_t n_admitted = 0;
 
     for (int round = 0; round < 40; round++) {
+        set_compatibility(round % 2);
         for (int i = 0; i < 60; i++) {
             const struct people people = people_of(kit.f);
             const struct people_token t = any_token();
@@ -126,10 +144,14 @@ static void test_what_a_token_shows_is_learned_and_then_known(void **state)
             if (m.verdict == PEOPLE_ADMITTED && t.issued_ms > m.ended_ms) {
                 assert_true(m.id != 0 && people_id_of(&people, m.name) == m.id);
                 assert_false(people_is_locked_out(&people, m.name));
+                check_names(&people, &m);
                 n_admitted++;
             }
             if (rng_below(&rng, 5) == 0) {
                 change_any_user();
+            }
+            if (i == 40) {
+                set_compatibility(round / 2 % 2);
             }
             kit.t_ms += 2000;
         }
@@ -139,6 +161,65 @@ static void test_what_a_token_shows_is_learned_and_then_known(void **state)
     }
     (void)state;
     assert_true(n_admitted > 500);
+}
+
+static void rename_user(struct slice address)
+{
+    struct scim_record r = {
+        .id = SLICE("0000000000000000000000"), .is_active = true, .json = SLICE("{}")};
+
+    (void)fsm_scim_get(kit.f, r.id, &r);
+    r.names[0] = (struct scim_name){address, SCIM_CLAIM_PRIMARY};
+    r.n_names = 1;
+    assert_int_equal(
+        kit_apply(&kit, &(struct cmd){.type = CMD_SCIM, .scim = fsm_scim_encode(&r, &arena)}), 0);
+}
+
+/* Asks for more under @user, or reports some of what the node holds. Returns what was spent. */
+static i128 use_account(struct slice user)
+{
+    const char *budget = arena_join(&arena, SLICE("b/"), user);
+    struct account_node l = {.G = 0};
+    struct account_view v;
+    i128 spent;
+
+    assert_int_equal(
+        kit_apply(&kit, &(struct cmd){.type = CMD_EACH, .each = {KIND_BUDGET, SLICE("b"), user}}),
+        0);
+    v = kit_view(&kit, budget);
+    (void)fsm_lease(kit.f, v.acct, v.wid, SLICE("n1"), 1, &l);
+    spent = rng_below(&rng, (uint64_t)(l.G - l.S - l.R) + 1);
+    assert_int_equal(kit_sync(&kit, "n1", 1, 0, v.acct, v.wid, l.S + spent, l.R, 7), 0);
+    return spent;
+}
+
+/* The node goes on using every name, as requests that began before a rename do. */
+static void test_renames_neither_lose_nor_repeat_spend(void **state)
+{
+    i128 spent = 0;
+
+    (void)state;
+    set_compatibility(1);
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "b",
+                             "{\"each\":\"user\",\"limit\":900,\"match\":{\"team\":\"t\"},"
+                             "\"unit\":\"requests\",\"window\":{\"every\":\"month\"}}"),
+                     0);
+    for (int i = 0; i < NAMES; i++) {
+        rename_user(slice_str(arena_printf(&arena, "a%d@x", i)));
+    }
+    for (int i = 0; i < 300; i++) {
+        const struct slice name = any("a", "@x");
+        struct account_view v;
+
+        spent += use_account(any("a", "@x"));
+        rename_user(name);
+        v = kit_view(&kit, arena_join(&arena, SLICE("b/"), name));
+        assert_true(v.posted == spent && v.posted + v.held <= 900);
+        kit.t_ms += 1000;
+        assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_TICK}), 0);
+    }
+    assert_true(spent == 900);
+    set_compatibility(0);
 }
 
 static void test_damaged_tokens_leave_a_sound_state(void **state)
@@ -181,6 +262,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_what_a_token_shows_is_learned_and_then_known, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_renames_neither_lose_nor_repeat_spend, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_damaged_tokens_leave_a_sound_state, setup, teardown),
         cmocka_unit_test_setup_teardown(test_folding_keeps_the_length_and_merges_nothing_with_ascii,
