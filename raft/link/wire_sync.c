@@ -349,13 +349,13 @@ static void wire_grant(struct packer *k, const struct sync_grant *g)
 
 void wire_sync_reply(struct buf *out, const struct sync_reply *m)
 {
-    bool withholds = false;
+    bool withholds = m->resumes > 0; /* That field comes after the list. */
     struct packer k;
 
     for (size_t i = 0; i < m->n_grants; i++) {
         withholds = withholds || m->grants[i].withheld != 0;
     }
-    pack_begin(&k, out, WIRE_SYNC_REPLY, withholds ? 6 : 5);
+    pack_begin(&k, out, WIRE_SYNC_REPLY, 5u + withholds + (m->resumes > 0));
     pack_i64(&k, m->status);
     pack_u64(&k, m->inc);
     pack_u64(&k, m->seq);
@@ -369,6 +369,9 @@ void wire_sync_reply(struct buf *out, const struct sync_reply *m)
         for (size_t i = 0; i < m->n_grants; i++) {
             pack_i128(&k, m->grants[i].withheld);
         }
+    }
+    if (m->resumes > 0) {
+        pack_u64(&k, m->resumes);
     }
     pack_end(&k);
 }
@@ -411,6 +414,7 @@ int wire_read_sync_reply(struct slice body, struct arena *a, struct sync_reply *
         }
         read_end(&f.r, &list);
     }
+    ret->resumes = !f.r.bad && f.r.i < f.r.n ? (uint32_t)read_u64(&f.r, UINT32_MAX) : 0;
     return frame_close(&f);
 }
 

@@ -31,6 +31,7 @@ struct policy *policy_new(const struct fsm *f, const struct policy_ops *ops, voi
     p->f = f;
     p->ops = ops;
     p->arg = arg;
+    p->inherited_ms = fsm_now_ms(f);
     list_init(&p->pending);
     list_init(&p->waiting);
     list_init(&p->returns);
@@ -114,7 +115,8 @@ static bool policy_closed(const struct policy *p, struct slice node, uint32_t in
 {
     const struct member *m = fsm_member(p->f, node);
 
-    return m != NULL && !PLANTED(no_incarnation) && (inc < m->inc || (inc == m->inc && m->fenced));
+    return m != NULL && !PLANTED(no_incarnation) &&
+           (inc < m->inc || (inc == m->inc && m->fenced && !m->may_resume));
 }
 
 static bool policy_current(const struct policy *p, struct slice node, uint32_t inc)
@@ -132,6 +134,7 @@ static void policy_grant_now(struct policy *p, const struct account_view *v, str
     (void)fsm_lease(p->f, v->acct, v->wid, node, inc, &lease);
     *g = account_policy_grant(p->f, v, lease.G);
     g->flags |= policy_demand_waits(p, v->acct, node) ? SYNC_EXHAUSTED : 0u;
+    g->flags |= lease.revoked > 0 ? SYNC_REVOKED : 0u;
     g->keep = policy_is_gateway(p, node) ? 0 : policy_ample(p, v);
 }
 
@@ -151,8 +154,12 @@ static size_t policy_grants_of(struct policy *p, const struct cmd_sync *s,
     }
     if (it->wid != v.wid) {
         (void)fsm_lease(p->f, it->acct, it->wid, s->node, s->inc, &lease);
-        out[n++] = (struct sync_grant){
-            .acct = it->acct, .wid = it->wid, .G = lease.G, .flags = SYNC_ROLLED, .win_left_ms = 0};
+        out[n++] =
+            (struct sync_grant){.acct = it->acct,
+                                .wid = it->wid,
+                                .G = lease.G,
+                                .flags = SYNC_ROLLED | (lease.revoked > 0 ? SYNC_REVOKED : 0u),
+                                .win_left_ms = 0};
     }
     if (!v.pending) { /* Else there is no window to speak of yet. */
         policy_grant_now(p, &v, s->node, s->inc, &out[n++]);
@@ -163,14 +170,19 @@ static size_t policy_grants_of(struct policy *p, const struct cmd_sync *s,
 static void policy_answer(struct policy *p, const struct cmd_sync *s)
 {
     struct sync_reply r = {.inc = s->inc, .seq = s->seq, .now_ms = fsm_now_ms(p->f)};
+    const struct member *m = fsm_member(p->f, s->node);
 
-    if (!policy_current(p, s->node, s->inc)) {
+    if (m != NULL && m->inc == s->inc && m->may_resume) {
+        return; /* A refusal would end the incarnation, which its next SYNC resumes. */
+    }
+    if (m == NULL || !policy_current(p, s->node, s->inc)) {
         policy_refuse(p, s->node, s->seq);
         return;
     }
     if (s->seq == 0 && s->n_items == 0) {
         return; /* A part of a large SYNC. */
     }
+    r.resumes = m->resumes;
     r.grants = mem_alloc((2 * s->n_items + 1) * sizeof *r.grants);
     for (size_t i = 0; i < s->n_items; i++) {
         r.n_grants += policy_grants_of(p, s, &s->items[i], &r.grants[r.n_grants]);
@@ -495,6 +507,7 @@ void policy_tell_account(struct policy *p, uint64_t acct)
         struct sync_reply r = {
             .inc = d->inc, .now_ms = fsm_now_ms(p->f), .grants = &g, .n_grants = 1};
         if (policy_current(p, d->node, d->inc)) {
+            r.resumes = fsm_member(p->f, d->node)->resumes;
             policy_grant_now(p, &v, d->node, d->inc, &g);
             p->ops->reply(p->arg, d->node, &r);
         }

@@ -2,6 +2,17 @@
 #include "base/mem.h"
 #include "raft/policy/policy_i.h"
 
+/* Returns the silence that earlier leaders have seen. The node always gets time to find this one. */
+static uint64_t policy_inherited_silence(const struct policy *p, struct slice name)
+{
+    const struct member *m = fsm_member(p->f, name);
+
+    if (m == NULL || m->heard_ms == 0 || m->heard_ms > p->inherited_ms) {
+        return 0;
+    }
+    return (uint64_t)i128_min(p->inherited_ms - m->heard_ms, POLICY_FENCE_MS - POLICY_ALIVE_MS);
+}
+
 struct policy_node *policy_node(struct policy *p, struct slice name, uint64_t now_ms)
 {
     struct policy_node *n = strmap_get(&p->nodes, name);
@@ -9,7 +20,7 @@ struct policy_node *policy_node(struct policy *p, struct slice name, uint64_t no
     if (n == NULL) {
         n = mem_zalloc(sizeof *n);
         n->name = slice_of(mem_strndup(name.p, name.n), name.n);
-        n->heard_ms = now_ms;
+        n->heard_ms = now_ms - policy_inherited_silence(p, name); /* It may wrap. */
         strmap_init(&n->tickets);
         (void)strmap_put(&p->nodes, name, n);
     }

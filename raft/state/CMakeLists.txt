@@ -56,6 +56,7 @@ q_library(raft_state
           ledger_merge.c
           ledger_record.c
           ledger_refusal.c
+          ledger_resume.c
           ledger_rewind.c
           ledger_rolling.c
           ledger_settle.c

@@ -3,9 +3,10 @@
  *   presumed -- its journal is read, or `release_after` has passed --> released
  *   released -- its journal is read --> billed as far as the balance allows; the rest is our loss
  *
- * A released lease leaves a claim in FSM_T_CREDIT while its journal may still come:
+ * While its node may resume, a released lease stays as a revoked one (ledger_resume.c). Otherwise it
+ * leaves a claim in FSM_T_CREDIT while a report may still come:
  *
- *   'd' node inc account -> the account's name, S, G - R, O, proof
+ *   'd' node inc account -> the account's name, S, G - R, O, proof; G if it was revoked
  *
  * The claim has the name, because an idle customer's account gets another number. */
 #include "base/check.h"
@@ -26,6 +27,7 @@ struct claim {
     struct slice name;
     i128 settled, most, over;
     enum claim_proof proof;
+    i128 granted;
 };
 
 /* --- claims --- */
@@ -45,6 +47,7 @@ static int claim_read(struct slice key, struct slice value, struct claim *ret)
     ret->over = record_var_amount(&v);
     proof = record_u8(&v);
     ret->proof = proof <= CLAIM_PROVED ? (enum claim_proof)proof : CLAIM_OPEN;
+    ret->granted = v.rest.n > 0 ? record_var_amount(&v) : 0;
     v.bad = v.bad || proof > CLAIM_PROVED || ret->most < ret->settled || record_end(&k) != 0;
     return record_end(&v);
 }
@@ -86,6 +89,9 @@ static void claim_put(struct fsm *f, const struct claim *c)
     record_add_var(v, (unsigned __int128)c->most);
     record_add_var(v, (unsigned __int128)c->over);
     buf_add_u8(v, (uint8_t)c->proof);
+    if (c->granted > 0) {
+        record_add_var(v, (unsigned __int128)c->granted);
+    }
     fsm_put(f, FSM_T_CREDIT);
 }
 
@@ -161,14 +167,24 @@ void credit_release_lease(struct fsm *f, struct ledger_at *at, const struct ledg
     if (is_counted) {
         doubt_count(f, &at->a, ledger_out(l), 0);
     }
+    if (ledger_revoke(f, at, l, is_waived ? ledger_out(l) : 0)) {
+        return;
+    }
     if (!is_counted || l->in_doubt || m == NULL || m->pub.inc != l->inc) {
         ledger_resolve_lease(f, at, l, 0);
         return;
     }
     claim_put(f, &(struct claim){l->node, l->inc, l->acct, at->a.budget, l->S, l->G - l->R, l->O,
-                                 is_waived ? CLAIM_WAIVED : CLAIM_OPEN});
+                                 is_waived ? CLAIM_WAIVED : CLAIM_OPEN, 0});
     at->w.presumed -= ledger_out(l);
     ledger_lease_remove(f, l);
+}
+
+void credit_claim_keep(struct fsm *f, const struct ledger_account *a, const struct ledger_lease *l)
+{
+    ASSERT(a->prepaid && l->revoked > 0 && ledger_out(l) == 0);
+    claim_put(f, &(struct claim){l->node, l->inc, l->acct, a->budget, l->S, l->G - l->R, l->O,
+                                 l->excused > 0 ? CLAIM_WAIVED : CLAIM_OPEN, l->G});
 }
 
 static bool doubt_is_waiting(const struct fsm *f)
@@ -276,12 +292,65 @@ void credit_post_late(struct fsm *f, struct ledger_at *at, i128 amount)
     at->a.uncovered += amount;
 }
 
+static void doubt_bill(struct fsm *f, struct ledger_at *at, i128 used, i128 waived)
+{
+    ASSERT(waived >= 0 && waived <= used);
+    ledger_post(f, at, used, 0);
+    at->w.ceil += used;
+    at->a.uncovered += used - waived;
+    doubt_book_loss(f, at, waived);
+}
+
+void credit_released_report(struct fsm *f, struct ledger_at *at, i128 used, i128 waived,
+                            i128 unused)
+{
+    doubt_count(f, &at->a, -used - unused, 0);
+    doubt_bill(f, at, used, waived);
+}
+
+/* Books the cumulative figures of @told, and returns the claim that remains. */
+static struct claim claim_book(struct fsm *f, struct ledger_at *at, const struct claim *c,
+                               const struct cmd_final *told)
+{
+    struct claim rest = *c;
+    i128 more;
+
+    rest.most = i128_max(c->settled, i128_min(told->spent, c->most));
+    rest.settled = i128_max(c->settled, i128_min(told->spent - told->unsure, rest.most));
+    rest.over = i128_max(c->over, told->over);
+    more = rest.settled - c->settled + rest.over - c->over;
+    doubt_count(f, &at->a, (rest.most - rest.settled) - (c->most - c->settled), 0);
+    doubt_bill(f, at, more, c->proof == CLAIM_WAIVED ? more : 0);
+    ledger_save(f, at);
+    return rest;
+}
+
+void credit_claim_report(struct fsm *f, uint32_t node, uint32_t inc, const struct cmd_sync_item *it)
+{
+    struct table *t = &f->tables[FSM_T_CREDIT];
+    struct ledger_at at;
+    struct claim c;
+
+    if (!claim_of(f, table_get(t, claim_key(f, node, inc, it->acct)), &c) ||
+        it->S + it->R > c.granted || !claim_open_account(f, &c, &at)) {
+        return;
+    }
+    c = claim_book(f, &at, &c,
+                   &(struct cmd_final){.spent = c.granted - it->R,
+                                       .over = it->O,
+                                       .unsure = c.granted - it->R - it->S});
+    if (c.most > c.settled) {
+        claim_put(f, &c);
+    } else {
+        (void)table_remove(t, claim_key(f, node, inc, it->acct));
+    }
+}
+
 bool credit_claim_prove(struct fsm *f, uint32_t node, uint32_t inc, const struct cmd_final *told)
 {
     const struct slice key = claim_key(f, node, inc, told->acct);
     struct ledger_at at;
     struct claim c;
-    i128 most, settled, more;
 
     if (!claim_of(f, table_get(&f->tables[FSM_T_CREDIT], key), &c)) {
         return false;
@@ -289,18 +358,7 @@ bool credit_claim_prove(struct fsm *f, uint32_t node, uint32_t inc, const struct
     if (c.proof == CLAIM_PROVED || !claim_open_account(f, &c, &at)) {
         return true;
     }
-    most = i128_max(c.settled, i128_min(told->spent, c.most));
-    settled = i128_max(c.settled, i128_min(told->spent - told->unsure, most));
-    more = settled - c.settled + i128_max(0, told->over - c.over);
-    doubt_count(f, &at.a, (most - settled) - (c.most - c.settled), 0);
-    ledger_post(f, &at, more, 0);
-    at.w.ceil += more;
-    if (c.proof == CLAIM_WAIVED) {
-        doubt_book_loss(f, &at, more);
-    } else {
-        at.a.uncovered += more;
-    }
-    ledger_save(f, &at);
+    (void)claim_book(f, &at, &c, told);
     c.proof = CLAIM_PROVED;
     claim_put(f, &c);
     return true;

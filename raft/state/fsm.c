@@ -170,7 +170,7 @@ static void fsm_apply_batch(struct fsm *f, const struct cmd *c)
         ledger_sync(f, &c->batch.syncs[i]);
     }
     for (size_t i = 0; i < c->batch.n_fence; i++) {
-        ledger_fence(f, c->batch.fence[i].node, c->batch.fence[i].inc);
+        ledger_fence_silent(f, c->batch.fence[i].node, c->batch.fence[i].inc);
     }
     ledger_sweep(f, LEDGER_SWEEP_ACCOUNTS);
     fsm_child_sweep(f);
@@ -556,7 +556,8 @@ static size_t fsm_account_leases(const struct fsm *f, uint64_t acct, bool held_o
     }
     while (n < max && ledger_lease_next(f, acct, v.wid, &l)) {
         const struct fsm_member *m;
-        if (held_only && (l.presumed || ledger_out(&l) == 0)) {
+        if (held_only ? l.presumed || ledger_out(&l) == 0
+                      : l.presumed && ledger_out(&l) + l.O == 0) {
             continue;
         }
         m = fsm_member_by_node(f, l.node);
@@ -568,6 +569,7 @@ static size_t fsm_account_leases(const struct fsm *f, uint64_t acct, bool held_o
             .R = l.R,
             .O = l.O,
             .presumed = l.presumed ? ledger_out(&l) : 0,
+            .revoked = l.revoked,
         };
     }
     return n;
@@ -598,7 +600,8 @@ bool fsm_lease(const struct fsm *f, uint64_t acct, uint32_t wid, struct slice no
                                  .S = l.S,
                                  .R = l.R,
                                  .O = l.O,
-                                 .presumed = l.presumed ? ledger_out(&l) : 0};
+                                 .presumed = l.presumed ? ledger_out(&l) : 0,
+                                 .revoked = l.revoked};
     return true;
 }
 

@@ -10,6 +10,12 @@
 #define MEMBER_RECORDS 1024 /* The limit below CMD_LEVEL_GATEWAYS; then pruning begins here. */
 #define PRUNE_AT_ONCE  4    /* More than one, so that a backlog shrinks. */
 
+/* Whether its record has the fields of LEDGER_LEVEL_RESUME. */
+static bool member_has_contact(const struct fsm_member *m)
+{
+    return m->pub.may_resume || m->pub.resumes > 0 || m->pub.heard_ms > 0;
+}
+
 int fsm_member_bind(void *head, struct slice key, struct slice value)
 {
     struct record_reader v = {value, false};
@@ -41,7 +47,14 @@ int fsm_member_bind(void *head, struct slice key, struct slice value)
     }
     if (v.rest.n > 0) {
         m->pub.memory_bytes = record_u64(&v);
-        v.bad = v.bad || m->pub.memory_bytes == 0;
+        v.bad = v.bad || (m->pub.memory_bytes == 0 && v.rest.n == 0);
+    }
+    if (v.rest.n > 0) {
+        m->pub.may_resume = record_bool(&v);
+        m->pub.resumes = record_u32(&v);
+        m->pub.heard_ms = record_i64(&v);
+        v.bad = v.bad || !member_has_contact(m) || m->pub.heard_ms < 0 ||
+                (m->pub.may_resume && !m->pub.fenced);
     }
     return key.n == 0 || key.n > NAME_BYTES_MAX || m->node == 0 ? Q_EPROTO : record_end(&v);
 }
@@ -73,7 +86,8 @@ void fsm_member_rebuild(struct fsm *f)
 void fsm_member_put(struct fsm *f, const struct fsm_member *m)
 {
     const struct fsm_member *old = fsm_member_find(f, m->pub.name);
-    bool is_new_form = m->pub.gateway || m->forgotten_at != 0 || m->pub.memory_bytes > 0;
+    const bool has_memory = m->pub.memory_bytes > 0 || member_has_contact(m);
+    bool is_new_form = m->pub.gateway || m->forgotten_at != 0 || has_memory;
     struct buf *v = fsm_value(f);
 
     f->n_registered += member_is_registered(m);
@@ -106,8 +120,13 @@ void fsm_member_put(struct fsm *f, const struct fsm_member *m)
         buf_add_u8(v, m->pub.gateway);
         buf_add_u64le(v, m->forgotten_at);
     }
-    if (m->pub.memory_bytes > 0) {
+    if (has_memory) {
         buf_add_u64le(v, m->pub.memory_bytes);
+    }
+    if (member_has_contact(m)) {
+        buf_add_u8(v, m->pub.may_resume);
+        buf_add_u32le(v, m->pub.resumes);
+        buf_add_u64le(v, (uint64_t)m->pub.heard_ms);
     }
     fsm_put(f, FSM_T_MEMBER);
 }
@@ -300,7 +319,11 @@ static void fsm_member_remove(struct fsm *f, struct slice name, enum member_wish
     if (found == NULL || found->removed) {
         return; /* Done already. */
     }
-    ledger_fence(f, found->pub.name, found->pub.inc); /* What it holds stays presumed. */
+    if (may_return) { /* Either way, what it holds stays presumed. */
+        ledger_fence_silent(f, name, found->pub.inc);
+    } else {
+        ledger_fence(f, name, found->pub.inc);
+    }
     m = *fsm_member_find(f, name);
     m.removed = true;
     /* A gateway is never refused for its name, so its record need not be kept either. */

@@ -302,10 +302,21 @@ static void time_undo_jumps(struct fsm *f, const struct rewind *r)
  * when they begin a new incarnation. */
 static void time_fence_all(struct fsm *f)
 {
+    const struct table_rec *rec;
+
     for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
         const struct slice name = arena_slice(&f->arena, m->name);
         ledger_fence(f, name, m->inc);
         m = fsm_member(f, name);
+    }
+    /* A member that was forgotten must not resume either. */
+    for (struct slice name = SLICE("");
+         (rec = table_next(&f->tables[FSM_T_MEMBER], name, false)) != NULL;) {
+        const struct fsm_member *m = table_head(rec);
+        name = arena_slice(&f->arena, table_key(rec));
+        if (m->pub.may_resume) {
+            ledger_fence(f, name, m->pub.inc);
+        }
     }
 }
 

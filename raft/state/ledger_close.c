@@ -2,6 +2,7 @@
  *
  *   open -- REGISTER with journal, RELEASE ----> posted at its final
  *   open -- FENCE, REGISTER without journal ---> presumed
+ *   presumed -- SYNC, after a FENCE for silence -----> open again (ledger_resume.c)
  *   presumed -- REGISTER with journal, RECONCILE ----> posted at its final
  *   either, of a prepaid account -- with journal ----> posted as far as settled; the rest in doubt
  *   presumed or in doubt, of a prepaid account ------> released (credit_doubt.c)
@@ -95,6 +96,25 @@ static struct ledger_unsure ledger_final_unsure(const struct fsm *f, const struc
     return u;
 }
 
+/* No SYNC will report on its revoked credit any more. */
+static void ledger_drop_revoked(struct ledger_lease *l)
+{
+    l->R += l->revoked;
+    l->revoked = l->excused = 0;
+}
+
+/* A journal bills a customer for what it proves, but does not overrule an admin's settlement. */
+static void ledger_close_revoked(struct fsm *f, struct ledger_at *at, struct ledger_lease *l,
+                                 const struct cmd_final *c)
+{
+    if (l->revoked > 0 && at->a.prepaid) {
+        const i128 most = i128_max(l->S, i128_min(c->spent, l->G - l->R));
+        const i128 proven = i128_max(l->S, i128_min(ledger_proven(c, true), most));
+        ledger_revoked_report(f, at, l, proven, l->G - most);
+    }
+    ledger_drop_revoked(l);
+}
+
 /* Posts a lease at @spent, which is clamped between what was settled and what was granted, and
  * @over as it is: it is beyond all credit. Returns the cost that this adds, without doubt. The next
  * REGISTER tells the same overruns again, from the journal: until then (not @is_told) a lease that
@@ -108,6 +128,7 @@ static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct
     const struct ledger_unsure unsure = ledger_final_unsure(f, l, c, more, at->a.prepaid);
     struct ledger_lease rest = *l;
 
+    ASSERT(l->revoked == 0);
     if (l->presumed) {
         at->w.presumed -= ledger_out(l);
     } else {
@@ -135,11 +156,13 @@ static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct
     return more - unsure.doubt;
 }
 
-static void ledger_presume(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l)
+static void ledger_presume(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l,
+                           bool may_resume)
 {
     struct ledger_lease p = *l;
 
-    if (ledger_out(l) == 0 && l->O == 0) {
+    p.presumed = true;
+    if (ledger_is_vacant(&p) && (!may_resume || PLANTED(fence_drops_counters))) {
         ledger_lease_remove(f, l);
         return;
     }
@@ -149,12 +172,11 @@ static void ledger_presume(struct fsm *f, struct ledger_at *at, const struct led
         return;
     }
     at->w.presumed += ledger_out(l);
-    p.presumed = true;
     p.presumed_ms = at->a.prepaid && fsm_level(f) >= CMD_LEVEL_DOUBT ? f->s.now_ms : 0;
     ledger_lease_put(f, &p);
 }
 
-static void ledger_presume_all(struct fsm *f, uint32_t node, uint32_t inc)
+static void ledger_presume_all(struct fsm *f, uint32_t node, uint32_t inc, bool may_resume)
 {
     struct ledger_lease l;
     struct ledger_at at;
@@ -164,8 +186,27 @@ static void ledger_presume_all(struct fsm *f, uint32_t node, uint32_t inc)
     for (bool first = true; ledger_lease_of(f, node, inc, &acct, &wid, first, &l); first = false) {
         /* Opening may roll the account and close this window: then the lease had nothing out. */
         if (!l.presumed && ledger_open(f, acct, wid, &at)) {
-            ledger_presume(f, &at, &l);
+            ledger_presume(f, &at, &l, may_resume);
             ledger_save(f, &at);
+        }
+    }
+}
+
+/* An incarnation ends without its journal, so nothing is kept for a later report. */
+static void ledger_abandon(struct fsm *f, uint32_t node, uint32_t inc)
+{
+    struct ledger_lease l;
+    uint64_t acct = 0;
+    uint32_t wid = 0;
+
+    ledger_presume_all(f, node, inc, false);
+    for (bool first = true; ledger_lease_of(f, node, inc, &acct, &wid, first, &l); first = false) {
+        if (l.revoked > 0) {
+            ledger_drop_revoked(&l);
+            ledger_lease_put(f, &l);
+        }
+        if (ledger_is_vacant(&l)) {
+            ledger_lease_remove(f, &l);
         }
     }
 }
@@ -219,9 +260,10 @@ static void ledger_close_all(struct fsm *f, uint32_t node, uint32_t inc,
             continue;
         }
         if (ledger_open(f, acct, wid, &at)) {
+            told = told != NULL ? told : &unnamed_one;
+            ledger_close_revoked(f, &at, &l, told);
             ledger_charge_add(charge, &at.a,
-                              ledger_close_lease(f, &at, &l, told != NULL ? told : &unnamed_one,
-                                                 how == LEDGER_BY_REGISTER));
+                              ledger_close_lease(f, &at, &l, told, how == LEDGER_BY_REGISTER));
             ledger_save(f, &at);
         }
     }
@@ -254,7 +296,12 @@ bool ledger_holds(struct fsm *f, uint32_t node, uint32_t inc)
     uint64_t acct = 0;
     uint32_t wid = 0;
 
-    return ledger_lease_of(f, node, inc, &acct, &wid, true, &l);
+    for (bool first = true; ledger_lease_of(f, node, inc, &acct, &wid, first, &l); first = false) {
+        if (!ledger_is_vacant(&l)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* What a life that ended with its process was charged in dollars, in all its windows, and its usage
@@ -314,7 +361,8 @@ static void ledger_register_again(struct fsm *f, const struct fsm_member *found,
                         SLICE_FMT(m.pub.name));
         return;
     }
-    m.pub.fenced = false;
+    m.pub.fenced = m.pub.may_resume = false;
+    ledger_abandon(f, m.node, m.pub.inc);
     fsm_member_put(f, &m);
 }
 
@@ -364,12 +412,14 @@ void ledger_register(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
         }
         usage_recovered(f, m.node, m.pub.inc, unexplained);
     } else {
-        ledger_presume_all(f, m.node, m.pub.inc);
+        ledger_abandon(f, m.node, m.pub.inc);
     }
     credit_claims_end(f, m.node, believed != 0);
     m = *fsm_member_find(f, c->reg.node);
     m.pub.inc = c->reg.inc;
-    m.pub.fenced = false;
+    m.pub.fenced = m.pub.may_resume = false;
+    m.pub.resumes = 0;
+    m.pub.heard_ms = fsm_level(f) >= LEDGER_LEVEL_RESUME ? f->s.now_ms : 0;
     m.seq0 = c->reg.last_seq;
     m.pub.seq =
         c->reg.last_seq; /* Also when it is smaller: the numbers of this life go on from it. */
@@ -428,22 +478,36 @@ void ledger_release(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
                     c->reg.has_open ? c->reg.open : charge.largest - explained);
     m = *fsm_member_find(f, c->reg.node);
     m.pub.fenced = true; /* Closed: a successor must register. */
+    m.pub.may_resume = false;
     fsm_member_put(f, &m);
     ret->revision = m.pub.inc;
 }
 
-void ledger_fence(struct fsm *f, struct slice node, uint32_t inc)
+static void ledger_set_fence(struct fsm *f, struct slice node, uint32_t inc, bool may_resume)
 {
     const struct fsm_member *found = fsm_member_find(f, node);
     struct fsm_member m;
 
-    if (found == NULL || found->pub.fenced || found->pub.inc != inc || inc == 0) {
+    if (found == NULL || found->pub.inc != inc || inc == 0 ||
+        (found->pub.fenced && (may_resume || !found->pub.may_resume))) {
         return;
     }
     m = *found;
-    ledger_presume_all(f, m.node, inc);
+    ledger_presume_all(f, m.node, inc, may_resume);
     m.pub.fenced = true;
+    m.pub.may_resume = may_resume;
     fsm_member_put(f, &m);
+}
+
+void ledger_fence(struct fsm *f, struct slice node, uint32_t inc)
+{
+    ledger_set_fence(f, node, inc, false);
+}
+
+void ledger_fence_silent(struct fsm *f, struct slice node, uint32_t inc)
+{
+    ledger_set_fence(f, node, inc,
+                     fsm_level(f) >= LEDGER_LEVEL_RESUME && !PLANTED(rejoin_as_crash));
 }
 
 void ledger_reconcile(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
@@ -460,6 +524,9 @@ void ledger_reconcile(struct fsm *f, const struct cmd *c, struct fsm_result *ret
         return;
     }
     node = found->node;
+    if (found->pub.may_resume) {
+        ledger_fence(f, c->reconcile.node, c->reconcile.inc_old);
+    }
     finals = ledger_finals_sort(f, c->reconcile.finals, c->reconcile.n_finals);
     ledger_close_all(f, node, c->reconcile.inc_old, &finals, LEDGER_BY_RECONCILE,
                      by_operator && c->reconcile.all ? LEDGER_UNNAMED_WHOLE : LEDGER_UNNAMED_KEPT,
@@ -490,8 +557,15 @@ i128 ledger_presumed_of(const struct fsm *f, uint64_t acct, uint32_t wid, uint32
 void ledger_resolve_lease(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l,
                           i128 spent)
 {
+    struct ledger_lease rest = *l;
+
     ASSERT(l->presumed && spent >= 0 && spent <= ledger_out(l));
-    (void)ledger_close_lease(f, at, l, &(struct cmd_final){.spent = l->S + spent}, false);
+    if (!ledger_revoke(f, at, l, spent)) {
+        ledger_drop_revoked(&rest);
+        (void)ledger_close_lease(f, at, &rest, &(struct cmd_final){.spent = l->S + spent}, false);
+    } else if (spent > 0) {
+        ledger_post(f, at, spent, 0);
+    }
 }
 
 void ledger_resolve(struct fsm *f, struct ledger_at *at, uint32_t node, i128 spent)

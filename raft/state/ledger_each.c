@@ -40,7 +40,10 @@ static void each_drop_leases(struct fsm *f, const struct ledger_account *a, bool
          w = ledger_old_next(f, a->id, wid, false)) {
         wid = w != NULL ? w->wid : a->cur.wid;
         for (struct ledger_lease l = {0}; ledger_lease_next(f, a->id, wid, &l);) {
-            if (all || l.O == 0) {
+            if (all && a->prepaid && l.revoked > 0) {
+                credit_claim_keep(f, a, &l);
+            }
+            if (all || (l.O == 0 && l.revoked == 0)) {
                 ledger_lease_remove(f, &l);
             }
         }

@@ -3,7 +3,7 @@
 #include "base/levels.h"
 #include "base/plant.h"
 #include "raft/state/child/child.h"
-#include "raft/state/ledger.h"
+#include "raft/state/credit_i.h"
 #include "raft/state/usage.h"
 
 /* Cost beyond credit of who never had any. It is what was spent while the budget was a soft one:
@@ -43,6 +43,9 @@ static bool ledger_sync_report(struct fsm *f, struct ledger_at *at, struct ledge
     if (settled + returned > l->G || ledger_sync_is_odd(f, at, l, over)) {
         f->n_faulty++;
         return false;
+    }
+    if (l->revoked > 0) {
+        ledger_revoked_report(f, at, l, settled, returned);
     }
     if (settled > l->S || over > l->O) {
         ledger_post(f, at, settled - l->S, over - l->O);
@@ -85,7 +88,11 @@ static void ledger_sync_item(struct fsm *f, const struct fsm_member *m,
 
     at.place = *account;
     if (!ledger_open_at(f, it->acct, it->wid, &at)) {
-        return; /* No such account, or a window that is closed: too late. */
+        /* No such account, or a window that is closed: too late, except for a customer. */
+        if (m->pub.resumes > 0) {
+            credit_claim_report(f, m->node, m->pub.inc, it);
+        }
+        return;
     }
     l.acct = it->acct;
     l.wid = it->wid;
@@ -97,8 +104,12 @@ static void ledger_sync_item(struct fsm *f, const struct fsm_member *m,
     if (!ledger_sync_report(f, &at, &l, it)) {
         return;
     }
-    if (may_grant && at.is_cur && at.a.live && at.a.mode == SPEC_MODE_HARD && it->g > 0 &&
-        at.w.end_ms != LEDGER_PENDING) {
+    may_grant = may_grant && at.is_cur && at.a.live && at.a.mode == SPEC_MODE_HARD &&
+                at.w.end_ms != LEDGER_PENDING;
+    if (may_grant && l.revoked > 0) {
+        ledger_revoked_replace(f, &at, &l);
+    }
+    if (may_grant && it->g > 0) {
         g = i128_min(it->g,
                      i128_min(PLANTED(avail_unclipped) ? it->g : ledger_room(f, &at.a, &at.w),
                               LEDGER_G_MAX - l.G));
@@ -113,10 +124,10 @@ static void ledger_sync_item(struct fsm *f, const struct fsm_member *m,
     }
     told = it->refused && at.is_cur && !child_is_account(at.a.budget) &&
            ledger_event_refused(f, &at.a, &at.w);
-    moved = found
-                ? l.G != old.G || l.S != old.S || l.R != old.R || l.O != old.O ||
-                      l.unsure != old.unsure || l.doubt != old.doubt || l.active_ms != old.active_ms
-                : l.G > 0 || l.O > 0;
+    moved = found ? l.G != old.G || l.S != old.S || l.R != old.R || l.O != old.O ||
+                        l.unsure != old.unsure || l.doubt != old.doubt ||
+                        l.active_ms != old.active_ms || l.revoked != old.revoked
+                  : l.G > 0 || l.O > 0;
     if (moved) {
         ledger_lease_put_at(f, &l, found, lease);
     }
@@ -134,14 +145,22 @@ void ledger_sync(struct fsm *f, const struct cmd_sync *s)
     struct fsm_member m;
     bool may_grant;
 
-    if (found == NULL || found->removed || found->pub.fenced || found->pub.inc == 0 ||
+    if (found == NULL || found->removed || found->pub.inc == 0 ||
         (s->inc != found->pub.inc && !PLANTED(no_incarnation))) {
         return;
+    }
+    if (found->pub.fenced) {
+        if (!found->pub.may_resume || (s->seq == 0 && s->n_cells == 0)) {
+            return; /* The leader's own grant is no sign of life. */
+        }
+        ledger_resume(f, s->node);
+        found = fsm_member_find(f, s->node);
     }
     may_grant = s->seq == 0 || s->seq > found->pub.seq;
     if (s->seq > found->pub.seq) {
         m = *found;
         m.pub.seq = s->seq;
+        m.pub.heard_ms = fsm_level(f) >= LEDGER_LEVEL_RESUME ? f->s.now_ms : 0;
         fsm_member_put(f, &m);
         found = fsm_member_find(f, s->node);
     }

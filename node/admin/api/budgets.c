@@ -136,7 +136,7 @@ static void budget_nodes(const struct fsm *f, struct jsonw *w, const struct acco
         budgets_amount(w, "granted", nodes[i].G, a->unit);
         budgets_amount(w, "settled", nodes[i].S, a->unit);
         budgets_amount(w, "returned", nodes[i].R, a->unit);
-        budgets_amount(w, "held", nodes[i].G - nodes[i].S - nodes[i].R, a->unit);
+        budgets_amount(w, "held", nodes[i].G - nodes[i].S - nodes[i].R - nodes[i].revoked, a->unit);
         budgets_amount(w, "presumed", nodes[i].presumed, a->unit);
         jsonw_obj_end(w);
     }

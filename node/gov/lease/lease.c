@@ -3,7 +3,7 @@
  * A worker that is short mails gov_deliver_need, a SYNC leaves (lease_sync.c), the reply's
  * cumulative G is added to avail (lease_answer.c), and parked requests are retried. Such a SYNC
  * names the accounts that need something. Every second, all that have news report S and R. The next
- * reply makes up for a lost one, and one that says "fenced" ends the incarnation (register.c). */
+ * reply makes up for a lost one, and one that says "closed" ends the incarnation (register.c). */
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -361,7 +361,7 @@ static void lease_on_tick(struct timer *t)
 /* What parked requests need is here, and only waits for its mark to be durable. */
 static bool lease_awaits_mark(struct gov *g, const struct gacct *a, const struct slot *s)
 {
-    return s != NULL && s->wm_busy && !lease_rolled(g, s) &&
+    return s != NULL && s->wm_busy && !lease_rolled(g, s) && !atomic_load(&s->is_blocked) &&
            loop_now_us(g->loop) < atomic_load(&g->shared.fresh_until_us) &&
            mark_free(g, s) >= gacct_need(a) + a->ticket_sum;
 }
@@ -447,7 +447,9 @@ void lease_init(struct gov *g)
 void lease_start(struct gov *g)
 {
     timer_start(&g->tick, LEASE_TICK_MS);
+    g->resumes = 0;
     lease_sync_all(g);
+    overdraft_on_answer(g);
     gov_ping_workers(g, gov_deliver_retry);
 }
 

@@ -1,5 +1,7 @@
 /* What the leader says of leases: grants, the present window, credit that others need. */
+#include "base/log.h"
 #include "base/metrics.h"
+#include "base/plant.h"
 #include "node/gov/lease/manager.h"
 
 /* A grant lacks two amounts that a refusal needs, so they come from this node's ledger. */
@@ -33,13 +35,14 @@ static void lease_set_deadline(struct gov *g, struct slot *s, const struct sync_
     }
 }
 
-/* More is here than the budget has left: its limit was lowered, or a provider billed more than was
- * reserved. All of it goes back, and the ledger grants anew what there is. */
+/* More is here than the budget has left: its limit was lowered, a provider billed more than was
+ * reserved, or the lease was revoked. All of it goes back, and the ledger grants anew what there is. */
 static void lease_yield(struct gov *g, struct gacct *a, struct slot *s, const struct sync_grant *r)
 {
     i128 free = mark_free(g, s);
 
-    if (free > r->left && r->G >= s->G) { /* Else it is an old answer, overtaken. */
+    if (free > ((r->flags & SYNC_REVOKED) != 0 ? 0 : r->left) &&
+        r->G >= s->G) { /* Else it is an old answer, overtaken. */
         lease_return(g, a, s, free);
         lease_activate(g, a);
         lease_sync_soon(g, LEASE_LOW_MS);
@@ -74,6 +77,9 @@ static void lease_grant(struct gov *g, const struct sync_grant *r, uint64_t seq,
     if (current) {
         lease_set_deadline(g, s, r, sent_us); /* Before the credit can be used. */
     }
+    if (r->G >= s->G) { /* Otherwise the answer is old, or the ledger has closed the lease. */
+        atomic_store(&s->is_blocked, (r->flags & SYNC_REVOKED) != 0 && !PLANTED(revoked_is_spent));
+    }
     if (g->shared.watermark) {
         (void)slot_learn(s, r->G);
     } else {
@@ -107,18 +113,19 @@ static void lease_grant(struct gov *g, const struct sync_grant *r, uint64_t seq,
 struct gacct *lease_adopt(struct gov *g, struct slice name, i128 bound, uint64_t sent_us)
 {
     const struct fsm *f = consensus_fsm(g->consensus);
+    const struct member *m = fsm_member(f, slice_str(g->name));
     struct account_node lease = {.G = 0};
     struct account_view v;
     struct sync_grant grant;
     struct gacct *a;
 
     if (g->sm.state != GOV_STATE_ACTIVE || fsm_account_by_budget(f, name, &v) != 0 || !v.live ||
-        v.pending) {
+        v.pending || m == NULL || m->fenced || m->resumes < g->resumes) {
         return NULL;
     }
     (void)fsm_lease(f, v.acct, v.wid, slice_str(g->name), g->meta.registered, &lease);
     a = view_builder_acct_ref(g->builder, &v);
-    if (!list_empty(&a->slots) || lease.S + lease.R > 0) {
+    if (!list_empty(&a->slots) || lease.S + lease.R + lease.revoked > 0) {
         gacct_unref(a);
         return NULL;
     }
@@ -130,6 +137,30 @@ struct gacct *lease_adopt(struct gov *g, struct slice name, i128 bound, uint64_t
         lease_sync_soon(g, LEASE_LOW_MS); /* What the request does not need is missed elsewhere. */
     }
     return a;
+}
+
+/* Any lease may have been revoked during the fence, and the answer that ends it need not name all.
+ * So each slot waits for a grant of its own, which a dormant one asks for when it is used. */
+static void lease_resume(struct gov *g, uint32_t resumes)
+{
+    struct list *const lists[] = {&g->active, &g->resting, &g->dormant};
+
+    LOG_INFO("this node was fenced, and has resumed its incarnation",
+             LOG_U64("incarnation", g->meta.registered));
+    g->resumes = resumes;
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        LIST_EACH (it, lists[i]) {
+            struct gacct *a = LIST_ENTRY(it, struct gacct, active);
+            LIST_EACH (l, &a->slots) {
+                atomic_store(&LIST_ENTRY(l, struct slot, link)->is_blocked, true);
+            }
+            if (!a->is_dormant) {
+                lease_activate(g, a);
+            }
+        }
+    }
+    mcells_resend(g);
+    lease_sync_now(g);
 }
 
 void lease_hear(struct gov *g, const struct sync_reply *r)
@@ -147,8 +178,11 @@ void lease_hear(struct gov *g, const struct sync_reply *r)
         }
         return;
     }
-    if (r->status != 0 || r->inc != g->meta.registered) {
+    if (r->status != 0 || r->inc != g->meta.registered || r->resumes < g->resumes) {
         return;
+    }
+    if (r->resumes > g->resumes) {
+        lease_resume(g, r->resumes);
     }
     for (size_t i = 0; i < r->n_grants; i++) {
         lease_grant(g, &r->grants[i], r->seq, sent_us);
@@ -157,6 +191,7 @@ void lease_hear(struct gov *g, const struct sync_reply *r)
         atomic_store(&g->shared.fresh_until_us, sent_us + g->stale_ms * 1000);
         g->told_seq = r->seq > g->told_seq ? r->seq : g->told_seq;
         lease_sync_answered(g, r->seq);
+        overdraft_on_answer(g);
         retire_told(g, r->seq);
         mcells_acked(g, r->seq);
     }

@@ -41,6 +41,7 @@ static void sync_send(struct gov *g)
     r.n_cells = mcells_take(g, r.seq, r.cells, SYNC_CELLS);
     g->sent_seq[r.seq % GOV_SENT_RING] = r.seq;
     g->sent_us[r.seq % GOV_SENT_RING] = loop_now_us(g->loop);
+    overdraft_on_sync(g);
     if (consensus_sync(g->consensus, &r) == 0) {
         metric_inc(METRIC_sync_sent_total);
         if (r.n_cells == SYNC_CELLS || r.n_items == SYNC_ITEMS_MAX) {

@@ -158,6 +158,32 @@ size_t mcells_take(struct gov *g, uint64_t seq, struct sync_cell *out, size_t ma
     return n;
 }
 
+void mcells_resend(struct gov *g)
+{
+    struct strmap_entry *e;
+
+    for (size_t i = 0; (e = strmap_next(&g->cells, &i)) != NULL;) {
+        ((struct mcell *)e->value)->sent_seq = 0;
+    }
+}
+
+struct usage_sums mcells_unreported(const struct gov *g)
+{
+    struct usage_sums sum = {0};
+    struct strmap_entry *e;
+
+    for (size_t i = 0; (e = strmap_next(&g->cells, &i)) != NULL;) {
+        const struct sync_cell *c = &((const struct mcell *)e->value)->cell;
+        struct usage_sums known = {0}, more;
+        (void)usage_known(consensus_fsm(g->consensus), slice_str(g->name), g->meta.registered, c,
+                          &known);
+        if (usage_sums_beyond(&c->sums, &known, &more)) {
+            usage_sums_add(&sum, &more);
+        }
+    }
+    return sum;
+}
+
 void mcells_acked(struct gov *g, uint64_t seq)
 {
     struct strmap_entry *e;

@@ -5,13 +5,16 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/gov/lease/manager.h"
+#include "node/gov/lease/survey.h"
 #include "node/gov/lease/worker.h"
 #include "raft/state/ledger.h"
 
 /* An overdraft opens after this part of the wait for a leader. Most elections are over by then, and
  * a request that arrived when the leader fell silent is still waiting. */
-#define OVERDRAFT_DELAY_PART 4
-#define OVERDRAFT_SLACK_MS   20
+#define OVERDRAFT_LEADERLESS_PERCENT 25
+/* The same if a leader is known and does not answer. It may only be slow. */
+#define OVERDRAFT_UNANSWERED_PERCENT 75
+#define OVERDRAFT_SLACK_MS           20
 /* A ceiling is computed again after this time, because the lease is being spent too. */
 #define OVERDRAFT_CEILING_MS 1000
 
@@ -30,6 +33,19 @@ struct overdraft_request { /* From a worker to the manager. */
     struct gacct *acct; /* A reference. */
     i128 amount;        /* The budget's `overdraft_per_node`. */
 };
+
+static bool overdraft_is_due(const struct gov_shared *shared)
+{
+    const uint64_t at_us = atomic_load(&shared->overdraft_us);
+
+    return at_us != 0 && clock_mono_us(shared->clock) >= at_us;
+}
+
+/* Whether @s has had a ceiling in this outage. */
+static bool overdraft_was_opened(const struct gov_shared *shared, const struct slot *s)
+{
+    return atomic_load(&s->overdraft.until_us) >= atomic_load(&shared->overdraft_us);
+}
 
 /* --- the manager --- */
 
@@ -116,13 +132,13 @@ static i128 overdraft_close_others(const struct gov *g, struct gacct *a, const s
 /* A budget that is known to be spent stays spent, so the ceiling is also within what is left. */
 static bool overdraft_open(struct gov *g, struct gacct *a, i128 amount)
 {
-    const uint64_t leaderless_us = atomic_load(&g->shared.leaderless_us);
     struct overdraft_window window;
+    struct account_node lease;
     struct account_view v;
     i128 unreported, room;
     struct slot *s;
 
-    if (g->sm.state != GOV_STATE_ACTIVE || leaderless_us == 0 ||
+    if (g->sm.state != GOV_STATE_ACTIVE ||
         fsm_account_by_id(consensus_fsm(g->consensus), a->id, &v) != 0 || !v.live || v.pending ||
         !overdraft_window(g, &v, &window)) {
         return false;
@@ -133,11 +149,13 @@ static bool overdraft_open(struct gov *g, struct gacct *a, i128 amount)
     if (s == NULL) {
         return false;
     }
-    if (atomic_load(&s->overdraft.until_us) < leaderless_us) {
+    if (!overdraft_was_opened(&g->shared, s)) {
         LOG_WARN("no quorum: requests may use the budget's overdraft",
                  LOG_SLICE("budget", v.budget));
     }
-    unreported = i128_max(0, s->G - s->R - mark_free(g, s) - overdraft_lease(g, s).S);
+    lease = overdraft_lease(g, s);
+    window.left += lease.presumed; /* This node knows better than its fence. */
+    unreported = i128_max(0, s->G - s->R - mark_free(g, s) - lease.S);
     room = i128_min(amount - overdraft_close_others(g, a, s), window.left - unreported);
     atomic_store(&s->overdraft.ceiling,
                  (int64_t)i128_min(overdraft_booked(g, s) + i128_max(0, room), SLOT_OUT_MAX));
@@ -147,23 +165,31 @@ static bool overdraft_open(struct gov *g, struct gacct *a, i128 amount)
     return true;
 }
 
+/* Returns whether the account's current slot has a ceiling that is up to date. The first of a burst
+ * of requests wakes the workers for all of them. */
+static bool overdraft_refresh(struct gov *g, struct gacct *a, i128 amount)
+{
+    const struct slot *s = lease_cur(a);
+
+    if (!overdraft_is_due(&g->shared)) {
+        return false;
+    }
+    if (s == NULL || loop_now_us(g->loop) >= atomic_load(&s->overdraft.until_us)) {
+        if (!overdraft_open(g, a, amount)) {
+            return false;
+        }
+        gov_ping_workers(g, gov_deliver_retry);
+    }
+    return true;
+}
+
 static void overdraft_deliver_request(struct letter *l)
 {
     struct overdraft_request *q = CONTAINER_OF(l, struct overdraft_request, letter);
-    const struct slot *s = lease_cur(q->acct);
 
-    /* The first of a burst of requests wakes the workers for all of them. */
-    if ((s == NULL || loop_now_us(q->gov->loop) >= atomic_load(&s->overdraft.until_us)) &&
-        overdraft_open(q->gov, q->acct, q->amount)) {
-        gov_ping_workers(q->gov, gov_deliver_retry);
-    }
+    (void)overdraft_refresh(q->gov, q->acct, q->amount);
     gacct_unref(q->acct);
     mem_free(q);
-}
-
-static uint64_t overdraft_delay_ms(const struct gov_shared *shared)
-{
-    return shared->permits.leader_wait_ms / OVERDRAFT_DELAY_PART;
 }
 
 static void overdraft_on_due(struct timer *t)
@@ -176,13 +202,90 @@ void overdraft_init(struct gov *g)
     timer_init(&g->overdraft_due, g->loop, overdraft_on_due);
 }
 
+/* Only an answer cancels this, so a link that flaps or works one way keeps no overdraft closed. */
+static void overdraft_open_after(struct gov *g, uint64_t percent)
+{
+    const uint64_t ms = g->shared.permits.leader_wait_ms * percent / 100;
+    const uint64_t at_us = clock_mono_us(g->shared.clock) + ms * 1000;
+    const uint64_t was_us = atomic_load(&g->shared.overdraft_us);
+
+    if (was_us == 0 || at_us < was_us) {
+        atomic_store(&g->shared.overdraft_us, at_us);
+        /* The loop's time is that of the turn's start, so the timer may be a little early. */
+        timer_start(&g->overdraft_due, ms + OVERDRAFT_SLACK_MS);
+    }
+}
+
 void overdraft_on_leader(struct gov *g, bool known)
 {
-    if (known) {
-        timer_stop(&g->overdraft_due);
-    } else { /* The loop's time is that of the turn's start, so the timer may be a little early. */
-        timer_start(&g->overdraft_due, overdraft_delay_ms(&g->shared) + OVERDRAFT_SLACK_MS);
+    if (!known) {
+        overdraft_open_after(g, OVERDRAFT_LEADERLESS_PERCENT);
     }
+}
+
+void overdraft_on_sync(struct gov *g)
+{
+    overdraft_open_after(g, OVERDRAFT_UNANSWERED_PERCENT);
+}
+
+void overdraft_on_answer(struct gov *g)
+{
+    if (atomic_load(&g->shared.leaderless_us) == 0) {
+        atomic_store(&g->shared.overdraft_us, 0);
+        timer_stop(&g->overdraft_due);
+        if (g->sync.unanswered != 0) {
+            overdraft_on_sync(g);
+        }
+    }
+}
+
+/* --- sizing --- */
+
+/* A request takes all of its bound from the lease, or all from the overdraft. */
+static i128 overdraft_or_lease(const struct gov_shared *shared, const struct slot *s, i128 amount)
+{
+    const bool is_usable = clock_mono_us(shared->clock) < atomic_load(&shared->fresh_until_us) &&
+                           !atomic_load(&s->is_blocked);
+
+    return i128_max(amount, is_usable ? slot_soon(s) : 0);
+}
+
+static i128 overdraft_unspent(const struct slot *s)
+{
+    return (i128)atomic_load(&s->overdraft.ceiling) - atomic_load(&s->overdraft.spent);
+}
+
+i128 overdraft_room(const struct gov_worker *w, const struct view_budget *b, i128 left)
+{
+    const struct slot *s;
+
+    if (b->spec.overdraft == 0 || !overdraft_is_due(w->shared)) {
+        return left;
+    }
+    s = atomic_load(&view_budget_acct(b)->cur);
+    if (s == NULL) {
+        return i128_min(left, b->spec.overdraft);
+    }
+    return i128_min(left,
+                    overdraft_or_lease(w->shared, s,
+                                       overdraft_was_opened(w->shared, s) ? overdraft_unspent(s)
+                                                                          : b->spec.overdraft));
+}
+
+bool overdraft_survey(struct gov *g, uint64_t acct, i128 amount, struct survey_result *ret)
+{
+    struct gacct *a = amount > 0 ? view_builder_acct(g->builder, acct) : NULL;
+    const struct slot *s;
+    i128 unused;
+
+    if (a == NULL || !overdraft_refresh(g, a, amount)) {
+        return false;
+    }
+    s = lease_cur(a);
+    unused = (i128)atomic_load(&s->overdraft.ceiling) - atomic_load(&s->overdraft.used);
+    ret->left = overdraft_or_lease(&g->shared, s, overdraft_unspent(s));
+    ret->busy = i128_max(0, ret->left - overdraft_or_lease(&g->shared, s, unused));
+    return true;
 }
 
 /* --- drawing --- */
@@ -190,10 +293,8 @@ void overdraft_on_leader(struct gov *g, bool known)
 static bool overdraft_applies(const struct reservation *r, const struct view_budget *b)
 {
     const struct gov_worker *w = r->worker;
-    const uint64_t since_us = atomic_load(&w->shared->leaderless_us);
 
-    return b->spec.overdraft > 0 && r->key->child == NULL && since_us != 0 &&
-           clock_mono_us(w->shared->clock) >= since_us + overdraft_delay_ms(w->shared) * 1000 &&
+    return b->spec.overdraft > 0 && r->key->child == NULL && overdraft_is_due(w->shared) &&
            atomic_load(&w->shared->inc) != GOV_NO_INC && !gov_disk_stalled(w);
 }
 
@@ -338,13 +439,11 @@ bool overdraft_await(struct reservation *r)
 bool overdraft_is_used_up(const struct gov_worker *w, const struct view_path *path,
                           const struct gov_refusal *why)
 {
-    const uint64_t since_us = atomic_load(&w->shared->leaderless_us);
-
-    for (size_t i = 0; since_us != 0 && i < path->n; i++) {
+    for (size_t i = 0; overdraft_is_due(w->shared) && i < path->n; i++) {
         const struct view_budget *b = path->budgets[i];
         if (b->spec.overdraft > 0 && slice_eq(b->name, slice_str(why->budget))) {
             const struct slot *s = atomic_load(&view_budget_acct(b)->cur);
-            return s != NULL && atomic_load(&s->overdraft.until_us) >= since_us &&
+            return s != NULL && overdraft_was_opened(w->shared, s) &&
                    !overdraft_fits(s, atomic_load(&s->overdraft.used), why->need);
         }
     }

@@ -1,5 +1,5 @@
 /* Overdrafts: what a budget with `on_quorum_loss: open` lets this node spend beyond its lease while
- * it has no leader. The cost is the lease's overrun, so SYNC and REGISTER book it like any other.
+ * no leader answers. The cost is the lease's overrun, so SYNC and REGISTER book it like any other.
  *
  *   short of credit, no leader -> the manager sets the slot's ceiling -> a worker draws below it
  *   -> the journal has the draw as doubt -> the request is sent -> the cost replaces the draw
@@ -14,11 +14,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/money.h"
+
 struct batch;
+struct gov;
 struct gov_refusal;
 struct gov_worker;
 struct reservation;
 struct slot;
+struct survey_result;
 struct view_budget;
 struct view_path;
 
@@ -37,6 +41,12 @@ bool overdraft_await(struct reservation *r);
 /* Whether the budget of @path that refused has an open overdraft with too little left. */
 bool overdraft_is_used_up(const struct gov_worker *w, const struct view_path *path,
                           const struct gov_refusal *why);
+
+/* Returns the part of what @b has @left that this node can reserve. It is less only while the
+ * overdraft is open. */
+i128 overdraft_room(const struct gov_worker *w, const struct view_budget *b, i128 left);
+/* Sets `left` and `busy` by an open overdraft of @amount, or returns false. Thread: raft. */
+bool overdraft_survey(struct gov *g, uint64_t acct, i128 amount, struct survey_result *ret);
 
 /* Puts the new draws of @r into @b, which must be durable before they are used. */
 void overdraft_journal(struct reservation *r, struct batch *b);

@@ -6,7 +6,8 @@
  * When it does not go well: a REGISTER that is refused is tried again with the incarnation that the
  * ledger names, without the journal's numbers (they are of another life: an old copy of the disk);
  * then everything
- * outstanding of that life is charged. A node that was fenced while alive lets its open requests
+ * outstanding of that life is charged. A fence for silence ends no incarnation (lease_answer.c).
+ * One that is closed while it lives, by SET_TIME or below LEDGER_LEVEL_RESUME, lets its open requests
  * end for up to REGISTER_DRAIN_MS, then registers anew with what it knows exactly. A node that
  * stops cleanly puts the same into its journal, in case no quorum is left to take its RELEASE. */
 #include "base/check.h"
@@ -326,6 +327,19 @@ void register_init(struct gov *g)
 
 /* --- leaving --- */
 
+static void register_warn_unreported(const struct gov *g)
+{
+    const struct usage_sums sums = mcells_unreported(g);
+    char text[AMOUNT_TEXT_BYTES];
+
+    if (sums.requests > 0 || sums.cost_pusd > 0) {
+        LOG_WARN("stopping with unreported usage; start this node with the same data directory to "
+                 "report it",
+                 LOG_STR("unreported_usd", amount_text(sums.cost_pusd, 12, text)),
+                 LOG_U64("requests", sums.requests));
+    }
+}
+
 static void register_released(struct gov *g)
 {
     void (*cb)(void *arg) = g->release_cb;
@@ -336,6 +350,7 @@ static void register_released(struct gov *g)
     }
     g->release_cb = NULL;
     if (cb != NULL) {
+        register_warn_unreported(g);
         cb(g->release_arg);
     }
 }
@@ -365,6 +380,7 @@ static void register_release_done(struct submit *s)
     g->submit_busy = false;
     if (s->result.status == 0) {
         LOG_INFO("all leases were returned to the ledger");
+        mcells_forget(g);
     }
     register_released(g);
 }

@@ -84,6 +84,9 @@ bool slot_take_more(struct slot *s, int64_t more)
     int64_t have = atomic_load_explicit(&s->avail, memory_order_relaxed);
 
     ASSERT(more >= 0);
+    if (atomic_load(&s->is_blocked)) {
+        return false;
+    }
     do {
         if (have < more) {
             return false;

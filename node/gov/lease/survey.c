@@ -10,6 +10,7 @@
 #include "base/levels.h"
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
+#include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/release_watch.h"
 #include "raft/state/child/child_tree.h"
 
@@ -57,7 +58,8 @@ struct survey {
     size_t n_ids;
     struct sip_id ids[SURVEY_IDS_MAX];
     struct survey_result result;
-    i128 enough; /* Of survey_check(); otherwise 0. */
+    i128 enough;    /* Of survey_check(); otherwise 0. */
+    i128 overdraft; /* Of the budget. */
     struct survey_spent spent;
     size_t n_calls, n_pending;
     struct survey_call {
@@ -238,7 +240,7 @@ i128 survey_room(struct gov_worker *w, const struct view_budget *b)
     if (s == NULL || !worker_slot_usable(w, s) || !slot_left(s, &left)) {
         left = b->spec.limit;
     }
-    return i128_min(left, worker_share(b));
+    return i128_min(overdraft_room(w, b, left), worker_share(b));
 }
 
 bool survey_is_ample(struct gov_worker *w, const struct view_budget *b, i128 enough)
@@ -416,7 +418,7 @@ static bool survey_is_certain(const struct survey *s)
            survey_left(s) - v.held >= s->enough;
 }
 
-static void survey_finish(struct survey *s)
+static void survey_finish(struct survey *s, i128 left)
 {
     struct gov *g = s->gov;
     struct survey_result *r = &s->result;
@@ -425,7 +427,7 @@ static void survey_finish(struct survey *s)
         g->peaks[s->acct % GOV_SURVEY_BUCKETS] = (struct gov_peak){
             s->acct, r->holders + r->seekers, loop_now_ms(g->loop) + SURVEY_PEAK_MS};
     }
-    r->left = survey_left(s);
+    r->left = left;
     s->letter.deliver = survey_deliver_result;
     mailbox_send(s->worker->mailbox, &s->letter);
 }
@@ -468,7 +470,7 @@ static void survey_on_reply(struct consensus_call *k, int status, struct slice r
         }
     }
     if (--s->n_pending == 0) {
-        survey_finish(s);
+        survey_finish(s, survey_left(s));
     }
 }
 
@@ -502,8 +504,13 @@ static void survey_deliver_question(struct letter *l)
         release_watch_start(s->gov, s->acct, RELEASE_WATCH_HERE);
     }
     survey_here(s->gov, s->acct, s->ids, s->n_ids, &s->result, &s->spent);
+    if (overdraft_survey(s->gov, s->acct, s->overdraft,
+                         &s->result)) { /* No other node shares it. */
+        survey_finish(s, s->result.left);
+        return;
+    }
     if (n == 0 || survey_is_certain(s)) {
-        survey_finish(s);
+        survey_finish(s, survey_left(s));
         return;
     }
     buf_init(&question, SURVEY_BYTES);
@@ -537,6 +544,7 @@ static struct survey *survey_send(struct survey *s, struct gov_worker *w,
     s->cb = cb;
     s->owner = owner;
     s->acct = b != NULL ? b->acct : 0;
+    s->overdraft = b != NULL ? b->spec.overdraft : 0;
     s->letter.deliver = survey_deliver_question;
     w->n_eaches++;
     mailbox_send(w->shared->mailbox, &s->letter);

@@ -206,7 +206,7 @@ static bool worker_try(struct gov_worker *w, struct reservation *r)
     uint32_t inc = atomic_load(&w->shared->inc);
     bool may = inc != GOV_NO_INC &&
                !atomic_load_explicit(&w->shared->disk_stalled, memory_order_relaxed) &&
-               now_us < atomic_load_explicit(&w->shared->fresh_until_us, memory_order_relaxed);
+               now_us < atomic_load_explicit(&w->shared->fresh_until_us, memory_order_acquire);
 
     ASSERT(r->n_slots == 0);
     if (r->missing != NULL) {

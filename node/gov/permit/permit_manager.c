@@ -109,10 +109,23 @@ static bool permits_is_returning(const struct permit_manager *m, const struct pe
     return s != NULL && s->epoch == p->epoch ? s->R < p->R : fsm_applied(f) < p->ver;
 }
 
+/* A member that was forgotten loses even its floors, and may return in the same incarnation. */
+static void permits_drop_closed(const struct permit_manager *m, struct permit *p)
+{
+    const struct fsm *f = m->ops->state(m->arg);
+    const struct member *self = fsm_member(f, slice_str(m->name));
+
+    if (self != NULL && self->resumes > 0 && p->epoch != 0 && fsm_applied(f) >= p->ver &&
+        permit_share_get(f, permit_key_of(p), self->name, self->inc) == NULL) {
+        permit_learn(p, 0, fsm_applied(f), 0, 0);
+    }
+}
+
 /* @p may be gone afterwards. */
 static void permits_visit(struct permit_manager *m, struct permit *p, bool repeats, uint64_t now_us)
 {
     permit_share_catch_up(m, p);
+    permits_drop_closed(m, p);
     if (permit_demand_look(p, now_us) || (repeats && permit_demand_is_worth_repeating(p))) {
         p->news = true;
     }

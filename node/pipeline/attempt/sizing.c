@@ -4,6 +4,7 @@
 #include "base/levels.h"
 #include "base/metrics.h"
 #include "base/net/wakeup.h"
+#include "node/gov/lease/overdraft.h"
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/attempt/rate_limit.h"
 
@@ -404,7 +405,10 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
         return sizing_aim_at_next(a) ? sizing_survey(s) : STEP_NEXT;
     }
     if (sizing_need(s) < s->refused ||
-        (can_wait && s->why.code == GOV_RESERVED && s->races++ < SIZING_RACES_MAX)) {
+        (can_wait &&
+         (s->why.code == GOV_RESERVED ||
+          (s->why.code == GOV_UNAVAILABLE && sizing_need(s) <= left)) &&
+         s->races++ < SIZING_RACES_MAX)) {
         return STEP_NEXT;
     }
     return sizing_refuse(s);
@@ -446,13 +450,23 @@ static bool sizing_describes(struct attempt *a, const struct gov_refusal *why)
     return why->code == GOV_RESERVED || w->n_described <= SIZING_DESCRIPTIONS_MAX;
 }
 
+static bool sizing_wants_survey(struct attempt *a, const struct view_budget *b,
+                                const struct gov_refusal *why)
+{
+    if (why->code == GOV_UNAVAILABLE) {
+        return admission_can_shrink(&a->admission, b) &&
+               overdraft_is_used_up(a->worker->gov, &a->req->budgets, why);
+    }
+    return gov_refusal_is_for_credit(why) &&
+           (admission_can_shrink(&a->admission, b) || sizing_describes(a, why));
+}
+
 enum step_result sizing_after_refusal(struct attempt *a, const struct gov_refusal *why)
 {
     const struct view_budget *b = refusal_budget(a->req, why);
     struct attempt_sizing *s;
 
-    if (!gov_refusal_is_for_credit(why) || b == NULL ||
-        !(admission_can_shrink(&a->admission, b) || sizing_describes(a, why))) {
+    if (b == NULL || !sizing_wants_survey(a, b, why)) {
         attempt_budget_refused(a, why, why->left <= 0 ? 0 : -1);
         return STEP_REFUSED;
     }
