@@ -20,7 +20,7 @@ are linearizable, the state hashes of all nodes at one entry are equal, the prov
 times covered by what the ledger charged, and that was never over the limit. Every acknowledged score,
 dataset item and span is there with all its copies, and every node rejects the revoked keys. Customers pay
 only for what they received, and are served without an operator. A provider's limits hold, and all its slots
-can be used. Exit code 1 when not.
+can be used. After a partition without a crash, budgets and usage equal the bill. Exit code 1 when not.
 
 With root, everything happens in namespaces of its own (mounts, network, processes), so that nothing is
 left behind however it ends. Without, what needs them is skipped and says so.
@@ -51,6 +51,7 @@ import history
 from api import NoAnswer, Unsent
 from billing import Billing
 from capacity import Capacity
+from exact import Exact
 from faults import FAULTS, STAGES, Round
 from load import Load
 from report import Report
@@ -167,6 +168,9 @@ def play(stage, fault, number, options, report):
     sells = stage.kind != "previous"  # The previous release lacks settings that the shop uses.
     clients = [load, tenant, shop, capacity] if sells else [load, tenant]
     x = Round(world, load, shop, rng, options)
+    if "network" in fault.needs or stage.kind == "relays":
+        x.exact = Exact(world, stage.billing, number)
+        clients.append(x.exact)
     entry = {"round": number, "fault": fault.name, "problems": [], "lost": 0, "recovery_s": 0.0}
     try:
         for c in clients:
@@ -178,6 +182,8 @@ def play(stage, fault, number, options, report):
         entry["recovery_s"] = recover(world, x)
         load.over.wait(0.5)
         stop(clients)
+        if x.exact and x.crashes == 0:
+            x.exact.verify()
         if sells:
             capacity.verify(x.crashes)
             shop.verify()

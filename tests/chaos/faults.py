@@ -28,6 +28,7 @@ class Round:
     def __init__(self, world, load, shop, rng, options):
         self.world, self.load, self.rng, self.short = world, load, rng, options.short
         self.shop, self.program = shop, options.program
+        self.exact = None  # The clients of exact.py, in a round about links.
         self.after_verify = []  # Clean-up that would hide a failure if it ran earlier.
         self.crashes = 0  # Node lives that ended without a farewell.
         self.result = ""  # What the node did, where there is a choice.

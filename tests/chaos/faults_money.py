@@ -1,4 +1,4 @@
-"""Faults that are aimed at customers' credit and at the end of a month."""
+"""Faults that are aimed at customers' credit, at overdrafts and at the end of a month."""
 from __future__ import annotations
 
 import contextlib
@@ -6,10 +6,12 @@ import shutil
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 
 from api import Client, NoAnswer, Unsent
 from billing import COST_PUSD, TOKENS
+from exact import MAX_TOKENS, TERMS
 from faults import Round, cut, fault, kill_and_run
 from shop import FAILURES, QUICK_RELEASE, TOKEN_USD
 from world import Failed, Node
@@ -64,6 +66,42 @@ def late_use(x: Round) -> None:
     world.network.heal()
     world.until("the node has reported", lambda: not any(m["fenced"] for m in world.status(world.leader())["members"]))
     x.result = f"loss {shop.accounts()['late']['loss']}"
+
+
+@fault("link flaps", stage="relays")
+def link_flaps(x: Round) -> None:
+    """A node with open requests is fenced. Its link returns twice for a moment, and its overdraft serves in between."""
+    world, exact, node = x.world, x.exact, x.rng.choice(x.world.followers())
+    assert exact is not None
+    held = f"{exact.name}-held"
+
+    def is_fenced() -> bool:
+        return any(m["fenced"] for m in world.status(world.leader())["members"] if m["name"] == node.name)
+
+    def cut_link() -> None:
+        node.relay.is_closed = True
+        node.relay.cut()
+
+    exact.billing.gate.clear()
+    with ThreadPoolExecutor(len(TERMS)) as pool:
+        responses = [pool.submit(exact.ask, node, kind, f"!held {held}") for kind in TERMS]
+        try:
+            world.until("the provider has the requests", lambda: exact.billing.of(held) == len(TERMS) * COST_PUSD)
+            x.mark()
+            cut_link()
+            world.until("the node is fenced", is_fenced, 120)
+            for _ in range(2):
+                node.relay.reset()
+                time.sleep(x.seconds(0.5, 3))
+                cut_link()
+                if (status := exact.ask(node, "open", max_tokens=MAX_TOKENS)) != 200:
+                    exact.problems.append(f"{node.name} responds with {status}, although its overdraft is not used up")
+            node.relay.reset()
+            world.until("the node has rejoined", lambda: not is_fenced())
+        finally:
+            exact.billing.gate.set()
+    if (statuses := {r.result() for r in responses}) != {200}:
+        raise Failed(f"requests that were open during the partition end with {statuses}")
 
 
 def crash_under_request(x: Round, node: Node, customer: str) -> None:

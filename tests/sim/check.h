@@ -19,6 +19,7 @@ struct check_charge { /* One account that a request is charged to. */
     uint32_t wid;
     enum unit unit;
     int64_t bound;
+    bool is_drawn; /* From an overdraft, so no lease covers it. */
 };
 
 void check_init(void);

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/lease/each.h"
+#include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/worker.h"
 #include "node/gov/view/view_child.h"
 #include "tests/sim/check.h"
@@ -16,6 +17,7 @@
 #include "tests/sim/each.h"
 #include "tests/sim/fleet/fleet.h"
 #include "tests/sim/node.h"
+#include "tests/sim/partitions.h"
 #include "tests/sim/probes.h"
 #include "tests/sim/rates.h"
 
@@ -43,7 +45,7 @@ struct client_request {
     struct sim_event billed; /* The provider is done: of the world, no node's. */
     struct sim_event answer; /* The gateway knows how it ended, or that nobody waits. */
     enum client_ending ending;
-    i128 bound_usd, cost_usd;
+    i128 bound_usd, cost_usd, drawn_usd;
     struct check_charge charges[PATH_BUDGETS_MAX];
     size_t n_charges;
     char key_id[16], value[EACH_VALUE_BYTES];
@@ -76,6 +78,7 @@ static void client_on_billed(struct sim_event *e)
     struct client_request *q = CONTAINER_OF(e, struct client_request, billed);
 
     sim.n_bills++;
+    partitions_billed(q->client->node, q->key_id, q->drawn_usd, q->cost_usd);
     for (size_t i = 0; i < q->n_charges; i++) {
         check_billed(&q->charges[i], client_cost_in(q, q->charges[i].unit));
     }
@@ -207,6 +210,10 @@ static void client_admitted(struct client_request *q, struct reservation *r)
     if (!client_sends(q, r)) {
         return;
     }
+    if (sim.shape.partitions && sim_chance(&sim.rng_load, 50)) { /* It may outlast a fence. */
+        us = sim_between(&sim.rng_load, 10, 100) * SIM_S;
+    }
+    q->drawn_usd = partitions_admitted(c->node, r);
     q->r = r;
     q->life = c->node->life;
     q->ending = client_ending();
@@ -214,9 +221,10 @@ static void client_admitted(struct client_request *q, struct reservation *r)
         q->ending == CLIENT_FREE ? 0 : (i128)sim_between(&sim.rng_load, 1, (uint64_t)q->bound_usd);
     for (size_t i = 0; i < r->n_slots; i++) {
         const struct slot *s = r->slots[i];
-        if (s != NULL) { /* A soft budget may have none. */
+        if (r->path.budgets[i]->spec.mode == SPEC_MODE_HARD) {
             struct check_charge *charge = &q->charges[q->n_charges++];
-            *charge = (struct check_charge){s->acct, s->wid, s->unit, r->amounts[i]};
+            *charge = (struct check_charge){s->acct, s->wid, s->unit, r->amounts[i],
+                                            overdraft_drawn(r, s) > 0};
             check_admitted(charge);
         }
     }
@@ -249,6 +257,7 @@ static void client_on_reserved(void *owner, struct reservation *r, const struct 
     }
     sim_trace(why->code);
     fleet_refused(why);
+    partitions_refused(q->client->node, q->key_id, why);
     rates_taken(q->client->node, &q->hold, -1);
     permit_hold_end(&q->hold, NULL);
     client_refused(q);
@@ -270,17 +279,18 @@ static void client_reserve(struct client_request *q)
     struct reservation *r, *pending = NULL;
     const struct spec_kv tag = {SLICE("job"), slice_str(q->user)};
     const bool is_customer = sim.shape.prepaid && client_is_held(q);
-    struct gov_reserve ask = {.view = q->view,
-                              .key = q->key,
-                              .path = q->path,
-                              .provider = SLICE("p"),
-                              .model = SLICE("m"),
-                              .user = slice_str(is_customer ? q->value : q->user),
-                              .tags = &tag,
-                              .n_tags = q->user[0] != 0,
-                              .park_ms = sim.shape.fleet_usd > 0 ? PARK_MS : CLIENT_PARK_MS,
-                              .owner = q,
-                              .cb = client_on_reserved};
+    struct gov_reserve ask = {
+        .view = q->view,
+        .key = q->key,
+        .path = q->path,
+        .provider = SLICE("p"),
+        .model = SLICE("m"),
+        .user = slice_str(is_customer ? q->value : q->user),
+        .tags = &tag,
+        .n_tags = q->user[0] != 0,
+        .park_ms = sim.shape.fleet_usd > 0 || sim.shape.partitions ? PARK_MS : CLIENT_PARK_MS,
+        .owner = q,
+        .cb = client_on_reserved};
 
     rates_taken(c->node, &q->hold, 1);
     client_bound(q, &ask.bound);

@@ -222,6 +222,9 @@ static bool credit_matches_usage(const struct credit_account *a)
         }
     }
     usage_scan_free(scan);
+    if (sim.shape.calm && sim.shape.partitions) {
+        return a->charges + a->loss == settled && a->released == 0;
+    }
     return a->charges + a->loss >= settled && a->charges <= settled;
 }
 

@@ -61,7 +61,7 @@ void each_start(void)
 {
     memset(&each, 0, sizeof each);
     strmap_init(&each.books);
-    if (sim.shape.each) {
+    if (sim.shape.each && !sim.shape.partitions) {
         each.later.run = each_on_later;
         each.upgrade.run = each_on_upgrade;
         sim_at(&each.later, sim.now_us + EACH_STEP_US);
@@ -83,7 +83,10 @@ size_t each_resources(struct cmd_resource_op *ops)
         .name = SLICE(SIM_CREDIT_BUDGET),
         .spec = SLICE("{\"match\":{\"org\":\"o\"},\"each\":\"user\",\"unit\":\"usd\","
                       "\"limit\":3,\"window\":{\"every\":\"once\"}}")};
-    if (sim.shape.prepaid) {
+    if (sim.shape.prepaid && sim.shape.partitions) { /* No clock jumps over the default wait. */
+        ops[0].spec = SLICE("{\"match\":{\"org\":\"o\"},\"each\":\"user\",\"prepaid\":true,"
+                            "\"release_after\":\"10s\"}");
+    } else if (sim.shape.prepaid) {
         ops[0].spec = SLICE("{\"match\":{\"org\":\"o\"},\"each\":\"user\",\"prepaid\":true}");
     }
     ops[1] = (struct cmd_resource_op){

@@ -19,6 +19,7 @@ struct money_book {
     uint64_t acct;
     uint32_t wid;
     i128 billed, open; /* Open: bounds of admitted requests that are not billed yet. */
+    i128 drawn;        /* Of those two: the part of overdrafts. */
     i128 carried;      /* From the window before, when the budget got another one. */
     i128 carried_doubt;
     i128 cover;  /* As the ledger last said. */
@@ -123,8 +124,8 @@ static void money_check(const struct fsm *f, struct money_book *b)
             w->posted - w->overrun + w->held + w->presumed + (is_known ? a.released + a.loss : 0);
         money.presumed = money.presumed || (w->presumed != 0 && is_known && !a.prepaid);
     }
-    if (b->billed + b->carried + b->open > b->cover) {
-        money_amount(b->billed + b->carried + b->open, truth);
+    if (b->billed + b->carried + b->open - b->drawn > b->cover) {
+        money_amount(b->billed + b->carried + b->open - b->drawn, truth);
         money_amount(b->cover, cover);
         sim_fail("account %llu window %u: the provider may bill %s, the ledger answers for %s",
                  (unsigned long long)b->acct, b->wid, truth, cover);
@@ -164,6 +165,7 @@ void check_admitted(const struct check_charge *c)
     struct money_book *b = money_book(c->acct, c->wid);
 
     b->open += c->bound;
+    b->drawn += c->is_drawn ? c->bound : 0;
     money_check(check_reference(), b);
 }
 
@@ -173,6 +175,7 @@ void check_billed(const struct check_charge *c, i128 cost)
 
     b->open -= c->bound;
     b->billed += cost;
+    b->drawn -= c->is_drawn ? c->bound - cost : 0;
     if (cost > c->bound) {
         sim_fail("the simulation bills more than the bound");
     }
@@ -221,10 +224,31 @@ static bool money_stands(const struct fsm *f, const struct ledger_account *a,
     return w->held <= most;
 }
 
+/* A calm run posts exactly the bill. One with overdrafts may post more, but never less. credit.c
+ * compares balances that may have had a release, and partitions.c the soft budget. */
+static bool money_has_bill(const struct ledger_account *a, const struct ledger_window *w, char *why,
+                           size_t cap)
+{
+    const struct money_book *b = money_book(a->id, w->wid);
+    const i128 excess = w->posted - b->billed - b->carried;
+
+    if (sim.shape.partitions && (a->prepaid || a->mode != SPEC_MODE_HARD)) {
+        return true;
+    }
+    if ((sim.shape.calm && (excess != 0 || w->doubt != 0)) ||
+        (sim.shape.partitions && (excess < 0 || b->open > 0))) {
+        (void)snprintf(why, cap, "account %llu (%.*s) window %u: posted %lld, billed %lld",
+                       (unsigned long long)a->id, SLICE_FMT(a->budget), w->wid,
+                       (long long)i128_to_i64_sat(w->posted),
+                       (long long)i128_to_i64_sat(b->billed));
+        return false;
+    }
+    return true;
+}
+
 static bool money_window_is_back(const struct fsm *f, const struct ledger_account *a,
                                  const struct ledger_window *w, char *why, size_t cap)
 {
-    const struct money_book *b = money_book(a->id, w->wid);
     /* What a node held whose disk is old or gone stays presumed until its window's end, or until an
      * operator has asked the provider. */
     bool lost = sim.counts[SIM_disk_old] > 0 || sim.asked_to_leave || sim.gateway_lost;
@@ -238,14 +262,7 @@ static bool money_window_is_back(const struct fsm *f, const struct ledger_accoun
                        (long long)i128_to_i64_sat(w->presumed));
         return false;
     }
-    if (sim.shape.calm && (w->posted != b->billed + b->carried || w->doubt != 0)) {
-        (void)snprintf(why, cap, "account %llu (%.*s) window %u: posted %lld, billed %lld",
-                       (unsigned long long)a->id, SLICE_FMT(a->budget), w->wid,
-                       (long long)i128_to_i64_sat(w->posted),
-                       (long long)i128_to_i64_sat(b->billed));
-        return false;
-    }
-    return true;
+    return money_has_bill(a, w, why, cap);
 }
 
 /* --- usage --- */
@@ -312,7 +329,9 @@ bool money_credit_is_back(const struct fsm *f, char *why, size_t cap)
 {
     (void)snprintf(why, cap, "all money is back");
     for (struct ledger_account a = {0}; ledger_account_next(f, &a);) {
-        if (!money_window_is_back(f, &a, &a.cur, why, cap)) {
+        const struct ledger_window *closed = money_history(f, a.id, a.cur.wid - 1);
+        if (!money_window_is_back(f, &a, &a.cur, why, cap) ||
+            (sim.shape.partitions && closed != NULL && !money_has_bill(&a, closed, why, cap))) {
             return false;
         }
         for (const struct ledger_window *w = ledger_old_next(f, a.id, 0, true); w != NULL;

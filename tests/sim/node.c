@@ -16,9 +16,10 @@
 #include "tests/sim/db.h"
 #include "tests/sim/operator.h"
 
-#define NODE_STALE_MS   8000
-#define NODE_RELEASE_MS 2000
-#define NODE_LEAVE_MS   30000
+#define NODE_STALE_MS       8000
+#define NODE_LEADER_WAIT_MS 2300 /* As with the preset `lan`. */
+#define NODE_RELEASE_MS     2000
+#define NODE_LEAVE_MS       30000
 /* In elastic seeds. */
 #define NODE_REPLACE_MS 3000
 #define NODE_REMOVE_MS  7000
@@ -173,6 +174,7 @@ static int node_start_parts(struct sim_node *n, struct errmsg *err)
     struct gov_cfg gov = {.name = n->name,
                           .master_key = node_master_key,
                           .stale_ms = NODE_STALE_MS,
+                          .leader_wait_ms = sim.shape.partitions ? NODE_LEADER_WAIT_MS : 0,
                           .watermark = sim_chance(&n->entropy, sim.shape.watermark),
                           .view_steps = sim.shape.view_steps};
     int rv = db_open(&db, &n->db, err);
@@ -229,7 +231,8 @@ static void node_on_start(struct sim_event *e)
     if (n->level == node_old_level() && operator_is_set_up()) {
         sim_count(SIM_upgrade);
     }
-    n->level = sim.shape.each && !operator_is_set_up() ? node_old_level() : CMD_LEVEL;
+    n->level = sim.shape.each && !sim.shape.partitions && !operator_is_set_up() ? node_old_level()
+                                                                                : CMD_LEVEL;
     if (sim.shape.elastic && !n->is_gateway && !sim.healed && sim_chance(&sim.rng_fault, 400)) {
         sim_count(SIM_address_change);
         (void)snprintf(n->addr, sizeof n->addr, "%s:%u", n->name, 9000 + n->life);

@@ -12,6 +12,7 @@
 #include "tests/sim/children/children.h"
 #include "tests/sim/each.h"
 #include "tests/sim/node.h"
+#include "tests/sim/partitions.h"
 
 #define OPERATOR_MODELS 40
 /* clang-format off */
@@ -51,7 +52,7 @@ static struct {
 static void operator_on_written(struct submit *s)
 {
     struct operator_op *op = CONTAINER_OF(s, struct operator_op, submit);
-    uint64_t revision = s->result.revision;
+    uint64_t revision = op->member == NULL ? s->result.revision : 0; /* A settlement has none. */
 
     sim_trace((uint64_t)s->result.status);
     if (s->result.status != 0) {
@@ -80,14 +81,10 @@ static void operator_on_written(struct submit *s)
     mem_free(op);
 }
 
-static void operator_submit(struct operator_op *op, struct cmd_resource_op *ops, size_t n)
+static void operator_command(struct operator_op *op, struct cmd cmd)
 {
     struct consensus *c = op->node->consensus;
-    struct cmd cmd = {.type = CMD_RESOURCES, .resources = {ops, n}};
 
-    for (size_t i = 0; i < n; i++) {
-        ops[i].expect_revision = -1;
-    }
     consensus_origin(c, &cmd.origin, &cmd.origin_inc);
     cmd.reqno = consensus_reqno(c);
     buf_init(&op->cmd, CMD_BYTES_MAX);
@@ -96,6 +93,14 @@ static void operator_submit(struct operator_op *op, struct cmd_resource_op *ops,
                                  .deadline_ms = loop_now_ms(op->node->loop) + 3000,
                                  .cb = operator_on_written};
     consensus_submit(c, &op->submit);
+}
+
+static void operator_submit(struct operator_op *op, struct cmd_resource_op *ops, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        ops[i].expect_revision = -1;
+    }
+    operator_command(op, (struct cmd){.type = CMD_RESOURCES, .resources = {ops, n}});
 }
 
 static void operator_model(struct operator_op *op)
@@ -165,8 +170,9 @@ static void operator_set_up(struct operator_op *op)
          .spec = SLICE("{\"match\":{\"team\":\"t1\"},\"requests_per_second\":10,"
                        "\"requests_per_minute\":200,\"concurrency\":8}")},
     };
-    struct cmd_resource_op all[ARRAY_LEN(ops) + CHILDREN_RESOURCES];
+    struct cmd_resource_op all[ARRAY_LEN(ops) + CHILDREN_RESOURCES + 1];
     char team[160];
+    size_t n;
 
     (void)snprintf(team, sizeof team, OPERATOR_TEAM_BUDGET, sim.shape.fleet_usd);
     for (size_t i = 0; i < ARRAY_LEN(ops) && sim.shape.fleet_usd > 0; i++) {
@@ -177,7 +183,32 @@ static void operator_set_up(struct operator_op *op)
     }
     op->is_set_up = true;
     memcpy(all, ops, sizeof ops);
-    operator_submit(op, all, ARRAY_LEN(ops) + children_resources(all + ARRAY_LEN(ops)));
+    n = ARRAY_LEN(ops) + children_resources(all + ARRAY_LEN(ops));
+    operator_submit(op, all, sim.shape.partitions ? partitions_resources(all, n) : n);
+}
+
+static void operator_on_settle(struct sim_event *e)
+{
+    struct operator_op *op = CONTAINER_OF(e, struct operator_op, event);
+
+    operator_command(op, (struct cmd){.type = CMD_ADJUST,
+                                      .adjust = {.what = CMD_ADJUST_SETTLE,
+                                                 .node = slice_str(op->member->name),
+                                                 .spent = CMD_SPENT_ALL}});
+}
+
+void operator_settle(struct sim_node *n)
+{
+    struct sim_node *leader = node_leader();
+
+    if (leader != NULL) {
+        struct operator_op *op = mem_zalloc(sizeof *op);
+        op->node = leader;
+        op->member = n;
+        op->event =
+            (struct sim_event){.run = operator_on_settle, .node = leader, .loop = leader->loop};
+        sim_at(&op->event, sim.now_us);
+    }
 }
 
 /* --- members --- */
@@ -302,7 +333,7 @@ static void operator_on_turn(struct sim_event *e)
     } else if (sim_chance(&sim.rng_load, sim.shape.profile == SIM_PROFILE_members ? 600 : 250) &&
                operator_candidate() != NULL) {
         operator_member(op, operator_candidate());
-    } else if (sim_chance(&sim.rng_load, 80) && !sim.shape.calm) {
+    } else if (sim_chance(&sim.rng_load, 80) && !sim.shape.calm && !sim.shape.partitions) {
         operator_limit(op);
     } else {
         operator_model(op);
@@ -312,7 +343,7 @@ static void operator_on_turn(struct sim_event *e)
 static void operator_on_next(struct sim_event *e)
 {
     struct sim_node *n = node_for_admin(sim.nodes[rng_below(&sim.rng_load, sim.n_nodes)]);
-    const bool is_slow = sim.shape.children_only || sim.shape.fleet_usd > 0;
+    const bool is_slow = sim.shape.partitions || sim.shape.children_only || sim.shape.fleet_usd > 0;
     const uint64_t mean_us = (is_slow && operators.set_up ? 600 : 120) * SIM_MS;
     struct operator_op *op;
 

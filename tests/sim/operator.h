@@ -12,6 +12,8 @@ void operator_set_up_again(void); /* With the limit that sim.shape has now. */
 /* A write since the last operator_mark() was acknowledged. */
 void operator_mark(void);
 bool operator_has_written(void);
+/* Asks the leader, if there is one, to count all that is presumed of @n as spent. */
+void operator_settle(struct sim_node *n);
 /* It was asked to leave, and whether that came through may be unknown. */
 bool operator_has_asked(const struct sim_node *n);
 

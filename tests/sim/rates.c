@@ -107,7 +107,8 @@ static bool rates_counts(const struct rates_use *u, const struct permit *p)
     return false;
 }
 
-/* The slots of a fenced node go to the others, so its requests count only within what it keeps. */
+/* The slots of a fenced node go to the others, so its requests count only within what it keeps,
+ * also after it has resumed. */
 static bool rates_is_cut(const struct rates_use *u, const struct permit *p, int64_t counted)
 {
     const struct slice name = slice_str(u->node->name);
@@ -115,7 +116,8 @@ static bool rates_is_cut(const struct rates_use *u, const struct permit *p, int6
     const struct permit_share *s =
         permit_share_get(check_reference(), permit_key_of(p), name, u->inc);
 
-    return m != NULL && m->fenced && counted >= (s != NULL ? s->G - s->R : 0);
+    return (m == NULL ? sim.shape.partitions : m->fenced || m->resumes > u->resumes) &&
+           counted >= (s != NULL ? s->G - s->R : 0);
 }
 
 static void rates_count(const struct permit *p)
@@ -153,7 +155,11 @@ void rates_taken(struct sim_node *n, const struct permit_hold *h, int64_t more)
 
 void rates_sent(struct rates_use *u, struct sim_node *n, const struct permit_hold *h)
 {
-    *u = (struct rates_use){.hold = h, .node = n, .life = n->life, .inc = n->gov->meta.registered};
+    *u = (struct rates_use){.hold = h,
+                            .node = n,
+                            .life = n->life,
+                            .inc = n->gov->meta.registered,
+                            .resumes = n->gov->resumes};
     list_push_back(&rates.open, &u->link);
     for (size_t i = 0; i < h->path.n; i++) {
         const struct permit *p = h->path.permits[i];

@@ -11,7 +11,7 @@ struct rates_use { /* Of one request: under way from rates_sent() to rates_ended
     struct list link;
     const struct permit_hold *hold;
     struct sim_node *node;
-    uint32_t life, inc;
+    uint32_t life, inc, resumes;
 };
 
 void rates_init(void);

@@ -135,6 +135,7 @@ struct sim_shape {
     bool children;       /* Child keys (children/children.h). */
     bool children_only;  /* A short run with little other load: --children. */
     bool clocks;         /* A run of clocks.c. */
+    bool partitions;     /* A run of partitions.c. */
     bool each_first;     /* They are there before the first fault. */
     uint64_t passing_us; /* Mean time between two values that come once. */
     bool calm;           /* Only clean stops: exact accounting is checked. */

@@ -36,12 +36,13 @@ faults)
     chaos --only frozen --only 'slow syncs' --only 'log reader' --only descriptors --only 'clock step' --only 'older disk' \
         --only 'lost disk' --only damaged --only 'cut off' --only 'leader is' --only 'one link' --only kill --only 'pause leader' \
         --only 'disk full' --only 'disk nearly full' --only customer --only 'lost for good' --only 'late use' --only 'month ends' \
-        --only 'provider fails'
+        --only 'provider fails' --only 'link flaps'
     ;;
 plants)
     plant stall_ignored 'disk frozen, leader' 'the other nodes accept .*: not within'
     plant expire_by_local_clock 'clock step ahead, leader' 'are lost'
     plant expiry_returns 'cut off until fenced' 'charged only'
+    plant rejoin_as_crash 'link flaps' 'budgets and usage equal the bill: not within'
     plant payment_booked_twice 'kill any' 'is booked again' 'which is not the credit'
     plant balance_ignores_charges 'kill any' 'do not add up'
     plant late_use_overdraws 'late use' 'negative balance'

@@ -85,13 +85,12 @@ test('a node that was fenced while unreachable returns its unused permits', { sk
   const before = (await status()).nodes.find((n) => n.node === silent.name);
   while ((await status()).nodes.find((n) => n.node === silent.name).held < 30) await w.ask(silent);
   silent.process.kill('SIGSTOP'); // Simulates a partition: the same process returns later.
-  await w.cluster.until('its life is closed', async () =>
+  await w.cluster.until('it is fenced', async () =>
     (await w.cluster.admin('GET', 'cluster', undefined, others[0])).members.find((m) => m.name === silent.name).fenced, 60000);
   silent.process.kill('SIGCONT');
-  await w.cluster.until('its next life has what it used, and the rest is free', async () => {
-    const { nodes } = await status();
-    return nodes.every((n) => !n.closing) && nodes.find((n) => n.node === silent.name)?.incarnation > before.incarnation;
-  });
+  await w.cluster.until('it has resumed', async () =>
+    (await w.cluster.admin('GET', 'cluster', undefined, others[0])).members.every((m) => !m.fenced));
+  assert.equal((await status()).nodes.find((n) => n.node === silent.name).incarnation, before.incarnation);
   assert.equal(await w.useUp(others[0], 300), 300);
 });
 

@@ -156,6 +156,7 @@ static struct sync_grant lone_answer(const struct sync_item *it, uint32_t inc)
     current = it->wid == v.wid;
     flags = it->need > 0 && v.posted + v.presumed + v.held >= v.limit ? SYNC_EXHAUSTED : 0;
     (void)fsm_lease(lone->kit.f, it->acct, current ? v.wid : it->wid, SLICE("n1"), inc, &node);
+    flags |= node.revoked > 0 ? SYNC_REVOKED : 0u;
     return (struct sync_grant){.acct = it->acct,
                                .wid = current ? v.wid : it->wid,
                                .G = node.G,
@@ -176,10 +177,11 @@ int consensus_sync(struct consensus *c, const struct sync_req *r)
     lone->max_items = r->n_items > lone->max_items ? r->n_items : lone->max_items;
     arena_init(&reply->arena, NULL);
     reply->r = (struct sync_reply){.inc = m->inc, .seq = r->seq};
-    if (!lone->deaf && (m->fenced || m->inc != r->inc)) {
+    if (!lone->deaf && ((m->fenced && !lone->resumes) || m->inc != r->inc)) {
         reply->r.status = Q_EPERM;
     } else if (!lone->deaf) {
         lone_sync_apply(r, &reply->arena, r->seq);
+        reply->r.resumes = fsm_member(lone->kit.f, SLICE("n1"))->resumes;
         reply->r.grants = arena_alloc(&reply->arena, (r->n_items + 1) * sizeof *reply->r.grants);
         for (size_t i = 0; i < r->n_items; i++) {
             reply->r.grants[reply->r.n_grants++] = lone_answer(&r->items[i], r->inc);

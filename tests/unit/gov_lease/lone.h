@@ -25,6 +25,7 @@ struct lone {
     bool silent;    /* SYNCs are applied, nothing is answered. */
     bool stingy;    /* Nothing is granted. */
     bool deaf;      /* SYNCs are lost. */
+    bool resumes;   /* A fenced node's SYNC is applied; otherwise the fence counts as final. */
     bool no_quorum; /* Commands fail with Q_ENOQUORUM. */
     bool cut_off;   /* The next command is applied, its answer is lost, and then no_quorum. */
     /* What this node has applied, while it lags behind the cluster; NULL: everything. */

@@ -236,6 +236,41 @@ static void test_a_fenced_node_books_it_once(void **state)
     assert_true(kit_view(&n.kit, "b").posted == 2 * LONE_USD);
 }
 
+static void test_it_outlasts_a_fence_and_an_open_request_costs_its_bill(void **state)
+{
+    struct reservation *r;
+
+    (void)state;
+    n.resumes = true;
+    lone_start(&n);
+    set_quorum(false);
+    assert_int_equal(spend(2), 2);
+    r = ask(0, LONE_USD);
+    lone_fence(&n);
+    set_quorum(true);
+    await_posted(LONE_USD);
+    set_quorum(false);
+    assert_int_equal(spend(9), 2);
+    lone_settle(&n, 0, r, 1);
+    set_quorum(true);
+    await_posted(2 * LONE_USD + 1);
+    assert_int_equal(n.n_registers, 1);
+    lone_stop(&n, false);
+    lone_start(&n);
+    assert_true(kit_view(&n.kit, "b").posted == 2 * LONE_USD + 1);
+    lone_stop(&n, true);
+}
+
+static void test_it_opens_if_a_known_leader_does_not_answer(void **state)
+{
+    (void)state;
+    n.fine_clock = true;
+    lone_start(&n);
+    n.deaf = true;
+    assert_int_equal(spend(9), 4);
+    lone_stop(&n, true);
+}
+
 static bool is_raised(struct lone *l)
 {
     return gov_is_raised(l->open[0]);
@@ -279,6 +314,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_crash_charges_what_was_spent_and_what_was_open,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_fenced_node_books_it_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_it_outlasts_a_fence_and_an_open_request_costs_its_bill,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_it_opens_if_a_known_leader_does_not_answer, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_stream_goes_on_from_its_lease_into_the_overdraft,
                                         setup, teardown),
     };

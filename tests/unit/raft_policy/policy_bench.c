@@ -152,6 +152,14 @@ int bench_setup(void **state)
     return 0;
 }
 
+void bench_elect(struct bench *b)
+{
+    policy_free(b->p);
+    b->p = policy_new(b->k.f, &ops, b);
+    policy_tick(b->p, b->now_ms);
+    bench_commit(b);
+}
+
 int bench_teardown(void **state)
 {
     struct bench *b = *state;

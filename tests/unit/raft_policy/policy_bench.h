@@ -27,6 +27,7 @@ struct bench {
 };
 
 int bench_setup(void **state);
+void bench_elect(struct bench *b); /* Another leader takes over. */
 int bench_teardown(void **state);
 /* Commits and applies what was submitted. */
 void bench_commit(struct bench *b);

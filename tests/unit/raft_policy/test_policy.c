@@ -393,6 +393,44 @@ static void test_a_silent_node_is_fenced(void **state)
     assert_int_equal(b->last.inc, 1);
 }
 
+static void test_silence_adds_up_over_leaders_but_not_without_one(void **state)
+{
+    static const char *const names[] = {"n1", "n2", "n3"};
+    struct bench *b = *state;
+
+    bench_commit(b);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        struct cmd c = {
+            .type = CMD_MEMBER,
+            .member = {.name = slice_str(names[i]), .raft_id = i + 1, .level = CMD_LEVEL}};
+        assert_int_equal(kit_apply(&b->k, &c), 0);
+    }
+    kit_raise_level(&b->k);
+    bench_send(b, "n3", 1, bench_item(b, 0, 0, 10, 10));
+    bench_turn(b);
+    for (uint64_t s = 1; s <= 33; s++) {
+        assert_true(s > 29 || !fsm_member(b->k.f, SLICE("n3"))->fenced);
+        b->now_ms += 1000;
+        b->k.t_ms += 1000;
+        if (s % 12 == 0) {
+            bench_elect(b);
+        }
+        policy_tick(b->p, b->now_ms);
+        bench_send(b, "n1", s, bench_item(b, 0, 0, 0, 0));
+        bench_turn(b);
+    }
+    assert_true(fsm_member(b->k.f, SLICE("n3"))->fenced);
+    b->k.t_ms += 60000;
+    bench_elect(b);
+    policy_tick(b->p, b->now_ms);
+    b->now_ms += 20000;
+    policy_tick(b->p, b->now_ms);
+    bench_send(b, "n3", 2, bench_item(b, 0, 0, 0, 0));
+    bench_turn(b);
+    assert_false(fsm_member(b->k.f, SLICE("n1"))->fenced);
+    assert_true(b->last.status == 0 && b->last.resumes == 1 && kit_view(&b->k, "b").presumed == 0);
+}
+
 static void test_a_new_leader_becomes_ready_while_commits_are_slow(void **state)
 {
     struct bench *b = *state;
@@ -508,6 +546,7 @@ int main(void)
         T(test_an_incarnation_that_is_under_way_is_not_refused),
         T(test_a_silent_node_is_fenced),
         T(test_a_new_leader_becomes_ready_while_commits_are_slow),
+        T(test_silence_adds_up_over_leaders_but_not_without_one),
         T(test_a_node_that_returns_is_not_fenced_again),
         T(test_an_item_of_an_old_window_learns_of_the_new_one),
         T(test_a_large_sync_is_split),

@@ -300,6 +300,116 @@ static void an_operator_can_count_no_lease(void **state)
     assert_true(kit_view(&kit, "recent").posted == USD && kit_view(&kit, "streaming").posted == 0);
 }
 
+/* --- a node that was only cut off --- */
+
+static void resume(const struct account_view *v, i128 settled, i128 returned)
+{
+    const uint64_t seq = fsm_member(kit.f, SLICE("n1"))->seq + 1;
+
+    assert_int_equal(kit_sync(&kit, "n1", 1, seq, v->acct, v->wid, settled, returned, 0), 0);
+    fsm_free(kit_copy(kit.f));
+}
+
+static i128 revoked(const struct account_view *v)
+{
+    struct account_node lease;
+
+    assert_true(fsm_lease(kit.f, v->acct, v->wid, SLICE("n1"), 1, &lease));
+    return lease.revoked;
+}
+
+static bool is_fenced(void)
+{
+    return fsm_member(kit.f, SLICE("n1"))->fenced;
+}
+
+static void only_its_own_sync_ends_the_fence(void **state)
+{
+    (void)state;
+    fence();
+    report("n1", "wallet/ada", (struct cmd_sync_item){.g = USD});
+    assert_true(is_fenced() && ada().presumed == 8 * USD);
+    resume(&leased, USD, 0);
+    assert_true(!is_fenced() && ada().charges == USD && ada().leased == 7 * USD);
+    assert_int_equal(fsm_nodes_presumed(kit.f), 0);
+}
+
+static void a_fence_from_before_the_upgrade_is_final(void **state)
+{
+    (void)teardown(state);
+    begin_at(LEDGER_LEVEL_RESUME - 1);
+    fence();
+    kit_raise_level(&kit);
+    fence();
+    resume(&leased, USD, 0);
+    assert_true(is_fenced() && ada().presumed == 8 * USD);
+}
+
+static void a_late_sync_does_not_reopen_what_a_journal_has_closed(void **state)
+{
+    (void)state;
+    fence();
+    read_journal(CMD_RELEASE, 1);
+    resume(&leased, USD, 0);
+    assert_true(is_fenced() && ada().charges == 6 * USD);
+}
+
+static void released_credit_is_billed_as_requests_end(void **state)
+{
+    (void)state;
+    lose_n1();
+    resume(&leased, USD, 2 * USD);
+    assert_true(ada().charges == USD && ada().leased == 0 && revoked(&leased) == 5 * USD);
+    lease_of_ada("n1", USD);
+    assert_true(kit_view(&kit, "wallet/ada").acct != leased.acct);
+    resume(&leased, 2 * USD, 2 * USD);
+    resume(&leased, USD, 2 * USD);
+    assert_true(ada().charges == 2 * USD && ada().released == 4 * USD);
+    resume(&leased, 3 * USD, 5 * USD);
+    resume(&leased, 3 * USD, 5 * USD);
+    assert_true(ada().charges == 3 * USD && ada().released == 0 && ada().loss == 0);
+}
+
+static void waived_credit_is_not_billed_after_a_rejoin(void **state)
+{
+    (void)state;
+    fence();
+    apply_credit(&(struct credit_cmd){.op = CREDIT_OP_RELEASE, .node = SLICE("n1")});
+    resume(&leased, 6 * USD, 0);
+    assert_true(ada().balance == 10 * USD && ada().loss == 6 * USD && ada().released == 0);
+}
+
+static void what_an_admin_posted_is_neither_posted_again_nor_freed(void **state)
+{
+    struct account_view v;
+
+    (void)state;
+    settle(CMD_SPENT_ALL);
+    v = kit_view(&kit, "streaming");
+    resume(&v, USD, USD);
+    v = kit_view(&kit, "streaming");
+    assert_true(v.posted == 5 * USD && v.held == 3 * USD && revoked(&v) == 0);
+    resume(&v, 2 * USD, 3 * USD); /* That was a new grant. */
+    assert_true(kit_view(&kit, "streaming").posted == 6 * USD);
+}
+
+static void what_an_admin_freed_and_others_hold_stays_revoked(void **state)
+{
+    struct account_view v;
+
+    (void)state;
+    settle(CMD_SPENT_NONE);
+    start_n2();
+    report("n2", "streaming", (struct cmd_sync_item){.g = 99 * USD});
+    v = kit_view(&kit, "streaming");
+    resume(&v, 2 * USD, USD);
+    v = kit_view(&kit, "streaming");
+    assert_true(v.posted == 2 * USD && v.overrun == USD && v.held == 99 * USD);
+    assert_true(revoked(&v) == 2 * USD);
+    assert_int_equal(kit_register(&kit, "n1", 2), 0);
+    assert_false(fsm_lease(kit.f, v.acct, v.wid, SLICE("n1"), 1, &(struct account_node){.G = 0}));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -318,6 +428,13 @@ int main(void)
         TEST(only_active_leases_count_as_spent_by_default),
         TEST(an_operator_can_count_all_leases),
         TEST(an_operator_can_count_no_lease),
+        TEST(only_its_own_sync_ends_the_fence),
+        TEST(a_fence_from_before_the_upgrade_is_final),
+        TEST(a_late_sync_does_not_reopen_what_a_journal_has_closed),
+        TEST(released_credit_is_billed_as_requests_end),
+        TEST(waived_credit_is_not_billed_after_a_rejoin),
+        TEST(what_an_admin_posted_is_neither_posted_again_nor_freed),
+        TEST(what_an_admin_freed_and_others_hold_stays_revoked),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
