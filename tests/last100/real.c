@@ -117,7 +117,7 @@ static void real_begin(struct real_req *q, struct reservation *r)
     real.n_waited += r->parked_us >= q->asked_us; /* For credit, not for its own disk. */
     q->r = r;
     q->began_us = sim.now_us;
-    q->charge = (struct check_charge){s->acct, s->wid, s->unit, r->amounts[0]};
+    q->charge = (struct check_charge){s->acct, s->wid, s->unit, r->amounts[0], false};
     check_admitted(&q->charge);
     q->event.run = real_on_stream;
     sim_at(&q->event,

@@ -1,7 +1,9 @@
 // Budgets that keep serving without a quorum, on three nodes.
 import assert from 'node:assert/strict';
+import http from 'node:http';
+import { json } from 'node:stream/consumers';
 import test, { after } from 'node:test';
-import { metric } from '../lib/chat.mjs';
+import { listen, metric } from '../lib/chat.mjs';
 import { allFeatures, ask, closeConnections, keys } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 
@@ -86,4 +88,38 @@ test('a node without a quorum serves its overdraft once, and it is booked afterw
   await early;
   await cluster.until('the journal is booked', async () => await overrun('open') === 35);
   assert.equal(await metric(cluster, alone, 'budget_overdraft_total'), 0);
+});
+
+test('clamp fits requests into an overdraft, and a node that stops logs what they cost', { timeout: 240000 }, async (t) => {
+  const limits = [];
+  const provider = http.createServer(async (request, response) => {
+    if (request.method !== 'POST') return response.end('{"data":[]}');
+    const body = await json(request);
+    limits.push(body.max_tokens ?? body.max_completion_tokens);
+    response.setHeader('content-type', 'application/json');
+    response.end(JSON.stringify({ id: 'c', object: 'chat.completion', model: 'm', usage: { prompt_tokens: 0, completion_tokens: 1000 },
+      choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }] }));
+  });
+  await listen(t, provider);
+  await cluster.apply(
+    { kind: 'provider', name: 'p', spec: { dialect: 'openai', base_url: `http://127.0.0.1:${provider.address().port}/v1`, reasoning_bounded: true } },
+    { kind: 'model', name: 'p/m', spec: { input_usd_per_mtok: 0, output_usd_per_mtok: 10, max_output_tokens: 64000 } });
+  const small = { ...OPEN, unit: 'usd', overdraft_per_node: 0.25 };
+  const [clamped, whole] = [await team('clamped', { ...small, clamp: true }), await team('whole', { ...small, clamp: false })];
+  const gateway = await cluster.addGateway('g2');
+  await cluster.ready();
+  await Promise.all(cluster.servers().slice(1).map((n) => cluster.kill(n)));
+  const status = async (secret, limit) => (await ask(gateway, secret, 'p/m', { max_tokens: limit })).status;
+
+  // The first burst arrives before the overdraft opens.
+  for (const limit of [64000, undefined]) {
+    assert.deepEqual(await Promise.all(Array.from({ length: 6 }, () => status(clamped, limit))), Array(6).fill(200));
+  }
+  assert.ok(limits.every((limit) => limit >= 1000 && limit <= 25000), String(limits));
+  assert.equal(await status(whole, 64000), 503);
+  let last = 200;
+  while (last === 200 && limits.length <= 25) last = await status(clamped, 64000);
+  assert.deepEqual([last, limits.length], [503, 25]);
+  await cluster.kill(gateway, 'SIGTERM');
+  assert.match(cluster.log('g2'), /stopping with unreported usage.*unreported_usd\W+0\.25\b/);
 });

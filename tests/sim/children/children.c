@@ -177,7 +177,7 @@ bool children_admitted(const struct view_key *k, i128 bound_usd, struct check_ch
         children_check_bill(no);
     }
     *ret = (struct check_charge){ledger_budget_account(check_reference(), SLICE(ROOT_BUDGET)), 0,
-                                 UNIT_USD, (int64_t)bound_usd};
+                                 UNIT_USD, (int64_t)bound_usd, false};
     return view_child_has_paid(k, SLICE(ROOT_BUDGET));
 }
 

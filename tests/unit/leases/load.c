@@ -186,7 +186,7 @@ static void load_admitted(struct load_req *q, struct reservation *r)
         const struct slot *s = r->slots[i];
         if (s != NULL) {
             q->charges[q->n_charges] =
-                (struct check_charge){s->acct, s->wid, s->unit, r->amounts[i]};
+                (struct check_charge){s->acct, s->wid, s->unit, r->amounts[i], false};
             room_taken(s->acct, r->amounts[i]);
             check_admitted(&q->charges[q->n_charges++]);
         }

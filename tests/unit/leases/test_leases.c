@@ -179,7 +179,7 @@ static void adjusts(const char *name, bool credit)
     c.adjust.what = CMD_ADJUST_SPENT;
     c.adjust.budget = slice_str(name);
     c.adjust.credit = credit;
-    charge = (struct check_charge){v.acct, v.wid, v.unit, 0};
+    charge = (struct check_charge){v.acct, v.wid, v.unit, 0, false};
     if (credit) { /* The provider takes back a part of its bill. */
         check_billed(&charge, -c.adjust.amount);
     }
