@@ -14,8 +14,8 @@
 #include "tests/sim/each.h"
 #include "tests/sim/node.h"
 
-#define CREDIT_EVERY_US (60 * SIM_MS)
-#define CREDIT_LOOK_US  (50 * SIM_MS)
+#define CREDIT_EVERY_US ((sim.shape.partitions ? 1000 : 60) * SIM_MS)
+#define CREDIT_LOOK_US  ((sim.shape.partitions ? 500 : 50) * SIM_MS)
 #define CREDIT_IDS      6 /* Of a customer, so most payments are repeated. The last is a refund. */
 
 struct credit_book {

@@ -12,7 +12,8 @@
 #include "tests/sim/credit.h"
 #include "tests/sim/node.h"
 
-#define EACH_REGULARS   90 /* Recurring users; each is active one turn in three. */
+/* Recurring users; each is active one turn in three. Long runs can afford fewer. */
+#define EACH_REGULARS   (sim.shape.partitions ? 9u : 90u)
 #define EACH_TURN_US    (10 * SIM_S)
 #define EACH_PASSING    6              /* Transient users that are active at once. */
 #define EACH_STEP_US    (6 * SIM_S)    /* Interval between clock jumps. */

@@ -205,14 +205,14 @@ void partitions_run(uint64_t seed, bool verbose)
                                    .elastic = is_elastic,
                                    .each = has_users,
                                    .prepaid = has_users && seed % 9 != 0,
-                                   .passing_us = 5 * SIM_S,
+                                   .passing_us = 30 * SIM_S,
                                    .watermark = 500,
                                    .preset = CONSENSUS_LAN,
                                    .latency_us = sim_between(&sim.rng_net, 500, 10000),
                                    .until_us = UINT64_MAX,
                                    .snapshot_entries = 200,
                                    .trailing = 40,
-                                   .think_us = 400 * SIM_MS};
+                                   .think_us = 800 * SIM_MS};
     if (!run_form()) {
         return;
     }

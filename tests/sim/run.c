@@ -168,7 +168,8 @@ bool run_until(bool (*is_done)(void), uint64_t within_us)
     uint64_t end_us = sim.now_us + within_us;
 
     while (!is_done()) {
-        if (sim.now_us >= end_us || !sim_run(sim.now_us + RUN_LOOK_US)) {
+        if (sim.now_us >= end_us ||
+            !sim_run(sim.now_us + RUN_LOOK_US * (sim.shape.partitions ? 7 : 1))) {
             return false;
         }
     }

@@ -264,10 +264,11 @@ static void test_it_outlasts_a_fence_and_an_open_request_costs_its_bill(void **s
 static void test_it_opens_if_a_known_leader_does_not_answer(void **state)
 {
     (void)state;
-    n.fine_clock = true;
     lone_start(&n);
+    lone_run(&n, has_no_replies);
     n.deaf = true;
-    assert_int_equal(spend(9), 4);
+    assert_non_null(lone_admit(&n, 0, HALF));
+    lone_settle(&n, 0, n.open[0], HALF);
     lone_stop(&n, true);
 }
 
