@@ -376,6 +376,8 @@ void wire_sync_reply(struct buf *out, const struct sync_reply *m)
     pack_end(&k);
 }
 
+#define GRANTS_MAX (2 * SYNC_ITEMS_MAX) /* An item of a window that has ended gets two. */
+
 static void wire_read_grant(struct reader *r, struct sync_grant *g)
 {
     g->acct = read_u64(r, UINT64_MAX);
@@ -400,7 +402,7 @@ int wire_read_sync_reply(struct slice body, struct arena *a, struct sync_reply *
     ret->inc = (uint32_t)read_u64(&f.r, UINT32_MAX);
     ret->seq = read_u64(&f.r, UINT64_MAX);
     ret->now_ms = read_i64(&f.r);
-    list = read_array(&f.r, SYNC_ITEMS_MAX * GRANT_FIELDS);
+    list = read_array(&f.r, GRANTS_MAX * GRANT_FIELDS);
     ret->n_grants = list.n / GRANT_FIELDS;
     ret->grants = arena_alloc(a, (ret->n_grants + 1) * sizeof *ret->grants);
     for (size_t i = 0; i < ret->n_grants; i++) {
@@ -408,7 +410,7 @@ int wire_read_sync_reply(struct slice body, struct arena *a, struct sync_reply *
     }
     read_end(&f.r, &list);
     if (!f.r.bad && f.r.i < f.r.n) {
-        list = read_array(&f.r, SYNC_ITEMS_MAX * 2);
+        list = read_array(&f.r, GRANTS_MAX * 2);
         for (size_t i = 0; i < ret->n_grants; i++) {
             ret->grants[i].withheld = read_i128(&list);
         }
