@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/spec/convert/move.h"
 #include "node/admin/api/api_i.h"
+#include "node/admin/api/budgets.h"
 #include "node/telemetry/replication/replication.h"
 #include "raft/state/fsm_compatibility.h"
 
@@ -112,6 +113,7 @@ static void cluster_gateways(struct call *c, struct jsonw *w)
         jsonw_kslice(w, "version", m->version);
         jsonw_ku64(w, "incarnation", m->inc);
         jsonw_kstr(w, "wish", members_wish_text(m->wish));
+        budgets_time(w, "reported_at", m->heard_ms);
         jsonw_kbool(w, "healthy",
                     m->inc > 0 && !m->fenced && (is_self || consensus_can_call(k, m)));
         jsonw_obj_end(w);

@@ -528,8 +528,8 @@ static const char *advice_allowance(const struct attempt *a, const struct view_b
         reason = arena_printf(
             a->req->arena, "%s, so %lld more tokens are reserved for it",
             view_output_is_uncovered(a->candidate.provider, a->candidate.model, a->price)
-                ? "The output limit does not cover this model's reasoning"
-                : "The model's reasoning is not known to obey the output limit",
+                ? "The output limit does not cover this model's hidden reasoning"
+                : "The model's hidden reasoning is not known to obey the output limit",
             (long long)f->reasoning);
     }
     advice_allow(a, b, ALLOWANCE_ALL,

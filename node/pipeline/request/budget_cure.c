@@ -117,6 +117,12 @@ static i128 cure_increase(const struct gov_refusal *why, i128 need)
                       why->unit == UNIT_USD ? PUSD_PER_USD : 10);
 }
 
+/* The key of a run always has a name and clamp. */
+static bool cure_may_be_run(const struct view_child *child)
+{
+    return child->budget->spec.clamp && !slice_ends(child->path, child->id);
+}
+
 static const char *cure_child(const struct req *r, const struct view_budget *b,
                               const struct gov_refusal *why, const struct budget_cure *c)
 {
@@ -129,8 +135,8 @@ static const char *cure_child(const struct req *r, const struct view_budget *b,
     if (limit == why->limit) {
         return "";
     }
-    if (b->spec.clamp) { /* The key of a run always has it. */
-        return run;
+    if (cure_may_be_run(r->caller.key->child)) {
+        return arena_printf(r->arena, "%s The parent key's holder can also top it up.", run);
     }
     top_up = arena_printf(
         r->arena,

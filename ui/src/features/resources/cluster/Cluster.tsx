@@ -4,7 +4,7 @@ import { Card, Caveats, Column, Empty, Facts, Loaded, Money, Notice, Page, Stat,
 import { count, NONE, plural } from '../../../lib';
 import { useHealth } from '../gateway/health';
 import { Region } from './Region';
-import { Leases, Node, nodesOf, providersOf, RECENT, Status } from './regions';
+import { Leases, Node, nodesOf, providersOf, RECENT, responds, Status } from './regions';
 
 const TRAFFIC: Query = {
   from: 'requests', since: RECENT, group: ['node'], measures: ['count', 'sum(error)', 'sum(cost)', 'sum(unpriced)'],
@@ -53,7 +53,7 @@ function Regions({ cluster }: { cluster: Status }): JSX.Element {
 
 function Overview({ cluster }: { cluster: Status }): JSX.Element {
   const { members, failure_tolerance: tolerance, feature_level_hold: hold } = cluster;
-  const connected = members.filter((member) => member.connected).length;
+  const connected = members.filter(responds).length;
   const records = cluster.data?.records;
   return (
     <>
@@ -65,7 +65,7 @@ function Overview({ cluster }: { cluster: Status }): JSX.Element {
         <Stat label="Leader" value={cluster.leader || 'none'} tone={cluster.leader ? undefined : 'bad'} />
         <Stat label="Servers connected" value={`${connected} of ${members.length}`}
           tone={connected < members.length ? 'bad' : undefined} />
-        <Stat label="Failure tolerance" value={count(Math.max(0, tolerance))}
+        <Stat label="Failure tolerance" value={count(cluster.leader ? Math.max(0, tolerance) : 0)}
           note="Voters that can fail without losing quorum" />
         <Stat label="Upgrade" value={hold || cluster.feature_level < cluster.feature_level_known ? 'In progress' : 'Complete'}
           note={hold ? 'Held, so that a rollback is possible' : undefined} />

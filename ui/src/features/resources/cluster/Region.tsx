@@ -44,18 +44,21 @@ function columns(cluster: Status): Column<Node>[] {
       id: 'presumed', title: 'Presumed', numeric: true, value: (n) => n.presumed,
       cell: (n) => <span className={n.presumed ? 'text-bad' : undefined}><Money value={n.presumed} /></span>,
     },
-    { id: 'heard', title: 'Last contact', numeric: true, width: 120, value: (n) => n.silentMs,
-      cell: (n) => lastContact(cluster, n) },
-    { id: 'actions', title: 'Actions', width: 56,
-      cell: (n) => mayAct && n.isServer && <NodeActions cluster={cluster} node={n} /> },
+    {
+      id: 'heard', title: 'Last contact', numeric: true, width: 120, value: (n) => n.silentMs,
+      cell: (n) => lastContact(cluster, n),
+    },
+    {
+      id: 'actions', title: 'Actions', width: 56,
+      cell: (n) => mayAct && n.isServer && <NodeActions cluster={cluster} node={n} />,
+    },
   ];
 }
 
 function Providers({ all, isCutOff }: { all: ProviderUse[]; isCutOff: boolean }): JSX.Element {
   return (
     <ul className="region-providers" aria-label="Providers">
-      {isCutOff && <li className="muted">How this region sees the providers now is not known.</li>}
-      {!isCutOff && all.length === 0 && <li className="muted">No recent calls to providers.</li>}
+      <li className="muted">Providers{isCutOff ? ': unknown without contact' : all.length === 0 && ': no recent calls'}</li>
       {!isCutOff && all.map(({ name, state, calls, failed }) => (
         <li key={name} className="row">
           <a href={link(['providers', name])}>{name}</a> <HealthBadge state={state} />{' '}

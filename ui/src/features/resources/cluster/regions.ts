@@ -5,7 +5,7 @@ import { Health } from '../gateway/health';
 
 interface Place { name: string; region?: string; gateway?: string; version?: string }
 interface Member extends Place { role: string; fenced?: boolean; connected: boolean; heard_ms: number; match_index: number | null }
-interface Gateway extends Place { healthy: boolean }
+interface Gateway extends Place { healthy: boolean; reported_at?: string | null }
 
 export interface Status {
   node: string;
@@ -44,30 +44,36 @@ export const RECENT = '5m';
 export const regionName = (region?: string): string => region || 'No region';
 export const isReachable = ({ state }: Node): boolean => state === 'connected' || state === 'out of service';
 
+// A link can stay open while nothing passes. Even an idle server sends something every five seconds.
+const SILENT_MS = 12_000;
+export const responds = (m: Member): boolean => m.connected && m.heard_ms < SILENT_MS;
+
+const ageOf = (at?: string | null): number | undefined => (at ? Math.max(0, Date.now() - toMs(at)) : undefined);
+
+function gateway(g: Gateway): Node {
+  return { ...g, role: 'gateway', state: g.healthy ? 'connected' : 'unreachable', silentMs: ageOf(g.reported_at) };
+}
+
 function server(cluster: Status, m: Member): Node {
   const reached = m.fenced ? 'out of service' : 'connected';
   return {
-    ...m, isServer: true, state: m.connected ? reached : 'unreachable', silentMs: m.heard_ms < 0 ? undefined : m.heard_ms,
+    ...m, isServer: true, state: responds(m) ? reached : 'unreachable', silentMs: m.heard_ms < 0 ? undefined : m.heard_ms,
     lag: m.name === cluster.leader || m.match_index === null ? undefined : Math.max(0, cluster.last_index - m.match_index),
   };
 }
 
 export function nodesOf(cluster: Status, leases?: Leases[], traffic?: Group[]): Node[] {
-  const members = [
-    ...cluster.members.map((m) => server(cluster, m)),
-    ...(cluster.gateways ?? []).map((g): Node => ({ ...g, role: 'gateway', state: g.healthy ? 'connected' : 'unreachable' })),
-  ];
+  const members = [...cluster.members.map((m) => server(cluster, m)), ...(cluster.gateways ?? []).map(gateway)];
   // A node that has left stays listed for as long as money is presumed of it.
   const gone = (leases ?? []).filter(({ node }) => !members.some(({ name }) => name === node))
     .map(({ node, region }): Node => ({ name: node, region, state: 'gone' }));
   return [...members, ...gone].map((node) => {
     const own = leases?.find((row) => row.node === node.name);
     const presumed = Number(own?.presumed_usd ?? 0);
-    const reported = own?.reported_at && !isReachable(node) ? Math.max(0, Date.now() - toMs(own.reported_at)) : undefined;
     return {
       ...node,
       ...leases && { presumed, held: Number((Number(own?.held_usd ?? 0) - presumed).toFixed(9)) },
-      silentMs: node.silentMs ?? reported,
+      silentMs: node.silentMs ?? ageOf(own?.reported_at),
       traffic: traffic && (traffic.find((group) => group.node === node.name) ?? {}),
     };
   });
