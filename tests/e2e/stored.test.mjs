@@ -14,6 +14,7 @@ import { checkDoubt } from '../fixtures/sample-doubt.mjs';
 import { lookAtClaim } from '../fixtures/sample-gateways.mjs';
 import { checkFacts } from '../fixtures/sample-facts.mjs';
 import { checkInvoices } from '../fixtures/sample-invoices.mjs';
+import { checkRename } from '../fixtures/sample-rename.mjs';
 import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
@@ -233,6 +234,7 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
   await c.caughtUp();
   await checkBreaks(c, said.breaks);
   await checkTeamEvents(c);
+  await checkRename(c, said.renamed);
   await checkRetries(c);
   await checkSilence(c);
   await checkRefusal(c);
