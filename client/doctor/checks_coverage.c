@@ -4,6 +4,21 @@
 
 #define CHECKS_IDLE_SHOWN 5
 
+static void checks_gaps(struct checks *c, const char *state)
+{
+    yyjson_val *item;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(c->facts, "coverage"), i, n, item)
+    {
+        if (checks_is(item, "state", state)) {
+            checks_report(c, CHECKS_INFO, "The %s %s, since %s: %s", cli_text(item, "kind", "?"),
+                          cli_text(item, "name", "?"), cli_text(item, "since", "?"),
+                          cli_text(item, "message", ""));
+        }
+    }
+}
+
 void checks_coverage(struct checks *c, yyjson_val *cluster)
 {
     size_t i, n, n_idle = 0;
@@ -11,15 +26,14 @@ void checks_coverage(struct checks *c, yyjson_val *cluster)
     struct buf idle;
 
     (void)cluster;
+    checks_gaps(c, "partial"); /* Many rules of absent users would crowd these out. */
+    checks_gaps(c, "unmatched");
     buf_init(&idle, CLI_PATH_BYTES_MAX);
     yyjson_arr_foreach(yyjson_obj_get(c->facts, "coverage"), i, n, item)
     {
         const char *kind = cli_text(item, "kind", "?"), *name = cli_text(item, "name", "?");
 
-        if (checks_is(item, "state", "unmatched") || checks_is(item, "state", "partial")) {
-            checks_report(c, CHECKS_INFO, "The %s %s, since %s: %s", kind, name,
-                          cli_text(item, "since", "?"), cli_text(item, "message", ""));
-        } else if (checks_is(item, "state", "idle") && n_idle++ < CHECKS_IDLE_SHOWN) {
+        if (checks_is(item, "state", "idle") && n_idle++ < CHECKS_IDLE_SHOWN) {
             buf_printf(&idle, "%s%s %s", n_idle > 1 ? ", " : "", kind, name);
         }
     }

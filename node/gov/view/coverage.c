@@ -139,7 +139,8 @@ struct rule_coverage *coverage_add(struct view_scope *s, enum kind k, struct sli
     c = coverage_put(&s->coverage, offsetof(struct rule_coverage, key), k, name);
     c->revision = revision;
     c->started_ms = clock_mono_ms(clock_system());
-    if (m->user.n + m->session.n + m->n_tags + m->provider.n + m->model.n > 0) {
+    if (m->user.n + m->session.n + m->n_tags + m->provider.n > 0 ||
+        (m->model.n > 0 && !slice_eq(m->model, SLICE("*")))) {
         c->scope = coverage_scope_add(s, m);
         c->earlier = coverage_in_scope(c);
     }

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "node/gov/view/coverage.h"
 #include "node/gov/view/view_i.h"
 #include "tests/unit/raft_state/kit.h"
 
@@ -132,6 +133,19 @@ static void same_path(const struct view_path *a, const struct view_path *b)
     }
 }
 
+/* A budget's counters belong to its view, and to its revision. */
+static void own_coverage(const struct view *v, const struct view_path *p)
+{
+    for (size_t i = 0; i < p->n; i++) {
+        struct coverage_figures f;
+
+        assert_ptr_equal(p->budgets[i]->coverage,
+                         coverage_find(v, KIND_BUDGET, p->budgets[i]->name));
+        coverage_read(p->budgets[i]->coverage, &f);
+        assert_int_equal(f.revision, p->budgets[i]->revision);
+    }
+}
+
 static void same_requests(const struct view *a, const struct view *b, struct slice id)
 {
     static const char *const users[] = {"", "u0", "u1"}, *const sessions[] = {"", "s0", "s1"};
@@ -151,6 +165,7 @@ static void same_requests(const struct view *a, const struct view *b, struct sli
         same_path(&p, &q);
         assert_true(view_budgets_of(a, k, &f, &p));
         assert_true(view_budgets_of(b, l, &f, &q));
+        own_coverage(a, &p);
         same_path(&p, &q);
     }
 }
@@ -245,6 +260,28 @@ static void test_followed_is_as_built_anew(void **state)
     for (uint64_t seed = 1; seed <= 4; seed++) { /* Each goes on where the last one ended. */
         followed_is_as_built_anew(seed);
     }
+}
+
+static void test_counters_end_with_their_rules(void **state)
+{
+    struct view_builder *b = view_builder_new(&secrets, secret, secret);
+    struct view *v;
+    char name[32];
+
+    (void)state;
+    rng_init_seed(&rng, 5);
+    for (unsigned i = 0; i < 3 * ROUNDS; i++) {
+        change();
+        view_unref(view_build(b, kit.f));
+    }
+    for (unsigned i = 0; i < BUDGETS; i++) {
+        (void)snprintf(name, sizeof name, "b%u", i);
+        (void)kit_delete(&kit, KIND_BUDGET, name);
+    }
+    v = view_build(b, kit.f);
+    assert_int_equal(v->scope.coverage.n + v->scope.coverage_scopes.n, 0);
+    view_unref(v);
+    view_builder_free(b);
 }
 
 /* A node that was behind fetches a snapshot: another state machine, from one turn to the next. */
@@ -419,6 +456,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(test_followed_is_as_built_anew),         T(test_a_snapshot_is_followed_too),
+        T(test_counters_end_with_their_rules),     T(test_a_snapshot_is_followed_too),
         T(test_slices_make_no_difference),         T(test_what_no_key_leads_to_is_not_there),
         T(test_workers_read_while_views_are_made),
     };

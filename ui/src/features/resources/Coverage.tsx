@@ -7,7 +7,8 @@ type Kind = 'budget' | 'limit' | 'guardrail';
 interface Rule { name: string; state: keyof typeof STATES; since?: string; message: string }
 
 const STATES: Record<'idle' | 'unmatched' | 'partial' | 'covered', [string, Tone?]> = {
-  idle: ['No requests yet'], unmatched: ['Matched nothing', 'warn'], partial: ['Skips requests', 'warn'], covered: ['Covered', 'good'],
+  idle: ['No requests yet'], unmatched: ['Matched nothing', 'warn'],
+  partial: ['Skips requests', 'warn'], covered: ['Covered', 'good'],
 };
 const SHOWN_GAPS = 10;
 const POLLING = { every: 15_000 };
@@ -33,10 +34,11 @@ export function Coverage({ kind, name }: { kind: Kind; name: string }): JSX.Elem
 
 export function CoverageGaps({ kind }: { kind: Kind }): JSX.Element | null {
   const { data = [] } = useList<Rule>(apiPath(['status', 'coverage'], { kind, gaps: 'true' }), POLLING);
+  const skipsFirst = ['partial', 'unmatched'].flatMap((wanted) => data.filter(({ state }) => state === wanted));
   return data.length === 0 ? null : (
     <Card title="Gaps in coverage">
       <div className="stack">
-        {data.slice(0, SHOWN_GAPS).map((rule) => <RuleCoverage key={rule.name} rule={rule} isNamed />)}
+        {skipsFirst.slice(0, SHOWN_GAPS).map((rule) => <RuleCoverage key={rule.name} rule={rule} isNamed />)}
         {data.length > SHOWN_GAPS && (
           <p className="muted small"><code>quoratectl coverage</code> shows {plural(data.length - SHOWN_GAPS, 'more gap')}.</p>
         )}
