@@ -209,11 +209,12 @@ test('what clients are told, in each dialect', { timeout: 60000 }, async (t) => 
   assert.equal(error.code, 'rate_limit_exceeded');
   assert.equal(error.name, 't');
   assert.equal(error.rate, 'requests_per_minute');
-  // Another node has used none of them, and knows all the same that it takes about 60 s / 3.
+  // Another node has used none of them, and knows all the same when the first is free again.
   const other = await ask(w, w.cluster.nodes[1], w.keys.t);
   assert.equal(other.status, 429);
-  assert.ok(Number(other.headers.get('retry-after')) >= 20, other.headers.get('retry-after'));
-  assert.match(other.headers.get('x-ratelimit-reset-requests'), /^20\.\d+s$/);
+  assert.ok(Number(other.headers.get('retry-after')) >= 59 - (nowMs() - began) / 1000, other.headers.get('retry-after'));
+  const [, minutes = 0, seconds] = /^(?:(\d+)m)?([\d.]+)s$/.exec(other.headers.get('x-ratelimit-reset-requests'));
+  assert.ok(60 * minutes + Number(seconds) >= 59 - (nowMs() - began) / 1000);
   const refusedToo = await claude();
   assert.equal(refusedToo.status, 429);
   const body = await refusedToo.json();

@@ -197,7 +197,7 @@ static void test_classes_and_use_travel_in_optional_fields(void **state)
     buf_init(&b, 4096);
     wire_permit(&b, &ask);
     b.p[WIRE_HEAD_BYTES] = (char)0x94; /* Four fields, as in earlier releases. */
-    b.n -= 8;
+    b.n -= 10;
     assert_int_equal(
         wire_read_permit(slice_of(b.p + WIRE_HEAD_BYTES, b.n - WIRE_HEAD_BYTES), &arena, &older),
         0);
