@@ -193,7 +193,7 @@ test('an erasure leaves the marker and the name only in what it reports as kept'
   await c.until('all calls are judged', async () => (await all('requests', 'team=judges name=internal')).length === 7 && (await all('scores', 'name=polite')).length === 7);
   await untilJoined(c);
   assert.deepEqual((await all('users', 'team=care')).map((x) => x.id).sort(), ['operator', 'other', 'service', user]);
-  assert.ok(!(await c.admin('GET', 'usage?by=user')).rows.some((x) => x.user === 'other'));
+  await c.until("usage has the body's user", async () => (await c.admin('GET', 'usage?by=user')).rows.some((x) => x.user === 'other'));
   succeeded(await c.ctl('dataset', 'fill', 'cases', '--filter', `id=${asked[0].id}`));
   await c.admin('POST', 'datasets/cases/experiments', { key: personal.id, variants: [{ model: MODEL }] });
   await c.until('the experiment has run', async () => (await all('run')).length === 1 && (await all('requests', 'team=care name=internal')).length === 1);

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "raft/state/fsm_each_read.h"
 #include "raft/state/fsm_quota.h"
 #include "raft/state/ledger.h"
 #include "raft/state/ledger_loss.h"
@@ -202,6 +203,30 @@ static void idle_value_without_spend_is_dropped(void **state)
     assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
 }
 
+static void reading_an_idle_or_new_value_changes_nothing(void **state)
+{
+    struct account_view a;
+    uint64_t hash;
+
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
+    (void)spend("devs/ann", 15);
+    minutes(11);
+    assert_false(budget_exists("devs/ann"));
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs",
+                             "{\"each\":\"user\",\"limit\":30,\"match\":{\"team\":\"t\"},"
+                             "\"unit\":\"tokens\",\"window\":{\"every\":\"once\"}}"),
+                     0);
+    hash = fsm_hash(kit.f);
+    assert_int_equal(fsm_each_read_account(kit.f, SLICE("devs/ann"), &a), 0);
+    assert_true(a.limit == 30 && a.posted == 15);
+    assert_int_equal(fsm_each_read_account(kit.f, SLICE("devs/bob"), &a), 0);
+    assert_true(a.limit == 30 && a.posted == 0);
+    assert_int_equal(fsm_each_read_account(kit.f, SLICE("nobody/bob"), &a), Q_ENOTFOUND);
+    assert_true(fsm_hash(kit.f) == hash);
+}
+
 static void spend_of_an_idle_value_still_counts(void **state)
 {
     struct cmd adjust = {.type = CMD_ADJUST};
@@ -388,6 +413,7 @@ int main(void)
         T(children_follow_their_parent),
         T(per_key_limit_is_deleted_with_the_key),
         T(idle_value_without_spend_is_dropped),
+        T(reading_an_idle_or_new_value_changes_nothing),
         T(spend_of_an_idle_value_still_counts),
         T(lifetime_spend_is_dropped_with_its_budget),
         T(a_rolling_window_ages),

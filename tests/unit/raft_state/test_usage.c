@@ -303,6 +303,30 @@ static void test_the_oldest_users_go_first(void **state)
     assert_true(look(k, 0, UINT32_MAX, "t").of_team == USERS * HOURS);
 }
 
+static void test_many_users_do_not_cost_the_tags(void **state)
+{
+    struct kit *k = *state;
+    struct usage_scan *s;
+    struct usage_row r;
+
+    kit_raise_level(k);
+    assert_int_equal(kit_put(k, KIND_SETTING, "compatibility", "{\"level\":1}"), 0);
+    for (int i = 0; i < USAGE_ROWS_TEAM_MAX + 10; i++) {
+        struct sync_cell c;
+        char name[16];
+
+        (void)snprintf(name, sizeof name, "u%d", i);
+        c = cell(hour_now(k), "t", name, 1);
+        report(k, &c, 1);
+    }
+    pass(k, USAGE_HOURS_LATE + 2);
+    assert_int_equal(look(k, 0, UINT32_MAX, "t").n_other, 1);
+    for (s = usage_scan_new(k->f, 0, UINT32_MAX); usage_scan_next(s, &r);) {
+        assert_true(slice_eq(r.dims.at[USAGE_TAGS], SLICE("x")));
+    }
+    usage_scan_free(s);
+}
+
 static void announce(struct kit *k, const char *name, uint64_t raft_id, uint64_t memory_bytes)
 {
     struct cmd c = {.type = CMD_MEMBER,
@@ -498,6 +522,7 @@ int main(void)
         T(test_rows_come_to_rest_and_are_forgotten),
         T(test_a_snapshot_between_moves_goes_on_alike),
         T(test_rows_of_a_team_are_bounded),
+        T(test_many_users_do_not_cost_the_tags),
         T(test_the_oldest_users_go_first),
         T(test_caps_follow_the_memory_of_a_majority),
         T(test_a_small_memory_folds_the_oldest_rows),
