@@ -132,6 +132,11 @@ void compat_set_cache(struct compat_options *h, const char *value)
 
 void compat_add_tag(struct compat_options *h, struct slice name, struct slice value)
 {
+    for (size_t i = 0; i < h->n_tags; i++) {
+        if (slice_eq(h->tag_names[i], name)) {
+            return; /* A header's tag wins over the body's. */
+        }
+    }
     if (name.n == 0 || name.n > NAME_BYTES_MAX || value.n > NAME_BYTES_MAX ||
         h->n_tags == TAGS_MAX) {
         compat_ignore(h, "a tag of over 128 bytes, or the 33rd");

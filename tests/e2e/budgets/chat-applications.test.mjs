@@ -49,6 +49,8 @@ test("LibreChat's model client names its user in the body", { skip: librechatMis
     // LibreChat passes these options for a custom endpoint.
     const model = new (getChatModelClass(Providers.OPENAI))({ model: 'sim/echo', user, streaming: true, apiKey: secret,
       configuration: { baseURL: `${url}/v1` } });
-    await stopsAfterTwo(cluster, user, (content) => model.invoke(content).then((message) => message.text, (error) => error.message));
+    model.getNumTokens = () => assert.fail('counting tokens would download a tokenizer');
+    const read = async (content) => (await Array.fromAsync(await model.stream(content))).map((chunk) => chunk.text).join('');
+    await stopsAfterTwo(cluster, user, (content) => read(content).catch((error) => error.message));
   }
 });
