@@ -51,7 +51,8 @@ export const responds = (m: Member): boolean => m.connected && m.heard_ms < SILE
 const ageOf = (at?: string | null): number | undefined => (at ? Math.max(0, Date.now() - toMs(at)) : undefined);
 
 function gateway(g: Gateway): Node {
-  return { ...g, role: 'gateway', state: g.healthy ? 'connected' : 'unreachable', silentMs: ageOf(g.reported_at) };
+  const silentMs = g.healthy ? undefined : ageOf(g.reported_at);
+  return { ...g, role: 'gateway', state: g.healthy ? 'connected' : 'unreachable', silentMs };
 }
 
 function server(cluster: Status, m: Member): Node {
@@ -73,7 +74,7 @@ export function nodesOf(cluster: Status, leases?: Leases[], traffic?: Group[]): 
     return {
       ...node,
       ...leases && { presumed, held: Number((Number(own?.held_usd ?? 0) - presumed).toFixed(9)) },
-      silentMs: node.silentMs ?? ageOf(own?.reported_at),
+      silentMs: node.silentMs ?? (isReachable(node) ? undefined : ageOf(own?.reported_at)),
       traffic: traffic && (traffic.find((group) => group.node === node.name) ?? {}),
     };
   });
