@@ -111,7 +111,7 @@ test('coding agents', { timeout: 400000 }, async (t) => {
 
     const codex = await respond(poor, CODEX);
     assert.deepEqual([codex.status, codex.error.type, codex.error.code, codex.error.resets_at], [429, 'usage_limit_reached', 'budget_exceeded', resets]);
-    assert.match(codex.header('x-codex-promo-message'), /^The budget poor /);
+    assert.match(codex.header('x-codex-promo-message'), /^Your team.s daily budget .* The budget poor /);
 
     const r = await ask('claude-sonnet-5-5', poor, CLAUDE);
     const unified = (name) => r.header(`anthropic-ratelimit-unified-${name}`);

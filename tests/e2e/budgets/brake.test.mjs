@@ -134,7 +134,7 @@ const cases = {
     assert.equal((await bob.confirm(await bob.prove('3'))).http, 200);
     const { served, message } = await bob.spend();
     assert.equal(served, 2);
-    assert.match(message, /^The budget cap (?!.*#\/approve)/);
+    assert.match(message, /^(?!.*#\/approve)Your budget .*; to ask for more, open \S+#\/me .* The budget cap /);
     isRefused(await api(bob.token, 'self/approvals', { budget: 'cap', limit: '4' }), 409, /Only an admin/);
     isRefused(await api(bob.token, 'self/approvals', { budget: 'brake/ann@corp.example', limit: '3' }), 404, /applies to you/);
   },

@@ -150,7 +150,7 @@ test('each team has its own room in a budget with `each` that covers an organiza
   for (const user of ['a2', 'a3']) {
     const { status, body } = await as(a, user);
     assert.deepEqual([status, body.error.code], [429, 'budget_exceeded']);
-    assert.match(body.error.message, /^Quota each_values reached: .* raise quotas\.each_values /);
+    assert.match(body.error.message, /^This service cannot take more [^.]*\. Quota each_values reached: .* raise quotas\.each_values /);
   }
   const latin1 = await as(b, 'Jos\xe9');
   assert.deepEqual([latin1.status, /must be UTF-8/.test(latin1.body.error.message)], [400, true]);
