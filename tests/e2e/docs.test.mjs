@@ -1,5 +1,5 @@
 // Runs every example of the manual on top of the quick start: each page on a cluster of its own, and then all guides on one.
-// --test-name-pattern=docs/guides/cache.md selects a page.
+// None may cause a warning. --test-name-pattern=docs/guides/cache.md selects a page.
 import assert from 'node:assert';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -89,7 +89,7 @@ async function runScript(script, cwd, env) {
   const [code, signal] = await once(shell, 'exit');
   const text = fs.readFileSync(log, 'utf8');
   assert.equal(signal ?? code, 0, text.slice(-3000));
-  const warned = text.split(/^(?=--- )/m).flatMap((part) => (part.match(/warning: .*/g) ?? []).map((line) => `${part.split('\n')[0]} ${line}`));
+  const warned = text.split(/(?=--- \S+\.md:)/).flatMap((part) => (part.match(/warning: .*/g) ?? []).map((line) => `${part.split('\n')[0]} ${line}`));
   assert.deepEqual(warned, [], `An example causes a warning:\n${warned.join('\n')}`);
   return text;
 }
@@ -104,7 +104,9 @@ async function runWithVendor(t, script) {
   assert.ok(vendor.bill() > 0);
 }
 
-const setup = scriptOf(quickStart, (b) => b.lang === 'sh');
+// The example that adds Ollama runs elsewhere, but later ones name that provider.
+const ollama = 'quoratectl provider add ollama --url "$OPENAI_BASE_URL" --price 0.1/0.4\n';
+const setup = scriptOf(quickStart, (b) => b.lang === 'sh') + ollama;
 const request = scriptOf(quickStart, (b) => b.text.startsWith('curl '));
 
 for (const page of pages) {

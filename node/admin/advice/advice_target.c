@@ -258,7 +258,7 @@ static bool advice_has_price_list(struct advice *a, struct slice vendor)
 /* Its credential; and when nothing says yet which models it has, what they need. */
 void advice_provider(struct advice *a, struct slice provider)
 {
-    struct slice model = SLICE(""), route = SLICE("");
+    struct slice model = SLICE(""), route = SLICE(""), guardrail = SLICE("");
     const struct vendor *v;
     struct errmsg ignored;
     struct spec s;
@@ -278,6 +278,7 @@ void advice_provider(struct advice *a, struct slice provider)
     if (advice_can_ask(a, "", provider, &s.provider, v) && a->hard.n > 0 && v == NULL &&
         !advice_has_price_list(a, s.provider.prices) &&
         !fsm_referrer_next(a->f, KIND_PROVIDER, provider, KIND_ROUTE, &route) &&
+        !fsm_referrer_next(a->f, KIND_PROVIDER, provider, KIND_GUARDRAIL, &guardrail) &&
         !fsm_referrer_next(a->f, KIND_PROVIDER, provider, KIND_MODEL, &model)) {
         advice_target(a, "", slice_str(arena_printf(&a->arena, "%.*s/MODEL", SLICE_FMT(provider))));
     }

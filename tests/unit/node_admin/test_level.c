@@ -44,9 +44,23 @@ static void test_the_oldest_member_decides(void **state)
     kit_finish(&k);
 }
 
+static void test_a_teams_budget_events_wait_for_their_level(void **state)
+{
+    const struct slice alerts = SLICE("{\"team\":\"t\",\"events\":[\"alert.firing\"]}");
+    const struct slice budgets = SLICE("{\"team\":\"t\",\"events\":[\"budget.alert\"]}");
+    struct errmsg err;
+
+    (void)state;
+    assert_int_equal(spec_check_level(KIND_WEBHOOK, SLICE("w"), alerts, 10, &err), 0);
+    assert_int_equal(spec_check_level(KIND_WEBHOOK, SLICE("w"), budgets, 10, &err), Q_EINVAL);
+    assert_int_equal(spec_check_level(KIND_WEBHOOK, SLICE("w"), budgets, 11, &err), 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_oldest_member_decides)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_teams_budget_events_wait_for_their_level),
+        cmocka_unit_test(test_the_oldest_member_decides)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
