@@ -1,4 +1,4 @@
-/* Another node's reply to ASK_COVERAGE. It can only add to the figures, and never overflows them. */
+/* Another node's reply to ASK_COVERAGE. It only adds to the figures, and never overflows them. */
 #include <string.h>
 
 #include "base/check.h"

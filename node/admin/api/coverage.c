@@ -11,7 +11,7 @@
 
 #define COVERAGE_PAGE          1000
 #define COVERAGE_MESSAGE_BYTES 16384
-#define COVERAGE_CLOSED_MS     (24 * 3600 * 1000) /* A gap has closed after so long without a skip. */
+#define COVERAGE_CLOSED_MS     (24 * 3600 * 1000) /* So long without a skip closes a gap. */
 #define COVERAGE_LATE_MS       10000 /* Running nodes learn of a change within this time. */
 
 static const enum kind coverage_kinds[] = {KIND_BUDGET, KIND_LIMIT, KIND_GUARDRAIL};

@@ -29,7 +29,7 @@ struct coverage_figures {
     char unpriced[NAME_BYTES_MAX]; /* The latest model without a price, or "". */
 };
 
-/* @name may be that of a value. The result lives as long as @v, and is NULL if @v lacks the rule. */
+/* @name may be that of a value. The result lives as long as @v, and is NULL if @v lacks it. */
 struct rule_coverage *coverage_find(const struct view *v, enum kind k, struct slice name);
 void coverage_read(const struct rule_coverage *c, struct coverage_figures *ret);
 
