@@ -29,10 +29,9 @@ static enum step_result review_apply_verdict(struct guardrails_state *g)
                        "request is blocked. %s",
                        SLICE_FMT(guard_rules_name(g->c.blocked_by)),
                        guardrails_failure_advice(r, &g->c));
+        r->error.retry_after_s = 1;
         if (g->c.lacks_label) {
             r->error.should_retry = 0;
-        } else {
-            r->error.retry_after_s = 1;
         }
         return STEP_REFUSED;
     }

@@ -57,25 +57,28 @@ static bool content_is_dialog_member(struct slice key, struct body value)
     return key.n > 0 && row_content_is_message(key);
 }
 
-static bool content_is_or_has_quote(struct slice key, struct body value);
-
 /* ROW_CONTENT_LABEL_BYTES_MAX bounds the depth. */
-static bool content_has_quote(struct body value)
+static bool content_has_quote(struct body value, content_test test)
 {
     struct body_iter it;
 
     for (body_iter_init(&it, value); body_next(&it);) {
-        if (body_type(value) == BODY_ARRAY ? content_has_quote(it.value)
-                                           : content_is_or_has_quote(it.key, it.value)) {
+        if (body_type(value) == BODY_ARRAY ? content_has_quote(it.value, test)
+                                           : test(it.key, it.value)) {
             return true;
         }
     }
     return false;
 }
 
+static bool content_is_quoting_parameter(struct slice key, struct body value);
+
 static bool content_is_or_has_quote(struct slice key, struct body value)
 {
-    return content_may_quote(key, value) || content_has_quote(value);
+    return content_may_quote(key, value) ||
+           content_has_quote(value, slice_ends(key, SLICE("parameters"))
+                                        ? content_is_quoting_parameter
+                                        : content_is_or_has_quote);
 }
 
 /* In a call's parameters these are prompts, while an attribute such as gen_ai.system is not. */
@@ -87,7 +90,8 @@ static bool content_is_quoting_parameter(struct slice key, struct body value)
 
 void row_content_pattern(bool of_parameter, struct buf *out)
 {
-    buf_add_str(out, of_parameter ? "^.(?:system|suffix\\x22)|\\x22(?:" : "\\x22(?:");
+    buf_add_str(out, of_parameter ? "^" : "parameters\\x22:(?:[{]|[{].*,)");
+    buf_add_str(out, "\\x22(?:system[^\\x22]*|suffix)\\x22:|\\x22(?:");
     for (size_t i = 0; i < ARRAY_LEN(content_prefixes); i++) {
         buf_printf(out, "%s\\Q%s\\E", i > 0 ? "|" : "", content_prefixes[i]);
     }

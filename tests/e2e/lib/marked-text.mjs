@@ -63,7 +63,7 @@ export async function sendTraces(call) {
       span(marked('retrieval.documents.0.document.content', 'embedding.embeddings.0.embedding.text', 'llm.prompt_template.variables',
         'reranker.query', 'db.query.text', 'gen_ai.system_instructions')),
       span({ 'gen_ai.operation.name': 'chat', ...marked('llm.input_messages.0.message.content', 'gen_ai.completion.0.content'),
-        'llm.invocation_parameters': { temperature: 0.25, system: mark('parameter') } }),
+        'llm.invocation_parameters': { system: mark('invocation') }, 'langfuse.observation.model.parameters': { temperature: 0.25, system: mark('parameter') } }),
       span({ state: { turns: [{ question: mark('nested') }] }, note: mark('long').padEnd(300, '.') },
         { events: [{ name: 'retry', attributes: attributes({ what: mark('event') }) }],
           links: [{ traceId, spanId: hex(8), attributes: attributes({ query: mark('link'), relation: 'follows' }) }] })),

@@ -8,7 +8,7 @@ import { mcpServer } from '../lib/mcp-server.mjs';
 import { provider, world } from '../lib/provider.mjs';
 import { teamsWithKeys, untilJoined } from '../lib/records.mjs';
 
-const LEFT_AT_LEVEL_0 = ['db.query.text', 'embedding.embeddings.0.embedding.text', 'helicone system', 'interactions', 'langfuse context',
+const LEFT_AT_LEVEL_0 = ['db.query.text', 'embedding.embeddings.0.embedding.text', 'helicone system', 'interactions', 'invocation', 'langfuse context',
   'langfuse list', 'langfuse metadata', 'langfuse.trace.metadata.question', 'link', 'llm.prompt_template.variables', 'long', 'nested',
   'parameter', 'phoenix', 'reranker.query', 'responses', 'retrieval.documents.0.document.content'];
 
@@ -29,7 +29,7 @@ test("a team's retention", { timeout: 300000 }, async (t) => {
     const texts = [], traces = await query('traces', `team=${team}`, node);
     const own = ['/api/public/traces', '/api/public/observations', '/api/public/v2/observations?fields=core,basic,io,metadata,model',
       '/api/public/sessions/visit', '/v1/projects/default/spans', '/v1/projects/default/spans/otlpv1', '/v1/projects/default/traces',
-      ...traces.map(({ id }) => `/api/public/traces/${id}`)];
+      ...traces.filter(({ id }) => !id.startsWith('req_')).map(({ id }) => `/api/public/traces/${id}`)];
     for (const where of own) texts.push(ok(await as(team, node)(where)));
     for (const where of ['requests?content=1&limit=500&', 'sessions/visit?with=content&', ...traces.map(({ id }) => `traces/${id}?with=content&`)]) {
       texts.push(await c.admin('GET', `${where}team=${team}`, undefined, node));
@@ -98,7 +98,7 @@ test("a team's retention", { timeout: 300000 }, async (t) => {
       await c.apply({ kind: 'evaluator', name: team, spec: { type: 'toxicity', team, percent: 100, model: 'p/judge', key: 'quality' } });
       ok(await ask(team, 'p/m', team));
     }
-    await c.until('both are judged', async () => (await query('records', 'team=quality')).length === 2);
+    await c.until('both are judged', async () => (await query('records', 'team=quality')).filter((r) => r.metadata?.evaluator).length === 2);
     assert.deepEqual(marksIn(JSON.stringify(await query('records', 'team=quality'))), ['open']);
   });
 });

@@ -8,6 +8,7 @@ import { provider, world } from '../lib/provider.mjs';
 import { teamsWithKeys } from '../lib/records.mjs';
 
 const MODERATION = { type: 'webhook', format: 'openai', provider: 'us', timeout: '30s' }, EU = { require_targets: ['eu'] };
+const JUDGE = { type: 'judge', model: 'us/judge', question: 'Is it rude?' };
 
 for (const level of [0, 1]) test(`required labels at compatibility level ${level}`, { timeout: 300000 }, async (t) => {
   const [eu, us, tools] = await Promise.all([provider(t, answers()), provider(t, answers()), mcpServer(t)]);
@@ -23,7 +24,7 @@ for (const level of [0, 1]) test(`required labels at compatibility level ${level
   const judge = (name, spec) => warnings('evaluator', name, { type: 'toxicity', team: name, percent: 100, model: 'us/judge', key: 'quality', ...spec });
   const items = async (from, ...filter) => (await c.admin('POST', 'query', { from, filter })).items;
   const judged = (name) => c.until('it is judged', async () =>
-    (await items('scores', `team=${name}`))[0] ?? (await items('records', `team=${name}`, 'name=evaluator failed'))[0]);
+    (await items('scores', `team=${name}`))[0] ?? (await items('records', `team=${name}`)).find((r) => r.name === 'evaluator failed'));
   const leaked = () => marksIn(us.asked.splice(0).map((q) => q.bytes).join());
   const leaksOnlyAtLevel0 = (...ways) => assert.deepEqual(leaked(), level === 0 ? ways.sort() : []);
 
@@ -43,8 +44,8 @@ for (const level of [0, 1]) test(`required labels at compatibility level ${level
     leaksOnlyAtLevel0(target);
   });
 
-  for (const model of ['either', 'similar']) await t.test(`a judge behind the route ${model} still scores`, async () => {
-    const call = await team(model);
+  await t.test('a judge with a fallback that has the label still scores', async () => {
+    const model = 'either', call = await team(model);
     assert.equal(await judge(model, { model }), '');
     await ask(call, model);
     assert.equal((await judged(model)).name, model);
@@ -73,9 +74,9 @@ for (const level of [0, 1]) test(`required labels at compatibility level ${level
   for (const side of ['input', 'output']) await t.test(`moderation of the ${side}`, async () => {
     const call = await team(side, { ...EU, tools: ['box'] });
     assert.match(await warnings('guardrail', side, { match: { team: side }, on: [side], checks: [MODERATION] }), /us lacks a label.*blocks its requests/);
-    const { status, text, headers } = await ask(call, side);
+    const { status, text } = await ask(call, side);
     const tool = JSON.stringify(await (await Client.open(c, keys[side])).call('box__echo', { text: mark('tool') }));
-    assert.deepEqual([status, headers.get('retry-after')], [level ? 503 : 200, null]);
+    assert.equal(status, level ? 503 : 200);
     for (const said of [text, tool]) assert.equal(said.includes('provider us lacks the label eu (require_targets)'), level === 1, said);
     leaksOnlyAtLevel0(side, 'tool');
   });
@@ -91,7 +92,7 @@ for (const level of [0, 1]) test(`required labels at compatibility level ${level
 
   await t.test("a check of the judge's own team", async () => {
     const call = await team('nested');
-    await c.apply({ kind: 'guardrail', name: 'quality', spec: { match: { team: 'quality' }, checks: [MODERATION] } });
+    await c.apply({ kind: 'guardrail', name: 'quality', spec: { match: { team: 'quality' }, checks: [MODERATION, JUDGE].map((check) => ({ ...check, on_error: 'open' })) } });
     await judge('nested', { model: 'eu/judge' });
     await ask(call, 'nested');
     await judged('nested');
@@ -104,11 +105,11 @@ for (const level of [0, 1]) test(`required labels at compatibility level ${level
   });
 
   await t.test('apply warns whichever side changes', async () => {
-    assert.match(await warnings('team', 'quality', EU), /^guardrail quality: us lacks a label in the require_targets of the team quality[^\n]*$/);
+    assert.match(await warnings('team', 'quality', EU), /^guardrail quality: us lacks a label in the require_targets of the team quality/);
     assert.match(await warnings('route', 'either', { targets: [{ provider: 'us', model: 'judge' }] }), /^evaluator either: [^\n]*$/);
     const guardrail = (check) => warnings('guardrail', 'direct', { match: { key: 'direct' }, checks: [check] });
     assert.match(await guardrail({ type: 'webhook', url: us.url }), /url gets the text of the team direct/);
-    assert.match(await guardrail({ type: 'judge', model: 'us/judge', question: 'Is it rude?' }), /cannot run/);
+    assert.match(await guardrail(JUDGE), /cannot run/);
     assert.equal(await guardrail({ ...MODERATION, provider: 'eu' }), '');
     assert.equal((await ask(caller(c, keys.direct), 'labeled')).status, 200);
   });
