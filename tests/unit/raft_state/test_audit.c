@@ -332,12 +332,17 @@ static void test_a_backlog_spares_steps_and_credit_from_level_11(void **state)
     assert_int_equal(put_as("a", KIND_WEBHOOK, "w",
                             "{\"format\":\"otlp\",\"url\":\"http://127.0.0.1:9/v1/logs\"}"),
                      0);
-    c.team = SLICE(FSM_NOTE_SHARE_CREDIT); /* So that both kinds of command use this share. */
+    c.team = SLICE(FSM_NOTE_SHARE_CREDIT); /* So that all commands use this share. */
     c.note.what = c.note.kind = c.note.name = SLICE("x");
     for (size_t i = 0; i < 5010; i++) {
         assert_int_equal(kit_apply(&kit, &c), 0);
     }
     for (int is_spared = 0; is_spared < 2; is_spared++) {
+        c.type = CMD_SCIM;
+        c.by = CMD_BY_SCIM_LOCKOUT;
+        assert_false(fsm_note_refuses(kit.f, &c, &r));
+        c.by = CMD_BY_SCIM;
+        assert_int_equal(fsm_note_refuses(kit.f, &c, &r), !is_spared);
         c.type = CMD_CREDIT;
         assert_int_equal(fsm_note_refuses(kit.f, &c, &r), !is_spared);
         c.type = CMD_BUDGET_REQUEST;
