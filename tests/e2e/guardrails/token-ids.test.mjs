@@ -50,7 +50,7 @@ test('uninspectable input', async (t) => {
 
   await t.test('it also shows files that pass unread, and checks that fail open', async () => {
     const sends = (part) => async () => assert.equal((await call('/v1/chat/completions', { model: 'p/m', messages: [{ role: 'user', content: [part] }] })).status, 200);
-    const file = (type, data) => sends({ type: 'file', file: { filename: 'f', file_data: `data:${type};base64,${btoa(data)}` } });
+    const file = (type, data) => sends({ type: 'file', file: { filename: 'f', file_data: `data:${type};base64,${Buffer.from(data).toString('base64')}` } });
     const image = sends({ type: 'image_url', image_url: { url: `${mock.url}/cat.png` } });
     const moderation = { checks: [{ type: 'webhook', format: 'openai', provider: 'p', timeout: '30s' }] };
     for (const spec of [{}, moderation]) {
