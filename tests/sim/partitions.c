@@ -73,7 +73,7 @@ i128 partitions_admitted(const struct sim_node *n, const struct reservation *r)
         if (drawn > 0 && slice_eq(r->path.budgets[i]->name, SLICE("b-team"))) {
             of_team = drawn;
             partitions.drawn[n->no] += drawn;
-            if (!partitions.crashes &&
+            if (s->inc == 1 && /* Later leases lack what was booked before. */
                 partitions.drawn[n->no] - lease.O > (i128)partitions.overdraft_usd * PUSD_PER_USD) {
                 sim_fail("%s exceeds its overdraft", n->name);
             }

@@ -1,7 +1,6 @@
 /* What the leader says of leases: grants, the present window, credit that others need. */
 #include "base/log.h"
 #include "base/metrics.h"
-#include "base/plant.h"
 #include "node/gov/lease/manager.h"
 
 /* A grant lacks two amounts that a refusal needs, so they come from this node's ledger. */
@@ -78,7 +77,7 @@ static void lease_grant(struct gov *g, const struct sync_grant *r, uint64_t seq,
         lease_set_deadline(g, s, r, sent_us); /* Before the credit can be used. */
     }
     if (r->G >= s->G) { /* Otherwise the answer is old, or the ledger has closed the lease. */
-        atomic_store(&s->is_blocked, (r->flags & SYNC_REVOKED) != 0 && !PLANTED(revoked_is_spent));
+        atomic_store(&s->is_blocked, (r->flags & SYNC_REVOKED) != 0);
     }
     if (g->shared.watermark) {
         (void)slot_learn(s, r->G);

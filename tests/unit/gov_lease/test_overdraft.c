@@ -261,6 +261,32 @@ static void test_it_outlasts_a_fence_and_an_open_request_costs_its_bill(void **s
     lone_stop(&n, true);
 }
 
+static bool has_resumed(struct lone *l)
+{
+    return l->gov->resumes > 0;
+}
+
+static void test_what_a_request_leaves_of_settled_credit_is_not_spent(void **state)
+{
+    struct cmd settle = {
+        .type = CMD_ADJUST,
+        .adjust = {CMD_ADJUST_SETTLE, .node = SLICE("n1"), .spent = CMD_SPENT_ALL}};
+    struct reservation *r;
+
+    (void)state;
+    n.resumes = true;
+    n.stingy = false;
+    lone_start(&n);
+    r = lone_admit(&n, 0, 10 * LONE_USD);
+    lone_fence(&n);
+    assert_int_equal(kit_apply(&n.kit, &settle), 0);
+    lone_run(&n, has_resumed);
+    lone_settle(&n, 0, r, HALF);
+    assert_int_equal(spend(1), 0);
+    lone_stop(&n, true);
+    assert_true(kit_view(&n.kit, "b").posted == 10 * LONE_USD);
+}
+
 static void test_it_opens_if_a_known_leader_does_not_answer(void **state)
 {
     (void)state;
@@ -319,6 +345,8 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(test_it_opens_if_a_known_leader_does_not_answer, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_what_a_request_leaves_of_settled_credit_is_not_spent,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_stream_goes_on_from_its_lease_into_the_overdraft,
                                         setup, teardown),
     };

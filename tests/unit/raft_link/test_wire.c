@@ -172,11 +172,31 @@ static void a_configuration_that_is_cut_short_is_refused(void **state)
     raft_configuration_close(&conf);
 }
 
+static void the_largest_answer_to_a_sync_arrives(void **state)
+{
+    static struct sync_grant grants[2 * SYNC_ITEMS_MAX];
+    struct sync_reply r = {.grants = grants, .n_grants = ARRAY_LEN(grants), .resumes = 3}, back;
+    struct arena arena;
+    struct buf b;
+
+    (void)state;
+    arena_init(&arena, NULL);
+    buf_init(&b, WIRE_FRAME_BYTES_MAX);
+    wire_sync_reply(&b, &r);
+    assert_int_equal(
+        wire_read_sync_reply(slice_of(b.p + WIRE_HEAD_BYTES, b.n - WIRE_HEAD_BYTES), &arena, &back),
+        0);
+    assert_true(back.n_grants == r.n_grants && back.resumes == r.resumes);
+    buf_deinit(&b);
+    arena_deinit(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_that_is_in_flight_arrives),
         cmocka_unit_test(large_entries_are_cut_into_frames),
+        cmocka_unit_test(the_largest_answer_to_a_sync_arrives),
         cmocka_unit_test(frames_stay_small),
         cmocka_unit_test(a_part_commits_no_more_than_it_holds),
         cmocka_unit_test(what_the_leader_sees_arrives_and_no_more_than_a_cluster_has),

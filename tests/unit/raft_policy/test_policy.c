@@ -393,10 +393,9 @@ static void test_a_silent_node_is_fenced(void **state)
     assert_int_equal(b->last.inc, 1);
 }
 
-static void test_silence_adds_up_over_leaders_but_not_without_one(void **state)
+static void raise_level(struct bench *b)
 {
     static const char *const names[] = {"n1", "n2", "n3"};
-    struct bench *b = *state;
 
     bench_commit(b);
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
@@ -406,6 +405,35 @@ static void test_silence_adds_up_over_leaders_but_not_without_one(void **state)
         assert_int_equal(kit_apply(&b->k, &c), 0);
     }
     kit_raise_level(&b->k);
+}
+
+static void test_answers_say_revoked_until_settled_credit_is_back(void **state)
+{
+    struct cmd settle = {
+        .type = CMD_ADJUST,
+        .adjust = {CMD_ADJUST_SETTLE, .node = SLICE("n3"), .spent = CMD_SPENT_ALL}};
+    struct cmd_fence n3 = {SLICE("n3"), 1};
+    struct bench *b = *state;
+
+    raise_level(b);
+    bench_send(b, "n3", 1, bench_item(b, 0, 0, 1000, 1000));
+    bench_turn(b);
+    assert_int_equal(kit_apply(&b->k, &(struct cmd){.type = CMD_BATCH, .batch = {NULL, 0, &n3, 1}}),
+                     0);
+    assert_int_equal(kit_apply(&b->k, &settle), 0);
+    bench_send(b, "n3", 2, bench_item(b, 10, 0, 0, 0));
+    bench_turn(b);
+    assert_true(b->last.seq == 2 && (b->grants[0].flags & SYNC_REVOKED) != 0);
+    bench_send(b, "n3", 3, bench_item(b, 20, 980, 0, 0));
+    bench_turn(b);
+    assert_true((b->grants[0].flags & SYNC_REVOKED) == 0 && b->grants[0].left == 0);
+}
+
+static void test_silence_adds_up_over_leaders_but_not_without_one(void **state)
+{
+    struct bench *b = *state;
+
+    raise_level(b);
     bench_send(b, "n3", 1, bench_item(b, 0, 0, 10, 10));
     bench_turn(b);
     for (uint64_t s = 1; s <= 33; s++) {
@@ -546,6 +574,7 @@ int main(void)
         T(test_an_incarnation_that_is_under_way_is_not_refused),
         T(test_a_silent_node_is_fenced),
         T(test_a_new_leader_becomes_ready_while_commits_are_slow),
+        T(test_answers_say_revoked_until_settled_credit_is_back),
         T(test_silence_adds_up_over_leaders_but_not_without_one),
         T(test_a_node_that_returns_is_not_fenced_again),
         T(test_an_item_of_an_old_window_learns_of_the_new_one),
