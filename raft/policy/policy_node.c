@@ -2,7 +2,7 @@
 #include "base/mem.h"
 #include "raft/policy/policy_i.h"
 
-/* Returns the silence that earlier leaders have seen. The node always gets time to find this one. */
+/* Returns the silence that earlier leaders have seen. The node gets time to find this one. */
 static uint64_t policy_inherited_silence(const struct policy *p, struct slice name)
 {
     const struct member *m = fsm_member(p->f, name);

@@ -3,8 +3,8 @@
  *   presumed -- its journal is read, or `release_after` has passed --> released
  *   released -- its journal is read --> billed as far as the balance allows; the rest is our loss
  *
- * While its node may resume, a released lease stays as a revoked one (ledger_resume.c). Otherwise it
- * leaves a claim in FSM_T_CREDIT while a report may still come:
+ * While its node may resume, a released lease stays as a revoked one (ledger_resume.c). Otherwise
+ * it leaves a claim in FSM_T_CREDIT while a report may still come:
  *
  *   'd' node inc account -> the account's name, S, G - R, O, proof; G if it was revoked
  *

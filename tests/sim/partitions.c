@@ -1,5 +1,5 @@
 /* Some nodes are cut off until they are fenced, while long requests run. Their links then flap, and
- * heal. Unless a process dies or an admin settles, all books must then equal the provider's bill. */
+ * heal. Unless a process dies or an admin settles, all books must then equal the bill. */
 #include "tests/sim/partitions.h"
 
 #include <stdio.h>

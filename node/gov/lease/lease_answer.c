@@ -35,7 +35,7 @@ static void lease_set_deadline(struct gov *g, struct slot *s, const struct sync_
 }
 
 /* More is here than the budget has left: its limit was lowered, a provider billed more than was
- * reserved, or the lease was revoked. All of it goes back, and the ledger grants anew what there is. */
+ * reserved, or the lease was revoked. All of it goes back, and the ledger grants anew. */
 static void lease_yield(struct gov *g, struct gacct *a, struct slot *s, const struct sync_grant *r)
 {
     i128 free = mark_free(g, s);

@@ -7,7 +7,7 @@
  * ledger names, without the journal's numbers (they are of another life: an old copy of the disk);
  * then everything
  * outstanding of that life is charged. A fence for silence ends no incarnation (lease_answer.c).
- * One that is closed while it lives, by SET_TIME or below LEDGER_LEVEL_RESUME, lets its open requests
+ * One that is closed while it lives, by SET_TIME or below LEDGER_LEVEL_RESUME, lets its requests
  * end for up to REGISTER_DRAIN_MS, then registers anew with what it knows exactly. A node that
  * stops cleanly puts the same into its journal, in case no quorum is left to take its RELEASE. */
 #include "base/check.h"
