@@ -12,7 +12,7 @@
 
 #define NAMING_INHERITED    "x-quorate-counted"
 #define NAMING_DIGEST_BYTES 16
-#define NAMING_HASHED_BYTES 4096
+#define NAMING_AGENT_BYTES  4096 /* No agent's id is longer. */
 /* No tag is longer in JSON, even with every byte escaped. */
 #define NAMING_TAG_JSON_BYTES (6 * NAME_BYTES_MAX + 2)
 
@@ -52,7 +52,6 @@ static struct slice naming_storable(struct slice name, struct arena *a)
     if (name.n <= NAME_BYTES_MAX && slice_find(name, 0) == name.n) {
         return arena_slice(a, name);
     }
-    name.n = name.n < NAMING_HASHED_BYTES ? name.n : NAMING_HASHED_BYTES;
     crypto_sha256(name, hash);
     hex_encode(hash, NAMING_DIGEST_BYTES, hex);
     return slice_str(arena_join(a, SLICE("sha256:"), slice_str(hex)));
@@ -67,7 +66,7 @@ void naming_offer_user(struct req *r, enum naming_source source, struct slice na
     }
     origin_add_user(r, name);
     o = naming_offers(r);
-    if (name.n <= NAMING_HASHED_BYTES && agent_is_session_id(name)) {
+    if (name.n <= NAMING_AGENT_BYTES && agent_is_session_id(name)) {
         return;
     }
     if (source < o->best.source) {

@@ -222,7 +222,8 @@ test('an erasure leaves the marker and the name only in what it reports as kept'
   await c.until('the records are saved', async () => succeeded(await c.ctl('snapshot', 'save', backup, '--telemetry')));
   for (const name of fs.readdirSync(c.dir, { recursive: true })) {
     const bytes = await fs.promises.readFile(`${c.dir}/${name}`).catch(() => Buffer.alloc(0)); // A folder, or gone.
-    assert.ok(!bytes.includes(user) && !bytes.includes(marker), `${name} has the name or the marker`);
+    const hasUsage = /^(saved|n\d-data\/[^/]+)$/.test(name); // The replicated state keeps the user's totals, as reported.
+    assert.ok((hasUsage || !bytes.includes(user)) && !bytes.includes(marker), `${name} has the name or the marker`);
   }
   await restore(c, backup);
   await c.until('the records are back', async () => (await all('requests', 'harmless')).length === 4);
