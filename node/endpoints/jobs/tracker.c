@@ -99,8 +99,7 @@ static void tracker_on_object(struct tracker *j, yyjson_val *made)
         quote_set(&rate, 0, a->admission.facts.prompt > 0 ? a->admission.facts.prompt : 0,
                   a->admission.facts.output > 0 ? a->admission.facts.output : 0);
         permit_hold_end(&a->permits, &rate);
-        gov_settle_job(a->worker->gov, a->reservation.open, &a->arena, &j->object.job);
-        a->reservation.open = NULL;
+        attempt_settle_job(a, &j->object.job);
         if (j->window != USAGE_TIER_STANDARD) { /* The provider's object does not repeat it. */
             j->object.job.bound.tier = slice_str(price_tier_name(j->window));
         }

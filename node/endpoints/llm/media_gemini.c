@@ -103,7 +103,7 @@ enum step_result media_gemini_prepare(struct attempt *a)
         .n_messages = 1,
         .media = true,
         .max_output = drawing_lower(limit, a->price != NULL ? a->price->max_output_tokens : 0)};
-    a->reservation.assumed_output = (uint64_t)d->facts.max_output;
+    attempt_set_billing(a, a->reservation.billing, d->facts.max_output);
     a->relay.hold_document = true;
     a->call->operation = NULL;
     a->call->forwards_type = false;

@@ -557,10 +557,8 @@ static void realtime_bind(struct realtime_turn *t, struct attempt *a)
     t->attempt = a;
     t->session->voice.hard = a->admission.hard;
     a->must_drain = true;
-    a->reservation.billing = t->opens ? BILLING_FREE : BILLING_BOUND;
+    attempt_set_billing(a, t->opens ? BILLING_FREE : BILLING_BOUND, a->admission.facts.output);
     a->admission.searches = false;
-    a->reservation.assumed_output =
-        a->admission.facts.output > 0 ? (uint64_t)a->admission.facts.output : 0;
 }
 
 void realtime_send(struct attempt *a, struct fetch_request *q, struct headers *h)

@@ -120,7 +120,7 @@ struct attempt *attempt_new(struct call *call, struct candidate c)
     a->translation.scan = call->scan;
     a->translation.facts = call->facts;
     a->translation.body = &r->body.data;
-    a->reservation.long_cache = call->facts->long_cache;
+    a->long_cache = call->facts->long_cache;
     a->admission.searches = a->dialect == DIALECT_OPENAI && call->facts->hosted_tools;
     a->relay.hide_usage = a->dialect == DIALECT_OPENAI && a->dialect == r->dialect &&
                           !call->facts->include_usage && !call->include_cost;
@@ -130,10 +130,8 @@ struct attempt *attempt_new(struct call *call, struct candidate c)
         record_why(r->record, "The model has no known price, so it costs the highest of %.*s.",
                    SLICE_FMT(a->price->same_as));
     }
-    a->reservation.billing = call->billing;
-    if (call_is_passthrough(call) && call->facts->max_output > 0) {
-        a->reservation.assumed_output = (uint64_t)(call->facts->max_output * call->facts->n);
-    }
+    attempt_set_billing(a, call->billing,
+                        call_is_passthrough(call) ? call->facts->max_output * call->facts->n : 0);
     a->relay.hold_document = call->buffers_document;
     chunkq_init(&a->relay.piece);
     chunkq_init(&a->relay.hold);

@@ -61,7 +61,9 @@ struct attempt {
     const struct tariff *tariff;     /* NULL without a discount or a rate card; see rating.h. */
     enum dialect dialect;            /* The dialect in which the provider is called. */
     bool stream;
-    bool byok; /* The client's own key is used, so the provider bills the client. */
+    bool byok;         /* The client's own key is used, so the provider bills the client. */
+    bool names_others; /* The client lets the provider use other models too. */
+    bool long_cache;   /* The request asks for prompt caching of an hour or more. */
 
     struct attempt_translation translation;
     struct attempt_secret credential;

@@ -42,8 +42,7 @@ struct price_terms attempt_terms(const struct attempt *a)
     }
     return (struct price_terms){.times = SPEC_TIMES_ONE,
                                 .media = true,
-                                .brief =
-                                    a->dialect == DIALECT_ANTHROPIC && !a->reservation.long_cache};
+                                .brief = a->dialect == DIALECT_ANTHROPIC && !a->long_cache};
 }
 
 void attempt_bound_finish(struct attempt *a)

@@ -59,7 +59,7 @@ static uint64_t cache_facts_difference(const struct attempt *a, const struct spe
                                        enum counted what)
 {
     const struct spec_model *m = rating_model(a, listed, what);
-    const bool lasting = a->reservation.long_cache;
+    const bool lasting = a->long_cache;
     const i128 saving =
         price_of_part(m, u, &u->parts[0], lasting) - price_of_part(m, u, moved, lasting);
 

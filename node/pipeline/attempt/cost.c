@@ -85,10 +85,9 @@ void cost_of_usage(const struct attempt *a, const struct chat_usage *u, struct g
     struct quote_usage usage = {u,
                                 m,
                                 .fees = m != NULL ? cost_fees(a, m, &u->tools) : 0,
-                                .long_cache = a->reservation.long_cache,
+                                .long_cache = a->long_cache,
                                 .has_units = attempt_is_passthrough(a),
-                                .may_be_other =
-                                    a->reservation.names_others || attempt_is_passthrough(a)};
+                                .may_be_other = a->names_others || attempt_is_passthrough(a)};
     struct quote_cost c;
 
     for (size_t i = 0; m != NULL && i < u->n_parts; i++) {
@@ -152,7 +151,7 @@ uint64_t cost_of_tokens(const struct attempt *a, const struct chat_usage *u, enu
     memset(ret, 0, BUCKET_N_ * sizeof *ret);
     for (const struct usage_part *p = u->parts; p < u->parts + u->n_parts; p++) {
         const struct spec_model *m = rating_model(a, cost_part_model(a, listed, p), what);
-        sum += m != NULL ? price_add_buckets(m, u, p, a->reservation.long_cache, ret) : 0;
+        sum += m != NULL ? price_add_buckets(m, u, p, a->long_cache, ret) : 0;
     }
     /* The provider's own figure replaces our prices, which then give only the shares. */
     if (u->cost_told && listed != NULL && rating_model(a, listed, what) == listed) {

@@ -63,7 +63,7 @@ static void gate_check_other(void *others, const struct chat_other_model *m)
     (void)snprintf(space, sizeof space, "%.*s/%.*s", SLICE_FMT(a->candidate.provider->name),
                    SLICE_FMT(model));
     full = slice_str(space);
-    a->reservation.names_others = true;
+    a->names_others = true;
     if (g->refused.n == 0 && !call_allows_model(a->call, full) &&
         !call_allows_model(a->call, model) && !gate_is_planned(a, model)) {
         g->refused = arena_slice(&a->arena, full);

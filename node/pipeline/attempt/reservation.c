@@ -114,6 +114,24 @@ const struct attempt_step attempt_bound_step = {"bound", .run = attempt_match};
 
 /* --- reserving --- */
 
+void attempt_set_billing(struct attempt *a, enum call_billing billing, int64_t assumed_output)
+{
+    a->reservation.billing = billing;
+    a->reservation.assumed_output = assumed_output > 0 ? (uint64_t)assumed_output : 0;
+}
+
+bool attempt_reserve_begin(struct attempt *a, const struct gov_reserve *q)
+{
+    a->reservation.open = gov_reserve(a->worker->gov, q, &a->reservation.pending);
+    return a->reservation.open != NULL;
+}
+
+void attempt_reserve_end(struct attempt *a, struct reservation *granted)
+{
+    a->reservation.pending = NULL;
+    a->reservation.open = granted;
+}
+
 void attempt_record_reserved(const struct attempt *a)
 {
     const struct admission *r = &a->admission;
@@ -159,8 +177,7 @@ static void attempt_reserved(void *owner, struct reservation *res, const struct 
 {
     struct attempt *a = owner;
 
-    a->reservation.pending = NULL;
-    a->reservation.open = res;
+    attempt_reserve_end(a, res);
     if (res != NULL) {
         attempt_on_granted(a);
     }
@@ -204,8 +221,7 @@ static enum step_result attempt_reserve(struct attempt *a)
     q = attempt_reserve_request(a);
     q.cb = attempt_reserved;
     q.owner = a;
-    a->reservation.open = gov_reserve(a->worker->gov, &q, &a->reservation.pending);
-    if (a->reservation.open == NULL) {
+    if (!attempt_reserve_begin(a, &q)) {
         return STEP_WAIT;
     }
     attempt_on_granted(a);

@@ -23,6 +23,7 @@ enum attempt_charge {
     CHARGE_BOUND     /* An estimate. The rest of the reservation is in doubt. */
 };
 
+/* Only this folder writes it, which tests/tidy checks. */
 struct attempt_reservation {
     struct reservation *pending; /* Waiting for credit. */
     struct reservation *open;    /* Granted and not yet settled. */
@@ -33,9 +34,7 @@ struct attempt_reservation {
     int64_t added_output; /* The limit that is sent although the client has set none; or 0. */
 
     enum call_billing billing;
-    bool names_others;       /* The client lets the provider use other models too. */
     uint64_t assumed_output; /* Output tokens of a passthrough response that reports no usage. */
-    bool long_cache;         /* The request asks for prompt caching of an hour or more. */
 
     const struct hosted_options *tools; /* Read only when a fee depends on them. */
 
@@ -77,6 +76,12 @@ extern const struct attempt_step attempt_bound_step;
 extern const struct attempt_step attempt_reserve_step;
 /* Returns what asks for the bound in a->admission. The caller adds the callback. */
 struct gov_reserve attempt_reserve_request(const struct attempt *a);
+/* Asks for @q. Returns false if its callback will follow, which must pass the reservation, or NULL
+ * after a refusal, to attempt_reserve_end(). */
+bool attempt_reserve_begin(struct attempt *a, const struct gov_reserve *q);
+void attempt_reserve_end(struct attempt *a, struct reservation *granted);
+/* Sets how the attempt is billed, and the output tokens to assume if no usage is reported. */
+void attempt_set_billing(struct attempt *a, enum call_billing billing, int64_t assumed_output);
 /* Sets the attempt's error. @reserved is what requests in flight hold of the budget, or -1. */
 void attempt_budget_refused(struct attempt *a, const struct gov_refusal *why, i128 reserved);
 /* Notes what the open reservation holds in the request's record. */
@@ -120,5 +125,7 @@ void attempt_cost_observe(struct attempt *a);
 uint64_t attempt_reported_pusd(const struct attempt *a);
 /* Charges the budgets and rate limits, and closes the reservation. */
 void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error);
+/* Closes the reservation by spending its bound on a job, which is billed when it ends. */
+void attempt_settle_job(struct attempt *a, struct spec_job *ret);
 
 #endif /* NODE_PIPELINE_ATTEMPT_RESERVATION_H_ */

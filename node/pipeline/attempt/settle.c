@@ -202,7 +202,7 @@ static uint64_t settle_usage_facts(const struct attempt *a, const struct chat_us
     if (u == NULL || actual->is_unreported) {
         return 0;
     }
-    facts_set_usage(&f, u, a->reservation.long_cache);
+    facts_set_usage(&f, u, a->long_cache);
     if (actual->is_estimate || actual->priced_as.n > 0) {
         FACT_SET(&f, is_irregular, true);
     }
@@ -330,4 +330,10 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     a->reservation.open = NULL;
     attempt_log_cost(a, u, &actual);
     delivery_post(a, r, &actual);
+}
+
+void attempt_settle_job(struct attempt *a, struct spec_job *ret)
+{
+    gov_settle_job(a->worker->gov, a->reservation.open, &a->arena, ret);
+    a->reservation.open = NULL;
 }

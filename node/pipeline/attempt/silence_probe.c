@@ -132,8 +132,7 @@ static void silence_probe_on_reserved(void *owner, struct reservation *r,
     struct bound bound;
 
     (void)unused;
-    a->reservation.pending = NULL;
-    a->reservation.open = r;
+    attempt_reserve_end(a, r);
     if (r == NULL) {
         silence_probe_finish(p, false);
         return;
@@ -199,7 +198,7 @@ static bool silence_probe_bound(struct silence_probe *p)
                                    .tier_open = true,
                                    .may_be_us = a->dialect == DIALECT_ANTHROPIC};
     a->translation.facts = &p->facts;
-    a->reservation.long_cache = false;
+    a->long_cache = false;
     *x = (struct admission){.in = {.to = attempt_fitness_target(a),
                                    .tariff = a->tariff,
                                    .key = a->req->caller.key,
@@ -268,7 +267,6 @@ static bool silence_probe_start(const struct attempt *sponsor, const struct cand
     struct attempt *a = attempt_new(sponsor->call, *c);
     struct silence_probe *p = arena_zalloc(&a->arena, sizeof *p);
     struct gov_reserve q;
-    struct reservation *r;
     bool is_ready;
 
     p->attempt = a;
@@ -304,9 +302,8 @@ static bool silence_probe_start(const struct attempt *sponsor, const struct cand
         silence_probe_finish(p, false);
         return false;
     }
-    r = gov_reserve(a->worker->gov, &q, &a->reservation.pending);
-    if (r != NULL) {
-        silence_probe_on_reserved(p, r, NULL);
+    if (attempt_reserve_begin(a, &q)) {
+        silence_probe_on_reserved(p, a->reservation.open, NULL);
     }
     return true;
 }

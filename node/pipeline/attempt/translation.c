@@ -72,7 +72,7 @@ static enum step_result translate_end_scan(struct attempt *a)
         return STEP_REFUSED;
     }
     a->admission.in.chat = a->translation.facts;
-    a->reservation.long_cache = a->translation.facts->long_cache;
+    a->long_cache = a->translation.facts->long_cache;
     a->admission.searches = a->dialect == DIALECT_OPENAI && a->translation.facts->hosted_tools;
     return STEP_NEXT;
 }
