@@ -1,7 +1,8 @@
-"""A header declares only functions that its own directory defines."""
+"""A header declares only functions that its own module defines: a directory and its parts."""
 import re
 from collections.abc import Iterator
 
+from layers import Layers
 from problem import Problem
 from source import Source, blank_preprocessor, signature
 
@@ -20,17 +21,17 @@ def declared(header: Source) -> Iterator[tuple[int, str]]:
             start = m.end()
 
 
-def check(sources: list[Source]) -> Iterator[Problem]:
+def check(sources: list[Source], table: Layers) -> Iterator[Problem]:
     homes: dict[str, set[str]] = {}
     for source in sources:
         for function in source.functions:
             if not function.static:
-                homes.setdefault(function.name, set()).add(source.directory)
+                homes.setdefault(function.name, set()).add(table.module(source.directory))
     for header in sources:
         if not header.path.endswith(".h"):
             continue
         for line, name in declared(header):
-            if name in homes and header.directory not in homes[name]:
+            if name in homes and table.module(header.directory) not in homes[name]:
                 home = " or ".join(sorted(homes[name]))
                 advice = f"{name}() is defined in {home}: declare it in a header there"
                 yield Problem(header.path, line, "declaration", advice)

@@ -25,7 +25,7 @@ from tidy import read
 
 
 def sources_of(root: str, file: str) -> list[str]:
-    """Returns the sources of a unit, which are all in one directory, or else the file itself."""
+    """Returns the sources of a unit, which are all in one module, or else the file itself."""
     is_unit = os.path.basename(os.path.dirname(file)) == "Unity"
     files = re.findall(r'^#include "(.*)"', read(root, file), re.M) if is_unit else [file]
     return [os.path.relpath(os.path.realpath(f), root) for f in files]
@@ -60,13 +60,13 @@ def check(root: str, objects: dict[str, list[str]], table: Layers) -> list[Probl
     uses = []
     for path, name, defined in read_symbols(sorted(objects)):
         if defined:
-            homes.setdefault(name, set()).add(os.path.dirname(objects[path][0]))
+            homes.setdefault(name, set()).add(table.module(os.path.dirname(objects[path][0])))
         else:
             uses.append((objects[path], name))
     reach = {directory: table.reachable(directory) for directory in table.numbers}
     problems = []
     for sources, name in uses:
-        directory = os.path.dirname(sources[0])
+        directory = table.module(os.path.dirname(sources[0]))
         if name in homes and not homes[name] & reach.get(directory, {directory}):
             home = " or ".join(sorted(homes[name]))
             advice = f"{directory} may not use {name} of {home}: move it down, or pass it in as a callback"

@@ -150,6 +150,15 @@ class Layers(Tree):
     def test_a_folder_that_the_table_does_not_know(self):
         self.fires("layer", "node/extra/x.c", "\n")
 
+    def test_a_part_has_the_layer_of_its_module_and_an_interface(self) -> None:
+        self.write("tests/tidy/layers.txt", "base 0\nraft 1 base\nbase/a part a.h a_i.h ../b\nbase/b part b.h\n")
+        for path, header in (("raft/x.c", "a/a.h"), ("base/x.c", "a/a_i.h"), ("base/a/x.c", "b/b.h"),
+                             ("base/a/x.c", "a/other.h"), ("base/b/x.c", "base_i.h")):
+            self.silent(path, f'#include "base/{header}"\n')
+        for path, header in (("base/x.c", "base/a/other.h"), ("raft/x.c", "base/a/a_i.h"),
+                             ("base/b/x.c", "base/a/a.h"), ("base/a/x.c", "raft/x.h")):
+            self.fires("layer", path, f'#include "{header}"\n')
+
     def test_the_table_itself_points_down(self):
         self.write("tests/tidy/layers.txt", "base 0 raft\nraft 3\n")
         self.assertEqual([p.rule for p in self.problems()], ["layer-table"])

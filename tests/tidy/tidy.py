@@ -10,6 +10,7 @@ in files below them are printed (everything is read all the same: some rules loo
 import argparse
 import os
 import sys
+from collections import defaultdict
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
@@ -65,6 +66,13 @@ def check_all(root, with_headers=True):
     homes = layers.Homes(read(root, "tests/tidy/homes.txt", ""))
     allow = Allow(read(root, "tests/tidy/tidy.allow", ""))
 
+    nouns = defaultdict(set)
+    for source in sources:
+        if source.path.endswith(".h"):
+            nouns[table.module(source.directory)].add(source.stem)
+    for module in map(table.module, table.parts):
+        nouns[module].update(module.split("/")[-2:])
+
     problems = list(table.broken)
     for source in sources:
         product = table.owns(source.path)
@@ -78,9 +86,8 @@ def check_all(root, with_headers=True):
             problems += bodies.check(source)
             problems += json_text.check(source)
             problems += prices.check(source)
-            nouns = {s.stem for s in sources if s.path.endswith(".h") and s.directory == source.directory}
-            problems += names.check(source, header.code if header else None, nouns)
-    problems += declarations.check([s for s in sources if table.owns(s.path)])
+            problems += names.check(source, header.code if header else None, nouns[table.module(source.directory)])
+    problems += declarations.check([s for s in sources if table.owns(s.path)], table)
     problems += sizes.check_folders(sources)
     problems += parsers.check(sources, read(root, "tests/tidy/parsers.txt", ""))
     if with_headers:
