@@ -83,12 +83,13 @@ static const struct field setting_rows[] = {
      .doc = "For self_service: the longest time for which a new personal key is valid."},
     {"require_provisioning", FIELD_BOOL, FIELD_AT(spec_setting, require_provisioning),
      .otherwise = "false", .level = PERSON_LEVEL_ID,
-     .doc = "For offboarding: refuses the tokens, logins and personal keys of anyone from single "
-            "sign-on whom SCIM has not provisioned, including services."},
+     .doc = "For offboarding: refuses the tokens, logins, personal keys and child keys of anyone "
+            "from single sign-on whom SCIM has not provisioned, including services."},
     {"revoke_all", FIELD_BOOL, FIELD_AT(spec_setting, revoke_all), .otherwise = "false",
      .level = PERSON_LEVEL_ID,
      .doc = "For offboarding: also revokes the keys that were issued to a leaver, and the keys and "
-            "admin tokens that they created, except keys with an oidc_group and SCIM tokens."},
+            "admin tokens that they created, except keys with an oidc_group and SCIM tokens. "
+            "A SCIM deactivation spares colleagues' keys, and only disables applications' keys."},
     {"level", FIELD_COUNT, FIELD_AT(spec_setting, level), COMPATIBILITY_NEWEST, -1,
      .level = COMPATIBILITY_LEVEL,
      .values = "0 for the behavior of version 0.5.0, or 1 for all corrections",
