@@ -50,7 +50,7 @@ int conditions_init(struct conditions *c, const struct args *args)
 }
 
 /* Returns why the report cannot clear a change, or NULL. */
-static const char *conditions_doubt(yyjson_val *report)
+static const char *conditions_caveat(yyjson_val *report)
 {
     if (yyjson_is_true(table_at(report, "coverage.partial"))) {
         return "some records could not be read; try again when all nodes are up";
@@ -59,7 +59,7 @@ static const char *conditions_doubt(yyjson_val *report)
 }
 
 /* A new prepaid budget, for one, stops every request that it matches. */
-static const char *conditions_refusal_doubt(yyjson_val *report)
+static const char *conditions_refusal_caveat(yyjson_val *report)
 {
     yyjson_val *change;
     size_t i, n;
@@ -71,10 +71,10 @@ static const char *conditions_refusal_doubt(yyjson_val *report)
             return "a change of a budget could not be judged";
         }
     }
-    return conditions_doubt(report);
+    return conditions_caveat(report);
 }
 
-static const char *conditions_cost_doubt(yyjson_val *report)
+static const char *conditions_cost_caveat(yyjson_val *report)
 {
     bool is_unpriced =
         forecast_count(report, "proposed.unpriced") > forecast_count(report, "present.unpriced");
@@ -89,7 +89,7 @@ static const char *conditions_cost_doubt(yyjson_val *report)
         is_unpriced = is_unpriced || (may_cost_more && forecast_count(d, "unpriced") > 0);
     }
     return is_unpriced ? "the change affects requests whose model has no price"
-                       : conditions_doubt(report);
+                       : conditions_caveat(report);
 }
 
 static void conditions_add_unjudged(struct buf *message, yyjson_val *report)
@@ -106,14 +106,14 @@ static void conditions_add_unjudged(struct buf *message, yyjson_val *report)
 }
 
 static void conditions_write_one(struct jsonw *w, const char *name, bool has_failed,
-                                 const char *doubt, struct buf *message)
+                                 const char *caveat, struct buf *message)
 {
     const char *result = has_failed ? "failed" : "passed";
 
     jsonw_obj(w);
     jsonw_kstr(w, "name", name);
-    jsonw_kstr(w, "result", doubt != NULL ? "inconclusive" : result);
-    jsonw_kslice(w, "message", doubt != NULL ? slice_str(doubt) : buf_slice(message));
+    jsonw_kstr(w, "result", caveat != NULL ? "inconclusive" : result);
+    jsonw_kslice(w, "message", caveat != NULL ? slice_str(caveat) : buf_slice(message));
     jsonw_obj_end(w);
     buf_clear(message);
 }
@@ -129,7 +129,7 @@ void conditions_write(const struct conditions *c, yyjson_val *report, struct jso
         forecast_add_count(&message, n, "request");
         buf_add_str(&message, " would be newly refused");
         conditions_add_unjudged(&message, report);
-        conditions_write_one(w, "refusals", n > 0, conditions_refusal_doubt(report), &message);
+        conditions_write_one(w, "refusals", n > 0, conditions_refusal_caveat(report), &message);
     }
     if (c->on_cost) {
         const struct forecast_cost cost = forecast_total(report);
@@ -140,7 +140,7 @@ void conditions_write(const struct conditions *c, yyjson_val *report, struct jso
         buf_printf(&message, "; the limit is +%s%%",
                    amount_text(c->increase_ppm, CONDITIONS_DECIMALS, allowed));
         conditions_add_unjudged(&message, report);
-        conditions_write_one(w, "cost", has_failed, conditions_cost_doubt(report), &message);
+        conditions_write_one(w, "cost", has_failed, conditions_cost_caveat(report), &message);
     }
     if (c->on_unknown) {
         const bool has_failed = forecast_add_unknown(&message, "", report);

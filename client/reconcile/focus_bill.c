@@ -65,7 +65,7 @@ struct focus_bill {
     unsigned marks; /* Those that fit all numbers so far. */
     struct focus_bill_charge *held, **held_end;
     size_t n_held;
-    struct errmsg doubt; /* About the first held row. */
+    struct errmsg objection; /* About the first held row. */
 };
 
 const char *focus_bill_services(struct slice vendor)
@@ -215,8 +215,8 @@ static int focus_bill_release(struct focus_bill *f, struct errmsg *err)
     int rv = 0;
 
     if (f->held != NULL && f->marks == (FOCUS_BILL_POINT | FOCUS_BILL_COMMA)) {
-        if (f->doubt.text[0] != 0) {
-            *err = f->doubt;
+        if (f->objection.text[0] != 0) {
+            *err = f->objection;
             return Q_EPROTO;
         }
         f->marks = FOCUS_BILL_POINT;
@@ -248,13 +248,13 @@ static int focus_bill_settle(struct focus_bill *f, const struct csv_stream_row *
     }
     column = focus_bill_columns[i];
     text = row->cells[column];
-    if (f->doubt.text[0] == 0 &&
+    if (f->objection.text[0] == 0 &&
         (f->stream.reader.separator != ',' || slice_find(text, ',') < text.n)) {
         (void)focus_row_refuse(row, column,
                                "may have a decimal mark or a thousands separator; pass --decimal "
                                "point or --decimal comma",
-                               &f->doubt);
-        errmsg_wrap(&f->doubt, "line %zu", row->line);
+                               &f->objection);
+        errmsg_wrap(&f->objection, "line %zu", row->line);
     }
     c->item.model = arena_slice(&f->arena, c->item.model);
     *f->held_end = arena_dup(&f->arena, c, sizeof *c);
@@ -486,7 +486,7 @@ void focus_bill_begin_file(struct focus_bill *f, const char *name)
     f->marks = f->options.marks;
     f->held_end = &f->held;
     f->n_held = 0;
-    f->doubt.text[0] = 0;
+    f->objection.text[0] = 0;
 }
 
 int focus_bill_feed(struct focus_bill *f, struct slice bytes, struct errmsg *err)

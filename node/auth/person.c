@@ -34,8 +34,8 @@ static void person_read_names(yyjson_val *claims, const char *issuer_host, struc
     struct slice sub = json_slice(yyjson_obj_get(claims, "sub"));
     /* Some issuers send a string. */
     yyjson_val *flag = yyjson_obj_get(claims, "email_verified");
-    bool doubted = yyjson_is_false(flag) || slice_ieq(json_slice(flag), SLICE("false"));
-    bool has_address = person_is_address(email) && !doubted;
+    bool is_unverified = yyjson_is_false(flag) || slice_ieq(json_slice(flag), SLICE("false"));
+    bool has_address = person_is_address(email) && !is_unverified;
     int64_t issued_s;
 
     (void)token_claims_read_time(claims, "iat", &issued_s);
@@ -45,7 +45,7 @@ static void person_read_names(yyjson_val *claims, const char *issuer_host, struc
         .address = has_address ? person_fold(email, a) : SLICE(""),
         .subject = sub.n > 0 && sub.n <= NAME_BYTES_MAX ? arena_slice(a, sub) : SLICE(""),
         .subject_name = person_at_issuer(sub, issuer_host, a),
-        .login = person_is_address(sub) && !doubted ? person_fold(sub, a) : SLICE(""),
+        .login = person_is_address(sub) && !is_unverified ? person_fold(sub, a) : SLICE(""),
         .verified = yyjson_is_true(flag) || slice_ieq(json_slice(flag), SLICE("true")),
         .is_bare = email.n == 0 && username.n == 0,
         .issued_ms = issued_s * 1000};

@@ -18,8 +18,8 @@ struct replay_fit { /* What a target makes of requests with the same facts. */
     uint64_t hash;
     enum dialect dialect;
     enum { FIT_SERVES, FIT_IF_LENIENT, FIT_REFUSES } verdict;
-    bool is_native;   /* No translation is needed, so only the provider can refuse. */
-    bool is_doubtful; /* The provider may refuse what the gateway sends. */
+    bool is_native;  /* No translation is needed, so only the provider can refuse. */
+    bool may_refuse; /* The provider may refuse what the gateway sends. */
     int64_t output_min;
     int64_t output_max; /* If it is positive, a higher limit would reach the provider unchanged. */
     enum profile_maker maker;

@@ -168,7 +168,7 @@ static void calls_learn(struct replay *r, const struct replay_call *c)
 }
 
 /* A skipped record is unknown if the change may affect it. */
-static void calls_doubt_skipped(struct replay *r, const struct row *row, enum replay_note why)
+static void calls_mark_skipped(struct replay *r, const struct row *row, enum replay_note why)
 {
     struct replay_call c = {
         .at_us = row->at_us,
@@ -200,7 +200,7 @@ void replay_add(struct replay *r, const struct row *row)
         return; /* A probe for silence is not part of the traffic. */
     }
     if (why != REPLAY_NOTE_N_ && row->at_us >= r->cfg.since_us) {
-        calls_doubt_skipped(r, row, why);
+        calls_mark_skipped(r, row, why);
     }
     if (why != REPLAY_NOTE_N_) {
         replay_skip(r, row->at_us, why);

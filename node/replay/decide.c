@@ -244,7 +244,7 @@ struct decide_chance { /* That a request goes to a target where it costs so much
 };
 
 /* Draws can miss a target that gains weight. So each kind of request meets every such target once,
- * and while a route has had few requests, their cost is in doubt. Returns the dearest chance. */
+ * and while a route has had few requests, their cost is uncertain. Returns the dearest chance. */
 static struct decide_chance decide_probe_others(struct replay_attempt *a)
 {
     const struct route_plan *p = &a->plan;

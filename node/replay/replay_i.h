@@ -19,9 +19,9 @@ enum replay_note {
     REPLAY_NOTE_N_
 };
 
-enum replay_doubts { DOUBTS_REFUSAL = 1, DOUBTS_COST = 2, DOUBTS_ALL = 3 };
+enum replay_risks { RISKS_REFUSAL = 1, RISKS_COST = 2, RISKS_ALL = 3 };
 enum replay_unknown {
-#define X(code, doubts, message) REPLAY_UNKNOWN_##code,
+#define X(code, risks, message) REPLAY_UNKNOWN_##code,
 #include "node/replay/unknown.def"
 #undef X
     REPLAY_UNKNOWN_N_
@@ -237,7 +237,7 @@ void replay_estimate(struct replay *r, struct replay_call *c); /* Fills in its u
 bool replay_recall(struct replay *r, struct replay_call *c, struct arena *arena);
 struct replay_outcome replay_decide(struct replay_side *s, const struct replay_call *c,
                                     struct arena *arena);
-/* Leaves in o[1] the doubts about the change. */
+/* Leaves in o[1] what is unknown about the change. */
 void replay_compare(const struct replay_call *c, struct replay_outcome o[2]);
 
 /* --- waiting.c --- */

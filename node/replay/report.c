@@ -264,9 +264,9 @@ static void report_unknown_requests(const struct replay_tally *t, struct jsonw *
 {
     static const struct {
         const char *code, *message;
-        enum replay_doubts doubts;
+        enum replay_risks risks;
     } reasons[] = {
-#define X(code, doubts, message) {#code, message, doubts},
+#define X(code, risks, message) {#code, message, risks},
 #include "node/replay/unknown.def"
 #undef X
     };
@@ -277,8 +277,8 @@ static void report_unknown_requests(const struct replay_tally *t, struct jsonw *
             jsonw_obj(w);
             jsonw_kstr(w, "code", reasons[i].code);
             jsonw_kstr(w, "message", reasons[i].message);
-            jsonw_kbool(w, "may_be_refused", (reasons[i].doubts & DOUBTS_REFUSAL) != 0);
-            jsonw_kbool(w, "may_cost_more", (reasons[i].doubts & DOUBTS_COST) != 0);
+            jsonw_kbool(w, "may_be_refused", (reasons[i].risks & RISKS_REFUSAL) != 0);
+            jsonw_kbool(w, "may_cost_more", (reasons[i].risks & RISKS_COST) != 0);
             report_affected(&t->unknown[i], w);
             jsonw_obj_end(w);
         }

@@ -22,7 +22,7 @@ static bool reserve_refuse(const struct view_rule *by, const char *code, struct 
 /* --- the bound --- */
 
 /* The attempt takes @need of @room, but may take more than that has. */
-static void reserve_doubt(struct replay_attempt *a, i128 room, i128 need)
+static void reserve_mark_unknown(struct replay_attempt *a, i128 room, i128 need)
 {
     const double times = (double)room / (double)i128_max(need, 1);
 
@@ -187,7 +187,7 @@ static bool reserve_take(struct replay_attempt *a, struct replay_flight *f)
     if (a->most_prompt > 0 && permit_unit(p->meter) != UNIT_REQUESTS && !permit_estimates(p)) {
         (void)permit_cool(p, a->side->now_us);
         if (atomic_load(&p->free) < a->most_prompt) {
-            reserve_doubt(a, atomic_load(&p->free), f->amount);
+            reserve_mark_unknown(a, atomic_load(&p->free), f->amount);
         }
     }
     return true;
@@ -311,7 +311,7 @@ static bool reserve_budget(struct replay_attempt *a, struct replay_flight *f,
     if (need == 0 || (need <= most && (clamp_is_allowed(x, account->rule.of) ||
                                        need <= b->limit - account->spent - account->held))) {
         if (need > 0 && !reserve_surely_fits(a, b, need, sure)) {
-            reserve_doubt(a, sure, need);
+            reserve_mark_unknown(a, sure, need);
         }
         return true;
     }

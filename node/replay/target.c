@@ -108,8 +108,8 @@ static bool target_translate(const struct replay_attempt *a, struct slice specim
     return t != NULL;
 }
 
-static bool target_is_doubtful(const struct replay_attempt *a, const struct replay_fit *fit,
-                               const struct translate_target *to)
+static bool target_is_risky(const struct replay_attempt *a, const struct replay_fit *fit,
+                            const struct translate_target *to)
 {
     const struct fitness_target *t = &a->admission.in.to;
     const enum usage_tier tier = a->chat.likely_tier;
@@ -154,7 +154,7 @@ static void target_fit_chat(const struct replay_attempt *a, struct replay_fit *f
         fit->verdict =
             target_translate(a, buf_slice(&specimen), &to, fit) ? FIT_IF_LENIENT : FIT_REFUSES;
     }
-    fit->is_doubtful = target_is_doubtful(a, fit, &to);
+    fit->may_refuse = target_is_risky(a, fit, &to);
     fit->output_min = profile.output_min;
     fit->output_max = fit->is_native && !to.limited && profile.family[0] == 0 ? to.max_output : 0;
     fit->maker = profile.maker;
@@ -289,7 +289,7 @@ static bool target_may_refuse(const struct replay_attempt *a)
     if (target_is_twin(a) || replay_has_served(a)) {
         return false;
     }
-    return !target_knows_request(a) || a->fit->is_doubtful ||
+    return !target_knows_request(a) || a->fit->may_refuse ||
            (a->fit->output_max > 0 && a->chat.max_output > a->fit->output_max);
 }
 

@@ -9,7 +9,7 @@
 #define STANDING_CONTACT_MS 3000
 /* A refusal must last this long. A cluster that a server has founded by mistake ends sooner, and a
  * forgotten member is admitted again sooner. */
-#define STANDING_DOUBT_MS 3000
+#define STANDING_GRACE_MS 3000
 
 void standing_on_message(struct consensus *c, const struct raft_message *m)
 {
@@ -36,11 +36,11 @@ void standing_on_refusal(struct consensus *c, struct slice by, const struct wire
     if (!c->has_uuid || s->refusal != STANDING_GOOD || !leader_is_missing(c)) {
         return;
     }
-    if (s->refused_ms == 0 || now > s->last_refused_ms + 4 * STANDING_DOUBT_MS) {
+    if (s->refused_ms == 0 || now > s->last_refused_ms + 4 * STANDING_GRACE_MS) {
         s->refused_ms = now;
     }
     s->last_refused_ms = now;
-    if (now < s->refused_ms + STANDING_DOUBT_MS) {
+    if (now < s->refused_ms + STANDING_GRACE_MS) {
         return;
     }
     s->refusal = is_other ? STANDING_SUPERSEDED : STANDING_REFUSED;
@@ -115,7 +115,7 @@ enum standing standing_of(struct consensus *c)
     if (s->refusal != STANDING_GOOD) {
         return s->refusal;
     }
-    if (c->gone || (c->returning && loop_now_ms(c->loop) >= s->member_ms + STANDING_DOUBT_MS)) {
+    if (c->gone || (c->returning && loop_now_ms(c->loop) >= s->member_ms + STANDING_GRACE_MS)) {
         return STANDING_REMOVED;
     }
     if (leader_is_missing(c) && standing_is_distrusted(c)) {

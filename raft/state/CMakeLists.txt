@@ -4,10 +4,10 @@ q_library(raft_state
           budget_request.c budget_step.c
           credit_apply.c
           credit_cmd.c
-          credit_doubt.c
           credit_ledger.c
           credit_pending.c
           credit_record.c
+          credit_release.c
           forecast.c
           fsm_budget_request.c
           fsm_compatibility.c

@@ -21,14 +21,14 @@ void credit_sweep_put(struct fsm *f, struct slice budget, struct slice name);
 void credit_suspend(struct fsm *f); /* Does nothing unless there are accounts. */
 void credit_resume(struct fsm *f);
 
-/* credit_doubt.c */
+/* credit_release.c */
 int credit_claim_bind(struct slice key, struct slice value);
-void credit_doubt_sweep(struct fsm *f);
+void credit_release_sweep(struct fsm *f);
 /* Returns the presumed lease @l to its customer. With @is_waived, its journal bills nothing. */
 void credit_release_lease(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l,
                           bool is_waived);
-/* A journal has left @amount in doubt. Returns false if the budget keeps that presumed. */
-bool credit_release_doubt(struct fsm *f, struct ledger_at *at, i128 amount);
+/* A journal has left @amount unproved. Returns false if the budget keeps that presumed. */
+bool credit_release_unproved(struct fsm *f, struct ledger_at *at, i128 amount);
 /* Returns what was posted and never billed. */
 void credit_release_posted(struct fsm *f, struct ledger_at *at, i128 amount);
 /* Posts use whose lease has been released. credit_cover() books what the balance cannot pay. */

@@ -2,7 +2,7 @@
  *
  *   'b' budget             -> each, accounts, credit, charges, presumed; released, loss
  *   'c' account            -> the customer, if the account's name has only its hash
- *   'd'                    -> see credit_doubt.c
+ *   'd'                    -> see credit_release.c
  *   'e' account 0 ~no u64  -> time, month, kind, amount, id, who, reason
  *   'i' id                 -> account, no
  *   'm' account 0 month    -> added, refunded, charges, adjustments

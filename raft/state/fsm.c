@@ -195,7 +195,7 @@ static void fsm_apply_tick(struct fsm *f, const struct cmd *c, struct fsm_result
                         (unsigned long long)c->tick.hash_index);
     }
     ledger_sweep(f, fsm_sweep_accounts(f));
-    credit_doubt_sweep(f);
+    credit_release_sweep(f);
     fsm_each_sweep(f);
     fsm_child_sweep(f);
     fsm_token_sweep_logins(f);

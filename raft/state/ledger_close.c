@@ -5,7 +5,7 @@
  *   presumed -- SYNC, after a FENCE for silence -----> open again (ledger_resume.c)
  *   presumed -- REGISTER with journal, RECONCILE ----> posted at its final
  *   either, of a prepaid account -- with journal ----> posted as far as settled; the rest in doubt
- *   presumed or in doubt, of a prepaid account ------> released (credit_doubt.c)
+ *   presumed or in doubt, of a prepaid account ------> released (credit_release.c)
  *   presumed -- window's end + LEDGER_CLOSE_MS ------> posted whole
  *
  * A REGISTER without a trusted journal presumes instead of posting at once:
@@ -138,7 +138,7 @@ static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct
         ledger_post(f, at, final - l->S, more_over);
     }
     ledger_post_unsure(f, at, unsure.all, unsure.doubt, f->s.now_ms);
-    if (most > final && credit_release_doubt(f, at, most - final)) {
+    if (most > final && credit_release_unproved(f, at, most - final)) {
         most = final;
     }
     if (most > final || (l->O + more_over > 0 && !is_told)) {

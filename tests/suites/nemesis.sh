@@ -50,7 +50,7 @@ plants)
     plant overcharges 'crash under a customer' 'that was served' 'received or cut off'
     plant failure_is_billed 'provider fails' 'received or cut off'
     plant child_doubled 'log reader' 'a child key of'
-    plant doubt_never_ends 'late use' 'has a balance, and is served: not within'
+    plant release_never_comes 'late use' 'has a balance, and is served: not within'
     plant withheld_means_pay 'late use' 'is told to pay'
     plant limit_doubled 'month ends' 'a monthly budget for'
     plant months_lag 'kill any' 'the statements of .* add up to'

@@ -308,7 +308,7 @@ static void queries_write_values(struct asking *a)
         }
     }
     jsonw_arr_end(&w);
-    output_doubts(r, &w);
+    output_caveats(r, &w);
     jsonw_obj_end(&w);
     queries_reply(a);
 }
@@ -414,7 +414,7 @@ static bool queries_found_one(struct asking *a, const char *what)
 {
     const struct result *r = &a->query.result;
     struct call *c = a->call;
-    const char *doubt = r->warning != NULL ? r->warning : "";
+    const char *caveat = r->warning != NULL ? r->warning : "";
     const size_t n = r->n_items;
 
     if (n == 1) {
@@ -423,7 +423,7 @@ static bool queries_found_one(struct asking *a, const char *what)
     queries_end(a);
     if (n == 0) {
         call_refuse(c, 404, "not_found", "No %s has this id. Its records may have expired.%s%s",
-                    what, doubt[0] != 0 ? " " : "", doubt);
+                    what, caveat[0] != 0 ? " " : "", caveat);
     } else {
         call_refuse(c, 409, "conflict", "Several teams have a %s with this id. Add ?team=NAME.",
                     what);
@@ -447,7 +447,7 @@ static void queries_write_trace(struct asking *a)
 
     if (queries_found_one(a, "trace")) {
         queries_open_item(a, &w);
-        output_doubts(&a->query.result, &w);
+        output_caveats(&a->query.result, &w);
         jsonw_obj_end(&w);
         queries_reply(a);
     }

@@ -62,7 +62,7 @@ static void requests_write_page(struct requests *q, struct jsonw *w)
     if (r->next.n > 0) {
         jsonw_kslice(w, "next", r->next);
     }
-    output_doubts(r, w);
+    output_caveats(r, w);
     requests_write_lost(r, w);
     jsonw_obj_end(w);
 }
@@ -101,7 +101,7 @@ static void requests_on_one(struct request_list *l)
         queries_refuse(c, l->status, &l->err);
     } else {
         const struct slice node = split_next(&missing, ',');
-        const char *doubt =
+        const char *caveat =
             node.n == 0
                 ? ""
                 : arena_printf(&c->arena, ", or have been on %.*s, whose records are unavailable",
@@ -109,7 +109,7 @@ static void requests_on_one(struct request_list *l)
 
         call_refuse(c, 404, "not_found",
                     "Request not found on any node. Check the id; its record may have expired%s.",
-                    doubt);
+                    caveat);
     }
 }
 
@@ -193,7 +193,7 @@ static void requests_on_sums(struct trace_query *t)
     if (n < r->total && r->warning == NULL) {
         r->warning = "There are too many groups. Narrow the period or the grouping.";
     }
-    output_doubts(r, &w);
+    output_caveats(r, &w);
     requests_write_lost(r, &w);
     jsonw_obj_end(&w);
     trace_query_end(t);

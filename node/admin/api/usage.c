@@ -47,7 +47,7 @@ static bool usage_take_records(struct usage_query *q, const struct trace_query *
         return true;
     }
     if (doubt != NULL) {
-        errmsg_set(&q->found->doubt, "The users that only spans name could not be found. %s",
+        errmsg_set(&q->found->caveat, "The users that only spans name could not be found. %s",
                    doubt);
         usage_end_spans(q);
         return false;
@@ -65,7 +65,7 @@ static void usage_on_records(struct trace_query *t)
 {
     struct usage_query *q = CONTAINER_OF(t, struct usage_query, records);
     const bool goes_on = usage_take_records(q, t);
-    const struct errmsg why = q->found->doubt;
+    const struct errmsg why = q->found->caveat;
     struct call *c = q->call;
 
     trace_query_end(t);

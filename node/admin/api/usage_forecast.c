@@ -114,7 +114,7 @@ static int outlook_by_spent(const void *a, const void *b)
     return (x->input.spent < y->input.spent) - (x->input.spent > y->input.spent);
 }
 
-static void outlook_write(struct outlook *o, const char *doubt)
+static void outlook_write(struct outlook *o, const char *caveat)
 {
     struct call *c = o->call;
     struct outlook_team *teams = arena_alloc(&c->arena, (o->teams.n_live + 1) * sizeof *teams);
@@ -130,9 +130,9 @@ static void outlook_write(struct outlook *o, const char *doubt)
     jsonw_kslice(&w, "month", o->month_name);
     jsonw_kslice(&w, "time_zone", o->month.zone);
     outlook_write_team(&o->all, &w);
-    if (doubt != NULL) {
+    if (caveat != NULL) {
         jsonw_kstr(&w, "warning",
-                   arena_printf(&c->arena, "A sudden rise may be missing. %s", doubt));
+                   arena_printf(&c->arena, "A sudden rise may be missing. %s", caveat));
     }
     jsonw_karr(&w, "items");
     for (size_t i = 0; i < n; i++) {

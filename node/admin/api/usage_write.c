@@ -90,8 +90,8 @@ static void usage_write_notes(const struct usage_query *q, const struct usage_fo
         buf_printf(&text, "%s" USAGE_NO_MODEL, text.n > 0 ? " " : "");
         jsonw_kbool(w, "needs_records", true);
     }
-    if (found->doubt.text[0] != 0) {
-        buf_printf(&text, "%s%s", text.n > 0 ? " " : "", found->doubt.text);
+    if (found->caveat.text[0] != 0) {
+        buf_printf(&text, "%s%s", text.n > 0 ? " " : "", found->caveat.text);
         jsonw_kbool(w, "partial", true);
     }
     if (text.n > 0) {

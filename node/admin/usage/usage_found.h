@@ -39,9 +39,9 @@ struct usage_found {
     struct usage_group total; /* Of all rows, also those outside @after and @until. */
     bool has_traced;          /* Some group has such calls, although perhaps without a price. */
     bool has_corrections;
-    bool amounts_differ; /* Some row has a list price or a charge that is not its cost. */
-    bool lacks_model;    /* The filter may mean a name that clients asked for, which rows lack. */
-    struct errmsg doubt; /* If not "", why the users that spans name are missing. */
+    bool amounts_differ;  /* Some row has a list price or a charge that is not its cost. */
+    bool lacks_model;     /* The filter may mean a name that clients asked for, which rows lack. */
+    struct errmsg caveat; /* If not "", why the users that spans name are missing. */
     char zone[TZ_NAME_BYTES_MAX + 1], cluster[33];
     char reporting_zone[TZ_NAME_BYTES_MAX + 1];
 };

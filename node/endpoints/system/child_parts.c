@@ -39,7 +39,7 @@ static void child_parts_on_row(void *query, const struct row *r)
 
 static enum step_result child_parts_respond(struct child_parts *p)
 {
-    const struct result doubts = {.warning = p->query.result.warning}; /* It names no node. */
+    const struct result caveats = {.warning = p->query.result.warning}; /* It names no node. */
     struct headers h;
     struct buf out;
 
@@ -47,7 +47,7 @@ static enum step_result child_parts_respond(struct child_parts *p)
         return req_fail(p->req, 503, "overloaded", "%s", p->query.err.text);
     }
     buf_init(&out, CHILD_PARTS_BYTES_MAX);
-    savings_write(&p->savings, &doubts, &out);
+    savings_write(&p->savings, &caveats, &out);
     headers_init(&h, p->req->arena);
     headers_add_static(&h, SLICE("cache-control"), SLICE("no-store"));
     return req_respond_json(p->req, 200, &h, &out);

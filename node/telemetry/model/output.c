@@ -108,7 +108,7 @@ static void output_group(const struct statement *s, const struct result_group *g
     jsonw_obj_end(w);
 }
 
-void output_doubts(const struct result *r, struct jsonw *w)
+void output_caveats(const struct result *r, struct jsonw *w)
 {
     jsonw_kbool(w, "partial", r->warning != NULL);
     if (r->warning != NULL) {
@@ -141,7 +141,7 @@ void output_result(const struct output *o, const struct result *r, struct jsonw 
     if (s->has_groups || s->wants_total) {
         jsonw_ku64(w, "total", r->total);
     }
-    output_doubts(r, w);
+    output_caveats(r, w);
 }
 
 void output_fields(enum query_source source, struct jsonw *w)

@@ -17,7 +17,7 @@ void output_item(const struct output *o, const struct item *item, struct jsonw *
 void output_net(const struct item *item, struct jsonw *w);
 /* These write members into an open object: all of them, or those that tell what may be missing. */
 void output_result(const struct output *o, const struct result *r, struct jsonw *w);
-void output_doubts(const struct result *r, struct jsonw *w);
+void output_caveats(const struct result *r, struct jsonw *w);
 /* Writes an array that describes the fields of @source. */
 void output_fields(enum query_source source, struct jsonw *w);
 

@@ -279,7 +279,7 @@ static void savings_write_turns(struct savings *s, struct jsonw *w)
 
 void savings_write(struct savings *s, const struct result *of, struct buf *out)
 {
-    struct result doubts = *of;
+    struct result caveats = *of;
     struct jsonw w;
 
     savings_judge_sessions(s);
@@ -294,8 +294,8 @@ void savings_write(struct savings *s, const struct result *of, struct buf *out)
         savings_write_turns(s, &w);
     }
     if (s->is_full) {
-        doubts.warning = "The report does not fit in memory. Narrow the period or the grouping.";
+        caveats.warning = "The report does not fit in memory. Narrow the period or the grouping.";
     }
-    output_doubts(&doubts, &w);
+    output_caveats(&caveats, &w);
     jsonw_obj_end(&w);
 }

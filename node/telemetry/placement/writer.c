@@ -11,7 +11,7 @@
 #define WRITER_QUEUE_BYTES  (8u << 20) /* The limit for each target, and for the parked parts. */
 #define WRITER_AVOID_MS     2000
 #define WRITER_RETRY_MS     500
-#define WRITER_DOUBT_MS     120000 /* How long a part waits to learn whether it was stored. */
+#define WRITER_OUTCOME_MS   120000 /* How long a part waits to learn whether it was stored. */
 #define WRITER_TRIES        3
 #define WRITER_ROOM_TRIES   10          /* For this node's disk, while its store does not shrink. */
 #define WRITER_GAP_US       3600000000u /* Drops within this time are reported as one loss. */
@@ -43,8 +43,8 @@ struct part {
     size_t request_at;
     struct slice rows;
     uint64_t n, from;
-    struct stream *stream;           /* Where it has a position, or NULL. */
-    bool in_doubt[PLACEMENT_COPIES]; /* That target may have stored it without saying so. */
+    struct stream *stream;                /* Where it has a position, or NULL. */
+    bool may_be_stored[PLACEMENT_COPIES]; /* That target may have stored it without saying so. */
     size_t n_waiting, n_stored, n_tries;
     uint64_t began_ms;
     uint64_t store_bytes; /* The size of this node's store when it last had no room for the part. */
@@ -344,8 +344,8 @@ static void part_end_job(struct part *p, bool is_stored)
 }
 
 /* An SDK's rows may be stored twice, as when the SDK itself retries: lists merge them, and sums do
- * not count them. The node's own rows must not be, so they stay at their position while in
- * doubt. */
+ * not count them. The node's own rows must not be, so they stay at their position until the
+ * outcome is known. */
 static void part_settle(struct part *p)
 {
     struct keeper *k = p->keeper;
@@ -381,8 +381,8 @@ static void part_on_answer(struct keeper_call *c)
     }
     p->stream->is_closed = p->stream->is_closed || c->status != 0;
     p->n_stored += c->status == 0;
-    p->in_doubt[i] = c->status == Q_EREFUSED || c->status == Q_ECANCELED ||
-                     (p->in_doubt[i] && c->status != Q_ECONFLICT);
+    p->may_be_stored[i] = c->status == Q_EREFUSED || c->status == Q_ECANCELED ||
+                          (p->may_be_stored[i] && c->status != Q_ECONFLICT);
     if (--p->n_waiting == 0) {
         part_settle(p);
     }
@@ -437,7 +437,7 @@ static void part_place(struct part *p)
     struct keeper *k = p->keeper;
 
     part_leave_stream(p);
-    memset(p->in_doubt, 0, sizeof p->in_doubt);
+    memset(p->may_be_stored, 0, sizeof p->may_be_stored);
     p->stream = k->is_stopped ? NULL : stream_for(k, p->regions, is_derived);
     if (p->stream == NULL && p->job != NULL) {
         part_end_job(p, false);
@@ -454,12 +454,13 @@ static void part_place(struct part *p)
 
 static void part_retry(struct part *p)
 {
-    bool in_doubt = false;
+    bool may_be_stored = false;
 
     for (size_t i = 0; p->stream != NULL && i < p->stream->n_targets; i++) {
-        in_doubt = in_doubt || (p->in_doubt[i] && keeper_peer(p->keeper, p->stream->targets[i]));
+        may_be_stored =
+            may_be_stored || (p->may_be_stored[i] && keeper_peer(p->keeper, p->stream->targets[i]));
     }
-    if (in_doubt && keeper_now_ms(p->keeper) < p->began_ms + WRITER_DOUBT_MS) {
+    if (may_be_stored && keeper_now_ms(p->keeper) < p->began_ms + WRITER_OUTCOME_MS) {
         part_send(p);
     } else {
         part_place(p);

@@ -58,7 +58,7 @@ static bool archive_is_joining(const struct query_run *r)
 }
 
 /* The nodes may have lost rows while those waited for their batch. The last of each shows that. */
-static bool archive_doubts_losses(const struct query_run *r)
+static bool archive_suspects_losses(const struct query_run *r)
 {
     return r->losses.n > 0 && slice_hash(r->losses, 0) != r->engine->archived_losses;
 }
@@ -99,7 +99,7 @@ static void archive_on_covered(struct query_run *r)
                                                            s->received_since_us >= r->split_us)))) {
         archive_free(r);
     }
-    a->is_audited = archive_is_joining(r) && !archive_doubts_losses(r);
+    a->is_audited = archive_is_joining(r) && !archive_suspects_losses(r);
     a->has_failed = archive_is_joining(r) && own->is_down;
     r->archive = r->any_archive;
     a->then(r);
@@ -259,7 +259,7 @@ static void archive_on_audited(struct records_query *q)
 
     if (q->status != 0) {
         a->done(q);
-    } else if (archive_doubts_losses(a->run)) {
+    } else if (archive_suspects_losses(a->run)) {
         archive_end_ask(a, true);
         archive_ask_aside(a, sql_items_find_arrivals(a->run->losses, &a->arena), archive_on_losses);
     } else {

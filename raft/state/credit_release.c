@@ -13,7 +13,7 @@
 #include "base/plant.h"
 #include "raft/state/credit_i.h"
 
-#define DOUBT_LOOKS_MAX 4096 /* Leases in one TICK. */
+#define RELEASE_LOOKS_MAX 4096 /* Leases in one TICK. */
 
 enum claim_proof {
     CLAIM_OPEN,
@@ -105,7 +105,7 @@ static bool claim_open_account(struct fsm *f, const struct claim *c, struct ledg
 
 /* --- releasing --- */
 
-static void doubt_count(struct fsm *f, struct ledger_account *a, i128 released, i128 loss)
+static void release_count(struct fsm *f, struct ledger_account *a, i128 released, i128 loss)
 {
     if (PLANTED(loss_is_not_booked) || !a->has_entries) {
         return;
@@ -120,14 +120,14 @@ static void doubt_count(struct fsm *f, struct ledger_account *a, i128 released, 
 }
 
 /* Returns 0 if only an operator releases. A deleted budget has the default. */
-static int64_t doubt_wait_ms(const struct fsm *f, struct slice budget)
+static int64_t release_wait_ms(const struct fsm *f, struct slice budget)
 {
     int64_t ms = SPEC_RELEASE_AFTER_MS;
     struct arena arena;
     struct resource r;
     struct spec s;
 
-    if (fsm_level(f) < CMD_LEVEL_DOUBT || PLANTED(doubt_never_ends)) {
+    if (fsm_level(f) < CMD_LEVEL_DOUBT || PLANTED(release_never_comes)) {
         return 0;
     }
     arena_init(&arena, NULL);
@@ -139,19 +139,19 @@ static int64_t doubt_wait_ms(const struct fsm *f, struct slice budget)
     return ms;
 }
 
-bool credit_release_doubt(struct fsm *f, struct ledger_at *at, i128 amount)
+bool credit_release_unproved(struct fsm *f, struct ledger_at *at, i128 amount)
 {
-    if (doubt_wait_ms(f, credit_budget_of(at->a.budget)) == 0) {
+    if (release_wait_ms(f, credit_budget_of(at->a.budget)) == 0) {
         return false;
     }
-    doubt_count(f, &at->a, amount, 0);
+    release_count(f, &at->a, amount, 0);
     return true;
 }
 
 void credit_release_posted(struct fsm *f, struct ledger_at *at, i128 amount)
 {
     amount = i128_min(amount, at->w.posted);
-    doubt_count(f, &at->a, amount, 0);
+    release_count(f, &at->a, amount, 0);
     at->w.posted -= amount;
     at->w.overrun = i128_min(at->w.overrun, at->w.posted);
     at->w.unsure = i128_min(at->w.unsure, at->w.posted);
@@ -165,7 +165,7 @@ void credit_release_lease(struct fsm *f, struct ledger_at *at, const struct ledg
 
     ASSERT(at->a.prepaid && l->presumed);
     if (is_counted) {
-        doubt_count(f, &at->a, ledger_out(l), 0);
+        release_count(f, &at->a, ledger_out(l), 0);
     }
     if (ledger_revoke(f, at, l, is_waived ? ledger_out(l) : 0)) {
         return;
@@ -187,10 +187,10 @@ void credit_claim_keep(struct fsm *f, const struct ledger_account *a, const stru
                                  l->excused > 0 ? CLAIM_WAIVED : CLAIM_OPEN, l->G});
 }
 
-static bool doubt_is_waiting(const struct fsm *f)
+static bool release_is_waiting(const struct fsm *f)
 {
     for (struct credit_budget b = {0}; credit_budget_next(f, &b);) {
-        if (b.presumed > 0 && doubt_wait_ms(f, b.name) > 0) {
+        if (b.presumed > 0 && release_wait_ms(f, b.name) > 0) {
             return true;
         }
     }
@@ -198,14 +198,14 @@ static bool doubt_is_waiting(const struct fsm *f)
 }
 
 /* A lease from before level 9 has no time yet, and the time may have been set back. */
-static void doubt_look(struct fsm *f, struct ledger_lease *l)
+static void release_look(struct fsm *f, struct ledger_lease *l)
 {
     struct ledger_account a;
     struct ledger_at at;
     int64_t wait_ms;
 
     if (!ledger_account(f, l->acct, &a) || !a.prepaid ||
-        (wait_ms = doubt_wait_ms(f, credit_budget_of(a.budget))) == 0) {
+        (wait_ms = release_wait_ms(f, credit_budget_of(a.budget))) == 0) {
         return;
     }
     if (l->presumed_ms == 0 || l->presumed_ms > f->s.now_ms) {
@@ -218,11 +218,11 @@ static void doubt_look(struct fsm *f, struct ledger_lease *l)
 }
 
 /* The place is stored as that of a budget without a name. */
-void credit_doubt_sweep(struct fsm *f)
+void credit_release_sweep(struct fsm *f)
 {
     struct record_reader r = {credit_sweep_get(f, SLICE("")), false};
     struct ledger_lease l = {0};
-    bool has_more = doubt_is_waiting(f);
+    bool has_more = release_is_waiting(f);
     struct buf place;
 
     if (!has_more && r.rest.n == 0) {
@@ -232,10 +232,10 @@ void credit_doubt_sweep(struct fsm *f)
     l.inc = record_from_key_u32(&r);
     l.acct = record_from_key_u64(&r);
     l.wid = record_from_key_u32(&r);
-    for (size_t n = 0; has_more && n < DOUBT_LOOKS_MAX; n++) {
+    for (size_t n = 0; has_more && n < RELEASE_LOOKS_MAX; n++) {
         has_more = ledger_presumed_next(f, &l);
         if (has_more) {
-            doubt_look(f, &l);
+            release_look(f, &l);
         }
     }
     buf_init(&place, NAME_BYTES_MAX);
@@ -250,7 +250,7 @@ void credit_doubt_sweep(struct fsm *f)
 /* --- use that is proved later --- */
 
 /* The use stays among the month's charges, as its usage has it, and an entry takes it back. */
-static void doubt_book_loss(struct fsm *f, struct ledger_at *at, i128 amount)
+static void release_book_loss(struct fsm *f, struct ledger_at *at, i128 amount)
 {
     struct ledger_window *w = &at->w;
 
@@ -267,7 +267,7 @@ static void doubt_book_loss(struct fsm *f, struct ledger_at *at, i128 amount)
                                             .reason = SLICE(CREDIT_LOSS_REASON)});
     credit_month_add(f, at->a.budget, &(struct credit_month){.adjustments = -amount});
     credit_pending_add(f, at->a.budget, amount);
-    doubt_count(f, &at->a, 0, amount);
+    release_count(f, &at->a, 0, amount);
 }
 
 /* Nodes may have leased what a late charge took. They return it when they hear of the charge. What
@@ -278,7 +278,7 @@ void credit_cover(struct fsm *f, struct ledger_at *at)
     const i128 lacking = i128_max(0, w->posted + w->presumed - w->limit);
     const i128 loss = i128_min(i128_min(at->a.uncovered, lacking), w->posted);
 
-    doubt_book_loss(f, at, PLANTED(late_use_overdraws) ? 0 : loss);
+    release_book_loss(f, at, PLANTED(late_use_overdraws) ? 0 : loss);
     at->a.uncovered =
         i128_min(at->a.uncovered - loss, i128_max(0, w->posted + w->held + w->presumed - w->limit));
     w->ceil = i128_max(w->limit, w->posted - w->overrun + w->held + w->presumed);
@@ -286,26 +286,26 @@ void credit_cover(struct fsm *f, struct ledger_at *at)
 
 void credit_post_late(struct fsm *f, struct ledger_at *at, i128 amount)
 {
-    doubt_count(f, &at->a, -amount, 0);
+    release_count(f, &at->a, -amount, 0);
     ledger_post(f, at, amount, 0);
     at->w.ceil += amount;
     at->a.uncovered += amount;
 }
 
-static void doubt_bill(struct fsm *f, struct ledger_at *at, i128 used, i128 waived)
+static void release_bill(struct fsm *f, struct ledger_at *at, i128 used, i128 waived)
 {
     ASSERT(waived >= 0 && waived <= used);
     ledger_post(f, at, used, 0);
     at->w.ceil += used;
     at->a.uncovered += used - waived;
-    doubt_book_loss(f, at, waived);
+    release_book_loss(f, at, waived);
 }
 
 void credit_released_report(struct fsm *f, struct ledger_at *at, i128 used, i128 waived,
                             i128 unused)
 {
-    doubt_count(f, &at->a, -used - unused, 0);
-    doubt_bill(f, at, used, waived);
+    release_count(f, &at->a, -used - unused, 0);
+    release_bill(f, at, used, waived);
 }
 
 /* Books the cumulative figures of @told, and returns the claim that remains. */
@@ -319,8 +319,8 @@ static struct claim claim_book(struct fsm *f, struct ledger_at *at, const struct
     rest.settled = i128_max(c->settled, i128_min(told->spent - told->unsure, rest.most));
     rest.over = i128_max(c->over, told->over);
     more = rest.settled - c->settled + rest.over - c->over;
-    doubt_count(f, &at->a, (rest.most - rest.settled) - (c->most - c->settled), 0);
-    doubt_bill(f, at, more, c->proof == CLAIM_WAIVED ? more : 0);
+    release_count(f, &at->a, (rest.most - rest.settled) - (c->most - c->settled), 0);
+    release_bill(f, at, more, c->proof == CLAIM_WAIVED ? more : 0);
     ledger_save(f, at);
     return rest;
 }
@@ -383,7 +383,7 @@ void credit_claims_end(struct fsm *f, uint32_t node, bool is_proved)
 
     while (claim_first(f, node, &c)) {
         if (is_proved && c.proof != CLAIM_PROVED && claim_open_account(f, &c, &at)) {
-            doubt_count(f, &at.a, c.settled - c.most, 0);
+            release_count(f, &at.a, c.settled - c.most, 0);
             ledger_save(f, &at);
         }
         (void)table_remove(t, claim_key(f, c.node, c.inc, c.acct));
