@@ -10,11 +10,12 @@
 #include "raft/state/permit.h"
 
 #define EACH_IDLE_MS     (10ll * 60 * 1000)
-#define EACH_PRESSED_MS  (60ll * 1000) /* Instead, while another value has no room. */
-#define EACH_RETURNED_MS (60ll * 1000) /* Instead, if the nodes have returned all of it. */
-#define EACH_URGENT_MS   2000          /* The same, while a node is short of memory. */
-#define EACH_LOOKS_MAX   2048          /* Children of one parent in one turn. */
-#define EACH_SWEEP_S     10            /* A round over a parent begins once in so many seconds. */
+#define EACH_PRESSED_MS  (60ll * 1000)        /* Instead, while another value has no room. */
+#define EACH_RETURNED_MS (60ll * 1000)        /* Instead, if the nodes have returned all of it. */
+#define EACH_URGENT_MS   2000                 /* The same, while a node is short of memory. */
+#define EACH_CUT_OFF_MS  (24ll * 3600 * 1000) /* Instead, while a node owes a report on it. */
+#define EACH_LOOKS_MAX   2048                 /* Children of one parent in one turn. */
+#define EACH_SWEEP_S     10 /* A round over a parent begins once in so many seconds. */
 /* From EACH_LEVEL_SLICES on, the parents whose turn it is share the looks and changes of a TICK. */
 #define EACH_TICK_LOOKS 8192
 #define EACH_CHANGED_MS 3000 /* For so long after a change, it is always the parent's turn. */
@@ -30,6 +31,7 @@ struct each_turn {
         returned_ms; /* If no node holds anything of it, which proves that no request is open. */
     int64_t soft_ms; /* A soft budget grants nothing, so its open requests cannot be seen. */
     size_t changes;  /* How many children it may end or update; 0 for all that it visits. */
+    bool awaits_reports; /* Room is not short, so a soft one waits for nodes that are cut off. */
 };
 
 /* No node holds any of it: what was used within its windows has cooled. */
@@ -44,6 +46,19 @@ static bool each_limit_is_free(const struct fsm *f, struct slice name)
         }
     }
     return true;
+}
+
+/* A node that is cut off may be using the soft account @a. Under a new number, it would miss that
+ * node's report. */
+static bool each_awaits_report(const struct fsm *f, const struct ledger_account *a)
+{
+    for (struct ledger_lease l = {0}; ledger_lease_next(f, a->id, a->cur.wid, &l);) {
+        const struct fsm_member *m = fsm_member_by_node(f, l.node);
+        if (m != NULL && m->pub.may_resume && m->pub.inc == l.inc) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Of a budget credit may be out: its account stays, gets that back, and is there when the value
@@ -65,7 +80,8 @@ static bool each_is_idle(const struct fsm *f, enum kind kind, struct slice child
         return true;
     }
     if (a.mode != SPEC_MODE_HARD) {
-        most_ms = turn->soft_ms;
+        most_ms =
+            turn->awaits_reports && each_awaits_report(f, &a) ? EACH_CUT_OFF_MS : turn->soft_ms;
     } else if (a.cur.held == 0 && a.n_old == 0) {
         most_ms = turn->returned_ms;
     }
@@ -248,7 +264,8 @@ static void each_sweep(struct fsm *f, enum kind kind, size_t n_due)
                                     .idle_ms = EACH_IDLE_MS,
                                     .returned_ms = f->s.level >= EACH_LEVEL_OPEN ? EACH_RETURNED_MS
                                                                                  : EACH_IDLE_MS,
-                                    .soft_ms = EACH_IDLE_MS};
+                                    .soft_ms = EACH_IDLE_MS,
+                                    .awaits_reports = true};
     char bytes[NAME_BYTES_MAX + 2];
 
     for (struct slice name = SLICE(""); each_parent_next(f, kind, bytes, &name);) {

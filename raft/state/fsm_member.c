@@ -225,9 +225,14 @@ static bool prune_first_lease(struct fsm *f, uint32_t node, struct ledger_lease 
  * record, that journal is not believed any more. Returns whether no lease is left. */
 static bool prune_leases(struct fsm *f, uint32_t node)
 {
-    struct ledger_lease l;
+    struct ledger_lease l = {.node = node};
     struct ledger_at at;
 
+    /* While its record stays, the node may return, and then needs all of its counters. */
+    if (fsm_level(f) >= LEDGER_LEVEL_RESUME &&
+        ((ledger_presumed_next(f, &l) && l.node == node) || permit_node_has_share(f, node))) {
+        return false;
+    }
     while (prune_first_lease(f, node, &l)) {
         if (ledger_out(&l) > 0) {
             return false;

@@ -208,7 +208,8 @@ static void merge_accounts(struct fsm *f, const struct spec_budget *parent, stru
 
     (void)fsm_account_alone(f, ledger_budget_account(f, from), &was);
     merge_freeze(f, from);
-    if (was.posted + was.held + was.presumed > 0) {
+    /* A soft account has no credit to return, and under a new number it would miss late reports. */
+    if (parent->mode == SPEC_MODE_HARD && was.posted + was.held + was.presumed > 0) {
         merge_freeze(f, to);
     }
     merge_open(f, parent, to, &is);

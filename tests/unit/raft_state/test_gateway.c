@@ -165,6 +165,26 @@ static void records_are_pruned_but_presumed_credit_stays(void **state)
     assert_true(kit_view(k, "b").held == 0);
 }
 
+static void a_record_that_stays_keeps_all_of_its_counters(void **state)
+{
+    struct kit *k = *state;
+    const uint32_t inc = start(k, "away");
+    struct cmd_sync_item items[2] = {{.O = 5}, {.g = 40}};
+    struct cmd_sync s = {.node = SLICE("away"), .inc = inc, .seq = 1, .items = items, .n_items = 2};
+    struct cmd report = {.type = CMD_BATCH, .batch = {.syncs = &s, .n_syncs = 1}};
+
+    assert_int_equal(kit_put(k, KIND_BUDGET, "c", BUDGET), 0);
+    items[0].acct = kit_view(k, "b").acct;
+    items[1].acct = kit_view(k, "c").acct;
+    items[0].wid = items[1].wid = kit_view(k, "b").wid;
+    assert_int_equal(kit_apply(k, &report), 0);
+    forget(k, "away");
+    churn(k, 0, RECORDS);
+    assert_int_equal(join_as(k, "away", fsm_raft_id_next(k->f)), 0);
+    assert_int_equal(kit_apply(k, &report), 0);
+    assert_true(kit_view(k, "b").posted == 5 && kit_view(k, "c").held == 40);
+}
+
 static void spend(struct kit *k, const char *name, uint32_t inc)
 {
     struct sync_cell cell = {.hour = (uint32_t)(k->t_ms / HOUR_MS),
@@ -240,6 +260,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(gateways_are_no_servers, setup, teardown),
         cmocka_unit_test_setup_teardown(only_a_forgotten_member_may_return, setup, teardown),
         cmocka_unit_test_setup_teardown(results_outlast_silence_but_not_a_departure, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_record_that_stays_keeps_all_of_its_counters, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(records_are_pruned_but_presumed_credit_stays, setup,
                                         teardown),

@@ -410,6 +410,60 @@ static void what_an_admin_freed_and_others_hold_stays_revoked(void **state)
     assert_false(fsm_lease(kit.f, v.acct, v.wid, SLICE("n1"), 1, &(struct account_node){.G = 0}));
 }
 
+static struct account_view open_user(const char *user)
+{
+    struct cmd each = {.type = CMD_EACH, .each = {KIND_BUDGET, SLICE("users"), slice_str(user)}};
+
+    assert_int_equal(kit_apply(&kit, &each), 0);
+    return kit_view(&kit, arena_printf(&arena, "users/%s", user));
+}
+
+static void merge_spellings(void)
+{
+    assert_int_equal(kit_put(&kit, KIND_SETTING, "compatibility", "{\"level\":1}"), 0);
+}
+
+static void a_merged_account_counts_a_resumed_lease_once(void **state)
+{
+    struct account_view former, v;
+
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "users", DAILY ",\"each\":\"user\"}"), 0);
+    former = open_user("Bo@x");
+    report("n1", "users/Bo@x", (struct cmd_sync_item){.g = 60 * USD});
+    fence();
+    merge_spellings();
+    start_n2();
+    (void)open_user("bo@x");
+    report("n2", "users/bo@x", (struct cmd_sync_item){.g = 100 * USD});
+    for (int i = 0; i < 2; i++) {
+        resume(&former, 10 * USD, 20 * USD);
+        pass(2);
+        v = kit_view(&kit, "users/bo@x");
+        assert_true(v.posted == 10 * USD && v.held == 70 * USD && v.presumed == 0);
+    }
+}
+
+static void a_soft_account_keeps_its_number_for_a_late_report(void **state)
+{
+    uint64_t acct;
+
+    (void)state;
+    assert_int_equal(
+        kit_put(&kit, KIND_BUDGET, "users", DAILY ",\"each\":\"user\",\"mode\":\"soft\"}"), 0);
+    acct = open_user("bo@x").acct;
+    (void)open_user("Bo@x");
+    (void)open_user("idle");
+    report("n1", "users/bo@x", (struct cmd_sync_item){.O = USD});
+    report("n1", "users/Bo@x", (struct cmd_sync_item){.O = USD});
+    fence();
+    merge_spellings();
+    assert_int_equal(open_user("bo@x").acct, acct);
+    pass(11 * 60);
+    assert_false(fsm_get(kit.f, KIND_BUDGET, SLICE("users/idle"), NULL));
+    assert_int_equal(open_user("bo@x").acct, acct);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -435,6 +489,8 @@ int main(void)
         TEST(waived_credit_is_not_billed_after_a_rejoin),
         TEST(what_an_admin_posted_is_neither_posted_again_nor_freed),
         TEST(what_an_admin_freed_and_others_hold_stays_revoked),
+        TEST(a_merged_account_counts_a_resumed_lease_once),
+        TEST(a_soft_account_keeps_its_number_for_a_late_report),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
