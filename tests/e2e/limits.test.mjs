@@ -143,6 +143,7 @@ test('ten seconds without a leader: ample budgets refuse nobody, static keeps it
     await sleep(1200); // The window empties.
     const burst = await Promise.all(Array.from({ length: 12 }, () => ask(w, stays, w.keys.s)));
     assert.ok(burst.filter((r) => r.status === 200).length >= 4, 'the floor is usable all the time');
+    assert.ok(burst.every((r) => r.status !== 429), 'the limit itself has room');
   }
   await budget.reaches(200, 101);
   const spent = await budget.stop();
@@ -153,8 +154,8 @@ test('ten seconds without a leader: ample budgets refuse nobody, static keeps it
   const alone = seen.filter((x) => x.asked >= from && x.tokens < 1000);
   assert.ok(mostInWindow(alone, 1000) <= 4, 'no more than the floor'); // 30 % of 40, of three nodes.
   const closed = await ask(w, stays, w.keys.c);
-  assert.equal(closed.status, 429);
-  assert.match((await closed.json()).error.message, /no contact with a quorum/);
+  assert.equal(closed.status, 503);
+  assert.match((await closed.json()).error.message, /has no leader/);
   const open = await Promise.all(Array.from({ length: 60 }, () => ask(w, stays, w.keys.o)));
   assert.ok(open.every((r) => r.status === 200));
   assert.equal(open[0].headers.get('x-ratelimit-degraded'), 'open');

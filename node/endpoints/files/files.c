@@ -213,7 +213,9 @@ bool files_has_hard_budget(const struct req *r)
 {
     struct view_path all;
 
-    return !view_budgets_of(r->view, r->caller.key, &r->caller.attribution, &all) || all.n_hard > 0;
+    /* If they are too many, the soft ones are left out first. */
+    (void)view_budgets_of(r->view, r->caller.key, &r->caller.attribution, &all);
+    return all.n_hard > 0;
 }
 
 void files_pin_provider(struct call *call, const struct view_provider *p, struct slice model)

@@ -27,8 +27,9 @@ struct view_search {
     bool any_model; /* Whatever provider and model will be asked. */
     const struct view_budget *eaches[VIEW_EACH_MAX]; /* Met: they hold nothing themselves. */
     size_t n_eaches;
-    bool of_child;    /* For the budgets of a child key. */
-    bool eaches_only; /* And of the others only what one of them has made. */
+    bool of_child;                    /* For the budgets of a child key. */
+    bool eaches_only;                 /* And of the others only what one of them has made. */
+    const struct view_path *children; /* If set, @eaches omits hard ones that lack nothing. */
 };
 
 /* --- comparing --- */
@@ -210,6 +211,9 @@ static void view_found(struct view_search *s, const struct view_budget *b)
     view_path_count(p, b);
 }
 
+static bool view_lacks_child(const struct view_search *s, const struct view_path *children,
+                             const struct view_budget *of);
+
 static void view_met(struct view_search *s, const struct view_budget *b)
 {
     if (s->facts->notes != NULL) {
@@ -224,7 +228,13 @@ static void view_met(struct view_search *s, const struct view_budget *b)
         if (!s->eaches_only || b->spec.of.n > 0) {
             view_found(s, b);
         }
-    } else if (s->n_eaches < VIEW_EACH_MAX || view_make_room(s, s->eaches, &s->n_eaches, b)) {
+        return;
+    }
+    if (s->children != NULL && b->spec.mode == SPEC_MODE_HARD &&
+        !view_lacks_child(s, s->children, b)) {
+        return;
+    }
+    if (s->n_eaches < VIEW_EACH_MAX || view_make_room(s, s->eaches, &s->n_eaches, b)) {
         s->eaches[s->n_eaches++] = b;
     }
 }
@@ -373,6 +383,20 @@ bool view_path_limits(const struct view *v, const struct view_key *k, const stru
     return !s.full;
 }
 
+/* A child that has yet to follow its parent from hard to soft must not refuse any more. */
+static void view_drop_hard_child(struct view_path *p, struct slice parent)
+{
+    const size_t n = p->n;
+
+    view_path_clear(p);
+    for (size_t i = 0; i < n; i++) {
+        if (p->budgets[i]->spec.mode != SPEC_MODE_HARD ||
+            !slice_eq(p->budgets[i]->spec.of, parent)) {
+            view_path_append(p, p->budgets[i]);
+        }
+    }
+}
+
 bool view_path_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
                     struct slice provider, struct slice model, struct view_path *ret)
 {
@@ -383,8 +407,14 @@ bool view_path_find(const struct view *v, const struct view_key *k, const struct
                             .provider = provider,
                             .model = model,
                             .path = ret};
+    const bool is_whole = view_search_attempt(&s, v);
 
-    return view_search_attempt(&s, v);
+    for (size_t i = 0; i < s.n_eaches; i++) {
+        if (s.eaches[i]->spec.mode != SPEC_MODE_HARD) {
+            view_drop_hard_child(ret, s.eaches[i]->name);
+        }
+    }
+    return is_whole;
 }
 
 /* Whatever provider and model will be asked. */
@@ -475,16 +505,31 @@ bool view_rules_find(const struct view *v, const struct view_key *k, const struc
 }
 
 /* One that has not followed the last change of @of does not count. Asking for it updates it. */
-static bool view_has_child(const struct view *v, const struct view_path *p,
-                           const struct view_budget *of)
+static bool view_lacks_child(const struct view_search *s, const struct view_path *children,
+                             const struct view_budget *of)
 {
-    for (size_t i = 0; i < p->n; i++) {
-        if (slice_eq(p->budgets[i]->spec.of, of->name) &&
-            (p->budgets[i]->revision >= of->revision || v->level < QUOTA_EACH_LEVEL)) {
-            return true;
+    for (size_t i = 0; i < children->n; i++) {
+        if (slice_eq(children->budgets[i]->spec.of, of->name) &&
+            (children->budgets[i]->revision >= of->revision || s->view->level < QUOTA_EACH_LEVEL)) {
+            return false;
         }
     }
-    return false;
+    return of->spec.prepaid || view_each_value(of, s).n > 0;
+}
+
+/* All models together may have more parents than fit, so those that lack nothing give way. */
+static void view_search_remaining(struct view_search *s, const struct view_lists *lists)
+{
+    struct view_search again = *s;
+    struct view_path unused;
+
+    again.lists = lists;
+    again.children = s->path;
+    again.path = &unused;
+    again.n_eaches = 0;
+    view_search_all(&again, s->view);
+    memcpy(s->eaches, again.eaches, sizeof s->eaches);
+    s->n_eaches = again.n_eaches;
 }
 
 /* A soft budget's instance may stay missing, so it must not hide a limit's. */
@@ -520,14 +565,15 @@ size_t view_each_lacking(const struct view *v, const struct view_key *k, const s
         if (kinds[i] == KIND_LIMIT) {
             view_search_values(&s, v);
         }
+        if (s.full && view_is_corrected(v, CORRECTION_MANY_EACH)) {
+            view_search_remaining(&s, lists[i]);
+        }
         for (size_t e = 0; e < s.n_eaches; e++) {
-            struct slice value = view_each_value(s.eaches[e], &s);
             const struct view_budget *prepaid = s.eaches[e]->spec.prepaid ? s.eaches[e] : NULL;
-            if ((value.n > 0 || prepaid != NULL) && !view_has_child(v, &found, s.eaches[e]) &&
-                view_each_make_room(ret, &n)) {
+            if (view_lacks_child(&s, &found, s.eaches[e]) && view_each_make_room(ret, &n)) {
                 ret[n++] = (struct view_each){.kind = kinds[i],
                                               .name = s.eaches[e]->name,
-                                              .value = value,
+                                              .value = view_each_value(s.eaches[e], &s),
                                               .team = k->spec.team,
                                               .prepaid = prepaid,
                                               .parent = s.eaches[e],

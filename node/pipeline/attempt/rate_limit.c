@@ -7,6 +7,7 @@
 #include "base/plant.h"
 #include "node/gov/lease/each.h"
 #include "node/gov/permit/permit_class.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_permits.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
@@ -212,6 +213,13 @@ static int64_t attempt_retry_s(struct req *r, const struct permit_refusal *why)
     return (int64_t)(ms / 1000) + 1;
 }
 
+/* A floor that is used up says nothing about the limit, so another node may admit the request. */
+static bool attempt_limits_lack_leader(const struct req *r, const struct permit_refusal *why)
+{
+    return why->undecided ||
+           (why->degraded && view_is_corrected(r->view, CORRECTION_LEADERLESS_LIMIT));
+}
+
 /* Another provider may have room on this node, but the caller's own limits apply to all. */
 static struct req_error attempt_limits_undecided(struct req *r, const struct permit_refusal *why)
 {
@@ -265,7 +273,7 @@ struct req_error attempt_limits_error(struct req *r, const struct permit_refusal
                             : arena_printf(r->arena, ", or ask your operator to raise %s", rate);
     struct req_error e;
 
-    if (why->undecided) {
+    if (attempt_limits_lack_leader(r, why)) {
         return attempt_limits_undecided(r, why);
     }
     if (why->limit == 0) {
@@ -338,7 +346,7 @@ void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why)
         if (why->too_large && why->limit > 0) {
             e.message = arena_printf(a->req->arena, "%s %s", e.message, rate_bound_advice(a, why));
         }
-        if (why->undecided) {
+        if (attempt_limits_lack_leader(a->req, why)) {
             refusal_set(a, &e);
             return;
         }

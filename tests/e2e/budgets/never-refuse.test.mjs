@@ -1,5 +1,7 @@
 // Soft and shadow budgets refuse nothing, and open limits nothing for lack of a quorum. An overdraft names the rules that still do.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import http from 'node:http';
 import test from 'node:test';
 import { Cluster } from '../lib/cluster.mjs';
 
@@ -54,6 +56,19 @@ test('with a quorum', async (t) => {
     }
   });
 
+  await t.test('too many of them do not pass for a hard budget', async (t) => {
+    const server = http.createServer((req, res) => res.end('{}')).listen(0, '127.0.0.1');
+    t.after(() => server.close().closeAllConnections());
+    await once(server, 'listening');
+    await c.apply({ kind: 'provider', name: 'own', spec: {
+      dialect: 'openai', base_url: `http://127.0.0.1:${server.address().port}`, allow_private: true, paths: ['/echo'] } });
+    for (const [name, user, status] of [['many', 'bob', 200], ['more', 'ann', 400]]) {
+      const { secret } = await c.key({ team: name });
+      const r = await fetch(`${c.gatewayUrl(c.nodes[0])}/own/echo`, { headers: { authorization: `Bearer ${secret}`, 'x-quorate-user': user } });
+      assert.equal(r.status, status, await r.text());
+    }
+  });
+
   await t.test('an overdraft and a rule that would refuse warn in either order, and in doctor', async () => {
     const named = (texts) => texts.map((w) => /without a quorum the (\w+ \S+) still refuses/.exec(w)?.[1]).filter(Boolean).sort();
     const apply = async (...resources) => named((await c.apply(...resources)).warnings);
@@ -70,6 +85,15 @@ test('with a quorum', async (t) => {
     await c.admin('DELETE', 'budgets/hard');
     await c.admin('DELETE', 'budgets/ann');
     assert.deepEqual(named((await c.ctl('doctor')).out.split('\n')), ['budget org', 'budget users', 'provider slow']);
+  });
+
+  await t.test('rules with `each` for other models hide none that refuses', async () => {
+    for (const [name, rule, one] of [['budgets', budget, { limit: 1 }], ['limits', limit, { requests_per_day: 1 }]]) {
+      await c.apply(team(name), ...times(17, (i) => rule(`${name}-${i}`, { team: name, model: `m${i}` }, { each: 'user' })));
+      const key = await c.key({ team: name });
+      await c.apply(rule(name, { key: key.id }, { each: 'user', ...one }));
+      assert.deepEqual([await ask(c, key, 'ann'), await ask(c, key, 'ann')], [200, 429], name);
+    }
   });
 });
 
@@ -106,3 +130,16 @@ test('while the other servers are silent, and when they are gone', async (t) => 
     assert.equal(await skipped(c, 'no_quorum', 'other-model'), 0);
   });
 });
+
+for (const [level, status] of [[0, 429], [1, 503]]) {
+  test(`without a leader, a closed limit answers ${status} at compatibility level ${level}`, async (t) => {
+    const c = await Cluster.start({ env: { QUORATE_COMPATIBILITY_LEVEL: `${level}` } });
+    t.after(() => c.stop());
+    await c.apply(team('t'), limit('closed', { team: 't' }, { requests_per_day: 100000, on_quorum_loss: 'closed' }));
+    const key = await c.key({ team: 't' });
+    assert.equal(await ask(c, key, 'a'), 200);
+    await Promise.all(c.nodes.slice(1).map((n) => c.kill(n)));
+    await c.until('it refuses', async () => await ask(c, key, 'a') === status);
+    assert.equal(await ask(c, key, 'a'), status); // The first refusal may only have outlasted the wait for an election.
+  });
+}

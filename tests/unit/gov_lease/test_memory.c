@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/memory_budget.h"
 #include "base/metrics.h"
 #include "node/gov/quota/account_memory.h"
 #include "raft/state/fsm_memory.h"
@@ -90,6 +91,26 @@ static void test_a_value_of_any_limit_is_not_new(void **state)
     kit_finish(&k);
 }
 
+static void test_soft_accounts_leave_memory_for_hard_ones(void **state)
+{
+    struct errmsg err;
+    struct kit k;
+    int64_t tenth;
+
+    (void)state;
+    kit_start(&k);
+    kit_raise_level(&k);
+    tenth = (int64_t)(memory_accounts_limit(fsm_memory_smallest(k.f)) / 10);
+    metric_add(METRIC_memory_accounts_bytes, 7 * tenth);
+    assert_int_equal(account_memory_admit_value(k.f, SLICE("t"), SLICE("ada"), true, &err), 0);
+    metric_add(METRIC_memory_accounts_bytes, 2 * tenth);
+    assert_int_equal(account_memory_admit_value(k.f, SLICE("t"), SLICE("ada"), true, &err),
+                     Q_ENOMEM);
+    assert_int_equal(account_memory_admit_value(k.f, SLICE("t"), SLICE("ada"), false, &err), 0);
+    metric_add(METRIC_memory_accounts_bytes, -9 * tenth);
+    kit_finish(&k);
+}
+
 static bool has_synced(struct lone *l)
 {
     return l->n_replies >= 4;
@@ -144,6 +165,7 @@ int main(void)
         cmocka_unit_test(test_a_late_team_catches_up),
         cmocka_unit_test(test_a_small_team_may_exceed_the_limit_a_little),
         cmocka_unit_test(test_a_value_of_any_limit_is_not_new),
+        cmocka_unit_test(test_soft_accounts_leave_memory_for_hard_ones),
         cmocka_unit_test(test_cells_merge_once_their_memory_is_full),
     };
 

@@ -292,6 +292,35 @@ static void test_too_many_for_every_value_are_refused(void **state)
     lone_stop(&n, true);
 }
 
+static void open_value(const char *parent, const char *value)
+{
+    struct cmd c = {.type = CMD_EACH, .each = {KIND_BUDGET, slice_str(parent), slice_str(value)}};
+
+    assert_int_equal(kit_apply(&n.kit, &c), 0);
+}
+
+static void test_a_value_that_is_behind_its_soft_parent_refuses_nothing(void **state)
+{
+    struct view_each found[VIEW_EACH_MAX];
+    char name[16];
+
+    (void)state;
+    kit_raise_level(&n.kit);
+    budget("devs", "{\"team\":\"t\"}", ",\"each\":\"user\"");
+    for (int i = 0; i < EACH_SLICE_MAX; i++) {
+        (void)snprintf(name, sizeof name, "%d", i);
+        open_value("devs", name);
+    }
+    open_value("devs", "alice");
+    budget("devs", "{\"team\":\"t\"}", ",\"each\":\"user\",\"mode\":\"soft\"");
+    lone_start(&n);
+    assert_int_equal(lacking(found), 1);
+    assert_string_equal(path_of("p", "m"), "b");
+    n.facts.user = SLICE("0");
+    assert_string_equal(path_of("p", "m"), "b devs/0");
+    lone_stop(&n, true);
+}
+
 /* --- budgets of attempts --- */
 
 static bool one_answer(struct lone *l)
@@ -568,6 +597,7 @@ int main(void)
         T(test_every_dimension_is_found_in_order),
         T(test_a_value_is_missed_among_many_budgets),
         T(test_too_many_for_every_value_are_refused),
+        T(test_a_value_that_is_behind_its_soft_parent_refuses_nothing),
         T(test_all_budgets_of_a_key),
         T(test_a_quota_is_the_ledgers_word),
         T(test_a_dated_or_full_name_is_no_way_around),
