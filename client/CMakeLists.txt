@@ -5,7 +5,7 @@ add_subdirectory(update)
 
 # Everything but main/main.c, so that the tests can link it.
 q_library(client
-    SOURCES args.c cli.c explain.c file.c http.c local.c output.c prune.c suggest.c table.c terminal.c
+    SOURCES args.c cli.c explain.c file.c http.c local.c output.c owned.c prune.c suggest.c table.c terminal.c
             cmd/cmd_adjust.c cmd/cmd_apply.c cmd/missing_settings.c cmd/cmd_audit.c cmd/cmd_budget.c cmd/cmd_change.c
             cmd/cmd_credit.c cmd/cmd_credit_import.c
             cmd/cmd_cluster.c cmd/cmd_dataset.c cmd/cmd_diff.c cmd/cmd_events.c cmd/cmd_forecast.c cmd/cmd_experiment.c cmd/cmd_explain.c

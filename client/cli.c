@@ -1,5 +1,6 @@
 #include "client/cli.h"
 
+#include "base/check.h"
 #include "base/spec/spec.h"
 #include "base/textfile.h"
 #include "client/local.h"
@@ -103,6 +104,31 @@ void cli_show(struct cli *cli, yyjson_val *rows, const struct table_column *colu
     buf_deinit(&out);
 }
 
+void cli_show_facts(struct cli *cli, yyjson_val *obj, const struct table_column *facts,
+                    unsigned n_facts)
+{
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
+
+    if (cli->args.output != OUTPUT_TABLE) {
+        output_print(cli->args.output, obj);
+        return;
+    }
+    table_add_facts(out, facts, n_facts, obj);
+    output_flush(out);
+}
+
+int cli_show_items(struct cli *cli, const char *path, const struct table_column *columns,
+                   unsigned n_columns)
+{
+    yyjson_val *doc = NULL;
+    const int rc = cli_get(cli, path, &doc);
+
+    if (rc == CLI_OK) {
+        cli_show(cli, yyjson_obj_get(doc, "items"), columns, n_columns);
+    }
+    return rc;
+}
+
 bool cli_is_brief(const struct cli *cli)
 {
     const char *format = cli_opt(cli, OPT_OUTPUT);
@@ -203,14 +229,62 @@ int cli_connect(struct cli *cli)
     return rc ? cli_fail_err(rc, &err) : CLI_OK;
 }
 
+void cli_deinit(struct cli *cli)
+{
+    owned_release(cli, 0);
+    http_deinit(&cli->http);
+    args_deinit(&cli->args);
+}
+
+const char *cli_path(struct cli *cli, const char *fmt, ...)
+{
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
+    va_list ap;
+
+    va_start(ap, fmt);
+    for (const char *p = fmt; *p != 0; p++) {
+        if (*p != '%') {
+            buf_add(path, p, 1);
+        } else if (*++p == 'd') {
+            buf_printf(path, "%d", va_arg(ap, int));
+        } else {
+            ASSERT(*p == 's');
+            http_add_query(path, va_arg(ap, const char *));
+        }
+    }
+    va_end(ap);
+    buf_add_u8(path, 0);
+    return path->full ? NULL : path->p;
+}
+
+const char *cli_param(struct cli *cli, const char *path, const char *name, const char *value)
+{
+    struct buf *longer;
+
+    if (path == NULL || value == NULL) {
+        return path;
+    }
+    longer = owned_buf(cli, CLI_PATH_BYTES_MAX);
+    buf_printf(longer, "%s%c%s=", path, strchr(path, '?') != NULL ? '&' : '?', name);
+    http_add_query(longer, value);
+    buf_add_u8(longer, 0);
+    return longer->full ? NULL : longer->p;
+}
+
 int cli_call(struct cli *cli, const char *method, const char *path, const struct buf *body,
-             yyjson_doc **ret)
+             yyjson_val **ret)
 {
     struct http_call c = {.method = method, .path = path};
     struct errmsg err = {0};
+    yyjson_doc *parsed = NULL;
+    yyjson_val *ignored;
     int rc;
 
+    ret = ret != NULL ? ret : &ignored;
     *ret = NULL;
+    if (path == NULL) {
+        return cli_fail(CLI_USAGE, "the name is too long");
+    }
     if (body) {
         if (body->full) {
             return cli_fail(CLI_REFUSED, "the request is larger than the limit of %zu bytes",
@@ -231,24 +305,63 @@ int cli_call(struct cli *cli, const char *method, const char *path, const struct
     } else if (c.status < 200 || c.status > 299) {
         rc = cli_fail_reply(cli, &c);
     } else if (c.is_gateway ||
-               (c.reply.n && json_parse_wrapped(buf_slice(&c.reply), ret, &err) != 0)) {
+               (c.reply.n && json_parse_wrapped(buf_slice(&c.reply), &parsed, &err) != 0)) {
         rc = cli_fail_stranger(cli, &c);
+    }
+    *ret = owned_doc(cli, parsed);
+    http_call_deinit(&c);
+    return rc;
+}
+
+int cli_get(struct cli *cli, const char *path, yyjson_val **ret)
+{
+    return cli_call(cli, "GET", path, NULL, ret);
+}
+
+int cli_post(struct cli *cli, const char *path, const char *json, yyjson_val **ret)
+{
+    struct buf *body = owned_buf(cli, CLI_FILE_BYTES_MAX);
+
+    buf_add_str(body, json);
+    return cli_call(cli, "POST", path, body, ret);
+}
+
+long cli_peek(struct cli *cli, const char *path, yyjson_val **ret)
+{
+    struct http_call c = {.method = "GET", .path = path};
+    struct errmsg ignored = {0};
+    const long status = path != NULL && http_call(&cli->http, &c, &ignored) == 0 ? c.status : 0;
+
+    if (status == 200 && ret != NULL) {
+        *ret = owned_parse(cli, buf_slice(&c.reply));
+    }
+    http_call_deinit(&c);
+    return status;
+}
+
+int cli_download(struct cli *cli, const char *path)
+{
+    struct http_call c = {.method = "GET", .path = path};
+    struct errmsg err = {0};
+    int rc = http_call(&cli->http, &c, &err);
+
+    if (rc != 0) {
+        rc = cli_fail_err(rc, &err);
+    } else if (c.status != 200) {
+        rc = cli_fail_reply(cli, &c);
+    } else {
+        output_flush(&c.reply);
     }
     http_call_deinit(&c);
     return rc;
 }
 
-int cli_get(struct cli *cli, const char *path, yyjson_doc **ret)
-{
-    return cli_call(cli, "GET", path, NULL, ret);
-}
-
 /* One page; its list in *ret_items. */
-static int cli_page(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items)
+static int cli_page(struct cli *cli, const char *path, yyjson_val **ret, yyjson_val **ret_items)
 {
     int rc = cli_get(cli, path, ret);
 
-    *ret_items = yyjson_obj_get(yyjson_doc_get_root(*ret), "items");
+    *ret_items = yyjson_obj_get(*ret, "items");
     if (rc == CLI_OK && !yyjson_is_arr(*ret_items)) {
         const struct http_call c = {.method = "GET", .path = path, .status = 200};
         return cli_fail_stranger(cli, &c);
@@ -257,9 +370,10 @@ static int cli_page(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_
 }
 
 /* *ret, the first page of several, becomes all of them. */
-static int cli_other_pages(struct cli *cli, const char *path, yyjson_doc **ret,
+static int cli_other_pages(struct cli *cli, const char *path, yyjson_val **ret,
                            yyjson_val **ret_items)
 {
+    const size_t mark = owned_mark(cli);
     yyjson_mut_doc *all = yyjson_mut_doc_new(NULL);
     yyjson_mut_val *root = yyjson_mut_obj(all), *list = yyjson_mut_arr(all);
     const char *next = "";
@@ -276,73 +390,62 @@ static int cli_other_pages(struct cli *cli, const char *path, yyjson_doc **ret,
         {
             (void)yyjson_mut_arr_append(list, yyjson_val_mut_copy(all, item));
         }
-        next = cli_text(yyjson_doc_get_root(*ret), "next", NULL);
+        next = cli_text(*ret, "next", NULL);
         if (next != NULL) {
             buf_clear(&more);
             buf_printf(&more, "%s&after=%s", path, next);
             buf_add_u8(&more, 0);
-            yyjson_doc_free(*ret);
+            owned_release(cli, mark);
             rc = cli_page(cli, more.p, ret, ret_items);
         }
     }
     if (rc == CLI_OK) {
-        yyjson_obj_iter members = yyjson_obj_iter_with(yyjson_doc_get_root(*ret));
+        yyjson_obj_iter members = yyjson_obj_iter_with(*ret);
         for (yyjson_val *key; (key = yyjson_obj_iter_next(&members)) != NULL;) {
             if (!yyjson_equals_str(key, "items")) { /* Every page repeats the other members. */
                 (void)yyjson_mut_obj_add(root, yyjson_val_mut_copy(all, key),
                                          yyjson_val_mut_copy(all, yyjson_obj_iter_get_val(key)));
             }
         }
-        yyjson_doc_free(*ret);
-        *ret = yyjson_mut_doc_imut_copy(all, NULL);
-        *ret_items = yyjson_obj_get(yyjson_doc_get_root(*ret), "items");
+        owned_release(cli, mark);
+        *ret = owned_doc(cli, yyjson_mut_doc_imut_copy(all, NULL));
+        *ret_items = yyjson_obj_get(*ret, "items");
     }
     yyjson_mut_doc_free(all);
     buf_deinit(&more);
     return rc;
 }
 
-int cli_pages(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items)
+int cli_pages(struct cli *cli, const char *path, yyjson_val **ret, yyjson_val **ret_items)
 {
     const int rc = cli_page(cli, path, ret, ret_items);
 
-    return rc == CLI_OK && yyjson_obj_get(yyjson_doc_get_root(*ret), "next") != NULL
+    return rc == CLI_OK && yyjson_obj_get(*ret, "next") != NULL
                ? cli_other_pages(cli, path, ret, ret_items)
                : rc;
 }
 
-int cli_list(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items)
+int cli_list(struct cli *cli, const char *path, yyjson_val **ret, yyjson_val **ret_items)
 {
-    struct buf first;
-    int rc;
-
-    if (strchr(path, '?') != NULL) { /* Asked for something of its own: short, or in one piece. */
+    /* Asked for something of its own: short, or in one piece. */
+    if (path == NULL || strchr(path, '?') != NULL) {
         return cli_page(cli, path, ret, ret_items);
     }
-    buf_init(&first, CLI_PATH_BYTES_MAX);
-    buf_printf(&first, "%s?limit=%d", path, CLI_PAGE);
-    buf_add_u8(&first, 0);
-    rc = cli_pages(cli, first.p, ret, ret_items);
-    buf_deinit(&first);
-    return rc;
+    path = cli_param(cli, path, "limit", cli_path(cli, "%d", CLI_PAGE));
+    return cli_pages(cli, path, ret, ret_items);
 }
 
 int cli_refuse_existing(struct cli *cli, const char *kind, const char *name)
 {
     struct http_call c = {.method = "GET"};
     struct errmsg err = {0};
-    struct buf path;
+    const char *path = cli_path(cli, "/admin/v1/%ss/%s", kind, name);
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/%ss", kind);
-    http_add_segment(&path, name);
-    buf_add_u8(&path, 0);
-    if (path.full) {
-        buf_deinit(&path);
+    if (path == NULL) {
         return cli_fail(CLI_USAGE, "the name is too long");
     }
-    c.path = path.p;
+    c.path = path;
     rc = http_call(&cli->http, &c, &err);
     if (rc) {
         rc = cli_fail_err(rc, &err);
@@ -352,7 +455,6 @@ int cli_refuse_existing(struct cli *cli, const char *kind, const char *name)
         rc = cli_fail_reply(cli, &c);
     }
     http_call_deinit(&c);
-    buf_deinit(&path);
     return rc;
 }
 

@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "client/args.h"
 #include "client/http.h"
+#include "client/owned.h"
 #include "client/table.h"
 
 #define CLI_FILE_BYTES_MAX (16u << 20)
@@ -24,6 +25,7 @@ enum cli_exit {
 struct cli {
     struct args args;
     struct http http;
+    struct owned owned;
     /* Where in a file is what a node's refusal speaks of? Gives "FILE:LINE: ", or "". NULL: there
      * is no file. */
     void (*place)(void *arg, const char *message, char *out, size_t cap);
@@ -43,16 +45,30 @@ int cli_fail_err(int rc, const struct errmsg *err);
 
 /* Reads the environment and the token: before the first call. The exit code. */
 int cli_connect(struct cli *cli);
-/* Calls and parses the answer into *ret (yyjson_doc_free(); NULL when there is no body). Numbers
- * are raw text. @body NULL: none. Anything but 2xx has been said:
- * CLI_REFUSED or CLI_UNREACHABLE. */
+void cli_deinit(struct cli *cli);
+
+/* Formats a path, which the command owns. @fmt takes %d, and %s, which is percent-encoded. Returns
+ * NULL if it is too long, which cli_call() and the functions that use it report. */
+const char *cli_path(struct cli *cli, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Likewise, @path with one more query parameter. Returns @path if it or @value is NULL. */
+const char *cli_param(struct cli *cli, const char *path, const char *name, const char *value);
+
+/* Calls and parses the answer into *ret, which the command owns (NULL when there is no body).
+ * Numbers are raw text. @body and @ret may be NULL. Anything but 2xx has been said: CLI_REFUSED or
+ * CLI_UNREACHABLE. */
 int cli_call(struct cli *cli, const char *method, const char *path, const struct buf *body,
-             yyjson_doc **ret);
-int cli_get(struct cli *cli, const char *path, yyjson_doc **ret);
+             yyjson_val **ret);
+int cli_get(struct cli *cli, const char *path, yyjson_val **ret);
+int cli_post(struct cli *cli, const char *path, const char *json, yyjson_val **ret);
 /* The same of a list, page by page: *ret_items are its members. */
-int cli_list(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items);
+int cli_list(struct cli *cli, const char *path, yyjson_val **ret, yyjson_val **ret_items);
 /* The same for a path that has a query. */
-int cli_pages(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items);
+int cli_pages(struct cli *cli, const char *path, yyjson_val **ret, yyjson_val **ret_items);
+/* Gets @path and reports no failure. Returns the HTTP status, or 0 without one. Only 200 sets *ret,
+ * and @ret may be NULL. */
+long cli_peek(struct cli *cli, const char *path, yyjson_val **ret);
+/* Gets @path and prints the response as it is. The exit code. */
+int cli_download(struct cli *cli, const char *path);
 /* Says the "warnings" of an answer on stderr, a line each. */
 void cli_warn(yyjson_val *answer);
 /* Says the {"error": ...} of an answer; returns the exit code. */
@@ -71,6 +87,12 @@ const char *cli_text(yyjson_val *obj, const char *key, const char *otherwise);
 /* Prints the array @rows as -o says: a table of @columns, JSON or YAML. */
 void cli_show(struct cli *cli, yyjson_val *rows, const struct table_column *columns,
               unsigned n_columns);
+/* The same for one object, whose table has a line for each of @facts. */
+void cli_show_facts(struct cli *cli, yyjson_val *obj, const struct table_column *facts,
+                    unsigned n_facts);
+/* Gets @path and shows its "items". The exit code. */
+int cli_show_items(struct cli *cli, const char *path, const struct table_column *columns,
+                   unsigned n_columns);
 /* Whether a person reads the default table on a terminal. Scripts get every row and column. */
 bool cli_is_brief(const struct cli *cli);
 /* Appends @val as JSON. */

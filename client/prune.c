@@ -78,8 +78,8 @@ static void prune_consider(struct prune *p, enum kind kind, yyjson_val *item)
 
 static int prune_search(struct cli *cli, struct prune *p, enum kind kind)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *items = NULL, *item;
+    const size_t mark = owned_mark(cli);
+    yyjson_val *doc = NULL, *items = NULL, *item;
     size_t i, n;
     int rc;
 
@@ -91,7 +91,7 @@ static int prune_search(struct cli *cli, struct prune *p, enum kind kind)
     {
         prune_consider(p, kind, item);
     }
-    yyjson_doc_free(doc);
+    owned_release(cli, mark);
     return rc;
 }
 
@@ -147,7 +147,7 @@ static int prune_report(struct cli *cli, const struct prune *p, enum prune_use u
 int prune_plan(struct cli *cli, struct file *f, enum prune_use use)
 {
     struct prune p = {.f = f};
-    struct buf deletions;
+    struct buf *deletions = owned_buf(cli, FILE_BODY_BYTES_MAX);
     int rc;
 
     if (cli_opt(cli, OPT_PRUNE) == NULL) {
@@ -162,21 +162,19 @@ int prune_plan(struct cli *cli, struct file *f, enum prune_use use)
             "%s is empty, so nothing was pruned; delete the file if its resources should go",
             f->empty);
     }
-    buf_init(&deletions, FILE_BODY_BYTES_MAX);
     buf_init(&p.guarded.text, CLI_PATH_BYTES_MAX);
     buf_init(&p.foreign.text, CLI_PATH_BYTES_MAX);
     buf_init(&p.adopted.text, CLI_PATH_BYTES_MAX);
-    jsonw_init(&p.deletions, &deletions);
+    jsonw_init(&p.deletions, deletions);
     jsonw_arr(&p.deletions);
     rc = prune_choose_owner(cli, f);
     for (int kind = 0; rc == CLI_OK && kind < KIND_N_; kind++) {
         rc = prune_search(cli, &p, (enum kind)kind);
     }
     jsonw_arr_end(&p.deletions);
-    f->deletions = arena_slice(&f->arena, buf_slice(&deletions));
+    f->deletions = arena_slice(&f->arena, buf_slice(deletions));
     (void)file_write_body(f, 0, FILE_BODY_BYTES_MAX);
     rc = rc != CLI_OK ? rc : prune_report(cli, &p, use);
-    buf_deinit(&deletions);
     buf_deinit(&p.guarded.text);
     buf_deinit(&p.foreign.text);
     buf_deinit(&p.adopted.text);

@@ -34,7 +34,7 @@ int cmd_team_create(struct cli *cli);
 int cmd_budget_create(struct cli *cli);
 int cmd_key_create(struct cli *cli);
 /* Creates the key that the flags describe, and gives the node's response. */
-int cmd_key_request(struct cli *cli, yyjson_doc **ret);
+int cmd_key_request(struct cli *cli, yyjson_val **ret);
 int cmd_connect(struct cli *cli);
 int cmd_login(struct cli *cli);
 int cmd_login_end(struct cli *cli);
@@ -98,8 +98,8 @@ int cmd_budget_ask(struct cli *cli);
 int cmd_budget_requests(struct cli *cli);
 int cmd_budget_approve(struct cli *cli);
 int cmd_budget_decline(struct cli *cli);
-/* Appends the filters `server`, --user and --team as a query, and ends @path with a zero. */
-void cmd_add_login_filter(const struct cli *cli, const char *server, struct buf *path);
+/* Returns @path with the filters `server`, --user and --team, as cli_param() does. */
+const char *cmd_add_login_filter(struct cli *cli, const char *server, const char *path);
 int cmd_audit(struct cli *cli);
 int cmd_audit_verify(struct cli *cli);
 int cmd_token_create(struct cli *cli);

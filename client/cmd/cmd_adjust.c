@@ -8,7 +8,6 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "client/cmd/cmd.h"
-#include "client/output.h"
 #include "client/terminal.h"
 
 /* The key makes a change happen once, however often it is sent: the next endpoint is tried when one
@@ -29,26 +28,16 @@ static void adjust_key(struct cli *cli, struct jsonw *w)
 
 static int adjust_send(struct cli *cli, const char *budget, const char *verb, struct buf *body)
 {
-    yyjson_doc *doc = NULL;
-    struct buf path;
-    int rc;
+    const char *path = cli_path(cli, "/admin/v1/budgets/%s/%s", budget, verb);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/budgets");
-    http_add_segment(&path, budget);
-    buf_printf(&path, "/%s", verb);
-    buf_add_u8(&path, 0);
-    rc = path.full || body->full ? cli_fail(CLI_USAGE, "the name or the reason is too long")
-                                 : cli_call(cli, "POST", path.p, body, &doc);
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
-    return rc;
+    return path == NULL || body->full ? cli_fail(CLI_USAGE, "the name or the reason is too long")
+                                      : cli_call(cli, "POST", path, body, NULL);
 }
 
 int cmd_budget_adjust(struct cli *cli)
 {
     const char *amount = cli->args.words[1];
-    struct buf body;
+    struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
     struct jsonw w;
     int rc;
 
@@ -59,19 +48,17 @@ int cmd_budget_adjust(struct cli *cli)
     if (!cli_opt(cli, OPT_REASON)) {
         return cli_fail(CLI_USAGE, "--reason is required; the reason is recorded in the audit log");
     }
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     jsonw_kstr(&w, "amount", amount);
     jsonw_kstr(&w, "reason", cli_opt(cli, OPT_REASON));
     adjust_key(cli, &w);
     jsonw_obj_end(&w);
-    rc = adjust_send(cli, cli->args.words[0], "adjust", &body);
+    rc = adjust_send(cli, cli->args.words[0], "adjust", body);
     if (rc == CLI_OK) {
         terminal_printf("budget %s: %s %s\n", cli->args.words[0],
                         amount[0] == '-' ? "charged" : "refunded", amount + strspn(amount, "+-"));
     }
-    buf_deinit(&body);
     return rc;
 }
 
@@ -91,7 +78,7 @@ static void adjust_until(struct jsonw *w, const char *text)
 int cmd_budget_override(struct cli *cli)
 {
     bool clear = cli_opt(cli, OPT_CLEAR) != NULL;
-    struct buf body;
+    struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
     struct jsonw w;
     int rc;
 
@@ -103,8 +90,7 @@ int cmd_budget_override(struct cli *cli)
     if (!cli_opt(cli, OPT_REASON)) {
         return cli_fail(CLI_USAGE, "--reason is required; the reason is recorded in the audit log");
     }
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     if (!clear) {
         jsonw_kstr(&w, "limit", cli->args.words[1]);
@@ -113,24 +99,23 @@ int cmd_budget_override(struct cli *cli)
     jsonw_kstr(&w, "reason", cli_opt(cli, OPT_REASON));
     adjust_key(cli, &w);
     jsonw_obj_end(&w);
-    rc = adjust_send(cli, cli->args.words[0], "override", &body);
+    rc = adjust_send(cli, cli->args.words[0], "override", body);
     if (rc == CLI_OK) {
         terminal_printf("budget %s: %s\n", cli->args.words[0],
                         clear ? "override cleared" : "overridden");
     }
-    buf_deinit(&body);
     return rc;
 }
 
 static int resolve_one(struct cli *cli, const char *name)
 {
+    const size_t mark = owned_mark(cli);
     const char *node = cli_opt(cli, OPT_NODE), *actual = cli_opt(cli, OPT_ACTUAL);
-    struct buf body;
+    struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
     struct jsonw w;
     int rc;
 
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     if (node) {
         jsonw_kstr(&w, "node", node);
@@ -141,11 +126,11 @@ static int resolve_one(struct cli *cli, const char *name)
     jsonw_kstr(&w, "reason", cli_opt(cli, OPT_REASON));
     adjust_key(cli, &w);
     jsonw_obj_end(&w);
-    rc = adjust_send(cli, name, "resolve", &body);
+    rc = adjust_send(cli, name, "resolve", body);
     if (rc == CLI_OK) {
         terminal_printf("budget %s: %s resolved\n", name, node ? node : "unconfirmed spending");
     }
-    buf_deinit(&body);
+    owned_release(cli, mark);
     return rc;
 }
 
@@ -168,8 +153,7 @@ static bool resolve_is_due(yyjson_val *budget, const char *node)
 /* Every budget of which something is presumed of @node. */
 static int resolve_all(struct cli *cli, const char *node)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *item, *items;
+    yyjson_val *doc = NULL, *item, *items;
     size_t i, n, done = 0;
     int rc = cli_list(cli, "/admin/v1/status/budgets", &doc, &items);
 
@@ -188,7 +172,6 @@ static int resolve_all(struct cli *cli, const char *node)
     if (rc == CLI_OK && done == 0) {
         terminal_printf("no budget has presumed spending of node %s\n", node);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -201,11 +184,11 @@ static const struct table_column doubt_columns[] = {
 
 /* Returns the statuses that have doubt: all of them, or those of @name and its values. Sets
  * *@ret_is_known if @name is among @statuses. */
-static yyjson_doc *doubt_select(yyjson_val *statuses, const char *name, bool *ret_is_known)
+static yyjson_val *doubt_select(struct cli *cli, yyjson_val *statuses, const char *name,
+                                bool *ret_is_known)
 {
-    yyjson_mut_doc *list = yyjson_mut_doc_new(NULL);
+    yyjson_mut_doc *list = owned_mut_doc(cli);
     yyjson_mut_val *root = yyjson_mut_arr(list);
-    yyjson_doc *selected;
     yyjson_val *item;
     size_t i, n;
 
@@ -221,9 +204,7 @@ static yyjson_doc *doubt_select(yyjson_val *statuses, const char *name, bool *re
             }
         }
     }
-    selected = yyjson_mut_doc_imut_copy(list, NULL);
-    yyjson_mut_doc_free(list);
-    return selected;
+    return owned_doc(cli, yyjson_mut_doc_imut_copy(list, NULL));
 }
 
 /* It sends the amounts that were shown, so that it frees no more than those. */
@@ -237,17 +218,17 @@ static int doubt_free(struct cli *cli, yyjson_val *rows)
     }
     yyjson_arr_foreach(rows, i, n, row)
     {
-        struct buf body;
+        const size_t mark = owned_mark(cli);
+        struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
         struct jsonw w;
         int rc;
-        buf_init(&body, CLI_PATH_BYTES_MAX);
-        jsonw_init_obj(&w, &body);
+        jsonw_init_obj(&w, body);
         jsonw_kstr(&w, "doubt", cli_text(row, "doubt", "0"));
         jsonw_kstr(&w, "reason", cli_opt(cli, OPT_REASON));
         adjust_key(cli, &w);
         jsonw_obj_end(&w);
-        rc = adjust_send(cli, cli_text(row, "name", ""), "resolve", &body);
-        buf_deinit(&body);
+        rc = adjust_send(cli, cli_text(row, "name", ""), "resolve", body);
+        owned_release(cli, mark);
         if (rc != CLI_OK) {
             return cli_fail(rc, "stopped after %zu of %zu budgets; it is safe to repeat", i, n);
         }
@@ -260,8 +241,7 @@ static int doubt_free(struct cli *cli, yyjson_val *rows)
 
 static int doubt_resolve(struct cli *cli, const char *name)
 {
-    yyjson_doc *all = NULL, *selected;
-    yyjson_val *rows;
+    yyjson_val *all = NULL, *rows;
     bool is_known = name == NULL;
     int rc;
 
@@ -275,8 +255,7 @@ static int doubt_resolve(struct cli *cli, const char *name)
     if (rc != CLI_OK) {
         return rc;
     }
-    selected = doubt_select(rows, name, &is_known);
-    rows = yyjson_doc_get_root(selected);
+    rows = doubt_select(cli, rows, name, &is_known);
     if (!is_known) {
         rc = cli_fail(
             CLI_REFUSED,
@@ -290,8 +269,6 @@ static int doubt_resolve(struct cli *cli, const char *name)
             rc = doubt_free(cli, rows);
         }
     }
-    yyjson_doc_free(selected);
-    yyjson_doc_free(all);
     return rc;
 }
 

@@ -32,18 +32,15 @@ static void apply_show_keys(yyjson_val *keys)
     }
 }
 
-static void apply_show_pruned(const struct file *f)
+static void apply_show_pruned(struct cli *cli, const struct file *f)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *item;
+    yyjson_val *doc = owned_parse(cli, f->deletions), *item;
     size_t i, n;
 
-    (void)json_parse_raw_numbers(f->deletions, &doc, NULL);
-    yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, item)
+    yyjson_arr_foreach(doc, i, n, item)
     {
         terminal_printf("%s %s: deleted\n", cli_text(item, "kind", ""), cli_text(item, "name", ""));
     }
-    yyjson_doc_free(doc);
     terminal_printf("pruned: %u resource%s of the owner %.*s\n", f->n_deletions,
                     f->n_deletions == 1 ? "" : "s", SLICE_FMT(f->owner));
 }
@@ -60,7 +57,7 @@ static void apply_show(struct cli *cli, yyjson_val *answer, const struct file *f
         terminal_printf("applied: %u resource%s, revision %s\n", n, n == 1 ? "" : "s",
                         cli_text(answer, "revision", "-"));
         if (next == f->n && f->owner.n > 0) {
-            apply_show_pruned(f);
+            apply_show_pruned(cli, f);
         }
         apply_show_keys(yyjson_obj_get(answer, "keys"));
     }
@@ -73,18 +70,19 @@ static int apply_parts(struct cli *cli, struct file *f, struct missing_settings 
 {
     unsigned at = 0;
     int rc = CLI_OK;
+    const size_t mark = owned_mark(cli);
 
     file_sort(f);
     while (rc == CLI_OK && at < f->n) {
         unsigned next = file_write_body(f, at, APPLY_PART_BYTES);
-        yyjson_doc *doc = NULL;
+        yyjson_val *doc = NULL;
         rc = cli_call(cli, "POST", "/admin/v1/apply", &f->body, &doc);
         if (rc == CLI_OK) {
-            apply_show(cli, yyjson_doc_get_root(doc), f, at, next);
-            missing_settings_add(missing, yyjson_doc_get_root(doc), &f->arena);
+            apply_show(cli, doc, f, at, next);
+            missing_settings_add(missing, doc, &f->arena);
             at = next;
         }
-        yyjson_doc_free(doc);
+        owned_release(cli, mark);
     }
     if (rc != CLI_OK && at > 0) {
         (void)cli_fail(rc,
@@ -98,20 +96,19 @@ static int apply_parts(struct cli *cli, struct file *f, struct missing_settings 
 int cmd_apply_file(struct cli *cli, struct file *f)
 {
     struct missing_settings missing = {NULL};
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc;
 
     cli->splits = true;
     rc = cli_call(cli, "POST", "/admin/v1/apply", &f->body, &doc);
     cli->splits = false;
     if (rc == CLI_OK) {
-        apply_show(cli, yyjson_doc_get_root(doc), f, 0, f->n);
-        missing_settings_add(&missing, yyjson_doc_get_root(doc), &f->arena);
+        apply_show(cli, doc, f, 0, f->n);
+        missing_settings_add(&missing, doc, &f->arena);
     } else if (rc == CLI_TOO_LARGE) {
         rc = apply_parts(cli, f, &missing);
     }
     missing_settings_print(&missing);
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -160,43 +157,34 @@ static void export_say(const struct buf *missing, unsigned n_keys)
     }
 }
 
-static int export_fetch(struct cli *cli, const char *kinds, yyjson_doc **ret, yyjson_val **items)
+static int export_fetch(struct cli *cli, const char *kinds, yyjson_val **ret, yyjson_val **items)
 {
     const char *other = cli_opt(cli, OPT_SECRETS);
-    struct buf path;
-    int rc;
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/%s", kinds);
+    buf_printf(path, "/admin/v1/%s", kinds);
     if (other != NULL && (strcmp(kinds, "providers") == 0 || strcmp(kinds, "webhooks") == 0 ||
                           strcmp(kinds, "backups") == 0)) {
-        buf_printf(&path, "?secrets_for=%s", other);
+        buf_printf(path, "?secrets_for=%s", other);
     }
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "--with-secrets: invalid cluster key")
-                   : cli_list(cli, path.p, ret, items);
-    buf_deinit(&path);
-    return rc;
+    buf_add_u8(path, 0);
+    return path->full ? cli_fail(CLI_USAGE, "--with-secrets: invalid cluster key")
+                      : cli_list(cli, path->p, ret, items);
 }
 
 /* Older nodes lack the newest kinds and settings. Other failures are left to the real request. */
 static bool export_lacks(struct cli *cli, const char *where, const char *query)
 {
     char path[64];
-    struct http_call c = {.method = "GET", .path = path};
-    struct errmsg err = {{0}};
-    bool lacks;
 
     (void)snprintf(path, sizeof path, "/admin/v1/%s%s", where, query);
-    lacks = http_call(&cli->http, &c, &err) == 0 && c.status == 404;
-    http_call_deinit(&c);
-    return lacks;
+    return cli_peek(cli, path, NULL) == 404;
 }
 
 /* An upgraded cluster does not list this setting until someone has changed it. */
 static int export_compatibility(struct cli *cli, struct buf *out)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc;
 
     if (export_lacks(cli, "settings/" SETTING_COMPATIBILITY, "")) {
@@ -204,9 +192,8 @@ static int export_compatibility(struct cli *cli, struct buf *out)
     }
     rc = cli_get(cli, "/admin/v1/settings/" SETTING_COMPATIBILITY, &doc);
     if (rc == CLI_OK) {
-        output_add_resource(out, yyjson_doc_get_root(doc));
+        output_add_resource(out, doc);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -216,9 +203,11 @@ int cmd_export(struct cli *cli)
     const char *other = cli_opt(cli, OPT_SECRETS);
     uint8_t key[PUBLIC_KEY_BYTES];
     struct errmsg err = {{0}};
-    struct buf out, missing;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
+    struct buf *missing = owned_buf(cli, OUTPUT_BYTES_MAX);
     unsigned n_keys = 0;
     int rc = CLI_OK;
+    const size_t mark = owned_mark(cli);
 
     if (cli->args.output == OUTPUT_JSON) {
         return cli_fail(CLI_USAGE, "export only prints YAML; for JSON, use 'get KIND -o json'");
@@ -226,11 +215,8 @@ int cmd_export(struct cli *cli)
     if (other != NULL && move_key_parse(slice_str(other), key, &err) != 0) {
         return cli_fail(CLI_USAGE, "--with-secrets: %s", err.text);
     }
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    buf_init(&missing, OUTPUT_BYTES_MAX);
     for (int i = 0; rc == CLI_OK && i < KIND_N_; i++) {
-        yyjson_doc *doc = NULL;
-        yyjson_val *item, *items;
+        yyjson_val *doc = NULL, *item, *items;
         size_t k, n;
         if (i >= KIND_BACKUP && export_lacks(cli, kind_plural((enum kind)i), "?limit=1")) {
             continue;
@@ -241,19 +227,17 @@ int cmd_export(struct cli *cli)
             {
                 if (!compatibility_is_setting((enum kind)i,
                                               slice_str(cli_text(item, "name", "")))) {
-                    output_add_resource(&out, item);
+                    output_add_resource(out, item);
                 }
-                export_note(&missing, &n_keys, kind_name((enum kind)i), item);
+                export_note(missing, &n_keys, kind_name((enum kind)i), item);
             }
         }
-        yyjson_doc_free(doc);
+        owned_release(cli, mark);
     }
-    rc = rc != CLI_OK ? rc : export_compatibility(cli, &out);
+    rc = rc != CLI_OK ? rc : export_compatibility(cli, out);
     if (rc == CLI_OK) {
-        output_flush(&out);
-        export_say(&missing, n_keys);
+        output_flush(out);
+        export_say(missing, n_keys);
     }
-    buf_deinit(&out);
-    buf_deinit(&missing);
     return rc;
 }

@@ -21,7 +21,7 @@ static const struct table_column audit_columns[] = {
 };
 
 /* Fetches one page. @next is the cursor, and becomes "" after the last page. */
-static int audit_page(struct cli *cli, const char *what, char next[24], yyjson_doc **ret)
+static int audit_page(struct cli *cli, const char *what, char next[24], yyjson_val **ret)
 {
     char path[96];
     int rc;
@@ -29,8 +29,7 @@ static int audit_page(struct cli *cli, const char *what, char next[24], yyjson_d
     (void)snprintf(path, sizeof path, "/admin/v1/%s?limit=%d&after=%s%s", what, CLI_PAGE, next,
                    strcmp(what, "audit") == 0 ? "&access=true" : "");
     rc = cli_get(cli, path, ret);
-    (void)snprintf(next, 24, "%s",
-                   rc == CLI_OK ? cli_text(yyjson_doc_get_root(*ret), "next", "") : "");
+    (void)snprintf(next, 24, "%s", rc == CLI_OK ? cli_text(*ret, "next", "") : "");
     return rc;
 }
 
@@ -40,23 +39,22 @@ static int audit_fetch(struct cli *cli, struct buf *out)
     char next[24] = "0";
     int rc = CLI_OK;
     struct jsonw w;
+    const size_t mark = owned_mark(cli);
 
     jsonw_init(&w, out);
     jsonw_arr(&w);
 
     while (rc == CLI_OK && next[0] != 0) {
-        yyjson_doc *doc = NULL;
-        yyjson_val *root, *rows, *row;
+        yyjson_val *root = NULL, *rows, *row;
         size_t i, n;
-        rc = audit_page(cli, "audit", next, &doc);
-        root = yyjson_doc_get_root(doc);
+        rc = audit_page(cli, "audit", next, &root);
         rows = yyjson_obj_get(root, "changes");
         /* An older node has no "changes", only the budget changes in "items". */
         yyjson_arr_foreach(rows != NULL ? rows : yyjson_obj_get(root, "items"), i, n, row)
         {
             jsonw_val(&w, row);
         }
-        yyjson_doc_free(doc);
+        owned_release(cli, mark);
     }
     jsonw_arr_end(&w);
     return rc;
@@ -66,19 +64,17 @@ int cmd_audit(struct cli *cli)
 {
     yyjson_doc *doc = NULL;
     struct errmsg err = {{0}};
-    struct buf all;
+    struct buf *all = owned_buf(cli, HTTP_REPLY_BYTES_MAX);
     int rc;
 
-    buf_init(&all, HTTP_REPLY_BYTES_MAX);
-    rc = audit_fetch(cli, &all);
-    if (rc == CLI_OK && json_parse_raw_numbers(buf_slice(&all), &doc, &err) != 0) {
+    rc = audit_fetch(cli, all);
+    if (rc == CLI_OK && json_parse_raw_numbers(buf_slice(all), &doc, &err) != 0) {
         rc = cli_fail(CLI_REFUSED, "cannot parse the node's response: %s", err.text);
     }
     if (rc == CLI_OK) {
         cli_show(cli, yyjson_doc_get_root(doc), audit_columns, ARRAY_LEN(audit_columns));
     }
     yyjson_doc_free(doc);
-    buf_deinit(&all);
     return rc;
 }
 
@@ -199,12 +195,13 @@ int cmd_audit_verify(struct cli *cli)
     struct audit_walk w = {.known = has_known ? &known : NULL, .found = !has_known};
     char next[24] = "0";
     int rc = has_known ? audit_parse(cli->args.words[0], &known) : CLI_OK;
+    const size_t mark = owned_mark(cli);
 
     while (rc == CLI_OK && next[0] != 0) {
-        yyjson_doc *doc = NULL;
+        yyjson_val *doc = NULL;
         rc = audit_page(cli, "audit/chain", next, &doc);
-        rc = rc != CLI_OK ? rc : audit_walk_page(&w, yyjson_doc_get_root(doc));
-        yyjson_doc_free(doc);
+        rc = rc != CLI_OK ? rc : audit_walk_page(&w, doc);
+        owned_release(cli, mark);
     }
     return rc != CLI_OK ? rc : audit_report(&w);
 }

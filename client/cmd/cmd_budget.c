@@ -44,62 +44,33 @@ static const struct table_column budget_node_columns[] = {
     {"presumed", "PRESUMED", true},
 };
 
-static void budget_path(struct buf *path, const char *name, const char *verb)
-{
-    buf_init(path, CLI_PATH_BYTES_MAX);
-    buf_add_str(path, "/admin/v1/budgets");
-    http_add_segment(path, name);
-    buf_printf(path, "/%s", verb);
-    buf_add_u8(path, 0);
-}
-
-/* Gets the summary of a budget with `each`. *@ret stays NULL for any other name. */
-static void budget_get_values(struct cli *cli, const char *name, yyjson_doc **ret)
-{
-    struct http_call c = {.method = "GET"};
-    struct errmsg err = {0};
-    struct buf path;
-
-    budget_path(&path, name, "values?limit=" BUDGET_VALUES_OF_ONE);
-    c.path = path.p;
-    if (!path.full && strchr(name, '/') == NULL && http_call(&cli->http, &c, &err) == 0 &&
-        c.status == 200) {
-        (void)json_parse_raw_numbers(buf_slice(&c.reply), ret, &err);
-    }
-    http_call_deinit(&c);
-    buf_deinit(&path);
-}
-
 /* *@ret becomes an array with the status of the budget @name. */
-static int budget_get_one(struct cli *cli, const char *name, yyjson_doc **ret)
+static int budget_get_one(struct cli *cli, const char *name, yyjson_val **ret)
 {
-    yyjson_doc *doc = NULL;
-    struct buf path;
+    yyjson_val *doc = NULL;
     int rc = CLI_OK;
 
-    budget_path(&path, name, "status");
-    if (cli_is_brief(cli)) {
-        budget_get_values(cli, name, &doc);
+    /* Only a budget with `each` has values. */
+    if (cli_is_brief(cli) && strchr(name, '/') == NULL) {
+        (void)cli_peek(
+            cli, cli_path(cli, "/admin/v1/budgets/%s/values?limit=" BUDGET_VALUES_OF_ONE, name),
+            &doc);
     }
     if (doc == NULL) {
-        rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_get(cli, path.p, &doc);
+        rc = cli_get(cli, cli_path(cli, "/admin/v1/budgets/%s/status", name), &doc);
     }
     if (rc == CLI_OK) {
-        yyjson_mut_doc *list = yyjson_mut_doc_new(NULL);
+        yyjson_mut_doc *list = owned_mut_doc(cli);
         yyjson_mut_val *root = yyjson_mut_arr(list);
 
-        yyjson_mut_doc_set_root(list, root);
-        (void)yyjson_mut_arr_append(root, yyjson_val_mut_copy(list, yyjson_doc_get_root(doc)));
-        *ret = yyjson_mut_doc_imut_copy(list, NULL);
-        yyjson_mut_doc_free(list);
+        (void)yyjson_mut_arr_append(root, yyjson_val_mut_copy(list, doc));
+        *ret = owned_doc(cli, yyjson_mut_val_imut_copy(root, NULL));
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
 /* Each page is of one moment. */
-static int budget_get_all(struct cli *cli, yyjson_doc **ret, yyjson_val **ret_items)
+static int budget_get_all(struct cli *cli, yyjson_val **ret, yyjson_val **ret_items)
 {
     if (cli_is_brief(cli) && !cli_opt(cli, OPT_ALL)) {
         return scope_list(cli, BUDGET_LIST "?each=true&limit=1000&values=" BUDGET_VALUES_OF_EACH,
@@ -124,27 +95,24 @@ static void budget_show_overrides(yyjson_val *rows)
     }
 }
 
-static void budget_show_brief(yyjson_val *rows)
+static void budget_show_brief(struct cli *cli, yyjson_val *rows)
 {
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
 
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    cmd_budget_brief(&out, rows, clock_wall_ms(clock_system()));
-    output_flush(&out);
-    buf_deinit(&out);
+    cmd_budget_brief(out, rows, clock_wall_ms(clock_system()));
+    output_flush(out);
 }
 
 /* A request that was pasted into the terminal together with this command may not be reported yet,
  * and "$0.00" would then look as if the budget did not count it. */
 static int budget_await_report(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     const int rc = budget_get_one(cli, cli->args.words[0], &doc);
 
-    if (strcmp(cli_text(yyjson_arr_get_first(yyjson_doc_get_root(doc)), "spent", ""), "0") == 0) {
+    if (strcmp(cli_text(yyjson_arr_get_first(doc), "spent", ""), "0") == 0) {
         (void)poll(NULL, 0, BUDGET_REPORT_MS);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -153,7 +121,7 @@ static void budget_show(struct cli *cli, yyjson_val *rows, bool one)
     yyjson_val *nodes = yyjson_obj_get(yyjson_arr_get_first(rows), "nodes");
 
     if (cli_is_brief(cli)) {
-        budget_show_brief(rows);
+        budget_show_brief(cli, rows);
         return;
     }
     if (one && cli->args.output != OUTPUT_TABLE) {
@@ -173,9 +141,9 @@ static void budget_show(struct cli *cli, yyjson_val *rows, bool one)
 /* @clear: the screen, once there is something new to show on it. */
 static int budget_status_once(struct cli *cli, bool clear)
 {
+    const size_t mark = owned_mark(cli);
     bool one = cli->args.n_words == 1;
-    yyjson_doc *doc = NULL;
-    yyjson_val *items = NULL;
+    yyjson_val *doc = NULL, *items = NULL;
     const int rc =
         one ? budget_get_one(cli, cli->args.words[0], &doc) : budget_get_all(cli, &doc, &items);
 
@@ -183,12 +151,12 @@ static int budget_status_once(struct cli *cli, bool clear)
         if (clear) {
             terminal_control(stdout, "\033[H\033[2J");
         }
-        budget_show(cli, one ? yyjson_doc_get_root(doc) : items, one);
+        budget_show(cli, one ? doc : items, one);
     }
     if (rc == CLI_OK || rc == CLI_REFUSED) { /* A budget with `each` has no status of its own. */
         cmd_coverage_notes(cli, "budget");
     }
-    yyjson_doc_free(doc);
+    owned_release(cli, mark);
     return rc;
 }
 

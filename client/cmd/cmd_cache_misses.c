@@ -39,14 +39,13 @@ static int misses_read_keys(const struct cli *cli, struct misses_report *r)
 
 /* The source is `records`, because a write that was never read is an event of its own. */
 static int misses_query(struct cli *cli, const struct misses_report *r, bool with_detail,
-                        const char *limit, yyjson_doc **ret)
+                        const char *limit, yyjson_val **ret)
 {
-    struct buf body;
+    struct buf *body = owned_buf(cli, MISSES_BODY_BYTES);
     struct jsonw w;
     int rc;
 
-    buf_init(&body, MISSES_BODY_BYTES);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     jsonw_kstr(&w, "from", "records");
     jsonw_kstr(&w, "since", cli_opt(cli, OPT_SINCE) != NULL ? cli_opt(cli, OPT_SINCE) : "7d");
@@ -73,10 +72,9 @@ static int misses_query(struct cli *cli, const struct misses_report *r, bool wit
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    rc = body.full ? cli_fail(CLI_USAGE, "the filter is too long")
-                   : cli_call(cli, "POST", "/admin/v1/query", &body, ret);
-    buf_deinit(&body);
-    return rc == CLI_OK ? cmd_query_check_complete(cli, yyjson_doc_get_root(*ret)) : rc;
+    rc = body->full ? cli_fail(CLI_USAGE, "the filter is too long")
+                    : cli_call(cli, "POST", "/admin/v1/query", body, ret);
+    return rc == CLI_OK ? cmd_query_check_complete(cli, *ret) : rc;
 }
 
 /* Returns the detail that has lost most in @group. @details is in that order. */
@@ -166,16 +164,13 @@ static void misses_report(struct cli *cli, struct misses_report *r, yyjson_val *
                           yyjson_val *details)
 {
     yyjson_val *groups = yyjson_obj_get(response, "groups");
-    yyjson_doc *rows = NULL;
+    yyjson_val *rows = NULL;
     uint64_t total = 0;
-    struct buf json;
+    struct buf *json = owned_buf(cli, OUTPUT_BYTES_MAX);
 
-    buf_init(&json, OUTPUT_BYTES_MAX);
-    misses_write_rows(r, groups, yyjson_obj_get(details, "groups"), &json);
-    (void)json_parse_raw_numbers(buf_slice(&json), &rows, NULL);
-    misses_show(cli, r, yyjson_doc_get_root(rows));
-    yyjson_doc_free(rows);
-    buf_deinit(&json);
+    misses_write_rows(r, groups, yyjson_obj_get(details, "groups"), json);
+    rows = owned_parse(cli, buf_slice(json));
+    misses_show(cli, r, rows);
     (void)scan_u64(slice_str(cli_text(response, "total", "0")), UINT64_MAX, &total);
     if (cli_opt(cli, OPT_LIMIT) == NULL && total > yyjson_arr_size(groups)) {
         (void)cli_fail(CLI_OK, "showing the first %zu; --limit shows more",
@@ -190,7 +185,7 @@ int cmd_cache_misses(struct cli *cli)
 {
     const char *limit = cli_opt(cli, OPT_LIMIT) != NULL ? cli_opt(cli, OPT_LIMIT) : "50";
     struct misses_report r = {.n_keys = 0};
-    yyjson_doc *groups = NULL, *details = NULL;
+    yyjson_val *groups = NULL, *details = NULL;
     int rc;
 
     arena_init(&r.arena, NULL);
@@ -200,10 +195,8 @@ int cmd_cache_misses(struct cli *cli)
         rc = misses_query(cli, &r, true, "10000", &details);
     }
     if (rc == CLI_OK) {
-        misses_report(cli, &r, yyjson_doc_get_root(groups), yyjson_doc_get_root(details));
+        misses_report(cli, &r, groups, details);
     }
-    yyjson_doc_free(groups);
-    yyjson_doc_free(details);
     arena_deinit(&r.arena);
     return rc;
 }

@@ -16,37 +16,30 @@
 
 static int change_purge(struct cli *cli, const char *route)
 {
-    yyjson_doc *doc = NULL;
-    struct buf path, body;
+    const size_t mark = owned_mark(cli);
+    yyjson_val *doc = NULL;
+    const char *path = cli_path(cli, "/admin/v1/routes/%s", route);
+    struct buf *body = owned_buf(cli, CHANGE_BYTES_MAX);
     struct jsonw w;
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/routes");
-    http_add_segment(&path, route);
-    buf_add_u8(&path, 0);
-    buf_init(&body, CHANGE_BYTES_MAX);
-    jsonw_init_obj(&w, &body);
+    jsonw_init_obj(&w, body);
     jsonw_kobj(&w, "cache");
     jsonw_ki64(&w, "purged", clock_wall_ms(clock_system()));
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_call(cli, "PATCH", path.p, &body, &doc);
+    rc = cli_call(cli, "PATCH", path, body, &doc);
     if (rc == CLI_OK) {
         terminal_printf("route %s: purged\n", route);
-        cli_warn(yyjson_doc_get_root(doc));
+        cli_warn(doc);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
-    buf_deinit(&path);
+    owned_release(cli, mark);
     return rc;
 }
 
 int cmd_cache_purge(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *items = NULL, *item;
+    yyjson_val *doc = NULL, *items = NULL, *item;
     size_t i, n;
     const char *only = cli->args.n_words > 0 ? cli->args.words[0] : NULL;
     bool found = false;
@@ -68,7 +61,6 @@ int cmd_cache_purge(struct cli *cli)
         rc = cli_fail(CLI_REFUSED, "route %s not found; 'quoratectl get routes' lists the routes",
                       only);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -121,28 +113,26 @@ static int change_labels(struct cli *cli, struct buf *out)
 static void change_show(struct cli *cli, yyjson_val *prompt)
 {
     yyjson_val *labels = yyjson_obj_get(yyjson_obj_get(prompt, "spec"), "labels"), *key, *value;
-    yyjson_doc *rows = NULL;
+    yyjson_val *rows = NULL;
     struct jsonw w;
-    struct buf b;
+    struct buf *b = owned_buf(cli, CLI_PATH_BYTES_MAX + (64u << 10));
     size_t i, n;
 
-    buf_init(&b, CLI_PATH_BYTES_MAX + (64u << 10));
-    jsonw_init(&w, &b);
+    jsonw_init(&w, b);
     jsonw_arr(&w);
     yyjson_obj_foreach(labels, i, n, key, value)
     {
         jsonw_obj(&w);
         jsonw_kslice(&w, "label", json_slice(key));
         jsonw_key(&w, "version");
-        cli_add_json(&b, value);
+        cli_add_json(b, value);
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);
-    if (json_parse_raw_numbers(buf_slice(&b), &rows, NULL) == 0) {
-        cli_show(cli, yyjson_doc_get_root(rows), change_columns, ARRAY_LEN(change_columns));
+    rows = owned_parse(cli, buf_slice(b));
+    if (rows != NULL) {
+        cli_show(cli, rows, change_columns, ARRAY_LEN(change_columns));
     }
-    yyjson_doc_free(rows);
-    buf_deinit(&b);
 }
 
 int cmd_prompt_label(struct cli *cli)
@@ -150,31 +140,23 @@ int cmd_prompt_label(struct cli *cli)
     const char *name = cli->args.words[0];
     bool changes = cli->args.n_words > 1;
     struct titles_name found;
-    yyjson_doc *doc = NULL;
-    struct buf path, body;
+    yyjson_val *doc = NULL;
+    const char *path;
+    struct buf *body = owned_buf(cli, CHANGE_BYTES_MAX);
     int rc = titles_resolve(cli, "prompt", &name, &found);
 
     if (rc != CLI_OK) {
         return rc;
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/prompts");
-    http_add_segment(&path, name);
-    buf_add_u8(&path, 0);
-    buf_init(&body, CHANGE_BYTES_MAX);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : change_labels(cli, &body);
+    path = cli_path(cli, "/admin/v1/prompts/%s", name);
+    rc = path == NULL ? cli_fail(CLI_USAGE, "the name is too long") : change_labels(cli, body);
     if (rc == CLI_OK && changes) {
-        rc = cli_call(cli, "PATCH", path.p, &body, &doc);
-        cli_warn(yyjson_doc_get_root(doc));
-        yyjson_doc_free(doc);
-        doc = NULL;
+        rc = cli_call(cli, "PATCH", path, body, &doc);
+        cli_warn(doc);
     }
-    rc = rc != CLI_OK ? rc : cli_get(cli, path.p, &doc);
+    rc = rc != CLI_OK ? rc : cli_get(cli, path, &doc);
     if (rc == CLI_OK) {
-        change_show(cli, yyjson_doc_get_root(doc));
+        change_show(cli, doc);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
-    buf_deinit(&path);
     return rc;
 }

@@ -53,14 +53,12 @@ static void cluster_show_data(yyjson_val *data)
 
 int cmd_cluster_status(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *root;
-    int rc = cli_get(cli, "/admin/v1/cluster", &doc);
+    yyjson_val *root = NULL;
+    int rc = cli_get(cli, "/admin/v1/cluster", &root);
 
     if (rc) {
         return rc;
     }
-    root = yyjson_doc_get_root(doc);
     if (cli->args.output != OUTPUT_TABLE) {
         output_print(cli->args.output, root);
     } else {
@@ -84,19 +82,17 @@ int cmd_cluster_status(struct cli *cli)
         cluster_show_data(yyjson_obj_get(root, "data"));
         cli_warn(root);
     }
-    yyjson_doc_free(doc);
     return CLI_OK;
 }
 
 int cmd_cluster_key(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc = cli_get(cli, "/admin/v1/cluster", &doc);
 
     if (rc == CLI_OK) {
-        terminal_printf("%s\n", cli_text(yyjson_doc_get_root(doc), "public_key", ""));
+        terminal_printf("%s\n", cli_text(doc, "public_key", ""));
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -144,7 +140,7 @@ int cmd_cluster_recover(struct cli *cli)
 
 int cmd_feature_level(struct cli *cli, int *ret)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     uint64_t level = 0;
     int rc;
 
@@ -152,16 +148,12 @@ int cmd_feature_level(struct cli *cli, int *ret)
     cli->probes = true;
     rc = cli_get(cli, "/admin/v1/schema", &doc);
     cli->probes = false;
-    if ((rc == CLI_OK || rc == CLI_NO_MATCH) &&
-        yyjson_obj_get(yyjson_doc_get_root(doc), "feature_level") == NULL) {
-        yyjson_doc_free(doc);
+    if ((rc == CLI_OK || rc == CLI_NO_MATCH) && yyjson_obj_get(doc, "feature_level") == NULL) {
         rc = cli_get(cli, "/admin/v1/cluster", &doc);
     }
     if (rc == CLI_OK) {
-        (void)scan_u64(slice_str(cli_text(yyjson_doc_get_root(doc), "feature_level", "0")),
-                       INT32_MAX, &level);
+        (void)scan_u64(slice_str(cli_text(doc, "feature_level", "0")), INT32_MAX, &level);
     }
     *ret = (int)level;
-    yyjson_doc_free(doc);
     return rc;
 }

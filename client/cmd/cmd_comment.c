@@ -37,13 +37,13 @@ static void comment_path(const struct cli *cli, struct buf *path)
 }
 
 /* Copies the members @from of each item, under the names that comments have. */
-static void comment_collect(yyjson_mut_doc *all, yyjson_doc *page, const char *const from[5])
+static void comment_collect(yyjson_mut_doc *all, yyjson_val *page, const char *const from[5])
 {
     static const char *const to[] = {"id", "team", "created_at", "author_user_id", "content"};
     yyjson_val *one;
     size_t i, n;
 
-    yyjson_arr_foreach(table_at(yyjson_doc_get_root(page), "items"), i, n, one)
+    yyjson_arr_foreach(table_at(page, "items"), i, n, one)
     {
         yyjson_mut_val *row = yyjson_mut_arr_add_obj(all, yyjson_mut_doc_get_root(all));
 
@@ -56,24 +56,22 @@ static void comment_collect(yyjson_mut_doc *all, yyjson_doc *page, const char *c
 static int comment_fetch(struct cli *cli, const struct comment_object *o, yyjson_mut_doc *all)
 {
     static const char *const from[] = {"id", "team", "created_at", "author_user_id", "content"};
-    yyjson_doc *page = NULL;
-    struct buf path;
+    yyjson_val *page = NULL;
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
     int rc;
+    const size_t mark = owned_mark(cli);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
     do {
-        comment_path(cli, &path);
-        buf_printf(&path, "&limit=%d&object_type=%s&object_id=", CLI_PAGE, o->type);
-        http_add_query(&path, cli->args.words[1]);
-        buf_printf(&path, "&after=%s", cli_text(yyjson_doc_get_root(page), "next", "0"));
-        buf_add_u8(&path, 0);
-        yyjson_doc_free(page);
+        comment_path(cli, path);
+        buf_printf(path, "&limit=%d&object_type=%s&object_id=", CLI_PAGE, o->type);
+        http_add_query(path, cli->args.words[1]);
+        buf_printf(path, "&after=%s", cli_text(page, "next", "0"));
+        buf_add_u8(path, 0);
+        owned_release(cli, mark);
         page = NULL;
-        rc = path.full ? cli_fail(CLI_USAGE, "the ID is too long") : cli_get(cli, path.p, &page);
+        rc = path->full ? cli_fail(CLI_USAGE, "the ID is too long") : cli_get(cli, path->p, &page);
         comment_collect(all, rc == CLI_OK ? page : NULL, from);
-    } while (rc == CLI_OK && table_at(yyjson_doc_get_root(page), "next") != NULL);
-    yyjson_doc_free(page);
-    buf_deinit(&path);
+    } while (rc == CLI_OK && table_at(page, "next") != NULL);
     return rc;
 }
 
@@ -89,13 +87,12 @@ static void comment_write_is(struct jsonw *w, const char *field, const char *val
 static int comment_fetch_notes(struct cli *cli, const struct comment_object *o, yyjson_mut_doc *all)
 {
     static const char *const from[] = {"id", "team", "at", "author", "why"};
-    yyjson_doc *page = NULL;
-    struct buf body;
+    yyjson_val *page = NULL;
+    struct buf *body = owned_buf(cli, 8 * CLI_PATH_BYTES_MAX);
     struct jsonw w;
     int rc;
 
-    buf_init(&body, 8 * CLI_PATH_BYTES_MAX);
-    jsonw_init_obj(&w, &body);
+    jsonw_init_obj(&w, body);
     jsonw_kstr(&w, "from", "scores");
     jsonw_ku64(&w, "limit", 10000);
     jsonw_karr(&w, "filter");
@@ -106,10 +103,8 @@ static int comment_fetch_notes(struct cli *cli, const struct comment_object *o, 
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    rc = cli_call(cli, "POST", "/admin/v1/query", &body, &page);
+    rc = cli_call(cli, "POST", "/admin/v1/query", body, &page);
     comment_collect(all, rc == CLI_OK ? page : NULL, from);
-    yyjson_doc_free(page);
-    buf_deinit(&body);
     return rc;
 }
 
@@ -121,54 +116,48 @@ int cmd_comment_list(struct cli *cli)
                                                   {"content", "COMMENT", false}};
     const struct comment_object *o = comment_object(cli->args.words[0]);
     yyjson_mut_doc *all;
-    yyjson_doc *table;
+    yyjson_val *table;
     int rc;
 
     if (o == NULL) {
         return CLI_USAGE;
     }
-    all = yyjson_mut_doc_new(NULL);
+    all = owned_mut_doc(cli);
     yyjson_mut_doc_set_root(all, yyjson_mut_arr(all));
     rc = comment_fetch(cli, o, all);
     if (rc == CLI_OK && o->field != NULL) {
         rc = comment_fetch_notes(cli, o, all);
     }
     if (rc == CLI_OK) {
-        table = yyjson_mut_doc_imut_copy(all, NULL);
-        cli_show(cli, yyjson_doc_get_root(table), columns, ARRAY_LEN(columns));
-        yyjson_doc_free(table);
+        table = owned_doc(cli, yyjson_mut_doc_imut_copy(all, NULL));
+        cli_show(cli, table, columns, ARRAY_LEN(columns));
     }
-    yyjson_mut_doc_free(all);
     return rc;
 }
 
 int cmd_comment_add(struct cli *cli)
 {
     const struct comment_object *o = comment_object(cli->args.words[0]);
-    yyjson_doc *doc = NULL;
-    struct buf path, body;
+    yyjson_val *doc = NULL;
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
+    struct buf *body = owned_buf(cli, OUTPUT_BYTES_MAX);
     struct jsonw w;
     int rc;
 
     if (o == NULL) {
         return CLI_USAGE;
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    comment_path(cli, &path);
-    buf_add_u8(&path, 0);
-    buf_init(&body, OUTPUT_BYTES_MAX);
-    jsonw_init_obj(&w, &body);
+    comment_path(cli, path);
+    buf_add_u8(path, 0);
+    jsonw_init_obj(&w, body);
     jsonw_kstr(&w, "object_type", o->type);
     jsonw_kstr(&w, "object_id", cli->args.words[1]);
     jsonw_kstr(&w, "content", cli->args.words[2]);
     jsonw_obj_end(&w);
-    rc = path.full ? cli_fail(CLI_USAGE, "the team's name is too long")
-                   : cli_call(cli, "POST", path.p, &body, &doc);
+    rc = path->full ? cli_fail(CLI_USAGE, "the team's name is too long")
+                    : cli_call(cli, "POST", path->p, body, &doc);
     if (rc == CLI_OK) {
-        terminal_printf("comment %s: added\n", cli_text(yyjson_doc_get_root(doc), "id", ""));
+        terminal_printf("comment %s: added\n", cli_text(doc, "id", ""));
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
-    buf_deinit(&path);
     return rc;
 }

@@ -134,7 +134,7 @@ static bool connect_keep_key(struct connect *c)
     struct gateway_call call = {0};
 
     if (key != NULL && connect_get_quota(c, key, &call) == CLI_OK) {
-        yyjson_val *owner = yyjson_obj_get(yyjson_doc_get_root(call.doc), "key");
+        yyjson_val *owner = yyjson_obj_get(call.doc, "key");
         if (strcmp(cli_text(owner, "team", ""), cli_opt(c->cli, OPT_TEAM)) == 0 &&
             strcmp(cli_text(owner, "user", ""), user != NULL ? user : "") == 0) {
             terminal_eprintf("key %s: kept\n", c->replaced);
@@ -144,7 +144,6 @@ static bool connect_keep_key(struct connect *c)
     if (c->target.key != NULL || call.status == 401) {
         c->replaced = NULL;
     }
-    yyjson_doc_free(call.doc);
     return c->target.key != NULL;
 }
 
@@ -152,7 +151,7 @@ static bool connect_keep_key(struct connect *c)
 static int connect_create_key(struct connect *c)
 {
     char random[CONNECT_ID_CHARS + 1] = "";
-    yyjson_doc *doc = NULL;
+    yyjson_val *root = NULL;
     int rc = cli_connect(c->cli);
 
     if (rc != CLI_OK || (cli_opt(c->cli, OPT_WRITE) != NULL && connect_keep_key(c))) {
@@ -160,26 +159,22 @@ static int connect_create_key(struct connect *c)
     }
     base62_random(random, CONNECT_ID_CHARS);
     c->cli->args.value[OPT_NAME] = arena_printf(&c->arena, "%s-%s", c->agent->name, random);
-    rc = cmd_key_request(c->cli, &doc);
+    rc = cmd_key_request(c->cli, &root);
     if (rc == CLI_OK) {
-        yyjson_val *root = yyjson_doc_get_root(doc);
         c->target.key = arena_strdup(&c->arena, slice_str(cli_text(root, "secret", "")));
         c->created = cli_opt(c->cli, OPT_NAME);
         terminal_eprintf("key %s: created\n", c->created);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
 static void connect_delete_key(struct connect *c)
 {
     const char *path = arena_printf(&c->arena, "/admin/v1/keys/%s", c->created);
-    yyjson_doc *doc = NULL;
 
-    if (cli_call(c->cli, "DELETE", path, NULL, &doc) == CLI_OK) {
+    if (cli_call(c->cli, "DELETE", path, NULL, NULL) == CLI_OK) {
         terminal_eprintf("key %s: deleted\n", c->created);
     }
-    yyjson_doc_free(doc);
 }
 
 /* --- what the key may do --- */
@@ -248,9 +243,8 @@ static int connect_ask_gateway(struct connect *c)
         return cli_fail(CLI_OK, "warning: %s does not respond as a gateway, so nothing was checked",
                         c->target.url);
     }
-    connect_warn_of_no_cap(yyjson_doc_get_root(call.doc));
-    connect_advise(c, yyjson_obj_get(yyjson_doc_get_root(call.doc), "budgets"));
-    yyjson_doc_free(call.doc);
+    connect_warn_of_no_cap(call.doc);
+    connect_advise(c, yyjson_obj_get(call.doc, "budgets"));
     return CLI_OK;
 }
 

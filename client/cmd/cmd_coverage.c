@@ -6,21 +6,13 @@
 #define COVERAGE_NOTES_MAX 10
 
 /* @kind may be NULL. The nodes count without a quorum, so reading needs none either. */
-static void coverage_path(const struct cli *cli, const char *kind, struct buf *ret)
+static const char *coverage_path(struct cli *cli, const char *kind)
 {
-    buf_init(ret, CLI_PATH_BYTES_MAX);
-    buf_printf(ret, "/admin/v1/status/coverage?stale=true&limit=%d", CLI_PAGE);
-    if (kind != NULL) {
-        buf_printf(ret, "&kind=%s", kind);
-    }
-    if (cli->args.n_words > 0) {
-        buf_add_str(ret, "&name=");
-        http_add_query(ret, cli->args.words[0]);
-    }
-    if (cli_opt(cli, OPT_TEAM) != NULL) {
-        buf_add_str(ret, "&team=");
-        http_add_query(ret, cli_opt(cli, OPT_TEAM));
-    }
+    const char *path = cli_path(cli, "/admin/v1/status/coverage?stale=true&limit=%d", CLI_PAGE);
+
+    path = cli_param(cli, path, "kind", kind);
+    path = cli_param(cli, path, "name", cli->args.n_words > 0 ? cli->args.words[0] : NULL);
+    return cli_param(cli, path, "team", cli_opt(cli, OPT_TEAM));
 }
 
 static int coverage_show(struct cli *cli, const char *kind)
@@ -31,15 +23,10 @@ static int coverage_show(struct cli *cli, const char *kind)
                                                   {"since", "SINCE", false},
                                                   {"message", "DETAIL", false}};
     const unsigned first = kind != NULL;
-    yyjson_val *items = NULL;
-    yyjson_doc *doc = NULL;
-    struct buf path;
-    int rc;
+    yyjson_val *items = NULL, *doc = NULL;
+    const char *path = coverage_path(cli, kind);
+    int rc = cli_pages(cli, path, &doc, &items);
 
-    coverage_path(cli, kind, &path);
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_pages(cli, path.p, &doc, &items);
     if (rc == CLI_OK && cli->args.n_words > 0 && yyjson_arr_size(items) == 0) {
         rc = cli_fail(CLI_REFUSED, "no %s is named %s; 'quoratectl coverage' lists them",
                       kind != NULL ? kind : "budget, limit or guardrail", cli->args.words[0]);
@@ -47,8 +34,6 @@ static int coverage_show(struct cli *cli, const char *kind)
     if (rc == CLI_OK) {
         cli_show(cli, items, columns + first, (unsigned)ARRAY_LEN(columns) - first);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
@@ -66,17 +51,13 @@ int cmd_guardrail_status(struct cli *cli)
 void cmd_coverage_notes(struct cli *cli, const char *kind)
 {
     const bool probes = cli->probes;
-    yyjson_val *items = NULL, *item;
-    yyjson_doc *doc = NULL;
-    struct buf path;
+    yyjson_val *items = NULL, *item, *doc = NULL;
+    const char *path = cli_param(cli, coverage_path(cli, kind), "gaps", "true");
     size_t i, n;
 
-    coverage_path(cli, kind, &path);
-    buf_add_str(&path, "&gaps=true");
-    buf_add_u8(&path, 0);
     cli->probes = true;
-    if (cli->args.output != OUTPUT_TABLE || path.full ||
-        cli_pages(cli, path.p, &doc, &items) != CLI_OK) {
+    if (cli->args.output != OUTPUT_TABLE || path == NULL ||
+        cli_pages(cli, path, &doc, &items) != CLI_OK) {
         items = NULL;
     }
     cli->probes = probes;
@@ -91,6 +72,4 @@ void cmd_coverage_notes(struct cli *cli, const char *kind)
                          cli_text(item, "name", ""), cli_text(item, "since", ""),
                          cli_text(item, "message", ""));
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
 }

@@ -6,7 +6,6 @@
 #include "base/jsonw.h"
 #include "base/rounded.h"
 #include "client/cmd/cmd.h"
-#include "client/output.h"
 #include "client/terminal.h"
 
 static const struct table_column credit_budget_columns[] = {
@@ -32,11 +31,9 @@ static const struct table_column entry_columns[] = {
 
 int cmd_credit_status(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *items;
+    yyjson_val *doc = NULL, *items;
     const int rc = cli_list(cli, "/admin/v1/credit", &doc, &items);
-    const char *restored =
-        cli_text(yyjson_obj_get(yyjson_doc_get_root(doc), "suspended"), "restored_from", NULL);
+    const char *restored = cli_text(yyjson_obj_get(doc, "suspended"), "restored_from", NULL);
 
     if (rc == CLI_OK) {
         cli_show(cli, items, credit_budget_columns, ARRAY_LEN(credit_budget_columns));
@@ -47,49 +44,36 @@ int cmd_credit_status(struct cli *cli)
                        "Book what happened later with 'credit import', then run 'credit resume'",
                        restored);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
-static int credit_show_csv(yyjson_val *items, const struct table_column *columns, unsigned n)
+static int credit_show_csv(struct cli *cli, yyjson_val *items, const struct table_column *columns,
+                           unsigned n)
 {
-    struct buf out;
+    struct buf *out = owned_buf(cli, SIZE_MAX);
     int rc = CLI_OK;
 
-    buf_init(&out, SIZE_MAX);
-    table_add_csv(&out, columns, n, items, true);
-    if (!terminal_write(buf_slice(&out))) {
+    table_add_csv(out, columns, n, items, true);
+    if (!terminal_write(buf_slice(out))) {
         rc = cli_fail(CLI_REFUSED, "cannot write to standard output");
     }
-    buf_deinit(&out);
     return rc;
 }
 
 static int credit_show(struct cli *cli, const char *what, const struct table_column *columns,
                        unsigned n)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *items = NULL;
-    struct buf path;
+    yyjson_val *doc = NULL, *items = NULL;
+    const char *path = cli_path(cli, "/admin/v1/credit/%s?budget=%s", what, cli->args.words[0]);
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/credit/%s?budget=", what);
-    http_add_query(&path, cli->args.words[0]);
-    if (cli_opt(cli, OPT_CUSTOMER) != NULL) {
-        buf_add_str(&path, "&customer=");
-        http_add_query(&path, cli_opt(cli, OPT_CUSTOMER));
-    }
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_pages(cli, path.p, &doc, &items);
+    path = cli_param(cli, path, "customer", cli_opt(cli, OPT_CUSTOMER));
+    rc = cli_pages(cli, path, &doc, &items);
     if (rc == CLI_OK && cli->args.output == OUTPUT_CSV) {
-        rc = credit_show_csv(items, columns, n);
+        rc = credit_show_csv(cli, items, columns, n);
     } else if (rc == CLI_OK) {
         cli_show(cli, items, columns, n);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
@@ -107,24 +91,20 @@ int cmd_credit_history(struct cli *cli)
 
 /* Posts the members whose value is not NULL. The list ends with a NULL name. */
 static int credit_post(struct cli *cli, const char *path, const char *const (*members)[2],
-                       yyjson_doc **ret)
+                       yyjson_val **ret)
 {
-    struct buf body;
+    struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
     struct jsonw w;
-    int rc;
 
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    jsonw_init_obj(&w, &body);
+    jsonw_init_obj(&w, body);
     for (; (*members)[0] != NULL; members++) {
         if ((*members)[1] != NULL) {
             jsonw_kstr(&w, (*members)[0], (*members)[1]);
         }
     }
     jsonw_obj_end(&w);
-    rc = body.full ? cli_fail(CLI_USAGE, "an argument is too long")
-                   : cli_call(cli, "POST", path, &body, ret);
-    buf_deinit(&body);
-    return rc;
+    return body->full ? cli_fail(CLI_USAGE, "an argument is too long")
+                      : cli_call(cli, "POST", path, body, ret);
 }
 
 static int credit_book(struct cli *cli, const char *type, const char *done)
@@ -136,16 +116,14 @@ static int credit_book(struct cli *cli, const char *type, const char *done)
                                       {"id", cli_opt(cli, OPT_ID)},
                                       {"reason", cli_opt(cli, OPT_REASON)},
                                       {NULL, NULL}};
-    yyjson_val *root, *account;
-    yyjson_doc *doc = NULL;
+    yyjson_val *account, *root = NULL;
     int rc;
 
     if (cli_opt(cli, OPT_ID) == NULL) {
         return cli_fail(CLI_USAGE, "--id is required; with the payment's id, repeating the command "
                                    "books it only once");
     }
-    rc = credit_post(cli, "/admin/v1/credit/entries", members, &doc);
-    root = yyjson_doc_get_root(doc);
+    rc = credit_post(cli, "/admin/v1/credit/entries", members, &root);
     account = yyjson_obj_get(root, "account");
     if (rc == CLI_OK) {
         char usd[AMOUNT_TEXT_BYTES];
@@ -159,7 +137,6 @@ static int credit_book(struct cli *cli, const char *type, const char *done)
         (void)cli_fail(CLI_OK, "this customer is an alias, and the person's logins do not use its "
                                "credit; 'credit list -o json' names the person");
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -194,7 +171,7 @@ int cmd_credit_release(struct cli *cli)
                                       {"budget", cli->args.n_words > 0 ? cli->args.words[0] : NULL},
                                       {"reason", cli_opt(cli, OPT_REASON)},
                                       {NULL, NULL}};
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc;
 
     if (cli_opt(cli, OPT_NODE) == NULL || cli_opt(cli, OPT_REASON) == NULL) {
@@ -202,17 +179,15 @@ int cmd_credit_release(struct cli *cli)
     }
     rc = credit_post(cli, "/admin/v1/credit/release", members, &doc);
     if (rc == CLI_OK) {
-        terminal_printf("accounts released: %s\n",
-                        yyjson_get_raw(yyjson_obj_get(yyjson_doc_get_root(doc), "accounts")));
+        terminal_printf("accounts released: %s\n", yyjson_get_raw(yyjson_obj_get(doc, "accounts")));
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
 int cmd_credit_resume(struct cli *cli)
 {
     const char *const members[][2] = {{"reason", cli_opt(cli, OPT_REASON)}, {NULL, NULL}};
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc;
 
     if (cli_opt(cli, OPT_REASON) == NULL) {
@@ -220,10 +195,9 @@ int cmd_credit_resume(struct cli *cli)
     }
     rc = credit_post(cli, "/admin/v1/credit/resume", members, &doc);
     if (rc == CLI_OK) {
-        terminal_printf("%s\n", yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "resumed"))
+        terminal_printf("%s\n", yyjson_is_true(yyjson_obj_get(doc, "resumed"))
                                     ? "prepaid budgets accept requests again"
                                     : "prepaid credit was not suspended");
     }
-    yyjson_doc_free(doc);
     return rc;
 }

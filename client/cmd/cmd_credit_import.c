@@ -68,20 +68,17 @@ static struct import_twins *import_twins(struct credit_import *m, struct strmap 
 static int import_count_booked(struct credit_import *m, struct strmap *all,
                                const struct credit_row *row)
 {
-    yyjson_val *items = NULL, *entry;
-    yyjson_doc *doc = NULL;
-    struct buf path;
+    const size_t mark = owned_mark(m->cli);
+    yyjson_val *items = NULL, *entry, *doc = NULL;
+    const char *path = cli_path(m->cli, "/admin/v1/credit/entries?budget=%s&customer=%s",
+                                arena_strdup(&m->file.arena, row->budget),
+                                arena_strdup(&m->file.arena, row->customer));
     size_t i, n;
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/credit/entries?budget=");
-    http_add_query(&path, arena_strdup(&m->file.arena, row->budget));
-    buf_add_str(&path, "&customer=");
-    http_add_query(&path, arena_strdup(&m->file.arena, row->customer));
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_REFUSED, "%s: line %zu: the name is too long", m->name, row->line)
-                   : cli_pages(m->cli, path.p, &doc, &items);
+    rc = path == NULL
+             ? cli_fail(CLI_REFUSED, "%s: line %zu: the name is too long", m->name, row->line)
+             : cli_pages(m->cli, path, &doc, &items);
     yyjson_arr_foreach(items, i, n, entry)
     {
         struct credit_row booked = {.type = cli_text(entry, "type", ""),
@@ -94,8 +91,7 @@ static int import_count_booked(struct credit_import *m, struct strmap *all,
             import_twins(m, all, &booked)->n_booked++;
         }
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
+    owned_release(m->cli, mark);
     return rc;
 }
 
@@ -152,9 +148,9 @@ static void import_write_row(const struct credit_import *m, const struct credit_
     jsonw_obj_end(w);
 }
 
-static unsigned long long import_count(yyjson_doc *doc, const char *key)
+static unsigned long long import_count(yyjson_val *doc, const char *key)
 {
-    const char *text = yyjson_get_raw(yyjson_obj_get(yyjson_doc_get_root(doc), key));
+    const char *text = yyjson_get_raw(yyjson_obj_get(doc, key));
 
     return text != NULL ? strtoull(text, NULL, 10) : 0;
 }
@@ -162,14 +158,14 @@ static unsigned long long import_count(yyjson_doc *doc, const char *key)
 /* Books the rows from *@at on that one call takes. */
 static int import_batch(struct credit_import *m, size_t *at)
 {
-    yyjson_doc *doc = NULL;
+    const size_t mark = owned_mark(m->cli);
+    yyjson_val *doc = NULL;
     size_t n = 0, first = SIZE_MAX, last = 0;
-    struct buf body;
+    struct buf *body = owned_buf(m->cli, SIZE_MAX);
     struct jsonw w;
     int rc;
 
-    buf_init(&body, SIZE_MAX);
-    jsonw_init_obj(&w, &body);
+    jsonw_init_obj(&w, body);
     jsonw_karr(&w, "entries");
     for (; n < IMPORT_BATCH && *at < m->file.n; (*at)++) {
         const struct credit_row *row = &m->file.rows[*at];
@@ -184,7 +180,7 @@ static int import_batch(struct credit_import *m, size_t *at)
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    rc = n > 0 ? cli_call(m->cli, "POST", "/admin/v1/credit/entries", &body, &doc) : CLI_OK;
+    rc = n > 0 ? cli_call(m->cli, "POST", "/admin/v1/credit/entries", body, &doc) : CLI_OK;
     if (rc != CLI_OK) {
         (void)cli_fail(rc,
                        "%s: stopped in lines %zu to %zu. Earlier entries are booked, and importing "
@@ -193,8 +189,7 @@ static int import_batch(struct credit_import *m, size_t *at)
     }
     m->booked += import_count(doc, "booked");
     m->repeated += import_count(doc, "repeated");
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
+    owned_release(m->cli, mark);
     return rc;
 }
 

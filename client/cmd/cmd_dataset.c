@@ -5,14 +5,6 @@
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 
-static void dataset_begin_path(struct buf *path, const struct cli *cli, const char *action)
-{
-    buf_init(path, CLI_PATH_BYTES_MAX);
-    buf_add_str(path, "/admin/v1/datasets");
-    http_add_segment(path, cli->args.words[0]);
-    buf_add_str(path, action);
-}
-
 /* Prints a line such as "input: question, context", unless no column has that use. */
 static void dataset_add_columns(struct buf *out, yyjson_val *result, const char *use)
 {
@@ -30,80 +22,58 @@ static void dataset_add_columns(struct buf *out, yyjson_val *result, const char 
     buf_add_str(out, out->n > start ? "\n" : "");
 }
 
-static void dataset_report(const struct cli *cli, yyjson_val *result)
+static void dataset_report(struct cli *cli, yyjson_val *result)
 {
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
 
     cli_warn(result);
-    buf_init(&out, OUTPUT_BYTES_MAX);
     if (cli->args.output == OUTPUT_TABLE) {
-        dataset_add_columns(&out, result, "input");
-        dataset_add_columns(&out, result, "expected");
-        dataset_add_columns(&out, result, "metadata");
-        buf_printf(&out, "%s added, %s updated, %s unchanged", cli_text(result, "added", "0"),
+        dataset_add_columns(out, result, "input");
+        dataset_add_columns(out, result, "expected");
+        dataset_add_columns(out, result, "metadata");
+        buf_printf(out, "%s added, %s updated, %s unchanged", cli_text(result, "added", "0"),
                    cli_text(result, "updated", "0"), cli_text(result, "unchanged", "0"));
     } else {
-        cli_add_json(&out, result);
+        cli_add_json(out, result);
     }
-    buf_add_u8(&out, '\n');
-    output_flush(&out);
-    buf_deinit(&out);
+    buf_add_u8(out, '\n');
+    output_flush(out);
 }
 
 int cmd_dataset_import(struct cli *cli)
 {
     const char *input = cli_opt(cli, OPT_INPUT), *expected = cli_opt(cli, OPT_EXPECTED);
-    yyjson_doc *doc = NULL;
-    struct buf path, file;
+    yyjson_val *doc = NULL;
+    const char *path =
+        cli_path(cli, "/admin/v1/datasets/%s/import?input=%s&expected=%s", cli->args.words[0],
+                 input != NULL ? input : "", expected != NULL ? expected : "");
+    struct buf file;
     int rc = cli_read_file(cli->args.words[1], CLI_FILE_BYTES_MAX, &file);
 
-    dataset_begin_path(&path, cli, "/import?input=");
-    http_add_query(&path, input != NULL ? input : "");
-    buf_add_str(&path, "&expected=");
-    http_add_query(&path, expected != NULL ? expected : "");
-    buf_add_u8(&path, 0);
     if (rc == CLI_OK && file.n == 0) {
         rc = cli_fail(CLI_REFUSED, "%s: the file is empty", cli->args.words[1]);
     } else if (rc == CLI_OK) {
-        rc = path.full ? cli_fail(CLI_USAGE, "the arguments are too long")
-                       : cli_call(cli, "POST", path.p, &file, &doc);
+        rc = path == NULL ? cli_fail(CLI_USAGE, "the arguments are too long")
+                          : cli_call(cli, "POST", path, &file, &doc);
     }
     if (rc == CLI_OK) {
-        dataset_report(cli, yyjson_doc_get_root(doc));
+        dataset_report(cli, doc);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     buf_deinit(&file);
     return rc;
 }
 
 int cmd_dataset_export(struct cli *cli)
 {
-    struct http_call call = {.method = "GET"};
-    struct errmsg err = {{0}};
-    struct buf path;
-    int rc;
+    const char *path;
 
     if (cli->args.output == OUTPUT_YAML) {
         return cli_fail(CLI_USAGE, "dataset export prints JSON Lines, or CSV with -o csv");
     }
-    dataset_begin_path(&path, cli, "/export?format=");
-    buf_add_str(&path, cli->args.output == OUTPUT_CSV ? "csv" : "jsonl");
-    buf_add_u8(&path, 0);
-    if (path.full) {
-        buf_deinit(&path);
+    path = cli_path(cli, "/admin/v1/datasets/%s/export?format=%s", cli->args.words[0],
+                    cli->args.output == OUTPUT_CSV ? "csv" : "jsonl");
+    if (path == NULL) {
         return cli_fail(CLI_USAGE, "the arguments are too long");
     }
-    call.path = path.p;
-    rc = http_call(&cli->http, &call, &err);
-    if (rc != 0) {
-        rc = cli_fail_err(rc, &err);
-    } else if (call.status != 200) {
-        rc = cli_fail_reply(cli, &call);
-    } else {
-        output_flush(&call.reply);
-    }
-    http_call_deinit(&call);
-    buf_deinit(&path);
-    return rc;
+    return cli_download(cli, path);
 }

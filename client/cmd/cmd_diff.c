@@ -261,43 +261,40 @@ static int diff_show(struct cli *cli, const struct buf *body, yyjson_val *respon
     int rc = CLI_OK;
     unsigned n_changed = 0;
     yyjson_val *item;
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     size_t i, n;
 
     if (!items) {
         return cli_fail(CLI_REFUSED, "the file is valid, but the node's version is too old to "
                                      "report differences; upgrade the node");
     }
-    buf_init(&out, OUTPUT_BYTES_MAX);
     yyjson_arr_foreach(items, i, n, item)
     {
-        n_changed += diff_resource(&out, item, preview_flag(cli) != NULL);
+        n_changed += diff_resource(out, item, preview_flag(cli) != NULL);
     }
-    buf_printf(&out, "%u of %zu would change\n", n_changed, n);
+    buf_printf(out, "%u of %zu would change\n", n_changed, n);
     if (cli->args.is_markdown) {
-        diff_add_warnings(&out, response);
+        diff_add_warnings(out, response);
     }
     if (is_replay) {
-        rc = preview_run(cli, body, items, buf_slice(&out));
+        rc = preview_run(cli, body, items, buf_slice(out));
     } else if (cli->args.output == OUTPUT_TABLE) {
-        output_flush(&out);
+        output_flush(out);
     } else {
         output_print(cli->args.output, items);
     }
-    buf_deinit(&out);
     return rc == CLI_OK && n_changed && cli_opt(cli, OPT_EXIT_CODE) ? CLI_REFUSED : rc;
 }
 
 int cmd_diff_run(struct cli *cli, const struct buf *body)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc = cli_call(cli, "POST", "/admin/v1/apply?dry_run=true&parts=true", body, &doc);
 
     if (rc == CLI_OK) {
-        rc = diff_show(cli, body, yyjson_doc_get_root(doc));
-        cli_warn(yyjson_doc_get_root(doc));
+        rc = diff_show(cli, body, doc);
+        cli_warn(doc);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 

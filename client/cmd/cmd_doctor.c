@@ -17,35 +17,31 @@
 static const struct table_column doctor_columns[] = {
     {"check", "CHECK", false}, {"status", "STATUS", false}, {"detail", "DETAIL", false}};
 
-/* Returns the findings as an array, which the caller frees. */
-static yyjson_doc *doctor_examine(yyjson_doc *facts, enum checks_status *ret_worst)
+/* Returns the findings as an array. */
+static yyjson_val *doctor_examine(struct cli *cli, yyjson_val *facts, enum checks_status *ret_worst)
 {
     yyjson_doc *findings = NULL;
     struct jsonw w;
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
 
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    jsonw_init(&w, &out);
-    *ret_worst = checks_run(yyjson_doc_get_root(facts), clock_wall_ms(clock_system()) / 1000, &w);
-    ASSERT(json_parse_loose_raw(buf_slice(&out), &findings) == 0);
-    buf_deinit(&out);
-    return findings;
+    jsonw_init(&w, out);
+    *ret_worst = checks_run(facts, clock_wall_ms(clock_system()) / 1000, &w);
+    ASSERT(json_parse_loose_raw(buf_slice(out), &findings) == 0);
+    return owned_doc(cli, findings);
 }
 
 int cmd_doctor(struct cli *cli)
 {
-    yyjson_doc *facts = facts_collect(cli, false), *findings;
+    yyjson_val *facts = owned_doc(cli, facts_collect(cli, false)), *findings;
     enum checks_status worst;
     bool is_reached;
 
     if (facts == NULL) {
         return CLI_REFUSED;
     }
-    is_reached = yyjson_obj_get(yyjson_doc_get_root(facts), "health") != NULL;
-    findings = doctor_examine(facts, &worst);
-    cli_show(cli, yyjson_doc_get_root(findings), doctor_columns, ARRAY_LEN(doctor_columns));
-    yyjson_doc_free(findings);
-    yyjson_doc_free(facts);
+    is_reached = yyjson_obj_get(facts, "health") != NULL;
+    findings = doctor_examine(cli, facts, &worst);
+    cli_show(cli, findings, doctor_columns, ARRAY_LEN(doctor_columns));
     return !is_reached ? CLI_UNREACHABLE : worst == CHECKS_FAILED ? CLI_REFUSED : CLI_OK;
 }
 
@@ -73,30 +69,26 @@ static int doctor_save(const char *name, yyjson_mut_doc *bundle)
 
 int cmd_support_bundle(struct cli *cli)
 {
-    yyjson_doc *facts = facts_collect(cli, true), *findings;
+    yyjson_val *facts = owned_doc(cli, facts_collect(cli, true)), *findings;
     char now[CIVIL_TEXT_BYTES];
     enum checks_status worst;
-    yyjson_mut_doc *bundle;
+    yyjson_mut_doc *bundle = owned_mut_doc(cli);
     yyjson_mut_val *root;
     int rc;
 
     if (facts == NULL) {
         return CLI_REFUSED;
     }
-    findings = doctor_examine(facts, &worst);
-    bundle = yyjson_doc_mut_copy(facts, NULL);
-    root = yyjson_mut_doc_get_root(bundle);
+    findings = doctor_examine(cli, facts, &worst);
+    root = yyjson_val_mut_copy(bundle, facts);
+    yyjson_mut_doc_set_root(bundle, root);
     civil_text(clock_wall_ms(clock_system()), now);
     (void)yyjson_mut_obj_add_str(bundle, root, "created", now);
     (void)yyjson_mut_obj_add_str(bundle, root, "quoratectl", QUORATE_VERSION);
-    (void)yyjson_mut_obj_add_val(bundle, root, "findings",
-                                 yyjson_val_mut_copy(bundle, yyjson_doc_get_root(findings)));
+    (void)yyjson_mut_obj_add_val(bundle, root, "findings", yyjson_val_mut_copy(bundle, findings));
     rc = doctor_save(cli->args.words[0], bundle);
     if (rc == CLI_OK && yyjson_mut_obj_get(root, "resources") == NULL) {
         rc = cli_fail(CLI_UNREACHABLE, "no node could be read; run 'quoratectl doctor' to see why");
     }
-    yyjson_mut_doc_free(bundle);
-    yyjson_doc_free(findings);
-    yyjson_doc_free(facts);
     return rc;
 }

@@ -162,7 +162,5 @@ int cmd_edit(struct cli *cli)
     (void)kind_parse(slice_str(cli->args.words[0]), &kind);
     update_init(&u, cli, kind, false);
     rc = update_open(&u, cli->args.words[1], true);
-    rc = rc != CLI_OK ? rc : edit_run(&u);
-    update_deinit(&u);
-    return rc;
+    return rc != CLI_OK ? rc : edit_run(&u);
 }

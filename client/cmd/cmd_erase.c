@@ -41,56 +41,32 @@ static void erase_print_report(yyjson_val *report)
 /* A deleted team can still have records, so an unknown name is not an error. */
 static void erase_warn_of_unknown_team(struct cli *cli, const char *team)
 {
-    struct http_call c = {.method = "GET"};
-    struct errmsg err = {{0}};
-    struct buf path;
-
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/teams");
-    http_add_segment(&path, team);
-    buf_add_u8(&path, 0);
-    c.path = path.p;
-    if (!path.full) {
-        if (http_call(&cli->http, &c, &err) == 0 && c.status == 404) {
-            (void)cli_fail(CLI_OK,
-                           "warning: team %s does not exist. If the name is mistyped, erase again "
-                           "with the right one",
-                           team);
-        }
-        http_call_deinit(&c);
+    if (cli_peek(cli, cli_path(cli, "/admin/v1/teams/%s", team), NULL) == 404) {
+        (void)cli_fail(CLI_OK,
+                       "warning: team %s does not exist. If the name is mistyped, erase again "
+                       "with the right one",
+                       team);
     }
-    buf_deinit(&path);
 }
 
 int cmd_erase(struct cli *cli)
 {
     const char *what = cli->args.words[0], *id = cli->args.words[1], *team = cli_opt(cli, OPT_TEAM);
-    yyjson_doc *doc = NULL;
-    struct buf path;
+    yyjson_val *doc = NULL;
+    const char *path = cli_path(cli, "/admin/v1/requests?%s=%s", what, id);
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/requests?");
-    http_add_query(&path, what);
-    buf_add_u8(&path, '=');
-    http_add_query(&path, id);
-    if (team != NULL) {
-        buf_add_str(&path, "&team=");
-        http_add_query(&path, team);
-    }
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the id is too long")
-                   : cli_call(cli, "DELETE", path.p, NULL, &doc);
+    path = cli_param(cli, path, "team", team);
+    rc = path == NULL ? cli_fail(CLI_USAGE, "the id is too long")
+                      : cli_call(cli, "DELETE", path, NULL, &doc);
     if (rc == CLI_OK) {
-        yyjson_val *names = yyjson_obj_get(yyjson_doc_get_root(doc), "audit_names");
+        yyjson_val *names = yyjson_obj_get(doc, "audit_names");
         terminal_printf("%s %s: erased, and named %.*s in the audit log\n", what, id,
                         SLICE_FMT(json_slice(yyjson_arr_get_first(names))));
-        erase_print_report(yyjson_doc_get_root(doc));
+        erase_print_report(doc);
     }
     if (rc == CLI_OK && team != NULL) {
         erase_warn_of_unknown_team(cli, team);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }

@@ -201,19 +201,16 @@ static bool events_on_bytes(void *arg, const char *p, size_t n)
 
 static int events_follow_once(struct events_follow *f)
 {
+    const size_t mark = owned_mark(f->cli);
     struct errmsg err = {0};
     struct http_call c = {.method = "GET", .on_bytes = events_on_bytes, .arg = f};
-    struct buf path;
+    const char *path = "/admin/v1/events";
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/events");
     if (f->last[0]) {
-        buf_add_str(&path, "?after=");
-        http_add_query(&path, f->last);
+        path = cli_param(f->cli, path, "after", f->last);
     }
-    buf_add_u8(&path, 0);
-    c.path = path.p;
+    c.path = path;
     buf_clear(&f->line);
     rc = http_call(&f->cli->http, &c, &err);
     if (rc == 0 && c.status != 200) {
@@ -224,7 +221,7 @@ static int events_follow_once(struct events_follow *f)
         rc = output_is_closed() ? CLI_OK : cli_fail_err(rc, &err);
     }
     http_call_deinit(&c);
-    buf_deinit(&path);
+    owned_release(f->cli, mark);
     return rc;
 }
 
@@ -250,9 +247,8 @@ static int events_follow(struct cli *cli)
 int cmd_events(struct cli *cli)
 {
     const char *since = cli_opt(cli, OPT_SINCE);
-    yyjson_doc *doc = NULL;
-    yyjson_val *items;
-    struct buf path;
+    yyjson_val *doc = NULL, *items;
+    const char *path;
     uint64_t id;
     int rc;
 
@@ -263,21 +259,15 @@ int cmd_events(struct cli *cli)
     if (cli_opt(cli, OPT_FOLLOW)) {
         return events_follow(cli);
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/events?follow=false&after=");
-    http_add_query(&path, since ? since : "0");
-    buf_add_u8(&path, 0);
-    rc =
-        path.full ? cli_fail(CLI_USAGE, "the id is too long") : cli_list(cli, path.p, &doc, &items);
+    path = cli_path(cli, "/admin/v1/events?follow=false&after=%s", since ? since : "0");
+    rc = path == NULL ? cli_fail(CLI_USAGE, "the id is too long")
+                      : cli_list(cli, path, &doc, &items);
     if (rc == CLI_OK) {
-        yyjson_doc *rows = cli->args.output == OUTPUT_TABLE ? events_for_table(items) : NULL;
+        yyjson_val *rows =
+            cli->args.output == OUTPUT_TABLE ? owned_doc(cli, events_for_table(items)) : NULL;
 
-        cli_show(cli, rows != NULL ? yyjson_doc_get_root(rows) : items, events_columns,
-                 ARRAY_LEN(events_columns));
-        yyjson_doc_free(rows);
+        cli_show(cli, rows != NULL ? rows : items, events_columns, ARRAY_LEN(events_columns));
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
@@ -302,14 +292,12 @@ static void events_show_alerts(struct cli *cli, yyjson_val *items)
         {"name", "ALERT", false}, {"state", "STATE", false}, {"group", "GROUP", false},
         {"value", "VALUE", true}, {"since", "SINCE", false}, {"error", "ERROR", false},
     };
-    yyjson_doc *doc = NULL;
-    yyjson_val *alert;
-    struct buf rows;
+    yyjson_val *doc = NULL, *alert;
+    struct buf *rows = owned_buf(cli, OUTPUT_BYTES_MAX);
     struct jsonw w;
     size_t i, n;
 
-    buf_init(&rows, OUTPUT_BYTES_MAX);
-    jsonw_init(&w, &rows);
+    jsonw_init(&w, rows);
     jsonw_arr(&w);
     yyjson_arr_foreach(items, i, n, alert)
     {
@@ -319,17 +307,15 @@ static void events_show_alerts(struct cli *cli, yyjson_val *items)
         }
     }
     jsonw_arr_end(&w);
-    if (json_parse_raw_numbers(buf_slice(&rows), &doc, NULL) == 0) {
-        cli_show(cli, yyjson_doc_get_root(doc), columns, ARRAY_LEN(columns));
+    doc = owned_parse(cli, buf_slice(rows));
+    if (doc != NULL) {
+        cli_show(cli, doc, columns, ARRAY_LEN(columns));
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&rows);
 }
 
 int cmd_alert_status(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *items;
+    yyjson_val *doc = NULL, *items;
     const int rc = cli_pages(cli, "/admin/v1/status/alerts", &doc, &items);
 
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
@@ -337,7 +323,6 @@ int cmd_alert_status(struct cli *cli)
     } else if (rc == CLI_OK) {
         output_print(cli->args.output, items);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -345,21 +330,10 @@ int cmd_alert_status(struct cli *cli)
 
 int cmd_webhook_test(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *result;
-    struct buf path, body;
-    int rc;
+    yyjson_val *result = NULL;
+    const char *path = cli_path(cli, "/admin/v1/webhooks/%s/test", cli->args.words[0]);
+    int rc = cli_post(cli, path, "{}", &result);
 
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    buf_add_str(&body, "{}");
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/webhooks");
-    http_add_segment(&path, cli->args.words[0]);
-    buf_add_str(&path, "/test");
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_call(cli, "POST", path.p, &body, &doc);
-    result = yyjson_doc_get_root(doc);
     if (rc == CLI_OK) {
         rc = yyjson_is_true(yyjson_obj_get(result, "good")) ? CLI_OK : CLI_REFUSED;
         if (cli->args.output == OUTPUT_TABLE) {
@@ -369,8 +343,5 @@ int cmd_webhook_test(struct cli *cli)
             output_print(cli->args.output, result);
         }
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
-    buf_deinit(&body);
     return rc;
 }

@@ -22,32 +22,28 @@ static const struct table_column experiment_columns[] = {
 /* Calls the experiments of @dataset, which may be NULL, if @ids is NULL. Otherwise fetches a page
  * of items with the runs of the experiments in @ids. */
 static int experiment_call(struct cli *cli, const char *dataset, const char *ids, const char *page,
-                           const struct buf *body, yyjson_doc **ret)
+                           const struct buf *body, yyjson_val **ret)
 {
-    struct buf path;
-    int rc;
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, dataset != NULL ? "/admin/v1/datasets" : "/admin/v1/experiments");
+    buf_add_str(path, dataset != NULL ? "/admin/v1/datasets" : "/admin/v1/experiments");
     if (dataset != NULL) {
-        http_add_segment(&path, dataset);
+        http_add_segment(path, dataset);
     }
     if (ids != NULL) {
-        buf_printf(&path, "/items?%s&experiments=", page);
-        http_add_query(&path, ids);
+        buf_printf(path, "/items?%s&experiments=", page);
+        http_add_query(path, ids);
     } else if (dataset != NULL) {
-        buf_add_str(&path, "/experiments");
+        buf_add_str(path, "/experiments");
     }
     if (cli_opt(cli, OPT_TEAM) != NULL) {
-        buf_add_str(&path, ids != NULL ? "&team=" : "?team=");
-        http_add_query(&path, cli_opt(cli, OPT_TEAM));
+        buf_add_str(path, ids != NULL ? "&team=" : "?team=");
+        http_add_query(path, cli_opt(cli, OPT_TEAM));
     }
-    buf_add_u8(&path, 0);
+    buf_add_u8(path, 0);
     *ret = NULL;
-    rc = path.full ? cli_fail(CLI_USAGE, "the arguments are too long")
-                   : cli_call(cli, body != NULL ? "POST" : "GET", path.p, body, ret);
-    buf_deinit(&path);
-    return rc;
+    return path->full ? cli_fail(CLI_USAGE, "the arguments are too long")
+                      : cli_call(cli, body != NULL ? "POST" : "GET", path->p, body, ret);
 }
 
 static void experiment_warn(yyjson_val *response)
@@ -73,44 +69,38 @@ static void experiment_scores(struct buf *out, yyjson_val *scores, const char *m
 
 static void experiment_show(struct cli *cli, yyjson_val *all)
 {
-    yyjson_mut_doc *copy = yyjson_mut_doc_new(NULL);
+    yyjson_mut_doc *copy = owned_mut_doc(cli);
     yyjson_mut_val *rows = yyjson_mut_arr(copy);
-    yyjson_doc *table;
-    yyjson_val *one;
-    struct buf text;
+    yyjson_val *table, *one;
+    struct buf *text = owned_buf(cli, OUTPUT_BYTES_MAX);
     size_t i, n;
 
-    buf_init(&text, OUTPUT_BYTES_MAX);
     yyjson_arr_foreach(all, i, n, one)
     {
         yyjson_mut_val *row = yyjson_val_mut_copy(copy, one);
 
-        buf_clear(&text);
-        experiment_scores(&text, yyjson_obj_get(one, "scores"), "mean");
-        experiment_scores(&text, yyjson_obj_get(one, "experiment_scores"), "mean");
+        buf_clear(text);
+        experiment_scores(text, yyjson_obj_get(one, "scores"), "mean");
+        experiment_scores(text, yyjson_obj_get(one, "experiment_scores"), "mean");
         (void)yyjson_mut_obj_put(row, yyjson_mut_str(copy, "scores"),
-                                 yyjson_mut_strncpy(copy, text.p, text.n));
+                                 yyjson_mut_strncpy(copy, text->p, text->n));
         (void)yyjson_mut_arr_append(rows, row);
     }
-    table = yyjson_mut_val_imut_copy(rows, NULL);
-    cli_show(cli, cli->args.output == OUTPUT_TABLE ? yyjson_doc_get_root(table) : all,
-             experiment_columns, ARRAY_LEN(experiment_columns));
-    yyjson_doc_free(table);
-    yyjson_mut_doc_free(copy);
-    buf_deinit(&text);
+    table = owned_doc(cli, yyjson_mut_val_imut_copy(rows, NULL));
+    cli_show(cli, cli->args.output == OUTPUT_TABLE ? table : all, experiment_columns,
+             ARRAY_LEN(experiment_columns));
 }
 
 int cmd_experiment_list(struct cli *cli)
 {
-    yyjson_doc *doc;
+    yyjson_val *doc;
     int rc = experiment_call(cli, cli->args.n_words > 0 ? cli->args.words[0] : NULL, NULL, NULL,
                              NULL, &doc);
 
     if (rc == CLI_OK) {
-        experiment_warn(yyjson_doc_get_root(doc));
-        experiment_show(cli, table_at(yyjson_doc_get_root(doc), "items"));
+        experiment_warn(doc);
+        experiment_show(cli, table_at(doc, "items"));
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -156,33 +146,30 @@ static void experiment_item(struct buf *out, yyjson_val *item, yyjson_val *exper
 static int experiment_items(struct cli *cli, const char *dataset, const char *ids)
 {
     char page[64] = "limit=1000";
-    yyjson_val *root, *item;
-    yyjson_doc *doc;
-    struct buf out;
+    yyjson_val *item, *root;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     int rc = CLI_OK;
     size_t i, n;
+    const size_t mark = owned_mark(cli);
 
     for (bool more = true; more;) {
-        rc = experiment_call(cli, dataset, ids, page, NULL, &doc);
-        root = yyjson_doc_get_root(doc);
-        buf_init(&out, OUTPUT_BYTES_MAX);
+        rc = experiment_call(cli, dataset, ids, page, NULL, &root);
         yyjson_arr_foreach(yyjson_obj_get(root, "items"), i, n, item)
         {
             if (cli->args.output == OUTPUT_TABLE) {
-                experiment_item(&out, item, yyjson_obj_get(root, "experiments"));
+                experiment_item(out, item, yyjson_obj_get(root, "experiments"));
             } else {
-                cli_add_json(&out, item);
+                cli_add_json(out, item);
             }
-            buf_add_u8(&out, '\n');
+            buf_add_u8(out, '\n');
         }
-        output_flush(&out);
-        buf_deinit(&out);
+        output_flush(out);
         more = yyjson_obj_get(root, "next") != NULL && !output_is_closed();
         if (!more) {
             experiment_warn(root);
         }
         (void)snprintf(page, sizeof page, "limit=1000&after=%s", cli_text(root, "next", ""));
-        yyjson_doc_free(doc);
+        owned_release(cli, mark);
     }
     return rc;
 }
@@ -240,9 +227,9 @@ static void experiment_body(const struct cli *cli, struct buf *body)
 static int experiment_wait(struct cli *cli, const char *ids)
 {
     bool running = true, failed = false;
-    yyjson_val *all, *one;
-    yyjson_doc *doc;
+    yyjson_val *all, *one, *doc;
     size_t i, n;
+    const size_t mark = owned_mark(cli);
 
     /* Each poll reads all runs so far, so the pauses grow. */
     for (int ms = EXPERIMENT_POLL_MS; running; ms += ms < 10 * EXPERIMENT_POLL_MS ? ms / 2 : 0) {
@@ -254,7 +241,7 @@ static int experiment_wait(struct cli *cli, const char *ids)
             return rc;
         }
         running = false;
-        all = table_at(yyjson_doc_get_root(doc), "experiments");
+        all = table_at(doc, "experiments");
         yyjson_arr_foreach(all, i, n, one)
         {
             running = running || yyjson_equals_str(yyjson_obj_get(one, "state"), "running");
@@ -264,7 +251,7 @@ static int experiment_wait(struct cli *cli, const char *ids)
         if (!running) {
             experiment_show(cli, all);
         }
-        yyjson_doc_free(doc);
+        owned_release(cli, mark);
     }
     return failed
                ? cli_fail(
@@ -275,9 +262,8 @@ static int experiment_wait(struct cli *cli, const char *ids)
 
 int cmd_experiment_run(struct cli *cli)
 {
-    yyjson_val *id;
-    yyjson_doc *doc;
-    struct buf text;
+    yyjson_val *id, *doc;
+    struct buf *text = owned_buf(cli, CLI_PATH_BYTES_MAX);
     size_t i, n;
     int rc;
 
@@ -286,22 +272,19 @@ int cmd_experiment_run(struct cli *cli)
         return cli_fail(CLI_USAGE, "--key (the name of the key to charge) and at least one of "
                                    "--prompt and --model are required");
     }
-    buf_init(&text, CLI_PATH_BYTES_MAX);
-    experiment_body(cli, &text);
-    rc = experiment_call(cli, cli->args.words[0], NULL, NULL, &text, &doc);
+    experiment_body(cli, text);
+    rc = experiment_call(cli, cli->args.words[0], NULL, NULL, text, &doc);
     if (rc == CLI_OK) {
-        buf_clear(&text);
-        yyjson_arr_foreach(table_at(yyjson_doc_get_root(doc), "ids"), i, n, id)
+        buf_clear(text);
+        yyjson_arr_foreach(table_at(doc, "ids"), i, n, id)
         {
-            buf_add_str(&text, i > 0 ? "," : "");
-            table_add_cell(&text, id);
+            buf_add_str(text, i > 0 ? "," : "");
+            table_add_cell(text, id);
         }
-        buf_add_u8(&text, 0);
+        buf_add_u8(text, 0);
         terminal_eprintf("For the results of each item, run: quoratectl dataset show %s %s\n",
-                         cli->args.words[0], text.p);
-        rc = experiment_wait(cli, text.p);
+                         cli->args.words[0], text->p);
+        rc = experiment_wait(cli, text->p);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&text);
     return rc;
 }

@@ -14,7 +14,7 @@ int cmd_explain(struct cli *cli)
 {
     struct slice path = slice_str(cli->args.words[0]);
     struct errmsg err = {0};
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     int rc;
 
     if (!explain_is_path(path)) {
@@ -30,36 +30,30 @@ int cmd_explain(struct cli *cli)
         }
         return rc;
     }
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    rc = explain_add(path, &out, &err);
+    rc = explain_add(path, out, &err);
     if (rc == 0) {
-        output_flush(&out);
+        output_flush(out);
     }
-    buf_deinit(&out);
     return rc == 0 ? CLI_OK : cli_fail(CLI_USAGE, "%s", err.text);
 }
 
 int cmd_schema(struct cli *cli)
 {
     const char *what = cli->args.n_words > 0 ? cli->args.words[0] : "cluster";
-    yyjson_doc *doc = NULL;
-    struct errmsg err;
-    struct buf out;
+    yyjson_val *doc = NULL;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
 
-    buf_init(&out, OUTPUT_BYTES_MAX);
     if (strcmp(what, "node") == 0) {
-        schema_add_node(&out);
+        schema_add_node(out);
     } else if (strcmp(what, "cluster") == 0) {
-        schema_add_cluster(&out);
+        schema_add_cluster(out);
     } else {
-        buf_deinit(&out);
         return cli_fail(CLI_USAGE, "unknown schema '%s': use cluster or node", what);
     }
-    if (json_parse_raw_numbers(buf_slice(&out), &doc, &err) == 0) {
-        output_print(OUTPUT_JSON, yyjson_doc_get_root(doc));
+    doc = owned_parse(cli, buf_slice(out));
+    if (doc != NULL) {
+        output_print(OUTPUT_JSON, doc);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&out);
     return CLI_OK;
 }
 

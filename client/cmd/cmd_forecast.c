@@ -26,13 +26,12 @@ static void outlook_show(struct cli *cli, yyjson_val *report)
     };
     const char *n_unpriced = cli_text(report, "unpriced_requests", "0");
     yyjson_val *items = yyjson_obj_get(report, "items"), *item;
-    yyjson_doc *doc = NULL;
-    struct buf rows;
+    yyjson_val *doc = NULL;
+    struct buf *rows = owned_buf(cli, OUTPUT_BYTES_MAX);
     struct jsonw w;
     size_t i, n;
 
-    buf_init(&rows, OUTPUT_BYTES_MAX);
-    jsonw_init(&w, &rows);
+    jsonw_init(&w, rows);
     jsonw_arr(&w);
     yyjson_arr_foreach(items, i, n, item)
     {
@@ -42,35 +41,23 @@ static void outlook_show(struct cli *cli, yyjson_val *report)
         outlook_add_row(&w, "(total)", report);
     }
     jsonw_arr_end(&w);
-    if (json_parse_raw_numbers(buf_slice(&rows), &doc, NULL) == 0) {
-        cli_show(cli, yyjson_doc_get_root(doc), columns, ARRAY_LEN(columns));
+    doc = owned_parse(cli, buf_slice(rows));
+    if (doc != NULL) {
+        cli_show(cli, doc, columns, ARRAY_LEN(columns));
     }
     terminal_printf("\nUSD until the end of %s (%s). An estimate needs a day of usage.\n",
                     cli_text(report, "month", ""), cli_text(report, "time_zone", ""));
     if (n_unpriced[0] != '0') {
         terminal_printf("Requests without a price are left out: %s so far.\n", n_unpriced);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&rows);
 }
 
 int cmd_forecast(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *report;
-    struct buf path;
-    int rc;
+    yyjson_val *report = NULL;
+    const char *path = cli_param(cli, "/admin/v1/usage/forecast", "team", cli_opt(cli, OPT_TEAM));
+    const int rc = cli_get(cli, path, &report);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/usage/forecast");
-    if (cli_opt(cli, OPT_TEAM) != NULL) {
-        buf_add_str(&path, "?team=");
-        http_add_query(&path, cli_opt(cli, OPT_TEAM));
-    }
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_call(cli, "GET", path.p, NULL, &doc);
-    report = yyjson_doc_get_root(doc);
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
         outlook_show(cli, report);
     } else if (rc == CLI_OK) {
@@ -79,7 +66,5 @@ int cmd_forecast(struct cli *cli)
     if (rc == CLI_OK && yyjson_obj_get(report, "warning") != NULL) {
         terminal_eprintf("quoratectl: warning: %s\n", cli_text(report, "warning", ""));
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }

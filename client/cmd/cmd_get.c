@@ -102,29 +102,6 @@ static void get_show(struct cli *cli, const char *kind, yyjson_val *items)
     cli_show(cli, items, columns, n);
 }
 
-static void get_path(struct buf *path, const char *kind, const char *name, const char *query)
-{
-    buf_init(path, CLI_PATH_BYTES_MAX);
-    buf_printf(path, "/admin/v1/%ss", kind);
-    if (name) {
-        http_add_segment(path, name);
-    }
-    buf_add_str(path, query);
-    buf_add_u8(path, 0);
-}
-
-static int get_fetch(struct cli *cli, const char *kind, const char *name, const char *query,
-                     yyjson_doc **ret)
-{
-    struct buf path;
-    int rc;
-
-    get_path(&path, kind, name, query);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_get(cli, path.p, ret);
-    buf_deinit(&path);
-    return rc;
-}
-
 /* What models cost, and who says so. */
 static int get_prices(struct cli *cli, yyjson_val *used)
 {
@@ -136,32 +113,29 @@ static int get_prices(struct cli *cli, yyjson_val *used)
                                                   {"source", "SOURCE", false},
                                                   {"date", "OF", false},
                                                   {"age_days", "DAYS OLD", true}};
-    yyjson_doc *doc = NULL;
-    yyjson_val *row;
-    struct buf path;
+    yyjson_val *doc = NULL, *row;
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
     size_t i, n;
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/prices?used=");
+    buf_add_str(path, "/admin/v1/prices?used=");
     yyjson_arr_foreach(used, i, n, row)
     {
-        size_t before = path.n;
-        http_add_query(&path, cli_text(row, "provider", ""));
-        buf_add_str(&path, "/");
-        http_add_query(&path, cli_text(row, "model", ""));
-        buf_add_str(&path, ",");
-        if (path.n > GET_USED_BYTES_MAX) {
-            path.n = before;
+        size_t before = path->n;
+        http_add_query(path, cli_text(row, "provider", ""));
+        buf_add_str(path, "/");
+        http_add_query(path, cli_text(row, "model", ""));
+        buf_add_str(path, ",");
+        if (path->n > GET_USED_BYTES_MAX) {
+            path->n = before;
             break;
         }
     }
-    buf_add_u8(&path, 0);
-    rc = cli_get(cli, path.p, &doc);
+    buf_add_u8(path, 0);
+    rc = cli_get(cli, path->p, &doc);
     if (rc == CLI_OK) {
-        cli_show(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "items"), columns,
-                 ARRAY_LEN(columns));
-        yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), i, n, row)
+        cli_show(cli, yyjson_obj_get(doc, "items"), columns, ARRAY_LEN(columns));
+        yyjson_arr_foreach(yyjson_obj_get(doc, "items"), i, n, row)
         {
             if (cli->args.output == OUTPUT_TABLE && cli_text(row, "unit", NULL) != NULL) {
                 terminal_printf("%s costs %s USD per %s\n", cli_text(row, "name", ""),
@@ -169,8 +143,6 @@ static int get_prices(struct cli *cli, yyjson_val *used)
             }
         }
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
@@ -178,13 +150,12 @@ static int get_prices(struct cli *cli, yyjson_val *used)
  * cost is in no sum. */
 static int get_models(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *row, *rows;
+    yyjson_val *doc = NULL, *row, *rows;
     size_t i, n;
     int rc = cli_get(cli, "/admin/v1/usage?by=provider,model&since=7d", &doc);
 
     if (rc == CLI_OK) {
-        rows = yyjson_obj_get(yyjson_doc_get_root(doc), "rows");
+        rows = yyjson_obj_get(doc, "rows");
         rc = get_prices(cli, rows);
         yyjson_arr_foreach(rows, i, n, row)
         {
@@ -196,16 +167,14 @@ static int get_models(struct cli *cli)
             }
         }
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
 static int get_list(struct cli *cli, const char *kind)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *items;
+    yyjson_val *doc = NULL, *items;
     char path[96];
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     size_t i, n;
     yyjson_val *item;
     int rc;
@@ -219,57 +188,50 @@ static int get_list(struct cli *cli, const char *kind)
                    CLI_PAGE);
     rc = scope_list(cli, path, &doc, &items);
     if (rc) {
-        yyjson_doc_free(doc);
         return rc;
     }
     if (cli->args.output == OUTPUT_YAML) {
-        buf_init(&out, OUTPUT_BYTES_MAX);
         yyjson_arr_foreach(items, i, n, item)
         {
-            output_add_resource(&out, item);
+            output_add_resource(out, item);
         }
-        output_flush(&out);
-        buf_deinit(&out);
+        output_flush(out);
     } else {
         get_show(cli, kind, items);
     }
-    yyjson_doc_free(doc);
     return CLI_OK;
 }
 
-static int get_one(struct cli *cli, const char *kind, const char *name, const char *query,
+static int get_one(struct cli *cli, const char *kind, const char *name, bool with_quotas,
                    enum output how)
 {
     static const struct table_column facts[] = {
         {"kind", "kind", false}, {"name", "name", false}, {"revision", "revision", false}};
-    yyjson_doc *doc = NULL;
-    yyjson_val *item;
+    yyjson_val *item = NULL;
     struct titles_name found;
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     int rc = titles_resolve(cli, kind, &name, &found);
+    const char *path = cli_path(cli, "/admin/v1/%ss/%s", kind, name);
 
-    rc = rc != CLI_OK ? rc : get_fetch(cli, kind, name, query, &doc);
+    path = cli_param(cli, path, "quotas", with_quotas ? "true" : NULL);
+    rc = rc != CLI_OK ? rc : cli_get(cli, path, &item);
     if (rc) {
         return rc;
     }
-    item = yyjson_doc_get_root(doc);
-    buf_init(&out, OUTPUT_BYTES_MAX);
     if (how == OUTPUT_JSON) {
-        output_add_json(&out, item);
+        output_add_json(out, item);
     } else if (how == OUTPUT_YAML) {
-        output_add_resource(&out, item);
+        output_add_resource(out, item);
     } else {
-        table_add_facts(&out, facts, ARRAY_LEN(facts), item);
-        buf_add_str(&out, "spec\n");
-        output_add_yaml(&out, yyjson_obj_get(item, "spec"));
+        table_add_facts(out, facts, ARRAY_LEN(facts), item);
+        buf_add_str(out, "spec\n");
+        output_add_yaml(out, yyjson_obj_get(item, "spec"));
         if (yyjson_obj_get(item, "quotas") != NULL) {
-            buf_add_str(&out, "\n");
-            cmd_quota_add(&out, yyjson_obj_get(item, "quotas"), false);
+            buf_add_str(out, "\n");
+            cmd_quota_add(out, yyjson_obj_get(item, "quotas"), false);
         }
     }
-    output_flush(&out);
-    buf_deinit(&out);
-    yyjson_doc_free(doc);
+    output_flush(out);
     return CLI_OK;
 }
 
@@ -301,7 +263,7 @@ int cmd_get(struct cli *cli)
         }
         return rc;
     }
-    return get_one(cli, kind, cli->args.words[1], "",
+    return get_one(cli, kind, cli->args.words[1], false,
                    cli->args.output == OUTPUT_TABLE ? OUTPUT_YAML : cli->args.output);
 }
 
@@ -309,25 +271,21 @@ int cmd_get(struct cli *cli)
  * so that they can be applied again. */
 static int get_model(struct cli *cli, const char *name)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *model;
+    yyjson_val *doc = NULL, *model;
     int rc = cmd_model_fetch(cli, name, &doc, &model);
     bool has_resource = model == NULL || yyjson_is_true(yyjson_obj_get(model, "has_resource"));
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
 
     if (rc == CLI_OK && (has_resource || cli->args.output == OUTPUT_YAML)) {
-        rc = get_one(cli, "model", name, "", cli->args.output);
+        rc = get_one(cli, "model", name, false, cli->args.output);
     } else if (rc == CLI_OK && cli->args.output == OUTPUT_JSON) {
-        buf_init(&out, OUTPUT_BYTES_MAX);
-        output_add_json(&out, model);
-        output_flush(&out);
-        buf_deinit(&out);
+        output_add_json(out, model);
+        output_flush(out);
     }
     if (rc == CLI_OK && model != NULL && cli->args.output == OUTPUT_TABLE) {
         terminal_printf("%s", has_resource ? "\n" : "");
         cmd_model_show(cli, model);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -341,18 +299,16 @@ int cmd_describe(struct cli *cli)
     if (strcmp(kind, "model") == 0) {
         return get_model(cli, cli->args.words[1]);
     }
-    return get_one(cli, kind, cli->args.words[1], strcmp(kind, "team") == 0 ? "?quotas=true" : "",
-                   cli->args.output);
+    return get_one(cli, kind, cli->args.words[1], strcmp(kind, "team") == 0, cli->args.output);
 }
 
 static int get_preview_deletion(struct cli *cli, const char *kind, const char *name)
 {
-    struct buf body;
+    struct buf *body = owned_buf(cli, CLI_FILE_BYTES_MAX);
     struct jsonw w;
     int rc;
 
-    buf_init(&body, CLI_FILE_BYTES_MAX);
-    jsonw_init_obj(&w, &body);
+    jsonw_init_obj(&w, body);
     jsonw_karr(&w, "resources");
     jsonw_arr_end(&w);
     jsonw_karr(&w, "delete");
@@ -362,8 +318,7 @@ static int get_preview_deletion(struct cli *cli, const char *kind, const char *n
     jsonw_obj_end(&w);
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    rc = cmd_diff_run(cli, &body);
-    buf_deinit(&body);
+    rc = cmd_diff_run(cli, body);
     (void)fflush(stdout); /* The note follows the forecast, also in a pipe. */
     return rc != CLI_OK
                ? rc
@@ -375,8 +330,8 @@ int cmd_delete(struct cli *cli)
     const char *kind = cli_kind(cli->args.words[0]);
     const char *name = cli->args.words[1];
     struct titles_name found;
-    yyjson_doc *doc = NULL;
-    struct buf path;
+    yyjson_val *doc = NULL;
+    const char *path;
     int rc;
 
     if (!kind || preview_check_flags(cli) != CLI_OK) {
@@ -394,14 +349,11 @@ int cmd_delete(struct cli *cli)
     if (preview_flag(cli) != NULL) {
         return get_preview_deletion(cli, kind, name);
     }
-    get_path(&path, kind, cli->args.words[1], "");
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_call(cli, "DELETE", path.p, NULL, &doc);
+    path = cli_path(cli, "/admin/v1/%ss/%s", kind, name);
+    rc = cli_call(cli, "DELETE", path, NULL, &doc);
     if (rc == CLI_OK) {
         terminal_printf("%s %s: deleted\n", kind, cli->args.words[1]);
-        cli_warn(yyjson_doc_get_root(doc));
+        cli_warn(doc);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }

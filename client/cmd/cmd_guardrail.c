@@ -58,42 +58,33 @@ static int guardrail_show(struct cli *cli, yyjson_val *root)
 int cmd_guardrail_test(struct cli *cli)
 {
     const char *file = cli_opt(cli, OPT_FILE);
-    struct buf text, path, body;
-    yyjson_doc *doc = NULL;
+    const char *path;
+    struct buf *text = owned_buf(cli, GUARDRAIL_TEXT_BYTES_MAX);
+    struct buf *body = owned_buf(cli, CLI_FILE_BYTES_MAX);
+    yyjson_val *doc = NULL;
     struct jsonw w;
     int rc = CLI_OK;
 
     if (file != NULL && cli->args.n_words > 1) {
         return cli_fail(CLI_USAGE, "give TEXT or -f FILE, not both");
     }
-    buf_init(&text, GUARDRAIL_TEXT_BYTES_MAX);
     if (cli->args.n_words > 1) {
-        buf_add_str(&text, cli->args.words[1]);
+        buf_add_str(text, cli->args.words[1]);
     } else {
-        rc = cli_read_file(file != NULL ? file : "-", GUARDRAIL_TEXT_BYTES_MAX, &text);
+        rc = cli_read_file(file != NULL ? file : "-", GUARDRAIL_TEXT_BYTES_MAX, text);
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/guardrails");
-    http_add_segment(&path, cli->args.words[0]);
-    buf_add_str(&path, "/test");
-    buf_add_u8(&path, 0);
-    buf_init(&body, CLI_FILE_BYTES_MAX);
-    jsonw_init(&w, &body);
+    path = cli_path(cli, "/admin/v1/guardrails/%s/test", cli->args.words[0]);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
-    jsonw_kslice(&w, "text", buf_slice(&text));
+    jsonw_kslice(&w, "text", buf_slice(text));
     jsonw_kstr(&w, "role", cli_opt(cli, OPT_ROLE) != NULL ? cli_opt(cli, OPT_ROLE) : "user");
     if (cli_opt(cli, OPT_KEY) != NULL) {
         jsonw_kstr(&w, "key", cli_opt(cli, OPT_KEY));
     }
     jsonw_obj_end(&w);
     if (rc == CLI_OK) {
-        rc = path.full || text.full ? cli_fail(CLI_USAGE, "the arguments are too long")
-                                    : cli_call(cli, "POST", path.p, &body, &doc);
+        rc = path == NULL || text->full ? cli_fail(CLI_USAGE, "the arguments are too long")
+                                        : cli_call(cli, "POST", path, body, &doc);
     }
-    rc = rc == CLI_OK ? guardrail_show(cli, yyjson_doc_get_root(doc)) : rc;
-    yyjson_doc_free(doc);
-    buf_deinit(&text);
-    buf_deinit(&path);
-    buf_deinit(&body);
-    return rc;
+    return rc == CLI_OK ? guardrail_show(cli, doc) : rc;
 }

@@ -25,13 +25,11 @@ static bool health_has_drill(yyjson_val *items)
 
 int cmd_health(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *items;
+    yyjson_val *doc = NULL, *items;
     int rc = cli_list(cli, "/admin/v1/health", &doc, &items);
 
     if (rc == CLI_OK) {
         cli_show(cli, items, health_columns, ARRAY_LEN(health_columns) - !health_has_drill(items));
     }
-    yyjson_doc_free(doc);
     return rc;
 }

@@ -6,7 +6,6 @@
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/draft.h"
-#include "client/output.h"
 #include "client/terminal.h"
 
 #define KEY_BODY_BYTES_MAX (64u << 10)
@@ -15,16 +14,11 @@
 static void key_show(struct cli *cli, yyjson_val *answer)
 {
     static const struct table_column facts[] = {{"id", "id", false}, {"secret", "secret", false}};
-    struct buf out;
 
+    cli_show_facts(cli, answer, facts, ARRAY_LEN(facts));
     if (cli->args.output != OUTPUT_TABLE) {
-        output_print(cli->args.output, answer);
         return;
     }
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    table_add_facts(&out, facts, ARRAY_LEN(facts), answer);
-    output_flush(&out);
-    buf_deinit(&out);
     if (yyjson_obj_get(answer, "created_user")) {
         terminal_eprintf("The user %s is new, and was created.\n",
                          cli_text(answer, "created_user", ""));
@@ -46,24 +40,20 @@ void cmd_write_list(struct jsonw *w, const char *key, const char *models)
 }
 
 /* The node creates the key's budget and limit in the same revision. */
-static int key_send(struct draft *d, yyjson_doc **ret)
+static int key_send(struct draft *d, yyjson_val **ret)
 {
     yyjson_mut_doc *doc = d->parts->update.doc;
-    struct buf body;
-    int rc;
+    struct buf *body = owned_buf(d->cli, KEY_BODY_BYTES_MAX);
 
     for (const struct draft_part *p = d->parts + 1; p < d->parts + d->n_parts; p++) {
         (void)yyjson_mut_obj_add_val(doc, d->parts->spec, kind_name(p->update.kind),
                                      yyjson_mut_val_mut_copy(doc, p->spec));
     }
-    buf_init(&body, KEY_BODY_BYTES_MAX);
-    buf_add_slice(&body, update_json(d->parts->spec, &d->changes.arena));
-    rc = cli_call(d->cli, "POST", "/admin/v1/keys", &body, ret);
-    buf_deinit(&body);
-    return rc;
+    buf_add_slice(body, update_json(d->parts->spec, &d->changes.arena));
+    return cli_call(d->cli, "POST", "/admin/v1/keys", body, ret);
 }
 
-static int key_create(struct draft *d, yyjson_doc **ret)
+static int key_create(struct draft *d, yyjson_val **ret)
 {
     const struct cli *cli = d->cli;
     static const struct {
@@ -76,7 +66,7 @@ static int key_create(struct draft *d, yyjson_doc **ret)
                    {OPT_HASH, "hash"}};
     const char *output = cli_opt(cli, OPT_MAX_OUTPUT);
     uint64_t tokens = 0;
-    struct buf body;
+    struct buf *body = owned_buf(d->cli, KEY_BODY_BYTES_MAX);
     struct jsonw w;
     int rc;
 
@@ -87,8 +77,7 @@ static int key_create(struct draft *d, yyjson_doc **ret)
         return cli_fail(CLI_USAGE, "--max-output-tokens: expected a number from 1 to %d",
                         INT32_MAX);
     }
-    buf_init(&body, KEY_BODY_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     for (size_t i = 0; i < ARRAY_LEN(members); i++) {
         if (cli_opt(cli, members[i].option)) {
@@ -108,13 +97,12 @@ static int key_create(struct draft *d, yyjson_doc **ret)
         cmd_write_list(&w, "can", cli_opt(cli, OPT_CAN));
     }
     jsonw_obj_end(&w);
-    d->base = buf_slice(&body);
+    d->base = buf_slice(body);
     rc = draft_prepare(d);
-    buf_deinit(&body);
     return rc != CLI_OK ? rc : key_send(d, ret);
 }
 
-int cmd_key_request(struct cli *cli, yyjson_doc **ret)
+int cmd_key_request(struct cli *cli, yyjson_val **ret)
 {
     struct draft d;
     int rc = draft_init(&d, cli, DRAFT_CREATE, KIND_KEY, cli->args.n_words);
@@ -126,7 +114,7 @@ int cmd_key_request(struct cli *cli, yyjson_doc **ret)
 
 int cmd_key_create(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     struct draft d;
     int rc = draft_init(&d, cli, DRAFT_CREATE, KIND_KEY, 0);
 
@@ -137,16 +125,15 @@ int cmd_key_create(struct cli *cli)
     }
     rc = rc != CLI_OK ? rc : key_create(&d, &doc);
     if (rc == CLI_OK) {
-        key_show(cli, yyjson_doc_get_root(doc));
+        key_show(cli, doc);
         for (const struct draft_part *p = d.parts; p < d.parts + d.n_parts; p++) {
             if (p != d.parts) {
                 terminal_eprintf("The key has its own %s.\n", kind_name(p->update.kind));
             }
             draft_report_choices(p);
         }
-        cli_warn(yyjson_doc_get_root(doc));
+        cli_warn(doc);
     }
-    yyjson_doc_free(doc);
     draft_deinit(&d);
     return rc;
 }
@@ -158,31 +145,18 @@ int cmd_key_status(struct cli *cli)
                                                 {"last_batch_at", "last batch", false},
                                                 {"last_problem_at", "last problem", false},
                                                 {"last_problem", "problem", false}};
-    yyjson_doc *doc = NULL;
-    struct buf text;
-    int rc;
+    yyjson_val *doc = NULL;
+    const int rc =
+        cli_get(cli, cli_path(cli, "/admin/v1/keys/%s/status", cli->args.words[0]), &doc);
 
-    buf_init(&text, OUTPUT_BYTES_MAX);
-    buf_add_str(&text, "/admin/v1/keys");
-    http_add_segment(&text, cli->args.words[0]);
-    buf_add_str(&text, "/status");
-    buf_add_u8(&text, 0);
-    rc = cli_get(cli, text.p, &doc);
-    buf_clear(&text);
-    if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
-        output_print(cli->args.output, yyjson_doc_get_root(doc));
-    } else if (rc == CLI_OK &&
-               yyjson_is_null(table_at(yyjson_doc_get_root(doc), "last_batch_at")) &&
-               table_at(yyjson_doc_get_root(doc), "refused") == NULL) {
+    if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE &&
+        yyjson_is_null(table_at(doc, "last_batch_at")) && table_at(doc, "refused") == NULL) {
         terminal_printf(
             "No spans have arrived with this key. Check the SDK's URL and key, and that it "
             "flushes before exiting.\n");
     } else if (rc == CLI_OK) {
-        table_add_facts(&text, facts, ARRAY_LEN(facts), yyjson_doc_get_root(doc));
-        output_flush(&text);
+        cli_show_facts(cli, doc, facts, ARRAY_LEN(facts));
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&text);
     return rc;
 }
 
@@ -194,59 +168,45 @@ int cmd_key_list(struct cli *cli)
 }
 
 /* POST /admin/v1/keys/{id}/{verb} */
-static int key_post(struct cli *cli, const char *verb, const struct buf *body, yyjson_doc **ret)
+static int key_post(struct cli *cli, const char *verb, const struct buf *body, yyjson_val **ret)
 {
-    struct buf path;
-    int rc;
+    const char *path = cli_path(cli, "/admin/v1/keys/%s/%s", cli->args.words[0], verb);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/keys");
-    http_add_segment(&path, cli->args.words[0]);
-    buf_printf(&path, "/%s", verb);
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the id is too long")
-                   : cli_call(cli, "POST", path.p, body, ret);
-    buf_deinit(&path);
-    return rc;
+    return path == NULL ? cli_fail(CLI_USAGE, "the id is too long")
+                        : cli_call(cli, "POST", path, body, ret);
 }
 
 int cmd_key_rotate(struct cli *cli)
 {
     const char *overlap = cli_opt(cli, OPT_OVERLAP) ? cli_opt(cli, OPT_OVERLAP) : "24h";
-    yyjson_doc *doc = NULL;
-    struct buf body;
+    yyjson_val *doc = NULL;
+    struct buf *body = owned_buf(cli, KEY_BODY_BYTES_MAX);
     struct jsonw w;
     int rc;
 
-    buf_init(&body, KEY_BODY_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     jsonw_kstr(&w, "overlap", overlap);
     jsonw_obj_end(&w);
-    rc = key_post(cli, "rotate", &body, &doc);
+    rc = key_post(cli, "rotate", body, &doc);
     if (rc == CLI_OK) {
-        key_show(cli, yyjson_doc_get_root(doc));
+        key_show(cli, doc);
         terminal_eprintf("The old secret stays valid for %s.\n", overlap);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
     return rc;
 }
 
 int cmd_key_revoke(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    struct buf body;
+    yyjson_val *doc = NULL;
+    struct buf *body = owned_buf(cli, KEY_BODY_BYTES_MAX);
     int rc;
 
-    buf_init(&body, KEY_BODY_BYTES_MAX);
-    buf_add_str(&body, "{}");
-    rc = key_post(cli, "revoke", &body, &doc);
+    buf_add_str(body, "{}");
+    rc = key_post(cli, "revoke", body, &doc);
     if (rc == CLI_OK) {
         terminal_printf("key %s: revoked\n", cli->args.words[0]);
-        cli_warn(yyjson_doc_get_root(doc));
+        cli_warn(doc);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
     return rc;
 }

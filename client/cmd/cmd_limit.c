@@ -67,15 +67,13 @@ static void limit_show_nodes(struct cli *cli, yyjson_val *items)
 /* Shows the values that each summary of a limit with `each` lists, and below them its totals. */
 static void limit_show_brief(struct cli *cli, yyjson_val *items)
 {
-    yyjson_mut_doc *flat = yyjson_mut_doc_new(NULL);
+    yyjson_mut_doc *flat = owned_mut_doc(cli);
     yyjson_mut_val *list = yyjson_mut_arr(flat);
     bool has_more = false;
-    struct buf notes;
-    yyjson_doc *rows;
-    yyjson_val *item;
+    struct buf *notes = owned_buf(cli, OUTPUT_BYTES_MAX);
+    yyjson_val *rows, *item;
     size_t i, n;
 
-    buf_init(&notes, OUTPUT_BYTES_MAX);
     yyjson_mut_doc_set_root(flat, list);
     yyjson_arr_foreach(items, i, n, item)
     {
@@ -87,46 +85,29 @@ static void limit_show_brief(struct cli *cli, yyjson_val *items)
             (void)yyjson_mut_arr_append(list, yyjson_val_mut_copy(flat, row));
         }
         if (strtoull(cli_text(item, "values", "0"), NULL, 10) > n_shown) {
-            buf_printf(&notes,
+            buf_printf(notes,
                        "%s, %s: %s values hold %s in all. The %zu that hold the most are shown.\n",
                        cli_text(item, "name", ""), cli_text(item, "rate", ""),
                        cli_text(item, "values", ""), cli_text(item, "held", ""), n_shown);
             has_more = true;
         }
     }
-    rows = yyjson_mut_doc_imut_copy(flat, NULL);
-    cli_show(cli, yyjson_doc_get_root(rows), limit_columns, ARRAY_LEN(limit_columns));
+    rows = owned_doc(cli, yyjson_mut_doc_imut_copy(flat, NULL));
+    cli_show(cli, rows, limit_columns, ARRAY_LEN(limit_columns));
     if (has_more) {
         terminal_printf(
             "\n%.*sFor others, run 'quoratectl limit status NAME/VALUE', or 'quoratectl "
             "limit status --all'.\n",
-            SLICE_FMT(buf_slice(&notes)));
+            SLICE_FMT(buf_slice(notes)));
     }
-    yyjson_doc_free(rows);
-    yyjson_mut_doc_free(flat);
-    buf_deinit(&notes);
 }
 
 static bool limit_has_each(struct cli *cli, const char *name)
 {
-    struct http_call c = {.method = "GET"};
-    struct errmsg err = {0};
-    yyjson_doc *doc = NULL;
-    struct buf path;
-    bool has;
+    yyjson_val *limit = NULL;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/limits");
-    http_add_segment(&path, name);
-    buf_add_u8(&path, 0);
-    c.path = path.p;
-    has = !path.full && http_call(&cli->http, &c, &err) == 0 && c.status == 200 &&
-          json_parse(buf_slice(&c.reply), &doc, &err) == 0 &&
-          cli_text(yyjson_obj_get(yyjson_doc_get_root(doc), "spec"), "each", NULL) != NULL;
-    yyjson_doc_free(doc);
-    http_call_deinit(&c);
-    buf_deinit(&path);
-    return has;
+    (void)cli_peek(cli, cli_path(cli, "/admin/v1/limits/%s", name), &limit);
+    return yyjson_is_str(table_at(limit, "spec.each"));
 }
 
 /* A value of `each` has a status only while something of it counts. */
@@ -151,26 +132,20 @@ static int limit_fail_missing(struct cli *cli, const char *name)
 int cmd_limit_status(struct cli *cli)
 {
     const bool one = cli->args.n_words == 1, folds = cli_is_brief(cli) && !cli_opt(cli, OPT_ALL);
-    yyjson_doc *doc = NULL;
-    yyjson_val *items = NULL;
-    struct buf path;
+    yyjson_val *doc = NULL, *items = NULL;
+    const char *path;
     int rc;
 
     if (one && cli_opt(cli, OPT_ALL)) {
         return cli_fail(CLI_USAGE, "--all lists all limits, and takes no name");
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/status/limits?limit=%d", CLI_PAGE);
+    path = cli_path(cli, "/admin/v1/status/limits?limit=%d", CLI_PAGE);
     if (folds) {
-        buf_printf(&path, "&each=true&values=%d", one ? LIMIT_VALUES_OF_ONE : LIMIT_VALUES_OF_EACH);
+        path = cli_path(cli, "/admin/v1/status/limits?limit=%d&each=true&values=%d", CLI_PAGE,
+                        one ? LIMIT_VALUES_OF_ONE : LIMIT_VALUES_OF_EACH);
     }
-    if (one) {
-        buf_add_str(&path, "&name=");
-        http_add_query(&path, cli->args.words[0]);
-    }
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_pages(cli, path.p, &doc, &items);
+    path = cli_param(cli, path, "name", one ? cli->args.words[0] : NULL);
+    rc = cli_pages(cli, path, &doc, &items);
     if (rc == CLI_OK && one && yyjson_arr_size(items) == 0) {
         rc = limit_fail_missing(cli, cli->args.words[0]);
     }
@@ -195,7 +170,5 @@ int cmd_limit_status(struct cli *cli)
     if (items != NULL) {
         cmd_coverage_notes(cli, "limit");
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }

@@ -132,20 +132,18 @@ static int login_replace(const struct login *l, struct arena *a)
 int cmd_login(struct cli *cli)
 {
     struct login l = {.url = ""};
-    struct arena a;
+    struct arena *a = owned_arena(cli);
     int fd, rc;
 
-    arena_init(&a, NULL);
-    rc = login_lock(&a, &fd); /* A place that cannot be written is found before the browser step. */
-    rc = rc ? rc : login_choose_gateway(cli, &a, &l);
+    rc = login_lock(a, &fd); /* A place that cannot be written is found before the browser step. */
+    rc = rc ? rc : login_choose_gateway(cli, a, &l);
     login_unlock(fd);
-    rc = rc ? rc : login_authorize(&l, &a);
-    rc = rc ? rc : login_replace(&l, &a);
+    rc = rc ? rc : login_authorize(&l, a);
+    rc = rc ? rc : login_replace(&l, a);
     if (rc == CLI_OK) {
         terminal_printf("Logged in to %s as %s%s%s.\n", l.url, l.user,
                         l.team[0] != 0 ? ", for the team " : "", l.team);
     }
-    arena_deinit(&a);
     return rc;
 }
 
@@ -173,53 +171,40 @@ static int login_end(const struct login *l, bool force, struct arena *a)
 
 int cmd_login_end(struct cli *cli)
 {
-    struct arena a;
+    struct arena *a = owned_arena(cli);
     struct login l;
     int fd, rc;
 
-    arena_init(&a, NULL);
-    rc = login_lock(&a, &fd);
-    if (rc == CLI_OK && login_load(&a, &l)) {
-        rc = login_end(&l, cli_opt(cli, OPT_FORCE) != NULL, &a);
+    rc = login_lock(a, &fd);
+    if (rc == CLI_OK && login_load(a, &l)) {
+        rc = login_end(&l, cli_opt(cli, OPT_FORCE) != NULL, a);
     } else if (rc == CLI_OK) {
         terminal_printf("Not logged in.\n");
     }
     login_unlock(fd);
-    arena_deinit(&a);
     return rc;
 }
 
 int cmd_login_print(struct cli *cli)
 {
-    struct arena a;
+    struct arena *a = owned_arena(cli);
     struct login l;
     int rc;
 
-    arena_init(&a, NULL);
-    rc = login_fresh(cli, cli_opt(cli, OPT_FORCE) != NULL, &a, &l);
+    rc = login_fresh(cli, cli_opt(cli, OPT_FORCE) != NULL, a, &l);
     if (rc == CLI_OK) {
         terminal_printf("%s\n", l.access_token);
     }
-    arena_deinit(&a);
     return rc;
 }
 
 /* --- the logins of others --- */
 
-void cmd_add_login_filter(const struct cli *cli, const char *server, struct buf *path)
+const char *cmd_add_login_filter(struct cli *cli, const char *server, const char *path)
 {
-    const char *const pairs[][2] = {
-        {"server", server}, {"user", cli_opt(cli, OPT_USER)}, {"team", cli_opt(cli, OPT_TEAM)}};
-    char separator = '?';
-
-    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
-        if (pairs[i][1] != NULL) {
-            buf_printf(path, "%c%s=", separator, pairs[i][0]);
-            http_add_query(path, pairs[i][1]);
-            separator = '&';
-        }
-    }
-    buf_add_u8(path, 0);
+    path = cli_param(cli, path, "server", server);
+    path = cli_param(cli, path, "user", cli_opt(cli, OPT_USER));
+    return cli_param(cli, path, "team", cli_opt(cli, OPT_TEAM));
 }
 
 int cmd_login_list(struct cli *cli)
@@ -230,47 +215,34 @@ int cmd_login_list(struct cli *cli)
                                                   {"client", "CLIENT", false},
                                                   {"refreshed_at", "REFRESHED", false},
                                                   {"expires_at", "EXPIRES", false}};
-    yyjson_doc *doc = NULL;
-    yyjson_val *items;
-    struct buf path;
-    int rc;
+    yyjson_val *doc = NULL, *items;
+    const char *path = cmd_add_login_filter(cli, NULL, "/admin/v1/agent-logins");
+    int rc = cli_list(cli, path, &doc, &items);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/agent-logins");
-    cmd_add_login_filter(cli, NULL, &path);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_list(cli, path.p, &doc, &items);
     if (rc == CLI_OK) {
         cli_show(cli, items, columns, ARRAY_LEN(columns));
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
 int cmd_login_revoke(struct cli *cli)
 {
     const char *id = cli->args.words[0];
-    yyjson_doc *doc = NULL;
-    struct buf path;
+    yyjson_val *doc = NULL;
+    const char *path;
     int rc;
 
     if (strchr(id, '@') != NULL) {
         return cli_fail(CLI_USAGE, "expected an id from 'quoratectl login list'. To end all "
                                    "logins of a person, run 'quoratectl token delete EMAIL'");
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/agent-logins");
-    http_add_segment(&path, id);
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the id is too long")
-                   : cli_call(cli, "DELETE", path.p, NULL, &doc);
+    path = cli_path(cli, "/admin/v1/agent-logins/%s", id);
+    rc = path == NULL ? cli_fail(CLI_USAGE, "the id is too long")
+                      : cli_call(cli, "DELETE", path, NULL, &doc);
     if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
-        output_print(cli->args.output, yyjson_doc_get_root(doc));
+        output_print(cli->args.output, doc);
     } else if (rc == CLI_OK) {
         terminal_printf("login %s: revoked\n", id);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }

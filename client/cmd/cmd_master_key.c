@@ -95,8 +95,8 @@ int cmd_master_key_add(struct cli *cli)
     return rc;
 }
 
-/* Prints and frees the response of a call that has returned @rc. */
-static int master_key_show(struct cli *cli, int rc, yyjson_doc *doc)
+/* Prints the response of a call that has returned @rc. */
+static int master_key_show(struct cli *cli, int rc, yyjson_val *root)
 {
     static const struct table_column columns[] = {{"name", "NODE", false},
                                                   {"reachable", "REACHABLE", false},
@@ -104,7 +104,6 @@ static int master_key_show(struct cli *cli, int rc, yyjson_doc *doc)
                                                   {"keys", "KEYS", false},
                                                   {"can_unwrap", "CAN UNWRAP", false},
                                                   {"kms_error", "KMS ERROR", false}};
-    yyjson_val *root = yyjson_doc_get_root(doc);
     yyjson_val *active = yyjson_obj_get(root, "active"), *newest = yyjson_obj_get(root, "newest");
 
     if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
@@ -116,7 +115,6 @@ static int master_key_show(struct cli *cli, int rc, yyjson_doc *doc)
                         cli_text(root, "stale_credentials", "-"));
         cli_show(cli, yyjson_obj_get(root, "nodes"), columns, ARRAY_LEN(columns));
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -124,20 +122,15 @@ int cmd_master_key_rotate(struct cli *cli)
 {
     const char *path = cli_opt(cli, OPT_FORCE) != NULL ? "/admin/v1/master-key/rotate?force=true"
                                                        : "/admin/v1/master-key/rotate";
-    yyjson_doc *doc = NULL;
-    struct buf body;
-    int rc;
+    yyjson_val *doc = NULL;
+    int rc = cli_post(cli, path, "{}", &doc);
 
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    buf_add_str(&body, "{}");
-    rc = cli_call(cli, "POST", path, &body, &doc);
-    buf_deinit(&body);
     return master_key_show(cli, rc, doc);
 }
 
 int cmd_master_key_status(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     const int rc = cli_get(cli, "/admin/v1/master-key?check=true", &doc);
 
     return master_key_show(cli, rc, doc);

@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/mem.h"
 #include "base/spec/spec.h"
 #include "base/split.h"
 #include "client/cmd/cmd.h"
@@ -16,23 +15,14 @@
 #define DIGEST_SHOWN_CHARS 12
 
 static int mcp_call(struct cli *cli, const char *method, const char *action, const struct buf *body,
-                    yyjson_doc **ret)
+                    yyjson_val **ret)
 {
-    struct buf path;
-    int rc;
+    const char *path = cli_path(cli, "/admin/v1/mcp_servers/%s/%s", cli->args.words[0], action);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/mcp_servers");
-    http_add_segment(&path, cli->args.words[0]);
-    buf_printf(&path, "/%s", action);
     if (strcmp(action, "tools") == 0) {
-        cmd_add_login_filter(cli, NULL, &path);
+        path = cmd_add_login_filter(cli, NULL, path);
     }
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_call(cli, method, path.p, body, ret);
-    buf_deinit(&path);
-    return rc;
+    return cli_call(cli, method, path, body, ret);
 }
 
 /* --- add --- */
@@ -65,18 +55,17 @@ int cmd_mcp_add(struct cli *cli)
 {
     const char *name = cli->args.words[0];
     struct draft d;
-    struct buf body;
+    struct buf *body = owned_buf(cli, MCP_BODY_BYTES_MAX);
     int rc;
 
     if (cli_opt(cli, OPT_KEY_FILE) && cli_opt(cli, OPT_KEY_ENV)) {
         return cli_fail(CLI_USAGE, "use only one of --key-env and --key-file");
     }
-    buf_init(&body, MCP_BODY_BYTES_MAX);
     rc = draft_init(&d, cli, DRAFT_CREATE, KIND_MCP_SERVER, cli->args.n_words);
     rc = rc ? rc : cli_refuse_existing(cli, "mcp_server", name);
-    rc = rc ? rc : mcp_write_server(cli, &body);
+    rc = rc ? rc : mcp_write_server(cli, body);
     d.name = name;
-    d.base = buf_slice(&body);
+    d.base = buf_slice(body);
     rc = rc ? rc
             : draft_write(&d, arena_printf(&d.changes.arena, ", served at /mcp and /mcp/%s", name));
     if (rc == CLI_OK) {
@@ -85,8 +74,6 @@ int cmd_mcp_add(struct cli *cli)
                          name, name);
     }
     draft_deinit(&d);
-    mem_wipe(body.p, body.n);
-    buf_deinit(&body);
     return rc;
 }
 
@@ -98,27 +85,23 @@ int cmd_mcp_test(struct cli *cli)
                                                   {"name", "SERVER", false},
                                                   {"revisions", "REVISIONS", false},
                                                   {"says", "IT SAYS", false}};
-    yyjson_doc *doc = NULL, *rows = NULL;
-    struct buf text;
+    yyjson_val *doc = NULL, *rows = NULL;
+    struct buf *text = owned_buf(cli, MCP_BODY_BYTES_MAX);
     int rc;
 
-    buf_init(&text, MCP_BODY_BYTES_MAX);
-    buf_add_str(&text, "{}");
-    rc = mcp_call(cli, "POST", "test", &text, &doc);
+    buf_add_str(text, "{}");
+    rc = mcp_call(cli, "POST", "test", text, &doc);
     if (rc == CLI_OK) {
         struct jsonw w;
-        buf_clear(&text);
-        jsonw_init(&w, &text);
+        buf_clear(text);
+        jsonw_init(&w, text);
         jsonw_arr(&w);
-        jsonw_val(&w, yyjson_doc_get_root(doc));
+        jsonw_val(&w, doc);
         jsonw_arr_end(&w);
-        (void)json_parse_raw_numbers(buf_slice(&text), &rows, NULL);
-        cli_show(cli, yyjson_doc_get_root(rows), columns, ARRAY_LEN(columns));
-        rc = yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "good")) ? rc : CLI_REFUSED;
+        rows = owned_parse(cli, buf_slice(text));
+        cli_show(cli, rows, columns, ARRAY_LEN(columns));
+        rc = yyjson_is_true(yyjson_obj_get(doc, "good")) ? rc : CLI_REFUSED;
     }
-    yyjson_doc_free(rows);
-    yyjson_doc_free(doc);
-    buf_deinit(&text);
     return rc;
 }
 
@@ -129,12 +112,11 @@ int cmd_mcp_tools(struct cli *cli)
                                                   {"pin", "PIN", false},
                                                   {"price_usd", "USD", true},
                                                   {"digest", "DIGEST", false}};
-    yyjson_doc *doc = NULL;
-    yyjson_val *items, *item;
+    yyjson_val *doc = NULL, *items, *item;
     int rc = mcp_call(cli, "GET", "tools", NULL, &doc);
     size_t i, n;
 
-    items = yyjson_obj_get(yyjson_doc_get_root(doc), "items");
+    items = yyjson_obj_get(doc, "items");
     yyjson_arr_foreach(items, i, n, item)
     {
         yyjson_val *digest = yyjson_obj_get(item, "digest");
@@ -145,7 +127,6 @@ int cmd_mcp_tools(struct cli *cli)
     if (rc == CLI_OK) {
         cli_show(cli, items, columns, ARRAY_LEN(columns));
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -183,15 +164,14 @@ static size_t mcp_write_pins(struct jsonw *w, yyjson_val *items, struct slice wa
 int cmd_mcp_approve(struct cli *cli)
 {
     struct slice rest = slice_str(cli->args.n_words > 1 ? cli->args.words[1] : "");
-    yyjson_doc *list = NULL, *doc = NULL;
+    yyjson_val *list = NULL, *doc = NULL;
     int rc = mcp_call(cli, "GET", "tools", NULL, &list);
-    yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(list), "items");
+    yyjson_val *items = yyjson_obj_get(list, "items");
     size_t approved = 0;
-    struct buf body;
+    struct buf *body = owned_buf(cli, MCP_BODY_BYTES_MAX);
     struct jsonw w;
 
-    buf_init(&body, MCP_BODY_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     jsonw_key(&w, "tools");
     jsonw_obj(&w);
@@ -209,14 +189,11 @@ int cmd_mcp_approve(struct cli *cli)
     }
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
-    rc = rc ? rc : mcp_call(cli, "POST", "approve", &body, &doc);
+    rc = rc ? rc : mcp_call(cli, "POST", "approve", body, &doc);
     if (rc == CLI_OK) {
         terminal_printf("mcp_server %s: pinned, %zu tool%s approved\n", cli->args.words[0],
                         approved, approved == 1 ? "" : "s");
     }
-    yyjson_doc_free(list);
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
     return rc;
 }
 
@@ -232,78 +209,63 @@ static bool mcp_is_for_others(const struct cli *cli)
     return cli_opt(cli, OPT_ALL) || cli_opt(cli, OPT_USER) || cli_opt(cli, OPT_TEAM);
 }
 
-static int mcp_call_as_admin(struct cli *cli, const char *method, yyjson_doc **ret)
+static int mcp_call_as_admin(struct cli *cli, const char *method, yyjson_val **ret)
 {
-    struct buf path;
+    const char *path;
     int rc;
 
     *ret = NULL;
     if (cli_opt(cli, OPT_URL) || cli_opt(cli, OPT_KEY_FILE)) {
         return cli_fail(CLI_USAGE, "--url and --key-file are only for your own logins");
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/mcp-logins");
-    cmd_add_login_filter(cli, mcp_server_name(cli), &path);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_connect(cli);
-    rc = rc ? rc : cli_call(cli, method, path.p, NULL, ret);
-    buf_deinit(&path);
-    return rc;
+    path = cmd_add_login_filter(cli, mcp_server_name(cli), "/admin/v1/mcp-logins");
+    rc = path == NULL ? cli_fail(CLI_USAGE, "the name is too long") : cli_connect(cli);
+    return rc ? rc : cli_call(cli, method, path, NULL, ret);
 }
 
 /* @server is the last segment of the path, or NULL. */
 static int mcp_call_as_user(struct cli *cli, const char *method, const char *server,
-                            yyjson_doc **ret)
+                            yyjson_val **ret)
 {
     struct gateway_call call = {.method = method};
     struct gateway gateway;
-    struct arena arena;
-    struct buf path;
+    struct arena *arena = owned_arena(cli);
+    const char *path = server != NULL ? cli_path(cli, "/v1/quorate/mcp-logins/%s", server)
+                                      : "/v1/quorate/mcp-logins";
     int rc;
 
-    arena_init(&arena, NULL);
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/v1/quorate/mcp-logins");
-    if (server != NULL) {
-        http_add_segment(&path, server);
-    }
-    call.path = arena_strdup(&arena, buf_slice(&path));
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : gateway_open(&gateway, cli, &arena);
+    call.path = path;
+    rc = path == NULL ? cli_fail(CLI_USAGE, "the name is too long")
+                      : gateway_open(&gateway, cli, arena);
     if (rc == CLI_OK && (rc = gateway_call(&gateway, &call)) != CLI_OK) {
         (void)cli_fail(rc, "%s", call.err.text);
     }
     *ret = call.doc;
-    buf_deinit(&path);
-    arena_deinit(&arena);
     return rc;
 }
 
 int cmd_mcp_login(struct cli *cli)
 {
     const char *name = mcp_server_name(cli);
-    yyjson_val *url = NULL;
-    yyjson_doc *doc = NULL;
+    yyjson_val *url = NULL, *doc = NULL;
     int rc = mcp_call_as_user(cli, "GET", NULL, &doc);
     yyjson_val *item;
-    struct buf line;
+    struct buf *line = owned_buf(cli, CLI_PATH_BYTES_MAX);
     size_t i, n;
 
-    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "data"), i, n, item)
+    yyjson_arr_foreach(yyjson_obj_get(doc, "data"), i, n, item)
     {
         url = strcmp(cli_text(item, "server", ""), name) == 0 ? yyjson_obj_get(item, "login_url")
                                                               : url;
     }
     if (url != NULL) {
         terminal_eprintf("Open this link in your browser within an hour:\n");
-        buf_init(&line, CLI_PATH_BYTES_MAX);
-        table_add_cell(&line, url);
-        terminal_printf("%.*s\n", SLICE_FMT(buf_slice(&line)));
-        buf_deinit(&line);
+        table_add_cell(line, url);
+        terminal_printf("%.*s\n", SLICE_FMT(buf_slice(line)));
     } else if (rc == CLI_OK) {
         rc = cli_fail(CLI_REFUSED, "%s is not among the servers that 'quoratectl mcp logins' lists",
                       name);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -318,7 +280,7 @@ int cmd_mcp_logins(struct cli *cli)
         {"via", "VIA", false},           {"team", "TEAM", false},
         {"created_at", "SINCE", false},  {"refreshed_at", "REFRESHED", false},
         {"created_by", "CREATOR", false}};
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc;
 
     if (mcp_is_for_others(cli)) {
@@ -329,18 +291,17 @@ int cmd_mcp_logins(struct cli *cli)
         rc = mcp_call_as_user(cli, "GET", NULL, &doc);
     }
     if (rc == CLI_OK && mcp_is_for_others(cli)) {
-        cli_show(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "items"), all, ARRAY_LEN(all));
+        cli_show(cli, yyjson_obj_get(doc, "items"), all, ARRAY_LEN(all));
     } else if (rc == CLI_OK) {
-        cli_show(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "data"), own, ARRAY_LEN(own));
+        cli_show(cli, yyjson_obj_get(doc, "data"), own, ARRAY_LEN(own));
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
 int cmd_mcp_logout(struct cli *cli)
 {
     const char *name = mcp_server_name(cli);
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc;
 
     if (name == NULL && !cli_opt(cli, OPT_USER) && !cli_opt(cli, OPT_TEAM)) {
@@ -349,13 +310,11 @@ int cmd_mcp_logout(struct cli *cli)
     rc = mcp_is_for_others(cli) ? mcp_call_as_admin(cli, "DELETE", &doc)
                                 : mcp_call_as_user(cli, "DELETE", name, &doc);
     if (rc == CLI_OK && mcp_is_for_others(cli)) {
-        terminal_printf("logins deleted: %s\n", cli_text(yyjson_doc_get_root(doc), "deleted", "0"));
+        terminal_printf("logins deleted: %s\n", cli_text(doc, "deleted", "0"));
     } else if (rc == CLI_OK) {
         terminal_printf("mcp_server %s: %s\n", name,
-                        yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "deleted"))
-                            ? "logged out"
-                            : "you were not logged in");
+                        yyjson_is_true(yyjson_obj_get(doc, "deleted")) ? "logged out"
+                                                                       : "you were not logged in");
     }
-    yyjson_doc_free(doc);
     return rc;
 }

@@ -25,14 +25,11 @@
 static int member_post(struct cli *cli, const char *action, const char *name, const char *role)
 {
     char path[64];
-    yyjson_doc *doc = NULL;
-    struct buf body;
+    struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
     struct jsonw w;
-    int rc;
 
     (void)snprintf(path, sizeof path, "/admin/v1/cluster/%s", action);
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     jsonw_kstr(&w, "name", name);
     if (role) {
@@ -42,10 +39,7 @@ static int member_post(struct cli *cli, const char *action, const char *name, co
         jsonw_kbool(&w, "allow_data_loss", true);
     }
     jsonw_obj_end(&w);
-    rc = cli_call(cli, "POST", path, &body, &doc);
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
-    return rc;
+    return cli_call(cli, "POST", path, body, NULL);
 }
 
 struct member_look { /* What `cluster` says. */
@@ -64,16 +58,15 @@ static uint64_t member_number(yyjson_val *obj, const char *key)
 
 static int member_look(struct cli *cli, const char *name, struct member_look *ret)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *root, *m;
+    const size_t mark = owned_mark(cli);
+    yyjson_val *root = NULL, *m;
     size_t i, max;
-    int rc = cli_get(cli, "/admin/v1/cluster", &doc);
+    int rc = cli_get(cli, "/admin/v1/cluster", &root);
 
     *ret = (struct member_look){.role = ""};
     if (rc) {
         return rc;
     }
-    root = yyjson_doc_get_root(doc);
     (void)snprintf(ret->leader, sizeof ret->leader, "%s", cli_text(root, "leader", ""));
     ret->hands_over = member_number(root, "feature_level") >= RECORDS_LEVEL_SEGMENTS;
     yyjson_arr_foreach(yyjson_obj_get(root, "gateways"), i, max, m)
@@ -92,7 +85,7 @@ static int member_look(struct cli *cli, const char *name, struct member_look *re
             ret->at_stake = member_number(yyjson_obj_get(m, "records"), "at_stake");
         }
     }
-    yyjson_doc_free(doc);
+    owned_release(cli, mark);
     return CLI_OK;
 }
 

@@ -3,20 +3,14 @@
 #include "base/check.h"
 #include "client/output.h"
 
-int cmd_model_fetch(struct cli *cli, const char *name, yyjson_doc **ret, yyjson_val **ret_model)
+int cmd_model_fetch(struct cli *cli, const char *name, yyjson_val **ret, yyjson_val **ret_model)
 {
     yyjson_val *model;
-    struct buf path;
-    int rc;
+    const char *path = cli_path(cli, "/admin/v1/prices?model=%s", name);
+    int rc = cli_get(cli, path, ret);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/prices?model=");
-    http_add_query(&path, name);
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_get(cli, path.p, ret);
-    buf_deinit(&path);
     /* An older node ignores the parameter and reports no profiles. */
-    model = rc == CLI_OK ? yyjson_ptr_get(yyjson_doc_get_root(*ret), "/items/0") : NULL;
+    model = rc == CLI_OK ? yyjson_ptr_get(*ret, "/items/0") : NULL;
     *ret_model = yyjson_obj_get(model, "profile") != NULL ? model : NULL;
     return rc;
 }
@@ -33,12 +27,10 @@ void cmd_model_show(struct cli *cli, yyjson_val *model)
                                                 {"date", "price date", false}};
     static const struct table_column columns[] = {
         {"name", "PROFILE", false}, {"source", "SOURCE", false}, {"value", "VALUE", false}};
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
 
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    table_add_facts(&out, facts, ARRAY_LEN(facts), model);
-    buf_add_str(&out, "\n");
-    output_flush(&out);
-    buf_deinit(&out);
+    table_add_facts(out, facts, ARRAY_LEN(facts), model);
+    buf_add_str(out, "\n");
+    output_flush(out);
     cli_show(cli, yyjson_obj_get(model, "profile"), columns, ARRAY_LEN(columns));
 }

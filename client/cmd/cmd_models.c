@@ -22,15 +22,13 @@ static int models_show(struct cli *cli, yyjson_val *models)
                                                   {"input_usd_per_mtok", "INPUT USD/MTOK", true},
                                                   {"output_usd_per_mtok", "OUTPUT USD/MTOK", true},
                                                   {"max_input_tokens", "CONTEXT", true}};
-    yyjson_doc *doc = NULL;
-    yyjson_val *model;
-    struct buf rows;
+    yyjson_val *doc = NULL, *model;
+    struct buf *rows = owned_buf(cli, TABLE_BYTES_MAX);
     struct jsonw w;
     int rc = CLI_OK;
     size_t i, n;
 
-    buf_init(&rows, TABLE_BYTES_MAX);
-    jsonw_init(&w, &rows);
+    jsonw_init(&w, rows);
     jsonw_arr(&w);
     yyjson_arr_foreach(models, i, n, model)
     {
@@ -46,13 +44,12 @@ static int models_show(struct cli *cli, yyjson_val *models)
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);
-    if (json_parse_raw_numbers(buf_slice(&rows), &doc, NULL) == 0) {
-        cli_show(cli, yyjson_doc_get_root(doc), columns, ARRAY_LEN(columns));
+    doc = owned_parse(cli, buf_slice(rows));
+    if (doc != NULL) {
+        cli_show(cli, doc, columns, ARRAY_LEN(columns));
     } else {
         rc = cli_fail(CLI_REFUSED, "the list of models is too long to show");
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&rows);
     return rc;
 }
 
@@ -61,17 +58,14 @@ int cmd_models(struct cli *cli)
     /* This is /v1/models in OpenRouter's form, which has prices. */
     struct gateway_call call = {.method = "GET", .path = "/api/v1/models"};
     struct gateway gateway;
-    struct arena arena;
+    struct arena *arena = owned_arena(cli);
     int rc;
 
-    arena_init(&arena, NULL);
-    rc = gateway_open(&gateway, cli, &arena);
+    rc = gateway_open(&gateway, cli, arena);
     if (rc == CLI_OK && (rc = gateway_call(&gateway, &call)) != CLI_OK) {
         (void)cli_fail(rc, "%s", call.err.text);
     } else if (rc == CLI_OK) {
-        rc = models_show(cli, yyjson_obj_get(yyjson_doc_get_root(call.doc), "data"));
+        rc = models_show(cli, yyjson_obj_get(call.doc, "data"));
     }
-    yyjson_doc_free(call.doc);
-    arena_deinit(&arena);
     return rc;
 }

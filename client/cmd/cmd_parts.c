@@ -159,14 +159,12 @@ static void parts_write_rows(struct parts_report *r, yyjson_val *group, struct j
 
 static void parts_show_parts(struct parts_report *r, yyjson_val *report)
 {
-    yyjson_doc *rows;
-    yyjson_val *group;
-    struct buf json;
+    yyjson_val *rows, *group;
+    struct buf *json = owned_buf(r->cli, SIZE_MAX / 2);
     struct jsonw w;
     size_t i, n;
 
-    buf_init(&json, SIZE_MAX / 2);
-    jsonw_init(&w, &json);
+    jsonw_init(&w, json);
     jsonw_arr(&w);
     if (r->n_keys == 0) {
         parts_write_rows(r, report, &w);
@@ -176,12 +174,9 @@ static void parts_show_parts(struct parts_report *r, yyjson_val *report)
         parts_write_rows(r, group, &w);
     }
     jsonw_arr_end(&w);
-    rows = yyjson_read(json.p, json.n, YYJSON_READ_NUMBER_AS_RAW);
+    rows = owned_doc(r->cli, yyjson_read(json->p, json->n, YYJSON_READ_NUMBER_AS_RAW));
     memcpy(r->columns + r->n_keys, parts_columns, sizeof parts_columns);
-    cli_show(r->cli, yyjson_doc_get_root(rows), r->columns,
-             r->n_keys + (unsigned)ARRAY_LEN(parts_columns));
-    yyjson_doc_free(rows);
-    buf_deinit(&json);
+    cli_show(r->cli, rows, r->columns, r->n_keys + (unsigned)ARRAY_LEN(parts_columns));
 }
 
 static void parts_show_advice(yyjson_val *report, bool has_undivided)
@@ -255,29 +250,26 @@ static int parts_show_report(struct parts_report *r, yyjson_val *report)
 int cmd_parts(struct cli *cli, struct slice period)
 {
     struct parts_report r = {.cli = cli};
-    yyjson_doc *doc = NULL;
-    struct buf path;
+    yyjson_val *doc = NULL;
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
     int rc;
 
     arena_init(&r.arena, NULL);
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/usage/parts?limit=%d%.*s", PARTS_GROUPS_MAX, SLICE_FMT(period));
-    parts_add_group(&r, &path);
+    buf_printf(path, "/admin/v1/usage/parts?limit=%d%.*s", PARTS_GROUPS_MAX, SLICE_FMT(period));
+    parts_add_group(&r, path);
     if (cli_opt(cli, OPT_FILTER) != NULL) {
-        parts_add_filter(cli_opt(cli, OPT_FILTER), &path);
+        parts_add_filter(cli_opt(cli, OPT_FILTER), path);
     }
-    buf_add_u8(&path, 0);
+    buf_add_u8(path, 0);
     if (r.by_turn && (r.n_keys > 0 || cli_opt(cli, OPT_FILTER) == NULL)) {
         rc = cli_fail(CLI_USAGE,
                       "--by turn lists parts without other dimensions, and needs a filter such as "
                       "--filter session=ID");
     } else {
-        rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
-                       : cli_get(cli, path.p, &doc);
+        rc = path->full ? cli_fail(CLI_USAGE, "the flag values are too long")
+                        : cli_get(cli, path->p, &doc);
     }
-    rc = rc == CLI_OK ? parts_show_report(&r, yyjson_doc_get_root(doc)) : rc;
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
+    rc = rc == CLI_OK ? parts_show_report(&r, doc) : rc;
     arena_deinit(&r.arena);
     return rc;
 }

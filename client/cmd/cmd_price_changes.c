@@ -51,14 +51,12 @@ static void changes_write_prices(struct jsonw *w, yyjson_val *change)
 static void changes_show(struct cli *cli, yyjson_val *items, const struct table_column *columns,
                          unsigned n_columns)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *item;
-    struct buf rows;
+    yyjson_val *doc = NULL, *item;
+    struct buf *rows = owned_buf(cli, OUTPUT_BYTES_MAX);
     struct jsonw w;
     size_t i, n;
 
-    buf_init(&rows, OUTPUT_BYTES_MAX);
-    jsonw_init(&w, &rows);
+    jsonw_init(&w, rows);
     jsonw_arr(&w);
     yyjson_arr_foreach(items, i, n, item)
     {
@@ -68,11 +66,10 @@ static void changes_show(struct cli *cli, yyjson_val *items, const struct table_
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);
-    if (json_parse_raw_numbers(buf_slice(&rows), &doc, NULL) == 0) {
-        cli_show(cli, yyjson_doc_get_root(doc), columns, n_columns);
+    doc = owned_parse(cli, buf_slice(rows));
+    if (doc != NULL) {
+        cli_show(cli, doc, columns, n_columns);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&rows);
 }
 
 /* --- the preview --- */
@@ -121,10 +118,10 @@ static void changes_show_effect(struct cli *cli, yyjson_val *effect)
 
 int cmd_price_changes_preview(struct cli *cli, const struct file *f)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc = cli_call(cli, "POST", "/admin/v1/apply?dry_run=true&parts=true&price_changes=true",
                       &f->body, &doc);
-    yyjson_val *effect = yyjson_obj_get(yyjson_doc_get_root(doc), "price_changes");
+    yyjson_val *effect = yyjson_obj_get(doc, "price_changes");
 
     if (rc == CLI_OK && effect == NULL) {
         rc = cli_fail(CLI_REFUSED, "this node is too old to preview prices; nothing was imported");
@@ -133,7 +130,6 @@ int cmd_price_changes_preview(struct cli *cli, const struct file *f)
     } else if (rc == CLI_OK) {
         output_print(cli->args.output, effect);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -150,16 +146,15 @@ int cmd_prices_held(struct cli *cli)
         {"effect.estimate", "ESTIMATE", false},
         {"prices", "PRICES", false},
     };
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     const int rc = cli_get(cli, CHANGES_PATH, &doc);
-    yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(doc), "items");
+    yyjson_val *items = yyjson_obj_get(doc, "items");
 
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
         changes_show(cli, items, columns, ARRAY_LEN(columns));
     } else if (rc == CLI_OK) {
         cli_show(cli, items, columns, ARRAY_LEN(columns));
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -182,41 +177,34 @@ static int changes_decide_list(struct cli *cli, yyjson_val *items, const char *v
                                const char *verb, const char *done)
 {
     struct slice ids = slice_str(cli->args.words[0]);
-    struct buf path, body, report;
-    yyjson_doc *doc = NULL;
+    const char *path = cli_path(cli, "/admin/v1/pricelists/%s/%s", vendor, verb);
+    struct buf *body = owned_buf(cli, OUTPUT_BYTES_MAX);
+    struct buf *report = owned_buf(cli, OUTPUT_BYTES_MAX);
+    yyjson_val *doc = NULL;
     struct jsonw w;
     int rc = CLI_OK;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_init(&body, OUTPUT_BYTES_MAX);
-    buf_init(&report, OUTPUT_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/pricelists/%s/%s", vendor, verb);
-    buf_add_u8(&path, 0);
-    jsonw_init_obj(&w, &body);
+    jsonw_init_obj(&w, body);
     jsonw_karr(&w, "ids");
     for (struct slice id; split_next_trimmed(&ids, ',', &id);) {
         yyjson_val *item = held_find(items, id);
         if (strcmp(cli_text(item, "pricelist", ""), vendor) == 0) {
             jsonw_slice(&w, id);
-            buf_printf(&report, "%s/", vendor);
-            table_add_cell(&report, yyjson_obj_get(item, "model"));
-            buf_printf(&report, ": %s\n", done);
+            buf_printf(report, "%s/", vendor);
+            table_add_cell(report, yyjson_obj_get(item, "model"));
+            buf_printf(report, ": %s\n", done);
         }
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    if (report.n > 0) {
-        rc = cli_call(cli, "POST", path.p, &body, &doc);
+    if (report->n > 0) {
+        rc = cli_call(cli, "POST", path, body, &doc);
     }
-    if (rc == CLI_OK && report.n > 0 && cli->args.output == OUTPUT_TABLE) {
-        output_flush(&report);
-    } else if (rc == CLI_OK && report.n > 0) {
-        output_print(cli->args.output, yyjson_doc_get_root(doc));
+    if (rc == CLI_OK && report->n > 0 && cli->args.output == OUTPUT_TABLE) {
+        output_flush(report);
+    } else if (rc == CLI_OK && report->n > 0) {
+        output_print(cli->args.output, doc);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
-    buf_deinit(&body);
-    buf_deinit(&report);
     return rc;
 }
 
@@ -224,12 +212,11 @@ static int changes_decide(struct cli *cli, const char *verb, const char *done)
 {
     struct slice ids = slice_str(cli->args.words[0]), id;
     const char *vendor = "";
-    yyjson_doc *doc = NULL;
-    yyjson_val *items, *item;
+    yyjson_val *doc = NULL, *items, *item;
     size_t i, n = 0;
     int rc = cli_get(cli, CHANGES_PATH, &doc);
 
-    items = yyjson_obj_get(yyjson_doc_get_root(doc), "items");
+    items = yyjson_obj_get(doc, "items");
     for (; rc == CLI_OK && split_next_trimmed(&ids, ',', &id); n++) {
         if (held_find(items, id) == NULL) {
             rc = cli_fail(CLI_REFUSED,
@@ -248,7 +235,6 @@ static int changes_decide(struct cli *cli, const char *verb, const char *done)
             rc = changes_decide_list(cli, items, vendor, verb, done);
         }
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 

@@ -7,7 +7,6 @@
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_apply.h"
 #include "client/cmd/cmd_price_changes.h"
-#include "client/output.h"
 #include "client/terminal.h"
 
 static void prices_warn_of_kinds(const struct prices_count *count)
@@ -33,7 +32,8 @@ int cmd_prices_import(struct cli *cli)
     struct prices_count count = {0};
     struct errmsg err = {{0}};
     char today[CIVIL_TEXT_BYTES];
-    struct buf json, resources;
+    struct buf *resources = owned_buf(cli, CLI_FILE_BYTES_MAX);
+    struct buf json;
     struct file f = {0};
     int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, &json);
     int level = 0;
@@ -41,13 +41,12 @@ int cmd_prices_import(struct cli *cli)
     rc = rc ? rc : cmd_feature_level(cli, &level);
     civil_text(clock_wall_ms(clock_system()), today);
     today[10] = 0; /* Keep only the date. */
-    buf_init(&resources, CLI_FILE_BYTES_MAX);
     if (rc == CLI_OK &&
-        prices_parse(buf_slice(&json), today, level, &resources, &count, &err) != 0) {
+        prices_parse(buf_slice(&json), today, level, resources, &count, &err) != 0) {
         rc = cli_fail(CLI_REFUSED, "%s: %s", name, err.text);
     }
     if (rc == CLI_OK) {
-        rc = file_read(cli, &f, name, buf_slice(&resources)); /* JSON is valid YAML. */
+        rc = file_read(cli, &f, name, buf_slice(resources)); /* JSON is valid YAML. */
         if (rc == CLI_OK) {
             rc = is_preview ? cmd_price_changes_preview(cli, &f) : cmd_apply_file(cli, &f);
         }
@@ -80,6 +79,5 @@ int cmd_prices_import(struct cli *cli)
                         today, count.skipped, count.skipped == 1 ? "entry" : "entries");
     }
     buf_deinit(&json);
-    buf_deinit(&resources);
     return rc;
 }

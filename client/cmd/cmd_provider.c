@@ -283,7 +283,7 @@ static bool provider_lacks_key(struct cli *cli, const struct provider_options *o
                                const char *path)
 {
     const char *value = options->env != NULL ? getenv(options->env) : NULL;
-    yyjson_doc *status = NULL, *stored = NULL;
+    yyjson_val *status = NULL, *stored = NULL;
     bool is_unusable = false, lacks;
     yyjson_val *item, *spec;
     size_t i, n;
@@ -293,31 +293,26 @@ static bool provider_lacks_key(struct cli *cli, const struct provider_options *o
         cli_get(cli, "/admin/v1/status/providers", &status) != CLI_OK) {
         return false;
     }
-    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(status), "items"), i, n, item)
+    yyjson_arr_foreach(yyjson_obj_get(status, "items"), i, n, item)
     {
         is_unusable = is_unusable || (strcmp(cli_text(item, "provider", ""), options->name) == 0 &&
                                       strcmp(cli_text(item, "state", ""), "unusable") == 0);
     }
     lacks = is_unusable && cli_get(cli, path, &stored) == CLI_OK;
-    spec = yyjson_obj_get(yyjson_doc_get_root(stored), "spec");
+    spec = yyjson_obj_get(stored, "spec");
     /* The key must go only to the address for which it was meant. */
-    lacks = lacks && yyjson_equals_str(table_at(spec, "api_key.env"), options->env) &&
-            slice_eq(json_slice(yyjson_obj_get(spec, "base_url")), options->url);
-    yyjson_doc_free(status);
-    yyjson_doc_free(stored);
-    return lacks;
+    return lacks && yyjson_equals_str(table_at(spec, "api_key.env"), options->env) &&
+           slice_eq(json_slice(yyjson_obj_get(spec, "base_url")), options->url);
 }
 
 static int provider_store_key(struct cli *cli, const struct provider_options *options,
                               const char *path)
 {
-    yyjson_doc *doc = NULL;
-    struct buf body;
+    struct buf *body = owned_buf(cli, PROVIDER_BODY_BYTES_MAX);
     struct jsonw w;
     int rc;
 
-    buf_init(&body, PROVIDER_BODY_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     jsonw_key(&w, "api_key");
     jsonw_obj(&w);
@@ -326,15 +321,12 @@ static int provider_store_key(struct cli *cli, const struct provider_options *op
     jsonw_kslice(&w, "value", slice_trim(slice_str(getenv(options->env))));
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
-    rc = cli_call(cli, "PATCH", path, &body, &doc);
+    rc = cli_call(cli, "PATCH", path, body, NULL);
     if (rc == CLI_OK) {
         terminal_printf(
             "provider %s: its key is now stored encrypted, because the node has no %s\n",
             options->name, options->env);
     }
-    yyjson_doc_free(doc);
-    mem_wipe(body.p, body.n);
-    buf_deinit(&body);
     return rc;
 }
 
@@ -355,16 +347,15 @@ static void provider_warn_of_url(const struct provider_options *w)
 static int provider_create(struct draft *d, const struct provider_options *options)
 {
     struct cli *cli = d->cli;
-    struct buf body;
+    struct buf *body = owned_buf(cli, PROVIDER_BODY_BYTES_MAX);
     int rc = cli_refuse_existing(cli, "provider", options->name);
 
     if (rc != CLI_OK) {
         return rc;
     }
-    buf_init(&body, PROVIDER_BODY_BYTES_MAX);
-    rc = provider_write(cli, options, &body);
+    rc = provider_write(cli, options, body);
     if (rc == CLI_OK) {
-        d->base = buf_slice(&body);
+        d->base = buf_slice(body);
         rc = draft_write(d, arena_printf(&d->changes.arena, ", %.*s at %.*s",
                                          SLICE_FMT(options->dialect), SLICE_FMT(options->url)));
     }
@@ -381,15 +372,13 @@ static int provider_create(struct draft *d, const struct provider_options *optio
             "input_usd_per_mtok=0 output_usd_per_mtok=0\n",
             options->name);
     }
-    mem_wipe(body.p, body.n);
-    buf_deinit(&body);
     return rc;
 }
 
 int cmd_provider_add(struct cli *cli)
 {
     struct provider_options options;
-    struct buf path;
+    const char *path;
     struct draft d;
     int rc = draft_init(&d, cli, DRAFT_CREATE, KIND_PROVIDER, 0);
 
@@ -398,15 +387,11 @@ int cmd_provider_add(struct cli *cli)
         draft_deinit(&d);
         return rc;
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/providers");
-    http_add_segment(&path, options.name);
-    buf_add_u8(&path, 0);
-    rc = !path.full && d.changes.first == NULL && provider_lacks_key(cli, &options, path.p)
-             ? provider_store_key(cli, &options, path.p)
+    path = cli_path(cli, "/admin/v1/providers/%s", options.name);
+    rc = path != NULL && d.changes.first == NULL && provider_lacks_key(cli, &options, path)
+             ? provider_store_key(cli, &options, path)
              : provider_create(&d, &options);
     draft_deinit(&d);
-    buf_deinit(&path);
     return rc;
 }
 
@@ -429,9 +414,8 @@ int cmd_provider_test(struct cli *cli)
 {
     static const struct table_column columns[] = {
         {"credential", "CREDENTIAL", false}, {"good", "PASSED", false}, {"says", "DETAIL", false}};
-    yyjson_doc *doc = NULL;
-    yyjson_val *items, *item;
-    struct buf path, body;
+    yyjson_val *doc = NULL, *items, *item;
+    const char *path;
     size_t i, n;
     int rc;
 
@@ -442,31 +426,20 @@ int cmd_provider_test(struct cli *cli)
         cli_opt(cli, OPT_SAVE) != NULL) {
         return cli_fail(CLI_USAGE, "--budget, --key and --save need --full");
     }
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    buf_add_str(&body, "{}");
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/providers");
-    http_add_segment(&path, cli->args.words[0]);
-    buf_add_str(&path, "/test");
+    path = cli_path(cli, "/admin/v1/providers/%s/test", cli->args.words[0]);
     if (cli->args.n_words > 1) {
-        buf_add_str(&path, "?model=");
-        http_add_query(&path, cli->args.words[1]);
+        path = cli_param(cli, path, "model", cli->args.words[1]);
     }
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_call(cli, "POST", path.p, &body, &doc);
-    buf_deinit(&path);
-    buf_deinit(&body);
+    rc = cli_post(cli, path, "{}", &doc);
     if (rc == CLI_OK) {
-        items = yyjson_obj_get(yyjson_doc_get_root(doc), "items");
+        items = yyjson_obj_get(doc, "items");
         cli_show(cli, items, columns, ARRAY_LEN(columns));
-        rc = provider_show_limit(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "output_limit"));
+        rc = provider_show_limit(cli, yyjson_obj_get(doc, "output_limit"));
         yyjson_arr_foreach(items, i, n, item)
         {
             rc = yyjson_get_bool(yyjson_obj_get(item, "good")) ? rc : CLI_REFUSED;
         }
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -477,14 +450,12 @@ int cmd_provider_status(struct cli *cli)
                                                   {"state", "STATE", false},
                                                   {"ends", "ENDS", false},
                                                   {"why", "WHY", false}};
-    yyjson_doc *doc = NULL;
-    yyjson_val *items;
+    yyjson_val *doc = NULL, *items;
     int rc = cli_pages(cli, "/admin/v1/status/providers", &doc, &items);
 
     if (rc == CLI_OK) {
         cli_show(cli, items, columns, ARRAY_LEN(columns));
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -494,9 +465,9 @@ int cmd_provider_vendors(struct cli *cli)
                                                   {"dialect", "DIALECT", false},
                                                   {"base_url", "BASE URL", false},
                                                   {"key_env", "KEY IN", false}};
-    yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
+    yyjson_mut_doc *doc = owned_mut_doc(cli);
     yyjson_mut_val *rows = yyjson_mut_arr(doc);
-    yyjson_doc *fixed;
+    yyjson_val *fixed;
     const struct vendor *v;
 
     yyjson_mut_doc_set_root(doc, rows);
@@ -513,15 +484,13 @@ int cmd_provider_vendors(struct cli *cli)
             (void)yyjson_mut_obj_add_str(doc, row, "key_env", v->key_env);
         }
     }
-    fixed = yyjson_mut_doc_imut_copy(doc, NULL);
-    cli_show(cli, yyjson_doc_get_root(fixed), columns, ARRAY_LEN(columns));
+    fixed = owned_doc(cli, yyjson_mut_doc_imut_copy(doc, NULL));
+    cli_show(cli, fixed, columns, ARRAY_LEN(columns));
     if (cli->args.output == OUTPUT_TABLE) { /* These are not values of a provider's `vendor`. */
         terminal_printf("\nYour own servers, for 'quoratectl provider add NAME --url URL':\n");
         for (size_t i = 0; i < ARRAY_LEN(provider_servers); i++) {
             terminal_printf("%-10s %s\n", provider_servers[i].name, provider_servers[i].url);
         }
     }
-    yyjson_doc_free(fixed);
-    yyjson_mut_doc_free(doc);
     return CLI_OK;
 }

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
 #include "base/spec/convert/discover.h"
 #include "client/cmd/cmd.h"
 #include "client/terminal.h"
@@ -11,13 +10,10 @@
 
 static int discover_create(struct cli *cli, const struct discover_finding *f)
 {
-    yyjson_doc *doc = NULL;
-    struct buf body;
+    struct buf *body = owned_buf(cli, BODY_BYTES_MAX);
     struct jsonw w;
-    int rc;
 
-    buf_init(&body, BODY_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     jsonw_key(&w, "resources");
     jsonw_arr(&w);
@@ -29,11 +25,7 @@ static int discover_create(struct cli *cli, const struct discover_finding *f)
     jsonw_obj_end(&w);
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    rc = cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
-    yyjson_doc_free(doc);
-    mem_wipe(body.p, body.n);
-    buf_deinit(&body);
-    return rc;
+    return cli_call(cli, "POST", "/admin/v1/apply", body, NULL);
 }
 
 static bool provider_is_listed(yyjson_val *providers, const char *name)
@@ -76,14 +68,9 @@ static int provider_add_all(struct cli *cli, yyjson_val *existing, struct arena 
 
 int cmd_provider_discover(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *existing;
-    struct arena arena;
+    yyjson_val *doc = NULL, *existing;
+    struct arena *arena = owned_arena(cli);
     int rc = cli_list(cli, "/admin/v1/providers", &doc, &existing);
 
-    arena_init(&arena, NULL);
-    rc = rc ? rc : provider_add_all(cli, existing, &arena);
-    arena_deinit(&arena);
-    yyjson_doc_free(doc);
-    return rc;
+    return rc ? rc : provider_add_all(cli, existing, arena);
 }

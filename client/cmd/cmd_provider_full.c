@@ -24,26 +24,24 @@ static yyjson_val *full_fetch(struct probe *p, const char *kind, const char *nam
     struct http_call c = {.method = "GET"};
     struct errmsg err = {{0}};
     yyjson_val *resource = NULL;
-    struct buf path;
+    struct buf *path = owned_buf(p->cli, CLI_PATH_BYTES_MAX);
     int rv;
 
     if (p->rc != CLI_OK) {
         return NULL;
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/%ss", kind);
-    http_add_segment(&path, name);
-    c.path = arena_strdup(&p->arena, buf_slice(&path));
+    buf_printf(path, "/admin/v1/%ss", kind);
+    http_add_segment(path, name);
+    c.path = arena_strdup(&p->arena, buf_slice(path));
     rv = http_call(&p->cli->http, &c, &err);
     if (rv != 0) {
         p->rc = cli_fail_err(rv, &err);
     } else if (c.status == 200) {
-        resource = probe_parse(p, buf_slice(&c.reply));
+        resource = owned_parse(p->cli, buf_slice(&c.reply));
     } else if (c.status != 404) {
         p->rc = cli_fail_reply(p->cli, &c);
     }
     http_call_deinit(&c);
-    buf_deinit(&path);
     return resource;
 }
 
@@ -51,12 +49,10 @@ static yyjson_val *full_fetch(struct probe *p, const char *kind, const char *nam
 static void full_create_key(struct probe *p)
 {
     const bool has_team = full_fetch(p, "team", FULL_KEY) != NULL;
-    yyjson_doc *doc = NULL;
     struct jsonw w;
-    struct buf body;
+    struct buf *body = owned_buf(p->cli, CLI_PATH_BYTES_MAX);
 
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    jsonw_init_obj(&w, &body);
+    jsonw_init_obj(&w, body);
     jsonw_karr(&w, "resources");
     if (!has_team) {
         int level = 0;
@@ -71,22 +67,18 @@ static void full_create_key(struct probe *p)
                         "\"}}"));
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    p->rc = p->rc != CLI_OK ? p->rc : cli_call(p->cli, "POST", "/admin/v1/apply", &body, &doc);
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
+    p->rc = p->rc != CLI_OK ? p->rc : cli_call(p->cli, "POST", "/admin/v1/apply", body, NULL);
 }
 
 static void full_read_prices(struct probe *p)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *model = NULL;
+    yyjson_val *doc = NULL, *model = NULL;
 
     p->rc = p->rc != CLI_OK ? p->rc : cmd_model_fetch(p->cli, p->model, &doc, &model);
     /* Dollars for a million tokens, with six decimals, are picodollars for one. */
     (void)amount_parse(field_text(yyjson_obj_get(model, "input_usd_per_mtok")), 6, &p->input_price);
     (void)amount_parse(field_text(yyjson_obj_get(model, "output_usd_per_mtok")), 6,
                        &p->output_price);
-    yyjson_doc_free(doc);
 }
 
 static void full_prepare(struct probe *p)
@@ -138,19 +130,18 @@ static void full_write_correction(struct probe *p, const char *kind, const char 
     yyjson_mut_val *before =
         stored != NULL ? yyjson_val_mut_copy(doc, stored) : yyjson_mut_obj(doc);
     yyjson_mut_val *after = patch != NULL ? yyjson_mut_merge_patch(doc, before, patch) : before;
-    yyjson_doc *fixed;
+    yyjson_val *fixed;
 
     if (yyjson_mut_equals(before, after)) {
         return;
     }
-    fixed = yyjson_mut_val_imut_copy(after, NULL);
+    fixed = owned_doc(p->cli, yyjson_mut_val_imut_copy(after, NULL));
     jsonw_obj(w);
     jsonw_kstr(w, "kind", kind);
     jsonw_kstr(w, "name", name);
     jsonw_key(w, "spec");
-    jsonw_val(w, yyjson_doc_get_root(fixed));
+    jsonw_val(w, fixed);
     jsonw_obj_end(w);
-    yyjson_doc_free(fixed);
 }
 
 static struct slice full_report(struct probe *p, struct slice checks)
@@ -174,30 +165,28 @@ static void full_print(struct probe *p, yyjson_val *report)
     static const struct table_column columns[] = {
         {"check", "CHECK", false}, {"result", "RESULT", false}, {"detail", "DETAIL", false}};
     yyjson_val *corrections = yyjson_obj_get(report, "corrections"), *item;
-    struct buf out;
+    struct buf *out = owned_buf(p->cli, OUTPUT_BYTES_MAX);
     size_t i, n;
 
     if (p->cli->args.output != OUTPUT_TABLE) {
         output_print(p->cli->args.output, report);
         return;
     }
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    table_add(&out, columns, ARRAY_LEN(columns), yyjson_obj_get(report, "checks"));
+    table_add(out, columns, ARRAY_LEN(columns), yyjson_obj_get(report, "checks"));
     if (p->spent > 0) {
         char usd[AMOUNT_TEXT_BYTES];
-        buf_printf(&out, "\nThe test cost %s USD.\n",
+        buf_printf(out, "\nThe test cost %s USD.\n",
                    rounded_usd_text(cli_text(report, "cost_usd", ""), usd));
     }
     if (yyjson_arr_size(corrections) > 0) {
-        buf_add_str(&out, "\n# Apply these corrections with `quoratectl apply -f FILE`, and run "
-                          "the test again.\n");
+        buf_add_str(out, "\n# Apply these corrections with `quoratectl apply -f FILE`, and run "
+                         "the test again.\n");
     }
     yyjson_arr_foreach(corrections, i, n, item)
     {
-        output_add_resource(&out, item);
+        output_add_resource(out, item);
     }
-    output_flush(&out);
-    buf_deinit(&out);
+    output_flush(out);
 }
 
 /* The corrections are left out, because a provider's resource has its address and headers. */
@@ -205,41 +194,36 @@ static int full_save(struct probe *p, FILE *file, struct slice checks, struct sl
 {
     struct jsonw_object saved;
     struct jsonw *w = jsonw_begin(&saved);
-    struct buf out;
+    struct buf *out = owned_buf(p->cli, OUTPUT_BYTES_MAX);
     bool is_written;
 
     jsonw_kstr(w, "version", QUORATE_VERSION);
     jsonw_kstr(w, "model", p->model);
     jsonw_kraw(w, "checks", checks);
     jsonw_kraw(w, "requests", requests);
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    output_add_json(&out, probe_parse(p, jsonw_finish(&saved, &p->arena)));
-    is_written = fwrite(out.p, 1, out.n, file) == out.n && fflush(file) == 0;
-    buf_deinit(&out);
+    output_add_json(out, owned_parse(p->cli, jsonw_finish(&saved, &p->arena)));
+    is_written = fwrite(out->p, 1, out->n, file) == out->n && fflush(file) == 0;
     return is_written ? CLI_OK
                       : cli_fail(CLI_REFUSED, "%s: %s", cli_opt(p->cli, OPT_SAVE), strerror(errno));
 }
 
 static int full_run(struct probe *p, FILE *file)
 {
-    struct buf checks, requests;
+    struct buf *checks = owned_buf(p->cli, OUTPUT_BYTES_MAX);
+    struct buf *requests = owned_buf(p->cli, OUTPUT_BYTES_MAX);
     int rc = CLI_OK;
 
-    buf_init(&checks, OUTPUT_BYTES_MAX);
-    buf_init(&requests, OUTPUT_BYTES_MAX);
-    jsonw_init(&p->results, &checks);
-    jsonw_init(&p->saved, &requests);
+    jsonw_init(&p->results, checks);
+    jsonw_init(&p->saved, requests);
     jsonw_arr(&p->results);
     jsonw_arr(&p->saved);
     probe_run_checks(p);
     jsonw_arr_end(&p->results);
     jsonw_arr_end(&p->saved);
-    full_print(p, probe_parse(p, full_report(p, buf_slice(&checks))));
+    full_print(p, owned_parse(p->cli, full_report(p, buf_slice(checks))));
     if (file != NULL) {
-        rc = full_save(p, file, buf_slice(&checks), buf_slice(&requests));
+        rc = full_save(p, file, buf_slice(checks), buf_slice(requests));
     }
-    buf_deinit(&checks);
-    buf_deinit(&requests);
     return p->has_failed ? CLI_REFUSED : rc;
 }
 
@@ -261,7 +245,7 @@ int cmd_provider_test_full(struct cli *cli)
     }
     arena_init(&p.arena, NULL);
     p.model = arena_printf(&p.arena, "%s/%s", p.provider, cli->args.words[1]);
-    p.corrections = yyjson_mut_doc_new(NULL);
+    p.corrections = owned_mut_doc(cli);
     yyjson_mut_doc_set_root(p.corrections, yyjson_mut_obj(p.corrections));
     full_prepare(&p);
     if (p.rc == CLI_OK) {
@@ -270,10 +254,6 @@ int cmd_provider_test_full(struct cli *cli)
     if (file != NULL) {
         (void)fclose(file);
     }
-    for (unsigned i = 0; i < p.n_docs; i++) {
-        yyjson_doc_free(p.docs[i]);
-    }
-    yyjson_mut_doc_free(p.corrections);
     arena_deinit(&p.arena);
     return p.rc != CLI_OK ? p.rc : rc;
 }

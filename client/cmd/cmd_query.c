@@ -203,21 +203,19 @@ static int query_show(struct cli *cli, yyjson_val *response, bool is_first)
     size_t n = groups != NULL ? query_group_columns(yyjson_arr_get_first(groups), columns)
                               : query_item_columns(cli->args.words[0], columns);
     uint64_t total = 0;
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
 
     if (n > TABLE_COLUMNS_MAX && cli->args.output != OUTPUT_JSON) {
         return cli_fail(CLI_USAGE, "more than %d columns need -o json", TABLE_COLUMNS_MAX);
     }
-    buf_init(&out, OUTPUT_BYTES_MAX);
     if (cli->args.output == OUTPUT_CSV) {
-        table_add_csv(&out, columns, (unsigned)n, rows, n > 0 && is_first);
+        table_add_csv(out, columns, (unsigned)n, rows, n > 0 && is_first);
     } else if (cli->args.output == OUTPUT_JSON && query_long_limit(cli) > 0) {
-        query_add_json(rows, is_first, &out);
+        query_add_json(rows, is_first, out);
     } else if (n > 0 || cli->args.output != OUTPUT_TABLE) {
         cli_show(cli, rows, columns, (unsigned)n);
     }
-    output_flush(&out);
-    buf_deinit(&out);
+    output_flush(out);
     (void)scan_u64(slice_str(cli_text(response, "total", "0")), UINT64_MAX, &total);
     if (cli_opt(cli, OPT_LIMIT) == NULL &&
         (yyjson_obj_get(response, "next") != NULL || total > yyjson_arr_size(rows))) {
@@ -231,30 +229,28 @@ int cmd_query(struct cli *cli)
 {
     uint64_t left = query_long_limit(cli);
     const char *cursor = "";
-    yyjson_doc *doc = NULL;
-    struct buf body;
+    yyjson_val *doc = NULL;
+    struct buf *body = owned_buf(cli, QUERY_BODY_BYTES);
     int rc = CLI_OK;
+    const size_t mark = owned_mark(cli);
 
-    buf_init(&body, QUERY_BODY_BYTES);
     for (bool is_first = true;
          is_first || (rc == CLI_OK && left > 0 && cursor != NULL && !output_is_closed());
          is_first = false) {
-        buf_clear(&body);
-        query_write(cli, left, cursor, &body);
-        yyjson_doc_free(doc);
+        buf_clear(body);
+        query_write(cli, left, cursor, body);
+        owned_release(cli, mark);
         doc = NULL;
-        rc = body.full ? cli_fail(CLI_USAGE, "the query is too long")
-                       : cli_call(cli, "POST", "/admin/v1/query", &body, &doc);
-        rc = rc == CLI_OK ? cmd_query_check_complete(cli, yyjson_doc_get_root(doc)) : rc;
-        rc = rc == CLI_OK ? query_show(cli, yyjson_doc_get_root(doc), is_first) : rc;
-        cursor = cli_text(yyjson_doc_get_root(doc), "next", NULL);
+        rc = body->full ? cli_fail(CLI_USAGE, "the query is too long")
+                        : cli_call(cli, "POST", "/admin/v1/query", body, &doc);
+        rc = rc == CLI_OK ? cmd_query_check_complete(cli, doc) : rc;
+        rc = rc == CLI_OK ? query_show(cli, doc, is_first) : rc;
+        cursor = cli_text(doc, "next", NULL);
         left -= left < QUERY_PAGE_MAX ? left : QUERY_PAGE_MAX;
     }
     if (rc == CLI_OK && cli->args.output == OUTPUT_JSON && query_long_limit(cli) > 0) {
         terminal_printf("\n]\n");
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
     return rc;
 }
 
@@ -262,22 +258,11 @@ int cmd_query_fields(struct cli *cli)
 {
     static const struct table_column columns[] = {
         {"name", "FIELD", false}, {"type", "TYPE", false}, {"ops", "OPERATORS", false}};
-    yyjson_doc *doc = NULL;
-    struct buf path;
-    int rc;
+    const char *path = cli_path(cli, "/admin/v1/query/fields?from=%s",
+                                cli->args.n_words > 0 ? cli->args.words[0] : "records");
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/query/fields?from=");
-    http_add_query(&path, cli->args.n_words > 0 ? cli->args.words[0] : "records");
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the source is too long") : cli_get(cli, path.p, &doc);
-    if (rc == CLI_OK) {
-        cli_show(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "items"), columns,
-                 ARRAY_LEN(columns));
-    }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
-    return rc;
+    return path == NULL ? cli_fail(CLI_USAGE, "the source is too long")
+                        : cli_show_items(cli, path, columns, ARRAY_LEN(columns));
 }
 
 /* --- trace --- */
@@ -308,7 +293,7 @@ static void trace_indent(yyjson_val *spans, struct arena *a)
     strmap_deinit(&ids);
 }
 
-static void trace_show(yyjson_val *trace)
+static void trace_show(struct cli *cli, yyjson_val *trace)
 {
     static const struct table_column scores[] = {
         {"name", "SCORE", false}, {"output", "VALUE", true}, {"why", "COMMENT", false}};
@@ -322,45 +307,37 @@ static void trace_show(yyjson_val *trace)
                                                 {"at", "AT", false},
                                                 {"id", "ID", false}};
     struct table_column facts[TABLE_COLUMNS_MAX];
-    struct arena arena;
-    struct buf out;
+    struct arena *arena = owned_arena(cli);
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
 
-    arena_init(&arena, NULL);
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    table_add_facts(&out, facts, (unsigned)query_item_columns("traces", facts), trace);
-    buf_add_u8(&out, '\n');
-    trace_indent(yyjson_obj_get(trace, "spans"), &arena);
-    table_add(&out, spans, ARRAY_LEN(spans), yyjson_obj_get(trace, "spans"));
+    table_add_facts(out, facts, (unsigned)query_item_columns("traces", facts), trace);
+    buf_add_u8(out, '\n');
+    trace_indent(yyjson_obj_get(trace, "spans"), arena);
+    table_add(out, spans, ARRAY_LEN(spans), yyjson_obj_get(trace, "spans"));
     if (yyjson_arr_size(yyjson_obj_get(trace, "scores")) > 0) {
-        buf_add_u8(&out, '\n');
-        table_add(&out, scores, ARRAY_LEN(scores), yyjson_obj_get(trace, "scores"));
+        buf_add_u8(out, '\n');
+        table_add(out, scores, ARRAY_LEN(scores), yyjson_obj_get(trace, "scores"));
     }
-    output_flush(&out);
-    buf_deinit(&out);
-    arena_deinit(&arena);
+    output_flush(out);
 }
 
 int cmd_trace(struct cli *cli)
 {
     const bool is_table = cli->args.output == OUTPUT_TABLE;
-    yyjson_doc *doc = NULL;
-    struct buf path;
+    yyjson_val *doc = NULL;
+    const char *path =
+        cli_path(cli,
+                 is_table ? "/admin/v1/traces/%s?with=spans,scores&team=%s"
+                          : "/admin/v1/traces/%s?with=spans,scores,content&team=%s",
+                 cli->args.words[0], cli_opt(cli, OPT_TEAM) != NULL ? cli_opt(cli, OPT_TEAM) : "");
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/traces");
-    http_add_segment(&path, cli->args.words[0]);
-    buf_printf(&path, "?with=spans,scores%s&team=", is_table ? "" : ",content");
-    http_add_query(&path, cli_opt(cli, OPT_TEAM) != NULL ? cli_opt(cli, OPT_TEAM) : "");
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the ID is too long") : cli_get(cli, path.p, &doc);
+    rc = path == NULL ? cli_fail(CLI_USAGE, "the ID is too long") : cli_get(cli, path, &doc);
     if (rc == CLI_OK && is_table) {
-        trace_show(yyjson_doc_get_root(doc));
+        trace_show(cli, doc);
     } else if (rc == CLI_OK) {
-        output_print(cli->args.output, yyjson_doc_get_root(doc));
+        output_print(cli->args.output, doc);
     }
-    query_warn(yyjson_doc_get_root(doc));
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
+    query_warn(doc);
     return rc;
 }

@@ -83,37 +83,29 @@ void cmd_quota_add(struct buf *out, yyjson_val *quotas, bool with_team)
 
 int cmd_quota_status(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *items = NULL;
-    struct buf out;
+    yyjson_val *doc = NULL, *items = NULL;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     int rc = cli_list(cli, "/admin/v1/quotas", &doc, &items);
 
     if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
-        output_print(cli->args.output, yyjson_doc_get_root(doc));
+        output_print(cli->args.output, doc);
     } else if (rc == CLI_OK) {
-        buf_init(&out, OUTPUT_BYTES_MAX);
-        cmd_quota_add(&out, yyjson_doc_get_root(doc), true);
-        output_flush(&out);
-        buf_deinit(&out);
+        cmd_quota_add(out, doc, true);
+        output_flush(out);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
 static int quota_set(struct cli *cli, bool enforced)
 {
-    yyjson_doc *doc = NULL;
-    struct buf body;
+    struct buf *body = owned_buf(cli, 64);
     int rc;
 
-    buf_init(&body, 64);
-    buf_add_str(&body, enforced ? "{\"enforced\":true}" : "{\"enforced\":false}");
-    rc = cli_call(cli, "PUT", "/admin/v1/quotas", &body, &doc);
+    buf_add_str(body, enforced ? "{\"enforced\":true}" : "{\"enforced\":false}");
+    rc = cli_call(cli, "PUT", "/admin/v1/quotas", body, NULL);
     if (rc == CLI_OK) {
         terminal_printf("%s\n", quota_mode(enforced));
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
     return rc;
 }
 

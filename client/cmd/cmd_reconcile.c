@@ -26,8 +26,8 @@ struct reconcile {
     const char *vendor; /* "" if it is not known. */
     struct variance_options options;
     struct billed bill;
-    yyjson_doc *books;  /* The month, for all providers. */
-    yyjson_doc *listed; /* Owns @all_providers. */
+    yyjson_val *books;  /* The month, for all providers. */
+    yyjson_val *listed; /* Holds @all_providers. */
     yyjson_val *all_providers;
     struct recorded ledger;
     struct variance variance;
@@ -143,11 +143,6 @@ static const char *reconcile_vendor_of(const struct reconcile *r, struct slice n
     return v != NULL ? v->name : "";
 }
 
-static yyjson_val *reconcile_books(const struct reconcile *r)
-{
-    return yyjson_doc_get_root(r->books);
-}
-
 static int reconcile_check_providers(struct reconcile *r)
 {
     const struct vendor *chosen = vendor_find(reconcile_opt(r, OPT_VENDOR));
@@ -161,8 +156,7 @@ static int reconcile_check_providers(struct reconcile *r)
         const char *vendor = reconcile_vendor_of(r, name);
 
         if (reconcile_find(r->all_providers, "name", name) == NULL &&
-            reconcile_find(yyjson_obj_get(reconcile_books(r), "providers"), "provider", name) ==
-                NULL) {
+            reconcile_find(yyjson_obj_get(r->books, "providers"), "provider", name) == NULL) {
             return cli_fail(CLI_REFUSED,
                             "there is no provider %.*s; 'quoratectl get providers' lists them",
                             SLICE_FMT(name));
@@ -184,18 +178,9 @@ static int reconcile_check_providers(struct reconcile *r)
 
 static int reconcile_check_team(struct reconcile *r)
 {
-    yyjson_doc *doc = NULL;
-    struct buf path;
-    int rc;
+    const char *path = cli_path(r->cli, "/admin/v1/teams/%s", cli_opt(r->cli, OPT_TEAM));
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/teams");
-    http_add_segment(&path, cli_opt(r->cli, OPT_TEAM));
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_get(r->cli, path.p, &doc);
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
-    return rc;
+    return cli_get(r->cli, path, NULL);
 }
 
 /* --- comparing --- */
@@ -257,7 +242,7 @@ static void reconcile_note_siblings(struct reconcile *r)
     yyjson_val *provider;
     size_t i, n;
 
-    yyjson_arr_foreach(yyjson_obj_get(reconcile_books(r), "providers"), i, n, provider)
+    yyjson_arr_foreach(yyjson_obj_get(r->books, "providers"), i, n, provider)
     {
         const char *name = cli_text(provider, "provider", "");
 
@@ -275,7 +260,7 @@ static void reconcile_note_siblings(struct reconcile *r)
 
 static void reconcile_add_notes(struct reconcile *r)
 {
-    yyjson_val *invoice = recorded_fetch_invoice(reconcile_books(r), r->providers);
+    yyjson_val *invoice = recorded_fetch_invoice(r->books, r->providers);
     char usd[AMOUNT_TEXT_BYTES];
 
     if (r->bill.is_total_only) {
@@ -320,7 +305,7 @@ static void reconcile_add_notes(struct reconcile *r)
 
 static yyjson_val *reconcile_invoices(const struct reconcile *r)
 {
-    return yyjson_obj_get(reconcile_books(r), "invoices");
+    return yyjson_obj_get(r->books, "invoices");
 }
 
 /* Returns the providers' invoice that --invoice names, or NULL if it is new. */
@@ -348,7 +333,7 @@ static bool reconcile_is_additional(const struct reconcile *r)
     }
     return reconcile_has(r, OPT_CLOSE) && !reconcile_has(r, OPT_REPLACE) &&
            (reconcile_has(r, OPT_FILE) || r->options.has_total) &&
-           recorded_fetch_invoice(reconcile_books(r), r->providers) != NULL;
+           recorded_fetch_invoice(r->books, r->providers) != NULL;
 }
 
 static int reconcile_compare(struct reconcile *r)
@@ -362,9 +347,9 @@ static int reconcile_compare(struct reconcile *r)
     r->options.is_additional = reconcile_is_additional(r);
     rc = rc != CLI_OK ? rc : reconcile_read_bill(r);
     rc = rc != CLI_OK ? rc : invoice_finish(r->cli, &r->bill, &r->options);
-    rc = rc != CLI_OK ? rc
-                      : recorded_fetch(r->cli, reconcile_books(r), r->providers, &r->bill,
-                                       r->now_ms, &r->ledger);
+    rc = rc != CLI_OK
+             ? rc
+             : recorded_fetch(r->cli, r->books, r->providers, &r->bill, r->now_ms, &r->ledger);
     if (rc == CLI_OK) {
         variance_explain(&r->bill, &r->ledger, &r->options, &r->variance);
         reconcile_add_notes(r);
@@ -427,22 +412,18 @@ static const char *reconcile_doubt(const struct reconcile *r)
     return NULL;
 }
 
-static int reconcile_close(struct reconcile *r, const struct findings *f, yyjson_doc **ret)
+static int reconcile_close(struct reconcile *r, const struct findings *f, yyjson_val **ret)
 {
     const char *doubt = reconcile_doubt(r);
-    struct buf body;
-    int rc;
+    struct buf *body = owned_buf(r->cli, CLI_FILE_BYTES_MAX);
 
     if (doubt != NULL) {
         return cli_fail(CLI_REFUSED, "nothing was booked: %s, or pass --force", doubt);
     }
-    buf_init(&body, CLI_FILE_BYTES_MAX);
-    findings_add_invoice(&body, f, cli_opt(r->cli, OPT_INVOICE), reconcile_has(r, OPT_REPLACE));
-    rc = cli_call(r->cli, "POST",
-                  arena_printf(&r->bill.arena, "/admin/v1/months/%s/invoices", r->month), &body,
-                  ret);
-    buf_deinit(&body);
-    return rc;
+    findings_add_invoice(body, f, cli_opt(r->cli, OPT_INVOICE), reconcile_has(r, OPT_REPLACE));
+    return cli_call(r->cli, "POST",
+                    arena_printf(&r->bill.arena, "/admin/v1/months/%s/invoices", r->month), body,
+                    ret);
 }
 
 static void reconcile_print_closed(const struct reconcile *r, yyjson_val *invoice, struct buf *out)
@@ -510,32 +491,29 @@ static int reconcile_report(struct reconcile *r)
                                .corrections = corrections_divide(
                                    &r->variance, reconcile_opt(r, OPT_TEAM), &r->bill.arena)};
     const bool is_table = r->cli->args.output == OUTPUT_TABLE;
-    yyjson_val *invoice = recorded_fetch_invoice(reconcile_books(r), r->providers);
-    yyjson_doc *booked = NULL;
-    struct buf out;
+    yyjson_val *invoice = recorded_fetch_invoice(r->books, r->providers);
+    yyjson_val *booked = NULL;
+    struct buf *out = owned_buf(r->cli, OUTPUT_BYTES_MAX);
     int rc = CLI_OK;
 
-    buf_init(&out, OUTPUT_BYTES_MAX);
     if (is_table) {
-        findings_add_tables(&out, &f);
-        output_flush(&out);
+        findings_add_tables(out, &f);
+        output_flush(out);
         (void)fflush(stdout);
     }
     if (reconcile_has(r, OPT_CLOSE)) {
         rc = reconcile_close(r, &f, &booked);
-        invoice = rc == CLI_OK ? yyjson_doc_get_root(booked) : invoice;
+        invoice = rc == CLI_OK ? booked : invoice;
     }
     if (!is_table) {
-        reconcile_print_json(r, &f, invoice, &out);
+        reconcile_print_json(r, &f, invoice, out);
     } else if (booked != NULL) {
-        reconcile_print_closed(r, invoice, &out);
-        output_flush(&out);
+        reconcile_print_closed(r, invoice, out);
+        output_flush(out);
     }
     if (rc == CLI_OK && reconcile_has(r, OPT_EXIT_CODE) && !reconcile_agrees(r, invoice)) {
         rc = CLI_REFUSED;
     }
-    yyjson_doc_free(booked);
-    buf_deinit(&out);
     return rc;
 }
 
@@ -555,8 +533,6 @@ int cmd_reconcile(struct cli *cli)
     rc = invoice_begin(cli, &r.bill, &r.options);
     rc = rc != CLI_OK ? rc : reconcile_compare(&r);
     rc = rc != CLI_OK ? rc : reconcile_report(&r);
-    yyjson_doc_free(r.books);
-    yyjson_doc_free(r.listed);
     billed_deinit(&r.bill);
     return rc;
 }

@@ -74,13 +74,14 @@ static int requests_path(const struct cli *cli, const char *since, const char *a
 }
 
 /* Fetches the first non-empty page. Earlier versions return empty pages while they search. */
-static int requests_fetch(struct cli *cli, const char *since, const char *after, yyjson_doc **ret)
+static int requests_fetch(struct cli *cli, const char *since, const char *after, yyjson_val **ret)
 {
     const char *asked = cli_opt(cli, OPT_LIMIT);
     uint64_t limit = cli_opt(cli, OPT_FOLLOW) ? REQUESTS_PAGE_MAX : 100;
     unsigned pages = 0;
-    struct buf path;
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
     int rc;
+    const size_t mark = owned_mark(cli);
 
     if (asked != NULL &&
         (cli_opt(cli, OPT_FOLLOW) || scan_u64(slice_str(asked), REQUESTS_PAGE_MAX, &limit) != 0 ||
@@ -89,18 +90,15 @@ static int requests_fetch(struct cli *cli, const char *since, const char *after,
                         "--limit takes a number from 1 to %d, and cannot be combined with --follow",
                         REQUESTS_PAGE_MAX);
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
     do {
         rc = pages++ < REQUESTS_PAGES_MAX
-                 ? requests_path(cli, since, after, (unsigned)limit, &path)
+                 ? requests_path(cli, since, after, (unsigned)limit, path)
                  : cli_fail(CLI_REFUSED, "the search takes too long: narrow it with --since");
-        yyjson_doc_free(*ret);
+        owned_release(cli, mark);
         *ret = NULL;
-        rc = rc == CLI_OK ? cli_get(cli, path.p, ret) : rc;
-        after = cli_text(yyjson_doc_get_root(*ret), "next", NULL);
-    } while (rc == CLI_OK && after != NULL &&
-             yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(*ret), "items")) == 0);
-    buf_deinit(&path);
+        rc = rc == CLI_OK ? cli_get(cli, path->p, ret) : rc;
+        after = cli_text(*ret, "next", NULL);
+    } while (rc == CLI_OK && after != NULL && yyjson_arr_size(yyjson_obj_get(*ret, "items")) == 0);
     return rc;
 }
 
@@ -119,9 +117,9 @@ static bool requests_lists(yyjson_val *names, yyjson_val *name)
 }
 
 /* Warns about nodes whose records may be missing, and returns whether there were any. */
-static bool requests_warn_missing(yyjson_doc *page)
+static bool requests_warn_missing(yyjson_val *root)
 {
-    yyjson_val *root = yyjson_doc_get_root(page), *missing = yyjson_obj_get(root, "missing"), *name;
+    yyjson_val *missing = yyjson_obj_get(root, "missing"), *name;
     size_t i, n;
 
     yyjson_arr_foreach(missing, i, n, name)
@@ -141,27 +139,23 @@ static bool requests_warn_missing(yyjson_doc *page)
 int cmd_dataset_fill(struct cli *cli)
 {
     const char *since = cli_opt(cli, OPT_SINCE);
-    yyjson_doc *doc = NULL;
-    struct buf path;
+    yyjson_val *root = NULL;
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/datasets");
-    http_add_segment(&path, cli->args.words[0]);
-    buf_add_str(&path, "/items?since=");
-    http_add_query(&path, since != NULL ? since : "30d");
-    cmd_requests_add_filter(cli, &path);
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
-                   : cli_call(cli, "POST", path.p, NULL, &doc);
+    buf_add_str(path, "/admin/v1/datasets");
+    http_add_segment(path, cli->args.words[0]);
+    buf_add_str(path, "/items?since=");
+    http_add_query(path, since != NULL ? since : "30d");
+    cmd_requests_add_filter(cli, path);
+    buf_add_u8(path, 0);
+    rc = path->full ? cli_fail(CLI_USAGE, "the flag values are too long")
+                    : cli_call(cli, "POST", path->p, NULL, &root);
     if (rc == CLI_OK) {
-        yyjson_val *root = yyjson_doc_get_root(doc);
         terminal_printf(
             "%s items added; %s records skipped because their content was not fully recorded\n",
             cli_text(root, "added", "0"), cli_text(root, "left_out", "0"));
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
@@ -218,7 +212,8 @@ static void requests_print_new(const struct cli *cli, yyjson_val *items, struct 
 
 static int requests_poll(struct cli *cli, struct requests_cursor *p)
 {
-    yyjson_doc *pages[REQUESTS_PAGES_MAX] = {NULL};
+    const size_t mark = owned_mark(cli);
+    yyjson_val *pages[REQUESTS_PAGES_MAX] = {NULL};
     const char *after = NULL;
     char since[32] = "10s";
     struct strmap found;
@@ -230,7 +225,7 @@ static int requests_poll(struct cli *cli, struct requests_cursor *p)
     }
     do {
         rc = requests_fetch(cli, since, after, &pages[n]);
-        after = cli_text(yyjson_doc_get_root(pages[n++]), "next", NULL);
+        after = cli_text(pages[n++], "next", NULL);
     } while (rc == CLI_OK && after != NULL && n < ARRAY_LEN(pages));
     if (after != NULL) {
         (void)cli_fail(CLI_OK, "warning: too many requests to follow, so some were skipped; narrow "
@@ -238,11 +233,11 @@ static int requests_poll(struct cli *cli, struct requests_cursor *p)
     }
     strmap_init(&found);
     for (; n > 0; n--) {
-        requests_print_new(cli, table_at(yyjson_doc_get_root(pages[n - 1]), "items"), p, &found);
-        yyjson_doc_free(pages[n - 1]);
+        requests_print_new(cli, table_at(pages[n - 1], "items"), p, &found);
     }
     strmap_deinit(&p->printed);
     p->printed = found;
+    owned_release(cli, mark);
     return rc;
 }
 
@@ -296,7 +291,7 @@ static void requests_use_net(yyjson_val *row)
     }
 }
 
-static void requests_export_page(const struct cli *cli, yyjson_val *items, bool first)
+static void requests_export_page(struct cli *cli, yyjson_val *items, bool first)
 {
     static const char *const keys[] = {"at",
                                        "id",
@@ -321,57 +316,53 @@ static void requests_export_page(const struct cli *cli, yyjson_val *items, bool 
                                        "gateway_cost_usd"};
     struct table_column columns[ARRAY_LEN(keys)];
     yyjson_val *row;
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     size_t i, n;
 
     yyjson_arr_foreach(items, i, n, row)
     {
         requests_use_net(row);
     }
-    buf_init(&out, OUTPUT_BYTES_MAX);
     if (cli->args.output == OUTPUT_CSV) {
         for (i = 0; i < ARRAY_LEN(keys); i++) {
             columns[i] = (struct table_column){keys[i], keys[i], false};
         }
-        table_add_csv(&out, columns, ARRAY_LEN(keys), items, first);
+        table_add_csv(out, columns, ARRAY_LEN(keys), items, first);
     } else {
         yyjson_arr_foreach(items, i, n, row)
         {
-            cli_add_json(&out, row);
-            buf_add_u8(&out, '\n');
+            cli_add_json(out, row);
+            buf_add_u8(out, '\n');
         }
     }
-    output_flush(&out);
-    buf_deinit(&out);
+    output_flush(out);
 }
 
 int cmd_requests_export(struct cli *cli)
 {
     const char *after = NULL;
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     bool warned = false;
-    struct buf path;
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
     int rc = CLI_OK;
+    const size_t mark = owned_mark(cli);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
     for (bool first = true; first || (rc == CLI_OK && after != NULL && !output_is_closed());
          first = false) {
-        rc = requests_path(cli, cli_opt(cli, OPT_SINCE), after, REQUESTS_PAGE_MAX, &path);
-        yyjson_doc_free(doc);
+        rc = requests_path(cli, cli_opt(cli, OPT_SINCE), after, REQUESTS_PAGE_MAX, path);
+        owned_release(cli, mark);
         doc = NULL;
-        rc = rc == CLI_OK ? cli_get(cli, path.p, &doc) : rc;
-        if (rc == CLI_OK && yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "partial"))) {
+        rc = rc == CLI_OK ? cli_get(cli, path->p, &doc) : rc;
+        if (rc == CLI_OK && yyjson_is_true(yyjson_obj_get(doc, "partial"))) {
             (void)requests_warn_missing(doc);
             rc = cli_fail(CLI_REFUSED,
                           "the export is incomplete, because some records cannot be read");
         } else if (rc == CLI_OK) {
-            requests_export_page(cli, table_at(yyjson_doc_get_root(doc), "items"), first);
+            requests_export_page(cli, table_at(doc, "items"), first);
             warned = warned || requests_warn_missing(doc);
         }
-        after = cli_text(yyjson_doc_get_root(doc), "next", NULL);
+        after = cli_text(doc, "next", NULL);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
@@ -401,9 +392,8 @@ static void requests_truncate(yyjson_val *items, struct arena *a)
 
 int cmd_requests(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    struct arena arena;
-    yyjson_val *root;
+    yyjson_val *root = NULL;
+    struct arena *arena = owned_arena(cli);
     int rc;
 
     if (cli->args.n_words > 0) {
@@ -417,17 +407,13 @@ int cmd_requests(struct cli *cli)
     if (cli_opt(cli, OPT_FOLLOW)) {
         return requests_follow(cli);
     }
-    rc = requests_fetch(cli, cli_opt(cli, OPT_SINCE), NULL, &doc);
+    rc = requests_fetch(cli, cli_opt(cli, OPT_SINCE), NULL, &root);
     if (rc == CLI_OK) {
-        root = yyjson_doc_get_root(doc);
-        arena_init(&arena, NULL);
         if (cli->args.output == OUTPUT_TABLE) {
-            requests_truncate(yyjson_obj_get(root, "items"), &arena);
+            requests_truncate(yyjson_obj_get(root, "items"), arena);
         }
         cli_show(cli, yyjson_obj_get(root, "items"), requests_columns, ARRAY_LEN(requests_columns));
-        arena_deinit(&arena);
-        (void)requests_warn_missing(doc);
+        (void)requests_warn_missing(root);
     }
-    yyjson_doc_free(doc);
     return rc;
 }

@@ -41,32 +41,18 @@ int cmd_route_explain(struct cli *cli)
     } params[] = {{OPT_MODEL, "model"}, {OPT_TEAM, "team"}, {OPT_KEY, "key"},
                   {OPT_USER, "user"},   {OPT_TAG, "tag"},   {OPT_PROMPT, "prompt"},
                   {OPT_SINCE, "since"}};
-    yyjson_doc *doc = NULL;
-    yyjson_val *items;
-    const char *sep = "?";
-    struct buf path;
+    yyjson_val *doc = NULL, *items;
+    const char *path = cli_path(cli, "/admin/v1/routes/%s/explain", cli->args.words[0]);
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/routes");
-    http_add_segment(&path, cli->args.words[0]);
-    buf_add_str(&path, "/explain");
     for (size_t i = 0; i < ARRAY_LEN(params); i++) {
-        const char *text = cli_opt(cli, params[i].option);
-        if (text != NULL) {
-            buf_printf(&path, "%s%s=", sep, params[i].name);
-            http_add_query(&path, text);
-            sep = "&";
-        }
+        path = cli_param(cli, path, params[i].name, cli_opt(cli, params[i].option));
     }
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the arguments are too long")
-                   : cli_pages(cli, path.p, &doc, &items);
+    rc = path == NULL ? cli_fail(CLI_USAGE, "the arguments are too long")
+                      : cli_pages(cli, path, &doc, &items);
     if (rc == CLI_OK) {
-        rc = route_show(cli, items, yyjson_obj_get(yyjson_doc_get_root(doc), "quality"));
+        rc = route_show(cli, items, yyjson_obj_get(doc, "quality"));
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
@@ -89,8 +75,8 @@ int cmd_drill(struct cli *cli)
     const char *percent = drill_argument(cli, "percent"), *duration = drill_argument(cli, "for");
     int known = (provider != NULL) + (fault != NULL) + (percent != NULL) + (duration != NULL);
     bool ends = fault != NULL && strcmp(fault, "none") == 0;
-    yyjson_doc *doc = NULL;
-    struct buf path, body;
+    const char *path;
+    struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
     struct jsonw w;
     int rc;
 
@@ -99,28 +85,20 @@ int cmd_drill(struct cli *cli)
         return cli_fail(CLI_USAGE, "expected provider=NAME fault=FAULT [percent=N] for=DURATION, "
                                    "or provider=NAME fault=none");
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/providers");
-    http_add_segment(&path, provider);
-    buf_add_str(&path, "/drill");
-    buf_add_u8(&path, 0);
-    jsonw_init(&w, &body);
+    path = cli_path(cli, "/admin/v1/providers/%s/drill", provider);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     jsonw_kstr(&w, "fault", fault);
     jsonw_kstr(&w, "percent", percent != NULL ? percent : "100");
     jsonw_kstr(&w, "for", duration != NULL ? duration : "");
     jsonw_obj_end(&w);
-    rc = path.full || body.full ? cli_fail(CLI_USAGE, "the arguments are too long")
-                                : cli_call(cli, "POST", path.p, &body, &doc);
+    rc = path == NULL || body->full ? cli_fail(CLI_USAGE, "the arguments are too long")
+                                    : cli_call(cli, "POST", path, body, NULL);
     if (rc == CLI_OK && ends) {
         terminal_printf("provider %s: drill ended\n", provider);
     } else if (rc == CLI_OK) {
         terminal_printf("provider %s: %s%% of its requests get the fault %s for %s\n", provider,
                         percent != NULL ? percent : "100", fault, duration);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
-    buf_deinit(&path);
     return rc;
 }

@@ -88,14 +88,13 @@ static int run_create_key(struct run *r)
 {
     struct gateway_call call = {.method = "POST", .path = KEYS_PATH, .rounds = RETRY_ROUNDS};
     yyjson_val *root;
-    struct buf body;
+    struct buf *body = owned_buf(r->cli, RUN_BODY_BYTES_MAX);
     int rc;
 
-    buf_init(&body, RUN_BODY_BYTES_MAX);
-    run_write_request(r, &body);
-    call.body = buf_slice(&body);
+    run_write_request(r, body);
+    call.body = buf_slice(body);
     rc = gateway_call(&r->gateway, &call);
-    root = yyjson_doc_get_root(call.doc);
+    root = call.doc;
     if (rc != CLI_OK) {
         (void)cli_fail(rc, "cannot create a key for the run: %s", call.err.text);
     } else if (cli_text(root, "key", NULL) == NULL) {
@@ -105,20 +104,19 @@ static int run_create_key(struct run *r)
         r->key = arena_strdup(&r->arena, slice_str(cli_text(root, "key", "")));
         r->path = arena_printf(&r->arena, KEYS_PATH "/%s", r->bill.lines[0].id);
     }
-    yyjson_doc_free(call.doc);
-    buf_deinit(&body);
     return rc;
 }
 
 /* Makes a call whose response describes the run's key. */
 static int run_report(struct run *r, struct gateway_call *call)
 {
+    const size_t mark = owned_mark(r->cli);
     const int rc = gateway_call(&r->gateway, call);
 
     if (rc == CLI_OK) {
-        bill_update(&r->bill, yyjson_doc_get_root(call->doc));
+        bill_update(&r->bill, call->doc);
     }
-    yyjson_doc_free(call->doc);
+    owned_release(r->cli, mark);
     return rc;
 }
 
@@ -153,11 +151,10 @@ static void run_print_parts(struct run *r)
                                 .path = arena_printf(&r->arena, "%s/parts", r->path)};
 
     if (gateway_call(&r->gateway, &call) == CLI_OK) {
-        bill_print_parts(&r->bill, yyjson_doc_get_root(call.doc));
+        bill_print_parts(&r->bill, call.doc);
     } else if (call.status != 404) { /* Earlier versions lack the call. */
         (void)cli_fail(CLI_OK, "the parts of the cost are unknown: %s", call.err.text);
     }
-    yyjson_doc_free(call.doc);
 }
 
 /* Returns whether the gateway has responded. */
@@ -205,13 +202,12 @@ static bool run_may_search(struct run *r)
     yyjson_val *budget;
 
     (void)gateway_call(&r->gateway, &call);
-    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(call.doc), "budgets"), i, n, budget)
+    yyjson_arr_foreach(yyjson_obj_get(call.doc, "budgets"), i, n, budget)
     {
         if (gateway_budget_bounds_calls(budget)) {
             *(yyjson_is_true(yyjson_obj_get(budget, "hosted_tools")) ? &with : &without) += 1;
         }
     }
-    yyjson_doc_free(call.doc);
     return with > 0 && without == 0;
 }
 
@@ -311,12 +307,10 @@ static void run_watch(struct run *r)
 
 static void run_print_bill(const struct run *r)
 {
-    struct buf text;
+    struct buf *text = owned_buf(r->cli, RUN_BODY_BYTES_MAX);
 
-    buf_init(&text, RUN_BODY_BYTES_MAX);
-    bill_write(&r->bill, r->process.exit_code, &text);
-    terminal_eprintf("%.*s", (int)text.n, text.p);
-    buf_deinit(&text);
+    bill_write(&r->bill, r->process.exit_code, text);
+    terminal_eprintf("%.*s", (int)text->n, text->p);
 }
 
 static int run_check_options(struct run *r)

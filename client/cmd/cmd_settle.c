@@ -41,22 +41,17 @@ static void settle_warn_of_freed(yyjson_val *budgets, const char *name)
 int cmd_settle_preview(struct cli *cli, const char *name, bool with_open)
 {
     const char *spent = cli_opt(cli, OPT_SPENT), *reason = cli_opt(cli, OPT_REASON);
-    yyjson_val *items, *budgets;
-    yyjson_doc *doc = NULL;
-    struct buf path;
+    yyjson_val *items, *budgets, *doc = NULL;
+    const char *path;
     int rc;
 
     if (name[0] == 0 || (reason != NULL && reason[0] == 0)) {
         return cli_fail(CLI_USAGE, "the node's name and --reason cannot be empty");
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/status/presumed?open=%s&node=", with_open ? "true" : "false");
-    http_add_query(&path, name);
-    buf_add_str(&path, "&spent=");
-    http_add_query(&path, spent != NULL ? spent : "active");
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_get(cli, path.p, &doc);
-    items = yyjson_obj_get(yyjson_doc_get_root(doc), "items");
+    path = cli_path(cli, "/admin/v1/status/presumed?open=%s&node=%s&spent=%s",
+                    with_open ? "true" : "false", name, spent != NULL ? spent : "active");
+    rc = cli_get(cli, path, &doc);
+    items = yyjson_obj_get(doc, "items");
     budgets = yyjson_obj_get(yyjson_arr_get_first(items), "budgets");
     if (rc == CLI_OK && budgets == NULL) {
         terminal_printf("nothing is presumed of %s\n", name);
@@ -67,32 +62,26 @@ int cmd_settle_preview(struct cli *cli, const char *name, bool with_open)
     if (rc == CLI_OK && budgets != NULL && !cli_opt(cli, OPT_DRY_RUN) && !terminal_confirm()) {
         rc = cli_fail(CLI_REFUSED, "nothing was changed");
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
 int cmd_settle_node(struct cli *cli, const char *name)
 {
     const char *spent = cli_opt(cli, OPT_SPENT), *reason = cli_opt(cli, OPT_REASON);
-    yyjson_doc *doc = NULL;
-    struct buf body;
+    struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
     struct jsonw w;
     int rc;
 
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    jsonw_init_obj(&w, &body);
+    jsonw_init_obj(&w, body);
     jsonw_kstr(&w, "name", name);
     jsonw_kstr(&w, "spent", spent != NULL ? spent : "active");
     jsonw_kstr(&w, "reason", reason != NULL ? reason : "node lost");
     jsonw_obj_end(&w);
-    rc = body.full ? cli_fail(CLI_USAGE, "the reason is too long")
-                   : cli_call(cli, "POST", "/admin/v1/cluster/settle", &body, &doc);
+    rc = body->full ? cli_fail(CLI_USAGE, "the reason is too long")
+                    : cli_call(cli, "POST", "/admin/v1/cluster/settle", body, NULL);
     if (rc == CLI_OK) {
         terminal_printf("%s is settled\n", name);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
     return rc;
 }
 

@@ -20,12 +20,9 @@
 static bool shim_is_descendant(struct gateway *g, const struct plan *p, const char *key)
 {
     struct gateway_call call = {.method = "GET", .path = "/v1/quorate/keys/self", .key = key};
-    const bool is_below =
-        gateway_call(g, &call) == CLI_OK &&
-        strstr(cli_text(yyjson_doc_get_root(call.doc), "path", ""), p->id) != NULL;
 
-    yyjson_doc_free(call.doc);
-    return is_below;
+    return gateway_call(g, &call) == CLI_OK &&
+           strstr(cli_text(call.doc, "path", ""), p->id) != NULL;
 }
 
 /* A script may give the agent a child of the run's key. Any other key is replaced. */
@@ -42,12 +39,12 @@ static const char *shim_choose_key(struct gateway *g, const struct plan *p,
     return p->key;
 }
 
-static int shim_start(const char *directory, char **argv, struct arena *a)
+static int shim_start(struct cli *cli, const char *directory, char **argv)
 {
+    struct arena *a = owned_arena(cli);
     const struct agent *agent = agent_find(argv[0], a);
     const char *program = shim_find_program(argv[0], a), *obstacle;
     uint64_t depth = 0;
-    struct cli cli = {0};
     struct gateway g;
     struct plan plan;
 
@@ -68,7 +65,7 @@ static int shim_start(const char *directory, char **argv, struct arena *a)
         return cli_fail(CLI_USAGE, "%s", obstacle);
     }
     (void)setenv(DEPTH_VARIABLE, arena_u64(a, depth + 1), 1);
-    g = (struct gateway){.cli = &cli, .urls = {plan.url}, .n_urls = 1, .cacert = plan.cacert};
+    g = (struct gateway){.cli = cli, .urls = {plan.url}, .n_urls = 1, .cacert = plan.cacert};
     plan.key = shim_choose_key(&g, &plan, agent, a);
     plan.served_model = served_for_run(&g, &plan, a);
     (void)execve(program, agent_arguments(&plan, argv, a),
@@ -78,11 +75,9 @@ static int shim_start(const char *directory, char **argv, struct arena *a)
 
 int cmd_shim(const char *directory, char **argv)
 {
-    struct arena arena;
-    int rc;
+    struct cli cli = {0};
+    const int rc = shim_start(&cli, directory, argv);
 
-    arena_init(&arena, NULL);
-    rc = shim_start(directory, argv, &arena);
-    arena_deinit(&arena);
+    cli_deinit(&cli);
     return rc;
 }

@@ -238,13 +238,6 @@ int cmd_snapshot_status(struct cli *cli)
         {"last_attempt.node", "NODE", false},
         {"last_attempt.error", "ERROR", false},
     };
-    yyjson_doc *doc = NULL;
-    const int rc = cli_get(cli, "/admin/v1/status/backups", &doc);
 
-    if (rc == CLI_OK) {
-        cli_show(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "items"), columns,
-                 ARRAY_LEN(columns));
-    }
-    yyjson_doc_free(doc);
-    return rc;
+    return cli_show_items(cli, "/admin/v1/status/backups", columns, ARRAY_LEN(columns));
 }

@@ -122,13 +122,11 @@ static void statement_show(yyjson_val *item, bool first, struct buf *out)
 
 static int statement_list(struct cli *cli, const char *path)
 {
-    yyjson_val *items = NULL, *item;
-    yyjson_doc *doc = NULL;
+    yyjson_val *items = NULL, *item, *doc = NULL;
     const int rc = cli_pages(cli, path, &doc, &items);
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     size_t i, n;
 
-    buf_init(&out, OUTPUT_BYTES_MAX);
     if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
         output_print(cli->args.output, items);
     } else if (rc == CLI_OK && yyjson_arr_size(items) == 0) {
@@ -136,11 +134,9 @@ static int statement_list(struct cli *cli, const char *path)
     } else if (rc == CLI_OK) {
         yyjson_arr_foreach(items, i, n, item)
         {
-            statement_show(item, i == 0, &out);
+            statement_show(item, i == 0, out);
         }
     }
-    buf_deinit(&out);
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -175,33 +171,28 @@ int cmd_statement(struct cli *cli)
                   {OPT_TAG, "tag"},           {OPT_BY, "by"}};
     const bool is_file = cli->args.output == OUTPUT_CSV;
     const char *format = "json";
-    struct buf path;
+    const char *path;
     int rc = CLI_OK;
 
     if (is_file) {
         format = strcmp(cli_opt(cli, OPT_OUTPUT), "html") == 0 ? "html" : "csv";
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/statements?format=%s%s", format,
-               cli_opt(cli, OPT_WITH_COST) ? "&cost=true" : "");
+    path = cli_path(cli, "/admin/v1/statements?format=%s", format);
+    path = cli_param(cli, path, "cost", cli_opt(cli, OPT_WITH_COST) ? "true" : NULL);
     for (size_t i = 0; i < ARRAY_LEN(params) && rc == CLI_OK; i++) {
         const char *value = cli_opt(cli, params[i].option);
 
         /* An unset variable in a script must not send one customer everyone's statements. */
         if (value != NULL && value[0] == 0) {
             rc = cli_fail(CLI_USAGE, "%s is empty", args_option_name(params[i].option));
-        } else if (value != NULL) {
-            buf_printf(&path, "&%s=", params[i].name);
-            http_add_query(&path, value);
         }
+        path = cli_param(cli, path, params[i].name, value);
     }
-    buf_add_u8(&path, 0);
-    if (rc == CLI_OK && path.full) {
+    if (rc == CLI_OK && path == NULL) {
         rc = cli_fail(CLI_USAGE, "the name is too long");
     } else if (rc == CLI_OK) {
-        rc = is_file ? statement_download(cli, path.p) : statement_list(cli, path.p);
+        rc = is_file ? statement_download(cli, path) : statement_list(cli, path);
     }
-    buf_deinit(&path);
     return rc;
 }
 
@@ -209,71 +200,53 @@ int cmd_statement(struct cli *cli)
 
 int cmd_month_list(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    const int rc = cli_get(cli, "/admin/v1/months", &doc);
-
-    if (rc == CLI_OK) {
-        cli_show(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "items"), month_columns,
-                 ARRAY_LEN(month_columns));
-    }
-    yyjson_doc_free(doc);
-    return rc;
+    return cli_show_items(cli, "/admin/v1/months", month_columns, ARRAY_LEN(month_columns));
 }
 
-static void month_show(yyjson_val *month)
+static void month_show(struct cli *cli, yyjson_val *month)
 {
     yyjson_val *providers = yyjson_obj_get(month, "providers");
     yyjson_val *invoices = yyjson_obj_get(month, "invoices");
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
 
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    table_add_facts(&out, month_columns, ARRAY_LEN(month_columns), month);
-    statement_add_fact(&out, "Warning", month, "warning");
+    table_add_facts(out, month_columns, ARRAY_LEN(month_columns), month);
+    statement_add_fact(out, "Warning", month, "warning");
     if (yyjson_arr_size(providers) > 0) {
-        buf_add_u8(&out, '\n');
-        table_add(&out, month_provider_columns, ARRAY_LEN(month_provider_columns), providers);
+        buf_add_u8(out, '\n');
+        table_add(out, month_provider_columns, ARRAY_LEN(month_provider_columns), providers);
     }
     if (yyjson_arr_size(invoices) > 0) {
-        buf_add_u8(&out, '\n');
-        table_add(&out, month_invoice_columns, ARRAY_LEN(month_invoice_columns), invoices);
+        buf_add_u8(out, '\n');
+        table_add(out, month_invoice_columns, ARRAY_LEN(month_invoice_columns), invoices);
     }
-    output_flush(&out);
-    buf_deinit(&out);
+    output_flush(out);
 }
 
-static int month_call(struct cli *cli, const char *method, const char *action)
+static int month_call(struct cli *cli, const char *method, const char *path)
 {
-    yyjson_doc *doc = NULL;
-    struct buf path;
-    int rc;
+    yyjson_val *doc = NULL;
+    const int rc = path == NULL ? cli_fail(CLI_USAGE, "expected a month such as 2026-11")
+                                : cli_call(cli, method, path, NULL, &doc);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/months");
-    http_add_segment(&path, cli->args.words[0]);
-    buf_add(&path, action, strlen(action) + 1);
-    rc = path.full ? cli_fail(CLI_USAGE, "expected a month such as 2026-11")
-                   : cli_call(cli, method, path.p, NULL, &doc);
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
-        month_show(yyjson_doc_get_root(doc));
+        month_show(cli, doc);
     } else if (rc == CLI_OK) {
-        output_print(cli->args.output, yyjson_doc_get_root(doc));
+        output_print(cli->args.output, doc);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
 int cmd_month_show(struct cli *cli)
 {
-    return month_call(cli, "GET", "");
+    return month_call(cli, "GET", cli_path(cli, "/admin/v1/months/%s", cli->args.words[0]));
 }
 
 /* The warning has to come before the close, which cannot be undone. */
 static int month_confirm_close(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc = cli_get(cli, "/admin/v1/months", &doc);
-    yyjson_val *months = yyjson_obj_get(yyjson_doc_get_root(doc), "items"), *month;
+    yyjson_val *months = yyjson_obj_get(doc, "items"), *month;
     size_t i, n;
 
     yyjson_arr_foreach(months, i, n, month)
@@ -286,7 +259,6 @@ static int month_confirm_close(struct cli *cli)
             rc = terminal_confirm() ? CLI_OK : cli_fail(CLI_REFUSED, "the month was not closed");
         }
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -294,5 +266,8 @@ int cmd_month_close(struct cli *cli)
 {
     const int rc = month_confirm_close(cli);
 
-    return rc == CLI_OK ? month_call(cli, "POST", "/close") : rc;
+    if (rc != CLI_OK) {
+        return rc;
+    }
+    return month_call(cli, "POST", cli_path(cli, "/admin/v1/months/%s/close", cli->args.words[0]));
 }

@@ -16,13 +16,13 @@ int cmd_token_create(struct cli *cli)
                                                 {"role", "role", false},
                                                 {"expires", "expires", false},
                                                 {"secret", "secret", false}};
-    yyjson_doc *doc = NULL;
-    struct buf body, out;
+    yyjson_val *doc = NULL;
+    struct buf *body = owned_buf(cli, TOKEN_BODY_BYTES_MAX);
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     struct jsonw w;
     int rc;
 
-    buf_init(&body, TOKEN_BODY_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     jsonw_kstr(&w, "name", cli->args.words[0]);
     if (cli_opt(cli, OPT_ROLE)) {
@@ -38,19 +38,15 @@ int cmd_token_create(struct cli *cli)
         jsonw_kstr(&w, "expires", cli_opt(cli, OPT_EXPIRES));
     }
     jsonw_obj_end(&w);
-    rc = cli_call(cli, "POST", "/admin/v1/tokens", &body, &doc);
+    rc = cli_call(cli, "POST", "/admin/v1/tokens", body, &doc);
     if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
-        output_print(cli->args.output, yyjson_doc_get_root(doc));
+        output_print(cli->args.output, doc);
     } else if (rc == CLI_OK) {
-        buf_init(&out, OUTPUT_BYTES_MAX);
-        table_add_facts(&out, facts, ARRAY_LEN(facts), yyjson_doc_get_root(doc));
-        output_flush(&out);
-        buf_deinit(&out);
+        table_add_facts(out, facts, ARRAY_LEN(facts), doc);
+        output_flush(out);
         terminal_eprintf(
             "Save the secret now, in a file for --token-file: it will not be shown again.\n");
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&body);
     return rc;
 }
 
@@ -60,30 +56,15 @@ int cmd_token_list(struct cli *cli)
         {"name", "NAME", false},         {"role", "ROLE", false}, {"created", "CREATED", false},
         {"expires", "EXPIRES", false},   {"team", "TEAM", false}, {"for", "FOR", false},
         {"created_by", "CREATOR", false}};
-    yyjson_doc *doc = NULL;
-    int rc = cli_get(cli, "/admin/v1/tokens", &doc);
 
-    if (rc == CLI_OK) {
-        cli_show(cli, yyjson_obj_get(yyjson_doc_get_root(doc), "items"), columns,
-                 ARRAY_LEN(columns));
-    }
-    yyjson_doc_free(doc);
-    return rc;
+    return cli_show_items(cli, "/admin/v1/tokens", columns, ARRAY_LEN(columns));
 }
 
-static int token_delete_at(struct cli *cli, const char *collection, yyjson_doc **ret)
+static int token_delete_at(struct cli *cli, const char *collection, yyjson_val **ret)
 {
-    struct buf path;
-    int rc;
+    const char *path = cli_path(cli, "/admin/v1/%s/%s", collection, cli->args.words[0]);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, collection);
-    http_add_segment(&path, cli->args.words[0]);
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_call(cli, "DELETE", path.p, NULL, ret);
-    buf_deinit(&path);
-    return rc;
+    return cli_call(cli, "DELETE", path, NULL, ret);
 }
 
 static void token_warn(yyjson_val *names, const char *kind, const char *how, const char *command)
@@ -127,15 +108,15 @@ int cmd_token_delete(struct cli *cli)
 {
     const char *name = cli->args.words[0];
     const bool is_address = strchr(name, '@') != NULL;
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc;
 
     cli->probes = !is_address;
-    rc = token_delete_at(cli, "/admin/v1/logins", &doc);
+    rc = token_delete_at(cli, "logins", &doc);
     cli->probes = false;
     if (rc == CLI_OK) {
         terminal_printf("%s: logged out\n", name);
-        if (token_report_is_empty(yyjson_doc_get_root(doc))) {
+        if (token_report_is_empty(doc)) {
             (void)cli_fail(CLI_OK,
                            "warning: no token or key of %s was reported; if you expected one, "
                            "check the spelling",
@@ -146,12 +127,11 @@ int cmd_token_delete(struct cli *cli)
                                    "provider, or they can log in again");
         }
     } else if (!is_address && (rc == CLI_NO_MATCH || rc == CLI_REFUSED)) {
-        rc = token_delete_at(cli, "/admin/v1/tokens", &doc);
+        rc = token_delete_at(cli, "tokens", &doc);
         if (rc == CLI_OK) {
             terminal_printf("token %s: deleted\n", name);
         }
     }
-    token_report(yyjson_doc_get_root(doc), is_address ? "created by this user" : "created with it");
-    yyjson_doc_free(doc);
+    token_report(doc, is_address ? "created by this user" : "created with it");
     return rc;
 }

@@ -24,8 +24,8 @@
 #define TOP_HOUR_MS     3600000
 
 struct top_sample { /* The responses of one poll. */
-    yyjson_doc *nodes, *teams, *cluster, *health;
-    yyjson_doc *recorded; /* NULL if the node keeps no records. */
+    yyjson_val *nodes, *teams, *cluster, *health;
+    yyjson_val *recorded; /* NULL if the node keeps no records. */
     uint64_t at_ms;
 };
 struct top_row {
@@ -33,17 +33,7 @@ struct top_row {
     uint64_t rate; /* Requests per ten seconds. */
 };
 
-static void top_sample_free(struct top_sample *l)
-{
-    yyjson_doc_free(l->nodes);
-    yyjson_doc_free(l->teams);
-    yyjson_doc_free(l->cluster);
-    yyjson_doc_free(l->health);
-    yyjson_doc_free(l->recorded);
-    *l = (struct top_sample){0};
-}
-
-static int top_usage(struct cli *cli, const char *by, int64_t from_ms, yyjson_doc **ret)
+static int top_usage(struct cli *cli, const char *by, int64_t from_ms, yyjson_val **ret)
 {
     char path[128];
 
@@ -55,20 +45,14 @@ static int top_usage(struct cli *cli, const char *by, int64_t from_ms, yyjson_do
 
 /* Usage counts attempts, so it has those that a fallback rescued and lacks refusals. The records
  * have what clients saw. */
-static yyjson_doc *top_recorded(struct cli *cli, int64_t from_ms)
+static yyjson_val *top_recorded(struct cli *cli, int64_t from_ms)
 {
     char path[128];
-    struct http_call c = {.method = "GET", .path = path};
-    struct errmsg err = {0};
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
 
     (void)snprintf(path, sizeof path, "/admin/v1/requests/sums?by=team&errors=1&since=%lld",
                    (long long)from_ms);
-    if (http_call(&cli->http, &c, &err) != 0 || c.status != 200 ||
-        json_parse_raw_numbers(buf_slice(&c.reply), &doc, NULL) != 0) {
-        doc = NULL;
-    }
-    buf_deinit(&c.reply);
+    (void)cli_peek(cli, path, &doc);
     return doc;
 }
 
@@ -94,9 +78,9 @@ static uint64_t top_requests(yyjson_val *row)
     return n;
 }
 
-static yyjson_val *top_rows(yyjson_doc *doc)
+static yyjson_val *top_rows(yyjson_val *doc)
 {
-    return yyjson_obj_get(yyjson_doc_get_root(doc), "rows");
+    return yyjson_obj_get(doc, "rows");
 }
 
 static int top_by_rate(const void *a, const void *b)
@@ -114,7 +98,7 @@ static int top_by_rate(const void *a, const void *b)
 
 /* Returns the number of rows and stores them, busiest first, in *ret, which the caller frees. Both
  * responses must be sorted by @key. */
-static size_t top_rates(yyjson_doc *now, yyjson_doc *before, const char *key, uint64_t ms,
+static size_t top_rates(yyjson_val *now, yyjson_val *before, const char *key, uint64_t ms,
                         struct top_row **ret)
 {
     yyjson_val *rows = top_rows(now), *row, *old;
@@ -155,7 +139,7 @@ static void top_add_rate(struct jsonw *w, uint64_t rate)
 static void top_add_nodes(struct jsonw *w, const struct top_sample *now,
                           const struct top_row *rates, size_t n_rates)
 {
-    yyjson_val *root = yyjson_doc_get_root(now->cluster), *m;
+    yyjson_val *root = now->cluster, *m;
     const char *leader = cli_text(root, "leader", "");
     size_t i, n;
 
@@ -194,7 +178,7 @@ static void top_add_team(struct jsonw *w, const struct top_row *row, const char 
 
 /* A team whose requests were all refused has no usage, and comes last. */
 static void top_add_teams(struct jsonw *w, const struct top_row *rates, size_t n_rates,
-                          yyjson_doc *recorded, size_t max)
+                          yyjson_val *recorded, size_t max)
 {
     const struct strmap_entry *e;
     struct strmap failed;
@@ -202,7 +186,7 @@ static void top_add_teams(struct jsonw *w, const struct top_row *rates, size_t n
     size_t i, n;
 
     strmap_init(&failed);
-    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(recorded), "items"), i, n, row)
+    yyjson_arr_foreach(yyjson_obj_get(recorded, "items"), i, n, row)
     {
         (void)strmap_put(&failed, slice_str(cli_text(row, "team", "")), row);
     }
@@ -219,26 +203,24 @@ static void top_add_teams(struct jsonw *w, const struct top_row *rates, size_t n
 
 static void top_add_providers(struct buf *out, const struct top_sample *now)
 {
-    yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(now->health), "items");
+    yyjson_val *items = yyjson_obj_get(now->health, "items");
 
     cli_add_json(out, items);
 }
 
-static yyjson_doc *top_join(const struct top_sample *now, const struct top_sample *before,
-                            size_t max_teams)
+static yyjson_val *top_join(struct cli *cli, const struct top_sample *now,
+                            const struct top_sample *before, size_t max_teams)
 {
     uint64_t ms = now->at_ms > before->at_ms ? now->at_ms - before->at_ms : 1;
     struct top_row *nodes, *teams;
     size_t n_nodes = top_rates(now->nodes, before->nodes, "node", ms, &nodes);
     size_t n_teams = top_rates(now->teams, before->teams, "team", ms, &teams);
-    yyjson_doc *doc = NULL;
-    struct buf text, health;
+    yyjson_val *doc = NULL;
+    struct buf *text = owned_buf(cli, OUTPUT_BYTES_MAX);
+    struct buf *health = owned_buf(cli, OUTPUT_BYTES_MAX);
     struct jsonw w;
-    int rv;
 
-    buf_init(&text, OUTPUT_BYTES_MAX);
-    buf_init(&health, OUTPUT_BYTES_MAX);
-    jsonw_init(&w, &text);
+    jsonw_init(&w, text);
     jsonw_obj(&w);
     jsonw_key(&w, "nodes");
     jsonw_arr(&w);
@@ -249,13 +231,11 @@ static yyjson_doc *top_join(const struct top_sample *now, const struct top_sampl
     top_add_teams(&w, teams, n_teams, now->recorded, max_teams);
     jsonw_arr_end(&w);
     jsonw_key(&w, "providers");
-    top_add_providers(&health, now);
-    jsonw_raw(&w, buf_slice(&health));
+    top_add_providers(health, now);
+    jsonw_raw(&w, buf_slice(health));
     jsonw_obj_end(&w);
-    rv = json_parse_raw_numbers(buf_slice(&text), &doc, NULL);
-    ASSERT(rv == 0);
-    buf_deinit(&text);
-    buf_deinit(&health);
+    doc = owned_parse(cli, buf_slice(text));
+    ASSERT(doc != NULL);
     mem_free(nodes);
     mem_free(teams);
     return doc;
@@ -266,9 +246,8 @@ static yyjson_doc *top_join(const struct top_sample *now, const struct top_sampl
 /* Returns how many teams can be shown without scrolling the nodes off the screen. */
 static size_t top_max_teams(const struct cli *cli, const struct top_sample *l)
 {
-    size_t taken = TOP_FRAME_LINES +
-                   yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(l->cluster), "members")) +
-                   yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(l->health), "items"));
+    size_t taken = TOP_FRAME_LINES + yyjson_arr_size(yyjson_obj_get(l->cluster, "members")) +
+                   yyjson_arr_size(yyjson_obj_get(l->health, "items"));
     struct winsize size = {0};
 
     if (cli->args.output != OUTPUT_TABLE) {
@@ -319,26 +298,25 @@ int cmd_top(struct cli *cli)
     bool is_live = cli->args.output == OUTPUT_TABLE && isatty(STDOUT_FILENO);
     int64_t from_ms = clock_wall_ms(clock_system()) / TOP_HOUR_MS * TOP_HOUR_MS;
     struct top_sample before = {0}, now = {0};
+    const size_t start = owned_mark(cli);
     int rc = top_take_sample(cli, from_ms, &before);
 
     /* In a terminal, an unreachable node is retried. Any other error ends the command. */
     while (rc == CLI_OK || (is_live && rc == CLI_UNREACHABLE && !ferror(stdout))) {
+        const size_t mark = owned_mark(cli);
+
         (void)poll(NULL, 0, TOP_INTERVAL_MS);
-        top_sample_free(&now);
         rc = top_take_sample(cli, from_ms, &now);
-        if (rc == CLI_OK) {
-            yyjson_doc *doc = top_join(&now, &before, top_max_teams(cli, &now));
-            top_show(cli, yyjson_doc_get_root(doc), is_live);
-            yyjson_doc_free(doc);
-            top_sample_free(&before);
-            before = now;
-            now = (struct top_sample){0};
-            if (!is_live) {
-                break;
-            }
+        if (rc != CLI_OK) {
+            owned_release(cli, mark);
+            continue;
+        }
+        top_show(cli, top_join(cli, &now, &before, top_max_teams(cli, &now)), is_live);
+        owned_release_between(cli, start, mark);
+        before = now;
+        if (!is_live) {
+            break;
         }
     }
-    top_sample_free(&before);
-    top_sample_free(&now);
     return rc;
 }

@@ -7,22 +7,10 @@
 #include "client/output.h"
 #include "client/terminal.h"
 
-static int upgrade_post(struct cli *cli, const char *path, const char *json, yyjson_doc **ret)
-{
-    struct buf body;
-    int rc;
-
-    buf_init(&body, CLI_PATH_BYTES_MAX);
-    buf_add_str(&body, json);
-    rc = cli_call(cli, "POST", path, &body, ret);
-    buf_deinit(&body);
-    return rc;
-}
-
 static void upgrade_print(struct cli *cli, unsigned level, bool is_held)
 {
-    yyjson_doc *doc;
-    struct buf json;
+    yyjson_val *doc;
+    struct buf *json = owned_buf(cli, 96);
     struct jsonw w;
 
     if (cli->args.output == OUTPUT_TABLE) {
@@ -32,8 +20,7 @@ static void upgrade_print(struct cli *cli, unsigned level, bool is_held)
             level);
         return;
     }
-    buf_init(&json, 96);
-    jsonw_init_obj(&w, &json);
+    jsonw_init_obj(&w, json);
     jsonw_ku64(&w, "feature_level", level);
     jsonw_key(&w, "feature_level_hold");
     if (is_held) {
@@ -42,28 +29,24 @@ static void upgrade_print(struct cli *cli, unsigned level, bool is_held)
         jsonw_null(&w);
     }
     jsonw_obj_end(&w);
-    doc = yyjson_read(json.p, json.n, 0);
-    buf_deinit(&json);
-    output_print(cli->args.output, yyjson_doc_get_root(doc));
-    yyjson_doc_free(doc);
+    doc = owned_doc(cli, yyjson_read(json->p, json->n, 0));
+    output_print(cli->args.output, doc);
 }
 
-/* Reads `feature_level` from a response, and frees it. Numbers arrive as raw text. */
-static unsigned upgrade_take_level(yyjson_doc *doc)
+/* Reads `feature_level` from a response. Numbers arrive as raw text. */
+static unsigned upgrade_level(yyjson_val *doc)
 {
     uint64_t level = 0;
 
-    (void)scan_u64(slice_str(cli_text(yyjson_doc_get_root(doc), "feature_level", "")), UINT32_MAX,
-                   &level);
-    yyjson_doc_free(doc);
+    (void)scan_u64(slice_str(cli_text(doc, "feature_level", "")), UINT32_MAX, &level);
     return (unsigned)level;
 }
 
 int cmd_cluster_hold(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc = cli_get(cli, "/admin/v1/cluster", &doc);
-    unsigned level = upgrade_take_level(doc);
+    unsigned level = upgrade_level(doc);
 
     if (rc == CLI_OK && level < LEVEL_SERVED) {
         return cli_fail(CLI_REFUSED,
@@ -73,8 +56,8 @@ int cmd_cluster_hold(struct cli *cli)
                         level, LEVEL_SERVED);
     }
     doc = NULL;
-    rc = rc ? rc : upgrade_post(cli, "/admin/v1/cluster/hold", "{}", &doc);
-    level = upgrade_take_level(doc);
+    rc = rc ? rc : cli_post(cli, "/admin/v1/cluster/hold", "{}", &doc);
+    level = upgrade_level(doc);
     if (rc == CLI_OK) {
         upgrade_print(cli, level, true);
     }
@@ -83,9 +66,9 @@ int cmd_cluster_hold(struct cli *cli)
 
 int cmd_cluster_finalize(struct cli *cli)
 {
-    yyjson_doc *doc = NULL;
-    int rc = upgrade_post(cli, "/admin/v1/cluster/finalize", "{}", &doc);
-    unsigned level = upgrade_take_level(doc);
+    yyjson_val *doc = NULL;
+    int rc = cli_post(cli, "/admin/v1/cluster/finalize", "{}", &doc);
+    unsigned level = upgrade_level(doc);
 
     if (rc == CLI_OK) {
         upgrade_print(cli, level, false);

@@ -181,32 +181,29 @@ static unsigned usage_columns(const struct cli *cli, const struct usage_by *by,
     return n;
 }
 
-static void usage_show(const struct cli *cli, const struct usage_by *by, yyjson_val *rows,
-                       bool first)
+static void usage_show(struct cli *cli, const struct usage_by *by, yyjson_val *rows, bool first)
 {
     struct table_column columns[USAGE_COLUMNS_MAX];
     const unsigned n = usage_output_is(cli, "focus")
                            ? usage_focus_columns(yyjson_arr_get_first(rows), columns)
                            : usage_columns(cli, by, columns);
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
 
-    buf_init(&out, OUTPUT_BYTES_MAX);
     switch (cli->args.output) {
     case OUTPUT_TABLE:
-        table_add(&out, columns, n, rows);
+        table_add(out, columns, n, rows);
         break;
     case OUTPUT_JSON:
-        usage_add_json(&out, rows, first);
+        usage_add_json(out, rows, first);
         break;
     case OUTPUT_YAML:
-        output_add_yaml(&out, rows);
+        output_add_yaml(out, rows);
         break;
     case OUTPUT_CSV:
-        table_add_csv(&out, columns, n, rows, first);
+        table_add_csv(out, columns, n, rows, first);
         break;
     }
-    output_flush(&out);
-    buf_deinit(&out);
+    output_flush(out);
 }
 
 /* Only a terminal gets the total, because a script would read it as one more row. */
@@ -286,21 +283,7 @@ static int usage_read_head(const struct cli *cli, yyjson_val *root, struct usage
 /* Without a row the columns are unknown, so this prints the node's file for an empty period. */
 static int usage_show_empty_focus(struct cli *cli)
 {
-    struct http_call c = {.method = "GET",
-                          .path = "/admin/v1/usage?format=focus_csv&from=2000-01-01&to=2000-01-02"};
-    struct errmsg err = {{0}};
-    int rc;
-
-    rc = http_call(&cli->http, &c, &err);
-    if (rc != 0) {
-        rc = cli_fail_err(rc, &err);
-    } else if (c.status != 200) {
-        rc = cli_fail_reply(cli, &c);
-    } else {
-        output_flush(&c.reply);
-    }
-    http_call_deinit(&c);
-    return rc;
+    return cli_download(cli, "/admin/v1/usage?format=focus_csv&from=2000-01-01&to=2000-01-02");
 }
 
 /* --- the fields that only the request log knows --- */
@@ -364,22 +347,20 @@ static int usage_add_period(const struct cli *cli, struct buf *path)
     return rc;
 }
 
-static int usage_get_records(struct cli *cli, yyjson_doc **ret)
+static int usage_get_records(struct cli *cli, yyjson_val **ret)
 {
-    struct buf path;
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/requests/sums?by=");
-    http_add_query(&path, cli_opt(cli, OPT_BY) ? cli_opt(cli, OPT_BY) : USAGE_BY_DEFAULT);
-    cmd_requests_add_filter(cli, &path);
-    rc = usage_add_period(cli, &path);
-    buf_add_u8(&path, 0);
+    buf_add_str(path, "/admin/v1/requests/sums?by=");
+    http_add_query(path, cli_opt(cli, OPT_BY) ? cli_opt(cli, OPT_BY) : USAGE_BY_DEFAULT);
+    cmd_requests_add_filter(cli, path);
+    rc = usage_add_period(cli, path);
+    buf_add_u8(path, 0);
     if (rc == CLI_OK) {
-        rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
-                       : cli_get(cli, path.p, ret);
+        rc = path->full ? cli_fail(CLI_USAGE, "the flag values are too long")
+                        : cli_get(cli, path->p, ret);
     }
-    buf_deinit(&path);
     return rc;
 }
 
@@ -409,11 +390,10 @@ static int usage_show_records(struct cli *cli, struct usage_by *by, yyjson_val *
 
 static int usage_from_records(struct cli *cli, struct usage_by *by)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc = usage_get_records(cli, &doc);
 
-    rc = rc == CLI_OK ? usage_show_records(cli, by, yyjson_doc_get_root(doc)) : rc;
-    yyjson_doc_free(doc);
+    rc = rc == CLI_OK ? usage_show_records(cli, by, doc) : rc;
     return rc == CLI_OK ? usage_note_records(cli) : rc;
 }
 
@@ -421,16 +401,15 @@ static int usage_from_records(struct cli *cli, struct usage_by *by)
  * that the filter may mean another name, such as a route, and the request log has something. */
 static int usage_by_model_asked(struct cli *cli, struct usage_by *by, yyjson_val *ledger)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc = USAGE_NOT_SHOWN;
 
     if (yyjson_is_true(yyjson_obj_get(ledger, "needs_records")) && !usage_needs_ledger(cli) &&
         usage_get_records(cli, &doc) == CLI_OK &&
-        yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(doc), "items")) > 0) {
+        yyjson_arr_size(yyjson_obj_get(doc, "items")) > 0) {
         (void)cli_fail(CLI_OK, USAGE_RECORDS_NOTE);
-        rc = usage_show_records(cli, by, yyjson_doc_get_root(doc));
+        rc = usage_show_records(cli, by, doc);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
@@ -451,19 +430,21 @@ static bool usage_is_for_records(const struct http_call *c)
 }
 
 /* As cli_get(), but sets *@ret to NULL if the node says that only the request log can tell. */
-static int usage_get_page(struct cli *cli, const char *path, yyjson_doc **ret)
+static int usage_get_page(struct cli *cli, const char *path, yyjson_val **ret)
 {
     struct http_call c = {.method = "GET", .path = path};
     struct errmsg err = {{0}};
+    yyjson_doc *page = NULL;
     int rc = http_call(&cli->http, &c, &err);
 
     if (rc != 0) {
         rc = cli_fail_err(rc, &err);
     } else if (c.status != 200) {
         rc = usage_is_for_records(&c) ? CLI_OK : cli_fail_reply(cli, &c);
-    } else if (c.is_gateway || json_parse_wrapped(buf_slice(&c.reply), ret, &err) != 0) {
+    } else if (c.is_gateway || json_parse_wrapped(buf_slice(&c.reply), &page, &err) != 0) {
         rc = cli_fail_reply(cli, &c);
     }
+    *ret = owned_doc(cli, page);
     http_call_deinit(&c);
     return rc;
 }
@@ -490,31 +471,29 @@ static int usage_pages(struct cli *cli, struct usage_by *by, const struct buf *q
     char next[USAGE_CURSOR_BYTES] = "";
     bool first = true;
     int rc = CLI_OK;
-    struct buf path;
+    struct buf *path = owned_buf(cli, CLI_PATH_BYTES_MAX);
+    const size_t mark = owned_mark(cli);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
     while (rc == CLI_OK && (first || next[0])) {
-        yyjson_doc *doc = NULL;
-        buf_clear(&path);
-        buf_add_slice(&path, buf_slice(question));
+        yyjson_val *root = NULL;
+        buf_clear(path);
+        buf_add_slice(path, buf_slice(question));
         if (next[0]) {
-            buf_printf(&path, "&after=%s", next);
+            buf_printf(path, "&after=%s", next);
         }
-        buf_add_u8(&path, 0);
-        rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
-                       : usage_get_page(cli, path.p, &doc);
+        buf_add_u8(path, 0);
+        rc = path->full ? cli_fail(CLI_USAGE, "the flag values are too long")
+                        : usage_get_page(cli, path->p, &root);
         if (rc == CLI_OK && first) {
-            rc = usage_begin(cli, by, yyjson_doc_get_root(doc));
+            rc = usage_begin(cli, by, root);
             if (rc != USAGE_NOT_SHOWN) {
-                yyjson_doc_free(doc);
-                buf_deinit(&path);
                 return rc;
             }
             rc = CLI_OK;
         }
-        rc = rc == CLI_OK ? cmd_query_check_complete(cli, yyjson_doc_get_root(doc)) : rc;
+        rc = rc == CLI_OK ? cmd_query_check_complete(cli, root) : rc;
         if (rc == CLI_OK) {
-            yyjson_val *root = yyjson_doc_get_root(doc), *rows = yyjson_obj_get(root, "rows");
+            yyjson_val *rows = yyjson_obj_get(root, "rows");
             if (first && yyjson_arr_size(rows) == 0 && usage_output_is(cli, "focus")) {
                 rc = usage_show_empty_focus(cli);
             } else {
@@ -526,12 +505,11 @@ static int usage_pages(struct cli *cli, struct usage_by *by, const struct buf *q
             }
             first = false;
         }
-        yyjson_doc_free(doc);
+        owned_release(cli, mark);
     }
     if (rc == CLI_OK && cli->args.output == OUTPUT_JSON) {
         terminal_printf("\n]\n");
     }
-    buf_deinit(&path);
     return rc;
 }
 
@@ -539,7 +517,7 @@ int cmd_usage(struct cli *cli)
 {
     const char *by_text = cli_opt(cli, OPT_BY) ? cli_opt(cli, OPT_BY) : USAGE_BY_DEFAULT;
     struct usage_by by = {.n = 0};
-    struct buf question;
+    struct buf *question = owned_buf(cli, CLI_PATH_BYTES_MAX);
     int rc;
 
     if (usage_parse_by(by_text, &by) != 0) {
@@ -549,19 +527,17 @@ int cmd_usage(struct cli *cli)
     if (cli_opt(cli, OPT_UNTIL) && named_period_is(slice_str(cli_opt(cli, OPT_UNTIL)))) {
         (void)cli_fail(CLI_OK, "note: the report ends before %s begins", cli_opt(cli, OPT_UNTIL));
     }
-    buf_init(&question, CLI_PATH_BYTES_MAX);
     if (usage_names(by_text, "part") || usage_names(by_text, "turn")) {
-        rc = usage_add_period(cli, &question);
-        rc = rc ? rc : cmd_parts(cli, buf_slice(&question));
+        rc = usage_add_period(cli, question);
+        rc = rc ? rc : cmd_parts(cli, buf_slice(question));
         rc = rc ? rc : usage_note_records(cli);
     } else if (usage_mentions(cli, "session") || usage_mentions(cli, "agent") ||
                usage_mentions(cli, "subagent")) {
         rc = usage_from_records(cli, &by); /* Nodes of earlier versions do not say so. */
     } else {
-        rc = usage_add_question(cli, by_text, &question);
-        rc = rc ? rc : usage_pages(cli, &by, &question);
+        rc = usage_add_question(cli, by_text, question);
+        rc = rc ? rc : usage_pages(cli, &by, question);
     }
-    buf_deinit(&question);
     return rc;
 }
 
@@ -607,20 +583,6 @@ static const struct table_column explain_facts[] = {
     {"output", "output", false},
 };
 
-static void explain_show(struct cli *cli, yyjson_val *record)
-{
-    struct buf out;
-
-    if (cli->args.output != OUTPUT_TABLE) {
-        output_print(cli->args.output, record);
-        return;
-    }
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    table_add_facts(&out, explain_facts, ARRAY_LEN(explain_facts), record);
-    output_flush(&out);
-    buf_deinit(&out);
-}
-
 /* Each node keeps the records of what it served itself: all are asked until one knows. */
 static int explain_ask_all(struct cli *cli, const char *path, const char *id)
 {
@@ -644,7 +606,7 @@ static int explain_ask_all(struct cli *cli, const char *path, const char *id)
         } else if (json_parse_raw_numbers(buf_slice(&c.reply), &doc, &err) != 0) {
             rc = cli_fail(CLI_REFUSED, "the request record is not valid JSON: %s", err.text);
         } else {
-            explain_show(cli, yyjson_doc_get_root(doc));
+            cli_show_facts(cli, yyjson_doc_get_root(doc), explain_facts, ARRAY_LEN(explain_facts));
             rc = CLI_OK;
         }
     } else if (n_down == cli->http.n_endpoints) {
@@ -666,15 +628,8 @@ static int explain_ask_all(struct cli *cli, const char *path, const char *id)
 
 int cmd_explain_request(struct cli *cli)
 {
-    struct buf path;
-    int rc;
+    const char *path = cli_path(cli, "/admin/v1/requests/%s", cli->args.words[0]);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/requests");
-    http_add_segment(&path, cli->args.words[0]);
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the id is too long")
-                   : explain_ask_all(cli, path.p, cli->args.words[0]);
-    buf_deinit(&path);
-    return rc;
+    return path == NULL ? cli_fail(CLI_USAGE, "the id is too long")
+                        : explain_ask_all(cli, path, cli->args.words[0]);
 }

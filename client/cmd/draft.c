@@ -21,7 +21,6 @@ int draft_init(struct draft *d, struct cli *cli, enum draft_verb verb, enum kind
 void draft_deinit(struct draft *d)
 {
     for (struct draft_part *p = d->parts; p < d->parts + d->n_parts; p++) {
-        update_deinit(&p->update);
         buf_deinit(&p->recommended);
     }
     changes_deinit(&d->changes);

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/jsonw.h"
-#include "base/mem.h"
 #include "client/cmd/cmd_diff.h"
 #include "client/cmd/draft.h"
 #include "client/cmd/scope.h"
@@ -69,7 +68,7 @@ static void draft_write_body(struct draft *d, struct buf *body)
     jsonw_obj_end(&w);
 }
 
-static void draft_report_created(struct draft_part *p, const char *summary, yyjson_doc *reply)
+static void draft_report_created(struct draft_part *p, const char *summary, yyjson_val *reply)
 {
     const char *each = draft_text(p, "/each", NULL);
     struct update *u = &p->update;
@@ -90,27 +89,24 @@ static void draft_report_created(struct draft_part *p, const char *summary, yyjs
  * is written on condition that it is still new. */
 static int draft_create(struct draft *d, const struct buf *body, const char *summary)
 {
-    yyjson_doc *reply = NULL;
+    yyjson_val *reply = NULL;
     const int rc = d->n_parts > 1 ? cli_call(d->cli, "POST", "/admin/v1/apply", body, &reply)
                                   : update_store(&d->parts->update, d->parts, draft_change, &reply);
 
     for (unsigned i = 0; i < d->n_parts && rc == CLI_OK; i++) {
         draft_report_created(&d->parts[i], summary, reply);
     }
-    cli_warn(yyjson_doc_get_root(reply));
-    yyjson_doc_free(reply);
+    cli_warn(reply);
     return rc;
 }
 
 /* Only single writes can be conditional. The dry run keeps a mistake from stopping them halfway. */
 static int draft_update(struct draft *d, const struct buf *body)
 {
-    yyjson_doc *reply = NULL;
     int rc = d->n_parts - !draft_touches(d->parts) > 1
-                 ? cli_call(d->cli, "POST", "/admin/v1/apply?dry_run=true", body, &reply)
+                 ? cli_call(d->cli, "POST", "/admin/v1/apply?dry_run=true", body, NULL)
                  : CLI_OK;
 
-    yyjson_doc_free(reply);
     for (struct draft_part *p = d->parts; p < d->parts + d->n_parts && rc == CLI_OK; p++) {
         rc = draft_touches(p) ? update_commit(&p->update, p, draft_change) : CLI_OK;
         if (rc == CLI_OK) {
@@ -130,24 +126,21 @@ static int draft_update(struct draft *d, const struct buf *body)
 
 int draft_write(struct draft *d, const char *summary)
 {
-    struct buf body;
+    struct buf *body = owned_buf(d->cli, CLI_FILE_BYTES_MAX);
     int rc = draft_prepare(d);
 
     if (rc != CLI_OK) {
         return rc;
     }
-    buf_init(&body, CLI_FILE_BYTES_MAX);
-    draft_write_body(d, &body);
+    draft_write_body(d, body);
     if (preview_flag(d->cli) != NULL) {
-        rc = cmd_diff_run(d->cli, &body);
+        rc = cmd_diff_run(d->cli, body);
         (void)fflush(stdout); /* The note follows the forecast, also in a pipe. */
         rc = rc != CLI_OK ? rc
                           : cli_fail(CLI_OK, "nothing was changed; omit %s to apply it",
                                      preview_flag(d->cli));
     } else {
-        rc = d->verb == DRAFT_CREATE ? draft_create(d, &body, summary) : draft_update(d, &body);
+        rc = d->verb == DRAFT_CREATE ? draft_create(d, body, summary) : draft_update(d, body);
     }
-    mem_wipe(body.p, body.n);
-    buf_deinit(&body);
     return rc;
 }

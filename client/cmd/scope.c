@@ -13,43 +13,38 @@
 #define SCOPE_LIST_LEVEL  11 /* Older nodes ignore `team`, and would list every team's items. */
 
 /* *@ret is NULL if the resource does not exist, or the token may not read it. */
-static int scope_get(struct cli *cli, enum kind kind, const char *name, yyjson_doc **ret)
+static int scope_get(struct cli *cli, enum kind kind, const char *name, yyjson_val **ret)
 {
-    struct buf path;
+    const char *path = cli_path(cli, "/admin/v1/%s/%s", kind_plural(kind), name);
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/%s", kind_plural(kind));
-    http_add_segment(&path, name);
-    buf_add_u8(&path, 0);
     cli->probes = true;
-    rc = path.full || name[0] == 0 ? CLI_NO_MATCH : cli_get(cli, path.p, ret);
+    rc = path == NULL || name[0] == 0 ? CLI_NO_MATCH : cli_get(cli, path, ret);
     cli->probes = false;
-    buf_deinit(&path);
     return rc == CLI_NO_MATCH ? CLI_OK : rc;
 }
 
 int scope_is_team(struct cli *cli, enum kind kind, const char *name, bool *ret)
 {
-    yyjson_doc *own = NULL, *team = NULL;
+    yyjson_val *own = NULL, *team = NULL;
     int rc = scope_get(cli, kind, name, &own);
 
     if (rc == CLI_OK && own == NULL) {
         rc = scope_get(cli, KIND_TEAM, name, &team);
     }
     *ret = team != NULL;
-    yyjson_doc_free(own);
-    yyjson_doc_free(team);
     return rc;
 }
 
 /* Gives the scope that @c sets. With @mends, it has the stored form: "monthly" is "month". */
-static int scope_read(struct changes *c, enum kind kind, bool mends, yyjson_doc **ret)
+static int scope_read(struct cli *cli, struct changes *c, enum kind kind, bool mends,
+                      yyjson_val **ret)
 {
-    yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
+    yyjson_mut_doc *doc = owned_mut_doc(cli);
     yyjson_mut_val *spec = yyjson_mut_obj(doc);
     struct errmsg err = {{0}};
-    struct buf mended;
+    struct buf *mended = owned_buf(cli, SPEC_BYTES_MAX);
+    yyjson_doc *parsed = NULL;
     struct slice json;
     int rv = 0;
 
@@ -61,11 +56,9 @@ static int scope_read(struct changes *c, enum kind kind, bool mends, yyjson_doc 
         }
     }
     json = update_json(spec, &c->arena);
-    buf_init(&mended, SPEC_BYTES_MAX);
-    mend_json(kind_table(kind), json, &mended);
-    rv = rv != 0 ? rv : json_parse_raw_numbers(mends ? buf_slice(&mended) : json, ret, &err);
-    buf_deinit(&mended);
-    yyjson_mut_doc_free(doc);
+    mend_json(kind_table(kind), json, mended);
+    rv = rv != 0 ? rv : json_parse_raw_numbers(mends ? buf_slice(mended) : json, &parsed, &err);
+    *ret = owned_doc(cli, parsed);
     return rv != 0 ? cli_fail(CLI_REFUSED, "%s: %s", kind_name(kind), err.text) : CLI_OK;
 }
 
@@ -106,32 +99,28 @@ static bool scope_fits(yyjson_val *wanted, yyjson_val *spec)
 
 int scope_find(struct cli *cli, struct changes *c, enum kind kind, const char **ret_name)
 {
-    yyjson_doc *wanted = NULL, *all = NULL;
+    yyjson_val *wanted = NULL, *all = NULL;
     yyjson_val *items = NULL, *item;
     size_t i, n, n_found = 0;
-    struct buf names;
-    int rc = scope_read(c, kind, true, &wanted);
+    struct buf *names = owned_buf(cli, SCOPE_NAMES_BYTES);
+    int rc = scope_read(cli, c, kind, true, &wanted);
 
     rc = rc != CLI_OK ? rc
                       : cli_list(cli, arena_printf(&c->arena, "/admin/v1/%s", kind_plural(kind)),
                                  &all, &items);
     *ret_name = NULL;
-    buf_init(&names, SCOPE_NAMES_BYTES);
     yyjson_arr_foreach(rc == CLI_OK ? items : NULL, i, n, item)
     {
-        if (scope_fits(yyjson_doc_get_root(wanted), yyjson_obj_get(item, "spec"))) {
+        if (scope_fits(wanted, yyjson_obj_get(item, "spec"))) {
             *ret_name = arena_strdup(&c->arena, slice_str(cli_text(item, "name", "")));
-            buf_printf(&names, "%s%s", n_found++ > 0 ? ", " : "", *ret_name);
+            buf_printf(names, "%s%s", n_found++ > 0 ? ", " : "", *ret_name);
         }
     }
     if (n_found > 1) {
         rc = cli_fail(CLI_REFUSED,
                       "several %s fit: %.*s. Choose one with 'quoratectl %s update NAME'",
-                      kind_plural(kind), SLICE_FMT(buf_slice(&names)), kind_name(kind));
+                      kind_plural(kind), SLICE_FMT(buf_slice(names)), kind_name(kind));
     }
-    buf_deinit(&names);
-    yyjson_doc_free(wanted);
-    yyjson_doc_free(all);
     return rc;
 }
 
@@ -155,9 +144,8 @@ static const char *scope_owner(yyjson_val *match, struct arena *a)
 /* Of a team's budget and that for each of its users, the later one gets a longer name. */
 int scope_name(struct cli *cli, struct changes *c, enum kind kind, const char **ret_name)
 {
-    yyjson_doc *doc = NULL, *taken = NULL;
-    int rc = scope_read(c, kind, false, &doc);
-    yyjson_val *wanted = yyjson_doc_get_root(doc);
+    yyjson_val *wanted = NULL, *taken = NULL;
+    int rc = scope_read(cli, c, kind, false, &wanted);
     const char *owner = scope_owner(yyjson_obj_get(wanted, "match"), &c->arena);
     const char *suffix =
         kind == KIND_LIMIT ? "rate" : cli_text(yyjson_obj_get(wanted, "window"), "every", "once");
@@ -166,28 +154,22 @@ int scope_name(struct cli *cli, struct changes *c, enum kind kind, const char **
         *ret_name = arena_printf(&c->arena, "key-%s", owner);
         rc = scope_get(cli, kind, *ret_name, &taken);
         if (taken == NULL) {
-            yyjson_doc_free(doc);
             return rc;
         }
-        yyjson_doc_free(taken);
         taken = NULL;
     }
     *ret_name = arena_printf(&c->arena, "%s-%s", owner, suffix);
     rc = rc != CLI_OK ? rc : scope_get(cli, kind, *ret_name, &taken);
-    if (taken != NULL &&
-        !scope_agrees(wanted, yyjson_obj_get(yyjson_doc_get_root(taken), "spec"), "each")) {
+    if (taken != NULL && !scope_agrees(wanted, yyjson_obj_get(taken, "spec"), "each")) {
         *ret_name =
             arena_printf(&c->arena, "%s-%s-%s", owner, cli_text(wanted, "each", "total"), suffix);
     }
-    yyjson_doc_free(doc);
-    yyjson_doc_free(taken);
     return rc;
 }
 
 void scope_warn_of_move(struct cli *cli, enum kind kind, const char *key, const char *team)
 {
-    yyjson_val *items = NULL, *item;
-    yyjson_doc *all = NULL;
+    yyjson_val *items = NULL, *item, *all = NULL;
     char path[64];
     size_t i, n;
     int rc;
@@ -207,12 +189,10 @@ void scope_warn_of_move(struct cli *cli, enum kind kind, const char *key, const 
                            team);
         }
     }
-    yyjson_doc_free(all);
 }
 
-int scope_list(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items)
+int scope_list(struct cli *cli, const char *path, yyjson_val **ret, yyjson_val **ret_items)
 {
-    struct buf narrow;
     int rc, level;
 
     if (cli_opt(cli, OPT_TEAM) == NULL) {
@@ -223,14 +203,6 @@ int scope_list(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val *
         rc = cli_fail(CLI_REFUSED,
                       "a list cannot select a team until the cluster's upgrade is final");
     }
-    buf_init(&narrow, CLI_PATH_BYTES_MAX);
-    buf_printf(&narrow, "%s&team=", path);
-    http_add_query(&narrow, cli_opt(cli, OPT_TEAM));
-    buf_add_u8(&narrow, 0);
-    if (rc == CLI_OK) {
-        rc = narrow.full ? cli_fail(CLI_USAGE, "the name is too long")
-                         : cli_pages(cli, narrow.p, ret, ret_items);
-    }
-    buf_deinit(&narrow);
-    return rc;
+    path = cli_param(cli, path, "team", cli_opt(cli, OPT_TEAM));
+    return rc != CLI_OK ? rc : cli_pages(cli, path, ret, ret_items);
 }

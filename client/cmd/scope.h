@@ -15,6 +15,6 @@ int scope_name(struct cli *cli, struct changes *c, enum kind kind, const char **
 /* Warns of each resource of @kind that is for @key, but only while it is in another @team. */
 void scope_warn_of_move(struct cli *cli, enum kind kind, const char *key, const char *team);
 /* Fetches all pages of @path, which has a query. With --team, it fetches only that team's items. */
-int scope_list(struct cli *cli, const char *path, yyjson_doc **ret, yyjson_val **ret_items);
+int scope_list(struct cli *cli, const char *path, yyjson_val **ret, yyjson_val **ret_items);
 
 #endif /* CLIENT_CMD_SCOPE_H_ */

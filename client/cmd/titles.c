@@ -21,20 +21,7 @@ static bool titles_has(yyjson_val *spec, const char *title)
 /* Any failure but 404 is left for the command's own call to report. */
 static bool titles_is_unknown(struct cli *cli, const char *kind, const char *name)
 {
-    struct http_call c = {.method = "GET"};
-    struct errmsg err = {0};
-    struct buf path;
-    bool is_unknown;
-
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_printf(&path, "/admin/v1/%ss", kind);
-    http_add_segment(&path, name);
-    buf_add_u8(&path, 0);
-    c.path = path.p;
-    is_unknown = !path.full && http_call(&cli->http, &c, &err) == 0 && c.status == 404;
-    http_call_deinit(&c);
-    buf_deinit(&path);
-    return is_unknown;
+    return cli_peek(cli, cli_path(cli, "/admin/v1/%ss/%s", kind, name), NULL) == 404;
 }
 
 int titles_resolve(struct cli *cli, const char *kind, const char **name, struct titles_name *ret)
@@ -42,32 +29,29 @@ int titles_resolve(struct cli *cli, const char *kind, const char **name, struct 
     const bool is_prompt = strcmp(kind, "prompt") == 0;
     yyjson_val *all = NULL, *one;
     size_t i, n, n_found = 0;
-    yyjson_doc *doc = NULL;
-    struct buf names;
+    yyjson_val *doc = NULL;
+    struct buf *names = owned_buf(cli, TITLES_LIST_BYTES);
     int rc;
 
     if ((!is_prompt && strcmp(kind, "dataset") != 0) || !titles_is_unknown(cli, kind, *name)) {
         return CLI_OK;
     }
     rc = cli_list(cli, is_prompt ? "/admin/v1/prompts" : "/admin/v1/datasets", &doc, &all);
-    buf_init(&names, TITLES_LIST_BYTES);
     yyjson_arr_foreach(rc == CLI_OK ? all : NULL, i, n, one)
     {
         yyjson_val *spec = yyjson_obj_get(one, "spec");
 
         if (titles_has(spec, *name)) {
             (void)snprintf(ret->text, sizeof ret->text, "%s", cli_text(one, "name", ""));
-            buf_printf(&names, "%s%s (team %s)", n_found++ > 0 ? ", " : "", ret->text,
+            buf_printf(names, "%s%s (team %s)", n_found++ > 0 ? ", " : "", ret->text,
                        cli_text(spec, "team", "none"));
         }
     }
     if (n_found > 1) {
         rc = cli_fail(CLI_REFUSED, "several %ss are called %s; use one of these names: %.*s", kind,
-                      *name, SLICE_FMT(buf_slice(&names)));
+                      *name, SLICE_FMT(buf_slice(names)));
     } else if (n_found == 1) {
         *name = ret->text;
     }
-    buf_deinit(&names);
-    yyjson_doc_free(doc);
     return rc;
 }

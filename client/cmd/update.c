@@ -11,30 +11,34 @@
 
 #define UPDATE_ATTEMPTS_MAX 100 /* Each lost attempt is another writer's success. */
 
-static const char *update_revision(yyjson_doc *doc)
+static const char *update_revision(yyjson_val *doc)
 {
-    return cli_text(yyjson_doc_get_root(doc), "revision", "0");
+    return cli_text(doc, "revision", "0");
 }
 
-static yyjson_val *update_spec(yyjson_doc *item)
+static yyjson_val *update_spec(yyjson_val *item)
 {
-    return yyjson_obj_get(yyjson_doc_get_root(item), "spec");
+    return yyjson_obj_get(item, "spec");
 }
 
-static int update_read_reply(struct update *u, const struct http_call *c, yyjson_doc **ret)
+static int update_read_reply(struct update *u, const struct http_call *c, yyjson_val **ret)
 {
-    return c->status == 200 && !c->is_gateway &&
-                   json_parse_wrapped(buf_slice(&c->reply), ret, NULL) == 0
-               ? CLI_OK
-               : cli_fail_reply(u->cli, c);
+    yyjson_doc *reply = NULL;
+
+    if (c->status != 200 || c->is_gateway ||
+        json_parse_wrapped(buf_slice(&c->reply), &reply, NULL) != 0) {
+        return cli_fail_reply(u->cli, c);
+    }
+    *ret = owned_doc(u->cli, reply);
+    return CLI_OK;
 }
 
 /* After a failure @u is unchanged. */
 static int update_read(struct update *u, bool *ret_has_changed)
 {
-    struct http_call c = {.method = "GET", .path = u->path.p};
+    struct http_call c = {.method = "GET", .path = u->path};
     struct errmsg err = {{0}};
-    yyjson_doc *item = NULL;
+    yyjson_val *item = NULL;
     int rc = http_call(&u->cli->http, &c, &err);
 
     if (rc != 0) {
@@ -47,7 +51,6 @@ static int update_read(struct update *u, bool *ret_has_changed)
         return rc;
     }
     *ret_has_changed = strcmp(update_revision(item), update_revision(u->item)) != 0;
-    yyjson_doc_free(u->item);
     u->item = item;
     u->spec = yyjson_is_obj(update_spec(item)) ? yyjson_val_mut_copy(u->doc, update_spec(item))
                                                : yyjson_mut_obj(u->doc);
@@ -60,10 +63,9 @@ void update_init(struct update *u, struct cli *cli, enum kind kind, bool may_cre
                          .kind = kind,
                          .may_create = may_create || update_is_implicit(kind),
                          .name = "(new)",
-                         .doc = yyjson_mut_doc_new(NULL)};
+                         .doc = owned_mut_doc(cli)};
     u->spec = yyjson_mut_obj(u->doc);
     u->named = yyjson_mut_arr(u->doc);
-    buf_init(&u->path, CLI_PATH_BYTES_MAX);
 }
 
 int update_open(struct update *u, const char *name, bool or_title)
@@ -73,20 +75,11 @@ int update_open(struct update *u, const char *name, bool or_title)
 
     u->name = name;
     rc = or_title ? titles_resolve(u->cli, kind_name(u->kind), &u->name, &u->resolved) : CLI_OK;
-    buf_printf(&u->path, "/admin/v1/%s", kind_plural(u->kind));
-    http_add_segment(&u->path, u->name);
-    buf_add_u8(&u->path, 0);
-    if (rc == CLI_OK && (u->path.full || u->name[0] == 0)) {
+    u->path = cli_path(u->cli, "/admin/v1/%s/%s", kind_plural(u->kind), u->name);
+    if (rc == CLI_OK && (u->path == NULL || u->name[0] == 0)) {
         rc = cli_fail(CLI_USAGE, "the name is empty or too long");
     }
     return rc != CLI_OK ? rc : update_read(u, &exists);
-}
-
-void update_deinit(struct update *u)
-{
-    yyjson_doc_free(u->item);
-    yyjson_mut_doc_free(u->doc);
-    buf_deinit(&u->path);
 }
 
 /* Returns NULL if no patch yields @spec, as when a JSON Schema gets a null. */
@@ -119,7 +112,7 @@ static int update_send(struct update *u, yyjson_mut_val *spec, struct http_call 
         return cli_fail(CLI_USAGE, "a field or value is not valid UTF-8");
     }
     *c = (struct http_call){.method = patch != NULL ? "PATCH" : "PUT",
-                            .path = u->path.p,
+                            .path = u->path,
                             .body = slice_of(body, n),
                             .content_type = "application/json",
                             .if_match = update_revision(u->item)};
@@ -130,32 +123,29 @@ static int update_send(struct update *u, yyjson_mut_val *spec, struct http_call 
 }
 
 /* The stored form is shown, because the node completes values and encrypts secrets. */
-void update_show_difference(struct update *u, const char *change, yyjson_doc *reply)
+void update_show_difference(struct update *u, const char *change, yyjson_val *reply)
 {
     const char *revision = update_revision(reply);
-    yyjson_doc *now = NULL;
-    struct buf lines;
+    yyjson_val *now = NULL;
+    struct buf *lines = owned_buf(u->cli, OUTPUT_BYTES_MAX);
     bool is_ours;
 
-    buf_init(&lines, OUTPUT_BYTES_MAX);
-    is_ours = cli_get(u->cli, u->path.p, &now) == CLI_OK &&
+    is_ours = cli_get(u->cli, u->path, &now) == CLI_OK &&
               (strcmp(update_revision(now), revision) == 0 ||
                strcmp(update_revision(now), update_revision(u->item)) == 0);
     if (is_ours) {
-        cmd_diff_add(&lines, kind_table(u->kind), update_spec(u->item), update_spec(now));
+        cmd_diff_add(lines, kind_table(u->kind), update_spec(u->item), update_spec(now));
     }
     terminal_printf("%s %s: %s\n", kind_name(u->kind), u->name,
-                    is_ours && lines.n == 0 && strcmp(change, "created") != 0 ? "unchanged"
-                                                                              : change);
-    cmd_diff_hide(&lines, u->kind);
-    terminal_printf("%.*s", SLICE_FMT(buf_slice(&lines)));
-    buf_deinit(&lines);
-    yyjson_doc_free(now);
+                    is_ours && lines->n == 0 && strcmp(change, "created") != 0 ? "unchanged"
+                                                                               : change);
+    cmd_diff_hide(lines, u->kind);
+    terminal_printf("%.*s", SLICE_FMT(buf_slice(lines)));
 }
 
 int update_commit(struct update *u, void *arg, update_cb change)
 {
-    yyjson_doc *reply = NULL;
+    yyjson_val *reply = NULL;
     const int rc = update_store(u, arg, change, &reply);
     const char *owner = cli_text(update_spec(u->item), MANAGED_BY, "");
 
@@ -166,14 +156,13 @@ int update_commit(struct update *u, void *arg, update_cb change)
         update_show_difference(u, u->item == NULL && u->kind != KIND_SETTING ? "new" : "changed",
                                reply);
     } else {
-        output_print(u->cli->args.output, yyjson_doc_get_root(reply));
+        output_print(u->cli->args.output, reply);
     }
-    cli_warn(yyjson_doc_get_root(reply));
+    cli_warn(reply);
     if (owner[0] != 0) {
         (void)cli_fail(CLI_OK, "warning: %s %s comes from the files of %s; change those too",
                        kind_name(u->kind), u->name, owner);
     }
-    yyjson_doc_free(reply);
     return CLI_OK;
 }
 
@@ -187,7 +176,7 @@ struct slice update_json(yyjson_mut_val *spec, struct arena *a)
     return json;
 }
 
-int update_store(struct update *u, void *arg, update_cb change, yyjson_doc **ret_reply)
+int update_store(struct update *u, void *arg, update_cb change, yyjson_val **ret_reply)
 {
     bool again = true;
     int rc = CLI_OK;

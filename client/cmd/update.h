@@ -16,8 +16,8 @@ struct update {
     bool may_create;
     const char *name;
     struct titles_name resolved;
-    struct buf path;
-    yyjson_doc *item;      /* As last read; NULL if it does not exist. */
+    const char *path;
+    yyjson_val *item;      /* As last read; NULL if it does not exist. */
     yyjson_mut_doc *doc;   /* Holds every version of the spec. */
     yyjson_mut_val *spec;  /* That of `item`. */
     yyjson_mut_val *named; /* An array of the fields to send even if they are unchanged. */
@@ -33,15 +33,14 @@ static inline bool update_is_implicit(enum kind kind)
 }
 
 void update_init(struct update *u, struct cli *cli, enum kind kind, bool may_create);
-void update_deinit(struct update *u);
 /* Reads the resource, which must exist unless it may be created. See titles.h for @or_title. */
 int update_open(struct update *u, const char *name, bool or_title);
 /* Returns @spec as JSON, or "" if it is not valid UTF-8. */
 struct slice update_json(yyjson_mut_val *spec, struct arena *a);
-/* Writes the change, and gives the node's response, which the caller frees. */
-int update_store(struct update *u, void *arg, update_cb change, yyjson_doc **ret_reply);
+/* Writes the change, and gives the node's response. */
+int update_store(struct update *u, void *arg, update_cb change, yyjson_val **ret_reply);
 /* Prints "KIND NAME: @change", and the fields that the write with this @reply has changed. */
-void update_show_difference(struct update *u, const char *change, yyjson_doc *reply);
+void update_show_difference(struct update *u, const char *change, yyjson_val *reply);
 /* Writes the change, and prints it. */
 int update_commit(struct update *u, void *arg, update_cb change);
 

@@ -13,16 +13,15 @@
 #define HELICONE_PAGES_MAX      1000000
 #define HELICONE_VARIABLE_BYTES 256
 
-static void helicone_begin(struct jsonw *w, struct buf *body)
+static void helicone_begin(struct import *l, struct jsonw *w)
 {
-    buf_init(body, HTTP_REPLY_BYTES_MAX);
-    jsonw_init(w, body);
+    jsonw_init(w, owned_buf(l->cli, HTTP_REPLY_BYTES_MAX));
     jsonw_obj(w);
 }
 
-static yyjson_val *helicone_data(yyjson_doc *doc)
+static yyjson_val *helicone_data(yyjson_val *doc)
 {
-    return yyjson_obj_get(yyjson_doc_get_root(doc), "data");
+    return yyjson_obj_get(doc, "data");
 }
 
 static void helicone_member(struct jsonw *w, const char *key, yyjson_val *v)
@@ -34,15 +33,14 @@ static void helicone_member(struct jsonw *w, const char *key, yyjson_val *v)
     free(json);
 }
 
-/* This function and helicone_post() close the object in @w, send it and free its buffer. */
-static int helicone_query(struct import *l, const char *path, struct jsonw *w, yyjson_doc **ret)
+/* This function and helicone_post() close the object in @w and send it. */
+static int helicone_query(struct import *l, const char *path, struct jsonw *w, yyjson_val **ret)
 {
     long status;
     int rc;
 
     jsonw_obj_end(w);
-    rc = import_call(&l->from, "POST", path, w->out, &status, ret);
-    buf_deinit(w->out);
+    rc = import_call(l, &l->from, "POST", path, w->out, &status, ret);
     if (rc == CLI_OK && (status != 200 || !yyjson_is_ctn(helicone_data(*ret)))) {
         rc = import_fail_status(path, status, *ret);
         *ret = NULL;
@@ -56,25 +54,23 @@ static int helicone_post(struct import *l, const char *where, struct jsonw *w, u
 
     jsonw_obj_end(w);
     rc = import_post(l, where, w->out);
-    buf_deinit(w->out);
     *count += rc == CLI_OK;
     return rc;
 }
 
 static int helicone_query_by(struct import *l, const char *path, const char *key, const char *id,
-                             yyjson_doc **ret)
+                             yyjson_val **ret)
 {
-    struct buf body;
     struct jsonw w;
 
-    helicone_begin(&w, &body);
+    helicone_begin(l, &w);
     jsonw_kstr(&w, key, id);
     return helicone_query(l, path, &w, ret);
 }
 
 /* Downloads a body from a signed object store URL. No API key is sent there, and the signature is
  * kept out of error messages. */
-static int helicone_download(const struct import *l, const char *url, yyjson_doc **ret)
+static int helicone_download(const struct import *l, const char *url, yyjson_val **ret)
 {
     char base_url[CLI_PATH_BYTES_MAX];
     const char *endpoint = base_url;
@@ -89,7 +85,7 @@ static int helicone_download(const struct import *l, const char *url, yyjson_doc
         return cli_fail(CLI_REFUSED, "Helicone returned no HTTP(S) URL for a stored body");
     }
     rc = http_init_at(&h, &endpoint, NULL, l->proxy, "Authorization:", &err);
-    rc = rc != 0 ? cli_fail_err(rc, &err) : import_call(&h, "GET", url + n, NULL, &status, ret);
+    rc = rc != 0 ? cli_fail_err(rc, &err) : import_call(l, &h, "GET", url + n, NULL, &status, ret);
     http_deinit(&h);
     return rc == CLI_OK && (status != 200 || *ret == NULL)
                ? cli_fail(CLI_REFUSED, "%s: returned HTTP %ld instead of the stored JSON body",
@@ -105,23 +101,24 @@ static int helicone_each(struct import *l, const char *path,
 {
     size_t i, n = HELICONE_PAGE;
     int rc = CLI_OK;
+    const size_t mark = owned_mark(l->cli);
 
     for (uint64_t no = 0; no < HELICONE_PAGES_MAX && rc == CLI_OK && n == HELICONE_PAGE; no++) {
-        yyjson_doc *doc;
-        yyjson_val *one;
-        struct buf body;
+        yyjson_val *doc, *one;
         struct jsonw w;
 
-        helicone_begin(&w, &body);
+        helicone_begin(l, &w);
         if (page != NULL) {
             page(&w, no);
         }
         rc = helicone_query(l, path, &w, &doc);
         yyjson_arr_foreach(helicone_data(doc), i, n, one)
         {
+            const size_t item = owned_mark(l->cli);
             rc = rc == CLI_OK ? each(l, one, name) : rc;
+            owned_release(l->cli, item);
         }
-        yyjson_doc_free(doc);
+        owned_release(l->cli, mark);
         n = page != NULL ? n : 0;
     }
     return rc;
@@ -130,32 +127,29 @@ static int helicone_each(struct import *l, const char *path,
 /* --- prompts --- */
 
 /* Writes the messages, converting each {{hc:name:type}} to {{name}}. */
-static void helicone_messages(struct jsonw *w, yyjson_val *messages)
+static void helicone_messages(struct import *l, struct jsonw *w, yyjson_val *messages)
 {
-    struct buf json, out;
+    struct buf *json = owned_buf(l->cli, HTTP_REPLY_BYTES_MAX);
+    struct buf *out = owned_buf(l->cli, HTTP_REPLY_BYTES_MAX);
 
-    buf_init(&json, HTTP_REPLY_BYTES_MAX);
-    buf_init(&out, HTTP_REPLY_BYTES_MAX);
-    cli_add_json(&json, messages);
-    for (size_t at = 0; at < json.n;) {
-        struct slice rest =
-            slice_of(json.p + at,
-                     json.n - at < HELICONE_VARIABLE_BYTES ? json.n - at : HELICONE_VARIABLE_BYTES);
+    cli_add_json(json, messages);
+    for (size_t at = 0; at < json->n;) {
+        struct slice rest = slice_of(json->p + at, json->n - at < HELICONE_VARIABLE_BYTES
+                                                       ? json->n - at
+                                                       : HELICONE_VARIABLE_BYTES);
         size_t end = slice_starts(rest, SLICE("{{")) ? slice_search(rest, SLICE("}}")) : rest.n;
         struct slice in = end < rest.n ? slice_of(rest.p + 2, end - 2) : SLICE(""), hc, name;
 
         if (slice_find(in, '"') == in.n && scan_token(&in, ':', in.n, &hc) == 0 &&
             slice_eq(slice_trim(hc), SLICE("hc")) && scan_token(&in, ':', in.n, &name) == 0) {
-            buf_printf(&out, "{{%.*s}}", SLICE_FMT(slice_trim(name)));
+            buf_printf(out, "{{%.*s}}", SLICE_FMT(slice_trim(name)));
             at += end + 2;
         } else {
-            buf_add(&out, json.p + at++, 1);
+            buf_add(out, json->p + at++, 1);
         }
     }
     jsonw_key(w, "prompt");
-    jsonw_raw(w, buf_slice(&out));
-    buf_deinit(&json);
-    buf_deinit(&out);
+    jsonw_raw(w, buf_slice(out));
 }
 
 /* Writes the strings of @list, and adds @more unless it is empty or already among them. */
@@ -182,17 +176,16 @@ static int helicone_version_post(struct import *l, yyjson_val *prompt, yyjson_va
     const char *environment = cli_text(version, "environment", "");
     yyjson_val *key, *v;
     char note[256];
-    struct buf body;
     struct jsonw w;
     size_t i, n;
 
     (void)snprintf(note, sizeof note, "v%s.%s %s", cli_text(version, "major_version", "0"),
                    cli_text(version, "minor_version", "0"),
                    cli_text(version, "commit_message", ""));
-    helicone_begin(&w, &body);
+    helicone_begin(l, &w);
     jsonw_kstr(&w, "name", cli_text(prompt, "id", ""));
     jsonw_kstr(&w, "commitMessage", note);
-    helicone_messages(&w, yyjson_obj_get(text, "messages"));
+    helicone_messages(l, &w, yyjson_obj_get(text, "messages"));
     jsonw_key(&w, "config");
     jsonw_obj(&w);
     import_copy(&w, text, model, 1);
@@ -222,20 +215,20 @@ static int helicone_version_post(struct import *l, yyjson_val *prompt, yyjson_va
 static int helicone_version(struct import *l, yyjson_val *prompt, yyjson_val *version,
                             const char *production)
 {
+    const size_t mark = owned_mark(l->cli);
     const char *id = cli_text(version, "id", "");
-    yyjson_doc *doc, *text = NULL;
+    yyjson_val *doc, *text = NULL;
     int rc = helicone_query_by(l, "/v1/prompt-2025/query/version", "promptVersionId", id, &doc);
 
     rc =
         rc != CLI_OK ? rc : helicone_download(l, cli_text(helicone_data(doc), "s3_url", ""), &text);
-    if (rc == CLI_OK && !yyjson_is_arr(yyjson_obj_get(yyjson_doc_get_root(text), "messages"))) {
+    if (rc == CLI_OK && !yyjson_is_arr(yyjson_obj_get(text, "messages"))) {
         rc = cli_fail(CLI_REFUSED, "prompt version %s has no messages", id);
     }
-    rc = rc != CLI_OK ? rc
-                      : helicone_version_post(l, prompt, version, yyjson_doc_get_root(text),
-                                              strcmp(id, production) == 0);
-    yyjson_doc_free(text);
-    yyjson_doc_free(doc);
+    rc = rc != CLI_OK
+             ? rc
+             : helicone_version_post(l, prompt, version, text, strcmp(id, production) == 0);
+    owned_release(l->cli, mark);
     return rc;
 }
 
@@ -250,7 +243,7 @@ static int helicone_version_cmp(const void *a, const void *b)
 static int helicone_prompt(struct import *l, yyjson_val *prompt, const char *unused)
 {
     const char *id = cli_text(prompt, "id", "");
-    yyjson_doc *all = NULL, *production = NULL;
+    yyjson_val *all = NULL, *production = NULL;
     yyjson_val **versions, *one;
     uint64_t latest;
     size_t i, n;
@@ -275,8 +268,6 @@ static int helicone_prompt(struct import *l, yyjson_val *prompt, const char *unu
     }
     *(latest < n ? &l->prompts : &l->existing) += rc == CLI_OK;
     mem_free(versions);
-    yyjson_doc_free(production);
-    yyjson_doc_free(all);
     return rc;
 }
 
@@ -299,44 +290,39 @@ static void helicone_rows_page(struct jsonw *w, uint64_t no)
 
 static int helicone_item(struct import *l, yyjson_val *row, const char *dataset)
 {
-    yyjson_doc *doc = NULL;
-    struct buf body;
+    yyjson_val *doc = NULL;
     struct jsonw w;
     int rc = helicone_download(l, cli_text(yyjson_obj_get(row, "signed_url"), "data", ""), &doc);
 
     if (rc == CLI_OK) {
-        helicone_begin(&w, &body);
+        helicone_begin(l, &w);
         jsonw_kstr(&w, "id", cli_text(row, "id", ""));
         jsonw_kstr(&w, "datasetName", dataset);
         jsonw_kstr(&w, "sourceTraceId", cli_text(row, "origin_request_id", ""));
-        helicone_member(&w, "input", yyjson_obj_get(yyjson_doc_get_root(doc), "request"));
-        helicone_member(&w, "expectedOutput", yyjson_obj_get(yyjson_doc_get_root(doc), "response"));
+        helicone_member(&w, "input", yyjson_obj_get(doc, "request"));
+        helicone_member(&w, "expectedOutput", yyjson_obj_get(doc, "response"));
         rc = helicone_post(l, "dataset-items", &w, &l->items);
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 
 static int helicone_dataset(struct import *l, yyjson_val *one, const char *unused)
 {
     const char *id = cli_text(one, "id", ""), *name = cli_text(one, "name", id);
-    struct buf body, path;
+    struct buf *path = owned_buf(l->cli, 3 * strlen(id) + CLI_PATH_BYTES_MAX);
     struct jsonw w;
     int rc;
 
     (void)unused;
-    helicone_begin(&w, &body);
+    helicone_begin(l, &w);
     jsonw_kstr(&w, "name", name);
     rc = helicone_post(l, "v2/datasets", &w, &l->datasets);
-    buf_init(&path, 3 * strlen(id) + CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/v1/helicone-dataset");
-    http_add_segment(&path, id);
-    buf_add_str(&path, "/query");
-    rc = rc != CLI_OK
-             ? rc
-             : helicone_each(l, import_path_end(&path), helicone_rows_page, name, helicone_item);
-    buf_deinit(&path);
-    return rc;
+    buf_add_str(path, "/v1/helicone-dataset");
+    http_add_segment(path, id);
+    buf_add_str(path, "/query");
+    return rc != CLI_OK
+               ? rc
+               : helicone_each(l, import_path_end(path), helicone_rows_page, name, helicone_item);
 }
 
 /* --- scores: Helicone returns them as part of requests --- */
@@ -361,13 +347,12 @@ static int helicone_scores(struct import *l, yyjson_val *request, const char *un
     yyjson_obj_foreach(yyjson_obj_get(request, "scores"), i, n, key, v)
     {
         bool rating = yyjson_equals_str(key, "helicone-score-feedback");
-        struct buf body;
         struct jsonw w;
         char id[64];
 
         (void)snprintf(id, sizeof id, "%.40s:%llx", of,
                        (unsigned long long)slice_hash(json_slice(key), 0));
-        helicone_begin(&w, &body);
+        helicone_begin(l, &w);
         jsonw_kstr(&w, "id", id);
         jsonw_kstr(&w, "traceId", of);
         jsonw_kslice(&w, "name", rating ? SLICE("feedback") : json_slice(key));

@@ -45,23 +45,21 @@ static int import_read_config(const char *name, struct buf *ret_json)
     return rc;
 }
 
-static void import_print(struct slice resources, const struct buf *notes)
+static void import_print(struct cli *cli, struct slice resources, const struct buf *notes)
 {
     yyjson_doc *doc = NULL;
     yyjson_val *item;
-    struct buf out;
+    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     size_t i, n;
 
-    buf_init(&out, OUTPUT_BYTES_MAX);
     if (json_parse_loose_raw(resources, &doc) == 0) {
-        yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, item)
+        yyjson_val *all = owned_doc(cli, doc);
+        yyjson_arr_foreach(all, i, n, item)
         {
-            output_add_resource(&out, item);
+            output_add_resource(out, item);
         }
     }
-    yyjson_doc_free(doc);
-    output_flush(&out);
-    buf_deinit(&out);
+    output_flush(out);
     if (notes->n > 0) {
         terminal_eprintf("Review these notes before you apply the file:\n");
         for (struct slice rest = buf_slice(notes); rest.n > 0;) {
@@ -75,13 +73,13 @@ static void import_print(struct slice resources, const struct buf *notes)
 int cmd_import_litellm(struct cli *cli)
 {
     struct errmsg err = {{0}};
-    struct buf config, resources, notes, dump = {0};
+    struct buf *config = owned_buf(cli, CLI_FILE_BYTES_MAX);
+    struct buf *resources = owned_buf(cli, OUTPUT_BYTES_MAX);
+    struct buf *notes = owned_buf(cli, IMPORT_NOTES_BYTES_MAX);
+    struct buf dump = {0};
     int rc;
 
-    buf_init(&config, CLI_FILE_BYTES_MAX);
-    buf_init(&resources, OUTPUT_BYTES_MAX);
-    buf_init(&notes, IMPORT_NOTES_BYTES_MAX);
-    rc = import_read_config(cli->args.words[0], &config);
+    rc = import_read_config(cli->args.words[0], config);
     if (rc == CLI_OK && cli_opt(cli, OPT_DB) != NULL) {
         rc = cli_read_file(cli_opt(cli, OPT_DB), IMPORT_DUMP_BYTES_MAX, &dump);
         if (rc == CLI_OK && dump.n == 0) {
@@ -90,19 +88,16 @@ int cmd_import_litellm(struct cli *cli)
         }
     }
     if (rc == CLI_OK) {
-        const struct litellm_source from = {.config = buf_slice(&config),
+        const struct litellm_source from = {.config = buf_slice(config),
                                             .dump = buf_slice(&dump),
                                             .now_ms = clock_wall_ms(clock_system()),
                                             .variable = getenv};
-        if (litellm_read(&from, &resources, &notes, &err) != 0) {
+        if (litellm_read(&from, resources, notes, &err) != 0) {
             rc = cli_fail(CLI_REFUSED, "%s: %s", cli->args.words[0], err.text);
         } else {
-            import_print(buf_slice(&resources), &notes);
+            import_print(cli, buf_slice(resources), notes);
         }
     }
-    buf_deinit(&config);
-    buf_deinit(&resources);
-    buf_deinit(&notes);
     buf_deinit(&dump);
     return rc;
 }

@@ -8,17 +8,16 @@
 #include "base/check.h"
 #include "client/import/cmd_import.h"
 #include "client/import/langfuse.h"
-#include "client/output.h"
 
 #define LANGFUSE_PAGE      100
 #define LANGFUSE_PAGES_MAX 100000
 
 /* --- calls --- */
 
-static int langfuse_get(struct import *l, struct buf *path, yyjson_doc **ret)
+static int langfuse_get(struct import *l, struct buf *path, yyjson_val **ret)
 {
     long status;
-    int rc = import_call(&l->from, "GET", import_path_end(path), NULL, &status, ret);
+    int rc = import_call(l, &l->from, "GET", import_path_end(path), NULL, &status, ret);
 
     return rc != CLI_OK ? rc
                         : (status / 100 != 2 ? import_fail_status(path->p, status, *ret) : CLI_OK);
@@ -28,40 +27,40 @@ int langfuse_each(struct import *l, const char *list, void *arg,
                   int (*each)(struct import *l, yyjson_val *one, void *arg))
 {
     char cursor[512] = "";
-    struct buf path;
+    struct buf *path = owned_buf(l->cli, CLI_PATH_BYTES_MAX);
     int rc = CLI_OK;
     bool more = true;
+    const size_t mark = owned_mark(l->cli);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
     for (unsigned page = 1; page < LANGFUSE_PAGES_MAX && rc == CLI_OK && more; page++) {
-        yyjson_doc *doc;
-        yyjson_val *data, *meta, *one;
+        yyjson_val *doc, *data, *meta, *one;
         uint64_t pages = 0;
         size_t i, n;
-        import_path(&path, list);
-        buf_printf(&path, "%slimit=%d", strchr(list, '?') != NULL ? "&" : "?", LANGFUSE_PAGE);
+        import_path(path, list);
+        buf_printf(path, "%slimit=%d", strchr(list, '?') != NULL ? "&" : "?", LANGFUSE_PAGE);
         if (cursor[0] != 0) {
-            buf_add_str(&path, "&cursor=");
-            http_add_query(&path, cursor);
+            buf_add_str(path, "&cursor=");
+            http_add_query(path, cursor);
         } else if (page > 1) {
-            buf_printf(&path, "&page=%u", page);
+            buf_printf(path, "&page=%u", page);
         }
-        rc = langfuse_get(l, &path, &doc);
+        rc = langfuse_get(l, path, &doc);
         if (rc != CLI_OK) {
             break;
         }
-        data = yyjson_obj_get(yyjson_doc_get_root(doc), "data");
-        meta = yyjson_obj_get(yyjson_doc_get_root(doc), "meta");
+        data = yyjson_obj_get(doc, "data");
+        meta = yyjson_obj_get(doc, "meta");
         yyjson_arr_foreach(data, i, n, one)
         {
+            const size_t item = owned_mark(l->cli);
             rc = rc == CLI_OK ? each(l, one, arg) : rc;
+            owned_release(l->cli, item);
         }
         (void)scan_u64(slice_str(cli_text(meta, "totalPages", "0")), UINT32_MAX, &pages);
         (void)snprintf(cursor, sizeof cursor, "%s", cli_text(meta, "cursor", ""));
         more = cursor[0] != 0 || page < pages;
-        yyjson_doc_free(doc);
+        owned_release(l->cli, mark);
     }
-    buf_deinit(&path);
     return rc;
 }
 
@@ -71,17 +70,13 @@ static int langfuse_post_copy(struct import *l, const char *where, yyjson_val *f
                               const char *const *keys, size_t n)
 {
     struct jsonw w;
-    struct buf body;
-    int rc;
+    struct buf *body = owned_buf(l->cli, HTTP_REPLY_BYTES_MAX);
 
-    buf_init(&body, HTTP_REPLY_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     import_copy(&w, from, keys, n);
     jsonw_obj_end(&w);
-    rc = import_post(l, where, &body);
-    buf_deinit(&body);
-    return rc;
+    return import_post(l, where, body);
 }
 
 /* --- datasets --- */
@@ -102,18 +97,15 @@ static int langfuse_dataset(struct import *l, yyjson_val *one, void *unused)
 {
     static const char *const keys[] = {"name", "description", "metadata", "inputSchema",
                                        "expectedOutputSchema"};
-    struct buf list;
+    struct buf *list = owned_buf(l->cli, CLI_PATH_BYTES_MAX);
     int rc = langfuse_post_copy(l, "v2/datasets", one, keys, 5);
 
     (void)unused;
     l->datasets += rc == CLI_OK;
-    buf_init(&list, CLI_PATH_BYTES_MAX);
-    buf_add_str(&list, "dataset-items?datasetName=");
-    http_add_query(&list, cli_text(one, "name", ""));
-    buf_add_u8(&list, 0);
-    rc = rc != CLI_OK ? rc : langfuse_each(l, list.p, NULL, langfuse_item);
-    buf_deinit(&list);
-    return rc;
+    buf_add_str(list, "dataset-items?datasetName=");
+    http_add_query(list, cli_text(one, "name", ""));
+    buf_add_u8(list, 0);
+    return rc != CLI_OK ? rc : langfuse_each(l, list->p, NULL, langfuse_item);
 }
 
 /* --- scores --- */
@@ -142,12 +134,11 @@ static int langfuse_score(struct import *l, yyjson_val *one, void *unused)
     /* Before version 3, a text is in stringValue. */
     yyjson_val *text = yyjson_obj_get(one, "stringValue");
     struct jsonw w;
-    struct buf body;
+    struct buf *body = owned_buf(l->cli, HTTP_REPLY_BYTES_MAX);
     int rc;
 
     (void)unused;
-    buf_init(&body, HTTP_REPLY_BYTES_MAX);
-    jsonw_init(&w, &body);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     import_copy(&w, one, keys, ARRAY_LEN(keys));
     langfuse_write_target(&w, one);
@@ -157,8 +148,7 @@ static int langfuse_score(struct import *l, yyjson_val *one, void *unused)
         import_copy(&w, one, number, 1);
     }
     jsonw_obj_end(&w);
-    rc = import_post(l, "scores", &body);
-    buf_deinit(&body);
+    rc = import_post(l, "scores", body);
     l->scores += rc == CLI_OK;
     return rc;
 }
@@ -166,16 +156,13 @@ static int langfuse_score(struct import *l, yyjson_val *one, void *unused)
 /* Langfuse 4 has only version 3 of this list, and early releases of Langfuse 3 do not have it. */
 static int langfuse_scores(struct import *l)
 {
-    yyjson_doc *doc;
-    struct buf path;
+    yyjson_val *doc;
+    struct buf *path = owned_buf(l->cli, CLI_PATH_BYTES_MAX);
     long status;
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    import_path(&path, "v3/scores?limit=1");
-    rc = import_call(&l->from, "GET", import_path_end(&path), NULL, &status, &doc);
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
+    import_path(path, "v3/scores?limit=1");
+    rc = import_call(l, &l->from, "GET", import_path_end(path), NULL, &status, &doc);
     return rc != CLI_OK
                ? rc
                : langfuse_each(

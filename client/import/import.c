@@ -46,14 +46,14 @@ static void import_wait(int64_t asked_s)
     (void)poll(NULL, 0, seconds > 0 ? seconds * 1000 : IMPORT_RETRY_MS);
 }
 
-int import_call(struct http *h, const char *method, const char *path, const struct buf *body,
-                long *ret_status, yyjson_doc **ret)
+int import_call(const struct import *l, struct http *h, const char *method, const char *path,
+                const struct buf *body, long *ret_status, yyjson_val **ret)
 {
     struct http_call c = {.method = method, .path = path};
     struct errmsg err = {{0}};
+    yyjson_doc *parsed = NULL;
     int rc = 0;
 
-    *ret = NULL;
     if (body != NULL) {
         c.body = buf_slice(body);
         c.content_type = "application/json";
@@ -67,22 +67,21 @@ int import_call(struct http *h, const char *method, const char *path, const stru
     }
     *ret_status = c.status;
     if (rc == 0 && c.reply.n > 0) {
-        (void)json_parse_loose_raw(buf_slice(&c.reply), ret);
+        (void)json_parse_loose_raw(buf_slice(&c.reply), &parsed);
     }
+    *ret = owned_doc(l->cli, parsed);
     http_call_deinit(&c);
     return rc != 0 ? cli_fail_err(rc, &err) : CLI_OK;
 }
 
-int import_fail_status(const char *what, long status, yyjson_doc *doc)
+int import_fail_status(const char *what, long status, yyjson_val *doc)
 {
-    yyjson_val *root = yyjson_doc_get_root(doc), *error = yyjson_obj_get(root, "error");
+    yyjson_val *error = yyjson_obj_get(doc, "error");
     const char *why =
-        cli_text(yyjson_is_obj(error) ? error : root, "message", cli_text(root, "error", ""));
-    int rc = cli_fail(CLI_REFUSED, "%s: the server returned HTTP %ld%s%s", what, status,
-                      why[0] ? ": " : "", why);
+        cli_text(yyjson_is_obj(error) ? error : doc, "message", cli_text(doc, "error", ""));
 
-    yyjson_doc_free(doc);
-    return rc;
+    return cli_fail(CLI_REFUSED, "%s: the server returned HTTP %ld%s%s", what, status,
+                    why[0] ? ": " : "", why);
 }
 
 void import_path(struct buf *path, const char *rest)
@@ -100,23 +99,19 @@ const char *import_path_end(struct buf *path)
 
 int import_post(struct import *l, const char *where, const struct buf *body)
 {
-    yyjson_doc *doc;
-    struct buf path;
+    yyjson_val *doc;
+    struct buf *path = owned_buf(l->cli, CLI_PATH_BYTES_MAX);
     long status;
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    import_path(&path, where);
-    rc = import_call(&l->to, "POST", import_path_end(&path), body, &status, &doc);
+    import_path(path, where);
+    rc = import_call(l, &l->to, "POST", import_path_end(path), body, &status, &doc);
     if (rc == CLI_OK && status == 413 && slice_eq(slice_str(where), SLICE("dataset-items"))) {
         (void)import_fail_status("skipped a dataset item", status, doc);
         l->too_large++;
     } else if (rc == CLI_OK && status / 100 != 2) {
         rc = import_fail_status(where, status, doc);
-    } else {
-        yyjson_doc_free(doc);
     }
-    buf_deinit(&path);
     return rc;
 }
 
@@ -138,35 +133,30 @@ void import_copy(struct jsonw *w, yyjson_val *from, const char *const *keys, siz
 
 int import_latest_version(struct import *l, const char *name, uint64_t *ret)
 {
-    struct buf path;
-    yyjson_doc *doc;
+    struct buf *path = owned_buf(l->cli, CLI_PATH_BYTES_MAX);
+    yyjson_val *doc;
     long status;
     int rc;
 
     *ret = 0;
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    import_path(&path, "v2/prompts");
-    http_add_segment(&path, name);
-    buf_add_str(&path, "?label=latest");
-    rc = import_call(&l->to, "GET", import_path_end(&path), NULL, &status, &doc);
+    import_path(path, "v2/prompts");
+    http_add_segment(path, name);
+    buf_add_str(path, "?label=latest");
+    rc = import_call(l, &l->to, "GET", import_path_end(path), NULL, &status, &doc);
     if (rc == CLI_OK && status == 200) {
-        (void)scan_u64(slice_str(cli_text(yyjson_doc_get_root(doc), "version", "0")), UINT32_MAX,
-                       ret);
+        (void)scan_u64(slice_str(cli_text(doc, "version", "0")), UINT32_MAX, ret);
     } else if (rc == CLI_OK && status != 404) {
-        buf_deinit(&path);
         return import_fail_status(name, status, doc);
     }
-    yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }
 
-int import_begin(struct import *l, const struct cli *cli, const char *user, const char *secret,
+int import_begin(struct import *l, struct cli *cli, const char *user, const char *secret,
                  const char *key)
 {
     int rc;
 
-    *l = (struct import){.proxy = cli_opt(cli, OPT_PROXY)};
+    *l = (struct import){.cli = cli, .proxy = cli_opt(cli, OPT_PROXY)};
     rc = import_open(&l->from, &cli->args.words[0], NULL, l->proxy, slice_str(user),
                      slice_str(secret));
     return rc != CLI_OK ? rc

@@ -6,6 +6,7 @@
 #include "client/cli.h"
 
 struct import {
+    struct cli *cli;
     struct http from, to;
     const char *proxy; /* The --proxy for every connection, or NULL. */
     unsigned prompts, versions, datasets, items, scores, existing, too_large;
@@ -13,15 +14,15 @@ struct import {
 
 /* Connects to the source with basic authentication, or with @secret as a bearer token if @user is
  * "". @key is the API key for the gateway. */
-int import_begin(struct import *l, const struct cli *cli, const char *user, const char *secret,
+int import_begin(struct import *l, struct cli *cli, const char *user, const char *secret,
                  const char *key);
 void import_end(struct import *l); /* Prints the counts and closes both connections. */
 /* Sends a request, and retries on 429 and 503. An HTTP error is not a failure here: the caller
  * checks *ret_status. */
-int import_call(struct http *h, const char *method, const char *path, const struct buf *body,
-                long *ret_status, yyjson_doc **ret);
-/* Reports the HTTP error in @doc, frees @doc and returns CLI_REFUSED. */
-int import_fail_status(const char *what, long status, yyjson_doc *doc);
+int import_call(const struct import *l, struct http *h, const char *method, const char *path,
+                const struct buf *body, long *ret_status, yyjson_val **ret);
+/* Reports the HTTP error in @doc and returns CLI_REFUSED. */
+int import_fail_status(const char *what, long status, yyjson_val *doc);
 /* Sets @path to @rest under the API's prefix. */
 void import_path(struct buf *path, const char *rest);
 /* Terminates @path and returns it as a C string. */

@@ -19,9 +19,9 @@
 struct version {
     uint64_t no;
     uint64_t copy_no;     /* The number of its copy on the gateway, or 0. */
-    yyjson_doc *doc;      /* As it is stored, with its references. */
-    yyjson_doc *text;     /* Its `prompt` with translated references, if it has any. */
-    yyjson_doc *resolved; /* With its references replaced, if it has any and they resolve. */
+    yyjson_val *doc;      /* As it is stored, with its references. */
+    yyjson_val *text;     /* Its `prompt` with translated references, if it has any. */
+    yyjson_val *resolved; /* With its references replaced, if it has any and they resolve. */
     yyjson_val *copy;     /* The copy that an earlier run made, or NULL. */
 };
 
@@ -37,11 +37,6 @@ struct histories {
     struct arena arena;
     struct history *first;
 };
-
-static yyjson_val *version_get(yyjson_doc *doc, const char *key)
-{
-    return yyjson_obj_get(yyjson_doc_get_root(doc), key);
-}
 
 static int version_cmp(const void *a, const void *b)
 {
@@ -68,30 +63,19 @@ static void history_init(struct history *h, struct arena *a, const char *name, y
     qsort(h->versions, h->n, sizeof *h->versions, version_cmp);
 }
 
-static void history_free_texts(struct history *h)
-{
-    for (size_t i = 0; i < h->n; i++) {
-        yyjson_doc_free(h->versions[i].doc);
-        yyjson_doc_free(h->versions[i].text);
-        yyjson_doc_free(h->versions[i].resolved);
-    }
-}
-
 /* Makes a call that must succeed. @ret may be NULL. */
-static int history_call(struct http *server, const char *method, struct buf *path,
-                        const struct buf *body, yyjson_doc **ret)
+static int history_call(struct import *l, struct http *server, const char *method, struct buf *path,
+                        const struct buf *body, yyjson_val **ret)
 {
-    yyjson_doc *doc;
+    yyjson_val *doc;
     long status;
-    const int rc = import_call(server, method, import_path_end(path), body, &status, &doc);
+    const int rc = import_call(l, server, method, import_path_end(path), body, &status, &doc);
 
     if (rc == CLI_OK && status / 100 != 2) {
         return import_fail_status(path->p, status, doc);
     }
     if (ret != NULL) {
         *ret = doc;
-    } else {
-        yyjson_doc_free(doc);
     }
     return rc;
 }
@@ -102,14 +86,14 @@ static void history_path(struct buf *path, const struct history *h)
     http_add_segment(path, h->name);
 }
 
-static int history_fetch(struct http *server, struct history *h, struct buf *path)
+static int history_fetch(struct import *l, struct http *server, struct history *h, struct buf *path)
 {
     int rc = CLI_OK;
 
     for (size_t i = 0; i < h->n && rc == CLI_OK; i++) {
         history_path(path, h);
         buf_printf(path, "?version=%" PRIu64 "&resolve=false", h->versions[i].no);
-        rc = history_call(server, "GET", path, NULL, &h->versions[i].doc);
+        rc = history_call(l, server, "GET", path, NULL, &h->versions[i].doc);
     }
     return rc;
 }
@@ -117,15 +101,14 @@ static int history_fetch(struct http *server, struct history *h, struct buf *pat
 static int history_fetch_copies(struct import *l, struct arena *a, const char *name,
                                 struct buf *path, struct history *ret)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = NULL;
     int rc;
 
     import_path(path, "v2/prompts?name=");
     http_add_query(path, name);
-    rc = history_call(&l->to, "GET", path, NULL, &doc);
-    history_init(ret, a, name, yyjson_arr_get_first(version_get(doc, "data")));
-    yyjson_doc_free(doc);
-    return rc != CLI_OK ? rc : history_fetch(&l->to, ret, path);
+    rc = history_call(l, &l->to, "GET", path, NULL, &doc);
+    history_init(ret, a, name, yyjson_arr_get_first(yyjson_obj_get(doc, "data")));
+    return rc != CLI_OK ? rc : history_fetch(l, &l->to, ret, path);
 }
 
 /* --- references --- */
@@ -163,37 +146,36 @@ static int reference_translate(struct import *l, struct histories *all, struct s
 static int version_translate(struct import *l, struct histories *all, const struct history *h,
                              struct version *v, struct buf *path)
 {
-    struct buf json, out;
+    struct buf *json = owned_buf(l->cli, HTTP_REPLY_BYTES_MAX);
+    struct buf *out = owned_buf(l->cli, HTTP_REPLY_BYTES_MAX);
     struct slice rest;
     long status = 0;
     int rc = CLI_OK;
     size_t at;
 
-    buf_init(&json, HTTP_REPLY_BYTES_MAX);
-    buf_init(&out, HTTP_REPLY_BYTES_MAX);
-    cli_add_json(&json, version_get(v->doc, "prompt"));
-    rest = buf_slice(&json);
+    cli_add_json(json, yyjson_obj_get(v->doc, "prompt"));
+    rest = buf_slice(json);
     while (rc == CLI_OK && (at = slice_search(rest, SLICE(REFERENCE_OPEN))) < rest.n) {
         at += strlen(REFERENCE_OPEN);
-        buf_add(&out, rest.p, at);
+        buf_add(out, rest.p, at);
         rest = slice_of(rest.p + at, rest.n - at);
         at = slice_search(rest, SLICE(REFERENCE_CLOSE));
-        rc = reference_translate(l, all, slice_of(rest.p, at), &out);
+        rc = reference_translate(l, all, slice_of(rest.p, at), out);
         rest = slice_of(rest.p + at, rest.n - at);
     }
-    if (rc == CLI_OK && out.n > 0) {
-        buf_add(&out, rest.p, rest.n);
-        (void)json_parse_loose_raw(buf_slice(&out), &v->text);
+    if (rc == CLI_OK && out->n > 0) {
+        yyjson_doc *text = NULL;
+
+        buf_add(out, rest.p, rest.n);
+        (void)json_parse_loose_raw(buf_slice(out), &text);
+        v->text = owned_doc(l->cli, text);
         history_path(path, h);
         buf_printf(path, "?version=%" PRIu64, v->no);
-        rc = import_call(&l->from, "GET", import_path_end(path), NULL, &status, &v->resolved);
+        rc = import_call(l, &l->from, "GET", import_path_end(path), NULL, &status, &v->resolved);
     }
     if (status != 200) {
-        yyjson_doc_free(v->resolved);
         v->resolved = NULL;
     }
-    buf_deinit(&json);
-    buf_deinit(&out);
     return rc;
 }
 
@@ -201,18 +183,18 @@ static int version_translate(struct import *l, struct histories *all, const stru
 
 static yyjson_val *version_text(const struct version *v)
 {
-    return v->text != NULL ? yyjson_doc_get_root(v->text) : version_get(v->doc, "prompt");
+    return v->text != NULL ? v->text : yyjson_obj_get(v->doc, "prompt");
 }
 
 static bool version_same(const struct version *v, const struct version *other)
 {
-    yyjson_val *a = version_get(v->doc, "config"), *b = version_get(other->doc, "config");
+    yyjson_val *a = yyjson_obj_get(v->doc, "config"), *b = yyjson_obj_get(other->doc, "config");
 
-    return slice_eq(json_slice(version_get(v->doc, "commitMessage")),
-                    json_slice(version_get(other->doc, "commitMessage"))) &&
+    return slice_eq(json_slice(yyjson_obj_get(v->doc, "commitMessage")),
+                    json_slice(yyjson_obj_get(other->doc, "commitMessage"))) &&
            (yyjson_obj_size(a) + yyjson_obj_size(b) == 0 || yyjson_equals(a, b)) &&
            (yyjson_equals(version_text(v), version_text(other)) ||
-            yyjson_equals(version_get(v->resolved, "prompt"), version_text(other)));
+            yyjson_equals(yyjson_obj_get(v->resolved, "prompt"), version_text(other)));
 }
 
 /* Pairs versions with their copies by the longest common subsequence, since a prompt can return to
@@ -241,7 +223,7 @@ static size_t history_pair(struct history *h, const struct history *copies)
         } else {
             end = end > 0 ? end : i;
             h->versions[--i].copy_no = copies->versions[--j].no;
-            h->versions[i].copy = yyjson_doc_get_root(copies->versions[j].doc);
+            h->versions[i].copy = copies->versions[j].doc;
         }
     }
     mem_free(best);
@@ -251,38 +233,32 @@ static size_t history_pair(struct history *h, const struct history *copies)
 /* --- writing --- */
 
 static int version_post(struct import *l, const struct version *v, yyjson_val *text,
-                        struct buf *path, long *ret_status, yyjson_doc **ret)
+                        struct buf *path, long *ret_status, yyjson_val **ret)
 {
     static const char *const keys[] = {"name", "type", "config", "labels", "tags", "commitMessage"};
-    struct buf body, json;
+    struct buf *body = owned_buf(l->cli, HTTP_REPLY_BYTES_MAX);
+    struct buf *json = owned_buf(l->cli, HTTP_REPLY_BYTES_MAX);
     struct jsonw w;
-    int rc;
 
-    buf_init(&body, HTTP_REPLY_BYTES_MAX);
-    buf_init(&json, HTTP_REPLY_BYTES_MAX);
-    cli_add_json(&json, text);
-    jsonw_init(&w, &body);
+    cli_add_json(json, text);
+    jsonw_init(&w, body);
     jsonw_obj(&w);
-    import_copy(&w, yyjson_doc_get_root(v->doc), keys, ARRAY_LEN(keys));
+    import_copy(&w, v->doc, keys, ARRAY_LEN(keys));
     jsonw_key(&w, "prompt");
-    jsonw_raw(&w, buf_slice(&json));
+    jsonw_raw(&w, buf_slice(json));
     jsonw_obj_end(&w);
     import_path(path, "v2/prompts");
-    rc = import_call(&l->to, "POST", import_path_end(path), &body, ret_status, ret);
-    buf_deinit(&body);
-    buf_deinit(&json);
-    return rc;
+    return import_call(l, &l->to, "POST", import_path_end(path), body, ret_status, ret);
 }
 
 static int version_add(struct import *l, const char *name, struct version *v, struct buf *path)
 {
-    yyjson_doc *doc;
+    yyjson_val *doc;
     long status;
     int rc = version_post(l, v, version_text(v), path, &status, &doc);
 
     if (rc == CLI_OK && status == 400 && v->resolved != NULL) {
-        yyjson_doc_free(doc);
-        rc = version_post(l, v, version_get(v->resolved, "prompt"), path, &status, &doc);
+        rc = version_post(l, v, yyjson_obj_get(v->resolved, "prompt"), path, &status, &doc);
         if (rc == CLI_OK && status / 100 == 2) {
             terminal_eprintf("prompt %s: version %" PRIu64 " was imported as plain text, because "
                              "the gateway cannot resolve its references\n",
@@ -292,9 +268,7 @@ static int version_add(struct import *l, const char *name, struct version *v, st
     if (rc == CLI_OK && status / 100 != 2) {
         return import_fail_status(name, status, doc);
     }
-    (void)scan_u64(slice_str(cli_text(yyjson_doc_get_root(doc), "version", "0")), UINT32_MAX,
-                   &v->copy_no);
-    yyjson_doc_free(doc);
+    (void)scan_u64(slice_str(cli_text(doc, "version", "0")), UINT32_MAX, &v->copy_no);
     l->versions += rc == CLI_OK;
     if (rc == CLI_OK && v->copy_no != v->no) {
         terminal_eprintf("prompt %s: version %" PRIu64 " was imported as version %" PRIu64 "\n",
@@ -309,7 +283,7 @@ static const char *version_missing_label(const struct version *v)
     yyjson_val *label, *other;
     size_t i, n, j, m;
 
-    yyjson_arr_foreach(version_get(v->doc, "labels"), i, n, label)
+    yyjson_arr_foreach(yyjson_obj_get(v->doc, "labels"), i, n, label)
     {
         bool has = yyjson_equals_str(label, "latest");
         yyjson_arr_foreach(yyjson_obj_get(v->copy, "labels"), j, m, other)
@@ -327,9 +301,9 @@ static int version_label(struct import *l, const struct history *h, const struct
                          struct buf *path)
 {
     const char *label = version_missing_label(v);
-    struct buf body, labels;
+    struct buf *body = owned_buf(l->cli, HTTP_REPLY_BYTES_MAX);
+    struct buf *labels = owned_buf(l->cli, HTTP_REPLY_BYTES_MAX);
     struct jsonw w;
-    int rc;
 
     if (label == NULL) {
         return CLI_OK;
@@ -340,20 +314,15 @@ static int version_label(struct import *l, const struct history *h, const struct
                         "only later versions. Delete the prompt there, and import again",
                         h->name, v->no, label);
     }
-    buf_init(&body, HTTP_REPLY_BYTES_MAX);
-    buf_init(&labels, HTTP_REPLY_BYTES_MAX);
-    cli_add_json(&labels, version_get(v->doc, "labels"));
-    jsonw_init(&w, &body);
+    cli_add_json(labels, yyjson_obj_get(v->doc, "labels"));
+    jsonw_init(&w, body);
     jsonw_obj(&w);
     jsonw_key(&w, "newLabels");
-    jsonw_raw(&w, buf_slice(&labels));
+    jsonw_raw(&w, buf_slice(labels));
     jsonw_obj_end(&w);
-    buf_deinit(&labels);
     history_path(path, h);
     buf_printf(path, "/versions/%" PRIu64, v->copy_no);
-    rc = history_call(&l->to, "PATCH", path, &body, NULL);
-    buf_deinit(&body);
-    return rc;
+    return history_call(l, &l->to, "PATCH", path, body, NULL);
 }
 
 /* Adds the versions from index @end on. An earlier one would displace the latest. */
@@ -363,6 +332,7 @@ static int history_write(struct import *l, struct history *h, size_t end, struct
     int rc = CLI_OK;
 
     for (size_t i = 0; i < h->n && rc == CLI_OK; i++) {
+        const size_t mark = owned_mark(l->cli);
         struct version *v = &h->versions[i];
         if (v->copy_no == 0 && i > 0 && end > 0 && version_same(v, v - 1)) {
             v->copy_no = v[-1].copy_no;
@@ -375,6 +345,7 @@ static int history_write(struct import *l, struct history *h, size_t end, struct
             rc = version_label(l, h, v, path);
             missing += v->copy_no == 0;
         }
+        owned_release(l->cli, mark);
     }
     if (missing > 0) {
         terminal_eprintf(
@@ -388,24 +359,22 @@ static int history_write(struct import *l, struct history *h, size_t end, struct
 
 static int history_import(struct import *l, struct histories *all, struct history *h)
 {
+    const size_t mark = owned_mark(l->cli);
     struct history copies = {.n = 0};
-    struct buf path;
+    struct buf *path = owned_buf(l->cli, CLI_PATH_BYTES_MAX);
     int rc;
 
     if (h->is_started) {
         return CLI_OK;
     }
     h->is_started = true;
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    rc = history_fetch(&l->from, h, &path);
+    rc = history_fetch(l, &l->from, h, path);
     for (size_t i = 0; i < h->n && rc == CLI_OK; i++) {
-        rc = version_translate(l, all, h, &h->versions[i], &path);
+        rc = version_translate(l, all, h, &h->versions[i], path);
     }
-    rc = rc != CLI_OK ? rc : history_fetch_copies(l, &all->arena, h->name, &path, &copies);
-    rc = rc != CLI_OK ? rc : history_write(l, h, history_pair(h, &copies), &path);
-    history_free_texts(h);
-    history_free_texts(&copies);
-    buf_deinit(&path);
+    rc = rc != CLI_OK ? rc : history_fetch_copies(l, &all->arena, h->name, path, &copies);
+    rc = rc != CLI_OK ? rc : history_write(l, h, history_pair(h, &copies), path);
+    owned_release(l->cli, mark);
     return rc;
 }
 

@@ -110,28 +110,25 @@ int gateway_open(struct gateway *g, struct cli *cli, struct arena *a)
 
 /* --- calls --- */
 
-static int gateway_read_reply(const char *url, const struct http_call *reply,
+static int gateway_read_reply(struct gateway *g, const struct http_call *reply,
                               struct gateway_call *c)
 {
-    yyjson_doc *doc = NULL;
+    yyjson_val *doc = reply->reply.n > 0 ? owned_parse(g->cli, buf_slice(&reply->reply)) : NULL;
     yyjson_val *error;
 
     c->status = reply->status;
-    if (reply->reply.n > 0 && json_parse_raw_numbers(buf_slice(&reply->reply), &doc, NULL) != 0) {
-        doc = NULL;
-    }
     if (c->status / 100 == 2 && reply->is_gateway && doc != NULL) {
         c->doc = doc;
         return CLI_OK;
     }
-    error = yyjson_obj_get(yyjson_doc_get_root(doc), "error");
+    error = yyjson_obj_get(doc, "error");
     if (reply->is_gateway && cli_text(error, "message", NULL) != NULL) {
         errmsg_set(&c->err, "%s (%s)", cli_text(error, "message", ""),
                    cli_text(error, "code", "error"));
     } else {
-        errmsg_set(&c->err, "%s does not respond as a gateway (HTTP %ld)", url, c->status);
+        errmsg_set(&c->err, "%s does not respond as a gateway (HTTP %ld)", g->urls[g->at],
+                   c->status);
     }
-    yyjson_doc_free(doc);
     return c->status >= 502 && c->status <= 504 ? CLI_UNREACHABLE : CLI_REFUSED;
 }
 
@@ -150,7 +147,7 @@ static int gateway_try(struct gateway *g, const char *authorization, struct gate
     rv = rv != 0 ? rv : http_call_at(&http, 0, &reply, &c->err);
     c->status = 0;
     if (rv == 0) {
-        rc = gateway_read_reply(g->urls[g->at], &reply, c);
+        rc = gateway_read_reply(g, &reply, c);
     }
     http_call_deinit(&reply);
     http_deinit(&http);

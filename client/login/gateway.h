@@ -33,7 +33,7 @@ struct gateway_call {
     uint64_t timeout_ms; /* For each try; 0 means ten seconds. */
     /* The results. */
     long status;     /* 0 if no node has responded. */
-    yyjson_doc *doc; /* After CLI_OK. The caller frees it. */
+    yyjson_val *doc; /* After CLI_OK. The command owns it. */
     struct errmsg err;
 };
 /* It prints nothing, except why the login cannot be used. */

@@ -61,21 +61,18 @@ static bool complete_match(const struct complete_line *l, const struct command *
 
 static void complete_names(struct cli *cli, const char *kind, struct buf *out)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *item, *items;
+    yyjson_val *doc = NULL, *item, *items;
     size_t i, n;
     char path[64];
 
     (void)snprintf(path, sizeof path, "/admin/v1/%ss", kind);
     if (cli == NULL || cli_connect(cli) != CLI_OK || cli_list(cli, path, &doc, &items) != CLI_OK) {
-        yyjson_doc_free(doc);
         return;
     }
     yyjson_arr_foreach(items, i, n, item)
     {
         buf_printf(out, "%s\n", cli_text(item, "name", ""));
     }
-    yyjson_doc_free(doc);
 }
 
 /* "bash|zsh|fish" */
@@ -229,7 +226,6 @@ int complete_main(int n_words, char **words)
     complete_add(&cli, n_words, words, &out);
     output_flush(&out);
     buf_deinit(&out);
-    http_deinit(&cli.http);
-    args_deinit(&cli.args);
+    cli_deinit(&cli);
     return CLI_OK;
 }

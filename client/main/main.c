@@ -48,9 +48,7 @@ static int main_run(struct cli *cli)
     if (rc == CLI_OK && a->output == OUTPUT_CSV && strcmp(a->value[OPT_OUTPUT], "excel") == 0) {
         terminal_write_for_spreadsheet();
     }
-    rc = rc ? rc : c->run(cli);
-    http_deinit(&cli->http);
-    return rc;
+    return rc ? rc : c->run(cli);
 }
 
 /* The build runs `quoratectl __man` to fill in the man page. */
@@ -88,7 +86,7 @@ int main(int argc, char **argv)
     } else {
         rc = cli.args.unknown_flag != NULL ? help_fail_flag(&cli.args) : cli_fail_err(rc, &err);
     }
-    args_deinit(&cli.args);
+    cli_deinit(&cli);
     if ((fflush(stdout) != 0 || ferror(stdout)) && rc == CLI_OK && !output_is_closed()) {
         rc = cli_fail(CLI_REFUSED, "cannot write to stdout");
     }

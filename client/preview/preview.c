@@ -122,7 +122,7 @@ static int preview_call(struct cli *cli, struct http_call *c, const struct previ
     return rv != 0 ? cli_fail_err(rv, &err) : cli_fail_reply(cli, c);
 }
 
-static int preview_fetch(struct cli *cli, const struct buf *body, yyjson_doc **ret)
+static int preview_fetch(struct cli *cli, const struct buf *body, yyjson_val **ret)
 {
     struct preview_stream s = {.shows_progress = isatty(STDERR_FILENO) != 0};
     struct http_call c = {.method = "POST",
@@ -130,37 +130,29 @@ static int preview_fetch(struct cli *cli, const struct buf *body, yyjson_doc **r
                           .content_type = "application/json",
                           .on_bytes = preview_on_bytes,
                           .arg = &s};
-    struct buf path;
+    const char *path;
     int rc;
 
     buf_init(&s.pending, HTTP_REPLY_BYTES_MAX);
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/replay?since=");
-    http_add_query(&path, cli_opt(cli, OPT_REPLAY));
-    if (cli_opt(cli, OPT_UNTIL) != NULL) {
-        buf_add_str(&path, "&until=");
-        http_add_query(&path, cli_opt(cli, OPT_UNTIL));
-    }
-    buf_add_u8(&path, 0);
-    c.path = path.p;
-    rc = path.full ? cli_fail(CLI_USAGE, "the period is too long") : preview_call(cli, &c, &s);
-    *ret = s.last;
+    path = cli_path(cli, "/admin/v1/replay?since=%s", cli_opt(cli, OPT_REPLAY));
+    path = cli_param(cli, path, "until", cli_opt(cli, OPT_UNTIL));
+    c.path = path;
+    rc = path == NULL ? cli_fail(CLI_USAGE, "the period is too long") : preview_call(cli, &c, &s);
+    *ret = owned_doc(cli, s.last);
     http_call_deinit(&c);
-    buf_deinit(&path);
     buf_deinit(&s.pending);
     return rc;
 }
 
 /* Returns what `-o json` prints, or NULL if it is too large. */
-static yyjson_doc *preview_result(const struct conditions *conditions, yyjson_val *resources,
-                                  yyjson_val *report)
+static yyjson_val *preview_result(struct cli *cli, const struct conditions *conditions,
+                                  yyjson_val *resources, yyjson_val *report)
 {
     yyjson_doc *doc = NULL;
-    struct buf text;
+    struct buf *text = owned_buf(cli, OUTPUT_BYTES_MAX);
     struct jsonw w;
 
-    buf_init(&text, OUTPUT_BYTES_MAX);
-    jsonw_init_obj(&w, &text);
+    jsonw_init_obj(&w, text);
     jsonw_key(&w, "resources");
     jsonw_val(&w, resources);
     jsonw_key(&w, "replay");
@@ -168,9 +160,8 @@ static yyjson_doc *preview_result(const struct conditions *conditions, yyjson_va
     jsonw_key(&w, "checks");
     conditions_write(conditions, report, &w);
     jsonw_obj_end(&w);
-    (void)json_parse_wrapped(buf_slice(&text), &doc, NULL);
-    buf_deinit(&text);
-    return doc;
+    (void)json_parse_wrapped(buf_slice(text), &doc, NULL);
+    return owned_doc(cli, doc);
 }
 
 static int preview_show(const struct cli *cli, yyjson_val *result, struct slice diff)
@@ -199,17 +190,14 @@ static int preview_show(const struct cli *cli, yyjson_val *result, struct slice 
 
 int preview_run(struct cli *cli, const struct buf *body, yyjson_val *resources, struct slice diff)
 {
-    yyjson_doc *last = NULL, *result = NULL;
+    yyjson_val *last = NULL, *result = NULL;
     struct conditions conditions;
     int rc = conditions_init(&conditions, &cli->args);
 
     rc = rc != CLI_OK ? rc : preview_fetch(cli, body, &last);
     if (rc == CLI_OK) {
-        result = preview_result(&conditions, resources,
-                                yyjson_obj_get(yyjson_doc_get_root(last), "report"));
-        rc = preview_show(cli, yyjson_doc_get_root(result), diff);
+        result = preview_result(cli, &conditions, resources, yyjson_obj_get(last, "report"));
+        rc = preview_show(cli, result, diff);
     }
-    yyjson_doc_free(result);
-    yyjson_doc_free(last);
     return rc;
 }

@@ -210,7 +210,7 @@ static bool probe_has_valid_call(struct probe *p, const struct probe_reply *r)
 
     return yyjson_equals_str(yyjson_obj_get(function, "name"), "get_weather") &&
            yyjson_is_str(yyjson_obj_get(
-               probe_parse(p, json_slice(yyjson_obj_get(function, "arguments"))), "city"));
+               owned_parse(p->cli, json_slice(yyjson_obj_get(function, "arguments"))), "city"));
 }
 
 /* Returns a response with a tool call, if there has been one. */
@@ -346,7 +346,7 @@ static void probe_structured_output(struct probe *p)
 
     p->check = "structured output";
     r = probe_send(p, SLICE(QUESTION "," SCHEMA), LIMIT_USUAL);
-    object = probe_parse(p, r.text);
+    object = owned_parse(p->cli, r.text);
     if (yyjson_obj_size(object) == 1 && yyjson_is_str(yyjson_obj_get(object, SCHEMA_MEMBER))) {
         probe_report(p, PROBE_PASS, "the response matches the schema");
     } else if (probe_contains(r.ignored, "response_format") ||

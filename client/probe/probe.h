@@ -12,7 +12,6 @@
 #include "base/money.h"
 #include "client/cli.h"
 
-#define PROBE_DOCS_MAX          64
 #define PROBE_OUTPUT_TOKENS_MAX 12000 /* Of all requests together. */
 
 enum probe_result {
@@ -52,8 +51,6 @@ struct probe {
     struct jsonw results, saved;    /* The elements of two arrays. */
     bool has_failed;                /* A check has failed, or its request was not sent. */
     yyjson_mut_doc *corrections;    /* {"model": PATCH, "provider": PATCH} */
-    yyjson_doc *docs[PROBE_DOCS_MAX];
-    unsigned n_docs;
 };
 
 /* --- request.c --- */
@@ -61,8 +58,6 @@ struct probe {
 /* Sends a request with the further members @members, such as "messages":[...], and at most @limit
  * output tokens. It is not sent if it could exceed the budget. */
 struct probe_reply probe_send(struct probe *p, struct slice members, int limit);
-/* Returns NULL unless @text is JSON. The value lives as long as @p. */
-yyjson_val *probe_parse(struct probe *p, struct slice text);
 
 /* --- checks.c --- */
 

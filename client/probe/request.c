@@ -1,7 +1,6 @@
 /* Sends one request of the test, and reads its response and its transcript. */
 #include <string.h>
 
-#include "base/check.h"
 #include "base/crypto.h"
 #include "base/spec/field.h"
 #include "base/split.h"
@@ -10,17 +9,6 @@
 /* Covers the instructions that providers add for tools and schemas. */
 #define PROBE_PREAMBLE_TOKENS 1024
 #define PROBE_ERROR_BYTES_MAX 200
-
-yyjson_val *probe_parse(struct probe *p, struct slice text)
-{
-    yyjson_doc *doc = NULL;
-
-    if (p->n_docs == ARRAY_LEN(p->docs) || json_parse_raw_numbers(text, &doc, NULL) != 0) {
-        return NULL;
-    }
-    p->docs[p->n_docs++] = doc;
-    return yyjson_doc_get_root(doc);
-}
 
 static int64_t probe_count(yyjson_val *obj, const char *pointer)
 {
@@ -107,7 +95,7 @@ static void probe_read_stream(struct probe *p, struct slice events, struct probe
 static void probe_read_exchange(struct probe *p, yyjson_val *exchange, struct probe_reply *r)
 {
     const struct slice encoded = json_slice(yyjson_obj_get(exchange, "response_base64"));
-    struct buf bytes;
+    struct buf *bytes = owned_buf(p->cli, encoded.n + 1);
 
     r->was_sent = exchange != NULL;
     r->provider_status = (int)probe_count(exchange, "/status");
@@ -115,11 +103,9 @@ static void probe_read_exchange(struct probe *p, yyjson_val *exchange, struct pr
         slice_ends(json_slice(yyjson_obj_get(exchange, "path")), SLICE("/chat/completions"));
     r->provider_request = json_slice(yyjson_obj_get(exchange, "request"));
     r->provider_response = json_slice(yyjson_obj_get(exchange, "response"));
-    buf_init(&bytes, encoded.n + 1);
-    if (encoded.n > 0 && base64_decode(encoded, &bytes) == 0) {
-        r->provider_response = arena_slice(&p->arena, buf_slice(&bytes));
+    if (encoded.n > 0 && base64_decode(encoded, bytes) == 0) {
+        r->provider_response = arena_slice(&p->arena, buf_slice(bytes));
     }
-    buf_deinit(&bytes);
 }
 
 static void probe_read(struct probe *p, yyjson_val *transcript, struct probe_reply *r)
@@ -128,7 +114,7 @@ static void probe_read(struct probe *p, yyjson_val *transcript, struct probe_rep
     const struct slice text = json_slice(yyjson_obj_get(transcript, "response"));
     const char *provider = cli_text(headers, "x-quorate-provider", p->provider);
     const int64_t status = probe_count(transcript, "/status");
-    yyjson_val *response = probe_parse(p, text);
+    yyjson_val *response = owned_parse(p->cli, text);
 
     probe_read_exchange(p, yyjson_arr_get_last(yyjson_obj_get(transcript, "exchanges")), r);
     r->ignored = json_slice(yyjson_obj_get(headers, "x-quorate-ignored"));
@@ -164,28 +150,21 @@ static void probe_write_request(struct probe *p, struct slice members, int limit
 
 static yyjson_val *probe_call(struct probe *p, const struct buf *request)
 {
-    yyjson_doc *doc = NULL;
-    struct buf path;
+    yyjson_val *doc = NULL;
+    const char *path = cli_path(p->cli, "/admin/v1/transcript?key=%s", p->key);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/transcript?key=");
-    http_add_query(&path, p->key);
-    buf_add_u8(&path, 0);
-    p->rc = path.full ? cli_fail(CLI_USAGE, "the key's name is too long")
-                      : cli_call(p->cli, "POST", path.p, request, &doc);
-    buf_deinit(&path);
+    p->rc = path == NULL ? cli_fail(CLI_USAGE, "the key's name is too long")
+                         : cli_call(p->cli, "POST", path, request, &doc);
     if (doc == NULL) {
         return NULL;
     }
-    ASSERT(p->n_docs < ARRAY_LEN(p->docs));
-    p->docs[p->n_docs++] = doc;
     jsonw_obj(&p->saved);
     jsonw_kstr(&p->saved, "check", p->check);
     jsonw_kraw(&p->saved, "request", buf_slice(request));
     jsonw_key(&p->saved, "result");
-    jsonw_val(&p->saved, yyjson_doc_get_root(doc));
+    jsonw_val(&p->saved, doc);
     jsonw_obj_end(&p->saved);
-    return yyjson_doc_get_root(doc);
+    return doc;
 }
 
 struct probe_reply probe_send(struct probe *p, struct slice members, int limit)
@@ -194,18 +173,16 @@ struct probe_reply probe_send(struct probe *p, struct slice members, int limit)
         p->input_price * (i128)(members.n + PROBE_PREAMBLE_TOKENS) + p->output_price * limit;
     struct probe_reply r = {.text = SLICE(""), .ignored = SLICE("")};
     yyjson_val *transcript = NULL;
-    struct buf request;
+    struct buf *request = owned_buf(p->cli, CLI_FILE_BYTES_MAX);
 
     if (p->spent + most > p->budget) {
         r.error = "the request could exceed --budget";
         return r;
     }
-    buf_init(&request, CLI_FILE_BYTES_MAX);
-    probe_write_request(p, members, limit, &request);
+    probe_write_request(p, members, limit, request);
     if (p->rc == CLI_OK) {
-        transcript = probe_call(p, &request);
+        transcript = probe_call(p, request);
     }
-    buf_deinit(&request);
     if (transcript == NULL) {
         r.error = "no node ran the request";
         return r;

@@ -167,11 +167,7 @@ static const struct recorded_model *recorded_model(struct recorded_reader *r,
                                                    const struct recorded_row *row)
 {
     char name[2 * USAGE_TEXT_BYTES_MAX];
-    struct http_call c = {.method = "GET"};
-    yyjson_doc *doc = NULL;
-    struct errmsg ignored;
-    yyjson_val *model;
-    struct buf path;
+    yyjson_val *doc = NULL, *model;
     struct recorded_model *m;
     i128 *prices;
 
@@ -180,15 +176,8 @@ static const struct recorded_model *recorded_model(struct recorded_reader *r,
     if (m != NULL) {
         return m;
     }
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/prices?model=");
-    http_add_query(&path, name);
-    buf_add_u8(&path, 0);
-    c.path = path.p;
-    if (http_call(&r->cli->http, &c, &ignored) == 0 && c.status == 200) {
-        (void)json_parse_loose_raw(buf_slice(&c.reply), &doc);
-    }
-    model = yyjson_ptr_get(yyjson_doc_get_root(doc), "/items/0");
+    (void)cli_peek(r->cli, cli_path(r->cli, "/admin/v1/prices?model=%s", name), &doc);
+    model = yyjson_ptr_get(doc, "/items/0");
     m = arena_zalloc(&r->bill->arena, sizeof *m);
     prices = m->prices;
     prices[SKU_INPUT] = recorded_fetch_usd(model, "input_usd_per_mtok");
@@ -199,9 +188,6 @@ static const struct recorded_model *recorded_model(struct recorded_reader *r,
     m->request_pusd = recorded_most(model, "max_input_tokens", prices[SKU_INPUT]) +
                       recorded_most(model, "max_output_tokens", prices[SKU_OUTPUT]);
     (void)strmap_put(&r->prices, slice_str(name), m);
-    yyjson_doc_free(doc);
-    http_call_deinit(&c);
-    buf_deinit(&path);
     return m;
 }
 
@@ -274,37 +260,35 @@ static int recorded_query(struct recorded_reader *r, struct slice provider, int6
     const char *filter = provider.n > 0 ? arena_join(&r->bill->arena, SLICE("provider="), provider)
                                         : "node=recovered";
     const char *after = "";
-    struct buf path;
+    struct buf *path = owned_buf(r->cli, CLI_PATH_BYTES_MAX);
     int rc;
+    const size_t mark = owned_mark(r->cli);
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
     do {
-        yyjson_doc *doc = NULL;
-        yyjson_val *row;
+        yyjson_val *doc = NULL, *row;
         size_t i, n;
 
-        buf_clear(&path);
-        buf_printf(&path, "/admin/v1/usage?spans=false&limit=%d&from=%lld&to=%lld&group_by=",
+        buf_clear(path);
+        buf_printf(path, "/admin/v1/usage?spans=false&limit=%d&from=%lld&to=%lld&group_by=",
                    RECORDED_PAGE, (long long)from_ms, (long long)to_ms);
-        http_add_query(&path, "team,provider,model,tier,day," RECORDED_MARK);
-        buf_add_str(&path, "&filter=");
-        http_add_query(&path, filter);
-        buf_add_str(&path, "&tz=");
-        http_add_query(&path, r->zone);
-        buf_printf(&path, "%s%s", after[0] != 0 ? "&after=" : "", after);
-        buf_add_u8(&path, 0);
-        rc =
-            path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_get(r->cli, path.p, &doc);
-        yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "rows"), i, n, row)
+        http_add_query(path, "team,provider,model,tier,day," RECORDED_MARK);
+        buf_add_str(path, "&filter=");
+        http_add_query(path, filter);
+        buf_add_str(path, "&tz=");
+        http_add_query(path, r->zone);
+        buf_printf(path, "%s%s", after[0] != 0 ? "&after=" : "", after);
+        buf_add_u8(path, 0);
+        rc = path->full ? cli_fail(CLI_USAGE, "the name is too long")
+                        : cli_get(r->cli, path->p, &doc);
+        yyjson_arr_foreach(yyjson_obj_get(doc, "rows"), i, n, row)
         {
             if (slice_eq(slice_str(cli_text(row, "provider", "")), provider)) {
                 recorded_add_row(r, row, place);
             }
         }
-        after = recorded_text(r, yyjson_doc_get_root(doc), "next").p;
-        yyjson_doc_free(doc);
+        after = recorded_text(r, doc, "next").p;
+        owned_release(r->cli, mark);
     } while (rc == CLI_OK && after[0] != 0);
-    buf_deinit(&path);
     return rc;
 }
 

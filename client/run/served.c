@@ -22,7 +22,6 @@ static long served_look_up(struct gateway *g, const char *model)
     if (!path.full) {
         (void)gateway_call(g, &call);
     }
-    yyjson_doc_free(call.doc);
     buf_deinit(&path);
     return call.status;
 }
@@ -67,17 +66,14 @@ static const char *served_listed(struct gateway *g, struct slice names, struct a
 {
     struct gateway_call call = {.method = "GET", .path = "/v1/models"};
     struct slice id = SLICE("");
-    const char *model;
     yyjson_val *models;
 
     (void)gateway_call(g, &call);
-    models = yyjson_obj_get(yyjson_doc_get_root(call.doc), "data");
+    models = yyjson_obj_get(call.doc, "data");
     while (names.n > 0 && id.n == 0) {
         (void)served_match(models, arena_join(a, SLICE("*/"), scan_word(&names)), &id);
     }
-    model = id.n > 0 || served_match(models, "*", &id) == 1 ? config_text(id, a) : NULL;
-    yyjson_doc_free(call.doc);
-    return model;
+    return id.n > 0 || served_match(models, "*", &id) == 1 ? config_text(id, a) : NULL;
 }
 
 const char *served_choose(struct gateway *g, const struct agent *agent, struct arena *a)

@@ -1,6 +1,7 @@
 q_test(client_args SOURCES test_args.c LINKS client)
 q_test(client_assign SOURCES test_assign.c LINKS client_update)
 q_test(client_doctor SOURCES test_doctor.c LINKS client)
+q_test(client_owned SOURCES test_owned.c LINKS client)
 q_test(client_table SOURCES test_table.c LINKS client)
 q_test(client_dump SOURCES test_dump.c LINKS client_litellm)
 q_test(client_prices SOURCES test_prices.c LINKS base_prices)
