@@ -1,5 +1,6 @@
 // For `script/lint js`. What a formatter decides is left to whoever writes.
 import js from '@eslint/js';
+import hooks from 'eslint-plugin-react-hooks';
 import ts from 'typescript-eslint';
 
 const NODE = ['process', 'console', 'Buffer', 'URL', 'URLSearchParams', 'fetch', 'performance', 'setTimeout', 'clearTimeout', 'setInterval', 'clearInterval',
@@ -15,4 +16,9 @@ export default [
   },
   ...ts.configs.strict.map((config) => ({ ...config, files: ['**/*.ts', '**/*.tsx'] })),
   { files: ['**/*.ts', '**/*.tsx'], rules: { 'no-undef': 'off' } }, // The compiler knows better.
+  {
+    files: ['ui/**/*.ts', 'ui/**/*.tsx'],
+    plugins: { 'react-hooks': hooks },
+    rules: { 'react-hooks/rules-of-hooks': 'error', 'react-hooks/exhaustive-deps': 'error' },
+  },
 ];

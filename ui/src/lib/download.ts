@@ -19,6 +19,6 @@ export function createDownload<Module>(load: () => Promise<Module>): Download<Mo
 }
 
 export function useDownload<Module>(download: Download<Module>): { module?: Module; failure?: string } {
-  useLayoutEffect(download.start, [download]);
+  useLayoutEffect(() => download.start(), [download]);
   return useStore(download);
 }

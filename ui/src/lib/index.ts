@@ -6,6 +6,7 @@ export * from './location';
 export * from './period';
 export * from './plainError';
 export * from './preferences';
+export * from './stable';
 export * from './store';
 export * from './titles';
 export * from './typedAmount';

@@ -1,6 +1,6 @@
 // Keeps a canvas drawn. Chart.js is a separate download, and drawing is slow, so the figures of a screen come first.
 import { RefObject, useEffect, useRef, useState } from 'react';
-import { createDownload, useDownload, useStore } from '../../lib';
+import { createDownload, useDownload, useStable, useStore } from '../../lib';
 import { theme } from '../../lib/theme';
 import type { Drawing, Plot } from './drawing';
 
@@ -15,11 +15,12 @@ export function useDrawing(canvas: RefObject<HTMLCanvasElement>, plot: Plot | nu
   const [drawn, setDrawn] = useState<string>();
   // It depends on the content, and not on the identity of the arrays.
   const content = JSON.stringify([plot, useStore(theme)]);
+  const stablePlot = useStable(plot, content);
   useEffect(() => {
-    if (!module || !plot) return undefined;
+    if (!module || !stablePlot) return undefined;
     const draw = (): void => {
       if (!canvas.current) return;
-      drawing.current = module.draw(canvas.current, drawing.current, plot);
+      drawing.current = module.draw(canvas.current, drawing.current, stablePlot);
       setDrawn(content);
     };
     // Each chart gets a task of its own after the next frame.
@@ -29,7 +30,7 @@ export function useDrawing(canvas: RefObject<HTMLCanvasElement>, plot: Plot | nu
       cancelAnimationFrame(frame);
       clearTimeout(timer);
     };
-  }, [module, content]);
+  }, [module, canvas, stablePlot, content]);
   useEffect(() => {
     const redraw = (): void => drawing.current?.update();
     document.fonts.addEventListener('loadingdone', redraw);

@@ -2,7 +2,7 @@
 import download from 'icons/download.svg';
 import { ReactNode, useEffect, useRef } from 'react';
 import { collect, Query, useItems, usePages } from '../../api';
-import { count, plural, setParams, useParam } from '../../lib';
+import { count, plural, setParams, useParam, useStable } from '../../lib';
 import { Button } from '../Button';
 import { classes } from '../classes';
 import { Caveats, Empty, Loading } from '../feedback';
@@ -55,7 +55,8 @@ export function QueryTable<Row>(props: QueryTableProps<Row>): JSX.Element {
   const open = items?.findIndex((row) => props.rowKey(row) === props.selected) ?? -1;
   const [previous, following] = [open - 1, open + 1].map((i) => items?.[i]).map((row) => row && props.href?.(row));
   const isLastOpen = open >= 0 && !following && Boolean(next);
-  useEffect(() => { if (isLastOpen) void pages.loadMore(); }, [isLastOpen]);
+  const loadMore = useStable(() => pages.loadMore(), isLastOpen);
+  useEffect(() => { if (isLastOpen) void loadMore(); }, [isLastOpen, loadMore]);
 
   const exportAll = async (): Promise<void> => {
     const all = await collect<Row>(query, MOST_EXPORTED);

@@ -1,6 +1,6 @@
 // How a table's columns are laid out: side by side, or on a phone as the lines of a card.
 import { useMemo } from 'react';
-import { createStore, Decimals, decimalsOf, useStore } from '../../lib';
+import { createStore, Decimals, decimalsOf, useStable, useStore } from '../../lib';
 import { classes } from '../classes';
 import { Column } from './columns';
 
@@ -40,5 +40,5 @@ export function useRowLayout<Row>(columns: Column<Row>[]): { asCards: boolean; r
 export function usePrecisions<Row>(columns: Column<Row>[], rows: Row[]): Decimals[] {
   const found = useMemo(() => columns.map((column) =>
     column.decimals ?? decimalsOf(column.numeric ? rows.map((row) => column.value?.(row)) : [])), [columns, rows]);
-  return useMemo(() => found, [found.join()]);
+  return useStable(found, found.join());
 }

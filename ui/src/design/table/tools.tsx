@@ -2,7 +2,7 @@
 import download from 'icons/download.svg';
 import columnsIcon from 'icons/layout-three-columns.svg';
 import { useMemo, useState } from 'react';
-import { place, readPreference, saveCsv, setParams, useParam, writePreference } from '../../lib';
+import { place, readPreference, saveCsv, setParams, useParam, useStable, writePreference } from '../../lib';
 import { Button } from '../Button';
 import { Checkbox } from '../input/fields';
 import { Popover } from '../overlay/Popover';
@@ -35,9 +35,9 @@ export function useColumnChoice<Row>(label: string, all: Column<Row>[], rows: Ro
   const choices = text?.split(',').filter((choice) => choice !== DEFAULT_COLUMNS) ?? [];
   const shown = all.map((column, i) => Number(i === 0 || isShown(column, choices, rows))).join('');
   const widths = all.map((column) => column.widthFor?.(rows));
-  const widened = (column: Column<Row>, i: number): Column<Row> =>
-    (widths[i] ? { ...column, wantsRoom: true, tightWidth: widths[i], phone: 'line' } : column);
-  const visible = useMemo(() => fitted(all.map(widened).filter((_, i) => shown[i] === '1')), [all, shown, widths.join()]);
+  const widened = useStable((column: Column<Row>, i: number): Column<Row> =>
+    (widths[i] ? { ...column, wantsRoom: true, tightWidth: widths[i], phone: 'line' } : column), widths.join());
+  const visible = useMemo(() => fitted(all.map(widened).filter((_, i) => shown[i] === '1')), [all, shown, widened]);
   const toggle = (id: string, isOn: boolean): void => {
     const others = choices.filter((choice) => choice.replace(/^[+-]/, '') !== id);
     const next = [...others, `${isOn ? '+' : '-'}${id}`].join(',');

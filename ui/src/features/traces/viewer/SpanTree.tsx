@@ -5,7 +5,7 @@ import errorIcon from 'icons/exclamation-octagon.svg';
 import searchIcon from 'icons/search.svg';
 import { KeyboardEvent, useCallback, useEffect, useId, useLayoutEffect, useMemo, useRef, useState } from 'react';
 import { Button, Icon, Input, useVisibleRange } from '../../../design';
-import { duration } from '../../../lib';
+import { duration, useStable } from '../../../lib';
 import { errorOrigins, expandedNodes, matchingNodes, SpanNode } from '../tree';
 import { Totals } from '../types';
 import { ROW_HEIGHT, SpanRow } from './SpanRow';
@@ -35,11 +35,13 @@ function useCollapsed(selected: SpanNode): [Set<string>, (ids: Set<string>) => v
     const next = new Set(old);
     return next.delete(id) ? next : next.add(id);
   }), []);
+  // A refresh replaces the nodes, and must not expand what the user has collapsed.
+  const chosen = useStable(selected, selected.span.id);
   useLayoutEffect(() => setCollapsed((old) => {
     const next = new Set(old);
-    for (let node = selected.parent; node; node = node.parent) next.delete(node.span.id);
+    for (let node = chosen.parent; node; node = node.parent) next.delete(node.span.id);
     return next.size === old.size ? old : next;
-  }), [selected.span.id]);
+  }), [chosen]);
   return [collapsed, setCollapsed, toggle];
 }
 
@@ -62,7 +64,9 @@ export function SpanTree({ trace, nodes, selected, onSelect }: SpanTreeProps): J
     return () => clearTimeout(timer);
   }, [cursor, select]);
   const reveal = (): void => { document.getElementById(`${id}-${active}`)?.scrollIntoView({ block: 'nearest' }); };
-  useLayoutEffect(reveal, [activeId, active < 0]);
+  // Rows that open or close above the active one must not scroll the tree.
+  const revealOnce = useStable(reveal, `${activeId} ${active < 0}`);
+  useLayoutEffect(() => revealOnce(), [revealOnce]);
 
   const onKeyDown = (event: KeyboardEvent): void => {
     if (event.altKey || event.ctrlKey || event.metaKey) return;
