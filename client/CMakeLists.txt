@@ -18,7 +18,7 @@ q_library(client
             run/rerun.c
             run/environment.c run/gemini.c run/opencode.c run/plan.c run/process.c run/served.c run/shim.c
             cmd/cmd_models.c cmd/cmd_provider_full.c probe/checks.c probe/request.c
-            cmd/cmd_doctor.c cmd/cmd_erase.c doctor/checks.c doctor/checks_coverage.c doctor/checks_resources.c
+            cmd/cmd_doctor.c cmd/cmd_erase.c doctor/checks.c doctor/checks_coverage.c doctor/checks_node.c doctor/checks_resources.c
             doctor/facts.c doctor/redact.c
             cmd/cmd_reconcile.c reconcile/cost_fetch.c reconcile/findings.c reconcile/focus_files.c reconcile/invoice.c
             reconcile/recorded_fetch.c

@@ -21,8 +21,20 @@ __attribute__((format(printf, 3, 4))) void checks_report(struct checks *c,
 /* The number at @path, or @otherwise if the node's version does not report it. */
 long long checks_number(yyjson_val *obj, const char *path, long long otherwise);
 bool checks_is(yyjson_val *obj, const char *key, const char *value);
+const char *checks_node_name(yyjson_val *node);
 void checks_each(struct checks *c, yyjson_val *list,
                  void (*check)(struct checks *c, yyjson_val *item));
+
+/* --- checks_node.c --- */
+
+bool checks_disk_is_stalled(yyjson_val *node);
+void checks_disk(struct checks *c, yyjson_val *node);
+void checks_ready(struct checks *c, yyjson_val *node);
+void checks_threads(struct checks *c, yyjson_val *node);
+void checks_memory(struct checks *c, yyjson_val *node);
+void checks_confinement(struct checks *c, yyjson_val *node);
+void checks_certificates(struct checks *c, yyjson_val *node);
+void checks_credentials(struct checks *c, yyjson_val *node);
 
 /* --- checks_resources.c --- */
 

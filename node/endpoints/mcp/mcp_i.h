@@ -300,6 +300,12 @@ enum mcp_access mcp_route_access(const struct mcp_exchange *x, struct slice serv
 bool mcp_route_leg(struct mcp_exchange *x, struct slice name, struct mcp_leg *ret);
 /* Decides what the message is for, which servers take part, and whether the caller may. */
 enum step_result mcp_route(struct mcp_exchange *x);
+bool mcp_route_may_call(const struct mcp_exchange *x, const struct view_mcp_server *s,
+                        struct slice tool);
+enum step_result mcp_route_not_found(struct mcp_exchange *x, const char *what, struct slice name);
+
+/* --- tools.c --- */
+
 /* Makes sure that the tool of a call exists and is approved. It may wait. */
 enum step_result mcp_lookup_tool(struct mcp_exchange *x);
 /* Removes the tools that the caller must not see, and remembers all. Returns whether any went.

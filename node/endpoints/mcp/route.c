@@ -1,13 +1,6 @@
 /* Decides where a client's message goes, and whether the caller may send it there. */
-#include "base/jsonw.h"
-#include "base/metrics.h"
 #include "base/split.h"
 #include "node/endpoints/mcp/policy.h"
-#include "node/mcp/pins.h"
-
-/* How long a call relies on the last list in which this node saw its tool. */
-#define TOOL_FRESH_MS        300000
-#define PINNED_TOOL_FRESH_MS 10000
 
 #define RELATED_TASK "io.modelcontextprotocol/related-task"
 
@@ -47,7 +40,7 @@ static enum step_result route_unknown_method(struct mcp_exchange *x)
 }
 
 /* What the caller may not use gets the same error as what does not exist. */
-static enum step_result route_not_found(struct mcp_exchange *x, const char *what, struct slice name)
+enum step_result mcp_route_not_found(struct mcp_exchange *x, const char *what, struct slice name)
 {
     x->rpc_code = MCP_INVALID_PARAMS;
     x->in_band = true;
@@ -164,8 +157,8 @@ static bool route_unprefix(struct mcp_exchange *x, yyjson_mut_val *v, bool is_ur
     return true;
 }
 
-static bool route_may_call(const struct mcp_exchange *x, const struct view_mcp_server *s,
-                           struct slice tool)
+bool mcp_route_may_call(const struct mcp_exchange *x, const struct view_mcp_server *s,
+                        struct slice tool)
 {
     return route_access(x, s->link.name, tool) != MCP_ACCESS_NONE &&
            mcp_server_allows(&s->spec, tool);
@@ -176,7 +169,7 @@ static enum step_result route_finish(struct mcp_exchange *x);
 static enum step_result route_on_tool_located(struct mcp_exchange *x, struct slice server)
 {
     if (server.n == 0 || !route_to_one(x, server)) {
-        return route_not_found(x, "Tool", x->asked);
+        return mcp_route_not_found(x, "Tool", x->asked);
     }
     x->subject = x->asked;
     return route_finish(x);
@@ -185,7 +178,7 @@ static enum step_result route_on_tool_located(struct mcp_exchange *x, struct sli
 static enum step_result route_on_resource_located(struct mcp_exchange *x, struct slice server)
 {
     return server.n > 0 && route_to_one(x, server) ? route_finish(x)
-                                                   : route_not_found(x, "Resource", x->asked);
+                                                   : mcp_route_not_found(x, "Resource", x->asked);
 }
 
 /* Whether @uri is as its server has it. An app's page looks like a joined one. */
@@ -213,12 +206,12 @@ static enum step_result route_tool(struct mcp_exchange *x)
                                                               : STEP_REFUSED;
     }
     if (!mcp_tool_name_ok(mcp_text(name))) {
-        return route_not_found(x, "Tool", asked);
+        return mcp_route_not_found(x, "Tool", asked);
     }
     x->subject = mcp_text(name);
     if (slice_eq(server, SLICE(MCP_OWN_SERVER)) ? !mcp_own_has_tool(x, x->subject)
                                                 : !route_to_one(x, server)) {
-        return route_not_found(x, "Tool", asked);
+        return mcp_route_not_found(x, "Tool", asked);
     }
     return STEP_NEXT;
 }
@@ -242,7 +235,7 @@ static enum step_result route_content(struct mcp_exchange *x)
     }
     if (!route_unprefix(x, name, is_uri, &server) || !route_to_one(x, server) ||
         x->legs->access != MCP_ACCESS_ALL) {
-        return route_not_found(x, is_uri ? "Resource" : "Prompt", asked);
+        return mcp_route_not_found(x, is_uri ? "Resource" : "Prompt", asked);
     }
     return STEP_NEXT;
 }
@@ -261,7 +254,7 @@ static enum step_result route_task(struct mcp_exchange *x)
 
     if (!mcp_edit_open(x, MCP_HANDLE_TASK, id, &task) || task.subject.n == 0 ||
         !route_to_earlier_call(x, &task)) {
-        return route_not_found(x, "Task", asked);
+        return mcp_route_not_found(x, "Task", asked);
     }
     x->subject = task.subject; /* Its result passes the guardrails of the tool. */
     return STEP_NEXT;
@@ -322,7 +315,7 @@ static enum step_result route_open_handles(struct mcp_exchange *x)
     /* In a response, it can also be a task that the client runs for the server. */
     if (task != NULL && !mcp_edit_open(x, MCP_HANDLE_TASK, task, &h) &&
         x->purpose != MCP_FOR_REPLY) {
-        return route_not_found(x, "Task", mcp_text(task));
+        return mcp_route_not_found(x, "Task", mcp_text(task));
     }
     return STEP_NEXT;
 }
@@ -437,255 +430,4 @@ enum step_result mcp_route(struct mcp_exchange *x)
     x->subject = x->purpose >= MCP_FOR_TOOL ? x->in.method : SLICE("");
     result = mcp_session_resume(x) == STEP_NEXT ? route_by_purpose(x) : STEP_REFUSED;
     return result == STEP_NEXT && x->locate == NULL ? route_finish(x) : result;
-}
-
-/* --- tools --- */
-
-/* A server may show each of its users other tools. */
-static struct slice route_cache_key(const struct mcp_leg *leg, struct slice alias, struct arena *a)
-{
-    const struct mcp_user *u = leg->link.user;
-    char room[MCP_LOGIN_KEY_BYTES_MAX];
-
-    if (leg->link.audience.n > 0 && leg->link.server->spec.pinned) {
-        return slice_str(arena_printf(a, "%.*s\n%.*s\n%.*s\n%.*s", SLICE_FMT(leg->link.audience),
-                                      SLICE_FMT(u != NULL ? u->id.realm : SLICE("")),
-                                      SLICE_FMT(u != NULL ? u->id.user : SLICE("")),
-                                      SLICE_FMT(alias)));
-    }
-    if (u == NULL) {
-        return alias;
-    }
-    return arena_slice(
-        a, mcp_logins_key(&(struct mcp_login_id){u->id.realm, u->id.user, alias}, room));
-}
-
-/* Remembers a listed tool, and returns whether it is approved. */
-static bool route_note_tool(struct mcp_leg *leg, yyjson_mut_val *tool, struct slice name,
-                            struct arena *a)
-{
-    const struct view_mcp_server *s = leg->link.server;
-    const struct cluster_query_env *node = leg->x->req->worker->finder;
-    struct mcp_pin_report report = {.server = s->link.name, .tool = name, .revision = s->revision};
-    struct view_mcp_tool seen = {.seen_ms = borrow_now_ms(leg->x->req)};
-    const struct slice alias = mcp_tool_alias(s->link.name, name, a);
-    struct mcp_exchange *x = leg->x;
-    /* A remembered list says nothing about what the server has now. */
-    const bool is_fresh = leg->query == NULL || leg->query->recalled.n == 0;
-    bool news;
-
-    if (s->spec.pinned) {
-        mcp_tool_digest(tool, report.digest);
-    }
-    report.pin = mcp_tool_pin(s, name, report.digest);
-    seen.approved = report.pin == MCP_PIN_UNPINNED || report.pin == MCP_PIN_APPROVED;
-    (void)slice_copy_str(name, seen.name, sizeof seen.name);
-    mcp_guard_note_params(mcp_get(tool, "inputSchema"), 0, &seen.params, a);
-    news = is_fresh && view_mcp_note_tool(s, route_cache_key(leg, alias, a), &seen);
-    /* Other workers change and clear what the node remembers, so a call keeps its own copy. */
-    if (x->purpose == MCP_FOR_TOOL && slice_eq(alias, x->alias)) {
-        x->listed = x->listed != NULL ? x->listed : arena_alloc(x->req->arena, sizeof seen);
-        *x->listed = seen;
-    }
-    if (!seen.approved) {
-        metric_inc(METRIC_mcp_tools_hidden_total);
-    }
-    if (s->spec.pinned && is_fresh && (news || !seen.approved)) { /* A report can be lost. */
-        mcp_pin_report_by_mail(node->raft_mailbox, node->consensus, &report);
-    }
-    return seen.approved;
-}
-
-bool mcp_filter_tools(struct mcp_leg *leg, struct mcp_message *m, yyjson_mut_val *tools)
-{
-    const struct view_mcp_server *s = leg->link.server;
-    bool removed = false;
-    struct arena arena;
-
-    arena_init(&arena, leg->x->req->arena->pool);
-    /* The list is rotated, because yyjson's iterator skips the item after one that it removes. */
-    for (size_t n = yyjson_mut_arr_size(tools); n > 0; n--) {
-        yyjson_mut_val *tool = yyjson_mut_arr_remove_first(tools);
-        struct slice name = mcp_text(mcp_get(tool, "name"));
-        if (!mcp_tool_name_ok(name) || !mcp_server_allows(&s->spec, name) ||
-            !route_note_tool(leg, tool, name, &arena) || !route_may_call(leg->x, s, name)) {
-            removed = m->edited = true;
-        } else {
-            mcp_guard_fit_tool(leg, m, tool, &arena);
-            (void)yyjson_mut_arr_append(tools, tool);
-        }
-    }
-    arena_deinit(&arena);
-    return removed;
-}
-
-struct slice mcp_list_request(struct mcp_exchange *x, struct slice method)
-{
-    struct arena *a = x->req->arena;
-    yyjson_mut_val *meta = mcp_get(x->in.params, "_meta");
-    struct jsonw_object o;
-    struct jsonw *w = jsonw_begin(&o);
-
-    jsonw_kstr(w, "jsonrpc", "2.0");
-    jsonw_kstr(w, "id", arena_printf(a, "quorate-%s-%u", x->req->id, x->n_questions++));
-    jsonw_kslice(w, "method", method);
-    jsonw_kobj(w, "params");
-    if (x->stateless) {
-        jsonw_kobj(w, "_meta");
-        jsonw_kraw(w, MCP_META_VERSION, mcp_json_text(mcp_get(meta, MCP_META_VERSION), a));
-        jsonw_kraw(w, MCP_META_CAPABILITIES,
-                   mcp_json_text(mcp_get(meta, MCP_META_CAPABILITIES), a));
-        jsonw_obj_end(w);
-    }
-    jsonw_obj_end(w);
-    return jsonw_finish(&o, a);
-}
-
-/* At /mcp the name in the call may have been shortened. */
-static enum step_result route_accept_tool(struct mcp_exchange *x, const struct view_mcp_tool *tool)
-{
-    x->mirrored = tool->params;
-    if (mcp_is_prefixed(x) && !slice_eq(x->subject, slice_str(tool->name))) {
-        mcp_set_text(&x->in, mcp_message_name(&x->in), slice_str(tool->name));
-        x->subject = mcp_text(mcp_message_name(&x->in));
-    }
-    if (!slice_eq(x->subject, slice_str(tool->name)) ||
-        !route_may_call(x, x->legs->link.server, x->subject)) {
-        return route_not_found(x, "Tool", x->asked);
-    }
-    if (!tool->approved) {
-        x->rpc_code = MCP_INVALID_PARAMS;
-        x->in_band = true;
-        return req_fail(x->req, 404, "not_found",
-                        "The tool %.*s is new or has changed, and is hidden until an operator "
-                        "approves it.",
-                        SLICE_FMT(x->asked));
-    }
-    return STEP_NEXT;
-}
-
-static bool route_may_be_cut(const struct mcp_exchange *x)
-{
-    return mcp_is_prefixed(x) && x->asked.n + 4 > MCP_ALIAS_BYTES_MAX;
-}
-
-/* Whether a call can do without the server's list. The server then reports an unknown tool. */
-static bool route_may_skip_list(const struct mcp_exchange *x)
-{
-    const struct view_mcp_server *s = x->legs->link.server;
-
-    return !s->spec.pinned && !route_may_be_cut(x) && !mcp_policy_needs_exact_name(x, s);
-}
-
-/* Whether the list is needed at most for the headers. The server reports an unknown tool itself,
- * but some do so in a result, which is charged. */
-static bool route_takes_unlisted(const struct mcp_exchange *x)
-{
-    return mcp_is_proxied(x) && mcp_tool_price(&x->legs->link.server->spec, x->subject) == 0 &&
-           route_may_skip_list(x);
-}
-
-static void route_read_list(void *owner, struct arena *unused)
-{
-    struct mcp_exchange *x = owner;
-    struct mcp_query *q = x->legs->query;
-
-    (void)unused;
-    mcp_query_read(q);
-    if (q->reply != NULL &&
-        (q->failure.kind == MCP_FAILURE_NONE || !x->legs->link.server->spec.pinned)) {
-        (void)mcp_filter_tools(x->legs, q->reply, mcp_get(q->reply->result, "tools"));
-    }
-}
-
-static void route_on_list_read(void *owner)
-{
-    struct mcp_exchange *x = owner;
-    const struct mcp_query *q = x->legs->query;
-    const enum mcp_failure_kind kind = q->failure.kind;
-    const bool list_failed = kind == MCP_FAILURE_TIMEOUT || kind == MCP_FAILURE_BAD_RESPONSE;
-    enum step_result next;
-
-    if (x->listed != NULL && (kind == MCP_FAILURE_NONE || list_failed)) {
-        next = route_accept_tool(x, x->listed);
-    } else if (route_takes_unlisted(x)) {
-        next = STEP_NEXT;
-    } else if (kind == MCP_FAILURE_NONE || q->error == MCP_METHOD_NOT_FOUND) {
-        next = route_not_found(x, "Tool", x->asked);
-    } else if (list_failed && route_may_skip_list(x)) {
-        next = STEP_NEXT;
-    } else {
-        next = mcp_refuse_failure(x->legs, &q->failure);
-    }
-    mcp_query_end(x->legs);
-    req_resume(x->req, next);
-}
-
-static void route_on_listed(struct mcp_leg *leg)
-{
-    struct mcp_exchange *x = leg->x;
-    const struct borrow b = {
-        .bytes = leg->query->bytes, .run = route_read_list, .done = route_on_list_read, .owner = x};
-
-    if (borrow_run(x->req, &b)) {
-        route_on_list_read(x);
-    }
-}
-
-static enum step_result route_find_tool(struct mcp_exchange *x)
-{
-    const struct view_mcp_server *s = x->legs->link.server;
-    const uint64_t fresh_ms = s->spec.pinned ? PINNED_TOOL_FRESH_MS : TOOL_FRESH_MS;
-    struct view_mcp_tool tool;
-
-    x->alias = mcp_tool_alias(s->link.name, x->subject, x->req->arena);
-    if (view_mcp_find_tool(s, route_cache_key(x->legs, x->alias, x->req->arena), &tool) &&
-        tool.seen_ms + fresh_ms >= loop_now_ms(x->req->worker->loop)) {
-        return route_accept_tool(x, &tool);
-    }
-    mcp_query_start(x->legs, &(struct mcp_question){
-                                 .message = mcp_list_request(x, SLICE("tools/list")),
-                                 .member = "tools",
-                                 .remembers = s->spec.pinned ? SLICE("") : SLICE("tools/list"),
-                                 .wait = route_may_skip_list(x) ? MCP_WAIT_SHORT : MCP_WAIT_FULL,
-                                 .done = route_on_listed});
-    return STEP_WAIT;
-}
-
-/* Any response shows that the server is alive. */
-static void route_on_probed(struct mcp_leg *leg)
-{
-    struct mcp_exchange *x = leg->x;
-    const struct mcp_failure *f = &leg->query->failure;
-    const enum step_result next =
-        f->kind == MCP_FAILURE_TIMEOUT ? mcp_refuse_failure(leg, f) : route_find_tool(x);
-
-    if (next != STEP_WAIT) {
-        req_resume(x->req, next);
-    }
-}
-
-enum step_result mcp_lookup_tool(struct mcp_exchange *x)
-{
-    const struct view_mcp_server *s = x->n_legs > 0 ? x->legs->link.server : NULL;
-
-    if (s == NULL) {
-        return STEP_NEXT;
-    }
-    if (!route_may_be_cut(x) && !route_may_call(x, s, x->subject)) {
-        return route_not_found(x, "Tool", x->asked);
-    }
-    if (route_takes_unlisted(x) && !mcp_guard_has_params(x)) {
-        return STEP_NEXT;
-    }
-    if (mcp_is_proxied(x) || !view_mcp_breaker_is_open(s->health)) {
-        return route_find_tool(x);
-    }
-    /* A call to a server that hangs would wait for its whole timeout, and be charged. */
-    mcp_query_start(x->legs, &(struct mcp_question){
-                                 .message = mcp_list_request(
-                                     x, x->stateless ? SLICE("server/discover") : SLICE("ping")),
-                                 .wait = MCP_WAIT_PROBE,
-                                 .done = route_on_probed});
-    return STEP_WAIT;
 }
