@@ -360,7 +360,7 @@ static int reconcile_compare(struct reconcile *r)
 /* --- closing --- */
 
 /* Returns why a new id may be a mistake, or NULL. */
-static const char *reconcile_doubt_id(const struct reconcile *r)
+static const char *reconcile_objection_id(const struct reconcile *r)
 {
     const i128 billed = r->variance.billed_pusd;
     yyjson_val *invoice;
@@ -387,13 +387,13 @@ static const char *reconcile_doubt_id(const struct reconcile *r)
 }
 
 /* Returns why the figures may not be those of the invoice, or NULL. */
-static const char *reconcile_doubt(const struct reconcile *r)
+static const char *reconcile_objection(const struct reconcile *r)
 {
     if (reconcile_has(r, OPT_FORCE)) {
         return NULL;
     }
-    if (reconcile_booked(r) == NULL && reconcile_doubt_id(r) != NULL) {
-        return reconcile_doubt_id(r);
+    if (reconcile_booked(r) == NULL && reconcile_objection_id(r) != NULL) {
+        return reconcile_objection_id(r);
     }
     if (r->options.settled_ms < r->bill.end_ms && !r->bill.is_total_only) {
         return "the vendor's figures can change until a day after the month has ended; try again "
@@ -414,11 +414,11 @@ static const char *reconcile_doubt(const struct reconcile *r)
 
 static int reconcile_close(struct reconcile *r, const struct findings *f, yyjson_val **ret)
 {
-    const char *doubt = reconcile_doubt(r);
+    const char *objection = reconcile_objection(r);
     struct buf *body = owned_buf(r->cli, CLI_FILE_BYTES_MAX);
 
-    if (doubt != NULL) {
-        return cli_fail(CLI_REFUSED, "nothing was booked: %s, or pass --force", doubt);
+    if (objection != NULL) {
+        return cli_fail(CLI_REFUSED, "nothing was booked: %s, or pass --force", objection);
     }
     findings_add_invoice(body, f, cli_opt(r->cli, OPT_INVOICE), reconcile_has(r, OPT_REPLACE));
     return cli_call(r->cli, "POST",

@@ -1,4 +1,4 @@
-/* Decides what is unknown about the effect of a change. An uncertainty that both sides have alike says
+/* Decides what is unknown about the effect of a change. A risk that both sides have alike says
  * nothing about it. */
 #include "node/replay/attempt.h"
 

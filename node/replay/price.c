@@ -1,4 +1,4 @@
-/* What a recorded request costs at one target. An uncertainty about its cache makes that a range. */
+/* What a recorded request costs at one target. An unknown cache state makes that a range. */
 #include "base/check.h"
 #include "node/gov/view/view_names.h"
 #include "node/gov/view/view_output.h"
