@@ -23,6 +23,7 @@ import flow
 import headers
 import json_text
 import layers
+import messages
 import names
 import parsers
 import prices
@@ -34,7 +35,7 @@ TOPS = ["base", "storage", "raft", "node", "client", "tests"]
 SKIPPED = {"build", "node_modules", "corpus", "__pycache__"}
 RULES = [
     "layer-table", "layer", "declaration", "include", "third-party", "self-contained", "file-size", "folder-size",
-    "line-length", "function-size", "banned-call", "world", "goto", "state", "float", "prefix",
+    "line-length", "function-size", "banned-call", "world", "goto", "state", "float", "prefix", "error-text",
     "dead-code", "todo", "parser", "body-private", "json-search", "json-text", "price", "allow",
 ]
 
@@ -84,6 +85,7 @@ def check_all(root, with_headers=True):
         problems += comments.check(source)
         if product:
             problems += bodies.check(source)
+            problems += messages.check(source)
             problems += json_text.check(source)
             problems += prices.check(source)
             problems += names.check(source, header.code if header else None, nouns[table.module(source.directory)])

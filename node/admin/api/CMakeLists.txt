@@ -58,7 +58,6 @@ q_library(node_admin
     queries.c relief.c requests.c erase.c media.c
     resources.c
     replays.c
-    reword.c
     rotation.c
     routes.c
           route_report.c

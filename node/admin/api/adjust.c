@@ -15,6 +15,7 @@
 #include "base/limits.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/budgets.h"
+#include "raft/command/reason.h"
 #include "raft/state/fsm_each_read.h"
 #include "raft/state/ledger.h"
 
@@ -34,7 +35,7 @@ static void adjust_done(struct submit *s)
     /* The state machine says that the amount is too large. It decides all the same, because a
      * repeated key must succeed. */
     if (s->result.status == Q_EINVAL && a->is_settled &&
-        strstr(s->result.err.text, "less than that is presumed") != NULL) {
+        reason_of(s->result.err.text).code == REASON_ABOVE_PRESUMED) {
         call_error(c, 400, "invalid_request",
                    "budget %.*s: node %.*s has no presumed spending in this window; if it was "
                    "settled for more than it spent, refund the difference with `budget adjust "

@@ -1,7 +1,6 @@
 /* The admin API: who asks, what for, and the answer. */
 #include "base/split.h"
 #include "node/admin/api/api_i.h"
-#include "node/admin/api/reword.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -20,6 +19,7 @@
 #include "node/gov/quota/team_quota.h"
 #include "node/http/server/subrequest.h"
 #include "node/telemetry/query/cluster_query.h"
+#include "raft/command/reason.h"
 
 #define API_CHALLENGE "Bearer realm=\"quorate\""
 
@@ -179,8 +179,8 @@ static void call_write_error(struct call *c, int status, const char *code, const
     jsonw_kobj(&w, "error");
     jsonw_kstr(&w, "code", code);
     jsonw_kstr(&w, "message", message);
-    if (status == 400 && reword_field(message).n > 0) {
-        jsonw_kslice(&w, "field", reword_field(message));
+    if (status == 400 && reason_field(message).n > 0) {
+        jsonw_kslice(&w, "field", reason_field(message));
     }
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
@@ -215,7 +215,7 @@ void call_result(struct call *c, const struct fsm_result *r)
     struct errmsg clear = {{0}};
     const char *why = clear.text;
 
-    reword_error(r->err.text[0] != 0 ? r->err.text : err_str(r->status), &clear);
+    reason_reword(r->err.text[0] != 0 ? r->err.text : err_str(r->status), &clear);
     switch (r->status) {
     case Q_EINVAL:
     case Q_EPROTO:

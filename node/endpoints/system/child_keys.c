@@ -38,7 +38,7 @@ static enum step_result keys_refuse(struct req *r, int status, const char *why)
         return req_fail(r, 403, "not_allowed", "%s", why);
     case Q_EQUOTA:
         (void)req_fail(r, 403, "quota_exceeded", "%s", why);
-        r->error.cure = key_cure_quota(r, "child_keys", why, "child_keys of ");
+        r->error.cure = key_cure_quota(r, why);
         return STEP_REFUSED;
     case Q_ENOMEM:
         return req_fail(r, 503, "overloaded", "%s", why);

@@ -6,6 +6,7 @@
 #include "node/gov/lease/each.h"
 #include "node/gov/view/view_personal.h"
 #include "node/pipeline/request/key_cure.h"
+#include "raft/command/reason.h"
 
 #define USUAL_ALLOWANCE_TOKENS 50000
 
@@ -331,15 +332,15 @@ const char *budget_cure_cut(const struct req *r)
 /* The Raft log fixes the message, which alone names the budget. */
 const char *budget_cure_set_aside(const struct req *r, const char *why, i128 amount)
 {
+    const struct reason reason = reason_of(why);
     struct view_path path;
 
     (void)view_path_find(r->view, r->caller.key, &r->caller.attribution, SLICE(""), SLICE(""),
                          &path);
     for (size_t i = 0; i < path.n && !key_cure_is_customer(r); i++) {
         const struct view_budget *b = path.budgets[i];
-        const char *start = arena_printf(r->arena, "The budget %.*s has ", SLICE_FMT(b->name));
 
-        if (slice_starts(slice_str(why), slice_str(start))) {
+        if (reason.code == REASON_TOO_LITTLE_LEFT && slice_eq(reason.values[0], b->name)) {
             const char *more = cure_amount(r, UNIT_USD, cure_round(2 * amount, PUSD_PER_USD));
             const char *who = arena_printf(r->arena,
                                            "To raise the budget%s, which is enough unless it is "

@@ -157,7 +157,7 @@ static enum step_result each_fail(struct req *r, const struct view_each *what, i
         (void)req_fail(r, 429, what->kind == KIND_LIMIT ? "rate_limit_exceeded" : "budget_exceeded",
                        "This service cannot take more users or sessions right now. %s%s", why,
                        status == Q_ETOOBIG ? ". Ask your operator." : "");
-        r->error.cure = key_cure_quota(r, "each_values", why, " has ");
+        r->error.cure = key_cure_quota(r, why);
         r->error.should_retry = 0;
         return STEP_REFUSED;
     }

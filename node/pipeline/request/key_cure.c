@@ -1,10 +1,8 @@
 #include "node/pipeline/request/key_cure.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_names.h"
+#include "raft/command/reason.h"
 
 bool key_cure_is_customer(const struct req *r)
 {
@@ -103,17 +101,28 @@ const char *key_cure_add(const struct req *r, const char *list, const char *word
                : "";
 }
 
-const char *key_cure_quota(const struct req *r, const char *quota, const char *why,
-                           const char *before)
+static const char *key_cure_double(const struct req *r, const char *quota, struct slice size)
 {
     const struct slice team = r->caller.key->spec.team;
-    const char *at = strstr(why, before), *change;
+    const char *change;
+    uint64_t n;
 
-    if (at == NULL || team.n == 0 || strstr(why, quota) == NULL) {
+    if (team.n == 0 || scan_u64(size, UINT64_MAX / 2, &n) != 0) {
         return "";
     }
-    change = arena_printf(
-        r->arena, "quotas.%s=%llu", quota,
-        (unsigned long long)i128_max(1, (i128)2 * strtoull(at + strlen(before), NULL, 10)));
+    change = arena_printf(r->arena, "quotas.%s=%llu", quota, n > 0 ? 2ull * n : 1);
     return key_cure_by_admin(r, cure_set(r->arena, "team", team, change));
+}
+
+const char *key_cure_quota(const struct req *r, const char *why)
+{
+    const struct reason reason = reason_of(why);
+
+    if (reason.code == REASON_CHILD_KEYS_QUOTA) {
+        return key_cure_double(r, "child_keys", reason.values[0]);
+    }
+    if (reason.code == REASON_EACH_VALUES_QUOTA) {
+        return key_cure_double(r, "each_values", reason.values[1]);
+    }
+    return "";
 }

@@ -25,8 +25,7 @@ const char *key_cure_model_command(const struct req *r, struct slice model);
 const char *key_cure_model(const struct req *r, struct slice model);
 /* Adds @word, which needs no quotes, to a @list of the key, such as `can`. */
 const char *key_cure_add(const struct req *r, const char *list, const char *word);
-/* Doubles @quota. Its size follows @before in @why, a message whose text the Raft log fixes. */
-const char *key_cure_quota(const struct req *r, const char *quota, const char *why,
-                           const char *before);
+/* Doubles the quota that @why, the state machine's message, reports as used up. */
+const char *key_cure_quota(const struct req *r, const char *why);
 
 #endif /* NODE_PIPELINE_REQUEST_KEY_CURE_H_ */

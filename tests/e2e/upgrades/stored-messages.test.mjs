@@ -23,11 +23,14 @@ test('the error messages in the replicated state are unchanged', () => {
   assert.deepEqual([...new Set(messages)].sort(), read('tests/fixtures/stored-messages.txt').slice(0, -1).split('\n').map((line) => JSON.parse(line)));
 });
 
-test('every message that the admin API rewords is one that the state machine produces', () => {
-  const table = literalsOf(/reword_table\[\] = \{([^]*?)\n\};/.exec(read('node/admin/api/reword.c'))[1]);
-  const patterns = messages.map((text) => text.replace(/%(\.\*s|s %s|s|d)/g, '*'));
+test('every message that has a reason is one that the state machine produces', () => {
+  const table = read('raft/command/reason.def').split(/^X\(/m).slice(1).map((row) => literalsOf(row)[0]);
+  const patterns = messages.map((text) => text.replace(/%(\.\*s|s %s|s|d|llu)/g, '*'));
   assert.ok(table.length > 0);
-  for (const stored of table.filter((_, i) => i % 2 === 0)) {
-    assert.ok(patterns.includes(stored.replace(/^route \*: /, '')), stored); // A route's error is assembled from two parts.
+  for (const stored of table) {
+    // These errors are assembled from two parts.
+    const own = stored.replace(/^(route \*: |The budget )/, '').replace('Quota each_values reached:', 'Team');
+    const isPrefix = /\S\*$/.test(own);
+    assert.ok(patterns.some((text) => (isPrefix ? text.startsWith(own.slice(0, -1)) : text === own)), stored);
   }
 });

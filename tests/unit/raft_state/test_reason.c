@@ -1,4 +1,4 @@
-/* The admin API rewords the unclear errors of replicated commands, and keeps their values. */
+/* The errors of replicated commands are decoded and reworded, and keep their values. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,13 +6,13 @@
 
 #include <cmocka.h>
 
-#include "node/admin/api/reword.h"
+#include "raft/command/reason.h"
 
 static void expect(const char *stored, const char *clear)
 {
     struct errmsg err = {{0}};
 
-    reword_error(stored, &err);
+    reason_reword(stored, &err);
     assert_string_equal(err.text, clear);
 }
 
@@ -28,6 +28,32 @@ static void test_values_are_kept(void **state)
            "both");
     expect("There are 1000 tokens already.",
            "The limit of 1000 admin tokens is reached. Delete one first.");
+}
+
+static void test_reasons_have_values(void **state)
+{
+    static const struct {
+        const char *stored;
+        enum reason_code code;
+        size_t index;
+        const char *value;
+    } cases[] = {
+        {"The budget u/a has b has too little left to set this amount aside.",
+         REASON_TOO_LITTLE_LEFT, 0, "u/a has b"},
+        {"The quota child_keys of 0 is used up. Revoke", REASON_CHILD_KEYS_QUOTA, 0, "0"},
+        {"Quota each_values reached: Team t has 20 values in use in the", REASON_EACH_VALUES_QUOTA,
+         1, "20"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct reason r = reason_of(cases[i].stored);
+
+        assert_int_equal(r.code, cases[i].code);
+        assert_true(slice_eq(r.values[cases[i].index], slice_str(cases[i].value)));
+        expect(cases[i].stored, cases[i].stored);
+    }
+    assert_int_equal(reason_of("budget b does not exist").code, REASON_OTHER);
 }
 
 static void test_other_messages_are_unchanged(void **state)
@@ -55,7 +81,7 @@ static void test_the_field_is_found(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        assert_true(slice_eq(reword_field(cases[i][0]), slice_str(cases[i][1])));
+        assert_true(slice_eq(reason_field(cases[i][0]), slice_str(cases[i][1])));
     }
 }
 
@@ -63,6 +89,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_values_are_kept),
+        cmocka_unit_test(test_reasons_have_values),
         cmocka_unit_test(test_the_field_is_found),
         cmocka_unit_test(test_other_messages_are_unchanged),
     };
