@@ -303,6 +303,20 @@ class JsonText(Tree):
             self.assertEqual(self.rules_of("buf_add_u8(b, '{');", path), [])
 
 
+class Messages(Tree):
+    def rules_of(self, statement: str, path: str = "node/filters/a.c") -> list[tuple[str, int]]:
+        return self.rules(path, "static void f(void)\n{\n    %s\n}\n" % statement)
+
+    def test_searching_an_error_is_refused(self) -> None:
+        for statement in ('strstr(s->result.err.text, "presumed");', "strstr(why, quota);",
+                          "slice_starts(slice_str(why), start);", 'strncmp(r->error.message, "The", 3);'):
+            self.assertEqual(self.rules_of(statement), [("error-text", 3)], statement)
+
+    def test_other_text_and_the_table_are_fine(self) -> None:
+        self.assertEqual(self.rules_of('strstr(name->text, "input");'), [])
+        self.assertEqual(self.rules_of("strstr(why, quota);", "raft/command/reason.c"), [])
+
+
 class Parsers(Tree):
     def test_a_listed_parser_has_a_fuzzer(self):
         self.write("tests/tidy/parsers.txt", "url_parse url\n")
