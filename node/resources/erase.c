@@ -21,7 +21,7 @@ void erase_init(struct erase *e)
     buf_init(&e->later, 1u << 30);
     buf_init(&e->things, 1u << 30);
     buf_init(&e->datasets, 1u << 30);
-    buf_init(&e->doubts, 1u << 30);
+    buf_init(&e->unsure, 1u << 30);
     buf_init(&e->tries.calls, 1u << 30);
     buf_init(&e->tries.skewed, 1u << 30);
     buf_init(&e->tries.requests, 1u << 30);
@@ -38,7 +38,7 @@ void erase_end(struct erase *e)
     buf_deinit(&e->tries.skewed);
     buf_deinit(&e->tries.requests);
     buf_deinit(&e->tries.spans);
-    buf_deinit(&e->doubts);
+    buf_deinit(&e->unsure);
     buf_deinit(&e->datasets);
     buf_deinit(&e->later);
     buf_deinit(&e->things);

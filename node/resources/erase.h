@@ -61,7 +61,7 @@ struct erase {
     struct keyset added;
     struct keyset found; /* See erase_note(). */
     struct buf datasets; /* An array of pointers to struct erase_dataset. */
-    struct buf doubts;   /* An array of struct erase_doubt. */
+    struct buf unsure;   /* An array of struct erase_unsure. */
     struct erase_tries tries;
     bool has_unchecked; /* A search for copies has failed. */
     size_t n_searched, n_listed, n_sent;

@@ -19,11 +19,11 @@ void erase_add(struct erase *e, struct buf *things, enum erase_what what, struct
 void erase_add_request(struct erase *e, struct slice team, struct slice id, struct slice trace);
 void erase_note_call(struct erase *e, const struct row *r); /* @r is any erased record. */
 
-struct erase_doubt {
+struct erase_unsure {
     struct slice team, id, trace;
 };
 /* Reports the request or span @id as unattributed, unless it or @trace is erased after all. */
-void erase_doubt(struct erase *e, struct slice team, struct slice id, struct slice trace);
+void erase_add_unsure(struct erase *e, struct slice team, struct slice id, struct slice trace);
 
 /* Begins e->find in the erasure's team. */
 void erase_query(struct erase *e, struct slice json, bool as_span,

@@ -53,18 +53,18 @@ static void report_dataset(struct erase *e, struct jsonw *w, const struct erase_
     }
 }
 
-static bool report_is_kept(const struct erase *e, const struct erase_doubt *d)
+static bool report_is_kept(const struct erase *e, const struct erase_unsure *d)
 {
     return !erase_is_noted(e, d->team, ERASE_SPAN, d->id) &&
            !erase_is_noted(e, d->team, ERASE_TRACE, d->trace);
 }
 
-static void report_doubts(struct erase *e, struct jsonw *w)
+static void report_unsure(struct erase *e, struct jsonw *w)
 {
-    const struct erase_doubt *v = (const void *)e->doubts.p;
+    const struct erase_unsure *v = (const void *)e->unsure.p;
     uint64_t n = 0;
 
-    for (size_t i = 0; i < e->doubts.n / sizeof *v; i++) {
+    for (size_t i = 0; i < e->unsure.n / sizeof *v; i++) {
         if (!report_is_kept(e, &v[i])) {
             continue;
         }
@@ -242,7 +242,7 @@ void erase_report(struct erase *e)
                      "Any dataset items, and scores and comments on sessions and spans, that could "
                      "not be searched in time");
     }
-    report_doubts(e, &r->w);
+    report_unsure(e, &r->w);
     for (size_t i = 0; i < e->datasets.n / sizeof(struct erase_dataset *); i++) {
         report_dataset(e, &r->w, datasets[i]);
     }

@@ -62,13 +62,13 @@ bool erase_is_noted(const struct erase *e, struct slice team, enum erase_what wh
                         keyset_has(&e->found, search_key(SLICE(ERASURE_ALL_TEAMS), what, id)));
 }
 
-void erase_doubt(struct erase *e, struct slice team, struct slice id, struct slice trace)
+void erase_add_unsure(struct erase *e, struct slice team, struct slice id, struct slice trace)
 {
     if (keyset_add(&e->added, search_key(team, ERASE_WHAT_N_, id))) {
-        const struct erase_doubt d = {arena_slice(&e->arena, team), arena_slice(&e->arena, id),
-                                      arena_slice(&e->arena, trace)};
+        const struct erase_unsure d = {arena_slice(&e->arena, team), arena_slice(&e->arena, id),
+                                       arena_slice(&e->arena, trace)};
 
-        buf_add(&e->doubts, &d, sizeof d);
+        buf_add(&e->unsure, &d, sizeof d);
     }
 }
 
@@ -125,7 +125,7 @@ static void search_add_record(struct erase *e, const struct erase_search *s, con
         return; /* Only a request's id can name a trace. */
     }
     if ((r->flags & ROW_GUESSED) != 0) { /* The report leaves it out if it is erased after all. */
-        erase_doubt(e, r->team, r->request_id, SLICE(""));
+        erase_add_unsure(e, r->team, r->request_id, SLICE(""));
     }
     if (s->finds == FINDS_ANONYMOUS && r->user.n > 0 &&
         ((r->flags & ROW_GUESSED_USER) == 0 || r->span_user.n > 0)) {
@@ -134,7 +134,7 @@ static void search_add_record(struct erase *e, const struct erase_search *s, con
     is_new = search_count(e, r);
     if ((r->flags & s->of_request) != 0) { /* That says nothing about the span. */
         erase_add_request(e, r->team, r->request_id, r->trace);
-        erase_doubt(e, r->team, r->span_id, r->trace);
+        erase_add_unsure(e, r->team, r->span_id, r->trace);
         return;
     }
     search_note(e, r);

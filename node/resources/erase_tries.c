@@ -292,13 +292,13 @@ static void tries_finish(struct erase *e)
     }
     for (const struct tries_row *r = requests.v; r != requests.end; r++) {
         if (r->is_suspect) {
-            erase_doubt(e, r->team, r->request, SLICE(""));
+            erase_add_unsure(e, r->team, r->request, SLICE(""));
         }
     }
 }
 
 /* Reports the requests without a span that look like @call, apart from those of its stated time. */
-static void tries_doubt_skewed(struct erase *e, const struct tries_row *call)
+static void tries_report_skewed(struct erase *e, const struct tries_row *call)
 {
     const struct tries_list l = tries_during(e, &e->tries.requests, call, TRIES_SKEW_US);
     const uint64_t stated_end_us = call->stated_us + (call->end_us - call->at_us - TRIES_EXPORT_US);
@@ -313,7 +313,7 @@ static void tries_doubt_skewed(struct erase *e, const struct tries_row *call)
             (prompt_hash_agrees(call->prompt, r->prompt) ||
              (has_same_tokens && !prompt_hash_differs(call->prompt, r->prompt))) &&
             tries_fits(call, r) && (!r->has_user || e->what != ERASE_USER)) {
-            erase_doubt(e, r->team, r->request, SLICE(""));
+            erase_add_unsure(e, r->team, r->request, SLICE(""));
         }
     }
 }
@@ -374,7 +374,7 @@ static void tries_end_pass(struct erase *e)
 
     if (e->tries.pass > TRIES_SPANS) {
         for (const struct tries_row *c = calls.v; c != calls.end; c++) {
-            tries_doubt_skewed(e, c);
+            tries_report_skewed(e, c);
         }
         tries_begin_skewed(e);
         return;

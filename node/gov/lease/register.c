@@ -117,7 +117,7 @@ static void register_done(struct submit *s)
     }
     if (s->result.status == 0) {
         if ((s->result.revision & LEDGER_BELIEVED) == 0) {
-            permit_store_doubt(g->permits.store);
+            permit_store_distrust(g->permits.store);
         }
         register_inherit(g, (s->result.revision & LEDGER_BELIEVED) != 0);
         parts_forget(g);

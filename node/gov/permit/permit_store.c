@@ -361,7 +361,7 @@ static void store_shrink(struct permit_store *s)
         return;
     }
     if (before * CHUNK_SLOTS >= SLOTS_OF_VALUES) {
-        permit_store_doubt(s); /* Earlier incarnations may have had permits without a slot. */
+        permit_store_distrust(s); /* Earlier incarnations may have had permits without a slot. */
     }
     if (s->fd >= 0 && ftruncate(s->fd, (off_t)(STORE_ANCHORS + s->n_chunks * CHUNK_BYTES)) == 0) {
         permit_store_save(s);
@@ -398,7 +398,7 @@ uint32_t permit_store_since(const struct permit_store *s)
     return s->last.from;
 }
 
-void permit_store_doubt(struct permit_store *s)
+void permit_store_distrust(struct permit_store *s)
 {
     s->last.from = s->last.inc;
     store_anchor_put(s);

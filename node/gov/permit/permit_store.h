@@ -33,7 +33,7 @@ void permit_store_begin(struct permit_store *s, uint32_t inc);
 /* Returns the first incarnation whose use is counted here. */
 uint32_t permit_store_since(const struct permit_store *s);
 /* Forgets the earlier incarnations, because the file has turned out to be an old copy. */
-void permit_store_doubt(struct permit_store *s);
+void permit_store_distrust(struct permit_store *s);
 /* On its way to the disk; waits for nothing. */
 void permit_store_save(struct permit_store *s);
 

@@ -122,7 +122,7 @@ static void takeover_move(struct permit_manager *m, uint32_t inc)
         loop_at_next_turn(m->loop, &m->takeover.task);
     } else {
         if (m->takeover.has_skipped) { /* Or the next takeover would free those shares. */
-            permit_store_doubt(m->store);
+            permit_store_distrust(m->store);
         }
         m->takeover.is_moved = true;
         m->takeover.at = permit_cursor_at(f, slice_str(m->name), inc);

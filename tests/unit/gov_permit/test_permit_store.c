@@ -209,7 +209,7 @@ static void test_reports_covered_incarnations(void **state)
     assert_int_equal(permit_store_since(s), 11);
     permit_store_begin(s, 12);
     assert_int_equal(permit_store_since(s), 11);
-    permit_store_doubt(s);
+    permit_store_distrust(s);
     assert_int_equal(permit_store_since(s), 12);
     permit_store_free(s);
 }
