@@ -359,31 +359,44 @@ bool replay_names_users(const struct replay *r)
     return false;
 }
 
+static void decide_pin_tags(const struct spec_key *k, struct view_facts *f, struct arena *arena)
+{
+    size_t n = k->n_pin_tags;
+    struct spec_kv *tags;
+
+    if (n == 0) {
+        return;
+    }
+    tags = arena_alloc(arena, (n + f->n_tags) * sizeof *tags);
+    memcpy(tags, k->pin_tags, n * sizeof *tags);
+    for (size_t i = 0; i < f->n_tags && n < TAGS_MAX; i++) {
+        if (access_find_tag(tags, n, f->tags[i].key) == NULL) {
+            tags[n++] = f->tags[i];
+        }
+    }
+    f->tags = tags;
+    f->n_tags = n;
+}
+
 static void decide_pin(struct replay_attempt *a)
 {
     const struct spec_key *k = &a->key->spec;
     const struct slice user = decide_own_user(a->key, a->call);
+    const size_t n_inferred = FACT(&a->call->recorded, inferred_tags);
     struct view_facts *f = &a->facts;
 
     f->user = user.n > 0 ? user : f->user;
     f->session = k->pin_session.n > 0 ? k->pin_session : f->session;
-    if (k->n_pin_tags > 0) {
-        struct spec_kv *tags = arena_alloc(a->arena, (k->n_pin_tags + f->n_tags) * sizeof *tags);
-        size_t n = k->n_pin_tags;
+    if (view_is_corrected(a->side->view, CORRECTION_ONE_USER) &&
+        a->call->user.n + user.n + n_inferred > 0) {
+        struct view_facts *counted = view_user_counted(a->side->view, user.n > 0 ? a->key : NULL, f,
+                                                       user.n > 0 ? user : a->call->user, a->arena);
 
-        memcpy(tags, k->pin_tags, n * sizeof *tags);
-        for (size_t i = 0; i < f->n_tags && n < TAGS_MAX; i++) {
-            if (access_find_tag(tags, n, f->tags[i].key) == NULL) {
-                tags[n++] = f->tags[i];
-            }
-        }
-        f->tags = tags;
-        f->n_tags = n;
+        decide_pin_tags(k, counted, a->arena);
+        f->counted = counted;
     }
-    if (a->call->user.n + user.n > 0 && view_is_corrected(a->side->view, CORRECTION_ONE_USER)) {
-        f->counted = view_user_counted(a->side->view, user.n > 0 ? a->key : NULL, f,
-                                       user.n > 0 ? user : a->call->user, a->arena);
-    }
+    f->n_tags -= n_inferred < f->n_tags ? n_inferred : f->n_tags;
+    decide_pin_tags(k, f, a->arena);
     f->card = view_card_find(a->side->view, a->key, user, f);
 }
 

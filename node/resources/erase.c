@@ -8,8 +8,10 @@
 #include "node/gov/confirm.h"
 #include "node/telemetry/authored/erased.h"
 #include "raft/state/fsm_authored.h"
+#include "raft/state/fsm_compatibility.h"
 #include "raft/state/fsm_scim.h"
 #include "raft/state/mcp/mcp_logins.h"
+#include "raft/state/people.h"
 
 #define ERASE_PART_BYTES (32u << 10)
 #define ERASE_NAME_BYTES 1024 /* The audit log lists this much of the ids. */
@@ -110,18 +112,32 @@ static void erase_submit(struct erase *e, struct slice name, struct slice things
     buf_deinit(&sealed);
 }
 
+struct slice erase_counted_id(const struct erase *e, struct slice id, char room[NAME_BYTES_MAX])
+{
+    return e->what == ERASE_USER &&
+                   fsm_is_corrected(consensus_fsm(e->by->consensus), CORRECTION_ONE_USER)
+               ? people_fold_address(id, room)
+               : id;
+}
+
 /* Sends as many ids as one audit entry lists. */
 static void erase_send_ids(struct erase *e)
 {
+    char room[NAME_BYTES_MAX];
     struct buf name, things;
 
     buf_init(&name, 4 * ERASE_NAME_BYTES);
     buf_init(&things, ERASE_PART_BYTES);
     for (; e->n_sent < e->n && name.n < ERASE_NAME_BYTES && things.n < ERASE_PART_BYTES / 2;
          e->n_sent++) {
+        const struct slice id = e->ids[e->n_sent], counted = erase_counted_id(e, id, room);
+
         buf_add_str(&name, name.n > 0 ? ", " : "");
         buf_add_slice(&name, e->audit_names[e->n_sent]);
-        erasure_add_thing(&things, e->what, e->ids[e->n_sent]);
+        erasure_add_thing(&things, e->what, id);
+        if (!slice_eq(counted, id)) {
+            erasure_add_thing(&things, e->what, counted);
+        }
     }
     erase_submit(e, buf_slice(&name), buf_slice(&things));
     buf_deinit(&name);

@@ -34,4 +34,7 @@ bool erase_note(struct erase *e, struct slice team, enum erase_what what, struct
 bool erase_is_noted(const struct erase *e, struct slice team, enum erase_what what,
                     struct slice id);
 
+/* Returns @id as records and budgets have it: a user's address in lower case, in @room. */
+struct slice erase_counted_id(const struct erase *e, struct slice id, char room[NAME_BYTES_MAX]);
+
 #endif /* NODE_RESOURCES_ERASE_I_H_ */

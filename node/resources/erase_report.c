@@ -222,7 +222,8 @@ static void report_user_turn(struct letter *l)
     report_credit(r->erase, r->clone, &r->w);
     report_provisioned(r->erase, r->clone, &r->w);
     report_plain(&r->w, "usage",
-                 "Any usage totals, events and audit entries that name the user, and "
+                 "Any usage totals, events and audit entries that name the user, their lines in "
+                 "monthly statements, their spend under budgets for each user, and "
                  "requests that name nobody and have no span in their team");
     fsm_free(r->clone);
     report_finish(r);

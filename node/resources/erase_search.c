@@ -238,7 +238,10 @@ void erase_search(struct erase *e)
         }
     }
     for (size_t i = 0; i < e->n; i++) { /* Their copies may have outlasted their records. */
+        char room[NAME_BYTES_MAX];
+
         (void)erase_note(e, e->team, e->what, e->ids[i]);
+        (void)erase_note(e, e->team, e->what, erase_counted_id(e, e->ids[i], room));
     }
     erase_find_tries(e);
 }

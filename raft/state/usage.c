@@ -405,9 +405,10 @@ static void usage_rest(struct fsm *f, enum fsm_table t, const struct usage_cell 
     enum usage_fold fold = n < most ? USAGE_FOLD_NONE : USAGE_FOLD_BOTH;
     struct usage_dims dims;
 
-    /* An application that invents a user for each request must not cost its team the tags. */
-    if (n >= most && n < most + most / 4 && fsm_is_corrected(f, CORRECTION_ONE_USER)) {
-        fold = USAGE_FOLD_USER;
+    /* An application that invents a user for each request must not cost its team the tags, or the
+     * users who have made several requests. */
+    if (n >= most && n < 2 * most && fsm_is_corrected(f, CORRECTION_ONE_USER)) {
+        fold = c->sums.requests > 1 && n < 2 * most - most / 4 ? USAGE_FOLD_NONE : USAGE_FOLD_USER;
     }
     dims = usage_dims_folded(&c->dims, fold);
     usage_rest_at(f, t, c, &dims);

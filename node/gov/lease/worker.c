@@ -52,6 +52,7 @@ static struct reservation *worker_new_reservation(struct gov_worker *w, const st
     r->day_n = zone.n > 0 ? usage_dims_day(day, zone, r->day).n : 0;
     r->bound = q->bound;
     r->is_rated = q->is_rated;
+    r->is_user_inferred = q->is_user_inferred;
     r->surplus = q->surplus;
     r->surplus_below = q->surplus_below;
     r->path = q->path;

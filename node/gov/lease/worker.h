@@ -111,7 +111,7 @@ struct reservation {
     struct list link; /* Parked list, or the writing list of a journal write. */
     struct gov_worker *worker;
     enum reservation_step step;
-    bool canceled, is_rated;
+    bool canceled, is_rated, is_user_inferred;
     uint64_t rid;
     uint32_t inc;
     struct view *view;

@@ -254,6 +254,13 @@ static bool worker_cells_are_full(const struct gov_worker *w)
     return atomic_load(&w->shared->usage_open) >= 2 * atomic_load(&w->shared->usage_open_max);
 }
 
+static bool worker_cells_have_room(const struct gov_worker *w, const struct worker_tally *team,
+                                   const struct worker_tally *all)
+{
+    return usage_has_room(team->n, all->n, atomic_load(&w->shared->usage_open),
+                          atomic_load(&w->shared->usage_open_max));
+}
+
 /* Invoices need customers' cells, so these may take the memory of all three tables of usage. */
 static bool worker_cells_fit_customer(const struct gov_worker *w)
 {
@@ -370,6 +377,23 @@ static void worker_cell_other(struct gov_worker *w, struct worker_period p, unsi
     *d = worker_cell_fold(r, &clear, USAGE_FOLD_BOTH, tags);
 }
 
+/* Applications may put a new user into each body, so such users have a tally of their own and take
+ * no cells from the team's other users and tags. Returns the tally that counts the cell of @d. */
+static struct worker_tally *worker_cell_admit_inferred(struct gov_worker *w, struct worker_period p,
+                                                       struct worker_tally *team,
+                                                       const struct worker_tally *all,
+                                                       struct usage_dims *d)
+{
+    const struct slice name = slice_of("", 1); /* No model or customer has this name. */
+    struct worker_tally *inferred = worker_tally(w, p, &d->at[USAGE_TEAM], &name, true);
+
+    if (worker_cells_have_room(w, inferred, all)) {
+        return inferred;
+    }
+    d->at[USAGE_USER] = SLICE(USAGE_OTHER);
+    return team;
+}
+
 /* The cell of @dims, or where that would be one too many, one of "other". Without @r, they are
  * those of a cell that has been admitted before. */
 static struct worker_cell *worker_cell(struct gov_worker *w, struct worker_period p,
@@ -389,8 +413,10 @@ static struct worker_cell *worker_cell(struct gov_worker *w, struct worker_perio
         all = worker_tally(w, p, NULL, NULL, true);
         team = worker_tally(w, p, &dims->at[USAGE_TEAM], NULL, true);
         d.at[USAGE_MODEL] = worker_cell_model(w, p, team, dims);
-        if (r != NULL && !usage_has_room(team->n, all->n, atomic_load(&w->shared->usage_open),
-                                         atomic_load(&w->shared->usage_open_max))) {
+        if (r != NULL && r->is_user_inferred) {
+            team = worker_cell_admit_inferred(w, p, team, all, &d);
+        }
+        if (r != NULL && !worker_cells_have_room(w, team, all)) {
             worker_cell_other(w, p, worker, team, r, &d, tags, &key);
         }
         c = worker_cell_find(w, p, worker, &d, &key);

@@ -12,6 +12,7 @@
 #include "node/gov/view/view_i.h"
 #include "node/gov/view/view_identity.h"
 #include "node/gov/view/view_rules.h"
+#include "node/gov/view/view_tags.h"
 #include "node/policy/guardrails/rules.h"
 #include "raft/state/people.h"
 
@@ -855,4 +856,60 @@ bool view_guards_find(const struct view *v, const struct view_key *k, const stru
         ret[(*ret_n)++] = g;
     }
     return true;
+}
+
+/* --- tags that rules name --- */
+
+static_assert(TAGS_MAX <= 32, "each tag has a bit");
+
+static uint32_t view_tags_in_rule(const struct spec_match *m, struct slice each,
+                                  const struct view_facts *f)
+{
+    const bool is_each_tag = slice_eq(split_next(&each, '.'), SLICE("tag"));
+    uint32_t bits = 0;
+
+    for (size_t i = 0; i < f->n_tags; i++) {
+        bool is_named = is_each_tag && slice_eq(each, f->tags[i].key);
+
+        for (size_t k = 0; k < m->n_tags; k++) {
+            is_named = is_named || slice_eq(m->tags[k].key, f->tags[i].key);
+        }
+        bits |= (uint32_t)is_named << i;
+    }
+    return bits;
+}
+
+uint32_t view_tags_in_rules(const struct view *v, const struct view_key *k,
+                            const struct view_facts *f)
+{
+    const struct view_lists *lists[] = {&v->scope.budgets, &v->limits->lists};
+    const struct view_search caller = {.key = k, .team = view_team_find(v, k)};
+    const struct view_facts *who = view_facts_counted(f);
+    struct strmap_entry *e;
+    uint32_t bits = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        struct view_path found;
+        struct view_search s = {
+            .lists = lists[i], .key = k, .facts = f, .path = &found, .any_model = true};
+
+        view_search_all(&s, v);
+        if (s.full) { /* A rule that did not fit may name any of them. */
+            return UINT32_MAX;
+        }
+        for (size_t n = 0; n < found.n + s.n_eaches; n++) {
+            const struct view_budget *b = n < found.n ? found.budgets[n] : s.eaches[n - found.n];
+
+            bits |= view_tags_in_rule(&b->spec.match, b->spec.each.n > 0 ? b->spec.each : SLICE(""),
+                                      who);
+        }
+    }
+    for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
+        const struct spec_guardrail *g = guard_rules_spec(e->value);
+
+        if (g->match.n_tags > 0 && view_guards_caller(g, &caller, f)) {
+            bits |= view_tags_in_rule(&g->match, SLICE(""), who);
+        }
+    }
+    return bits;
 }

@@ -109,6 +109,7 @@ enum step_result fixed_charge_reserve(struct fixed_charge *c)
                             .provider = c->provider,
                             .model = c->model,
                             .user = naming_usage_user(r),
+                            .is_user_inferred = naming_is_user_inferred(r),
                             .tags = req_counted(r)->tags,
                             .n_tags = req_counted(r)->n_tags,
                             .is_rated = r->caller.attribution.card != NULL,

@@ -193,6 +193,7 @@ struct gov_reserve attempt_reserve_request(const struct attempt *a)
                             .provider = a->candidate.provider->name,
                             .model = a->candidate.model,
                             .user = naming_usage_user(r),
+                            .is_user_inferred = naming_is_user_inferred(r),
                             .tags = req_counted(r)->tags,
                             .n_tags = req_counted(r)->n_tags,
                             .is_rated = r->caller.attribution.card != NULL,

@@ -332,19 +332,11 @@ bool call_allows_model(const struct call *call, struct slice model)
            exchange_is_subrequest(r->exchange);
 }
 
-static enum step_result call_authorize(struct req *r)
+static enum step_result call_check_access(struct req *r)
 {
     struct call *call = call_of(r);
     struct slice model = slice_str(call->facts->model);
 
-    (void)slice_copy_str(model, r->record->model_asked, sizeof r->record->model_asked);
-    r->record->stream = call->facts->stream;
-    call_note_facts(call);
-    r->caller.attribution.asked = model;
-    if (call->facts->may_name_user ||
-        (call_is_passthrough(call) && r->body.data.n_bytes <= THRESHOLD_PARSE_BYTES)) {
-        naming_read_body(r);
-    }
     if (!req_attribute(r)) {
         return STEP_REFUSED;
     }
@@ -360,6 +352,37 @@ static enum step_result call_authorize(struct req *r)
     return call_has_prompt(call) && view_transform_find(r->view, model) != NULL
                ? borrow_step(r, r->body.data.n_bytes, call_transform, req_resume)
                : STEP_NEXT;
+}
+
+static enum step_result call_read_names(struct req *r)
+{
+    naming_read_body(r);
+    return STEP_NEXT;
+}
+
+static void call_on_names(struct req *r, enum step_result next)
+{
+    req_resume(r, next == STEP_NEXT ? call_check_access(r) : next);
+}
+
+static enum step_result call_authorize(struct req *r)
+{
+    struct call *call = call_of(r);
+    struct slice model = slice_str(call->facts->model);
+
+    (void)slice_copy_str(model, r->record->model_asked, sizeof r->record->model_asked);
+    r->record->stream = call->facts->stream;
+    call_note_facts(call);
+    r->caller.attribution.asked = model;
+    if (call->facts->may_name_user) {
+        naming_read_body(r);
+    } else if (call_is_passthrough(call) && body_type(req_body(r)) == BODY_OBJECT) {
+        if (borrow_is_large(r->body.data.n_bytes)) { /* No scan has indexed it. */
+            return borrow_step_start(r, NULL, call_read_names, call_on_names);
+        }
+        naming_read_body(r);
+    }
+    return call_check_access(r);
 }
 
 const struct req_step call_authorize_step = {"authorize", .run = call_authorize};

@@ -249,6 +249,14 @@ static void row_meta(const struct req *r, const struct record_attempt *earlier, 
     jsonw_obj_end(&w);
 }
 
+static uint64_t row_usage_facts(uint64_t usage, uint64_t n_inferred_tags)
+{
+    struct facts f = {.words[FACTS_USAGE] = usage};
+
+    FACT_SET(&f, inferred_tags, n_inferred_tags);
+    return f.words[FACTS_USAGE];
+}
+
 /* Writes a row for each of the record's calls. It repeats what identifies the @request. */
 static void row_write_calls(struct req *r, const struct row *request)
 {
@@ -363,6 +371,8 @@ static void row_add_evidence(struct req *r, struct row *row)
 static void row_write(struct req *r)
 {
     const struct record *rec = r->record;
+    const uint64_t usage_facts = row_usage_facts(
+        r->log.facts.words[FACTS_USAGE], req_counted(r)->n_tags - r->caller.attribution.n_tags);
     struct row row = {.at_us = (uint64_t)rec->at_ms * 1000,
                       .node = r->worker->node,
                       .key = slice_str(rec->key),
@@ -386,7 +396,7 @@ static void row_write(struct req *r)
                       .output_limit = r->log.output_limit,
                       .request_facts = r->log.facts.words[FACTS_REQUEST],
                       .bound_facts = r->log.facts.words[FACTS_BOUND],
-                      .usage_facts = r->log.facts.words[FACTS_USAGE],
+                      .usage_facts = usage_facts,
                       .reserved_pusd = (uint64_t)rec->reserved_pusd,
                       .saved_pusd = r->log.saved_pusd,
                       .saved_markup_pusd = r->log.saved_markup_pusd,
@@ -634,7 +644,10 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
     }
     buf_init(&out, 0);
     if (l->row.n > 0 && held_row_decode(&l->row, &row)) {
-        row.usage_facts = req_usage_facts(row.cost_pusd, row.usage_facts, &l->cost);
+        const struct facts held = {.words[FACTS_USAGE] = row.usage_facts};
+
+        row.usage_facts = row_usage_facts(req_usage_facts(row.cost_pusd, row.usage_facts, &l->cost),
+                                          FACT(&held, inferred_tags));
         row.cost_pusd = (uint64_t)i128_to_i64_sat(row.cost_pusd + l->cost.pusd);
         row.discount_pusd += (uint64_t)i128_to_i64_sat(l->cost.discount_pusd);
         row.markup_pusd += (uint64_t)i128_to_i64_sat(l->cost.markup_pusd);

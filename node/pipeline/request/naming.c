@@ -4,6 +4,7 @@
 #include "base/jsonw.h"
 #include "node/admission/access.h"
 #include "node/gov/view/view_compatibility.h"
+#include "node/gov/view/view_tags.h"
 #include "node/gov/view/view_user.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
@@ -26,6 +27,7 @@ struct naming_offers {
     struct naming_user logged; /* The body's, which the log shows below the compatibility level. */
     struct spec_kv *tags;      /* NULL, or room for TAGS_MAX. */
     size_t n_tags;
+    uint32_t optional; /* A bit for each tag that counts only if a rule names it. */
 };
 
 /* --- offers --- */
@@ -82,7 +84,7 @@ static bool naming_fits_tag(struct slice text)
     return text.n > 0 && text.n <= NAME_BYTES_MAX && slice_find(text, 0) == text.n;
 }
 
-static void naming_add_tag(struct req *r, struct slice key, struct slice value)
+static void naming_add_tag(struct req *r, struct slice key, struct slice value, bool is_optional)
 {
     struct naming_offers *o = naming_offers(r);
 
@@ -93,22 +95,15 @@ static void naming_add_tag(struct req *r, struct slice key, struct slice value)
     if (o->tags == NULL) {
         o->tags = arena_alloc(r->arena, TAGS_MAX * sizeof *o->tags);
     }
+    o->optional |= (uint32_t)is_optional << o->n_tags;
     o->tags[o->n_tags++] =
         (struct spec_kv){arena_slice(r->arena, key), arena_slice(r->arena, value)};
 }
 
-/* Our header replaces all other tags, so that an application's metadata, which is often unique to a
- * request, cannot crowd them out of usage reports. */
-static bool naming_takes_tags(const struct req *r)
-{
-    return req_own_header(r, "x-quorate-metadata").n == 0;
-}
-
+/* Our header replaces other tags, except those that a rule needs. */
 void naming_offer_tag(struct req *r, struct slice key, struct slice value)
 {
-    if (naming_takes_tags(r)) {
-        naming_add_tag(r, key, value);
-    }
+    naming_add_tag(r, key, value, req_own_header(r, "x-quorate-metadata").n > 0);
 }
 
 /* --- the body --- */
@@ -124,11 +119,11 @@ static struct slice naming_tag_text(struct req *r, struct body v)
     return body_size(v) <= NAMING_TAG_JSON_BYTES ? body_string(v, r->arena) : SLICE("");
 }
 
-/* Only OpenAI's `metadata` is meant for tags. LiteLLM's clients add a list of labels to it. */
+/* OpenAI's `metadata` often has personal data or an id of the request, which must not reach the log
+ * or fill usage unasked. The list of labels that LiteLLM's clients add to it is meant for reports. */
 static void naming_read_metadata(struct req *r, struct body metadata)
 {
-    const bool has_tags =
-        (r->dialect == DIALECT_OPENAI || r->dialect == DIALECT_RESPONSES) && naming_takes_tags(r);
+    const bool has_tags = r->dialect == DIALECT_OPENAI || r->dialect == DIALECT_RESPONSES;
     struct body_iter it, label;
     size_t n = 0;
 
@@ -138,15 +133,15 @@ static void naming_read_metadata(struct req *r, struct body metadata)
         } else if (origin_is_user_tag(it.key)) {
             origin_add_user(r, naming_id(r, it.value));
         }
-        if (!has_tags || slice_eq(it.key, SLICE("session_id")) || n++ >= 2 * TAGS_MAX) {
+        if (!has_tags || n++ >= 2 * TAGS_MAX) {
             continue;
         }
         if (slice_eq(it.key, SLICE("tags")) && body_type(it.value) == BODY_ARRAY) {
             for (body_iter_init(&label, it.value); body_next(&label) && n++ < 2 * TAGS_MAX;) {
-                naming_add_tag(r, naming_tag_text(r, label.value), SLICE("true"));
+                naming_offer_tag(r, naming_tag_text(r, label.value), SLICE("true"));
             }
         } else {
-            naming_add_tag(r, it.key, naming_tag_text(r, it.value));
+            naming_add_tag(r, it.key, naming_tag_text(r, it.value), true);
         }
     }
 }
@@ -170,9 +165,14 @@ void naming_read_body(struct req *r)
 
 /* --- the choice --- */
 
-static void naming_merge_tags(struct view_facts *f, const struct naming_offers *o, struct arena *a)
+/* The offered tags follow those that @f has. */
+static void naming_merge_tags(struct req *r, struct view_facts *f)
 {
-    struct spec_kv *tags = arena_alloc(a, (f->n_tags + o->n_tags) * sizeof *tags);
+    const struct naming_offers *o = r->caller.offers;
+    struct spec_kv *tags = arena_alloc(r->arena, (f->n_tags + o->n_tags) * sizeof *tags);
+    struct view_facts with_all = r->caller.attribution;
+    uint32_t unused = 0;
+    size_t n = 0;
 
     for (size_t i = 0; i < f->n_tags; i++) {
         tags[i] = f->tags[i];
@@ -180,9 +180,21 @@ static void naming_merge_tags(struct view_facts *f, const struct naming_offers *
     f->tags = tags;
     for (size_t i = 0; i < o->n_tags && f->n_tags < TAGS_MAX; i++) {
         if (access_find_tag(tags, f->n_tags, o->tags[i].key) == NULL) {
+            unused |= (o->optional >> i & 1) << f->n_tags;
             tags[f->n_tags++] = o->tags[i];
         }
     }
+    if (unused == 0) {
+        return;
+    }
+    with_all.counted = f;
+    unused &= ~view_tags_in_rules(r->view, r->caller.key, &with_all);
+    for (size_t i = 0; i < f->n_tags; i++) {
+        if ((unused >> i & 1) == 0) {
+            tags[n++] = tags[i];
+        }
+    }
+    f->n_tags = n;
 }
 
 void naming_resolve(struct req *r)
@@ -200,7 +212,7 @@ void naming_resolve(struct req *r)
         counted = view_user_counted(r->view, NULL, f, o != NULL ? o->best.name : f->user, r->arena);
     }
     if (o != NULL && o->n_tags > 0) {
-        naming_merge_tags(counted, o, r->arena);
+        naming_merge_tags(r, counted);
     }
     if (view_is_corrected(r->view, CORRECTION_ONE_USER)) {
         f->counted = counted;
@@ -280,6 +292,6 @@ void naming_inherit(struct req *r)
     o->best.source = NAMING_OWN_HEADER;
     o->best.name = naming_storable(naming_id(r, body_get(body_of_text(text), "user")), r->arena);
     for (body_iter_init(&it, body_get(body_of_text(text), "tags")); body_next(&it);) {
-        naming_add_tag(r, it.key, naming_tag_text(r, it.value));
+        naming_add_tag(r, it.key, naming_tag_text(r, it.value), false);
     }
 }

@@ -24,7 +24,7 @@ before(async () => {
   c = await Cluster.start();
   await c.until('the newest features are on', () => c.admin('GET', 'settings/compatibility'));
   await c.apply({ kind: 'provider', name: 'paint',
-    spec: { dialect: 'openai', base_url: `http://127.0.0.1:${images.address().port}/v1`, allow_private: true } });
+    spec: { dialect: 'openai', base_url: `http://127.0.0.1:${images.address().port}/v1`, allow_private: true, paths: ['/v1/own'] } });
 });
 after(() => { images.close(); return c?.stop(); });
 
@@ -172,8 +172,46 @@ test('a name that only counts opens no balance, price, route or key', async () =
   await becomes(() => usage('shop', 'user'), { 'ada@example.com': 1 });
 });
 
+test("the body's metadata is stored only where a rule names it, and only counts in a replay", async () => {
+  const key = await teamWith('meta', budget('app', { each: 'tag.app' }),
+    { kind: 'limit', name: 'stage', spec: { match: { 'tag.stage': 'test' }, requests_per_day: 1000 } },
+    { kind: 'guardrail', name: 'age', spec: { match: { 'tag.age': 'child' }, checks: [{ type: 'regex', deny: ['hello'] }] } });
+  const metadata = { question: 'private', app: 'mail', stage: 'test', age: 'adult', tags: ['nightly'] };
+  const sent = [await chat(key, { metadata }), await chat(key, { metadata }, { 'x-quorate-metadata': '{"own": "1"}' })];
+  await becomes(() => Promise.all(sent.map(async ({ id }) => (await logged(`id=${id}`))[0]?.metadata)),
+    [{ app: 'mail', stage: 'test', nightly: 'true' }, { own: '1', app: 'mail', stage: 'test' }]);
+
+  const effects = async (resource) => {
+    const r = await fetch(`http://127.0.0.1:${c.nodes[0].admin}/admin/v1/replay`,
+      { method: 'POST', headers: { authorization: `Bearer ${c.token}` }, body: JSON.stringify({ resources: [resource] }) });
+    return JSON.parse((await r.text()).trimEnd().split('\n').pop()).report.differences.map((d) => [d.effect, d.requests]);
+  };
+  const [{ key: id }] = await logged('team=meta status=200');
+  await becomes(() => effects(budget('mail', { match: { 'tag.app': 'mail' }, limit: 1 })), [['refused', 1]]);
+  await becomes(async () => effects({ kind: 'key', name: id, spec: { ...(await c.admin('GET', `keys/${id}`)).spec, require: ['tag.app'] } }),
+    [['refused', 2]]);
+
+  assert.equal((await chat(key, { metadata })).status, 429);
+  assert.equal((await chat(key, { metadata: { age: 'child' } })).body.error.code, 'guardrail_blocked');
+});
+
+test('a large body of a native request names its user', async () => {
+  const key = await teamWith('native', { kind: 'limit', name: 'ivy', spec: { match: { user: 'ivy' }, requests_per_day: 1 } });
+  const ask = async () => (await send(key, '/paint/v1/own', { text: 'a hat '.repeat(50000), user: 'ivy' })).status;
+  assert.deepEqual([await ask(), await ask()], [200, 429]);
+});
+
+test('an erasure finds an address in any case, and reports its budget', async () => {
+  const key = await teamWith('erased', budget('erased', { each: 'user' }));
+  await statuses(key, ['jo@example.com', 'JO@example.com']);
+  await becomes(async () => (await logged('team=erased status=200')).length, 2);
+  const { kept } = await c.admin('DELETE', 'requests?team=erased&user=Jo@example.com');
+  assert.deepEqual(kept.filter((k) => k.what === 'budget').map((k) => k.name), ['erased/jo@example.com']);
+  await becomes(() => logged('team=erased status=200'), []);
+});
+
 test("a judge's call counts for the user whose request it checks", async () => {
-  const key = await teamWith('judged', { kind: 'guardrail', name: 'judge',
+  const key = await teamWith('judged', budget('red', { match: { 'tag.project': 'red' }, limit: 1e6 }), { kind: 'guardrail', name: 'judge',
     spec: { on: ['input'], checks: [{ type: 'judge', model: 'sim/echo', question: 'Is it rude?', action: 'log', timeout: '60s' }] } });
   await chat(key, { user: 'eve', metadata: { project: 'red' } }, { 'x-quorate-counted': '{"user": "other"}' });
   await becomes(() => usage('judged', 'user'), { eve: 2 });
@@ -218,11 +256,16 @@ test('at compatibility level 0, only the log and the coverage show the user of t
 
 test('a random user in each request opens no account, and its usage is bounded', async () => {
   const key = await teamWith('crowd', budget('crowd', { limit: 1e6 })), total = Number(process.env.CROWD ?? 4800);
+  const tagged = { 'x-quorate-metadata': '{"app": "mail"}' };
   await Promise.all(Array.from({ length: 16 }, async () => {
-    for (let i = 0; i < total / 16; i++) assert.equal((await chat(key, { user: randomUUID() })).status, 200);
+    for (let i = 0; i < total / 16; i++) assert.equal((await chat(key, { user: randomUUID() }, tagged)).status, 200);
   }));
   await becomes(() => usage('crowd', 'team'), { crowd: total });
   const { rows } = await c.admin('GET', 'usage?by=hour,user&filter=team=crowd&limit=10000');
   for (const hour of new Set(rows.map((row) => row.hour))) assert.ok(rows.filter((row) => row.hour === hour).length <= 4096 + 1);
   assert.equal(rows.reduce((sum, row) => sum + row.requests, 0), total);
+
+  await chat(key, {}, { ...tagged, 'x-quorate-user': 'kim' });
+  await becomes(() => usage('crowd', 'tag.app'), { mail: total + 1 });
+  assert.deepEqual(await usage('crowd,user=kim', 'user'), { kim: 1 });
 });

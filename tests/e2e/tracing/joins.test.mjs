@@ -155,6 +155,7 @@ test('an erasure reaches both halves of each call, and leaves the others', optio
 
 test('an erasure leaves the marker and the name only in what it reports as kept', options, async () => {
   const user = `zoe-${g.hex(8)}`, marker = `secret${g.hex(8)}`, session = `s-${g.hex(8)}`, trace = g.hex(32), root = g.hex(16);
+  const counted = `zed-${g.hex(8)}`; // Her other name. Requests count only under this one.
   await teamsWithKeys(c, { care: { record_content: true }, judges: { record_content: true } });
   const { secret: care } = await c.key({ team: 'care', can: ['read', 'prompts'] });
   const [judge, personal] = [await c.key({ team: 'judges' }), await c.key({ team: 'care', pin: { user: 'service' } })];
@@ -176,13 +177,13 @@ test('an erasure leaves the marker and the name only in what it reports as kept'
   const all = async (from, filter = '') => (await c.admin('POST', 'query', { from, filter, limit: 10000, with: ['content'] })).items;
 
   const claude = JSON.stringify({ device_id: g.hex(8), session_id: g.hex(8) });
-  const asked = [await ok('/v1/chat/completions', chat({ user })),
+  const asked = [await ok('/v1/chat/completions', chat({ user: counted, metadata: { user_id: user, note: marker } })),
     await ok('/v1/chat/completions', chat({ safety_identifier: user }), { 'x-quorate-user': 'operator' }),
     await ok('/v1/messages', chat({ metadata: { user_id: user } }), {}, personal.secret),
     await ok('/v1/chat/completions', chat({ safety_identifier: 'a-hash' }), { traceparent: `00-${trace}-${root}-01` })];
   await ok('/v1/chat/completions', chat({ user: 'other' }, 'harmless'));
   await ok('/v1/messages', chat({ metadata: { user_id: claude } }, 'harmless'));
-  const stored = JSON.parse((await ok('/v1/responses', { model: 'sim/echo', input: marker, user })).text);
+  const stored = JSON.parse((await ok('/v1/responses', { model: 'sim/echo', input: marker, user: counted })).text);
   const tool = span(trace, root, 'search', { 'input.value': marker }, Date.now(), Date.now());
   await ok('/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans: [tool,
     { ...span(trace, '', 'agent', { 'user.id': user, 'session.id': session }, Date.now() - 5000, Date.now()), spanId: root }] }] }] });
@@ -192,13 +193,13 @@ test('an erasure leaves the marker and the name only in what it reports as kept'
   }
   await c.until('all calls are judged', async () => (await all('requests', 'team=judges name=internal')).length === 7 && (await all('scores', 'name=polite')).length === 7);
   await untilJoined(c);
-  assert.deepEqual((await all('users', 'team=care')).map((x) => x.id).sort(), ['operator', 'other', 'service', user]);
-  await c.until("usage has the body's user", async () => (await c.admin('GET', 'usage?by=user')).rows.some((x) => x.user === 'other'));
+  assert.deepEqual((await all('users', 'team=care')).map((x) => x.id).sort(), ['operator', 'other', 'service', counted, user]);
+  await c.until("usage has the body's user", async () => (await c.admin('GET', 'usage?by=user')).rows.some((x) => x.user === counted));
   succeeded(await c.ctl('dataset', 'fill', 'cases', '--filter', `id=${asked[0].id}`));
   await c.admin('POST', 'datasets/cases/experiments', { key: personal.id, variants: [{ model: MODEL }] });
   await c.until('the experiment has run', async () => (await all('run')).length === 1 && (await all('requests', 'team=care name=internal')).length === 1);
 
-  const { kept, ...report } = await c.admin('DELETE', `requests?user=${user}&team=care`);
+  const { kept, ...report } = await c.admin('DELETE', `requests?user=${user}&user=${counted}&team=care`);
   assert.deepEqual([report.records, report.sessions], [8, 1]); // Five calls, two spans, and the experiment's replay.
   assert.deepEqual(kept.map(({ what, dataset, count }) => [what, dataset, count].join(' ').trim()),
     ['dataset_items cases 1', 'experiment_outputs cases 1', 'usage', 'external']);
@@ -211,7 +212,7 @@ test('an erasure leaves the marker and the name only in what it reports as kept'
       ...[...paths, '/v1/projects/default/spans'].map((path) => [path, async () => (await ok(path)).text]),
       ['export', async () => succeeded(await c.ctl('requests', 'export', '--filter', 'content=1'))],
       ['audit', async () => JSON.stringify(await c.admin('GET', 'audit?limit=1000'))]];
-    for (const [name, read] of readers) await c.until(`${name} has nothing`, async () => !new RegExp(`${marker}|${user}`).test(await read()));
+    for (const [name, read] of readers) await c.until(`${name} has nothing`, async () => !new RegExp(`${marker}|${user}|${counted}`).test(await read()));
     for (const { id } of asked) await assert.rejects(c.admin('GET', `requests/${id}`, undefined, c.nodes[0]), /404/);
     assert.equal((await all('requests', 'harmless')).length, 4); // Two calls of others, and their judge's.
     assert.ok(JSON.stringify(await all('item')).includes(marker));
@@ -222,8 +223,9 @@ test('an erasure leaves the marker and the name only in what it reports as kept'
   await c.until('the records are saved', async () => succeeded(await c.ctl('snapshot', 'save', backup, '--telemetry')));
   for (const name of fs.readdirSync(c.dir, { recursive: true })) {
     const bytes = await fs.promises.readFile(`${c.dir}/${name}`).catch(() => Buffer.alloc(0)); // A folder, or gone.
-    const hasUsage = /^(saved|n\d-data\/[^/]+)$/.test(name); // The replicated state keeps the user's totals, as reported.
-    assert.ok((hasUsage || !bytes.includes(user)) && !bytes.includes(marker), `${name} has the name or the marker`);
+    const hasUsage = /^(saved|n\d-data\/\d+\.\w+)$/.test(name); // The replicated state keeps the user's totals, as reported.
+    assert.ok(!bytes.includes(user) && !bytes.includes(marker), `${name} has the name or the marker`);
+    assert.ok(hasUsage || !bytes.includes(counted), `${name} has the counted name`);
   }
   await restore(c, backup);
   await c.until('the records are back', async () => (await all('requests', 'harmless')).length === 4);

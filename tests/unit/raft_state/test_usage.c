@@ -306,6 +306,7 @@ static void test_the_oldest_users_go_first(void **state)
 static void test_many_users_do_not_cost_the_tags(void **state)
 {
     struct kit *k = *state;
+    int n_returning = 0;
     struct usage_scan *s;
     struct usage_row r;
 
@@ -316,15 +317,18 @@ static void test_many_users_do_not_cost_the_tags(void **state)
         char name[16];
 
         (void)snprintf(name, sizeof name, "u%d", i);
-        c = cell(hour_now(k), "t", name, 1);
+        c = cell(hour_now(k), "t", i == 0 ? "returning" : name, 1);
+        c.sums.requests = i == 0 ? 2 : 1;
         report(k, &c, 1);
     }
     pass(k, USAGE_HOURS_LATE + 2);
     assert_int_equal(look(k, 0, UINT32_MAX, "t").n_other, 1);
     for (s = usage_scan_new(k->f, 0, UINT32_MAX); usage_scan_next(s, &r);) {
         assert_true(slice_eq(r.dims.at[USAGE_TAGS], SLICE("x")));
+        n_returning += slice_eq(r.dims.at[USAGE_USER], SLICE("returning"));
     }
     usage_scan_free(s);
+    assert_int_equal(n_returning, 1);
 }
 
 static void announce(struct kit *k, const char *name, uint64_t raft_id, uint64_t memory_bytes)
