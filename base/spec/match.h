@@ -104,7 +104,7 @@ static const struct field match_rows[] = {
     {"team", FIELD_NAME, FIELD_AT(spec_match, team), .of = KIND_TEAM,
      .doc = "Matches the key's team."},
     {"user", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_match, user), NAME_BYTES_MAX,
-     .doc = "Matches the key's user, or the x-quorate-user header."},
+     .doc = "Matches the user of the key or login, or else the one in a header or the body."},
     {"key", FIELD_NAME, FIELD_AT(spec_match, key), .of = KIND_KEY,
      .values = "the name of a key; to count each key separately, write `each: key` beside match",
      .doc = "Matches the key's public id."},
@@ -117,7 +117,7 @@ static const struct field match_rows[] = {
     {"session", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_match, session), NAME_BYTES_MAX,
      .doc = "Matches the x-quorate-session header."},
     {"tag.<k>", FIELD_TAGS, .read = match_read_tags, .values = "a text",
-     .doc = "Matches the value of tag <k> in the x-quorate-metadata header."},
+     .doc = "Matches the value of tag <k> in the key, a header or the body's metadata."},
 };
 static const struct field_table match_table = {
     .doc = "Selects requests. At least one condition is required, and all must match.",
