@@ -97,7 +97,7 @@
 #define WORK_LEVEL_CHOICES      8 /* Batches are bounded by their number of choices. */
 
 /* --- Level 9: version 0.4.0 --- */
-#define CMD_LEVEL_DOUBT       9 /* Presumed spend is settled, also on prepaid accounts. */
+#define CMD_LEVEL_SETTLE      9 /* Presumed spend is settled, also on prepaid accounts. */
 #define CMD_LEVEL_END_USER    9 /* A logout can name a user without an @. */
 #define CMD_LEVEL_SCIM        9 /* SCIM, and TOKEN_SCIM. */
 #define ADMIN_SET_LEVEL       9 /* Fields are marked as set by an admin. */

@@ -244,7 +244,7 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
         facts_list(&f, f.source, "budgets", facts_paged(&f, "status/budgets?each=true"), NULL);
         facts_list(&f, f.source, "credit", facts_paged(&f, "credit"), NULL);
     }
-    if (f.level >= CMD_LEVEL_DOUBT) {
+    if (f.level >= CMD_LEVEL_SETTLE) {
         facts_list(&f, f.source, "presumed", "status/presumed", NULL);
     }
     if (f.level >= COMPATIBILITY_LEVEL) {

@@ -124,7 +124,7 @@ static void cmd_head_who(char *head, const struct cmd *c)
         head[CMD_LEVEL_AT] = c->condition.key.n > 0 ? ROUTE_LEVEL_REJECTED : ROUTE_QUALITY_LEVEL;
     }
     if (c->type == CMD_ADJUST && c->adjust.what == CMD_ADJUST_SETTLE) {
-        head[CMD_LEVEL_AT] = CMD_LEVEL_DOUBT;
+        head[CMD_LEVEL_AT] = CMD_LEVEL_SETTLE;
     }
     if (c->type == CMD_ADJUST && c->adjust.what == CMD_ADJUST_DOUBT) {
         head[CMD_LEVEL_AT] = BUDGET_LEVEL_BREAKS;

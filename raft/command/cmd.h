@@ -145,7 +145,7 @@ enum cmd_adjust {
     CMD_ADJUST_SPENT = 1,
     CMD_ADJUST_OVERRIDE = 2,
     CMD_ADJUST_RESOLVE = 3,
-    CMD_ADJUST_SETTLE = 4, /* All that is presumed of a node. It needs CMD_LEVEL_DOUBT. */
+    CMD_ADJUST_SETTLE = 4, /* All that is presumed of a node. It needs CMD_LEVEL_SETTLE. */
     CMD_ADJUST_DOUBT = 5   /* Clears doubt up to the amount. It needs BUDGET_LEVEL_BREAKS. */
 };
 /* Which of a lost node's leases count as spent. Those of customers never do. */

@@ -127,7 +127,7 @@ static int64_t release_wait_ms(const struct fsm *f, struct slice budget)
     struct resource r;
     struct spec s;
 
-    if (fsm_level(f) < CMD_LEVEL_DOUBT || PLANTED(release_never_comes)) {
+    if (fsm_level(f) < CMD_LEVEL_SETTLE || PLANTED(release_never_comes)) {
         return 0;
     }
     arena_init(&arena, NULL);
@@ -161,7 +161,7 @@ void credit_release_lease(struct fsm *f, struct ledger_at *at, const struct ledg
                           bool is_waived)
 {
     const struct fsm_member *m = fsm_member_by_node(f, l->node);
-    const bool is_counted = fsm_level(f) >= CMD_LEVEL_DOUBT;
+    const bool is_counted = fsm_level(f) >= CMD_LEVEL_SETTLE;
 
     ASSERT(at->a.prepaid && l->presumed);
     if (is_counted) {

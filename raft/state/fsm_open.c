@@ -14,7 +14,7 @@ int fsm_open_check_customer(const struct fsm *f, struct slice name, struct errms
     }
     if (credit_account_find(f, name, &account)) {
         funds = account.balance;
-        if (fsm_level(f) >= CMD_LEVEL_DOUBT) {
+        if (fsm_level(f) >= CMD_LEVEL_SETTLE) {
             funds += account.presumed + credit_pending_of(f, name).jobs;
         }
     }

@@ -13,7 +13,7 @@
  * A lease is open while its incarnation is the node's and not fenced; after FENCE, or after a
  * REGISTER without a journal, it is presumed: it counts as if spent until a proof says less,
  * or until the node resumes (ledger_resume.c).
- * Only customers' credit returns by time (credit_doubt.c). Otherwise the window's end plus
+ * Only customers' credit returns by time (credit_release.c). Otherwise the window's end plus
  * LEDGER_CLOSE_MS turns presumed into posted, for good. */
 #ifndef RAFT_LEDGER_H_
 #define RAFT_LEDGER_H_
@@ -85,7 +85,7 @@ struct ledger_lease {
     i128 unsure, doubt; /* Of S and O, as in its window. */
     bool presumed;
     bool in_doubt; /* Presumed, of a prepaid account, although its journal has been read. */
-    /* From CMD_LEVEL_DOUBT on. */
+    /* From CMD_LEVEL_SETTLE on. */
     int64_t active_ms;   /* When requests last used it; 0 if it only stands ready. */
     int64_t presumed_ms; /* Of a prepaid account: since when it is presumed; 0 if unknown. */
     /* From LEDGER_LEVEL_RESUME on. */

@@ -172,7 +172,7 @@ static void ledger_presume(struct fsm *f, struct ledger_at *at, const struct led
         return;
     }
     at->w.presumed += ledger_out(l);
-    p.presumed_ms = at->a.prepaid && fsm_level(f) >= CMD_LEVEL_DOUBT ? f->s.now_ms : 0;
+    p.presumed_ms = at->a.prepaid && fsm_level(f) >= CMD_LEVEL_SETTLE ? f->s.now_ms : 0;
     ledger_lease_put(f, &p);
 }
 

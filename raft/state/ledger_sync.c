@@ -119,7 +119,7 @@ static void ledger_sync_item(struct fsm *f, const struct fsm_member *m,
             ledger_burn_add(f, &at.a, 0); /* A long stream takes more: its value is not idle. */
         }
     }
-    if (at.a.mode == SPEC_MODE_HARD && !at.a.prepaid && fsm_level(f) >= CMD_LEVEL_DOUBT) {
+    if (at.a.mode == SPEC_MODE_HARD && !at.a.prepaid && fsm_level(f) >= CMD_LEVEL_SETTLE) {
         ledger_sync_activity(f, &l, it->busy || l.S > old.S);
     }
     told = it->refused && at.is_cur && !child_is_account(at.a.budget) &&

@@ -167,7 +167,7 @@ static void presumed_on_settled(struct call *c)
 
 static void presumed_run_settle(struct call *c)
 {
-    if (fsm_level(consensus_fsm(c->api->cfg.consensus)) >= CMD_LEVEL_DOUBT) {
+    if (fsm_level(consensus_fsm(c->api->cfg.consensus)) >= CMD_LEVEL_SETTLE) {
         call_commit(c, &CALL_STATE(c, presumed_settlement)->cmd, presumed_on_settled);
     } else if (!call_awaits_level(c, presumed_run_settle)) {
         call_error(c, 409, "conflict",

@@ -181,7 +181,7 @@ static void the_setting_counts_when_it_changes(void **state)
 static void the_wait_begins_with_the_upgrade(void **state)
 {
     (void)teardown(state);
-    begin_at(CMD_LEVEL_DOUBT - 1);
+    begin_at(CMD_LEVEL_SETTLE - 1);
     read_journal(CMD_REGISTER, 1);
     pass(400);
     assert_true(ada().presumed == USD && ada().released == 0);
