@@ -5,7 +5,7 @@
 #include "base/metrics.h"
 #include "base/thread.h"
 #include "node/backup/job.h"
-#include "raft/cluster/consensus.h"
+#include "raft/cluster/propose.h"
 
 #define SCHEDULE_TICK_MS   1000
 #define SCHEDULE_RETRY_MS  (5 * 60 * 1000)
@@ -113,8 +113,6 @@ static void schedule_report(struct schedule_run *r)
                       .backup = {r->name, r->revision, r->started_ms,
                                  slice_str(j->is_stored ? j->name.file : ""), j->bytes,
                                  slice_str(j->err.text)}};
-    struct buf bytes;
-    int rv;
 
     if (j->err.text[0] != 0) {
         LOG_ERROR("a scheduled backup has failed", LOG_STR("file", j->name.file),
@@ -123,15 +121,9 @@ static void schedule_report(struct schedule_run *r)
         LOG_INFO("a scheduled backup is stored", LOG_STR("file", j->name.file),
                  LOG_U64("bytes", j->bytes));
     }
-    consensus_origin(c, &cmd.origin, &cmd.origin_inc);
-    buf_init(&bytes, CMD_BYTES_MAX);
-    rv = cmd_encode(&cmd, &bytes);
-    ASSERT(rv == 0);
-    r->submit = (struct submit){.cmd = buf_slice(&bytes),
-                                .deadline_ms = loop_now_ms(r->owner->loop) + SCHEDULE_REPORT_MS,
+    r->submit = (struct submit){.deadline_ms = loop_now_ms(r->owner->loop) + SCHEDULE_REPORT_MS,
                                 .cb = schedule_on_reported};
-    consensus_submit(c, &r->submit);
-    buf_deinit(&bytes);
+    propose(c, &r->submit, &cmd, PROPOSE_NAMED);
 }
 
 static void schedule_on_job_done(struct letter *l)

@@ -14,6 +14,7 @@
 #include "node/daemon/dev_files.h"
 #include "node/daemon/dev_providers.h"
 #include "node/daemon/node.h"
+#include "raft/cluster/propose.h"
 
 #define DEV_TEAM        "default"
 #define DEV_LOOK_MS     10  /* Workers tell nobody when they have heard of a key. */
@@ -29,7 +30,6 @@ struct dev {
     struct arena arena;
     struct dev_providers providers; /* Its report is NULL until they have been looked for. */
     struct submit submit;
-    struct buf cmd;
     struct timer timer;
     /* A worker is asked by this letter, one after the other. */
     struct letter letter;
@@ -85,7 +85,6 @@ static void dev_on_made(struct submit *s)
 {
     struct dev *d = CONTAINER_OF(s, struct dev, submit);
 
-    buf_deinit(&d->cmd);
     if (d->node->stopping) {
         return;
     }
@@ -99,17 +98,11 @@ static void dev_submit(struct dev *d, struct cmd_resource_op *ops, size_t n)
 {
     struct consensus *k = d->node->consensus;
     struct cmd cmd = {.type = CMD_RESOURCES};
-    int rv;
 
     cmd.resources.ops = ops;
     cmd.resources.n = n;
-    consensus_origin(k, &cmd.origin, &cmd.origin_inc);
-    cmd.reqno = consensus_reqno(k);
-    buf_init(&d->cmd, CMD_BYTES_MAX);
-    rv = cmd_encode(&cmd, &d->cmd);
-    ASSERT(rv == 0);
-    d->submit = (struct submit){.cmd = buf_slice(&d->cmd), .cb = dev_on_made};
-    consensus_submit(k, &d->submit);
+    d->submit = (struct submit){.cb = dev_on_made};
+    propose(k, &d->submit, &cmd, PROPOSE_NUMBERED);
 }
 
 static void dev_make_providers(struct dev *d)

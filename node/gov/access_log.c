@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/strmap.h"
+#include "raft/cluster/propose.h"
 
 #define ACCESS_TICK_MS         1000
 #define ACCESS_INTERVAL_MS_MIN 60000
@@ -99,26 +100,18 @@ static void access_write(struct access_kind *k)
                       .note = {slice_str(access_words[k->key.type].what),
                                slice_str(access_words[k->key.type].kind), slice_str(k->key.name),
                                k->count, k->since_ms, slice_str(k->key.reason)}};
-    struct buf encoded;
-    int rv;
 
     if (k->count == 0 || k->n_submitted > 0 || fsm_level(consensus_fsm(c)) < AUDIT_LEVEL_ACCESS) {
         return;
     }
-    consensus_origin(c, &cmd.origin, &cmd.origin_inc);
-    cmd.reqno = consensus_reqno(c);
-    buf_init(&encoded, CMD_BYTES_MAX);
-    rv = cmd_encode(&cmd, &encoded);
-    ASSERT(rv == 0);
     k->n_submitted = k->count;
     k->submitted_since_ms = k->since_ms;
     k->count = 0;
     k->due_ms = k->key.type == ACCESS_BACKUP ? 0 : loop_now_ms(k->log->loop) + k->interval_ms;
     k->interval_ms =
         2 * k->interval_ms < ACCESS_INTERVAL_MS_MAX ? 2 * k->interval_ms : ACCESS_INTERVAL_MS_MAX;
-    k->submit = (struct submit){.cmd = buf_slice(&encoded), .cb = access_on_written};
-    consensus_submit(c, &k->submit);
-    buf_deinit(&encoded);
+    k->submit = (struct submit){.cb = access_on_written};
+    propose(c, &k->submit, &cmd, PROPOSE_NUMBERED);
 }
 
 static void access_on_timer(struct timer *t)

@@ -9,8 +9,10 @@
 #include "node/gov/child_refusal.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/worker.h"
+#include "node/gov/lease/worker_call.h"
 #include "node/gov/quota/account_memory.h"
 #include "node/gov/view/view_child.h"
+#include "raft/cluster/propose.h"
 #include "raft/state/fsm_person.h"
 
 #define CALL_SUBMIT_MS 5000
@@ -18,12 +20,12 @@
 #define CALL_RETRY_MS  60
 #define CALL_BYTES_MAX (16u << 20)
 
+static_assert(CMD_CHILD_BYTES_MAX <= CMD_BYTES_MAX / 2, "any body fits into a command");
+
 struct child_call {
-    struct letter letter;
-    struct gov *gov;
-    struct gov_worker *worker;
+    struct worker_call call;
     enum child_call_what what;
-    struct buf body, entry;
+    struct buf body;
     struct child_cmd cmd; /* It points into `body`. */
     struct submit submit;
     struct barrier barrier;
@@ -32,40 +34,38 @@ struct child_call {
     uint64_t until_ms;
     struct buf json;
     struct child_call_result result;
-    child_call_cb cb; /* NULL: nobody waits any more. */
+    child_call_cb cb;
     void *owner;
 };
 
-static void call_deliver_answer(struct letter *l)
+static void call_reply(struct worker_call *call)
 {
-    struct child_call *c = CONTAINER_OF(l, struct child_call, letter);
-    struct gov_worker *w = c->worker;
+    struct child_call *c = CONTAINER_OF(call, struct child_call, call);
 
-    if (c->cb != NULL) {
-        c->cb(c->owner, &c->result);
-    }
+    c->cb(c->owner, &c->result);
+}
+
+static void call_deinit(struct worker_call *call)
+{
+    struct child_call *c = CONTAINER_OF(call, struct child_call, call);
+
     if (c->json.n > 0) {
         mem_wipe(c->json.p, c->json.n);
     }
     buf_deinit(&c->json);
-    buf_deinit(&c->entry);
     buf_deinit(&c->body);
-    mem_free(c);
-    w->n_eaches--;
-    worker_maybe_closed(w);
 }
 
 static void call_answer(struct child_call *c, int status)
 {
     metric_add(METRIC_team_quota_refused_total, status == Q_EQUOTA);
     c->result.status = status;
-    c->letter.deliver = call_deliver_answer;
-    mailbox_send(c->worker->mailbox, &c->letter);
+    worker_call_return(&c->call);
 }
 
 static struct child_tree call_tree(const struct child_call *c)
 {
-    return fsm_children(consensus_fsm(c->gov->consensus));
+    return fsm_children(consensus_fsm(c->call.gov->consensus));
 }
 
 static void call_describe(struct child_call *c, const struct child *child)
@@ -77,12 +77,13 @@ static void call_describe(struct child_call *c, const struct child *child)
     jsonw_init(&w, &c->json);
     jsonw_obj(&w);
     child_json_tree(&w, call_tree(c), child);
-    child_refusal_write(c->gov->child_refusals, child_no(child), &w);
+    child_refusal_write(c->call.gov->child_refusals, child_no(child), &w);
     if (c->what == CHILD_CALL_CHANGE && c->cmd.op == CHILD_CREATE) {
         c->result.is_new =
             memcmp(child->marks.nonce, c->cmd.marks.nonce, sizeof child->marks.nonce) == 0;
         metric_add(METRIC_child_keys_created_total, c->result.is_new);
-        view_child_text(c->gov->shared.pepper, child_id(child, id), child->marks.nonce, text, mac);
+        view_child_text(c->call.gov->shared.pepper, child_id(child, id), child->marks.nonce, text,
+                        mac);
         jsonw_kstr(&w, "key", text);
         mem_wipe(text, sizeof text);
     }
@@ -104,12 +105,13 @@ static void call_on_barrier(struct barrier *b, int status)
         jsonw_init(&w, &c->json);
         jsonw_obj(&w);
         jsonw_kstr(&w, "object", "list");
-        child_json_list(&w, consensus_fsm(c->gov->consensus), &c->cmd.caller,
+        child_json_list(&w, consensus_fsm(c->call.gov->consensus), &c->cmd.caller,
                         child_no_of_id(c->cmd.id));
         jsonw_obj_end(&w);
         call_answer(c, 0);
     } else if (child_tree_find(call_tree(c), c->cmd.id, &child) &&
-               fsm_person_manages(consensus_fsm(c->gov->consensus), &child, &c->cmd.caller, true)) {
+               fsm_person_manages(consensus_fsm(c->call.gov->consensus), &child, &c->cmd.caller,
+                                  true)) {
         call_describe(c, &child);
     } else {
         call_answer(c, Q_ENOTFOUND);
@@ -120,7 +122,7 @@ static void call_on_barrier(struct barrier *b, int status)
 
 static bool call_may_wait(const struct child_call *c)
 {
-    return loop_now_ms(c->gov->loop) < c->until_ms;
+    return loop_now_ms(c->call.gov->loop) < c->until_ms;
 }
 
 /* After a revocation, nodes report their last spending when they return their credit. */
@@ -156,7 +158,7 @@ static bool call_fits(const struct child_call *c)
     const uint64_t acct = c->submit.result.revision;
     struct account_view v;
 
-    if (fsm_account_by_id(consensus_fsm(c->gov->consensus), acct, &v) != 0) {
+    if (fsm_account_by_id(consensus_fsm(c->call.gov->consensus), acct, &v) != 0) {
         return false;
     }
     return c->cmd.amount <= (account_policy_of(&v)->is_in_tree
@@ -182,7 +184,7 @@ static void call_retry(struct waitlist_entry *e, bool is_credit_back)
 static void call_on_submitted(struct submit *s)
 {
     struct child_call *c = CONTAINER_OF(s, struct child_call, submit);
-    struct waitlist *waits = &c->gov->shared.waits;
+    struct waitlist *waits = &c->call.gov->shared.waits;
 
     if (s->result.status == 0 && c->cmd.op == CHILD_REVOKE && !call_is_billed(&c->wait)) {
         waitlist_add(waits, &c->wait, c->until_ms, call_is_billed, call_on_billed);
@@ -191,7 +193,7 @@ static void call_on_submitted(struct submit *s)
     } else if (s->result.status == Q_EAGAIN && call_may_wait(c)) {
         /* It goes on when the recalled credit is back. Until then, each try recalls more. */
         c->was_short = !call_fits(c);
-        waitlist_add(waits, &c->wait, loop_now_ms(c->gov->loop) + CALL_RETRY_MS,
+        waitlist_add(waits, &c->wait, loop_now_ms(c->call.gov->loop) + CALL_RETRY_MS,
                      call_is_credit_back, call_retry);
     } else {
         c->result.why = s->result.err.text;
@@ -201,25 +203,29 @@ static void call_on_submitted(struct submit *s)
 
 static void call_submit(struct child_call *c)
 {
+    const struct cmd cmd = {.type = CMD_CHILD, .child = buf_slice(&c->body)};
+
     c->submit = (struct submit){
-        .cmd = buf_slice(&c->entry),
-        .deadline_ms = loop_now_ms(c->gov->loop) +
-                       (uint64_t)i128_max(CALL_SUBMIT_MS, c->gov->shared.permits.leader_wait_ms),
+        .deadline_ms =
+            loop_now_ms(c->call.gov->loop) +
+            (uint64_t)i128_max(CALL_SUBMIT_MS, c->call.gov->shared.permits.leader_wait_ms),
         .needs_leader = true,
         .follows_hooks = true,
         .cb = call_on_submitted};
-    consensus_submit(c->gov->consensus, &c->submit);
+    propose(c->call.gov->consensus, &c->submit, &cmd, PROPOSE_ANONYMOUS);
 }
 
-static void call_deliver_ask(struct letter *l)
+static void call_deliver_ask(struct worker_call *call)
 {
-    struct child_call *c = CONTAINER_OF(l, struct child_call, letter);
+    struct child_call *c = CONTAINER_OF(call, struct child_call, call);
 
-    c->until_ms = loop_now_ms(c->gov->loop) + CALL_WAIT_MS;
-    if (c->what != CHILD_CALL_CHANGE) {
+    c->until_ms = loop_now_ms(c->call.gov->loop) + CALL_WAIT_MS;
+    if (child_cmd_read(buf_slice(&c->body), &c->cmd) != 0) {
+        call_answer(c, Q_EINVAL);
+    } else if (c->what != CHILD_CALL_CHANGE) {
         c->barrier.cb = call_on_barrier;
-        consensus_barrier(c->gov->consensus, &c->barrier);
-    } else if (account_memory_admit_child(consensus_fsm(c->gov->consensus), &c->cmd,
+        consensus_barrier(c->call.gov->consensus, &c->barrier);
+    } else if (account_memory_admit_child(consensus_fsm(c->call.gov->consensus), &c->cmd,
                                           &c->submit.result.err) != 0) {
         c->result.why = c->submit.result.err.text;
         call_answer(c, Q_ENOMEM);
@@ -231,34 +237,21 @@ static void call_deliver_ask(struct letter *l)
 struct child_call *child_call_start(struct gov_worker *w, enum child_call_what what,
                                     const struct child_cmd *cmd, child_call_cb cb, void *owner)
 {
-    struct child_call *c = mem_zalloc(sizeof *c);
-    int rv;
+    struct child_call *c = worker_call_new(w, sizeof *c);
 
-    c->gov = w->gov;
-    c->worker = w;
+    c->call.deinit = call_deinit;
     c->what = what;
     c->cb = cb;
     c->owner = owner;
     c->result = (struct child_call_result){.why = "", .json = &c->json};
     buf_init(&c->body, CMD_CHILD_BYTES_MAX);
-    buf_init(&c->entry, CMD_BYTES_MAX);
     buf_init(&c->json, CALL_BYTES_MAX);
     child_cmd_add(&c->body, cmd);
-    rv = child_cmd_read(buf_slice(&c->body), &c->cmd);
-    if (rv == 0) {
-        rv = cmd_encode(&(struct cmd){.type = CMD_CHILD, .child = buf_slice(&c->body)}, &c->entry);
-    }
-    w->n_eaches++;
-    if (rv != 0) {
-        call_answer(c, Q_EINVAL);
-    } else {
-        c->letter.deliver = call_deliver_ask;
-        mailbox_send(w->shared->mailbox, &c->letter);
-    }
+    worker_call_start(&c->call, call_deliver_ask, cb != NULL ? call_reply : NULL);
     return c;
 }
 
 void child_call_cancel(struct child_call *c)
 {
-    c->cb = NULL;
+    worker_call_cancel(&c->call);
 }

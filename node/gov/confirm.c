@@ -5,16 +5,11 @@
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
 
-struct confirm_member {
-    struct confirm *all;
-    struct slice name;
-    struct consensus_call call;
-};
 /* One question to the workers of this node. */
 struct confirm_wait {
     struct confirmer *by;
     uint64_t revision, until_ms;
-    struct confirm_member *own; /* Who asks: this node, or if NULL, */
+    struct broadcast *own; /* Who asks: this node, or if NULL, */
     struct consensus_called from;
     struct waitlist_entry view;
     struct timer timer; /* The deadline for the letters. */
@@ -27,25 +22,13 @@ struct confirm_letter {
     struct mailbox *reply;
 };
 
-static void confirm_count(struct confirm_member *m, int status)
-{
-    struct confirm *c = m->all;
-
-    if (status != 0) {
-        c->missing[c->n_missing++] = m->name;
-    }
-    if (--c->left == 0) {
-        c->done(c);
-    }
-}
-
 /* --- the workers of this node --- */
 
 static void confirm_finish(struct confirm_wait *w, int status)
 {
     timer_stop(&w->timer);
     if (!w->answered && w->own != NULL) {
-        confirm_count(w->own, status);
+        broadcast_count(w->own, slice_str(w->by->gov->name), status == 0);
     } else if (!w->answered) {
         consensus_answer(w->by->gov->consensus, &w->from, status, SLICE(""));
     }
@@ -175,48 +158,17 @@ bool confirm_is_needed(const struct fsm *f, const struct cmd_resource_op *ops, s
     return false;
 }
 
-static void confirm_on_answer(struct consensus_call *k, int status, struct slice answer)
+void confirm_begin(struct broadcast *c, struct confirmer *by, uint64_t revision, struct arena *a,
+                   void (*done)(struct broadcast *c))
 {
-    (void)answer;
-    confirm_count(CONTAINER_OF(k, struct confirm_member, call), status);
-}
-
-static struct confirm_member *confirm_member_add(struct confirm *c, struct slice name,
-                                                 struct arena *a)
-{
-    struct confirm_member *m = arena_zalloc(a, sizeof *m);
-
-    m->all = c;
-    m->name = arena_slice(a, name);
-    c->left++;
-    return m;
-}
-
-void confirm_begin(struct confirm *c, struct confirmer *by, uint64_t revision, struct arena *a,
-                   void (*done)(struct confirm *c))
-{
-    struct consensus *k = by->gov->consensus;
-    const struct fsm *f = consensus_fsm(k);
-    struct slice me = slice_str(by->gov->name);
     char space[SLICE_U64_BYTES];
-    size_t n = 1;
 
-    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
-        n++;
-    }
-    *c = (struct confirm){.missing = arena_zalloc(a, n * sizeof *c->missing), .done = done};
-    confirm_wait_start(by, revision)->own = confirm_member_add(c, me, a);
-    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
-        if (consensus_can_call(k, m)) {
-            struct confirm_member *other = confirm_member_add(c, m->name, a);
-            other->call = (struct consensus_call){.to = m->raft_id,
-                                                  .what = ASK_CONFIRM,
-                                                  .body = slice_u64(revision, space),
-                                                  .wait_ms = CONFIRM_MS,
-                                                  .cb = confirm_on_answer};
-            consensus_call(k, &other->call);
-        } else if (!slice_eq(m->name, me)) {
-            c->missing[c->n_missing++] = arena_slice(a, m->name);
-        }
-    }
+    *c = (struct broadcast){.what = ASK_CONFIRM,
+                            .body = slice_u64(revision, space),
+                            .wait_ms = CONFIRM_MS,
+                            .includes_self = true,
+                            .done = done,
+                            .arena = a};
+    confirm_wait_start(by, revision)->own = c;
+    broadcast_start(by->gov->consensus, c);
 }

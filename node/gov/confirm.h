@@ -10,6 +10,7 @@
 
 #include "base/arena.h"
 #include "node/gov/gov.h"
+#include "raft/cluster/broadcast.h"
 
 #define ASK_CONFIRM 12 /* consensus_call.what; the body is the revision, in decimal. */
 #define CONFIRM_MS  1000
@@ -24,17 +25,11 @@ void confirmer_init(struct confirmer *by, struct gov *g, struct mailbox *raft_ma
 void confirmer_called(struct confirmer *by, const struct consensus_called *q); /* ASK_CONFIRM */
 void confirmer_stop(struct confirmer *by); /* The workers have ended. */
 
-struct confirm {
-    struct slice *missing; /* For done(): the names of members that have not confirmed. */
-    size_t n_missing;
-    /* internal */
-    void (*done)(struct confirm *c);
-    size_t left;
-};
 /* Whether it is worth the wait: prompts, guardrails, routes, providers, keys that end. */
 bool confirm_is_needed(const struct fsm *f, const struct cmd_resource_op *ops, size_t n);
-/* Calls @done once, never before returning; @c and @a live until then. */
-void confirm_begin(struct confirm *c, struct confirmer *by, uint64_t revision, struct arena *a,
-                   void (*done)(struct confirm *c));
+/* Calls @done once, never before returning; @c and @a live until then. c->missing then names the
+ * members that have not confirmed. */
+void confirm_begin(struct broadcast *c, struct confirmer *by, uint64_t revision, struct arena *a,
+                   void (*done)(struct broadcast *c));
 
 #endif /* NODE_GOV_CONFIRM_H_ */

@@ -11,12 +11,6 @@
 #define COVERAGE_BYTES_MAX (12u << 20)
 #define COVERAGE_VALUE_MAX (UINT64_C(1) << 47) /* Sums and dates stay in range. */
 
-struct coverage_call {
-    struct consensus_call call;
-    struct coverage_report *report;
-    struct slice node;
-};
-
 static const char *const coverage_names[COVERAGE_REASONS] = {
     "",
 #define X(NAME, reason, ...) reason,
@@ -131,67 +125,38 @@ bool coverage_report_add(struct coverage_row *rows, struct slice reply)
     return !in.bad;
 }
 
-static void coverage_on_reply(struct consensus_call *k, int status, struct slice reply)
+static bool coverage_on_reply(struct broadcast *b, uint64_t raft_id, struct slice reply)
 {
-    const struct coverage_call *c = CONTAINER_OF(k, struct coverage_call, call);
-    struct coverage_report *r = c->report;
-
-    if (status != 0 || !coverage_report_add(r->rows, reply)) {
-        r->missing[r->n_missing++] = c->node;
-    }
-    if (--r->n_pending == 0) {
-        r->done(r);
-    }
+    (void)raft_id;
+    return coverage_report_add(CONTAINER_OF(b, struct coverage_report, others)->rows, reply);
 }
 
-static void coverage_ask(struct coverage_report *r, struct gov *g, struct arena *a,
-                         struct slice question)
-{
-    const struct fsm *f = consensus_fsm(g->consensus);
-    size_t n = 1;
-
-    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
-        n++;
-    }
-    r->missing = arena_zalloc(a, n * sizeof *r->missing);
-    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
-        if (m->level >= COVERAGE_LEVEL && consensus_can_call(g->consensus, m)) {
-            struct coverage_call *c = arena_zalloc(a, sizeof *c);
-
-            c->call = (struct consensus_call){.to = m->raft_id,
-                                              .what = ASK_COVERAGE,
-                                              .body = question,
-                                              .wait_ms = COVERAGE_WAIT_MS,
-                                              .cb = coverage_on_reply};
-            c->report = r;
-            c->node = arena_slice(a, m->name);
-            r->n_pending++;
-            consensus_call(g->consensus, &c->call);
-        } else if (!slice_eq(m->name, slice_str(g->name))) {
-            r->missing[r->n_missing++] = arena_slice(a, m->name);
-        }
-    }
-}
-
-void coverage_report_gather(struct coverage_report *r, struct gov *g, struct arena *a)
+void coverage_report_gather(struct coverage_report *r, struct gov *g, struct arena *a,
+                            void (*done)(struct broadcast *others))
 {
     struct buf question, own;
 
+    if (r->rows == NULL) {
+        done(&r->others);
+        return;
+    }
     buf_init(&question, COVERAGE_BYTES_MAX);
     for (const struct coverage_row *row = r->rows; row != NULL; row = row->next) {
         buf_add_u8(&question, (uint8_t)row->kind);
         buf_add_u64le(&question, row->sum.revision);
         record_add_text(&question, row->name);
     }
-    if (r->rows != NULL) {
-        coverage_encode(gov_newest(g), buf_slice(&question), &own);
-        ASSERT(!question.full && !own.full);
-        (void)coverage_report_add(r->rows, buf_slice(&own));
-        buf_deinit(&own);
-        coverage_ask(r, g, a, buf_slice(&question));
-    }
+    coverage_encode(gov_newest(g), buf_slice(&question), &own);
+    ASSERT(!question.full && !own.full);
+    (void)coverage_report_add(r->rows, buf_slice(&own));
+    buf_deinit(&own);
+    r->others = (struct broadcast){.what = ASK_COVERAGE,
+                                   .body = buf_slice(&question),
+                                   .wait_ms = COVERAGE_WAIT_MS,
+                                   .min_level = COVERAGE_LEVEL,
+                                   .on_reply = coverage_on_reply,
+                                   .done = done,
+                                   .arena = a};
+    broadcast_start(g->consensus, &r->others);
     buf_deinit(&question);
-    if (r->n_pending == 0) {
-        r->done(r);
-    }
 }

@@ -4,6 +4,7 @@
 
 #include "node/gov/gov.h"
 #include "node/gov/view/coverage.h"
+#include "raft/cluster/broadcast.h"
 
 #define ASK_COVERAGE 75 /* consensus_call.what */
 
@@ -19,13 +20,12 @@ struct coverage_row {
 
 struct coverage_report {
     struct coverage_row *rows;
-    void (*done)(struct coverage_report *r);
-    struct slice *missing; /* The nodes whose figures are not included. */
-    size_t n_missing, n_pending;
+    struct broadcast others; /* It names the nodes whose figures are missing. */
 };
 
-/* Fills r->rows, and then calls r->done, possibly before it returns. */
-void coverage_report_gather(struct coverage_report *r, struct gov *g, struct arena *a);
+/* Fills r->rows, and then calls @done, possibly before it returns. */
+void coverage_report_gather(struct coverage_report *r, struct gov *g, struct arena *a,
+                            void (*done)(struct broadcast *others));
 void coverage_report_called(struct gov *g, const struct consensus_called *q); /* ASK_COVERAGE */
 /* Adds a node's reply to @rows. Returns false if it is malformed. */
 bool coverage_report_add(struct coverage_row *rows, struct slice reply);

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/worker.h"
+#include "raft/cluster/propose.h"
 
 static void login_deliver(struct letter *letter)
 {
@@ -89,7 +90,6 @@ static void login_on_result(struct submit *s)
 {
     struct gov_login *g = CONTAINER_OF(s, struct gov_login, submit);
 
-    buf_deinit(&g->cmd);
     g->change.record.version += s->result.status == 0;
     login_answer(g, s->result.status);
 }
@@ -102,31 +102,20 @@ static void login_write(struct letter *letter)
     struct cmd cmd = {.type = CMD_LOGIN,
                       .who = g->change.record.person,
                       .team = g->change.record.team,
-                      .reqno = consensus_reqno(c)};
+                      .address = g->address.n <= CMD_ADDRESS_BYTES_MAX ? g->address : SLICE(""),
+                      .by = CMD_BY_SELF}; /* The key may have no team. */
     struct buf body;
     int rv;
 
-    if (fsm_level(consensus_fsm(c)) >= AUDIT_LEVEL_ACCESS) {
-        cmd.address = g->address.n <= CMD_ADDRESS_BYTES_MAX ? g->address : SLICE("");
-        cmd.by = CMD_BY_SELF; /* The key may have no team. */
-    }
     buf_init(&body, CMD_LOGIN_BYTES_MAX);
-    buf_init(&g->cmd, CMD_BYTES_MAX);
     logins_change_write(&g->change, &body);
     cmd.login = buf_slice(&body);
-    consensus_origin(c, &cmd.origin, &cmd.origin_inc);
-    rv = body.full ? Q_ETOOBIG : cmd_encode(&cmd, &g->cmd);
+    g->submit = (struct submit){.needs_leader = true, .follows_hooks = true, .cb = login_on_result};
+    rv = body.full ? Q_ETOOBIG : propose_try(c, &g->submit, &cmd, PROPOSE_NUMBERED);
     buf_deinit(&body);
     if (rv != 0) {
-        buf_deinit(&g->cmd);
         login_answer(g, rv);
-        return;
     }
-    g->submit = (struct submit){.cmd = buf_slice(&g->cmd),
-                                .needs_leader = true,
-                                .follows_hooks = true,
-                                .cb = login_on_result};
-    consensus_submit(c, &g->submit);
 }
 
 void gov_login_write(struct gov_worker *w, struct gov_login *g)

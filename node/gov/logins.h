@@ -21,7 +21,6 @@ struct gov_login {
     struct waitlist_entry wait;
     uint64_t until_ms;
     struct submit submit;
-    struct buf cmd;
 };
 
 /* Completes change.record, of which the person and the id are set, with a linearizable read. The

@@ -13,12 +13,6 @@
 #define REPORT_BYTES_MAX  (4u << 20)
 #define REPORT_FIGURE_MAX (INT64_MAX / (MEMBERS_MAX + GATEWAYS_MAX + 1))
 
-struct report_call {
-    struct consensus_call call;
-    struct share_report *report;
-    struct slice node;
-};
-
 /* --- this node --- */
 
 static struct share_row report_row(const struct permit_classes *all, const struct permit_class *c,
@@ -158,51 +152,27 @@ bool share_report_add(struct share_report *r, struct slice reply)
     return !in.bad;
 }
 
-static void report_on_reply(struct consensus_call *k, int status, struct slice reply)
+static bool report_on_reply(struct broadcast *b, uint64_t raft_id, struct slice reply)
 {
-    const struct report_call *c = CONTAINER_OF(k, struct report_call, call);
-    struct share_report *r = c->report;
-
-    if (status != 0 || !share_report_add(r, reply)) {
-        r->missing[r->n_missing++] = c->node;
-    }
-    if (--r->n_pending == 0) {
-        r->done(r);
-    }
+    (void)raft_id;
+    return share_report_add(CONTAINER_OF(b, struct share_report, others), reply);
 }
 
 void share_report_gather(struct share_report *r, struct gov *g, struct arena *a,
-                         void (*done)(struct share_report *r), void *arg)
+                         void (*done)(struct broadcast *others))
 {
-    const struct fsm *f = consensus_fsm(g->consensus);
-    size_t n = 1;
-
-    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
-        n++;
-    }
-    r->missing = arena_zalloc(a, n * sizeof *r->missing);
-    r->done = done;
-    r->arg = arg;
     /* Without shares nobody is asked, so nodes that predate them never are. */
-    for (const struct member *m = NULL; r->n > 0 && (m = fsm_node_next(f, m)) != NULL;) {
-        if (consensus_can_call(g->consensus, m)) {
-            struct report_call *c = arena_zalloc(a, sizeof *c);
-            c->call = (struct consensus_call){.to = m->raft_id,
-                                              .what = ASK_SHARES,
-                                              .body = SLICE(""),
-                                              .wait_ms = REPORT_WAIT_MS,
-                                              .cb = report_on_reply};
-            c->report = r;
-            c->node = arena_slice(a, m->name);
-            r->n_pending++;
-            consensus_call(g->consensus, &c->call);
-        } else if (!slice_eq(m->name, slice_str(g->name))) {
-            r->missing[r->n_missing++] = arena_slice(a, m->name);
-        }
+    if (r->n == 0) {
+        done(&r->others);
+        return;
     }
-    if (r->n_pending == 0) {
-        done(r);
-    }
+    r->others = (struct broadcast){.what = ASK_SHARES,
+                                   .body = SLICE(""),
+                                   .wait_ms = REPORT_WAIT_MS,
+                                   .on_reply = report_on_reply,
+                                   .done = done,
+                                   .arena = a};
+    broadcast_start(g->consensus, &r->others);
 }
 
 /* --- metrics --- */

@@ -5,6 +5,7 @@
 
 #include "base/arena.h"
 #include "node/gov/gov.h"
+#include "raft/cluster/broadcast.h"
 
 #define ASK_SHARES 73 /* consensus_call.what; the body is empty. */
 
@@ -24,17 +25,14 @@ struct share_row {     /* One share of one limit. */
 struct share_report {
     struct share_row *rows; /* By pool, then in the order of the provider's list. */
     size_t n;
-    struct slice *missing; /* The nodes whose figures are not included. */
-    size_t n_missing, n_pending;
-    void (*done)(struct share_report *r);
-    void *arg;
+    struct broadcast others; /* It names the nodes whose figures are missing. */
 };
 
 /* Fills @ret with this node's own figures, allocated in @a. */
 void share_report_local(struct gov *g, struct arena *a, struct share_report *ret);
 /* Adds those of all other nodes to @r, and then calls @done, possibly before it returns. */
 void share_report_gather(struct share_report *r, struct gov *g, struct arena *a,
-                         void (*done)(struct share_report *r), void *arg);
+                         void (*done)(struct broadcast *others));
 void share_report_called(struct gov *g, const struct consensus_called *q); /* ASK_SHARES */
 /* Adds a node's reply to @r, without the shares that @r lacks. False: the reply is malformed. */
 bool share_report_add(struct share_report *r, struct slice reply);

@@ -8,6 +8,7 @@
 #include "node/gov/view/view_book.h"
 #include "node/prices/download.h"
 #include "node/prices/holds.h"
+#include "raft/cluster/propose.h"
 
 #define FEEDS_TICK_MS       500
 #define FEEDS_RETRY_MS      (5 * 60 * 1000)
@@ -181,9 +182,7 @@ static void feeds_submit_next(struct feeds_run *r)
     struct consensus *c = r->owner->consensus;
     struct cmd_resource_op ops[FEEDS_COMMAND_LISTS];
     struct cmd cmd = {.type = CMD_RESOURCES, .resources.ops = ops};
-    struct buf bytes;
     size_t size = 0;
-    int rv;
 
     for (r->first = r->next; r->next < r->download.n_lists && size < FEEDS_COMMAND_BYTES &&
                              cmd.resources.n < ARRAY_LEN(ops);
@@ -199,14 +198,8 @@ static void feeds_submit_next(struct feeds_run *r)
     r->n_changed += cmd.resources.n;
     cmd.who = slice_str(arena_join(&r->arena, SLICE("pricefeed:"), r->name));
     cmd.who.n = cmd.who.n < NAME_BYTES_MAX ? cmd.who.n : NAME_BYTES_MAX;
-    consensus_origin(c, &cmd.origin, &cmd.origin_inc);
-    buf_init(&bytes, CMD_BYTES_MAX);
-    rv = cmd_encode(&cmd, &bytes);
-    ASSERT(rv == 0);
-    r->submit =
-        (struct submit){.cmd = buf_slice(&bytes), .needs_leader = true, .cb = feeds_on_submitted};
-    consensus_submit(c, &r->submit);
-    buf_deinit(&bytes);
+    r->submit = (struct submit){.needs_leader = true, .cb = feeds_on_submitted};
+    propose(c, &r->submit, &cmd, PROPOSE_NAMED);
 }
 
 static void feeds_on_submitted(struct submit *s)

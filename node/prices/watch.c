@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "node/prices/comparison.h"
+#include "raft/cluster/propose.h"
 
 #define WATCH_TICK_MS    500
 #define WATCH_QUIET_MS   1000  /* The commands of one import follow each other faster than this. */
@@ -119,8 +120,6 @@ static void watch_on_compared(struct letter *l)
     struct watch_run *r = CONTAINER_OF(l, struct watch_run, done);
     struct consensus *c = r->owner->consensus;
     struct cmd cmd = {.type = CMD_PRICES, .prices = buf_slice(&r->body)};
-    struct buf bytes;
-    int rv;
 
     thread_join(r->thread);
     if (r->body.n == 0 || r->owner->stopped != NULL) {
@@ -128,14 +127,8 @@ static void watch_on_compared(struct letter *l)
         return;
     }
     ASSERT(!r->body.full);
-    consensus_origin(c, &cmd.origin, &cmd.origin_inc);
-    buf_init(&bytes, CMD_BYTES_MAX);
-    rv = cmd_encode(&cmd, &bytes);
-    ASSERT(rv == 0);
-    r->submit =
-        (struct submit){.cmd = buf_slice(&bytes), .needs_leader = true, .cb = watch_on_submitted};
-    consensus_submit(c, &r->submit);
-    buf_deinit(&bytes);
+    r->submit = (struct submit){.needs_leader = true, .cb = watch_on_submitted};
+    propose(c, &r->submit, &cmd, PROPOSE_NAMED);
 }
 
 static void watch_compare(void *arg)

@@ -7,6 +7,7 @@
 #include "base/strmap.h"
 #include "node/gov/confirm.h"
 #include "node/telemetry/authored/erased.h"
+#include "raft/cluster/propose.h"
 #include "raft/state/fsm_authored.h"
 #include "raft/state/fsm_compatibility.h"
 #include "raft/state/fsm_scim.h"
@@ -78,20 +79,10 @@ static void erase_on_submitted(struct submit *s)
 
 static void erase_commit(struct erase *e, struct cmd *cmd)
 {
-    struct buf encoded;
-
-    if (fsm_level(consensus_fsm(e->by->consensus)) >= AUDIT_LEVEL_ACCESS) {
-        cmd->address = e->address;
-        cmd->by = e->key.n > 0 ? CMD_BY_SELF : CMD_BY_ADMIN; /* A key may have no team. */
-    }
-    consensus_origin(e->by->consensus, &cmd->origin, &cmd->origin_inc);
-    cmd->reqno = consensus_reqno(e->by->consensus);
-    buf_init(&encoded, CMD_BYTES_MAX);
-    ASSERT(cmd_encode(cmd, &encoded) == 0);
-    e->submit =
-        (struct submit){.cmd = buf_slice(&encoded), .needs_leader = true, .cb = erase_on_submitted};
-    consensus_submit(e->by->consensus, &e->submit);
-    buf_deinit(&encoded);
+    cmd->address = e->address;
+    cmd->by = e->key.n > 0 ? CMD_BY_SELF : CMD_BY_ADMIN; /* A key may have no team. */
+    e->submit = (struct submit){.needs_leader = true, .cb = erase_on_submitted};
+    propose(e->by->consensus, &e->submit, cmd, PROPOSE_NUMBERED);
 }
 
 static void erase_submit(struct erase *e, struct slice name, struct slice things)

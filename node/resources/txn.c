@@ -5,6 +5,7 @@
 #include "node/gov/quota/team_quota.h"
 #include "node/resources/ownership.h"
 #include "node/resources/prompt_versions.h"
+#include "raft/cluster/propose.h"
 
 #define TXN_TRIES_MAX 20
 
@@ -12,12 +13,10 @@ void txn_init(struct txn *c)
 {
     *c = (struct txn){.status = 0};
     arena_init(&c->arena, NULL);
-    buf_init(&c->cmd, CMD_BYTES_MAX);
 }
 
 void txn_end(struct txn *c)
 {
-    buf_deinit(&c->cmd);
     arena_deinit(&c->arena);
 }
 
@@ -69,7 +68,7 @@ static int txn_prepare(struct txn *c, const struct fsm *f)
     return rv;
 }
 
-static void txn_confirmed(struct confirm *k)
+static void txn_confirmed(struct broadcast *k)
 {
     struct txn *c = CONTAINER_OF(k, struct txn, confirm);
 
@@ -132,24 +131,14 @@ static void txn_run(struct txn *c)
     cmd.resources.ops = &c->op;
     cmd.resources.n = 1;
     cmd.who = fsm_level(f) >= CMD_LEVEL_AUDIT ? c->who : SLICE("");
-    if (fsm_level(f) >= AUDIT_LEVEL_ACCESS) {
-        cmd.address = c->address;
-        cmd.by = CMD_BY_SELF; /* The caller has a key, which may have no team. */
-    }
+    cmd.address = c->address;
+    cmd.by = CMD_BY_SELF; /* The caller has a key, which may have no team. */
     cmd.team = fsm_level(f) >= QUOTA_LEVEL ? c->team : SLICE("");
-    consensus_origin(k, &cmd.origin, &cmd.origin_inc);
-    cmd.reqno = consensus_reqno(k);
-    buf_clear(&c->cmd);
-    if (cmd_encode(&cmd, &c->cmd) != 0) {
+    c->submit = (struct submit){.needs_leader = true, .follows_hooks = true, .cb = txn_submitted};
+    if (propose_try(k, &c->submit, &cmd, PROPOSE_NUMBERED) != 0) {
         errmsg_set(&c->err, "it is too large");
         txn_finish(c, Q_EINVAL);
-        return;
     }
-    c->submit = (struct submit){.cmd = buf_slice(&c->cmd),
-                                .needs_leader = true,
-                                .follows_hooks = true,
-                                .cb = txn_submitted};
-    consensus_submit(k, &c->submit);
 }
 
 static void txn_on_turn(struct team_pace *p, bool late)

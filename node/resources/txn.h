@@ -32,14 +32,13 @@ struct txn {
     struct errmsg err;
     struct slice unconfirmed; /* The nodes that may not serve the update yet: "n2, n3". */
     /* The remaining fields are private. */
-    struct confirm confirm;
+    struct broadcast confirm;
     struct level_wait level;
     struct letter letter;
     const struct cluster_query_env *by;
     struct mailbox *reply;
     struct barrier barrier;
     struct submit submit;
-    struct buf cmd;
     unsigned tries;
 };
 void txn_init(struct txn *c);

@@ -2,6 +2,7 @@ q_library(raft_cluster
   SOURCES admit.c
           announce.c
           autopilot.c
+          broadcast.c
           call.c
           consensus.c
           consensus_ops.c
@@ -21,6 +22,7 @@ q_library(raft_cluster
           members_hello.c
           pace.c
           permit_leader.c
+          propose.c
           read.c
           revert.c
           revive.c

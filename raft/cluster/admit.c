@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "raft/cluster/consensus_i.h"
+#include "raft/cluster/propose.h"
 #include "raft/state/fsm_level.h"
 
 struct joiner { /* Its member command is on its way. */
@@ -17,7 +18,6 @@ struct joiner { /* Its member command is on its way. */
     raft_id id;
     bool returns;
     struct submit submit;
-    struct buf cmd;
 };
 
 static void admit_answer(struct inbound *to, const struct wire_join_reply *r)
@@ -58,7 +58,6 @@ static void admit_on_applied(struct submit *s)
         admit_answer(j->inbound, &r);
     }
     consensus_tell_commit(c); /* The other servers let a gateway in only when they know it. */
-    buf_deinit(&j->cmd);
     mem_free(j);
 }
 
@@ -118,18 +117,12 @@ static void admit_propose(struct consensus *c, struct inbound *from, const struc
     cmd.member.gateway_addr = w->gateway_addr;
     cmd.member.region = w->region;
     cmd.member.version = w->version;
-    consensus_origin(c, &cmd.origin, &cmd.origin_inc);
-    cmd.reqno = consensus_reqno(c);
-    buf_init(&j->cmd, CMD_BYTES_MAX);
-    if (cmd_encode(&cmd, &j->cmd) != 0) {
+    j->submit = (struct submit){.cb = admit_on_applied};
+    if (propose_try(c, &j->submit, &cmd, PROPOSE_NUMBERED) != 0) {
         list_remove(&j->link);
         admit_refuse(from, Q_EPERM, "its name or addresses are too long");
-        buf_deinit(&j->cmd);
         mem_free(j);
-        return;
     }
-    j->submit = (struct submit){.cmd = buf_slice(&j->cmd), .cb = admit_on_applied};
-    consensus_submit(c, &j->submit);
 }
 
 /* It would take the place of a member with its name, and then step aside. */

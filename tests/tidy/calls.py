@@ -39,6 +39,8 @@ WORLD = {
     "getentropy": "the struct rng you were given",
 }
 WORLD_HOMES = {"base/clock.c", "base/rng.c", "base/net/loop.c"}
+# These encode a command before they can submit it.
+SUBMIT_HOMES = {"node/gov/lease/learn.c", "node/gov/lease/register.c"}
 
 
 def pattern(names):
@@ -47,6 +49,7 @@ def pattern(names):
 
 STRINGS_CALL = pattern(STRINGS)
 WORLD_CALL = pattern(WORLD)
+SUBMIT_CALL = pattern(["consensus_submit"])
 PRINT_CALL = re.compile(pattern(["printf", "vprintf", "fprintf", "vfprintf", "puts", "fputs", "putchar"]).pattern
                         + r"|\bfwrite\(.*\bstd(?:out|err)\b")
 
@@ -59,6 +62,8 @@ def check(source, is_product):
         if source.path.startswith("client/") and PRINT_CALL.search(line):
             advice = "print through client/terminal.h, which escapes control characters"
             yield Problem(source.path, number, "banned-call", advice)
+        if source.path.startswith("node/") and source.path not in SUBMIT_HOMES and SUBMIT_CALL.search(line):
+            yield Problem(source.path, number, "banned-call", "submit commands through raft/cluster/propose.h")
         if not is_product or source.path in WORLD_HOMES:
             continue
         for m in WORLD_CALL.finditer(line):

@@ -206,6 +206,9 @@ class Calls(Tree):
         for call in ('printf("a")', "fputs(a, stdout)", "fwrite(a, 1, 1, stderr)"):
             self.fires("banned-call", "client/cli.c", f"\nstatic int x = {call};\n", 2)
 
+    def test_a_node_proposes_its_commands(self):
+        self.fires("banned-call", "node/gov/lease/slot.c", "\nstatic int x = consensus_submit(c, s);\n", 2)
+
     def test_words_that_only_look_like_them(self):
         self.silent("base/buf.c", 'void buf_x(void)\n{\n    my_rand();\n    o->sleep();\n    f("atoi(");\n}\n')
         self.silent("base/buf.c", "/* strcpy() is banned. */\nint buf_a;\n")

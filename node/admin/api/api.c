@@ -19,6 +19,7 @@
 #include "node/gov/quota/team_quota.h"
 #include "node/http/server/subrequest.h"
 #include "node/telemetry/query/cluster_query.h"
+#include "raft/cluster/propose.h"
 #include "raft/command/reason.h"
 
 #define API_CHALLENGE "Bearer realm=\"quorate\""
@@ -54,7 +55,6 @@ void call_free(struct call *c)
 
     call_note_read(c);
     buf_deinit(&c->body);
-    buf_deinit(&c->cmd);
     buf_deinit(&c->out);
     if (c->state.deinit != NULL) {
         c->state.deinit(c);
@@ -358,21 +358,10 @@ int call_submit(struct call *c, struct cmd *cmd, void (*done)(struct submit *s))
     if (fsm_level(consensus_fsm(k)) >= QUOTA_LEVEL) {
         cmd->team = c->within;
     }
-    if (fsm_level(consensus_fsm(k)) >= AUDIT_LEVEL_ACCESS) {
-        cmd->address = c->address;
-        cmd->by = call_by(c, cmd);
-    } else {
-        cmd->by = CMD_BY_ADMIN;
-    }
-    consensus_origin(k, &cmd->origin, &cmd->origin_inc);
-    cmd->reqno = consensus_reqno(k);
-    if (cmd_encode(cmd, &c->cmd) != 0) {
-        return Q_ETOOBIG;
-    }
-    c->submit = (struct submit){
-        .cmd = buf_slice(&c->cmd), .needs_leader = true, .follows_hooks = true, .cb = done};
-    consensus_submit(k, &c->submit);
-    return 0;
+    cmd->address = c->address;
+    cmd->by = call_by(c, cmd);
+    c->submit = (struct submit){.needs_leader = true, .follows_hooks = true, .cb = done};
+    return propose_try(k, &c->submit, cmd, PROPOSE_NUMBERED);
 }
 
 static void call_on_committed(struct submit *done)
@@ -394,7 +383,7 @@ void call_commit(struct call *c, struct cmd *cmd, void (*then)(struct call *c))
     }
 }
 
-static void call_confirmed(struct confirm *k)
+static void call_confirmed(struct broadcast *k)
 {
     struct call *c = CONTAINER_OF(k, struct call, confirm);
 
@@ -639,7 +628,6 @@ static struct call *call_new(struct api *a, struct exchange *e)
     c->address.n = c->address.n < CMD_ADDRESS_BYTES_MAX ? c->address.n : CMD_ADDRESS_BYTES_MAX;
     a->n_calls++;
     buf_init(&c->body, API_BODY_BYTES_MAX);
-    buf_init(&c->cmd, CMD_BYTES_MAX);
     buf_init(&c->out, API_ANSWER_BYTES_MAX);
     return c;
 }

@@ -120,10 +120,9 @@ struct call {
     /* Waits on the Raft loop. */
     struct barrier barrier;
     struct submit submit;
-    struct confirm confirm;
+    struct broadcast confirm;
     struct level_wait level;
     struct team_pace pace;
-    struct buf cmd;
     /* The response. */
     int status;
     struct buf out;

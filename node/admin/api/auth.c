@@ -176,7 +176,6 @@ static void auth_on_handover(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
 
-    buf_clear(&c->cmd);
     c->credential.n_handovers++;
     auth_run_person(c);
 }

@@ -107,9 +107,10 @@ static void coverage_describe_nodes(const struct coverage_report *r, const struc
     if (row->sum.age_ms - row->least_age_ms > COVERAGE_LATE_MS) {
         buf_add_str(out, " A node that started later counts only since then.");
     }
-    for (size_t i = 0; i < r->n_missing; i++) {
-        buf_printf(out, "%s%.*s%s", i == 0 ? " The figures lack " : ", ", SLICE_FMT(r->missing[i]),
-                   i + 1 == r->n_missing ? ", which did not report." : "");
+    for (size_t i = 0; i < r->others.n_missing; i++) {
+        buf_printf(out, "%s%.*s%s", i == 0 ? " The figures lack " : ", ",
+                   SLICE_FMT(r->others.missing[i]),
+                   i + 1 == r->others.n_missing ? ", which did not report." : "");
     }
 }
 
@@ -176,15 +177,15 @@ static bool coverage_write_step(struct call *c)
     return true;
 }
 
-static void coverage_on_report(struct coverage_report *r)
+static void coverage_on_report(struct broadcast *others)
 {
-    struct coverage_list *l = CONTAINER_OF(r, struct coverage_list, report);
+    struct coverage_list *l = CONTAINER_OF(others, struct coverage_list, report.others);
     struct jsonw *w = &l->listing.w;
 
     jsonw_init_obj(w, &l->call->out);
     jsonw_karr(w, "missing_nodes");
-    for (size_t i = 0; i < r->n_missing; i++) {
-        jsonw_slice(w, r->missing[i]);
+    for (size_t i = 0; i < others->n_missing; i++) {
+        jsonw_slice(w, others->missing[i]);
     }
     jsonw_arr_end(w);
     jsonw_karr(w, "items");
@@ -196,8 +197,7 @@ static void coverage_gather(struct call *c)
     struct coverage_list *l = CALL_STATE(c, coverage_list);
 
     l->now_ms = consensus_time(c->api->cfg.consensus).now_ms;
-    l->report.done = coverage_on_report;
-    coverage_report_gather(&l->report, c->api->cfg.gov, &c->arena);
+    coverage_report_gather(&l->report, c->api->cfg.gov, &c->arena, coverage_on_report);
 }
 
 static bool coverage_next_of_kind(struct coverage_list *l, enum kind k)

@@ -122,7 +122,6 @@ static void credit_submit(struct call *c)
 
     arena_init(&arena, NULL);
     cmd.credit = credit_cmd_write(&credit_of(c)->cmd, &arena);
-    buf_clear(&c->cmd);
     if (call_submit(c, &cmd, credit_submitted) != 0) {
         call_too_large(c);
     }

@@ -68,8 +68,8 @@ static void limit_shares(struct jsonw *w, const struct share_report *report, str
     jsonw_arr_end(w);
     jsonw_kbool(w, "queues", rows->has_queue);
     jsonw_karr(w, "missing_nodes");
-    for (size_t i = 0; i < report->n_missing; i++) {
-        jsonw_slice(w, report->missing[i]);
+    for (size_t i = 0; i < report->others.n_missing; i++) {
+        jsonw_slice(w, report->others.missing[i]);
     }
     jsonw_arr_end(w);
 }
@@ -118,6 +118,7 @@ struct limit_summary { /* One rate of a limit with `each`. */
 
 struct limit_list {
     struct listing listing;
+    struct call *call;
     struct share_report report;
     struct slice name, prefix; /* As asked for. */
     bool folds;
@@ -348,10 +349,10 @@ static void limit_list_seek(struct call *c, struct limit_list *l)
     }
 }
 
-static void limit_on_report(struct share_report *report)
+static void limit_on_report(struct broadcast *others)
 {
-    struct limit_list *l = CONTAINER_OF(report, struct limit_list, report);
-    struct call *c = report->arg;
+    struct limit_list *l = CONTAINER_OF(others, struct limit_list, report.others);
+    struct call *c = l->call;
 
     limit_list_seek(c, l);
     listing_open(c, &l->listing);
@@ -366,6 +367,7 @@ void limits_status(struct call *c)
         return;
     }
     l->n_values = call_number(c, "values", 1);
+    l->call = c;
     l->name = call_param(c, "name");
     l->prefix = call_param(c, "prefix");
     l->folds = call_flag(c, "each");
@@ -376,5 +378,5 @@ void limits_status(struct call *c)
     if (c->within.n == 0) { /* A team sees none of the limits that have shares. */
         share_report_local(c->api->cfg.gov, &c->arena, &l->report);
     }
-    share_report_gather(&l->report, c->api->cfg.gov, &c->arena, limit_on_report, c);
+    share_report_gather(&l->report, c->api->cfg.gov, &c->arena, limit_on_report);
 }

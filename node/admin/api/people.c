@@ -114,7 +114,7 @@ static void people_report_end(struct call *c)
     jsonw_obj_end(w);
 }
 
-static void people_on_confirmed(struct confirm *k)
+static void people_on_confirmed(struct broadcast *k)
 {
     struct call *c = CONTAINER_OF(k, struct call, confirm);
     struct people_report *r = arena_zalloc(&c->arena, sizeof *r);

@@ -155,7 +155,6 @@ static void presumed_on_settled(struct call *c)
 
     all->n_leases += c->submit.result.revision;
     if (c->submit.result.revision == LEDGER_SETTLE_MAX) { /* There may be another slice. */
-        buf_clear(&c->cmd);
         call_to_raft(c, presumed_run_settle, false);
         return;
     }

@@ -51,6 +51,17 @@ static void preview_answer(struct call *c, const struct fsm *before, struct fsm 
     fsm_free(after);
 }
 
+static bool preview_fits(const struct cmd *cmd)
+{
+    struct buf encoded;
+    int rv;
+
+    buf_init(&encoded, CMD_BYTES_MAX);
+    rv = cmd_encode(cmd, &encoded);
+    buf_deinit(&encoded);
+    return rv == 0;
+}
+
 void preview_run(struct call *c)
 {
     const struct fsm *now = consensus_fsm(c->api->cfg.consensus);
@@ -69,8 +80,7 @@ void preview_run(struct call *c)
     cmd.resources.ops = c->change.ops;
     cmd.resources.n = c->change.n_ops;
     /* A preview may exceed the size of one change, if that will be applied in parts. */
-    if (!call_flag(c, "parts") && c->change.on_previewed == NULL &&
-        cmd_encode(&cmd, &c->cmd) != 0) {
+    if (!call_flag(c, "parts") && c->change.on_previewed == NULL && !preview_fits(&cmd)) {
         call_too_large(c);
         return;
     }

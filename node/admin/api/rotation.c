@@ -142,7 +142,6 @@ static void rotation_on_committed(struct submit *s);
 
 static void rotation_submit(struct call *c, struct cmd *cmd)
 {
-    buf_clear(&c->cmd);
     if (call_submit(c, cmd, rotation_on_committed) != 0) {
         call_too_large(c);
     }

@@ -213,7 +213,6 @@ static void scim_on_changed(struct submit *s)
     people_revoke_logins(c);
     if (s->result.status == Q_ECONFLICT && scim_call_of(c)->tries < SCIM_TRIES_MAX) {
         scim_call_of(c)->tries++;
-        buf_clear(&c->cmd);
         scim_run_change(c);
     } else if (s->result.status == Q_EEXIST) {
         call_error(c, 409, "uniqueness", "%s", s->result.err.text);

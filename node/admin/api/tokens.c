@@ -186,7 +186,6 @@ static void token_done(struct submit *s)
         people_report(c, s->result.revision);
     } else if (e->is_delete) {
         /* Personal keys go only after the sessions, so that the person cannot create another. */
-        buf_clear(&c->cmd);
         self_keys_end(c, e->name, token_answer_revoked);
     } else if (e->role == TOKEN_LOGOUT) {
         token_answer_ended(c);

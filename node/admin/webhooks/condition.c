@@ -1,38 +1,16 @@
 #include "node/admin/webhooks/condition.h"
 
 #include "base/check.h"
-#include "base/mem.h"
+#include "raft/cluster/propose.h"
 #include "raft/state/fsm_condition.h"
-
-struct condition_job {
-    struct submit submit;
-    struct buf cmd;
-};
-
-static void condition_on_submitted(struct submit *s)
-{
-    struct condition_job *j = CONTAINER_OF(s, struct condition_job, submit);
-
-    buf_deinit(&j->cmd);
-    mem_free(j);
-}
 
 void condition_submit(struct consensus *consensus, const struct cmd_condition *c)
 {
     struct cmd cmd = {.type = CMD_CONDITION, .condition = *c};
-    struct condition_job *j;
-    int rv;
 
     ASSERT(c->key.n <= CMD_CONDITION_KEY_BYTES_MAX);
     ASSERT(c->details.n <= CMD_CONDITION_DETAILS_BYTES_MAX);
-    j = mem_zalloc(sizeof *j);
-    consensus_origin(consensus, &cmd.origin, &cmd.origin_inc);
-    buf_init(&j->cmd, CMD_BYTES_MAX);
-    rv = cmd_encode(&cmd, &j->cmd);
-    ASSERT(rv == 0);
-    j->submit = (struct submit){
-        .cmd = buf_slice(&j->cmd), .needs_leader = true, .cb = condition_on_submitted};
-    consensus_submit(consensus, &j->submit);
+    propose_detached(consensus, &cmd, PROPOSE_NAMED, 0);
 }
 
 void condition_report(struct consensus *consensus, const struct cmd_condition *c)

@@ -21,6 +21,7 @@
 #include "node/admin/webhooks/payload.h"
 #include "node/admin/webhooks/price_event.h"
 #include "node/admin/webhooks/retry.h"
+#include "raft/cluster/propose.h"
 #include "raft/state/fsm_audit.h"
 #include "raft/state/fsm_compatibility.h"
 
@@ -90,7 +91,6 @@ struct hook_job {
     char name[NAME_BYTES_MAX + 1];
     uint64_t round;
     struct submit submit;
-    struct buf cmd;
 };
 
 static void hook_next(struct hook *k);
@@ -246,7 +246,6 @@ static struct hook *hook_job_end(struct hook_job *j)
     struct hook *k = hook_find(j->all, j->name);
     uint64_t round = j->round;
 
-    buf_deinit(&j->cmd);
     mem_free(j);
     return k != NULL && k->round == round ? k : NULL;
 }
@@ -284,7 +283,6 @@ static void hook_submit(struct hook *k, struct hook_job *j, const char *error,
 {
     struct consensus *c = k->all->cfg.consensus;
     struct cmd cmd = {.type = CMD_NOTIFIED};
-    int rv;
 
     cmd.notified.webhook = slice_str(k->name);
     if (k->at_audit || k->sm.state == HOOK_TELLING) {
@@ -296,13 +294,8 @@ static void hook_submit(struct hook *k, struct hook_job *j, const char *error,
         cmd.notified.lost = k->audit.n_lost;
         cmd.notified.error = slice_str(error != NULL ? error : "");
     }
-    consensus_origin(c, &cmd.origin, &cmd.origin_inc);
-    cmd.reqno = consensus_reqno(c);
-    buf_init(&j->cmd, CMD_BYTES_MAX);
-    rv = cmd_encode(&cmd, &j->cmd);
-    ASSERT(rv == 0);
-    j->submit = (struct submit){.cmd = buf_slice(&j->cmd), .cb = done};
-    consensus_submit(c, &j->submit);
+    j->submit = (struct submit){.cb = done};
+    propose(c, &j->submit, &cmd, PROPOSE_NUMBERED);
 }
 
 static void hook_tell(struct hook *k, const char *error)

@@ -11,6 +11,7 @@
 #include "node/endpoints/jobs/bill.h"
 #include "node/gov/view/view_zone.h"
 #include "node/llm/provider/provider.h"
+#include "raft/cluster/propose.h"
 #include "raft/state/fsm_quota.h"
 
 #define POLLER_TICK_MS 500
@@ -78,20 +79,9 @@ static void poller_rest(struct polled *j)
 /* If this returns false, the callback of @s is not called. */
 static bool poller_submit(struct poller *p, struct cmd_resource_op *ops, size_t n, struct submit *s)
 {
-    struct cmd c = {
-        .type = CMD_RESOURCES, .reqno = consensus_reqno(p->cfg.consensus), .resources = {ops, n}};
-    struct buf bytes;
-    bool good;
+    const struct cmd c = {.type = CMD_RESOURCES, .resources = {ops, n}};
 
-    consensus_origin(p->cfg.consensus, &c.origin, &c.origin_inc);
-    buf_init(&bytes, CMD_BYTES_MAX);
-    good = !p->stopped && cmd_encode(&c, &bytes) == 0;
-    if (good) {
-        s->cmd = buf_slice(&bytes);
-        consensus_submit(p->cfg.consensus, s);
-    }
-    buf_deinit(&bytes);
-    return good;
+    return !p->stopped && propose_try(p->cfg.consensus, s, &c, PROPOSE_NUMBERED) == 0;
 }
 
 static void poller_submitted(struct submit *s)

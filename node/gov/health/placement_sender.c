@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/health/placement.h"
-#include "raft/cluster/consensus.h"
+#include "raft/cluster/broadcast.h"
 
 #define SENDER_EVERY_MS  20
 #define SENDER_QUIET_MAX 50 /* It sleeps after so many rounds without news. */
@@ -14,26 +14,6 @@ struct placement_sender {
     unsigned quiet;
 };
 
-static void sender_on_reply(struct consensus_call *k, int status, struct slice reply)
-{
-    (void)status;
-    (void)reply;
-    mem_free(k);
-}
-
-static void sender_send(struct consensus *c, struct slice news)
-{
-    const struct fsm *f = consensus_fsm(c);
-
-    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
-        if (consensus_can_call(c, m)) {
-            const struct consensus_call k = {
-                .to = m->raft_id, .what = ASK_PLACEMENTS, .body = news, .cb = sender_on_reply};
-            consensus_call(c, mem_dup(&k, sizeof k));
-        }
-    }
-}
-
 static void sender_on_timer(struct timer *t)
 {
     struct placement_sender *s = CONTAINER_OF(t, struct placement_sender, timer);
@@ -44,7 +24,8 @@ static void sender_on_timer(struct timer *t)
     placements_take_news(s->table, may_sleep, &news);
     if (news.n > 0 && s->consensus != NULL &&
         fsm_level(consensus_fsm(s->consensus)) >= PLACEMENT_LEVEL) {
-        sender_send(s->consensus, buf_slice(&news));
+        broadcast_detached(s->consensus,
+                           &(struct broadcast){.what = ASK_PLACEMENTS, .body = buf_slice(&news)});
     }
     s->quiet = news.n > 0 ? 0 : s->quiet + 1;
     if (news.n > 0 || !may_sleep) {

@@ -31,6 +31,7 @@ q_library(node_gov_lease
           survey.c
           ticket.c
           worker.c
+          worker_call.c
           worker_cells.c
           worker_refuse.c
           worker_revive.c

@@ -8,11 +8,12 @@
 #include "node/gov/lease/each.h"
 
 #include "base/check.h"
-#include "base/mem.h"
 #include "base/metrics.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/worker.h"
+#include "node/gov/lease/worker_call.h"
 #include "node/gov/quota/account_memory.h"
+#include "raft/cluster/propose.h"
 #include "raft/state/credit.h"
 #include "raft/state/fsm_open.h"
 #include "raft/state/fsm_quota.h"
@@ -31,18 +32,14 @@ struct each_item {
 };
 
 struct gov_each {
-    struct letter letter;
-    struct gov *gov;
-    struct gov_worker *worker;
-    struct arena arena;
+    struct worker_call call;
     struct slice team;
     struct submit submit;
     struct barrier barrier;
-    struct buf cmd;
     uint64_t deadline_ms;
     uint64_t sent_us; /* When the command was submitted. */
     struct waitlist_entry wait;
-    gov_each_cb cb; /* NULL: nobody waits any more. */
+    gov_each_cb cb;
     void *owner;
     struct gov_each_result result;
     struct errmsg err;
@@ -52,20 +49,12 @@ struct gov_each {
 
 /* --- the answer --- */
 
-static void each_deliver_answer(struct letter *l)
+static void each_reply(struct worker_call *call)
 {
-    struct gov_each *e = CONTAINER_OF(l, struct gov_each, letter);
-    struct gov_worker *w = e->worker;
+    struct gov_each *e = CONTAINER_OF(call, struct gov_each, call);
 
     e->result.why = e->err.text;
-    if (e->cb != NULL) {
-        e->cb(e->owner, &e->result);
-    }
-    buf_deinit(&e->cmd);
-    arena_deinit(&e->arena);
-    mem_free(e);
-    w->n_eaches--;
-    worker_maybe_closed(w);
+    e->cb(e->owner, &e->result);
 }
 
 static void each_answer(struct gov_each *e, int status)
@@ -76,8 +65,7 @@ static void each_answer(struct gov_each *e, int status)
         gacct_unref(e->items[i].acct);
     }
     e->result.status = status;
-    e->letter.deliver = each_deliver_answer;
-    mailbox_send(e->worker->mailbox, &e->letter);
+    worker_call_return(&e->call);
 }
 
 /* A request that came back before its marks are durable would park, and cause a needless SYNC. */
@@ -91,7 +79,7 @@ static bool each_is_ready(struct waitlist_entry *w)
             return false;
         }
     }
-    return view_builder_published(e->gov->builder) >= e->submit.result.revision;
+    return view_builder_published(e->call.gov->builder) >= e->submit.result.revision;
 }
 
 static void each_on_ready(struct waitlist_entry *w, bool is_ready)
@@ -108,7 +96,7 @@ static uint64_t each_hash(const struct gov_each *e, const struct each_item *item
 
 static struct each_refusal *each_refusal_of(const struct gov_each *e, const struct each_item *item)
 {
-    return &e->gov->each_refusals[each_hash(e, item) % ARRAY_LEN(e->gov->each_refusals)];
+    return &e->call.gov->each_refusals[each_hash(e, item) % ARRAY_LEN(e->call.gov->each_refusals)];
 }
 
 static bool each_has_succeeded(const struct fsm *f, const struct each_item *item)
@@ -122,7 +110,7 @@ static bool each_has_succeeded(const struct fsm *f, const struct each_item *item
 /* The command creates the children in order, and stops at the first that fails. */
 static void each_failed(struct gov_each *e, const struct fsm_result *result)
 {
-    const struct fsm *f = consensus_fsm(e->gov->consensus);
+    const struct fsm *f = consensus_fsm(e->call.gov->consensus);
     const struct each_item *item = e->items;
 
     while (item + 1 < e->items + e->n && each_has_succeeded(f, item)) {
@@ -133,7 +121,7 @@ static void each_failed(struct gov_each *e, const struct fsm_result *result)
     if (result->status == Q_EQUOTA) { /* Its code is that of an exhausted budget or limit. */
         errmsg_set(&e->err, "Quota each_values reached: %s", result->err.text);
         *each_refusal_of(e, item) = (struct each_refusal){
-            each_hash(e, item), loop_now_ms(e->gov->loop) + EACH_REFUSAL_MS, e->err};
+            each_hash(e, item), loop_now_ms(e->call.gov->loop) + EACH_REFUSAL_MS, e->err};
     }
     each_answer(e, result->status);
 }
@@ -141,7 +129,7 @@ static void each_failed(struct gov_each *e, const struct fsm_result *result)
 static void each_submitted(struct submit *s)
 {
     struct gov_each *e = CONTAINER_OF(s, struct gov_each, submit);
-    struct gov *g = e->gov;
+    struct gov *g = e->call.gov;
 
     if (s->result.status != 0) {
         each_failed(e, &s->result);
@@ -182,19 +170,19 @@ static void each_size_lease(const struct gov *g, struct each_item *item)
 /* Below EACH_LEVEL_OPEN, a command creates one child, and only a customer's gets a lease. */
 static struct cmd each_older_cmd(struct gov_each *e)
 {
-    const uint32_t level = fsm_level(consensus_fsm(e->gov->consensus));
+    const uint32_t level = fsm_level(consensus_fsm(e->call.gov->consensus));
     const struct cmd_open_item *first = &e->items[0].asked;
     const struct credit_cmd open = {
         .op = CREDIT_OP_OPEN,
         .budget = first->name,
         .customer = first->value,
-        .node = slice_str(e->gov->name),
-        .inc = e->gov->meta.registered,
+        .node = slice_str(e->call.gov->name),
+        .inc = e->call.gov->meta.registered,
         .lease = level >= CREDIT_LEVEL_SIZED ? i128_min(first->amount, CREDIT_AMOUNT_MAX) : 0};
 
     e->n = 1;
     if (first->is_customer) {
-        return (struct cmd){.type = CMD_CREDIT, .credit = credit_cmd_write(&open, &e->arena)};
+        return (struct cmd){.type = CMD_CREDIT, .credit = credit_cmd_write(&open, &e->call.arena)};
     }
     return (struct cmd){.type = CMD_EACH,
                         .team = level >= QUOTA_LEVEL ? e->team : SLICE(""),
@@ -203,7 +191,7 @@ static struct cmd each_older_cmd(struct gov_each *e)
 
 static void each_submit(struct gov_each *e)
 {
-    struct gov *g = e->gov;
+    struct gov *g = e->call.gov;
     struct cmd_open_item items[CMD_OPEN_MAX];
     struct cmd c = {.type = CMD_OPEN,
                     .team = e->team,
@@ -223,31 +211,25 @@ static void each_submit(struct gov_each *e)
     if (fsm_level(consensus_fsm(g->consensus)) < EACH_LEVEL_OPEN) {
         c = each_older_cmd(e);
     }
-    consensus_origin(g->consensus, &c.origin, &c.origin_inc);
-    c.reqno = consensus_reqno(g->consensus);
-    if (cmd_encode(&c, &e->cmd) != 0) {
-        each_answer(e, Q_ETOOBIG);
-        return;
-    }
     e->sent_us = loop_now_us(g->loop);
-    e->submit = (struct submit){.cmd = buf_slice(&e->cmd),
-                                .deadline_ms = e->deadline_ms,
-                                .needs_leader = true,
-                                .cb = each_submitted};
-    consensus_submit(g->consensus, &e->submit);
+    e->submit =
+        (struct submit){.deadline_ms = e->deadline_ms, .needs_leader = true, .cb = each_submitted};
+    if (propose_try(g->consensus, &e->submit, &c, PROPOSE_NUMBERED) != 0) {
+        each_answer(e, Q_ETOOBIG);
+    }
 }
 
 /* --- refusals that need no command --- */
 
 static int each_check_item(struct gov_each *e, const struct each_item *item)
 {
-    const struct fsm *f = consensus_fsm(e->gov->consensus);
+    const struct fsm *f = consensus_fsm(e->call.gov->consensus);
     const struct each_refusal *last = each_refusal_of(e, item);
 
     if (item->asked.is_customer) {
         return fsm_open_check_customer(f, item->child, &e->err);
     }
-    if (last->hash == each_hash(e, item) && loop_now_ms(e->gov->loop) < last->until_ms &&
+    if (last->hash == each_hash(e, item) && loop_now_ms(e->call.gov->loop) < last->until_ms &&
         fsm_quota_each_is_full(f, item->asked.kind, item->asked.name, e->team)) {
         e->err = last->err;
         return Q_EQUOTA;
@@ -280,10 +262,10 @@ static void each_on_barrier(struct barrier *b, int status)
     }
 }
 
-static void each_deliver_ask(struct letter *l)
+static void each_deliver_ask(struct worker_call *call)
 {
-    struct gov_each *e = CONTAINER_OF(l, struct gov_each, letter);
-    struct gov *g = e->gov;
+    struct gov_each *e = CONTAINER_OF(call, struct gov_each, call);
+    struct gov *g = e->call.gov;
     const int status = each_check(e);
 
     e->deadline_ms = loop_now_ms(g->loop) + g->shared.permits.leader_wait_ms;
@@ -318,27 +300,21 @@ static struct each_item each_item_of(struct arena *a, const struct view_each *wh
 struct gov_each *gov_each(struct gov_worker *w, const struct view_each *what, size_t n,
                           gov_each_cb cb, void *owner)
 {
-    struct gov_each *e = mem_zalloc(sizeof *e + n * sizeof e->items[0]);
+    struct gov_each *e = worker_call_new(w, sizeof *e + n * sizeof e->items[0]);
 
     static_assert(VIEW_EACH_MAX <= CMD_OPEN_MAX, "one command has all that a request lacks");
     ASSERT(n > 0 && n <= VIEW_EACH_MAX);
-    e->gov = w->gov;
-    e->worker = w;
-    arena_init(&e->arena, NULL);
-    e->team = arena_slice(&e->arena, what->team);
+    e->team = arena_slice(&e->call.arena, what->team);
     for (; e->n < n; e->n++) {
-        e->items[e->n] = each_item_of(&e->arena, &what[e->n]);
+        e->items[e->n] = each_item_of(&e->call.arena, &what[e->n]);
     }
-    buf_init(&e->cmd, CMD_BYTES_MAX);
     e->cb = cb;
     e->owner = owner;
-    e->letter.deliver = each_deliver_ask;
-    w->n_eaches++;
-    mailbox_send(w->shared->mailbox, &e->letter);
+    worker_call_start(&e->call, each_deliver_ask, cb != NULL ? each_reply : NULL);
     return e;
 }
 
 void gov_each_cancel(struct gov_each *e)
 {
-    e->cb = NULL;
+    worker_call_cancel(&e->call);
 }

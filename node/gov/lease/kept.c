@@ -9,7 +9,9 @@
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/worker.h"
+#include "node/gov/lease/worker_call.h"
 #include "node/gov/quota/team_quota.h"
+#include "raft/cluster/propose.h"
 
 #define KEPT_BYTES_MAX (16u << 20)
 #define KEPT_SUBMIT_MS 15000
@@ -21,17 +23,14 @@
 #define KEPT_GROUP_SUBMIT_MS 5000 /* A node that stops waits for it. */
 
 struct gov_kept {
-    struct letter letter;
-    struct gov *gov;
-    struct gov_worker *worker;
+    struct worker_call call;
     struct submit submit;
-    struct buf text; /* The answer; or the command. */
+    struct buf text; /* The answer. */
     enum gov_kept_what what;
-    struct arena arena;
     struct slice spec; /* Of a new one. */
     struct slice attributes;
     char id[NAME_BYTES_MAX + 1], team[NAME_BYTES_MAX + 1], provider[NAME_BYTES_MAX + 1];
-    gov_kept_cb cb; /* NULL: nobody waits, or not any more. */
+    gov_kept_cb cb;
     void *owner;
     int status;
     bool grouped, adds_file, adds_batch;
@@ -56,7 +55,7 @@ static bool kept_find(const struct gov_kept *k, const struct fsm *f, struct reso
     if (fsm_get(f, KIND_OBJECT, slice_str(k->id), ret)) {
         return true;
     }
-    for (const struct kept_group *g = k->gov->kept_groups; g != NULL; g = g->older) {
+    for (const struct kept_group *g = k->call.gov->kept_groups; g != NULL; g = g->older) {
         for (size_t i = 0; i < g->n; i++) {
             if (strcmp(g->of[i]->id, k->id) == 0) {
                 *ret = (struct resource){.name = slice_str(k->id), .spec = g->of[i]->spec};
@@ -67,26 +66,22 @@ static bool kept_find(const struct gov_kept *k, const struct fsm *f, struct reso
     return false;
 }
 
-static void kept_deliver_answer(struct letter *l)
+static void kept_reply(struct worker_call *call)
 {
-    struct gov_kept *k = CONTAINER_OF(l, struct gov_kept, letter);
-    struct gov_worker *w = k->worker;
+    struct gov_kept *k = CONTAINER_OF(call, struct gov_kept, call);
 
-    if (k->cb != NULL) {
-        k->cb(k->owner, k->status, buf_slice(&k->text));
-    }
-    buf_deinit(&k->text);
-    arena_deinit(&k->arena);
-    mem_free(k);
-    w->n_eaches--;
-    worker_maybe_closed(w);
+    k->cb(k->owner, k->status, buf_slice(&k->text));
+}
+
+static void kept_deinit(struct worker_call *call)
+{
+    buf_deinit(&CONTAINER_OF(call, struct gov_kept, call)->text);
 }
 
 static void kept_answer(struct gov_kept *k, int status)
 {
     k->status = status;
-    k->letter.deliver = kept_deliver_answer;
-    mailbox_send(k->worker->mailbox, &k->letter);
+    worker_call_return(&k->call);
 }
 
 /* Appends its spec, or its id; false: it is not the caller's. */
@@ -158,8 +153,9 @@ static uint64_t kept_revision(const struct gov_kept *k)
 {
     struct resource r;
 
-    return fsm_get(consensus_fsm(k->gov->consensus), KIND_OBJECT, slice_str(k->id), &r) ? r.revision
-                                                                                        : 0;
+    return fsm_get(consensus_fsm(k->call.gov->consensus), KIND_OBJECT, slice_str(k->id), &r)
+               ? r.revision
+               : 0;
 }
 
 static bool kept_has_changed(struct waitlist_entry *e)
@@ -175,10 +171,10 @@ static void kept_look_up(struct waitlist_entry *e, bool may_wait)
     int rv;
 
     buf_clear(&k->text);
-    rv = kept_read(k, consensus_fsm(k->gov->consensus));
+    rv = kept_read(k, consensus_fsm(k->call.gov->consensus));
     if (may_wait && (k->awaits_bill ? rv == 0 && k->has_job : rv == Q_ENOTFOUND || rv == Q_EPERM)) {
         k->revision = kept_revision(k);
-        waitlist_add(&k->gov->shared.waits, e, k->until_ms, kept_has_changed, kept_look_up);
+        waitlist_add(&k->call.gov->shared.waits, e, k->until_ms, kept_has_changed, kept_look_up);
     } else {
         kept_answer(k, rv);
     }
@@ -196,19 +192,14 @@ static void kept_submitted(struct submit *s)
     kept_answer(k, s->result.status);
 }
 
-/* @k holds the command's bytes. @s is called back in any case. */
-static void kept_submit(struct gov_kept *k, struct cmd_resource_op *ops, size_t n, struct submit *s)
+/* @s is called back in any case. */
+static void kept_submit(struct gov *g, struct cmd_resource_op *ops, size_t n, struct submit *s)
 {
     struct cmd c = {.type = CMD_RESOURCES, .resources = {ops, n}};
 
-    consensus_origin(k->gov->consensus, &c.origin, &c.origin_inc);
-    c.reqno = consensus_reqno(k->gov->consensus);
-    if (cmd_encode(&c, &k->text) != 0) {
+    if (propose_try(g->consensus, s, &c, PROPOSE_NUMBERED) != 0) {
         s->result.status = Q_ETOOBIG;
         s->cb(s);
-    } else {
-        s->cmd = buf_slice(&k->text);
-        consensus_submit(k->gov->consensus, s);
     }
 }
 
@@ -217,9 +208,9 @@ static void kept_change(struct gov_kept *k)
     bool gone = k->what == GOV_KEPT_GONE;
     struct cmd_resource_op op = {gone, KIND_OBJECT, slice_str(k->id), k->spec, gone ? -1 : 0};
 
-    k->submit = (struct submit){.deadline_ms = loop_now_ms(k->gov->loop) + KEPT_SUBMIT_MS,
+    k->submit = (struct submit){.deadline_ms = loop_now_ms(k->call.gov->loop) + KEPT_SUBMIT_MS,
                                 .cb = kept_submitted};
-    kept_submit(k, &op, 1, &k->submit);
+    kept_submit(k->call.gov, &op, 1, &k->submit);
 }
 
 static void kept_group_submitted(struct submit *s)
@@ -252,20 +243,20 @@ static void kept_group_close(struct timer *t)
     }
     g->submit = (struct submit){.deadline_ms = loop_now_ms(g->gov->loop) + KEPT_GROUP_SUBMIT_MS,
                                 .cb = kept_group_submitted};
-    kept_submit(g->of[0], ops, g->n, &g->submit);
+    kept_submit(g->gov, ops, g->n, &g->submit);
 }
 
 static void kept_group_add(struct gov_kept *k)
 {
-    struct kept_group *g = k->gov->kept_groups;
+    struct kept_group *g = k->call.gov->kept_groups;
     size_t of_team = 0;
 
     if (g == NULL || g->submit.cb != NULL || g->n == KEPT_GROUP_MAX) {
         g = mem_zalloc(sizeof *g);
-        g->gov = k->gov;
-        g->older = k->gov->kept_groups;
-        k->gov->kept_groups = g;
-        timer_init(&g->timer, k->gov->loop, kept_group_close);
+        g->gov = k->call.gov;
+        g->older = k->call.gov->kept_groups;
+        k->call.gov->kept_groups = g;
+        timer_init(&g->timer, k->call.gov->loop, kept_group_close);
         timer_start(&g->timer, KEPT_GROUP_MS);
     }
     for (size_t i = 0; i < g->n; i++) {
@@ -279,14 +270,14 @@ static void kept_group_add(struct gov_kept *k)
     }
 }
 
-static void kept_deliver_ask(struct letter *l)
+static void kept_deliver_ask(struct worker_call *call)
 {
-    struct gov_kept *k = CONTAINER_OF(l, struct gov_kept, letter);
-    const struct fsm *f = consensus_fsm(k->gov->consensus);
+    struct gov_kept *k = CONTAINER_OF(call, struct gov_kept, call);
+    const struct fsm *f = consensus_fsm(k->call.gov->consensus);
     struct resource ignored;
 
     if (k->what == GOV_KEPT_WHOSE || k->what == GOV_KEPT_LIST) {
-        k->until_ms = loop_now_ms(k->gov->loop) + k->wait_ms;
+        k->until_ms = loop_now_ms(k->call.gov->loop) + k->wait_ms;
         kept_look_up(&k->wait, k->wait_ms > 0);
     } else if (k->what == GOV_KEPT_NEW && kept_find(k, f, &ignored)) {
         kept_answer(k, 0); /* It is known: a batch reports its files repeatedly. */
@@ -300,18 +291,16 @@ static void kept_deliver_ask(struct letter *l)
 struct gov_kept *gov_kept(struct gov_worker *w, const struct gov_kept_ask *q, gov_kept_cb cb,
                           void *owner)
 {
-    struct gov_kept *k = mem_zalloc(sizeof *k);
+    struct gov_kept *k = worker_call_new(w, sizeof *k);
 
-    k->gov = w->gov;
-    k->worker = w;
+    k->call.deinit = kept_deinit;
     k->what = q->what;
     (void)slice_copy_str(q->id, k->id, sizeof k->id);
     (void)slice_copy_str(q->team, k->team, sizeof k->team);
     (void)slice_copy_str(q->provider, k->provider, sizeof k->provider);
     buf_init(&k->text, KEPT_BYTES_MAX);
-    arena_init(&k->arena, NULL);
-    k->spec = q->what == GOV_KEPT_NEW ? spec_object_text(q->object, &k->arena) : SLICE("");
-    k->attributes = arena_slice(&k->arena, q->attributes);
+    k->spec = q->what == GOV_KEPT_NEW ? spec_object_text(q->object, &k->call.arena) : SLICE("");
+    k->attributes = arena_slice(&k->call.arena, q->attributes);
     k->grouped = q->what == GOV_KEPT_NEW && cb == NULL && slice_starts(q->id, SLICE("resp"));
     k->adds_file = q->adds == GOV_KEPT_FILE;
     k->adds_batch = q->adds == GOV_KEPT_BATCH;
@@ -319,14 +308,12 @@ struct gov_kept *gov_kept(struct gov_worker *w, const struct gov_kept_ask *q, go
     k->awaits_bill = q->awaits_bill;
     k->cb = cb;
     k->owner = owner;
-    k->letter.deliver = kept_deliver_ask;
-    w->n_eaches++;
-    mailbox_send(w->shared->mailbox, &k->letter);
+    worker_call_start(&k->call, kept_deliver_ask, cb != NULL ? kept_reply : NULL);
     return k;
 }
 
 void gov_kept_cancel(struct gov_kept *k)
 {
-    k->cb = NULL;
-    waitlist_abandon(&k->gov->shared.waits, &k->wait);
+    worker_call_cancel(&k->call);
+    waitlist_abandon(&k->call.gov->shared.waits, &k->wait);
 }

@@ -1,20 +1,19 @@
 #include "node/gov/lease/learn.h"
 
 #include "base/check.h"
-#include "base/mem.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/worker.h"
+#include "node/gov/lease/worker_call.h"
 #include "node/gov/view/view_margin.h"
+#include "raft/cluster/propose.h"
 #include "raft/state/fsm_allowance.h"
 #include "raft/state/fsm_condition.h"
 
 struct learn {
-    struct letter letter;
-    struct gov *gov;
-    struct gov_worker *worker; /* NULL if it was asked on the Raft loop. */
+    struct worker_call call;
     struct submit submit;
     struct buf cmd;
-    void (*cb)(void *owner); /* NULL: nobody waits. */
+    void (*cb)(void *owner);
     void *owner;
     struct { /* A margin waits until the cost that caused it is posted to this account. */
         uint64_t acct;
@@ -24,29 +23,23 @@ struct learn {
     } wait;
 };
 
-static struct learn *learn_new(struct gov *g, const struct cmd *cmd)
+/* The command is encoded on the worker, because it points into the caller's memory. */
+static struct learn *learn_new(struct gov_worker *w, const struct cmd *cmd)
 {
-    struct learn *l = mem_zalloc(sizeof *l);
+    struct learn *l = worker_call_new(w, sizeof *l);
     int rv;
 
-    l->gov = g;
     buf_init(&l->cmd, CMD_BYTES_MAX);
     rv = cmd_encode(cmd, &l->cmd);
     ASSERT(rv == 0);
     return l;
 }
 
-static void learn_deliver_answer(struct letter *letter)
+static void learn_reply(struct worker_call *call)
 {
-    struct learn *l = CONTAINER_OF(letter, struct learn, letter);
-    struct gov_worker *w = l->worker;
+    struct learn *l = CONTAINER_OF(call, struct learn, call);
 
-    if (l->cb != NULL) {
-        l->cb(l->owner);
-    }
-    mem_free(l);
-    w->n_eaches--;
-    worker_maybe_closed(w);
+    l->cb(l->owner);
 }
 
 static void learn_submitted(struct submit *s)
@@ -54,60 +47,48 @@ static void learn_submitted(struct submit *s)
     struct learn *l = CONTAINER_OF(s, struct learn, submit);
 
     buf_deinit(&l->cmd);
-    if (l->worker == NULL) {
-        mem_free(l);
-        return;
-    }
-    l->letter.deliver = learn_deliver_answer;
-    mailbox_send(l->worker->mailbox, &l->letter);
+    worker_call_return(&l->call);
 }
 
-static void learn_submit(struct letter *letter)
+static void learn_submit(struct worker_call *call)
 {
-    struct learn *l = CONTAINER_OF(letter, struct learn, letter);
+    struct learn *l = CONTAINER_OF(call, struct learn, call);
 
     l->submit = (struct submit){.cmd = buf_slice(&l->cmd),
-                                .deadline_ms = loop_now_ms(l->gov->loop) +
-                                               l->gov->shared.permits.leader_wait_ms,
+                                .deadline_ms = loop_now_ms(l->call.gov->loop) +
+                                               l->call.gov->shared.permits.leader_wait_ms,
                                 .needs_leader = true,
                                 .cb = learn_submitted};
-    consensus_submit(l->gov->consensus, &l->submit);
-}
-
-static struct learn *learn_send(struct gov_worker *w, struct learn *l,
-                                void (*deliver)(struct letter *letter))
-{
-    l->worker = w;
-    l->letter.deliver = deliver;
-    w->n_eaches++;
-    mailbox_send(w->shared->mailbox, &l->letter);
-    return l;
+    consensus_submit(l->call.gov->consensus, &l->submit);
 }
 
 struct learn *learn_person(struct gov_worker *w, const struct cmd_person *news,
                            void (*cb)(void *owner), void *owner)
 {
-    struct learn *l = learn_new(w->gov, &(struct cmd){.type = CMD_PERSON, .person = *news});
+    struct learn *l = learn_new(w, &(struct cmd){.type = CMD_PERSON, .person = *news});
 
     l->cb = cb;
     l->owner = owner;
-    return learn_send(w, l, learn_submit);
+    worker_call_start(&l->call, learn_submit, cb != NULL ? learn_reply : NULL);
+    return l;
 }
 
 void learn_condition(struct gov_worker *w, const struct cmd_condition *c)
 {
-    (void)learn_send(w, learn_new(w->gov, &(struct cmd){.type = CMD_CONDITION, .condition = *c}),
-                     learn_submit);
+    const struct cmd cmd = {.type = CMD_CONDITION, .condition = *c};
+
+    worker_call_start(&learn_new(w, &cmd)->call, learn_submit, NULL);
 }
 
 void learn_cancel(struct learn *l)
 {
-    l->cb = NULL;
+    worker_call_cancel(&l->call);
 }
 
 void learn_person_here(struct gov *g, const struct cmd_person *news)
 {
-    learn_submit(&learn_new(g, &(struct cmd){.type = CMD_PERSON, .person = *news})->letter);
+    propose_detached(g->consensus, &(struct cmd){.type = CMD_PERSON, .person = *news},
+                     PROPOSE_ANONYMOUS, loop_now_ms(g->loop) + g->shared.permits.leader_wait_ms);
 }
 
 /* --- margins --- */
@@ -116,8 +97,9 @@ static i128 learn_posted(const struct learn *l)
 {
     struct account_view a;
 
-    return fsm_account_by_id(consensus_fsm(l->gov->consensus), l->wait.acct, &a) == 0 ? a.posted
-                                                                                      : -1;
+    return fsm_account_by_id(consensus_fsm(l->call.gov->consensus), l->wait.acct, &a) == 0
+               ? a.posted
+               : -1;
 }
 
 static bool learn_is_posted(struct waitlist_entry *e)
@@ -130,17 +112,17 @@ static bool learn_is_posted(struct waitlist_entry *e)
 static void learn_on_posted(struct waitlist_entry *e, bool is_posted)
 {
     (void)is_posted;
-    learn_submit(&CONTAINER_OF(e, struct learn, wait.entry)->letter);
+    learn_submit(&CONTAINER_OF(e, struct learn, wait.entry)->call);
 }
 
 /* A receiver of the event must find the cost in the budget's status. */
-static void learn_await_cost(struct letter *letter)
+static void learn_await_cost(struct worker_call *call)
 {
-    struct learn *l = CONTAINER_OF(letter, struct learn, letter);
-    struct gov *g = l->gov;
+    struct learn *l = CONTAINER_OF(call, struct learn, call);
+    struct gov *g = l->call.gov;
 
     if (g->sm.state != GOV_STATE_ACTIVE) {
-        learn_submit(letter);
+        learn_submit(call);
         return;
     }
     l->wait.posted = learn_posted(l);
@@ -153,8 +135,9 @@ void learn_margins_written(struct gov_worker *w, struct list *margins)
 {
     while (!list_empty(margins)) {
         struct learn *l = LIST_FIRST(margins, struct learn, wait.link);
+        ASSERT(l->call.worker == w);
         list_remove(&l->wait.link);
-        (void)learn_send(w, l, learn_await_cost);
+        worker_call_start(&l->call, learn_await_cost, NULL);
     }
 }
 
@@ -211,7 +194,7 @@ void gov_margin_learn(struct gov_worker *w, const struct reservation *r, const s
     (void)slice_copy_str(r->key->id, m.key, sizeof m.key);
     buf_init(&details, CMD_CONDITION_DETAILS_BYTES_MAX);
     cmd = fsm_margin_raise_cmd(&m, &details);
-    l = learn_new(w->gov, &cmd);
+    l = learn_new(w, &cmd);
     l->wait.acct = m.acct;
     /* A SYNC can report the cost only once this turn's write is durable. */
     list_init(&l->wait.link);
@@ -252,7 +235,7 @@ void gov_allowance_learn(struct gov_worker *w, const struct reservation *r,
             const struct cmd cmd =
                 fsm_allowance_raise_cmd(fsm_allowance_key(x.account->name, provider, model, key),
                                         i128_min(learn_with_room(amount), x.most), text);
-            (void)learn_send(w, learn_new(w->gov, &cmd), learn_submit);
+            worker_call_start(&learn_new(w, &cmd)->call, learn_submit, NULL);
         }
     }
 }

@@ -15,6 +15,8 @@
 #include "base/split.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/worker.h"
+#include "node/gov/lease/worker_call.h"
+#include "raft/cluster/propose.h"
 #include "raft/state/fsm.h"
 
 #define OWNERS_GROUP_MS     100
@@ -24,13 +26,10 @@
 static_assert(2 * OWNERS_IDS_MAX <= CMD_PART_ITEMS, "one call fits into a group");
 
 struct owners_ask {
-    struct letter letter;
-    struct gov *gov;
-    struct gov_worker *worker;
+    struct worker_call call;
     struct owners_ask *next; /* In its group. */
     void (*cb)(void *owner, size_t result);
     void *owner;
-    struct arena arena;
     struct owners_caller who;
     struct slice customers; /* The team's stand-in. */
     size_t result, n;
@@ -52,24 +51,11 @@ struct owners_group {
     struct strmap issuers; /* Maps the prefix of an issuer's key to that key, in one of @asks. */
 };
 
-static void owners_deliver_answer(struct letter *l)
+static void owners_reply(struct worker_call *call)
 {
-    struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
-    struct gov_worker *w = q->worker;
+    struct owners_ask *q = CONTAINER_OF(call, struct owners_ask, call);
 
-    if (q->cb != NULL) {
-        q->cb(q->owner, q->result);
-    }
-    arena_deinit(&q->arena);
-    mem_free(q);
-    w->n_eaches--;
-    worker_maybe_closed(w);
-}
-
-static void owners_answer(struct owners_ask *q)
-{
-    q->letter.deliver = owners_deliver_answer;
-    mailbox_send(q->worker->mailbox, &q->letter);
+    q->cb(q->owner, q->result);
 }
 
 static struct slice owners_whole(const struct item_key *k)
@@ -110,12 +96,12 @@ static bool owners_admits(const struct owners_ask *q, const struct item_key *k)
 {
     struct slice name = q->who.customer, rest = q->who.attributes;
 
-    if (owners_look_up(q->gov, k) != ITEM_FOREIGN) {
+    if (owners_look_up(q->call.gov, k) != ITEM_FOREIGN) {
         return true;
     }
     do {
         const struct item_key own = owners_private_key(q, k, name);
-        if (owners_look_up(q->gov, &own) == ITEM_OWN) {
+        if (owners_look_up(q->call.gov, &own) == ITEM_OWN) {
             return true;
         }
         name = split_next(&rest, '&');
@@ -153,7 +139,7 @@ static void owners_submitted(struct submit *s)
     while (p->asks != NULL) {
         struct owners_ask *q = p->asks;
         p->asks = q->next;
-        owners_answer(q);
+        worker_call_return(&q->call);
     }
     strmap_deinit(&p->known);
     strmap_deinit(&p->issuers);
@@ -165,19 +151,13 @@ static void owners_submitted(struct submit *s)
 static void owners_close(struct timer *t)
 {
     struct owners_group *p = CONTAINER_OF(t, struct owners_group, timer);
-    struct buf bytes;
-    int rv;
+    const struct cmd cmd = {.type = CMD_ITEMS, .items = buf_slice(&p->keys)};
 
     timer_stop(t);
-    buf_init(&bytes, CMD_BYTES_MAX);
-    rv = cmd_encode(&(struct cmd){.type = CMD_ITEMS, .items = buf_slice(&p->keys)}, &bytes);
-    ASSERT(rv == 0);
-    p->submit = (struct submit){.cmd = buf_slice(&bytes),
-                                .deadline_ms = loop_now_ms(p->gov->loop) + OWNERS_SUBMIT_MS,
+    p->submit = (struct submit){.deadline_ms = loop_now_ms(p->gov->loop) + OWNERS_SUBMIT_MS,
                                 .needs_leader = true,
                                 .cb = owners_submitted};
-    consensus_submit(p->gov->consensus, &p->submit);
-    buf_deinit(&bytes);
+    propose(p->gov->consensus, &p->submit, &cmd, PROPOSE_ANONYMOUS);
 }
 
 /* Returns an open group with room for @n keys. */
@@ -216,9 +196,9 @@ static struct owners_group *owners_add(struct gov *g, struct owners_group *p,
     return p;
 }
 
-static void owners_deliver_record(struct letter *l)
+static void owners_deliver_record(struct worker_call *call)
 {
-    struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
+    struct owners_ask *q = CONTAINER_OF(call, struct owners_ask, call);
     const bool is_private = q->who.customer.n > 0;
     struct owners_group *p = NULL;
 
@@ -228,46 +208,46 @@ static void owners_deliver_record(struct letter *l)
         if (is_private) {
             const struct item_key own = owners_private_key(q, &k, q->who.customer);
             memcpy(k.team, own.team, sizeof k.team);
-            p = owners_add(q->gov, p, &k, room);
+            p = owners_add(q->call.gov, p, &k, room);
             k = own;
         }
-        p = owners_add(q->gov, p, &k, room);
+        p = owners_add(q->call.gov, p, &k, room);
         if (q->is_issuer && p != NULL) {
             (void)strmap_put(&p->issuers, slice_of(k.id, OWNERS_PREFIX_BYTES), &q->keys[i]);
         }
     }
     if (p == NULL) {
-        owners_answer(q);
+        worker_call_return(&q->call);
         return;
     }
     q->next = p->asks;
     p->asks = q;
     p->is_awaited = p->is_awaited || q->claims;
-    if (q->is_issuer && !list_empty(&q->gov->shared.waits.entries)) {
-        waitlist_notify(&q->gov->shared.waits);
+    if (q->is_issuer && !list_empty(&q->call.gov->shared.waits.entries)) {
+        waitlist_notify(&q->call.gov->shared.waits);
     }
-    owners_hurry(q->gov);
+    owners_hurry(q->call.gov);
 }
 
 /* --- checking --- */
 
 /* A claim is answered once it is committed, so that all nodes know the owner before the provider
  * has anything to reveal. */
-static void owners_deliver_check(struct letter *l)
+static void owners_deliver_check(struct worker_call *call)
 {
-    struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
+    struct owners_ask *q = CONTAINER_OF(call, struct owners_ask, call);
     size_t n_new = 0;
 
     while (q->result < q->n && owners_admits(q, &q->keys[q->result])) {
         q->result++;
     }
     for (size_t i = 0; q->claims && q->result == q->n && i < q->n; i++) {
-        if (owners_look_up(q->gov, &q->keys[i]) == ITEM_UNKNOWN) {
+        if (owners_look_up(q->call.gov, &q->keys[i]) == ITEM_UNKNOWN) {
             q->keys[n_new++] = q->keys[i];
         }
     }
     q->n = n_new;
-    owners_deliver_record(l);
+    owners_deliver_record(call);
 }
 
 /* Returns 0 if no account has issued the id, or several have: some servers repeat their ids. */
@@ -294,7 +274,7 @@ static bool owners_find(struct waitlist_entry *e)
     struct owners_ask *q = CONTAINER_OF(e, struct owners_ask, wait);
 
     for (size_t i = q->n; i > 0 && q->result == 0; i--) {
-        q->result = owners_issuer_of(q->gov, &q->keys[i - 1]);
+        q->result = owners_issuer_of(q->call.gov, &q->keys[i - 1]);
     }
     return q->result != 0;
 }
@@ -302,18 +282,18 @@ static bool owners_find(struct waitlist_entry *e)
 static void owners_on_found(struct waitlist_entry *e, bool is_found)
 {
     (void)is_found;
-    owners_answer(CONTAINER_OF(e, struct owners_ask, wait));
+    worker_call_return(&CONTAINER_OF(e, struct owners_ask, wait)->call);
 }
 
-static void owners_deliver_find(struct letter *l)
+static void owners_deliver_find(struct worker_call *call)
 {
-    struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
+    struct owners_ask *q = CONTAINER_OF(call, struct owners_ask, call);
 
     if (owners_find(&q->wait) || q->wait_ms == 0) {
-        owners_answer(q);
+        worker_call_return(&q->call);
     } else {
-        waitlist_add(&q->gov->shared.waits, &q->wait, loop_now_ms(q->gov->loop) + q->wait_ms,
-                     owners_find, owners_on_found);
+        waitlist_add(&q->call.gov->shared.waits, &q->wait,
+                     loop_now_ms(q->call.gov->loop) + q->wait_ms, owners_find, owners_on_found);
     }
 }
 
@@ -322,20 +302,16 @@ static void owners_deliver_find(struct letter *l)
 static struct owners_ask *owners_ask_new(struct gov_worker *w, const struct owners_caller *who,
                                          const struct slice *ids, size_t n)
 {
-    struct owners_ask *q = mem_zalloc(sizeof *q + n * sizeof *q->keys);
+    struct owners_ask *q = worker_call_new(w, sizeof *q + n * sizeof *q->keys);
 
     ASSERT(n <= OWNERS_IDS_MAX);
-    q->gov = w->gov;
-    q->worker = w;
     q->n = n;
-    arena_init(&q->arena, NULL);
-    q->who.customer = arena_slice(&q->arena, who->customer);
-    q->who.attributes = arena_slice(&q->arena, who->attributes);
-    q->customers = slice_str(arena_join(&q->arena, who->team, SLICE(" customers")));
+    q->who.customer = arena_slice(&q->call.arena, who->customer);
+    q->who.attributes = arena_slice(&q->call.arena, who->attributes);
+    q->customers = slice_str(arena_join(&q->call.arena, who->team, SLICE(" customers")));
     for (size_t i = 0; i < n; i++) {
         q->keys[i] = fsm_item_key(ids[i], who->team);
     }
-    w->n_eaches++;
     return q;
 }
 
@@ -345,8 +321,7 @@ void owners_record(struct gov_worker *w, struct slice team, struct slice custome
     struct owners_ask *q =
         owners_ask_new(w, &(struct owners_caller){team, customer, SLICE("")}, ids, n);
 
-    q->letter.deliver = owners_deliver_record;
-    mailbox_send(w->shared->mailbox, &q->letter);
+    worker_call_start(&q->call, owners_deliver_record, NULL);
 }
 
 struct owners_ask *owners_check(struct gov_worker *w, const struct owners_caller *who,
@@ -358,8 +333,7 @@ struct owners_ask *owners_check(struct gov_worker *w, const struct owners_caller
     q->claims = claims;
     q->cb = cb;
     q->owner = owner;
-    q->letter.deliver = owners_deliver_check;
-    mailbox_send(w->shared->mailbox, &q->letter);
+    worker_call_start(&q->call, owners_deliver_check, owners_reply);
     return q;
 }
 
@@ -383,8 +357,7 @@ void owners_record_issuer(struct gov_worker *w, uint32_t account, const struct s
 {
     struct owners_ask *q = owners_issuer_ask(w, account, ids, n);
 
-    q->letter.deliver = owners_deliver_record;
-    mailbox_send(w->shared->mailbox, &q->letter);
+    worker_call_start(&q->call, owners_deliver_record, NULL);
 }
 
 struct owners_ask *owners_find_issuer(struct gov_worker *w, const struct slice *ids, size_t n,
@@ -396,12 +369,11 @@ struct owners_ask *owners_find_issuer(struct gov_worker *w, const struct slice *
     q->cb = cb;
     q->owner = owner;
     q->wait_ms = wait_ms;
-    q->letter.deliver = owners_deliver_find;
-    mailbox_send(w->shared->mailbox, &q->letter);
+    worker_call_start(&q->call, owners_deliver_find, owners_reply);
     return q;
 }
 
 void owners_cancel(struct owners_ask *q)
 {
-    q->cb = NULL;
+    worker_call_cancel(&q->call);
 }

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/plant.h"
 #include "node/gov/lease/manager.h"
+#include "raft/cluster/propose.h"
 
 static int parts_order(const void *pa, const void *pb)
 {
@@ -47,7 +48,6 @@ static void parts_next(struct gov *g)
 {
     size_t most = PLANTED(cmd_small) ? 50 : CMD_PART_FINALS, left = g->parts.n - g->parts.at;
     struct cmd c = {.type = CMD_RELEASE};
-    int rv;
 
     if (left == 0) {
         parts_over(g, PARTS_TAKEN);
@@ -60,12 +60,9 @@ static void parts_next(struct gov *g)
     c.reg.finals = g->parts.finals + g->parts.at;
     c.reg.n_finals = left < most ? left : most;
     g->parts.at += c.reg.n_finals;
-    buf_clear(&g->submit_cmd);
-    rv = cmd_encode(&c, &g->submit_cmd);
-    ASSERT(rv == 0);
-    g->submit = (struct submit){.cmd = buf_slice(&g->submit_cmd), .cb = parts_done};
+    g->submit = (struct submit){.cb = parts_done};
     g->submit_busy = true;
-    consensus_submit(g->consensus, &g->submit);
+    propose(g->consensus, &g->submit, &c, PROPOSE_ANONYMOUS);
 }
 
 void parts_begin(struct gov *g, uint32_t inc, const struct cmd *c, void (*done)(struct gov *g))

@@ -1,34 +1,31 @@
 /* What the ledger says of some budgets, for a worker: one letter to the raft loop, which reads its
  * copy of the state, and back. Nobody waits for a quorum: who asks for a quota wants to know where
  * it stands, not to spend. The asker may be gone when the answer comes. */
-#include "base/mem.h"
 #include "node/gov/lease/manager.h"
+#include "node/gov/lease/worker_call.h"
 #include "node/gov/view/view_child.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_each_read.h"
 
 struct gov_quota {
-    struct letter letter;
-    struct gov *gov;
-    struct gov_worker *worker;
+    struct worker_call call;
     struct view *view;
-    gov_quota_cb cb; /* NULL: nobody waits any more. */
+    gov_quota_cb cb;
     void *owner;
-    struct arena arena;
     size_t n;
     struct gov_quota_line lines[PATH_BUDGETS_MAX];
 };
 
-static void quota_deliver_answer(struct letter *l)
+static void quota_reply(struct worker_call *call)
 {
-    struct gov_quota *q = CONTAINER_OF(l, struct gov_quota, letter);
+    struct gov_quota *q = CONTAINER_OF(call, struct gov_quota, call);
 
-    if (q->cb != NULL) {
-        q->cb(q->owner, q->lines, q->n);
-    }
-    view_unref(q->view);
-    arena_deinit(&q->arena);
-    mem_free(q);
+    q->cb(q->owner, q->lines, q->n);
+}
+
+static void quota_deinit(struct worker_call *call)
+{
+    view_unref(CONTAINER_OF(call, struct gov_quota, call)->view);
 }
 
 /* A value may have become idle since the view was made, which changes its account's number. */
@@ -39,10 +36,10 @@ static bool quota_account(const struct fsm *f, const struct gov_quota_line *line
            fsm_each_read_account(f, slice_str(line->name), ret) == 0;
 }
 
-static void quota_deliver_ask(struct letter *l)
+static void quota_deliver_ask(struct worker_call *call)
 {
-    struct gov_quota *q = CONTAINER_OF(l, struct gov_quota, letter);
-    const struct fsm *f = consensus_fsm(q->gov->consensus);
+    struct gov_quota *q = CONTAINER_OF(call, struct gov_quota, call);
+    const struct fsm *f = consensus_fsm(q->call.gov->consensus);
     struct account_view a;
 
     for (size_t i = 0; i < q->n; i++) {
@@ -63,8 +60,7 @@ static void quota_deliver_ask(struct letter *l)
             line->resets_at_ms = a.pending ? 0 : a.resets_at_ms;
         }
     }
-    q->letter.deliver = quota_deliver_answer;
-    mailbox_send(q->worker->mailbox, &q->letter);
+    worker_call_return(&q->call);
 }
 
 static void quota_set(struct gov_quota_line *line, const struct view_budget *b, struct slice name)
@@ -103,7 +99,7 @@ static const struct view_budget *quota_child(const struct view_each *e, struct a
 static bool quota_add_value(struct gov_quota *q, const struct view_key *k,
                             const struct view_each *e)
 {
-    const struct slice name = fsm_each_name(&q->arena, e->name, e->value);
+    const struct slice name = fsm_each_name(&q->call.arena, e->name, e->value);
     size_t at = 0;
 
     if (k->child != NULL && e->prepaid == NULL && view_child_has_paid(k, name)) {
@@ -115,7 +111,8 @@ static bool quota_add_value(struct gov_quota *q, const struct view_key *k,
     if (at == PATH_BUDGETS_MAX) {
         return false;
     }
-    quota_set(&q->lines[at], e->prepaid != NULL ? e->prepaid : quota_child(e, &q->arena), name);
+    quota_set(&q->lines[at], e->prepaid != NULL ? e->prepaid : quota_child(e, &q->call.arena),
+              name);
     q->n += at == q->n;
     return true;
 }
@@ -126,16 +123,13 @@ struct gov_quota *gov_quota_of(struct gov_worker *w, struct view *v, const struc
 {
     struct view_each idle[VIEW_EACH_MAX];
     const size_t n_idle = view_each_lacking(v, k, facts, idle);
-    struct gov_quota *q = mem_zalloc(sizeof *q);
+    struct gov_quota *q = worker_call_new(w, sizeof *q);
     struct view_path all;
 
-    q->gov = w->gov;
-    q->worker = w;
     q->view = view_ref(v);
     q->cb = cb;
     q->owner = owner;
-    q->letter.deliver = quota_deliver_ask;
-    arena_init(&q->arena, NULL);
+    q->call.deinit = quota_deinit;
     *ret_truncated = !view_budgets_of(v, k, facts, &all);
     for (; q->n < all.n; q->n++) {
         quota_set(&q->lines[q->n], all.budgets[q->n], all.budgets[q->n]->name);
@@ -145,11 +139,11 @@ struct gov_quota *gov_quota_of(struct gov_worker *w, struct view *v, const struc
             *ret_truncated = true;
         }
     }
-    mailbox_send(w->shared->mailbox, &q->letter);
+    worker_call_start(&q->call, quota_deliver_ask, quota_reply);
     return q;
 }
 
 void gov_quota_cancel(struct gov_quota *q)
 {
-    q->cb = NULL;
+    worker_call_cancel(&q->call);
 }

@@ -12,6 +12,8 @@
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/release_watch.h"
+#include "node/gov/lease/worker_call.h"
+#include "raft/cluster/broadcast.h"
 #include "raft/state/child/child_tree.h"
 
 #define SURVEY_PEAK_MS 60000
@@ -47,10 +49,8 @@ struct survey_first {
 };
 
 struct survey {
-    struct letter letter;
-    struct gov *gov;
-    struct gov_worker *worker;
-    survey_cb cb; /* NULL once it is canceled. Thread: worker. */
+    struct worker_call call;
+    survey_cb cb;
     void *owner;
     uint64_t acct;
     uint64_t arrived_us; /* Of the asker; 0 if it has no place in a line. */
@@ -61,12 +61,12 @@ struct survey {
     i128 enough;    /* Of survey_check(); otherwise 0. */
     i128 overdraft; /* Of the budget. */
     struct survey_spent spent;
-    size_t n_calls, n_pending;
-    struct survey_call {
-        struct consensus_call call;
-        struct survey *survey;
+    struct broadcast others;
+    struct survey_peer {
+        struct survey_peer *next;
+        uint64_t raft_id;
         struct survey_spent spent;
-    } * calls;
+    } * peers;
 };
 
 /* --- this node --- */
@@ -370,23 +370,16 @@ void survey_called(struct gov *g, const struct consensus_called *q)
 
 /* --- a survey --- */
 
-static void survey_deliver_result(struct letter *l)
+static void survey_reply(struct worker_call *call)
 {
-    struct survey *s = CONTAINER_OF(l, struct survey, letter);
-    struct gov_worker *w = s->worker;
+    struct survey *s = CONTAINER_OF(call, struct survey, call);
 
-    if (s->cb != NULL) {
-        s->cb(s->owner, &s->result);
-    }
-    mem_free(s->calls);
-    mem_free(s);
-    w->n_eaches--;
-    worker_maybe_closed(w);
+    s->cb(s->owner, &s->result);
 }
 
 static i128 survey_left(const struct survey *s)
 {
-    const struct fsm *f = consensus_fsm(s->gov->consensus);
+    const struct fsm *f = consensus_fsm(s->call.gov->consensus);
     struct account_view v;
     i128 left;
 
@@ -396,11 +389,10 @@ static i128 survey_left(const struct survey *s)
     left = child_is_account(v.budget) ? child_tree_funds(fsm_children(f), v.acct).left
                                       : v.limit - v.posted - v.presumed;
     if (s->spent.wid == v.wid) {
-        left -= survey_unposted(f, s->acct, slice_str(s->gov->name), &s->spent);
+        left -= survey_unposted(f, s->acct, slice_str(s->call.gov->name), &s->spent);
     }
-    for (size_t i = 0; i < s->n_calls; i++) {
-        const struct survey_call *k = &s->calls[i];
-        const struct member *m = fsm_member_by_raft_id(f, k->call.to);
+    for (const struct survey_peer *k = s->peers; k != NULL; k = k->next) {
+        const struct member *m = fsm_member_by_raft_id(f, k->raft_id);
         if (m != NULL && k->spent.used != 0 && k->spent.wid == v.wid) {
             left -= survey_unposted(f, s->acct, m->name, &k->spent);
         }
@@ -411,7 +403,7 @@ static i128 survey_left(const struct survey *s)
 /* Whether a check succeeds even if all leases have been spent. */
 static bool survey_is_certain(const struct survey *s)
 {
-    const struct fsm *f = consensus_fsm(s->gov->consensus);
+    const struct fsm *f = consensus_fsm(s->call.gov->consensus);
     struct account_view v;
 
     return s->enough > 0 && fsm_account_by_id(f, s->acct, &v) == 0 &&
@@ -420,7 +412,7 @@ static bool survey_is_certain(const struct survey *s)
 
 static void survey_finish(struct survey *s, i128 left)
 {
-    struct gov *g = s->gov;
+    struct gov *g = s->call.gov;
     struct survey_result *r = &s->result;
 
     if (s->acct != 0 && s->enough == 0 && r->holders + r->seekers >= survey_peak(g, s->acct)) {
@@ -428,8 +420,7 @@ static void survey_finish(struct survey *s, i128 left)
             s->acct, r->holders + r->seekers, loop_now_ms(g->loop) + SURVEY_PEAK_MS};
     }
     r->left = left;
-    s->letter.deliver = survey_deliver_result;
-    mailbox_send(s->worker->mailbox, &s->letter);
+    worker_call_return(&s->call);
 }
 
 /* The reply's trip and the allowance for drift both make the other waiter look younger than it is.
@@ -438,25 +429,28 @@ static bool survey_is_ahead(const struct survey *s, struct survey_first other)
 {
     return s->arrived_us != 0 && other.need > 0 &&
            other.age_us - other.age_us / SURVEY_DRIFT_PART >
-               clock_mono_us(s->gov->shared.clock) - s->arrived_us;
+               clock_mono_us(s->call.gov->shared.clock) - s->arrived_us;
 }
 
-static void survey_on_reply(struct consensus_call *k, int status, struct slice reply)
+static bool survey_on_reply(struct broadcast *b, uint64_t raft_id, struct slice reply)
 {
-    struct survey_call *call = CONTAINER_OF(k, struct survey_call, call);
-    struct survey *s = call->survey;
+    struct survey *s = CONTAINER_OF(b, struct survey, others);
     struct survey_result *r = &s->result;
     const size_t n = SURVEY_FIGURES + s->n_ids;
 
-    if (status == 0 && reply.n == 8 * (n + SURVEY_SPENT_WORDS + SURVEY_FIRST_WORDS)) {
+    if (reply.n == 8 * (n + SURVEY_SPENT_WORDS + SURVEY_FIRST_WORDS)) {
         const struct survey_first first = {survey_word(reply, n + SURVEY_SPENT_WORDS),
                                            survey_figure(reply, n + SURVEY_SPENT_WORDS + 1)};
+        const struct survey_peer peer = {.next = s->peers,
+                                         .raft_id = raft_id,
+                                         .spent = {survey_word(reply, n), survey_word(reply, n + 1),
+                                                   survey_word(reply, n + 2),
+                                                   survey_word(reply, n + 3)}};
         r->need_ahead += survey_is_ahead(s, first) ? first.need : 0;
-        call->spent = (struct survey_spent){survey_word(reply, n), survey_word(reply, n + 1),
-                                            survey_word(reply, n + 2), survey_word(reply, n + 3)};
+        s->peers = arena_dup(&s->call.arena, &peer, sizeof peer);
         reply.n = 8 * n;
     }
-    if (status == 0 && reply.n == 8 * n) {
+    if (reply.n == 8 * n) {
         int64_t peak = survey_figure(reply, 3);
         r->busy += survey_figure(reply, 0);
         r->holders += survey_figure(reply, 1);
@@ -469,47 +463,32 @@ static void survey_on_reply(struct consensus_call *k, int status, struct slice r
             }
         }
     }
-    if (--s->n_pending == 0) {
-        survey_finish(s, survey_left(s));
-    }
+    return reply.n == 8 * n;
 }
 
-/* Gateways are asked too, because they serve most requests where there are any. */
-static size_t survey_others(struct consensus *c, uint64_t *ret, size_t max)
+static void survey_on_all_replies(struct broadcast *b)
 {
-    const struct fsm *f = consensus_fsm(c);
-    size_t n;
+    struct survey *s = CONTAINER_OF(b, struct survey, others);
 
-    if (fsm_level(f) < SURVEY_LEVEL) {
-        return 0;
-    }
-    n = consensus_others(c, ret, max);
-    for (const struct member *m = NULL; n < max && (m = fsm_node_next(f, m)) != NULL;) {
-        if (m->gateway && consensus_can_call(c, m)) {
-            ret[n++] = m->raft_id;
-        }
-    }
-    return n;
+    survey_finish(s, survey_left(s));
 }
 
-static void survey_deliver_question(struct letter *l)
+static void survey_deliver_question(struct worker_call *call)
 {
-    struct survey *s = CONTAINER_OF(l, struct survey, letter);
-    struct consensus *c = s->gov->consensus;
-    uint64_t others[MEMBERS_MAX + GATEWAYS_MAX];
-    size_t n = survey_others(c, others, ARRAY_LEN(others));
+    struct survey *s = CONTAINER_OF(call, struct survey, call);
+    struct consensus *c = s->call.gov->consensus;
     struct buf question;
 
     if (s->is_waiting) {
-        release_watch_start(s->gov, s->acct, RELEASE_WATCH_HERE);
+        release_watch_start(s->call.gov, s->acct, RELEASE_WATCH_HERE);
     }
-    survey_here(s->gov, s->acct, s->ids, s->n_ids, &s->result, &s->spent);
-    if (overdraft_survey(s->gov, s->acct, s->overdraft,
+    survey_here(s->call.gov, s->acct, s->ids, s->n_ids, &s->result, &s->spent);
+    if (overdraft_survey(s->call.gov, s->acct, s->overdraft,
                          &s->result)) { /* No other node shares it. */
         survey_finish(s, s->result.left);
         return;
     }
-    if (n == 0 || survey_is_certain(s)) {
+    if (fsm_level(consensus_fsm(c)) < SURVEY_LEVEL || survey_is_certain(s)) {
         survey_finish(s, survey_left(s));
         return;
     }
@@ -522,32 +501,23 @@ static void survey_deliver_question(struct letter *l)
     if (fsm_level(consensus_fsm(c)) >= SURVEY_LEVEL_SPENT) {
         buf_add_u64le(&question, s->is_waiting);
     }
-    s->n_calls = s->n_pending = n;
-    s->calls = mem_alloc(n * sizeof *s->calls);
-    for (size_t i = 0; i < n; i++) {
-        s->calls[i] = (struct survey_call){{.to = others[i],
-                                            .what = ASK_SURVEY,
-                                            .body = buf_slice(&question),
-                                            .wait_ms = SURVEY_WAIT_MS,
-                                            .cb = survey_on_reply},
-                                           .survey = s};
-        consensus_call(c, &s->calls[i].call);
-    }
+    s->others = (struct broadcast){.what = ASK_SURVEY,
+                                   .body = buf_slice(&question),
+                                   .wait_ms = SURVEY_WAIT_MS,
+                                   .on_reply = survey_on_reply,
+                                   .done = survey_on_all_replies};
+    broadcast_start(c, &s->others);
     buf_deinit(&question);
 }
 
-static struct survey *survey_send(struct survey *s, struct gov_worker *w,
-                                  const struct view_budget *b, survey_cb cb, void *owner)
+static struct survey *survey_send(struct survey *s, const struct view_budget *b, survey_cb cb,
+                                  void *owner)
 {
-    s->gov = w->gov;
-    s->worker = w;
     s->cb = cb;
     s->owner = owner;
     s->acct = b != NULL ? b->acct : 0;
     s->overdraft = b != NULL ? b->spec.overdraft : 0;
-    s->letter.deliver = survey_deliver_question;
-    w->n_eaches++;
-    mailbox_send(w->shared->mailbox, &s->letter);
+    worker_call_start(&s->call, survey_deliver_question, survey_reply);
     return s;
 }
 
@@ -555,27 +525,27 @@ struct survey *survey_start(struct gov_worker *w, const struct view_budget *b,
                             const struct survey_waiter *asker, const struct sip_id *ids,
                             size_t n_ids, survey_cb cb, void *owner)
 {
-    struct survey *s = mem_zalloc(sizeof *s);
+    struct survey *s = worker_call_new(w, sizeof *s);
 
     ASSERT(n_ids <= SURVEY_IDS_MAX);
     s->arrived_us = asker != NULL ? asker->arrived_us : 0;
     s->is_waiting = asker != NULL && asker->is_waiting;
     s->n_ids = n_ids;
     memcpy(s->ids, ids, n_ids * sizeof *ids);
-    return survey_send(s, w, b, cb, owner);
+    return survey_send(s, b, cb, owner);
 }
 
 struct survey *survey_check(struct gov_worker *w, const struct view_budget *b, i128 enough,
                             survey_cb cb, void *owner)
 {
-    struct survey *s = mem_zalloc(sizeof *s);
+    struct survey *s = worker_call_new(w, sizeof *s);
 
     ASSERT(enough > 0);
     s->enough = enough;
-    return survey_send(s, w, b, cb, owner);
+    return survey_send(s, b, cb, owner);
 }
 
 void survey_cancel(struct survey *s)
 {
-    s->cb = NULL;
+    worker_call_cancel(&s->call);
 }

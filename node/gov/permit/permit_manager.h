@@ -61,7 +61,6 @@ struct permit_manager {
         struct permit_cursor at, to; /* Before and after the shares of the command under way. */
         struct loop_task task;
         struct submit submit;
-        struct buf cmd;
         struct timer timer;
     } takeover;
 };

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/permit/permit_manager.h"
+#include "raft/cluster/propose.h"
 
 #define TAKEOVER_AGAIN_MS 200
 #define TAKEOVER_SLICE    1024 /* Shares that are looked at in one turn of the loop. */
@@ -95,14 +96,10 @@ static void takeover_done(struct submit *s)
 static void takeover_submit(struct permit_manager *m, const struct takeover_ops *ops)
 {
     struct cmd c = {.type = CMD_PERMITS, .permits = {ops->v, ops->n}};
-    int rv;
 
-    buf_clear(&m->takeover.cmd);
-    rv = cmd_encode(&c, &m->takeover.cmd);
-    ASSERT(rv == 0);
-    m->takeover.submit = (struct submit){.cmd = buf_slice(&m->takeover.cmd), .cb = takeover_done};
+    m->takeover.submit = (struct submit){.cb = takeover_done};
     m->takeover.busy = true;
-    consensus_submit(m->consensus, &m->takeover.submit);
+    propose(m->consensus, &m->takeover.submit, &c, PROPOSE_ANONYMOUS);
 }
 
 static void takeover_move(struct permit_manager *m, uint32_t inc)
@@ -166,7 +163,6 @@ void permit_takeover_begin(struct permit_manager *m)
 
 void permit_takeover_init(struct permit_manager *m)
 {
-    buf_init(&m->takeover.cmd, CMD_BYTES_MAX);
     timer_init(&m->takeover.timer, m->loop, takeover_on_timer);
     loop_task_init(&m->takeover.task, takeover_on_task);
 }
@@ -175,5 +171,4 @@ void permit_takeover_deinit(struct permit_manager *m)
 {
     timer_stop(&m->takeover.timer);
     loop_task_cancel(&m->takeover.task);
-    buf_deinit(&m->takeover.cmd);
 }

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "node/gov/permit/permit_manager.h"
+#include "raft/cluster/propose.h"
 
 #define TOLD_AGAIN_US  60000000
 #define TOLD_BUSY_MAX  16
@@ -15,7 +16,6 @@
 struct told { /* A command under way. */
     struct submit submit;
     struct permit_manager *manager;
-    struct buf cmd;
 };
 struct told_letter {
     struct letter letter;
@@ -30,7 +30,6 @@ static void told_done(struct submit *s)
     struct told *t = CONTAINER_OF(s, struct told, submit);
 
     t->manager->n_telling--;
-    buf_deinit(&t->cmd);
     mem_free(t);
 }
 
@@ -39,16 +38,11 @@ static void told_submit(struct permit_manager *m, struct slice key, int64_t limi
     struct permit_op op = {.what = PERMIT_LEARN, .pool = key, .g = limit};
     struct cmd c = {.type = CMD_PERMITS, .permits = {&op, 1}};
     struct told *t = mem_zalloc(sizeof *t);
-    int rv;
 
     t->manager = m;
-    buf_init(&t->cmd, 4096);
-    rv = cmd_encode(&c, &t->cmd);
-    ASSERT(rv == 0);
-    t->submit.cmd = buf_slice(&t->cmd);
     t->submit.cb = told_done;
     m->n_telling++;
-    consensus_submit(m->consensus, &t->submit);
+    propose(m->consensus, &t->submit, &c, PROPOSE_ANONYMOUS);
 }
 
 static void told_deliver(struct letter *l)

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/percent.h"
 #include "node/llm/credentials/credential.h"
+#include "raft/cluster/propose.h"
 #include "raft/state/fsm_mcp.h"
 
 #define BARRIER_MS 1500
@@ -148,7 +149,6 @@ static void txn_run(struct mcp_txn *t, int status)
 {
     struct consensus *k = t->host->consensus;
     struct cmd cmd = {.type = CMD_MCP_LOGIN, .who = t->who, .team = t->who_team};
-    struct buf encoded;
 
     t->now_ms = (int64_t)consensus_now_ledger_ms(k);
     if (t->read != NULL) {
@@ -159,16 +159,10 @@ static void txn_run(struct mcp_txn *t, int status)
         txn_finish(t, status);
         return;
     }
-    cmd.by = fsm_level(consensus_fsm(k)) >= AUDIT_LEVEL_ACCESS ? t->by : CMD_BY_ADMIN;
+    cmd.by = t->by;
     cmd.mcp_login = buf_slice(&t->changes);
-    consensus_origin(k, &cmd.origin, &cmd.origin_inc);
-    cmd.reqno = consensus_reqno(k);
-    buf_init(&encoded, CMD_BYTES_MAX);
-    ASSERT(cmd_encode(&cmd, &encoded) == 0);
-    t->submit =
-        (struct submit){.cmd = buf_slice(&encoded), .needs_leader = true, .cb = txn_on_committed};
-    consensus_submit(k, &t->submit);
-    buf_deinit(&encoded);
+    t->submit = (struct submit){.needs_leader = true, .cb = txn_on_committed};
+    propose(k, &t->submit, &cmd, PROPOSE_NUMBERED);
 }
 
 static void txn_on_barrier(struct barrier *b, int status)

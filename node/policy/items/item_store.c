@@ -9,6 +9,7 @@
 #include "base/spec/spec.h"
 #include "node/policy/cache/disk_cache.h"
 #include "node/policy/items/item_table.h"
+#include "raft/cluster/broadcast.h"
 #include "raft/cluster/consensus.h"
 
 /* Values of consensus_call.what. They are part of the wire protocol. */
@@ -273,11 +274,7 @@ struct item_search {
     void *owner;
     struct timer disk_timer;
     bool is_overdue; /* The search has gone on without the disk, which still has the job. */
-    size_t pending;
-    struct item_ask {
-        struct consensus_call call;
-        struct item_search *search;
-    } * asks;
+    struct broadcast peers;
 };
 
 static void search_report(struct item_search *f, const struct item_entry *e)
@@ -294,13 +291,12 @@ static void search_end(struct item_search *f, const struct item_entry *e)
 {
     search_report(f, e);
     buf_deinit(&f->job.text);
-    mem_free(f->asks);
     mem_free(f);
 }
 
 static void search_release(struct item_search *f)
 {
-    if (f->pending == 0 && !f->is_overdue) {
+    if (f->peers.n_pending == 0 && !f->is_overdue) {
         search_end(f, NULL);
     }
 }
@@ -318,42 +314,33 @@ static void search_accept(struct item_search *f, struct slice bytes)
 }
 
 /* The first node that has the entry decides, so a slow node delays only a search that fails. */
-static void search_on_reply(struct consensus_call *k, int status, struct slice reply)
+static bool search_on_reply(struct broadcast *b, uint64_t raft_id, struct slice reply)
 {
-    struct item_search *f = CONTAINER_OF(k, struct item_ask, call)->search;
+    (void)raft_id;
+    search_accept(CONTAINER_OF(b, struct item_search, peers), reply);
+    return true;
+}
 
-    if (status == 0) {
-        search_accept(f, reply);
-    }
-    if (--f->pending == 0) {
-        search_report(f, NULL);
-        search_release(f);
-    }
+static void search_after_peers(struct broadcast *b)
+{
+    struct item_search *f = CONTAINER_OF(b, struct item_search, peers);
+
+    search_report(f, NULL);
+    search_release(f);
 }
 
 static void search_peers(struct item_search *f)
 {
-    struct consensus *c = f->store->cfg.consensus;
-    uint64_t others[MEMBERS_MAX];
-    size_t n = f->done != NULL && f->asks_peers && !f->store->stopped
-                   ? consensus_others(c, others, MEMBERS_MAX)
-                   : 0;
-
-    if (n == 0) {
-        search_report(f, NULL);
-        search_release(f);
+    if (f->done == NULL || !f->asks_peers || f->store->stopped) {
+        search_after_peers(&f->peers);
         return;
     }
-    f->asks = mem_zalloc(n * sizeof *f->asks);
-    f->pending = n;
-    for (size_t i = 0; i < n; i++) {
-        f->asks[i] = (struct item_ask){{.to = others[i],
-                                        .what = ITEMS_CALL_GET,
-                                        .body = slice_of((char *)f->job.key, sizeof f->job.key),
-                                        .cb = search_on_reply},
-                                       f};
-        consensus_call(c, &f->asks[i].call);
-    }
+    f->peers = (struct broadcast){.what = ITEMS_CALL_GET,
+                                  .body = slice_of((char *)f->job.key, sizeof f->job.key),
+                                  .skips_gateways = true,
+                                  .on_reply = search_on_reply,
+                                  .done = search_after_peers};
+    broadcast_start(f->store->cfg.consensus, &f->peers);
 }
 
 static void search_after_disk(struct letter *l)

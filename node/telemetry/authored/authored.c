@@ -12,6 +12,7 @@
 #include "node/telemetry/authored/authored_i.h"
 #include "node/telemetry/authored/erased.h"
 #include "node/telemetry/store/erasures.h"
+#include "raft/cluster/propose.h"
 #include "storage/files.h"
 
 #define AUTHORED_PAGE_BYTES (512u << 10)
@@ -262,16 +263,9 @@ static void authored_release_jobs(struct authored *a)
 void authored_submit(struct authored *a, struct submit *s, const struct authored_change *c)
 {
     struct cmd cmd = {.type = CMD_AUTHORED, .authored = {c->what, c->name, c->rows, c->number}};
-    struct buf encoded;
 
-    consensus_origin(a->consensus, &cmd.origin, &cmd.origin_inc);
-    cmd.reqno = consensus_reqno(a->consensus);
-    buf_init(&encoded, CMD_BYTES_MAX);
-    ASSERT(cmd_encode(&cmd, &encoded) == 0);
-    s->cmd = buf_slice(&encoded);
     s->deadline_ms = 0;
-    consensus_submit(a->consensus, s);
-    buf_deinit(&encoded);
+    propose(a->consensus, s, &cmd, PROPOSE_NUMBERED);
 }
 
 /* --- events --- */

@@ -1,9 +1,9 @@
 /* Decides from the keeper's last survey whether a member may leave. */
 #include "base/check.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "base/metrics.h"
 #include "node/telemetry/replication/replication_i.h"
+#include "raft/cluster/broadcast.h"
 
 void handover_on_status(struct replication *n, const struct keeper_status *s)
 {
@@ -115,17 +115,8 @@ void handover_on_abandon(struct replication *n, struct slice body)
 }
 
 /* A node that misses the call keeps the member, until the command is repeated. */
-static void handover_on_told(struct consensus_call *k, int status, struct slice answer)
-{
-    (void)status;
-    (void)answer;
-    mem_free(k);
-}
-
 void replication_abandon(struct replication *n, const struct member *m, bool abandons)
 {
-    uint64_t others[MEMBERS_MAX];
-    size_t n_others = consensus_others(n->consensus, others, MEMBERS_MAX);
     struct buf body;
 
     if (!replication_has_segments(n)) {
@@ -135,12 +126,8 @@ void replication_abandon(struct replication *n, const struct member *m, bool aba
     buf_add_u64le(&body, m->raft_id);
     buf_add_u64le(&body, abandons);
     handover_on_abandon(n, buf_slice(&body));
-    for (size_t i = 0; i < n_others; i++) {
-        const struct consensus_call k = {.to = others[i],
-                                         .what = RECORDS_CALL_ABANDON,
-                                         .body = buf_slice(&body),
-                                         .cb = handover_on_told};
-        consensus_call(n->consensus, mem_dup(&k, sizeof k));
-    }
+    broadcast_detached(n->consensus, &(struct broadcast){.what = RECORDS_CALL_ABANDON,
+                                                         .body = buf_slice(&body),
+                                                         .skips_gateways = true});
     buf_deinit(&body);
 }
