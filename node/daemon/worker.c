@@ -19,6 +19,7 @@
 #include "node/auth/oidc_config.h"
 #include "node/daemon/rotation.h"
 #include "node/daemon/watchdog.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/http/server/trim.h"
 #include "node/http/server/ws_session.h"
 #include "node/pipeline/request/body_memory.h"
@@ -77,6 +78,17 @@ static void worker_record_found(struct letter *l)
     mem_free(s);
 }
 
+/* Its `why` may quote a prompt, so after the team's retention only the store responds. */
+static bool worker_record_has_expired(const struct req_worker *w, const struct record *r)
+{
+    const struct view *v = gov_view(w->gov);
+    const struct view_key key = {.spec.team = slice_str(r->team)};
+    const struct view_team *team = v != NULL ? view_team_find(v, &key) : NULL;
+
+    return team != NULL && view_is_corrected(v, CORRECTION_CONTENT_RETENTION) &&
+           (loop_now_us(w->loop) - r->started_us - r->total_us) / 1000 >= team->content_keep_ms;
+}
+
 static void worker_record_look(struct letter *l)
 {
     struct record_search *s = CONTAINER_OF(l, struct record_search, letter);
@@ -86,7 +98,8 @@ static void worker_record_look(struct letter *l)
     if (record_ring_find(&n->workers[s->at].req.records, slice_str(s->id), &r)) {
         /* The ring does not say whose a request is, so after an erasure only the store responds. */
         if (!erasures_any_since(authored_erasures(n->authored), slice_str(r.team),
-                                (uint64_t)r.at_ms * 1000)) {
+                                (uint64_t)r.at_ms * 1000) &&
+            !worker_record_has_expired(&n->workers[s->at].req, &r)) {
             record_json(&r, &s->json);
         }
     } else if (s->at + 1 < n->n_workers) {

@@ -33,6 +33,8 @@ static void fuzz_content(struct slice bytes, struct arena *a)
     struct row r = {.kind = ROW_SPAN, .meta = bytes, .details = bytes, .links = bytes};
 
     (void)row_content_strip(&r, a);
+    r.failures = bytes;
+    (void)row_content_strip_errors(&r, a);
 }
 
 static void fuzz_erasures(struct slice things, struct buf *out)

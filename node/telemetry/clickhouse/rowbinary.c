@@ -32,6 +32,9 @@ size_t rowbinary_write(struct slice rows, bool joined, const struct retention *r
             if (rules->covers_metadata && row_content_strip(&r, &a) && r.kind == JOINED_SUMMARY) {
                 r.joined |= JOINED_ABRIDGED;
             }
+            if (rules->covers_metadata) {
+                (void)row_content_strip_errors(&r, &a);
+            }
         }
 #define PUT_TEXT             row_add_text
 #define PUT_NUM              buf_add_u64le

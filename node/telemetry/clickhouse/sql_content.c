@@ -70,6 +70,22 @@ static void strip_update(struct slice teams, struct buf *out)
     buf_add_str(out, ", JSONExtractArrayRaw(links)))");
 }
 
+/* Does what row_content_strip_errors() does. */
+static void strip_errors(struct slice teams, struct buf *out)
+{
+    buf_printf(out,
+               ", UPDATE why = if(kind = %u, splitByString(': ', why)[1], ''), "
+               "failures = replaceRegexpAll(failures, ",
+               (unsigned)ROW_ATTEMPT);
+    sql_text(SLICE(",\"message\":\"(?:[^\"\\\\]|\\\\.)*\""), out);
+    buf_printf(out,
+               ", '') WHERE team IN (%.*s) AND (position(failures, ',\"message\":') > 0 OR "
+               "(kind = %u AND position(why, ': ') > 0) OR "
+               "(why != '' AND kind %% %u <= %u AND (kind %% %u != %u OR source != '')))",
+               (int)teams.n, teams.p, (unsigned)ROW_ATTEMPT, ROW_JOINED, (unsigned)ROW_TRACE,
+               ROW_JOINED, (unsigned)ROW_REQUEST);
+}
+
 void sql_content_strip(const struct retention *rules, struct buf *out)
 {
     const struct strmap_entry *e;
@@ -84,6 +100,7 @@ void sql_content_strip(const struct retention *rules, struct buf *out)
     }
     if (teams.n > 0) {
         strip_update(buf_slice(&teams), out);
+        strip_errors(buf_slice(&teams), out);
     }
     buf_deinit(&teams);
 }

@@ -5,9 +5,11 @@
 
 #include "base/mem.h"
 #include "node/telemetry/formats/report.h"
+#include "node/telemetry/rowdb/reasons.h"
 #include "node/telemetry/rowdb/rowdb_i.h"
 
-#define ROWS_EXPIRED_MAX 2000 /* Per change, unless more have the same time. */
+#define ROWS_EXPIRED_MAX   2000 /* Per change, unless more have the same time. */
+#define ROWS_MARKERS_BYTES (32u << 10)
 
 struct rows_staged {
     size_t n; /* 0 for a deleted row. */
@@ -226,6 +228,16 @@ void rowdb_replace(struct rowdb *db, const struct rowdb_key *k, const struct row
     mem_free(strmap_put(&db->staged, rowdb_key_slice(k), s));
 }
 
+static struct rowdb_record rows_encode(struct rowdb *db, struct rowdb_record r)
+{
+    buf_clear(&db->merged);
+    row_add(&db->merged, &r.row);
+    ASSERT(!db->merged.full);
+    r.bytes = slice_of(db->merged.p + 4, db->merged.n - 4);
+    ASSERT(row_read(r.bytes, &r.row) == 0);
+    return r;
+}
+
 /* Combines two versions of a row. Fields that the newer one omits keep their values. */
 static struct rowdb_record rows_merge(struct rowdb *db, const struct rowdb_record *newer,
                                       const struct rowdb_record *older)
@@ -238,12 +250,7 @@ static struct rowdb_record rows_merge(struct rowdb *db, const struct rowdb_recor
         row_fill(&r.row, &older->row);
         r.flags |= older->flags & ROWDB_WHOLE;
     }
-    buf_clear(&db->merged);
-    row_add(&db->merged, &r.row);
-    ASSERT(!db->merged.full);
-    r.bytes = slice_of(db->merged.p + 4, db->merged.n - 4);
-    ASSERT(row_read(r.bytes, &r.row) == 0);
-    return r;
+    return rows_encode(db, r);
 }
 
 /* Live writes take effect in the order of the log, whatever the nodes' clocks say. Migrated
@@ -269,6 +276,15 @@ static int rows_put(struct rowdb *db, struct rowdb_record in, struct errmsg *err
     if ((in.flags & ROWDB_LIVE) != 0 && rowdb_is_removal(&in.row)) {
         if (rv == 0) {
             rowdb_replace(db, &k, &old, NULL);
+        }
+        return rv == Q_ENOTFOUND ? 0 : rv;
+    }
+    if (in.row.kind == ROW_SCORE && slice_eq(in.row.code, SLICE(ROWDB_REASON_EXPIRED))) {
+        if (rv == 0 && old.row.seen_us == in.row.seen_us) {
+            now = old;
+            now.row.why = SLICE("");
+            now = rows_encode(db, now);
+            rowdb_replace(db, &k, &old, &now);
         }
         return rv == Q_ENOTFOUND ? 0 : rv;
     }
@@ -422,6 +438,49 @@ uint64_t rowdb_expiry_us(struct rowdb *db, struct slice team, uint64_t before_us
         }
     }
     return high;
+}
+
+/* Only the score of one of our own judges names a trace in which it ran. */
+static void rows_mark_reason(const struct row *r, struct buf *out)
+{
+    if (r->why.n > 0 && r->ran.n > 0 && slice_eq(r->source, SLICE("LLM"))) {
+        row_add(out, &(struct row){.kind = ROW_SCORE,
+                                   .id = r->id,
+                                   .trace = r->trace,
+                                   .team = r->team,
+                                   .seen_us = r->seen_us,
+                                   .code = SLICE(ROWDB_REASON_EXPIRED)});
+    }
+}
+
+uint64_t rowdb_reasons_find(struct rowdb *db, struct slice team, uint64_t at_us, uint64_t since_us,
+                            struct buf *out)
+{
+    uint64_t next_us = 0;
+    struct kv_iter *it;
+    bool more;
+
+    if (db->incomplete || rowdb_usage(db, team).rows[0] == 0) {
+        return 0;
+    }
+    it = rows_old_scores(db, team, at_us + 1, &more);
+    for (size_t n = 0; more && rowdb_index_time(kv_iter_key(it)) >= since_us; n++) {
+        const struct rowdb_key k = rowdb_index_row(kv_iter_key(it));
+        const uint64_t us = rowdb_index_time(kv_iter_key(it));
+        struct rowdb_record score;
+        struct errmsg err;
+
+        if (out->n >= ROWS_MARKERS_BYTES || (n >= ROWS_EXPIRED_MAX && us < at_us)) {
+            next_us = us;
+            break;
+        }
+        if (rowdb_get(db, NULL, &k, &score, &err) == 0) {
+            rows_mark_reason(&score.row, out);
+        }
+        more = kv_iter_next(it);
+    }
+    (void)kv_iter_end(it, NULL);
+    return next_us;
 }
 
 int rowdb_change(struct rowdb *db, const struct authored_change *c, struct errmsg *err)

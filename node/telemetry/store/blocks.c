@@ -192,7 +192,7 @@ static void thinning_keep(struct thinning *t, uint64_t position)
 static size_t thinning_text_bytes(const struct row *r)
 {
     return r->input.n + r->output.n + r->events.n + r->input_preview.n + r->output_preview.n +
-           r->meta.n + r->trace_meta.n + r->details.n + r->links.n;
+           r->meta.n + r->trace_meta.n + r->details.n + r->links.n + r->why.n + r->failures.n;
 }
 
 static void thinning_filter(struct thinning *t, store_keep keep, void *arg)

@@ -175,7 +175,25 @@ static bool content_remove_below(struct slice *object, struct slice name, conten
     return true;
 }
 
-static bool content_remove_from_links(struct slice *links, struct arena *a)
+static bool content_remove_from_link(struct slice *link, struct arena *a)
+{
+    return content_remove_below(link, SLICE("attributes"), content_is_or_has_quote, a);
+}
+
+static bool content_is_error_message(struct slice key, struct body value)
+{
+    (void)value;
+    return slice_eq(key, SLICE("message"));
+}
+
+static bool content_remove_from_failure(struct slice *failure, struct arena *a)
+{
+    return content_remove(failure, content_is_error_message, a);
+}
+
+static bool content_remove_from_each(struct slice *list,
+                                     bool (*strip)(struct slice *entry, struct arena *a),
+                                     struct arena *a)
 {
     bool any = false;
     struct body_iter it;
@@ -185,14 +203,14 @@ static bool content_remove_from_links(struct slice *links, struct arena *a)
     buf_init(&out, ROW_LONG_BYTES_MAX);
     jsonw_init(&w, &out);
     jsonw_arr(&w);
-    for (body_iter_init(&it, body_of_text(*links)); body_next(&it);) {
-        struct slice link = body_text(it.value, BODY_WHOLE, a);
+    for (body_iter_init(&it, body_of_text(*list)); body_next(&it);) {
+        struct slice entry = body_text(it.value, BODY_WHOLE, a);
 
-        any |= content_remove_below(&link, SLICE("attributes"), content_is_or_has_quote, a);
-        jsonw_raw(&w, link);
+        any |= strip(&entry, a);
+        jsonw_raw(&w, entry.n > 0 ? entry : SLICE("{}"));
     }
     jsonw_arr_end(&w);
-    *links = any ? arena_slice(a, buf_slice(&out)) : *links;
+    *list = any ? arena_slice(a, buf_slice(&out)) : *list;
     buf_deinit(&out);
     return any;
 }
@@ -210,20 +228,41 @@ void row_content_strip_top(struct row *r, struct arena *a)
     r->flags &= UINT32_MAX;
 }
 
-bool row_content_strip(struct row *r, struct arena *a)
+static bool content_is_reported(const struct row *r)
 {
     const uint64_t kind = r->kind % ROW_JOINED;
+
+    return kind <= ROW_TRACE && (kind != ROW_REQUEST || r->source.n > 0);
+}
+
+bool row_content_strip(struct row *r, struct arena *a)
+{
     bool any;
 
     /* The metadata of the gateway's own requests are tags, which are recorded without content. */
-    if (kind > ROW_TRACE || (kind == ROW_REQUEST && r->source.n == 0)) {
+    if (!content_is_reported(r)) {
         return false;
     }
     any = content_remove(&r->meta, content_is_or_has_quote, a);
     any |= content_remove(&r->trace_meta, content_is_or_has_quote, a);
     any |= r->details.n > 0 &&
            content_remove_below(&r->details, SLICE("parameters"), content_is_quoting_parameter, a);
-    any |= r->links.n > 0 && content_remove_from_links(&r->links, a);
+    any |= r->links.n > 0 && content_remove_from_each(&r->links, content_remove_from_link, a);
     r->flags &= UINT32_MAX;
     return any;
+}
+
+/* The gateway's own words stay: each failure's `reason`, and what precedes an attempt's quote. */
+bool row_content_strip_errors(struct row *r, struct arena *a)
+{
+    const size_t n = r->why.n;
+    const bool has_quoted =
+        r->failures.n > 0 && content_remove_from_each(&r->failures, content_remove_from_failure, a);
+
+    if (has_quoted || content_is_reported(r)) {
+        r->why = SLICE("");
+    } else if (r->kind == ROW_ATTEMPT && n > 0) {
+        r->why.n = slice_search(r->why, SLICE(": "));
+    }
+    return has_quoted || r->why.n < n;
 }

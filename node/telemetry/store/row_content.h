@@ -17,6 +17,9 @@ struct slice row_content_without_messages(struct slice meta, struct arena *a);
 bool row_content_strip(struct row *r, struct arena *a);
 /* The same for only the top level of the metadata, as at compatibility level 0. */
 void row_content_strip_top(struct row *r, struct arena *a);
+/* The same for the error messages of providers and applications, which may quote a prompt. They
+ * expire with content, but are recorded without `record_content` too. */
+bool row_content_strip_errors(struct row *r, struct arena *a);
 /* For an archive: appends an RE2 pattern that finds content by its name in a member of compact
  * JSON. */
 void row_content_pattern(bool of_parameter, struct buf *out);

@@ -71,6 +71,7 @@ static void sweep_content(struct sweep_pass *p, struct row *r, uint64_t keep_ms)
     row_purge_content(r);
     row_purge_meta_content(r, &p->meta);
     had_content |= p->rules->covers_metadata && row_content_strip(r, &p->arena);
+    had_content |= p->rules->covers_metadata && row_content_strip_errors(r, &p->arena);
     p->purged += had_content;
 }
 

@@ -3,8 +3,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import test from 'node:test';
-import { WebSocket } from 'ws';
-import { everyApi } from '../lib/every-api.mjs';
+import { converse, everyApi } from '../lib/every-api.mjs';
 import { world } from '../lib/provider.mjs';
 import { long } from '../lib/tier.mjs';
 
@@ -92,21 +91,6 @@ function casesOf({ paths, sample }) {
   const aliases = own.filter((path) => path.startsWith('/v1/')).flatMap((path) => PREFIXES.map((prefix) => prefix + path.slice(3)));
   return [...new Set([...own, ...aliases])]
     .map((path) => ({ ...sample, path, endpoint: sample.path ?? paths[0], isAlias: !own.includes(path) }));
-}
-
-function converse(url, headers, event) {
-  return new Promise((ok, fail) => {
-    const ws = new WebSocket(url, { headers }), result = { status: 500, body: '' };
-    ws.on('error', fail).on('open', () => ws.send(JSON.stringify(event))).on('close', () => ok(result));
-    ws.on('unexpected-response', async (_, r) => ok({ status: r.statusCode, body: Buffer.concat(await r.toArray()).toString() }));
-    ws.on('message', (bytes) => {
-      const { type } = JSON.parse(bytes);
-      result.body += bytes;
-      if (!/^(error|response\.(done|completed|failed))$/.test(type)) return;
-      result.status = /done|completed/.test(type) ? 200 : 400;
-      ws.close();
-    });
-  });
 }
 
 async function send(url, secret, { path, query = '', json, form, event, provider }, id = 'x', more = {}) {

@@ -1,7 +1,7 @@
 // A mock provider that serves every model API of OpenAI, Anthropic and Gemini, including jobs and realtime sessions.
 import { once } from 'node:events';
 import http from 'node:http';
-import { WebSocketServer } from 'ws';
+import { WebSocket, WebSocketServer } from 'ws';
 import { refusesList } from './provider.mjs';
 
 const USAGE = { input_tokens: 5, output_tokens: 3, total_tokens: 8 };
@@ -61,6 +61,22 @@ function answer(path, id, text, isStream) {
     [/:embedContent$/, { embedding: { values: [1] } }],
     [/:batchEmbedContents$/, { embeddings: [{ values: [1] }] }],
   ].find(([pattern]) => pattern.test(path))?.[1];
+}
+
+// Sends @event over a WebSocket, and returns the outcome like that of a request.
+export function converse(url, headers, event) {
+  return new Promise((ok, fail) => {
+    const ws = new WebSocket(url, { headers }), result = { status: 500, body: '' };
+    ws.on('error', fail).on('open', () => ws.send(JSON.stringify(event))).on('close', () => ok(result));
+    ws.on('unexpected-response', async (_, r) => ok({ status: r.statusCode, body: Buffer.concat(await r.toArray()).toString() }));
+    ws.on('message', (bytes) => {
+      const { type } = JSON.parse(bytes);
+      result.body += bytes;
+      if (!/^(error|response\.(done|completed|failed))$/.test(type)) return;
+      result.status = /done|completed/.test(type) ? 200 : 400;
+      ws.close();
+    });
+  });
 }
 
 // `received` has the body of every POST and every WebSocket message.

@@ -1,6 +1,7 @@
 // Sends a marked text in each way that it can enter the gateway. A mark names its way, so that a leak does too.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { converse } from './every-api.mjs';
 
 export const mark = (way) => `MARK(${way})`;
 export const marksIn = (text) => [...new Set([...text.matchAll(/MARK\(([^)]+)\)/g)].map((m) => m[1]))].sort();
@@ -30,13 +31,46 @@ export function modelCalls(model) {
   }).map(([way, [where, body]]) => [way, where, body(mark(way))]);
 }
 
-// The answers of a provider for all of those. A judge gets a score, and other text is repeated.
+// The provider `all`, which sendOthers() calls. @mock comes from everyApi().
+export const providerOfAll = (mock) => ({ dialect: 'openai', behaves_as: 'openai', base_url: `${mock.url}/v1`, api_key: { value: 'mock-credential' },
+  paths: ['/v1/chat/*'], input_usd_per_mtok: 1, output_usd_per_mtok: 1 });
+
+// Sends marked texts in media, jobs, a realtime session and a provider's own path. Returns the status of each way.
+export async function sendOthers(url, key) {
+  const headers = { authorization: `Bearer ${key}` }, model = 'all/m', statuses = {};
+  const json = (o) => new Blob([JSON.stringify(o)], { type: 'application/json' });
+  const chat = (content) => ({ model: 'm', max_tokens: 16, messages: [{ role: 'user', content }] });
+  function form(fields) {
+    const data = new FormData();
+    for (const [name, value] of Object.entries(fields)) data.append(name, value);
+    return data;
+  }
+  async function post(way, where, body, more) {
+    const r = await fetch(url + where, { method: 'POST', headers: { ...headers, ...more }, body: body(mark(way)) });
+    statuses[way] = r.status;
+    return r.text();
+  }
+  await post('speech', '/v1/audio/speech', (input) => json({ model, input, voice: 'alloy' }));
+  await post('transcription', '/v1/audio/transcriptions', (prompt) => form({ model, prompt, file: new Blob(['RIFF']) }));
+  await post('image edit', '/v1/images/edits', (prompt) => form({ model, prompt, image: new Blob(['PNG']) }));
+  await post('video', '/v1/videos', (prompt) => json({ model, prompt, seconds: '4', size: '720x1280' }));
+  await post('native', '/all/v1/chat/completions', (m) => json(chat(m)));
+  const endpoint = '/v1/chat/completions', line = (m) => json({ custom_id: 'a', method: 'POST', url: endpoint, body: chat(m) });
+  const { id } = JSON.parse(await post('file', '/v1/files', (m) => form({ purpose: 'batch', file: line(m) }), { 'x-quorate-provider': 'all' }));
+  if (id) await post('batch', '/v1/batches', () => json({ input_file_id: id, endpoint, completion_window: '24h' }));
+  const turn = { type: 'response.create', response: { instructions: mark('realtime') } };
+  return { ...statuses, realtime: (await converse(`${url}/v1/realtime?model=${model}`, headers, turn)).status };
+}
+
+// The answers of a provider for modelCalls(). A judge gets a score, and the model `picky` an error. All repeat the text.
 export function answers() {
   const usage = { prompt_tokens: 9, completion_tokens: 2, total_tokens: 11 };
-  const said = ({ body, bytes }) => (body.model === 'judge' ? '{"score": 0}' : marksIn(String(bytes)).map(mark).join() || 'Hi');
+  const quote = ({ bytes }) => marksIn(String(bytes)).map(mark).join() || 'Hi';
+  const said = (q) => (q.body.model === 'judge' ? JSON.stringify({ score: 0, reason: quote(q) }) : quote(q));
+  const refusal = (q) => ({ status: 400, body: { error: { type: 'invalid_request_error', message: `Invalid value: "${quote(q)}"` } } });
   const choice = (more) => ({ id: `c${hex(8)}`, model: 'm', usage, choices: [{ index: 0, finish_reason: 'stop', ...more }] });
   return {
-    '/chat/completions': (q) => choice({ message: { role: 'assistant', content: said(q) } }),
+    '/chat/completions': (q) => (q.body.model === 'picky' ? refusal(q) : choice({ message: { role: 'assistant', content: said(q) } })),
     '/completions': (q) => choice({ text: said(q) }),
     '/embeddings': () => ({ data: [{ index: 0, embedding: [1, 0] }], usage: { prompt_tokens: 9, total_tokens: 9 } }),
     '/moderations': ({ body }) => ({ results: [body.input].flat().map(() => ({ flagged: false, categories: {}, category_scores: {} })) }),
@@ -65,7 +99,7 @@ export async function sendTraces(call) {
       span({ 'gen_ai.operation.name': 'chat', ...marked('llm.input_messages.0.message.content', 'gen_ai.completion.0.content'),
         'llm.invocation_parameters': { system: mark('invocation') }, 'langfuse.observation.model.parameters': { temperature: 0.25, system: mark('parameter') } }),
       span({ state: { turns: [{ question: mark('nested') }] }, note: mark('long').padEnd(300, '.') },
-        { events: [{ name: 'retry', attributes: attributes({ what: mark('event') }) }],
+        { status: { code: 2, message: mark('status') }, events: [{ name: 'retry', attributes: attributes({ what: mark('event') }) }],
           links: [{ traceId, spanId: hex(8), attributes: attributes({ query: mark('link'), relation: 'follows' }) }] })),
     '/v1/logs': { resourceLogs: [{ scopeLogs: [{ logRecords: [{ timeUnixNano: `${Date.now()}000000`, body: { stringValue: 'claude_code.user_prompt' },
       attributes: attributes({ 'session.id': 'visit', prompt: mark('log') }) }] }] }] },

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import test from 'node:test';
-import { answers, caller, hex, mark, marksIn, modelCalls, sendTraces } from '../lib/marked-text.mjs';
+import { everyApi } from '../lib/every-api.mjs';
+import { answers, caller, hex, mark, marksIn, modelCalls, providerOfAll, sendOthers, sendTraces } from '../lib/marked-text.mjs';
 import { Client } from '../lib/mcp-client.mjs';
 import { mcpServer } from '../lib/mcp-server.mjs';
 import { provider, world } from '../lib/provider.mjs';
@@ -10,7 +11,7 @@ import { teamsWithKeys, untilJoined } from '../lib/records.mjs';
 
 const LEFT_AT_LEVEL_0 = ['db.query.text', 'embedding.embeddings.0.embedding.text', 'helicone system', 'interactions', 'invocation', 'langfuse context',
   'langfuse list', 'langfuse metadata', 'langfuse.trace.metadata.question', 'link', 'llm.prompt_template.variables', 'long', 'nested',
-  'parameter', 'phoenix', 'reranker.query', 'responses', 'retrieval.documents.0.document.content'];
+  'parameter', 'phoenix', 'refused', 'reranker.query', 'responses', 'retrieval.documents.0.document.content', 'status'];
 
 test("a team's retention", { timeout: 300000 }, async (t) => {
   const [mock, tools] = await Promise.all([provider(t, answers()), mcpServer(t)]);
@@ -34,7 +35,7 @@ test("a team's retention", { timeout: 300000 }, async (t) => {
     for (const where of ['requests?content=1&limit=500&', 'sessions/visit?with=content&', ...traces.map(({ id }) => `traces/${id}?with=content&`)]) {
       texts.push(await c.admin('GET', `${where}team=${team}`, undefined, node));
     }
-    return JSON.stringify([texts, traces, await query('records', `team=${team}`, node)]);
+    return JSON.stringify([texts, traces, await query('attempts', `team=${team}`, node), await query('records', `team=${team}`, node)]);
   }
   // A call to a model would record the text again, so this only asks if it is found.
   const isStored = async (team, id, node) => !/previous_response_not_found/.test(
@@ -43,6 +44,7 @@ test("a team's retention", { timeout: 300000 }, async (t) => {
   const ids = {}, kept = JSON.parse(ok(await as('explicit')('/v1/responses', { model: 'p/m', input: 'Hi' }))).id;
   for (const [way, where, body] of modelCalls('p/m')) ids[way] = JSON.parse(ok(await call(where, body, { 'x-quorate-metadata': '{"context": "checkout"}' }))).id;
   ok(await call('/v1/chat/completions', { model: 'sim/echo', stream: true, messages: [{ role: 'user', content: mark('stream') }] }));
+  const refused = (await ask('clinic', 'p/picky', 'refused')).headers.get('x-request-id');
   await (await Client.open(c, keys.clinic)).call('box__echo', { text: mark('tool') });
   const file = mark('media'), { mediaId, uploadUrl } = JSON.parse((await call('/api/public/media', { traceId: hex(16), contentType: 'text/plain',
     contentLength: file.length, sha256Hash: createHash('sha256').update(file).digest('base64'), field: 'input' })).text);
@@ -55,12 +57,13 @@ test("a team's retention", { timeout: 300000 }, async (t) => {
     let found;
     await c.until('the texts are as expected', async () => {
       found = marksIn([await records('clinic', node), await isStored('clinic', ids.responses, node) && mark('responses'),
+        JSON.stringify(await c.admin('GET', `requests/${refused}`, undefined, node)),
         (await as('clinic', node)(`/v1beta/interactions/${ids.interactions}`)).text, (await as('clinic', node)(`/api/public/media/${mediaId}/content`)).text].join());
       return found.join() === ways.join();
     }).catch((e) => { assert.deepEqual(found ?? ways, ways); throw e; });
   }
 
-  await t.test('without one, every text is readable', () => untilReadable([...Object.keys(ids), ...traced, 'stream', 'tool', 'media'].sort()));
+  await t.test('without one, every text is readable', () => untilReadable([...Object.keys(ids), ...traced, 'stream', 'tool', 'media', 'refused'].sort()));
 
   await t.test('level 0 deletes no more than before, and apply says so', async () => {
     const { warnings } = await c.apply({ kind: 'team', name: 'clinic', spec: { ...clinic, record_content_keep: '1s' } });
@@ -76,13 +79,23 @@ test("a team's retention", { timeout: 300000 }, async (t) => {
   await t.test("labels, other teams' texts and an explicit responses_keep stay", async () => {
     const left = await records('clinic');
     for (const label of ['"plan":"pro"', '"context":"checkout"', '"temperature":0.25', '"relation":"follows"']) assert.ok(left.includes(label), label);
+    assert.match(left, /"reason":"it returned status 400"/);
     assert.deepEqual(marksIn(await records('bystander')), traced);
     assert.ok(await isStored('explicit', kept));
   });
 
-  await t.test('a team without record_content never stores what would expire', async () => {
+  await t.test('a team without record_content stores only error messages', async () => {
     await sendTraces(as('bare'));
-    assert.deepEqual(marksIn(await records('bare')), []);
+    assert.deepEqual(marksIn(await records('bare')), ['status']);
+  });
+
+  await t.test('it covers media, jobs, realtime sessions and native paths', async () => {
+    await c.apply({ kind: 'provider', name: 'all', spec: providerOfAll(await everyApi(t, mark('reply'))) });
+    await c.caughtUp();
+    const statuses = Object.entries(await sendOthers(c.gatewayUrl(c.nodes[0]), keys.clinic));
+    for (const [way, status] of statuses) assert.equal(status, 200, way);
+    await c.until('they are recorded', async () => (await query('records', 'provider=all')).length >= statuses.length);
+    await untilReadable([]);
   });
 
   await t.test('a cached response ends with it', async () => {
@@ -100,5 +113,14 @@ test("a team's retention", { timeout: 300000 }, async (t) => {
     }
     await c.until('both are judged', async () => (await query('records', 'team=quality')).filter((r) => r.metadata?.evaluator).length === 2);
     assert.deepEqual(marksIn(JSON.stringify(await query('records', 'team=quality'))), ['open']);
+  });
+
+  await t.test("a judge's reason expires, while its score and a person's comment stay", async () => {
+    ok(await call('/api/public/scores', { traceId: hex(16), name: 'review', value: 1, comment: mark('comment') }));
+    ok(await ask('clinic', 'p/m', 'later'));
+    for (const node of c.nodes) await c.until('the reasons are gone', async () => {
+      const scores = await query('scores', [], node);
+      return scores.length === 4 && marksIn(JSON.stringify(scores)).join() === 'comment,open';
+    });
   });
 });

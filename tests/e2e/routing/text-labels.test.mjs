@@ -1,7 +1,8 @@
 // A marked text enters in every way, and never reaches a provider without the label that its team or key requires.
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { answers, caller, mark, marksIn, modelCalls, otlp, span } from '../lib/marked-text.mjs';
+import { everyApi } from '../lib/every-api.mjs';
+import { answers, caller, mark, marksIn, modelCalls, otlp, providerOfAll, sendOthers, span } from '../lib/marked-text.mjs';
 import { Client } from '../lib/mcp-client.mjs';
 import { mcpServer } from '../lib/mcp-server.mjs';
 import { provider, world } from '../lib/provider.mjs';
@@ -34,6 +35,16 @@ for (const level of [0, 1]) test(`required labels at compatibility level ${level
     for (const [way, where, body] of modelCalls('either')) assert.equal((await call(where, body)).status, 200, way);
     assert.equal((await ask(call, 'cache', 'similar')).status, 200);
     assert.deepEqual(leaked(), []);
+  });
+
+  await t.test('media, jobs, realtime sessions and native paths', async () => {
+    const all = await everyApi(t, 'Hi'), send = () => sendOthers(c.gatewayUrl(c.nodes[0]), keys.direct);
+    await c.apply({ kind: 'provider', name: 'all', spec: providerOfAll(all) });
+    for (const [way, status] of Object.entries(await send())) assert.equal(status, way === 'realtime' ? 400 : 403, way);
+    assert.deepEqual(all.received, []);
+    await c.apply({ kind: 'provider', name: 'all', spec: { ...providerOfAll(all), labels: ['eu'] } });
+    const { batch, ...others } = await send(); // A batch's text is in its file.
+    assert.deepEqual([batch, marksIn(all.received.join())], [200, Object.keys(others).sort()]);
   });
 
   for (const target of ['requests', 'spans', 'traces']) await t.test(`an evaluator of ${target}`, async () => {

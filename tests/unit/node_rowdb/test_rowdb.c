@@ -16,6 +16,7 @@
 #include "base/metrics.h"
 #include "node/telemetry/model/score_index.h"
 #include "node/telemetry/model/statement.h"
+#include "node/telemetry/rowdb/reasons.h"
 #include "storage/kv.h"
 #include "tests/unit/node_rowdb/search.h"
 #include "tests/unit/scratch.h"
@@ -230,6 +231,39 @@ static void scores_expire_in_bounded_steps(void **state)
     assert_string_equal(show("kind=score"), "3000=// other=// ");
 }
 
+static void reasons_expire_in_bounded_steps_and_revive_no_score(void **state)
+{
+    struct row score = {
+        .why = SLICE("A quote"), .ran = SLICE("r"), .source = SLICE("LLM"), .output = SLICE("1")};
+    uint64_t steps = 0;
+    struct buf late;
+
+    (void)state;
+    for (uint64_t i = 0; i <= 3000; i++) { /* Many have the same time. */
+        score.seen_us = 1 + i / 1500;
+        add("", arena_u64(&arena, i), score);
+    }
+    apply(AUTHORED_PUT, "", 0);
+    for (uint64_t at = 2; at > 0; steps++) {
+        at = rowdb_reasons_find(db, SLICE("t"), at, 0, &batch);
+        apply(AUTHORED_PUT, "", 0);
+    }
+    assert_in_range(steps, 2, 10);
+    assert_int_equal(rowdb_reasons_find(db, SLICE("t"), 2, 2, &batch), 0);
+    assert_int_equal(rowdb_reasons_find(db, SLICE("t"), 1, 1, &batch), 0);
+    assert_int_equal(batch.n, 0);
+    assert_string_equal(show("kind=score&id=7"), "7=/1/ ");
+
+    buf_init(&late, CMD_BYTES_MAX);
+    (void)rowdb_reasons_find(db, SLICE("t"), 3, 3, &late);
+    assert_true(late.n > 0);
+    apply(AUTHORED_EXPIRE, "t", 4);
+    buf_add_slice(&batch, buf_slice(&late));
+    apply(AUTHORED_PUT, "", 0);
+    assert_string_equal(show("kind=score"), "");
+    buf_deinit(&late);
+}
+
 static void deleting_a_dataset_frees_its_disk_space(void **state)
 {
     static char text[60000];
@@ -434,6 +468,7 @@ int main(void)
         TEST(a_column_follows_the_changes_between_its_steps),
         TEST(a_column_stays_within_its_share_of_the_memory_budget),
         TEST(scores_expire_in_bounded_steps),
+        TEST(reasons_expire_in_bounded_steps_and_revive_no_score),
         TEST(deleting_a_dataset_frees_its_disk_space),
         TEST(files_reveal_nothing_and_need_their_key),
         TEST(the_store_of_another_cluster_is_moved_aside),
