@@ -1,5 +1,5 @@
-/* No check reads the fields that identify a request. Applications often put their user's email
- * address there, so the coverage of a guardrail that looks for addresses shows that. */
+/* Shows in the coverage what passes beside the conversation: tool definitions, and the email
+ * addresses that applications often put into the fields that identify a request. */
 #include "base/body/body.h"
 #include "node/filters/guardrails_i.h"
 #include "node/pipeline/request/covered.h"
@@ -37,6 +37,18 @@ static bool metadata_concerns(const struct spec_guardrail *g)
     return false;
 }
 
+/* For `roles` and `turns`, definitions count as the system prompt. */
+static bool metadata_skips_definitions(const struct spec_guardrail *g)
+{
+    for (const struct spec_check *c = g->checks; c < g->checks + g->n_checks; c++) {
+        if (c->type != SPEC_CHECK_TOPICS && c->type != SPEC_CHECK_CHARS &&
+            c->type != SPEC_CHECK_JSON_SCHEMA && spec_check_reads(g, c, SPEC_ROLE_SYSTEM, false)) {
+            return (g->on & SPEC_ON_INPUT) != 0 && !g->check_definitions;
+        }
+    }
+    return false;
+}
+
 void guardrails_note_metadata(const struct guardrails_state *g)
 {
     struct req *r = g->call->req;
@@ -47,8 +59,12 @@ void guardrails_note_metadata(const struct guardrails_state *g)
         return; /* The body may not be JSON. */
     }
     for (size_t i = 0; i < g->c.n_rules; i++) {
-        if (metadata_concerns(guard_rules_spec(g->c.rules[i])) &&
-            metadata_has_address(req_body(r))) {
+        const struct spec_guardrail *spec = guard_rules_spec(g->c.rules[i]);
+
+        if (g->call->facts->n_tools > 0 && metadata_skips_definitions(spec)) {
+            covered_note(r, KIND_GUARDRAIL, guard_rules_name(g->c.rules[i]), COVERAGE_DEFINITIONS);
+        }
+        if (metadata_concerns(spec) && metadata_has_address(req_body(r))) {
             covered_note(r, KIND_GUARDRAIL, guard_rules_name(g->c.rules[i]), COVERAGE_METADATA);
         }
     }

@@ -302,10 +302,12 @@ static void files_found(struct files_call *k)
                                              ? k->input->work.unbounded
                                              : SLICE("its input was not uploaded through this "
                                                      "gateway; upload it again"))));
-    } else if (!files_check_guardrails(k) ||
-               (k->starts == JOB_BATCH && !mixed_batch_admit(k->call, k->input))) {
+    } else if (!files_check_guardrails(k)) {
         req_resume(r, STEP_REFUSED);
     } else if (!k->deletes || k->input->job.kind == JOB_NONE) {
+        if (k->starts == JOB_BATCH) {
+            mixed_batch_note(k->call, k->input);
+        }
         req_resume(r, files_route(k, k->input->provider));
     } else if (!k->awaits_bill) {
         k->awaits_bill = true;

@@ -3,7 +3,6 @@
 #include "base/split.h"
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/llm/passthrough.h"
-#include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_identity.h"
 #include "node/gov/view/view_rules.h"
 #include "node/pipeline/request/covered.h"
@@ -32,8 +31,8 @@ static void mixed_note(struct call *call, const struct spec_object *input, struc
     }
 }
 
-static bool mixed_check_guardrails(struct call *call, const struct spec_object *input,
-                                   struct slice model)
+static void mixed_note_guardrails(struct call *call, const struct spec_object *input,
+                                  struct slice model)
 {
     struct req *r = call->req;
     const struct view_way way = {input->provider, model, {model}, 1};
@@ -43,36 +42,19 @@ static bool mixed_check_guardrails(struct call *call, const struct spec_object *
     (void)view_guards_on_way(r->view, r->caller.key, &r->caller.attribution, &way, found,
                              GUARD_RULES_MAX, &n);
     for (size_t i = 0; i < n; i++) {
-        const struct spec_guardrail *g = guard_rules_spec(found[i]);
-
-        if (!mixed_escapes(call, input, &g->match)) {
-            continue;
+        if (mixed_escapes(call, input, &guard_rules_spec(found[i])->match)) {
+            covered_note(r, KIND_GUARDRAIL, guard_rules_name(found[i]), COVERAGE_MIXED_BATCH);
         }
-        if (!g->only_logs && view_is_corrected(r->view, CORRECTION_MODEL_IDENTITY)) {
-            covered_note(r, KIND_GUARDRAIL, guard_rules_name(found[i]), COVERAGE_APPLIED);
-            (void)passthrough_refuse_guardrail(call, guard_rules_name(found[i]),
-                                               "files, batches and realtime sessions");
-            return false;
-        }
-        covered_note(r, KIND_GUARDRAIL, guard_rules_name(found[i]), COVERAGE_MIXED_BATCH);
     }
-    return true;
 }
 
-bool mixed_batch_admit(struct call *call, const struct spec_object *input)
+void mixed_batch_note(struct call *call, const struct spec_object *input)
 {
-    const struct slice models = batch_survey_of(input).models;
-
-    for (struct slice rest = models; rest.n > 0;) {
-        if (!mixed_check_guardrails(call, input, split_next(&rest, '\n'))) {
-            return false;
-        }
-    }
-    for (struct slice rest = models; rest.n > 0;) {
+    for (struct slice rest = batch_survey_of(input).models; rest.n > 0;) {
         const struct slice model = split_next(&rest, '\n');
 
+        mixed_note_guardrails(call, input, model);
         mixed_note(call, input, model, KIND_BUDGET);
         mixed_note(call, input, model, KIND_LIMIT);
     }
-    return true;
 }

@@ -6,6 +6,7 @@
 #include "node/gov/view/view_child.h"
 #include "node/http/server/cors.h"
 #include "node/http/server/subrequest.h"
+#include "node/pipeline/request/covered.h"
 
 static struct mcp_exchange *exchange_of(struct req *r)
 {
@@ -273,11 +274,28 @@ static enum step_result handler_limit(struct req *r)
     return fixed_charge_limit(&x->charge);
 }
 
+static bool handler_has_price(const struct spec_mcp_server *s, struct slice tool)
+{
+    for (size_t i = 0; i < s->n_prices; i++) {
+        if (slice_glob(s->prices[i].tool, tool)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum step_result handler_reserve(struct req *r)
 {
     struct mcp_exchange *x = exchange_of(r);
 
-    return handler_is_metered(x) ? fixed_charge_reserve(&x->charge) : STEP_NEXT;
+    if (!handler_is_metered(x)) {
+        return STEP_NEXT;
+    }
+    if (x->purpose == MCP_FOR_TOOL && x->n_legs == 1 &&
+        !handler_has_price(&x->legs->link.server->spec, x->subject)) {
+        covered_note_budgets(r, UNIT_USD, COVERAGE_UNPRICED_TOOL);
+    }
+    return fixed_charge_reserve(&x->charge);
 }
 
 /* The body is logged as the guardrails have left it. */

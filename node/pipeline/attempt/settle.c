@@ -264,6 +264,9 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
         req_add_cost(a->req, &cost);
         if (cost.is_unpriced && cost.markup_pusd == 0) {
             covered_note_budgets(a->req, UNIT_USD, COVERAGE_UNPRICED);
+        } else if (cost.pusd == 0 && cost.markup_pusd == 0 && cost.discount_pusd > 0 &&
+                   a->candidate.provider->spec.flat_pusd > 0) {
+            covered_note_budgets(a->req, UNIT_USD, COVERAGE_FLAT_COST);
         }
         if (cost.input_tokens + cost.output_tokens == 0 && !actual->error &&
             a->upstream.status / 100 == 2 && !attempt_is_free(a) && !a->api->reserves_nothing) {

@@ -21,7 +21,7 @@ test('coverage', async (t) => {
   const read = (query = '', node = undefined) => cluster.admin('GET', `status/coverage?${query}`, undefined, node);
   const all = async (...args) => Object.fromEntries((await read(...args)).items.map((item) => [item.name, brief(item)]));
   async function chat(key, i, { model = 'o/gpt-4o-mini', content = 'Hi', status = 200, ...headers } = {}) {
-    const r = await fetch(`${cluster.gatewayUrl(cluster.nodes[i % 3])}/v1/chat/completions`, { method: 'POST',
+    const r = await fetch(`${cluster.gatewayUrl(cluster.nodes[i % cluster.nodes.length])}/v1/chat/completions`, { method: 'POST',
       headers: { authorization: `Bearer ${key.secret}`, ...headers }, body: JSON.stringify({ model, messages: [{ role: 'user', content }] }) });
     assert.equal(r.status, status, await r.text());
   }
@@ -98,5 +98,15 @@ test('coverage', async (t) => {
     await chat(shop, 2, { model: 'o/gpt-4.1', 'x-quorate-session': 's' });
     const after = await all('', last);
     assert.deepEqual([after.pii, after.sessions], ['covered 8/8', 'partial 1/7 no_session=6']);
+  });
+
+  await t.test('gateway-only nodes count and report too', async () => {
+    await apply(budget('edge', { team }, { each: 'user' }));
+    const gateways = [await cluster.addGateway('g1'), await cluster.addGateway('g2')];
+    await cluster.ready();
+    for (const node of gateways) await chat(shop, cluster.nodes.indexOf(node));
+    for (const node of cluster.nodes) {
+      await cluster.until(`${node.name} has all figures`, async () => (await all('name=edge', node)).edge === 'partial 0/2 no_user=2');
+    }
   });
 });

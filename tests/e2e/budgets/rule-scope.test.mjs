@@ -1,8 +1,11 @@
 // A rule on a model covers it at every host, `apply` warns of what a rule misses, and a team's webhook gets its budgets' events.
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { Client } from '../lib/mcp-client.mjs';
+import { mcpServer } from '../lib/mcp-server.mjs';
 import { provider, world } from '../lib/provider.mjs';
 import { Receiver } from '../lib/receiver.mjs';
+import { content, Stamps } from '../lib/stamps.mjs';
 
 const OPUS = 'global.anthropic.claude-opus-4-5-20251101-v1:0';
 const requests = (limit) => ({ unit: 'requests', limit, window: { every: 'once' } });
@@ -39,7 +42,7 @@ test('the scope of rules', async (t) => {
     await cluster.caughtUp();
     return key;
   };
-  const skipped = async (kind) => (await cluster.admin('GET', `status/coverage?kind=${kind}&name=rule`)).items[0].skipped.map((s) => s.reason);
+  const skipped = async (kind, name = 'rule') => (await cluster.admin('GET', `status/coverage?kind=${kind}&name=${name}`)).items[0].skipped.map((s) => s.reason);
   await put('model', 'azure/prod', { same_as: 'azure/gpt-4o' });
   await put('route', 'smart', { targets: [{ provider: 'aws', model: OPUS }] });
   await put('team', 'b', {});
@@ -105,17 +108,16 @@ test('the scope of rules', async (t) => {
     }
   });
 
-  await t.test('a batch cannot hide a model among others', async () => {
+  await t.test('the coverage shows a model among others in a batch', async () => {
     const batch = (...models) => post('/v1/messages/batches', { requests: models.map((model) => ({ custom_id: model, params: { model, messages, max_tokens: 5 } })) },
       secret, { 'x-quorate-provider': 'anthropic' });
     await put('model', 'anthropic/best', { same_as: 'anthropic/claude-opus-4-5' });
     await put('guardrail', 'rule', { match: { model: 'claude-opus*' }, ...blocking.guardrail });
     await put('budget', 'rule', { match: { model: 'claude-opus*' }, ...requests(9), mode: 'soft' });
-    await level(0);
-    assert.equal(await batch('claude-haiku-4-5', 'claude-opus-4-5'), 200);
+    assert.equal(await batch('claude-haiku-4-5', 'claude-sonnet-4-5'), 200);
+    assert.deepEqual([await skipped('guardrail'), await skipped('budget')], [[], []]);
+    assert.deepEqual([await batch('best'), await batch('claude-haiku-4-5', 'best')], [403, 200]);
     assert.deepEqual([await skipped('guardrail'), await skipped('budget')], [['mixed_batch'], ['mixed_batch']]);
-    await level(1);
-    assert.deepEqual([await batch('best'), await batch('claude-haiku-4-5', 'best'), await batch('claude-haiku-4-5', 'claude-sonnet-4-5')], [403, 403, 200]);
     await remove('guardrail');
     await remove('budget');
   });
@@ -128,6 +130,42 @@ test('the scope of rules', async (t) => {
       assert.deepEqual(await skipped('guardrail'), reasons);
       await remove('guardrail');
     }
+  });
+
+  await t.test('the coverage shows tool definitions that no check reads', async () => {
+    const tools = [{ type: 'function', function: { name: 'find', parameters: { type: 'object' } } }];
+    for (const [more, reasons] of [[{}, ['definitions']], [{ check_definitions: true }, []], [{ on: ['output'] }, []], [{ roles: ['user'] }, []]]) {
+      await put('guardrail', 'rule', { checks: [{ type: 'pii' }], ...more });
+      assert.equal(await post('/v1/chat/completions', { model: 'azure/prod', messages, tools }), 200);
+      assert.deepEqual(await skipped('guardrail'), reasons);
+      await remove('guardrail');
+    }
+  });
+
+  await t.test('the coverage of a dollar budget shows unpriced tools and rented capacity', async () => {
+    const box = { url: (await mcpServer(t)).url, allow_private: true };
+    await put('mcp_server', 'box', { ...box, prices: [{ tool: '*', usd: 0 }] });
+    await put('team', 'agents', { tools: ['box'] });
+    await put('provider', 'rented', { ...host('openai'), flat_usd_per_hour: 1 });
+    await put('budget', 'dollars', { ...requests(9), unit: 'usd', match: { team: 'agents' } });
+    const key = (await newKey({ team: 'agents' })).secret, echo = async () => (await Client.open(cluster, key)).call('box__echo', { text: 'Hi' });
+    await echo();
+    assert.deepEqual(await skipped('budget', 'dollars'), []);
+    await put('mcp_server', 'box', box);
+    await echo();
+    assert.equal(await ask('rented/gpt-4o', key), 200);
+    assert.deepEqual(await skipped('budget', 'dollars'), ['unpriced_tool', 'flat_cost']);
+  });
+
+  await t.test('a learned limit stays with its deployment', async () => {
+    const stamps = await Stamps.start();
+    t.after(() => stamps.stop());
+    await put('provider', 'learner', { dialect: 'openai', base_url: stamps.url, learn_limits: true });
+    const call = (model, headers) => post('/v1/chat/completions',
+      { model: `learner/${model}`, max_tokens: 5, messages: [{ role: 'user', content: content({ ms: 0, tokens: 1, headers }) }] });
+    await call('gpt-4o', { 'x-ratelimit-limit-requests': '5', 'x-ratelimit-remaining-requests': '4', 'x-ratelimit-reset-requests': '12s' });
+    await cluster.until('the limit is reached', async () => await call('gpt-4o') === 429);
+    assert.equal(await call('openai/gpt-4o'), 200);
   });
 
   await t.test('apply warns of what a protection does not cover', async () => {

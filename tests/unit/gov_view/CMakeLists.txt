@@ -1,6 +1,7 @@
 set(kit ../raft_state/kit.c)
 set(lone ../gov_lease/lone.c ../gov_lease/disk.c ${kit})
 q_test(gov_keyring SOURCES test_keyring.c LINKS node_gov)
+q_test(gov_coverage_report SOURCES test_coverage_report.c LINKS node_gov)
 q_test(gov_catalogue SOURCES test_catalogue.c ${kit} LINKS node_gov)
 q_test(gov_profile SOURCES test_profile.c ${kit} LINKS node_gov)
 q_test(gov_view SOURCES test_view.c ${kit} LINKS node_gov)

@@ -456,9 +456,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(test_followed_is_as_built_anew),         T(test_a_snapshot_is_followed_too),
-        T(test_counters_end_with_their_rules),     T(test_a_snapshot_is_followed_too),
-        T(test_slices_make_no_difference),         T(test_what_no_key_leads_to_is_not_there),
-        T(test_workers_read_while_views_are_made),
+        T(test_counters_end_with_their_rules),     T(test_slices_make_no_difference),
+        T(test_what_no_key_leads_to_is_not_there), T(test_workers_read_while_views_are_made),
     };
 
     return cmocka_run_group_tests_name("view_scope", tests, NULL, NULL);
