@@ -1,12 +1,20 @@
 string(TOLOWER ${CMAKE_SYSTEM_NAME} system)
 q_library(base
-  SOURCES arena.c buf.c chunk_cursor.c chunkq.c clock.c crypto.c encode.c err.c json.c jsonw.c log.c mem.c
-          metrics.c money.c rounded.c plant.c pmap.c prompt.c rng.c slice.c sm.c strmap.c textfile.c tz.c
-          yaml.c ip/forwarded.c ip/ip.c master_keys.c ip/proxy_url.c nh.c heartbeat.c turn_time.c
-          cgroup.c descriptors.c memory_budget.c working_copies.c fileread.c filter_list.c
-          cache_fix.c cure.c format.c log_queue.c named_period.c reporting_zone.c csv_guard.c
-          reclaim/reclaim.c backoff.c controls.c csv.c csv_reader.c text_decoder.c
-          html.c percent.c thread.c bundled/roots.c os/${system}.c
+  PARTS calendar capacity keys text threads wording
+  SOURCES
+    arena.c backoff.c buf.c chunk_cursor.c chunkq.c clock.c crypto.c encode.c err.c json.c jsonw.c log.c mem.c metrics.c
+    money.c plant.c pmap.c prompt.c rng.c slice.c sm.c strmap.c tz.c yaml.c
+    bundled/roots.c
+    calendar/named_period.c calendar/reporting_zone.c
+    capacity/cgroup.c capacity/descriptors.c capacity/memory_budget.c capacity/working_copies.c
+    ip/forwarded.c ip/ip.c ip/proxy_url.c
+    keys/master_keys.c keys/nh.c
+    os/${system}.c
+    reclaim/reclaim.c
+    text/controls.c text/csv.c text/csv_guard.c text/csv_reader.c text/filter_list.c text/format.c text/html.c
+    text/percent.c text/text_decoder.c text/textfile.c
+    threads/fileread.c threads/heartbeat.c threads/log_queue.c threads/thread.c threads/turn_time.c
+    wording/cache_fix.c wording/cure.c wording/rounded.c
   LINKS q::ssl q::yyjson q::yaml Threads::Threads)
 
 if(Q_PORTABLE)

@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/format.h"
 #include "base/mem.h"
 #include "base/pool.h"
+#include "base/text/format.h"
 
 /* Every open request holds several arenas, so their first blocks are small. Sizes up to the largest
  * come in steps, and each step has a free list. */

@@ -5,8 +5,8 @@
 
 #include "base/buf_fixed.h"
 #include "base/check.h"
-#include "base/format.h"
 #include "base/mem.h"
+#include "base/text/format.h"
 
 #define BUF_FIRST_BYTES 256
 /* Copying this much into new pages takes about a third of a millisecond. */

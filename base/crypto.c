@@ -17,8 +17,8 @@
 #include "base/check.h"
 #include "base/chunkq.h"
 #include "base/err.h"
+#include "base/keys/nh.h"
 #include "base/mem.h"
-#include "base/nh.h"
 
 #define NONCE_BYTES 12
 #define TAG_BYTES   16

@@ -78,7 +78,7 @@ struct sip_id crypto_sip_id(const uint8_t key[SIP_KEY_BYTES], const uint64_t fir
                             struct slice s);
 
 /* A keyed hash for long texts, with the same guarantee and about ten times the speed: the SipHash
- * of the NH sums (base/nh.h) of each block, and of the text's length. */
+ * of the NH sums (base/keys/nh.h) of each block, and of the text's length. */
 #define BULK_HASH_BYTES 16
 struct bulk_hash;
 struct bulk_hash *crypto_bulk_hash_new(struct sip_id key);

@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/controls.h"
 #include "base/json.h"
-#include "base/log_queue.h"
+#include "base/text/controls.h"
+#include "base/threads/log_queue.h"
 
 static const char *const log_names[] = {"debug", "info", "warn", "error"};
 static _Atomic int log_level = LOG_LEVEL_INFO;

@@ -4,9 +4,9 @@
 #include <stdbool.h>
 
 #include "base/check.h"
-#include "base/heartbeat.h"
 #include "base/mem.h"
-#include "base/turn_time.h"
+#include "base/threads/heartbeat.h"
+#include "base/threads/turn_time.h"
 
 /* Cells of all threads: a list that only grows, so that reading needs no lock. */
 struct metrics_node {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/log_queue.h"
+#include "base/threads/log_queue.h"
 
 struct trace {
     const char *what, *from, *to;

@@ -9,9 +9,9 @@
 #include "base/bundled/bundled.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/fileread.h"
 #include "base/mem.h"
-#include "base/split.h"
+#include "base/text/split.h"
+#include "base/threads/fileread.h"
 
 #define TZ_HEAD_BYTES   44
 #define TZ_DAY_S        86400

@@ -10,8 +10,8 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "base/split.h"
 #include "base/strmap.h"
+#include "base/text/split.h"
 
 #define YAML_DEPTH_MAX      60
 #define YAML_PATH_BYTES_MAX 512

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/spec/spec.h"
-#include "base/textfile.h"
+#include "base/text/textfile.h"
 #include "client/local.h"
 #include "client/output.h"
 #include "client/suggest.h"

@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/split.h"
-#include "base/textfile.h"
+#include "base/text/split.h"
+#include "base/text/textfile.h"
 #include "client/cli.h"
 
 #define LOCAL_CHECKOUT  "run" /* The default directory of script/server. */

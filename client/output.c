@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/controls.h"
+#include "base/text/controls.h"
 #include "client/terminal.h"
 
 void output_add_json(struct buf *out, yyjson_val *val)

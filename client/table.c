@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/csv.h"
+#include "base/text/csv.h"
 
 yyjson_val *table_at(yyjson_val *obj, const char *path)
 {

@@ -3,10 +3,10 @@
 #include <stdarg.h>
 #include <unistd.h>
 
-#include "base/controls.h"
-#include "base/csv.h"
-#include "base/csv_guard.h"
 #include "base/mem.h"
+#include "base/text/controls.h"
+#include "base/text/csv.h"
+#include "base/text/csv_guard.h"
 
 /* A download to stdout may be split within a character. */
 static struct controls terminal_stdout_controls;

@@ -12,7 +12,7 @@ void terminal_printf(const char *fmt, ...) __attribute__((format(printf, 1, 2)))
 void terminal_eprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* Writes data to stdout. A file or a pipe gets its exact bytes. Returns false after an error. */
 bool terminal_write(struct slice data);
-/* From now on that data is CSV, which gets a byte order mark and guards (base/csv_guard.h). */
+/* From now on that data is CSV, which gets a byte order mark and guards (base/text/csv_guard.h). */
 void terminal_write_for_spreadsheet(void);
 /* Sends the program's own control @sequence to @stream, which is a terminal. */
 void terminal_control(FILE *stream, const char *sequence);

@@ -17,7 +17,7 @@
 #include "base/metrics.h"
 #include "base/plant.h"
 #include "base/prompt.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 #include "storage/batch.h"
 #include "storage/db_i.h"
 

@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 #include "base/clock.h"
-#include "base/heartbeat.h"
+#include "base/threads/heartbeat.h"
 #include "storage/ahead.h"
 #include "storage/db.h"
 #include "storage/mark.h"

@@ -13,11 +13,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/capacity/descriptors.h"
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
-#include "base/descriptors.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "storage/db_i.h"
 #include "storage/footprint.h"
 #include "storage/verify.h"

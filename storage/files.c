@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
-#include "base/heartbeat.h"
+#include "base/threads/heartbeat.h"
 
 #define FILES_BLOCK_BYTES 512 /* The unit of st_blocks. */
 

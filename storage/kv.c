@@ -8,12 +8,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/capacity/descriptors.h"
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
-#include "base/descriptors.h"
-#include "base/heartbeat.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
-#include "base/thread.h"
+#include "base/threads/heartbeat.h"
+#include "base/threads/thread.h"
 #include "storage/damage.h"
 #include "storage/files.h"
 #include "storage/footprint.h"

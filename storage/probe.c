@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/thread.h"
+#include "base/threads/thread.h"
 
 #define PROBE_STRIDE (PROBES_PER_STEP + 1)
 

@@ -7,11 +7,11 @@
 #include <sys/stat.h>
 #include <zstd.h>
 
+#include "base/capacity/descriptors.h"
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/descriptors.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "storage/damage.h"
 #include "storage/files.h"
 #include "storage/footprint.h"

@@ -6,6 +6,6 @@ add_custom_command(
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bundle ${out}/www
     COMMAND Python3::Interpreter pack.py ${out}/files.c ${out}/www
     WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
-    DEPENDS ${sources} index.html icon.svg bundle pack.py ${PROJECT_SOURCE_DIR}/base/cache_causes.def
+    DEPENDS ${sources} index.html icon.svg bundle pack.py ${PROJECT_SOURCE_DIR}/base/wording/cache_causes.def
     VERBATIM)
 q_library(ui SOURCES ${out}/files.c)

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/body/body_i.h"
+#include "base/keys/nh.h"
 #include "base/mem.h"
-#include "base/nh.h"
 
 /* The memo is set-associative, so that two parts of a conversation whose keys collide do not evict
  * each other in every turn. */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 void headers_init(struct headers *h, struct arena *arena)
 {

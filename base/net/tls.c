@@ -9,10 +9,10 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/fileread.h"
 #include "base/mem.h"
 #include "base/net/tls_i.h"
-#include "base/split.h"
+#include "base/text/split.h"
+#include "base/threads/fileread.h"
 
 /* Forward secrecy and AEAD only; TLS 1.3 knows nothing else. */
 #define TLS12_CIPHERS "ECDHE+AESGCM:ECDHE+CHACHA20"

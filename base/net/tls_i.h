@@ -30,7 +30,8 @@ struct tls_ctx {
 
 /* A DNS name, without wildcards, or an IP address of its alternative names. */
 bool tls_cert_has_name(X509 *cert, const char *name);
-/* Reads @file into memory by base/fileread.h. NULL leaves the reason in OpenSSL's error queue. */
+/* Reads @file into memory by base/threads/fileread.h. NULL leaves the reason in OpenSSL's error
+ * queue. */
 BIO *tls_read_file(const char *file);
 /* "h2,http/1.1" as on the wire into @out[TLS_ALPN_BYTES_MAX]. */
 int tls_alpn_wire(const char *list, unsigned char *out, unsigned *ret_n, struct errmsg *err);

@@ -1,7 +1,7 @@
 /* Reads when LiteLLM's off-peak prices apply:
  * {"hours_utc": "13:00-00:00"}, or {"windows": [{"hours_utc": [...], "weekdays": [1, 2]}]}. */
 #include "base/prices/price_row.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "base/tz.h"
 
 #define HOURS_RANGES_MAX 64

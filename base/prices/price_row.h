@@ -7,7 +7,7 @@
 #include "base/json.h"
 #include "base/money.h"
 #include "base/prices/prices.h"
-#include "base/spec/peak_hours.h"
+#include "base/spec/pricing/peak_hours.h"
 #include "base/strmap.h"
 
 /* The token prices in row order: ID, word in the row, and the price that applies if it is unset. */

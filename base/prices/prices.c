@@ -7,7 +7,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/prices/price_row.h"
-#include "base/spec/pricelist.h"
+#include "base/spec/pricing/pricelist.h"
 #include "base/spec/spec.h"
 
 /* A name must be printable ASCII without spaces: a row is split at spaces, and invalid UTF-8 would

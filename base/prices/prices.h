@@ -5,7 +5,7 @@
  *   litellm_profile.c  reads what such a member states about the model's profile
  *   genai.c            reads vendors and their models, in USD per million tokens
  *   price_kinds.def    says which keys of the lists are applied, and why the others are not
- *   price_row.c        writes one model's prices as a row of base/spec/pricelist.h
+ *   price_row.c        writes one model's prices as a row of base/spec/pricing/pricelist.h
  *
  * script/prices builds the built-in list from the same sources. Amounts never pass through floating
  * point. The module does no I/O and is fuzzed. */

@@ -1,4 +1,11 @@
 q_library(base_spec
-  SOURCES budget.c field.c kind.c labels.c convert/discover.c convert/mend.c convert/move.c node.c pairs.c pricelist.c profile/profile.c prompt.c schema_level.c secret.c spec.c value.c vendor/vendor.c when.c
-          compatibility.c peak_hours.c convert/recommended.c schema.c vendor/billing.c
+  PARTS mcp pricing routing
+  SOURCES
+    budget.c compatibility.c field.c kind.c labels.c node.c pairs.c prompt.c schema.c schema_level.c secret.c spec.c
+    value.c
+    convert/discover.c convert/mend.c convert/move.c convert/recommended.c
+    pricing/peak_hours.c pricing/pricelist.c
+    profile/profile.c
+    routing/when.c
+    vendor/billing.c vendor/vendor.c
   LINKS base)

@@ -4,7 +4,7 @@
 #include "base/ip/ip.h"
 #include "base/spec/admin_set.h"
 #include "base/spec/labels.h"
-#include "base/spec/mcp_grant.h"
+#include "base/spec/mcp/mcp_grant.h"
 #include "base/spec/pairs.h"
 
 #define KEY_DEPTH_MAX 8 /* Levels of child keys below a key. */

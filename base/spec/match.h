@@ -15,7 +15,7 @@ struct spec_match {              /* "" = not matched on. At least one, enforced 
     size_t n_tags;
 };
 
-/* "NAME/VALUE": what a budget or limit with `each` has for a value (raft/state/fsm_each.c). */
+/* "NAME/VALUE": what a budget or limit with `each` has for a value (raft/state/each/fsm_each.c). */
 static inline bool spec_is_child(struct slice name)
 {
     return slice_find(name, '/') < name.n;

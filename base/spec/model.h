@@ -82,7 +82,7 @@ const struct spec_model *spec_model_in_tier(const struct spec_model *m, enum spe
 
 #ifdef SPEC_TABLES
 #include "base/spec/model_profile.h"
-#include "base/spec/peak_hours.h"
+#include "base/spec/pricing/peak_hours.h"
 
 #define MODEL_PUSD_MAX ((int64_t)1 << 53)
 /* Dollars for a million tokens -> pico-dollars for one, rounded up. */

@@ -2,7 +2,7 @@
 #define BASE_SPEC_OBJECT_H_
 
 #include "base/levels.h"
-#include "base/spec/discount.h"
+#include "base/spec/pricing/discount.h"
 
 #define OBJECT_COUNT_MAX ((int64_t)1 << 61)
 

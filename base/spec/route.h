@@ -2,12 +2,12 @@
 #define BASE_SPEC_ROUTE_H_
 
 #include "base/levels.h"
-#include "base/spec/cache.h"
-#include "base/spec/failover_on.h"
 #include "base/spec/labels.h"
-#include "base/spec/route_quality.h"
-#include "base/spec/transform.h"
-#include "base/spec/when.h"
+#include "base/spec/routing/cache.h"
+#include "base/spec/routing/failover_on.h"
+#include "base/spec/routing/route_quality.h"
+#include "base/spec/routing/transform.h"
+#include "base/spec/routing/when.h"
 
 struct spec_target {
     struct slice provider, model; /* Or else: */

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/levels.h"
 #include "base/mem.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 #define SPEC_OLD_TARGETS 32 /* Members below ROUTE_LEVEL refuse a route with more. */
 

@@ -5,7 +5,7 @@
 
 #include "base/levels.h"
 #include "base/spec/labels.h"
-#include "base/spec/mcp_grant.h"
+#include "base/spec/mcp/mcp_grant.h"
 
 #define QUOTA_MAX             ((int64_t)1 << 50)
 #define QUOTA_EACH_VALUES_MAX 1000000

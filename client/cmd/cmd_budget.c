@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_budget_brief.h"
-#include "client/cmd/scope.h"
+#include "client/cmd/edit/scope.h"
 #include "client/output.h"
 #include "client/terminal.h"
 

@@ -9,7 +9,7 @@
 #include "base/spec/spec.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_diff.h"
-#include "client/cmd/update.h"
+#include "client/cmd/edit/update.h"
 #include "client/file.h"
 #include "client/output.h"
 #include "client/preview/preview.h"

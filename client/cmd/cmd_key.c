@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/cmd/cmd.h"
-#include "client/cmd/draft.h"
+#include "client/cmd/edit/draft.h"
 #include "client/terminal.h"
 
 #define KEY_BODY_BYTES_MAX (64u << 10)

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/master_keys.h"
+#include "base/keys/master_keys.h"
 #include "base/mem.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"

@@ -5,9 +5,9 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/spec/spec.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/cmd/cmd.h"
-#include "client/cmd/draft.h"
+#include "client/cmd/edit/draft.h"
 #include "client/login/gateway.h"
 #include "client/terminal.h"
 

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "base/levels.h"
+#include "client/cmd/billing/cmd_settle.h"
 #include "client/cmd/cmd.h"
-#include "client/cmd/cmd_settle.h"
 #include "client/terminal.h"
 
 #define MEMBER_LOOK_MS   200

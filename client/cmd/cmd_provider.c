@@ -10,10 +10,10 @@
 #include "base/money.h"
 #include "base/spec/convert/discover.h"
 #include "base/spec/convert/mend.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_provider_full.h"
-#include "client/cmd/draft.h"
+#include "client/cmd/edit/draft.h"
 #include "client/terminal.h"
 
 #define PROVIDER_BODY_BYTES_MAX (4u << 20)

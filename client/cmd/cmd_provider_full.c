@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/rounded.h"
 #include "base/spec/convert/recommended.h"
 #include "base/spec/field.h"
 #include "base/version/version.h"
+#include "base/wording/rounded.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_model.h"
 #include "client/cmd/cmd_provider_full.h"

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "base/jsonw.h"
-#include "base/textfile.h"
+#include "base/text/textfile.h"
 #include "client/cmd/cmd.h"
 #include "client/login/gateway.h"
 #include "client/run/agent.h"

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 #include "client/terminal.h"

@@ -2,10 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/calendar/named_period.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/named_period.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 #include "client/terminal.h"

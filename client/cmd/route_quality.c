@@ -3,8 +3,8 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/money.h"
-#include "base/rounded.h"
 #include "base/spec/field.h"
+#include "base/wording/rounded.h"
 #include "client/output.h"
 #include "client/table.h"
 

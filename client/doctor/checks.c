@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/rounded.h"
 #include "base/spec/spec.h"
+#include "base/wording/rounded.h"
 #include "client/cli.h"
 #include "client/doctor/checks_internal.h"
 

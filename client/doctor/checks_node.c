@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/heartbeat.h"
+#include "base/threads/heartbeat.h"
 #include "client/cli.h"
 #include "client/doctor/checks_internal.h"
 

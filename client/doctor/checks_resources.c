@@ -1,7 +1,7 @@
 /* The checks of resources: providers, budgets, prepaid credit, prices and backups. */
 #include <stdlib.h>
 
-#include "base/rounded.h"
+#include "base/wording/rounded.h"
 #include "client/cli.h"
 #include "client/doctor/checks_internal.h"
 

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/levels.h"
 #include "base/spec/spec.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/doctor/redact.h"
 
 #define FACTS_BYTES_MAX (512u << 20)

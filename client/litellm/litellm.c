@@ -7,7 +7,7 @@
 #include "base/money.h"
 #include "base/spec/convert/mend.h"
 #include "base/spec/convert/recommended.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/litellm/dump.h"
 #include "client/litellm/litellm_i.h"
 

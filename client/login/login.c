@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/textfile.h"
+#include "base/text/textfile.h"
 #include "client/connect/files.h"
 
 #define LOGIN_BYTES 32768

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/spec/spec.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/explain.h"
 #include "client/main/command.h"
 #include "client/main/grammar.h"

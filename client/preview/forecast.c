@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/rounded.h"
+#include "base/wording/rounded.h"
 #include "client/cli.h"
 #include "client/output.h"
 #include "client/terminal.h"

@@ -3,9 +3,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/calendar/named_period.h"
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/named_period.h"
 #include "client/output.h"
 #include "client/preview/conditions.h"
 #include "client/preview/forecast.h"

@@ -3,7 +3,7 @@
 
 #include "base/crypto.h"
 #include "base/spec/field.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/probe/probe.h"
 
 /* Covers the instructions that providers add for tools and schemas. */

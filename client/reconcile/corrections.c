@@ -1,7 +1,7 @@
 #include "client/reconcile/corrections.h"
 
 #include "base/buf.h"
-#include "base/correction_note.h"
+#include "base/wording/correction_note.h"
 
 #define CORRECTIONS_KEY_BYTES 4096
 

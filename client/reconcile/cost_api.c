@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/percent.h"
-#include "base/split.h"
+#include "base/text/percent.h"
+#include "base/text/split.h"
 
 #define COST_API_BUCKETS       31 /* The most days in a page that all of these reports allow. */
 #define COST_API_CENT_DECIMALS (EXACT_DECIMALS - 2)

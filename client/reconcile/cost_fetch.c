@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "base/split.h"
-#include "base/textfile.h"
+#include "base/text/split.h"
+#include "base/text/textfile.h"
 
 #define COST_FETCH_KEY_BYTES    1024
 #define COST_FETCH_CURSOR_BYTES 2048

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/csv.h"
-#include "base/csv_guard.h"
 #include "base/mem.h"
+#include "base/text/csv.h"
+#include "base/text/csv_guard.h"
 #include "client/reconcile/csv_stream.h"
 #include "client/reconcile/exact.h"
 

@@ -1,8 +1,8 @@
-/* Reads the columns of a CSV file by their names, with base/csv_reader.h. Does no I/O. */
+/* Reads the columns of a CSV file by their names, with base/text/csv_reader.h. Does no I/O. */
 #ifndef CLIENT_RECONCILE_CSV_STREAM_H_
 #define CLIENT_RECONCILE_CSV_STREAM_H_
 
-#include "base/csv_reader.h"
+#include "base/text/csv_reader.h"
 
 #define CSV_STREAM_WANTED_MAX 32
 

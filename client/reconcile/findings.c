@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/jsonw.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/table.h"
 
 #define FINDINGS_DATE_BYTES  10

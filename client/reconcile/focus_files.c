@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/cli.h"
 
 #define FOCUS_FILES_PIECE_BYTES (64u << 10)

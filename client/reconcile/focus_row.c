@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/reconcile/typed.h"
 
 #define FOCUS_ROW_SHOWN_BYTES   60

@@ -1,6 +1,6 @@
 #include "client/reconcile/invoice.h"
 
-#include "base/split.h"
+#include "base/text/split.h"
 
 #define INVOICE_RATE_MAX ((i128)1000 * BILLED_RATE_ONE)
 

@@ -1,7 +1,7 @@
 #include "client/reconcile/recorded_fetch.h"
 
 #include "base/clock.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "raft/command/usage_dims.h"
 
 #define RECORDED_HOUR_MS   3600000ll

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/reconcile/variance_i.h"
 
 /* No key of a model starts with a space. */

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/textfile.h"
+#include "base/text/textfile.h"
 #include "client/connect/settings.h"
 
 const char *config_variable(const char *name, const char *otherwise)

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/cure.h"
+#include "base/wording/cure.h"
 #include "client/run/process.h"
 
 #define RERUN_START            " " CURE_RUNNER " can run: `"

@@ -1,4 +1,5 @@
-/* Completes the cure (base/cure.h) in a run's last refusal with the run's flags and program. */
+/* Completes the cure (base/wording/cure.h) in a run's last refusal with the run's flags and
+ * program. */
 #ifndef CLIENT_RUN_RERUN_H_
 #define CLIENT_RUN_RERUN_H_
 

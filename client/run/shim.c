@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/cure.h"
 #include "base/os/os.h"
+#include "base/wording/cure.h"
 #include "client/run/agent.h"
 #include "client/run/codex.h"
 #include "client/run/config.h"

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/money.h"
 #include "base/spec/spec.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "base/yaml.h"
 
 #define ASSIGN_NAME_BYTES_MAX 256

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "client/update/assign.h"
 
 #define FLAG_NAME_BYTES 256

@@ -6,7 +6,7 @@
 #define NODE_ADMISSION_ADMISSION_H_
 
 #include "node/admission/fitness.h"
-#include "node/gov/lease/survey.h"
+#include "node/gov/lease/survey/survey.h"
 #include "node/gov/permit/permit_estimate.h"
 #include "node/llm/fields/tools.h"
 #include "node/pricing/quote.h"

@@ -1,9 +1,9 @@
 /* The most that an attempt can cost, assuming the most expensive choice wherever the request leaves
  * one open. A request whose cost has no bound is refused under a hard budget. */
 #include "node/admission/admission.h"
-#include "node/gov/view/view_book.h"
+#include "node/gov/view/models/view_book.h"
+#include "node/gov/view/models/view_output.h"
 #include "node/gov/view/view_margin.h"
-#include "node/gov/view/view_output.h"
 
 /* Stands for reasoning that nothing limits. It is never reserved, since it needs an allowance. */
 #define BOUND_ENDLESS_TOKENS  INT32_MAX

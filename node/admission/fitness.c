@@ -1,6 +1,6 @@
 #include "node/admission/fitness.h"
 
-#include "node/gov/view/view_gemini.h"
+#include "node/gov/view/models/view_gemini.h"
 #include "node/llm/fields/tools.h"
 #include "node/llm/provider/provider.h"
 

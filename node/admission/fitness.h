@@ -2,7 +2,7 @@
 #ifndef NODE_ADMISSION_FITNESS_H_
 #define NODE_ADMISSION_FITNESS_H_
 
-#include "node/gov/view/view_profile.h"
+#include "node/gov/view/models/view_profile.h"
 #include "node/llm/translate/core/target.h"
 
 struct fitness_target {

@@ -5,7 +5,7 @@
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
-#include "base/textfile.h"
+#include "base/text/textfile.h"
 
 #define SETTINGS_FILE_BYTES (256u << 10)
 #define SETTINGS_BYTES      (8 * SETTINGS_FILE_BYTES)

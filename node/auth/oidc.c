@@ -4,8 +4,8 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
-#include "base/percent.h"
-#include "base/textfile.h"
+#include "base/text/percent.h"
+#include "base/text/textfile.h"
 #include "node/auth/userinfo.h"
 
 #define OIDC_LABEL_HASH_BYTES 4

@@ -1,5 +1,5 @@
-/* The names that one token has for a person. node/gov/view/view_logouts.h combines them with what
- * the cluster has learned from other tokens. Pure. */
+/* The names that one token has for a person. node/gov/view/people/view_logouts.h combines them with
+ * what the cluster has learned from other tokens. Pure. */
 #ifndef NODE_AUTH_PERSON_H_
 #define NODE_AUTH_PERSON_H_
 

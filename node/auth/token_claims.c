@@ -1,6 +1,6 @@
 #include "node/auth/token_claims.h"
 
-#include "base/split.h"
+#include "base/text/split.h"
 
 #define CLAIMS_TIME_S_MAX 1e15 /* Its milliseconds still fit in 64 bits. */
 

@@ -3,7 +3,7 @@
 
 #include "base/backoff.h"
 #include "base/mem.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/backup/s3_xml.h"
 #include "node/backup/target.h"
 #include "node/http/client/whole.h"

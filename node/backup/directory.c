@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/heartbeat.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/threads/heartbeat.h"
 #include "node/backup/target.h"
 
 struct directory {

@@ -8,7 +8,7 @@
 #include "base/crypto.h"
 #include "base/log.h"
 #include "base/metrics.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/daemon/confine_paths.h"
 #include "node/sandbox/helper.h"
 #include "node/sandbox/seccomp.h"

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 /* The resolver's files, CA certificates, time zones, the limits of the machine and its cgroup, and
  * the tokens that Kubernetes mounts. Those that do not exist are skipped. */

@@ -19,7 +19,7 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "base/log.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 #include "base/version/version.h"
 
 #define CRASH_FRAMES_MAX  36 /* So many fit into a line. */

@@ -20,7 +20,7 @@
 #include "node/telemetry/replication/dump.h"
 #include "raft/backup/report.h"
 #include "raft/cluster/revive.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 
 static void recover_on_fatal(const char *why)
 {

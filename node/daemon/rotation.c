@@ -1,11 +1,11 @@
 #include "node/daemon/rotation.h"
 
 #include "base/check.h"
-#include "base/fileread.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/net/certs.h"
+#include "base/threads/fileread.h"
 #include "node/secrets/file_watch.h"
 #include "node/secrets/kms_probe.h"
 #include "node/secrets/master_key.h"

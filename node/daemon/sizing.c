@@ -3,10 +3,10 @@
 #include <sched.h>
 #include <unistd.h>
 
-#include "base/cgroup.h"
+#include "base/capacity/cgroup.h"
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
 #include "base/log.h"
-#include "base/memory_budget.h"
 #include "base/metrics.h"
 #include "node/http/server/trim.h"
 #include "storage/footprint.h"

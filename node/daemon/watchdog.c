@@ -1,11 +1,11 @@
 #include "node/daemon/watchdog.h"
 
 #include "base/check.h"
-#include "base/heartbeat.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "base/thread.h"
+#include "base/threads/heartbeat.h"
+#include "base/threads/thread.h"
 #include "node/daemon/interrupt.h"
 #include "node/daemon/node.h"
 #include "node/pipeline/request/readiness.h"

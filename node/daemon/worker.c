@@ -1,17 +1,17 @@
 /* A worker thread: its loop and everything on it, from start to drained. */
-#include "base/fileread.h"
-#include "base/thread.h"
+#include "base/threads/fileread.h"
+#include "base/threads/thread.h"
 #include "node/daemon/node.h"
 #include "node/telemetry/store/erasures.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "base/prompt.h"
 #include "base/reclaim/reclaim.h"
 #include "base/version/version.h"

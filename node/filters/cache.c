@@ -10,7 +10,7 @@
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
 #include "node/filters/guardrails.h"
-#include "node/pipeline/attempt/rating.h"
+#include "node/pipeline/attempt/money/rating.h"
 
 static struct cache_state *cache_state_of(const struct attempt *a)
 {

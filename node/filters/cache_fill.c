@@ -6,8 +6,8 @@
 #include "node/filters/filters.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/response.h"
-#include "node/pipeline/request/borrow.h"
-#include "node/pipeline/request/record_policy.h"
+#include "node/pipeline/request/offload/borrow.h"
+#include "node/pipeline/request/record/record_policy.h"
 #include "node/policy/cache/content.h"
 
 struct cache_filler {

@@ -10,7 +10,7 @@
 #include "node/filters/guardrails.h"
 #include "node/llm/fields/tools.h"
 #include "node/pipeline/request/customer.h"
-#include "node/pipeline/request/origin.h"
+#include "node/pipeline/request/record/origin.h"
 #include "node/policy/cache/key.h"
 
 static void cache_key_scope(const struct req *r, const struct spec_cache *spec, struct buf *b)

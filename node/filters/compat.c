@@ -4,8 +4,8 @@
 
 #include "base/body/document.h"
 #include "node/filters/filters.h"
-#include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/naming.h"
+#include "node/pipeline/request/offload/borrow.h"
 
 struct compat_options *compat_filter_attach(struct req *r, enum compat_gateway of)
 {

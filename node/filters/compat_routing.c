@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "node/filters/compat.h"
-#include "node/gov/view/view_rates.h"
+#include "node/gov/view/models/view_rates.h"
 
 static bool routing_lists(const struct compat_names *names, const struct view_provider *p)
 {

@@ -9,12 +9,12 @@
 #include "base/body/data.h"
 #include "base/http/form.h"
 #include "base/json.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/filters/filters.h"
-#include "node/pipeline/attempt/issuer.h"
+#include "node/pipeline/attempt/failover/issuer.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/customer.h"
-#include "node/pipeline/request/pure_job.h"
+#include "node/pipeline/request/offload/pure_job.h"
 
 #define REFERENCES_MAX       100
 #define REFERENCES_BATCH_MAX 100000

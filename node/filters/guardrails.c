@@ -6,13 +6,13 @@
 #include "base/json.h"
 #include "base/metrics.h"
 #include "base/net/wakeup.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
 #include "node/filters/guardrails_i.h"
 #include "node/gov/view/view_guards.h"
 #include "node/http/server/subrequest.h"
-#include "node/pipeline/request/covered.h"
+#include "node/pipeline/request/record/covered.h"
 
 #define GUARD_WAIT_MS 15000 /* How long a request waits for patterns to be compiled. */
 

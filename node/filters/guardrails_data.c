@@ -6,7 +6,7 @@
 #include "node/filters/guardrails_i.h"
 #include "node/filters/guardrails_values.h"
 #include "node/gov/view/view_guards.h"
-#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/offload/borrow.h"
 
 #define DATA_WAIT_MS 15000 /* For patterns that are being compiled. */
 

@@ -4,9 +4,9 @@
 #include "base/json.h"
 #include "node/filters/guardrails_i.h"
 #include "node/pipeline/request/body_memory.h"
-#include "node/pipeline/request/borrow.h"
-#include "node/pipeline/request/covered.h"
 #include "node/pipeline/request/egress.h"
+#include "node/pipeline/request/offload/borrow.h"
+#include "node/pipeline/request/record/covered.h"
 #include "node/policy/guardrails/finding.h"
 
 #define NOTES_BYTES_MAX (64u << 10)

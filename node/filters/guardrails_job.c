@@ -2,7 +2,7 @@
  * to another thread if much is left. */
 #include "base/body/bulk.h"
 #include "node/filters/guardrails_i.h"
-#include "node/pipeline/request/pure_job.h"
+#include "node/pipeline/request/offload/pure_job.h"
 #include "node/policy/guardrails/placeholder.h"
 
 struct guardrails_job {

@@ -2,7 +2,7 @@
  * addresses that applications often put into the fields that identify a request. */
 #include "base/body/body.h"
 #include "node/filters/guardrails_i.h"
-#include "node/pipeline/request/covered.h"
+#include "node/pipeline/request/record/covered.h"
 
 #define METADATA_MEMBERS_MAX 32
 

@@ -7,7 +7,7 @@
 #include "node/filters/filters.h"
 #include "node/filters/guardrails.h"
 #include "node/filters/guardrails_i.h"
-#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/offload/borrow.h"
 #include "node/policy/guardrails/placeholder.h"
 
 #define REVIEW_BYTES_MAX (32u << 20)

@@ -9,9 +9,9 @@
 #include "node/filters/guardrails.h"
 #include "node/filters/guardrails_i.h"
 #include "node/http/server/subrequest.h"
-#include "node/pipeline/attempt/failover.h"
+#include "node/pipeline/attempt/failover/failover.h"
 #include "node/pipeline/attempt/gate.h"
-#include "node/pipeline/request/covered.h"
+#include "node/pipeline/request/record/covered.h"
 
 struct rule_set {
     struct guard_rules *of[GUARD_RULES_MAX];

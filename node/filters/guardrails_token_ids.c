@@ -3,7 +3,7 @@
 #include "base/metrics.h"
 #include "node/filters/guardrails_i.h"
 #include "node/gov/view/view_compatibility.h"
-#include "node/pipeline/request/covered.h"
+#include "node/pipeline/request/record/covered.h"
 #include "node/policy/guardrails/uninspectable.h"
 
 /* Some servers accept lists that mix strings and ids. */

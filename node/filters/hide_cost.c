@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "node/filters/filters.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/attempt/hide_cost_text.h"
+#include "node/pipeline/attempt/relay/hide_cost_text.h"
 
 struct hide_cost {
     struct call *call;

@@ -1,9 +1,9 @@
 /* Looks up the account that has issued the ids which item_references.c and file_references.c have
- * found, and puts it first in the plan. See node/pipeline/attempt/issuer.h. */
+ * found, and puts it first in the plan. See node/pipeline/attempt/failover/issuer.h. */
 #include "base/plant.h"
 #include "node/filters/filters.h"
 #include "node/gov/lease/owners.h"
-#include "node/pipeline/attempt/issuer.h"
+#include "node/pipeline/attempt/failover/issuer.h"
 
 #define ISSUERS_ITEMS 8 /* The last items of a request may be the client's own. */
 /* Nodes record ids in groups, so an agent's next turn can arrive before the record does. */

@@ -8,7 +8,7 @@
 #include "node/gov/lease/owners.h"
 #include "node/llm/fields/tools.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/attempt/issuer.h"
+#include "node/pipeline/attempt/failover/issuer.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/customer.h"
 #include "node/policy/items/stored_id.h"

@@ -8,14 +8,14 @@
 #include "base/http/form.h"
 #include "base/json.h"
 #include "base/limits.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
 #include "node/gov/lease/owners.h"
-#include "node/pipeline/attempt/issuer.h"
+#include "node/pipeline/attempt/failover/issuer.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/customer.h"
-#include "node/pipeline/request/pure_job.h"
+#include "node/pipeline/request/offload/pure_job.h"
 
 struct item_ids {
     struct slice *of;

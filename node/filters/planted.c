@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/plant.h"
 #include "node/filters/filters.h"
-#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/offload/borrow.h"
 
 #ifdef Q_PLANT
 

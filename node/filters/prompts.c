@@ -6,7 +6,7 @@
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
 #include "node/llm/translate/translate.h"
-#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/offload/borrow.h"
 #include "node/policy/prompts/include.h"
 #include "node/policy/prompts/join.h"
 #include "node/policy/prompts/template.h"

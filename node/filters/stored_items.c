@@ -22,10 +22,10 @@
 #include "base/strmap.h"
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
-#include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/customer.h"
-#include "node/pipeline/request/origin.h"
-#include "node/pipeline/request/record_policy.h"
+#include "node/pipeline/request/offload/borrow.h"
+#include "node/pipeline/request/record/origin.h"
+#include "node/pipeline/request/record/record_policy.h"
 #include "node/policy/items/item_store.h"
 #include "node/policy/items/stored_id.h"
 

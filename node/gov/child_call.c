@@ -13,7 +13,7 @@
 #include "node/gov/quota/account_memory.h"
 #include "node/gov/view/view_child.h"
 #include "raft/cluster/propose.h"
-#include "raft/state/fsm_person.h"
+#include "raft/state/people/fsm_person.h"
 
 #define CALL_SUBMIT_MS 5000
 #define CALL_WAIT_MS   3000 /* For recalled credit: to set it aside, or for the final bill. */

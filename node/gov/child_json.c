@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "raft/state/fsm_person.h"
+#include "raft/state/people/fsm_person.h"
 
 static void write_text(struct jsonw *w, const char *key, struct slice text)
 {

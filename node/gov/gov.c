@@ -2,11 +2,11 @@
  */
 #include "node/gov/gov.h"
 
+#include "base/calendar/reporting_zone.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/reporting_zone.h"
 #include "node/gov/child_refusal.h"
 #include "node/gov/key_labels.h"
 #include "node/gov/lease/manager.h"

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "node/gov/lease/manager.h"
-#include "raft/state/fsm_level.h"
+#include "raft/state/levels/fsm_level.h"
 
 #define LEVEL_WAIT_MS 8000 /* Members repeat their announcements every second. */
 

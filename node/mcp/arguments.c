@@ -3,7 +3,7 @@
 #include <ctype.h>
 
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 #define EXPONENT_MAX     100000000 /* It exceeds the digits of any message. */
 #define BOUND_DIGITS     19

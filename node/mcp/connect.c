@@ -4,7 +4,7 @@
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/mcp/ask.h"
 
 #define SETTING_BYTES_MAX 1024

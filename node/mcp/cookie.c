@@ -1,6 +1,6 @@
 #include "node/mcp/cookie.h"
 
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/mcp/token.h"
 
 /* Returns "NAME=VALUE", or an empty slice if @h sets no valid cookie. */

@@ -4,13 +4,13 @@
 
 #include "base/check.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/attempt/failover.h"
-#include "node/pipeline/attempt/first_lease.h"
+#include "node/pipeline/attempt/failover/failover.h"
 #include "node/pipeline/attempt/gate.h"
-#include "node/pipeline/attempt/memory.h"
-#include "node/pipeline/attempt/parameters.h"
-#include "node/pipeline/attempt/rate_limit.h"
-#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/attempt/money/first_lease.h"
+#include "node/pipeline/attempt/money/rate_limit.h"
+#include "node/pipeline/attempt/prepare/memory.h"
+#include "node/pipeline/attempt/prepare/parameters.h"
+#include "node/pipeline/request/offload/borrow.h"
 
 /* STEP() appends one of the pipeline's own steps to @list. PHASE() appends the step of each filter
  * that has one for that phase. */

@@ -1,10 +1,10 @@
 #include "node/prices/comparison.h"
 
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/prices/effect.h"
 #include "node/prices/price_diff.h"
 #include "node/prices/retiring.h"
-#include "raft/state/fsm_prices.h"
+#include "raft/state/conditions/fsm_prices.h"
 
 /* The record "DATE VERSION TIME" names the binary that compared last. Only models have a slash. */
 #define COMPARISON_RELEASE "release"

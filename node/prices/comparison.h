@@ -4,7 +4,7 @@
 #ifndef NODE_PRICES_COMPARISON_H_
 #define NODE_PRICES_COMPARISON_H_
 
-#include "node/gov/view/view_book.h"
+#include "node/gov/view/models/view_book.h"
 
 #define COMPARISON_EARLIER_MAX 4
 

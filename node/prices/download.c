@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/prices/prices.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 #include "node/http/client/whole.h"
 
 #define DOWNLOAD_BYTES_MAX  (64u << 20)

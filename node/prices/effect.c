@@ -2,11 +2,11 @@
 
 #include <stdlib.h>
 
-#include "node/gov/view/view_rates.h"
+#include "node/gov/view/models/view_rates.h"
 #include "node/prices/losses.h"
 #include "node/prices/price_diff.h"
 #include "node/pricing/likely.h"
-#include "raft/state/fsm_prices.h"
+#include "raft/state/conditions/fsm_prices.h"
 
 #define EFFECT_EVENT_TEAMS  50
 #define EFFECT_EVENT_LOSSES 10

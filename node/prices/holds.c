@@ -3,7 +3,7 @@
 #include "base/crypto.h"
 #include "node/prices/effect.h"
 #include "node/prices/price_diff.h"
-#include "raft/state/fsm_prices.h"
+#include "raft/state/conditions/fsm_prices.h"
 
 #define HOLDS_ID_BYTES 8
 

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "node/prices/price_diff.h"
 #include "raft/command/usage_priced_as.h"
-#include "raft/state/fsm_prices.h"
+#include "raft/state/conditions/fsm_prices.h"
 #include "raft/table/record.h"
 #include "raft/usage/usage_scan.h"
 

@@ -6,7 +6,7 @@
 #define NODE_PRICES_IN_USE_H_
 
 #include "base/strmap.h"
-#include "node/gov/view/view_book.h"
+#include "node/gov/view/models/view_book.h"
 #include "node/pricing/price.h"
 #include "raft/command/usage_dims.h"
 
@@ -14,7 +14,7 @@
 /* Clients can invent names at a server that accepts any. Those that cost most are followed. */
 #define IN_USE_MODELS_MAX 5000
 
-struct in_use_record {   /* A record of raft/state/fsm_prices.h, named "provider/model". */
+struct in_use_record {   /* A record of conditions/fsm_prices.h, named "provider/model". */
     bool has_price;      /* The next four were announced, or seen at the model's first use. */
     struct slice price;  /* As pricelist_write() gives it; "" for a model without a price. */
     bool is_custom;      /* A `model` resource stated it. */

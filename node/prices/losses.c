@@ -1,7 +1,7 @@
 #include "node/prices/losses.h"
 
 #include "base/check.h"
-#include "node/gov/view/view_rates.h"
+#include "node/gov/view/models/view_rates.h"
 #include "node/pricing/likely.h"
 #include "raft/state/fsm.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/money.h"
-#include "base/spec/peak_hours.h"
+#include "base/spec/pricing/peak_hours.h"
 
 /* The first four are those that usage counts. */
 enum { DIFF_INPUT, DIFF_OUTPUT, DIFF_READ, DIFF_WRITE };

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "raft/state/fsm_prices.h"
+#include "raft/state/conditions/fsm_prices.h"
 
 #define RETIRING_DAY_MS      86400000
 #define RETIRING_NAMES_MAX   30    /* Of teams, and of routes. */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/spec/peak_hours.h"
+#include "base/spec/pricing/peak_hours.h"
 #include "raft/command/usage_dims.h"
 
 #define PRICE_VIDEO_PIXELS    (1280 * 720)

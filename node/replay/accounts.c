@@ -1,9 +1,9 @@
 /* What budgets have spent and limits have admitted, in the time of the records. */
 #include <string.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "node/replay/replay_i.h"
 #include "raft/command/calendar.h"
 #include "raft/state/ledger.h"

@@ -4,10 +4,10 @@
 
 #include "base/check.h"
 #include "node/admission/access.h"
+#include "node/gov/view/models/view_names.h"
+#include "node/gov/view/models/view_rates.h"
+#include "node/gov/view/people/view_user.h"
 #include "node/gov/view/view_compatibility.h"
-#include "node/gov/view/view_names.h"
-#include "node/gov/view/view_rates.h"
-#include "node/gov/view/view_user.h"
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_terms.h"
 #include "node/replay/attempt.h"

@@ -1,7 +1,7 @@
 /* What a recorded request costs at one target. An unknown cache state makes that a range. */
 #include "base/check.h"
-#include "node/gov/view/view_names.h"
-#include "node/gov/view/view_output.h"
+#include "node/gov/view/models/view_names.h"
+#include "node/gov/view/models/view_output.h"
 #include "node/replay/attempt.h"
 
 struct price_tokens {

@@ -4,10 +4,10 @@
 
 #include <pthread.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/memory_budget.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 
 #define READER_BATCH     (memory_scaled(32768) + 1024)
 #define READER_PARTS_MAX 8

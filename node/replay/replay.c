@@ -1,9 +1,9 @@
 /* The life of a replay: two private views, and one or two passes over the records. */
 #include <stdlib.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "node/gov/view/view_builder.h"
 #include "node/replay/attempt.h"
 

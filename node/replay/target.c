@@ -1,8 +1,8 @@
 /* What a target makes of a recorded request: its API, its refusal, and how it caches the prompt. */
 #include "base/check.h"
 #include "node/admission/parameters.h"
-#include "node/gov/view/view_names.h"
-#include "node/gov/view/view_output.h"
+#include "node/gov/view/models/view_names.h"
+#include "node/gov/view/models/view_output.h"
 #include "node/llm/translate/translate.h"
 #include "node/policy/routing/route_terms.h"
 #include "node/prices/price_diff.h"

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/spec/field.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/replay/replay_i.h"
 
 #define UNJUDGED_RATES      "requests_per_* *tokens_per_* concurrency estimate_tokens "

@@ -1,8 +1,8 @@
 /* Takes a call through both sides. As on a worker, it waits for what others have reserved, and
  * smaller requests overtake it. So a side may decide it after later calls. */
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "node/replay/replay_i.h"
 
 #define WAITING_MAX (memory_scaled(1024) + 128) /* Further requests are refused at once. */

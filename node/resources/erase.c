@@ -9,10 +9,10 @@
 #include "node/telemetry/authored/erased.h"
 #include "raft/cluster/propose.h"
 #include "raft/state/fsm_authored.h"
-#include "raft/state/fsm_compatibility.h"
-#include "raft/state/fsm_scim.h"
+#include "raft/state/levels/fsm_compatibility.h"
 #include "raft/state/mcp/mcp_logins.h"
-#include "raft/state/people.h"
+#include "raft/state/people/fsm_scim.h"
+#include "raft/state/people/people.h"
 
 #define ERASE_PART_BYTES (32u << 10)
 #define ERASE_NAME_BYTES 1024 /* The audit log lists this much of the ids. */

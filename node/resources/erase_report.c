@@ -5,9 +5,9 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "node/resources/erase_i.h"
-#include "raft/state/credit.h"
-#include "raft/state/fsm_scim.h"
-#include "raft/state/people.h"
+#include "raft/state/credit/credit.h"
+#include "raft/state/people/fsm_scim.h"
+#include "raft/state/people/people.h"
 
 #define REPORT_RESOURCES_A_TURN 1024
 

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/prompt_hash.h"
+#include "base/keys/prompt_hash.h"
 #include "node/resources/erase_i.h"
 #include "node/telemetry/formats/pairing.h"
 

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/fileread.h"
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/threads/fileread.h"
+#include "base/threads/thread.h"
 
 #define FILE_WATCH_POLL_MS 1000
 

@@ -6,7 +6,7 @@
 #include "base/json.h"
 #include "base/jsonw.h"
 #include "base/net/listener.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/credentials/cred.h"
 
 #define KMS_WORD_BYTES_MAX 4096

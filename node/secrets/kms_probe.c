@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/keys/master_keys.h"
 #include "base/log.h"
-#include "base/master_keys.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 #include "node/secrets/kms.h"
 
 #define PROBE_EVERY_MS   60000

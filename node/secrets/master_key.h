@@ -5,7 +5,7 @@
 #ifndef NODE_SECRETS_MASTER_KEY_H_
 #define NODE_SECRETS_MASTER_KEY_H_
 
-#include "base/master_keys.h"
+#include "base/keys/master_keys.h"
 #include "base/spec/node.h"
 #include "raft/state/fsm.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 #include "node/secrets/kms.h"
 
 #define UNWRAP_RETRY_MS 3000

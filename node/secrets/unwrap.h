@@ -3,7 +3,7 @@
 #ifndef NODE_SECRETS_UNWRAP_H_
 #define NODE_SECRETS_UNWRAP_H_
 
-#include "base/master_keys.h"
+#include "base/keys/master_keys.h"
 #include "base/spec/node.h"
 
 /* These two wait for the KMS. */

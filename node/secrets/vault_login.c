@@ -3,7 +3,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
-#include "base/textfile.h"
+#include "base/text/textfile.h"
 #include "node/llm/credentials/cred.h"
 #include "node/secrets/vault_response.h"
 

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "raft/cluster/consensus_i.h"
 #include "raft/cluster/propose.h"
-#include "raft/state/fsm_level.h"
+#include "raft/state/levels/fsm_level.h"
 
 struct joiner { /* Its member command is on its way. */
     struct list link;

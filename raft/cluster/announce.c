@@ -16,10 +16,10 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/log.h"
-#include "base/memory_budget.h"
 #include "raft/cluster/consensus_i.h"
-#include "raft/state/fsm_level.h"
+#include "raft/state/levels/fsm_level.h"
 
 #define ANNOUNCE_MS 1000 /* Between repetitions. */
 /* Servers that start together have raised the level before the first warning is due. */

@@ -4,9 +4,9 @@
 
 #include "raft/cluster/consensus.h"
 
-/* Makes this node put a hold at @level (raft/state/fsm_level.h) into the state before it announces
- * a higher one. A cluster that it creates starts at @level. 0 asks for none, and releases none.
- * Call it before the loop runs. */
+/* Makes this node put a hold at @level (raft/state/levels/fsm_level.h) into the state before it
+ * announces a higher one. A cluster that it creates starts at @level. 0 asks for none, and releases
+ * none. Call it before the loop runs. */
 void announce_hold(struct consensus *c, uint32_t level);
 /* Gives a cluster that this node creates compatibility level 0. Call it before the loop runs. */
 void announce_as_upgraded(struct consensus *c);

@@ -1,9 +1,9 @@
 /* Questions about a node's part in the cluster. */
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
-#include "base/memory_budget.h"
 #include "base/metrics.h"
 #include "raft/cluster/consensus_i.h"
-#include "raft/state/fsm_memory.h"
+#include "raft/state/quotas/fsm_memory.h"
 #include "raft/state/usage.h"
 
 #define STATUS_SEEN_MS 3000 /* What a leader said longer ago is not told any more. */

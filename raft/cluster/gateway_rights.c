@@ -6,7 +6,7 @@
 #include "raft/cluster/consensus_i.h"
 #include "raft/command/cmd_peek.h"
 #include "raft/state/child/child.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 #include "raft/state/fsm.h"
 
 bool gateway_rights_allow_frame(enum wire_type type, uint32_t level)

@@ -6,11 +6,11 @@
  * from the peers, so it works at every feature level. From level 8 on, a refusal gives its reason.
  *
  * Money needs no special care, because credit is usable only after the journal has it. */
-#include "base/heartbeat.h"
 #include "base/levels.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/plant.h"
+#include "base/threads/heartbeat.h"
 #include "raft/cluster/consensus_i.h"
 
 #define STALL_PROBE_MS  300

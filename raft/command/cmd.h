@@ -166,17 +166,17 @@ enum token_role {
 
 #define CMD_PERSON_ALIASES         3
 #define CMD_PERSON_TOKEN_BYTES_MAX 2048
-struct cmd_person { /* raft/state/fsm_person.h */
+struct cmd_person { /* raft/state/people/fsm_person.h */
     struct slice name;
     struct slice subject; /* Is to be linked to @name; "" for no link. */
     bool verified;
     int64_t issued_ms;
     struct slice aliases[CMD_PERSON_ALIASES]; /* Each may be "". */
-    struct slice token; /* From PERSON_LEVEL_ID on, all that counts: see raft/state/people.h. */
+    struct slice token; /* From PERSON_LEVEL_ID on, all that counts: see people/people.h. */
 };
 
 #define CMD_BACKUP_TEXT_BYTES_MAX 512
-struct cmd_backup { /* raft/state/fsm_backup.c */
+struct cmd_backup { /* raft/state/conditions/fsm_backup.c */
     struct slice name;
     uint64_t revision; /* Of the resource. */
     int64_t started_ms;
@@ -192,7 +192,7 @@ struct cmd_master_key {
 
 #define CMD_CONDITION_KEY_BYTES_MAX     1024
 #define CMD_CONDITION_DETAILS_BYTES_MAX 8192
-struct cmd_condition { /* raft/state/fsm_condition.h */
+struct cmd_condition { /* raft/state/conditions/fsm_condition.h */
     enum kind kind;
     struct slice name;
     uint64_t revision; /* Of the resource that was observed; 0 for any. */
@@ -204,7 +204,7 @@ struct cmd_condition { /* raft/state/fsm_condition.h */
 
 /* As `what`: the user approves the step that raises `budget` to the limit `amount`. */
 #define CMD_BUDGET_STEP 100
-struct cmd_budget_request { /* raft/state/fsm_budget_request.c */
+struct cmd_budget_request { /* raft/state/approvals/fsm_budget_request.c */
     uint32_t what;          /* The enum budget_request_status that the request is to have. */
     uint64_t id;            /* 0 for a new request. */
     struct slice budget;    /* Of a new request. For a budget with `each`, the parent, */
@@ -232,7 +232,7 @@ struct cmd_open_item {
     bool is_customer;         /* The command fails unless the value has prepaid credit. */
     i128 amount;              /* The first lease, or the tokens that the request expects. */
 };
-struct cmd_open { /* raft/state/fsm_open.h */
+struct cmd_open { /* raft/state/each/fsm_open.h */
     struct slice node;
     uint32_t inc;
     bool is_short_of_memory; /* Idle values should end sooner than usual. */
@@ -378,13 +378,13 @@ struct cmd {
         struct cmd_condition condition;
         struct cmd_budget_request budget_request;
         struct slice items;     /* struct item_key in raft/state/fsm.h */
-        struct slice month;     /* raft/state/month.h */
+        struct slice month;     /* raft/state/months/month.h */
         struct slice child;     /* raft/state/child/child.h */
-        struct slice credit;    /* raft/state/credit.h */
+        struct slice credit;    /* raft/state/credit/credit.h */
         struct slice login;     /* raft/state/login/logins.h */
         struct slice mcp_login; /* raft/state/mcp/mcp_logins.h */
-        struct slice scim;      /* raft/state/fsm_scim.h */
-        struct slice prices;    /* raft/state/fsm_prices.h */
+        struct slice scim;      /* raft/state/people/fsm_scim.h */
+        struct slice prices;    /* raft/state/conditions/fsm_prices.h */
     };
 };
 #define CMD_JUMP_MS_MAX (10 * 60 * 1000)

@@ -10,10 +10,10 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "base/plant.h"
 
 #define INFLIGHT_ENTRIES   8192

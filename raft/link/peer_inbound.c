@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/descriptors.h"
+#include "base/capacity/descriptors.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "raft/link/peer.h"

@@ -10,11 +10,11 @@
 
 #include <string.h>
 
+#include "base/capacity/memory_count.h"
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "base/memory_count.h"
 #include "base/strmap.h"
 #include "raft/policy/permit_policy_i.h"
 #include "raft/state/permit_hurry.h"

@@ -15,9 +15,9 @@
 #include "base/mem.h"
 #include "base/plant.h"
 #include "raft/policy/policy_i.h"
-#include "raft/state/budget_request.h"
+#include "raft/state/approvals/budget_request.h"
 #include "raft/state/child/child_tree.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 
 #define POLICY_CMD_BYTES  (CMD_BYTES_MAX / 2) /* A command is closed when it may be larger. */
 #define POLICY_ITEM_BYTES 96

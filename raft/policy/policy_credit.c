@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "raft/policy/policy_i.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 
 #define CREDIT_PRESSED_MS   1000 /* The refund is repeated well within this time. */
 #define CREDIT_MONTH_MS_MAX (63 * 86400000ll)

@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "raft/policy/policy_i.h"
-#include "raft/state/ledger_merge.h"
+#include "raft/state/each/ledger_merge.h"
 
 #define POLICY_KEY_BYTES (sizeof(uint64_t) + NAME_BYTES_MAX)
 

@@ -1,92 +1,29 @@
 q_library(raft_state
-  SOURCES account_policy.c
-          breaker.c
-          budget_request.c budget_step.c
-          credit_apply.c
-          credit_cmd.c
-          credit_ledger.c
-          credit_pending.c
-          credit_record.c
-          credit_release.c
-          forecast.c
-          fsm_budget_request.c
-          fsm_compatibility.c
-          fsm_condition.c
-          fsm_ranking.c
-          fsm.c
-          fsm_allowance.c
-          fsm_audit.c
-          fsm_audit_backlog.c
-          fsm_authored.c
-          fsm_backup.c
-          fsm_changes.c
-          fsm_child.c
-          fsm_child_pay.c
-          child/child.c
-          child/child_tree.c
-          fsm_each.c
-          fsm_each_read.c
-          fsm_each_sweep.c
-          fsm_each_team.c
-          fsm_item.c
-          fsm_level.c
-          fsm_member.c
-          fsm_memory.c
-          fsm_open.c
-          fsm_person.c
-          fsm_prices.c
-          fsm_quota.c
-          fsm_resource.c
-          fsm_resource_rewind.c
-          fsm_result.c
-          fsm_route.c
-          fsm_scim.c
-          fsm_snapshot.c
-          fsm_time.c
-          fsm_token.c
-          ledger.c
-          ledger_adjust.c
-          ledger_calendar.c
-          ledger_check.c
-          ledger_close.c
-          ledger_each.c
-          ledger_event.c
-          ledger_forecast.c
-          ledger_loss.c
-          ledger_merge.c
-          ledger_record.c
-          ledger_refusal.c
-          ledger_resume.c
-          ledger_rewind.c
-          ledger_rolling.c
-          ledger_settle.c
-          ledger_sync.c
-          mcp/mcp_logins.c
-          mcp/mcp_sessions.c
-          login/logins.c
-          month_account.c
-          month_book.c
-          month_close.c
-          month_numbers.c
-          month_record.c
-          month_setting.c
-          month_subject.c
-          offboard.c
-          people_fold.c
-          people_identify.c
-          people_import.c
-          people_learn.c
-          people_name.c
-          people_record.c
-          people_rename.c
-          people_scim.c
-          provenance.c
-          permit.c
-          permit_record.c
-          roster.c
-          usage.c
-          usage_flat.c
-          ../usage/budget_history.c
-          ../usage/usage_booked.c
-          ../usage/usage_scan.c
+  PARTS approvals conditions credit each forecast levels months people quotas time
+  SOURCES
+    account_policy.c breaker.c fsm.c fsm_audit.c fsm_audit_backlog.c fsm_authored.c fsm_changes.c fsm_child.c
+    fsm_child_pay.c fsm_item.c fsm_member.c fsm_resource.c fsm_result.c fsm_route.c fsm_snapshot.c ledger.c
+    ledger_adjust.c ledger_calendar.c ledger_check.c ledger_close.c ledger_event.c ledger_loss.c ledger_record.c
+    ledger_refusal.c ledger_resume.c ledger_rolling.c ledger_settle.c ledger_sync.c permit.c permit_record.c roster.c
+    usage.c usage_flat.c
+    approvals/budget_request.c approvals/budget_step.c approvals/fsm_budget_request.c
+    child/child.c child/child_tree.c
+    conditions/fsm_allowance.c conditions/fsm_backup.c conditions/fsm_condition.c conditions/fsm_prices.c
+    conditions/fsm_ranking.c
+    credit/credit_apply.c credit/credit_cmd.c credit/credit_ledger.c credit/credit_pending.c credit/credit_record.c
+    credit/credit_release.c
+    each/fsm_each.c each/fsm_each_read.c each/fsm_each_sweep.c each/fsm_each_team.c each/fsm_open.c each/ledger_each.c
+    each/ledger_merge.c
+    forecast/forecast.c forecast/ledger_forecast.c
+    levels/fsm_compatibility.c levels/fsm_level.c
+    login/logins.c
+    mcp/mcp_logins.c mcp/mcp_sessions.c
+    months/month_account.c months/month_book.c months/month_close.c months/month_numbers.c months/month_record.c
+    months/month_setting.c months/month_subject.c
+    people/fsm_person.c people/fsm_scim.c people/fsm_token.c people/offboard.c people/people_fold.c
+    people/people_identify.c people/people_import.c people/people_learn.c people/people_name.c people/people_record.c
+    people/people_rename.c people/people_scim.c people/provenance.c
+    quotas/fsm_memory.c quotas/fsm_quota.c
+    time/fsm_resource_rewind.c time/fsm_time.c time/ledger_rewind.c
+    ../usage/budget_history.c ../usage/usage_booked.c ../usage/usage_scan.c
   LINKS base base_spec raft_command raft_table q::msgpack)

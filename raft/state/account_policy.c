@@ -1,7 +1,7 @@
 #include "raft/state/account_policy.h"
 
 #include "raft/state/child/child_tree.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 
 /* What a lost node held is withheld from the account's owner, so every lease is small. A balance
  * has fewer bounds ahead, since its owner is a customer. */

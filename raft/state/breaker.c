@@ -5,7 +5,7 @@
 #include "base/backoff.h"
 #include "base/check.h"
 #include "base/json.h"
-#include "raft/state/fsm_time.h"
+#include "raft/state/time/fsm_time.h"
 
 /* --- records --- */
 

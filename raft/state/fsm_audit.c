@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "raft/state/fsm_i.h"
-#include "raft/state/fsm_quota.h"
+#include "raft/state/quotas/fsm_quota.h"
 
 /* --- shares of the log ---
  *

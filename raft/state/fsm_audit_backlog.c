@@ -4,7 +4,7 @@
  * A lesser role whose share is full of them gets Q_EBUSY until the webhook catches up. Admins are
  * never refused, nor is a command that ends access, logs in or keeps the cluster running. */
 #include "raft/state/fsm_i.h"
-#include "raft/state/fsm_quota.h"
+#include "raft/state/quotas/fsm_quota.h"
 
 #define BACKLOG_ENTRIES_MIN 5000 /* Also for a team with a smaller share. */
 

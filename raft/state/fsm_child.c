@@ -9,18 +9,18 @@
 #include "base/check.h"
 #include "base/plant.h"
 #include "raft/state/child/child_tree.h"
-#include "raft/state/fsm_quota.h"
-#include "raft/state/fsm_time.h"
 #include "raft/state/ledger.h"
+#include "raft/state/quotas/fsm_quota.h"
+#include "raft/state/time/fsm_time.h"
 
 #define CHILD_LINGER_MS   10000           /* Its bill can be read for so long after its end. */
 #define CHILD_PRESUMED_MS (3600ll * 1000) /* A lost node has this long to report what it spent. */
 #define CHILD_RETRY_MS    2000
 #define CHILD_SWEEP_MAX   1024 /* For each command. */
 #define CHILD_LIFETIME_MS (24ll * 3600 * 1000)
-#include "raft/state/fsm_person.h"
-#include "raft/state/ledger_merge.h"
+#include "raft/state/each/ledger_merge.h"
 #include "raft/state/login/logins.h"
+#include "raft/state/people/fsm_person.h"
 
 static_assert(CHILD_DEPTH_MAX == KEY_DEPTH_MAX, "a key's delegate_depth fits into a path");
 

@@ -2,8 +2,8 @@
  * and what it does not spend returns to the windows that paid. */
 #include "base/check.h"
 #include "raft/state/child/child_tree.h"
+#include "raft/state/each/ledger_merge.h"
 #include "raft/state/ledger.h"
-#include "raft/state/ledger_merge.h"
 
 #define CHILD_PAID_BYTES  (2 * PATH_BUDGETS_MAX * (NAME_BYTES_MAX + 2))
 #define CHILD_CHARGES_ALL 1024 /* Of all a child's budgets, so that they fit into its record. */

@@ -2,7 +2,7 @@
  * stays as a record: its incarnations must never be counted from 1 again. One that was only
  * forgotten may return, and its record is deleted in the end. */
 #include "base/check.h"
-#include "raft/state/credit_i.h"
+#include "raft/state/credit/credit_i.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
 #include "raft/state/roster.h"

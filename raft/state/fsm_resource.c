@@ -5,12 +5,12 @@
  * something is wrong the clones taken before (which cost nothing) are put back. Budgets touch the
  * ledger only after that. */
 #include "base/check.h"
-#include "raft/state/fsm_condition.h"
+#include "raft/state/conditions/fsm_condition.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
-#include "raft/state/month_account.h"
-#include "raft/state/month_setting.h"
-#include "raft/state/provenance.h"
+#include "raft/state/months/month_account.h"
+#include "raft/state/months/month_setting.h"
+#include "raft/state/people/provenance.h"
 #include "raft/state/usage_flat.h"
 
 static int fsm_resource_read(struct slice key, struct slice value, struct resource *r)

@@ -7,10 +7,10 @@
 #include "base/plant.h"
 #include "raft/command/calendar.h"
 #include "raft/state/child/child_tree.h"
-#include "raft/state/credit_i.h"
-#include "raft/state/fsm_time.h"
+#include "raft/state/credit/credit_i.h"
+#include "raft/state/each/ledger_merge.h"
 #include "raft/state/ledger_loss.h"
-#include "raft/state/ledger_merge.h"
+#include "raft/state/time/fsm_time.h"
 
 /* --- windows --- */
 

@@ -18,7 +18,7 @@
 #ifndef RAFT_LEDGER_H_
 #define RAFT_LEDGER_H_
 
-#include "raft/state/forecast.h"
+#include "raft/state/forecast/forecast.h"
 #include "raft/state/fsm_i.h"
 
 #define LEDGER_CLOSE_MS (48ll * 3600 * 1000)

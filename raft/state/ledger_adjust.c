@@ -15,11 +15,11 @@
  * The one correction that nodes make is here too: the bill of a job in place of its bound. */
 #include "base/check.h"
 #include "base/err.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "raft/state/child/child_tree.h"
-#include "raft/state/credit_i.h"
-#include "raft/state/fsm_quota.h"
-#include "raft/state/ledger_merge.h"
+#include "raft/state/credit/credit_i.h"
+#include "raft/state/each/ledger_merge.h"
+#include "raft/state/quotas/fsm_quota.h"
 #include "raft/state/usage.h"
 
 /* --- the record --- */

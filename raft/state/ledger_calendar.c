@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "raft/command/calendar.h"
-#include "raft/state/fsm_time.h"
+#include "raft/state/time/fsm_time.h"
 
 int ledger_calendar_bind(void *head, struct slice key, struct slice value)
 {

@@ -1,7 +1,7 @@
 /* The shadow auditor: INV-L recomputed from the leases. Tests call it after every command; a
  * restored snapshot is believed only when it holds. */
 #include "base/err.h"
-#include "raft/state/credit_i.h"
+#include "raft/state/credit/credit_i.h"
 
 static int ledger_check_window(const struct fsm *f, const struct ledger_account *a,
                                const struct ledger_window *w, struct errmsg *err)

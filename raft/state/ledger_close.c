@@ -15,7 +15,7 @@
 
 #include "base/check.h"
 #include "base/plant.h"
-#include "raft/state/credit_i.h"
+#include "raft/state/credit/credit_i.h"
 #include "raft/state/usage.h"
 
 /* --- finals, sorted so that each lease finds its own --- */

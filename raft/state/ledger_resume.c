@@ -7,7 +7,7 @@
  * reports as spent of it is posted late, what it returns frees nothing, and the rest is replaced by
  * a new grant. Until none is left, answers have SYNC_REVOKED, so no new request can use it. */
 #include "base/check.h"
-#include "raft/state/credit_i.h"
+#include "raft/state/credit/credit_i.h"
 
 static void resume_lease(struct fsm *f, struct ledger_at *at, struct ledger_lease *l)
 {

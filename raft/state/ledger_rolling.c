@@ -4,7 +4,7 @@
  * admits more than the limit. */
 #include "base/check.h"
 #include "base/err.h"
-#include "raft/state/fsm_time.h"
+#include "raft/state/time/fsm_time.h"
 
 static int64_t bucket_ms(const struct ledger_account *a)
 {

@@ -1,7 +1,7 @@
 /* Settles all that is presumed of one node, in every budget and window. */
 #include "base/check.h"
 #include "raft/state/child/child.h"
-#include "raft/state/credit_i.h"
+#include "raft/state/credit/credit_i.h"
 
 struct settlement {
     i128 spent, freed, released; /* In dollars, over all accounts. */

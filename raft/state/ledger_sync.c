@@ -3,7 +3,7 @@
 #include "base/levels.h"
 #include "base/plant.h"
 #include "raft/state/child/child.h"
-#include "raft/state/credit_i.h"
+#include "raft/state/credit/credit_i.h"
 #include "raft/state/usage.h"
 
 /* Cost beyond credit of who never had any. It is what was spent while the budget was a soft one:

@@ -5,10 +5,10 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/plant.h"
-#include "raft/state/fsm_compatibility.h"
-#include "raft/state/fsm_memory.h"
-#include "raft/state/fsm_time.h"
-#include "raft/state/month.h"
+#include "raft/state/levels/fsm_compatibility.h"
+#include "raft/state/months/month.h"
+#include "raft/state/quotas/fsm_memory.h"
+#include "raft/state/time/fsm_time.h"
 #include "raft/state/usage_flat.h"
 
 #define USAGE_REPORTS_MS (10 * 60 * 1000)

@@ -2,9 +2,9 @@
 
 #include <endian.h>
 
+#include "base/capacity/memory_count.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/memory_count.h"
 
 /* --- records --- */
 

@@ -4,7 +4,7 @@
 #ifndef RAFT_USAGE_USAGE_BOOKED_H_
 #define RAFT_USAGE_USAGE_BOOKED_H_
 
-#include "raft/state/month.h"
+#include "raft/state/months/month.h"
 #include "raft/usage/usage_scan.h"
 
 enum usage_entry {

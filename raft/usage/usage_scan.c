@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "raft/state/fsm_compatibility.h"
-#include "raft/state/people.h"
+#include "raft/state/levels/fsm_compatibility.h"
+#include "raft/state/people/people.h"
 #include "raft/state/roster.h"
 #include "raft/state/usage_flat.h"
 

@@ -1,7 +1,7 @@
 /* The input is a byte of flags, a query, a line feed and a body. What is reported fits into a
  * header, and a dry run is never lost, whatever else the call says. */
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/admin/input/input.h"
 
 #define FIELDS "team a:boolean~ b:1..9 c:duration~ d:x|y? e- f:Declarations g:text h:object"

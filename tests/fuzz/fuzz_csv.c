@@ -3,8 +3,8 @@
  *
  * Input: any file. */
 #include "base/check.h"
-#include "base/csv_guard.h"
-#include "base/csv_reader.h"
+#include "base/text/csv_guard.h"
+#include "base/text/csv_reader.h"
 #include "client/reconcile/credit_file.h"
 
 #define ROW_BYTES_MAX 512 /* Small, so that inputs reach it. */

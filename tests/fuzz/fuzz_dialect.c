@@ -12,7 +12,7 @@
 #include "node/llm/dialect/dialog.h"
 #include "node/llm/fields/restriction.h"
 #include "node/llm/fields/tools.h"
-#include "node/pipeline/request/last_prompt.h"
+#include "node/pipeline/request/record/last_prompt.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -6,7 +6,7 @@
 
 #include "base/body/body.h"
 #include "base/check.h"
-#include "node/pipeline/attempt/error_screen.h"
+#include "node/pipeline/attempt/relay/error_screen.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -5,7 +5,7 @@
 
 #include "base/body/body.h"
 #include "base/check.h"
-#include "node/pipeline/attempt/hide_cost_text.h"
+#include "node/pipeline/attempt/relay/hide_cost_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -3,7 +3,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/dialect/dialect.h"
 #include "node/policy/routing/model_list.h"
 

@@ -4,8 +4,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/calendar/named_period.h"
 #include "base/check.h"
-#include "base/named_period.h"
 #include "node/admin/alerts/rule.h"
 #include "node/admin/usage/period.h"
 #include "node/admin/usage/usage_filter.h"

@@ -4,8 +4,8 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "base/csv.h"
 #include "base/http/gunzip.h"
+#include "base/text/csv.h"
 #include "node/telemetry/formats/export.h"
 #include "node/telemetry/formats/grpc.h"
 #include "node/telemetry/formats/helicone.h"

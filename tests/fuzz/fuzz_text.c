@@ -10,7 +10,7 @@
 #include "base/ip/proxy_url.h"
 #include "base/log.h"
 #include "base/money.h"
-#include "base/textfile.h"
+#include "base/text/textfile.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

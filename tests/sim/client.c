@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "node/gov/lease/each.h"
+#include "node/gov/lease/each/each.h"
 #include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/worker.h"
 #include "node/gov/view/view_child.h"

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "base/strmap.h"
 #include "raft/cluster/consensus_i.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 #include "raft/state/ledger.h"
 #include "raft/usage/usage_scan.h"
 #include "tests/sim/check.h"

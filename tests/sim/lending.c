@@ -153,7 +153,7 @@ static void lending_on_permits(void *owner, const struct permit_refusal *why)
     sim_at(&q->event, sim.now_us + l->lasts_us);
 }
 
-/* As node/pipeline/attempt/rate_limit.c does. */
+/* As node/pipeline/attempt/money/rate_limit.c does. */
 static void lending_on_arrival(struct sim_event *e)
 {
     struct lending_request *q = CONTAINER_OF(e, struct lending_request, event);

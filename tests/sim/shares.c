@@ -183,7 +183,7 @@ static void shares_on_permits(void *owner, const struct permit_refusal *why)
     sim_at(&q->event, sim.now_us + sim_between(&sim.rng_load, SIM_S, SHARES_LONGEST_US));
 }
 
-/* As node/pipeline/attempt/rate_limit.c does. */
+/* As node/pipeline/attempt/money/rate_limit.c does. */
 static void shares_on_arrival(struct sim_event *e)
 {
     struct shares_request *q = CONTAINER_OF(e, struct shares_request, event);

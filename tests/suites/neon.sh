@@ -11,7 +11,7 @@ build() {
     aarch64-linux-gnu-gcc -std=gnu11 -O2 -static -I. -Wall -Wextra -Wconversion -Werror -D_GNU_SOURCE \
         -ffunction-sections -Wl,--gc-sections "$@"
 }
-build -o "$dir/nh" base/nh.c tests/unit/base/test_nh.c
+build -o "$dir/nh" base/keys/nh.c tests/unit/base/test_nh.c
 build -o "$dir/jsonvec" base/{buf,clock,err,log,mem,slice,sm}.c base/reclaim/reclaim.c base/os/linux.c base/body/jsonscan*.c \
     base/body/{data,jsonvec*}.c tests/unit/base_http/test_jsonvec.c
 qemu-aarch64 "$dir/nh" | grep '^NH: 2 of 2 '

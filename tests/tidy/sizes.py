@@ -6,11 +6,11 @@ from problem import Problem
 FILE_LINES_MAX = 600
 FUNCTION_LINES_MAX = 70
 LINE_COLUMNS_MAX = 100
-FOLDER_FILES_MAX = 45
+FOLDER_FILES_MAX = 60
 
 
 # These rules are printed as advice and never fail: a hard limit leads to cuts at arbitrary places.
-ADVICE = {"file-size", "function-size", "folder-size"}
+ADVICE = {"file-size", "function-size"}
 
 
 def check(source):
@@ -33,5 +33,5 @@ def check(source):
 def check_folders(sources):
     for folder, n in Counter(s.directory for s in sources).items():
         if n > FOLDER_FILES_MAX:
-            advice = f"{n} files: check whether a part of them has a job of its own"
+            advice = f"{n} files, at most {FOLDER_FILES_MAX}: give a subject its own folder (layers.txt)"
             yield Problem(folder, 1, "folder-size", advice)

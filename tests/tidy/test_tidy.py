@@ -110,6 +110,21 @@ class Prices(Tree):
             self.fires("price", "node/filters/a.c", self.in_function(f"g(2 * p->{field});"), line=3)
 
 
+class Reservations(Tree):
+    def test_only_the_money_folder_writes(self) -> None:
+        for statement in ("a->reservation.open = NULL;", "p->attempt->reservation.added_output += 1;", "a->reservation = b;",
+                          "a->reservation.sizing->n++;", "--a->reservation.added_output;", "g(&a->reservation.pending);",
+                          "r = &p->attempt->reservation;", "gov_settle(w, r, &actual);"):
+            text = f"static void f(void)\n{{\n    {statement}\n}}\n"
+            self.fires("reservation", "node/pipeline/attempt/relay/a.c", text, line=3)
+            self.fires("reservation", "node/filters/a.c", text, line=3)
+            self.silent("node/pipeline/attempt/money/a.c", text)
+
+    def test_others_may_read(self) -> None:
+        for value in ("a->reservation.open == NULL", "b && a->reservation.open != NULL", "a->reservation.added_output >= 1"):
+            self.silent("node/filters/a.c", f"static void f(void)\n{{\n    g({value});\n}}\n")
+
+
 class Layers(Tree):
     def test_an_empty_tree_has_no_problems(self):
         problems, granted, n_files = tidy.check_all(self.root, True)
@@ -123,7 +138,7 @@ class Layers(Tree):
         self.silent("node/pipeline/call/route.c", '#include "node/policy/routing/route.h"\n')
 
     def test_the_pipeline_knows_no_endpoint_and_no_filter(self):
-        self.fires("layer", "node/pipeline/attempt/relay.c", '#include "node/endpoints/llm/llm.h"\n')
+        self.fires("layer", "node/pipeline/attempt/relay/relay.c", '#include "node/endpoints/llm/llm.h"\n')
         self.fires("layer", "node/pipeline/pipeline.c", '#include "node/filters/filters.h"\n')
 
     def test_a_directory_has_one_row(self):
@@ -178,10 +193,10 @@ class Sizes(Tree):
         self.silent("base/arena.c", "\n" * 600)
 
     def test_a_full_folder(self):
-        for i in range(45):
+        for i in range(60):
             self.write(f"base/x{i}.c", "\n")
         self.assertEqual(self.problems(), [])
-        self.write("base/x45.h", "\n")
+        self.write("base/x60.h", "\n")
         self.assertEqual([(p.rule, p.path) for p in self.problems()], [("folder-size", "base")])
 
     def test_a_long_line(self):

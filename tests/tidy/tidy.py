@@ -27,6 +27,7 @@ import messages
 import names
 import parsers
 import prices
+import reservations
 import sizes
 from problem import Allow
 from source import Source
@@ -36,7 +37,7 @@ SKIPPED = {"build", "node_modules", "corpus", "__pycache__"}
 RULES = [
     "layer-table", "layer", "declaration", "include", "third-party", "self-contained", "file-size", "folder-size",
     "line-length", "function-size", "banned-call", "world", "goto", "state", "float", "prefix", "error-text",
-    "dead-code", "todo", "parser", "body-private", "json-search", "json-text", "price", "allow",
+    "dead-code", "todo", "parser", "body-private", "json-search", "json-text", "price", "reservation", "allow",
 ]
 
 
@@ -88,9 +89,10 @@ def check_all(root, with_headers=True):
             problems += messages.check(source)
             problems += json_text.check(source)
             problems += prices.check(source)
+            problems += reservations.check(source)
             problems += names.check(source, header.code if header else None, nouns[table.module(source.directory)])
     problems += declarations.check([s for s in sources if table.owns(s.path)], table)
-    problems += sizes.check_folders(sources)
+    problems += sizes.check_folders([s for s in sources if table.owns(s.path)])
     problems += parsers.check(sources, read(root, "tests/tidy/parsers.txt", ""))
     if with_headers:
         cache = os.path.join(root, "build", "tidy", "headers.json")

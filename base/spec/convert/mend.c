@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "base/tz.h"
 
 #define MEND_TEXT_BYTES 256 /* What is longer is no word and no number. */

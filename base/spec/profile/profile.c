@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/money.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 #define PROFILE_DECIMALS   3
 #define PROFILE_PATH_DEPTH 4

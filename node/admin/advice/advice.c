@@ -15,11 +15,11 @@
 #include "node/admin/advice/advice_spending.h"
 #include "node/admin/advice/advice_stop.h"
 #include "node/admin/advice/advice_tools.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/gov/view/view_builder.h"
-#include "node/gov/view/view_names.h"
 #include "node/policy/guardrails/schema/schema.h"
 #include "node/policy/quality/quality.h"
-#include "raft/state/fsm_compatibility.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 #define ADVICE_MAX       20
 #define ADVICE_LOOKS_MAX 1000

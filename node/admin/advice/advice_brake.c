@@ -1,7 +1,7 @@
 /* Warnings about budgets that their users can raise. */
-#include "base/cure.h"
+#include "base/wording/cure.h"
 #include "node/admin/advice/advice_i.h"
-#include "raft/state/budget_request.h"
+#include "raft/state/approvals/budget_request.h"
 
 #define BRAKE_KEYS_MAX 1000 /* The raft loop has more to do than this. */
 

@@ -2,12 +2,12 @@
 
 #include "base/clock.h"
 #include "base/http/url.h"
-#include "base/rounded.h"
 #include "base/spec/profile/profile.h"
-#include "base/split.h"
+#include "base/text/split.h"
+#include "base/wording/rounded.h"
 #include "node/gov/view/catalogue.h"
-#include "node/gov/view/view_identity.h"
-#include "node/gov/view/view_output.h"
+#include "node/gov/view/models/view_identity.h"
+#include "node/gov/view/models/view_output.h"
 #include "node/pricing/price.h"
 
 /* The raft loop has more to do than this. */

@@ -2,7 +2,7 @@
 #ifndef NODE_ADMIN_ADVICE_ADVICE_GRANTS_H_
 #define NODE_ADMIN_ADVICE_ADVICE_GRANTS_H_
 
-#include "node/gov/view/view_names.h"
+#include "node/gov/view/models/view_names.h"
 
 /* Returns what is wrong with @entry, as the rest of a sentence about it, or NULL. @v is from
  * view_build_names(). @team is the list of the key's team, or NULL. */

@@ -2,7 +2,7 @@
  * honors restrictions. A field in the request then decides whether the proxy sees it. */
 #include "node/admin/advice/advice_i.h"
 #include "node/llm/fields/restriction.h"
-#include "raft/state/fsm_compatibility.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 /* Reads the provider of @t, or that of a nested route's first target. */
 static bool honors_read(struct advice *a, const struct spec_target *t, struct view_provider *ret)

@@ -1,11 +1,11 @@
 /* Warns of evaluators and guardrails' checks whose provider lacks a label that the team or key
  * whose text they read requires. */
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/admin/advice/advice_i.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/gov/view/view_labels.h"
-#include "node/gov/view/view_names.h"
-#include "raft/state/fsm_compatibility.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 /* The raft loop has more to do than this. */
 #define LABELS_SCANNED_MAX 20000

@@ -1,11 +1,11 @@
 /* Warns of a pattern of models that fits nothing, or that misses its model at some host. */
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/admin/advice/advice_i.h"
 #include "node/gov/view/catalogue.h"
+#include "node/gov/view/models/view_identity.h"
+#include "node/gov/view/models/view_names.h"
+#include "node/gov/view/models/view_rates.h"
 #include "node/gov/view/view_compatibility.h"
-#include "node/gov/view/view_identity.h"
-#include "node/gov/view/view_names.h"
-#include "node/gov/view/view_rates.h"
 
 /* Price lists have thousands of names. Beyond this, a change's patterns are assumed to fit. */
 #define PATTERN_COMPARISONS_MAX 50000

@@ -1,6 +1,6 @@
 /* Warns of the people whom `require_provisioning` locks out, who may include its author. */
 #include "node/admin/advice/advice_i.h"
-#include "raft/state/offboard.h"
+#include "raft/state/people/offboard.h"
 
 #define PROVISIONING_NAMES_SHOWN 5
 #define PROVISIONING_LOOKS_MAX   30000

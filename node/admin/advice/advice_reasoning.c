@@ -5,7 +5,7 @@
 #include "base/http/url.h"
 #include "base/spec/vendor/billing.h"
 #include "node/gov/view/catalogue.h"
-#include "node/gov/view/view_output.h"
+#include "node/gov/view/models/view_output.h"
 
 #define CONSEQUENCE "so spending can exceed a hard budget; remove the setting"
 

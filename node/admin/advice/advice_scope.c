@@ -3,7 +3,7 @@
 #include "base/body/body.h"
 #include "node/admin/advice/advice_i.h"
 #include "node/gov/view/view_compatibility.h"
-#include "raft/state/fsm_compatibility.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 #define SCOPE_RESOURCES_MAX 1000
 

@@ -8,9 +8,9 @@
 #include "node/admin/advice/advice_reasoning.h"
 #include "node/admin/advice/advice_spelling.h"
 #include "node/gov/view/catalogue.h"
+#include "node/gov/view/models/view_names.h"
+#include "node/gov/view/models/view_output.h"
 #include "node/gov/view/view_builder.h"
-#include "node/gov/view/view_names.h"
-#include "node/gov/view/view_output.h"
 
 /* --- one model of a provider --- */
 

@@ -10,7 +10,7 @@
 #include "node/admin/webhooks/condition.h"
 #include "node/telemetry/query/coordinator.h"
 #include "node/telemetry/query/trace_query.h"
-#include "raft/state/fsm_condition.h"
+#include "raft/state/conditions/fsm_condition.h"
 
 #define ALERTS_TICK_MS 200
 /* Records take about a second to reach the store, so a window ends this long ago. */

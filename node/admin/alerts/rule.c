@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/split.h"
-#include "raft/state/fsm_condition.h"
+#include "base/text/split.h"
+#include "raft/state/conditions/fsm_condition.h"
 
 #define RULE_ONE ((i128)1000000000000)
 /* With its escapes, a group and the description still fit into the details of a condition. */

@@ -2,7 +2,7 @@
 
 #include "base/crypto.h"
 #include "base/jsonw.h"
-#include "raft/state/fsm_condition.h"
+#include "raft/state/conditions/fsm_condition.h"
 
 #define VERDICT_GROUP_BYTES_MAX 65536
 #define VERDICT_GROUPS_MAX      (CONDITIONS_MAX - 1)

@@ -1,79 +1,24 @@
 q_library(node_admin
+  PARTS billing people records rights targets
   SOURCES
-    access.c
-    adjust.c
-    admin_set.c
-    ../advice/advice.c ../advice/advice_clamp.c ../advice/advice_pattern.c ../advice/advice_scope.c
-    ../advice/advice_provisioning.c
-    ../advice/advice_alert.c ../advice/advice_brake.c ../advice/advice_target.c
-    ../advice/advice_omitted.c ../advice/advice_prepaid.c ../advice/advice_reasoning.c
-    ../advice/advice_address.c ../advice/advice_grants.c ../advice/advice_honors.c ../advice/advice_labels.c
-    ../advice/advice_shares.c ../advice/advice_spelling.c ../advice/advice_spending.c
-    ../advice/advice_stop.c ../advice/advice_tools.c
-    ../advice/advice_recommended.c
-    annotations.c
-    api.c
-    audit.c
-    auth.c
-    backups.c
-    batches.c
-    budgets.c budgets_own.c
-    cluster.c
-    cluster_time.c
-    coverage.c
-          credit_read.c
-          credit_write.c
-    dataset_files.c
-    datasets.c
-    declare.c
-    dispatch.c
-    drill.c
-    events.c
-    experiment_report.c
-    experiment_traces.c
-    experiments.c
-    forward.c
-    forward_wire.c
-    guards.c
-    health.c
-    key_limits.c limit_check.c
-    keys.c
-    limits.c
-    listing.c
-    login.c
-    mcp.c
-    members.c
-    months.c
-    overdrafts.c ../advice/advice_overdraft.c
-    page.c
-          people.c
-    playground.c
-    transcribe.c
-    price_changes.c
-    prices.c
-    presumed.c
-    preview.c
-    providers.c
-    quotas.c
-    queries.c relief.c requests.c erase.c media.c
-    resources.c
-    replays.c
-    rotation.c
-    routes.c
-          route_report.c
-    scim.c
-    second_key.c
-    self.c
-    self_approval.c
-    statements.c
-    subtree.c
-    tokens.c
-    ui.c
-    upgrade.c
-    usage.c
-    usage_forecast.c
-    usage_parse.c
-    usage_sum.c
-    usage_write.c
+    adjust.c api.c audit.c backups.c budgets.c cluster.c cluster_time.c coverage.c declare.c dispatch.c events.c
+    forward.c forward_wire.c guards.c health.c keys.c limits.c listing.c members.c page.c preview.c quotas.c relief.c
+    replays.c resources.c rotation.c ui.c upgrade.c usage.c usage_forecast.c usage_parse.c usage_sum.c usage_write.c
     webhooks.c
+    billing/credit_read.c billing/credit_write.c billing/months.c billing/overdrafts.c billing/presumed.c
+    billing/price_changes.c billing/prices.c billing/statements.c
+    people/budgets_own.c people/login.c people/people.c people/scim.c people/self.c people/self_approval.c
+    people/tokens.c
+    records/annotations.c records/batches.c records/dataset_files.c records/datasets.c records/erase.c
+    records/experiment_report.c records/experiment_traces.c records/experiments.c records/media.c records/queries.c
+    records/requests.c
+    rights/access.c rights/admin_set.c rights/auth.c rights/key_limits.c rights/second_key.c rights/subtree.c
+    targets/drill.c targets/limit_check.c targets/mcp.c targets/playground.c targets/providers.c targets/route_report.c
+    targets/routes.c targets/transcribe.c
+    ../advice/advice.c ../advice/advice_address.c ../advice/advice_alert.c ../advice/advice_brake.c
+    ../advice/advice_clamp.c ../advice/advice_grants.c ../advice/advice_honors.c ../advice/advice_labels.c
+    ../advice/advice_omitted.c ../advice/advice_overdraft.c ../advice/advice_pattern.c ../advice/advice_prepaid.c
+    ../advice/advice_provisioning.c ../advice/advice_reasoning.c ../advice/advice_recommended.c ../advice/advice_scope.c
+    ../advice/advice_shares.c ../advice/advice_spelling.c ../advice/advice_spending.c ../advice/advice_stop.c
+    ../advice/advice_target.c ../advice/advice_tools.c
   LINKS node_admin_input node_describe ui base base_net base_http storage raft_core node_http_server node_fields node_gov node_provider node_alerts node_usage node_statements node_scim node_self node_webhooks node_mcp node_backup node_secrets node_auth node_recent node_guardrails node_review node_store node_formats node_model node_parts node_query node_annotations node_evals node_resources node_prompts node_routing node_prices node_replay)

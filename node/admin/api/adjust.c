@@ -16,7 +16,7 @@
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/budgets.h"
 #include "raft/command/reason.h"
-#include "raft/state/fsm_each_read.h"
+#include "raft/state/each/fsm_each_read.h"
 #include "raft/state/ledger.h"
 
 struct adjustment {

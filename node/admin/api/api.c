@@ -1,5 +1,5 @@
 /* The admin API: who asks, what for, and the answer. */
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/admin/api/api_i.h"
 
 #include <stdarg.h>
@@ -11,8 +11,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "node/admin/api/access.h"
-#include "node/admin/api/scim.h"
+#include "node/admin/api/people/scim.h"
+#include "node/admin/api/rights/access.h"
 #include "node/admin/api/ui.h"
 #include "node/admin/scim/schema.h"
 #include "node/gov/quota/quota_meter.h"

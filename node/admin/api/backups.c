@@ -1,6 +1,6 @@
 /* Downloads a backup as fast as the client reads it, and reports on the schedules. */
-#include "node/admin/api/access.h"
 #include "node/admin/api/api_i.h"
+#include "node/admin/api/rights/access.h"
 #include "node/backup/schedule.h"
 
 struct download {

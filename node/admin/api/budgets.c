@@ -8,10 +8,10 @@
 #include "base/mem.h"
 #include "node/admin/api/listing.h"
 #include "raft/state/child/child.h"
-#include "raft/state/credit.h"
-#include "raft/state/fsm_each_read.h"
+#include "raft/state/credit/credit.h"
+#include "raft/state/each/fsm_each_read.h"
+#include "raft/state/forecast/ledger_forecast.h"
 #include "raft/state/ledger.h"
-#include "raft/state/ledger_forecast.h"
 #include "raft/state/ledger_refusal.h"
 #include "raft/usage/budget_history.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/jsonw.h"
 #include "base/strmap.h"
-#include "raft/state/budget_step.h"
+#include "raft/state/approvals/budget_step.h"
 
 struct call;
 

@@ -7,7 +7,7 @@
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/budgets.h"
 #include "node/telemetry/replication/replication.h"
-#include "raft/state/fsm_compatibility.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 static void cluster_member_records(struct call *c, struct jsonw *w, const struct member *m)
 {

@@ -1,4 +1,4 @@
-/* The cluster's time, and the command that sets it (raft/state/fsm_time.h). */
+/* The cluster's time, and the command that sets it (raft/state/time/fsm_time.h). */
 #include "base/check.h"
 #include "node/admin/api/api_i.h"
 

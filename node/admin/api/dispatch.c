@@ -1,9 +1,9 @@
 /* Finds a call's row in calls.def, enforces what the row says, and runs its handler. */
 #include "base/check.h"
-#include "node/admin/api/access.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/forward.h"
 #include "node/admin/api/relief.h"
+#include "node/admin/api/rights/access.h"
 #include "node/admin/describe/forms.h"
 #include "node/admin/describe/openapi.h"
 #include "node/http/server/subrequest.h"

@@ -8,7 +8,7 @@
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "base/net/wakeup.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 #include "node/admin/api/api_i.h"
 #include "node/gov/view/view_guards.h"
 #include "node/gov/view/view_labels.h"

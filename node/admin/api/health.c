@@ -8,7 +8,7 @@
 #include "node/admin/describe/budget_metrics.h"
 #include "node/gov/health/health.h"
 #include "node/gov/share_report.h"
-#include "node/gov/view/view_profile.h"
+#include "node/gov/view/models/view_profile.h"
 #include "node/telemetry/store/request_metrics.h"
 
 static const char *health_state(const struct breaker *b)

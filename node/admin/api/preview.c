@@ -2,7 +2,7 @@
  * decides, on a copy, so that what is refused here is what apply refuses. */
 #include "node/admin/advice/advice.h"
 #include "node/admin/api/api_i.h"
-#include "node/admin/api/price_changes.h"
+#include "node/admin/api/billing/price_changes.h"
 
 static void preview_spec(const struct call *c, struct jsonw *w, const char *key,
                          const struct fsm *f, const struct cmd_resource_op *op)

@@ -9,7 +9,7 @@
 #include "base/jsonw.h"
 #include "node/gov/quota/quota_meter.h"
 #include "node/telemetry/authored/authored.h"
-#include "raft/state/fsm_quota.h"
+#include "raft/state/quotas/fsm_quota.h"
 
 static uint64_t quotas_used(struct call *c, struct slice team, enum quota q)
 {

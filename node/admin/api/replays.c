@@ -6,11 +6,11 @@
  *     Raft loop   writes the report, with the names that the caller may see */
 #include "node/admin/api/api_i.h"
 
+#include "base/calendar/named_period.h"
+#include "base/calendar/reporting_zone.h"
 #include "base/clock.h"
 #include "base/jsonw.h"
-#include "base/named_period.h"
-#include "base/reporting_zone.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 #include "node/replay/reader.h"
 #include "node/telemetry/model/calendar.h"
 #include "node/telemetry/query/cluster_query.h"

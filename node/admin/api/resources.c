@@ -13,16 +13,16 @@
 #include "node/admin/alerts/alerts.h"
 #include "node/admin/alerts/rule.h"
 #include "node/admin/api/listing.h"
-#include "node/admin/api/people.h"
-#include "node/admin/api/queries.h"
+#include "node/admin/api/people/people.h"
 #include "node/admin/api/quotas.h"
+#include "node/admin/api/records/queries.h"
 #include "node/admin/api/relief.h"
 #include "node/admin/webhooks/hook_secret.h"
 #include "node/resources/ownership.h"
 #include "node/resources/prompt_versions.h"
 #include "node/telemetry/model/statement.h"
 #include "node/telemetry/store/row.h"
-#include "raft/state/fsm_compatibility.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 void resources_show(const struct call *c, const struct resource *r, struct buf *out)
 {

@@ -1,8 +1,8 @@
 /* The operator's control over the feature level: a hold keeps an upgrade reversible, and finalising
- * ends it (raft/state/fsm_level.h). */
+ * ends it (raft/state/levels/fsm_level.h). */
 #include "base/check.h"
 #include "node/admin/api/api_i.h"
-#include "raft/state/fsm_level.h"
+#include "raft/state/levels/fsm_level.h"
 
 static const struct fsm *upgrade_state(const struct call *c)
 {

@@ -3,10 +3,10 @@
  * Thread: the admin API's worker, once the Raft loop has copied the usage. */
 #include <stdlib.h>
 
-#include "base/named_period.h"
+#include "base/calendar/named_period.h"
 #include "node/admin/api/usage_i.h"
 #include "node/gov/view/view_zone.h"
-#include "raft/state/forecast.h"
+#include "raft/state/forecast/forecast.h"
 
 #define OUTLOOK_HOUR_MS     3600000ll
 #define OUTLOOK_HOURS       (32 * 24) /* They cover the month in any zone. */

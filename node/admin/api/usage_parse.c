@@ -1,8 +1,8 @@
 /* Reads the parameters of a usage report. */
+#include "base/calendar/named_period.h"
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/named_period.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/admin/api/usage_i.h"
 
 #define USAGE_BY_MAX         8 /* Dimensions of one question; refuse. */

@@ -1,7 +1,7 @@
 /* Writes the groups of a usage report as JSON or CSV. */
 #include "base/crypto.h"
-#include "base/csv.h"
 #include "base/mem.h"
+#include "base/text/csv.h"
 #include "node/admin/api/usage_i.h"
 #include "node/admin/usage/usage_csv.h"
 

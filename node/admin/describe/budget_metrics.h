@@ -3,7 +3,7 @@
 #define NODE_ADMIN_DESCRIBE_BUDGET_METRICS_H_
 
 #include "base/buf.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 
 #define BUDGET_METRICS_MAX 2000
 

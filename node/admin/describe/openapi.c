@@ -7,7 +7,7 @@
 #include "base/jsonw.h"
 #include "base/spec/schema.h"
 #include "base/spec/spec.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/admin/input/input.h"
 
 /* A route, or for a route with @, its instance for one kind. */

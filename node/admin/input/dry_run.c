@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/admin/input/input.h"
 
 #define DRY_RUN_NAME_BYTES_MAX 32

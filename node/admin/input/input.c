@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/admin/input/dry_run.h"
 
 #define INPUT_NAME_BYTES_MAX 64 /* Of a name that is repeated to its sender. */

@@ -1,6 +1,6 @@
 #include "node/admin/scim/user.h"
 
-#include "base/split.h"
+#include "base/text/split.h"
 
 static size_t user_room(enum scim_attribute a)
 {

@@ -1,11 +1,11 @@
 #include "node/admin/self/caller.h"
 
+#include "node/gov/view/people/view_logins.h"
+#include "node/gov/view/people/view_logouts.h"
+#include "node/gov/view/people/view_user.h"
 #include "node/gov/view/view_compatibility.h"
-#include "node/gov/view/view_logins.h"
-#include "node/gov/view/view_logouts.h"
-#include "node/gov/view/view_user.h"
-#include "raft/state/fsm_person.h"
-#include "raft/state/provenance.h"
+#include "raft/state/people/fsm_person.h"
+#include "raft/state/people/provenance.h"
 
 bool self_is_enabled(const struct fsm *f, struct arena *a, struct spec_setting *ret)
 {

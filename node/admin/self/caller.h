@@ -3,7 +3,7 @@
 #ifndef NODE_ADMIN_SELF_CALLER_H_
 #define NODE_ADMIN_SELF_CALLER_H_
 
-#include "node/gov/view/view_personal.h"
+#include "node/gov/view/people/view_personal.h"
 #include "raft/state/fsm.h"
 
 struct self_caller {   /* It and its texts are in the call's arena. */

@@ -1,8 +1,8 @@
 #include "node/admin/self/entitlements.h"
 #include "base/strmap.h"
-#include "node/gov/view/view_names.h"
-#include "node/gov/view/view_profile.h"
-#include "node/gov/view/view_user.h"
+#include "node/gov/view/models/view_names.h"
+#include "node/gov/view/models/view_profile.h"
+#include "node/gov/view/people/view_user.h"
 
 /* --- budgets --- */
 

@@ -4,7 +4,7 @@
 #include "base/crypto.h"
 #include "base/json.h"
 #include "node/auth/person.h"
-#include "raft/state/fsm_person.h"
+#include "raft/state/people/fsm_person.h"
 
 #define PERSONAL_PREFIX      "me-"
 #define PERSONAL_OWNER_BYTES 8

@@ -1,7 +1,7 @@
 #include "node/admin/statements/month_json.h"
 
 #include "base/clock.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/admin/statements/monthly.h"
 
 bool month_begins_ms(struct month_report *r, uint32_t month, struct slice zone, int64_t *ret)

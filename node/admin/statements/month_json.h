@@ -3,7 +3,7 @@
 #define NODE_ADMIN_STATEMENTS_MONTH_JSON_H_
 
 #include "base/json.h"
-#include "raft/state/month.h"
+#include "raft/state/months/month.h"
 
 struct month_report {
     const struct fsm *fsm;

@@ -3,12 +3,12 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/rounded.h"
+#include "base/wording/rounded.h"
 #include "node/admin/statements/month_json.h"
 #include "node/admin/statements/monthly_subject.h"
 #include "node/admin/statements/monthly_tally.h"
-#include "raft/state/credit.h"
-#include "raft/state/month_account.h"
+#include "raft/state/credit/credit.h"
+#include "raft/state/months/month_account.h"
 
 enum monthly_status monthly_status_of(const struct fsm *f, uint32_t month)
 {

@@ -4,8 +4,8 @@
 #define NODE_ADMIN_STATEMENTS_MONTHLY_H_
 
 #include "base/json.h"
-#include "raft/state/credit.h"
-#include "raft/state/month.h"
+#include "raft/state/credit/credit.h"
+#include "raft/state/months/month.h"
 
 enum monthly_status { MONTHLY_CURRENT, MONTHLY_ENDED, MONTHLY_CLOSED };
 enum monthly_status monthly_status_of(const struct fsm *f, uint32_t month);

@@ -1,7 +1,7 @@
 /* Statements as CSV. Charges, credit and balances have a column each, and there is no row of
  * totals, so that the sum of a column means what a spreadsheet's user expects. */
 #include "base/check.h"
-#include "base/csv.h"
+#include "base/text/csv.h"
 #include "node/admin/statements/monthly.h"
 
 void monthly_csv_begin(bool shows_cost, bool of_subjects, struct buf *out)

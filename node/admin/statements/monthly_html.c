@@ -1,8 +1,8 @@
 /* Statements as a printable page, one to a sheet. It has no scripts and loads nothing. */
 #include <string.h>
 
-#include "base/html.h"
-#include "base/split.h"
+#include "base/text/html.h"
+#include "base/text/split.h"
 #include "node/admin/statements/monthly.h"
 
 #define MONTHLY_STYLE                                                                              \

@@ -1,9 +1,9 @@
 /* The lines of a key, a user or a cost centre: its use, and its share of its teams' corrections. */
 #include "node/admin/statements/monthly_subject.h"
 
-#include "base/correction_note.h"
+#include "base/wording/correction_note.h"
 #include "node/admin/statements/monthly_tally.h"
-#include "raft/state/month_subject.h"
+#include "raft/state/months/month_subject.h"
 
 void monthly_subjects_begin(struct monthly_subjects *s, const struct fsm *f, uint32_t month)
 {

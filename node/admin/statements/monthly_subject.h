@@ -2,7 +2,7 @@
 #ifndef NODE_ADMIN_STATEMENTS_MONTHLY_SUBJECT_H_
 #define NODE_ADMIN_STATEMENTS_MONTHLY_SUBJECT_H_
 
-#include "raft/state/month_subject.h"
+#include "raft/state/months/month_subject.h"
 #include "raft/table/table.h"
 
 struct monthly_subjects {

@@ -2,7 +2,7 @@
 #ifndef NODE_ADMIN_STATEMENTS_MONTHLY_TALLY_H_
 #define NODE_ADMIN_STATEMENTS_MONTHLY_TALLY_H_
 
-#include "raft/state/month.h"
+#include "raft/state/months/month.h"
 #include "raft/table/table.h"
 
 /* Free it with table_deinit(). The texts of its lines are not copied. */

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/calendar/named_period.h"
 #include "base/check.h"
-#include "base/named_period.h"
-#include "raft/state/month.h"
+#include "raft/state/months/month.h"
 #include "raft/state/usage.h"
 
 #define HOUR_MS       3600000ll

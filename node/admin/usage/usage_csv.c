@@ -1,7 +1,7 @@
 #include "node/admin/usage/usage_csv.h"
 
 #include "base/check.h"
-#include "base/csv.h"
+#include "base/text/csv.h"
 
 void usage_csv_line(struct slice row, bool names, struct buf *out)
 {

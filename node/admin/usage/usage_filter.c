@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/filter_list.h"
+#include "base/text/filter_list.h"
 
 struct filter_reader {
     struct predicate_reader terms;

@@ -16,7 +16,7 @@ struct usage_filter {
     size_t n_names;
 };
 
-/* Parses a list of base/filter_list.h into @a. */
+/* Parses a list of base/text/filter_list.h into @a. */
 int usage_filter_read(struct slice list, struct arena *a, struct usage_filter *ret,
                       struct errmsg *err);
 /* Replaces each user that the filter names with the person under whom that user's rows appear. */

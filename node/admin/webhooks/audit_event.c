@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "base/jsonw.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "raft/state/fsm_audit.h"
 
 #define AUDIT_SEVERITY_INFO 9

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "raft/cluster/propose.h"
-#include "raft/state/fsm_condition.h"
+#include "raft/state/conditions/fsm_condition.h"
 
 void condition_submit(struct consensus *consensus, const struct cmd_condition *c)
 {

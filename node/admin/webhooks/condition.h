@@ -1,4 +1,5 @@
-/* Reports that a condition of a resource has begun or ended (raft/state/fsm_condition.h).
+/* Reports that a condition of a resource has begun or ended
+ * (raft/state/conditions/fsm_condition.h).
  * Thread: raft. */
 #ifndef NODE_ADMIN_WEBHOOKS_CONDITION_H_
 #define NODE_ADMIN_WEBHOOKS_CONDITION_H_

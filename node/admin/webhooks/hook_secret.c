@@ -4,8 +4,8 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
-#include "base/percent.h"
-#include "base/split.h"
+#include "base/text/percent.h"
+#include "base/text/split.h"
 #include "node/admin/webhooks/payload.h"
 #include "raft/command/spec.h"
 

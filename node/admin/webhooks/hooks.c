@@ -11,7 +11,7 @@
 #include "base/metrics.h"
 #include "base/rng.h"
 #include "base/sm.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/admin/webhooks/audit_cursor.h"
 #include "node/admin/webhooks/audit_event.h"
 #include "node/admin/webhooks/backlog.h"
@@ -23,7 +23,7 @@
 #include "node/admin/webhooks/retry.h"
 #include "raft/cluster/propose.h"
 #include "raft/state/fsm_audit.h"
-#include "raft/state/fsm_compatibility.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 #define HOOKS_BACKOFF_MS_MIN     1000
 #define HOOKS_BACKOFF_MS_MAX     (5 * 60 * 1000)

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/spec/field.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 #define TEXT_MODELS_MAX 10
 #define TEXT_TEAMS_MAX  10

@@ -13,10 +13,10 @@
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/passthrough.h"
 #include "node/filters/guardrails.h"
-#include "node/pipeline/request/covered.h"
 #include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/key_cure.h"
-#include "node/pipeline/request/pure_job.h"
+#include "node/pipeline/request/offload/pure_job.h"
+#include "node/pipeline/request/record/covered.h"
 #include "node/policy/guardrails/text.h"
 
 /* An object that was just created on another node may not be known here yet, so the lookup

@@ -1,6 +1,6 @@
 /* Lists of stored objects. The provider lists those of all teams, and the client sees its own. */
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/endpoints/files/files_i.h"
 
 /* Pages of other teams' objects that one list request may skip. */

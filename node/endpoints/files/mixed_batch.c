@@ -1,11 +1,11 @@
 #include "node/endpoints/files/mixed_batch.h"
 
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/llm/passthrough.h"
-#include "node/gov/view/view_identity.h"
+#include "node/gov/view/models/view_identity.h"
 #include "node/gov/view/view_rules.h"
-#include "node/pipeline/request/covered.h"
+#include "node/pipeline/request/record/covered.h"
 #include "node/policy/guardrails/text.h"
 
 static bool mixed_escapes(const struct call *call, const struct spec_object *input,

@@ -3,10 +3,10 @@
  *
  * The caller is authenticated and rate limited, but the request is not inspected. So it is refused
  * wherever inspection is needed: under a list of allowed models, a guardrail or a hard budget. */
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/endpoints/files/files.h"
 #include "node/endpoints/llm/passthrough.h"
-#include "node/pipeline/request/covered.h"
+#include "node/pipeline/request/record/covered.h"
 
 /* Rejects "..", its encodings, and anything else that could escape the allowed paths. */
 static bool native_path_is_safe(struct slice path)

@@ -1,8 +1,8 @@
 #include "node/endpoints/jobs/admit.h"
 
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/endpoints/jobs/batch.h"
-#include "node/gov/view/view_names.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/pipeline/request/key_cure.h"
 
 static bool admit_model(struct req *r, struct slice provider, struct slice model)

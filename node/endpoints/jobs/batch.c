@@ -2,7 +2,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/fields/tools.h"
 #include "node/llm/profile/profile.h"
 #include "node/pipeline/attempt/attempt.h"

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "node/endpoints/jobs/unreported.h"
 #include "node/gov/view/view.h"
-#include "node/pipeline/attempt/fees.h"
+#include "node/pipeline/attempt/money/fees.h"
 
 void bill_init(struct bill *b, const struct spec_object *of, const struct spec_model *price,
                const struct view *view)

@@ -12,7 +12,7 @@
 #include "node/gov/view/view_zone.h"
 #include "node/llm/provider/provider.h"
 #include "raft/cluster/propose.h"
-#include "raft/state/fsm_quota.h"
+#include "raft/state/quotas/fsm_quota.h"
 
 #define POLLER_TICK_MS 500
 /* The longest interval between polls. A younger job is polled after a twentieth of its age. */

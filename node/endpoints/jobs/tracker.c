@@ -8,9 +8,9 @@
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/jobs/bill.h"
 #include "node/endpoints/jobs/unreported.h"
-#include "node/gov/view/view_output.h"
-#include "node/pipeline/request/covered.h"
+#include "node/gov/view/models/view_output.h"
 #include "node/pipeline/request/customer.h"
+#include "node/pipeline/request/record/covered.h"
 #include "node/pricing/quote_job.h"
 
 struct tracker {

@@ -6,10 +6,10 @@
 #include "base/jsonw.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/endpoints/llm/llm.h"
 #include "node/llm/provider/provider_util.h"
-#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/offload/borrow.h"
 
 #define BETAS_BYTES_MAX 4096
 

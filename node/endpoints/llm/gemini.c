@@ -2,7 +2,7 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/endpoints/llm/llm.h"
 
 bool gemini_has_method(struct slice name)

@@ -8,7 +8,7 @@
 #include "node/endpoints/llm/llm.h"
 #include "node/filters/responses_body.h"
 #include "node/filters/stored_items.h"
-#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/offload/borrow.h"
 #include "node/policy/items/stored_id.h"
 
 /* The call has this once its body has been converted. */

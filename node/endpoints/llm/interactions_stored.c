@@ -1,11 +1,11 @@
 /* Returns and deletes the interactions that the gateway has stored. No provider is asked. */
 #include "base/jsonw.h"
 #include "base/mem.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/filters/stored_items.h"
 #include "node/llm/translate/interactions/interactions.h"
-#include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/customer.h"
+#include "node/pipeline/request/offload/borrow.h"
 #include "node/policy/items/item_store.h"
 #include "node/policy/items/stored_id.h"
 

@@ -6,7 +6,7 @@
 #include "node/endpoints/llm/media_bill.h"
 #include "node/endpoints/llm/media_gemini.h"
 #include "node/pipeline/request/naming.h"
-#include "node/pipeline/request/pure_job.h"
+#include "node/pipeline/request/offload/pure_job.h"
 #include "node/policy/guardrails/doc.h"
 
 #define MEDIA_NUMBER_MAX 1024

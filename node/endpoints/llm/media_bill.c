@@ -1,9 +1,9 @@
 #include "node/endpoints/llm/media_bill.h"
 
 #include "base/check.h"
-#include "node/gov/view/view_names.h"
-#include "node/pipeline/attempt/bound.h"
-#include "node/pipeline/attempt/rating.h"
+#include "node/gov/view/models/view_names.h"
+#include "node/pipeline/attempt/money/bound.h"
+#include "node/pipeline/attempt/money/rating.h"
 #include "node/pipeline/attempt/target_cure.h"
 #include "node/pricing/guess.h"
 

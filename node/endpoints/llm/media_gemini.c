@@ -2,9 +2,9 @@
 
 #include "base/body/document.h"
 #include "base/http/form.h"
-#include "node/gov/view/view_output.h"
+#include "node/gov/view/models/view_output.h"
 #include "node/llm/translate/images.h"
-#include "node/pipeline/attempt/bound.h"
+#include "node/pipeline/attempt/money/bound.h"
 #include "node/pipeline/attempt/target_cure.h"
 
 /* The Images API has no output limit, so this one is set. The largest image has about 2,500 tokens,

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "node/endpoints/llm/llm.h"
-#include "node/pipeline/request/pure_job.h"
+#include "node/pipeline/request/offload/pure_job.h"
 
 #define COUNT_BYTES_A_TOKEN 4    /* This holds for English text and for JSON. */
 #define COUNT_MEDIA_BYTES   1024 /* A longer string without spaces is an image or a file. */

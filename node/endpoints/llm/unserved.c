@@ -2,7 +2,7 @@
  * the alternative, where an unknown path would suggest a wrong base URL. */
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/pipeline/request/req.h"
 
 #define PASSTHROUGH                                                                            \

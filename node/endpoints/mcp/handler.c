@@ -6,7 +6,7 @@
 #include "node/gov/view/view_child.h"
 #include "node/http/server/cors.h"
 #include "node/http/server/subrequest.h"
-#include "node/pipeline/request/covered.h"
+#include "node/pipeline/request/record/covered.h"
 
 static struct mcp_exchange *exchange_of(struct req *r)
 {

@@ -1,8 +1,8 @@
 #include "node/endpoints/mcp/link.h"
 
 #include "base/check.h"
-#include "node/gov/view/view_people.h"
-#include "node/gov/view/view_personal.h"
+#include "node/gov/view/people/view_people.h"
+#include "node/gov/view/people/view_personal.h"
 
 #define LINK_PURPOSE "mcp login link"
 #define LINK_MS      3600000

@@ -4,7 +4,7 @@
 #include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/endpoints/mcp/mcp_i.h"
-#include "node/gov/view/view_people.h"
+#include "node/gov/view/people/view_people.h"
 #include "node/mcp/connect.h"
 #include "node/pipeline/request/readiness.h"
 #include "node/pipeline/request/validity.h"

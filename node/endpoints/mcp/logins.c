@@ -3,7 +3,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/endpoints/mcp/link.h"
-#include "node/gov/view/view_people.h"
+#include "node/gov/view/people/view_people.h"
 #include "node/mcp/login/logout.h"
 #include "node/mcp/tools.h"
 

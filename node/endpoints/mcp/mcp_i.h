@@ -5,8 +5,8 @@
 #include "node/filters/guardrails_data.h"
 #include "node/mcp/ask.h"
 #include "node/mcp/tools.h"
-#include "node/pipeline/attempt/fixed_charge.h"
-#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/attempt/money/fixed_charge.h"
+#include "node/pipeline/request/offload/borrow.h"
 
 #define MCP_PROVIDER         "mcp" /* What budgets, guardrails and usage know tool calls by. */
 #define MCP_LOGIN_TOOL       "quorate_login" /* Stands in for a server until its user logs in. */

@@ -1,8 +1,8 @@
 /* The built-in server "quorate": the gateway's own data as read-only tools. A key reads through
  * them exactly what it may read through the HTTP API. */
+#include "base/calendar/named_period.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
-#include "base/named_period.h"
 #include "node/endpoints/mcp/policy.h"
 #include "node/endpoints/system/quota.h"
 #include "node/pipeline/request/auth.h"

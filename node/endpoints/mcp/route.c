@@ -1,5 +1,5 @@
 /* Decides where a client's message goes, and whether the caller may send it there. */
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/endpoints/mcp/policy.h"
 
 #define RELATED_TASK "io.modelcontextprotocol/related-task"

@@ -6,7 +6,7 @@
 #include "node/endpoints/oauth/oauth_i.h"
 #include "node/endpoints/oauth/page.h"
 #include "node/gov/logins.h"
-#include "node/gov/view/view_logins.h"
+#include "node/gov/view/people/view_logins.h"
 
 #define CONSENT_PURPOSE      "consent"
 #define CONSENT_GROUPS_BYTES 16384

@@ -3,7 +3,7 @@
  *
  *   /oauth/authorize or /oauth/device -> identity provider -> /oauth/callback -> consent.c */
 #include "base/check.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/auth/oauth/client.h"
 #include "node/endpoints/oauth/oauth_i.h"
 #include "node/endpoints/oauth/page.h"

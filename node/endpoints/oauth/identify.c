@@ -1,6 +1,6 @@
 #include "node/endpoints/oauth/identify.h"
 
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/endpoints/oauth/oauth_i.h"
 #include "node/llm/credentials/cred.h"
 

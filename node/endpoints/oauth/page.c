@@ -1,7 +1,7 @@
 #include "node/endpoints/oauth/page.h"
 
 #include "base/crypto.h"
-#include "base/html.h"
+#include "base/text/html.h"
 
 #define PAGE_BYTES (256u << 10)
 #define PAGE_STYLE                                                                \

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "node/gov/lease/learn.h"
-#include "node/gov/view/view_logouts.h"
+#include "node/gov/view/people/view_logouts.h"
 
 #define PROVIDER_HANDOVER_TRIES 4 /* The view follows the log a little later. */
 

@@ -14,7 +14,7 @@
 #include "node/auth/oauth/rotation.h"
 #include "node/endpoints/oauth/oauth_i.h"
 #include "node/gov/logins.h"
-#include "node/gov/view/view_logins.h"
+#include "node/gov/view/people/view_logins.h"
 
 #define REFRESH_PURPOSE "refresh token"
 #define RENEW_CLAIM_MS  30000 /* Twice the longest call to the identity provider. */

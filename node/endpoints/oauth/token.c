@@ -9,7 +9,7 @@
 #include "node/auth/oauth/user_code.h"
 #include "node/endpoints/oauth/oauth_i.h"
 #include "node/gov/logins.h"
-#include "node/gov/view/view_logins.h"
+#include "node/gov/view/people/view_logins.h"
 
 #define CODE_PURPOSE      "authorization code"
 #define DEVICE_PURPOSE    "device code"

@@ -3,9 +3,9 @@
 #include "base/crypto.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/gov/logins.h"
-#include "node/gov/view/view_logins.h"
+#include "node/gov/view/people/view_logins.h"
 #include "raft/state/login/logins.h"
 
 #define VISIT_COOKIE      "quorate-browser"

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "node/gov/view/catalogue.h"
-#include "node/gov/view/view_names.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/pricing/likely.h"
 
 #define ESTIMATE_NAME_BYTES 120

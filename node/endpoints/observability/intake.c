@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/http/gunzip.h"
 #include "base/http/unzstd.h"
-#include "base/prompt_hash.h"
+#include "base/keys/prompt_hash.h"
 #include "base/thresholds.h"
 #include "node/endpoints/observability/estimate.h"
 #include "node/endpoints/observability/protect.h"

@@ -6,8 +6,8 @@
 
 #include "node/endpoints/observability/ingest.h"
 #include "node/pipeline/request/body_memory.h"
-#include "node/pipeline/request/pure_job.h"
-#include "node/pipeline/request/record_policy.h"
+#include "node/pipeline/request/offload/pure_job.h"
+#include "node/pipeline/request/record/record_policy.h"
 #include "node/telemetry/formats/span.h"
 
 struct intake_pending {    /* What a handler has of it. Any of these can be NULL. */

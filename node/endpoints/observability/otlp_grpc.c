@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/telemetry/formats/grpc.h"
 
 #define GRPC_MESSAGE_BYTES 1024

@@ -2,7 +2,7 @@
 
 #include "base/body/body.h"
 #include "base/check.h"
-#include "node/pipeline/request/record_policy.h"
+#include "node/pipeline/request/record/record_policy.h"
 #include "node/telemetry/formats/span_content.h"
 #include "node/telemetry/store/row_content.h"
 

@@ -1,7 +1,7 @@
 #include "node/endpoints/observability/span_prompt.h"
 
 #include "base/check.h"
-#include "base/prompt_hash.h"
+#include "base/keys/prompt_hash.h"
 #include "node/telemetry/formats/conversation.h"
 #include "node/telemetry/formats/pairing.h"
 #include "node/telemetry/formats/span.h"

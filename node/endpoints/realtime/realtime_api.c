@@ -1,7 +1,7 @@
 /* The two endpoints of a realtime session: the WebSocket upgrade, and the model call that the
  * session makes for each turn. */
 #include "base/crypto.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/endpoints/llm/media.h"
 #include "node/endpoints/llm/responses_websocket.h"
 #include "node/endpoints/realtime/realtime.h"

@@ -2,10 +2,10 @@
 
 #include <stdatomic.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "node/telemetry/parts/savings.h"
 #include "node/telemetry/query/trace_query.h"
 

@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "node/auth/claude_settings.h"
 #include "node/auth/oidc.h"
-#include "node/gov/view/view_personal.h"
+#include "node/gov/view/people/view_personal.h"
 #include "node/pipeline/request/req.h"
 
 #define PUSD_PER_CENT 10000000000

@@ -8,8 +8,8 @@
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "node/gov/view/people/view_personal.h"
 #include "node/gov/view/view_child.h"
-#include "node/gov/view/view_personal.h"
 
 #define QUOTA_BYTES_MAX (1u << 20)
 

@@ -6,8 +6,8 @@
 #include "node/gov/lease/worker_call.h"
 #include "node/gov/view/view_margin.h"
 #include "raft/cluster/propose.h"
-#include "raft/state/fsm_allowance.h"
-#include "raft/state/fsm_condition.h"
+#include "raft/state/conditions/fsm_allowance.h"
+#include "raft/state/conditions/fsm_condition.h"
 
 struct learn {
     struct worker_call call;

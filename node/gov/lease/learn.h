@@ -1,5 +1,6 @@
-/* Proposes what a token states about a person's names (raft/state/fsm_person.h). A proposal that
- * fails is made again by the person's next request. learn.c also proposes margins (reserve.h). */
+/* Proposes what a token states about a person's names (raft/state/people/fsm_person.h). A proposal
+ * that fails is made again by the person's next request. learn.c also proposes margins
+ * (reserve.h). */
 #ifndef NODE_GOV_LEASE_LEARN_H_
 #define NODE_GOV_LEASE_LEARN_H_
 

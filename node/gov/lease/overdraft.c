@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/gov/lease/manager.h"
-#include "node/gov/lease/survey.h"
+#include "node/gov/lease/survey/survey.h"
 #include "node/gov/lease/worker.h"
 #include "raft/state/ledger.h"
 

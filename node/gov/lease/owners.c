@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/worker.h"
 #include "node/gov/lease/worker_call.h"

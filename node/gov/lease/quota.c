@@ -5,7 +5,7 @@
 #include "node/gov/lease/worker_call.h"
 #include "node/gov/view/view_child.h"
 #include "raft/state/child/child_tree.h"
-#include "raft/state/fsm_each_read.h"
+#include "raft/state/each/fsm_each_read.h"
 
 struct gov_quota {
     struct worker_call call;

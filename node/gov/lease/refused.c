@@ -8,7 +8,7 @@
 #include "node/gov/lease/worker.h"
 #include "node/gov/lease/worker_call.h"
 #include "raft/cluster/propose.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 #include "raft/state/ledger_refusal.h"
 
 struct refused {

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
+#include "base/capacity/memory_count.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/memory_count.h"
 
 /* The averages forget in about two seconds. */
 #define EWMA_TAU_MS 2000

@@ -8,10 +8,10 @@
 #include "base/limits.h"
 #include "base/net/waitlist.h"
 #include "base/strmap.h"
-#include "node/gov/lease/counts.h"
 #include "node/gov/lease/journal.h"
 #include "node/gov/lease/reserve.h"
 #include "node/gov/lease/slot.h"
+#include "node/gov/lease/survey/counts.h"
 
 #define GOV_SIZES          4096 /* sizes.c */
 #define GOV_SURVEY_BUCKETS 1024 /* survey.c hashes accounts into so many. */

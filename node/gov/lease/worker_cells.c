@@ -19,7 +19,7 @@
 #include "node/gov/lease/worker.h"
 #include "node/gov/view/view_zone.h"
 #include "raft/command/usage_priced_as.h"
-#include "raft/state/month_account.h"
+#include "raft/state/months/month_account.h"
 
 #define CELLS_SEND_MS    500
 #define CELLS_WRITE_MS   20

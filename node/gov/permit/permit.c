@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/capacity/memory_count.h"
 #include "base/check.h"
-#include "base/memory_count.h"
 #include "base/plant.h"
 #include "node/gov/permit/permit_class.h"
 #include "node/gov/permit/permit_estimate.h"

@@ -14,11 +14,11 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/heartbeat.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/plant.h"
-#include "base/thread.h"
+#include "base/threads/heartbeat.h"
+#include "base/threads/thread.h"
 
 #define FILE_SHM        "/dev/shm"
 #define FILE_NAME_BYTES 64

@@ -1,9 +1,9 @@
 #include "node/gov/quota/account_memory.h"
 
-#include "base/memory_budget.h"
+#include "base/capacity/memory_budget.h"
 #include "base/metrics.h"
 #include "raft/state/child/child_tree.h"
-#include "raft/state/fsm_memory.h"
+#include "raft/state/quotas/fsm_memory.h"
 
 #define ACCOUNT_MEMORY_FREE_TIMES 4
 /* Returning users are never refused, so they can fill the limit. A team with fewer accounts than

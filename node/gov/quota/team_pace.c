@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/gov/quota/quota_meter.h"
-#include "raft/state/fsm_quota.h"
+#include "raft/state/quotas/fsm_quota.h"
 
 /* Preparing a change is measured. Committing and applying it takes about twice as long again. */
 #define PACE_TIMES       10

@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/cure.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "base/wording/cure.h"
 
 #define QUOTA_LOG_MS       60000 /* One line per team and quota in this time. */
 #define QUOTA_LOG_SLOTS    1024

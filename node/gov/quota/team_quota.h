@@ -3,7 +3,7 @@
 #ifndef NODE_GOV_QUOTA_TEAM_QUOTA_H_
 #define NODE_GOV_QUOTA_TEAM_QUOTA_H_
 
-#include "raft/state/fsm_quota.h"
+#include "raft/state/quotas/fsm_quota.h"
 
 /* Counts and logs @b. Returns Q_EQUOTA and the client's message if @enforced, and otherwise 0.
  * Thread: any. */

@@ -1,6 +1,6 @@
 /* The rows of price lists as text. */
 #include "base/arena.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/gov/view/catalogue.h"
 
 struct slice catalogue_region(struct slice model)

@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/capacity/memory_count.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/memory_count.h"
 #include "node/gov/view/view_i.h"
 
 #define COVERAGE_KEY_BYTES (NAME_BYTES_MAX + 1)

@@ -1,8 +1,8 @@
 #include "node/gov/view/gacct.h"
 
+#include "base/capacity/memory_count.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/memory_count.h"
 
 #define NEED_LOW_BITS 40
 

@@ -31,11 +31,11 @@ struct gacct {
     _Atomic int64_t need_low, need_high;
     _Atomic int64_t
         need_least; /* The smallest bound in the sum, seen since the last SYNC; 0: none. */
-    _Atomic uint32_t ticketed; /* Of those waiters, who have a ticket: they are not in the sum. */
-    _Atomic bool gone;         /* The budget was deleted, as of the newest view. */
-    _Atomic bool is_dormant;   /* Then `active` links it among the dormant ones: lease/forget.c. */
-    _Atomic bool woken;        /* A letter to the manager is under way. */
-    _Atomic uint64_t refused_us;  /* A request was refused for good. */
+    _Atomic uint32_t ticketed;   /* Of those waiters, who have a ticket: they are not in the sum. */
+    _Atomic bool gone;           /* The budget was deleted, as of the newest view. */
+    _Atomic bool is_dormant;     /* Then `active` links it among the dormant ones: each/forget.c. */
+    _Atomic bool woken;          /* A letter to the manager is under way. */
+    _Atomic uint64_t refused_us; /* A request was refused for good. */
     _Atomic uint64_t answered_us; /* When the leader last answered about it, */
     _Atomic uint64_t denied_us;   /* and when it last said that it has no more to lend. */
     _Atomic uint32_t refs;

@@ -16,9 +16,9 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/gov/view/keyring.h"
+#include "node/gov/view/people/view_people.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_i.h"
-#include "node/gov/view/view_people.h"
 #include "raft/state/child/child.h"
 
 #define KEY_ID_CHARS      10

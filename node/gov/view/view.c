@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/capacity/memory_count.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
-#include "base/memory_count.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_i.h"
 

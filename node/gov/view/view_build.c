@@ -22,16 +22,16 @@
 #include "base/net/listener.h"
 #include "node/gov/permit/permit_estimate.h"
 #include "node/gov/permit/permit_table.h"
+#include "node/gov/view/models/view_names.h"
+#include "node/gov/view/models/view_output.h"
 #include "node/gov/view/view_accts.h"
 #include "node/gov/view/view_i.h"
-#include "node/gov/view/view_names.h"
-#include "node/gov/view/view_output.h"
 #include "raft/state/child/child_tree.h"
-#include "raft/state/fsm_compatibility.h"
-#include "raft/state/fsm_condition.h"
+#include "raft/state/conditions/fsm_condition.h"
 #include "raft/state/fsm_mcp.h"
-#include "raft/state/fsm_quota.h"
+#include "raft/state/levels/fsm_compatibility.h"
 #include "raft/state/login/logins.h"
+#include "raft/state/quotas/fsm_quota.h"
 
 #define VIEW_STEPS_PAGE 8 /* What it costs to free one. */
 

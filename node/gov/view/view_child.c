@@ -2,8 +2,8 @@
  * a reference to its parent's and shares its texts, so it costs the same under any root. */
 #include "node/gov/view/view_child.h"
 
+#include "base/capacity/memory_count.h"
 #include "base/mem.h"
-#include "base/memory_count.h"
 #include "node/gov/view/view_i.h"
 #include "raft/state/child/child_tree.h"
 

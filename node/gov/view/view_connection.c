@@ -2,7 +2,7 @@
 #include "base/crypto.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/gov/view/view_i.h"
 
 #define VIEW_PROXY_CREDENTIALS_BYTES 1024

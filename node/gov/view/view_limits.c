@@ -1,8 +1,8 @@
 /* Rate limits in a view. Those that operators write, providers' own and learned ones are few, and
  * are a table that is built again when one changes. Those that `each` makes come with every new
  * user, so they are followed one by one, as budgets are (view_scope.c). */
+#include "base/capacity/memory_count.h"
 #include "base/mem.h"
-#include "base/memory_count.h"
 #include "node/gov/permit/permit_class.h"
 #include "node/gov/view/coverage.h"
 #include "node/gov/view/view_i.h"

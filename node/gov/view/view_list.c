@@ -2,11 +2,11 @@
  * never changes: another takes its place. */
 #include <string.h>
 
+#include "base/capacity/memory_count.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/memory_count.h"
 #include "node/gov/view/view_i.h"
-#include "raft/state/people.h"
+#include "raft/state/people/people.h"
 
 /* kind a 0 b: no name holds a 0. */
 struct slice view_list_name(char out[VIEW_LIST_NAME_BYTES], enum view_list_kind kind,

@@ -4,8 +4,8 @@
 #include "node/gov/permit/permit_hold.h"
 #include "node/gov/view/view_i.h"
 #include "node/pricing/quote.h"
-#include "raft/state/fsm_allowance.h"
-#include "raft/state/fsm_condition.h"
+#include "raft/state/conditions/fsm_allowance.h"
+#include "raft/state/conditions/fsm_condition.h"
 
 #define MARGIN_NAME_BYTES (NAME_BYTES_MAX + 1 + CMD_CONDITION_KEY_BYTES_MAX)
 

@@ -1,5 +1,5 @@
-/* The margins and raised allowances that the cluster has learned (raft/state/fsm_condition.h and
- * fsm_allowance.h). Thread: any. */
+/* The margins and raised allowances that the cluster has learned
+ * (raft/state/conditions/fsm_condition.h and fsm_allowance.h). Thread: any. */
 #ifndef NODE_GOV_VIEW_MARGIN_H_
 #define NODE_GOV_VIEW_MARGIN_H_
 

@@ -4,8 +4,8 @@
  * to behind the entry. Lists come before texts, so that they are aligned. */
 #include <string.h>
 
+#include "base/capacity/memory_count.h"
 #include "base/mem.h"
-#include "base/memory_count.h"
 #include "node/gov/view/view_i.h"
 
 struct view_pack {

@@ -4,17 +4,17 @@
  * key, team, org, provider, and a pattern of models last. What an attempt knows of itself leads to
  * the few lists that can hold budgets of it; each budget on them is then compared as a whole. */
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/gov/view/coverage.h"
+#include "node/gov/view/models/view_identity.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_guards.h"
 #include "node/gov/view/view_i.h"
-#include "node/gov/view/view_identity.h"
 #include "node/gov/view/view_rules.h"
 #include "node/gov/view/view_tags.h"
 #include "node/policy/guardrails/rules.h"
-#include "raft/state/people.h"
+#include "raft/state/people/people.h"
 
 struct view_search {
     const struct view *view;

@@ -1,7 +1,7 @@
 #include "node/gov/view/view_ranking.h"
 
 #include "node/gov/view/view_i.h"
-#include "raft/state/fsm_ranking.h"
+#include "raft/state/conditions/fsm_ranking.h"
 
 /* The route may have changed since @s was made. Targets that @s lacks follow in the listed order,
  * and those without weight come last. */

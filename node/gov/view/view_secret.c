@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "base/textfile.h"
+#include "base/text/textfile.h"
 #include "node/gov/view/view_builder.h"
 #include "raft/command/spec.h"
 

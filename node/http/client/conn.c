@@ -5,8 +5,8 @@
  * (pool_conn_failed); one that is lost fails what is under way on it, which may be sent again. */
 #include <stdio.h>
 
+#include "base/capacity/descriptors.h"
 #include "base/check.h"
-#include "base/descriptors.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/http/client/fetch_i.h"

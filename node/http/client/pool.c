@@ -5,8 +5,8 @@
  * forgotten. */
 #include <string.h>
 
+#include "base/capacity/descriptors.h"
 #include "base/check.h"
-#include "base/descriptors.h"
 #include "base/http/url.h"
 #include "base/mem.h"
 #include "base/metrics.h"

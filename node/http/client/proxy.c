@@ -7,7 +7,7 @@
 #include "base/ip/ip.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
-#include "base/textfile.h"
+#include "base/text/textfile.h"
 
 static struct proxy_rules proxy_node_rules;
 

@@ -2,9 +2,9 @@
 
 #include <wslay/wslay.h>
 
+#include "base/capacity/descriptors.h"
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/descriptors.h"
 #include "base/http/h1.h"
 #include "base/limits.h"
 #include "base/mem.h"

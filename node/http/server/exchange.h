@@ -24,8 +24,8 @@
 #include <stdint.h>
 
 #include "base/arena.h"
+#include "base/capacity/descriptors.h"
 #include "base/chunkq.h"
-#include "base/descriptors.h"
 #include "base/http/headers.h"
 #include "base/ip/ip.h"
 #include "base/net/loop.h"

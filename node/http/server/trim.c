@@ -6,11 +6,11 @@
 #include <stddef.h>
 
 #include "base/arena.h"
+#include "base/capacity/memory_budget.h"
 #include "base/chunkq.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "base/net/loop.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 
 #define TRIM_MAPPED_BYTES ((int)memory_scaled(8 << 20)) /* Larger blocks get their own mapping. */
 #define TRIM_KEPT_BYTES   (2 * TRIM_MAPPED_BYTES)

@@ -13,7 +13,7 @@
 #include "base/http/sse.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/http/server/session.h"
 #include "node/http/server/ws_gauge.h"
 #include "node/http/server/ws_session.h"

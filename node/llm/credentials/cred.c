@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "base/textfile.h"
+#include "base/text/textfile.h"
 
 #define CRED_WHY_CHARS      160
 #define CRED_PART_BYTES     12 /* An error body with this much of the secret is not quoted. */

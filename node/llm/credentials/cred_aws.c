@@ -2,8 +2,8 @@
  * services. */
 #include "base/clock.h"
 #include "base/json.h"
-#include "base/percent.h"
-#include "base/split.h"
+#include "base/text/percent.h"
+#include "base/text/split.h"
 #include "node/llm/credentials/cred.h"
 
 #define AWS_ID_CHARS_MIN 11

@@ -1,5 +1,5 @@
 /* Obtains Microsoft Entra tokens for applications, federated workloads and managed identities. */
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define AZURE_LOGIN     "https://login.microsoftonline.com"

@@ -4,7 +4,7 @@
  *   file -> sts.googleapis.com -> [iamcredentials.googleapis.com] -> access token */
 #include "base/clock.h"
 #include "base/json.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define FEDERATION_SCOPE      "https://www.googleapis.com/auth/cloud-platform"

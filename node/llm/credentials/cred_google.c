@@ -3,7 +3,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define GOOGLE_SCOPE      "https://www.googleapis.com/auth/cloud-platform"

@@ -1,7 +1,7 @@
 /* Obtains tokens with the OAuth client credentials grant (RFC 6749, section 4.4). */
 #include "base/crypto.h"
 #include "base/mem.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/llm/credentials/cred.h"
 
 /* The id and the secret are form-encoded before they are joined (RFC 6749, section 2.3.1). */

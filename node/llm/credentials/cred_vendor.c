@@ -2,7 +2,7 @@
  * token comes from a file, Google's metadata server, Microsoft Entra or AWS STS. */
 #include "base/json.h"
 #include "base/jsonw.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define VENDOR_URN "urn:ietf:params:oauth:"

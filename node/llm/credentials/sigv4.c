@@ -6,8 +6,8 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/percent.h"
-#include "base/split.h"
+#include "base/text/percent.h"
+#include "base/text/split.h"
 
 #define SIGV4_TEXT_BYTES_MAX 65536
 #define SIGV4_DAY_CHARS      8

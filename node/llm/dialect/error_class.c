@@ -7,7 +7,7 @@
 #include "base/body/body.h"
 #include "base/body/plain.h"
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 #define SEARCHED_BYTES 4096
 #define MEMBER_BYTES   128

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/dialect/error_policy.h"
 
 #define LIMIT_TEXT_BYTES 1024

@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-#include "base/split.h"
+#include "base/text/split.h"
 
 #define POLICY_FILTER_STEMS                                                                      \
     "guardrail|moderation|jailbreak|content_filter|contentfilter|content-safety|content_safety|" \

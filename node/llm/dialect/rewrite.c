@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/dialect/scan.h"
 
 #define SPLICES_MAX 10

@@ -1,7 +1,7 @@
 #include "node/llm/fields/restriction.h"
 
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/dialect/scan.h"
 
 static const struct restriction restriction_rows[] = {

@@ -1,6 +1,7 @@
 /* Finds the built-in profile of a model from its name. Pure: no I/O, no clock, no view.
  *
- * A view adds what the price lists and the `model` resource say (node/gov/view/view_profile.h). */
+ * A view adds what the price lists and the `model` resource say
+ * (node/gov/view/models/view_profile.h). */
 #ifndef NODE_LLM_PROFILE_PROFILE_H_
 #define NODE_LLM_PROFILE_PROFILE_H_
 

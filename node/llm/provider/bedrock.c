@@ -4,7 +4,7 @@
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "base/limits.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/llm/provider/provider.h"
 #include "node/llm/provider/provider_util.h"
 

@@ -1,6 +1,6 @@
 /* The provider for Gemini. The base URL is the host (https://generativelanguage.googleapis.com) or
  * any prefix of /models, which also covers Vertex AI. */
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/llm/provider/provider.h"
 #include "node/llm/provider/provider_util.h"
 

@@ -4,7 +4,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define WAIT_MS        (2 * MCP_LOGIN_CLAIM_MS)

@@ -1,7 +1,7 @@
 #include "node/mcp/login/discovery.h"
 
 #include "base/check.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define RESOURCE_METADATA "/.well-known/oauth-protected-resource"

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/llm/credentials/credential.h"
 #include "raft/cluster/propose.h"
 #include "raft/state/fsm_mcp.h"

@@ -1,62 +1,19 @@
 q_library(node_attempt
+  PARTS failover money prepare relay upstream
   SOURCES
-    added_limit.c
-    affinity.c
-    attempt.c
-    betas.c
-    bound.c
-    bound_tools.c
-    cache_facts.c part_facts.c
-    closing.c
-    cost.c
-    cost_model.c
-    credential.c
-    delivery.c
-    document.c
-    earlier_turn.c
-    error_screen.c
-    estimate.c
-    failover.c
-    fees.c
-    first_lease.c
-    fitting.c
-    fixed_charge.c
-    gate.c
-    headline.c
-    hide_cost_text.c
-    late_outcome.c
-          margin.c
-    issuer.c
-    memory.c
-    off_peak.c
-    output_limit.c
-    meter.c
-    parameters.c
-    prompt_cache.c
-    rate_bound.c rate_limit.c
-    rating.c
-    reasoning.c
-    refusal.c rejection.c rejection_event.c best_error.c probe.c probe_request.c
-    relay.c
-    relay_error.c
-    relay_parse.c
-    relay_borrow.c
-    repair.c
-    reservation.c response_id.c
-    retry.c
-    settle.c
-    silence_probe.c
-          sizing.c
-    sizing_prompt.c
-    target_cure.c
-    translation.c
-    upstream.c
-    upstream_drill.c
-    upstream_error.c
-    upstream_health.c
-    upstream_platform.c
-    upstream_progress.c
-          upstream_wait.c
-    worst.c
+    attempt.c cache_facts.c gate.c part_facts.c target_cure.c
+    failover/best_error.c failover/failover.c failover/issuer.c failover/probe.c failover/probe_request.c
+    failover/rejection.c failover/rejection_event.c failover/retry.c
+    money/added_limit.c money/bound.c money/bound_tools.c money/closing.c money/cost.c money/cost_model.c
+    money/delivery.c money/earlier_turn.c money/estimate.c money/fees.c money/first_lease.c money/fixed_charge.c
+    money/headline.c money/margin.c money/meter.c money/off_peak.c money/rate_bound.c money/rate_limit.c money/rating.c
+    money/refusal.c money/reservation.c money/settle.c money/sizing.c money/sizing_prompt.c money/worst.c
+    prepare/betas.c prepare/fitting.c prepare/memory.c prepare/output_limit.c prepare/parameters.c
+    prepare/prompt_cache.c prepare/reasoning.c prepare/repair.c prepare/translation.c
+    relay/document.c relay/error_screen.c relay/hide_cost_text.c relay/relay.c relay/relay_borrow.c relay/relay_error.c
+    relay/relay_parse.c relay/response_id.c
+    upstream/affinity.c upstream/credential.c upstream/late_outcome.c upstream/silence_probe.c upstream/upstream.c
+    upstream/upstream_drill.c upstream/upstream_error.c upstream/upstream_health.c upstream/upstream_platform.c
+    upstream/upstream_progress.c upstream/upstream_wait.c
   LINKS base base_spec base_net base_http node_http_server node_http_client node_admission node_bound node_dialect node_fields node_translate node_provider
         node_credentials node_gov node_guardrails node_pricing node_prompts node_routing node_recent node_request node_call)

@@ -14,17 +14,17 @@
 #define NODE_PIPELINE_ATTEMPT_ATTEMPT_H_
 
 #include "base/sm.h"
-#include "node/pipeline/attempt/credential.h"
-#include "node/pipeline/attempt/delivery.h"
-#include "node/pipeline/attempt/estimate.h"
-#include "node/pipeline/attempt/reasoning.h"
-#include "node/pipeline/attempt/relay.h"
-#include "node/pipeline/attempt/reservation.h"
-#include "node/pipeline/attempt/response_filter.h"
-#include "node/pipeline/attempt/translation.h"
-#include "node/pipeline/attempt/upstream.h"
+#include "node/pipeline/attempt/money/delivery.h"
+#include "node/pipeline/attempt/money/estimate.h"
+#include "node/pipeline/attempt/money/reservation.h"
+#include "node/pipeline/attempt/prepare/reasoning.h"
+#include "node/pipeline/attempt/prepare/translation.h"
+#include "node/pipeline/attempt/relay/relay.h"
+#include "node/pipeline/attempt/relay/response_filter.h"
+#include "node/pipeline/attempt/upstream/credential.h"
+#include "node/pipeline/attempt/upstream/upstream.h"
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/offload/borrow.h"
 
 enum attempt_state {
     ATTEMPT_RESERVING, /* Its steps are running; nothing has been sent. */

@@ -4,11 +4,11 @@
 
 #include "base/metrics.h"
 #include "base/plant.h"
-#include "node/gov/view/view_profile.h"
+#include "node/gov/view/models/view_profile.h"
 #include "node/llm/profile/caching.h"
-#include "node/pipeline/attempt/cost.h"
-#include "node/pipeline/attempt/rating.h"
-#include "node/pipeline/request/miss_watch.h"
+#include "node/pipeline/attempt/money/cost.h"
+#include "node/pipeline/attempt/money/rating.h"
+#include "node/pipeline/request/record/miss_watch.h"
 
 #define CACHE_FACTS_LIFETIME_MS_MAX 86400000
 

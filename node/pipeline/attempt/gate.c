@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "node/gov/view/view_labels.h"
-#include "node/pipeline/attempt/fitting.h"
+#include "node/pipeline/attempt/prepare/fitting.h"
 #include "node/pipeline/call/restricted.h"
 #include "node/pipeline/request/egress.h"
 #include "node/pipeline/request/key_cure.h"

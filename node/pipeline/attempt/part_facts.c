@@ -1,7 +1,7 @@
 #include "node/pipeline/attempt/part_facts.h"
 
 #include "base/mem.h"
-#include "node/pipeline/attempt/cost.h"
+#include "node/pipeline/attempt/money/cost.h"
 
 void part_facts_begin(struct attempt *a)
 {

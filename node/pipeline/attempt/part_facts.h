@@ -4,7 +4,7 @@
 #define NODE_PIPELINE_ATTEMPT_PART_FACTS_H_
 
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/request/miss_watch.h"
+#include "node/pipeline/request/record/miss_watch.h"
 
 /* A request with fewer costs too little to be read only for this. */
 #define PART_FACTS_TOKENS_MIN 256

@@ -1,6 +1,6 @@
 #include "node/pipeline/attempt/target_cure.h"
 
-#include "node/gov/view/view_names.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/pipeline/request/key_cure.h"
 #include "node/pricing/price.h"
 

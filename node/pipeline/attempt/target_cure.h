@@ -1,5 +1,5 @@
-/* The cures (base/cure.h) that change an attempt's model or route. Each adds its cure to the error
- * that attempt_error() has just set. Thread: worker, or a borrower. */
+/* The cures (base/wording/cure.h) that change an attempt's model or route. Each adds its cure to
+ * the error that attempt_error() has just set. Thread: worker, or a borrower. */
 #ifndef NODE_PIPELINE_ATTEMPT_TARGET_CURE_H_
 #define NODE_PIPELINE_ATTEMPT_TARGET_CURE_H_
 

@@ -6,11 +6,11 @@
 #include "base/body/bulk.h"
 #include "base/check.h"
 #include "base/json.h"
-#include "node/gov/view/view_names.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/http/server/subrequest.h"
-#include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/key_cure.h"
-#include "node/pipeline/request/offload.h"
+#include "node/pipeline/request/offload/borrow.h"
+#include "node/pipeline/request/offload/offload.h"
 #include "node/policy/prompts/transform.h"
 
 #define TIMEOUT_MS_MAX   86400000

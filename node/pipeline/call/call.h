@@ -50,7 +50,7 @@ struct call {
      * is tried first. */
     const struct spec_object *object;
     bool object_account_only; /* No other account may be tried. */
-    struct issuer *issuer;    /* See attempt/issuer.h; usually NULL. */
+    struct issuer *issuer;    /* See attempt/failover/issuer.h; usually NULL. */
     /* The gateway stores a translated response unless the request has `store: false`. */
     bool stores_items;
     struct slice previous_response; /* The id that was replaced by its conversation, if any. */
@@ -71,11 +71,11 @@ struct call {
     unsigned candidate_index;
     unsigned client_tries;       /* One more than the retries that the client allows; 0 if unset. */
     struct backoff *backoff;     /* See backoff.h; usually NULL. */
-    struct retry *retry;         /* See attempt/retry.h; NULL unless a target may be retried. */
+    struct retry *retry;         /* See retry.h; NULL unless a target may be retried. */
     struct repair_plan *repairs; /* If set, the same target gets a changed request next. */
-    struct rejection *rejection; /* See attempt/rejection.h; usually NULL. */
+    struct rejection *rejection; /* See attempt/failover/rejection.h; usually NULL. */
     struct req_error last_error; /* Why the latest attempt failed. */
-    struct best_error *best_error; /* See attempt/best_error.h; NULL until an attempt fails. */
+    struct best_error *best_error; /* See best_error.h; NULL until an attempt fails. */
     const char *offered_error;     /* The message of the error that was last offered there. */
     int64_t retry_after_min_s;     /* The shortest Retry-After of all attempts; -1 if none. */
     int64_t retry_after_ms;        /* The shortest pause that a provider has named; 0 if none. */

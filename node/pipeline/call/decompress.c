@@ -5,7 +5,7 @@
 #include "base/http/unzstd.h"
 #include "base/mem.h"
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/offload/borrow.h"
 
 /* The room grows by trial, because a sender's own statement of the size cannot be trusted. */
 #define TRIAL_BYTES_MIN (64u << 10)

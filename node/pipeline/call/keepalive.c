@@ -6,7 +6,7 @@
  * retry. So no head is sent while the request waits to be admitted. */
 #include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/offload/borrow.h"
 
 /* A provider's keep-alive is passed on after this much silence. */
 #define KEEPALIVE_FORWARD_MS 500

@@ -1,12 +1,12 @@
 /* The route step turns the model's name into an ordered list of candidates. The strategies
  * themselves are in node/policy/routing. */
 #include "base/metrics.h"
-#include "node/gov/view/view_names.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/pipeline/call/backoff.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/call/restricted.h"
 #include "node/pipeline/request/egress.h"
-#include "node/pipeline/request/origin.h"
+#include "node/pipeline/request/record/origin.h"
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_terms.h"
 

@@ -3,7 +3,7 @@
 #include "node/llm/translate/embed.h"
 #include "node/llm/translate/spliced.h"
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/pure_job.h"
+#include "node/pipeline/request/offload/pure_job.h"
 
 struct translation_job {
     struct pure_job job;

@@ -5,12 +5,12 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "node/admission/access.h"
-#include "node/gov/view/view_rates.h"
+#include "node/gov/view/models/view_rates.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/egress.h"
 #include "node/pipeline/request/naming.h"
-#include "node/pipeline/request/origin.h"
+#include "node/pipeline/request/record/origin.h"
 
 static bool facts_refuse(struct req *r, const char *what, const char *why)
 {

@@ -2,7 +2,7 @@
 #ifndef NODE_PIPELINE_REQUEST_AUTH_H_
 #define NODE_PIPELINE_REQUEST_AUTH_H_
 
-#include "node/gov/view/view_logouts.h"
+#include "node/gov/view/people/view_logouts.h"
 #include "node/pipeline/request/req.h"
 
 /* Runs the auth step again with the worker's next view, or after @most_ms. Returns STEP_WAIT. */

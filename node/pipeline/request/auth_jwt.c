@@ -8,7 +8,7 @@
 #include "base/metrics.h"
 #include "node/auth/oidc.h"
 #include "node/gov/lease/learn.h"
-#include "node/gov/view/view_logouts.h"
+#include "node/gov/view/people/view_logouts.h"
 #include "node/pipeline/request/auth.h"
 
 #define JWT_NAME_WAIT_MS 1000

@@ -3,7 +3,7 @@
 #include "base/metrics.h"
 #include "node/auth/oauth/access.h"
 #include "node/auth/oidc.h"
-#include "node/gov/view/view_logins.h"
+#include "node/gov/view/people/view_logins.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/auth.h"
 

@@ -1,5 +1,5 @@
 /* The request body: buffering and access. body_memory.c limits the memory that it occupies. */
-#include "node/pipeline/request/last_prompt.h"
+#include "node/pipeline/request/record/last_prompt.h"
 #include "node/pipeline/request/req.h"
 
 enum step_result req_body_too_large(struct req *r, uint64_t bytes_max)

@@ -3,10 +3,10 @@
  * request's arena, which is measured between steps. */
 #include "node/pipeline/request/body_memory.h"
 
+#include "base/capacity/memory_budget.h"
+#include "base/capacity/working_copies.h"
 #include "base/limits.h"
-#include "base/memory_budget.h"
 #include "base/metrics.h"
-#include "base/working_copies.h"
 #include "node/gov/quota/quota_meter.h"
 #include "node/http/server/trim.h"
 

@@ -3,8 +3,8 @@
 #include "base/clock.h"
 #include "base/http/url.h"
 #include "base/jsonw.h"
-#include "node/gov/lease/each.h"
-#include "node/gov/view/view_personal.h"
+#include "node/gov/lease/each/each.h"
+#include "node/gov/view/people/view_personal.h"
 #include "node/pipeline/request/key_cure.h"
 #include "raft/command/reason.h"
 

@@ -1,5 +1,5 @@
-/* The cures (base/cure.h) for the refusals of budgets. They reveal no amount that the caller could
- * not read otherwise. Each is for req_error.cure, and may be "". Thread: worker. */
+/* The cures (base/wording/cure.h) for the refusals of budgets. They reveal no amount that the
+ * caller could not read otherwise. Each is for req_error.cure, and may be "". Thread: worker. */
 #ifndef NODE_PIPELINE_REQUEST_BUDGET_CURE_H_
 #define NODE_PIPELINE_REQUEST_BUDGET_CURE_H_
 

@@ -1,7 +1,7 @@
 #include "node/pipeline/request/customer.h"
 
 #include "base/check.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 
 #define CUSTOMER_KEPT PERCENT_UNRESERVED "@"
 

@@ -2,14 +2,14 @@
  * first request with a new value waits until the cluster has created the instance, so that it is
  * limited like all later ones. Soft and shadow budgets never refuse, and `open` limits not for lack
  * of a quorum, so the request may go on without theirs. */
-#include "node/gov/lease/each.h"
+#include "node/gov/lease/each/each.h"
 #include "base/json.h"
 #include "base/limits.h"
-#include "node/gov/lease/unopened.h"
-#include "node/gov/view/view_free.h"
+#include "node/gov/lease/each/unopened.h"
+#include "node/gov/view/models/view_free.h"
 #include "node/gov/view/view_rules.h"
-#include "node/pipeline/request/covered.h"
 #include "node/pipeline/request/key_cure.h"
+#include "node/pipeline/request/record/covered.h"
 #include "node/pipeline/request/req.h"
 
 /* Older levels create one instance at a time, and one may end before the request comes back. */

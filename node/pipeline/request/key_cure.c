@@ -1,7 +1,7 @@
 #include "node/pipeline/request/key_cure.h"
 
+#include "node/gov/view/models/view_names.h"
 #include "node/gov/view/view_child.h"
-#include "node/gov/view/view_names.h"
 #include "raft/command/reason.h"
 
 bool key_cure_is_customer(const struct req *r)

@@ -1,9 +1,9 @@
-/* Who may read a cure (base/cure.h), and the cures for what a key lacks. Each is a sentence for
- * req_error.cure in the request's arena, or "". Thread: worker, or a borrower. */
+/* Who may read a cure (base/wording/cure.h), and the cures for what a key lacks. Each is a sentence
+ * for req_error.cure in the request's arena, or "". Thread: worker, or a borrower. */
 #ifndef NODE_PIPELINE_REQUEST_KEY_CURE_H_
 #define NODE_PIPELINE_REQUEST_KEY_CURE_H_
 
-#include "base/cure.h"
+#include "base/wording/cure.h"
 #include "node/pipeline/request/req.h"
 
 /* Whether the caller pays with prepaid credit. A customer is not told how the shop is set up. */

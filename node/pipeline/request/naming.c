@@ -3,13 +3,13 @@
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "node/admission/access.h"
+#include "node/gov/view/people/view_user.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_tags.h"
-#include "node/gov/view/view_user.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
-#include "node/pipeline/request/covered.h"
-#include "node/pipeline/request/origin.h"
+#include "node/pipeline/request/record/covered.h"
+#include "node/pipeline/request/record/origin.h"
 
 #define NAMING_INHERITED    "x-quorate-counted"
 #define NAMING_DIGEST_BYTES 16

@@ -8,16 +8,16 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/format.h"
 #include "base/metrics.h"
 #include "base/net/loop_thread.h"
 #include "base/sm.h"
+#include "base/text/format.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/body_memory.h"
-#include "node/pipeline/request/borrow.h"
-#include "node/pipeline/request/miss_watch.h"
-#include "node/pipeline/request/pure_job.h"
+#include "node/pipeline/request/offload/borrow.h"
+#include "node/pipeline/request/offload/pure_job.h"
+#include "node/pipeline/request/record/miss_watch.h"
 
 #define REQ_ID_CHARS 20
 

@@ -22,8 +22,8 @@ struct req_error {
     int http; /* The HTTP status; 0 means no error. */
     const char *code;
     const char *message; /* Static, or in the request's arena. */
-    /* What follows the message for the client (base/cure.h), or NULL. Records leave it out, because
-     * they shorten what they keep. */
+    /* What follows the message for the client (base/wording/cure.h), or NULL. Records leave it out,
+     * because they shorten what they keep. */
     const char *cure;
     const char *param; /* The request field at fault, or NULL. */
     /* More members of the error object, as JSON without braces, or NULL. */

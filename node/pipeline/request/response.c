@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/cure.h"
-#include "base/percent.h"
-#include "node/gov/view/view_rates.h"
+#include "base/text/percent.h"
+#include "base/wording/cure.h"
+#include "node/gov/view/models/view_rates.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/auth.h"
 

@@ -7,12 +7,12 @@
 
 #include "base/crypto.h"
 #include "base/levels.h"
-#include "base/percent.h"
-#include "base/split.h"
+#include "base/text/percent.h"
+#include "base/text/split.h"
 #include "node/auth/oidc.h"
-#include "node/gov/view/view_logins.h"
-#include "node/gov/view/view_logouts.h"
-#include "node/gov/view/view_personal.h"
+#include "node/gov/view/people/view_logins.h"
+#include "node/gov/view/people/view_logouts.h"
+#include "node/gov/view/people/view_personal.h"
 #include "node/pipeline/request/auth.h"
 #include "node/pipeline/request/validity.h"
 

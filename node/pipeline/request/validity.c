@@ -2,9 +2,9 @@
 
 #include "node/auth/oauth/access.h"
 #include "node/auth/oidc.h"
-#include "node/gov/view/view_logins.h"
-#include "node/gov/view/view_logouts.h"
-#include "node/gov/view/view_personal.h"
+#include "node/gov/view/people/view_logins.h"
+#include "node/gov/view/people/view_logouts.h"
+#include "node/gov/view/people/view_personal.h"
 
 /* These return when the credential expires, or 0 if it has ended. */
 

@@ -79,7 +79,7 @@ struct req_worker {
     bool records_client_ip;
     struct access_log *access_log; /* May be NULL. */
     bool exports, exports_current; /* It exports spans or metrics, in the current conventions. */
-    uint8_t prompt_key[32];        /* For base/prompt_hash.h. */
+    uint8_t prompt_key[32];        /* For base/keys/prompt_hash.h. */
     const _Atomic bool *disk_low, *copying;
     const struct readiness_lease *lease;
     /* Until then requests wait for a starting node to join its cluster. */

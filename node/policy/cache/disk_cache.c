@@ -13,11 +13,11 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto.h"
-#include "base/heartbeat.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "base/thread.h"
+#include "base/threads/heartbeat.h"
+#include "base/threads/thread.h"
 #include "node/policy/cache/disk_entry.h"
 #include "node/policy/cache/disk_index.h"
 

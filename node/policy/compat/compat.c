@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 /* What a header means; see headers.def. */
 enum header_kind {

@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/net/wakeup.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 #include "node/policy/guardrails/detect/detect.h"
 #include "node/policy/guardrails/detect/phone.h"
 #include "node/policy/guardrails/pcre/pcre_regex.h"

@@ -4,7 +4,7 @@
 #define NODE_POLICY_PROMPTS_TRANSFORM_H_
 
 #include "base/buf.h"
-#include "base/spec/transform.h"
+#include "base/spec/routing/transform.h"
 #include "node/llm/dialect/dialect.h"
 
 /* @body must be a valid JSON object in dialect @d. @bare means that the request has no messages, as

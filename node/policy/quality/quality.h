@@ -5,7 +5,7 @@
 
 #include "base/json.h"
 #include "base/limits.h"
-#include "base/spec/route_quality.h"
+#include "base/spec/routing/route_quality.h"
 
 #define QUALITY_WEIGHT_MIN  10
 #define QUALITY_ERROR_BYTES 256

@@ -4,7 +4,7 @@
 #include "node/admin/webhooks/condition.h"
 #include "node/policy/ranker/ranker_i.h"
 #include "node/policy/routing/route_quality.h"
-#include "raft/state/fsm_ranking.h"
+#include "raft/state/conditions/fsm_ranking.h"
 
 /* The request that is assumed before there is any score. */
 static const struct quality_usage report_usage_default = {.input = 1000, .output = 250};

@@ -1,8 +1,8 @@
 #include "node/policy/routing/route.h"
 
 #include "base/check.h"
-#include "node/gov/view/view_gemini.h"
-#include "node/gov/view/view_names.h"
+#include "node/gov/view/models/view_gemini.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_i.h"
 

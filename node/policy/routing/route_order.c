@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "node/gov/lease/reserve.h"
 #include "node/gov/permit/permit_hold.h"
-#include "node/gov/view/view_rates.h"
+#include "node/gov/view/models/view_rates.h"
 #include "node/llm/bound/conversation.h"
 #include "node/policy/routing/route_i.h"
 #include "node/policy/routing/route_quality.h"

@@ -1,7 +1,7 @@
 #include "node/policy/routing/route_terms.h"
 
-#include "node/gov/view/view_names.h"
-#include "node/gov/view/view_rates.h"
+#include "node/gov/view/models/view_names.h"
+#include "node/gov/view/models/view_rates.h"
 
 /* The name that the client asked for counts only if the operator's route chose the model. */
 static const struct spec_rate *terms_find_rate(const struct candidate *c,

@@ -5,10 +5,10 @@
 #include <stdatomic.h>
 
 #include "base/crypto.h"
-#include "base/heartbeat.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "base/thread.h"
+#include "base/threads/heartbeat.h"
+#include "base/threads/thread.h"
 #include "node/telemetry/authored/authored_i.h"
 #include "node/telemetry/authored/erased.h"
 #include "node/telemetry/store/erasures.h"

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "node/telemetry/authored/authored_i.h"
 #include "node/telemetry/rowdb/reasons.h"
-#include "raft/state/fsm_compatibility.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 /* A score may be stored late. So searches for reasons overlap, and now and then start over. */
 #define EXPIRE_OVERLAP_MS 10000

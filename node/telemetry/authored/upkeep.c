@@ -3,10 +3,10 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#include "base/heartbeat.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/threads/heartbeat.h"
 #include "node/telemetry/authored/authored_i.h"
 #include "storage/files.h"
 

@@ -12,7 +12,7 @@
 #include "node/telemetry/authored/authored_i.h"
 #include "node/telemetry/authored/pace.h"
 #include "node/telemetry/formats/report.h"
-#include "raft/state/fsm_quota.h"
+#include "raft/state/quotas/fsm_quota.h"
 
 #define WRITE_PART_BYTES       (240u << 10) /* With its command, it fits one message of the log. */
 #define WRITE_PARTS_MAX        4

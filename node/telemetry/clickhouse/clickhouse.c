@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "base/textfile.h"
+#include "base/text/textfile.h"
 #include "node/http/client/whole.h"
 #include "node/telemetry/clickhouse/clickhouse_i.h"
 #include "node/telemetry/clickhouse/rowbinary.h"

@@ -8,11 +8,11 @@
  *
  * A trace that continues a caller's has no root. Its top span looks like a child whose parent is
  * still running, so any child is sampled tentatively, and the lookup decides. */
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "base/metrics.h"
 #include "node/telemetry/authored/authored.h"
 #include "node/telemetry/evals/eval_i.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/money.h"
-#include "base/percent.h"
 #include "base/strmap.h"
+#include "base/text/percent.h"
 #include "node/llm/dialect/dialog.h"
 #include "node/telemetry/formats/conversation_request.h"
 #include "node/telemetry/formats/conversation_text.h"

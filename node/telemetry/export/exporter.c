@@ -9,8 +9,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "base/split.h"
-#include "base/textfile.h"
+#include "base/text/split.h"
+#include "base/text/textfile.h"
 #include "node/telemetry/formats/export.h"
 #include "node/telemetry/formats/otlp.h"
 

@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/split.h"
 #include "base/strmap.h"
+#include "base/text/split.h"
 
 #define HELICONE_PROPERTY "helicone-property-"
 

@@ -4,9 +4,9 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/csv.h"
 #include "base/jsonw.h"
 #include "base/strmap.h"
+#include "base/text/csv.h"
 #include "node/telemetry/formats/item.h"
 
 #define ITEM_FILE_ID_BYTES_MAX 255

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/prompt_hash.h"
+#include "base/keys/prompt_hash.h"
 #include "base/strmap.h"
 
 #define PAIRING_NEAR        32  /* Requests compared on each side of a span. */

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/csv.h"
-#include "base/csv_guard.h"
-#include "base/csv_reader.h"
-#include "base/split.h"
+#include "base/text/csv.h"
+#include "base/text/csv_guard.h"
+#include "base/text/csv_reader.h"
+#include "base/text/split.h"
 
 #define UPLOAD_FIRST_LINE "line 1, " /* How the JSON parser's errors start. */
 

@@ -2,8 +2,8 @@
 
 #include "base/clock.h"
 #include "base/crypto.h"
-#include "base/split.h"
 #include "base/strmap.h"
+#include "base/text/split.h"
 
 #define TIME_DATE_CHARS    10
 #define TIME_SECONDS_CHARS 19

@@ -3,9 +3,9 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/list.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "base/metrics.h"
 #include "base/money.h"
 #include "base/plant.h"

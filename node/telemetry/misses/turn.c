@@ -12,7 +12,7 @@ const char *turn_cause_name(enum turn_cause cause)
     static const char *const names[] = {
         "",
 #define X(id, name, ...) name,
-#include "base/cache_causes.def"
+#include "base/wording/cache_causes.def"
 #undef X
     };
 

@@ -46,7 +46,7 @@ struct turn {
 enum turn_cause {
     CAUSE_NONE,
 #define X(id, ...) CAUSE_##id,
-#include "base/cache_causes.def"
+#include "base/wording/cache_causes.def"
 #undef X
     CAUSE_N_
 };

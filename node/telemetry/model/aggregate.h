@@ -3,7 +3,7 @@
 #ifndef NODE_TELEMETRY_MODEL_AGGREGATE_H_
 #define NODE_TELEMETRY_MODEL_AGGREGATE_H_
 
-#include "base/memory_budget.h"
+#include "base/capacity/memory_budget.h"
 #include "base/strmap.h"
 #include "node/telemetry/model/statement.h"
 

@@ -1,7 +1,7 @@
 #include "node/telemetry/model/joined.h"
 
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/telemetry/formats/pairing.h"
 #include "node/telemetry/store/row_content.h"
 

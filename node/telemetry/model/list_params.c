@@ -1,11 +1,11 @@
 #include "node/telemetry/model/list_params.h"
 
+#include "base/calendar/named_period.h"
+#include "base/calendar/reporting_zone.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/jsonw.h"
-#include "base/named_period.h"
-#include "base/reporting_zone.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/telemetry/formats/url_params.h"
 #include "node/telemetry/model/sort_key.h"
 

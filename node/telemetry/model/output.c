@@ -1,7 +1,7 @@
 #include "node/telemetry/model/output.h"
 
 #include "base/jsonw.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 static void output_row(const struct output *o, const struct row *r, bool content, struct jsonw *w)
 {

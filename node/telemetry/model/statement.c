@@ -1,10 +1,10 @@
 #include "node/telemetry/model/statement.h"
 
+#include "base/calendar/named_period.h"
+#include "base/calendar/reporting_zone.h"
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/named_period.h"
-#include "base/reporting_zone.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/telemetry/model/sort_key.h"
 
 #define STATEMENT_ITEMS  100

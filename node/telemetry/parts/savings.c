@@ -1,9 +1,9 @@
 #include "node/telemetry/parts/savings.h"
 
 #include "base/body/body.h"
+#include "base/capacity/memory_budget.h"
 #include "base/clock.h"
-#include "base/memory_budget.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/telemetry/formats/url_params.h"
 
 #define SAVINGS_BYTES_MAX   memory_scaled(128u << 20)

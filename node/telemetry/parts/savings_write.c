@@ -2,9 +2,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/cache_fix.h"
 #include "base/check.h"
 #include "base/jsonw.h"
+#include "base/wording/cache_fix.h"
 #include "node/telemetry/model/output.h"
 #include "node/telemetry/parts/savings.h"
 

@@ -1,7 +1,7 @@
 #include "node/telemetry/placement/placement.h"
 
 #include "base/rng.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 bool placement_allows(struct slice regions, struct slice region)
 {

@@ -2,13 +2,13 @@
 
 #include <stdatomic.h>
 
+#include "base/capacity/memory_budget.h"
+#include "base/capacity/working_copies.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/heartbeat.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
-#include "base/thread.h"
-#include "base/working_copies.h"
+#include "base/threads/heartbeat.h"
+#include "base/threads/thread.h"
 #include "node/telemetry/query/run_i.h"
 #include "node/telemetry/scan/scan.h"
 

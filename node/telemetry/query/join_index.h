@@ -4,7 +4,7 @@
 #ifndef NODE_TELEMETRY_QUERY_JOIN_INDEX_H_
 #define NODE_TELEMETRY_QUERY_JOIN_INDEX_H_
 
-#include "base/memory_budget.h"
+#include "base/capacity/memory_budget.h"
 #include "node/telemetry/model/keymap.h"
 #include "node/telemetry/model/keyset.h"
 #include "node/telemetry/scan/marks.h"

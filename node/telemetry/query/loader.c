@@ -1,7 +1,7 @@
 /* Scores are in the authored store. They are loaded page by page, and evaluated here. The values of
  * scores come from memory instead, as a column that the nodes get too. */
 #include "base/check.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/telemetry/model/sort_key.h"
 #include "node/telemetry/query/paged_query.h"
 #include "node/telemetry/query/run_i.h"

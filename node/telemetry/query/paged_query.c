@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 
 struct query_page {
     struct query_page *next;

@@ -1,7 +1,7 @@
 #include "node/telemetry/query/request_list.h"
 
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/telemetry/model/sort_key.h"
 
 static void list_ask(struct request_list *l);

@@ -6,12 +6,12 @@
  *     pass        find the groups or the page; see pass.c
  *     count       a second pass, for the total of a page
  *     complete    read the traces of the page again, with all fields */
+#include "base/capacity/memory_budget.h"
+#include "base/capacity/working_copies.h"
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "base/metrics.h"
-#include "base/split.h"
-#include "base/working_copies.h"
+#include "base/text/split.h"
 #include "node/telemetry/query/run_i.h"
 
 #define RUN_BATCH_BYTES   (6u << 20) /* The number of seeds adapts to this. */

@@ -6,10 +6,10 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/cure.h"
-#include "base/format.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/text/format.h"
+#include "base/wording/cure.h"
 
 #define RECORD_FIXED_AT    offsetof(struct record, at_ms)
 #define RECORD_FIXED_BYTES (sizeof(struct record) - RECORD_FIXED_AT)

@@ -8,7 +8,7 @@
 #include "node/telemetry/store/retention.h"
 #include "raft/cluster/gateway_rights.h"
 #include "raft/state/fsm_authored.h"
-#include "raft/state/fsm_compatibility.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 #define REPLICATION_POLL_MS 200 /* No event says that a link has come up or gone down. */
 

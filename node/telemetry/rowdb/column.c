@@ -2,8 +2,8 @@
  * followed from before the first row is read, so reading needs no view. */
 #include <string.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "base/metrics.h"
 #include "node/telemetry/model/score_index.h"
 #include "node/telemetry/model/statement.h"

@@ -2,7 +2,7 @@
  * most loses its oldest rows, so that a flood evicts only its own team's records. Permanent rows
  * stay until their dataset is deleted. */
 #include "base/metrics.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/telemetry/store/store_i.h"
 
 #define EXPIRY_OPEN_MS 3600000 /* Only blocks expire, so a quiet node seals its rows this often. */

@@ -1,7 +1,7 @@
 #include "node/telemetry/store/owner_list.h"
 
 #include "base/jsonw.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 static void owner_list_append(struct slice *list, struct arena *a, const char *kind,
                               struct slice id)

@@ -5,13 +5,13 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
-#include "base/heartbeat.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "base/metrics.h"
-#include "base/thread.h"
+#include "base/threads/heartbeat.h"
+#include "base/threads/thread.h"
 #include "node/telemetry/store/erasures.h"
 #include "node/telemetry/store/records_i.h"
 #include "storage/files.h"

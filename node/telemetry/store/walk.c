@@ -1,8 +1,8 @@
 #include "node/telemetry/store/walk.h"
 
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/memory_budget.h"
 #include "base/metrics.h"
 #include "node/telemetry/store/records_i.h"
 #include "node/telemetry/store/store_i.h"

@@ -16,7 +16,8 @@ const literalsOf = (source) => [...source.matchAll(new RegExp(String.raw`${STRIN
   .map(([text]) => text.slice(1, -1).replace(/"\s+"/g, ''));
 
 // The errors of snapshot decoding and of the invariant checks are not stored.
-const sources = fs.readdirSync(path.join(root, 'raft/state')).filter((f) => /^(fsm|ledger|credit_apply|month_close|budget_step)(?!_snapshot|_check).*\.c$/.test(f));
+const sources = fs.readdirSync(path.join(root, 'raft/state'), { recursive: true })
+  .filter((f) => /^(fsm|ledger|credit_apply|month_close|budget_step)(?!_snapshot|_check).*\.c$/.test(path.basename(f)));
 const messages = sources.flatMap((f) => read(`raft/state/${f}`).match(CALL) ?? []).flatMap(literalsOf).filter((text) => text !== '');
 
 test('the error messages in the replicated state are unchanged', () => {

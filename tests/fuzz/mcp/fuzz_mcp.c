@@ -3,7 +3,7 @@
  * agrees with the headers that are made for it. */
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/mcp/arguments.h"
 #include "node/mcp/cookie.h"
 #include "node/mcp/schema.h"

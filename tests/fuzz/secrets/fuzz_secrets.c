@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/master_keys.h"
+#include "base/keys/master_keys.h"
 #include "base/net/tunnel.h"
 #include "node/secrets/kms_api.h"
 #include "node/secrets/vault_response.h"

@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/telemetry/annotations/annotations_i.h"
 #include "node/telemetry/formats/langfuse/langfuse_metrics.h"
 #include "node/telemetry/formats/langfuse/langfuse_write.h"

@@ -9,8 +9,8 @@
 #include <openssl/evp.h>
 
 #include "base/crypto.h"
+#include "base/keys/nh.h"
 #include "base/mem.h"
-#include "base/nh.h"
 #include "base/rng.h"
 
 #define TEXT_BYTES_MAX (2 * NH_BLOCK_BYTES + 100)

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "base/controls.h"
+#include "base/text/controls.h"
 
 /* The result must not depend on where the text is split. */
 static void expect_escaped(const char *text, const char *expected)

@@ -5,9 +5,9 @@
 
 #include <cmocka.h>
 
-#include "base/csv.h"
-#include "base/csv_guard.h"
 #include "base/rng.h"
+#include "base/text/csv.h"
+#include "base/text/csv_guard.h"
 
 static void expect_row(enum csv_style style, const char *json, const char *csv)
 {

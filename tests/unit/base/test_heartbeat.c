@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "base/heartbeat.h"
+#include "base/threads/heartbeat.h"
 
 static uint64_t now_us;
 

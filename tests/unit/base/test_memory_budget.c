@@ -11,9 +11,9 @@
 
 #include <cmocka.h>
 
-#include "base/cgroup.h"
-#include "base/memory_budget.h"
-#include "base/working_copies.h"
+#include "base/capacity/cgroup.h"
+#include "base/capacity/memory_budget.h"
+#include "base/capacity/working_copies.h"
 
 #define MIB (1ull << 20)
 

@@ -5,8 +5,8 @@
 
 #include <cmocka.h>
 
+#include "base/calendar/named_period.h"
 #include "base/check.h"
-#include "base/named_period.h"
 #include "base/rng.h"
 
 static void test_names(void **state)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/nh.h"
+#include "base/keys/nh.h"
 
 static uint64_t word(const unsigned char *p)
 {

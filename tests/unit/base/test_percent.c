@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/crypto.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 
 static void expect(struct buf *out, const char *text)
 {

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "base/split.h"
+#include "base/text/split.h"
 
 static void test_entries_stay_as_written(void **state)
 {

@@ -11,8 +11,8 @@
 #include "base/err.h"
 #include "base/money.h"
 #include "base/rng.h"
-#include "base/rounded.h"
 #include "base/slice.h"
+#include "base/wording/rounded.h"
 
 static void slice_compares(void **state)
 {

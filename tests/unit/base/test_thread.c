@@ -14,7 +14,7 @@
 
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 
 struct observed {
     char name[16];

@@ -3,7 +3,7 @@
 #include <stdatomic.h>
 
 #include "base/net/wakeup.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 #include "pair.h"
 
 #define FAR_MS  60000 /* Only a lost wake-up reaches this deadline. */

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "base/spec/peak_hours.h"
+#include "base/spec/pricing/peak_hours.h"
 #include "base/spec/spec.h"
 
 #define MONDAY_MS 1798416000000ll /* 2026-12-28 */

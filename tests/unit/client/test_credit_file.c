@@ -7,9 +7,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/csv.h"
-#include "base/csv_reader.h"
 #include "base/rng.h"
+#include "base/text/csv.h"
+#include "base/text/csv_reader.h"
 #include "client/reconcile/credit_file.h"
 
 #define HEADER  "type;budget;amount;id;date\n"

@@ -7,8 +7,8 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "base/fileread.h"
 #include "base/rng.h"
+#include "base/threads/fileread.h"
 #include "client/reconcile/focus_bill.h"
 
 #define NOVEMBER_MS 1793491200000

@@ -5,9 +5,9 @@
 
 #include <cmocka.h>
 
-#include "node/gov/lease/each.h"
+#include "node/gov/lease/each/each.h"
 #include "node/gov/lease/manager.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 #include "tests/unit/gov_lease/lone.h"
 
 static struct lone n;

@@ -6,10 +6,10 @@
 
 #include <cmocka.h>
 
-#include "base/memory_budget.h"
+#include "base/capacity/memory_budget.h"
 #include "base/metrics.h"
 #include "node/gov/quota/account_memory.h"
-#include "raft/state/fsm_memory.h"
+#include "raft/state/quotas/fsm_memory.h"
 #include "raft/state/usage.h"
 #include "tests/unit/gov_lease/lone.h"
 

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "node/gov/lease/each.h"
+#include "node/gov/lease/each/each.h"
 #include "node/gov/lease/manager.h"
 #include "tests/unit/gov_lease/lone.h"
 

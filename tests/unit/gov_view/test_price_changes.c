@@ -12,7 +12,7 @@
 #include "node/prices/holds.h"
 #include "node/prices/price_diff.h"
 #include "raft/command/usage_priced_as.h"
-#include "raft/state/fsm_prices.h"
+#include "raft/state/conditions/fsm_prices.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define HOUR_MS 3600000ll

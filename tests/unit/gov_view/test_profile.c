@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "base/rng.h"
+#include "node/gov/view/models/view_profile.h"
 #include "node/gov/view/view_i.h"
-#include "node/gov/view/view_profile.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define CHAT     DIALECT_OPENAI

@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "node/admin/alerts/verdict.h"
 #include "node/telemetry/model/aggregate.h"
-#include "raft/state/ledger_forecast.h"
+#include "raft/state/forecast/ledger_forecast.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define START_MS     1790553600000ll /* A Monday. */

@@ -13,7 +13,7 @@
 #include "node/endpoints/observability/span_prompt.h"
 #include "node/llm/bound/conversation.h"
 #include "node/llm/translate/fit/cache.h"
-#include "node/pipeline/request/last_prompt.h"
+#include "node/pipeline/request/record/last_prompt.h"
 
 enum { AFFINITY, REQUEST_PROMPT, SPAN_PROMPT, CACHE_PREFIXES, PINS };
 

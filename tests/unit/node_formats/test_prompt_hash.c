@@ -7,10 +7,10 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "base/prompt_hash.h"
+#include "base/keys/prompt_hash.h"
 #include "node/endpoints/observability/span_prompt.h"
 #include "node/llm/dialect/dialect.h"
-#include "node/pipeline/request/last_prompt.h"
+#include "node/pipeline/request/record/last_prompt.h"
 
 static const uint8_t key[SIP_KEY_BYTES] = {1, 2, 3};
 

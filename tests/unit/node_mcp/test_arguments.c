@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/rng.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/mcp/arguments.h"
 #include "node/mcp/schema.h"
 #include "node/mcp/tools.h"

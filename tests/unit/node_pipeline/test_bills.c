@@ -40,7 +40,7 @@ static void read_usage(struct chat_usage *u, const struct bill *b, yyjson_val *s
     }
 }
 
-/* As node/pipeline/attempt/settle.c. */
+/* As node/pipeline/attempt/money/settle.c. */
 static i128 cost_of(const struct bill *b, const struct chat_usage *u, struct arena *arena)
 {
     struct spec_model m, other;

@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/rng.h"
-#include "node/pipeline/attempt/error_screen.h"
+#include "node/pipeline/attempt/relay/error_screen.h"
 
 #define SECRET "key/0123456789"
 

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/rng.h"
-#include "node/pipeline/attempt/hide_cost_text.h"
+#include "node/pipeline/attempt/relay/hide_cost_text.h"
 
 /* ' stands for ", and ~ for @n_long characters of text. */
 static void expand(const char *text, size_t n_long, struct buf *out)

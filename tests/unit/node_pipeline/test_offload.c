@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
-#include "node/pipeline/request/offload.h"
+#include "node/pipeline/request/offload/offload.h"
 
 #define BUSY_TEAMS 4 /* As many as there are threads. */
 

@@ -9,7 +9,7 @@
 #include "node/endpoints/jobs/bill.h"
 #include "node/endpoints/observability/estimate.h"
 #include "node/gov/view/catalogue.h"
-#include "node/gov/view/view_names.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/policy/routing/route_quality.h"
 #include "tests/unit/node_routing/fixture.h"
 

@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
-#include "base/memory_budget.h"
 #include "base/rng.h"
 #include "node/admission/facts.h"
 #include "node/admission/parameters.h"

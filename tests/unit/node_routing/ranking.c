@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "node/policy/routing/route_quality.h"
-#include "raft/state/fsm_ranking.h"
+#include "raft/state/conditions/fsm_ranking.h"
 
 const char *ranking_spec(struct arena *a, const char *listed, const char *settings)
 {

@@ -12,7 +12,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "tests/unit/node_routing/talk.h"
 
 #define T(p)           "{\"provider\":\"" p "\",\"model\":\"m\"}"

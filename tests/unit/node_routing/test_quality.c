@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "node/policy/routing/route_quality.h"
-#include "raft/state/fsm_ranking.h"
+#include "raft/state/conditions/fsm_ranking.h"
 #include "tests/unit/node_routing/ranking.h"
 #include "tests/unit/node_routing/talk.h"
 

@@ -9,10 +9,10 @@
 
 #include <cmocka.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/limits.h"
-#include "base/memory_budget.h"
 #include "base/metrics.h"
 #include "node/telemetry/model/score_index.h"
 #include "node/telemetry/model/statement.h"

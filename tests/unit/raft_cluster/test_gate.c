@@ -16,7 +16,7 @@
 #include "base/mem.h"
 #include "base/plant.h"
 #include "raft/cluster/consensus_i.h"
-#include "raft/state/fsm_level.h"
+#include "raft/state/levels/fsm_level.h"
 #include "tests/unit/scratch.h"
 
 #define LIFE_MS 30000

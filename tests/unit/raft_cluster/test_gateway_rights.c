@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "raft/cluster/gateway_rights.h"
 #include "raft/state/child/child.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 #include "tests/unit/raft_cluster/pair.h"
 
 #define OWN    SLICE("n2")

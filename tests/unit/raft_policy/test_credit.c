@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 #include "tests/unit/raft_policy/policy_bench.h"
 
 #define SEPTEMBER (2026 * 12 + 8)

@@ -11,8 +11,8 @@
 #include "base/rng.h"
 #include "node/admin/statements/monthly.h"
 #include "node/admin/statements/monthly_subject.h"
-#include "raft/state/credit.h"
-#include "raft/state/month_subject.h"
+#include "raft/state/credit/credit.h"
+#include "raft/state/months/month_subject.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define USD       ((i128)PUSD_PER_USD)

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "raft/state/budget_request.h"
+#include "raft/state/approvals/budget_request.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define DAY_MS 86400000ll

@@ -11,8 +11,8 @@
 #include "base/rng.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_i.h"
-#include "raft/state/fsm_quota.h"
 #include "raft/state/ledger.h"
+#include "raft/state/quotas/fsm_quota.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define ROOT_SPEC(more) "{\"team\":\"t\",\"can\":[\"delegate\"]," more KIT_MAC "}"

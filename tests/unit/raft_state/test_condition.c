@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "raft/state/fsm_condition.h"
+#include "raft/state/conditions/fsm_condition.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define ALERT "{\"measure\":\"count\",\"above\":1}"

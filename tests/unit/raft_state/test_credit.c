@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/rng.h"
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 #include "raft/state/ledger.h"
 #include "tests/unit/raft_state/kit.h"
 

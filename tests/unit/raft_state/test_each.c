@@ -7,11 +7,11 @@
 
 #include <cmocka.h>
 
-#include "raft/state/fsm_each_read.h"
-#include "raft/state/fsm_quota.h"
+#include "raft/state/each/fsm_each_read.h"
 #include "raft/state/ledger.h"
 #include "raft/state/ledger_loss.h"
 #include "raft/state/permit.h"
+#include "raft/state/quotas/fsm_quota.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define DEVS                                                                          \

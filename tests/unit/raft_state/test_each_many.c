@@ -6,9 +6,9 @@
 
 #include <cmocka.h>
 
-#include "raft/state/credit.h"
-#include "raft/state/fsm_quota.h"
+#include "raft/state/credit/credit.h"
 #include "raft/state/ledger.h"
+#include "raft/state/quotas/fsm_quota.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define VALUES (EACH_FOLLOW_MAX + 2)

@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
+#include "raft/state/forecast/ledger_forecast.h"
 #include "raft/state/ledger.h"
-#include "raft/state/ledger_forecast.h"
 #include "raft/state/ledger_refusal.h"
 #include "tests/unit/raft_state/kit.h"
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "raft/state/credit.h"
+#include "raft/state/credit/credit.h"
 #include "raft/state/ledger.h"
 #include "tests/unit/raft_state/kit.h"
 

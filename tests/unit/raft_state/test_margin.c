@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "raft/state/fsm_allowance.h"
-#include "raft/state/fsm_condition.h"
+#include "raft/state/conditions/fsm_allowance.h"
+#include "raft/state/conditions/fsm_condition.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define PROVIDER "{\"dialect\":\"openai\",\"base_url\":\"http://127.0.0.1:1\"}"

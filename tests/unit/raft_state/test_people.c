@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "raft/state/people_i.h"
+#include "raft/state/people/people_i.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define NAMES 5

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "raft/state/fsm_i.h"
-#include "raft/state/fsm_quota.h"
+#include "raft/state/quotas/fsm_quota.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define OF_A "{\"team\":\"a\"}"

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "raft/state/fsm_scim.h"
+#include "raft/state/people/fsm_scim.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define USERS 6

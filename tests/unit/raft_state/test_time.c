@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "raft/state/fsm_time.h"
+#include "raft/state/time/fsm_time.h"
 #include "raft/usage/usage_scan.h"
 #include "tests/unit/raft_state/kit.h"
 

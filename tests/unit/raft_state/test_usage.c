@@ -10,8 +10,8 @@
 
 #include "base/check.h"
 #include "base/plant.h"
-#include "raft/state/fsm_memory.h"
 #include "raft/state/ledger.h"
+#include "raft/state/quotas/fsm_memory.h"
 #include "raft/state/usage.h"
 #include "raft/usage/usage_scan.h"
 #include "tests/unit/raft_state/kit.h"

@@ -17,7 +17,7 @@ function csvField(value: CsvValue): string {
   return /[",;\t\r\n]/.test(inert) ? `"${inert.replaceAll('"', '""')}"` : inert;
 }
 
-// Excel reads the file as UTF-8 only if it starts with a byte order mark. base/csv_guard.h explains the word joiners.
+// Excel reads the file as UTF-8 only if it starts with a byte order mark. base/text/csv_guard.h explains the word joiners.
 export function forSpreadsheet(csv: string): string {
   const guard = (quoted: string): string => quoted.replace(/[;\t\r\n][ "]*(?=[=+\-@＝＋－＠])/g, '$&\u2060');
   return `\ufeff${csv.replace(/(?:"[^"]*")+/g, guard)}`;

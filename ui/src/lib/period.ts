@@ -43,7 +43,7 @@ export const CALENDAR = new Map<string, { label: string; unit: CalendarUnit; shi
   ['last-year', { label: 'Last year', unit: 'year', shift: -1 }],
 ]);
 
-// Reads the names of base/named_period.h, because a chart needs its axis before the server responds.
+// Reads the names of base/calendar/named_period.h, because a chart needs its axis before the server responds.
 function parseName(text: string, zone: string, now: number): { label: string; from: number; to: number } | undefined {
   const around = (label: string, unit: CalendarUnit, at: number, shift = 0): ReturnType<typeof parseName> =>
     ({ label, from: startOf(unit, at, zone, shift), to: startOf(unit, at, zone, shift + 1) });

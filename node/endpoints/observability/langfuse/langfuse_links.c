@@ -2,8 +2,8 @@
  * gateway's. The links are redirected to the dashboard, which authenticates the reader. */
 #include "base/crypto.h"
 #include "base/http/url.h"
-#include "base/percent.h"
-#include "base/split.h"
+#include "base/text/percent.h"
+#include "base/text/split.h"
 #include "node/pipeline/request/worker.h"
 #include "node/telemetry/formats/phoenix/phoenix.h"
 #include "node/telemetry/formats/url_params.h"

@@ -1,7 +1,7 @@
 #include "node/endpoints/observability/langfuse/list.h"
 
 #include "base/check.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 #define LIST_OFFSET_MAX 100000 /* The limit of docs/guides/querying.md. */
 

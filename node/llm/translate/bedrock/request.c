@@ -1,6 +1,6 @@
 /* Writes a request for Bedrock's Converse API. */
 #include "base/jsonw.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/translate/anthropic/anthropic.h"
 #include "node/llm/translate/bedrock/bedrock.h"
 #include "node/llm/translate/core/billing.h"

@@ -1,5 +1,5 @@
 /* Prepares the signed reasoning of earlier turns for the provider that a request goes to. */
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/translate/core/format.h"
 
 #define CALL_PREFIX      "call:"

@@ -1,6 +1,6 @@
 /* Writes reasoning controls into the fields that a provider has of its own. The profile names them
  * by paths, which may share an object. */
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/translate/core/format.h"
 
 /* The profile has checked that @word needs no escaping. */

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/translate/core/conv.h"
 
 #define REPORT_NAME_MAX 128

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/json_iter.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/translate/core/conv.h"
 #include "node/llm/translate/core/verbatim.h"
 

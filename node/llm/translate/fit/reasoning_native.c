@@ -1,6 +1,6 @@
 #include "node/llm/translate/fit/reasoning_native.h"
 
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/llm/translate/core/verbatim.h"
 #include "node/llm/translate/fit/fit_i.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/body/body.h"
 #include "base/jsonw.h"
-#include "base/split.h"
+#include "base/text/split.h"
 
 #define PATCH_BYTES_MAX (SIZE_MAX / 2) /* The limit on the body bounds it. */
 

@@ -1,5 +1,5 @@
 /* Amazon Bedrock Guardrails, through the ApplyGuardrail operation. */
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/policy/guardrails/adapters/adapter_i.h"
 
 #define BEDROCK_BYTES_MAX 25000 /* 25 text units, which is the lowest quota of any region. */

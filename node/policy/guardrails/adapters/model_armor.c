@@ -1,5 +1,5 @@
 /* Google Cloud Model Armor. */
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/policy/guardrails/adapters/adapter_i.h"
 
 #define ARMOR_BYTES_MAX 8000 /* Its filters skip a text that has too many tokens. */

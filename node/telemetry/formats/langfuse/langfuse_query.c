@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/money.h"
-#include "base/split.h"
+#include "base/text/split.h"
 #include "node/telemetry/formats/span.h"
 #include "node/telemetry/formats/url_params.h"
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "node/telemetry/formats/span.h"
 #include "node/telemetry/formats/url_params.h"
 #include "node/telemetry/model/operand.h"

@@ -1,11 +1,11 @@
 /* Converts a dataset upload from Phoenix's client to JSON. The upload is a multipart form with a
  * CSV file, which may be gzipped, and the role of each column. */
 #include "base/check.h"
-#include "base/csv_reader.h"
 #include "base/http/form.h"
 #include "base/http/gunzip.h"
 #include "base/jsonw.h"
 #include "base/strmap.h"
+#include "base/text/csv_reader.h"
 #include "node/telemetry/formats/phoenix/phoenix.h"
 
 #define PTABLE_COLUMNS_MAX 256

@@ -1,9 +1,9 @@
 /* The lines are read twice: first for the names of the columns, and then for the cells. */
 #include "node/telemetry/formats/phoenix/sheet.h"
 
-#include "base/csv.h"
-#include "base/split.h"
 #include "base/strmap.h"
+#include "base/text/csv.h"
+#include "base/text/split.h"
 #include "node/telemetry/formats/phoenix/attrs.h"
 
 #define SHEET_PREFIX_MAX 256 /* An object under a longer name stays one cell. */

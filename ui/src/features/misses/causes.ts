@@ -1,5 +1,5 @@
 // The causes of prompt cache misses, from the table that the node and quoratectl have.
-import table from '../../../../base/cache_causes.def';
+import table from '../../../../base/wording/cache_causes.def';
 
 const CAUSES = new Map([...table.matchAll(/^X\(\w+, "(\w+)", "(.*)",\s+"(.*)"\)$/gm)].map(([, name, ...words]) => [name, words]));
 

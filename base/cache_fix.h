@@ -1,7 +1,0 @@
-/* What to change about each cause of a prompt cache miss. The node and the client both say it. */
-#ifndef BASE_CACHE_FIX_H_
-#define BASE_CACHE_FIX_H_
-
-const char *cache_fix(const char *cause); /* Returns "" for an unknown cause. */
-
-#endif /* BASE_CACHE_FIX_H_ */

@@ -1,0 +1,15 @@
+/* The endpoints of docs/guides/querying.md. Thread: the worker. */
+#ifndef NODE_ADMIN_API_RECORDS_QUERIES_H_
+#define NODE_ADMIN_API_RECORDS_QUERIES_H_
+
+#include "node/admin/api/api_i.h"
+#include "node/telemetry/model/statement.h"
+
+/* Whether @s reads what an analyst may not see. */
+bool queries_read_content(const struct statement *s);
+/* Responds with the outcome of a query that has failed. */
+void queries_refuse(struct call *c, int status, const struct errmsg *err);
+/* Writes @row as the caller may see it. */
+void queries_write_row(const struct call *c, struct jsonw *w, const struct row *row, bool content);
+
+#endif /* NODE_ADMIN_API_RECORDS_QUERIES_H_ */

@@ -1,0 +1,551 @@
+/* A survey goes from its worker to the raft loop, from there to the other nodes, and back.
+ *
+ * Both messages are lists of 64-bit little-endian words. The question is the account and two words
+ * for each id. The reply is busy, holders, seekers, peak and a count for each id. From
+ * SURVEY_LEVEL_SPENT on, the question ends with a word that is 1 if the asker waits in line. The
+ * reply then ends with the members of struct survey_spent and of struct survey_first. */
+#include "node/gov/lease/survey/survey.h"
+
+#include "base/check.h"
+#include "base/levels.h"
+#include "base/mem.h"
+#include "node/gov/lease/manager.h"
+#include "node/gov/lease/overdraft.h"
+#include "node/gov/lease/survey/release_watch.h"
+#include "node/gov/lease/worker_call.h"
+#include "raft/cluster/broadcast.h"
+#include "raft/state/child/child_tree.h"
+
+#define SURVEY_PEAK_MS 60000
+#define SURVEY_FIGURES 4
+#define SURVEY_BYTES   (8 * (2 + 2 * SURVEY_IDS_MAX))
+#define SURVEY_SUM_MAX (INT64_MAX / (MEMBERS_MAX + GATEWAYS_MAX + 1))
+
+#define SURVEY_SPENT_WORDS 4
+#define SURVEY_FIRST_WORDS 2
+static_assert(SURVEY_LEVEL_LINE == SURVEY_LEVEL_SPENT, "one format has both");
+/* A waiter asks again within this time, even after a slow survey and a wait for the leader. */
+#define SURVEY_REMOTE_US 2500000
+/* Ages are shortened by this part, which is more than two clocks can drift apart. */
+#define SURVEY_DRIFT_PART 512
+
+/* Within this time of the leader's last answer, other nodes are assumed to leave this part. */
+#define SURVEY_FRESH_US   2000000
+#define SURVEY_FRESH_PART 64
+
+/* What a node has spent of its lease. The sums are cumulative and may wrap. Each node's copy of the
+ * ledger has its own age, so only the one that asks can tell how much of it is posted. */
+struct survey_spent {
+    uint64_t wid, inc;
+    uint64_t used;
+    uint64_t heard; /* The part that the leader has acknowledged. */
+};
+
+/* The request that has waited longest for an account on one node. Clocks of nodes differ, so it is
+ * described by its age. */
+struct survey_first {
+    uint64_t age_us;
+    int64_t need; /* 0 if nobody waits. */
+};
+
+struct survey {
+    struct worker_call call;
+    survey_cb cb;
+    void *owner;
+    uint64_t acct;
+    uint64_t arrived_us; /* Of the asker; 0 if it has no place in a line. */
+    bool is_waiting;     /* The asker is in this node's line. */
+    size_t n_ids;
+    struct sip_id ids[SURVEY_IDS_MAX];
+    struct survey_result result;
+    i128 enough;    /* Of survey_check(); otherwise 0. */
+    i128 overdraft; /* Of the budget. */
+    struct survey_spent spent;
+    struct broadcast others;
+    struct survey_peer {
+        struct survey_peer *next;
+        uint64_t raft_id;
+        struct survey_spent spent;
+    } * peers;
+};
+
+/* --- this node --- */
+
+/* Accounts that share a counter only make each other's requests take smaller shares. */
+static _Atomic uint32_t *survey_counter(struct gov_shared *shared, uint64_t acct,
+                                        enum survey_role role)
+{
+    return &shared->contenders[acct % GOV_SURVEY_BUCKETS][role];
+}
+
+void survey_join(struct gov_worker *w, uint64_t acct, enum survey_role role)
+{
+    atomic_fetch_add(survey_counter(w->shared, acct, role), 1);
+}
+
+/* The caller holds the lock. */
+static struct survey_waiter *survey_first_waiter(struct gov_shared *shared, uint64_t acct)
+{
+    LIST_EACH (it, &shared->lines[acct % GOV_SURVEY_BUCKETS]) {
+        if (LIST_ENTRY(it, struct survey_waiter, link)->acct == acct) {
+            return LIST_ENTRY(it, struct survey_waiter, link);
+        }
+    }
+    return NULL;
+}
+
+struct survey_wakeup {
+    struct letter letter;
+    struct gov_worker *worker;
+    uint64_t acct;
+};
+
+/* The waiter may have left meanwhile, and has then woken the next one. */
+static void survey_deliver_wakeup(struct letter *l)
+{
+    struct survey_wakeup *u = CONTAINER_OF(l, struct survey_wakeup, letter);
+    struct gov_shared *shared = u->worker->shared;
+    struct survey_waiter *x;
+
+    pthread_mutex_lock(&shared->lines_lock);
+    x = survey_first_waiter(shared, u->acct);
+    x = x != NULL && x->worker == u->worker ? x : NULL;
+    pthread_mutex_unlock(&shared->lines_lock);
+    mem_free(u);
+    if (x != NULL) {
+        x->wake(x);
+    }
+}
+
+/* The caller holds the lock, which keeps the waiter and therefore its worker. */
+static void survey_wake_first(struct gov_shared *shared, uint64_t acct)
+{
+    const struct survey_waiter *x = survey_first_waiter(shared, acct);
+
+    if (x != NULL) {
+        struct survey_wakeup *u = mem_alloc(sizeof *u);
+        *u = (struct survey_wakeup){{.deliver = survey_deliver_wakeup}, x->worker, acct};
+        mailbox_send(x->worker->mailbox, &u->letter);
+    }
+}
+
+void survey_wake(struct gov *g, uint64_t acct)
+{
+    pthread_mutex_lock(&g->shared.lines_lock);
+    survey_wake_first(&g->shared, acct);
+    pthread_mutex_unlock(&g->shared.lines_lock);
+}
+
+void survey_leave(struct gov_worker *w, uint64_t acct, enum survey_role role)
+{
+    atomic_fetch_sub(survey_counter(w->shared, acct, role), 1);
+    if (role == SURVEY_HOLDER) {
+        release_watch_notify(w->shared, acct);
+    }
+}
+
+static struct survey_waiter *survey_waiter_at(struct list *link)
+{
+    return CONTAINER_OF(link, struct survey_waiter, link);
+}
+
+void survey_wait(struct gov_worker *w, struct survey_waiter *x, uint64_t acct, i128 need)
+{
+    struct list *line = &w->shared->lines[acct % GOV_SURVEY_BUCKETS], *next = line;
+
+    ASSERT(need >= 0 && (!x->is_waiting || x->acct == acct));
+    pthread_mutex_lock(&w->shared->lines_lock);
+    x->need = need;
+    if (!x->is_waiting) {
+        x->worker = w;
+        x->acct = acct;
+        x->is_waiting = true;
+        while (next->prev != line && survey_waiter_at(next->prev)->arrived_us > x->arrived_us) {
+            next = next->prev;
+        }
+        list_push_back(next, &x->link);
+    }
+    pthread_mutex_unlock(&w->shared->lines_lock);
+}
+
+void survey_stop_waiting(struct gov_worker *w, struct survey_waiter *x)
+{
+    if (x->is_waiting) {
+        bool was_first;
+        pthread_mutex_lock(&w->shared->lines_lock);
+        was_first = survey_first_waiter(w->shared, x->acct) == x;
+        list_remove(&x->link);
+        if (was_first) {
+            survey_wake_first(w->shared, x->acct);
+            release_watch_notify(w->shared, x->acct);
+        }
+        pthread_mutex_unlock(&w->shared->lines_lock);
+        x->is_waiting = false;
+    }
+}
+
+size_t survey_ahead(struct gov_worker *w, uint64_t acct, uint64_t arrived_us)
+{
+    struct list *line = &w->shared->lines[acct % GOV_SURVEY_BUCKETS];
+    size_t n = 0;
+
+    if (atomic_load(survey_counter(w->shared, acct, SURVEY_SEEKER)) == 0) {
+        return 0; /* Everyone who waits is a seeker. */
+    }
+    pthread_mutex_lock(&w->shared->lines_lock);
+    for (struct list *at = line->next;
+         at != line && survey_waiter_at(at)->arrived_us < arrived_us && n < SURVEY_AHEAD_MAX;
+         at = at->next) {
+        n += survey_waiter_at(at)->acct == acct;
+    }
+    pthread_mutex_unlock(&w->shared->lines_lock);
+    return n;
+}
+
+static struct survey_first survey_first_here(struct gov_shared *shared, uint64_t acct)
+{
+    struct survey_first first = {0, 0};
+    const struct survey_waiter *x;
+
+    pthread_mutex_lock(&shared->lines_lock);
+    x = survey_first_waiter(shared, acct);
+    if (x != NULL) {
+        first.age_us = clock_mono_us(shared->clock) - x->arrived_us;
+        first.need = (int64_t)i128_min(x->need, SURVEY_SUM_MAX);
+    }
+    pthread_mutex_unlock(&shared->lines_lock);
+    return first;
+}
+
+bool survey_has_remote_waiters(struct gov_worker *w, uint64_t acct)
+{
+    const struct gov_remote_line *line = &w->shared->remote_lines[acct % GOV_SURVEY_BUCKETS];
+
+    return atomic_load(&line->acct) == acct && loop_now_us(w->loop) < atomic_load(&line->until_us);
+}
+
+static void survey_note_remote_waiter(struct gov *g, uint64_t acct)
+{
+    struct gov_remote_line *line = &g->shared.remote_lines[acct % GOV_SURVEY_BUCKETS];
+
+    atomic_store(&line->until_us, loop_now_us(g->loop) + SURVEY_REMOTE_US);
+    atomic_store(&line->acct, acct);
+}
+
+i128 survey_room(struct gov_worker *w, const struct view_budget *b)
+{
+    const struct slot *s = atomic_load_explicit(&view_budget_acct(b)->cur, memory_order_acquire);
+    i128 left;
+
+    if (s == NULL || !worker_slot_usable(w, s) || !slot_left(s, &left)) {
+        left = b->spec.limit;
+    }
+    return i128_min(overdraft_room(w, b, left), worker_share(b));
+}
+
+bool survey_is_ample(struct gov_worker *w, const struct view_budget *b, i128 enough)
+{
+    const struct slot *s = atomic_load_explicit(&view_budget_acct(b)->cur, memory_order_acquire);
+    i128 left;
+
+    if (s == NULL || !worker_slot_usable(w, s)) {
+        return false;
+    }
+    return slot_soon(s) >= enough ||
+           (slot_left(s, &left) && left >= SURVEY_FRESH_PART * enough &&
+            loop_now_us(w->loop) < atomic_load(&s->left_at_us) + SURVEY_FRESH_US);
+}
+
+struct counts *survey_counts(struct gov_worker *w)
+{
+    return &w->shared->counts;
+}
+
+static int64_t survey_peak(const struct gov *g, uint64_t acct)
+{
+    const struct gov_peak *peak = &g->peaks[acct % GOV_SURVEY_BUCKETS];
+
+    return peak->acct == acct && loop_now_ms(g->loop) < peak->until_ms ? peak->n : 0;
+}
+
+/* Returns the part of @spent that this node's copy of the ledger does not count yet. */
+static i128 survey_unposted(const struct fsm *f, uint64_t acct, struct slice node,
+                            const struct survey_spent *spent)
+{
+    uint64_t posted = spent->heard;
+    struct account_node lease;
+
+    if (fsm_lease(f, acct, (uint32_t)spent->wid, node, (uint32_t)spent->inc, &lease)) {
+        posted = (uint64_t)(lease.S + lease.O + lease.presumed);
+    }
+    return i128_max(0, (int64_t)(spent->used - posted));
+}
+
+static void survey_here(struct gov *g, uint64_t acct, const struct sip_id *ids, size_t n_ids,
+                        struct survey_result *ret, struct survey_spent *ret_spent)
+{
+    const struct gacct *a = view_builder_acct(g->builder, acct);
+    const struct slot *s = a != NULL ? lease_cur(a) : NULL;
+
+    *ret = (struct survey_result){
+        .holders = atomic_load(survey_counter(&g->shared, acct, SURVEY_HOLDER)),
+        .seekers = atomic_load(survey_counter(&g->shared, acct, SURVEY_SEEKER)),
+        .peak = survey_peak(g, acct)};
+    *ret_spent = (struct survey_spent){0};
+    if (s != NULL) {
+        const i128 taken = s->G - s->R - mark_free(g, s) + slot_over(s);
+        *ret_spent = (struct survey_spent){s->wid, s->inc, slot_used(s), (uint64_t)s->heard};
+        ret->busy = i128_max(0, (int64_t)((uint64_t)taken - ret_spent->used));
+    }
+    for (size_t i = 0; i < n_ids; i++) {
+        ret->tokens[i] = counts_get(&g->shared.counts, ids[i], loop_now_ms(g->loop));
+    }
+}
+
+/* --- between nodes --- */
+
+static uint64_t survey_word(struct slice message, size_t i)
+{
+    uint64_t word = 0;
+
+    for (size_t k = 8; k > 0; k--) {
+        word = word << 8 | (uint8_t)message.p[8 * i + k - 1];
+    }
+    return word;
+}
+
+/* Returns -1 for a word that is too large to add up. */
+static int64_t survey_figure(struct slice message, size_t i)
+{
+    uint64_t word = survey_word(message, i);
+
+    return word <= SURVEY_SUM_MAX ? (int64_t)word : -1;
+}
+
+void survey_called(struct gov *g, const struct consensus_called *q)
+{
+    const bool wants_spent = q->body.n % 16 == 0;
+    const size_t n_ids = q->body.n >= 8 ? (q->body.n - 8) / 16 : SIZE_MAX;
+    struct survey_spent spent;
+    struct sip_id ids[SURVEY_IDS_MAX];
+    struct survey_result here;
+    struct buf reply;
+
+    if (g->consensus == NULL || q->body.n % 8 != 0 || n_ids > SURVEY_IDS_MAX) {
+        return;
+    }
+    for (size_t i = 0; i < n_ids; i++) {
+        ids[i] =
+            (struct sip_id){{survey_word(q->body, 1 + 2 * i), survey_word(q->body, 2 + 2 * i)}};
+    }
+    if (wants_spent && survey_word(q->body, 1 + 2 * n_ids) != 0) {
+        survey_note_remote_waiter(g, survey_word(q->body, 0));
+        release_watch_start(g, survey_word(q->body, 0), q->from);
+    }
+    survey_here(g, survey_word(q->body, 0), ids, n_ids, &here, &spent);
+    if (!wants_spent) {
+        here.busy += survey_unposted(consensus_fsm(g->consensus), survey_word(q->body, 0),
+                                     slice_str(g->name), &spent);
+    }
+    buf_init(&reply, SURVEY_BYTES);
+    buf_add_u64le(&reply, (uint64_t)i128_min(here.busy, SURVEY_SUM_MAX));
+    buf_add_u64le(&reply, (uint64_t)here.holders);
+    buf_add_u64le(&reply, (uint64_t)here.seekers);
+    buf_add_u64le(&reply, (uint64_t)here.peak);
+    for (size_t i = 0; i < n_ids; i++) {
+        buf_add_u64le(&reply, (uint64_t)here.tokens[i]);
+    }
+    if (wants_spent) {
+        const struct survey_first first = survey_first_here(&g->shared, survey_word(q->body, 0));
+        buf_add_u64le(&reply, spent.wid);
+        buf_add_u64le(&reply, spent.inc);
+        buf_add_u64le(&reply, spent.used);
+        buf_add_u64le(&reply, spent.heard);
+        buf_add_u64le(&reply, first.age_us);
+        buf_add_u64le(&reply, (uint64_t)first.need);
+    }
+    consensus_answer(g->consensus, q, 0, buf_slice(&reply));
+    buf_deinit(&reply);
+}
+
+/* --- a survey --- */
+
+static void survey_reply(struct worker_call *call)
+{
+    struct survey *s = CONTAINER_OF(call, struct survey, call);
+
+    s->cb(s->owner, &s->result);
+}
+
+static i128 survey_left(const struct survey *s)
+{
+    const struct fsm *f = consensus_fsm(s->call.gov->consensus);
+    struct account_view v;
+    i128 left;
+
+    if (fsm_account_by_id(f, s->acct, &v) != 0) {
+        return INT64_MAX;
+    }
+    left = child_is_account(v.budget) ? child_tree_funds(fsm_children(f), v.acct).left
+                                      : v.limit - v.posted - v.presumed;
+    if (s->spent.wid == v.wid) {
+        left -= survey_unposted(f, s->acct, slice_str(s->call.gov->name), &s->spent);
+    }
+    for (const struct survey_peer *k = s->peers; k != NULL; k = k->next) {
+        const struct member *m = fsm_member_by_raft_id(f, k->raft_id);
+        if (m != NULL && k->spent.used != 0 && k->spent.wid == v.wid) {
+            left -= survey_unposted(f, s->acct, m->name, &k->spent);
+        }
+    }
+    return left;
+}
+
+/* Whether a check succeeds even if all leases have been spent. */
+static bool survey_is_certain(const struct survey *s)
+{
+    const struct fsm *f = consensus_fsm(s->call.gov->consensus);
+    struct account_view v;
+
+    return s->enough > 0 && fsm_account_by_id(f, s->acct, &v) == 0 &&
+           survey_left(s) - v.held >= s->enough;
+}
+
+static void survey_finish(struct survey *s, i128 left)
+{
+    struct gov *g = s->call.gov;
+    struct survey_result *r = &s->result;
+
+    if (s->acct != 0 && s->enough == 0 && r->holders + r->seekers >= survey_peak(g, s->acct)) {
+        g->peaks[s->acct % GOV_SURVEY_BUCKETS] = (struct gov_peak){
+            s->acct, r->holders + r->seekers, loop_now_ms(g->loop) + SURVEY_PEAK_MS};
+    }
+    r->left = left;
+    worker_call_return(&s->call);
+}
+
+/* The reply's trip and the allowance for drift both make the other waiter look younger than it is.
+ * So two waiters may each take themselves for the first, but never both yield. */
+static bool survey_is_ahead(const struct survey *s, struct survey_first other)
+{
+    return s->arrived_us != 0 && other.need > 0 &&
+           other.age_us - other.age_us / SURVEY_DRIFT_PART >
+               clock_mono_us(s->call.gov->shared.clock) - s->arrived_us;
+}
+
+static bool survey_on_reply(struct broadcast *b, uint64_t raft_id, struct slice reply)
+{
+    struct survey *s = CONTAINER_OF(b, struct survey, others);
+    struct survey_result *r = &s->result;
+    const size_t n = SURVEY_FIGURES + s->n_ids;
+
+    if (reply.n == 8 * (n + SURVEY_SPENT_WORDS + SURVEY_FIRST_WORDS)) {
+        const struct survey_first first = {survey_word(reply, n + SURVEY_SPENT_WORDS),
+                                           survey_figure(reply, n + SURVEY_SPENT_WORDS + 1)};
+        const struct survey_peer peer = {.next = s->peers,
+                                         .raft_id = raft_id,
+                                         .spent = {survey_word(reply, n), survey_word(reply, n + 1),
+                                                   survey_word(reply, n + 2),
+                                                   survey_word(reply, n + 3)}};
+        r->need_ahead += survey_is_ahead(s, first) ? first.need : 0;
+        s->peers = arena_dup(&s->call.arena, &peer, sizeof peer);
+        reply.n = 8 * n;
+    }
+    if (reply.n == 8 * n) {
+        int64_t peak = survey_figure(reply, 3);
+        r->busy += survey_figure(reply, 0);
+        r->holders += survey_figure(reply, 1);
+        r->seekers += survey_figure(reply, 2);
+        r->peak = peak > r->peak ? peak : r->peak;
+        for (size_t i = 0; i < s->n_ids; i++) {
+            int64_t tokens = survey_figure(reply, SURVEY_FIGURES + i);
+            if (tokens >= 0 && (r->tokens[i] < 0 || tokens < r->tokens[i])) {
+                r->tokens[i] = tokens;
+            }
+        }
+    }
+    return reply.n == 8 * n;
+}
+
+static void survey_on_all_replies(struct broadcast *b)
+{
+    struct survey *s = CONTAINER_OF(b, struct survey, others);
+
+    survey_finish(s, survey_left(s));
+}
+
+static void survey_deliver_question(struct worker_call *call)
+{
+    struct survey *s = CONTAINER_OF(call, struct survey, call);
+    struct consensus *c = s->call.gov->consensus;
+    struct buf question;
+
+    if (s->is_waiting) {
+        release_watch_start(s->call.gov, s->acct, RELEASE_WATCH_HERE);
+    }
+    survey_here(s->call.gov, s->acct, s->ids, s->n_ids, &s->result, &s->spent);
+    if (overdraft_survey(s->call.gov, s->acct, s->overdraft,
+                         &s->result)) { /* No other node shares it. */
+        survey_finish(s, s->result.left);
+        return;
+    }
+    if (fsm_level(consensus_fsm(c)) < SURVEY_LEVEL || survey_is_certain(s)) {
+        survey_finish(s, survey_left(s));
+        return;
+    }
+    buf_init(&question, SURVEY_BYTES);
+    buf_add_u64le(&question, s->acct);
+    for (size_t i = 0; i < s->n_ids; i++) {
+        buf_add_u64le(&question, s->ids[i].v[0]);
+        buf_add_u64le(&question, s->ids[i].v[1]);
+    }
+    if (fsm_level(consensus_fsm(c)) >= SURVEY_LEVEL_SPENT) {
+        buf_add_u64le(&question, s->is_waiting);
+    }
+    s->others = (struct broadcast){.what = ASK_SURVEY,
+                                   .body = buf_slice(&question),
+                                   .wait_ms = SURVEY_WAIT_MS,
+                                   .on_reply = survey_on_reply,
+                                   .done = survey_on_all_replies};
+    broadcast_start(c, &s->others);
+    buf_deinit(&question);
+}
+
+static struct survey *survey_send(struct survey *s, const struct view_budget *b, survey_cb cb,
+                                  void *owner)
+{
+    s->cb = cb;
+    s->owner = owner;
+    s->acct = b != NULL ? b->acct : 0;
+    s->overdraft = b != NULL ? b->spec.overdraft : 0;
+    worker_call_start(&s->call, survey_deliver_question, survey_reply);
+    return s;
+}
+
+struct survey *survey_start(struct gov_worker *w, const struct view_budget *b,
+                            const struct survey_waiter *asker, const struct sip_id *ids,
+                            size_t n_ids, survey_cb cb, void *owner)
+{
+    struct survey *s = worker_call_new(w, sizeof *s);
+
+    ASSERT(n_ids <= SURVEY_IDS_MAX);
+    s->arrived_us = asker != NULL ? asker->arrived_us : 0;
+    s->is_waiting = asker != NULL && asker->is_waiting;
+    s->n_ids = n_ids;
+    memcpy(s->ids, ids, n_ids * sizeof *ids);
+    return survey_send(s, b, cb, owner);
+}
+
+struct survey *survey_check(struct gov_worker *w, const struct view_budget *b, i128 enough,
+                            survey_cb cb, void *owner)
+{
+    struct survey *s = worker_call_new(w, sizeof *s);
+
+    ASSERT(enough > 0);
+    s->enough = enough;
+    return survey_send(s, b, cb, owner);
+}
+
+void survey_cancel(struct survey *s)
+{
+    worker_call_cancel(&s->call);
+}

@@ -1,0 +1,91 @@
+/* Asks all nodes what a request that is large for its budget needs to know: who else is using the
+ * budget, and what providers have reported for the beginnings of its prompt.
+ *
+ * The figures about the budget are advice for sizing a reservation; only leases grant money. A node
+ * that does not reply within SURVEY_WAIT_MS is left out. Thread: worker, unless noted. */
+#ifndef NODE_GOV_LEASE_SURVEY_SURVEY_H_
+#define NODE_GOV_LEASE_SURVEY_SURVEY_H_
+
+#include "base/list.h"
+#include "node/gov/lease/reserve.h"
+#include "node/gov/lease/survey/counts.h"
+
+#define ASK_SURVEY     64 /* consensus_call.what */
+#define SURVEY_IDS_MAX 64
+#define SURVEY_WAIT_MS 500
+/* The first waiter surveys this often without cause. That shows other nodes that it still waits,
+ * and finds those that have died. */
+#define SURVEY_RENEW_MS 1000
+
+struct survey_result {
+    i128 left; /* The limit minus what is spent, even if the ledger has not heard of it yet. */
+    /* The part of it that is reserved. Below SURVEY_LEVEL_SPENT, it also has what other nodes have
+     * spent and not yet reported. */
+    i128 busy;
+    int64_t holders, seekers; /* See enum survey_role. */
+    int64_t peak; /* The most holders and seekers that a survey of the last minute has found. */
+    /* What the first waiters of other nodes need, of those that arrived before the asker. */
+    i128 need_ahead;
+    int64_t tokens[SURVEY_IDS_MAX]; /* For each id; -1 if no node knows it. */
+};
+
+/* A request that waits, or may have to, for reserved money. Each node keeps its waiters in order of
+ * arrival, and its replies name the first, which joins the lines into one. No node stores the place
+ * of another's waiter, so one whose node dies holds nobody up. */
+struct survey_waiter {
+    uint64_t arrived_us; /* The owner sets this and @wake, and zeroes the rest. */
+    /* It has become this node's first, or is that and should survey again (release_watch.h). */
+    void (*wake)(struct survey_waiter *x);
+    bool is_waiting; /* It is in the line, and the members below are valid. */
+    struct list link;
+    struct gov_worker *worker;
+    uint64_t acct;
+    i128 need; /* What it would reserve, as of its last decision. */
+};
+
+struct survey;
+typedef void (*survey_cb)(void *owner, const struct survey_result *result);
+/* @cb follows exactly once, never before this returns, unless survey_cancel() comes first. If @b
+ * and @asker are NULL, only the tokens of the result have a meaning. */
+struct survey *survey_start(struct gov_worker *w, const struct view_budget *b,
+                            const struct survey_waiter *asker, const struct sip_id *ids,
+                            size_t n_ids, survey_cb cb, void *owner);
+/* The same, to find out whether @b has @enough left. If so, the rest of the result has no meaning,
+ * because other nodes are asked only if their leases could make the difference. */
+struct survey *survey_check(struct gov_worker *w, const struct view_budget *b, i128 enough,
+                            survey_cb cb, void *owner);
+void survey_cancel(struct survey *s);
+
+/* Only requests that are large for a budget are counted. */
+enum survey_role {
+    SURVEY_SEEKER, /* It is trying to get a reservation. */
+    SURVEY_HOLDER  /* It has one. */
+};
+void survey_join(struct gov_worker *w, uint64_t acct, enum survey_role role);
+void survey_leave(struct gov_worker *w, uint64_t acct, enum survey_role role);
+
+#define SURVEY_AHEAD_MAX 32
+/* Puts @x into the line, or updates its @need. */
+void survey_wait(struct gov_worker *w, struct survey_waiter *x, uint64_t acct, i128 need);
+/* Does nothing unless @x is in the line. */
+void survey_stop_waiting(struct gov_worker *w, struct survey_waiter *x);
+/* Returns how many of this node's waiters for @acct arrived earlier, up to SURVEY_AHEAD_MAX. */
+size_t survey_ahead(struct gov_worker *w, uint64_t acct, uint64_t arrived_us);
+/* Whether a waiter for @acct at another node has surveyed this one in the last seconds. */
+bool survey_has_remote_waiters(struct gov_worker *w, uint64_t acct);
+
+/* Returns the most that one request could reserve of @b, as far as this node knows. */
+i128 survey_room(struct gov_worker *w, const struct view_budget *b);
+/* Whether this node can tell without survey_check() that @b has @enough left. */
+bool survey_is_ample(struct gov_worker *w, const struct view_budget *b, i128 enough);
+/* Returns this node's own counts. */
+struct counts *survey_counts(struct gov_worker *w);
+
+/* Wakes this node's first waiter for @acct. Thread: any. */
+void survey_wake(struct gov *g, uint64_t acct);
+
+struct consensus_called;
+/* Replies to another node's ASK_SURVEY. Thread: raft. */
+void survey_called(struct gov *g, const struct consensus_called *q);
+
+#endif /* NODE_GOV_LEASE_SURVEY_SURVEY_H_ */

@@ -1,0 +1,72 @@
+#include "node/gov/view/models/view_output.h"
+
+#include "base/spec/vendor/billing.h"
+
+/* Without a known output limit, a model is asked for an eighth of its context window, within these
+ * bounds. Nearly every model accepts the lower one. */
+#define OUTPUT_DEFAULT_MIN   4096
+#define OUTPUT_DEFAULT_MAX   32768
+#define OUTPUT_DEFAULT_PARTS 8
+
+static int64_t view_output_min(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static int64_t view_output_max(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* A deployment may have any name, so `same_as` says which model it is. */
+static struct slice view_output_name(struct slice model, const struct spec_model *m)
+{
+    size_t slash = m != NULL ? slice_find(m->same_as, '/') : 0;
+
+    return m != NULL && slash < m->same_as.n
+               ? slice_of(m->same_as.p + slash + 1, m->same_as.n - slash - 1)
+               : model;
+}
+
+int64_t view_output_reasoning(const struct view_provider *p, struct slice model,
+                              const struct spec_model *m)
+{
+    int64_t tokens;
+
+    if (p->spec.reasoning_bounded || (m != NULL && m->reasoning_bounded)) {
+        return 0;
+    }
+    tokens = billing_reasoning(p->biller, p->spec.dialect, view_output_name(model, m));
+    if (tokens >= 0) {
+        return tokens;
+    }
+    return m != NULL && m->max_input_tokens > 0
+               ? view_output_max(m->max_input_tokens, m->max_output_tokens)
+               : -1;
+}
+
+bool view_output_is_uncovered(const struct view_provider *p, struct slice model,
+                              const struct spec_model *m)
+{
+    return billing_is_uncovered(p->biller, view_output_name(model, m));
+}
+
+/* Many vendors reject a request whose prompt and output limit together exceed the context window.
+ * @prompt overestimates, so a share of the window is asked for even if it seems not to fit. */
+int64_t view_output_limit(const struct spec_model *m, int64_t prompt)
+{
+    int64_t context = m != NULL ? m->max_input_tokens : 0;
+    int64_t own = m != NULL ? m->max_output_tokens : 0;
+    int64_t share = view_output_min(context / OUTPUT_DEFAULT_PARTS + 1, OUTPUT_DEFAULT_MAX);
+
+    if (own <= 0) {
+        return context <= 0
+                   ? OUTPUT_DEFAULT_MIN
+                   : view_output_max(share, view_output_min(context - prompt, OUTPUT_DEFAULT_MIN));
+    }
+    /* A model without a separate limit is given the whole window, or in lists most of it. */
+    if (own == context || (m->source.n > 0 && own > context / 2 && own < context)) {
+        return view_output_min(own, view_output_max(share, context - prompt));
+    }
+    return own;
+}

@@ -1,0 +1,171 @@
+#include "node/pipeline/attempt/failover/best_error.h"
+
+#include <stdio.h>
+
+#include "base/check.h"
+
+/* It lives in the request's arena. */
+struct best_error {
+    enum best_error_kind kind;
+    const struct candidate *candidate; /* In the call's plan. */
+    struct req_error error;
+    int status;
+    struct headers headers;
+    struct slice body; /* The provider's response as the client would get it, or empty. */
+};
+
+#define BEST_BIT(kind)  (1u << BEST_ERROR_##kind)
+#define BEST_REJECTIONS (BEST_BIT(CLOSED) | BEST_BIT(FEATURE) | BEST_BIT(INVALID))
+#define BEST_HEALTHY    (BEST_BIT(LIMITED) | BEST_BIT(OTHER))
+
+/* For each kind, the kinds of earlier errors that are more useful. */
+static const unsigned best_error_yields_to[] = {
+    [BEST_ERROR_UNUSABLE] = ~BEST_BIT(UNUSABLE),
+    [BEST_ERROR_SKIPPED] = BEST_HEALTHY | BEST_REJECTIONS,
+    [BEST_ERROR_LIMITED] = BEST_BIT(INVALID),
+    [BEST_ERROR_ACCOUNT] = BEST_HEALTHY | BEST_REJECTIONS,
+    [BEST_ERROR_CLOSED] = BEST_HEALTHY | BEST_REJECTIONS,
+    [BEST_ERROR_FEATURE] = BEST_HEALTHY | BEST_BIT(FEATURE) | BEST_BIT(INVALID),
+    [BEST_ERROR_INVALID] = BEST_BIT(INVALID),
+    [BEST_ERROR_OTHER] = 0,
+};
+
+static struct best_error *best_error_set(struct call *call, enum best_error_kind kind,
+                                         const struct req_error *e)
+{
+    if (call->best_error == NULL) {
+        call->best_error = arena_alloc(call->req->arena, sizeof *call->best_error);
+    }
+    *call->best_error = (struct best_error){
+        .kind = kind, .candidate = &call->plan.candidates[call->candidate_index], .error = *e};
+    return call->best_error;
+}
+
+/* A target that is paused after a 429 is not tried, so its error has to be supplied. */
+static void best_error_set_paused(struct call *call, const struct candidate *c)
+{
+    const uint64_t now_us = loop_now_us(call->req->worker->loop);
+    const uint64_t until_us = atomic_load(&c->health->cool_until_us);
+    const struct req_error e = {
+        .http = 429,
+        .code = "upstream_rate_limited",
+        .message = arena_printf(call->req->arena,
+                                "The provider %.*s is cooling down after a rate limit, and no "
+                                "other can serve the request. Retry later.",
+                                SLICE_FMT(c->provider->name)),
+        .retry_after_s = until_us > now_us ? (int64_t)((until_us - now_us + 999999) / 1000000) : 1,
+        .should_retry = 1};
+
+    best_error_set(call, BEST_ERROR_LIMITED, &e)->candidate = c;
+}
+
+static bool best_error_is_among(const struct call *call, unsigned kinds)
+{
+    return call->best_error != NULL && (kinds >> call->best_error->kind & 1) != 0;
+}
+
+bool best_error_outranks(struct call *call, enum best_error_kind kind)
+{
+    const struct route_plan *p = &call->plan;
+    const unsigned better = best_error_yields_to[kind];
+
+    if ((better & BEST_BIT(LIMITED)) != 0 && p->n < p->n_all &&
+        p->candidates[p->n].way == HEALTH_COOLING &&
+        !best_error_is_among(call, BEST_HEALTHY | BEST_BIT(INVALID))) {
+        best_error_set_paused(call, &p->candidates[p->n]);
+    }
+    return best_error_is_among(call, better);
+}
+
+void best_error_offer(struct attempt *a, enum best_error_kind kind, const struct req_error *e,
+                      struct slice body)
+{
+    const int status = a->upstream.status;
+    struct best_error *best;
+    struct headers h;
+
+    a->call->offered_error = e->message;
+    if (best_error_outranks(a->call, kind)) {
+        return;
+    }
+    best = best_error_set(a->call, kind, e);
+    if (body.n > 0 && attempt_error_for_client(a, &body)) {
+        best->status = a->upstream.status;
+        best->body = arena_slice(a->req->arena, body);
+        headers_init(&h, &a->arena);
+        provider_response_headers(&a->upstream.headers, attempt_secret(a), &h);
+        headers_init(&best->headers, a->req->arena);
+        headers_copy(&best->headers, &h);
+        a->upstream.status = status;
+    } else if (a->upstream.verdict == PROVIDER_CLIENT_ERROR && e->http == status) {
+        best->error.code = "upstream_error"; /* Only records have codes such as upstream_403. */
+    }
+}
+
+void best_error_offer_last(struct call *call, bool was_sent)
+{
+    const struct req_error *e = &call->last_error;
+    enum best_error_kind kind = was_sent ? BEST_ERROR_OTHER : BEST_ERROR_LIMITED;
+
+    if (e->unusable) {
+        kind = BEST_ERROR_UNUSABLE;
+        if (best_error_is_among(call, ~BEST_REJECTIONS)) {
+            call->best_error->body.n = 0; /* Clients know this case by the gateway's own code. */
+        }
+    } else if (!was_sent && e->try_next && e->http != 429 && e->http != 503 && e->budget == NULL) {
+        kind = BEST_ERROR_SKIPPED;
+    }
+    if (e->message != call->offered_error && !best_error_outranks(call, kind)) {
+        (void)best_error_set(call, kind, e);
+    }
+}
+
+static void best_error_forward(struct call *call, struct best_error *best)
+{
+    struct headers *h = &best->headers;
+    struct req *r = call->req;
+    struct chunkq body;
+
+    ASSERT(!r->responded);
+    r->responded = true;
+    r->record->status = best->status;
+    (void)snprintf(r->record->code, sizeof r->record->code, "upstream_%d", best->status);
+    (void)slice_copy_str(best->candidate->provider->name, r->record->provider,
+                         sizeof r->record->provider);
+    (void)slice_copy_str(best->candidate->model, r->record->model, sizeof r->record->model);
+    record_why(r->record, "The client got the error from %.*s.",
+               SLICE_FMT(best->candidate->provider->name));
+    if (r->head_sent) {
+        call_abort_stream(call, NULL, best->body);
+        return;
+    }
+    req_response_headers(r, h);
+    req_cost_headers(r, h);
+    headers_set(h, "content-type", SLICE("application/json"));
+    chunkq_init(&body);
+    chunkq_add_copy(&body, best->body.p, best->body.n);
+    exchange_respond(r->exchange, best->status, h, (int64_t)body.n_bytes);
+    (void)exchange_send(r->exchange, &body);
+    chunkq_deinit(&body);
+    exchange_end(r->exchange, NULL);
+}
+
+const struct req_error *best_error_respond(struct call *call)
+{
+    struct best_error *best = call->best_error;
+    struct req_error *e;
+
+    ASSERT(best != NULL);
+    if (best->body.n > 0) {
+        best_error_forward(call, best);
+        return NULL;
+    }
+    e = &best->error;
+    /* The record repeats an earlier error, so that it ends with what the client got. */
+    e->logged = e->logged && e->message == call->last_error.message;
+    if (e->http == 429 && (e->try_next || best->kind == BEST_ERROR_OTHER) &&
+        call->retry_after_min_s >= 0 && call->retry_after_min_s < e->retry_after_s) {
+        e->retry_after_s = call->retry_after_min_s;
+    }
+    return e;
+}

@@ -1,0 +1,402 @@
+#include "node/pipeline/attempt/failover/failover.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/http/status_lists.h"
+#include "base/metrics.h"
+#include "node/llm/dialect/finish.h"
+#include "node/llm/translate/response.h"
+#include "node/pipeline/attempt/failover/rejection.h"
+#include "node/pipeline/attempt/failover/retry.h"
+#include "node/pipeline/call/backoff.h"
+#include "node/policy/routing/route_terms.h"
+
+#define FILTERED_LOOK_BYTES (16u << 10)
+#define STATUS_TIMEOUT      408 /* Other gateways list a timeout under this status. */
+
+/* --- choosing the next candidate --- */
+
+/* Retries of retries keep a failing provider down, so they are limited to a tenth of the requests.
+ * A move to a healthy provider that has not been tried is free, if it is the request's first move
+ * or the first attempt at a fallback. So is the move after a rejection, or else invalid
+ * requests would use up the retries of the others. */
+static bool failover_is_free(const struct call *call, const struct candidate *c)
+{
+    struct route_tally t = route_tally(&call->plan, c, NULL);
+
+    return call->last_error.unusable || t.all == 0 || rejection_is_current(call) ||
+           (c->way == HEALTH_FINE && !t.same_provider && (t.all == 1 || t.in_group == 0));
+}
+
+/* How much a candidate has in common with the one that has rejected the request. Less is better. */
+enum failover_likeness { LIKE_NOTHING, LIKE_VENDOR_AND_MODEL, LIKE_PROVIDER, LIKE_TARGET };
+
+static enum failover_likeness failover_likeness(const struct call *call, const struct candidate *c)
+{
+    const struct candidate *was = call->rejection != NULL ? call->rejection->latest : NULL;
+    bool same_model;
+
+    if (was == NULL) {
+        return LIKE_NOTHING;
+    }
+    same_model =
+        slice_eq(c->model, was->model) && slice_eq(route_variant_of(c), route_variant_of(was));
+    if (c->provider == was->provider) {
+        return same_model ? LIKE_TARGET : LIKE_PROVIDER;
+    }
+    return same_model && c->provider->vendor != NULL && c->provider->vendor == was->provider->vendor
+               ? LIKE_VENDOR_AND_MODEL
+               : LIKE_NOTHING;
+}
+
+/* Returns the next candidate, or NULL. With @budgeted, the retry budget must cover it. */
+static struct candidate *failover_pick(const struct call *call, bool budgeted)
+{
+    const struct route_plan *p = &call->plan;
+    bool affords =
+        !budgeted || call->req->worker->retry_debt + RETRY_COST <= RETRY_BURST * RETRY_COST;
+    struct candidate *best = NULL;
+
+    for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+        if ((best == NULL || (c->way == HEALTH_FINE &&
+                              failover_likeness(call, c) < failover_likeness(call, best))) &&
+            route_is_within_limits(p, c, NULL) && (affords || failover_is_free(call, c))) {
+            best = c;
+        }
+    }
+    return best;
+}
+
+bool failover_has_next(const struct call *call)
+{
+    const struct route_plan *p = &call->plan;
+
+    for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+        if (route_is_within_limits(p, c, &p->candidates[call->candidate_index])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool failover_may_retry(const struct call *call)
+{
+    return failover_pick(call, true) != NULL;
+}
+
+void failover_give_up(struct call *call)
+{
+    if (failover_pick(call, false) != NULL && !failover_may_retry(call)) {
+        metric_inc(METRIC_retries_refused_total);
+        record_why(call->req->record,
+                   "No other target was tried: retries are limited to 10%% of requests.");
+    }
+}
+
+/* --- what a provider's refusal means for the other targets --- */
+
+/* Returns the context window in tokens, or 0 if it is not known. */
+static int64_t failover_context_window(const struct attempt *a, const struct candidate *c)
+{
+    const struct spec_model *m =
+        view_model_find(a->view, c->provider->name, c->model, loop_cluster_ms(a->worker->loop));
+
+    return m != NULL ? m->max_input_tokens : 0;
+}
+
+static bool failover_is_larger(const struct attempt *a, const struct candidate *c)
+{
+    int64_t own = failover_context_window(a, &a->candidate), other = failover_context_window(a, c);
+
+    return own > 0 && other > 0 ? other > own : !slice_eq(c->model, a->candidate.model);
+}
+
+static bool failover_allows_filtered(const struct attempt *a)
+{
+    const struct view_route *route = a->candidate.route;
+
+    return route != NULL && route->spec.filtered == SPEC_FILTERED_NEXT;
+}
+
+static bool failover_route_lists(const struct view_route *route, int status, struct slice body)
+{
+    const struct spec_failover_on *on = &route->spec.failover_on;
+    bool listed = false;
+
+    for (size_t i = 0; i < on->n_statuses && !listed; i++) {
+        listed = on->statuses[i] == status;
+    }
+    for (size_t i = 0; i < on->n_patterns && !listed; i++) {
+        listed = error_matches(body, on->patterns[i]);
+    }
+    return listed;
+}
+
+bool failover_is_listed(const struct attempt *a, int status, struct slice body)
+{
+    const struct route_chain own = {a->candidate.route, a->candidate.outer};
+
+    for (const struct route_chain *r = &own; a->req != NULL && r != NULL; r = r->outer) {
+        if (r->route != NULL && failover_route_lists(r->route, status, body)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether @c may serve the request that the provider of @a has refused. */
+static bool failover_may_help(const struct attempt *a, const struct candidate *c)
+{
+    enum provider_verdict verdict = a->upstream.verdict;
+
+    if (a->upstream.evidence == EVIDENCE_TOOLS_RAN) {
+        return false;
+    }
+    if (a->call->plan.any_error && c->entry != a->candidate.entry) {
+        return true;
+    }
+    if (verdict == PROVIDER_FILTERED) {
+        return failover_allows_filtered(a);
+    }
+    if (a->upstream.listed_error) {
+        return true;
+    }
+    if (upstream_must_stay(&a->upstream)) {
+        return false;
+    }
+    if (verdict == PROVIDER_CLIENT_ERROR) {
+        return c->entry == a->candidate.entry && failover_likeness(a->call, c) != LIKE_TARGET;
+    }
+    return verdict != PROVIDER_TOO_LONG || failover_is_larger(a, c);
+}
+
+/* A client that lists statuses wants its other models only after one of them. Candidates behind one
+ * that may follow stay open, because the status of that one decides about them. */
+static void failover_apply_statuses(struct call *call, int status)
+{
+    const struct route_plan *p = &call->plan;
+    uint8_t entry = p->candidates[call->candidate_index].entry;
+
+    for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+        if (c->standing != CANDIDATE_OPEN) {
+            continue;
+        }
+        if (!status_lists_allow(p->statuses, p->n_statuses, entry, c->entry, status)) {
+            c->standing = CANDIDATE_SKIPPED;
+        } else if (c == failover_pick(call, true)) {
+            return;
+        }
+    }
+}
+
+bool failover_after_error(struct attempt *a)
+{
+    enum provider_verdict verdict = a->upstream.verdict;
+    const struct route_plan *p;
+
+    if (a->req == NULL) {
+        return false;
+    }
+    p = &a->call->plan;
+    for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+        if ((c->standing == CANDIDATE_IF_TOO_LONG && verdict == PROVIDER_TOO_LONG) ||
+            (c->standing == CANDIDATE_IF_FILTERED && verdict == PROVIDER_FILTERED)) {
+            c->standing =
+                a->upstream.evidence == EVIDENCE_TOOLS_RAN ? CANDIDATE_SKIPPED : CANDIDATE_OPEN;
+        } else if (c->standing == CANDIDATE_OPEN && !failover_may_help(a, c)) {
+            c->standing = CANDIDATE_SKIPPED;
+        }
+    }
+    /* A missing feature uses up no retry, but a client's own limit counts every call. */
+    if (a->upstream.evidence == EVIDENCE_FEATURE && p->attempts_max == 0) {
+        p->candidates[a->call->candidate_index].standing = CANDIDATE_SKIPPED;
+    }
+    if (a->upstream.status >= 300) {
+        failover_apply_statuses(a->call, a->upstream.status);
+    }
+    return failover_may_retry(a->call) || retry_consider(a);
+}
+
+bool failover_after_content_filter(struct attempt *a)
+{
+    char *flat;
+
+    if (!failover_allows_filtered(a) || a->req == NULL || !failover_may_retry(a->call) ||
+        (a->stream && chat_answer_content_sent(a->relay.parser))) {
+        return false;
+    }
+    if (a->stream && a->translation.translator != NULL) {
+        return translate_is_filtered(a->translation.translator) && !rejection_has_hosted_tools(a);
+    }
+    flat = arena_alloc(&a->arena, FILTERED_LOOK_BYTES);
+    return finish_is_filtered_in(
+               slice_of(flat, chunkq_peek(&a->relay.hold, 0, flat, FILTERED_LOOK_BYTES))) &&
+           !rejection_has_hosted_tools(a);
+}
+
+/* --- the step --- */
+
+bool failover_allows_next(const struct req_error *refusal)
+{
+    return refusal->try_next || (refusal->http >= 500 && !refusal->is_final);
+}
+
+/* Returns false if @c is NULL. */
+static bool failover_move(struct call *call, const struct candidate *c)
+{
+    if (c != NULL) {
+        call->candidate_index = (unsigned)(c - call->plan.candidates);
+    }
+    return c != NULL;
+}
+
+static enum step_result failover_run(struct req *r)
+{
+    struct call *call = call_of(r);
+    const struct req_error *error;
+    enum step_result next;
+    struct candidate *c;
+
+    ASSERT(call->candidate_index < call->plan.n);
+    /* Health can put a fallback for one kind of error first. */
+    if (call->plan.candidates[call->candidate_index].standing != CANDIDATE_OPEN) {
+        (void)failover_move(call, failover_pick(call, false));
+    }
+    c = &call->plan.candidates[call->candidate_index];
+    c->standing = CANDIDATE_TRIED;
+    if (c->target != NULL) {
+        retry_earn(c->target);
+    }
+    next = attempt_start(call, *c);
+    if (next != STEP_REFUSED) {
+        return next;
+    }
+    c->standing = CANDIDATE_SKIPPED; /* Nothing was sent, so this does not count as a retry. */
+    best_error_offer_last(call, false);
+    if (failover_allows_next(&call->last_error) &&
+        failover_move(call, failover_pick(call, false))) {
+        return STEP_AGAIN;
+    }
+    if (failover_allows_next(&call->last_error) && retry_start(call)) {
+        return STEP_WAIT;
+    }
+    error = best_error_respond(call);
+    if (error == NULL) {
+        return STEP_RESPONDED;
+    }
+    r->error = *error;
+    return STEP_REFUSED;
+}
+
+/* A detached attempt settles by itself, and the request's row waits for that. */
+static void failover_cancel(struct req *r)
+{
+    struct call *call = call_of(r);
+    struct attempt *a = call->attempt;
+
+    call->attempt = NULL;
+    backoff_cancel(r);
+    if (a != NULL) {
+        attempt_detach(a);
+    }
+}
+
+static void failover_fail(struct call *call)
+{
+    const struct req_error *e = best_error_respond(call);
+
+    if (e != NULL) {
+        req_fail_now(call->req, e);
+    }
+}
+
+static void failover_next(struct call *call)
+{
+    struct req *r = call->req;
+    bool skipped = call->plan.candidates[call->candidate_index].standing == CANDIDATE_SKIPPED;
+    const struct candidate *next;
+
+    if (call->repairs) { /* This is no retry: the same target gets a different request. */
+        call->plan.candidates[call->candidate_index].standing = CANDIDATE_OPEN;
+        req_resume(r, STEP_AGAIN);
+        return;
+    }
+    if (call->last_error.code != NULL && call->last_error.retry_after_s >= 0 &&
+        (call->retry_after_min_s < 0 || call->last_error.retry_after_s < call->retry_after_min_s)) {
+        call->retry_after_min_s = call->last_error.retry_after_s;
+    }
+    if (!skipped && call->last_error.http == 504 &&
+        strcmp(call->last_error.code, "upstream_timeout") == 0) {
+        failover_apply_statuses(call, STATUS_TIMEOUT);
+    }
+    next = failover_pick(call, !skipped);
+    if (next != NULL) {
+        r->worker->retry_debt += skipped || failover_is_free(call, next) ? 0 : RETRY_COST;
+        (void)failover_move(call, next);
+        req_resume(r, STEP_AGAIN);
+        return;
+    }
+    if (!retry_start(call)) {
+        failover_give_up(call);
+        failover_fail(call);
+    }
+}
+
+void failover_on_attempt_end(struct call *call, enum attempt_end end)
+{
+    call->attempt = NULL;
+    if (end == ATTEMPT_FAILED || end == ATTEMPT_REFUSED) {
+        best_error_offer_last(call, call->plan.candidates[call->candidate_index].standing ==
+                                        CANDIDATE_TRIED);
+    }
+    switch (end) {
+    case ATTEMPT_OK:
+    case ATTEMPT_CUT:
+        break; /* The request ends when its exchange closes. */
+    case ATTEMPT_FAILED:
+        failover_next(call);
+        break;
+    case ATTEMPT_REFUSED:
+        failover_fail(call);
+        break;
+    }
+}
+
+static void failover_on_writable(struct req *r)
+{
+    struct call *call = call_of(r);
+
+    if (call->attempt != NULL) {
+        attempt_on_writable(call->attempt);
+    }
+}
+
+/* A response that has begun is aborted. The attempt carries on so that its cost becomes known. */
+static bool failover_on_deadline(struct req *r, const struct req_error *e)
+{
+    struct call *call = call_of(r);
+
+    if (call->attempt == NULL || !r->responded) {
+        return false;
+    }
+    attempt_abort(call->attempt, e->http, e->code, e->message);
+    failover_cancel(r);
+    return true;
+}
+
+static bool failover_is_between_events(struct req *r)
+{
+    const struct attempt *a = call_of(r)->attempt;
+
+    return a != NULL &&
+           (a->sm.state != ATTEMPT_RELAYING ||
+            (!a->relay.paused && !a->relay.offloaded && chat_answer_is_between(a->relay.parser)));
+}
+
+const struct req_step failover_step = {"failover",
+                                       .run = failover_run,
+                                       .cancel = failover_cancel,
+                                       .on_writable = failover_on_writable,
+                                       .on_deadline = failover_on_deadline,
+                                       .is_between_events = failover_is_between_events};

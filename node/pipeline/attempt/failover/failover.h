@@ -1,0 +1,27 @@
+/* Failover: the last step of a model call tries one candidate after another until an attempt
+ * commits. This is where fallbacks and retries are decided. Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_FAILOVER_FAILOVER_H_
+#define NODE_PIPELINE_ATTEMPT_FAILOVER_FAILOVER_H_
+
+#include "node/pipeline/attempt/attempt.h"
+
+extern const struct req_step failover_step;
+
+void failover_on_attempt_end(struct call *call, enum attempt_end end);
+/* Whether a candidate remains that may be tried if the current one is skipped. */
+bool failover_has_next(const struct call *call);
+/* After an error response: rules out the candidates that would not help, and returns whether
+ * another may be tried. */
+bool failover_after_error(struct attempt *a);
+/* Whether the `failover_on` of a route that leads to the target has @status, which may be 0, or
+ * the error @body. */
+bool failover_is_listed(const struct attempt *a, int status, struct slice body);
+/* Whether the held response is a content filter's refusal, and the route wants another target to be
+ * tried. */
+bool failover_after_content_filter(struct attempt *a);
+/* The call ends with an error. Records it if only the retry budget prevented another attempt. */
+void failover_give_up(struct call *call);
+/* Whether another target may be tried after a step of an attempt has returned STEP_REFUSED. */
+bool failover_allows_next(const struct req_error *refusal);
+
+#endif /* NODE_PIPELINE_ATTEMPT_FAILOVER_FAILOVER_H_ */

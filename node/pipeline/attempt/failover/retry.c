@@ -1,0 +1,137 @@
+#include "node/pipeline/attempt/failover/retry.h"
+
+#include <string.h>
+
+#include "base/metrics.h"
+#include "node/pipeline/attempt/failover/rejection.h"
+#include "node/pipeline/call/backoff.h"
+
+#define RETRY_SLOTS    4096
+#define RETRY_LOST_MAX 2
+
+/* It lives in the request's arena. */
+struct retry {
+    unsigned candidate_index;
+    int64_t after_ms; /* The delay that the provider has named, or -1. */
+    bool is_lost;     /* The target works, so the retry needs neither a delay nor the budget. */
+};
+
+/* The spent parts of the budgets. Targets whose hashes collide share one. */
+static _Atomic unsigned retry_debts[RETRY_SLOTS];
+
+void retry_earn(const struct view_target *t)
+{
+    _Atomic unsigned *debt = &retry_debts[t->hash % RETRY_SLOTS];
+    unsigned was = atomic_load_explicit(debt, memory_order_relaxed);
+
+    while (was > 0 && !atomic_compare_exchange_weak(debt, &was, was - 1)) {
+    }
+}
+
+/* The retry's own attempt earns one part back. */
+static bool retry_spend(const struct view_target *t)
+{
+    _Atomic unsigned *debt = &retry_debts[t->hash % RETRY_SLOTS];
+    unsigned was = atomic_load(debt);
+
+    while (was + RETRY_COST + 1 <= RETRY_BURST * (RETRY_COST + 1)) {
+        if (atomic_compare_exchange_weak(debt, &was, was + RETRY_COST + 1)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* After a timeout, also a proxy's, the provider may still be working on the request. */
+static bool retry_may_help(const struct attempt *a)
+{
+    const struct attempt_upstream *u = &a->upstream;
+
+    if (u->status == 0) {
+        return u->code != NULL && strcmp(u->code, "upstream_unreachable") == 0;
+    }
+    if (upstream_must_stay(u) || attempt_error_charge(a) != CHARGE_NOTHING ||
+        slice_eq(headers_get(&u->headers, "x-should-retry"), SLICE("false"))) {
+        return false;
+    }
+    /* A proxy can report an unfunded account with any status. */
+    if (u->status != 429 &&
+        error_classify(attempt_error_screen(a).vendor, 429, u->original.message).kind ==
+            ERROR_KIND_QUOTA) {
+        return false;
+    }
+    if (u->verdict == PROVIDER_OK) { /* An error has come in place of the content. */
+        return u->failed && u->error.transient_status != 0;
+    }
+    return u->error.transient_status != 0 &&
+           (u->verdict == PROVIDER_RATE_LIMITED || u->verdict == PROVIDER_OVERLOADED ||
+            u->verdict == PROVIDER_FAILED);
+}
+
+/* A provider checks its rate limits before the model runs. */
+static bool retry_tools_may_have_run(const struct attempt *a)
+{
+    const struct attempt_upstream *u = &a->upstream;
+
+    return (u->sent || u->status != 0) && u->status != 429 && rejection_has_acting_tools(a);
+}
+
+/* A wrong address also returns such a 404, so something must suggest that the target works. */
+static bool retry_is_lost(struct attempt *a)
+{
+    const struct health_record *r = a->candidate.health;
+
+    return rejection_is_lost(a) && a->upstream.evidence == EVIDENCE_NONE &&
+           (a->upstream.on_confirmed != NULL ||
+            (r != NULL && health_is_serving(r, loop_now_us(a->worker->loop))));
+}
+
+bool retry_consider(struct attempt *a)
+{
+    struct call *call = a->call;
+    struct retry next = {call->candidate_index, -1, retry_is_lost(a)};
+
+    call->retry = NULL;
+    if (!backoff_has_tries(call, next.is_lost ? RETRY_LOST_MAX : backoff_limit(&a->candidate)) ||
+        (!next.is_lost && (!retry_may_help(a) || retry_tools_may_have_run(a)))) {
+        return false;
+    }
+    if (a->upstream.status != 0) {
+        next.after_ms =
+            provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop));
+    }
+    call->retry = arena_dup(a->req->arena, &next, sizeof next);
+    return true;
+}
+
+bool retry_start(struct call *call)
+{
+    const struct retry *retry = call->retry;
+    struct candidate *c;
+    int64_t ms;
+
+    if (retry == NULL) {
+        return false;
+    }
+    call->retry = NULL;
+    c = &call->plan.candidates[retry->candidate_index];
+    ms = retry->is_lost ? 0 : backoff_delay_ms(call, retry->after_ms);
+    if (ms < 0) {
+        return false;
+    }
+    if (!retry->is_lost && !retry_spend(c->target)) {
+        metric_inc(METRIC_retries_refused_total);
+        record_why(call->req->record,
+                   "It was not retried: retries are limited to 10%% of requests.");
+        return false;
+    }
+    call->candidate_index = retry->candidate_index;
+    call->retry_after_min_s = -1; /* The delays that were named will have passed. */
+    call->retry_after_ms = 0;
+    c->standing = CANDIDATE_OPEN;
+    c->why = "as a retry";
+    c->way = c->way == HEALTH_FINE ? HEALTH_FINE : HEALTH_ILL; /* Its turn as a trial is over. */
+    c->token = 0;
+    (void)backoff_wait(call, ms);
+    return true;
+}

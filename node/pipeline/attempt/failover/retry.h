@@ -1,0 +1,18 @@
+/* Retries the target that has failed last, when no other remains. Each target has a retry budget on
+ * the node, so that retries cannot multiply the load of an outage. Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_FAILOVER_RETRY_H_
+#define NODE_PIPELINE_ATTEMPT_FAILOVER_RETRY_H_
+
+#include "node/pipeline/attempt/attempt.h"
+
+#define RETRY_COST  10 /* This many requests pay for one retry. */
+#define RETRY_BURST 20 /* This many retries can be made before any is paid for. */
+
+/* A request is about to be sent to @t, which adds to its retry budget. */
+void retry_earn(const struct view_target *t);
+/* Notes and returns whether the target of @a, which has been called and failed, may be retried. */
+bool retry_consider(struct attempt *a);
+/* If it returns true, the failover step runs again after a delay, with that target. */
+bool retry_start(struct call *call);
+
+#endif /* NODE_PIPELINE_ATTEMPT_FAILOVER_RETRY_H_ */

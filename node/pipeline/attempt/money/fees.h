@@ -1,0 +1,16 @@
+/* The fees for tools that a provider runs. */
+#ifndef NODE_PIPELINE_ATTEMPT_MONEY_FEES_H_
+#define NODE_PIPELINE_ATTEMPT_MONEY_FEES_H_
+
+#include "node/llm/dialect/hosted.h"
+#include "node/pricing/price.h"
+
+struct view;
+
+/* Returns what @tools cost in a response of the model @m. The image model is looked up among the
+ * models of @provider in @view, which may be NULL, and then among OpenAI's. */
+i128 fees_of_tools(const struct view *view, struct slice provider, const struct spec_model *m,
+                   const struct usage_tools *tools, const struct hosted_options *options,
+                   int64_t now_ms);
+
+#endif /* NODE_PIPELINE_ATTEMPT_MONEY_FEES_H_ */

@@ -1,0 +1,155 @@
+#include "node/pipeline/attempt/money/fixed_charge.h"
+
+#include "base/check.h"
+#include "node/pipeline/attempt/money/rate_limit.h"
+#include "node/pipeline/attempt/money/reservation.h"
+#include "node/pipeline/request/naming.h"
+#include "node/pipeline/request/record/covered.h"
+#include "node/pricing/tariff.h"
+
+static void charge_amounts(const struct fixed_charge *c, i128 pusd, struct bound *ret)
+{
+    const struct tariff t = {.terms = tariff_of_card(c->req->caller.attribution.card)};
+
+    quote_set(ret, pusd, 0, 0);
+    ret->to_charged = t.terms.is_rated ? tariff_charge(&t, pusd) - pusd : 0;
+}
+
+static enum step_result charge_refuse(struct fixed_charge *c, struct req_error error)
+{
+    c->req->error = error;
+    fixed_charge_settle(c, FIXED_REJECTED);
+    return STEP_REFUSED;
+}
+
+static void charge_on_permitted(void *owner, const struct permit_refusal *why)
+{
+    struct fixed_charge *c = owner;
+
+    attempt_limits_unpark(&c->permits);
+    req_resume(c->req,
+               why != NULL ? charge_refuse(c, attempt_limits_error(c->req, why)) : STEP_NEXT);
+}
+
+static bool charge_reopen(void *owner)
+{
+    struct fixed_charge *c = owner;
+
+    return attempt_limits_reopen(c->req, &c->permits);
+}
+
+enum step_result fixed_charge_limit(struct fixed_charge *c)
+{
+    struct req *r = c->req;
+    const struct view_facts *facts = &r->caller.attribution;
+    struct permit_refusal why;
+    struct bound bound;
+    bool is_whole;
+
+    covered_begin(r, COVERAGE_ADMISSION);
+    is_whole = view_path_find(r->view, r->caller.key, facts, c->provider, c->model, &r->budgets) &&
+               view_permits_find(r->view, r->caller.key, facts, c->provider, c->model, &r->limits);
+    covered_end_admission(r, c->provider, c->model);
+    if (!is_whole) {
+        return req_fail(r, 400, "invalid_request",
+                        "Too many budgets or rate limits match this request. Ask your operator to "
+                        "merge some, or to make their matches narrower.");
+    }
+    if (r->limits.n == 0) {
+        return STEP_NEXT;
+    }
+    quote_set(&bound, c->pusd, 0, 0);
+    c->permits.cb = charge_on_permitted;
+    c->permits.reopen = charge_reopen;
+    c->permits.owner = c;
+    switch (permit_hold_take(gov_permits(r->worker->gov), &c->permits, &r->limits, &bound,
+                             gov_leader_wait_ms(r->worker->gov), &why)) {
+    case PERMIT_TAKEN:
+        return STEP_NEXT;
+    case PERMIT_PARKED:
+        return req_wait(r, REQ_WAIT_RATE_LIMIT);
+    case PERMIT_REFUSED:
+        return charge_refuse(c, attempt_limits_error(r, &why));
+    }
+    UNREACHABLE();
+}
+
+/* The wait for credit may have outlasted the permits. */
+static enum step_result charge_on_granted(struct fixed_charge *c)
+{
+    struct permit_refusal late;
+
+    if (c->req->skipped != NULL) {
+        req_each_admitted(c->req, c->open, c->provider, c->model);
+    }
+    if (!permit_hold_renew(&c->permits, &late)) {
+        return charge_refuse(c, attempt_limits_error(c->req, &late));
+    }
+    permit_hold_sent(&c->permits);
+    return STEP_NEXT;
+}
+
+static void charge_on_reserved(void *owner, struct reservation *open, const struct gov_refusal *why)
+{
+    static const struct refusal_advice none = {.clause = "", .sentences = "", .reserved = -1};
+    struct fixed_charge *c = owner;
+
+    c->pending = NULL;
+    c->open = open;
+    req_resume(c->req, open != NULL ? charge_on_granted(c)
+                                    : charge_refuse(c, refusal_of_budget(c->req, why, none)));
+}
+
+enum step_result fixed_charge_reserve(struct fixed_charge *c)
+{
+    struct req *r = c->req;
+    struct gov_reserve q = {.view = r->view,
+                            .key = r->caller.key,
+                            .path = r->budgets,
+                            .provider = c->provider,
+                            .model = c->model,
+                            .user = naming_usage_user(r),
+                            .is_user_inferred = naming_is_user_inferred(r),
+                            .tags = req_counted(r)->tags,
+                            .n_tags = req_counted(r)->n_tags,
+                            .is_rated = r->caller.attribution.card != NULL,
+                            .park_ms = PARK_MS,
+                            .timeout_ms = r->timeout_ms,
+                            .cb = charge_on_reserved,
+                            .owner = c};
+
+    charge_amounts(c, c->pusd, &q.bound);
+    c->open = gov_reserve(r->worker->gov, &q, &c->pending);
+    return c->open != NULL ? charge_on_granted(c) : STEP_WAIT;
+}
+
+void fixed_charge_settle(struct fixed_charge *c, enum fixed_outcome outcome)
+{
+    const bool pays = outcome >= FIXED_COMPLETE;
+    struct reservation *open = c->open;
+    struct gov_actual actual = {.error = outcome != FIXED_COMPLETE && outcome != FIXED_CONTINUED,
+                                .tool_fees_pusd = pays ? c->pusd : 0,
+                                .is_estimate = outcome == FIXED_UNCONFIRMED && c->pusd > 0};
+
+    if (c->pending != NULL) {
+        gov_cancel(c->req->worker->gov, c->pending);
+        c->pending = NULL;
+    }
+    if (c->permits.step == HOLD_PARKED) {
+        permit_hold_cancel(&c->permits);
+        attempt_limits_unpark(&c->permits);
+    }
+    charge_amounts(c, actual.tool_fees_pusd, &actual.cost);
+    permit_hold_end(&c->permits, &actual.cost);
+    if (open == NULL) {
+        return;
+    }
+    actual.cost.amount[UNIT_REQUESTS] = pays;
+    if (c->is_lost && gov_is_for_customer(open)) {
+        gov_actual_forgive(&actual, 0);
+    }
+    c->open = NULL;
+    c->req->record->cost_pusd += actual.tool_fees_pusd;
+    c->req->record->markup_pusd += actual.cost.to_charged - actual.forgiven_pusd;
+    gov_settle(c->req->worker->gov, open, &actual);
+}

@@ -1,0 +1,342 @@
+/* Settlement: the only path from a response's usage to money. A refused request costs nothing. A
+ * request that may have been processed, but reported no usage, costs an estimate (estimate.h).
+ * What its worst case (worst.h) has beyond that is doubt, which only hard budgets count. */
+#include "base/check.h"
+#include "base/metrics.h"
+#include "base/plant.h"
+#include "node/pipeline/attempt/cache_facts.h"
+#include "node/pipeline/attempt/failover/probe.h"
+#include "node/pipeline/attempt/money/closing.h"
+#include "node/pipeline/attempt/money/cost.h"
+#include "node/pipeline/attempt/money/off_peak.h"
+#include "node/pipeline/attempt/money/rate_limit.h"
+#include "node/pipeline/attempt/money/sizing.h"
+#include "node/pipeline/attempt/money/worst.h"
+#include "node/pipeline/attempt/part_facts.h"
+#include "node/pipeline/request/record/covered.h"
+#include "node/pipeline/request/record/exported.h"
+
+/* --- what is known --- */
+
+bool attempt_has_result(const struct attempt *a)
+{
+    return a->stream && chat_answer_is_done(a->relay.parser) &&
+           cost_is_reported(a, chat_answer_usage(a->relay.parser));
+}
+
+enum attempt_charge attempt_cut_charge(const struct attempt *a)
+{
+    if (attempt_is_free(a)) {
+        return CHARGE_NOTHING;
+    }
+    if (answer_partial_usage(a->relay.parser) == NULL) {
+        if (chat_answer_usage(a->relay.parser)->known) {
+            return CHARGE_USAGE;
+        }
+    } else if (chat_answer_error(a->relay.parser).n > 0) {
+        return CHARGE_OBSERVED; /* The provider itself has stopped. */
+    }
+    return closing_stops_billing(a) ? CHARGE_OBSERVED : CHARGE_BOUND;
+}
+
+enum attempt_charge attempt_end_charge(const struct attempt *a)
+{
+    if (attempt_is_free(a)) {
+        return CHARGE_NOTHING;
+    }
+    if (a->reservation.billing == BILLING_BOUND) {
+        return chat_answer_usage(a->relay.parser)->known ? CHARGE_USAGE : CHARGE_BOUND;
+    }
+    if (a->reservation.billing == BILLING_ESTIMATE && !chat_answer_usage(a->relay.parser)->known) {
+        return CHARGE_OBSERVED;
+    }
+    if (chat_answer_is_empty(a->relay.parser)) {
+        return CHARGE_NOTHING;
+    }
+    /* Usage that comes with every chunk is not final if an error follows it. */
+    return chat_answer_error(a->relay.parser).n > 0 && answer_partial_usage(a->relay.parser) != NULL
+               ? CHARGE_OBSERVED
+               : CHARGE_USAGE;
+}
+
+/* An HTML page comes from a proxy in front of the provider, and an empty body from no model. */
+enum attempt_charge attempt_unread_charge(const struct attempt *a)
+{
+    bool page = slice_starts(headers_get(&a->upstream.headers, "content-type"), SLICE("text/html"));
+    bool empty = a->req != NULL && a->relay.hold.n_bytes == 0 && !a->relay.truncated;
+
+    return page || empty ? CHARGE_NOTHING : attempt_cut_charge(a);
+}
+
+/* An error from the provider means that it did no work. Only a timeout reported by an intermediary
+ * leaves that open. */
+enum attempt_charge attempt_error_charge(const struct attempt *a)
+{
+    bool timeout = a->upstream.status == 504 || a->upstream.status == 524;
+    bool own =
+        slice_starts(headers_get(&a->upstream.headers, "content-type"), SLICE("application/json"));
+
+    return timeout && !own ? attempt_cut_charge(a) : CHARGE_NOTHING;
+}
+
+/* --- cost and doubt --- */
+
+static void settle_price(struct attempt *a, const struct chat_usage *u, struct gov_actual *ret)
+{
+    cost_of_usage(a, u, ret);
+    if (ret->priced_as.n > 0) { /* So far it is the name as the response spells it. */
+        ret->priced_as = cost_model_name(a, u);
+    }
+}
+
+static void settle_reported(struct attempt *a, const struct chat_usage *u, struct gov_actual *ret)
+{
+    settle_price(a, u, ret);
+    attempt_meter_learn(a, u->output_tokens);
+    a->permits.cache_reads = (int64_t)u->cache_read_tokens;
+    a->permits.vendor_exempts = a->dialect == DIALECT_ANTHROPIC;
+    if (a->reservation.sizing != NULL) {
+        sizing_prompt_learn(a->reservation.sizing, u);
+    }
+    if (a->estimate.turn.key != 0) {
+        earlier_turn_put(a->estimate.turn, u);
+    }
+    attempt_limits_end(a, CHARGE_USAGE, &ret->cost);
+}
+
+/* An assumption never adds doubt. */
+static void settle_broken(struct attempt *a, struct gov_actual *actual)
+{
+    const struct bound worst = worst_until_break(a);
+    struct doubt doubt = doubt_beyond(&actual->cost, &worst);
+
+    for (size_t i = 0; i < ARRAY_LEN(doubt.of); i++) {
+        doubt.of[i] = i128_min(doubt.of[i], actual->doubt.of[i]);
+    }
+    actual->doubt_if_ended = arena_dup(&a->arena, &doubt, sizeof doubt);
+}
+
+/* The worst case does not leave this function, except as doubt and for rate limits. */
+static void settle_estimated(struct attempt *a, enum attempt_charge charge, struct gov_actual *ret)
+{
+    struct gov_actual worst = {.error = false};
+    struct chat_usage likely;
+
+    if (charge == CHARGE_USAGE) { /* The endpoint has supplied upper bounds as the usage. */
+        cost_of_usage(a, chat_answer_usage(a->relay.parser), &worst);
+    } else {
+        worst.cost = worst_case(a, charge);
+    }
+    if (a->byok) { /* The provider bills the client directly. */
+        worst.cost.amount[UNIT_USD] = worst.cost.to_cost = worst.cost.to_charged = 0;
+    }
+    estimate_usage(a, &likely);
+    settle_price(a, &likely, ret);
+    if (PLANTED(failure_is_billed)) {
+        ret->cost = worst.cost;
+    }
+    /* For a model that is priced per request, the cost is exact without any usage. */
+    if (charge == CHARGE_OBSERVED && attempt_is_passthrough(a) && a->price != NULL &&
+        worst.cost.amount[UNIT_USD] == attempt_fees(a, NULL)) {
+        ret->is_estimate = false;
+    } else {
+        ret->is_estimate = true;
+        ret->doubt = doubt_beyond(&ret->cost, &worst.cost);
+    }
+    if (worst_is_broken(a)) {
+        settle_broken(a, ret);
+    }
+    attempt_limits_end(a, charge, &worst.cost);
+}
+
+/* The attempt has sent nothing else that the provider bills. */
+static void settle_probe(struct attempt *a, struct gov_actual *ret)
+{
+    struct probe_bill *bill = a->upstream.probe_bill;
+    const bool is_reported = cost_is_reported(a, &bill->usage);
+
+    a->admission.searches = false;
+    if (!is_reported) {
+        const uint64_t tokens[BUCKET_N_] = {
+            [BUCKET_INPUT] = PROBE_PROMPT_TOKENS,
+            [BUCKET_OUTPUT] = a->upstream.status != 0 ? (uint64_t)bill->output_limit : 0};
+        usage_clear(&bill->usage);
+        usage_supply(&bill->usage, tokens);
+    }
+    settle_price(a, &bill->usage, ret);
+    if (!is_reported && !a->byok) {
+        const struct bound worst = worst_of_probe(a);
+        ret->is_estimate = true;
+        ret->doubt = doubt_beyond(&ret->cost, &worst);
+    }
+    ret->error = ret->error || !a->upstream.is_probe;
+    if (gov_is_for_customer(a->reservation.open)) {
+        ret->error = true;
+        gov_actual_forgive(ret, 0);
+    }
+    attempt_limits_end(a, CHARGE_USAGE, &ret->cost);
+}
+
+static void settle_check(const struct attempt *a, enum attempt_charge charge,
+                         const struct gov_actual *actual)
+{
+    const i128 charged = bound_counted(&actual->cost, COUNTED_CHARGED);
+
+    ASSERT(actual->forgiven_pusd >= 0 && actual->forgiven_pusd <= charged);
+    ASSERT(actual->forgiven_pusd == 0 || actual->error);
+    ASSERT(actual->is_estimate || actual->doubt.of[COUNTED_COST] == 0);
+    ASSERT(actual->is_estimate || charge != CHARGE_BOUND);
+    ASSERT(charged == 0 ||
+           ((charge != CHARGE_NOTHING || a->upstream.probe_bill != NULL) && !a->byok));
+    /* Output that was neither seen nor reported is never part of a cost. */
+    ASSERT(a->upstream.status != 0 || charge == CHARGE_USAGE || a->estimate.supplied != NULL ||
+           actual->output_tokens <= a->delivery.text_bytes + a->delivery.audio_bytes);
+}
+
+static uint64_t settle_usage_facts(const struct attempt *a, const struct chat_usage *u,
+                                   const struct gov_actual *actual)
+{
+    const int64_t limit = a->admission.facts.output;
+    struct facts f = {{0}};
+
+    if (u == NULL || actual->is_unreported) {
+        return 0;
+    }
+    facts_set_usage(&f, u, a->long_cache);
+    if (actual->is_estimate || actual->priced_as.n > 0) {
+        FACT_SET(&f, is_irregular, true);
+    }
+    FACT_SET(&f, was_cut, limit > 0 && u->output_tokens >= (uint64_t)limit);
+    return f.words[FACTS_USAGE];
+}
+
+/* Returns the most doubt that a dollar budget of @path counts. */
+static i128 settle_doubt_pusd(const struct view_path *path, const struct gov_actual *actual)
+{
+    i128 most = 0;
+
+    for (size_t i = 0; i < path->n; i++) {
+        const struct spec_budget *b = &path->budgets[i]->spec;
+        if (b->unit == UNIT_USD && budget_counts_doubt(b)) {
+            most = i128_max(most, gov_actual_doubt(actual, b)->of[COUNTED_COST]);
+        }
+    }
+    return most;
+}
+
+/* Under a tariff, not every reader of the record may learn what the provider bills. Half of the
+ * text is kept for the outcome of later attempts. */
+static void settle_explain_estimate(struct attempt *a, i128 doubt_pusd)
+{
+    struct record *record = a->req->record;
+    char usd[AMOUNT_TEXT_BYTES];
+
+    record_why(record, "The cost is an estimate.");
+    if (doubt_pusd > 0 && a->tariff == NULL && strlen(record->why) < sizeof record->why / 2) {
+        record_why(record, "A hard budget adds at least %s USD of doubt.",
+                   amount_text(doubt_pusd, unit_decimals(UNIT_USD), usd));
+    }
+}
+
+static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
+                             const struct gov_actual *actual)
+{
+    struct req_cost cost = {.pusd = bound_counted(&actual->cost, COUNTED_COST),
+                            .discount_pusd = -actual->cost.to_cost,
+                            .markup_pusd = actual->cost.to_charged - actual->cost.to_cost -
+                                           actual->forgiven_pusd,
+                            .input_tokens = actual->input_tokens,
+                            .cached_tokens = actual->cached_tokens,
+                            .cache_write_tokens = actual->cache_write_tokens,
+                            .output_tokens = actual->output_tokens,
+                            .usage_facts = settle_usage_facts(a, u, actual),
+                            .is_unpriced = actual->is_unpriced};
+
+    if (actual->cached_tokens > 0 && u != NULL) {
+        cost.saved_pusd = cost_discount_pusd(a, u, COUNTED_CHARGED);
+        cost.saved_markup_pusd =
+            a->tariff != NULL ? cost.saved_pusd - cost_discount_pusd(a, u, COUNTED_COST) : 0;
+    }
+    if (a->worker->exports && a->req != NULL && u != NULL && !actual->is_unreported) {
+        exported_note_usage(a->req, u);
+    }
+    if (a->req != NULL) {
+        req_add_cost(a->req, &cost);
+        if (cost.is_unpriced && cost.markup_pusd == 0) {
+            covered_note_budgets(a->req, UNIT_USD, COVERAGE_UNPRICED);
+        } else if (cost.pusd == 0 && cost.markup_pusd == 0 && cost.discount_pusd > 0 &&
+                   a->candidate.provider->spec.flat_pusd > 0) {
+            covered_note_budgets(a->req, UNIT_USD, COVERAGE_FLAT_COST);
+        }
+        if (cost.input_tokens + cost.output_tokens == 0 && !actual->error &&
+            a->upstream.status / 100 == 2 && !attempt_is_free(a) && !a->api->reserves_nothing) {
+            covered_note_budgets(a->req, UNIT_TOKENS, COVERAGE_UNMETERED);
+            covered_note_token_limits(a->req, COVERAGE_UNMETERED);
+        }
+        if (actual->is_estimate && cost.pusd > 0) {
+            settle_explain_estimate(a, settle_doubt_pusd(&a->req->budgets, actual));
+        }
+    } else {
+        req_late_cost_add(&a->late, &cost);
+    }
+}
+
+void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
+{
+    struct gov_actual actual = {.error = error};
+    const struct chat_usage *u =
+        a->relay.parser != NULL ? chat_answer_usage(a->relay.parser) : NULL;
+    struct reservation *r = a->reservation.open;
+
+    RESPONSE_FILTER_EACH (it, a, on_settle) {
+        if (it->filter->on_settle(it->state, &charge)) {
+            return;
+        }
+    }
+    ASSERT(r != NULL);
+    ASSERT(u != NULL || charge == CHARGE_NOTHING);
+    if (charge == CHARGE_USAGE && !cost_is_reported(a, u)) {
+        charge = u->odd ? CHARGE_BOUND : CHARGE_OBSERVED;
+    }
+    off_peak_apply(a);
+    if (a->upstream.probe_bill != NULL) {
+        ASSERT(charge == CHARGE_NOTHING);
+        settle_probe(a, &actual);
+    } else if (charge == CHARGE_NOTHING) {
+        attempt_limits_end(a, charge, &actual.cost);
+    } else if (charge == CHARGE_USAGE && a->estimate.supplied == NULL) {
+        settle_reported(a, u, &actual);
+    } else {
+        settle_estimated(a, charge, &actual);
+    }
+    sizing_end(a);
+    actual.is_unreported = charge != CHARGE_USAGE && a->upstream.probe_bill == NULL;
+    if (actual.is_unpriced) {
+        attempt_warn_unpriced(a);
+    }
+    if (charge == CHARGE_USAGE && !actual.is_estimate) {
+        attempt_margin_learn(a, &actual.cost);
+    }
+    if (charge == CHARGE_USAGE && !error) {
+        if (a->req != NULL && a->req->log.watch != NULL) {
+            cache_facts_on_usage(a, u);
+        }
+        part_facts_on_usage(a, u, &actual.cost);
+    }
+    if (charge != CHARGE_NOTHING && (error || a->req == NULL)) {
+        delivery_settle(a, &actual);
+    }
+    actual.error = actual.error || a->relay.discards;
+    if (actual.error || actual.is_estimate || actual.is_unreported) {
+        settle_check(a, charge, &actual);
+    }
+    a->reservation.open = NULL;
+    attempt_log_cost(a, u, &actual);
+    delivery_post(a, r, &actual);
+}
+
+void attempt_settle_job(struct attempt *a, struct spec_job *ret)
+{
+    gov_settle_job(a->worker->gov, a->reservation.open, &a->arena, ret);
+    a->reservation.open = NULL;
+}

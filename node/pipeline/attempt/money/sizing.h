@@ -1,0 +1,111 @@
+/* Makes a request that is large for a hard budget fit, before it is reserved and again after a
+ * refusal. Each remedy is used only if the bound still does not fit:
+ *
+ *   1. the count that a provider reported for the beginning of the prompt, on any node
+ *   2. the provider's token counter, or else the size of the PDFs
+ *   3. the standard service tier, where the request leaves the tier open
+ *   4. `hosted_tool_allowance`
+ *   5. with `clamp`: a lower output limit, and a wait for the requests that hold the budget
+ *
+ * It goes through all budgets for which the request is large, the tightest first.
+ *
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_MONEY_SIZING_H_
+#define NODE_PIPELINE_ATTEMPT_MONEY_SIZING_H_
+
+#include "node/gov/lease/survey/survey.h"
+#include "node/http/client/whole.h"
+#include "node/llm/bound/prefix.h"
+#include "node/pipeline/attempt/attempt.h"
+#include "node/pricing/guess.h"
+
+/* What is known about the size of the prompt. */
+struct sizing_prompt {
+    bool is_read;
+    struct sip_id target; /* Identifies the team, the provider, the model and its options. */
+    const struct prefixes *prefixes;
+    bool is_recalled; /* A survey for rate limits has brought the counts of its prefixes. */
+    bool is_tight;    /* Its bound has been lowered. */
+
+    int64_t late_bound; /* What sizing_prompt_recall() has found; 0 or less if nothing. */
+
+    bool count_tried, pdfs_tried;
+    int64_t counted;       /* The bound that the counter gave; 0 if it gave none. */
+    int64_t omitted;       /* A bound on the tokens that the counter is not shown. */
+    struct chunkq request; /* To the counter. */
+    struct buf text;       /* Its response. */
+    struct whole_fetch count;
+    bool usable; /* The head of the response promises a count. */
+};
+
+struct attempt_sizing {
+    struct attempt *attempt;
+    bool is_for_limits; /* Only rate limits have used it so far. */
+    enum {
+        SIZING_NOTHING,  /* The bound goes to the ledger as it is. */
+        SIZING_CHECK,    /* Other nodes may have spent so much of @checked that it is large. */
+        SIZING_SURVEY,   /* @demand is missing or out of date. */
+        SIZING_DECISION, /* @demand is fresh. */
+    } needs;
+    const struct view_budget *budget; /* The one that it must fit. */
+    uint64_t visited;                 /* A bit for each budget of the path that has had its turn. */
+    const struct view_budget *checked;
+    bool joined;    /* It counts as a seeker of @budget. */
+    uint64_t *held; /* The accounts of which it counts as a holder. */
+    size_t n_held;
+    struct survey *survey;
+    struct survey_result demand;
+    struct sizing_prompt prompt;
+
+    /* The output limit and the reason for it, before any share of @budget was taken. */
+    int64_t wanted_output;
+    const struct view_budget *wanted_for;
+    struct survey_waiter waiter;
+    bool has_waited;
+    uint64_t wait_until_ms;
+    bool is_watching; /* Its last survey left watches, and none has woken it yet. */
+    struct timer timer;
+
+    unsigned refusals;
+    unsigned races;         /* Refusals in a row of what the survey had found to be free. */
+    struct gov_refusal why; /* The latest. */
+    i128 refused;           /* The amount that it refused; 0 if a retry may succeed anyway. */
+};
+
+/* --- sizing.c --- */
+
+/* Returns the state for rate_bound.c, which tightens the prompt before sizing_run(). */
+struct attempt_sizing *sizing_for_limits(struct attempt *a);
+/* Returns STEP_NEXT when the bound should be reserved. After STEP_WAIT, the current step is run
+ * again. */
+enum step_result sizing_run(struct attempt *a);
+/* Returns STEP_AGAIN for another sizing_run(), or STEP_REFUSED after attempt_budget_refused(). */
+enum step_result sizing_after_refusal(struct attempt *a, const struct gov_refusal *why);
+/* The reservation has been granted. Only for an attempt that has a struct attempt_sizing. */
+void sizing_on_reserved(struct attempt *a);
+/* Cancels whatever is pending, and stops counting the attempt as a seeker or holder. */
+void sizing_end(struct attempt *a);
+
+/* --- sizing_prompt.c --- */
+
+/* Finds the prefixes of the request, unless that has been done. Returns false if another thread
+ * does that; the attempt's current step is then run again. */
+bool sizing_prompt_read(struct attempt_sizing *s);
+/* Lowers the prompt's bound to what the counts in s->demand and its PDFs allow. */
+void sizing_prompt_apply(struct attempt_sizing *s);
+/* Asks the provider's counter, if that could help and has not been tried. Returns true if it has;
+ * the attempt's current step is then run again. */
+bool sizing_prompt_count(struct attempt_sizing *s);
+/* Like sizing_prompt_read(), with the PDFs, unless the provider has counted them. */
+bool sizing_prompt_read_pdfs(struct attempt_sizing *s);
+/* While the request is in flight, asks the other nodes for counts if this one knows too little. */
+void sizing_prompt_recall(struct attempt_sizing *s);
+/* Returns the lowest known bound on the prompt, even if the reservation had no need for it. */
+int64_t sizing_prompt_tightest(const struct attempt_sizing *s);
+void sizing_prompt_stop(struct attempt_sizing *s);
+/* Remembers the prompt's tokens that @u reports. The request may be gone. */
+void sizing_prompt_learn(struct attempt_sizing *s, const struct chat_usage *u);
+/* Like sizing_prompt_read(), into a->reservation.measured. */
+bool sizing_prompt_measure(struct attempt *a, bool reads_pdfs);
+
+#endif /* NODE_PIPELINE_ATTEMPT_MONEY_SIZING_H_ */

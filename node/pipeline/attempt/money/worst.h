@@ -1,0 +1,23 @@
+/* The most that a response without usage can have cost. Rate limits count it, and hard budgets
+ * count as doubt what it has beyond the estimate. It is never billed. Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_MONEY_WORST_H_
+#define NODE_PIPELINE_ATTEMPT_MONEY_WORST_H_
+
+#include "node/pipeline/attempt/attempt.h"
+
+/* No model that hides its output generates faster than this. */
+#define HIDDEN_TOKENS_PER_SECOND 1000
+
+/* @charge is CHARGE_OBSERVED or CHARGE_BOUND. */
+struct bound worst_case(struct attempt *a, enum attempt_charge charge);
+/* Whether the provider's side has broken a stream, which a budget may assume to have ended. */
+bool worst_is_broken(const struct attempt *a);
+/* The worst case under that assumption. */
+struct bound worst_until_break(const struct attempt *a);
+/* The worst case of the attempt's probe. */
+struct bound worst_of_probe(const struct attempt *a);
+/* Returns a bound on the tokens that the model may have generated so far without showing them. It
+ * does not depend on budgets. */
+uint64_t worst_output_unseen(const struct attempt *a);
+
+#endif /* NODE_PIPELINE_ATTEMPT_MONEY_WORST_H_ */

@@ -1,0 +1,41 @@
+/* Decides whether a target that has rejected a request gets a changed one. There are four changes,
+ * and each is tried at most once, so that a request loses no more than it must:
+ *
+ *   - the sampling settings that the error names are left out;
+ *   - the history is fitted;
+ *   - everything is fitted;
+ *   - the reasoning controls are left out, if the error names them.
+ *
+ * Fitting concerns a request in the provider's own API, since a translation is always fitted.
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_PREPARE_REPAIR_H_
+#define NODE_PIPELINE_ATTEMPT_PREPARE_REPAIR_H_
+
+#include "node/llm/dialect/error_limit.h"
+#include "node/pipeline/attempt/attempt.h"
+
+/* What the target's rejections have led to so far. */
+struct repair_plan {
+    unsigned rules;         /* FIT_* */
+    unsigned sampling;      /* A bit for each enum sampling_setting that is left out. */
+    bool reasoning;         /* The reasoning controls are left out. */
+    bool reasoning_was_off; /* That was the last change, and they had turned reasoning off. */
+    bool may_be_blocked;    /* There is no evidence that the content has not caused the last one. */
+    struct error_limit limit; /* See added_limit.h. */
+    unsigned limit_tries;
+};
+
+/* After the error response @body: whether the target is to get the request again. If so, the
+ * attempt must end with ATTEMPT_FAILED. */
+bool repair_after_error(struct attempt *a, struct slice body);
+/* The attempt with a changed request is ending. If the target has not judged that request, for
+ * example in an outage, the earlier rejection still decides whether other targets may get it. */
+void repair_on_end(const struct attempt *a);
+/* Removes the planned sampling settings from the provider's request, and reports them. */
+enum step_result repair_drop_sampling(struct attempt *a);
+/* Whether the target has rejected the reasoning controls of this request or of a recent one. */
+bool repair_suspects_reasoning(const struct attempt *a);
+/* Then removes those that it would reject, and reports them. */
+enum step_result repair_drop_reasoning(struct attempt *a);
+
+#endif /* NODE_PIPELINE_ATTEMPT_PREPARE_REPAIR_H_ */

@@ -1,0 +1,188 @@
+/* An attempt's call to the provider: the request that is sent, and what the outcome says about the
+ * provider.
+ *
+ * The response comes from an HTTP fetch, the built-in simulator, a drill or the API's own send().
+ * All four report it through attempt_on_head() and its siblings (relay.h).
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_UPSTREAM_UPSTREAM_H_
+#define NODE_PIPELINE_ATTEMPT_UPSTREAM_UPSTREAM_H_
+
+#include "node/http/client/fetch.h"
+#include "node/llm/dialect/error_read.h"
+#include "node/llm/provider/provider.h"
+#include "node/llm/provider/sim.h"
+#include "node/pipeline/attempt/relay/error_screen.h"
+#include "node/pipeline/request/step.h"
+
+/* Why a request may or may not be sent again after an error; see rejection.h. */
+enum upstream_evidence {
+    EVIDENCE_KNOWN,   /* The verdict is certain, and decides. */
+    EVIDENCE_TARGET,  /* The target rejects everything. */
+    EVIDENCE_FEATURE, /* It lacks a feature that the request uses. */
+    EVIDENCE_INVALID, /* It blames a setting, or the route has `rejected: any`. */
+    /* With the rest, the request stays where it is. */
+    EVIDENCE_NONE,
+    EVIDENCE_UNWANTED, /* The route has `rejected: refuse`, or two targets blame the request. */
+    EVIDENCE_TOOLS_RAN /* Hosted tools may have run. */
+};
+
+/* See upstream_progress.c. */
+struct upstream_progress {
+    struct timer timer;
+    uint64_t at_us; /* When the attempt began or last had output; 0 if it is not watched. */
+    uint64_t bytes; /* Its output until then. */
+    bool has_output, is_waiting, has_probed;
+};
+
+struct attempt_upstream {
+    struct fetch *fetch;
+    struct sim *sim;
+    struct sim_start *sim_start;      /* Set if the simulator responds without a delay. */
+    struct unsigned_request *signing; /* Set until a large request has been signed. */
+    struct early_body *early;         /* The result of attempt_write_step, until it is sent. */
+    struct timer timer;               /* Drives the simulator or a drill. */
+    /* Set while the simulator delivers a piece; cleared if that ends the attempt. */
+    bool *sim_alive;
+    bool delayed;      /* A drill is delaying the request, so nothing has been sent. */
+    uint64_t delay_us; /* That delay, which counts as the provider's latency. */
+
+    struct timer first_timer; /* Limits the wait for the first content. */
+    bool was_paused;          /* It has fired while the relay was offloaded. */
+    bool kept_alive;          /* The provider has sent a keep-alive. */
+
+    bool sent;
+    uint64_t sent_us;  /* When the request was sent; 0 until then. */
+    uint64_t first_us; /* When the first content of a stream arrived; 0 until then. */
+    int status;        /* The provider's HTTP status; 0 until the head arrives. */
+    enum provider_verdict verdict;
+    bool repairable;           /* The translator repairs what the error complains of. */
+    bool listed_error;         /* A route has the error in its `failover_on`. */
+    struct error_report error; /* Its message has passed the screen, or is empty. */
+    struct headers headers;    /* A copy, because they are needed after the fetch has ended. */
+
+    struct error_report original; /* @error before the screen. It must never be shown. */
+    struct slice error_body;
+    bool unexplained;   /* See struct error_report. */
+    bool drilled;       /* A drill has made the error. */
+    bool serves_others; /* The target has served a probe. */
+    enum upstream_evidence evidence;
+    void (*on_confirmed)(struct attempt *a);
+    struct probe_request *probe;   /* Set while the attempt waits for one; see probe.h. */
+    struct probe_bill *probe_bill; /* Set if the provider may bill the attempt's probe. */
+
+    bool failed;               /* The provider is at fault. */
+    const char *code, *reason; /* From attempt_record_failure(), in the request's arena; or NULL. */
+
+    struct upstream_progress progress;
+    struct late_outcome *late; /* Set if the client has left before the outcome was known. */
+    bool is_probe;             /* The attempt sends nothing else; see silence_probe.h. */
+
+    bool in_flight;  /* It counts toward the target's number of open requests. */
+    bool reported;   /* An outcome has been reported to the target's health record. */
+    uint32_t streak; /* What health_good() returned, so that a later failure can revoke it. */
+};
+
+static inline bool upstream_must_stay(const struct attempt_upstream *u)
+{
+    return u->evidence >= EVIDENCE_NONE;
+}
+
+/* Whether the error is a 429 or 5xx that may be a block, which only a probe can tell. */
+static inline bool upstream_is_suspect(const struct attempt_upstream *u)
+{
+    return u->unexplained && u->error.transient_status != 0;
+}
+
+/* --- upstream.c --- */
+
+/* Writes the provider's body in advance if that would stall the worker, because the send step
+ * cannot wait for another thread. */
+extern const struct attempt_step attempt_write_step;
+/* Writes it again if a budget has lowered the output limit since. */
+extern const struct attempt_step attempt_write_again_step;
+/* Discards that body, if it has not been sent. */
+void attempt_drop_early(struct attempt *a);
+/* Sets up the response parser and the response filters, and sends the request. */
+extern const struct attempt_step attempt_send_step;
+/* Sends the request, for the first time or again. */
+void attempt_send_now(struct attempt *a);
+/* Records that the request has left. An API's own send() must call this. */
+void attempt_on_sent(struct attempt *a);
+/* Stops the source of the response. */
+void attempt_upstream_cancel(struct attempt *a);
+void attempt_upstream_end(struct attempt *a);
+
+/* --- upstream_wait.c --- */
+
+/* Starts the time limit for the first content, if there is one. */
+void attempt_wait_begin(struct attempt *a);
+/* Passes on a keep-alive in @piece, which has just arrived from the provider. */
+void attempt_wait_keepalive(struct attempt *a, struct slice piece);
+
+/* --- upstream_drill.c --- */
+
+/* Returns true if a configured drill simulates a fault in place of this request. */
+bool attempt_drill(struct attempt *a);
+
+/* --- upstream_platform.c: dialects that are hosted on another platform (enum view_form) --- */
+
+/* Whether the platform needs the body in another format, and the conversion to it. */
+bool attempt_platform_converts(const struct attempt *a);
+void attempt_platform_convert(struct attempt *a, struct chunkq *body);
+/* Prepares for the platform's format of the response. */
+void attempt_platform_begin(struct attempt *a);
+/* @path is the dialect's usual path. */
+struct slice attempt_platform_target(struct attempt *a, struct slice path);
+/* Returns the `anthropic_version` that the platform needs in the body, or NULL. */
+const char *attempt_platform_version(const struct attempt *a);
+void attempt_platform_rewrite(struct attempt *a, struct chat_change *c);
+void attempt_platform_headers(struct attempt *a, struct headers *h);
+
+/* --- upstream_error.c --- */
+
+/* Returns what decides which of the provider's errors this client may see. */
+struct error_screen attempt_error_screen(const struct attempt *a);
+/* Sets a->upstream.error and refines the verdict from an error response, and returns its body. */
+struct slice attempt_read_error(struct attempt *a);
+/* Returns the data of the first of @events that has no nested `error`, but is one. */
+struct slice attempt_find_error_event(struct slice events);
+/* These set a->relay.error_event if @events has such an error, or @page is a proxy's block. */
+void attempt_keep_error_event(struct attempt *a, const struct chunkq *events);
+void attempt_keep_block_page(struct attempt *a, struct slice page);
+/* Sets a->upstream.error from a response with status 200 that holds an error or has failed. */
+void attempt_read_error_event(struct attempt *a);
+/* Returns ": " and the start of the provider's message for a record, or an empty string. */
+const char *attempt_error_quote(struct attempt *a);
+/* Lists the attempt among the record's failures. If @reason holds attempt_error_quote(), that
+ * becomes the entry's message. */
+void attempt_record_failure(struct attempt *a, const char *code, const char *reason);
+/* Notes the attempt for `from: attempts` if it has called its provider. It needs a->req. */
+void attempt_record_call(struct attempt *a);
+/* Records that the provider's stream has ended with the error in a->upstream.error. */
+void attempt_record_stream_error(struct attempt *a);
+/* Whether @body is a complete JSON object, or a list of one, that does not reveal the credential.
+ * If so, it becomes the error in the form that the client's SDK recognizes. */
+bool attempt_error_for_client(struct attempt *a, struct slice *body);
+/* Keeps one credential's 429 for the client, in case the next credential is out of service. */
+void attempt_keep_rate_limit(struct attempt *a);
+/* Sets call->last_error from the verdict on an error response. */
+void attempt_verdict_error(struct attempt *a);
+/* Sets call->last_error from a transport failure. */
+void attempt_failure_error(struct attempt *a, const struct fetch_failure *why);
+
+/* --- upstream_health.c: input for circuit breakers and latency-based routing --- */
+
+/* Returns the target's record, which is created if there is room, or NULL. */
+struct health_record *attempt_health_record(struct attempt *a);
+void attempt_health_begin(struct attempt *a);   /* The request is about to be sent. */
+void attempt_health_success(struct attempt *a); /* Content has arrived. */
+void attempt_health_failure(struct attempt *a); /* This may follow a success. */
+/* Goes by the verdict on an error response. */
+void attempt_health_error(struct attempt *a);
+void attempt_health_first_token(struct attempt *a); /* Records the time to the first token. */
+void attempt_health_complete(struct attempt *a);    /* Records the speed of the output. */
+void attempt_health_end(struct attempt *a);
+/* Logs, once for each model, that it is used without a price. */
+void attempt_warn_unpriced(struct attempt *a);
+
+#endif /* NODE_PIPELINE_ATTEMPT_UPSTREAM_UPSTREAM_H_ */

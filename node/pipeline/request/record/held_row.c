@@ -1,0 +1,80 @@
+#include "node/pipeline/request/record/held_row.h"
+
+#include "base/crypto.h"
+#include "base/jsonw.h"
+#include "node/gov/view/view_child.h"
+#include "node/pipeline/request/record/origin.h"
+
+void held_row_init(struct buf *held, const struct row *row)
+{
+    buf_init(held, ROW_LONG_BYTES_MAX);
+    row_add(held, row);
+}
+
+bool held_row_decode(const struct buf *held, struct row *ret)
+{
+    struct slice rows = buf_slice(held), bytes;
+
+    return rows.n > 0 && row_next(&rows, &bytes) == 1 && row_read(bytes, ret) == 0;
+}
+
+/* It has what usage is grouped by, but is no part of the caller's trace or session. */
+void held_row_of_probe(const struct req *r, struct slice provider, struct slice model,
+                       struct buf *ret)
+{
+    const struct view_facts *facts = req_counted(r);
+    char id[RECORD_ID_BYTES] = "req_";
+    struct row row = {.at_us = (uint64_t)loop_cluster_ms(r->worker->loop) * 1000,
+                      .node = r->worker->node,
+                      .key = slice_str(r->record->key),
+                      .name = SLICE(RECORD_INTERNAL),
+                      .provider = provider,
+                      .model = model,
+                      .attempts = 1,
+                      .flags = ROW_CALLED};
+
+    origin_fill(r, &row);
+    base62_rng(&r->worker->rng, id + strlen(id), strlen(r->id) - strlen(id));
+    row.id = slice_str(id);
+    row.trace = row.parent = row.session = SLICE("");
+    if (r->caller.key->child != NULL) {
+        row.child_path = r->caller.key->child->path;
+    }
+    if (facts->n_tags > 0) {
+        struct jsonw_object tags;
+        struct jsonw *w = jsonw_begin(&tags);
+
+        for (size_t i = 0; i < facts->n_tags; i++) {
+            jsonw_key_slice(w, facts->tags[i].key);
+            jsonw_slice(w, facts->tags[i].value);
+        }
+        row.meta = jsonw_finish(&tags, r->arena);
+    }
+    held_row_init(ret, &row);
+}
+
+void held_row_set_outcome(struct buf *held, const struct record_call *outcome)
+{
+    struct buf old = *held;
+    struct row row;
+
+    if (held_row_decode(&old, &row)) {
+        row.status = (uint64_t)outcome->status;
+        row.code = slice_str(outcome->code);
+        row.why = slice_str(outcome->reason);
+        row.flags |= outcome->failed ? ROW_FAILED : 0;
+        row.total_us = outcome->end_us - outcome->start_us;
+        held_row_init(held, &row);
+        buf_deinit(&old);
+    }
+}
+
+void held_row_store(struct buf *held, struct req_worker *w)
+{
+    struct row row;
+
+    if (held_row_decode(held, &row)) {
+        records_out_add(&w->rows, &row);
+    }
+    buf_deinit(held);
+}

@@ -1,0 +1,21 @@
+/* Encoded rows that wait for the outcome of a call to a provider. An empty buffer stands for a row
+ * that is not recorded. Thread: worker. */
+#ifndef NODE_PIPELINE_REQUEST_RECORD_HELD_ROW_H_
+#define NODE_PIPELINE_REQUEST_RECORD_HELD_ROW_H_
+
+#include "node/pipeline/request/req.h"
+
+/* The code of a call that the gateway closed before any content. */
+#define HELD_ROW_UNANSWERED "unanswered"
+
+void held_row_init(struct buf *held, const struct row *row);
+/* The slices of @ret point into @held. Thread: any. */
+bool held_row_decode(const struct buf *held, struct row *ret);
+/* Writes the row of a probe for which the caller of @r pays. */
+void held_row_of_probe(const struct req *r, struct slice provider, struct slice model,
+                       struct buf *ret);
+void held_row_set_outcome(struct buf *held, const struct record_call *outcome);
+/* Stores the row, and frees @held. */
+void held_row_store(struct buf *held, struct req_worker *w);
+
+#endif /* NODE_PIPELINE_REQUEST_RECORD_HELD_ROW_H_ */

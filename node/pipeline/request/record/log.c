@@ -1,0 +1,674 @@
+/* The request log. Every request leaves a record in the worker's ring, and a row in the telemetry
+ * store if the node has one. */
+#include <string.h>
+
+#include "base/capacity/memory_budget.h"
+#include "base/check.h"
+#include "base/json.h"
+#include "base/levels.h"
+#include "base/log.h"
+#include "node/gov/child_refusal.h"
+#include "node/gov/view/view_child.h"
+#include "node/http/server/subrequest.h"
+#include "node/pipeline/request/agent.h"
+#include "node/pipeline/request/offload/pure_job.h"
+#include "node/pipeline/request/record/exported.h"
+#include "node/pipeline/request/record/held_row.h"
+#include "node/pipeline/request/record/last_prompt.h"
+#include "node/pipeline/request/record/miss_watch.h"
+#include "node/pipeline/request/record/origin.h"
+#include "node/pipeline/request/record/record_policy.h"
+#include "node/telemetry/formats/export.h"
+#include "node/telemetry/store/row_body.h"
+
+#define META_BYTES (16u << 10)
+#define LATE_BYTES \
+    memory_scaled(64u << 20) /* Beyond this, a worker's waiting rows lose their content. */
+
+/* Returns the first @n bytes of @q in one piece. */
+static struct slice row_join(const struct chunkq *q, size_t n, struct arena *a)
+{
+    char *text;
+
+    if (q->first != NULL && q->first->n >= n) {
+        return slice_of(q->first->p, n);
+    }
+    text = arena_alloc(a, n + 1);
+    return slice_of(text, chunkq_peek(q, 0, text, n));
+}
+
+/* If the string was truncated within an escape, up to 11 bytes are dropped. */
+static struct slice row_unescape(struct slice text, struct arena *a)
+{
+    yyjson_doc *doc;
+    struct slice decoded = SLICE("");
+    struct buf json;
+
+    for (unsigned cut = 0; cut < 12 && cut < text.n && decoded.n == 0; cut++) {
+        buf_init(&json, text.n + 2);
+        buf_add_u8(&json, '"');
+        buf_add(&json, text.p, text.n - cut);
+        buf_add_u8(&json, '"');
+        if (json_parse_loose(buf_slice(&json), &doc) == 0) {
+            decoded = arena_slice(a, json_slice(yyjson_doc_get_root(doc)));
+            yyjson_doc_free(doc);
+        }
+        buf_deinit(&json);
+    }
+    return decoded;
+}
+
+/* Ends @withhold. */
+static void row_set_output(struct row *row, const struct req_output *o, struct withhold *withhold,
+                           struct arena *a)
+{
+    row->output = o->escaped.n > 0 ? row_unescape(buf_slice(&o->escaped), a)
+                                   : row_join(&o->plain, o->plain.n_bytes, a);
+    if (withhold->n > 0) {
+        row->flags |= withhold_text(withhold, SPEC_ON_OUTPUT, &row->output, a) ? 0 : ROW_CUT;
+        withhold_deinit(withhold);
+    }
+}
+
+static size_t row_output_bytes(const struct req_output *o)
+{
+    return o->plain.n_bytes + o->escaped.n;
+}
+
+/* The body is stored as guardrails left it, so redacted values stay redacted. Returns true if it
+ * is left for row_add_with_body(), which saves joining a long one. */
+static bool row_content(const struct req *r, struct row *row)
+{
+    const struct chunkq *body = &r->body.data;
+    const size_t n = body->n_bytes;
+    struct record_policy policy;
+
+    record_policy_find(r, r->arena, &policy);
+    row_set_output(row, &r->log.output, &policy.withhold, r->arena);
+    row->flags |= ROW_LONG;
+    if (n > ROW_TEXT_BYTES_MAX && n <= ROW_LONG_TEXT_BYTES_MAX) {
+        return true;
+    }
+    row->input = row_join(body, n, r->arena);
+    return false;
+}
+
+static void row_hold(const struct req *r, struct row *row, struct buf *out)
+{
+    const bool has_room = r->worker->late_bytes < LATE_BYTES;
+
+    buf_init(out, ROW_LONG_BYTES_MAX);
+    row->flags |= r->log.with_content && !has_room ? ROW_CUT : 0;
+    if (r->log.with_content && has_room && row_content(r, row)) {
+        row_add_with_body(out, row, &r->body.data);
+    } else {
+        row_add(out, row);
+    }
+    r->worker->late_bytes += out->n;
+}
+
+/* A row whose long content is shortened and encoded on another thread. */
+struct row_job {
+    struct pure_job job;
+    struct req_output output;
+    struct record_policy policy;
+    struct buf bare; /* The row without its content. */
+    struct buf row;
+    struct miss_watch *watch; /* It gets the row, unless it is NULL. */
+};
+
+static void row_job_run(struct pure_job *job)
+{
+    struct row_job *j = (struct row_job *)job;
+    struct arena texts;
+    struct row row;
+
+    arena_init(&texts, NULL);
+    records_out_init_long(&j->row);
+    if (held_row_decode(&j->bare, &row)) {
+        row.input = row_join(&job->body, job->body.n_bytes, &texts);
+        row_set_output(&row, &j->output, &j->policy.withhold, &texts);
+        row_add(&j->row, &row);
+    }
+    arena_deinit(&texts);
+}
+
+static void row_job_done(void *owner)
+{
+    struct row_job *j = owner;
+    struct pure_job *job = &j->job;
+
+    if (j->watch != NULL) {
+        miss_watch_add_row(j->watch, &j->row);
+    } else {
+        records_out_take_long(&job->worker->rows, &j->row);
+    }
+    job->worker->late_bytes -= job->body.n_bytes + row_output_bytes(&j->output);
+    req_output_deinit(&j->output);
+    buf_deinit(&j->bare);
+    pure_job_release(job);
+}
+
+static void row_job_start(struct req *r, struct row *row)
+{
+    static const struct pure_job_ops ops = {.run = row_job_run};
+    const struct body bytes = body_of_chunks(&r->body.data);
+    struct row_job *j = pure_job_new(&ops, sizeof *j, r, &bytes);
+
+    if (miss_watch_wants_row(r->log.watch)) {
+        j->watch = r->log.watch;
+        miss_watch_expect_row(j->watch);
+    }
+    record_policy_find(r, &j->job.arena, &j->policy);
+    j->output = r->log.output;
+    r->log.output = (struct req_output){0};
+    row->flags |= ROW_LONG;
+    buf_init(&j->bare, ROW_LONG_BYTES_MAX);
+    row_add(&j->bare, row);
+    r->worker->late_bytes += r->body.data.n_bytes + row_output_bytes(&j->output);
+    if (!pure_job_start(&j->job, r, row_job_done, j)) {
+        row_job_done(j);
+    }
+}
+
+/* Such jobs leave half of the room to the rows that wait for a cost. */
+static bool row_needs_job(const struct req *r)
+{
+    const size_t input = r->body.data.n_bytes, output = row_output_bytes(&r->log.output);
+
+    return (input > ROW_LONG_TEXT_BYTES_MAX || output > THRESHOLD_PARSE_BYTES) &&
+           r->worker->late_bytes + input + output <= LATE_BYTES / 2;
+}
+
+static void row_send_to_watch(struct req *r, struct row *row)
+{
+    struct buf out;
+
+    records_out_init_long(&out);
+    if (r->log.with_content && row_content(r, row)) {
+        row_add_with_body(&out, row, &r->body.data);
+    } else {
+        row_add(&out, row);
+    }
+    miss_watch_expect_row(r->log.watch);
+    miss_watch_add_row(r->log.watch, &out);
+}
+
+static void row_send(struct req *r, struct row *row)
+{
+    struct records_out *out = &r->worker->rows;
+
+    if (r->log.late != NULL) {
+        row_hold(r, row, &r->log.late->row);
+    } else if (r->log.with_content && row_needs_job(r)) {
+        row_job_start(r, row);
+    } else if (r->log.watch != NULL && miss_watch_wants_row(r->log.watch)) {
+        row_send_to_watch(r, row);
+    } else if (r->log.with_content && row_content(r, row)) {
+        records_out_add_with_body(out, row, &r->body.data);
+    } else {
+        records_out_add(out, row);
+    }
+}
+
+static bool row_embeds(const struct req *r)
+{
+    const char *path = r->endpoint->paths[0];
+
+    return r->record->output_tokens == 0 && path != NULL && strstr(path, "mbed") != NULL;
+}
+
+static void row_attempts(struct jsonw *w, const struct record_attempt *a)
+{
+    jsonw_key(w, EXPORT_ATTEMPTS);
+    jsonw_arr(w);
+    for (; a != NULL; a = a->next) {
+        jsonw_obj(w);
+        jsonw_kstr(w, "provider", a->provider);
+        jsonw_kstr(w, "model", a->model);
+        jsonw_kstr(w, "error", a->code);
+        jsonw_ku64(w, "end_us", a->end_us);
+        jsonw_obj_end(w);
+    }
+    jsonw_arr_end(w);
+}
+
+static void row_meta(const struct req *r, const struct record_attempt *earlier, struct buf *out)
+{
+    struct jsonw w;
+
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    if (earlier != NULL) {
+        row_attempts(&w, earlier);
+    }
+    for (size_t i = 0; i < req_counted(r)->n_tags; i++) {
+        jsonw_key_slice(&w, req_counted(r)->tags[i].key);
+        jsonw_slice(&w, req_counted(r)->tags[i].value);
+    }
+    jsonw_obj_end(&w);
+}
+
+static uint64_t row_usage_facts(uint64_t usage, uint64_t n_inferred_tags)
+{
+    struct facts f = {.words[FACTS_USAGE] = usage};
+
+    FACT_SET(&f, inferred_tags, n_inferred_tags);
+    return f.words[FACTS_USAGE];
+}
+
+/* Writes a row for each of the record's calls. It repeats what identifies the @request. */
+static void row_write_calls(struct req *r, const struct row *request)
+{
+    struct buf meta;
+
+    buf_init(&meta, META_BYTES);
+    if (req_counted(r)->n_tags > 0) {
+        row_meta(r, NULL, &meta);
+    }
+    for (const struct record_call *c = r->record->calls; c != NULL; c = c->next) {
+        const struct row row = {
+            .kind = ROW_ATTEMPT,
+            .id = slice_str(arena_printf(r->arena, "%s.%u", r->record->id, c->number)),
+            .parent = request->id,
+            .trace = request->trace.n > 0 ? request->trace : request->id,
+            .seen_us = request->seen_us,
+            .node = request->node,
+            .team = request->team,
+            .key = request->key,
+            .child_path = request->child_path,
+            .user = request->user,
+            .owners = request->owners,
+            .session = request->session,
+            .name = request->name,
+            .agent = request->agent,
+            .subagent = request->subagent,
+            .prompt = request->prompt,
+            .prompt_version = request->prompt_version,
+            .model_asked = request->model_asked,
+            .meta = buf_slice(&meta),
+            .provider = slice_str(c->provider),
+            .model = slice_str(c->model),
+            .code = slice_str(c->code),
+            .why = slice_str(c->reason),
+            .status = (uint64_t)c->status,
+            .attempts = c->number,
+            .flags = (request->flags & ROW_STREAM) | ROW_CALLED | (c->failed ? ROW_FAILED : 0),
+            .at_us = request->at_us + c->start_us,
+            .total_us = c->end_us - c->start_us,
+            .first_byte_us = c->first_byte_us > c->start_us ? c->first_byte_us - c->start_us : 0};
+
+        if (c->held != NULL) {
+            held_row_init(c->held, &row);
+        } else {
+            records_out_add(&r->worker->rows, &row);
+        }
+    }
+    buf_deinit(&meta);
+}
+
+static uint64_t row_child_budget(const struct view_key *k)
+{
+    const i128 limit = k->child->budget != NULL ? k->child->budget->spec.limit : 0;
+
+    return limit < INT64_MAX ? (uint64_t)limit : 0;
+}
+
+/* A child key leaves the cluster's state when it ends, so its requests keep what it was given. */
+static void row_describe_child(const struct req *r, struct row *row)
+{
+    const struct view_key *top = r->caller.key;
+
+    row->child_path = top->child->path;
+    if (view_feature_level(r->view) < CHILD_BUDGET_LEVEL) {
+        return;
+    }
+    row->child_pusd = row_child_budget(top);
+    while (top->child->parent != NULL && top->child->parent->child != NULL) {
+        top = top->child->parent;
+    }
+    row->child_root_pusd = row_child_budget(top);
+}
+
+static void row_name_diversion(struct req *r, struct row *row)
+{
+    const struct record_attempt *first =
+        r->log.avoided != NULL ? r->log.avoided : r->record->earlier;
+    const struct slice provider = slice_str(first->provider), model = slice_str(first->model);
+
+    if (row->provider.n > 0 &&
+        !(slice_eq(row->provider, provider) && slice_eq(row->model, model))) {
+        row->diverted_from = slice_str(arena_printf(r->arena, "%s/%s", provider.p, model.p));
+        row->diverted_reason = slice_str(first->code);
+    }
+}
+
+/* A request that the gateway refused says nothing about the target that was chosen for it. */
+static void row_name_called(const struct record *rec, struct row *row)
+{
+    const struct record_call *last = rec->calls;
+
+    if (rec->is_one_call || (last != NULL && last->number == rec->attempts) || rec->code[0] == 0 ||
+        strstr(rec->code, "upstream") != NULL) {
+        return;
+    }
+    row->provider = last != NULL ? slice_str(last->provider) : SLICE("");
+    row->model = last != NULL ? slice_str(last->model) : row->model;
+}
+
+/* A request that the gateway refused has no content, so it is not worth a hash. */
+static void row_add_evidence(struct req *r, struct row *row)
+{
+    if (row->status < 400 || r->record->calls != NULL || r->log.with_content) {
+        last_prompt_note(r);
+    }
+    row->prompt_hash = r->log.prompt_hash;
+    if (r->worker->exports) {
+        row->details = exported_details(r, row);
+    }
+}
+
+static void row_write(struct req *r)
+{
+    const struct record *rec = r->record;
+    const uint64_t usage_facts = row_usage_facts(
+        r->log.facts.words[FACTS_USAGE], req_counted(r)->n_tags - r->caller.attribution.n_tags);
+    struct row row = {.at_us = (uint64_t)rec->at_ms * 1000,
+                      .node = r->worker->node,
+                      .key = slice_str(rec->key),
+                      .client_ip = slice_str(rec->client_ip),
+                      .model_asked = slice_str(rec->model_asked),
+                      .provider = slice_str(rec->provider),
+                      .model = slice_str(rec->model),
+                      .code = slice_str(rec->code),
+                      .why = slice_str(rec->why),
+                      .failures = rec->failures,
+                      .findings = rec->findings,
+                      .status = (uint64_t)rec->status,
+                      .attempts = rec->attempts,
+                      .flags =
+                          (rec->stream ? ROW_STREAM : 0) | (rec->client_left ? ROW_CLIENT_LEFT : 0),
+                      .input_tokens = rec->input_tokens,
+                      .output_tokens = rec->output_tokens,
+                      .cached_tokens = r->log.cached_tokens,
+                      .cache_write_tokens = r->log.cache_write_tokens,
+                      .request_bytes = r->log.request_bytes,
+                      .output_limit = r->log.output_limit,
+                      .request_facts = r->log.facts.words[FACTS_REQUEST],
+                      .bound_facts = r->log.facts.words[FACTS_BOUND],
+                      .usage_facts = usage_facts,
+                      .reserved_pusd = (uint64_t)rec->reserved_pusd,
+                      .saved_pusd = r->log.saved_pusd,
+                      .saved_markup_pusd = r->log.saved_markup_pusd,
+                      .share = r->log.share,
+                      .priority = r->log.priority,
+                      .response_key = r->log.response_key,
+                      .rpc_method = r->log.rpc_method,
+                      .prompt = r->log.prompt,
+                      .prompt_version = r->log.prompt_version,
+                      .chosen = rec->chosen != NULL ? slice_str(rec->chosen) : SLICE(""),
+                      .cost_pusd = (uint64_t)i128_to_i64_sat(rec->cost_pusd),
+                      .discount_pusd = (uint64_t)i128_to_i64_sat(rec->discount_pusd),
+                      .markup_pusd = (uint64_t)i128_to_i64_sat(rec->markup_pusd),
+                      .total_us = rec->total_us,
+                      .first_byte_us = rec->first_byte_us,
+                      .overhead_us = rec->overhead_us};
+    struct buf meta;
+
+    if (rec->wait_us > 0) {
+        row.wait_us = rec->wait_us;
+        row.wait_reason = slice_str(rec->wait_reason);
+    }
+    if (r->caller.agent != NULL) {
+        row.agent = slice_str(r->caller.agent->name);
+        row.subagent = r->caller.agent->subagent;
+        row.tools = r->log.tools;
+    }
+    if (rec->internal && row.rpc_method.n == 0) { /* The calls of an MCP batch are the client's. */
+        row.name = SLICE(RECORD_INTERNAL);
+    }
+    if (r->log.cache_hit) { /* The provider that once produced the response had no part in it. */
+        row.provider = SLICE("");
+        row.flags |= ROW_CACHE_HIT;
+    }
+    if (r->log.route_targets.n > 0 && !r->log.cache_hit && rec->code[0] == 0) {
+        row.route_targets = r->log.route_targets;
+    }
+    if (rec->failures.n > 0) {
+        row_name_called(rec, &row);
+    }
+    if (r->log.avoided != NULL || rec->earlier != NULL) {
+        row_name_diversion(r, &row);
+    }
+    if (r->error.budget != NULL) {
+        row.budget = slice_str(r->error.budget);
+    }
+    if (r->caller.key != NULL && r->caller.key->child != NULL) {
+        row_describe_child(r, &row);
+    }
+    origin_fill(r, &row);
+    row.flags |= (row_embeds(r) ? ROW_EMBEDS : 0) | (rec->unpriced ? ROW_UNPRICED : 0);
+    row.flags |= r->log.is_own_list ? ROW_OWN_LIST : 0;
+    row_add_evidence(r, &row);
+    if (r->view != NULL && view_feature_level(r->view) >= ROW_LEVEL_ATTEMPT) {
+        row.flags |= rec->is_one_call && rec->attempts == 1 ? ROW_CALLED : 0;
+        if (rec->calls != NULL) {
+            row_write_calls(r, &row);
+        }
+    }
+    if (req_counted(r)->n_tags == 0 && rec->earlier == NULL) {
+        row_send(r, &row);
+        return;
+    }
+    buf_init(&meta, META_BYTES);
+    row_meta(r, rec->earlier, &meta);
+    row.meta = buf_slice(&meta);
+    row_send(r, &row);
+    buf_deinit(&meta);
+}
+
+/* Returns the text of the provider's error that the client got. */
+static const char *req_forwarded_message(const struct req *r)
+{
+    const char *text = "The provider rejected the request.";
+    yyjson_doc *doc = yyjson_read(r->record->failures.p, r->record->failures.n, 0);
+    yyjson_val *failure;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, failure)
+    {
+        const struct slice quote = json_slice(yyjson_obj_get(failure, "message"));
+        if (quote.n > 0 && yyjson_equals_str(yyjson_obj_get(failure, "code"), r->record->code)) {
+            text = arena_join(r->arena, SLICE("The provider rejected the request: "), quote);
+            break;
+        }
+    }
+    yyjson_doc_free(doc);
+    return text;
+}
+
+/* Agents probe for optional paths, and such a 404 would hide the error that matters. */
+static void req_note_child_refusal(const struct req *r)
+{
+    const struct record *rec = r->record;
+    const struct child_refusal refusal = {.at_ms = rec->at_ms,
+                                          .status = rec->status,
+                                          .request_id = r->id,
+                                          .code = rec->code,
+                                          .message = r->error.http != 0 ? req_error_text(r)
+                                                                        : req_forwarded_message(r)};
+
+    if (!rec->internal && !rec->client_left && (rec->status != 404 || rec->model_asked[0] != 0)) {
+        child_refusal_note(r->worker->gov, r->caller.key, &refusal);
+    }
+}
+
+/* A target that a budget or a rate limit has ruled out still counts as an attempt. */
+static bool req_called_nobody(const struct req *r)
+{
+    const struct record *rec = r->record;
+
+    return rec->failures.n > 0 && rec->calls == NULL && !rec->is_one_call && r->log.sent_us == 0 &&
+           strstr(rec->code, "upstream") == NULL;
+}
+
+void req_write_log(struct req *r)
+{
+    struct record *rec = r->record;
+
+    req_wait_end(r);
+    rec->total_us = loop_now_us(r->worker->loop) - rec->started_us;
+    if (r->error.http != 0) {
+        rec->status = r->error.http;
+        (void)slice_copy_str(slice_str(r->error.code), rec->code, sizeof rec->code);
+        if (!r->error.logged) {
+            record_why(rec, "%s", r->error.message);
+        } else if (req_called_nobody(r)) {
+            record_why(rec, "No provider was called.");
+        }
+    }
+    if (r->error.http >= 500) {
+        LOG_WARN("request failed", LOG_STR("id", r->id), LOG_STR("code", r->error.code),
+                 LOG_STR("why", origin_without_users(r, rec->why)),
+                 LOG_STR("provider", rec->provider));
+    }
+    if (r->log.late != NULL) {
+        r->log.late->req = NULL;
+        r->log.late->watch = r->log.watch;
+        LIST_EACH (it, &r->log.late->peers) {
+            LIST_ENTRY(it, struct req_late_cost, peers)->req = NULL;
+            LIST_ENTRY(it, struct req_late_cost, peers)->watch = r->log.watch;
+        }
+        if (r->log.watch != NULL) {
+            r->log.watch->is_late = true;
+        }
+    }
+    if (r->endpoint->handler->unlogged || (r->log.only_errors && rec->code[0] == 0)) {
+        return;
+    }
+    if (rec->status >= 400 && r->caller.key != NULL && r->caller.key->child != NULL) {
+        req_note_child_refusal(r);
+    }
+    record_ring_add(&r->worker->records, rec);
+    if (r->worker->rows.to != NULL) {
+        row_write(r);
+    }
+}
+
+/* No single usage explains the sum of several attempts' costs. */
+static uint64_t req_usage_facts(i128 earlier_pusd, uint64_t earlier, const struct req_cost *cost)
+{
+    if (earlier_pusd == 0) {
+        return cost->usage_facts;
+    }
+    return cost->pusd == 0 ? earlier : 0;
+}
+
+void req_add_cost(struct req *r, const struct req_cost *cost)
+{
+    uint64_t *usage = &r->log.facts.words[FACTS_USAGE];
+
+    *usage = req_usage_facts(r->record->cost_pusd, *usage, cost);
+    r->record->cost_pusd += cost->pusd;
+    r->record->discount_pusd += cost->discount_pusd;
+    r->record->markup_pusd += cost->markup_pusd;
+    r->record->unpriced = cost->is_unpriced; /* A failure does not hide its fallback's cost. */
+    r->record->input_tokens += cost->input_tokens;
+    r->record->output_tokens += cost->output_tokens;
+    r->log.cached_tokens += cost->cached_tokens;
+    r->log.cache_write_tokens += cost->cache_write_tokens;
+    r->log.saved_pusd += cost->saved_pusd;
+    r->log.saved_markup_pusd += cost->saved_markup_pusd;
+    if (r->record->internal && r->exchange != NULL) {
+        subrequest_set_cost(
+            r->exchange,
+            (struct subrequest_cost){i128_to_i64_sat(r->record->markup_pusd), r->record->unpriced});
+    }
+}
+
+void req_late_cost_begin(struct req_late_cost *l, struct req *r)
+{
+    list_init(&l->peers);
+    if (r->log.late != NULL) {
+        list_push_back(&r->log.late->peers, &l->peers);
+    }
+    l->req = r;
+    r->log.late = l;
+}
+
+void req_late_cost_add(struct req_late_cost *l, const struct req_cost *cost)
+{
+    l->cost.usage_facts = req_usage_facts(l->cost.pusd, l->cost.usage_facts, cost);
+    l->cost.pusd += cost->pusd;
+    l->cost.discount_pusd += cost->discount_pusd;
+    l->cost.markup_pusd += cost->markup_pusd;
+    l->cost.input_tokens += cost->input_tokens;
+    l->cost.output_tokens += cost->output_tokens;
+    l->cost.cached_tokens += cost->cached_tokens;
+    l->cost.cache_write_tokens += cost->cache_write_tokens;
+    l->cost.saved_pusd += cost->saved_pusd;
+    l->cost.saved_markup_pusd += cost->saved_markup_pusd;
+    l->cost.is_unpriced = l->cost.is_unpriced || cost->is_unpriced;
+}
+
+static void req_late_cost_pass_on(struct req_late_cost *l)
+{
+    struct req_late_cost *next = LIST_FIRST(&l->peers, struct req_late_cost, peers);
+
+    req_late_cost_add(next, &l->cost);
+    if (l->row.n > 0) {
+        next->row = l->row;
+    }
+    if (l->req != NULL) {
+        l->req->log.late = next;
+    }
+    list_remove(&l->peers);
+}
+
+void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
+{
+    struct row row;
+    struct buf out;
+
+    if (l->peers.next != NULL && !list_empty(&l->peers)) {
+        req_late_cost_pass_on(l);
+        return;
+    }
+    if (l->req != NULL) {
+        l->cost.is_unpriced = l->cost.is_unpriced || l->req->record->unpriced;
+        req_add_cost(l->req, &l->cost);
+        l->req->log.late = NULL;
+    }
+    if (l->row.n == 0 && l->watch == NULL) {
+        return;
+    }
+    buf_init(&out, 0);
+    if (l->row.n > 0 && held_row_decode(&l->row, &row)) {
+        const struct facts held = {.words[FACTS_USAGE] = row.usage_facts};
+
+        row.usage_facts = row_usage_facts(req_usage_facts(row.cost_pusd, row.usage_facts, &l->cost),
+                                          FACT(&held, inferred_tags));
+        row.cost_pusd = (uint64_t)i128_to_i64_sat(row.cost_pusd + l->cost.pusd);
+        row.discount_pusd += (uint64_t)i128_to_i64_sat(l->cost.discount_pusd);
+        row.markup_pusd += (uint64_t)i128_to_i64_sat(l->cost.markup_pusd);
+        row.flags |= l->cost.is_unpriced ? ROW_UNPRICED : 0;
+        row.input_tokens += l->cost.input_tokens;
+        row.output_tokens += l->cost.output_tokens;
+        row.cached_tokens += l->cost.cached_tokens;
+        row.cache_write_tokens += l->cost.cache_write_tokens;
+        row.saved_pusd += l->cost.saved_pusd;
+        row.saved_markup_pusd += l->cost.saved_markup_pusd;
+        if (l->watch != NULL) {
+            records_out_init_long(&out);
+            row_add(&out, &row);
+        } else {
+            records_out_add(&w->rows, &row);
+        }
+    }
+    if (l->watch != NULL) {
+        miss_watch_expect_row(l->watch);
+        miss_watch_add_row(l->watch, &out);
+    }
+    w->late_bytes -= l->row.n;
+    buf_deinit(&l->row);
+}

@@ -1,0 +1,50 @@
+#include "raft/state/each/fsm_each_read.h"
+
+#include "raft/state/ledger.h"
+#include "raft/state/levels/fsm_compatibility.h"
+#include "raft/state/people/people.h"
+
+static bool each_read_parent(const struct fsm *f, struct slice child, struct arena *a,
+                             struct spec *ret)
+{
+    struct resource r;
+
+    return spec_is_child(child) &&
+           fsm_get(f, KIND_BUDGET, slice_of(child.p, slice_find(child, '/')), &r) &&
+           spec_parse(KIND_BUDGET, r.name, r.spec, a, ret, NULL) == 0 && ret->budget.each.n > 0 &&
+           !ret->budget.prepaid;
+}
+
+/* An idle account follows its parent's limit and window only when it is opened, so this opens it in
+ * a copy of the state. */
+int fsm_each_read_account(const struct fsm *f, struct slice child, struct account_view *ret)
+{
+    struct fsm *copy = fsm_clone(f);
+    int rv = Q_ENOTFOUND;
+    struct spec parent;
+
+    if (child.n <= NAME_BYTES_MAX && each_read_parent(f, child, &copy->arena, &parent)) {
+        ledger_budget_set(copy, child, &parent.budget);
+        rv = fsm_account_by_budget(copy, child, ret);
+        ret->budget = child;
+    }
+    fsm_free(copy);
+    return rv;
+}
+
+struct slice fsm_each_read_name(const struct fsm *f, struct slice name, struct arena *a)
+{
+    const struct people people = people_of(f);
+    const size_t slash = slice_find(name, '/');
+    char room[NAME_BYTES_MAX];
+    struct slice user, current;
+    struct spec parent;
+
+    if (!each_read_parent(f, name, a, &parent) || !slice_eq(parent.budget.each, SLICE("user")) ||
+        !fsm_is_corrected(f, CORRECTION_ONE_USER)) {
+        return name;
+    }
+    user = slice_of(name.p + slash + 1, name.n - slash - 1);
+    current = people_current_name(&people, user, room);
+    return slice_eq(current, user) ? name : fsm_each_name(a, slice_of(name.p, slash), current);
+}

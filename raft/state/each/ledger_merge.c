@@ -1,0 +1,351 @@
+/* In FSM_T_QUOTA:
+ *
+ *   'g' 0, former budget, successor  -> until when they stay linked
+ *   'g' 0, successor, former budget  -> MERGE_BACKWARD
+ *
+ * A successor never has a successor itself. */
+#include "raft/state/each/ledger_merge.h"
+
+#include "base/check.h"
+#include "raft/state/ledger.h"
+#include "raft/state/people/people.h"
+
+#define MERGE_BACKWARD 1
+
+/* --- links --- */
+
+static struct quota_key merge_key(struct slice budget, struct slice other)
+{
+    struct quota_key k = fsm_quota_key('g', 0, budget);
+
+    fsm_quota_key_add(&k, other);
+    return k;
+}
+
+/* Advances @at to the next link of @budget, and returns its value, or 0. */
+static uint64_t merge_link_next(const struct fsm *f, struct slice budget, struct slice *at)
+{
+    const struct quota_key k = merge_key(budget, *at);
+    const size_t n = k.n - at->n;
+    const struct table_rec *rec = fsm_quota_next(f, FSM_T_QUOTA, &k, n);
+
+    if (rec == NULL) {
+        return 0;
+    }
+    *at = slice_of(table_key(rec).p + n, table_key(rec).n - n);
+    return record_var(&(struct record_reader){table_value(rec), false});
+}
+
+/* An @until_ms of 0 removes the link. */
+static void merge_link_put(struct fsm *f, struct slice from, struct slice to, int64_t until_ms)
+{
+    const struct quota_key forward = merge_key(from, to), backward = merge_key(to, from);
+
+    ASSERT(!slice_eq(from, to));
+    fsm_quota_set(f, FSM_T_QUOTA, &forward, (uint64_t)until_ms);
+    fsm_quota_set(f, FSM_T_QUOTA, &backward, until_ms > 0 ? MERGE_BACKWARD : 0);
+}
+
+static bool merge_is_value(struct slice budget)
+{
+    return budget.n <= NAME_BYTES_MAX && spec_is_child(budget);
+}
+
+struct slice ledger_merge_successor(const struct fsm *f, struct slice budget)
+{
+    struct slice to = SLICE("");
+
+    return merge_is_value(budget) && merge_link_next(f, budget, &to) > MERGE_BACKWARD ? to
+                                                                                      : SLICE("");
+}
+
+/* A job names its window by number, so the two accounts must number theirs alike. */
+uint64_t ledger_merge_account(const struct fsm *f, struct slice budget)
+{
+    const struct slice to = ledger_merge_successor(f, budget);
+    const uint64_t own = ledger_budget_account(f, budget);
+    struct account_view was, is;
+
+    return to.n > 0 && fsm_account_alone(f, own, &was) == 0 &&
+                   fsm_account_alone(f, ledger_budget_account(f, to), &is) == 0 && was.wid == is.wid
+               ? is.acct
+               : own;
+}
+
+bool ledger_merge_next(const struct fsm *f, struct slice budget, struct slice *at)
+{
+    struct slice to = SLICE("");
+    const uint64_t link = merge_is_value(budget) ? merge_link_next(f, budget, &to) : 0;
+
+    if (link <= MERGE_BACKWARD) {
+        return link != 0 && merge_link_next(f, budget, at) != 0;
+    }
+    /* Among the successor's links, the successor takes the place of @budget. */
+    *at = slice_eq(*at, to) ? budget : *at;
+    if (merge_link_next(f, to, at) == 0) {
+        return false;
+    }
+    *at = slice_eq(*at, budget) ? to : *at;
+    return true;
+}
+
+void ledger_merge_add_linked(const struct fsm *f, struct account_view *v)
+{
+    struct account_view other;
+
+    for (struct slice at = SLICE(""); ledger_merge_next(f, v->budget, &at);) {
+        /* Reports must not show the spend twice, and a frozen account admits nothing anyway. */
+        if ((v->live || ledger_merge_successor(f, v->budget).n == 0) &&
+            fsm_account_alone(f, ledger_budget_account(f, at), &other) == 0) {
+            v->posted += other.posted;
+            v->held += other.held;
+            v->presumed += other.presumed;
+        }
+    }
+}
+
+/* --- moving --- */
+
+/* Reads the parent of @budget. Returns false unless its accounts follow their users. */
+static bool merge_read_parent(struct fsm *f, struct slice budget, struct spec *ret)
+{
+    const struct slice name = slice_of(budget.p, slice_find(budget, '/'));
+    struct resource r;
+
+    return fsm_get(f, KIND_BUDGET, name, &r) &&
+           spec_parse(KIND_BUDGET, name, r.spec, &f->arena, ret, NULL) == 0 &&
+           slice_eq(ret->budget.each, SLICE("user")) && !ret->budget.prepaid;
+}
+
+/* A new account is idle, so no quota can refuse it. An idle one catches up with its parent. */
+static void merge_open(struct fsm *f, const struct spec_budget *parent, struct slice budget,
+                       struct account_view *ret)
+{
+    int rv;
+
+    if (!fsm_get(f, KIND_BUDGET, budget, NULL)) {
+        ledger_budget_set(f, budget, parent);
+        ledger_budget_drop(f, budget);
+    }
+    rv = fsm_account_alone(f, ledger_budget_account(f, budget), ret);
+    ASSERT(rv == 0);
+}
+
+/* Moves what is posted, and links the two. */
+static void merge_forward(struct fsm *f, const struct spec_budget *parent, struct slice from,
+                          struct slice to)
+{
+    int64_t end_ms = FSM_TIME_MS_MAX;
+    struct account_view v;
+
+    merge_open(f, parent, to, &v);
+    ledger_move_spent(f, ledger_budget_account(f, from), v.acct);
+    if (v.every != WINDOW_ONCE) {
+        end_ms = (int64_t)i128_max(v.ends_at_ms, f->s.now_ms + v.rolling_ms);
+    }
+    merge_link_put(f, from, to, end_ms + LEDGER_LATE_MS);
+}
+
+static void merge_unlink(struct fsm *f, struct slice from, struct slice to)
+{
+    struct spec s;
+
+    if (merge_read_parent(f, from, &s)) {
+        merge_forward(f, &s.budget, from, to);
+    }
+    merge_link_put(f, from, to, 0);
+}
+
+/* Links @from, and what has been merged into it, to @to. */
+static void merge_link(struct fsm *f, const struct spec_budget *parent, struct slice from,
+                       struct slice to)
+{
+    const struct slice later = ledger_merge_successor(f, to);
+
+    if (later.n > 0) { /* The user has returned to a former name. */
+        merge_link_put(f, to, later, 0);
+    }
+    for (struct slice at = SLICE(""); merge_link_next(f, from, &at) != 0;) {
+        const bool is_former = ledger_merge_successor(f, from).n == 0;
+
+        at = arena_slice(&f->arena, at);
+        merge_link_put(f, from, at, 0);
+        if (is_former) {
+            merge_forward(f, parent, at, to);
+        }
+    }
+    merge_forward(f, parent, from, to);
+}
+
+static void merge_set_override(struct fsm *f, const struct account_view *v, i128 limit,
+                               int64_t until_ms)
+{
+    struct ledger_at at;
+
+    if (ledger_open(f, v->acct, v->wid, &at)) {
+        at.a.ovr_limit = limit;
+        at.a.ovr_until_ms = until_ms;
+        at.w.limit = ledger_limit(f, &at.a);
+        ledger_save(f, &at);
+    }
+}
+
+/* Ending a value's budget makes the nodes return its leases. The next request opens it again. */
+static void merge_freeze(struct fsm *f, struct slice budget)
+{
+    struct cmd_resource_op op = {true, KIND_BUDGET, budget, SLICE(""), -1};
+
+    if (fsm_get(f, KIND_BUDGET, budget, NULL)) {
+        fsm_resource_apply(f, &(struct cmd){.type = CMD_RESOURCES, .resources = {&op, 1}},
+                           &(struct fsm_result){.status = 0});
+    }
+}
+
+static void merge_accounts(struct fsm *f, const struct spec_budget *parent, struct slice from,
+                           struct slice to)
+{
+    struct account_view was = {.acct = 0}, is;
+
+    (void)fsm_account_alone(f, ledger_budget_account(f, from), &was);
+    merge_freeze(f, from);
+    /* A soft account has no credit to return, and under a new number it would miss late reports. */
+    if (parent->mode == SPEC_MODE_HARD && was.posted + was.held + was.presumed > 0) {
+        merge_freeze(f, to);
+    }
+    merge_open(f, parent, to, &is);
+    if (was.override_until_ms > 0 && is.override_until_ms == 0) {
+        merge_set_override(f, &is, was.limit, was.override_until_ms);
+    }
+    merge_link(f, parent, from, to);
+    if (was.override_until_ms > 0) {
+        merge_set_override(f, &was, 0, 0);
+    }
+}
+
+/* --- users --- */
+
+static bool merge_parent_next(struct fsm *f, struct slice *at)
+{
+    const struct table_rec *rec = table_next(&f->tables[FSM_X_EACH], *at, false);
+
+    if (rec != NULL) {
+        *at = arena_slice(&f->arena, table_key(rec));
+    }
+    return rec != NULL;
+}
+
+bool ledger_merge_user(struct fsm *f, struct slice from, struct slice to)
+{
+    bool has_merged = false;
+    struct spec s;
+
+    for (struct slice parent = SLICE(""); merge_parent_next(f, &parent);) {
+        const struct slice budget = fsm_each_name(&f->arena, parent, from);
+        const struct slice successor = fsm_each_name(&f->arena, parent, to);
+
+        if (ledger_budget_account(f, budget) != 0 &&
+            !slice_eq(ledger_merge_successor(f, budget), successor) &&
+            merge_read_parent(f, parent, &s)) {
+            merge_accounts(f, &s.budget, budget, successor);
+            has_merged = true;
+        }
+    }
+    return has_merged;
+}
+
+/* A value that does not fit into a name is known only while its budget exists. */
+static struct slice merge_user_of(struct fsm *f, struct slice budget, size_t n_prefix)
+{
+    struct resource r;
+    struct spec s;
+
+    if (budget.p[n_prefix] == '~' && fsm_get(f, KIND_BUDGET, budget, &r) &&
+        spec_parse(KIND_BUDGET, budget, r.spec, &f->arena, &s, NULL) == 0) {
+        return s.budget.match.user;
+    }
+    return slice_of(budget.p + n_prefix, budget.n - n_prefix);
+}
+
+void ledger_merge_all(struct fsm *f)
+{
+    struct table names = table_clone(&f->tables[FSM_X_BUDGET]);
+    const struct people people = people_of(f);
+    char room[NAME_BYTES_MAX];
+    struct spec s;
+
+    for (struct slice parent = SLICE(""); merge_parent_next(f, &parent);) {
+        const struct slice prefix = slice_str(arena_join(&f->arena, parent, SLICE("/")));
+        const struct table_rec *rec =
+            merge_read_parent(f, parent, &s) ? table_next(&names, prefix, false) : NULL;
+
+        for (; rec != NULL && slice_starts(table_key(rec), prefix);
+             rec = table_next(&names, table_key(rec), false)) {
+            const struct slice user = merge_user_of(f, table_key(rec), prefix.n);
+            const struct slice name = people_current_name(&people, user, room);
+
+            if (!slice_eq(name, user)) {
+                merge_accounts(f, &s.budget, table_key(rec),
+                               fsm_each_name(&f->arena, parent, name));
+            }
+        }
+    }
+    table_deinit(&names);
+}
+
+void ledger_merge_opened(struct fsm *f, struct slice parent, struct slice value)
+{
+    const struct people people = people_of(f);
+    const struct slice name = people_user_of(people.records, value);
+    struct spec s;
+
+    if (!slice_eq(name, value) && people_have_one_name(&people) &&
+        merge_read_parent(f, parent, &s)) {
+        merge_link(f, &s.budget, fsm_each_name(&f->arena, parent, value),
+                   fsm_each_name(&f->arena, parent, name));
+    }
+}
+
+static void merge_unlink_all(struct fsm *f, struct slice budget)
+{
+    uint64_t link;
+
+    for (struct slice at = SLICE(""); (link = merge_link_next(f, budget, &at)) != 0;) {
+        at = arena_slice(&f->arena, at);
+        merge_unlink(f, link == MERGE_BACKWARD ? at : budget, link == MERGE_BACKWARD ? budget : at);
+    }
+}
+
+void ledger_merge_end(struct fsm *f, struct slice user)
+{
+    const struct quota_key first = merge_key(SLICE(""), SLICE(""));
+    const struct table_rec *rec;
+
+    for (struct slice parent = SLICE(""); user.n > 0 && merge_parent_next(f, &parent);) {
+        merge_unlink_all(f, fsm_each_name(&f->arena, parent, user));
+    }
+    while (user.n == 0 && (rec = fsm_quota_next(f, FSM_T_QUOTA, &first, 1)) != NULL) {
+        const char *budget = table_key(rec).p + first.n; /* Its length precedes it. */
+
+        merge_unlink_all(f, arena_slice(&f->arena, slice_of(budget, (uint8_t)budget[-1])));
+    }
+}
+
+bool ledger_merge_sweep(struct fsm *f, struct slice budget)
+{
+    struct slice to = SLICE("");
+    const uint64_t until_ms = merge_is_value(budget) ? merge_link_next(f, budget, &to) : 0;
+    struct account_view v;
+    struct spec s;
+
+    if (until_ms <= MERGE_BACKWARD ||
+        fsm_account_alone(f, ledger_budget_account(f, budget), &v) != 0) {
+        return false;
+    }
+    if (!merge_read_parent(f, budget, &s) ||
+        (!v.live && v.posted + v.held + v.presumed == 0 && (uint64_t)f->s.now_ms > until_ms)) {
+        merge_link_put(f, budget, to, 0);
+    } else if (v.posted > 0) {
+        merge_forward(f, &s.budget, arena_slice(&f->arena, budget), arena_slice(&f->arena, to));
+    }
+    return true;
+}

@@ -1,0 +1,135 @@
+#include "raft/state/forecast/forecast.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+
+#define FORECAST_HOUR_MS       3600000ll
+#define FORECAST_RISE_MS       (24 * FORECAST_HOUR_MS)
+#define FORECAST_HORIZON_MS    (3650 * FORECAST_RISE_MS)
+#define FORECAST_RECENT_TAU_MS 20000  /* A new rate is seen to 95 % after a minute. */
+#define FORECAST_BUSY_MS_MIN   9000   /* One burst has no rate. */
+#define FORECAST_PAUSE_MS      180000 /* One call of an agent can take this long. */
+#define FORECAST_TREND_PART    8      /* The trend needs this part of its time constant. */
+
+static int64_t forecast_fade(i128 value, int64_t tau_ms, int64_t dt_ms)
+{
+    return i128_to_i64_sat(value * tau_ms / (tau_ms + dt_ms));
+}
+
+void forecast_pace_add(struct forecast_pace *p, int64_t trend_ms, int64_t dt_ms, i128 amount)
+{
+    const i128 more = i128_to_i64_sat(amount), dt_us = (i128)dt_ms * 1000;
+
+    ASSERT(amount >= 0 && dt_ms >= 0 && trend_ms > 0);
+    if (p->trend.us == 0) {
+        p->trend = (struct forecast_mean){(int64_t)more, more > 0};
+    } else {
+        p->trend.sum = i128_to_i64_sat(forecast_fade(p->trend.sum, trend_ms, dt_ms) + more);
+        p->trend.us = forecast_fade(p->trend.us + dt_us, trend_ms, dt_ms);
+    }
+    /* The first payment after a pause only starts the clock: it was run up in an unknown time. */
+    if (p->busy_ms == 0 || dt_ms > FORECAST_PAUSE_MS) {
+        p->recent = (struct forecast_mean){0, 0};
+        p->busy_ms = more > 0;
+    } else {
+        /* Slow payments count for more, but it still takes three to make a rate. */
+        const i128 most_ms =
+            i128_min(i128_max(dt_ms / 4, FORECAST_PAYMENT_MS), FORECAST_BUSY_MS_MIN - 2);
+
+        p->recent.sum = forecast_fade(p->recent.sum + more, FORECAST_RECENT_TAU_MS, dt_ms);
+        p->recent.us = forecast_fade(p->recent.us + dt_us, FORECAST_RECENT_TAU_MS, dt_ms);
+        p->busy_ms = (uint16_t)i128_min(p->busy_ms + i128_min(dt_ms, more > 0 ? most_ms : 0),
+                                        FORECAST_RECENT_MS);
+    }
+}
+
+static i128 forecast_per_hour(struct forecast_mean m, int64_t least_us)
+{
+    return m.us >= least_us ? (i128)m.sum * FORECAST_HOUR_MS * 1000 / m.us : -1;
+}
+
+static i128 forecast_unscale(const struct forecast_input *in, i128 value)
+{
+    return value < 0 ? -1 : (value + in->scale / 2) / in->scale;
+}
+
+/* Returns whether a rolling window frees as much as this rate spends. */
+static bool forecast_is_sustainable(const struct forecast_input *in, i128 per_hour)
+{
+    return in->rolling_ms > 0 &&
+           per_hour * in->rolling_ms / FORECAST_HOUR_MS / in->scale <= in->spent + in->left;
+}
+
+struct forecast forecast_make(const struct forecast_input *in)
+{
+    const int64_t idle_ms = in->now_ms > in->paid_ms ? in->now_ms - in->paid_ms : 0;
+    const i128 rest_ms = in->end_ms > 0
+                             ? i128_min(i128_max(0, in->end_ms - in->now_ms), FORECAST_HORIZON_MS)
+                             : FORECAST_HORIZON_MS;
+    const i128 left = i128_min(i128_max(0, in->left), (i128)1 << 80) * in->scale;
+    struct forecast_pace now = in->pace;
+    struct forecast f = {.rise_ph = -1, .total = -1};
+    i128 trend, rise = -1, rise_ms = 0, in_rise = 0, after_rise;
+
+    forecast_pace_add(&now, in->trend_ms, idle_ms, 0);
+    trend = forecast_per_hour(now.trend, in->trend_ms * 1000 / FORECAST_TREND_PART);
+    f.trend_ph = forecast_unscale(in, trend);
+    f.period_ms = trend >= 0 ? now.trend.us / 1000 : 0;
+    if (now.busy_ms >= FORECAST_BUSY_MS_MIN) {
+        rise = forecast_per_hour(in->pace.recent, FORECAST_PAYMENT_MS * 1000ll);
+        rise = rise * FORECAST_RECENT_MS / i128_max(idle_ms, FORECAST_RECENT_MS);
+    }
+    if (rise > 0 && 2 * rise > 3 * trend) {
+        rise_ms = i128_min(rest_ms, FORECAST_RISE_MS);
+        in_rise = rise * rise_ms / FORECAST_HOUR_MS;
+        f.rise_ph = forecast_unscale(in, rise);
+        f.rise_until_ms = in->now_ms + (int64_t)rise_ms;
+        f.period_ms = FORECAST_RECENT_MS;
+    }
+    after_rise = i128_max(0, trend) * (rest_ms - rise_ms) / FORECAST_HOUR_MS;
+    if (in->end_ms > 0 && trend >= 0) {
+        f.total = in->spent + forecast_unscale(in, in_rise + after_rise);
+    }
+    if (left > 0 && left < in_rise && !forecast_is_sustainable(in, rise)) {
+        f.runs_out_ms = in->now_ms + (int64_t)(left * FORECAST_HOUR_MS / rise);
+    } else if (left > 0 && trend > 0 && left >= in_rise && left < in_rise + after_rise &&
+               !forecast_is_sustainable(in, trend)) {
+        f.runs_out_ms =
+            in->now_ms + (int64_t)(rise_ms + (left - in_rise) * FORECAST_HOUR_MS / trend);
+    }
+    return f;
+}
+
+/* An estimate has no use for picodollars, so it keeps four significant digits of a fraction. */
+static void forecast_write_amount(struct jsonw *w, const char *key, i128 value, int decimals)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    for (; decimals > 2 && value >= 10000; decimals--) {
+        value = (value + 5) / 10;
+    }
+    jsonw_key(w, key);
+    if (value >= 0) {
+        jsonw_str(w, amount_text(value, decimals, text));
+    } else {
+        jsonw_null(w);
+    }
+}
+
+void forecast_write(const struct forecast *f, int decimals, struct jsonw *w)
+{
+    const char *without_rise = f->trend_ph >= 0 ? "trend" : "unknown";
+    char until[CIVIL_TEXT_BYTES];
+
+    jsonw_key(w, "forecast");
+    jsonw_obj(w);
+    jsonw_kstr(w, "basis", f->rise_ph >= 0 ? "rise" : without_rise);
+    forecast_write_amount(w, "estimated_total", f->total, decimals);
+    forecast_write_amount(w, "trend_per_hour", f->trend_ph, decimals);
+    if (f->rise_ph >= 0) {
+        forecast_write_amount(w, "rise_per_hour", f->rise_ph, decimals);
+        civil_text(f->rise_until_ms, until);
+        jsonw_kstr(w, "rise_until", until);
+    }
+    jsonw_obj_end(w);
+}

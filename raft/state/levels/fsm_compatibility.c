@@ -1,0 +1,36 @@
+#include "raft/state/levels/fsm_compatibility.h"
+
+#include "raft/state/fsm_i.h"
+
+int64_t fsm_compatibility(const struct fsm *f)
+{
+    int64_t level = 0;
+    struct arena arena;
+    struct resource r;
+    struct spec s;
+
+    arena_init(&arena, NULL);
+    if (fsm_get(f, KIND_SETTING, SLICE(SETTING_COMPATIBILITY), &r) &&
+        spec_parse(KIND_SETTING, r.name, r.spec, &arena, &s, NULL) == 0) {
+        level = s.setting.level;
+    }
+    arena_deinit(&arena);
+    return level;
+}
+
+bool fsm_is_corrected(const struct fsm *f, enum compatibility_correction c)
+{
+    return compatibility_has(fsm_compatibility(f), c);
+}
+
+/* A restored cluster has no identity yet either, but it has resources or a level that serves. The
+ * numbers are spelled out, because every later version must replay this with the same result. */
+void fsm_compatibility_on_gate(struct fsm *f, uint32_t level_before)
+{
+    const bool is_new = !f->s.has_cluster && f->s.revision == 0 && level_before < 7;
+
+    if (level_before < COMPATIBILITY_LEVEL && f->s.level >= COMPATIBILITY_LEVEL) {
+        fsm_resource_preset(f, KIND_SETTING, SLICE(SETTING_COMPATIBILITY),
+                            is_new ? SLICE("{\"level\":1}") : SLICE("{\"level\":0}"));
+    }
+}
