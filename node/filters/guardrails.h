@@ -19,7 +19,8 @@ bool guardrails_filter_redacts_output(const struct attempt *a);
 enum step_result guardrails_filter_check_deferred(struct req *r, const struct spec_guardrail *g,
                                                   struct slice name);
 
-/* Refuses a call whose API the guardrail cannot inspect, rather than letting it through unchecked. If the guardrail only logs, its coverage shows the call instead. */
+/* Refuses a call whose API the guardrail cannot inspect, rather than letting it through unchecked.
+ * If the guardrail only logs, its coverage shows the call instead. */
 enum step_result guardrails_filter_check_api(struct call *call, const struct guard_rules *rules);
 
 #endif /* NODE_FILTERS_GUARDRAILS_H_ */

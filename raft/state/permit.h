@@ -175,7 +175,8 @@ struct permit_grant {         /* leader -> node */
     int64_t elsewhere; /* What nobody holds, and what other nodes hold but do not use. */
     const struct permit_allotment *allotments;
     size_t n_allotments;
-    /* When the cluster has room for the wish's `size` again. Zero if it has now, or nobody knows. */
+    /* When the cluster has room for the wish's `size` again. Zero if it has now, or nobody
+     * knows. */
     struct permit_release next;
 };
 struct permit_answer {

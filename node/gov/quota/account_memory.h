@@ -18,7 +18,8 @@ struct account_memory {
 bool account_memory_has_room(const struct account_memory *m);
 
 /* These return 0, or Q_ENOMEM and the cause. A value that the state knows is never refused, nor is
- * a command that creates nothing. @team may be "". Soft budgets stop at three quarters of the limit, so that they cannot crowd out the rules that refuse. */
+ * a command that creates nothing. @team may be "". Soft budgets stop at three quarters of the
+ * limit, so that they cannot crowd out the rules that refuse. */
 int account_memory_admit_value(const struct fsm *f, struct slice team, struct slice value,
                                bool is_soft, struct errmsg *err);
 int account_memory_admit_child(const struct fsm *f, const struct child_cmd *cmd,

@@ -21,7 +21,8 @@ const char *budget_cure_shortage(const struct req *r, const struct view_budget *
 /* Returns the clause of a refusal's first sentence that links to where the caller can get more. */
 const char *budget_cure_link(const struct req *r, const struct view_budget *b,
                              const struct gov_refusal *why);
-/* For a response that was cut off, where it is not known which budget ran out. It is such a clause. */
+/* For a response that was cut off, where it is not known which budget ran out. It is such a
+ * clause. */
 const char *budget_cure_cut(const struct req *r);
 /* For an @amount that a child key could not set aside. @why is the state machine's message. */
 const char *budget_cure_set_aside(const struct req *r, const char *why, i128 amount);

@@ -120,7 +120,8 @@ static struct slice naming_tag_text(struct req *r, struct body v)
 }
 
 /* OpenAI's `metadata` often has personal data or an id of the request, which must not reach the log
- * or fill usage unasked. The list of labels that LiteLLM's clients add to it is meant for reports. */
+ * or fill usage unasked. The list of labels that LiteLLM's clients add to it is meant for
+ * reports. */
 static void naming_read_metadata(struct req *r, struct body metadata)
 {
     const bool has_tags = r->dialect == DIALECT_OPENAI || r->dialect == DIALECT_RESPONSES;

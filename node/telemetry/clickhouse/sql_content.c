@@ -1,5 +1,5 @@
-/* A TTL cannot remove a part of a column, so a team's new retention takes content out of its archived
- * metadata at once. */
+/* A TTL cannot remove a part of a column, so a team's new retention takes content out of its
+ * archived metadata at once. */
 #include "node/telemetry/clickhouse/sql.h"
 #include "node/telemetry/model/joined.h"
 #include "node/telemetry/store/row_content.h"

@@ -1,5 +1,6 @@
-/* The first sentence of a refusal by a budget or a rate limit. A person reads it in a chat window, so
- * it names no resource, field or command. The texts are in the request's arena. Thread: worker. */
+/* The first sentence of a refusal by a budget or a rate limit. A person reads it in a chat window,
+ * so it names no resource, field or command. The texts are in the request's arena. Thread:
+ * worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_MONEY_HEADLINE_H_
 #define NODE_PIPELINE_ATTEMPT_MONEY_HEADLINE_H_
 

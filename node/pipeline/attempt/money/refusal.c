@@ -1,5 +1,5 @@
-/* Turns a budget's refusal into an error. The client gets a headline, what the request needs, and the
- * step that would help. The request's record gets the arithmetic, which `explain` shows. */
+/* Turns a budget's refusal into an error. The client gets a headline, what the request needs, and
+ * the step that would help. The request's record gets the arithmetic, which `explain` shows. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
