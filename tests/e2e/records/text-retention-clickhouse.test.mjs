@@ -8,7 +8,7 @@ import { answers, caller, mark, marksIn, sendTraces } from '../lib/marked-text.m
 import { provider } from '../lib/provider.mjs';
 import { teamsWithKeys } from '../lib/records.mjs';
 
-const TRACES = 9; // Of send().
+const TRACES = 8; // Of sendTraces().
 
 test('archived metadata loses its content', { timeout: 600000, skip: chdbMissing }, async (t) => {
   const engine = Object.assign(await startEngine(t), { up: true });
@@ -28,7 +28,7 @@ test('archived metadata loses its content', { timeout: 600000, skip: chdbMissing
   for (const team of ['early', 'bystander']) await send(team);
   await c.until('they are archived', () => engine.hasFinished(2 * TRACES), 120000);
   const before = await marks('bystander');
-  assert.ok((await marks('early')).includes('phoenix'));
+  for (const way of ['phoenix', 'refused', 'status']) assert.ok((await marks('early')).includes(way), way);
 
   await c.admin('PUT', 'settings/compatibility', { level: 1 });
   await c.until('the old ones lose it', async () => (await marks('early')).length === 0 || setTimeout(500, false), 120000);
