@@ -20,7 +20,7 @@ q_library(raft_state
     mcp/mcp_logins.c mcp/mcp_sessions.c
     months/month_account.c months/month_book.c months/month_close.c months/month_numbers.c months/month_record.c
     months/month_setting.c months/month_subject.c
-    people/fsm_person.c people/fsm_scim.c people/fsm_token.c people/offboard.c people/people_fold.c
+    people/fsm_person.c people/fsm_scim.c people/fsm_token.c people/offboard.c people/people_alias.c people/people_fold.c
     people/people_identify.c people/people_import.c people/people_learn.c people/people_name.c people/people_record.c
     people/people_rename.c people/people_scim.c people/provenance.c
     quotas/fsm_memory.c quotas/fsm_quota.c

@@ -2,6 +2,7 @@
 #include "base/strmap.h"
 #include "node/gov/view/models/view_names.h"
 #include "node/gov/view/models/view_profile.h"
+#include "node/gov/view/people/view_people.h"
 #include "node/gov/view/people/view_user.h"
 
 /* --- budgets --- */
@@ -110,6 +111,31 @@ static void budgets_of_key(const struct budget_search *s)
                 s, b, slice_eq(b.spec.each, SLICE("user")) || slice_eq(b.spec.each, SLICE("key")));
         }
     }
+}
+
+const struct self_caller *self_as_customer(const struct self_world *w,
+                                           const struct self_caller *who,
+                                           const struct person_claims *claims)
+{
+    struct view_person person;
+    struct self_caller *as;
+    struct self_keys keys;
+
+    if (who->person == 0 || claims == NULL) {
+        return who;
+    }
+    view_person(w->view, claims, w->arena, &person);
+    if (person.id != who->person || person.awaits_name) {
+        return who;
+    }
+    self_caller_keys(w, who, &keys);
+    for (size_t i = 0; i < keys.n; i++) {
+        view_people_name_customer(w->view, keys.v[i], claims, &person);
+    }
+    as = arena_dup(w->arena, who, sizeof *who);
+    as->user = person.name;
+    as->aliases = view_people_aliases(w->view, &person, w->arena, &as->n_aliases);
+    return as;
 }
 
 struct self_budgets *self_budgets_find(const struct self_world *w, const struct self_caller *who)

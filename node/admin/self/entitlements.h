@@ -25,4 +25,10 @@ struct self_budgets *self_budgets_find(const struct self_world *w, const struct 
 void self_models_write(const struct self_world *w, const struct self_caller *who,
                        struct jsonw *out);
 
+struct person_claims;
+/* Returns @who under the name that has their balances. @claims are their token's, or NULL. */
+const struct self_caller *self_as_customer(const struct self_world *w,
+                                           const struct self_caller *who,
+                                           const struct person_claims *claims);
+
 #endif /* NODE_ADMIN_SELF_ENTITLEMENTS_H_ */

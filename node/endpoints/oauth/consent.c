@@ -128,6 +128,7 @@ void consent_ask(struct visit *v, struct flow *flow, const struct provider_check
     if (!consent_find_keys(&c, &who->groups, oidc_groups_hint(&who->user))) {
         return;
     }
+    f[FLOW_PERSON] = provider_user(who, c.keys, c.n_keys);
     buf_init(&groups, CONSENT_GROUPS_BYTES);
     for (size_t i = 0; i < c.n_keys; i++) {
         buf_printf(&groups, "%.*s\n", SLICE_FMT(c.keys[i]->spec.oidc_group));

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "node/gov/lease/learn.h"
-#include "node/gov/view/people/view_logouts.h"
+#include "node/gov/view/people/view_people.h"
 
 #define PROVIDER_HANDOVER_TRIES 4 /* The view follows the log a little later. */
 
@@ -93,6 +93,22 @@ static void provider_redeem(struct oidc_wait *wait)
     } else if (oidc_redeem(o, &c->redeem) != 0) {
         provider_end(c, PROVIDER_FAILED, c->redeem.err.text);
     }
+}
+
+struct slice provider_user(const struct provider_check *c, const struct view_key *const *keys,
+                           size_t n)
+{
+    struct visit *v = c->visit;
+    struct view_person person;
+
+    view_person(v->view, &c->user.claims, &v->arena, &person);
+    if (!slice_eq(person.name, c->person)) { /* The view is older than the check. */
+        return c->person;
+    }
+    for (size_t i = 0; i < n; i++) {
+        view_people_name_customer(v->view, keys[i], &c->user.claims, &person);
+    }
+    return person.name;
 }
 
 void provider_check(struct provider_check *c)

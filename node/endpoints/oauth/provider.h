@@ -29,5 +29,8 @@ struct provider_check { /* In the visit's arena, as are its texts. */
 
 /* Calls @c->done once, possibly before it returns. */
 void provider_check(struct provider_check *c);
+/* Returns the name under which the confirmed person uses the @n @keys. */
+struct slice provider_user(const struct provider_check *c, const struct view_key *const *keys,
+                           size_t n);
 
 #endif /* NODE_ENDPOINTS_OAUTH_PROVIDER_H_ */

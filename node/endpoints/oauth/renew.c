@@ -224,7 +224,10 @@ static bool renew_choose_key(struct renewal *r)
 
     for (size_t i = 0; i < n; i++) {
         if (slice_eq(keys[i]->spec.team, r->login->team)) {
-            r->grant[GRANT_USER] = r->check.person;
+            /* A login may keep a former name. It takes none, whose handover would not end it. */
+            if (!slice_eq(r->grant[GRANT_USER], provider_user(&r->check, keys + i, 1))) {
+                r->grant[GRANT_USER] = r->check.person;
+            }
             r->grant[GRANT_KEY] = keys[i]->id;
             r->grant[GRANT_GROUP] = keys[i]->spec.oidc_group;
             return true;

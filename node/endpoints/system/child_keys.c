@@ -410,7 +410,8 @@ static bool keys_inherit(struct req *r, struct keys_request *q)
         }
     }
     q->cmd.budgets = keys_keep_list(r, &list);
-    for (size_t i = 0; i < facts->n_aliases; i++) {
+    /* Any further aliases are looked up when the child is used. */
+    for (size_t i = 0; i < facts->n_aliases && i < VIEW_ALIASES_MAX + CMD_PERSON_ALIASES; i++) {
         record_add_text(&list, facts->aliases[i]);
     }
     if (facts->n_aliases == 0 && r->caller.subject.n > 0 &&

@@ -240,6 +240,29 @@ static void view_met(struct view_search *s, const struct view_budget *b)
     }
 }
 
+/* Whether @b is the balance of another name of a user who has one under their own. */
+static bool view_is_second_balance(const struct view_search *s, const struct view_budget *b)
+{
+    const struct view_facts *f = s->facts;
+    char name[VIEW_LIST_NAME_BYTES];
+    const struct view_list *l;
+
+    if (!b->spec.prepaid || f->counted == NULL || b->spec.match.user.n == 0 ||
+        slice_eq(b->spec.match.user, f->user)) {
+        return false;
+    }
+    l = view_list_find(s->lists, view_list_name(name, VIEW_LIST_USER, f->user, SLICE("")));
+    for (size_t i = 0; l != NULL && i < l->n; i++) {
+        const struct spec_budget *own = &l->budgets[i]->spec;
+
+        if (own->prepaid && slice_eq(own->match.user, f->user) &&
+            view_matches_key(&own->match, s) && own->match.model.n + own->match.provider.n == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 __attribute__((noinline)) static void view_search_named(struct view_search *s,
                                                         enum view_list_kind kind, struct slice a,
                                                         struct slice b)
@@ -256,6 +279,7 @@ __attribute__((noinline)) static void view_search_named(struct view_search *s,
         const struct view_facts *who = view_facts_for(l->budgets[i], s->facts);
         if (view_matches_key(m, s) && view_matches_facts(m, s->facts, who) &&
             !view_is_child_of_other(l->budgets[i], who->user) &&
+            !view_is_second_balance(s, l->budgets[i]) &&
             (s->any_model || view_matches_target(l->budgets[i], s))) {
             view_met(s, l->budgets[i]);
         }

@@ -8,7 +8,7 @@
 #include "base/metrics.h"
 #include "node/auth/oidc.h"
 #include "node/gov/lease/learn.h"
-#include "node/gov/view/people/view_logouts.h"
+#include "node/gov/view/people/view_people.h"
 #include "node/pipeline/request/auth.h"
 
 #define JWT_NAME_WAIT_MS 1000
@@ -132,8 +132,7 @@ void auth_set_person(struct req *r, const struct view_person *person, enum key_v
     r->caller.subject = person->name;
     if (v == KEY_OK && r->caller.key->user.n == 0) { /* Otherwise the key names the user. */
         r->caller.attribution.aliases =
-            arena_dup(r->arena, person->aliases, sizeof person->aliases);
-        r->caller.attribution.n_aliases = person->n_aliases;
+            view_people_aliases(r->view, person, r->arena, &r->caller.attribution.n_aliases);
     }
 }
 
@@ -177,6 +176,9 @@ enum step_result auth_jwt(struct req *r, struct slice token, enum key_verdict *r
     }
     r->caller.access_token = token;
     r->caller.claims = arena_dup(r->arena, &who.claims, sizeof who.claims);
+    if (*ret == KEY_OK) {
+        view_people_name_customer(r->view, r->caller.key, &who.claims, &person);
+    }
     auth_set_person(r, &person, *ret);
     return STEP_NEXT;
 }

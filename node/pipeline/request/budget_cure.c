@@ -208,8 +208,8 @@ static bool cure_has_steps(const struct req *r, const struct view_budget *b)
 
 static bool cure_may_ask(const struct req *r, const struct view_budget *b)
 {
-    return view_has_self_service(r->view) && req_bound_user(r).n > 0 &&
-           slice_eq(b->spec.match.user, req_bound_user(r));
+    return view_has_self_service(r->view) && req_bound_user(r).n > 0 && b->spec.match.user.n > 0 &&
+           view_user_is_same(r->view, b->spec.match.user, req_bound_user(r));
 }
 
 static const char *cure_dashboard(const struct req *r)

@@ -142,7 +142,7 @@ struct rename_other {
     int64_t weight;
 };
 
-/* Rules reach only so many other names. The latest former addresses matter most. */
+/* A record lists only so many other names. The latest former addresses matter most. */
 static void rename_keep_other(struct rename_other kept[PEOPLE_OTHERS_MAX], struct slice name,
                               const struct people_name *n)
 {

@@ -107,6 +107,54 @@ const cases = {
     assert.deepEqual([await served(secrets[1]), await served(strangers[0]), await w.nameOf(secrets[1])], [1, 2, at('di.new')]);
   },
 
+  async 'tokens keep their balances when the compatibility level rises'(t) {
+    await apply('setting', 'compatibility', { level: 0 });
+    await apply('budget', 'wallet', { match: { team: 'a' }, each: 'user', prepaid: true });
+    t.after(() => w.cluster.admin('DELETE', 'budgets/wallet'));
+    const user = await create(at('jo'), { externalId: 'id-jo' }), ids = { oid: 'id-jo', tid: 't' }, claims = { sub: 'jo-1', email: at('jo'), ...ids };
+    const tokens = [await logIn(claims), await logIn({ sub: 'jo-2', ...ids }, w.second)];
+    const names = await Promise.all(tokens.map((token) => w.nameOf(token)));
+    for (const [i, customer] of names.entries()) await w.cluster.admin('POST', 'credit/entries', { budget: 'wallet', customer, amount: '5', id: `jo-${i}` });
+    await change(user, { userName: at('jo.new') });
+    for (const token of tokens) assert.equal(await served(token, 1), 1);
+
+    await apply('setting', 'compatibility', { level: 1 });
+    assert.deepEqual([await served(tokens[0], 1), await served(tokens[1])], [1, 1], 'they share one budget');
+    for (const [i, token] of tokens.entries()) assert.ok((await self(token)).budgets.some((b) => b.name.startsWith(`wallet/${names[i].split('@')[0]}`) && !b.name.includes('jo.new')));
+    const derived = [await w.personalKey(tokens[0]), await w.childKey(tokens[1]), (await w.agentLogin(claims)).access_token];
+    const paid = async (secret) => (await w.chat(secret, { model: 'sim/lorem' })).code;
+    for (const secret of derived) assert.deepEqual([await paid(secret), await served(secret, 1)], [200, 0]);
+
+    await create(at('jo'), { externalId: 'id-jo2' });
+    assert.deepEqual([await paid(await logIn({ sub: 'id-jo2', email: at('jo') })), await paid(tokens[0])], [200, 402], 'credit stays with the address');
+    assert.deepEqual(await accepted(derived), [false, true, false]);
+  },
+
+  async "an empty balance under a former address does not block the token's own"() {
+    const user = await create(at('kim'), { externalId: 'id-kim' });
+    await logIn({ sub: 'id-kim', email: at('kim') });
+    await change(user, { userName: at('kim2') });
+    for (const name of ['kim', 'kim2']) await apply('budget', name, { match: { team: 'a', user: at(name) }, prepaid: true });
+    await w.cluster.admin('POST', 'credit/entries', { budget: 'kim2', amount: '1', id: 'kim' });
+    assert.equal(await served(await logIn({ sub: 'id-kim', email: at('kim2') }), 1), 1);
+  },
+
+  async 'rules reach the oldest of many former addresses'() {
+    const user = await create(at('lu0'), { externalId: 'id-lu' });
+    await apply('budget', 'lu', { match: { user: at('lu0'), model: 'sim/echo' }, unit: 'requests', limit: 2, window: 'once' });
+    await apply('route', 'lu', { strategy: 'priority', targets: [{ provider: 'sim', model: 'lorem', when: { user: at('lu0') } }, { provider: 'sim', model: 'echo' }] });
+    for (let i = 1; i <= 14; i++) await change(user, { userName: at(`lu${i}`) });
+    const token = await logIn({ sub: 'id-lu', email: at('lu14') }), child = await w.childKey(token);
+    assert.deepEqual([await served(token, 1), await served(await keyOf(at('lu14'))), await served(child)], [1, 1, 0]);
+    for (const secret of [token, child]) assert.equal((await w.chat(secret, { model: 'lu' })).model, 'lorem');
+  },
+
+  async 'only lowering the compatibility level warns that names start from zero'() {
+    const warns = async (level) => /start from zero/.test((await w.cluster.ctl('set', 'setting', 'compatibility', `level=${level}`)).err);
+    assert.deepEqual([await warns(0), await warns(0), await warns(1)], [true, false, false]);
+    await w.cluster.caughtUp();
+  },
+
   async 'a second account does not take the address, even during a suspension'() {
     const emails = [{ value: at('fay'), primary: true }], sign = (oid) => logIn({ sub: `s-${oid}`, oid, tid: 't', email: at('fay') });
     await create(at('adm-fay'), { externalId: 'id-5', emails });

@@ -192,7 +192,8 @@ static void statements_turn(struct letter *l)
 static void statements_find_own(struct call *c, struct statements *s)
 {
     const struct self_world world = self_world_of(c);
-    const struct self_budgets *own = self_budgets_find(&world, c->self);
+    const struct self_budgets *own =
+        self_budgets_find(&world, self_as_customer(&world, c->self, c->credential.claims));
 
     s->of = STATEMENTS_OF_ACCOUNTS;
     for (const struct self_budget *b = own->v; b < own->v + own->n; b++) {

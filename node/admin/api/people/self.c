@@ -179,7 +179,8 @@ static void self_run_get(struct call *c)
     }
     jsonw_arr_end(&w);
     jsonw_key(&w, "budgets");
-    budgets_write_own(c, self_budgets_find(&world, c->self), &w);
+    budgets_write_own(
+        c, self_budgets_find(&world, self_as_customer(&world, c->self, c->credential.claims)), &w);
     jsonw_key(&w, "keys");
     personal_keys_write(&world, c->self, &w);
     self_write_key_policy(&world, c->self, &w);
@@ -252,6 +253,7 @@ static void self_run_key_create(struct call *c)
 {
     const struct self_world world = self_world_of(c);
     const struct self_input *in = CALL_STATE(c, self_input);
+    const struct self_caller *owner = self_as_customer(&world, c->self, c->credential.claims);
     struct personal_key_draft d = {.source = personal_key_source(&world, c->self, in->team),
                                    .label = in->label};
     struct cmd_resource_op op = {.kind = KIND_KEY};
@@ -271,7 +273,7 @@ static void self_run_key_create(struct call *c)
         call_error(c, 400, "invalid_request",
                    "expires: a personal key is valid for at most %llu seconds.",
                    (unsigned long long)setting.key_lifetime_ms / 1000);
-    } else if (!personal_key_slot(&world, c->self, (size_t)setting.personal_keys, &op)) {
+    } else if (!personal_key_slot(&world, owner, (size_t)setting.personal_keys, &op)) {
         call_error(c, 403, "quota_exceeded",
                    "You have reached the limit of %lld personal keys. Delete one first.",
                    (long long)setting.personal_keys);
@@ -282,7 +284,7 @@ static void self_run_key_create(struct call *c)
         c->wanted = arena_slice(&c->arena, slice_str(expires));
         gov_key_make(gov_pepper(c->api->cfg.gov), arena_strdup(&c->arena, op.name), c->key_text,
                      d.mac);
-        op.spec = personal_key_spec(&world, c->self, &d);
+        op.spec = personal_key_spec(&world, owner, &d);
         self_change_key(c, &op, d.source->spec.team);
     }
 }
@@ -427,7 +429,10 @@ static void self_ask_for_team(struct call *c)
 static void self_run_request_create(struct call *c)
 {
     const struct self_world world = self_world_of(c);
-    const struct self_budgets *own = c->self != NULL ? self_budgets_find(&world, c->self) : NULL;
+    const struct self_budgets *own =
+        c->self != NULL
+            ? self_budgets_find(&world, self_as_customer(&world, c->self, c->credential.claims))
+            : NULL;
     struct self_input *in = CALL_STATE(c, self_input);
 
     for (size_t i = 0; own != NULL && i < own->n; i++) {

@@ -8,6 +8,7 @@
 #include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/people/fsm_scim.h"
 #include "raft/state/people/offboard.h"
+#include "raft/state/people/people_alias.h"
 #include "raft/state/people/provenance.h"
 
 #define PEOPLE_NOT_PROVISIONED "the identity provider has not provisioned this user"
@@ -93,10 +94,8 @@ static void people_add_own(const struct people *p, struct slice name, struct are
     }
 }
 
-bool view_people_identify(const struct view *v, const struct person_claims *claims, struct arena *a,
-                          struct view_person *ret)
+static struct people_token people_token_of(const struct person_claims *claims)
 {
-    const struct people p = people_in(v);
     struct people_token t = {.name = claims->name,
                              .address = claims->address,
                              .login = claims->login,
@@ -109,13 +108,25 @@ bool view_people_identify(const struct view *v, const struct person_claims *clai
                              .has_tenant = claims->has_tenant,
                              .is_apart = claims->is_apart,
                              .issued_ms = claims->issued_ms};
-    struct people_match m;
 
     memcpy(t.hints, claims->hints, sizeof t.hints);
+    return t;
+}
+
+bool view_people_identify(const struct view *v, const struct person_claims *claims, struct arena *a,
+                          struct view_person *ret)
+{
+    const struct people p = people_in(v);
+    const struct people_token t = people_token_of(claims);
+    struct people_match m;
+
     people_identify(&p, &t, a, &m);
     *ret = (struct view_person){.id = m.id, .name = arena_slice(a, m.name)};
     if (m.news != PEOPLE_NEWS_HANDOVER) { /* Otherwise they may be the previous holder's. */
         people_add_aliases(&p, m.known_as, a, ret);
+    }
+    if (ret->n_aliases >= PEOPLE_OTHERS_MAX) { /* The token's own may be among those left out. */
+        people_add_own(&p, people_alias_of_token(&p, &t), a, ret);
     }
     if (m.is_address) {
         people_add_own(&p, t.subject_name, a, ret);
@@ -137,6 +148,52 @@ bool view_people_identify(const struct view *v, const struct person_claims *clai
                                         .token = people_token_encode(&t, a)};
     }
     return m.is_provisioned;
+}
+
+const struct slice *view_people_aliases(const struct view *v, const struct view_person *person,
+                                        struct arena *a, size_t *ret_n)
+{
+    const struct people p = people_in(v);
+    const struct slice *listed = arena_dup(a, person->aliases, sizeof person->aliases);
+
+    *ret_n = person->n_aliases;
+    return view_people_have_ids(v) ? people_alias_complete(&p, person->name, listed, ret_n, a)
+                                   : listed;
+}
+
+static bool people_is_customer(const struct view *v, const struct view_key *k,
+                               const struct view_person *person)
+{
+    const struct view_facts f = {.user = person->name,
+                                 .session = k->spec.pin_session,
+                                 .tags = k->spec.pin_tags,
+                                 .n_tags = k->spec.n_pin_tags,
+                                 .aliases = person->aliases,
+                                 .n_aliases = person->n_aliases};
+
+    return k->user.n == 0 && (view_is_prepaid(v, k, &f) || view_customer(v, k, &f).user);
+}
+
+void view_people_name_customer(const struct view *v, const struct view_key *k,
+                               const struct person_claims *claims, struct view_person *person)
+{
+    if (person->id == 0 || person->n_aliases == 0 || slice_eq(claims->address, person->name) ||
+        !view_is_corrected(v, CORRECTION_ONE_USER) || !people_is_customer(v, k, person)) {
+        return;
+    }
+    const struct people p = people_in(v);
+    const struct people_token t = people_token_of(claims);
+    const struct slice shown = people_alias_of_token(&p, &t);
+
+    for (size_t i = 0; i < person->n_aliases; i++) {
+        const struct slice alias = person->aliases[i];
+
+        /* A name that the state has not recorded would get budgets of its own. */
+        if (slice_eq(alias, shown) && people_id_of(&p, alias) == person->id) {
+            person->aliases[i] = person->name;
+            person->name = alias;
+        }
+    }
 }
 
 /* What was signed for the name's previous holder must not become valid again with the next. */

@@ -17,6 +17,13 @@ bool view_people_identify(const struct view *v, const struct person_claims *clai
                           struct view_person *ret);
 void view_people_named(const struct view *v, struct slice name, struct arena *a,
                        struct view_person *ret);
+/* Returns all other names of @person in @a, including those that the struct has no room for. */
+const struct slice *view_people_aliases(const struct view *v, const struct view_person *person,
+                                        struct arena *a, size_t *ret_n);
+/* Balances and objects stay under the name that a token shows. If callers of @k have any, that name
+ * replaces the current one of @person, which becomes an alias and is still the one that counts. */
+void view_people_name_customer(const struct view *v, const struct view_key *k,
+                               const struct person_claims *claims, struct view_person *person);
 /* Adds the lockout of a person who is known only by name. */
 void view_people_check(const struct view *v, struct view_person *person);
 

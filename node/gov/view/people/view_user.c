@@ -4,6 +4,7 @@
 #include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_i.h"
 #include "raft/state/people/people.h"
+#include "raft/state/people/people_alias.h"
 #include "raft/state/people/provenance.h"
 
 static struct people view_user_people(const struct view *v)
@@ -55,7 +56,8 @@ struct view_facts *view_user_counted(const struct view *v, const struct view_key
     if (!slice_eq(user, c->user)) {
         aliases[n++] = user;
     }
-    c->aliases = aliases;
+    c->aliases = n_others == PEOPLE_OTHERS_MAX ? people_alias_complete(&p, c->user, aliases, &n, a)
+                                               : aliases;
     c->n_aliases = n;
     return c;
 }
