@@ -83,7 +83,7 @@ static void test_paths_as_people_and_messages_write_them(void **state)
     (void)state;
     explains("budget.mode", "one of: hard soft shadow; default hard");
     explains("budgets.window", "every");
-    explains("budget.spec.match.tag.app", "x-quorate-metadata");
+    explains("budget.spec.match.tag.app", "the value of tag <k>");
     explains("route.targets.0.model", "as the provider calls it");
     explains("node.limits.body", "default 32MiB");
     explains("budget.colour", "budget has no field colour; valid fields: match each ");
