@@ -72,9 +72,8 @@ int cmd_audit(struct cli *cli)
         rc = cli_fail(CLI_REFUSED, "cannot parse the node's response: %s", err.text);
     }
     if (rc == CLI_OK) {
-        cli_show(cli, yyjson_doc_get_root(doc), audit_columns, ARRAY_LEN(audit_columns));
+        cli_show(cli, owned_doc(cli, doc), audit_columns, ARRAY_LEN(audit_columns));
     }
-    yyjson_doc_free(doc);
     return rc;
 }
 

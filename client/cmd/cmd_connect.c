@@ -106,14 +106,12 @@ static const char *connect_earlier_key(struct connect *c)
     const struct files_plan plan = connect_plan(c);
     const char *prefix = arena_printf(&c->arena, "qk-%s-", c->agent->name), *key, *url, *text = "";
     const size_t id_end = strlen(prefix) + CONNECT_ID_CHARS;
-    struct buf files;
+    struct buf *files = owned_buf(c->cli, FILES_MAX * (SETTINGS_BYTES_MAX + 1));
     size_t n = 0;
 
-    buf_init(&files, FILES_MAX * (SETTINGS_BYTES_MAX + 1));
-    if (files_read(&plan, &files) == CLI_OK) {
-        text = arena_strdup(&c->arena, buf_slice(&files));
+    if (files_read(&plan, files) == CLI_OK) {
+        text = arena_strdup(&c->arena, buf_slice(files));
     }
-    buf_deinit(&files);
     key = strstr(text, prefix);
     while (key != NULL && (isalnum((unsigned char)key[n]) || key[n] == '-')) {
         n++;

@@ -99,17 +99,15 @@ static void events_write_row(struct jsonw *w, yyjson_val *event)
     jsonw_obj_end(w);
 }
 
-/* Returns an event, or a list of them, as tables show it. The caller frees it. */
-static yyjson_doc *events_for_table(yyjson_val *events)
+/* Returns an event, or a list of them, as tables show it. */
+static yyjson_val *events_for_table(struct cli *cli, yyjson_val *events)
 {
-    yyjson_doc *doc = NULL;
     yyjson_val *event;
-    struct buf text;
+    struct buf *text = owned_buf(cli, OUTPUT_BYTES_MAX);
     struct jsonw w;
     size_t i, n;
 
-    buf_init(&text, OUTPUT_BYTES_MAX);
-    jsonw_init(&w, &text);
+    jsonw_init(&w, text);
     if (yyjson_is_arr(events)) {
         jsonw_arr(&w);
         yyjson_arr_foreach(events, i, n, event)
@@ -120,37 +118,30 @@ static yyjson_doc *events_for_table(yyjson_val *events)
     } else {
         events_write_row(&w, events);
     }
-    (void)json_parse_raw_numbers(buf_slice(&text), &doc, NULL);
-    buf_deinit(&text);
-    return doc;
+    return owned_parse(cli, buf_slice(text));
 }
 
-static void events_print_row(yyjson_val *event)
+static void events_print_row(struct cli *cli, yyjson_val *event)
 {
-    yyjson_doc *row = events_for_table(event);
-    struct buf out;
+    yyjson_val *row = events_for_table(cli, event);
+    struct buf *out = owned_buf(cli, EVENTS_LINE_BYTES_MAX);
 
-    buf_init(&out, EVENTS_LINE_BYTES_MAX);
     for (size_t i = 0; i < ARRAY_LEN(events_columns); i++) {
-        buf_add_str(&out, i > 0 ? "  " : "");
-        table_add_cell(&out, table_at(yyjson_doc_get_root(row), events_columns[i].key));
+        buf_add_str(out, i > 0 ? "  " : "");
+        table_add_cell(out, table_at(row, events_columns[i].key));
     }
-    yyjson_doc_free(row);
-    terminal_printf("%.*s\n", SLICE_FMT(buf_slice(&out)));
-    buf_deinit(&out);
+    terminal_printf("%.*s\n", SLICE_FMT(buf_slice(out)));
 }
 
-static void events_print(const struct cli *cli, yyjson_val *event)
+static void events_print(struct cli *cli, yyjson_val *event)
 {
-    struct buf out;
+    struct buf *out = owned_buf(cli, EVENTS_LINE_BYTES_MAX);
 
     if (cli->args.output == OUTPUT_TABLE) {
-        events_print_row(event);
+        events_print_row(cli, event);
     } else if (cli->args.output == OUTPUT_JSON) { /* One a line. */
-        buf_init(&out, EVENTS_LINE_BYTES_MAX);
-        cli_add_json(&out, event);
-        terminal_printf("%.*s\n", SLICE_FMT(buf_slice(&out)));
-        buf_deinit(&out);
+        cli_add_json(out, event);
+        terminal_printf("%.*s\n", SLICE_FMT(buf_slice(out)));
     } else {
         terminal_printf("---\n");
         output_print(cli->args.output, event);
@@ -163,15 +154,15 @@ static void events_print(const struct cli *cli, yyjson_val *event)
 static void events_line(struct events_follow *f, struct slice line)
 {
     static const char data[] = "data: ";
-    yyjson_doc *doc = NULL;
-    yyjson_val *root;
+    const size_t mark = owned_mark(f->cli);
+    yyjson_val *root = NULL;
 
-    if (!slice_starts(line, SLICE(data)) ||
-        json_parse_raw_numbers(slice_of(line.p + sizeof data - 1, line.n - (sizeof data - 1)), &doc,
-                               NULL) != 0) {
+    if (slice_starts(line, SLICE(data))) {
+        root = owned_parse(f->cli, slice_of(line.p + sizeof data - 1, line.n - (sizeof data - 1)));
+    }
+    if (root == NULL) {
         return;
     }
-    root = yyjson_doc_get_root(doc);
     if (yyjson_obj_get(root, "id") != NULL) {
         (void)snprintf(f->last, sizeof f->last, "%s", cli_text(root, "id", ""));
         events_print(f->cli, root);
@@ -179,7 +170,7 @@ static void events_line(struct events_follow *f, struct slice line)
         terminal_eprintf("quoratectl: events %s to %s are no longer retained\n",
                          cli_text(root, "from", "?"), cli_text(root, "to", "?"));
     }
-    yyjson_doc_free(doc);
+    owned_release(f->cli, mark);
 }
 
 static bool events_on_bytes(void *arg, const char *p, size_t n)
@@ -263,8 +254,7 @@ int cmd_events(struct cli *cli)
     rc = path == NULL ? cli_fail(CLI_USAGE, "the id is too long")
                       : cli_list(cli, path, &doc, &items);
     if (rc == CLI_OK) {
-        yyjson_val *rows =
-            cli->args.output == OUTPUT_TABLE ? owned_doc(cli, events_for_table(items)) : NULL;
+        yyjson_val *rows = cli->args.output == OUTPUT_TABLE ? events_for_table(cli, items) : NULL;
 
         cli_show(cli, rows != NULL ? rows : items, events_columns, ARRAY_LEN(events_columns));
     }

@@ -58,9 +58,9 @@ static bool master_key_replace_file(const char *file, struct slice text)
     return ok;
 }
 
-static int master_key_append(const char *file, struct master_keys *keys)
+static int master_key_append(struct cli *cli, const char *file, struct master_keys *keys)
 {
-    struct buf text;
+    struct buf *text = owned_buf(cli, CLI_FILE_BYTES_MAX);
     int rc = CLI_OK;
 
     if (keys->n == MASTER_KEYS_MAX) {
@@ -68,17 +68,14 @@ static int master_key_append(const char *file, struct master_keys *keys)
                         MASTER_KEYS_MAX);
     }
     crypto_random(keys->v[keys->n++], MASTER_KEY_BYTES);
-    buf_init(&text, CLI_FILE_BYTES_MAX);
-    master_keys_write(keys, &text);
-    if (master_key_replace_file(file, buf_slice(&text))) {
+    master_keys_write(keys, text);
+    if (master_key_replace_file(file, buf_slice(text))) {
         terminal_printf("added key %zu to %s; copy the file to every node, then run 'quoratectl "
                         "master-key rotate'\n",
                         keys->n, file);
     } else {
         rc = cli_fail(CLI_REFUSED, "%s was not changed: %s", file, strerror(errno));
     }
-    mem_wipe(text.p, text.n);
-    buf_deinit(&text);
     return rc;
 }
 
@@ -88,7 +85,7 @@ int cmd_master_key_add(struct cli *cli)
     struct errmsg err = {{0}};
     struct master_keys keys;
     const int rc = master_keys_read(file, NULL, &keys, &err) == 0
-                       ? master_key_append(file, &keys)
+                       ? master_key_append(cli, file, &keys)
                        : cli_fail(CLI_REFUSED, "%s", err.text);
 
     mem_wipe(&keys, sizeof keys);

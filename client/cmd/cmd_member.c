@@ -24,11 +24,10 @@
 /* POST /admin/v1/cluster/@action */
 static int member_post(struct cli *cli, const char *action, const char *name, const char *role)
 {
-    char path[64];
+    const char *path = cli_path(cli, "/admin/v1/cluster/%s", action);
     struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
     struct jsonw w;
 
-    (void)snprintf(path, sizeof path, "/admin/v1/cluster/%s", action);
     jsonw_init(&w, body);
     jsonw_obj(&w);
     jsonw_kstr(&w, "name", name);

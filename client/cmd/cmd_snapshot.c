@@ -186,19 +186,15 @@ int cmd_snapshot_save(struct cli *cli)
     return rc;
 }
 
-static void snapshot_print_data(enum output how, const struct backup_contents *c)
+static void snapshot_print_data(struct cli *cli, const struct backup_contents *c)
 {
-    yyjson_doc *doc = NULL;
-    struct buf json;
-    int rv;
+    struct buf *json = owned_buf(cli, BACKUP_REPORT_BYTES_MAX);
+    yyjson_val *report;
 
-    buf_init(&json, BACKUP_REPORT_BYTES_MAX);
-    backup_report_json(c, &json);
-    rv = json_parse_raw_numbers(buf_slice(&json), &doc, NULL);
-    ASSERT(rv == 0);
-    output_print(how, yyjson_doc_get_root(doc));
-    yyjson_doc_free(doc);
-    buf_deinit(&json);
+    backup_report_json(c, json);
+    report = owned_parse(cli, buf_slice(json));
+    ASSERT(report != NULL);
+    output_print(cli->args.output, report);
 }
 
 int cmd_snapshot_inspect(struct cli *cli)
@@ -220,7 +216,7 @@ int cmd_snapshot_inspect(struct cli *cli)
         terminal_printf("%s: intact, %llu bytes\n", name, (unsigned long long)contents.bytes);
         backup_report_print(&contents);
     } else {
-        snapshot_print_data(cli->args.output, &contents);
+        snapshot_print_data(cli, &contents);
     }
     snapshot_release(&contents);
     return CLI_OK;

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "client/cmd/cmd.h"
-#include "client/output.h"
 #include "client/terminal.h"
 
 #define TOKEN_BODY_BYTES_MAX 4096
@@ -18,7 +17,6 @@ int cmd_token_create(struct cli *cli)
                                                 {"secret", "secret", false}};
     yyjson_val *doc = NULL;
     struct buf *body = owned_buf(cli, TOKEN_BODY_BYTES_MAX);
-    struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     struct jsonw w;
     int rc;
 
@@ -39,11 +37,10 @@ int cmd_token_create(struct cli *cli)
     }
     jsonw_obj_end(&w);
     rc = cli_call(cli, "POST", "/admin/v1/tokens", body, &doc);
-    if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
-        output_print(cli->args.output, doc);
-    } else if (rc == CLI_OK) {
-        table_add_facts(out, facts, ARRAY_LEN(facts), doc);
-        output_flush(out);
+    if (rc == CLI_OK) {
+        cli_show_facts(cli, doc, facts, ARRAY_LEN(facts));
+    }
+    if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
         terminal_eprintf(
             "Save the secret now, in a file for --token-file: it will not be shown again.\n");
     }

@@ -415,18 +415,11 @@ static int usage_by_model_asked(struct cli *cli, struct usage_by *by, yyjson_val
 
 /* --- the ledger --- */
 
-static bool usage_is_for_records(const struct http_call *c)
+static bool usage_is_for_records(struct cli *cli, const struct http_call *c)
 {
-    yyjson_doc *doc;
-    bool is;
+    yyjson_val *reply = owned_parse(cli, buf_slice(&c->reply));
 
-    if (json_parse(buf_slice(&c->reply), &doc, NULL) != 0) {
-        return false;
-    }
-    is = yyjson_equals_str(
-        yyjson_obj_get(yyjson_obj_get(yyjson_doc_get_root(doc), "error"), "code"), "needs_records");
-    yyjson_doc_free(doc);
-    return is;
+    return yyjson_equals_str(yyjson_ptr_get(reply, "/error/code"), "needs_records");
 }
 
 /* As cli_get(), but sets *@ret to NULL if the node says that only the request log can tell. */
@@ -440,7 +433,7 @@ static int usage_get_page(struct cli *cli, const char *path, yyjson_val **ret)
     if (rc != 0) {
         rc = cli_fail_err(rc, &err);
     } else if (c.status != 200) {
-        rc = usage_is_for_records(&c) ? CLI_OK : cli_fail_reply(cli, &c);
+        rc = usage_is_for_records(cli, &c) ? CLI_OK : cli_fail_reply(cli, &c);
     } else if (c.is_gateway || json_parse_wrapped(buf_slice(&c.reply), &page, &err) != 0) {
         rc = cli_fail_reply(cli, &c);
     }
@@ -606,7 +599,7 @@ static int explain_ask_all(struct cli *cli, const char *path, const char *id)
         } else if (json_parse_raw_numbers(buf_slice(&c.reply), &doc, &err) != 0) {
             rc = cli_fail(CLI_REFUSED, "the request record is not valid JSON: %s", err.text);
         } else {
-            cli_show_facts(cli, yyjson_doc_get_root(doc), explain_facts, ARRAY_LEN(explain_facts));
+            cli_show_facts(cli, owned_doc(cli, doc), explain_facts, ARRAY_LEN(explain_facts));
             rc = CLI_OK;
         }
     } else if (n_down == cli->http.n_endpoints) {
@@ -621,7 +614,6 @@ static int explain_ask_all(struct cli *cli, const char *path, const char *id)
                       "request %s was not found; check the ID, and pass every node with --endpoint",
                       id);
     }
-    yyjson_doc_free(doc);
     http_call_deinit(&c);
     return rc;
 }

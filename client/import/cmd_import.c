@@ -28,20 +28,19 @@ static int import_on_doc(void *arg, struct slice json, unsigned line, struct err
     return 0;
 }
 
-static int import_read_config(const char *name, struct buf *ret_json)
+static int import_read_config(struct cli *cli, const char *name, struct buf *ret_json)
 {
     struct errmsg err = {{0}};
-    struct buf text = {0};
-    int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, &text);
+    struct buf *text = owned_buf(cli, CLI_FILE_BYTES_MAX);
+    int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, text);
 
     if (rc == CLI_OK &&
-        yaml_to_json_expanded(buf_slice(&text), import_on_doc, ret_json, &err) != 0) {
+        yaml_to_json_expanded(buf_slice(text), import_on_doc, ret_json, &err) != 0) {
         rc = cli_fail(CLI_REFUSED, "%s: %s", name, err.text);
     }
     if (rc == CLI_OK && ret_json->n == 0) {
         rc = cli_fail(CLI_REFUSED, "%s is empty; name LiteLLM's config.yaml", name);
     }
-    buf_deinit(&text);
     return rc;
 }
 
@@ -76,20 +75,20 @@ int cmd_import_litellm(struct cli *cli)
     struct buf *config = owned_buf(cli, CLI_FILE_BYTES_MAX);
     struct buf *resources = owned_buf(cli, OUTPUT_BYTES_MAX);
     struct buf *notes = owned_buf(cli, IMPORT_NOTES_BYTES_MAX);
-    struct buf dump = {0};
+    struct buf *dump = owned_buf(cli, IMPORT_DUMP_BYTES_MAX);
     int rc;
 
-    rc = import_read_config(cli->args.words[0], config);
+    rc = import_read_config(cli, cli->args.words[0], config);
     if (rc == CLI_OK && cli_opt(cli, OPT_DB) != NULL) {
-        rc = cli_read_file(cli_opt(cli, OPT_DB), IMPORT_DUMP_BYTES_MAX, &dump);
-        if (rc == CLI_OK && dump.n == 0) {
+        rc = cli_read_file(cli_opt(cli, OPT_DB), IMPORT_DUMP_BYTES_MAX, dump);
+        if (rc == CLI_OK && dump->n == 0) {
             rc = cli_fail(CLI_REFUSED, "%s is empty; check that pg_dump succeeded",
                           cli_opt(cli, OPT_DB));
         }
     }
     if (rc == CLI_OK) {
         const struct litellm_source from = {.config = buf_slice(config),
-                                            .dump = buf_slice(&dump),
+                                            .dump = buf_slice(dump),
                                             .now_ms = clock_wall_ms(clock_system()),
                                             .variable = getenv};
         if (litellm_read(&from, resources, notes, &err) != 0) {
@@ -98,6 +97,5 @@ int cmd_import_litellm(struct cli *cli)
             import_print(cli, buf_slice(resources), notes);
         }
     }
-    buf_deinit(&dump);
     return rc;
 }

@@ -220,12 +220,10 @@ void complete_add(struct cli *cli, int n_words, char **words, struct buf *out)
 int complete_main(int n_words, char **words)
 {
     struct cli cli = {0};
-    struct buf out;
+    struct buf *out = owned_buf(&cli, OUTPUT_BYTES_MAX);
 
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    complete_add(&cli, n_words, words, &out);
-    output_flush(&out);
-    buf_deinit(&out);
+    complete_add(&cli, n_words, words, out);
+    output_flush(out);
     cli_deinit(&cli);
     return CLI_OK;
 }

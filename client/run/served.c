@@ -11,18 +11,11 @@
 /* Returns the HTTP status, or 0. */
 static long served_look_up(struct gateway *g, const char *model)
 {
-    struct gateway_call call = {.method = "GET"};
-    struct buf path;
+    struct gateway_call call = {.method = "GET", .path = cli_path(g->cli, "/v1/models/%s", model)};
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/v1/models");
-    http_add_segment(&path, model);
-    buf_add_u8(&path, 0);
-    call.path = path.p;
-    if (!path.full) {
+    if (call.path != NULL) {
         (void)gateway_call(g, &call);
     }
-    buf_deinit(&path);
     return call.status;
 }
 

@@ -242,6 +242,7 @@ int cmd_credit_import(struct cli *cli)
     }
     rc = cli_read_file(m.name, IMPORT_BYTES_MAX, &text);
     if (rc != CLI_OK) {
+        buf_deinit(&text);
         return rc;
     }
     if (credit_file_read(&m.file, buf_slice(&text), &err) !=

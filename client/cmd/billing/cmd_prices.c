@@ -33,16 +33,15 @@ int cmd_prices_import(struct cli *cli)
     struct errmsg err = {{0}};
     char today[CIVIL_TEXT_BYTES];
     struct buf *resources = owned_buf(cli, CLI_FILE_BYTES_MAX);
-    struct buf json;
+    struct buf *json = owned_buf(cli, CLI_FILE_BYTES_MAX);
     struct file f = {0};
-    int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, &json);
+    int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, json);
     int level = 0;
 
     rc = rc ? rc : cmd_feature_level(cli, &level);
     civil_text(clock_wall_ms(clock_system()), today);
     today[10] = 0; /* Keep only the date. */
-    if (rc == CLI_OK &&
-        prices_parse(buf_slice(&json), today, level, resources, &count, &err) != 0) {
+    if (rc == CLI_OK && prices_parse(buf_slice(json), today, level, resources, &count, &err) != 0) {
         rc = cli_fail(CLI_REFUSED, "%s: %s", name, err.text);
     }
     if (rc == CLI_OK) {
@@ -78,6 +77,5 @@ int cmd_prices_import(struct cli *cli)
                         count.models == 1 ? "" : "s", count.vendors, count.vendors == 1 ? "" : "s",
                         today, count.skipped, count.skipped == 1 ? "entry" : "entries");
     }
-    buf_deinit(&json);
     return rc;
 }

@@ -458,8 +458,7 @@ static void reconcile_print_json(const struct reconcile *r, const struct finding
     jsonw_val(&w, invoice);
     jsonw_obj_end(&w);
     (void)json_parse_loose_raw(buf_slice(out), &doc);
-    output_print(r->cli->args.output, yyjson_doc_get_root(doc));
-    yyjson_doc_free(doc);
+    output_print(r->cli->args.output, owned_doc(r->cli, doc));
 }
 
 /* A month that is closed with the billed amount agrees, whatever had to be corrected. */

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/mem.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/edit/editor.h"
 #include "client/cmd/edit/update.h"
@@ -66,8 +65,7 @@ static void edit_write(struct update *u, yyjson_mut_val *spec, struct buf *text)
                "# Save and quit to apply your changes. 'quoratectl explain %s' lists the fields.\n"
                "# Sealed and hidden values stay as they are stored, unless you replace them.\n",
                kind_name(u->kind));
-    output_add_resource(text, yyjson_doc_get_root(doc));
-    yyjson_doc_free(doc);
+    output_add_resource(text, owned_doc(u->cli, doc));
 }
 
 static int edit_change(struct update *u, yyjson_mut_val *spec, void *arg)
@@ -136,20 +134,17 @@ static bool edit_asks_again(void)
 static int edit_run(struct update *u)
 {
     struct edit_versions e = {.known = u->spec, .shown = yyjson_mut_val_mut_copy(u->doc, u->spec)};
-    struct buf text;
+    struct buf *text = owned_buf(u->cli, CLI_FILE_BYTES_MAX);
     int rc;
 
-    buf_init(&text, CLI_FILE_BYTES_MAX);
     (void)edit_hide(u->kind, e.shown);
-    edit_write(u, e.shown, &text);
-    while ((rc = editor_run(&text)) == CLI_OK) {
-        rc = edit_save(u, &e, buf_slice(&text));
+    edit_write(u, e.shown, text);
+    while ((rc = editor_run(text)) == CLI_OK) {
+        rc = edit_save(u, &e, buf_slice(text));
         if (rc == CLI_OK || !edit_asks_again()) {
             break;
         }
     }
-    mem_wipe(text.p, text.n);
-    buf_deinit(&text);
     return rc;
 }
 

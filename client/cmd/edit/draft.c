@@ -31,20 +31,18 @@ void draft_deinit(struct draft *d)
 /* Makes @spec the object in @json. */
 static int draft_load(struct update *u, yyjson_mut_val *spec, struct slice json)
 {
-    yyjson_val *name, *value;
-    yyjson_doc *doc;
+    yyjson_val *doc = owned_parse(u->cli, json), *name, *value;
     size_t i, n;
 
-    if (json_parse_raw_numbers(json, &doc, NULL) != 0) {
+    if (doc == NULL) {
         return cli_fail(CLI_USAGE, "a field or value is too long, or is not valid UTF-8");
     }
     (void)yyjson_mut_obj_clear(spec);
-    yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, name, value)
+    yyjson_obj_foreach(doc, i, n, name, value)
     {
         (void)yyjson_mut_obj_add(spec, yyjson_val_mut_copy(u->doc, name),
                                  yyjson_val_mut_copy(u->doc, value));
     }
-    yyjson_doc_free(doc);
     return CLI_OK;
 }
 

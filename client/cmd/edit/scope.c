@@ -170,11 +170,10 @@ int scope_name(struct cli *cli, struct changes *c, enum kind kind, const char **
 void scope_warn_of_move(struct cli *cli, enum kind kind, const char *key, const char *team)
 {
     yyjson_val *items = NULL, *item, *all = NULL;
-    char path[64];
+    const char *path = cli_path(cli, "/admin/v1/%s", kind_plural(kind));
     size_t i, n;
     int rc;
 
-    (void)snprintf(path, sizeof path, "/admin/v1/%s", kind_plural(kind));
     rc = cli_list(cli, path, &all, &items);
     yyjson_arr_foreach(rc == CLI_OK ? items : NULL, i, n, item)
     {

@@ -47,19 +47,18 @@ int cmd_dataset_import(struct cli *cli)
     const char *path =
         cli_path(cli, "/admin/v1/datasets/%s/import?input=%s&expected=%s", cli->args.words[0],
                  input != NULL ? input : "", expected != NULL ? expected : "");
-    struct buf file;
-    int rc = cli_read_file(cli->args.words[1], CLI_FILE_BYTES_MAX, &file);
+    struct buf *file = owned_buf(cli, CLI_FILE_BYTES_MAX);
+    int rc = cli_read_file(cli->args.words[1], CLI_FILE_BYTES_MAX, file);
 
-    if (rc == CLI_OK && file.n == 0) {
+    if (rc == CLI_OK && file->n == 0) {
         rc = cli_fail(CLI_REFUSED, "%s: the file is empty", cli->args.words[1]);
     } else if (rc == CLI_OK) {
         rc = path == NULL ? cli_fail(CLI_USAGE, "the arguments are too long")
-                          : cli_call(cli, "POST", path, &file, &doc);
+                          : cli_call(cli, "POST", path, file, &doc);
     }
     if (rc == CLI_OK) {
         dataset_report(cli, doc);
     }
-    buf_deinit(&file);
     return rc;
 }
 

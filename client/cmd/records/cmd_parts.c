@@ -61,28 +61,26 @@ static void parts_add_group(struct parts_report *r, struct buf *path)
 }
 
 /* A value is quoted, so that it may have spaces. A pattern cannot be. */
-static void parts_add_filter(const char *list, struct buf *path)
+static void parts_add_filter(struct cli *cli, const char *list, struct buf *path)
 {
     struct slice rest = slice_str(list);
     struct filter_entry e;
-    struct buf text;
+    struct buf *text = owned_buf(cli, SIZE_MAX / 2);
     struct jsonw w;
 
-    buf_init(&text, SIZE_MAX / 2);
     while (filter_list_next(&rest, &e)) {
-        buf_printf(&text, " (%.*s%s", SLICE_FMT(e.name), e.name.n > 0 ? "=" : "");
+        buf_printf(text, " (%.*s%s", SLICE_FMT(e.name), e.name.n > 0 ? "=" : "");
         if (e.name.n > 0 && slice_find(e.value, '*') == e.value.n) {
-            jsonw_init(&w, &text);
+            jsonw_init(&w, text);
             jsonw_slice(&w, e.value);
         } else {
-            buf_add_slice(&text, e.value);
+            buf_add_slice(text, e.value);
         }
-        buf_add_u8(&text, ')');
+        buf_add_u8(text, ')');
     }
-    buf_add_u8(&text, 0);
+    buf_add_u8(text, 0);
     buf_add_str(path, "&filter=");
-    http_add_query(path, text.p);
-    buf_deinit(&text);
+    http_add_query(path, text->p);
 }
 
 /* --- the report --- */
@@ -258,7 +256,7 @@ int cmd_parts(struct cli *cli, struct slice period)
     buf_printf(path, "/admin/v1/usage/parts?limit=%d%.*s", PARTS_GROUPS_MAX, SLICE_FMT(period));
     parts_add_group(&r, path);
     if (cli_opt(cli, OPT_FILTER) != NULL) {
-        parts_add_filter(cli_opt(cli, OPT_FILTER), path);
+        parts_add_filter(cli, cli_opt(cli, OPT_FILTER), path);
     }
     buf_add_u8(path, 0);
     if (r.by_turn && (r.n_keys > 0 || cli_opt(cli, OPT_FILTER) == NULL)) {
