@@ -44,6 +44,7 @@ static int setup(void **state)
     assert_int_equal(kit_member(&f->kit, "n2", 2), 0);
     f->c = mem_zalloc(sizeof *f->c);
     f->c->id = 1;
+    list_init(&f->c->peers.inbounds);
     f->c->fsm = f->kit.f;
     f->c->cfg.hooks = &hooks;
     f->c->cfg.hooks_arg = f;
