@@ -188,20 +188,14 @@ static void facts_webhooks(struct facts *f)
     jsonw_arr(&f->w);
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), i, n, item)
     {
-        yyjson_doc *status;
-        struct buf path;
+        const char *path =
+            cli_path(f->cli, "/admin/v1/webhooks/%s/status?stale=true", cli_text(item, "name", ""));
+        yyjson_doc *status = path != NULL ? facts_get_json(f, f->source, path, &err) : NULL;
 
-        buf_init(&path, CLI_PATH_BYTES_MAX);
-        buf_add_str(&path, "/admin/v1/webhooks");
-        http_add_segment(&path, cli_text(item, "name", ""));
-        buf_add_str(&path, "/status?stale=true");
-        buf_add_u8(&path, 0);
-        status = path.full ? NULL : facts_get_json(f, f->source, path.p, &err);
         if (status != NULL) {
             redact_status(&f->w, yyjson_doc_get_root(status));
         }
         yyjson_doc_free(status);
-        buf_deinit(&path);
     }
     jsonw_arr_end(&f->w);
     yyjson_doc_free(doc);

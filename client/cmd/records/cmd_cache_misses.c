@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/arena.h"
+#include "base/jsonw.h"
 #include "base/text/split.h"
 #include "base/wording/cache_fix.h"
 #include "client/cmd/cmd.h"
@@ -100,13 +101,8 @@ static const char *misses_top_detail(const struct misses_report *r, yyjson_val *
 
 static void misses_copy(struct jsonw *w, const char *key, yyjson_val *v)
 {
-    struct buf json;
-
-    buf_init(&json, MISSES_BODY_BYTES);
-    cli_add_json(&json, v);
     jsonw_key(w, key);
-    jsonw_raw(w, v != NULL ? buf_slice(&json) : SLICE("null"));
-    buf_deinit(&json);
+    jsonw_val(w, v);
 }
 
 static void misses_write_rows(const struct misses_report *r, yyjson_val *groups,
