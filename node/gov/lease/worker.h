@@ -260,7 +260,7 @@ struct gov_worker {
     struct timer cells_timer, cells_due;
     uint64_t cells_last_ms, cells_until_ms; /* The last settlement; the write's deadline. */
     uint64_t cells_quiet_ms; /* The write is also due after so long without a settlement. */
-    bool has_unsent_bills;   /* A cell with payers has changed since the last write. */
+    bool has_urgent_cells;   /* They go to the manager with the next write. */
     bool closing, close_sent;
     void (*close_cb)(void *arg);
     void *close_arg;

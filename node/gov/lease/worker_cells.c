@@ -559,7 +559,8 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     if (r->key->spec.n_pin_tags > 0 && worker_cells_lack_pins(r, dims.at[USAGE_TAGS])) {
         dims.at[USAGE_TAGS] = worker_cells_pins(r, dims.at[USAGE_TAGS], pins);
     }
-    w->has_unsent_bills = w->has_unsent_bills || dims.at[USAGE_PAYERS].n > 0;
+    w->has_urgent_cells = w->has_urgent_cells || dims.at[USAGE_PAYERS].n > 0 ||
+                          loop_now_ms(w->loop) - w->cells_last_ms > CELLS_SEND_MS;
     c = worker_cell(w, p, &dims, r);
     if (detailed) {
         const i128 cost = bound_counted(&a->cost, COUNTED_COST),
@@ -589,12 +590,12 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     }
 }
 
-/* What bills a balance goes to the manager with this write, as its lease's report does. The ledger
- * then nearly always gets both in one SYNC. */
+/* What bills a balance or follows a pause goes to the manager with this write, as its lease's
+ * report does. The ledger then nearly always gets both in one SYNC. */
 void worker_cells_journal(struct gov_worker *w, struct batch *b)
 {
-    if (w->has_unsent_bills) {
-        w->has_unsent_bills = false;
+    if (w->has_urgent_cells) {
+        w->has_urgent_cells = false;
         worker_cells_send(w);
     }
     while (!list_empty(&w->unwritten_cells)) {

@@ -63,20 +63,24 @@ static void send_request(void)
     lone_settle(&n, 0, lone_admit(&n, 0, COST), COST);
 }
 
-/* Stops the node, and returns the cost of all usage. */
-static int64_t stop_and_sum(void)
+static int64_t sum_usage(void)
 {
-    struct usage_scan *scan;
+    struct usage_scan *scan = usage_scan_new(n.kit.f, 0, UINT32_MAX);
     i128 sum = 0;
 
-    report();
-    lone_stop(&n, true);
-    scan = usage_scan_new(n.kit.f, 0, UINT32_MAX);
     for (struct usage_row r; usage_scan_next(scan, &r);) {
         sum += r.sums.cost_pusd;
     }
     usage_scan_free(scan);
     return (int64_t)sum;
+}
+
+/* Stops the node, and returns the cost of all usage. */
+static int64_t stop_and_sum(void)
+{
+    report();
+    lone_stop(&n, true);
+    return sum_usage();
 }
 
 static void assert_usage_is_posted(void)
@@ -188,6 +192,36 @@ static void test_requests_without_a_budget_outlive_their_incarnation(void **stat
     assert_int_equal(stop_and_sum(), 5 * COST);
 }
 
+static size_t n_syncs_seen;
+
+static bool has_synced(struct lone *l)
+{
+    return l->n_syncs > n_syncs_seen;
+}
+
+static bool has_posted(struct lone *l)
+{
+    return kit_view(&l->kit, "b").posted > 0;
+}
+
+static void test_usage_after_a_pause_arrives_with_its_spend(void **state)
+{
+    struct reservation *r = lone_admit(&n, 0, COST);
+
+    (void)state;
+    report();
+    n.fine_clock = true;
+    n_syncs_seen = n.n_syncs;
+    lone_run(&n, has_synced);
+    lone_skip(600); /* The next SYNC leaves before the worker's regular letter. */
+    turns_left = 2;
+    lone_run(&n, turns_are_over);
+    lone_settle(&n, 0, r, COST);
+    lone_run(&n, has_posted);
+    assert_int_equal(sum_usage(), COST);
+    assert_usage_is_posted();
+}
+
 /* With the strict journal, and with the watermark journal. */
 #define T(name)                                       \
     {#name "_strict", name, setup, teardown, NULL},   \
@@ -199,6 +233,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(test_a_request_from_a_wrong_future_resets_no_usage),
+        T(test_usage_after_a_pause_arrives_with_its_spend),
         T(test_requests_across_a_jump_are_counted),
         T(test_requests_that_end_during_a_register_are_counted),
         T(test_requests_that_end_between_registers_are_counted),
