@@ -572,11 +572,12 @@ static const char *advice_no_room(const struct attempt *a, const struct gov_refu
         return " Compaction and provider-side fallbacks each reserve another run of a model. "
                "Leave them out.";
     }
-    return arena_printf(a->req->arena, "%s%s",
-                        r->margin != NULL ? " The model has a margin, because a response cost more "
-                                            "than was reserved."
-                                          : "",
-                        advice_more_money(a, why, b));
+    if (r->margin == NULL) {
+        return advice_more_money(a, why, b);
+    }
+    return arena_printf(
+        a->req->arena, " The model has a margin, because a response cost more than was reserved.%s",
+        advice_more_money(a, why, b));
 }
 
 /* @output is the limit that would fit. */
@@ -673,7 +674,18 @@ static const char *advice_limit_field(const struct attempt *a)
     return d == DIALECT_GEMINI ? " (as maxOutputTokens)" : "";
 }
 
-/* Returns the advice for the record, which starts with the arithmetic. */
+/* Whether only more money would help, and the client's message already has all amounts. */
+static bool advice_is_plain(const struct attempt *a, const struct view_budget *b,
+                            const struct gov_refusal *why, const struct refusal_advice *advice,
+                            const char *cure)
+{
+    return why->code == GOV_EXCEEDED && why->left > 0 && why->doubt == 0 && advice->reserved <= 0 &&
+           advice->output_tokens <= 0 && a->admission.facts.fees == 0 &&
+           strcmp(cure, advice_more_money(a, why, b)) == 0;
+}
+
+/* Returns the advice for the record, which starts with the arithmetic, or NULL if that would add
+ * nothing to the client's message. */
 static const char *advice_give(struct attempt *a, const struct view_budget *b,
                                struct gov_refusal *why, struct refusal_advice *ret)
 {
@@ -716,7 +728,7 @@ static const char *advice_give(struct attempt *a, const struct view_budget *b,
                                        ? ", but budget_tokens alone may exceed that"
                                        : "");
     }
-    return advice_largest(a, why, &b->spec, cure);
+    return advice_is_plain(a, b, why, ret, cure) ? NULL : advice_largest(a, why, &b->spec, cure);
 }
 
 static const char *refusal_explanation(struct req *r, const struct view_budget *b,
@@ -741,7 +753,8 @@ void attempt_budget_refused(struct attempt *a, const struct gov_refusal *why, i1
         arithmetic = advice_give(a, b, &quoted, &advice);
     }
     e = refusal_of_budget(a->req, &quoted, advice);
-    if (is_short && !why->suspended && !gov_refusal_must_wait(why) && e.http != 401) {
+    if (is_short && arithmetic != NULL && !why->suspended && !gov_refusal_must_wait(why) &&
+        e.http != 401) {
         refusal_record(a, &e, refusal_explanation(a->req, b, &quoted, advice, arithmetic));
     } else {
         refusal_set(a, &e);
