@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/litellm/litellm.h"
 #include "base/spec/spec.h"
 #include "base/yaml.h"
 #include "client/cli.h"
 #include "client/import/cmd_import.h"
-#include "client/litellm/litellm.h"
 #include "client/output.h"
 #include "client/terminal.h"
 

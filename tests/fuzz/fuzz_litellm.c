@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
-#include "client/litellm/litellm.h"
+#include "base/litellm/litellm.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -5,8 +5,8 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/jsonw.h"
-#include "client/litellm/dump.h"
-#include "client/litellm/litellm_i.h"
+#include "base/litellm/dump.h"
+#include "base/litellm/litellm_i.h"
 
 #define PEOPLE_ELEMENT_BYTES_MAX (64u << 10)
 #define PEOPLE_MODELS_BYTES_MAX  (1u << 20)

@@ -1,7 +1,7 @@
 /* Converts litellm_params to providers. Deployments with the same vendor, URL and credential share
  * one provider. */
 #include "base/check.h"
-#include "client/litellm/litellm_i.h"
+#include "base/litellm/litellm_i.h"
 
 #define PROVIDER_HEADERS_BYTES_MAX (1u << 20)
 

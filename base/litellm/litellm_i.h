@@ -1,12 +1,12 @@
 /* Internal declarations of the LiteLLM converter. */
-#ifndef CLIENT_LITELLM_LITELLM_I_H_
-#define CLIENT_LITELLM_LITELLM_I_H_
+#ifndef BASE_LITELLM_LITELLM_I_H_
+#define BASE_LITELLM_LITELLM_I_H_
 
 #include "base/arena.h"
 #include "base/json.h"
+#include "base/litellm/litellm.h"
 #include "base/spec/spec.h"
 #include "base/strmap.h"
-#include "client/litellm/litellm.h"
 
 /* A provider that was created for one combination of URL and credential. */
 struct litellm_provider {
@@ -159,4 +159,4 @@ void litellm_budgets(struct litellm *l);
 /* Returns the name of the route for a model_name of model_list. */
 struct slice litellm_route_name(struct litellm *l, struct slice model);
 
-#endif /* CLIENT_LITELLM_LITELLM_I_H_ */
+#endif /* BASE_LITELLM_LITELLM_I_H_ */

@@ -12,8 +12,8 @@
  *   dump.c        parses the output of pg_dump
  *
  * It does no I/O. A setting without an equivalent produces a note, never an error. */
-#ifndef CLIENT_LITELLM_LITELLM_H_
-#define CLIENT_LITELLM_LITELLM_H_
+#ifndef BASE_LITELLM_LITELLM_H_
+#define BASE_LITELLM_LITELLM_H_
 
 #include <stdint.h>
 
@@ -33,4 +33,4 @@ struct litellm_source {
 int litellm_read(const struct litellm_source *from, struct buf *resources, struct buf *notes,
                  struct errmsg *err);
 
-#endif /* CLIENT_LITELLM_LITELLM_H_ */
+#endif /* BASE_LITELLM_LITELLM_H_ */

@@ -1,15 +1,15 @@
-#include "client/litellm/litellm.h"
+#include "base/litellm/litellm.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/litellm/dump.h"
+#include "base/litellm/litellm_i.h"
 #include "base/money.h"
 #include "base/spec/convert/mend.h"
 #include "base/spec/convert/recommended.h"
 #include "base/text/split.h"
-#include "client/litellm/dump.h"
-#include "client/litellm/litellm_i.h"
 
 #define LITELLM_NAME_BYTES_MAX 48 /* The longest name of a budget or limit. */
 #define LITELLM_TABLES_MAX     (512u << 20)
