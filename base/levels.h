@@ -151,6 +151,8 @@
 #define COVERAGE_LEVEL      11 /* A node reports what its rules have matched and skipped. */
 #define SILENCE_LEVEL       11 /* Silence is a health signal, which a route can ignore. */
 #define BUDGET_LEVEL_BREAKS 11 /* A budget can assume that a broken stream has ended. */
+#define ANNOTATIONS_LEVEL   11 /* Resources have annotations. */
+#define KEY_LEVEL_CLIENT    11 /* A key names the gateway for which its clients were written. */
 #define PERSON_LEVEL_NAMES  11 /* An admin ends a person by any name that SCIM knows. */
 
 #endif /* BASE_LEVELS_H_ */

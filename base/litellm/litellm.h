@@ -17,8 +17,10 @@
 
 #include <stdint.h>
 
+#include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/money.h"
 #include "base/slice.h"
 
 struct litellm_source {
@@ -26,7 +28,44 @@ struct litellm_source {
     struct slice dump;                   /* The database dump, or "". */
     int64_t now_ms;                      /* Keys that expired before this time are skipped. */
     char *(*variable)(const char *name); /* Looks up an environment variable, like getenv(). */
+    struct slice model_info;             /* A saved response of /model/info, or "". */
+    bool stores_credentials; /* The result goes to a node, so it may hold variables' values. */
+    int level;               /* The cluster's feature level, or 0 for the newest. */
 };
+
+/* The annotations of converted resources. */
+#define LITELLM_ID       "litellm/id" /* The object's id. That of a key is its SHA-256. */
+#define LITELLM_ALIAS    "litellm/alias"
+#define LITELLM_USER     "litellm/user_id" /* The owner of a key. */
+#define LITELLM_TEAM     "litellm/team_id"
+#define LITELLM_EMAIL    "litellm/user_email"
+#define LITELLM_METADATA "litellm/metadata" /* A JSON object, without credentials. */
+
+/* The state of a budget that its resource cannot express. Amounts are in picodollars. */
+struct litellm_account {
+    struct litellm_account *next;
+    struct slice budget;
+    struct slice user; /* The value in a budget with `each: user`, or "". */
+    i128 spent;        /* In LiteLLM's current period. It is 0 if that period has ended. */
+    int64_t resets_ms; /* The end of that period, or 0 if it is unknown or has none. */
+    i128 limit;        /* If positive, the user needs a lasting override to this higher limit. */
+};
+
+struct litellm_result {
+    struct buf resources; /* A JSON array, in which a resource follows those that it names. */
+    struct litellm_account *accounts; /* Only those with spending or an override. */
+    size_t n_accounts;
+    struct buf report; /* Lines to print: what became wider, what became narrower, other notes. */
+    size_t n_wider;    /* The number of findings in the first of these sections. */
+    bool has_keys;     /* The dump has the table of keys, so a key that it lacks is gone. */
+    struct arena arena;
+};
+
+/* Returns an error with a message if the configuration or the dump is invalid, incomplete or too
+ * large. Nothing is ever truncated. Call litellm_result_deinit() in either case. */
+int litellm_convert(const struct litellm_source *from, struct litellm_result *ret,
+                    struct errmsg *err);
+void litellm_result_deinit(struct litellm_result *r);
 
 /* Appends a JSON array of resources to @resources, and one line per note for the user to @notes.
  * Returns Q_EINVAL with a message if the configuration or the dump is invalid. */

@@ -82,6 +82,11 @@ void litellm_note_unused(struct litellm *l);
 
 /* Adds a note for the user. */
 void litellm_note(struct litellm *l, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* These add a finding to the report's first two sections: something that LiteLLM refused is now
+ * allowed, or the reverse. The former stops an import. */
+void litellm_wider(struct litellm *l, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void litellm_narrower(struct litellm *l, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
 /* Returns true only for the first call with @what, so that a note is not repeated. */
 bool litellm_first_time(struct litellm *l, struct slice what);
 

@@ -448,6 +448,7 @@ static const struct field budget_rows[] = {
     FIELD_NOT_YET("overrun_margin"),
     FIELD_INSTEAD("stale", "set limits.stale in the configuration of each node"),
     ADMIN_SET_ROW,
+    ANNOTATIONS_ROW(),
     MANAGED_BY_ROW,
 };
 static const struct field_table budget_table = {

@@ -3,6 +3,7 @@
 
 #include "base/ip/ip.h"
 #include "base/spec/admin_set.h"
+#include "base/spec/annotations.h"
 #include "base/spec/labels.h"
 #include "base/spec/mcp/mcp_grant.h"
 #include "base/spec/pairs.h"
@@ -40,6 +41,8 @@ struct spec_key {
     size_t n_require_tags;
     struct spec_labels require; /* Of all who answer it, beside what its team requires. */
     enum { SPEC_BYOK_REFUSE, SPEC_BYOK_ALLOW } byok;
+    enum { SPEC_CLIENT_AUTO, SPEC_CLIENT_LITELLM } client;
+    struct spec_annotations annotations;
     struct spec_personal personal;
     uint8_t mac[32];      /* HMAC-SHA256(pepper, secret part). Never shown by the API. */
     uint8_t old_mac[32];  /* After a rotation, */
@@ -291,6 +294,10 @@ static const struct field key_rows[] = {
      .level = LABELS_LEVEL,
      .doc = "Bring your own key: allow lets a client send its own provider credential and be "
             "billed by that provider."},
+    {"client", FIELD_WORD, FIELD_AT(spec_key, client), .values = "auto litellm",
+     .otherwise = "auto", .level = KEY_LEVEL_CLIENT,
+     .doc = "The gateway for which the key's clients were written. With litellm, its headers and "
+            "fields work on every path. With auto, each request's path and headers decide."},
     {"personal", FIELD_OBJECT, FIELD_AT(spec_key, personal), .table = &key_personal_table,
      .level = 7, .doc = "Marks a key that its owner created through self-service."},
     {"mac", FIELD_HEX, FIELD_HIDDEN, FIELD_AT(spec_key, mac)},
@@ -299,6 +306,7 @@ static const struct field key_rows[] = {
     FIELD_INSTEAD("priority", "give the key a share in the provider's `shares` instead"),
     FIELD_INSTEAD("org", "set org on the key's team instead"),
     ADMIN_SET_ROW,
+    ANNOTATIONS_ROW(FIELD_AT(spec_key, annotations)),
     MANAGED_BY_ROW,
 };
 static const struct field_table key_table = {

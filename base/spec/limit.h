@@ -52,6 +52,7 @@ static const struct field limit_rows[] = {
     FIELD_INSTEAD("priority", "set priorities in the provider's `shares` instead"),
     FIELD_NOT_YET("burst"),
     ADMIN_SET_ROW,
+    ANNOTATIONS_ROW(),
     MANAGED_BY_ROW,
 };
 static const struct field_table limit_table = {

@@ -6,7 +6,7 @@ struct spec_org {
 };
 
 #ifdef SPEC_TABLES
-static const struct field org_rows[] = {MANAGED_BY_ROW};
+static const struct field org_rows[] = {ANNOTATIONS_ROW(), MANAGED_BY_ROW};
 static const struct field_table org_table = {
     .doc = "An organization: a group of teams that budgets and usage reports can cover together.",
     FIELD_ROWS(org_rows)};

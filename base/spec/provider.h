@@ -516,6 +516,7 @@ static const struct field provider_rows[] = {
      .level = LABELS_LEVEL,
      .doc = "Temporary fault injection, for testing failover. `quoratectl drill` sets it."},
     FIELD_INSTEAD("timeouts", "set timeouts on a route instead"),
+    ANNOTATIONS_ROW(),
     MANAGED_BY_ROW,
 };
 static const struct field_table provider_table = {

@@ -351,6 +351,7 @@ static const struct field route_rows[] = {
     FIELD_NOT_YET("guardrails"),
     FIELD_NOT_YET("hedge"),
     FIELD_INSTEAD("regions", "set `region` on each target instead"),
+    ANNOTATIONS_ROW(),
     MANAGED_BY_ROW,
 };
 static const struct field_table route_table = {

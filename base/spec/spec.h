@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/limits.h"
+#include "base/spec/annotations.h"
 #include "base/spec/field.h"
 #include "base/spec/managed_by.h"
 

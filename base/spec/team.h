@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/levels.h"
+#include "base/spec/annotations.h"
 #include "base/spec/labels.h"
 #include "base/spec/mcp/mcp_grant.h"
 
@@ -39,6 +40,7 @@ struct spec_team {
     struct spec_patterns models, tools;
     int64_t max_output_tokens;  /* 0: none */
     struct spec_labels require; /* Of all who answer its requests. */
+    struct spec_annotations annotations;
 };
 
 #ifdef SPEC_TABLES
@@ -120,6 +122,7 @@ static const struct field team_rows[] = {
      INT32_MAX, .level = TEAM_LIMITS_LEVEL,
      .doc = "The output limit of every request of the team. A key's own limit applies if it is "
             "lower."},
+    ANNOTATIONS_ROW(FIELD_AT(spec_team, annotations)),
     MANAGED_BY_ROW,
 };
 

@@ -11,6 +11,7 @@ struct spec_user {
 static const struct field user_rows[] = {
     {"team", FIELD_NAME, FIELD_AT(spec_user, team), .of = KIND_TEAM,
      .doc = "The team that the user's keys belong to."},
+    ANNOTATIONS_ROW(),
     MANAGED_BY_ROW,
 };
 static const struct field_table user_table = {
