@@ -12,8 +12,8 @@ struct slice annotations_get(const struct spec_annotations *a, const char *name)
     return SLICE("");
 }
 
-void annotations_parse(struct field_reader *r, const struct field_at *at, const struct field *f,
-                       yyjson_val *v, void *to)
+void annotations_read_field(struct field_reader *r, const struct field_at *at,
+                            const struct field *f, yyjson_val *v, void *to)
 {
     struct spec_annotations *kept = (void *)((char *)to + f->at);
     bool is_valid = yyjson_is_obj(v) && yyjson_obj_size(v) <= ANNOTATIONS_MAX;

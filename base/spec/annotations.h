@@ -17,13 +17,13 @@ struct spec_annotations {
 /* Returns the text of the annotation @name, or "". */
 struct slice annotations_get(const struct spec_annotations *a, const char *name);
 /* Validates the field. It is kept only if the row names a member, which must not be the first. */
-void annotations_parse(struct field_reader *r, const struct field_at *at, const struct field *f,
-                       yyjson_val *v, void *to);
+void annotations_read_field(struct field_reader *r, const struct field_at *at,
+                            const struct field *f, yyjson_val *v, void *to);
 
 #define ANNOTATIONS_ROW(...)                                                                    \
     {                                                                                           \
         ANNOTATIONS, FIELD_MAP,                                                                 \
-            .read = annotations_parse, .level = ANNOTATIONS_LEVEL,                              \
+            .read = annotations_read_field, .level = ANNOTATIONS_LEVEL,                         \
             .values = "at most 32 names with texts, 16 KiB in all",                             \
             .doc = "Notes for people and tools, such as an id in another system. They have no " \
                    "effect on requests, and are not secret.",                                   \

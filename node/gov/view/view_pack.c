@@ -59,6 +59,7 @@ static void pack_key(struct view_pack *p, struct view_key *k)
 
     s->models = pack_bytes(p, s->models, s->n_models * sizeof s->models[0]);
     s->pin_tags = pack_bytes(p, s->pin_tags, s->n_pin_tags * sizeof s->pin_tags[0]);
+    s->annotations.of = pack_bytes(p, s->annotations.of, s->annotations.n * sizeof(struct spec_kv));
     s->require_tags = pack_bytes(p, s->require_tags, s->n_require_tags * sizeof s->require_tags[0]);
     s->require.of = pack_bytes(p, s->require.of, s->require.n * sizeof s->require.of[0]);
     s->tools.of = pack_bytes(p, s->tools.of, s->tools.n * sizeof s->tools.of[0]);
@@ -66,6 +67,7 @@ static void pack_key(struct view_pack *p, struct view_key *k)
     s->allowed_ips.v = pack_bytes(p, s->allowed_ips.v, s->allowed_ips.n * sizeof *s->allowed_ips.v);
     pack_texts(p, s->models, s->n_models);
     pack_kvs(p, s->pin_tags, s->n_pin_tags);
+    pack_kvs(p, s->annotations.of, s->annotations.n);
     pack_texts(p, s->require_tags, s->n_require_tags);
     pack_texts(p, s->require.of, s->require.n);
     pack_text(p, &k->id);
