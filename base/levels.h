@@ -146,6 +146,7 @@
 #define LEDGER_LEVEL_RESUME 11 /* A node that was fenced for silence resumes its incarnation. */
 #define ROUTE_LEVEL_RETRY   11 /* A route can retry its last target. */
 #define AUDIT_LEVEL_URGENT  11 /* An audit backlog spares brakes, payments and provisioning. */
+#define AUDIT_LEVEL_ORDER   11 /* Audit entries show users' own JSON in its order. */
 #define EVENT_LEVEL_TEAM    11 /* A budget's events name its team, whose webhooks get them. */
 #define BUDGET_LEVEL_SHORT  11 /* An account remembers that it has refused a request. */
 #define COVERAGE_LEVEL      11 /* A node reports what its rules have matched and skipped. */

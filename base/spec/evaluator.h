@@ -131,8 +131,8 @@ static const struct field evaluator_rows[] = {
     {"pattern", FIELD_TEXT, FIELD_AT(spec_evaluator, pattern), 4096, .level = 7,
      .when = "type=pattern", .effect = "only for type pattern",
      .doc = "A regular expression that must match somewhere in the response."},
-    {"schema", FIELD_MAP, .read = evaluator_read_schema, .values = "a JSON Schema", .level = 7,
-     .when = "type=json_schema", .effect = "only for type json_schema",
+    {"schema", FIELD_MAP, FIELD_VERBATIM, .read = evaluator_read_schema, .values = "a JSON Schema",
+     .level = 7, .when = "type=json_schema", .effect = "only for type json_schema",
      .doc = "The JSON Schema that the response must satisfy."},
     MANAGED_BY_ROW,
 };

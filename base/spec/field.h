@@ -52,7 +52,8 @@ enum {
     FIELD_ALWAYS = 16,   /* `when` holds for what the log has too. */
     FIELD_CSTR = 32,     /* A text's member is a `const char *`. */
     FIELD_GIVEN = 64,    /* Required, but another field may stand for it before it is stored. */
-    FIELD_SIGNED = 128   /* A FIELD_DECIMAL may be negative, down to -max. */
+    FIELD_SIGNED = 128,  /* A FIELD_DECIMAL may be negative, down to -max. */
+    FIELD_VERBATIM = 256 /* The user's own JSON, whose members keep their order. */
 };
 
 /* A place, for messages: "spec.targets.0.model". */

@@ -457,7 +457,7 @@ static const struct field guard_check_rows[] = {
     {"max", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_check, max), 1000000000, .when = "type=chars",
      .effect = "only for type chars",
      .doc = "The maximum number of characters in all texts of the request, or of the response."},
-    {"schema", FIELD_MAP, .read = guard_read_schema, .values = "a JSON Schema",
+    {"schema", FIELD_MAP, FIELD_VERBATIM, .read = guard_read_schema, .values = "a JSON Schema",
      .level_of = schema_level, .when = "type=json_schema", .effect = "only for type json_schema",
      .doc = "The JSON Schema that the response text must satisfy. A stream is buffered until it "
             "ends."},

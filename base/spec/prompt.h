@@ -120,6 +120,7 @@ static const struct field prompt_message = {"", FIELD_MAP, .values = "a message"
      256,          .doc = "The route or provider/model to call. A request may override it."},      \
         {"params",                                                                                 \
          FIELD_MAP,                                                                                \
+         FIELD_VERBATIM,                                                                           \
          .read = prompt_read_json,                                                                 \
          FIELD_AT(type, member params),                                                            \
          .values = "an object of fields of a request",                                             \
@@ -127,6 +128,7 @@ static const struct field prompt_message = {"", FIELD_MAP, .values = "a message"
                 "A request may override them."},                                                   \
         {"messages",                                                                               \
          FIELD_LIST,                                                                               \
+         FIELD_VERBATIM,                                                                           \
          .read = prompt_read_json,                                                                 \
          FIELD_AT(type, member messages),                                                          \
          .level_of = prompt_level,                                                                 \
@@ -137,6 +139,7 @@ static const struct field prompt_message = {"", FIELD_MAP, .values = "a message"
                 "history} by the messages in one."},                                               \
         {"config",                                                                                 \
          FIELD_MAP,                                                                                \
+         FIELD_VERBATIM,                                                                           \
          .read = prompt_read_json,                                                                 \
          FIELD_AT(type, member config),                                                            \
          .values = "an object",                                                                    \

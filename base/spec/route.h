@@ -81,7 +81,7 @@ static const struct field route_target_rows[] = {
     {"region", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_target, region), 64, .level = ROUTE_LEVEL,
      .doc = "The target's region, if it differs from its provider's. Targets in the node's own "
             "region are preferred."},
-    {"set", FIELD_MAP, FIELD_AT(spec_target, set), .read = transform_read_members,
+    {"set", FIELD_MAP, FIELD_VERBATIM, FIELD_AT(spec_target, set), .read = transform_read_members,
      .values = TRANSFORM_FIELDS, .level = 8,
      .doc = "Request fields to set for this target, such as service_tier: flex. They are named as "
             "in the provider's API, and override the client's values. The target gets its own "
