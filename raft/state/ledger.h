@@ -70,6 +70,8 @@ struct ledger_account {
     uint8_t n_alerts, alerts[SPEC_ALERTS_MAX]; /* Percent of the limit, rising. */
     int64_t burn, burn_ms, warned_ms;          /* ledger_forecast.c */
     struct forecast_pace pace;
+    struct forecast_days days;
+    struct forecast_mean rise; /* What has been spent at an unusual rate without a pause. */
     /* credit.h. Then `base` is its credit, and with an entry it is kept for good. */
     bool prepaid, has_entries;
     bool low_told; /* Since the last top-up. */

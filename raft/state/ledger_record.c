@@ -134,11 +134,31 @@ const struct ledger_window *ledger_old_next(const struct fsm *f, uint64_t acct, 
 
 /* Accounts are many and mostly idle: numbers take the bytes that they need, and what is as the
  * budget states it takes none. */
-#define LEDGER_ACCOUNT_BYTES_MAX (9 + UINT8_MAX + SPEC_ALERTS_MAX + 33 * RECORD_VAR_BYTES)
+#define LEDGER_ACCOUNT_BYTES_MAX \
+    (9 + UINT8_MAX + SPEC_ALERTS_MAX + (37 + FORECAST_DAYS) * RECORD_VAR_BYTES)
 /* Doubt follows this byte, where the fields of a prepaid account begin with 0 or 1. */
 #define LEDGER_DOUBT_MARK 2
 #define LEDGER_PACE_MARK  3 /* The same for the pace, which comes before both. */
 #define LEDGER_SHORT_MARK 4 /* The same for a refusal, which follows the pace. */
+#define LEDGER_DAYS_MARK  5 /* The same for the days, which lie between those two. */
+
+static void ledger_days_read(struct record_reader *v, struct ledger_account *a)
+{
+    a->days = (struct forecast_days){.n = 0};
+    a->rise = (struct forecast_mean){0, 0};
+    if (v->rest.n > 0 && v->rest.p[0] == LEDGER_DAYS_MARK) {
+        (void)record_u8(v);
+        a->rise.sum = (int64_t)record_var(v);
+        a->rise.us = (int64_t)record_var(v);
+        a->days.today_minute = (uint32_t)record_var(v);
+        a->days.n = record_u8(v);
+        v->bad = v->bad || a->days.n > FORECAST_DAYS || a->rise.sum < 0 || a->rise.us < 0;
+        for (int i = 0; i < a->days.n && !v->bad; i++) {
+            a->days.spent[i] = (int64_t)record_var(v);
+            v->bad = v->bad || a->days.spent[i] < 0;
+        }
+    }
+}
 
 static void ledger_account_read(struct record_reader *k, struct record_reader *v,
                                 struct ledger_account *a)
@@ -187,6 +207,7 @@ static void ledger_account_read(struct record_reader *k, struct record_reader *v
         a->pace.busy_ms = (uint16_t)record_var(v);
         a->warned_ms = (int64_t)record_var(v);
     }
+    ledger_days_read(v, a);
     w->refused_ms = 0;
     w->refused_left = 0;
     if (v->rest.n > 0 && v->rest.p[0] == LEDGER_SHORT_MARK) {
@@ -287,7 +308,7 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
     const struct ledger_window *w = &a->cur;
     struct buf *v = fsm_value(f);
     char *at = buf_reserve(v, LEDGER_ACCOUNT_BYTES_MAX);
-    const bool has_trend = a->pace.trend.sum > 0 || a->pace.trend.us > 0;
+    const bool has_trend = a->pace.trend.sum > 0 || a->pace.trend.us > 0 || a->days.n > 0;
 
     ASSERT(a->budget.n <= UINT8_MAX && a->n_alerts <= SPEC_ALERTS_MAX && w->ceil >= w->limit);
     record_key_u64(fsm_key(f), a->id);
@@ -334,6 +355,16 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
         at = record_put_var(at, (uint64_t)a->pace.recent.us);
         at = record_put_var(at, a->pace.busy_ms);
         at = record_put_var(at, (uint64_t)a->warned_ms);
+    }
+    if (a->days.n > 0) {
+        *at++ = LEDGER_DAYS_MARK;
+        at = record_put_var(at, (uint64_t)a->rise.sum);
+        at = record_put_var(at, (uint64_t)a->rise.us);
+        at = record_put_var(at, a->days.today_minute);
+        *at++ = (char)a->days.n;
+        for (int i = 0; i < a->days.n; i++) {
+            at = record_put_var(at, (uint64_t)a->days.spent[i]);
+        }
     }
     if (w->refused_ms > 0) {
         *at++ = LEDGER_SHORT_MARK;

@@ -3,13 +3,11 @@
 #include "base/check.h"
 #include "base/clock.h"
 
-#define FORECAST_HOUR_MS       3600000ll
 #define FORECAST_RISE_MS       (24 * FORECAST_HOUR_MS)
 #define FORECAST_HORIZON_MS    (3650 * FORECAST_RISE_MS)
-#define FORECAST_RECENT_TAU_MS 20000  /* A new rate is seen to 95 % after a minute. */
-#define FORECAST_BUSY_MS_MIN   9000   /* One burst has no rate. */
-#define FORECAST_PAUSE_MS      180000 /* One call of an agent can take this long. */
-#define FORECAST_TREND_PART    8      /* The trend needs this part of its time constant. */
+#define FORECAST_RECENT_TAU_MS 20000 /* A new rate is seen to 95 % after a minute. */
+#define FORECAST_BUSY_MS_MIN   9000  /* One burst has no rate. */
+#define FORECAST_TREND_PART    8     /* The trend needs this part of its time constant. */
 
 static int64_t forecast_fade(i128 value, int64_t tau_ms, int64_t dt_ms)
 {
@@ -60,12 +58,113 @@ static bool forecast_is_sustainable(const struct forecast_input *in, i128 per_ho
            per_hour * in->rolling_ms / FORECAST_HOUR_MS / in->scale <= in->spent + in->left;
 }
 
+static i128 forecast_rest_ms(const struct forecast_input *in)
+{
+    return in->end_ms > 0 ? i128_min(i128_max(0, in->end_ms - in->now_ms), FORECAST_HORIZON_MS)
+                          : FORECAST_HORIZON_MS;
+}
+
+void forecast_days_add(struct forecast_days *d, int64_t end_ms, int64_t now_ms, i128 amount)
+{
+    const int64_t offset_ms = end_ms < INT64_MAX ? end_ms % FORECAST_DAY_MS : 0;
+    const int64_t today_ms = now_ms - (now_ms + FORECAST_DAY_MS - offset_ms) % FORECAST_DAY_MS;
+    /* This is rounded, because daylight saving time moves the offset. */
+    const int64_t passed =
+        (today_ms - d->today_minute * 60000ll + FORECAST_DAY_MS / 2) / FORECAST_DAY_MS;
+
+    ASSERT(amount >= 0);
+    if (passed > 0 && d->n > 0) {
+        for (int i = FORECAST_DAYS - 1; i >= 0; i--) {
+            d->spent[i] = i >= passed ? d->spent[i - passed] : 0;
+        }
+        d->n = (uint8_t)i128_min(d->n + passed, FORECAST_DAYS);
+    }
+    if (amount > 0 && d->spent[0] == 0 && forecast_active_day(d) == 0) {
+        d->n = 1; /* Idle weeks say nothing about new traffic. */
+    }
+    d->today_minute = (uint32_t)(today_ms / 60000);
+    d->spent[0] = i128_to_i64_sat(d->spent[0] + amount);
+}
+
+i128 forecast_active_day(const struct forecast_days *d)
+{
+    i128 sum = 0;
+    int n = 0;
+
+    for (int i = 1; i < d->n; i++) {
+        sum += d->spent[i];
+        n += d->spent[i] > 0;
+    }
+    return n > 0 ? sum / n : 0;
+}
+
+struct forecast forecast_from_days(const struct forecast_input *in, struct forecast_days d)
+{
+    const int64_t end_ms = in->now_ms + (int64_t)forecast_rest_ms(in);
+    struct forecast f = {.trend_ph = -1, .rise_ph = -1, .total = -1};
+    /* These count in units of 1 / (n * FORECAST_DAY_MS), so that small counts are not rounded. */
+    i128 weekday_per_ms[7] = {0}, left, needed = 0;
+    i128 sum = 0;
+    int n;
+
+    forecast_days_add(&d, in->end_ms, in->now_ms, 0);
+    n = d.n - 1;
+    if (n < 2) {
+        return f;
+    }
+    for (int i = 1; i < n; i++) {
+        sum += d.spent[i];
+    }
+    d.spent[n] = (int64_t)i128_max(d.spent[n], sum / (n - 1)); /* The first day is partial. */
+    n -= n > 7 ? n % 7 : 0;
+    sum = 0;
+    for (int i = 1; i <= n; i++) {
+        sum += d.spent[i];
+        weekday_per_ms[(14 - i) % 7] += (i128)7 * d.spent[i];
+    }
+    f.period_ms = n * FORECAST_DAY_MS;
+    f.trend_ph = (sum + 12ll * n) / (24ll * n);
+    left = i128_min(in->left, (i128)1 << 80) * f.period_ms;
+    if (forecast_is_sustainable(in, sum * in->scale / (24ll * n))) {
+        return f;
+    }
+    for (int64_t day = 0, at_ms = in->now_ms; at_ms < end_ms; day++) {
+        const i128 rate = n < 7 ? sum : weekday_per_ms[day % 7];
+        const int64_t next_ms =
+            (int64_t)i128_min(end_ms, d.today_minute * 60000ll + (day + 1) * FORECAST_DAY_MS);
+        const i128 more = rate * (next_ms - at_ms);
+
+        if (left > 0 && needed <= left && left < needed + more) {
+            f.runs_out_ms = at_ms + (int64_t)((left - needed) / rate);
+        }
+        needed += more;
+        at_ms = next_ms;
+        if (in->end_ms == 0 && (needed > left || sum * FORECAST_HORIZON_MS < left)) {
+            break;
+        }
+    }
+    f.total = in->end_ms > 0 ? in->spent + needed / f.period_ms : -1;
+    return f;
+}
+
+void forecast_add_rise(struct forecast *f, const struct forecast_input *in, i128 per_hour)
+{
+    const i128 at_ms =
+        in->now_ms + i128_min(in->left, (i128)1 << 80) * FORECAST_HOUR_MS / i128_max(per_hour, 1);
+
+    f->rise_ph = per_hour;
+    f->rise_until_ms = in->now_ms + (int64_t)i128_min(forecast_rest_ms(in), in->trend_ms / 2);
+    if (in->left > 0 && at_ms < f->rise_until_ms &&
+        (f->runs_out_ms == 0 || at_ms < f->runs_out_ms) &&
+        !forecast_is_sustainable(in, per_hour * in->scale)) {
+        f->runs_out_ms = (int64_t)at_ms;
+    }
+}
+
 struct forecast forecast_make(const struct forecast_input *in)
 {
     const int64_t idle_ms = in->now_ms > in->paid_ms ? in->now_ms - in->paid_ms : 0;
-    const i128 rest_ms = in->end_ms > 0
-                             ? i128_min(i128_max(0, in->end_ms - in->now_ms), FORECAST_HORIZON_MS)
-                             : FORECAST_HORIZON_MS;
+    const i128 rest_ms = forecast_rest_ms(in);
     const i128 left = i128_min(i128_max(0, in->left), (i128)1 << 80) * in->scale;
     struct forecast_pace now = in->pace;
     struct forecast f = {.rise_ph = -1, .total = -1};
