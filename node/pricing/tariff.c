@@ -72,10 +72,15 @@ struct spec_model tariff_prices(const struct tariff *t, const struct spec_model 
 
     m.longer = NULL;
     tariff_convert(t, &m.request_pusd);
+    tariff_convert(t, &m.character_pusd);
+    tariff_convert(t, &m.input_second_pusd);
+    tariff_convert(t, &m.output_second_pusd);
+    tariff_convert(t, &m.image_pusd);
     for (size_t i = 0; i < ARRAY_LEN(lengths); i++) {
         tariff_convert(t, &lengths[i]->input_pusd);
         tariff_convert(t, &lengths[i]->output_pusd);
         tariff_convert(t, &lengths[i]->cache_read_pusd);
+        tariff_convert(t, &lengths[i]->cache_write_pusd);
     }
     return m;
 }

@@ -25,7 +25,7 @@ i128 tariff_cost(const struct tariff *t, i128 list);
 i128 tariff_charge(const struct tariff *t, i128 list);
 /* The same where the provider has said that it bills @cost. */
 i128 tariff_charge_net(const struct tariff *t, i128 list, i128 cost);
-/* Returns @listed with what is charged for input, output, cache reads and a request. */
+/* Returns @listed with what is charged for input, output, the cache, units and a request. */
 struct spec_model tariff_prices(const struct tariff *t, const struct spec_model *listed);
 
 /* What own prices need to know of a bound, beside its tokens. */

@@ -55,6 +55,26 @@ bool view_permits_find(const struct view *v, const struct view_key *k, const str
     return whole;
 }
 
+int64_t view_key_rate(const struct view *v, const struct view_key *k, enum meter meter)
+{
+    struct view_path found;
+    int64_t lowest = -1;
+
+    (void)view_path_limits(v, k, &(struct view_facts){0}, SLICE(""), SLICE(""), &found);
+    for (size_t i = 0; i < found.n; i++) {
+        const struct view_limit *l = (const struct view_limit *)(const void *)found.budgets[i];
+
+        for (size_t m = 0; m < l->n && l->pub.spec.match.key.n > 0; m++) {
+            const int64_t limit = atomic_load(&l->permits[m]->limit);
+
+            if (l->permits[m]->meter == meter && (lowest < 0 || limit < lowest)) {
+                lowest = limit;
+            }
+        }
+    }
+    return lowest;
+}
+
 bool view_limit_news(const struct view *v, const struct view_provider *p, struct slice model,
                      enum meter meter, int64_t limit, char *pool, struct slice *ret_pool)
 {

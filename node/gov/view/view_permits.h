@@ -1,4 +1,4 @@
-/* Which of a provider's shares a request belongs to. Thread: any. */
+/* Which of a provider's shares a request belongs to, and a key's own rates. Thread: any. */
 #ifndef NODE_GOV_VIEW_PERMITS_H_
 #define NODE_GOV_VIEW_PERMITS_H_
 
@@ -7,5 +7,7 @@
 /* @p must have shares. Only the key decides, so that nothing in a request can raise its priority.
  */
 const struct spec_share *view_share_find(const struct view_provider *p, const struct view_key *k);
+/* Returns the lowest limit of @meter among those that name @k and no model, or -1. */
+int64_t view_key_rate(const struct view *v, const struct view_key *k, enum meter meter);
 
 #endif /* NODE_GOV_VIEW_PERMITS_H_ */

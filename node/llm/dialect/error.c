@@ -66,7 +66,7 @@ static void error_members(struct jsonw *w, enum dialect d, const struct dialect_
     if (d != DIALECT_ANTHROPIC) {
         error_write_param(w, e);
     }
-    if (e->numbered && d == DIALECT_OPENAI) {
+    if (e->numbered && d != DIALECT_ANTHROPIC) {
         jsonw_ki64(w, "code", e->http);
         jsonw_key(w, "metadata");
         jsonw_obj(w);

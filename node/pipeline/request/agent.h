@@ -19,6 +19,15 @@ static inline bool agent_is(const struct req *r, enum agent_kind kind)
     return r->caller.agent != NULL && r->caller.agent->kind == kind;
 }
 
+/* OpenRouter's SDKs accept only a number as an error's code. */
+static inline bool agent_needs_numbered_errors(const struct req *r)
+{
+    const struct slice name = headers_get(&exchange_request(r->exchange)->headers, "user-agent");
+
+    return slice_ends(name, SLICE("@openrouter/sdk")) ||
+           (slice_starts(name, SLICE("speakeasy-sdk/")) && slice_ends(name, SLICE(" openrouter")));
+}
+
 /* Returns the agent that has sent these request headers, or NULL. */
 const struct agent *agent_detect(const struct headers *h, struct arena *a);
 /* Returns the session of the request's agent, which may also be named in the body, or "". */

@@ -167,7 +167,6 @@ const char *req_error_text(const struct req *r)
 
 struct dialect_error req_dialect_error(const struct req *r)
 {
-    struct slice agent = headers_get(&exchange_request(r->exchange)->headers, "user-agent");
     const struct req_error *e = &r->error;
 
     return (struct dialect_error){.http = e->http,
@@ -177,8 +176,7 @@ struct dialect_error req_dialect_error(const struct req *r)
                                   .request_id = r->id,
                                   .quota_id = e->quota_id,
                                   .extra = slice_str(e->extra != NULL ? e->extra : ""),
-                                  /* OpenRouter's SDK accepts only a number as the code. */
-                                  .numbered = slice_ends(agent, SLICE("@openrouter/sdk"))};
+                                  .numbered = agent_needs_numbered_errors(r)};
 }
 
 static void req_error_body(struct req *r, struct buf *out)

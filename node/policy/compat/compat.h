@@ -38,6 +38,8 @@ enum compat_sort { COMPAT_UNSORTED, COMPAT_BY_PRICE, COMPAT_BY_LATENCY };
 struct compat_options {
     struct arena *arena;
     enum compat_gateway gateway;
+    /* The key or the path /api/v1 has named the gateway. Headers only suggest one. */
+    bool is_declared;
     struct slice provider; /* The provider, if the model name has none; may be "". */
     struct slice route;    /* A route to use instead of the model. */
     struct slice user, session, trace;
@@ -50,9 +52,9 @@ struct compat_options {
     int64_t cache_max_age_s; /* Older cached responses are refreshed; -1 if unset. */
     /* Every name given for a cache namespace and for the end user, whatever its length. */
     struct compat_names namespaces, users;
-    bool include_cost;
-    const char *unrecorded; /* The header that forbids logging content, or NULL. */
-    enum compat_sort sort;  /* How to order each model's providers. */
+    bool include_cost, omits_cost; /* What the client has asked for, if anything. */
+    const char *unrecorded;        /* The option that forbids logging content, or NULL. */
+    enum compat_sort sort;         /* How to order each model's providers. */
     struct {
         bool is_set;
         int64_t input_pusd, output_pusd, request_pusd; /* INT64_MAX if unlimited. */

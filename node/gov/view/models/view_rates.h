@@ -16,8 +16,8 @@ const struct spec_rate *view_card_rate(const struct spec_ratecard *card, struct 
                                        struct slice model, const struct slice *routes,
                                        size_t n_routes);
 /* Returns the prices that the holder of @card pays for the model or route @name. That is @listed,
- * which may be NULL, if there is no card. Otherwise it may be @space, in which only the prices of
- * input, output, cache reads and a request are converted. */
+ * which may be NULL, if there is no card. Otherwise it may be @space, as tariff_prices() has
+ * converted it. */
 const struct spec_model *view_card_quote(const struct view *v, const struct spec_ratecard *card,
                                          struct slice name, const struct spec_model *listed,
                                          struct spec_model *space);

@@ -10,6 +10,7 @@
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/failover/best_error.h"
 #include "node/pipeline/attempt/failover/failover.h"
+#include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/offload/borrow.h"
 #include "node/pricing/tariff.h"
 
@@ -320,6 +321,7 @@ static struct slice attempt_translate_error(struct attempt *a)
 
     (void)error_for_client(&a->arena, a->req->dialect, &a->upstream.error, &e);
     a->upstream.status = e.http;
+    e.numbered = agent_needs_numbered_errors(a->req);
     buf_init(&b, 256u << 10);
     dialect_error_body(a->req->dialect, &e, &b);
     text = arena_slice(&a->arena, buf_slice(&b));
@@ -357,7 +359,7 @@ bool attempt_error_for_client(struct attempt *a, struct slice *body)
     if (body->n == 0 || error_screen_shows_secret(&screen, *body)) {
         return false;
     }
-    if (a->translation.translator != NULL ||
+    if (a->translation.translator != NULL || agent_needs_numbered_errors(a->req) ||
         error_screen_judge(&screen, a->upstream.status, *body) != NULL) {
         *body = attempt_translate_error(a);
     } else if (a->upstream.error.cause == ERROR_TOO_LONG && call_has_prompt(a->call)) {
