@@ -145,6 +145,7 @@
 #define COMPATIBILITY_LEVEL 11 /* A setting turns on corrections that could disturb a cluster. */
 #define LEDGER_LEVEL_RESUME 11 /* A node that was fenced for silence resumes its incarnation. */
 #define FORECAST_LEVEL_DAYS 11 /* Accounts keep their daily spending, and their present rise. */
+#define LEDGER_LEVEL_IMPORT 11 /* Accounts remember the spending that was imported. */
 #define ROUTE_LEVEL_RETRY   11 /* A route can retry its last target. */
 #define AUDIT_LEVEL_URGENT  11 /* An audit backlog spares brakes, payments and provisioning. */
 #define AUDIT_LEVEL_ORDER   11 /* Audit entries show users' own JSON in its order. */

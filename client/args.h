@@ -113,6 +113,9 @@
     X(SAVE, "--save", true)                      \
     X(REPLAY, "--replay", true)                  \
     X(FAIL_ON, "--fail-on", true)                \
+    X(APPLY, "--apply", false)                   \
+    X(ALLOW_WIDER, "--allow-wider", false)       \
+    X(MODEL_INFO, "--model-info", true)          \
     X(DB, "--db", true)
 
 enum args_option {

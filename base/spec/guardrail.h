@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/levels.h"
+#include "base/spec/annotations.h"
 #include "base/spec/match.h"
 #include "base/spec/schema_level.h"
 
@@ -645,6 +646,7 @@ static const struct field guardrail_rows[] = {
     {"asked", FIELD_BOOL, FIELD_AT(spec_guardrail, asked), .otherwise = "false",
      .doc = "Makes the guardrail opt-in: it applies only to requests that name it in "
             "x-quorate-guardrails, or as LiteLLM and Portkey clients do."},
+    ANNOTATIONS_ROW(),
     MANAGED_BY_ROW,
 };
 static const struct field_table guardrail_table = {

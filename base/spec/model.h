@@ -1,6 +1,7 @@
 #ifndef BASE_SPEC_MODEL_H_
 #define BASE_SPEC_MODEL_H_
 
+#include "base/spec/annotations.h"
 #include "base/spec/field.h"
 
 struct spec_price { /* Per token. */
@@ -328,6 +329,7 @@ static const struct field model_rows[] = {
     FIELD_NOT_YET("allowances"),
     FIELD_INSTEAD("aliases", "use a route to give a model another name"),
     FIELD_NOT_YET("tokenizer"),
+    ANNOTATIONS_ROW(),
     MANAGED_BY_ROW,
 };
 static const struct field_table model_table = {

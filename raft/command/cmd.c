@@ -129,6 +129,9 @@ static void cmd_head_who(char *head, const struct cmd *c)
     if (c->type == CMD_ADJUST && c->adjust.what == CMD_ADJUST_DOUBT) {
         head[CMD_LEVEL_AT] = BUDGET_LEVEL_BREAKS;
     }
+    if (c->type == CMD_ADJUST && c->adjust.what == CMD_ADJUST_IMPORT) {
+        head[CMD_LEVEL_AT] = LEDGER_LEVEL_IMPORT;
+    }
     if (c->type == CMD_SCIM || (c->type == CMD_TOKEN && c->token.role == TOKEN_SCIM)) {
         head[CMD_LEVEL_AT] = CMD_LEVEL_SCIM;
     }

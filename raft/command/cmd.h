@@ -146,7 +146,15 @@ enum cmd_adjust {
     CMD_ADJUST_OVERRIDE = 2,
     CMD_ADJUST_RESOLVE = 3,
     CMD_ADJUST_SETTLE = 4, /* All that is presumed of a node. It needs CMD_LEVEL_SETTLE. */
-    CMD_ADJUST_DOUBT = 5   /* Clears doubt up to the amount. It needs BUDGET_LEVEL_BREAKS. */
+    CMD_ADJUST_DOUBT = 5,  /* Clears doubt up to the amount. It needs BUDGET_LEVEL_BREAKS. */
+    CMD_ADJUST_IMPORT = 6  /* Another gateway's totals. It needs LEDGER_LEVEL_IMPORT. */
+};
+#define CMD_IMPORTS_MAX 500
+struct cmd_import { /* raft/state/ledger_import.h */
+    struct slice budget, value;
+    i128 spent;
+    i128 limit;        /* A lasting override, or 0. */
+    int64_t resets_ms; /* The end of the period that @spent covers, or 0. */
 };
 /* Which of a lost node's leases count as spent. Those of customers never do. */
 enum cmd_spent { CMD_SPENT_ACTIVE, CMD_SPENT_NONE, CMD_SPENT_ALL };
@@ -310,6 +318,8 @@ struct cmd {
             struct slice reason, who;
             struct slice node;    /* RESOLVE, SETTLE: whose presumed credit. */
             enum cmd_spent spent; /* SETTLE */
+            struct cmd_import *imports;
+            size_t n_imports;
         } adjust;
         struct {
             uint32_t id, first; /* bounds[i] begins window first + i. */

@@ -226,12 +226,33 @@ static void cmd_read_calendar(struct cmd_cursor *c, struct cmd *ret)
     cmd_rest(c, fields, 3);
 }
 
+static void cmd_read_imports(struct cmd_cursor *c, struct cmd *ret)
+{
+    const size_t n = cmd_array(c, 0);
+
+    c->bad = c->bad || n > CMD_IMPORTS_MAX;
+    ret->adjust.n_imports = c->bad ? 0 : n;
+    ret->adjust.imports =
+        arena_zalloc(c->arena, (ret->adjust.n_imports + 1) * sizeof *ret->adjust.imports);
+    for (size_t i = 0; i < ret->adjust.n_imports; i++) {
+        struct cmd_import *it = &ret->adjust.imports[i];
+        const size_t fields = cmd_array(c, 5);
+        it->budget = cmd_text(c, NAME_BYTES_MAX);
+        it->value = cmd_text(c, NAME_BYTES_MAX);
+        it->spent = cmd_amount(c);
+        it->limit = cmd_amount(c);
+        it->resets_ms = cmd_i64(c);
+        c->bad = c->bad || it->resets_ms < 0;
+        cmd_rest(c, fields, 5);
+    }
+}
+
 static void cmd_read_adjust(struct cmd_cursor *c, struct cmd *ret)
 {
     size_t fields = cmd_array(c, 8);
     uint32_t what = cmd_u32(c), spent;
 
-    c->bad = c->bad || what < CMD_ADJUST_SPENT || what > CMD_ADJUST_DOUBT;
+    c->bad = c->bad || what < CMD_ADJUST_SPENT || what > CMD_ADJUST_IMPORT;
     ret->adjust.what = c->bad ? CMD_ADJUST_SPENT : (enum cmd_adjust)what;
     ret->adjust.budget = cmd_text(c, NAME_BYTES_MAX);
     ret->adjust.credit = cmd_bool(c);
@@ -247,7 +268,10 @@ static void cmd_read_adjust(struct cmd_cursor *c, struct cmd *ret)
     spent = fields > 9 && what == CMD_ADJUST_SETTLE ? cmd_u32(c) : 0;
     c->bad = c->bad || spent > CMD_SPENT_ALL;
     ret->adjust.spent = c->bad ? CMD_SPENT_ACTIVE : (enum cmd_spent)spent;
-    cmd_rest(c, fields, what == CMD_ADJUST_SETTLE ? 10 : 9);
+    if (fields > 9 && what == CMD_ADJUST_IMPORT) {
+        cmd_read_imports(c, ret);
+    }
+    cmd_rest(c, fields, what == CMD_ADJUST_SETTLE || what == CMD_ADJUST_IMPORT ? 10 : 9);
 }
 
 static int64_t cmd_permit_count(struct cmd_cursor *c)

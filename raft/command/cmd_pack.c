@@ -234,7 +234,9 @@ static void cmd_pack_calendar(msgpack_packer *k, const struct cmd *c)
 
 static void cmd_pack_adjust(msgpack_packer *k, const struct cmd *c)
 {
-    msgpack_pack_array(k, c->adjust.what == CMD_ADJUST_SETTLE ? 10 : 9);
+    const bool is_import = c->adjust.what == CMD_ADJUST_IMPORT;
+
+    msgpack_pack_array(k, c->adjust.what == CMD_ADJUST_SETTLE || is_import ? 10 : 9);
     msgpack_pack_uint32(k, (uint32_t)c->adjust.what);
     cmd_pack_slice(k, c->adjust.budget);
     cmd_pack_bool(k, c->adjust.credit);
@@ -246,6 +248,17 @@ static void cmd_pack_adjust(msgpack_packer *k, const struct cmd *c)
     cmd_pack_slice(k, c->adjust.node);
     if (c->adjust.what == CMD_ADJUST_SETTLE) {
         msgpack_pack_uint32(k, (uint32_t)c->adjust.spent);
+    } else if (is_import) {
+        msgpack_pack_array(k, c->adjust.n_imports);
+        for (size_t i = 0; i < c->adjust.n_imports; i++) {
+            const struct cmd_import *it = &c->adjust.imports[i];
+            msgpack_pack_array(k, 5);
+            cmd_pack_slice(k, it->budget);
+            cmd_pack_slice(k, it->value);
+            cmd_pack_i128(k, it->spent);
+            cmd_pack_i128(k, it->limit);
+            msgpack_pack_int64(k, it->resets_ms);
+        }
     }
 }
 

@@ -581,7 +581,16 @@ static void policy_tell_approval(struct policy *p, const struct cmd_budget_reque
 static void policy_tell_changes(struct policy *p, const struct cmd *c, uint64_t now_ms)
 {
     if (c->type == CMD_ADJUST) {
+        struct arena a;
+
+        arena_init(&a, NULL);
         policy_tell_budget(p, c->adjust.budget, now_ms);
+        for (size_t i = 0; i < c->adjust.n_imports; i++) {
+            const struct cmd_import *it = &c->adjust.imports[i];
+            policy_tell_budget(
+                p, it->value.n > 0 ? fsm_each_name(&a, it->budget, it->value) : it->budget, now_ms);
+        }
+        arena_deinit(&a);
     }
     if (c->type == CMD_BUDGET_REQUEST) {
         policy_tell_approval(p, &c->budget_request, now_ms);

@@ -18,6 +18,7 @@
 #include "raft/state/each/ledger_merge.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
+#include "raft/state/ledger_import.h"
 #include "raft/state/login/logins.h"
 #include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/mcp/mcp_sessions.h"
@@ -311,6 +312,8 @@ static void fsm_apply_cmd(struct fsm *f, const struct cmd *c, struct fsm_result 
     case CMD_ADJUST:
         if (c->adjust.what == CMD_ADJUST_SETTLE) {
             ledger_settle_apply(f, c, ret);
+        } else if (c->adjust.what == CMD_ADJUST_IMPORT) {
+            ledger_import_apply(f, c, ret);
         } else {
             ledger_adjust_apply(f, c, ret);
         }

@@ -9,6 +9,7 @@
 #include "raft/state/child/child_tree.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/ledger_import.h"
 #include "raft/state/ledger_loss.h"
 #include "raft/state/time/fsm_time.h"
 
@@ -405,6 +406,8 @@ static void ledger_every_change(struct fsm *f, struct ledger_account *a,
     ledger_first_window(f, a, wid, limit);
     if (fate == LEDGER_FATE_CARRIED) {
         ledger_carry(a, &was);
+    } else {
+        ledger_import_forget(f, a->budget);
     }
 }
 
@@ -571,6 +574,7 @@ void ledger_forget(struct fsm *f, const struct ledger_account *a)
     buf_add_slice(k, a->budget);
     (void)table_remove(&f->tables[FSM_X_BUDGET], buf_slice(k));
     fsm_each_count(f, a->budget, false);
+    ledger_import_forget(f, a->budget);
     for (uint32_t n = a->n_history; n > 0; n--) {
         k = fsm_key(f);
         record_key_u64(k, id);
@@ -639,7 +643,8 @@ static void ledger_sweep_account(struct fsm *f, uint64_t acct)
         ledger_forget(f, &a);
     } else if (a.n_old == 0 && a.cur.held == 0 && a.cur.presumed == 0 &&
                (a.cur.end_ms <= f->s.now_ms || (a.every == WINDOW_ROLLING && a.cur.posted == 0) ||
-                ledger_child_ends(f, &a))) {
+                ledger_child_ends(f, &a)) &&
+               !ledger_import_keeps(f, a.budget)) {
         ledger_forget(f, &a);
     }
 }

@@ -19,6 +19,7 @@
 #include "raft/state/child/child_tree.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/ledger_import.h"
 #include "raft/state/quotas/fsm_quota.h"
 #include "raft/state/usage.h"
 
@@ -233,6 +234,7 @@ static void adjust_spent(struct fsm *f, struct ledger_at *at, const struct cmd *
         adjust_give_back(f, at, amount);
     } else {
         adjust_charge(f, at, amount);
+        ledger_import_by_hand(f, c, at->w.wid);
     }
 }
 

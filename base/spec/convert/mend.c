@@ -550,7 +550,7 @@ static bool mend_limits(struct jsonw *w, yyjson_val *obj)
     yyjson_obj_foreach(obj, i, n, key, value)
     {
         if (!yyjson_equals_str(key, "reasoning_bounded") && !yyjson_equals_str(key, MANAGED_BY) &&
-            !slice_starts(json_slice(key), SLICE("max_"))) {
+            !yyjson_equals_str(key, ANNOTATIONS) && !slice_starts(json_slice(key), SLICE("max_"))) {
             return false;
         }
         jsonw_key_slice(w, json_slice(key));
@@ -559,7 +559,8 @@ static bool mend_limits(struct jsonw *w, yyjson_val *obj)
     jsonw_key(w, "profile");
     jsonw_raw(w, SLICE("{}"));
     jsonw_obj_end(w);
-    return yyjson_obj_size(obj) > (yyjson_obj_get(obj, MANAGED_BY) != NULL);
+    return yyjson_obj_size(obj) > (size_t)(yyjson_obj_get(obj, MANAGED_BY) != NULL) +
+                                      (yyjson_obj_get(obj, ANNOTATIONS) != NULL);
 }
 
 /* Returns the path of @url if its host is that of Slack's webhooks, or else "". */

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/spec/annotations.h"
 #include "base/spec/mcp/mcp_rule.h"
 #include "base/spec/provider.h"
 
@@ -470,6 +471,7 @@ static const struct field mcp_server_rows[] = {
     {"pins", FIELD_MAP, .read = mcp_read_pins, .values = "tool names and their digests",
      .doc = "The digests of the approved tool definitions, which `quoratectl mcp approve` writes. "
             "A pinned server keeps its pins if this is omitted."},
+    ANNOTATIONS_ROW(),
     MANAGED_BY_ROW,
 };
 static const struct field_table mcp_server_table = {

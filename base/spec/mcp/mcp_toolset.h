@@ -2,6 +2,7 @@
 #ifndef BASE_SPEC_MCP_MCP_TOOLSET_H_
 #define BASE_SPEC_MCP_MCP_TOOLSET_H_
 
+#include "base/spec/annotations.h"
 #include "base/spec/mcp/mcp_server.h"
 
 struct spec_toolset {
@@ -26,6 +27,7 @@ static const struct field toolset_rows[] = {
      .item = &mcp_grant_pattern, .values = "a list of at most 256 servers or tools",
      .doc = "The servers and tools in the set, such as wiki, github__get_* or the exclusion "
             "!wiki__delete. A key gets those of them that it may use."},
+    ANNOTATIONS_ROW(),
     MANAGED_BY_ROW,
 };
 static const struct field_table toolset_table = {

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/spec/annotations.h"
 #include "base/spec/match.h"
 #include "base/spec/model.h"
 #include "base/spec/pricing/discount.h"
@@ -134,6 +135,7 @@ static const struct field ratecard_rows[] = {
             "service tiers and batches still apply. Other models, and fees for tools, requests, "
             "images and seconds, have the markup. Hard budgets still need a list price for media "
             "and jobs, and if they count cost."},
+    ANNOTATIONS_ROW(),
     MANAGED_BY_ROW,
 };
 static const struct field_table ratecard_table = {

@@ -4,7 +4,7 @@ q_library(node_admin
     adjust.c api.c audit.c backups.c budgets.c cluster.c cluster_time.c coverage.c declare.c dispatch.c events.c
     forward.c forward_wire.c guards.c health.c keys.c limits.c listing.c members.c page.c preview.c quotas.c relief.c
     replays.c resources.c rotation.c ui.c upgrade.c usage.c usage_forecast.c usage_parse.c usage_sum.c usage_write.c
-    webhooks.c
+    spending_import.c webhooks.c
     billing/credit_read.c billing/credit_write.c billing/months.c billing/overdrafts.c billing/presumed.c
     billing/price_changes.c billing/prices.c billing/statements.c
     people/budgets_own.c people/login.c people/people.c people/scim.c people/self.c people/self_approval.c

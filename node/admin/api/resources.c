@@ -604,7 +604,7 @@ void resources_delete(struct call *c)
 /* {"resources":[{"kind":...,"name":...,"spec":{...}}, ...]}: numbers stay text. */
 static bool resource_read_one(struct call *c, yyjson_val *v, struct cmd_resource_op *op)
 {
-    yyjson_val *spec = yyjson_obj_get(v, "spec");
+    yyjson_val *spec = yyjson_obj_get(v, "spec"), *revision = yyjson_obj_get(v, "if_revision");
     struct slice kind = json_slice(yyjson_obj_get(v, "kind"));
     struct slice name = json_slice(yyjson_obj_get(v, "name"));
     size_t n = 2;
@@ -626,6 +626,11 @@ static bool resource_read_one(struct call *c, yyjson_val *v, struct cmd_resource
     op->spec = arena_slice(&c->arena, text != NULL ? slice_of(text, n) : SLICE("{}"));
     op->expect_revision = -1;
     free(text);
+    if (revision != NULL &&
+        scan_i64(field_text(revision), 0, INT64_MAX, &op->expect_revision) != 0) {
+        call_refuse(c, 400, "invalid_request", "if_revision: expected a whole number.");
+        return false;
+    }
     return true;
 }
 

@@ -109,6 +109,7 @@ static void openapi_declarations(struct openapi *o)
         jsonw_kobj(w, "properties");
         jsonw_kraw(w, "kind", jsonw_single(&o->arena, "const", kind));
         openapi_raw(o, "name", "{\"type\":\"string\"}");
+        openapi_raw(o, "if_revision", "{\"type\":\"integer\"}");
         jsonw_key(w, "spec");
         openapi_ref(o, kind);
         jsonw_obj_end(w);

@@ -311,10 +311,11 @@ struct slice input_member(const struct input *in, struct slice name)
 /* Reports what the handler will not read of the objects in a list. */
 static void input_read_items(struct input *in, const struct api_field *of, yyjson_val *list)
 {
-    static const char *const lists[][2] = {{"Declarations", "kind name spec:object"},
-                                           {"Deletions", "kind name revision:integer"},
-                                           {"Variants", "prompt model name"},
-                                           {"Categories", "label value:number"}};
+    static const char *const lists[][2] = {
+        {"Declarations", "kind name spec:object if_revision:integer"},
+        {"Deletions", "kind name revision:integer"},
+        {"Variants", "prompt model name"},
+        {"Categories", "label value:number"}};
     yyjson_val *item, *key, *v;
     struct api_field f;
     size_t at = 0, i, n, k, n_keys;
