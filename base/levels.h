@@ -152,6 +152,7 @@
 #define EVENT_LEVEL_TEAM    11 /* A budget's events name its team, whose webhooks get them. */
 #define BUDGET_LEVEL_SHORT  11 /* An account remembers that it has refused a request. */
 #define COVERAGE_LEVEL      11 /* A node reports what its rules have matched and skipped. */
+#define UNKNOWN_USAGE_LEVEL 11 /* Unknown service tiers and counters are reported and priced. */
 #define SILENCE_LEVEL       11 /* Silence is a health signal, which a route can ignore. */
 #define BUDGET_LEVEL_BREAKS 11 /* A budget can assume that a broken stream has ended. */
 #define ANNOTATIONS_LEVEL   11 /* Resources have annotations. */

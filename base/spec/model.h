@@ -3,6 +3,7 @@
 
 #include "base/spec/annotations.h"
 #include "base/spec/field.h"
+#include "base/spec/pricing/named_prices.h"
 
 struct spec_price { /* Per token. */
     int64_t input_pusd, output_pusd;
@@ -30,8 +31,7 @@ enum spec_tier {
     SPEC_TIER_WINDOW_8H,
     SPEC_TIER_N_
 };
-#define SPEC_TIMES_ONE 1000000000 /* Of a multiplier. */
-struct spec_model {               /* name is "provider/model" */
+struct spec_model { /* name is "provider/model" */
     struct slice provider, model;
     struct slice same_as; /* "vendor/model" of the built-in list: instead of prices. */
     struct spec_price price;
@@ -63,6 +63,7 @@ struct spec_model {               /* name is "provider/model" */
     int64_t router_fee_pusd;
     int64_t max_input_tokens, max_output_tokens; /* 0: unknown. */
     bool reasoning_bounded;
+    const struct named_price *named[NAMED_KIND_N_]; /* They replace those of the provider. */
     struct slice profile;      /* Settings for profile_apply(); of resources alone. */
     struct slice source, date; /* The list that says it; "": a resource. */
     /* Of lists alone; NULL: there are none. */
@@ -175,6 +176,7 @@ static void model_check_unpriced(struct field_reader *r, const struct field_at *
         struct field_at here = {at, yyjson_get_str(key), 0};
         (void)v;
         if (!yyjson_equals_str(key, "profile") && !yyjson_equals_str(key, "reasoning_bounded") &&
+            !yyjson_equals_str(key, "tier_multipliers") && !yyjson_equals_str(key, "counter_usd") &&
             !yyjson_equals_str(key, MANAGED_BY) && !slice_starts(json_slice(key), SLICE("max_"))) {
             field_fail(r, &here, "requires both input_usd_per_mtok and output_usd_per_mtok");
         }
@@ -237,7 +239,9 @@ static void model_check(struct field_reader *r, const struct field_at *at, yyjso
     m->model = arena_slice(r->arena, slice_of(r->name.p + slash + 1, r->name.n - slash - 1));
 }
 
-#define MODEL_NEEDED FIELD_REQUIRED | FIELD_GIVEN, .unless = "same_as profile " MODEL_UNITS
+#define MODEL_NEEDED              \
+    FIELD_REQUIRED | FIELD_GIVEN, \
+        .unless = "same_as profile tier_multipliers counter_usd " MODEL_UNITS
 
 static const struct field model_rows[] = {
     MODEL_PRICE("input_usd_per_mtok", MODEL_NEEDED, price.input_pusd,
@@ -287,6 +291,7 @@ static const struct field model_rows[] = {
     {"balanced_multiplier", FIELD_DECIMAL, 0, FIELD_AT(spec_model, balanced_times),
      1000ll * SPEC_TIMES_ONE, 0, 9, .level = 8,
      .doc = "The factor applied to prices in the service tier `balanced`."},
+    NAMED_PRICES_ROWS(spec_model),
     MODEL_DISCOUNT("window_2h_multiplier", window_2h_times,
                    "The factor, at most 1, applied to token prices of a background response with "
                    "the completion window `2h`."),

@@ -9,6 +9,7 @@
 #include "base/spec/labels.h"
 #include "base/spec/pairs.h"
 #include "base/spec/pricing/discount.h"
+#include "base/spec/pricing/named_prices.h"
 #include "base/spec/rates.h"
 #include "base/spec/secret.h"
 #include "base/spec/share.h"
@@ -66,6 +67,7 @@ struct spec_provider {
     int64_t input_pusd, output_pusd, max_input_tokens;
     int64_t discount_ppm; /* For the models that @discounts does not name. */
     struct spec_discounts discounts;
+    const struct named_price *named[NAMED_KIND_N_];
     int64_t flat_pusd; /* For an hour. */
     struct spec_drill drill;
     struct spec_health_check health_check;
@@ -494,6 +496,7 @@ static const struct field provider_rows[] = {
     {"model_discounts", FIELD_LIST, .read = discount_read_list, FIELD_AT(spec_provider, discounts),
      .item = &discount_item, .level = DISCOUNT_LEVEL, .values = "a list of at most 64 discounts",
      .doc = "Discounts by model. The first entry that matches replaces discount_percent."},
+    NAMED_PRICES_ROWS(spec_provider),
     {"flat_usd_per_hour", FIELD_DECIMAL, FIELD_AT(spec_provider, flat_pusd), 1000000 * PUSD_PER_USD,
      0, 12, .level = DISCOUNT_LEVEL, .unit = "usd",
      .doc = "The hourly cost of provisioned capacity, from when it is set. Usage reports divide "

@@ -102,7 +102,7 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
 #define WEBHOOK_EVENTS                                                                    \
     "budget.alert budget.soft_exceeded budget.overrun budget.exhausted " WEBHOOK_EVENTS_7 \
     " breaker.opened breaker.closed price.changed price.held model.retiring credit.low"   \
-    " route.target_changed audit route.target_rejecting budget.running_out"
+    " route.target_changed audit route.target_rejecting budget.running_out price.unknown"
 
 static int webhook_event_level(yyjson_val *v)
 {
@@ -113,6 +113,9 @@ static int webhook_event_level(yyjson_val *v)
     }
     if (slice_eq(type, SLICE("route.target_rejecting"))) {
         return ROUTE_LEVEL_REJECTED;
+    }
+    if (slice_eq(type, SLICE("price.unknown"))) {
+        return UNKNOWN_USAGE_LEVEL;
     }
     if (slice_eq(type, SLICE("budget.running_out"))) {
         return FORECAST_LEVEL;

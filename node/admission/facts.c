@@ -44,7 +44,7 @@ static_assert(DIALECT_GEMINI == 3 && USAGE_TIER_BALANCED == 6 && USAGE_TIER_WIND
 #pragma GCC diagnostic push
 #pragma GCC diagnostic error "-Wmissing-field-initializers"
 #define FACTS_ZERO(...) 0,
-static const struct chat_facts facts_no_chat = {"", FACTS_OF_CHAT(FACTS_ZERO, FACTS_ZERO)};
+static const struct chat_facts facts_no_chat = {"", "", FACTS_OF_CHAT(FACTS_ZERO, FACTS_ZERO)};
 static const struct chat_tools facts_no_tools = {"", FACTS_OF_TOOLS(FACTS_ZERO, FACTS_ZERO)};
 #pragma GCC diagnostic pop
 

@@ -24,6 +24,7 @@ const char *event_type(const struct event_view *e)
                                         [EVENT_TARGET_CHANGED] = "route.target_changed",
                                         [EVENT_TARGET_REJECTING] = "route.target_rejecting",
                                         [EVENT_PRICE_CHANGED] = "price.changed",
+                                        [EVENT_PRICE_UNKNOWN] = "price.unknown",
                                         [EVENT_PRICE_HELD] = "price.held",
                                         [EVENT_MODEL_RETIRING] = "model.retiring"};
 
@@ -43,7 +44,8 @@ static const char *event_subject(enum event_what what)
     if (what == EVENT_FIRING || what == EVENT_RESOLVED) {
         return "alert";
     }
-    if (what == EVENT_BREAKER_OPENED || what == EVENT_BREAKER_CLOSED) {
+    if (what == EVENT_BREAKER_OPENED || what == EVENT_BREAKER_CLOSED ||
+        what == EVENT_PRICE_UNKNOWN) {
         return "provider";
     }
     if (what == EVENT_TARGET_CHANGED || what == EVENT_TARGET_REJECTING) {

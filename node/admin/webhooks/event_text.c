@@ -93,6 +93,8 @@ void event_text(yyjson_val *event, struct buf *out)
                                    "{status} by {decided_by}."},
         {"route.target_rejecting",
          "Route {route}: {fallback} keeps serving requests that {target} rejects ({reason})."},
+        {"price.unknown", "{provider}/{model} reports the unknown {kind} {name}, so its cost may "
+                          "be wrong. `quoratectl doctor` shows how to price it."},
         {"route.target_changed", "Route {route} now prefers {target} to {previous} ({reason})."},
         {"webhook.test", "This is a test of the webhook {webhook}."},
         {"mcp.tool_changed", "The tool {tool} of MCP server {server} is hidden until its new "

@@ -36,6 +36,7 @@ const char *dialect_name(enum dialect d);
 
 struct chat_facts {
     char model[CHAT_MODEL_BYTES_MAX + 1];
+    char odd_tier[USAGE_TIER_NAME_BYTES]; /* With @tier_odd, its name if it has just one. */
     bool stream;
     bool include_usage; /* OpenAI: stream_options.include_usage was true. Anthropic: always true. */
     int64_t

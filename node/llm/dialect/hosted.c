@@ -16,6 +16,7 @@ enum { HOSTED_FREE, HOSTED_SEARCH, HOSTED_FILE_SEARCH, HOSTED_CODE, HOSTED_SHELL
 void hosted_init(struct hosted *h, struct usage_tools *tools)
 {
     h->tools = tools;
+    h->usage = NULL;
     h->seen = NULL;
     buf_init(&h->value.text, SKIM_VALUE_BYTES);
     hosted_begin(h);

@@ -17,6 +17,7 @@ struct hosted_calls {
 };
 
 struct hosted {
+    struct chat_usage *usage;  /* Gets the unknown counters; may be NULL. */
     struct usage_tools *tools; /* Receives the counts. */
     struct skim_value value;   /* The text of `tool_usage` or of a list of queries. */
     struct hosted_item {

@@ -33,8 +33,11 @@ enum usage_bucket {
     BUCKET_OUTPUT_VIDEO,
     BUCKET_N_
 };
-#define USAGE_PARTS_MAX   8
-#define USAGE_MODEL_BYTES 128
+#define USAGE_PARTS_MAX       8
+#define USAGE_MODEL_BYTES     128
+#define USAGE_TIER_NAME_BYTES 32
+#define USAGE_COUNTER_BYTES   96
+#define USAGE_COUNTERS_MAX    8
 
 /* One pass of a model: a request may take several (compaction, a fallback to another model). */
 struct usage_part {
@@ -58,6 +61,7 @@ enum usage_tier {
 /* What the provider's own tools have done. They are billed beside the model's tokens. */
 struct usage_tools {
     uint64_t searches, file_searches, containers, maps;
+    uint64_t counters_pusd;    /* The cost of unknown counters, from named_apply(). */
     uint64_t image[BUCKET_N_]; /* The tokens of the model that generated images. */
     bool image_told;           /* Otherwise they are estimated from the number of images. */
 };
@@ -73,6 +77,12 @@ struct usage_units {
     uint64_t input_ms, output_ms; /* The duration of audio. */
 };
 
+/* A counter that this release does not know, and that may be billed. */
+struct usage_counter {
+    char name[USAGE_COUNTER_BYTES]; /* Its path, such as "server_tool_use/lookups". */
+    uint64_t count;
+};
+
 struct chat_usage {
     bool known;      /* A usage object with numbers was seen (explicit zeros count). */
     bool odd;        /* Negative, fractional or absurd numbers were seen: do not trust. */
@@ -85,7 +95,11 @@ struct chat_usage {
     struct usage_units units;
     uint64_t citation_tokens; /* Search results that are billed beside the prompt. */
     enum usage_tier tier;
-    bool in_us; /* Inference was kept in the US, which some charge for. */
+    char odd_tier[USAGE_TIER_NAME_BYTES]; /* A tier that this release does not know, or "". */
+    int64_t odd_times; /* Its multiplier, from named_apply(); 0 if it has none. */
+    unsigned n_counters;
+    unsigned n_read; /* How many numbers other than 0 the reader has taken from the last object. */
+    bool in_us;      /* Inference was kept in the US, which some charge for. */
     bool cost_told;
     int64_t cost_pusd; /* What the provider says that it charges, when it does. */
     /* Sums over all parts. */
@@ -93,8 +107,14 @@ struct chat_usage {
     uint64_t cache_read_tokens, cache_write_tokens; /* Parts of input_tokens. */
     uint64_t output_tokens;                         /* Hidden reasoning included. */
     size_t n_parts;                                 /* At least 1 when known. */
-    struct usage_part parts[USAGE_PARTS_MAX]; /* Last, because usage_clear() skips all but one. */
+    struct usage_part parts[USAGE_PARTS_MAX];       /* usage_clear() ends after the first. */
+    struct usage_counter counters[USAGE_COUNTERS_MAX];
 };
+
+static inline bool usage_has_unknown(const struct chat_usage *u)
+{
+    return u->n_counters > 0 || u->odd_tier[0] != 0;
+}
 
 void usage_clear(struct chat_usage *u);
 
@@ -109,6 +129,13 @@ void usage_read_cost(struct chat_usage *u, struct slice usage, const char *membe
 /* OpenAI tells the tier beside the usage: "priority", "flex", ... */
 void usage_read_tier(struct chat_usage *u, struct slice service_tier);
 enum usage_tier usage_tier_named(struct slice service_tier, enum usage_tier otherwise);
+
+/* Notes the unknown counters of @usage, of which a reader has taken @n_read numbers. */
+void usage_find_counters(struct chat_usage *u, struct yyjson_val *usage, unsigned n_read);
+void usage_note_counter(struct chat_usage *u, const char *parent, struct slice name,
+                        uint64_t count);
+/* Copies as much of an outside @name as fits, so that it is safe in a message and in a command. */
+void usage_copy_name(struct slice name, char *out, size_t size);
 
 /* Counts the tokens of the bucket @from as those of @to, for an API that has only one kind. */
 void usage_reclassify(struct chat_usage *u, enum usage_bucket from, enum usage_bucket to);

@@ -43,6 +43,8 @@ struct misses_prices {
         struct misses_amount extra; /* How much more they have cost than reading them. */
     } of[3];
     struct misses_amount write_premium; /* How much more writes have cost than plain input. */
+    enum row_cache_setting setting;
+    struct misses_price dearer; /* The tokens that @setting would make dearer, and by how much. */
 };
 /* Returns the cost of not reading the first @tokens of those. */
 struct misses_amount misses_loss(const struct misses_prices *p, uint64_t tokens);

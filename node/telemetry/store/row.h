@@ -129,6 +129,13 @@ static inline bool row_has_miss(const struct row *r)
     return r->kind < ROW_TRACE && r->ROW_MISS_CAUSE.n > 0;
 }
 
+enum row_cache_setting { /* The order is part of the disk format. */
+                         ROW_SETTING_NONE,
+                         ROW_SETTING_CLIENT_HOUR, /* A lifetime of an hour, on the client's own marks. */
+                         ROW_SETTING_ROUTE_HOUR, /* The same on those that the gateway adds. */
+                         ROW_SETTING_MARKS
+};
+
 /* A run's `cost_pusd` is the amount charged. This is subtracted, modulo 2^64, for our cost. */
 #define ROW_RUN_MARKUP discount_pusd
 
@@ -179,6 +186,7 @@ static inline void row_as_charged(struct row *r)
     }
     r->cost_pusd += r->markup_pusd;
     r->discount_pusd = r->markup_pusd = r->saved_markup_pusd = r->miss_markup_pusd = 0;
+    r->setting_markup_pusd = 0;
 }
 
 /* Whether the user of @r gives way to that of @other, a row of the same trace. */
