@@ -56,20 +56,20 @@ void cache_facts_start(struct attempt *a)
 
 static uint64_t cache_facts_difference(const struct attempt *a, const struct spec_model *listed,
                                        const struct chat_usage *u, const struct usage_part *moved,
-                                       enum counted what)
+                                       int sign, enum counted what)
 {
     const struct spec_model *m = rating_model(a, listed, what);
     const bool lasting = a->long_cache;
     const i128 saving =
         price_of_part(m, u, &u->parts[0], lasting) - price_of_part(m, u, moved, lasting);
 
-    return rating_amount(a, i128_max(0, saving), what);
+    return rating_amount(a, i128_max(0, sign * saving), what);
 }
 
-/* Returns how much less @u would cost with the tokens of @from in @to. */
+/* Returns how much less @u would cost with the tokens of @from in @to, or if @sign is -1, more. */
 static struct misses_amount cache_facts_saving(const struct attempt *a, const struct spec_model *m,
                                                const struct chat_usage *u, enum usage_bucket from,
-                                               enum usage_bucket to)
+                                               enum usage_bucket to, int sign)
 {
     struct usage_part moved;
     uint64_t cost;
@@ -80,9 +80,10 @@ static struct misses_amount cache_facts_saving(const struct attempt *a, const st
     moved = u->parts[0];
     moved.tokens[to] += moved.tokens[from];
     moved.tokens[from] = 0;
-    cost = cache_facts_difference(a, m, u, &moved, COUNTED_COST);
+    cost = cache_facts_difference(a, m, u, &moved, sign, COUNTED_COST);
     return (struct misses_amount){
-        a->tariff != NULL ? cache_facts_difference(a, m, u, &moved, COUNTED_CHARGED) : cost, cost};
+        a->tariff != NULL ? cache_facts_difference(a, m, u, &moved, sign, COUNTED_CHARGED) : cost,
+        cost};
 }
 
 static void cache_facts_price(const struct attempt *a, const struct spec_model *m,
@@ -95,12 +96,32 @@ static void cache_facts_price(const struct attempt *a, const struct spec_model *
     for (size_t i = 0; i < ARRAY_LEN(buckets); i++) {
         ret->of[i] =
             (struct misses_price){u->parts[0].tokens[buckets[i]],
-                                  cache_facts_saving(a, m, u, buckets[i], BUCKET_CACHE_READ)};
+                                  cache_facts_saving(a, m, u, buckets[i], BUCKET_CACHE_READ, 1)};
         if (buckets[i] != BUCKET_INPUT) {
-            const struct misses_amount more = cache_facts_saving(a, m, u, buckets[i], BUCKET_INPUT);
+            const struct misses_amount more =
+                cache_facts_saving(a, m, u, buckets[i], BUCKET_INPUT, 1);
             ret->write_premium.charged_pusd += more.charged_pusd;
             ret->write_premium.cost_pusd += more.cost_pusd;
         }
+    }
+}
+
+/* Marks and a longer lifetime avoid misses, but make the writes of every request dearer. */
+static void cache_facts_price_setting(const struct attempt *a, const struct spec_model *m,
+                                      const struct chat_usage *u, struct misses_prices *ret)
+{
+    const bool is_bare = u->cache_read_tokens + u->cache_write_tokens == 0;
+    const enum usage_bucket from = is_bare ? BUCKET_INPUT : BUCKET_CACHE_WRITE;
+    const enum usage_bucket to = is_bare ? BUCKET_CACHE_WRITE : BUCKET_CACHE_WRITE_LONG;
+
+    ret->dearer =
+        (struct misses_price){u->parts[0].tokens[from], cache_facts_saving(a, m, u, from, to, -1)};
+    if (is_bare) {
+        ret->setting = ROW_SETTING_MARKS;
+    } else if (ret->dearer.extra.cost_pusd >
+               0) { /* Otherwise the model may have no such lifetime. */
+        ret->setting =
+            a->translation.added_marks_ttl_s > 0 ? ROW_SETTING_ROUTE_HOUR : ROW_SETTING_CLIENT_HOUR;
     }
 }
 
@@ -200,5 +221,9 @@ void cache_facts_on_usage(struct attempt *a, const struct chat_usage *u)
         f->lifetime_ms = cache_facts_lifetime_ms(a, &c, u);
     }
     cache_facts_price(a, a->byok ? NULL : m, u, &w->known.prices);
+    w->known.prices.setting = ROW_SETTING_NONE;
+    if ((f->flags & TURN_NEEDS_MARKS) != 0 && f->input_tokens >= f->min_tokens && !a->byok) {
+        cache_facts_price_setting(a, m, u, &w->known.prices);
+    }
     miss_watch_settle(a->req);
 }

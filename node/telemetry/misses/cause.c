@@ -271,7 +271,7 @@ static bool cause_expired(const struct turn_facts *earlier, const struct turn_fa
     }
     return cause_is(v, CAUSE_EXPIRED,
                     now->sent_ms > earlier->sent_ms + 3600000 ? "idle for over an hour"
-                                                              : "idle for under an hour");
+                                                              : TURN_DETAIL_SHORT_PAUSE);
 }
 
 /* These may or may not have cost the cache, so they only explain the loss of most of it. */
@@ -308,6 +308,11 @@ void cause_find(const struct turn *earlier, const struct turn *now, enum cause_r
                 (earlier->parameters != now->parameters &&
                  cause_is(ret, CAUSE_PARAMETERS_CHANGED, "")) ||
                 (missed > read && cause_likely(earlier, now, ret));
+    }
+    if (ret->cause == CAUSE_NOT_MARKED && (cause_moved(&earlier->facts, &now->facts, ret) ||
+                                           cause_changed(earlier, now, relation, ret) ||
+                                           cause_expired(&earlier->facts, &now->facts, ret))) {
+        (void)cause_is(ret, CAUSE_NOT_MARKED, "marks alone would not help");
     }
     if (!found) {
         *ret = (struct turn_verdict){.cause = CAUSE_NONE};

@@ -122,6 +122,25 @@ static void misses_add_parts(struct misses_question *q)
     }
 }
 
+/* The setting's amount is net: it is negative if the miss that it avoids has cost more. */
+static void misses_add_setting(struct misses_question *q, const struct turn_verdict *v)
+{
+    const struct misses_prices *p = &q->prices;
+    const bool is_avoided = v != NULL && (p->setting == ROW_SETTING_MARKS
+                                              ? v->cause == CAUSE_NOT_MARKED && v->detail[0] == 0
+                                              : strcmp(v->detail, TURN_DETAIL_SHORT_PAUSE) == 0);
+    const uint64_t read = is_avoided ? v->tokens : 0, written = p->of[0].tokens + p->dearer.tokens;
+    const struct misses_amount less = misses_loss(p, read);
+    const struct misses_amount more = misses_loss(&(struct misses_prices){.of = {p->dearer}},
+                                                  written > read ? written - read : 0);
+    const uint64_t charged = more.charged_pusd - less.charged_pusd;
+
+    row_extend(&q->row, RECORDS_HEADROOM_BYTES,
+               &(struct row){.cache_setting = p->setting,
+                             .setting_pusd = charged,
+                             .setting_markup_pusd = charged - (more.cost_pusd - less.cost_pusd)});
+}
+
 static void misses_question_free(struct misses_question *q)
 {
     if (q->kind == JUDGE_MISSED) {
@@ -269,6 +288,9 @@ static void misses_finish(struct misses_question *q, const struct turn_verdict *
         misses_await_read(m, q);
     }
     if (q->kind == JUDGE_MISSED) {
+        if (q->prices.setting != ROW_SETTING_NONE && q->row.n > RECORDS_HEADROOM_BYTES) {
+            misses_add_setting(q, v);
+        }
         misses_add_parts(q);
         misses_store_row(m, &q->row);
     }

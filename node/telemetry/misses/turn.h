@@ -10,6 +10,8 @@
 #define TURN_ID_BYTES     32
 #define TURN_DETAIL_BYTES 48
 
+#define TURN_DETAIL_SHORT_PAUSE "idle for under an hour"
+
 #define TURN_NEEDS_MARKS 1u /* The provider caches only what a request marks. */
 #define TURN_KNOWN_CACHE \
     2u                   /* The model is known to have a cache, from its profile or its prices. */

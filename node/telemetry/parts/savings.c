@@ -1,9 +1,13 @@
 #include "node/telemetry/parts/savings.h"
 
+#include <stdio.h>
+
 #include "base/body/body.h"
 #include "base/capacity/memory_budget.h"
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/text/split.h"
+#include "base/wording/cache_fix.h"
 #include "node/telemetry/formats/url_params.h"
 
 #define SAVINGS_BYTES_MAX   memory_scaled(128u << 20)
@@ -165,6 +169,59 @@ static void savings_add_use(struct savings *s, const struct row *r, uint64_t ses
     }
 }
 
+/* --- cache misses --- */
+
+static void savings_add_fix(struct savings *s, const char *cause, const char *fix, i128 saving)
+{
+    struct savings_sum *sum = savings_sum_of(s, &s->misses, PART_UNDIVIDED, slice_str(fix));
+
+    sum->cause = cause;
+    sum->n_wasteful += saving > 0;
+    sum->saving_pusd += saving;
+}
+
+/* Only these losses are savings, because their fixes cost nothing. They need a change to the
+ * client's code, which the user of a coding agent cannot make. */
+static void savings_add_miss(struct savings *s, const struct row *r)
+{
+    static const struct {
+        const char *cause, *detail;
+    } fixes[] = {{"system_changed", ""},
+                 {"tools_changed", "reordered"},
+                 {"never_read", "marked by the client"}};
+
+    for (size_t i = 0; i < ARRAY_LEN(fixes) && row_has_miss(r) && r->agent.n == 0; i++) {
+        if (slice_eq(r->ROW_MISS_CAUSE, slice_str(fixes[i].cause)) &&
+            slice_starts(r->ROW_MISS_DETAIL, slice_str(fixes[i].detail))) {
+            savings_add_fix(s, fixes[i].cause, cache_fix(fixes[i].cause),
+                            s->prices == PART_COST ? row_cache_loss(r) : r->ROW_MISS_PUSD);
+        }
+    }
+}
+
+/* A setting's saving is summed over all requests that it would reach, also those without a miss. */
+static void savings_add_setting(struct savings *s, const struct row *r)
+{
+    const uint64_t added = r->setting_pusd - (s->prices == PART_COST ? r->setting_markup_pusd : 0);
+    const bool adds_marks = r->cache_setting == ROW_SETTING_MARKS;
+    const bool is_clients = r->cache_setting == ROW_SETTING_CLIENT_HOUR;
+    char fix[SAVINGS_KEY_BYTES];
+
+    if (adds_marks || r->cache_setting == ROW_SETTING_ROUTE_HOUR) {
+        (void)snprintf(fix, sizeof fix, "Set prompt_cache.%s on a route for %.*s.",
+                       adds_marks ? "marks: always" : "ttl: 1h", SLICE_FMT(r->model_asked));
+    } else if (is_clients && slice_eq(r->agent, SLICE("claude-code"))) {
+        (void)snprintf(fix, sizeof fix, "Start Claude Code with ENABLE_PROMPT_CACHING_1H=1.");
+    } else if (is_clients && r->agent.n == 0) {
+        (void)snprintf(fix, sizeof fix,
+                       "Add ttl: 1h to the cache marks in the client with the key %.*s.",
+                       SLICE_FMT(r->key));
+    } else {
+        return;
+    }
+    savings_add_fix(s, adds_marks ? "not_marked" : "expired", fix, -(i128)(int64_t)added);
+}
+
 /* --- rows --- */
 
 static uint64_t savings_amount(const struct savings *s, const struct row *r)
@@ -190,11 +247,14 @@ static void savings_add_to(struct savings *s, struct savings_group *g, const str
     g->pusd += savings_amount(s, r);
     for (const struct part *p = parts->v; p < parts->v + parts->n; p++) {
         struct savings_sum *sum = savings_sum_of(s, g, p->kind, p->name);
+        /* An agent whose own tools return less only calls them more often. */
+        const bool can_shrink =
+            p->excess_pusd[s->prices] > 0 && (r->agent.n == 0 || part_server_of(p->name).n > 0);
 
         sum->tokens += p->tokens;
         sum->pusd += p->pusd[s->prices];
         if (g == &s->total && p->name.n > 0 && !slice_eq(p->name, SLICE(PART_OTHER)) &&
-            (p->kind == PART_DEFINITIONS || p->excess_pusd[s->prices] > 0)) {
+            (p->kind == PART_DEFINITIONS || can_shrink)) {
             savings_add_use(s, r, session, p, sum);
         }
     }
@@ -231,13 +291,8 @@ void savings_add(struct savings *s, const struct row *request)
         s->is_full = true;
         return;
     }
-    if (row_has_miss(request)) {
-        struct savings_sum *cause =
-            savings_sum_of(s, &s->misses, PART_UNDIVIDED, request->ROW_MISS_CAUSE);
-        cause->n_wasteful++;
-        cause->saving_pusd +=
-            s->prices == PART_COST ? row_cache_loss(request) : request->ROW_MISS_PUSD;
-    }
+    savings_add_miss(s, request);
+    savings_add_setting(s, request);
     if (request->kind == ROW_EVENT) {
         return;
     }

@@ -11,13 +11,14 @@
 #define SAVINGS_TURNS_MAX 2000
 #define SAVINGS_AGE_MIN   5 /* A large result is worth advice once it has been resent so often. */
 
-struct savings_sum { /* Of one part in a group, or of one cause of cache misses. */
+struct savings_sum { /* Of one part in a group, or of one fix for cache misses. */
     struct savings_sum *next;
     enum part_kind kind;
     struct slice name;
+    const char *cause; /* Of the misses. Their @name is the text of the fix. */
     uint64_t tokens;
     i128 pusd;
-    /* Only the total has these. They count sessions, or for a cause, requests. */
+    /* Only the total has these. They count sessions, or for a fix, requests. */
     uint64_t n, n_wasteful, wasteful_requests;
     i128 saving_pusd;
     const struct savings_use *worst;

@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/wording/cache_fix.h"
 #include "node/telemetry/model/output.h"
 #include "node/telemetry/parts/savings.h"
 
@@ -192,13 +191,16 @@ static void savings_write_words(const struct savings_sum *v, struct arena *a, st
         finding = arena_printf(
             a, "Large results of %s were resent for %d or more turns in %" PRIu64 " session%s.",
             name, SAVINGS_AGE_MIN, v->n_wasteful, plural);
-        fix =
-            arena_printf(a, "Filter or limit this tool's output to %d tokens.", PART_LARGE_TOKENS);
+        fix = arena_printf(a,
+                           "Filter or limit this tool's output to %d tokens. Reading all of it in "
+                           "pages saves nothing.",
+                           PART_LARGE_TOKENS);
     } else {
         kind = "cache_miss";
+        fix = name;
+        name = v->cause;
         finding = arena_printf(a, "%" PRIu64 " request%s missed the prompt cache (%s).",
                                v->n_wasteful, plural, name);
-        fix = cache_fix(name);
     }
     jsonw_kstr(w, "kind", kind);
     jsonw_kstr(w, "name", name);
