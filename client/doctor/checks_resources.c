@@ -108,12 +108,24 @@ void checks_budgets(struct checks *c, yyjson_val *cluster)
     checks_each(c, yyjson_obj_get(c->facts, "overdrafts"), checks_overdraft);
 }
 
+static void checks_unknown_price(struct checks *c, yyjson_val *item)
+{
+    checks_report(
+        c, CHECKS_WARNING,
+        "%s/%s reports the unknown %s %s, so its cost may be wrong. Upgrade, or run `%s` with %s.",
+        cli_text(item, "provider", "?"), cli_text(item, "model", "?"), cli_text(item, "kind", "?"),
+        cli_text(item, "name", "?"), cli_text(item, "command", "?"),
+        checks_is(item, "kind", "tier") ? "the vendor's factor"
+                                        : "what one unit adds to the bill, or 0");
+}
+
 void checks_prices(struct checks *c, yyjson_val *cluster)
 {
     size_t i, n, held = 0, in_use = 0;
     yyjson_val *item;
 
     (void)cluster;
+    checks_each(c, yyjson_obj_get(c->facts, "unknown_prices"), checks_unknown_price);
     yyjson_arr_foreach(yyjson_obj_get(c->facts, "price_changes"), i, n, item)
     {
         held += checks_is(item, "status", "held");

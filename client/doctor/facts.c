@@ -247,6 +247,9 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
     if (f.level >= FACTS_HOLDS_LEVEL) {
         facts_list(&f, f.source, "price_changes", "price_changes", NULL);
     }
+    if (f.level >= UNKNOWN_USAGE_LEVEL) {
+        facts_list(&f, f.source, "unknown_prices", "status/unknown_prices", NULL);
+    }
     if (f.level >= COVERAGE_LEVEL) {
         facts_list(&f, f.source, "coverage", facts_paged(&f, "status/coverage"), NULL);
     }

@@ -133,7 +133,8 @@ void facts_set_usage(struct facts *f, const struct chat_usage *u, bool long_cach
                            t[BUCKET_OUTPUT] + t[BUCKET_REASONING];
     bool fits = known == u->input_tokens + u->output_tokens && u->parts[0].model[0] == 0 &&
                 (u->tools.containers | u->tools.maps | u->citation_tokens) == 0 &&
-                !usage_has_image(&u->tools);
+                !usage_has_image(&u->tools) &&
+                (u->tools.counters_pusd | (uint64_t)u->odd_times) == 0;
     struct facts to = {{0}};
 
     FACT_SET(&to, has_usage, true);

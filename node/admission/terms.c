@@ -1,5 +1,6 @@
 /* The most expensive prices at which a request may be served. */
 #include "node/admission/admission.h"
+#include "node/pricing/named.h"
 
 /* Whether the owner of an account can make priority processing its default. OpenAI's projects and
  * Azure's deployments have that setting. Other vendors use such a tier only on request. */
@@ -45,25 +46,38 @@ static enum usage_tier terms_tier(const struct admission *x, const struct spec_m
 struct price_terms admission_terms(const struct admission *x, const struct spec_model *m)
 {
     const struct chat_facts *f = x->in.chat;
+    const struct spec_provider *p = &x->in.to.provider->spec;
+    const struct spec_model *asked = x->in.to.price;
+    int64_t times = price_times_most(m, terms_tier(x, m), f->may_be_us);
 
-    return (struct price_terms){.times = price_times_most(m, terms_tier(x, m), f->may_be_us),
-                                .media = f->media,
-                                .brief = !f->long_cache && !x->in.is_passthrough};
+    if (f->tier_odd) {
+        times = named_times_most(p, asked, f->odd_tier, times);
+    } else if ((p->named[NAMED_TIER] != NULL || m->named[NAMED_TIER] != NULL) && f->tier_open &&
+               !x->tier_pinned && terms_has_default_tier(x)) {
+        const int64_t standard = price_times_most(m, USAGE_TIER_STANDARD, f->may_be_us);
+        times = (int64_t)i128_max(times, named_times_most(p, asked, NULL, standard));
+    }
+    return (struct price_terms){
+        .times = times, .media = f->media, .brief = !f->long_cache && !x->in.is_passthrough};
 }
 
 static bool terms_tier_has_price(const struct admission *x)
 {
     const struct chat_facts *f = x->in.chat;
 
+    if (f->tier_odd &&
+        named_find(&x->in.to.provider->spec, x->in.to.price, NAMED_TIER, f->odd_tier) < 0) {
+        return false;
+    }
     if (x->in.to.price == NULL) { /* A card's own prices take their multipliers from the list. */
-        return !f->tier_odd && f->tier == USAGE_TIER_STANDARD;
+        return f->tier == USAGE_TIER_STANDARD;
     }
     if (f->tier == USAGE_TIER_ULTRAFAST && x->in.to.price->ultrafast_times == 0) {
         return false; /* A charge falls back to the priority price, but that is no bound. */
     }
-    return !f->tier_odd && (f->tier == USAGE_TIER_STANDARD ||
-                            price_times(x->in.to.price, f->tier, false) !=
-                                price_times(x->in.to.price, USAGE_TIER_STANDARD, false));
+    return f->tier == USAGE_TIER_STANDARD ||
+           price_times(x->in.to.price, f->tier, false) !=
+               price_times(x->in.to.price, USAGE_TIER_STANDARD, false);
 }
 
 enum admission_verdict admission_set_terms(struct admission *x)

@@ -111,6 +111,16 @@ int64_t price_times(const struct spec_model *m, enum usage_tier tier, bool in_us
     return in_us && m->us_times > 0 ? (int64_t)price_multiply(times, m->us_times) : times;
 }
 
+static int64_t price_times_with(int64_t times, int64_t odd)
+{
+    return odd > 0 ? i128_to_i64_sat(price_multiply(times, odd)) : times;
+}
+
+static int64_t price_times_of(const struct spec_model *m, const struct chat_usage *u)
+{
+    return price_times_with(price_times(m, u->tier, u->in_us), u->odd_times);
+}
+
 int64_t price_times_most(const struct spec_model *m, enum usage_tier tier, bool may_be_us)
 {
     const int64_t times =
@@ -180,7 +190,7 @@ i128 price_of_units(const struct spec_model *m, const struct usage_units *units,
 
 i128 price_of_extras(const struct spec_model *m, const struct chat_usage *u)
 {
-    const int64_t times = price_times(m, u->tier, u->in_us);
+    const int64_t times = price_times_of(m, u);
     const int64_t citation = price_or(m->price.citation_pusd, m->price.input_pusd);
 
     return price_multiply((i128)u->citation_tokens * citation, times) +
@@ -220,8 +230,8 @@ static bool price_has_thinking_mode(const struct spec_model *m)
     return m->price.reasoning_pusd > m->price.output_pusd && m->source.n > 0;
 }
 
-i128 price_of_run(const struct spec_model *m, const uint64_t tokens[BUCKET_N_],
-                  enum usage_tier tier, bool in_us)
+static i128 price_run(const struct spec_model *m, const uint64_t tokens[BUCKET_N_],
+                      enum usage_tier tier, bool in_us, int64_t odd)
 {
     uint64_t thinking[BUCKET_N_];
     struct spec_model space;
@@ -233,7 +243,13 @@ i128 price_of_run(const struct spec_model *m, const uint64_t tokens[BUCKET_N_],
         thinking[BUCKET_OUTPUT] = 0;
         tokens = thinking;
     }
-    return price_of(m, tokens, price_times(m, tier, in_us));
+    return price_of(m, tokens, price_times_with(price_times(m, tier, in_us), odd));
+}
+
+i128 price_of_run(const struct spec_model *m, const uint64_t tokens[BUCKET_N_],
+                  enum usage_tier tier, bool in_us)
+{
+    return price_run(m, tokens, tier, in_us, 0);
 }
 
 i128 price_of_part(const struct spec_model *m, const struct chat_usage *u,
@@ -242,7 +258,7 @@ i128 price_of_part(const struct spec_model *m, const struct chat_usage *u,
     uint64_t tokens[BUCKET_N_];
 
     price_part_tokens(u, part, lasting, tokens);
-    return price_of_run(m, tokens, u->tier, u->in_us);
+    return price_run(m, tokens, u->tier, u->in_us, u->odd_times);
 }
 
 i128 price_add_buckets(const struct spec_model *m, const struct chat_usage *u,
@@ -251,7 +267,7 @@ i128 price_add_buckets(const struct spec_model *m, const struct chat_usage *u,
     struct spec_model space;
     const struct spec_model *tier = price_in_tier(m, u->tier, &space);
     const struct spec_price *p = price_for_context(tier, part->tokens);
-    const int64_t times = price_times(tier, u->tier, u->in_us);
+    const int64_t times = price_times_of(tier, u);
     const bool thinks = part->tokens[BUCKET_REASONING] > 0 && price_has_thinking_mode(tier);
 
     for (enum usage_bucket b = 0; b < BUCKET_N_; b++) {
@@ -308,7 +324,8 @@ i128 price_of_tools(const struct spec_model *m, const struct usage_tools *tools,
                             ? i128_max(tools->searches, 1) * m->maps_pusd
                             : (i128)tools->searches * m->search_pusd;
 
-    return search + (i128)tools->file_searches * i128_max(m->file_search_pusd, 0) +
+    return search + tools->counters_pusd +
+           (i128)tools->file_searches * i128_max(m->file_search_pusd, 0) +
            i128_max(container_gb, 1) * tools->containers * i128_max(m->container_pusd, 0);
 }
 
@@ -336,7 +353,7 @@ i128 price_of_cache_writes(const struct spec_model *m, const struct chat_usage *
     static_assert(BUCKET_CACHE_WRITE + 1 == BUCKET_CACHE_WRITE_LONG, "they form a range");
     m = price_in_tier(m, u->tier, &space);
     price_part_tokens(u, part, lasting, tokens);
-    return price_of_buckets(m, tokens, price_times(m, u->tier, u->in_us), BUCKET_CACHE_WRITE,
+    return price_of_buckets(m, tokens, price_times_of(m, u), BUCKET_CACHE_WRITE,
                             BUCKET_CACHE_WRITE_LONG + 1);
 }
 
@@ -348,7 +365,7 @@ i128 price_of_cache_discount(const struct spec_model *m, const struct chat_usage
     int64_t times;
 
     m = price_in_tier(m, u->tier, &space);
-    times = price_times(m, u->tier, u->in_us);
+    times = price_times_of(m, u);
     price_part_tokens(u, part, false, tokens);
     tokens[BUCKET_INPUT] += tokens[BUCKET_CACHE_READ] + tokens[BUCKET_CACHE_READ_EXPLICIT];
     tokens[BUCKET_INPUT_IMAGE] += tokens[BUCKET_CACHE_READ_IMAGE];

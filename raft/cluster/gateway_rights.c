@@ -76,13 +76,13 @@ static bool rights_are_own_permits(const struct cmd *c, struct slice name)
     return true;
 }
 
-/* A response can raise a margin or an allowance, or show that a pinned tool has changed. */
+/* A response can raise a margin or an allowance, or show unknown usage or a changed tool. */
 static bool rights_is_observation(const struct cmd_condition *c)
 {
     if (c->kind == KIND_BUDGET) {
         return c->active && c->event == 0;
     }
-    if (c->kind == KIND_PROVIDER) {
+    if (c->kind == KIND_PROVIDER || c->kind == KIND_MODEL) {
         return c->active;
     }
     if (c->kind == KIND_ROUTE) { /* The empty key is that of the route's ranking. */

@@ -9,7 +9,7 @@ q_library(raft_state
     approvals/budget_request.c approvals/budget_step.c approvals/fsm_budget_request.c
     child/child.c child/child_tree.c
     conditions/fsm_allowance.c conditions/fsm_backup.c conditions/fsm_condition.c conditions/fsm_prices.c
-    conditions/fsm_ranking.c
+    conditions/fsm_ranking.c conditions/fsm_unknown.c
     credit/credit_apply.c credit/credit_cmd.c credit/credit_ledger.c credit/credit_pending.c credit/credit_record.c
     credit/credit_release.c
     each/fsm_each.c each/fsm_each_read.c each/fsm_each_sweep.c each/fsm_each_team.c each/fsm_open.c each/ledger_each.c

@@ -13,6 +13,7 @@
 #include "raft/state/conditions/fsm_condition.h"
 #include "raft/state/conditions/fsm_prices.h"
 #include "raft/state/conditions/fsm_ranking.h"
+#include "raft/state/conditions/fsm_unknown.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/each/fsm_open.h"
 #include "raft/state/each/ledger_merge.h"
@@ -269,6 +270,8 @@ static void fsm_apply_condition(struct fsm *f, const struct cmd *c, struct fsm_r
 {
     if (c->condition.kind == KIND_PROVIDER && f->s.level >= CMD_LEVEL_MARGINS) {
         fsm_margin_apply(f, c, ret);
+    } else if (c->condition.kind == KIND_MODEL) {
+        fsm_unknown_apply(f, &c->condition);
     } else if (c->condition.event == EVENT_TARGET_REJECTING) {
         fsm_condition_repeat(f, &c->condition, ret);
     } else if (c->condition.kind == KIND_BUDGET && f->s.level >= ALLOWANCE_RISE_LEVEL) {

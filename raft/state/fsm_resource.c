@@ -478,6 +478,9 @@ static void fsm_resource_effect(struct fsm *f, const struct cmd_resource_op *op,
     }
     if (op->is_delete && f->tables[FSM_T_CONDITION].n > 0) {
         fsm_condition_drop(f, op->kind, op->name);
+        if (op->kind == KIND_PROVIDER) { /* See fsm_unknown.h. */
+            fsm_condition_drop(f, KIND_MODEL, op->name);
+        }
     }
 }
 

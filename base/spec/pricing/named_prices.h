@@ -34,8 +34,15 @@ static void named_prices_read(struct field_reader *r, const struct field_at *at,
     yyjson_obj_foreach(v, i, n, name, value)
     {
         struct named_price p = {*list, .name = arena_slice(r->arena, json_slice(name))};
+        const struct field_at here = {at, yyjson_get_str(name), 0};
 
-        field_value(r, &(struct field_at){at, yyjson_get_str(name), 0}, &number, value, &p.value);
+        for (struct slice known = SLICE("priority flex fast batch ultrafast balanced");
+             known.n > 0;) {
+            if (r->is_new && slice_ieq(scan_word(&known), p.name)) {
+                field_fail(r, &here, "is a known tier; set %s_multiplier on the model", here.name);
+            }
+        }
+        field_value(r, &here, &number, value, &p.value);
         *list = arena_dup(r->arena, &p, sizeof p);
     }
 }

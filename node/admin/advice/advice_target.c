@@ -239,10 +239,28 @@ static void advice_bounded(struct advice *a, enum kind kind, struct slice name)
     }
 }
 
+/* An agent reads most of its prompt from Claude's cache, at a tenth of the input price or less. */
+static void advice_cache_prices(struct advice *a, struct slice name)
+{
+    struct view_provider p;
+    struct spec s;
+
+    if (advice_read(a, KIND_MODEL, name, &s) && s.model.price.input_pusd > 0 &&
+        (s.model.price.cache_read_pusd < 0 || s.model.price.cache_write_pusd < 0) &&
+        slice_search(s.model.model, SLICE("claude")) < s.model.model.n &&
+        advice_read_provider(a, s.model.provider, &p) && p.biller != NULL) {
+        advice_sayf(a,
+                    "the model %.*s charges its prompt cache at the input price; set "
+                    "cache_read_usd_per_mtok and cache_write_usd_per_mtok",
+                    SLICE_FMT(name));
+    }
+}
+
 void advice_own_model(struct advice *a, struct slice name)
 {
     if (advice_is_new(a, arena_strdup(&a->arena, name)) && fsm_get(a->f, KIND_MODEL, name, NULL)) {
         advice_bounded(a, KIND_MODEL, name);
+        advice_cache_prices(a, name);
         advice_target(a, "", name);
     }
 }

@@ -1,4 +1,5 @@
 #include "node/endpoints/jobs/bill.h"
+#include "node/pricing/named.h"
 
 #include "base/check.h"
 #include "node/endpoints/jobs/unreported.h"
@@ -95,6 +96,18 @@ static const struct spec_model *bill_model(const struct bill *b, struct slice na
     return m != NULL ? m : b->prices.listed;
 }
 
+static void bill_named(const struct bill *b, yyjson_val *response, struct chat_usage *u)
+{
+    const struct view_provider *p =
+        b->view != NULL ? view_provider_find(b->view, b->of->provider) : NULL;
+    yyjson_val *usage = yyjson_obj_get(response, "usage");
+
+    if (p != NULL && usage != NULL) {
+        usage_find_counters(u, usage, u->n_read);
+        named_apply(&p->spec, view_model_find(b->view, p->name, b->of->model, b->of->job.at_ms), u);
+    }
+}
+
 /* Adds @response, whose usage is @u. It may be NULL if it could not be read. */
 static void bill_one(struct bill *b, yyjson_val *response, struct chat_usage *u, bool long_cache)
 {
@@ -105,7 +118,9 @@ static void bill_one(struct bill *b, yyjson_val *response, struct chat_usage *u,
         unreported_usage(b->of, 1, response, u);
         b->certainty = BILL_GUESSED;
     }
+    usage_read_tier(u, json_slice(yyjson_obj_get(response, "service_tier")));
     u->tier = bill_tier(b, response);
+    bill_named(b, response, u);
     if (usage.model != NULL && usage.model->routes) {
         usage.model = bill_model(b, json_slice(yyjson_obj_get(response, "model")));
     }

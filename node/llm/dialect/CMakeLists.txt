@@ -33,4 +33,5 @@ q_library(node_dialect
     skim.c
     usage.c
     usage_terms.c
+    usage_unknown.c
   LINKS base base_http)

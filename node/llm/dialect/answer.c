@@ -18,6 +18,7 @@ struct chat_answer *chat_answer_new(enum dialect d)
     a->dialect = d;
     chunkq_init(&a->pending);
     hosted_init(&a->hosted, &a->usage.tools);
+    a->hosted.usage = &a->usage;
     skim_init(&a->skim, &a->hosted);
     a->skim.model = a->usage.model;
     buf_init(&a->type, SKIM_WORD_BYTES);
@@ -113,6 +114,7 @@ bool answer_read_usage(struct chat_answer *a)
         return false;
     }
     answer_readers[a->dialect](&a->usage, yyjson_doc_get_root(doc));
+    usage_find_counters(&a->usage, yyjson_doc_get_root(doc), a->usage.n_read);
     yyjson_doc_free(doc);
     if (a->cost_member != NULL) {
         usage_read_cost(&a->usage, buf_slice(text), a->cost_member, a->cost_decimals);

@@ -93,6 +93,7 @@ void answer_usage_told(struct chat_answer *a, struct slice usage)
 
     if (json_parse_loose(usage, &doc) == 0) {
         usage_read_openai(&a->usage, yyjson_doc_get_root(doc));
+        usage_find_counters(&a->usage, yyjson_doc_get_root(doc), a->usage.n_read);
         if (a->cost_member != NULL) {
             usage_read_cost(&a->usage, usage, a->cost_member, a->cost_decimals);
         }

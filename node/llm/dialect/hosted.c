@@ -135,6 +135,9 @@ static void hosted_read_tool_usage(struct hosted *h, yyjson_val *usage)
         h->tools->searches = searches;
         h->searches_told = true;
     }
+    if (h->usage != NULL) {
+        usage_find_counters(h->usage, usage, 0);
+    }
     usage_read_openai(&image, yyjson_obj_get(usage, "image_gen"));
     if (image.known && !image.odd && image.output_tokens > 0) {
         memcpy(h->tools->image, image.parts[0].tokens, sizeof h->tools->image);

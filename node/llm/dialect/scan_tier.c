@@ -48,6 +48,7 @@ void scan_tier_name(struct chat_facts *f, const struct jsonscan_value *tier)
     }
     f->tier_open = slice_eq(name, SLICE("auto"));
     f->tier_odd = !f->tier_open;
+    usage_copy_name(f->tier_odd ? name : SLICE(""), f->odd_tier, sizeof f->odd_tier);
 }
 
 void scan_tier(struct chat_scan *s)
@@ -62,6 +63,7 @@ void scan_tier(struct chat_scan *s)
         if (anthropic && slice_eq(speed, SLICE("fast"))) {
             f->tier = f->likely_tier = USAGE_TIER_FAST;
         } else if (!slice_eq(speed, SLICE("standard")) && !slice_eq(speed, SLICE("default"))) {
+            usage_copy_name(f->tier_odd ? SLICE("") : speed, f->odd_tier, sizeof f->odd_tier);
             f->tier_odd = true;
         }
     }

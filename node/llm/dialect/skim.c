@@ -433,6 +433,7 @@ static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t 
             *slice_put(s->model, text) = 0;
         }
     } else if (s->next == SKIM_TIER) {
+        text.n = text.n < sizeof s->tier ? text.n : sizeof s->tier - 1;
         (void)slice_copy_str(text, s->tier, sizeof s->tier);
     } else if (s->next == SKIM_ERROR) { /* A sentence in place of an object. */
         buf_add_slice(&s->error.text, text);

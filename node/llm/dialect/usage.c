@@ -26,6 +26,7 @@ static bool usage_number(struct chat_usage *u, yyjson_val *v, uint64_t *ret)
     }
     if (yyjson_is_uint(v) && yyjson_get_uint(v) <= USAGE_TOKENS_MAX) {
         *ret = yyjson_get_uint(v);
+        u->n_read += *ret > 0;
         return true;
     }
     real = yyjson_is_real(v) ? yyjson_get_real(v) : -1;
@@ -322,15 +323,17 @@ void usage_read_openai(struct chat_usage *u, yyjson_val *usage)
     uint64_t prompt = 0, completion = 0, total = 0, extra = 0, reasoning = 0, research;
     yyjson_val *details = usage_openai_output_details(usage);
     struct usage_told t = {{0}, {0}};
-    bool has_prompt;
+    bool has_prompt, has_more;
 
     if (!yyjson_is_obj(usage)) {
         return;
     }
+    u->n_read = 0;
     u->odd = false; /* The last one counts. */
     has_prompt = usage_count_either(u, usage, "prompt_tokens", "input_tokens", &prompt);
     (void)usage_count_either(u, usage, "completion_tokens", "output_tokens", &completion);
     (void)usage_count(u, usage, "total_tokens", &total);
+    has_more = yyjson_obj_size(usage) > u->n_read;
     usage_openai_duration(u, has_prompt ? yyjson_obj_get(usage, "prompt_audio_seconds")
                                         : yyjson_obj_get(usage, "seconds"));
     if (!has_prompt && total <= completion) {
@@ -353,7 +356,7 @@ void usage_read_openai(struct chat_usage *u, yyjson_val *usage)
     } else if (total == 0 && reasoning > completion) { /* It cannot be a part of the completion. */
         completion += reasoning;
     }
-    research = usage_openai_research(u, usage);
+    research = has_more ? usage_openai_research(u, usage) : 0;
     if (research > 0) {
         extra -= usage_min(extra, research);
         completion += research;
@@ -446,6 +449,7 @@ void usage_read_anthropic(struct chat_usage *u, yyjson_val *usage)
 {
     yyjson_val *iterations = yyjson_obj_get(usage, "iterations");
     struct slice geo = json_slice(yyjson_obj_get(usage, "inference_geo"));
+    struct slice tier = json_slice(yyjson_obj_get(usage, "service_tier"));
     struct slice speed = json_slice(yyjson_obj_get(usage, "speed"));
     struct usage_told t = {{0}, {0}};
     uint64_t searches = 0;
@@ -453,6 +457,7 @@ void usage_read_anthropic(struct chat_usage *u, yyjson_val *usage)
     if (!yyjson_is_obj(usage)) {
         return;
     }
+    u->n_read = 0;
     u->known = usage_anthropic_counts(u, usage, u->parts[0].tokens, &t) || u->known;
     if (u->n_parts <= 1) {
         usage_take(u, &t);
@@ -467,10 +472,12 @@ void usage_read_anthropic(struct chat_usage *u, yyjson_val *usage)
     }
     u->in_us = geo.n > 0 ? slice_eq(geo, SLICE("us")) : u->in_us;
     if (speed.n > 0) {
+        usage_read_tier(u, speed);
         u->tier = slice_eq(speed, SLICE("fast")) ? USAGE_TIER_FAST : USAGE_TIER_STANDARD;
     }
-    if (slice_eq(json_slice(yyjson_obj_get(usage, "service_tier")), SLICE("batch"))) {
-        u->tier = USAGE_TIER_BATCH;
+    /* Priority is capacity that was paid for in advance. */
+    if (tier.n > 0 && !slice_eq(tier, SLICE("standard")) && !slice_eq(tier, SLICE("priority"))) {
+        usage_read_tier(u, tier);
     }
 }
 
@@ -520,6 +527,7 @@ void usage_read_gemini(struct chat_usage *u, yyjson_val *usage)
     if (!yyjson_is_obj(usage)) {
         return;
     }
+    u->n_read = 0;
     u->odd = false; /* The last one counts. */
     u->known = usage_count(u, usage, "promptTokenCount", &prompt) || u->known;
     (void)usage_count(u, usage, "toolUsePromptTokenCount", &tools);
@@ -554,16 +562,23 @@ void usage_read_bedrock(struct chat_usage *u, yyjson_val *usage)
     if (!yyjson_is_obj(usage)) {
         return;
     }
+    u->n_read = 0;
     u->known = usage_count(u, usage, "inputTokens", &t.tokens[BUCKET_INPUT]) || u->known;
     (void)usage_count(u, usage, "outputTokens", &t.tokens[BUCKET_OUTPUT]);
     (void)usage_count(u, usage, "cacheReadInputTokens", &t.tokens[BUCKET_CACHE_READ]);
     (void)usage_count(u, usage, "cacheWriteInputTokens", &t.tokens[BUCKET_CACHE_WRITE]);
     yyjson_arr_foreach(yyjson_obj_get(usage, "cacheDetails"), i, len, detail)
     {
+        const struct slice ttl = json_slice(yyjson_obj_get(detail, "ttl"));
+
         u->write_told = true;
-        if (slice_eq(json_slice(yyjson_obj_get(detail, "ttl")), SLICE("1h")) &&
-            usage_count(u, detail, "inputTokens", &n)) {
+        if (slice_eq(ttl, SLICE("5m")) || !usage_count(u, detail, "inputTokens", &n)) {
+            continue;
+        }
+        if (slice_eq(ttl, SLICE("1h"))) {
             lasting += n;
+        } else {
+            usage_note_counter(u, "cacheDetails", ttl, n);
         }
     }
     usage_split(&t, BUCKET_CACHE_WRITE_LONG, lasting, &t.tokens[BUCKET_CACHE_WRITE]);

@@ -34,7 +34,28 @@ enum usage_tier usage_tier_named(struct slice service_tier, enum usage_tier othe
 
 void usage_read_tier(struct chat_usage *u, struct slice service_tier)
 {
-    u->tier = usage_tier_named(service_tier, u->tier);
+    /* These leave the tier open, or name capacity that was paid for in advance. */
+    static const struct slice plain[] = {SLICE_INIT("auto"),
+                                         SLICE_INIT("unspecified"),
+                                         SLICE_INIT("SERVICE_TIER_UNSPECIFIED"),
+                                         SLICE_INIT("TRAFFIC_TYPE_UNSPECIFIED"),
+                                         SLICE_INIT("scale"),
+                                         SLICE_INIT("reserved"),
+                                         SLICE_INIT("provisioned")};
+    const enum usage_tier none = USAGE_TIER_OFF_PEAK; /* No response names it. */
+    enum usage_tier tier;
+
+    if (service_tier.n == 0) {
+        return;
+    }
+    tier = usage_tier_named(service_tier, none);
+    if (tier != none) {
+        u->tier = tier;
+        u->odd_tier[0] = 0;
+        u->odd_times = 0;
+    } else if (!slice_is_among(service_tier, plain, ARRAY_LEN(plain))) {
+        usage_copy_name(service_tier, u->odd_tier, sizeof u->odd_tier);
+    }
 }
 
 static bool usage_amount(yyjson_val *v, int decimals, i128 *ret)

@@ -4,6 +4,22 @@
 #include "node/pipeline/request/key_cure.h"
 #include "node/pricing/price.h"
 
+const char *target_cure_prices(struct attempt *a)
+{
+    const struct fitness_target target = attempt_fitness_target(a);
+    const bool reads = a->api->output == CALL_OUTPUT_TEXT;
+    struct model_profile p;
+    bool writes;
+
+    fitness_profile(&target, &p);
+    writes = reads && (p.cache == PROFILE_CACHE_MARKS || p.cache_breakpoints ||
+                       p.cache_takes_marks || a->dialect == DIALECT_ANTHROPIC);
+    return arena_printf(&a->arena, "input_usd_per_mtok=PRICE output_usd_per_mtok=PRICE%s%s",
+                        reads ? " cache_read_usd_per_mtok=PRICE" : "",
+                        writes ? " cache_write_usd_per_mtok=PRICE cache_write_1h_usd_per_mtok=PRICE"
+                               : "");
+}
+
 void target_cure_model(struct attempt *a, const char *changes)
 {
     const struct req *r = a->req;
@@ -21,9 +37,13 @@ void target_cure_tier(struct attempt *a)
 {
     const struct chat_facts *f = a->translation.facts;
     const struct vendor *v = a->candidate.provider->biller;
-    const char *prices = TARGET_CURE_PRICES " ";
+    const char *prices = arena_printf(&a->arena, "%s ", target_cure_prices(a));
 
     if (f->tier_odd) {
+        if (f->odd_tier[0] != 0 && a->price != NULL) {
+            target_cure_model(a,
+                              arena_printf(&a->arena, "tier_multipliers.%s=FACTOR", f->odd_tier));
+        }
         return;
     }
     if (a->price != NULL && (a->price->source.n == 0 || a->price->same_as.n > 0)) {

@@ -5,8 +5,8 @@
 
 #include "node/pipeline/attempt/attempt.h"
 
-#define TARGET_CURE_PRICES "input_usd_per_mtok=PRICE output_usd_per_mtok=PRICE"
-
+/* Returns the changes that price the model, and its prompt cache. */
+const char *target_cure_prices(struct attempt *a);
 /* Only the vendor knows a price or a model's limit, so @changes have a word in capitals for it. */
 void target_cure_model(struct attempt *a, const char *changes);
 /* For a service tier without a price. */

@@ -36,6 +36,8 @@ static void view_overlay(struct spec_model *m, const struct spec_model *own, str
         view_overlay_tier(m, SPEC_TIER_WINDOW_2H, &m->window_2h_times, own->window_2h_times);
         view_overlay_tier(m, SPEC_TIER_WINDOW_8H, &m->window_8h_times, own->window_8h_times);
         view_overlay_tier(m, SPEC_TIER_OFF_PEAK, &m->off_peak_times, own->off_peak_times);
+        m->named[NAMED_TIER] = own->named[NAMED_TIER];
+        m->named[NAMED_COUNTER] = own->named[NAMED_COUNTER];
         m->peak_hours = own->off_peak_times > 0 ? own->peak_hours : m->peak_hours;
         m->later = m->later != NULL ? arena_dup(arena, m->later, sizeof *m) : NULL;
     }

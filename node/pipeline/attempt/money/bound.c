@@ -130,7 +130,7 @@ bool bound_accept(struct attempt *a, enum admission_verdict verdict, const struc
                              "it has no price; a model resource can state one, or name a listed "
                              "model with same_as, or the provider can set input_usd_per_mtok and "
                              "output_usd_per_mtok for all its models",
-                             TARGET_CURE_PRICES);
+                             target_cure_prices(a));
         break;
     case ADMISSION_NO_CONTEXT:
         bound_refuse_unknown(a,

@@ -5,6 +5,8 @@
 #include "node/pipeline/attempt/money/fees.h"
 #include "node/pipeline/attempt/money/off_peak.h"
 #include "node/pipeline/attempt/money/rating.h"
+#include "node/pipeline/attempt/money/unknown_usage.h"
+#include "node/pricing/named.h"
 
 static void cost_read_options(const struct attempt *a, struct hosted_options *ret)
 {
@@ -48,7 +50,8 @@ static i128 cost_fees(const struct attempt *a, const struct spec_model *m,
 {
     const uint64_t searches = admission_searches(&a->admission, m, tools->searches);
 
-    if (searches + tools->file_searches + tools->containers + tools->maps == 0 &&
+    if (searches + tools->file_searches + tools->containers + tools->maps + tools->counters_pusd ==
+            0 &&
         !usage_has_image(tools)) {
         return m->request_pusd;
     }
@@ -173,6 +176,9 @@ static struct slice cost_text(void *arg, const struct chat_usage *u, char space[
         return SLICE("");
     }
     off_peak_apply(a);
+    if (usage_has_unknown(u)) {
+        unknown_usage_price(a);
+    }
     cost_of_usage(a, u, &actual);
     if (actual.is_unpriced && bound_counted(&actual.cost, COUNTED_CHARGED) == 0) {
         return SLICE("");
@@ -207,6 +213,12 @@ void attempt_cost_observe(struct attempt *a)
     if (a->translation.facts->tier != USAGE_TIER_STANDARD && a->dialect != DIALECT_ANTHROPIC &&
         a->price != NULL && a->price->source.n > 0) {
         answer_amend_usage(a->relay.parser)->tier = a->translation.facts->tier;
+    }
+    if (a->translation.facts->tier_odd && a->dialect != DIALECT_ANTHROPIC &&
+        named_find(&a->candidate.provider->spec, a->price, NAMED_TIER,
+                   a->translation.facts->odd_tier) > SPEC_TIMES_ONE) {
+        usage_read_tier(answer_amend_usage(a->relay.parser),
+                        slice_str(a->translation.facts->odd_tier));
     }
     if (a->call->include_cost) {
         chat_answer_want_cost(a->relay.parser, cost_text, a);

@@ -11,6 +11,7 @@
 #include "node/pipeline/attempt/money/off_peak.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/money/sizing.h"
+#include "node/pipeline/attempt/money/unknown_usage.h"
 #include "node/pipeline/attempt/money/worst.h"
 #include "node/pipeline/attempt/part_facts.h"
 #include "node/pipeline/request/record/covered.h"
@@ -287,6 +288,7 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     const struct chat_usage *u =
         a->relay.parser != NULL ? chat_answer_usage(a->relay.parser) : NULL;
     struct reservation *r = a->reservation.open;
+    bool has_unknown;
 
     RESPONSE_FILTER_EACH (it, a, on_settle) {
         if (it->filter->on_settle(it->state, &charge)) {
@@ -299,6 +301,10 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
         charge = u->odd ? CHARGE_BOUND : CHARGE_OBSERVED;
     }
     off_peak_apply(a);
+    has_unknown = u != NULL && usage_has_unknown(u);
+    if (has_unknown) {
+        unknown_usage_price(a);
+    }
     if (a->upstream.probe_bill != NULL) {
         ASSERT(charge == CHARGE_NOTHING);
         settle_probe(a, &actual);
@@ -313,6 +319,10 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     actual.is_unreported = charge != CHARGE_USAGE && a->upstream.probe_bill == NULL;
     if (actual.is_unpriced) {
         attempt_warn_unpriced(a);
+    }
+    /* Nothing is missing from the provider's own figure, or from a model that is free. */
+    if (has_unknown && !u->cost_told && actual.cost.amount[UNIT_USD] > 0) {
+        unknown_usage_report(a, u);
     }
     if (charge == CHARGE_USAGE && !actual.is_estimate) {
         attempt_margin_learn(a, &actual.cost);

@@ -1,0 +1,74 @@
+#include "node/pipeline/attempt/money/unknown_usage.h"
+
+#include <pthread.h>
+
+#include "base/jsonw.h"
+#include "node/gov/lease/learn.h"
+#include "node/pricing/named.h"
+#include "raft/state/fsm.h"
+
+#define UNKNOWN_REPORTS_PER_MINUTE 64
+
+void unknown_usage_price(const struct attempt *a)
+{
+    named_apply(&a->candidate.provider->spec, a->price, answer_amend_usage(a->relay.parser));
+}
+
+/* A node reports a name once a minute, and only so many names. */
+static bool unknown_is_due(const struct attempt *a, struct slice key)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static uint64_t reported[UNKNOWN_REPORTS_PER_MINUTE], until_ms;
+    static size_t n;
+    const uint64_t id =
+        slice_hash(key, slice_hash(a->candidate.model, slice_hash(a->candidate.provider->name, 0)));
+    bool is_due;
+
+    pthread_mutex_lock(&lock);
+    if (loop_now_ms(a->worker->loop) >= until_ms) {
+        until_ms = loop_now_ms(a->worker->loop) + 60000;
+        n = 0;
+    }
+    is_due = n < ARRAY_LEN(reported);
+    for (size_t i = 0; i < n && is_due; i++) {
+        is_due = reported[i] != id;
+    }
+    if (is_due) {
+        reported[n++] = id;
+    }
+    pthread_mutex_unlock(&lock);
+    return is_due;
+}
+
+static void unknown_report(struct attempt *a, enum named_kind kind, const char *name)
+{
+    const char *word = kind == NAMED_TIER ? "tier" : "counter";
+    struct cmd_condition c = {KIND_MODEL, a->candidate.provider->name, .active = true,
+                              .event = EVENT_PRICE_UNKNOWN};
+    struct jsonw_object o;
+    struct jsonw *w;
+
+    if (name[0] == 0 || named_find(&a->candidate.provider->spec, a->price, kind, name) >= 0) {
+        return;
+    }
+    if (a->req != NULL) {
+        record_why(a->req->record, "The %s %s has no price.", word, name);
+    }
+    c.key = slice_str(arena_printf(&a->arena, "%s %s", word, name));
+    if (view_feature_level(a->view) >= UNKNOWN_USAGE_LEVEL && unknown_is_due(a, c.key)) {
+        w = jsonw_begin(&o);
+        jsonw_kslice(w, "model", a->candidate.model);
+        jsonw_kstr(w, "kind", word);
+        jsonw_kstr(w, "name", name);
+        c.details = jsonw_finish(&o, &a->arena);
+        learn_condition(a->worker->gov, &c);
+    }
+}
+
+void unknown_usage_report(struct attempt *a, const struct chat_usage *u)
+{
+    unknown_report(a, NAMED_TIER, u->odd_tier);
+    for (unsigned i = 0; i < u->n_counters; i++) {
+        unknown_report(a, NAMED_COUNTER, u->counters[i].name);
+    }
+}

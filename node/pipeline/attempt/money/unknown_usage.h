@@ -1,0 +1,13 @@
+/* Prices and reports the service tier and the counters of a response that this release does not
+ * know. Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_MONEY_UNKNOWN_USAGE_H_
+#define NODE_PIPELINE_ATTEMPT_MONEY_UNKNOWN_USAGE_H_
+
+#include "node/pipeline/attempt/attempt.h"
+
+/* Puts the operator's prices into the attempt's usage. */
+void unknown_usage_price(const struct attempt *a);
+/* Names what has no price in the record, and tells the cluster. */
+void unknown_usage_report(struct attempt *a, const struct chat_usage *u);
+
+#endif /* NODE_PIPELINE_ATTEMPT_MONEY_UNKNOWN_USAGE_H_ */
