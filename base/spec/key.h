@@ -42,6 +42,7 @@ struct spec_key {
     struct spec_labels require; /* Of all who answer it, beside what its team requires. */
     enum { SPEC_BYOK_REFUSE, SPEC_BYOK_ALLOW } byok;
     enum { SPEC_CLIENT_AUTO, SPEC_CLIENT_LITELLM } client;
+    struct slice user_header;
     struct spec_annotations annotations;
     struct spec_personal personal;
     uint8_t mac[32];      /* HMAC-SHA256(pepper, secret part). Never shown by the API. */
@@ -198,6 +199,11 @@ static void key_check(struct field_reader *r, const struct field_at *at, yyjson_
     if (k->user.n > 0 && k->pin_user.n > 0) {
         field_fail(r, &user, "the key already has a user; remove user or pin.user");
     }
+    if (k->user_header.n > 0 &&
+        (k->client != SPEC_CLIENT_LITELLM || pairs_is_credential(k->user_header))) {
+        field_fail(r, &(struct field_at){at, "user_header", 0},
+                   "it needs client: litellm, and a header that cannot hold a credential");
+    }
     if (k->oidc_group.n > 0 && k->user.n + k->pin_user.n > 0) {
         field_fail(r, at,
                    "with oidc_group the user comes from the token; remove user and pin.user");
@@ -298,6 +304,10 @@ static const struct field key_rows[] = {
      .otherwise = "auto", .level = KEY_LEVEL_CLIENT,
      .doc = "The gateway for which the key's clients were written. With litellm, its headers and "
             "fields work on every path. With auto, each request's path and headers decide."},
+    {"user_header", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_key, user_header), NAME_BYTES_MAX,
+     .level = KEY_LEVEL_CLIENT,
+     .doc = "With client litellm: a further header that names the user, such as "
+            "X-OpenWebUI-User-Email. x-quorate-user and x-litellm-end-user-id take precedence."},
     {"personal", FIELD_OBJECT, FIELD_AT(spec_key, personal), .table = &key_personal_table,
      .level = 7, .doc = "Marks a key that its owner created through self-service."},
     {"mac", FIELD_HEX, FIELD_HIDDEN, FIELD_AT(spec_key, mac)},

@@ -48,6 +48,23 @@ static bool pairs_header_ok(struct slice name, struct slice value)
     return name.n > 0;
 }
 
+bool pairs_is_credential(struct slice name)
+{
+    static const char *const patterns[] = {
+        "*authorization*", "*auth",   "*key",     "*key_*",       "*token*",
+        "*secret*",        "*passw*", "*cookie*", "*credential*", "sec-websocket-protocol"};
+    char lower[256];
+    bool found = name.n > sizeof lower;
+
+    for (size_t i = 0; !found && i < name.n; i++) {
+        lower[i] = (char)(name.p[i] >= 'A' && name.p[i] <= 'Z' ? name.p[i] | 0x20 : name.p[i]);
+    }
+    for (size_t i = 0; !found && i < sizeof patterns / sizeof *patterns; i++) {
+        found = slice_glob(slice_str(patterns[i]), slice_of(lower, name.n));
+    }
+    return found;
+}
+
 void pairs_headers(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                    struct spec_kv **ret, size_t *ret_n)
 {

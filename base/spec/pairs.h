@@ -16,5 +16,7 @@ void pairs_tags(struct field_reader *r, const struct field_at *at, yyjson_val *o
 /* Names and values that fit into the head of a request. */
 void pairs_headers(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                    struct spec_kv **ret, size_t *ret_n);
+/* Whether a header or variable of this name usually holds a credential. */
+bool pairs_is_credential(struct slice name);
 
 #endif /* BASE_SPEC_PAIRS_H_ */
