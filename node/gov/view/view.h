@@ -141,6 +141,7 @@ enum view_form {
     VIEW_FORM_OWN,
     VIEW_FORM_VERTEX,    /* Claude: .../publishers/anthropic */
     VIEW_FORM_INVOKE,    /* Claude at Bedrock: .../model */
+    VIEW_FORM_MISTRAL,   /* Mistral on Vertex AI: .../publishers/mistralai */
     VIEW_FORM_COHERE,    /* Its own API: .../v2 */
     VIEW_FORM_DEPLOYMENT /* Azure, by date. */
 };

@@ -155,6 +155,10 @@ static enum view_form view_form_of(const struct view_provider *p)
                  SLICE("cohere"))) {
         return VIEW_FORM_COHERE;
     }
+    if (p->spec.dialect == SPEC_DIALECT_OPENAI &&
+        slice_ends(path, SLICE("/publishers/mistralai"))) {
+        return VIEW_FORM_MISTRAL;
+    }
     return p->spec.api_version.n > 0 ? VIEW_FORM_DEPLOYMENT : VIEW_FORM_OWN;
 }
 
@@ -170,6 +174,9 @@ void view_vendor(struct view_provider *p)
     p->is_own_server = as.n == 0 && addr_is_near(p->url.host);
     p->biller = v != NULL ? v : vendor_find(p->spec.prices);
     p->form = view_form_of(p);
+    if (p->form == VIEW_FORM_MISTRAL) { /* Vertex AI passes the body on to Mistral's own server. */
+        v = vendor_find(SLICE("mistral"));
+    }
     if (v != NULL && v->max_tokens_field != NULL && p->spec.max_tokens_field.n == 0) {
         p->spec.max_tokens_field = slice_str(v->max_tokens_field);
     }

@@ -20,6 +20,9 @@ const char *model_list_target(const struct view_provider *p, struct arena *a)
         return p->form == VIEW_FORM_OWN ? arena_join(a, base, SLICE("/v1/models?limit=1000"))
                                         : NULL;
     case SPEC_DIALECT_OPENAI:
+        if (p->form == VIEW_FORM_MISTRAL) {
+            return NULL;
+        }
         if (p->form == VIEW_FORM_COHERE) { /* Its list exists only in v1. */
             return arena_printf(a, "%.*s1/models?page_size=1000", (int)base.n - 1, base.p);
         }

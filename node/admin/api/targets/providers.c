@@ -104,8 +104,9 @@ static const char *providers_call_target(const struct view_provider *p, struct s
         return provider_gemini.target(a, base, providers_or(model, "gemini-2.5-flash"), false,
                                       "countTokens");
     }
-    if (p->form == VIEW_FORM_VERTEX) {
-        model = providers_or(model, "claude-sonnet-4-5");
+    if (p->form == VIEW_FORM_VERTEX || p->form == VIEW_FORM_MISTRAL) {
+        model = providers_or(model, p->form == VIEW_FORM_VERTEX ? "claude-sonnet-4-5"
+                                                                : "mistral-medium-3");
         return arena_printf(a, "%s/models/%.*s:rawPredict", p->url.path, SLICE_FMT(model));
     }
     if (p->form == VIEW_FORM_INVOKE) {

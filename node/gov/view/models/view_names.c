@@ -157,6 +157,9 @@ static bool view_provider_reaches(const struct view_provider *p, struct slice mo
 {
     const bool is_claude = slice_starts(model, SLICE("claude-"));
 
+    if (p->form == VIEW_FORM_MISTRAL) {
+        return slice_starts(model, SLICE("mistral-")) || slice_starts(model, SLICE("codestral"));
+    }
     return p->form == VIEW_FORM_VERTEX ? is_claude
                                        : p->spec.dialect != SPEC_DIALECT_GEMINI || !is_claude;
 }

@@ -284,7 +284,8 @@ static enum step_result translate_with(struct attempt *a, struct translate_targe
     to->is_regional = restricted_is_met_by_region(a->call, &a->candidate);
     to->stores = a->call->stores_items;
     to->previous_response = a->call->previous_response;
-    to->no_user = vendor_refuses(to->vendor, SLICE("user"));
+    to->no_user = vendor_refuses(to->vendor, SLICE("user")) ||
+                  a->candidate.provider->form == VIEW_FORM_MISTRAL;
     return translate_to(a, to);
 }
 

@@ -1,6 +1,6 @@
-/* Dialects that are hosted on another platform: Claude on Vertex AI and Bedrock, and OpenAI's
- * models on Azure's dated API. The model moves into the path and a few fields differ. Cohere's API
- * is close enough to OpenAI's to be handled the same way. */
+/* Dialects that are hosted on another platform: Claude on Vertex AI and Bedrock, Mistral on Vertex
+ * AI, and OpenAI's models on Azure's dated API. The model moves into the path and a few fields
+ * differ. Cohere's API is close enough to OpenAI's to be handled the same way. */
 #include "base/check.h"
 #include "base/text/percent.h"
 #include "node/llm/provider/cohere.h"
@@ -96,6 +96,7 @@ struct slice attempt_platform_target(struct attempt *a, struct slice path)
 
     switch (a->candidate.provider->form) {
     case VIEW_FORM_VERTEX:
+    case VIEW_FORM_MISTRAL:
         return slice_str(platform_vertex(a, base));
     case VIEW_FORM_INVOKE:
         return slice_str(arena_printf(
@@ -125,6 +126,11 @@ void attempt_platform_rewrite(struct attempt *a, struct chat_change *c)
     enum view_form form = a->candidate.provider->form;
     struct slice version;
 
+    if (form == VIEW_FORM_MISTRAL) { /* Only the path has the model's version. */
+        c->model = slice_of(a->candidate.model.p, slice_find(a->candidate.model, '@'));
+        c->seed_field = vendor_find(SLICE("mistral"))->seed_field;
+        c->drop_store = true;
+    }
     if (form != VIEW_FORM_VERTEX && form != VIEW_FORM_INVOKE) {
         return;
     }
