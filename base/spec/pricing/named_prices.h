@@ -38,7 +38,7 @@ static void named_prices_read(struct field_reader *r, const struct field_at *at,
 
         for (struct slice known = SLICE("priority flex fast batch ultrafast balanced");
              known.n > 0;) {
-            if (r->is_new && slice_ieq(scan_word(&known), p.name)) {
+            if (slice_ieq(scan_word(&known), p.name) && r->is_new) {
                 field_fail(r, &here, "is a known tier; set %s_multiplier on the model", here.name);
             }
         }

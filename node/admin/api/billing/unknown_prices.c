@@ -55,5 +55,5 @@ void unknown_prices_list(struct call *c)
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    call_reply(c, 200);
+    call_answer(c, 200);
 }
