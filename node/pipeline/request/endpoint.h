@@ -14,6 +14,7 @@
 #define ENDPOINT_PATHS_MAX  4
 #define ENDPOINT_PARAMS_MAX 3
 
+struct jsonw;
 struct req_worker;
 
 /* HTTP methods, as bits of a set. */
@@ -71,6 +72,8 @@ struct handler {
     enum step_result (*refuse_body)(struct req *r, uint64_t bytes_max);
     /* Sends r->error in the endpoint's own format. Returns false to get the default JSON error. */
     bool (*send_error)(struct req *r);
+    /* Adds members to the default JSON error, for clients that look for the message elsewhere. */
+    void (*extend_error)(struct req *r, const char *message, struct jsonw *w);
 
     /* The remaining callbacks are invoked only once r->ctx is set. */
     void (*cancel)(struct req *r);  /* Stops what run() is waiting for; see struct req_step. */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "base/text/percent.h"
 #include "base/wording/cure.h"
 #include "node/gov/view/models/view_rates.h"
@@ -190,6 +191,14 @@ static void req_error_body(struct req *r, struct buf *out)
     }
     if (!agent_error_body(r, out)) {
         dialect_error_body(r->dialect, &d, out);
+    }
+    if (r->endpoint->handler != NULL && r->endpoint->handler->extend_error != NULL && !out->full) {
+        struct jsonw w;
+
+        jsonw_init(&w, out);
+        jsonw_reopen(&w);
+        r->endpoint->handler->extend_error(r, d.message, &w);
+        jsonw_obj_end(&w);
     }
 }
 

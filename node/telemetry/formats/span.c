@@ -187,7 +187,7 @@ void span_add_attr(struct span *span, struct slice key, struct slice value, bool
         span->alloc_attrs = 2 * span->alloc_attrs + 32;
         span->attrs = mem_realloc(span->attrs, span->alloc_attrs * sizeof *span->attrs);
     }
-    span->attrs[span->n_attrs++] = (struct span_attr){key, value, is_json, false};
+    span->attrs[span->n_attrs++] = (struct span_attr){key, value, is_json, false, false};
 }
 
 static bool span_take(struct span_found *f, const struct span_attr *a)

@@ -20,6 +20,7 @@ struct span_attr {
     struct slice value;
     bool is_json;  /* The value is JSON, such as a number or list, not a plain string. */
     bool is_taken; /* A field of the row has it, so it is left out of the metadata. */
+    bool is_text;  /* The value is a string even if it looks like JSON. */
 };
 struct span {
     struct slice trace, id, parent; /* In hexadecimal. */
@@ -49,9 +50,11 @@ struct spans {
     struct span *span;     /* The span being read. */
     struct span *resource; /* The attributes of the sending application. */
     struct span *part;     /* The attributes of an event or link of the span being read. */
-    struct slice scope;
+    struct slice scope, scope_version;
     /* The caller may set the fields from here to `protect_arg` after spans_begin(). */
     bool takes_previews; /* And the ids of span_ids.h: the cluster has PREVIEW_LEVEL. */
+    bool keeps_types;    /* The cluster has CORRECTION_SDK_VALUES. */
+    struct slice sdk_name, sdk_version; /* From the headers of Langfuse's SDKs. */
     /* Sees every model call without a cost. Returns false if it has no price. */
     bool (*price)(void *arg, const struct row *r, const struct span_details *d,
                   struct span_price *ret);
