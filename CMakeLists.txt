@@ -96,6 +96,7 @@ set(Q_FOLDERS
     node/policy/ranker
     node/admin/statements
     node/policy/routing
+    node/policy/litellm
     node/policy/review
     node/telemetry/export
     node/telemetry/placement

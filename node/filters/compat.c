@@ -4,6 +4,8 @@
 
 #include "base/body/document.h"
 #include "node/filters/filters.h"
+#include "node/gov/view/models/view_names.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/request/naming.h"
 #include "node/pipeline/request/offload/borrow.h"
 
@@ -22,6 +24,14 @@ const struct compat_options *compat_filter_options(const struct req *r)
     const struct compat_state *s = filter_state(r, &compat_filter);
 
     return s != NULL ? s->options : NULL;
+}
+
+bool compat_filter_is_openrouter(const struct req *r)
+{
+    const struct compat_options *h = compat_filter_options(r);
+
+    return h != NULL && h->is_declared && h->gateway == COMPAT_OPENROUTER &&
+           view_is_corrected(r->view, CORRECTION_OPENROUTER_API);
 }
 
 /* --- the request --- */
@@ -75,8 +85,7 @@ static bool compat_knows_model(const void *view, struct slice model)
  * header. */
 static struct slice compat_full_model(struct req *r, struct compat_options *h)
 {
-    struct call *call = call_of(r);
-    struct slice model = compat_model_name(h, slice_str(call->facts->model));
+    struct slice model = compat_model_name(h, h->model);
 
     if (h->route.n > 0) {
         return h->route;
@@ -89,6 +98,26 @@ static struct slice compat_full_model(struct req *r, struct compat_options *h)
     }
     return slice_str(
         arena_join(r->arena, slice_str(arena_join(r->arena, h->provider, SLICE("/"))), model));
+}
+
+/* A name that works by itself is not replaced by a route in a header, because clients set that for
+ * their chat and send it with every request. */
+struct slice compat_filter_model(struct req *r, struct slice model)
+{
+    const struct compat_state *s = filter_state(r, &compat_filter);
+    struct view_offers offers;
+    struct slice full;
+
+    if (s == NULL || model.n == 0 || compat_knows_model(r->view, model)) {
+        return model;
+    }
+    s->options->model = model;
+    full = compat_model_name(s->options, model);
+    if (s->options->route.n > 0 && view_name_resolve(r->view, r->caller.key, full, &offers)) {
+        return full;
+    }
+    full = compat_full_model(r, s->options);
+    return compat_knows_model(r->view, full) ? full : model;
 }
 
 static bool compat_end_edit(struct req *r, struct body_edit *e, bool changed, struct slice model)
@@ -162,9 +191,30 @@ static enum step_result compat_edit(struct req *r)
 
 static enum step_result compat_rewrite(struct req *r)
 {
-    return filter_state(r, &compat_filter) == NULL || call_is_passthrough(call_of(r))
+    struct compat_state *s = filter_state(r, &compat_filter);
+
+    if (s == NULL) {
+        return STEP_NEXT;
+    }
+    s->call = call_of(r);
+    return call_is_passthrough(s->call)
                ? STEP_NEXT
                : borrow_step(r, r->body.data.n_bytes, compat_edit, req_resume);
+}
+
+/* A response with its cost cannot be cached, so a cached route reports it only on request. */
+static int compat_plan(void *state, const struct route_request *q, bool near_end)
+{
+    const struct compat_state *s = state;
+    struct call *call = call_of(s->req);
+    const int rv = compat_filter_plan(state, q, near_end);
+
+    if (rv == 0 && compat_filter_is_openrouter(s->req) && !s->options->omits_cost &&
+        !call_is_passthrough(call) && req_own_header(s->req, "x-quorate-include-cost").p == NULL &&
+        (call->plan.route == NULL || !call->plan.route->spec.cache.on)) {
+        call->include_cost = true;
+    }
+    return rv;
 }
 
 /* --- the response --- */
@@ -205,6 +255,7 @@ static void compat_response_headers(void *state, struct headers *h)
         break;
     case COMPAT_LITELLM:
         headers_add(h, SLICE("x-litellm-call-id"), trace);
+        compat_litellm_headers(s, h);
         break;
     case COMPAT_CLOUDFLARE:
         compat_cache_header(h, "cf-aig-cache-status");
@@ -227,7 +278,7 @@ static void compat_cost_headers(void *state, const char *usd, struct headers *h)
     const struct compat_state *s = state;
 
     if (s->options->gateway == COMPAT_LITELLM) {
-        headers_add_str(h, "x-litellm-response-cost", usd);
+        headers_set(h, "x-litellm-response-cost", slice_str(usd));
     }
 }
 
@@ -257,6 +308,19 @@ static void compat_on_document(void *state, struct body_document *doc)
     }
 }
 
+static bool compat_error_body(void *state, struct buf *out)
+{
+    const struct compat_state *s = state;
+    struct req *r = s->req;
+
+    if (compat_filter_is_openrouter(r) && strcmp(r->error.code, "budget_exceeded") == 0 &&
+        !r->error.http_is_set && r->caller.agent == NULL) {
+        r->error.http = 402;
+    }
+    return s->options->is_declared && s->options->gateway == COMPAT_LITELLM &&
+           compat_litellm_error_body(s, out);
+}
+
 static void compat_end(void *state)
 {
     const struct compat_state *s = state;
@@ -266,7 +330,8 @@ static void compat_end(void *state)
 
 const struct filter compat_filter = {"compat",
                                      .rewrite.run = compat_rewrite,
-                                     .plan = compat_filter_plan,
+                                     .plan = compat_plan,
+                                     .error_body = compat_error_body,
                                      .headers = compat_response_headers,
                                      .cost_headers = compat_cost_headers,
                                      .document = compat_on_document,

@@ -1,6 +1,7 @@
-/* Recognizes a client of another gateway by its path, its headers or its body. */
+/* Recognizes a client of another gateway by its key, its path, its headers or its body. */
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
+#include "node/http/server/subrequest.h"
 #include "node/pipeline/request/naming.h"
 
 static bool detect_alias(struct slice path, struct arena *a, struct slice *ret)
@@ -28,8 +29,14 @@ static enum step_result detect_in_head(struct req *r)
     struct slice provider = SLICE(""), path;
     enum compat_gateway of = COMPAT_NONE;
     bool foreign = r->alias.n > 0 && compat_rewrite_path(r->alias, r->arena, &path, &provider, &of);
+    bool is_declared = of == COMPAT_OPENROUTER;
     struct compat_options *h;
 
+    if (r->caller.key->spec.client == SPEC_CLIENT_LITELLM &&
+        (of == COMPAT_NONE || of == COMPAT_LITELLM) && !subrequest_is_internal(r->exchange)) {
+        of = COMPAT_LITELLM;
+        foreign = is_declared = true;
+    }
     if (r->alias.n > 0 && !foreign && slice_ends(exchange_request(r->exchange)->path, r->alias)) {
         of = COMPAT_LITELLM; /* The path came without /v1. */
         foreign = true;
@@ -48,6 +55,7 @@ static enum step_result detect_in_head(struct req *r)
     }
     h = compat_filter_attach(r, of);
     h->provider = provider;
+    h->is_declared = is_declared;
     for (size_t i = 0; i < from->n; i++) {
         compat_read_header(h, from->v[i].name, from->v[i].value);
     }

@@ -27,7 +27,8 @@ static void fuzz_body(struct compat_options *h, struct slice text)
 
     buf_init(&once, 8 * text.n + 64);
     buf_init(&twice, 8 * text.n + 64);
-    compat_options_init(&other, h->arena, COMPAT_NONE);
+    compat_options_init(&other, h->arena, h->gateway);
+    other.is_declared = h->is_declared;
     if (compat_read_body(h, text, &once) && !once.full) {
         ASSERT(compat_read_body(&other, buf_slice(&once), &twice));
         ASSERT(slice_eq(buf_slice(&once), buf_slice(&twice)));
@@ -61,6 +62,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
                            colon < line.n ? slice_of(line.p + colon + 1, line.n - colon - 1)
                                           : SLICE(""));
     }
+    h.is_declared = n % 2 == 0;
     h.model = SLICE("m");
     fuzz_body(&h, rest);
     ASSERT(h.n_tags <= TAGS_MAX && h.models.n <= COMPAT_NAMES_MAX &&

@@ -5,6 +5,7 @@
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/media_bill.h"
 #include "node/endpoints/llm/media_gemini.h"
+#include "node/filters/compat.h"
 #include "node/pipeline/request/naming.h"
 #include "node/pipeline/request/offload/pure_job.h"
 #include "node/policy/guardrails/doc.h"
@@ -243,6 +244,7 @@ static struct chat_facts *media_parse(struct call *call, struct media_call fresh
     if (p == NULL) {
         return NULL;
     }
+    p->model = compat_filter_model(r, p->model);
     f = &p->facts;
     *f = (struct chat_facts){.n = 1, .n_messages = 1, .max_output = -1};
     if (!p->has_model || p->model.n == 0 || !slice_copy_str(p->model, f->model, sizeof f->model)) {

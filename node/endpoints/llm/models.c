@@ -1,4 +1,5 @@
-/* Lists the routes and models that the key can call, in the client's dialect. */
+/* Lists the routes and models that the key can call, in the client's dialect or as LiteLLM's
+ * /model/info does. */
 #include <string.h>
 
 #include "base/check.h"
@@ -14,16 +15,20 @@
 #include "node/gov/view/models/view_rates.h"
 #include "node/gov/view/view_labels.h"
 #include "node/pipeline/request/egress.h"
+#include "node/policy/litellm/litellm_model.h"
 #include "node/policy/routing/model_cache.h"
 #include "node/policy/routing/route.h"
+#include "node/telemetry/formats/url_params.h"
 
-#define MODELS_BYTES_MAX (4u << 20)
+#define MODELS_BYTES_MAX (16u << 20)
 
 struct listing {
     struct req *r;
     struct jsonw w;
     bool openrouter;   /* The client is OpenRouter's SDK. */
     struct slice only; /* The one model that was requested; empty for all. */
+    const struct litellm_model_query *litellm; /* Set for /model/info. */
+    uint64_t offset, limit;                    /* OpenRouter's page. A limit of 0 is none. */
     struct slice first, last;
     struct strmap written;
     struct strmap answered; /* Provider -> the names that it lists itself. */
@@ -58,6 +63,9 @@ static void models_write_openrouter(struct listing *l, struct slice id)
 
     jsonw_kslice(w, "name", id);
     jsonw_kslice(w, "canonical_slug", id);
+    jsonw_karr(w, "endpoints");
+    jsonw_str(w, arena_printf(l->r->arena, "/api/v1/%s", litellm_model_mode(&offers)->operation));
+    jsonw_arr_end(w);
     jsonw_key(w, "context_length");
     if (context > 0) {
         jsonw_i64(w, context);
@@ -89,6 +97,16 @@ static void models_write_openrouter(struct listing *l, struct slice id)
 
 static void models_write_json(struct listing *l, struct slice id, struct slice owner)
 {
+    struct view_offers offers;
+
+    if (l->n < l->offset || (l->limit > 0 && l->n >= l->offset + l->limit)) {
+        return;
+    }
+    if (l->litellm != NULL) {
+        (void)view_name_resolve(l->r->view, l->r->caller.key, id, &offers);
+        litellm_model_write(&l->w, l->litellm, id, &offers);
+        return;
+    }
     jsonw_obj(&l->w);
     if (l->r->dialect == DIALECT_GEMINI) {
         jsonw_kslice(&l->w, "name", slice_str(arena_join(l->r->arena, SLICE("models/"), id)));
@@ -295,20 +313,45 @@ static void models_write_unlisted(struct listing *l)
 
 /* --- the request --- */
 
+static void models_read_query(struct listing *l, bool is_info)
+{
+    struct req *r = l->r;
+    const struct url_params all = url_params_read(exchange_request(r->exchange)->query, r->arena);
+    const struct litellm_model_query q = {.view = r->view,
+                                          .card = r->caller.attribution.card,
+                                          .labels = egress_labels(r),
+                                          .output_max = req_output_max(r),
+                                          .now_ms = loop_cluster_ms(r->worker->loop),
+                                          .id = url_params_get(&all, SLICE("litellm_model_id")),
+                                          .arena = r->arena};
+
+    if (is_info) {
+        l->litellm = arena_dup(r->arena, &q, sizeof q);
+    } else if (l->openrouter) { /* Its SDKs ask for pages until one is short. */
+        (void)scan_u64(url_params_get(&all, SLICE("offset")), INT32_MAX, &l->offset);
+        if (compat_filter_is_openrouter(r)) {
+            (void)scan_u64(url_params_get(&all, SLICE("limit")), INT32_MAX, &l->limit);
+        }
+    }
+}
+
 static enum step_result models_respond(struct req *r)
 {
     const struct compat_options *compat = compat_filter_options(r);
     struct listing l = {.r = r,
                         .openrouter = compat != NULL && compat->gateway == COMPAT_OPENROUTER};
+    const bool is_info = r->endpoint->handler->data != NULL;
     bool one = r->params[0].n > 0;
     struct headers h;
     struct buf out;
 
-    if (l.openrouter && view_has_cards(r->view) && !req_attribution_read(r)) {
+    if ((l.openrouter || is_info) && view_has_cards(r->view) && !req_attribution_read(r)) {
         return STEP_REFUSED;
     }
     if (one) {
         l.only = percent_decode(r->arena, r->params[0]);
+    } else {
+        models_read_query(&l, is_info);
     }
     buf_init(&out, MODELS_BYTES_MAX);
     jsonw_init(&l.w, &out);
@@ -431,3 +474,8 @@ static bool models_accepts(const struct req_worker *w, const struct exchange_req
 
 const struct handler models_handler = {
     .accepts = models_accepts, .run = models_run, .cancel = models_cancel};
+const struct handler model_info_handler = {.has_dialect = true,
+                                           .dialect = DIALECT_OPENAI,
+                                           .data = "info",
+                                           .run = models_run,
+                                           .cancel = models_cancel};

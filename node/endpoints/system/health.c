@@ -44,6 +44,23 @@ static void health_ready(struct exchange *e, struct req_worker *w)
 
 const struct handler readyz_handler = {.serve = health_ready};
 
+/* LiteLLM's clients compare these bodies. */
+static void health_litellm(struct exchange *e, struct req_worker *w)
+{
+    const struct exchange_request *q = exchange_request(e);
+
+    if (!slice_ends(q->path, SLICE("/readiness"))) {
+        exchange_reply(e, 200, "application/json", SLICE("\"I'm alive!\""), NULL);
+    } else if (readiness_of(w, q->query) == READINESS_READY) {
+        exchange_reply(e, 200, "application/json",
+                       SLICE("{\"status\":\"healthy\",\"db\":\"connected\"}"), NULL);
+    } else {
+        health_ready(e, w);
+    }
+}
+
+const struct handler litellm_health_handler = {.serve = health_litellm};
+
 static void health_probe(struct exchange *e, struct req_worker *w)
 {
     (void)w;

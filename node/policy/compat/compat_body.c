@@ -150,11 +150,24 @@ static void body_plugins(struct compat_options *h, yyjson_val *v)
     }
 }
 
+static void body_tags(struct compat_options *h, yyjson_val *tags)
+{
+    yyjson_val *tag;
+    size_t i, n;
+
+    yyjson_arr_foreach(tags, i, n, tag)
+    {
+        if (yyjson_is_str(tag)) {
+            compat_add_tag(h, json_slice(tag), SLICE("true"));
+        }
+    }
+}
+
 /* Reads tags from `metadata`. Returns true to remove it if it has values other than strings, which
  * LiteLLM allows and OpenAI does not. */
 static bool body_metadata(struct compat_options *h, yyjson_val *v)
 {
-    yyjson_val *tags = yyjson_obj_get(v, "tags"), *tag, *key, *value;
+    yyjson_val *key, *value;
     bool all_strings = true;
     size_t i, n;
 
@@ -169,12 +182,7 @@ static bool body_metadata(struct compat_options *h, yyjson_val *v)
             compat_add_tag(h, json_slice(key), json_slice(value));
         }
     }
-    yyjson_arr_foreach(tags, i, n, tag)
-    {
-        if (yyjson_is_str(tag)) {
-            compat_add_tag(h, json_slice(tag), SLICE("true"));
-        }
-    }
+    body_tags(h, yyjson_obj_get(v, "tags"));
     compat_set_once(h, json_slice(yyjson_obj_get(v, "session_id")), &h->session);
     return !all_strings;
 }
@@ -282,6 +290,22 @@ static void body_no_fallbacks(struct compat_options *h, yyjson_val *v)
 static void body_usage(struct compat_options *h, yyjson_val *v)
 {
     h->include_cost = yyjson_is_true(yyjson_obj_get(v, "include"));
+    h->omits_cost = yyjson_is_false(yyjson_obj_get(v, "include"));
+}
+
+static void body_trace(struct compat_options *h, yyjson_val *v)
+{
+    compat_set_once(h, json_slice(v), &h->trace);
+}
+
+static void body_own_metadata(struct compat_options *h, yyjson_val *v)
+{
+    (void)body_metadata(h, v);
+}
+
+static void body_no_log(struct compat_options *h, yyjson_val *v)
+{
+    h->unrecorded = yyjson_is_true(v) ? "no-log" : h->unrecorded;
 }
 
 /* The top-level members that are addressed to a gateway. */
@@ -290,28 +314,45 @@ static const struct body_member {
     void (*read)(struct compat_options *h,
                  yyjson_val *v); /* If NULL, `why` rejects it or it is ignored. */
     const char *why;
+    /* A client that is known to be LiteLLM's has more members, but means OpenRouter's for the
+     * provider. */
+    enum { BODY_ALL, BODY_LITELLM, BODY_OTHERS } clients;
 } body_members[] = {
-    {"models", body_models, NULL},
-    {"fallbacks", body_models, NULL},
-    {"context_window_fallbacks", body_too_long_models, NULL},
-    {"content_policy_fallbacks", body_filtered_models, NULL},
-    {"disable_fallbacks", body_no_fallbacks, NULL},
-    {"provider", body_provider, NULL},
-    {"plugins", body_plugins, NULL},
-    {"session_id", body_session, NULL},
-    {"usage", body_usage, NULL},
-    {"cache", body_cache, NULL},
-    {"caching", body_caching, NULL},
-    {"num_retries", body_retries, NULL},
-    {"timeout", body_timeout, NULL},
-    {"stream_timeout", body_stream_timeout, NULL},
-    {"transforms", NULL, NULL},
-    {"route", NULL, NULL},
-    {"trace", NULL, NULL},
-    {"cache_control", NULL, NULL},
-    {"guardrails", body_guardrails, NULL},
-    {"mock_response", NULL, "mock responses are not supported; use a `sim` provider"},
-    {"mock_testing_fallbacks", NULL, "mock responses are not supported; use a `sim` provider"},
+    {"models", body_models, NULL, BODY_OTHERS},
+    {"fallbacks", body_models, NULL, BODY_ALL},
+    {"context_window_fallbacks", body_too_long_models, NULL, BODY_ALL},
+    {"content_policy_fallbacks", body_filtered_models, NULL, BODY_ALL},
+    {"disable_fallbacks", body_no_fallbacks, NULL, BODY_ALL},
+    {"provider", body_provider, NULL, BODY_OTHERS},
+    {"plugins", body_plugins, NULL, BODY_OTHERS},
+    {"session_id", body_session, NULL, BODY_ALL},
+    {"usage", body_usage, NULL, BODY_ALL},
+    {"cache", body_cache, NULL, BODY_ALL},
+    {"caching", body_caching, NULL, BODY_ALL},
+    {"num_retries", body_retries, NULL, BODY_ALL},
+    {"timeout", body_timeout, NULL, BODY_ALL},
+    {"stream_timeout", body_stream_timeout, NULL, BODY_ALL},
+    {"transforms", NULL, NULL, BODY_OTHERS},
+    {"route", NULL, NULL, BODY_OTHERS},
+    {"trace", NULL, NULL, BODY_OTHERS},
+    {"cache_control", NULL, NULL, BODY_OTHERS},
+    {"guardrails", body_guardrails, NULL, BODY_ALL},
+    {"mock_response", NULL, "mock responses are not supported; use a `sim` provider", BODY_ALL},
+    {"mock_testing_fallbacks", NULL, "mock responses are not supported; use a `sim` provider",
+     BODY_ALL},
+    {"litellm_session_id", body_session, NULL, BODY_ALL},
+    {"litellm_trace_id", body_trace, NULL, BODY_ALL},
+    {"litellm_metadata", body_own_metadata, NULL, BODY_ALL},
+    {"litellm_call_id", NULL, NULL, BODY_ALL},
+    {"tags", body_tags, NULL, BODY_LITELLM},
+    {"no-log", body_no_log, NULL, BODY_LITELLM},
+    {"request_timeout", body_timeout, NULL, BODY_LITELLM},
+    {"max_retries", NULL, NULL, BODY_LITELLM},
+    {"drop_params", NULL, NULL, BODY_LITELLM},
+    {"additional_drop_params", NULL, NULL, BODY_LITELLM},
+    {"allowed_openai_params", NULL, NULL, BODY_LITELLM},
+    {"api_base", NULL, "custom hosts are not supported; use a configured provider", BODY_LITELLM},
+    {"api_key", NULL, "a provider's key needs `byok: allow`, and goes in a header", BODY_LITELLM},
 };
 
 /* Anthropic's API has members of these names itself. Its `fallbacks` are objects. */
@@ -324,12 +365,15 @@ static bool body_is_native(struct slice name, yyjson_val *value)
 /* Returns true if the member is consumed here and must not be forwarded. */
 static bool body_take(struct compat_options *h, struct slice name, yyjson_val *value)
 {
+    const bool is_litellm = h->is_declared && h->gateway == COMPAT_LITELLM;
+
     if (h->native_body && body_is_native(name, value)) {
         return false;
     }
     for (size_t i = 0; i < ARRAY_LEN(body_members); i++) {
         const struct body_member *m = &body_members[i];
-        if (!slice_eq(name, slice_str(m->name))) {
+        if (!slice_eq(name, slice_str(m->name)) ||
+            m->clients == (is_litellm ? BODY_OTHERS : BODY_LITELLM)) {
             continue;
         }
         if (yyjson_is_null(value)) {

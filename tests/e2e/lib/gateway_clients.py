@@ -1,0 +1,74 @@
+"""Calls the gateway with other gateways' Python clients, and prints the results for gateway-clients.test.mjs."""
+import json
+import os
+import sys
+from collections.abc import Callable
+from typing import Any
+from urllib.parse import urlsplit
+
+URL, KEY = os.environ["GATEWAY"], os.environ["KEY"]
+MESSAGES = [{"role": "user", "content": "hi"}]
+
+
+def block_other_hosts(event: str, args: tuple[Any, ...]) -> None:
+    """Blocks lookups and connections to anything but the gateway, because these SDKs have built-in remote addresses."""
+    to = args[:2] if event == "socket.getaddrinfo" else args[1][:2] if event == "socket.connect" else None
+    if to not in (None, (urlsplit(URL).hostname, urlsplit(URL).port)):
+        raise OSError(f"{to} is not the gateway")
+
+
+def by_litellm() -> dict[str, object]:
+    from litellm.proxy._types import LiteLLM_VerificationToken
+    from litellm.proxy.client import Client
+    from litellm.proxy.client.health import HealthManagementClient
+    from litellm.types.router import Deployment
+
+    client = Client(base_url=URL, api_key=KEY)
+    info = client.keys.info(KEY)["info"]
+    key = LiteLLM_VerificationToken.model_validate(info)
+    return {
+        "key": [key.key_alias, key.max_budget, key.rpm_limit],
+        "unknown": sorted(set(info) - set(LiteLLM_VerificationToken.model_fields)),
+        "models": sorted(Deployment(**entry).model_info.id for entry in client.models.info()),
+        "price": client.models.get(model_name="chat")["model_info"]["input_cost_per_token"],
+        "ready": HealthManagementClient(URL).get_readiness()["status"],
+    }
+
+
+def by_openrouter() -> dict[str, object]:
+    from openrouter import OpenRouter, errors
+
+    def failure(call: Callable[..., object], **args: object) -> str | None:
+        try:
+            call(**args)
+        except errors.OpenRouterError as e:
+            return type(e).__name__
+        return None
+
+    client = OpenRouter(api_key=KEY, server_url=f"{URL}/api/v1", retry_config=None)
+    page = client.models.list(limit=2)
+    models: dict[str, list[str]] = {}
+    while page is not None:
+        models |= {m.id: m.endpoints for m in page.result.data}
+        page = page.next()
+    return {
+        "endpoints": [models["chat"], models["vectors"]],
+        "cost": client.chat.send(model="chat", messages=MESSAGES).usage.cost,
+        "stream": [p.usage.cost for p in client.chat.send(model="chat", messages=MESSAGES, stream=True) if p.usage],
+        "errors": [failure(client.chat.send, model=m, messages=MESSAGES) for m in ("none", "shop/rejects", "shop/capped")],
+    }
+
+
+def by_portkey() -> dict[str, object]:
+    from portkey_ai import Portkey
+
+    client = Portkey(api_key=KEY, base_url=f"{URL}/v1")
+    return {
+        "speech": client.audio.speech.create(model="@shop/tts", input="hi", voice="alloy").content.decode(),
+        "text": client.audio.transcriptions.create(model="@shop/whisper", file=("a.mp3", b"ID3")).text,
+        "listed": "chat" in [m.id for m in client.models.list().data],
+    }
+
+
+sys.addaudithook(block_other_hosts)
+print(json.dumps({"litellm": by_litellm, "openrouter": by_openrouter, "portkey": by_portkey}[sys.argv[1]]()))
