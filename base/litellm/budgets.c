@@ -1,17 +1,23 @@
 /* Converts the budgets of the whole proxy and of its vendors. */
-#include "base/litellm/litellm_i.h"
+#include "base/litellm/database_i.h"
 #include "base/money.h"
 
 /* Converts the budget of the whole proxy. */
 static void budgets_global(struct litellm *l)
 {
     const struct litellm_match m = {{{"model", SLICE("*")}, {"", {"", 0}}}};
+    yyjson_val *row = strmap_get(&l->rows[LITELLM_USERS], SLICE(LITELLM_PROXY_USER));
+    struct slice unset;
     const struct litellm_limits b = {
+        .spent = litellm_text(row, "spend"),
+        .resets_ms = litellm_time(row, "budget_reset_at"),
         .max_budget = litellm_take_text(l, l->config, "litellm_settings.max_budget"),
         .duration = litellm_take_text(l, l->config, "litellm_settings.budget_duration"),
     };
 
-    litellm_add_limits(l, SLICE("all"), &m, &b);
+    if (litellm_amount(litellm_resolve(l, b.max_budget, &unset)) > 0) { /* Here, 0 is no limit. */
+        litellm_add_limits(l, SLICE("all"), &m, &b);
+    }
 }
 
 /* LiteLLM's budget covers all deployments of a vendor, but a budget here matches one provider.

@@ -185,15 +185,22 @@ int dump_parse(struct slice text, struct slice prefix, struct buf *out, struct e
 {
     struct dump d = {.text = text, .err = err};
     struct slice table = {"", 0};
+    bool is_open = false; /* pg_dump's first comment has come, but not its last. */
     int rv = 0;
 
     buf_init(&d.field, text.n + 1);
     jsonw_init(&d.w, out);
     jsonw_obj(&d.w);
     while (rv == 0 && d.text.n > 0) {
-        if (dump_header(&d, dump_line(&d), &table)) {
+        const struct slice line = dump_line(&d);
+        if (dump_header(&d, line, &table)) {
             rv = dump_table(&d, table, slice_starts(table, prefix));
+        } else if (slice_starts(line, SLICE("-- PostgreSQL database dump"))) {
+            is_open = !slice_ends(line, SLICE(" complete"));
         }
+    }
+    if (rv == 0 && is_open) {
+        rv = dump_fail(&d, "the file ends before the dump is complete; create the dump again");
     }
     jsonw_obj_end(&d.w);
     buf_deinit(&d.field);

@@ -1,18 +1,14 @@
 #include "base/litellm/litellm.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
-#include "base/check.h"
-#include "base/litellm/dump.h"
-#include "base/litellm/litellm_i.h"
-#include "base/money.h"
+#include "base/crypto.h"
+#include "base/litellm/database_i.h"
 #include "base/spec/convert/mend.h"
 #include "base/spec/convert/recommended.h"
 #include "base/text/split.h"
 
-#define LITELLM_NAME_BYTES_MAX 48 /* The longest name of a budget or limit. */
-#define LITELLM_TABLES_MAX     (512u << 20)
+#define LITELLM_NAME_BYTES_MAX  48 /* The longest name of a budget or limit. */
+#define LITELLM_SHORT_BYTES_MAX 40 /* That of another resource. */
+#define LITELLM_DIGEST_BYTES    12
 
 /* --- reading --- */
 
@@ -47,25 +43,10 @@ struct slice litellm_resolve(struct litellm *l, struct slice text, struct slice 
         return field_text(litellm_take(l, given));
     }
     *ret_name = text;
-    value = slice_copy_str(text, name, sizeof name) ? l->from->variable(name) : NULL;
+    value = l->from->variable != NULL && slice_copy_str(text, name, sizeof name)
+                ? l->from->variable(name)
+                : NULL;
     return value != NULL ? arena_slice(&l->arena, slice_str(value)) : SLICE("");
-}
-
-/* --- notes --- */
-
-void litellm_note(struct litellm *l, const char *fmt, ...)
-{
-    char text[1024];
-    va_list args;
-
-    va_start(args, fmt);
-    (void)vsnprintf(text, sizeof text, fmt, args);
-    va_end(args);
-    for (char *c = text; *c != 0; c++) { /* Imported names must not control the terminal. */
-        *c = (unsigned char)*c < 0x20 || *c == 0x7f ? '?' : *c;
-    }
-    buf_add_str(l->notes, text);
-    buf_add_u8(l->notes, '\n');
 }
 
 bool litellm_first_time(struct litellm *l, struct slice what)
@@ -73,17 +54,28 @@ bool litellm_first_time(struct litellm *l, struct slice what)
     return strmap_put(&l->noted, what, l) == NULL;
 }
 
-/* --- writing --- */
+size_t litellm_count(struct litellm *l, struct strmap *counts, struct slice what)
+{
+    size_t *n = strmap_get(counts, what);
+
+    if (n == NULL) {
+        n = arena_zalloc(&l->arena, sizeof *n);
+        (void)strmap_put(counts, what, n);
+    }
+    return ++*n;
+}
+
+/* --- names --- */
 
 static bool litellm_is_plain(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
 }
 
-struct slice litellm_name(struct litellm *l, enum kind kind, struct slice wanted)
+static const char *litellm_sanitize(struct arena *a, struct slice wanted, size_t max)
 {
-    char text[LITELLM_NAME_BYTES_MAX + 1], key[LITELLM_NAME_BYTES_MAX + 24];
-    size_t max = kind == KIND_BUDGET || kind == KIND_LIMIT ? LITELLM_NAME_BYTES_MAX : 40, n = 0;
+    char *text = arena_alloc(a, max + 1);
+    size_t n = 0;
 
     for (size_t i = 0; i < wanted.n && n < max; i++) {
         char c = wanted.p[i];
@@ -101,16 +93,84 @@ struct slice litellm_name(struct litellm *l, enum kind kind, struct slice wanted
         text[n++] = 'x';
     }
     text[n] = 0;
-    for (unsigned no = 1;; no++) {
-        int len = no == 1 ? snprintf(key, sizeof key, "%c%s", 'a' + (int)kind, text)
-                          : snprintf(key, sizeof key, "%c%s-%u", 'a' + (int)kind, text, no);
-        struct slice whole = slice_of(key, (size_t)len);
-        if (strmap_get(&l->taken, whole) == NULL) {
-            (void)strmap_put(&l->taken, whole, l);
-            return arena_slice(&l->arena, slice_of(key + 1, whole.n - 1));
+    return text;
+}
+
+struct slice litellm_stable_name(struct arena *a, struct slice id)
+{
+    char hex[2 * LITELLM_DIGEST_BYTES + 1];
+    uint8_t hash[SHA256_BYTES];
+
+    if (slice_eq(id, SLICE(LITELLM_DEFAULT_TEAM_ID))) {
+        return SLICE(LITELLM_DEFAULT_TEAM);
+    }
+    crypto_sha256(id, hash);
+    hex_encode(hash, LITELLM_DIGEST_BYTES, hex);
+    return slice_str(arena_printf(
+        a, "%s-%s", litellm_sanitize(a, id, LITELLM_SHORT_BYTES_MAX - sizeof hex), hex));
+}
+
+static struct slice litellm_qualify(struct litellm *l, enum kind kind, struct slice text)
+{
+    return LITELLM_FORMAT(l, "%s/%.*s", kind_name(kind), SLICE_FMT(text));
+}
+
+static const char *litellm_find(const struct strmap *map, struct slice key)
+{
+    return map != NULL ? strmap_get(map, key) : NULL;
+}
+
+struct slice litellm_name_of(struct litellm *l, enum kind kind, struct slice id)
+{
+    const struct slice key = litellm_qualify(l, kind, id);
+    const char *name = strmap_get(&l->names, key);
+
+    if (name == NULL && l->is_one_object) {
+        name = litellm_find(l->from->known, key);
+        name = name != NULL || slice_eq(id, SLICE(LITELLM_DEFAULT_TEAM_ID))
+                   ? name
+                   : litellm_stable_name(&l->arena, id).p;
+    }
+    return name != NULL && id.n > 0 ? slice_str(name) : SLICE("");
+}
+
+struct slice litellm_name_for(struct litellm *l, enum kind kind, struct slice wanted,
+                              struct slice id)
+{
+    const size_t nth = litellm_count(l, &l->id_counts, litellm_qualify(l, kind, id));
+    const size_t max = kind == KIND_BUDGET || kind == KIND_LIMIT ? LITELLM_NAME_BYTES_MAX
+                                                                 : LITELLM_SHORT_BYTES_MAX;
+    const char *base, *name;
+    struct slice key;
+
+    id = nth > 1 ? LITELLM_FORMAT(l, "%.*s#%zu", SLICE_FMT(id), nth) : id;
+    key = litellm_qualify(l, kind, id);
+    name = litellm_find(l->from->known, key);
+    base = l->is_one_object ? litellm_stable_name(&l->arena, id).p
+                            : litellm_sanitize(&l->arena, wanted, max);
+    while (name == NULL) {
+        const size_t no =
+            litellm_count(l, &l->name_counts, litellm_qualify(l, kind, slice_str(base)));
+        const struct slice next = no > 1 ? LITELLM_FORMAT(l, "%s-%zu", base, no) : slice_str(base);
+        const struct slice whole = litellm_qualify(l, kind, next);
+
+        if (litellm_find(l->from->taken, whole) == NULL &&
+            strmap_get(&l->result->ids, whole) == NULL) {
+            name = next.p;
         }
     }
+    (void)strmap_put(&l->result->ids, litellm_qualify(l, kind, slice_str(name)),
+                     arena_strdup(&l->arena, id));
+    (void)strmap_put(&l->names, key, arena_strdup(&l->arena, slice_str(name)));
+    return slice_str(strmap_get(&l->names, key));
 }
+
+struct slice litellm_name(struct litellm *l, enum kind kind, struct slice wanted)
+{
+    return litellm_name_for(l, kind, wanted, wanted);
+}
+
+/* --- writing --- */
 
 struct jsonw *litellm_open(struct litellm *l, enum kind kind, struct slice name)
 {
@@ -153,7 +213,7 @@ static void litellm_recommend(struct litellm *l)
     struct slice spec = slice_of(out->p + l->open.spec_from, out->n - l->open.spec_from);
 
     buf_init(&report, SPEC_BYTES_MAX);
-    spec = recommended_add(l->open.kind, spec, CMD_LEVEL, &l->arena, &report);
+    spec = recommended_add(l->open.kind, spec, l->level, &l->arena, &report);
     if (report.n > 0) {
         out->n = l->open.spec_from;
         buf_add_slice(out, spec);
@@ -186,8 +246,11 @@ bool litellm_close(struct litellm *l)
     /* Keys, providers and MCP servers contain secrets, which only a node can validate. */
     if (kind != KIND_KEY && kind != KIND_PROVIDER && kind != KIND_MCP_SERVER &&
         litellm_check(l, &err) != 0) {
-        litellm_note(l, "%s %.*s: %s: %s", kind_name(kind), SLICE_FMT(l->open.name), err.text,
-                     can_drop ? "skipped" : "fix it before you apply the file");
+        litellm_report(l, can_drop && kind != KIND_MODEL ? LITELLM_WIDER : LITELLM_NOTE,
+                       kind_name(kind), l->open.name,
+                       LITELLM_FORMAT(l, "%s: %s", err.text,
+                                      can_drop ? "skipped" : "fix it before you apply the file")
+                           .p);
         if (can_drop) {
             litellm_discard(l);
             return false;
@@ -204,176 +267,70 @@ void litellm_put(struct jsonw *w, const char *key, struct slice value)
     }
 }
 
-/* --- budgets and limits --- */
+/* --- entry points --- */
 
-/* Converts a budget_duration to a window, or returns NULL. Common durations such as "30d" reset at
- * calendar boundaries, as they do in LiteLLM. "" never resets. */
-static const char *litellm_window(struct litellm *l, struct slice duration)
+/* A zeroed map is empty. */
+static void litellm_begin(struct litellm *l, const struct litellm_source *from,
+                          struct litellm_result *ret)
 {
-    static const struct {
-        const char *theirs, *ours;
-    } usual[] = {{"", "once"},        {"1h", "hour"},     {"60m", "hour"},  {"1d", "day"},
-                 {"24h", "day"},      {"7d", "week"},     {"1w", "week"},   {"30d", "month"},
-                 {"1mo", "month"},    {"hourly", "hour"}, {"daily", "day"}, {"weekly", "week"},
-                 {"monthly", "month"}};
-    struct slice months = slice_of(duration.p, duration.n > 2 ? duration.n - 2 : 0);
-    uint64_t n = 0;
-
-    for (size_t i = 0; i < ARRAY_LEN(usual); i++) {
-        if (slice_eq(duration, slice_str(usual[i].theirs))) {
-            return usual[i].ours;
-        }
-    }
-    if (slice_ends(duration, SLICE("mo")) && scan_u64(months, 12, &n) == 0 && n > 0) {
-        return arena_printf(&l->arena, "rolling %ud", (unsigned)n * 30);
-    }
-    if (slice_ends(duration, SLICE("w")) &&
-        scan_u64(slice_of(duration.p, duration.n - 1), 52, &n) == 0 && n > 0) {
-        return arena_printf(&l->arena, "rolling %ud", (unsigned)n * 7);
-    }
-    if (scan_duration_ms(duration, &n) == 0 && n > 0 && n % 60000 == 0) {
-        return arena_printf(&l->arena, "rolling %.*s", SLICE_FMT(duration));
-    }
-    return NULL;
+    *ret = (struct litellm_result){0};
+    buf_init(&ret->resources, LITELLM_BYTES_MAX);
+    buf_init(&ret->report, LITELLM_BYTES_MAX);
+    arena_init(&ret->arena, NULL);
+    *l = (struct litellm){.from = from,
+                          .result = ret,
+                          .last_account = &ret->accounts,
+                          .level = from->level > 0 ? from->level : CMD_LEVEL};
+    arena_init(&l->arena, NULL);
+    jsonw_init(&l->out, &ret->resources);
+    jsonw_arr(&l->out);
 }
 
-static void litellm_add_match(struct jsonw *w, const struct litellm_match *m)
+/* Completes the result unless @rv is an error, and frees @l. */
+static int litellm_finish(struct litellm *l, int rv, struct errmsg *err)
 {
-    jsonw_key(w, "match");
-    jsonw_obj(w);
-    for (size_t i = 0; i < ARRAY_LEN(m->of); i++) {
-        if (m->of[i].value.n > 0) {
-            jsonw_kslice(w, m->of[i].key, m->of[i].value);
+    struct strmap *maps[] = {&l->names, &l->id_counts, &l->name_counts,
+                             &l->noted, &l->parsed,    &l->accounts};
+    const struct strmap_entry *e;
+    yyjson_doc *written = NULL;
+
+    jsonw_arr_end(&l->out);
+    if (rv == 0 && json_parse_loose_raw(buf_slice(l->out.out), &written) == 0) {
+        if (!l->is_one_object) {
+            litellm_compare(l, yyjson_doc_get_root(written));
         }
+        litellm_write_report(l);
     }
-    jsonw_obj_end(w);
+    if (rv == 0 && (written == NULL || l->result->resources.full || l->result->report.full)) {
+        errmsg_set(err, "the result is larger than %u MiB", LITELLM_BYTES_MAX >> 20);
+        rv = Q_ETOOBIG;
+    }
+    yyjson_doc_free(written);
+    for (size_t i = 0; (e = strmap_next(&l->parsed, &i)) != NULL;) {
+        yyjson_doc_free(e->value);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(maps); i++) {
+        strmap_deinit(maps[i]);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(l->rows); i++) {
+        strmap_deinit(&l->rows[i]);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(l->findings); i++) {
+        strmap_deinit(&l->findings[i]);
+    }
+    arena_adopt(&l->result->arena, &l->arena);
+    return rv;
 }
 
-static void litellm_budget(struct litellm *l, struct slice owner, const struct litellm_match *m,
-                           const struct litellm_limits *b)
+int litellm_convert(const struct litellm_source *from, struct litellm_result *ret,
+                    struct errmsg *err)
 {
-    const char *every = litellm_window(l, b->duration);
-    char text[AMOUNT_TEXT_BYTES], spent[AMOUNT_TEXT_BYTES];
-    struct slice name, unset;
-    struct jsonw *w;
-    i128 limit, used = 0;
-
-    if (amount_parse_number(litellm_resolve(l, b->max_budget, &unset), 6, &limit) != 0 ||
-        limit < 0 || every == NULL) {
-        litellm_note(l, "%.*s: cannot parse the budget \"%.*s\" per \"%.*s\": skipped",
-                     SLICE_FMT(owner), SLICE_FMT(b->max_budget), SLICE_FMT(b->duration));
-        return;
-    }
-    name = litellm_name(l, KIND_BUDGET,
-                        slice_str(arena_printf(&l->arena, "%.*s-%.7s", SLICE_FMT(owner), every)));
-    w = litellm_open(l, KIND_BUDGET, name);
-    litellm_add_match(w, m);
-    jsonw_kstr(w, "unit", "usd");
-    jsonw_key(w, "limit");
-    jsonw_raw(w, slice_str(amount_text(limit, 6, text)));
-    jsonw_key(w, "window");
-    jsonw_obj(w);
-    jsonw_kstr(w, "every", every);
-    jsonw_obj_end(w);
-    if (litellm_close(l) && amount_parse_number(b->spent, 6, &used) == 0 && used > 0) {
-        litellm_note(l,
-                     "budget %.*s starts at 0; to carry over what was spent, run: quoratectl "
-                     "budget adjust %.*s -%susd --reason import",
-                     SLICE_FMT(name), SLICE_FMT(name), amount_text(used, 6, spent));
-    }
-}
-
-bool litellm_rate(struct litellm *l, struct slice text, uint64_t *ret)
-{
-    struct slice unset, value = litellm_resolve(l, text, &unset);
-    char *digits = arena_alloc(&l->arena, value.n + 1);
-    size_t n = 0;
-    i128 v;
-
-    for (size_t i = 0; i < value.n; i++) {
-        digits[n] = value.p[i];
-        n += value.p[i] != '_';
-    }
-    if (amount_parse_number(slice_of(digits, n), 0, &v) != 0 || v < 0 || v > RATES_MAX) {
-        return false;
-    }
-    *ret = (uint64_t)v;
-    return true;
-}
-
-void litellm_add_limits(struct litellm *l, struct slice owner, const struct litellm_match *m,
-                        const struct litellm_limits *b)
-{
-    const struct {
-        const char *key;
-        struct slice value;
-    } rates[] = {{"requests_per_minute", b->rpm},
-                 {"tokens_per_minute", b->tpm},
-                 {"concurrency", b->parallel}};
-    struct jsonw *w = NULL;
-    uint64_t n;
-
-    if (b->max_budget.n > 0) {
-        litellm_budget(l, owner, m, b);
-    }
-    for (size_t i = 0; i < ARRAY_LEN(rates); i++) {
-        if (rates[i].value.n == 0) {
-            continue;
-        }
-        if (!litellm_rate(l, rates[i].value, &n)) {
-            litellm_note(l, "%.*s: cannot parse the rate limit \"%.*s\": skipped", SLICE_FMT(owner),
-                         SLICE_FMT(rates[i].value));
-            continue;
-        }
-        if (w == NULL) {
-            const char *name = arena_printf(&l->arena, "%.*s-rate", SLICE_FMT(owner));
-            w = litellm_open(l, KIND_LIMIT, litellm_name(l, KIND_LIMIT, slice_str(name)));
-            litellm_add_match(w, m);
-        }
-        jsonw_ku64(w, rates[i].key, n);
-    }
-    if (w != NULL) {
-        litellm_close(l);
-    }
-}
-
-/* --- entry point --- */
-
-static int litellm_read_dump(struct litellm *l, yyjson_doc **ret, struct errmsg *err)
-{
-    struct buf json;
+    yyjson_doc *config = NULL, *tables = NULL;
+    struct litellm l;
     int rv;
 
-    buf_init(&json, LITELLM_TABLES_MAX);
-    rv = dump_parse(l->from->dump, SLICE("LiteLLM_"), &json, err);
-    if (rv == 0 && (json.full || json_parse_loose(buf_slice(&json), ret) != 0)) {
-        errmsg_set(err, "cannot parse its tables");
-        rv = Q_EINVAL;
-    }
-    buf_deinit(&json);
-    if (rv != 0) {
-        errmsg_wrap(err, "the dump");
-        return rv;
-    }
-    l->tables = yyjson_doc_get_root(*ret);
-    if (yyjson_obj_size(l->tables) == 0) {
-        errmsg_set(err, "the dump has no LiteLLM tables; create it with pg_dump --data-only, in "
-                        "plain text format");
-        return Q_EINVAL;
-    }
-    return 0;
-}
-
-int litellm_read(const struct litellm_source *from, struct buf *resources, struct buf *notes,
-                 struct errmsg *err)
-{
-    struct litellm l = {.from = from, .notes = notes};
-    yyjson_doc *config = NULL, *tables = NULL;
-    int rv = json_parse_raw_numbers(from->config, &config, err);
-
-    arena_init(&l.arena, NULL);
-    strmap_init(&l.taken);
-    strmap_init(&l.noted);
+    litellm_begin(&l, from, ret);
+    rv = json_parse_raw_numbers(from->config, &config, err);
     l.config = yyjson_doc_get_root(config);
     if (rv == 0 && litellm_at(l.config, "model_list") == NULL &&
         litellm_at(l.config, "mcp_servers") == NULL &&
@@ -382,24 +339,59 @@ int litellm_read(const struct litellm_source *from, struct buf *resources, struc
         rv = Q_EINVAL;
     }
     if (rv == 0 && from->dump.n > 0) {
-        rv = litellm_read_dump(&l, &tables, err);
+        rv = litellm_read_tables(&l, &tables, err);
     }
     if (rv == 0) {
-        jsonw_init(&l.out, resources);
-        jsonw_arr(&l.out);
         litellm_begin_marks(&l);
+        l.zone =
+            litellm_value(&l, litellm_take(&l, litellm_at(l.config, "litellm_settings.timezone")));
         litellm_models(&l);
         litellm_guardrails(&l);
         litellm_mcp_servers(&l);
         litellm_people(&l);
         litellm_budgets(&l);
         litellm_note_unused(&l);
-        jsonw_arr_end(&l.out);
     }
+    rv = litellm_finish(&l, rv, err);
     yyjson_doc_free(config);
     yyjson_doc_free(tables);
-    strmap_deinit(&l.taken);
-    strmap_deinit(&l.noted);
-    arena_deinit(&l.arena);
+    return rv;
+}
+
+int litellm_convert_object(const struct litellm_source *from, enum litellm_table table,
+                           yyjson_val *const rows[LITELLM_TABLES_N_], struct litellm_result *ret,
+                           struct errmsg *err)
+{
+    /* An object may come from a tenant, who must not read the environment. */
+    const struct litellm_source safe = {
+        .now_ms = from->now_ms, .level = from->level, .known = from->known, .taken = from->taken};
+    struct litellm l;
+
+    litellm_begin(&l, &safe, ret);
+    l.is_one_object = true;
+    for (enum litellm_table t = 0; t < LITELLM_TABLES_N_; t++) {
+        litellm_add_row(&l, t, rows[t]);
+    }
+    litellm_convert_row(&l, table, rows[table]);
+    return litellm_finish(&l, 0, err);
+}
+
+void litellm_result_deinit(struct litellm_result *r)
+{
+    buf_deinit(&r->resources);
+    buf_deinit(&r->report);
+    strmap_deinit(&r->ids);
+    arena_deinit(&r->arena);
+}
+
+int litellm_read(const struct litellm_source *from, struct buf *resources, struct buf *notes,
+                 struct errmsg *err)
+{
+    struct litellm_result r;
+    const int rv = litellm_convert(from, &r, err);
+
+    buf_add_slice(resources, buf_slice(&r.resources));
+    buf_add_slice(notes, buf_slice(&r.report));
+    litellm_result_deinit(&r);
     return rv;
 }

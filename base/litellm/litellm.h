@@ -7,9 +7,15 @@
  *   prices.c      converts the prices of deployments
  *   guardrails.c  converts guardrails
  *   people.c      converts organizations, teams, users and keys, with their budgets and limits
+ *   allowlist.c   converts their lists of models
+ *   metadata.c    keeps their ids and metadata as annotations
+ *   end_users.c   converts the budgets and limits of end users
+ *   limits.c      writes any object's budget and rate limits, and records its spending
  *   budgets.c     converts the global budgets
  *   unused.c      reports every value that none of the above has imported
- *   dump.c        parses the output of pg_dump
+ *   dump.c        parses the output of pg_dump, and tables.c indexes it
+ *   compare.c     compares each key's rights before and after
+ *   report.c      groups and orders the findings
  *
  * It does no I/O. A setting without an equivalent produces a note, never an error. */
 #ifndef BASE_LITELLM_LITELLM_H_
@@ -22,6 +28,7 @@
 #include "base/err.h"
 #include "base/money.h"
 #include "base/slice.h"
+#include "base/strmap.h"
 
 struct litellm_source {
     struct slice config;                 /* The contents of config.yaml as JSON. */
@@ -29,8 +36,10 @@ struct litellm_source {
     int64_t now_ms;                      /* Keys that expired before this time are skipped. */
     char *(*variable)(const char *name); /* Looks up an environment variable, like getenv(). */
     struct slice model_info;             /* A saved response of /model/info, or "". */
-    bool stores_credentials; /* The result goes to a node, so it may hold variables' values. */
-    int level;               /* The cluster's feature level, or 0 for the newest. */
+    bool stores_credentials;    /* The result goes to a node, so it may hold variables' values. */
+    int level;                  /* The cluster's feature level, or 0 for the newest. */
+    const struct strmap *known; /* Maps "KIND/ID" to the name that it must keep. It may be NULL. */
+    const struct strmap *taken; /* Each "KIND/NAME" in use, also the known ones. It may be NULL. */
 };
 
 /* The annotations of converted resources. */
@@ -39,6 +48,7 @@ struct litellm_source {
 #define LITELLM_USER     "litellm/user_id" /* The owner of a key. */
 #define LITELLM_TEAM     "litellm/team_id"
 #define LITELLM_EMAIL    "litellm/user_email"
+#define LITELLM_ROLE     "litellm/user_role"
 #define LITELLM_METADATA "litellm/metadata" /* A JSON object, without credentials. */
 
 /* The state of a budget that its resource cannot express. Amounts are in picodollars. */
@@ -53,11 +63,12 @@ struct litellm_account {
 
 struct litellm_result {
     struct buf resources; /* A JSON array, in which a resource follows those that it names. */
-    struct litellm_account *accounts; /* Only those with spending or an override. */
+    struct litellm_account *accounts; /* Those with spending, and every user of `each`. */
     size_t n_accounts;
     struct buf report; /* Lines to print: what became wider, what became narrower, other notes. */
     size_t n_wider;    /* The number of findings in the first of these sections. */
     bool has_keys;     /* The dump has the table of keys, so a key that it lacks is gone. */
+    struct strmap ids; /* Maps "KIND/NAME" to its id, for each name that was chosen. */
     struct arena arena;
 };
 

@@ -4,9 +4,15 @@
 
 #include "base/arena.h"
 #include "base/json.h"
-#include "base/litellm/litellm.h"
+#include "base/litellm/object.h"
 #include "base/spec/spec.h"
 #include "base/strmap.h"
+
+#define LITELLM_BYTES_MAX (1024u << 20) /* The largest tables, resources and report. */
+/* Returns formatted text in the converter's arena. */
+#define LITELLM_FORMAT(l, ...) slice_str(arena_printf(&(l)->arena, __VA_ARGS__))
+
+enum litellm_section { LITELLM_WIDER, LITELLM_NARROWER, LITELLM_NOTE, LITELLM_SECTIONS_N_ };
 
 /* A provider that was created for one combination of URL and credential. */
 struct litellm_provider {
@@ -42,7 +48,10 @@ struct litellm {
     struct deployment *deployments;
     size_t n_deployments;
     yyjson_val *tables; /* Maps table names to rows of strings. NULL without a dump. */
-    struct strmap taken;
+    struct strmap rows[LITELLM_TABLES_N_]; /* Each table's rows by their ids. */
+    struct strmap parsed;                  /* Maps the text of a column to its document. */
+    struct strmap names;                   /* Maps "KIND/ID" to the name that it has got. */
+    struct strmap id_counts, name_counts;  /* How often each has been asked for. */
     struct strmap noted;
     struct litellm_provider *providers;
     struct slice *public_tools; /* The MCP servers that all keys may use. */
@@ -55,7 +64,15 @@ struct litellm {
         struct jsonw before;    /* The state of `out` before the resource, for rolling back. */
         size_t from, spec_from; /* The offsets at which the resource and its spec begin. */
     } open;
-    struct buf *notes;
+    struct litellm_result *result;
+    struct strmap findings[LITELLM_SECTIONS_N_];
+    struct strmap accounts; /* Those of the result, by litellm_account_id(). */
+    struct litellm_account **last_account;
+    struct litellm_served *served;
+    struct slice zone; /* The time zone of budgets, or "". */
+    int level;
+    bool is_one_object; /* There is neither a configuration nor a dump. */
+    bool user_budgets_cover_teams, tags_end_users;
 };
 
 /* Returns the member at a path such as "litellm_settings.cache", or NULL. */
@@ -87,6 +104,12 @@ void litellm_note(struct litellm *l, const char *fmt, ...) __attribute__((format
 void litellm_wider(struct litellm *l, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void litellm_narrower(struct litellm *l, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
+/* Adds a finding about the object @name, which is a @what such as "key". It borrows both. */
+void litellm_report(struct litellm *l, enum litellm_section section, const char *what,
+                    struct slice name, const char *text);
+void litellm_write_report(struct litellm *l);
+/* Counts one more @what, and returns the total. */
+size_t litellm_count(struct litellm *l, struct strmap *counts, struct slice what);
 /* Returns true only for the first call with @what, so that a note is not repeated. */
 bool litellm_first_time(struct litellm *l, struct slice what);
 
@@ -97,6 +120,11 @@ struct slice litellm_resolve(struct litellm *l, struct slice text, struct slice 
 
 /* Turns @wanted into a valid name that no other resource of @kind has. */
 struct slice litellm_name(struct litellm *l, enum kind kind, struct slice wanted);
+/* The same for the object with @id, which keeps the name that an earlier import gave it. */
+struct slice litellm_name_for(struct litellm *l, enum kind kind, struct slice wanted,
+                              struct slice id);
+/* Returns the name that @id has got, or "". */
+struct slice litellm_name_of(struct litellm *l, enum kind kind, struct slice id);
 /* Begins a resource, and returns the writer positioned inside its spec. */
 struct jsonw *litellm_open(struct litellm *l, enum kind kind, struct slice name);
 /* Ends the resource and validates it. An invalid one gets a note. If nothing can refer to it, it is
@@ -107,22 +135,27 @@ void litellm_discard(struct litellm *l);
 /* Writes a string member unless @value is empty. */
 void litellm_put(struct jsonw *w, const char *key, struct slice value);
 
-struct litellm_match { /* The `match` of a budget or limit. The second entry may be empty. */
+struct litellm_match { /* The `match` of a budget or limit. Later entries may be empty. */
     struct {
         const char *key;
         struct slice value;
-    } of[2];
+    } of[3];
 };
 /* The budget and rate limits of a LiteLLM object. Unset values are "". */
 struct litellm_limits {
     struct slice max_budget, duration, spent;
     struct slice rpm, tpm, parallel;
+    int64_t resets_ms;
+    yyjson_val *model_budgets, *model_rpm, *model_tpm; /* Objects with a member for each model. */
+    struct slice id;                                   /* The rules' LITELLM_ID. */
+    bool is_for_each_user;
 };
 /* Parses a number as LiteLLM does, including 1_000_000, 600.0 and environment variables. */
 bool litellm_rate(struct litellm *l, struct slice text, uint64_t *ret);
-/* Writes a budget and a limit for the values that are set. Their names begin with @owner. */
-void litellm_add_limits(struct litellm *l, struct slice owner, const struct litellm_match *m,
-                        const struct litellm_limits *b);
+/* Writes a budget and a limit for the values that are set. Their names begin with @owner. Returns
+ * the name of the budget, or "". */
+struct slice litellm_add_limits(struct litellm *l, struct slice owner,
+                                const struct litellm_match *m, const struct litellm_limits *b);
 
 /* Returns the provider of @model ("openai/gpt-4o") with the settings in @params, creating it if
  * needed, and the model's name at that provider. Returns NULL, with a note, if that fails. */

@@ -1,0 +1,90 @@
+/* Internal declarations for converting LiteLLM's database. */
+#ifndef BASE_LITELLM_DATABASE_I_H_
+#define BASE_LITELLM_DATABASE_I_H_
+
+#include "base/check.h"
+#include "base/jsonw.h"
+#include "base/litellm/litellm_i.h"
+
+#define LITELLM_PROXY_USER "litellm-proxy-budget" /* Its row has the whole proxy's spending. */
+/* Keys without a pinned owner get this tag, which keeps owners out of the end users' rules. */
+#define LITELLM_END_USER_TAG "tag.end-users"
+#define LITELLM_UNLIMITED    ((i128)1000000000 * PUSD_PER_USD) /* The override that lifts a limit. */
+
+/* Iterates over the elements of an array, which may be NULL. */
+#define LITELLM_EACH(v, array)                                                                 \
+    for (yyjson_arr_iter v##_at = yyjson_arr_iter_with(array); v##_at.max > 0; v##_at.max = 0) \
+        for (yyjson_val * v; (v = yyjson_arr_iter_next(&v##_at)) != NULL;)
+
+/* --- tables.c --- */
+
+/* Parses and indexes the dump. An incomplete one is refused. */
+int litellm_read_tables(struct litellm *l, yyjson_doc **ret, struct errmsg *err);
+void litellm_add_row(struct litellm *l, enum litellm_table table, yyjson_val *row);
+yyjson_val *litellm_rows(struct litellm *l, enum litellm_table table);
+/* Returns the row of @table whose id @row names in the columns of the same names, or NULL. */
+yyjson_val *litellm_parent(struct litellm *l, enum litellm_table table, yyjson_val *row);
+/* Returns the default budget of a team's members, or NULL. */
+yyjson_val *litellm_member_default(struct litellm *l, yyjson_val *team);
+/* These read a column, as pg_dump writes it or as JSON. A time is 0 if unset, and -1 if invalid. */
+yyjson_val *litellm_list(struct litellm *l, yyjson_val *row, const char *column);
+yyjson_val *litellm_json(struct litellm *l, yyjson_val *row, const char *column);
+int64_t litellm_time(yyjson_val *row, const char *column);
+bool litellm_is_blocked(yyjson_val *row);
+yyjson_val *litellm_metadata(struct litellm *l, yyjson_val *row, const char *member);
+bool litellm_has(yyjson_val *list, struct slice text);
+/* Whether @text matches one of @patterns, which are separated by spaces. */
+bool litellm_matches(const char *patterns, struct slice text);
+
+/* --- allowlist.c --- */
+
+/* A name or pattern that clients can request from LiteLLM. */
+struct litellm_served {
+    struct litellm_served *next;
+    struct slice name, route; /* `route` is "" if it was not imported. */
+    struct slice target;      /* The model_name, which differs from `name` for an alias. */
+    struct slice qualified;   /* That name with the vendor that LiteLLM infers from it. */
+    yyjson_val *info;
+};
+/* Like litellm_route_name(), but a pattern stays as it is. */
+struct slice litellm_route_pattern(struct litellm *l, struct slice name);
+void litellm_list_served(struct litellm *l);
+void litellm_put_team_models(struct litellm *l, yyjson_val *team);
+void litellm_put_key_models(struct litellm *l, yyjson_val *key);
+
+/* --- metadata.c --- */
+
+/* Writes the annotations of the open resource. @row may be NULL. */
+void litellm_annotate(struct litellm *l, struct slice id, yyjson_val *row);
+/* Reports the columns and metadata of @row that have an effect in LiteLLM but none here. */
+void litellm_note_columns(struct litellm *l, yyjson_val *row, const char *what, struct slice name);
+
+/* --- limits.c --- */
+
+/* Converts a budget_duration to a window, or returns NULL. */
+const char *litellm_window(struct litellm *l, struct slice duration);
+/* Returns the limits of @row, with those of @budget as defaults. Either may be NULL. */
+struct litellm_limits litellm_limits_of(struct litellm *l, yyjson_val *row, yyjson_val *budget);
+bool litellm_has_limits(const struct litellm_limits *b);
+/* Returns a limit with 12 decimals, or LITELLM_UNLIMITED if @text is not a number. */
+i128 litellm_amount(struct slice text);
+/* Like litellm_add_limits(), for `max_budget` alone. */
+struct slice litellm_add_budget(struct litellm *l, struct slice owner,
+                                const struct litellm_match *m, const struct litellm_limits *b);
+/* Returns an account's key, and sets @user to the name that counts: an address in lower case. */
+struct slice litellm_account_id(struct arena *a, struct slice budget, struct slice *user);
+/* Records the spending in @b, and an override to @limit unless that is 0. */
+void litellm_add_account(struct litellm *l, struct slice budget, struct slice user,
+                         const struct litellm_limits *b, i128 limit);
+
+/* --- people.c, end_users.c and compare.c --- */
+
+/* Whether the key's allowed_routes let it call no model. */
+bool litellm_is_for_management(struct litellm *l, yyjson_val *key);
+void litellm_convert_row(struct litellm *l, enum litellm_table table, yyjson_val *row);
+/* Returns whether some budget or limit applies to each end user. */
+bool litellm_end_users(struct litellm *l, bool has_pinned_owners);
+/* Reports how the rights of each key and end user in @resources differ from those in LiteLLM. */
+void litellm_compare(struct litellm *l, yyjson_val *resources);
+
+#endif /* BASE_LITELLM_DATABASE_I_H_ */

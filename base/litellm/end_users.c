@@ -1,0 +1,129 @@
+/* Converts end users, whom requests name. Their default budget becomes rules with `each: user`.
+ * Without a default, so does the smallest budget that very many of them share. A user with a larger
+ * budget gets an override, and one with other limits gets rules of their own. */
+#include "base/litellm/database_i.h"
+
+/* Up to this many users of one budget get their own rules, which affect nobody else. */
+#define END_USERS_OWN_MAX 1000
+
+struct end_users {
+    struct litellm_limits shared;
+    struct slice budget; /* The name of the budget with `each`, or "". */
+    bool is_default;
+};
+
+static struct litellm_limits end_users_default(struct litellm *l)
+{
+    struct slice unset;
+    const struct slice id = litellm_resolve(
+        l, litellm_take_text(l, l->config, "litellm_settings.max_end_user_budget_id"), &unset);
+    const struct slice amount = litellm_resolve(
+        l, litellm_take_text(l, l->config, "litellm_settings.max_end_user_budget"), &unset);
+    yyjson_val *row = strmap_get(&l->rows[LITELLM_BUDGETS], id);
+    struct litellm_limits b = litellm_limits_of(l, NULL, row);
+
+    if ((row == NULL && litellm_text(l->config, "litellm_settings.max_end_user_budget_id").n > 0) ||
+        (amount.n == 0 && unset.n > 0)) {
+        litellm_wider(l, "litellm_settings.max_end_user_budget or max_end_user_budget_id: not "
+                         "imported, because its variable is not set or no dump has that budget");
+    }
+    b.max_budget = row != NULL ? b.max_budget : amount;
+    return b;
+}
+
+static struct litellm_limits end_users_widely_shared(struct litellm *l)
+{
+    yyjson_val *best = NULL;
+    struct strmap counts;
+
+    strmap_init(&counts);
+    LITELLM_EACH (row, litellm_rows(l, LITELLM_END_USERS)) {
+        yyjson_val *budget = litellm_parent(l, LITELLM_BUDGETS, row);
+        const struct slice id = litellm_text(budget, "budget_id");
+        if (budget != NULL && litellm_count(l, &counts, id) == END_USERS_OWN_MAX + 1) {
+            const i128 more = litellm_amount(litellm_text(budget, "max_budget")) -
+                              litellm_amount(litellm_text(best, "max_budget"));
+            const bool is_first = slice_cmp(id, litellm_text(best, "budget_id")) < 0;
+            best = best == NULL || more < 0 || (more == 0 && is_first) ? budget : best;
+        }
+    }
+    strmap_deinit(&counts);
+    return litellm_limits_of(l, NULL, best);
+}
+
+static void end_users_block(struct litellm *l, struct slice user)
+{
+    const struct slice id = LITELLM_FORMAT(l, "blocked/%.*s", SLICE_FMT(user));
+    struct jsonw *w = litellm_open(l, KIND_BUDGET, litellm_name_for(l, KIND_BUDGET, id, id));
+
+    jsonw_kraw(w, "match", jsonw_single(&l->arena, "user", user));
+    jsonw_kstr(w, "unit", "requests");
+    jsonw_ku64(w, "limit", 0);
+    jsonw_kraw(w, "window", jsonw_single(&l->arena, "every", SLICE("once")));
+    jsonw_ku64(w, "status", 403);
+    litellm_annotate(l, id, NULL);
+    litellm_close(l);
+}
+
+/* Returns the rate @own, or "" if @shared is at least as strict. */
+static struct slice end_users_stricter(struct slice own, struct slice shared)
+{
+    return shared.n == 0 || litellm_amount(own) < litellm_amount(shared) ? own : SLICE("");
+}
+
+static void end_users_convert(struct litellm *l, const struct end_users *e, yyjson_val *row)
+{
+    const struct slice id = litellm_text(row, "user_id");
+    const struct litellm_match m = {{{"user", id}}};
+    yyjson_val *budget = litellm_parent(l, LITELLM_BUDGETS, row);
+    struct litellm_limits b =
+        budget == NULL && e->is_default ? e->shared : litellm_limits_of(l, NULL, budget);
+
+    b.id = LITELLM_FORMAT(l, "end-user/%.*s", SLICE_FMT(id));
+    b.spent = litellm_text(row, "spend");
+    b.is_for_each_user = false;
+    if (e->budget.n > 0 && id.n <= NAME_BYTES_MAX) {
+        const i128 own = litellm_amount(b.max_budget),
+                   shared = litellm_amount(e->shared.max_budget);
+        const char *window = litellm_window(l, b.duration);
+
+        if (b.max_budget.n == 0 || window == NULL ||
+            strcmp(window, litellm_window(l, e->shared.duration)) != 0) {
+            litellm_add_account(l, e->budget, id, &(struct litellm_limits){0}, LITELLM_UNLIMITED);
+        } else {
+            litellm_add_account(l, e->budget, id, &b, own > shared ? own : 0);
+            b.max_budget = own < shared ? b.max_budget : SLICE("");
+        }
+    }
+    b.rpm = end_users_stricter(b.rpm, e->shared.rpm);
+    b.tpm = end_users_stricter(b.tpm, e->shared.tpm);
+    b.parallel = end_users_stricter(b.parallel, e->shared.parallel);
+    b.model_budgets = b.model_budgets != e->shared.model_budgets ? b.model_budgets : NULL;
+    litellm_add_limits(l, id, &m, &b);
+    if (litellm_is_blocked(row)) {
+        end_users_block(l, id);
+    }
+    if (yyjson_arr_size(litellm_list(l, row, "models")) > 0) {
+        litellm_report(l, LITELLM_WIDER, "end user", id, "models: not imported");
+    }
+    litellm_note_columns(l, row, "end user", id);
+}
+
+bool litellm_end_users(struct litellm *l, bool has_pinned_owners)
+{
+    const struct litellm_match all = {{{"model", SLICE("*")}}};
+    const struct litellm_match tagged = {{{LITELLM_END_USER_TAG, SLICE("counted")}}};
+    struct end_users e = {.shared = end_users_default(l)};
+
+    e.is_default = litellm_has_limits(&e.shared);
+    e.shared = e.is_default ? e.shared : end_users_widely_shared(l);
+    e.shared.id = SLICE("end-users");
+    e.shared.is_for_each_user = true;
+    e.budget = litellm_add_limits(l, e.shared.id, has_pinned_owners ? &tagged : &all, &e.shared);
+    LITELLM_EACH (row, litellm_rows(l, LITELLM_END_USERS)) {
+        if (litellm_text(row, "user_id").n > 0) {
+            end_users_convert(l, &e, row);
+        }
+    }
+    return litellm_has_limits(&e.shared);
+}

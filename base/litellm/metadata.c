@@ -1,0 +1,189 @@
+/* Keeps what describes a row as annotations, and reports what loses its effect. Everybody who can
+ * read a resource sees its annotations, so whatever looks like a credential is dropped. */
+#include "base/litellm/database_i.h"
+
+#define METADATA_BYTES_MAX      (8u << 10)
+#define METADATA_TEXT_BYTES_MAX 512 /* The longest of the other annotations. */
+#define METADATA_DEPTH_MAX      16
+
+/* These patterns are matched in lower case. */
+static const char metadata_secret_names[] =
+    "*secret* *passw* *passphrase* pass pwd *credential* *token *key *keys *api?key* auth *_auth "
+    "*authorization* bearer jwt *cookie* *headers *webhook* *dsn *connection?string callback_vars";
+static const char metadata_secret_words[] =
+    "sk-????* *=sk-* *:sk-* sk_????* qk-????* bearer akia???????????????? aiza??????????* "
+    "gh?_?????* "
+    "github_pat_* glpat-* hf_??????????* gsk_* xox?-* eyj*.*.* -----begin *://*@* *://hooks.* "
+    "*key=* "
+    "*token=* *sig=* *secret=* *password=* *key?:* *token?:* *secret?:* *password*:*";
+
+/* Columns that are converted, or that only describe their row or what happened to it. */
+static const char metadata_accounted[] =
+    "*spend user_id budget_id blocked token expires models metadata max_budget model_max_budget "
+    "budget_duration budget_limits ?pm_limit max_parallel_requests key_id team_id organization_id "
+    "access_group_ids allowed_models *name *alias *_at *_by *_count last_active admins members* "
+    "teams user_email user_role password* sso_user_id key_type soft_budget_cooldown";
+/* Columns and metadata that restrict requests. */
+static const char metadata_restrictions[] =
+    "allowed_routes allowed_ips allowed_model_region allowed_tools guardrails policies project_id "
+    "agent_id tpd_limit model_?tpm_limit mcp_rpm_limit tag_rpm_limit enforced_* end_user_budget_id "
+    "require_trace_id denied_passthrough_routes";
+/* Those that allow more, and metadata with another effect. */
+static const char metadata_grants[] =
+    "aliases model_id budget_fallbacks temp_budget_increase throttle_on_budget_exceeded "
+    "disable_global_guardrails allowed_passthrough_routes object_permission_id";
+static const char metadata_effects[] =
+    "priority tags logging callback_settings prompts cache enable_prompt_caching disable_fallbacks";
+
+/* Whether a word of @text matches one of @patterns. */
+static bool metadata_has_word(struct litellm *l, const char *patterns, struct slice text)
+{
+    char *lower = arena_strdup(&l->arena, text);
+    bool found = false;
+
+    for (char *c = lower; c < lower + text.n; c++) {
+        *c = (char)(*c >= 'A' && *c <= 'Z' ? *c + 'a' - 'A' : strchr("\n\t,(", *c) ? ' ' : *c);
+    }
+    for (struct slice rest = slice_of(lower, text.n); rest.n > 0 && !found;) {
+        struct slice word = scan_word(&rest);
+        const bool is_quoted = word.n > 0 && (word.p[0] == '"' || word.p[0] == '\'');
+        found = litellm_matches(patterns, slice_of(word.p + is_quoted, word.n - is_quoted));
+    }
+    return found;
+}
+
+static void metadata_drop(struct litellm *l, const char *path, const char *reason)
+{
+    litellm_report(l, LITELLM_NOTE, kind_name(l->open.kind), l->open.name,
+                   arena_printf(&l->arena, "%s: dropped, because it %s", path, reason));
+}
+
+/* Copies the value @v, which is the member @name unless that is NULL, if it is safe and fits. */
+static void metadata_copy(struct litellm *l, struct jsonw *w, const char *path, yyjson_val *name,
+                          yyjson_val *v, unsigned depth)
+{
+    const bool is_secret_name = metadata_has_word(l, metadata_secret_words, json_slice(name));
+    const struct jsonw before = *w;
+    const size_t from = w->out->n;
+    yyjson_val *key, *child;
+    size_t i, n;
+
+    if (name != NULL) {
+        path =
+            arena_printf(&l->arena, "%s.%.64s", path, is_secret_name ? "*" : yyjson_get_str(name));
+    }
+    if (is_secret_name || metadata_has_word(l, metadata_secret_words, json_slice(v)) ||
+        (yyjson_get_len(v) > 0 && metadata_has_word(l, metadata_secret_names, json_slice(name)))) {
+        metadata_drop(l, path, "may be a credential");
+        return;
+    }
+    if (name != NULL) {
+        jsonw_key_slice(w, json_slice(name));
+    }
+    if (yyjson_is_obj(v) && depth < METADATA_DEPTH_MAX) {
+        jsonw_obj(w);
+        yyjson_obj_foreach(v, i, n, key, child)
+        {
+            metadata_copy(l, w, path, key, child, depth + 1);
+        }
+        jsonw_obj_end(w);
+    } else if (yyjson_is_arr(v) && depth < METADATA_DEPTH_MAX) {
+        jsonw_arr(w);
+        LITELLM_EACH (item, v) {
+            metadata_copy(l, w, path, NULL, item, depth + 1);
+        }
+        jsonw_arr_end(w);
+    } else if (!yyjson_is_ctn(v)) {
+        jsonw_val(w, v);
+    }
+    if (depth == METADATA_DEPTH_MAX || (depth == 1 && w->out->n >= METADATA_BYTES_MAX)) {
+        *w = before;
+        w->out->n = from;
+        metadata_drop(l, path, "is too large");
+    }
+}
+
+static void metadata_put(struct litellm *l, const char *name, struct slice text)
+{
+    if (text.n > METADATA_TEXT_BYTES_MAX) {
+        metadata_drop(l, name, "is too large");
+    } else {
+        litellm_put(&l->out, name, text);
+    }
+}
+
+void litellm_annotate(struct litellm *l, struct slice id, yyjson_val *row)
+{
+    static const struct {
+        enum kind kind;
+        const char *column, *name;
+    } kept[] = {{KIND_ORG, "organization_alias", LITELLM_ALIAS},
+                {KIND_TEAM, "team_alias", LITELLM_ALIAS},
+                {KIND_USER, "user_alias", LITELLM_ALIAS},
+                {KIND_USER, "user_email", LITELLM_EMAIL},
+                {KIND_USER, "user_role", LITELLM_ROLE},
+                {KIND_KEY, "key_alias", LITELLM_ALIAS},
+                {KIND_KEY, "user_id", LITELLM_USER},
+                {KIND_KEY, "team_id", LITELLM_TEAM}};
+    yyjson_val *metadata = litellm_json(l, row, "metadata");
+    struct buf json;
+    struct jsonw w;
+
+    if (l->level < ANNOTATIONS_LEVEL || id.n == 0) {
+        return;
+    }
+    jsonw_kobj(&l->out, ANNOTATIONS);
+    metadata_put(l, LITELLM_ID, id);
+    for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
+        if (kept[i].kind == l->open.kind) {
+            metadata_put(l, kept[i].name, litellm_text(row, kept[i].column));
+        }
+    }
+    if (yyjson_obj_size(metadata) > 0) {
+        buf_init(&json, LITELLM_BYTES_MAX);
+        jsonw_init(&w, &json);
+        metadata_copy(l, &w, "metadata", NULL, metadata, 0);
+        litellm_put(&l->out, LITELLM_METADATA, buf_slice(&json));
+        buf_deinit(&json);
+    }
+    jsonw_obj_end(&l->out);
+}
+
+/* Whether the value @v of @field has an effect that the conversion does not keep. */
+static bool metadata_is_lost(struct litellm *l, yyjson_val *row, struct slice field, yyjson_val *v)
+{
+    if (slice_eq(field, SLICE("allowed_routes"))) {
+        yyjson_val *routes = litellm_list(l, row, "allowed_routes");
+        return yyjson_arr_size(routes) > 0 && !litellm_has(routes, SLICE("llm_api_routes")) &&
+               !litellm_is_for_management(l, row);
+    }
+    return (yyjson_get_len(v) > 0 || yyjson_is_true(v)) &&
+           !litellm_matches("f {} ?{}? [] ?[]? null ?null?", json_slice(v)) &&
+           !(slice_eq(field, SLICE("priority")) && litellm_is_priority(l, field_text(v)));
+}
+
+void litellm_note_columns(struct litellm *l, yyjson_val *row, const char *what, struct slice name)
+{
+    yyjson_val *objects[] = {row, litellm_json(l, row, "metadata")}, *key, *v;
+    size_t i, n;
+
+    for (size_t k = 0; k < ARRAY_LEN(objects); k++) {
+        yyjson_obj_foreach(objects[k], i, n, key, v)
+        {
+            const struct slice field = json_slice(key);
+            enum litellm_section section;
+
+            if ((k == 0 && litellm_matches(metadata_accounted, field)) ||
+                !metadata_is_lost(l, objects[k], field, v)) {
+                continue;
+            }
+            section = litellm_matches(metadata_restrictions, field) ? LITELLM_WIDER
+                      : litellm_matches(metadata_grants, field)     ? LITELLM_NARROWER
+                                                                    : LITELLM_NOTE;
+            if (k == 0 || section != LITELLM_NOTE || litellm_matches(metadata_effects, field)) {
+                litellm_report(l, section, what, name,
+                               arena_join(&l->arena, field, SLICE(": not imported")));
+            }
+        }
+    }
+}
