@@ -25,7 +25,8 @@ q_library(client
         connect/files.c
         doctor/checks.c doctor/checks_coverage.c doctor/checks_node.c doctor/checks_resources.c doctor/facts.c
         doctor/redact.c
-        import/cmd_helicone.c import/cmd_import.c import/cmd_langfuse.c import/import.c import/langfuse_prompts.c
+        import/carry.c import/cmd_helicone.c import/cmd_import.c import/cmd_langfuse.c import/import.c
+        import/langfuse_prompts.c import/merge.c
         login/gateway.c login/login.c
         main/cmd_help.c main/command.c main/complete.c main/grammar.c main/help.c main/manual.c
         preview/conditions.c preview/forecast.c preview/preview.c
