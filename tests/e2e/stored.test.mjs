@@ -7,6 +7,7 @@ import { checkStatements } from '../fixtures/sample-statements.mjs';
 import { accountMemoryOf, checkAccounts, MEMORY_BYTES } from '../fixtures/sample-accounts.mjs';
 import { checkAllowances } from '../fixtures/sample-allowances.mjs';
 import { expectAudit } from '../fixtures/sample-audit.mjs';
+import { checkImport } from '../fixtures/sample-import.mjs';
 import { checkBreaks } from '../fixtures/sample-breaks.mjs';
 import { checkDiscounts } from '../fixtures/sample-discounts.mjs';
 import { lookAtDiversions } from '../fixtures/sample-diversion.mjs';
@@ -232,6 +233,7 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
   const { stored, said } = unpack(t, 11), c = await Cluster.start({ nodes: 1, stored });
   t.after(() => c.stop());
   await c.caughtUp();
+  await checkImport(c);
   await checkBreaks(c, said.breaks);
   await checkTeamEvents(c);
   await checkRename(c, said.renamed);
