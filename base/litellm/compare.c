@@ -44,6 +44,7 @@ static void compare_report(struct compare *c, enum litellm_section section, cons
 static void compare_add(struct compare *c, struct cap **list, struct cap cap)
 {
     if (cap.limit < LITELLM_UNLIMITED) {
+        cap.model = slice_eq(cap.model, SLICE("*")) ? SLICE("") : cap.model;
         cap.next = *list;
         *list = arena_dup(&c->arena, &cap, sizeof cap);
     }
@@ -66,14 +67,9 @@ static void compare_their_budget(struct compare *c, const char *scope, struct sl
         litellm_time(period, "budget_reset_at") + litellm_time(period, "reset_at");
     const char *window = litellm_window(c->l, duration);
     const struct slice spent = litellm_text(spender, "spend");
-    struct cap cap = {NULL,
-                      scope,
-                      "usd",
-                      model,
-                      window != NULL ? slice_str(window) : duration,
-                      litellm_amount(limit),
-                      0};
+    struct cap cap = {NULL, scope, "usd", model, duration, litellm_amount(limit), 0};
 
+    cap.window = window != NULL ? slice_str(window) : duration;
     if (spent.n > 0 && (duration.n == 0 || resets_ms <= 0 || resets_ms > c->l->from->now_ms) &&
         amount_parse_number(spent, 12, &cap.spent) != 0) {
         cap.spent = cap.limit;
@@ -121,14 +117,9 @@ static void compare_theirs(struct compare *c, const char *scope, yyjson_val *row
     for (size_t r = 0; r < ARRAY_LEN(compare_rates); r++) {
         const char *column = compare_rates[r].column;
         yyjson_val *by_model = litellm_metadata(c->l, row, compare_rates[r].by_model);
-        struct cap cap = {NULL,
-                          scope,
-                          compare_rates[r].field,
-                          SLICE(""),
-                          SLICE(""),
-                          litellm_amount(litellm_text(compare_source(row, budget, column), column)),
-                          0};
+        struct cap cap = {NULL, scope, compare_rates[r].field, SLICE(""), SLICE(""), 0, 0};
 
+        cap.limit = litellm_amount(litellm_text(compare_source(row, budget, column), column));
         compare_add(c, &c->before, cap);
         yyjson_obj_foreach(by_model, i, n, model, v)
         {
@@ -195,17 +186,13 @@ static void compare_ours(struct compare *c, const char *scope, struct slice matc
 {
     for (const struct compare_rule *r = strmap_get(&c->rules, match); r != NULL; r = r->next) {
         yyjson_val *spec = litellm_at(r->resource, "spec");
-        const struct slice model = litellm_text(spec, "match.model");
         const struct litellm_account *account =
             strmap_get(&c->l->accounts,
                        litellm_account_id(&c->arena, litellm_text(r->resource, "name"), &each));
-        struct cap cap = {NULL,
-                          scope,
-                          litellm_text(spec, "unit").p,
-                          slice_eq(model, SLICE("*")) ? SLICE("") : model,
-                          litellm_text(spec, "window.every"),
-                          0,
-                          0};
+        struct cap cap = {.scope = scope,
+                          .unit = litellm_text(spec, "unit").p,
+                          .model = litellm_text(spec, "match.model"),
+                          .window = litellm_text(spec, "window.every")};
 
         for (size_t i = 0; i < ARRAY_LEN(compare_rates) && cap.window.n == 0; i++) {
             cap.unit = compare_rates[i].field;
@@ -235,11 +222,14 @@ static const char *compare_describe(struct compare *c, const struct cap *cap, bo
 {
     char limit[AMOUNT_TEXT_BYTES], spent[AMOUNT_TEXT_BYTES];
 
-    return cap == NULL ? "unlimited"
-                       : arena_printf(&c->arena, "%s%s%.*s%s%s", amount_text(cap->limit, 12, limit),
-                                      cap->window.n > 0 ? "/" : "", SLICE_FMT(cap->window),
-                                      shows_spent ? " less " : "",
-                                      shows_spent ? amount_text(cap->spent, 12, spent) : "");
+    if (cap == NULL) {
+        return "unlimited";
+    }
+    return arena_printf(
+        &c->arena, "%s%s%.*s%s", amount_text(cap->limit, 12, limit), cap->window.n > 0 ? "/" : "",
+        SLICE_FMT(cap->window),
+        shows_spent ? arena_printf(&c->arena, " with %s spent", amount_text(cap->spent, 12, spent))
+                    : "");
 }
 
 /* Reports each cap of one side for which the other has none that is as strict. */

@@ -289,8 +289,8 @@ static void litellm_begin(struct litellm *l, const struct litellm_source *from,
 /* Completes the result unless @rv is an error, and frees @l. */
 static int litellm_finish(struct litellm *l, int rv, struct errmsg *err)
 {
-    struct strmap *maps[] = {&l->names, &l->id_counts, &l->name_counts,
-                             &l->noted, &l->parsed,    &l->accounts};
+    struct strmap *maps[] = {&l->names,  &l->id_counts, &l->name_counts, &l->noted,
+                             &l->parsed, &l->lists,     &l->accounts};
     const struct strmap_entry *e;
     yyjson_doc *written = NULL;
 

@@ -50,6 +50,7 @@ struct litellm {
     yyjson_val *tables; /* Maps table names to rows of strings. NULL without a dump. */
     struct strmap rows[LITELLM_TABLES_N_]; /* Each table's rows by their ids. */
     struct strmap parsed;                  /* Maps the text of a column to its document. */
+    struct strmap lists;                   /* Maps an array literal to its value in one of those. */
     struct strmap names;                   /* Maps "KIND/ID" to the name that it has got. */
     struct strmap id_counts, name_counts;  /* How often each has been asked for. */
     struct strmap noted;

@@ -6,10 +6,10 @@
 #define METADATA_TEXT_BYTES_MAX 512 /* The longest of the other annotations. */
 #define METADATA_DEPTH_MAX      16
 
-/* These patterns are matched in lower case. */
+/* These patterns are matched in lower case. The names add to those of pairs_is_credential(). */
 static const char metadata_secret_names[] =
-    "*secret* *passw* *passphrase* pass pwd *credential* *token *key *keys *api?key* auth *_auth "
-    "*authorization* bearer jwt *cookie* *headers *webhook* *dsn *connection?string callback_vars";
+    "*secret* *passw* *passphrase* pass pwd *keys bearer jwt *headers *webhook* *dsn "
+    "*connection?string callback_vars";
 static const char metadata_secret_words[] =
     "sk-????* *=sk-* *:sk-* sk_????* qk-????* bearer akia???????????????? aiza??????????* "
     "gh?_?????* "
@@ -73,6 +73,7 @@ static void metadata_copy(struct litellm *l, struct jsonw *w, const char *path, 
             arena_printf(&l->arena, "%s.%.64s", path, is_secret_name ? "*" : yyjson_get_str(name));
     }
     if (is_secret_name || metadata_has_word(l, metadata_secret_words, json_slice(v)) ||
+        (yyjson_get_len(v) > 0 && !yyjson_is_raw(v) && pairs_is_credential(json_slice(name))) ||
         (yyjson_get_len(v) > 0 && metadata_has_word(l, metadata_secret_names, json_slice(name)))) {
         metadata_drop(l, path, "may be a credential");
         return;

@@ -47,11 +47,12 @@ yyjson_val *litellm_list(struct litellm *l, yyjson_val *row, const char *column)
 {
     yyjson_val *v = yyjson_obj_get(row, column);
     struct slice rest = json_slice(v);
+    yyjson_val *list = strmap_get(&l->lists, rest);
     struct buf element, json;
     struct jsonw w;
 
-    if (!yyjson_is_str(v)) {
-        return v;
+    if (!yyjson_is_str(v) || list != NULL) {
+        return yyjson_is_str(v) ? list : v;
     }
     buf_init(&element, LITELLM_BYTES_MAX);
     buf_init(&json, LITELLM_BYTES_MAX);
@@ -64,10 +65,11 @@ yyjson_val *litellm_list(struct litellm *l, yyjson_val *row, const char *column)
         jsonw_slice(&w, rest); /* An empty list would allow everything. */
     }
     jsonw_arr_end(&w);
-    v = tables_parse(l, buf_slice(&json));
+    list = tables_parse(l, buf_slice(&json));
+    (void)strmap_put(&l->lists, json_slice(v), list);
     buf_deinit(&element);
     buf_deinit(&json);
-    return v;
+    return list;
 }
 
 yyjson_val *litellm_metadata(struct litellm *l, yyjson_val *row, const char *member)

@@ -19,6 +19,7 @@ import { checkRename } from '../fixtures/sample-rename.mjs';
 import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
+import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
 import { checkRefusal } from '../fixtures/sample-refusal.mjs';
 import { checkRetries } from '../fixtures/sample-retries.mjs';
@@ -236,6 +237,7 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
   await checkImport(c);
   await checkBreaks(c, said.breaks);
   await checkTeamEvents(c);
+  await checkAnnotations(c);
   await checkRename(c, said.renamed);
   await checkRetries(c);
   await checkSilence(c);

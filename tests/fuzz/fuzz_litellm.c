@@ -29,19 +29,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         .now_ms = 1790000000000,
         .variable = variable};
     struct errmsg err = {{0}};
-    struct buf resources, notes;
+    struct litellm_result result;
     yyjson_doc *doc = NULL;
 
-    buf_init(&resources, 64u << 20);
-    buf_init(&notes, 64u << 20);
-    if (litellm_read(&source, &resources, &notes, &err) == 0) {
-        ASSERT(json_parse_loose_raw(buf_slice(&resources), &doc) == 0);
+    if (litellm_convert(&source, &result, &err) == 0) {
+        ASSERT(json_parse_loose_raw(buf_slice(&result.resources), &doc) == 0);
         ASSERT(yyjson_is_arr(yyjson_doc_get_root(doc)));
     } else {
         ASSERT(err.text[0] != 0);
     }
     yyjson_doc_free(doc);
-    buf_deinit(&resources);
-    buf_deinit(&notes);
+    litellm_result_deinit(&result);
     return 0;
 }
