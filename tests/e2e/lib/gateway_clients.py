@@ -1,4 +1,5 @@
 """Calls the gateway with other gateways' Python clients, and prints the results for gateway-clients.test.mjs."""
+import io
 import json
 import os
 import sys
@@ -62,10 +63,12 @@ def by_openrouter() -> dict[str, object]:
 def by_portkey() -> dict[str, object]:
     from portkey_ai import Portkey
 
-    client = Portkey(api_key=KEY, base_url=f"{URL}/v1")
+    client = Portkey(api_key=KEY, base_url=f"{URL}/v1", calculate_audio_duration=False)
+    audio = io.BytesIO(b"ID3")
+    audio.name = "a.mp3"
     return {
         "speech": client.audio.speech.create(model="@shop/tts", input="hi", voice="alloy").content.decode(),
-        "text": client.audio.transcriptions.create(model="@shop/whisper", file=("a.mp3", b"ID3")).text,
+        "text": client.audio.transcriptions.create(model="@shop/whisper", file=audio).text,
         "listed": "chat" in [m.id for m in client.models.list().data],
     }
 

@@ -34,7 +34,8 @@ const vendor = http.createServer(async (q, r) => {
   if (sent.model === 'rejects') return fail(400, 'The messages are not valid.');
   if (sent.model === 'down' || (sent.model === 'flaky' && flakyCalls++ === 0)) return fail(500, 'Try again.');
   const { body } = dialects.chat.answer({ text: 'hello', end: 'stop', usage: { input: 10, cached: 0, output: 10 } }, sent.stream);
-  return reply(200, body, sent.stream ? 'text/event-stream' : undefined);
+  if (!sent.stream) return reply(200, body);
+  return reply(200, body.replace(/\{.*/g, (event) => JSON.stringify({ ...JSON.parse(event), object: 'chat.completion.chunk' })), 'text/event-stream');
 });
 
 async function ask(who, path, body, headers = {}) {
@@ -47,7 +48,7 @@ const chat = (who, more, base = '/v1', headers = {}) => ask(who, `${base}/chat/c
 const viaRouter = (more) => chat('native', more, '/api/v1');
 
 async function byPython(t, environment, client, who, expected) {
-  if (!python(environment)) return t.skip('needs packages from PyPI, which script/test --only python-clients installs');
+  if (!process.env.WITH_PYTHON) return t.skip('needs packages from PyPI, which script/test --only python-clients installs');
   const { stdout } = await promisify(execFile)(python(environment), [`${import.meta.dirname}/../lib/gateway_clients.py`, client],
     { env: { GATEWAY: url, KEY: `sk-${who}`, LITELLM_LOCAL_MODEL_COST_MAP: 'True' } });
   return assert.deepEqual(JSON.parse(stdout.trim().split('\n').at(-1)), expected);
