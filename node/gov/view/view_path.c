@@ -109,25 +109,29 @@ static bool view_matches_facts(const struct spec_match *m, const struct view_fac
     return true;
 }
 
-/* Whether the coverage must show that only the compatibility level keeps @m from matching. */
-static bool view_misses_host(const struct view *v, const struct view_facts *f,
-                             const struct spec_match *m, struct slice provider, struct slice model)
+/* Returns whether the coverage must show that @m has not matched: because of the compatibility
+ * level alone, or because the model is unknown. */
+static bool view_misses_model(const struct view *v, const struct view_facts *f,
+                              const struct spec_match *m, struct slice provider, struct slice model,
+                              enum coverage_reason *ret)
 {
-    return f->notes != NULL && m->model.n > 0 && !view_is_corrected(v, CORRECTION_MODEL_IDENTITY) &&
-           view_matches_identity(v, m, provider, model);
-}
-
-static bool view_lacks_model(const struct view_facts *f, const struct spec_match *m,
-                             struct slice provider)
-{
-    return f->notes != NULL && f->notes->lacks_model &&
-           (m->provider.n == 0 || slice_eq(m->provider, provider));
+    if (f->notes == NULL) {
+        return false;
+    }
+    if (m->model.n > 0 && !view_is_corrected(v, CORRECTION_MODEL_IDENTITY) &&
+        view_matches_identity(v, m, provider, model)) {
+        *ret = COVERAGE_OTHER_HOST;
+        return true;
+    }
+    *ret = COVERAGE_UNKNOWN_MODEL;
+    return f->notes->lacks_model && (m->provider.n == 0 || slice_eq(m->provider, provider));
 }
 
 static bool view_matches_target(const struct view_budget *b, const struct view_search *s)
 {
     const struct spec_match *m = &b->spec.match;
     const struct view_facts *f = s->facts;
+    enum coverage_reason why;
 
     if (m->model.n + m->provider.n == 0 ||
         (f->listed.n > 0 && view_matches_spelling(m, f->listed, s->provider, s->model))) {
@@ -141,10 +145,8 @@ static bool view_matches_target(const struct view_budget *b, const struct view_s
     if (view_matches_model(s->view, m, f->asked, s->provider, s->model)) {
         return true;
     }
-    if (view_misses_host(s->view, f, m, s->provider, s->model)) {
-        coverage_note(f->notes, b->coverage, COVERAGE_OTHER_HOST);
-    } else if (view_lacks_model(f, m, s->provider)) {
-        coverage_note(f->notes, b->coverage, COVERAGE_UNKNOWN_MODEL);
+    if (view_misses_model(s->view, f, m, s->provider, s->model, &why)) {
+        coverage_note(f->notes, b->coverage, why);
     }
     return false;
 }
@@ -799,14 +801,10 @@ bool view_guards_on_way(const struct view *v, const struct view_key *k, const st
             continue;
         }
         if (!view_guards_way(v, &g->match, way)) {
-            if (view_misses_host(v, f, &g->match, way->provider, way->model)) {
+            enum coverage_reason why;
+            if (view_misses_model(v, f, &g->match, way->provider, way->model, &why)) {
                 coverage_miss(f->notes,
-                              coverage_find(v, KIND_GUARDRAIL, guard_rules_name(e->value)),
-                              COVERAGE_OTHER_HOST);
-            } else if (view_lacks_model(f, &g->match, way->provider)) {
-                coverage_miss(f->notes,
-                              coverage_find(v, KIND_GUARDRAIL, guard_rules_name(e->value)),
-                              COVERAGE_UNKNOWN_MODEL);
+                              coverage_find(v, KIND_GUARDRAIL, guard_rules_name(e->value)), why);
             }
             continue;
         }
