@@ -82,9 +82,8 @@ static int usage_parse_by(const char *text, struct usage_by *by)
     return by->n ? 0 : Q_EINVAL;
 }
 
-/* Timestamps become milliseconds. With @keeps_dates, the node reads a date in the report's zone. */
-static int usage_add_time(struct buf *path, const char *key, enum args_option o, const char *text,
-                          bool keeps_dates)
+/* Timestamps become milliseconds. The node reads a date in the report's zone. */
+static int usage_add_time(struct buf *path, const char *key, enum args_option o, const char *text)
 {
     uint64_t ms;
     int64_t at;
@@ -92,7 +91,7 @@ static int usage_add_time(struct buf *path, const char *key, enum args_option o,
     buf_printf(path, "&%s=", key);
     if (named_period_is(slice_str(text)) || strcmp(text, "now") == 0 ||
         scan_duration_ms(slice_str(text), &ms) == 0 ||
-        (keeps_dates && strlen(text) == USAGE_DATE_CHARS && civil_parse(text, &at) == 0) ||
+        (strlen(text) == USAGE_DATE_CHARS && civil_parse(text, &at) == 0) ||
         (scan_u64(slice_str(text), INT64_MAX, &ms) == 0 && strlen(text) >= USAGE_MS_DIGITS)) {
         http_add_query(path, text);
         return CLI_OK;
@@ -255,9 +254,9 @@ static int usage_add_question(const struct cli *cli, const char *by, struct buf 
     } else if (!named_period_is(slice_str(since))) {
         buf_add_str(path, "&corrections=warn");
     }
-    rc = usage_add_time(path, "from", OPT_SINCE, since, true);
+    rc = usage_add_time(path, "from", OPT_SINCE, since);
     if (rc == CLI_OK && cli_opt(cli, OPT_UNTIL)) {
-        rc = usage_add_time(path, "to", OPT_UNTIL, cli_opt(cli, OPT_UNTIL), true);
+        rc = usage_add_time(path, "to", OPT_UNTIL, cli_opt(cli, OPT_UNTIL));
     }
     return rc;
 }
@@ -340,9 +339,9 @@ static int usage_add_period(const struct cli *cli, struct buf *path)
                                    "be combined with org, month, "
                                    "tier, --tz or -o focus; see 'quoratectl query'");
     }
-    rc = usage_add_time(path, "since", OPT_SINCE, since, false);
+    rc = usage_add_time(path, "since", OPT_SINCE, since);
     if (rc == CLI_OK && cli_opt(cli, OPT_UNTIL)) {
-        rc = usage_add_time(path, "until", OPT_UNTIL, cli_opt(cli, OPT_UNTIL), false);
+        rc = usage_add_time(path, "until", OPT_UNTIL, cli_opt(cli, OPT_UNTIL));
     }
     return rc;
 }

@@ -10,6 +10,7 @@
 #include "node/gov/child_refusal.h"
 #include "node/gov/key_labels.h"
 #include "node/gov/lease/manager.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_zone.h"
 
 /* waiting -> registering -> active -> fenced -> registering ...;  active -> releasing -> stopped */
@@ -166,7 +167,7 @@ static void gov_build(struct gov *g)
     }
     view_unref(g->view);
     g->view = fresh;
-    reporting_zone_set(view_zone_of(fresh));
+    reporting_zone_set(view_zone_of(fresh), view_is_corrected(fresh, CORRECTION_REPORTING_ZONE));
     LIST_EACH (it, &g->workers) {
         gov_send_view(g, LIST_ENTRY(it, struct gov_worker, link));
     }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "base/spec/convert/recommended.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/edit/scope.h"
@@ -58,23 +59,49 @@ static void draft_decline(struct update *u, yyjson_mut_val *spec, const char *fi
     (void)yyjson_mut_ptr_set(spec, pointer, yyjson_mut_null(u->doc), u->doc);
 }
 
+/* A new budget's days are those of the reports. */
+static int draft_add_zone(struct draft_part *p, yyjson_mut_val *window)
+{
+    struct draft *d = p->draft;
+    const char *every = yyjson_mut_get_str(yyjson_mut_obj_get(window, "every")), *zone;
+    yyjson_val *caller = NULL;
+    int rc;
+
+    if (d->level < COMPATIBILITY_LEVEL || every == NULL || strcasecmp(every, "once") == 0 ||
+        strcasestr(every, "rolling") != NULL || yyjson_mut_obj_get(window, "tz") != NULL ||
+        changes_find(&d->changes, KIND_BUDGET, "window.tz") != NULL) {
+        return CLI_OK;
+    }
+    rc = cli_get(d->cli, "/admin/v1/whoami", &caller);
+    zone = cli_text(caller, "time_zone", "");
+    if (zone[0] != 0) {
+        (void)yyjson_mut_obj_add_strcpy(p->update.doc, window, "tz", zone);
+        buf_printf(&p->recommended, "  window.tz: %s (the reporting time zone)\n", zone);
+    }
+    return rc;
+}
+
 static int draft_recommend(struct draft_part *p, yyjson_mut_val *spec)
 {
     struct draft *d = p->draft;
     struct arena *a = &d->changes.arena;
     struct update *u = &p->update;
     const struct recommended *r;
+    int rc;
 
     for (size_t i = 0; (r = recommended_at(i)) != NULL; i++) {
         const struct change *change = changes_find(&d->changes, u->kind, r->field);
-        const int rc =
-            r->kind == u->kind && d->level == 0 ? cmd_feature_level(d->cli, &d->level) : CLI_OK;
+        rc = r->kind == u->kind && d->level == 0 ? cmd_feature_level(d->cli, &d->level) : CLI_OK;
         if (rc != CLI_OK) {
             return rc;
         }
         if (r->kind == u->kind && change != NULL && change->assign.op == ASSIGN_UNSET) {
             draft_decline(u, spec, r->field, a);
         }
+    }
+    rc = u->kind == KIND_BUDGET ? draft_add_zone(p, yyjson_mut_obj_get(spec, "window")) : CLI_OK;
+    if (rc != CLI_OK) {
+        return rc;
     }
     return draft_load(u, spec,
                       recommended_add(u->kind, update_json(spec, a), d->level, a, &p->recommended));

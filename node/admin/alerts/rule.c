@@ -159,6 +159,7 @@ static void rule_write_query(const struct rule *r, int64_t since_ms, int64_t unt
     rule_query_period(r, since_ms, until_ms, is_hourly, &w);
     if (is_hourly) {
         jsonw_kstr(&w, "bucket", "hour");
+        jsonw_kstr(&w, "zone", "UTC");
     }
     jsonw_key(&w, "measures");
     jsonw_arr(&w);

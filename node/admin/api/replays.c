@@ -187,9 +187,12 @@ static bool replays_read_time(const struct calendar *now, struct slice text, uin
 
 static bool replays_read_period(struct call *c, struct replay_cfg *ret)
 {
-    const struct calendar now = {.now_us = ((uint64_t)clock_cluster_ms(clock_system()) + 1) * 1000};
+    struct calendar now = {.now_us = ((uint64_t)clock_cluster_ms(clock_system()) + 1) * 1000};
     struct slice since = call_param(c, "since"), until = call_param(c, "until");
 
+    if (reporting_zone_default(&c->arena).n > 0) { /* A time may lack its offset. */
+        now.zone = reporting_zone_load(&c->arena);
+    }
     (void)reporting_zone_resolve(&since, &until, &c->arena); /* An empty one is refused below. */
     if (!replays_read_time(&now, since.n > 0 ? since : SLICE("7d"), &ret->since_us) ||
         !replays_read_time(&now, until.n > 0 ? until : SLICE("now"), &ret->until_us)) {

@@ -76,6 +76,7 @@ struct slice usage_spans_query(const struct usage_spans *s, enum usage_spans_sou
     jsonw_arr_end(w);
     if (s->uses[SPANS_HOUR]) {
         jsonw_kstr(w, "bucket", "hour");
+        jsonw_kstr(w, "zone", "UTC");
     }
     jsonw_kstr(w, "measures",
                "count,sum(error),sum(input_tokens),sum(cached_tokens),sum(output_tokens),"

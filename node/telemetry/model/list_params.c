@@ -91,7 +91,7 @@ static int list_read_by(struct list_reader *r, struct slice names)
         size_t i = 0;
 
         if (list_is(name, "hour day")) {
-            r->time = list_is(name, "hour") ? SLICE("received_hour") : SLICE("received_day");
+            r->time = name;
             continue;
         }
         while (i < p->n_by && !slice_eq(p->by[i], name)) {
@@ -286,9 +286,11 @@ int list_params_read(struct slice query, struct arena *a, struct list_params *re
     if (rv != 0) {
         return rv;
     }
-    if (r.time.n > 0) {
+    if (r.time.n > 0 && reporting_zone_default(a).n > 0) {
+        ret->bucket = r.time;
+    } else if (r.time.n > 0) {
         memmove(ret->by + 1, ret->by, ret->n_by++ * sizeof *ret->by);
-        ret->by[0] = r.time;
+        ret->by[0] = list_is(r.time, "hour") ? SLICE("received_hour") : SLICE("received_day");
         ret->has_time = true;
     }
     list_add_sources(&r, err);
@@ -390,9 +392,12 @@ struct slice list_params_sums(const struct list_params *p)
     jsonw_arr_end(w);
     jsonw_kstr(w, "measures",
                p->has_amounts ? LIST_SUMS ",sum(list_cost),sum(charged)" : LIST_SUMS);
+    if (p->bucket.n > 0) {
+        jsonw_kslice(w, "bucket", p->bucket);
+    }
     jsonw_karr(w, "sort");
-    if (p->has_time) {
-        jsonw_slice(w, p->by[0]);
+    if (p->has_time || p->bucket.n > 0) {
+        jsonw_slice(w, p->has_time ? p->by[0] : SLICE("time"));
     }
     jsonw_str(w, "-count");
     jsonw_arr_end(w);

@@ -30,7 +30,8 @@ struct list_params {
     struct slice by[STATEMENT_GROUP_MAX];
     size_t n_by;
     bool has_time;
-    bool has_amounts; /* The caller sets it if all nodes know the list price and the charge. */
+    struct slice bucket; /* The hour or day of the reporting zone, instead of that key. */
+    bool has_amounts;    /* The caller sets it if all nodes know the list price and the charge. */
     /* Internal. */
     struct slice terms, kind;
     struct arena *arena;

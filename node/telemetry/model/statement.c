@@ -118,7 +118,8 @@ static bool statement_period(struct statement *s)
     struct slice until = statement_scalar(statement_member(s, "until"));
     struct calendar *c = &s->calendar;
 
-    if (statement_member(s, "zone") == NULL && (named_period_is(since) || named_period_is(until))) {
+    if (statement_member(s, "zone") == NULL && (reporting_zone_default(&s->arena).n > 0 ||
+                                                named_period_is(since) || named_period_is(until))) {
         c->zone = reporting_zone_load(&s->arena);
     }
     if (!named_period_resolve(&since, &until, (int64_t)(c->now_us / 1000), &c->zone, &s->arena)) {

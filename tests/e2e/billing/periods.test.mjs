@@ -52,10 +52,10 @@ test('a quarter in Tokyo', { timeout: 300_000, skip: !FAKETIME && 'it needs libf
   await c.until('March has ended', async () => (await get('months/last-month')).status === 'ended');
   await c.until('all is recorded', async () => (await get('requests?since=1d')).items.length === 5);
 
-  await t.test('every report reads a name in the reporting zone', async () => {
+  await t.test('every report reads a name or a date in the reporting zone', async () => {
     const tools = await Client.open(c, second, '/mcp/quorate');
     const tool = async (since) => JSON.parse((await tools.call('usage', { since, filter: 'provider=p' })).result.content[0].text).groups[0].count;
-    for (const [name, n] of [['last-month', 4], ['2031-03', 4], ['yesterday', 4], ['this-quarter', 1], ['2031-q2', 1]]) {
+    for (const [name, n] of [['last-month', 4], ['2031-03', 4], ['yesterday', 4], ['this-quarter', 1], ['2031-q2', 1], ['2031-04-01', 1]]) {
       const cli = async (by) => JSON.parse(await ctl('usage', '--by', by, '--since', name, '--filter', 'provider=p', '-o', 'json'))[0].requests;
       assert.deepEqual([await cli('provider'), await cli('status'), (await get(`requests?provider=p&since=${name}`)).items.length,
         (await get(`query?from=attempts&since=${name}`)).items.length, await tool(name)], [n, n, n, n, Math.min(n, 3)], name);
@@ -66,6 +66,28 @@ test('a quarter in Tokyo', { timeout: 300_000, skip: !FAKETIME && 'it needs libf
     assert.match((await get('usage?since=2029-Q1')).warning, /kept for 13 months/);
     assert.match(await ctl('statement', '--month', 'last-month', '--team', 'a'), /team a, 2031-03/);
     assert.match(await ctl('set', 'team', 'a', 'models=[p/m]', '--replay', 'last-month'), /2031-03-31/);
+  });
+
+  await t.test('days and new budgets are in the reporting zone, from compatibility level 1', async () => {
+    const days = async () => (await get('requests/sums?by=day&provider=p&since=1d')).items.map((day) => [day.at, day.requests]);
+    const zoneOf = async (...args) => {
+      await ctl('budget', 'create', 'zoned', '--team', 'a', '--budget', ...args);
+      const { spec } = await get('budgets/zoned');
+      await c.admin('DELETE', 'budgets/zoned');
+      return spec.window.tz;
+    };
+    const setLevel = async (level) => { await ctl('set', 'setting', 'compatibility', `level=${level}`); await c.caughtUp(); };
+    await setLevel(0);
+    assert.deepEqual(await days(), [['2031-03-31T00:00:00Z', 5]]);
+    assert.equal((await get('requests?since=2031-04-01')).items.length, 0);
+    assert.equal(await zoneOf('5usd/day'), undefined);
+    await setLevel(1);
+    assert.deepEqual(await days(), [['2031-03-31T00:00:00+09:00', 4], ['2031-04-01T00:00:00+09:00', 1]]);
+    assert.deepEqual((await get('query?from=attempts&since=1d&bucket=day')).groups.map(({ count }) => count), [4, 1]);
+    assert.equal(await zoneOf('5usd/day'), 'Asia/Tokyo');
+    assert.equal(await zoneOf('5usd/day', 'window.tz=Europe/Paris'), 'Europe/Paris');
+    assert.equal(await zoneOf('5usd/day', 'window.tz-'), undefined);
+    assert.equal(await zoneOf('5usd'), undefined);
   });
 
   await t.test('the dashboard reads each name as the server does', async () => {
@@ -151,6 +173,8 @@ test('a quarter in Tokyo', { timeout: 300_000, skip: !FAKETIME && 'it needs libf
   await t.test('the dashboard shows the corrections, and offers the zone of statements', { skip: browserMissing }, async (step) => {
     const p = await Page.open(step, `http://127.0.0.1:${node.admin}`, { token: c.token });
     await p.go('usage?since=2031-Q1');
+    await p.stat('Corrected cost').getByText('$9.75').waitFor();
+    await p.go('usage?since=2031-Q1&tz=UTC');
     await p.tab.getByRole('link', { name: 'Show in Asia/Tokyo' }).click();
     await p.stat('Corrected cost').getByText('$9.75').waitFor();
     await p.tab.getByRole('columnheader', { name: 'Corrections' }).waitFor();

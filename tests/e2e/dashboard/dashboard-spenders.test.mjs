@@ -79,4 +79,20 @@ test('who spent what', { skip: browserMissing, timeout: 600000 }, async (t) => {
     await p.tab.getByRole('checkbox', { name: /retired/ }).check();
     await p.row('cheap/old').waitFor();
   });
+
+  await t.test('an old name without a retirement date is hidden too', async () => {
+    await cluster.apply({ kind: 'provider', name: 'claude',
+      spec: { dialect: 'anthropic', behaves_as: 'anthropic', base_url: resources.find(({ kind }) => kind === 'provider').spec.base_url } });
+    await cluster.caughtUp();
+    await p.tab.reload();
+    for (const shows of [true, false]) {
+      await p.go(`models?q=provider%3Dclaude&retired=${shows}`);
+      assert.equal((await p.tab.getByRole('rowheader').allTextContents()).includes('claude/claude-2'), shows);
+    }
+  });
+
+  await t.test("the overview's rate is that of the charts, not of a week that is mostly empty", async () => {
+    await p.go('');
+    await p.tab.getByRole('group', { name: 'Requests', exact: true }).getByText(/^2\d(\.\d+)? per hour$/).waitFor();
+  });
 });

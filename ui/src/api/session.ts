@@ -1,5 +1,6 @@
 // Who is logged in, what their role allows, and the token that proves it.
 import { createStore, useStore } from '../lib/store';
+import { setReportingZone } from '../lib/zone';
 import { ApiError, fetchAdmin, messageOf, readJson } from './http';
 import { changeLogin, onChangeInOtherTab, randomHex, readLogin, StoredLogin } from './loginStore';
 
@@ -15,6 +16,7 @@ export interface Identity {
   // Set for someone who has a role in the cluster, and is only a developer in `team`.
   team_role?: 'developer';
   self_service?: boolean;
+  time_zone?: string;
 }
 export interface Grant { token: string; expires_in?: number; refresh_token?: string }
 
@@ -81,7 +83,9 @@ export async function authHeaders(): Promise<Record<string, string>> {
 }
 
 async function identify(headers: Record<string, string>): Promise<Identity> {
-  return readJson<Identity>(await fetchAdmin('GET', 'whoami', undefined, { headers }));
+  const found = await readJson<Identity>(await fetchAdmin('GET', 'whoami', undefined, { headers }));
+  setReportingZone(found.time_zone);
+  return found;
 }
 
 // Shows the login screen in this tab only.

@@ -23,14 +23,22 @@ function clockOf(timeZone: string): Intl.DateTimeFormat | null {
 export const isZone = (name: string): boolean => clockOf(name) !== null;
 
 let preferred = readPreference('zone');
+let reporting: string | undefined;
+
+// The cluster's zone for dates and new budgets, if it has one other than UTC.
+export const reportingZone = (): string | undefined => reporting;
+
+export function setReportingZone(zone: string | undefined): void {
+  reporting = zone;
+}
 
 // A link's zone wins over this browser's, so that both people see the same days.
 export function currentZone(): string {
-  return [place().query.get('tz'), preferred].find((zone) => zone && isZone(zone)) ?? BROWSER_ZONE;
+  return [place().query.get('tz'), preferred, reporting].find((zone) => zone && isZone(zone)) ?? BROWSER_ZONE;
 }
 
 export function chooseZone(zone: string): void {
-  preferred = zone === BROWSER_ZONE ? null : zone;
+  preferred = zone === (reporting ?? BROWSER_ZONE) ? null : zone;
   writePreference('zone', preferred);
   setParams({ tz: preferred ?? '' });
 }

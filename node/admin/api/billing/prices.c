@@ -74,6 +74,9 @@ static void prices_write_retired(struct prices_writer *t, const struct view_prov
 {
     if (p != NULL && view_model_is_retired(t->view, p, model, t->now_ms)) {
         jsonw_kbool(&t->w, "retired", true);
+    } else if (p != NULL && !view_provider_takes_name(p, model) &&
+               !view_has_model(t->view, p->name, model)) {
+        jsonw_kbool(&t->w, "unlisted", true); /* /v1/models leaves it out too. */
     }
 }
 

@@ -137,11 +137,14 @@ static void requests_write_group(const struct requests *q, const struct result_g
                                         [LIST_LATENCY] = "total_us"};
     const struct statement *s = trace_query_statement(&q->sums);
     const bool has_time = q->list.params.has_time;
-    char at[CIVIL_TEXT_BYTES];
+    char at[CALENDAR_TEXT_BYTES];
 
     jsonw_obj(w);
     if (has_time) {
         civil_text((int64_t)(g->keys[0].number / 1000), at);
+        jsonw_kstr(w, "at", at);
+    } else if (calendar_has_buckets(&s->calendar)) {
+        calendar_text(&s->calendar, g->time_us, at);
         jsonw_kstr(w, "at", at);
     }
     for (size_t i = has_time; i < s->n_group; i++) {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/calendar/reporting_zone.h"
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "base/mem.h"
@@ -341,6 +342,7 @@ void auth_whoami(struct call *c)
 {
     const enum token_role in_team = c->is_developer ? TOKEN_DEVELOPER : TOKEN_TEAM;
     const enum token_role role = c->role == TOKEN_TEAM ? in_team : c->role;
+    const struct slice zone = reporting_zone_default(&c->arena);
     struct jsonw w;
 
     jsonw_init_obj(&w, &c->out);
@@ -351,6 +353,9 @@ void auth_whoami(struct call *c)
     }
     if (c->self != NULL) {
         jsonw_kbool(&w, "self_service", true);
+    }
+    if (zone.n > 0) {
+        jsonw_kslice(&w, "time_zone", zone);
     }
     if (c->n_teams > 0) {
         jsonw_kslice(&w, "team", c->team);

@@ -246,6 +246,7 @@ static void metrics_members(struct metrics_reader *r)
     jsonw_ku64(w, "limit", m->bins > 0 ? METRICS_VALUES_MAX : m->row_limit);
     if (m->bucket != NULL) {
         jsonw_kstr(w, "bucket", m->bucket);
+        jsonw_kstr(w, "zone", "UTC");
     }
     jsonw_key(w, "group");
     jsonw_arr(w);

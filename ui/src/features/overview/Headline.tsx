@@ -39,6 +39,7 @@ function SpeedStat(props: { label: string; field: string; filter: string; period
   );
 }
 
+// The rate is that of the time which the charts show.
 function rateOf(requests: number, { from, to }: Period): string {
   const perMinute = requests / ((Math.min(Date.now(), to) - from) / 60_000);
   if (perMinute >= 1) return `${compact(perMinute)} per minute`;
@@ -48,10 +49,12 @@ function rateOf(requests: number, { from, to }: Period): string {
 // `usage` is given if the spend comes from there.
 export function Headline({
   period,
+  charted,
   totals,
   usage,
 }: {
   period: Period;
+  charted: Period;
   totals: Remote<Groups>;
   usage?: Remote<Report>;
 }): JSX.Element {
@@ -66,7 +69,7 @@ export function Headline({
   const caveat = spendNote({ unpriced_requests: unpriced, unconfirmed_usd: billed?.unconfirmed_usd ?? '0' });
   const hasCached = Boolean(hits) || Boolean(figure(all, 'sum(cached_tokens)'));
   const start = usage ? reportStart(period) : period.from;
-  const rate = rateOf(requests ?? 0, period);
+  const rate = rateOf(requests ?? 0, charted);
   return (
     <Stats>
       <Stat

@@ -126,7 +126,7 @@ export function OverviewScreen(): JSX.Element {
             </p>
           )}
           <RetentionNotice period={period} totals={totals.data} usage={usage.data} />
-          <Headline period={period} totals={totals} usage={isExact ? undefined : usage} />
+          <Headline period={period} charted={charted} totals={totals} usage={isExact ? undefined : usage} />
           <LossNotice period={period} totals={totals.data?.groups[0]} />
           <div className="overview-grid">
             <SpendChart period={charted} />

@@ -1,5 +1,6 @@
 // The hard budget that is created together with a new team, as by `quoratectl team create --budget`.
 import { amountIn, Field, Input, Select } from '../../../design';
+import { reportingZone } from '../../../lib';
 import { recommend } from './recommended';
 import { Declared } from './requests';
 import { numberOrText } from './values';
@@ -27,7 +28,7 @@ export function TeamBudgetFields({ value, error, onChange }: Props): JSX.Element
       <Field label={BUDGET_LABEL} error={error} hint="A hard limit. If it is blank, the team has no budget of its own.">
         <Input inputMode="decimal" placeholder="None" value={value.amount} onChange={(amount) => onChange({ ...value, amount })} />
       </Field>
-      <Field label="Budget resets" hint="At midnight UTC.">
+      <Field label="Budget resets" hint={`At midnight ${reportingZone() ?? 'UTC'}.`}>
         <Select options={WINDOWS} value={value.every} onChange={(every) => onChange({ ...value, every })} />
       </Field>
     </div>

@@ -1,4 +1,5 @@
 // Applies the server's table of recommended settings, by the rules of base/spec/convert/recommended.c.
+import { reportingZone } from '../../../lib';
 import { withMember } from './draft';
 import { applies, KindSchema, loadSchema, Recommended } from './schema';
 import { isSame, isSpec, Spec, Value } from './values';
@@ -28,12 +29,18 @@ function fits({ fields }: KindSchema, { field: path, unless = [], beside }: Reco
     && (beside === undefined || given.some(([key]) => key.includes(beside)));
 }
 
+// A new budget's days are those of the reports.
+function rowsOf({ name, recommended = [] }: KindSchema): Recommended[] {
+  const value = reportingZone();
+  return name === 'budget' && value ? [...recommended, { field: 'window.tz', value, unless: ['prepaid=true'] }] : recommended;
+}
+
 export interface Earlier { draft?: Spec; stored?: Spec }
 
 // A setting comes and goes with what it depends on, as `clamp` does with the hard mode. It does not return after the user
 // has removed it. A stored resource gets one only together with the field beside which it belongs.
 export function withRecommended(kind: KindSchema, spec: Spec, { draft, stored }: Earlier = {}): Spec {
-  const rows = (kind.recommended ?? []).filter((row) => !stored
+  const rows = rowsOf(kind).filter((row) => !stored
     || (row.beside !== undefined && !fits(kind, row, stored) && valueAt(stored, row.field) === undefined));
   return rows.reduce((result, row) => {
     const [did, does] = [draft !== undefined && fits(kind, row, draft), fits(kind, row, spec)];

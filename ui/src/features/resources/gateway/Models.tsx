@@ -13,6 +13,8 @@ import { DAYS_IN_USE, useCatalog } from './useCatalog';
 export interface Model {
   name: string;
   retired?: boolean;
+  // An old name that has no retirement date.
+  unlisted?: boolean;
   // Added by useCatalog().
   requests?: number;
   has_resource?: boolean;
@@ -109,7 +111,7 @@ export function Models(): JSX.Element {
   const [showsRetired, search] = [useParam('retired') === 'true', useParam('q')];
   // A search for a name finds any model. One for a provider only narrows the list.
   const findsAll = showsRetired || !/^(provider=\S*)?$/.test(search);
-  const isShown = (model: Model): boolean => findsAll || !model.retired || model.requests !== undefined;
+  const isShown = (model: Model): boolean => findsAll || !(model.retired ?? model.unlisted) || model.requests !== undefined;
   const openName = useParam('open');
   const replaced = useParam('replace');
   const open = catalog.data?.items.find(({ name }) => name === openName);
