@@ -16,6 +16,7 @@ test("priorities become shares, and a team's priority takes precedence over its 
   const r = runImport(t, config(['priority_reservation: {prod: 0.7, dev: 0.1}',
     'priority_reservation_settings: {default_priority: 0.15, saturation_threshold: 0.8, saturation_check_cache_ttl: 60}']), { tables: {
     TeamTable: [{ team_id: 't', team_alias: 'shop', metadata: '{"priority": "prod"}' }],
+    UserTable: [{ user_id: 'ann', rpm_limit: 5 }],
     VerificationToken: [key('a', { team_id: 't', metadata: '{"priority": "dev"}' }), key('b', { user_id: 'ann', metadata: '{"priority": "dev"}' }),
       key('c', { metadata: '{"priority": "unknown"}' })],
   } });
