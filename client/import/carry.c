@@ -311,8 +311,8 @@ static int carry_prune(struct carry *c, const struct strmap *lost, yyjson_val *i
 /* The master key is not in the dump, so it is lost only if another has replaced it. */
 static bool carry_is_master(yyjson_val *item)
 {
-    return carry_kind(item) == KIND_KEY && carry_annotation(item, LITELLM_ALIAS, NULL) == NULL &&
-           slice_starts(json_slice(yyjson_obj_get(item, "name")), SLICE("master"));
+    return carry_kind(item) == KIND_KEY &&
+           slice_starts(slice_str(carry_annotation(item, LITELLM_ID, "")), SLICE("master/"));
 }
 
 /* Finds the resources that are @lost, and refuses an import that is not safe. */

@@ -25,7 +25,7 @@ async function proxy(t, nodes = 1) {
   await cluster.until('the level has risen', async () => (await cluster.admin('GET', 'cluster')).feature_level >= 11);
   process.env.VENDOR_API_KEY = 'first-credential';
   const at = (name) => path.join(cluster.dir, name);
-  const config = { model_list: ['a', 'b', 'c'].map((name) => ({ model_name: name, litellm_params: { model: `openai/${name}`, api_base: `${vendor.url}/v1`,
+  const config = { litellm_settings: { max_end_user_budget: 5 }, model_list: ['a', 'b', 'c'].map((name) => ({ model_name: name, litellm_params: { model: `openai/${name}`, api_base: `${vendor.url}/v1`,
     api_key: 'os.environ/VENDOR_API_KEY', input_cost_per_token: 0.001, output_cost_per_token: 0.001 } })) };
   const tables = {
     TeamTable: [{ team_id: 't1', team_alias: 'shop', max_budget: 100, spend: 10 }],

@@ -74,7 +74,7 @@ async function site(t, db) {
   });
   const cluster = await Cluster.start({ nodes: 1 }), [node] = cluster.nodes;
   t.after(() => cluster.stop());
-  fs.writeFileSync(path.join(cluster.dir, 'config.yaml'), JSON.stringify({ model_list: [model('chat')] }));
+  fs.writeFileSync(path.join(cluster.dir, 'config.yaml'), JSON.stringify({ model_list: [model('chat')], litellm_settings: { max_end_user_budget_id: 'free' } }));
   const options = { cwd: cluster.dir, env: { PATH: `${path.dirname(process.env.QUORATECTL ?? `${root}/build/dev/bin/quoratectl`)}:${process.env.PATH}`,
     DATABASE_URL: db.url, LITELLM_URL: mock.url, LITELLM_MASTER_KEY: 'sk-master', OPENAI_API_KEY: 'of-the-shell',
     QUORATE_ENDPOINT: `http://127.0.0.1:${node.admin}`, QUORATE_TOKEN_FILE: 'admin.token' } };
