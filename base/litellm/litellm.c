@@ -383,15 +383,3 @@ void litellm_result_deinit(struct litellm_result *r)
     strmap_deinit(&r->ids);
     arena_deinit(&r->arena);
 }
-
-int litellm_read(const struct litellm_source *from, struct buf *resources, struct buf *notes,
-                 struct errmsg *err)
-{
-    struct litellm_result r;
-    const int rv = litellm_convert(from, &r, err);
-
-    buf_add_slice(resources, buf_slice(&r.resources));
-    buf_add_slice(notes, buf_slice(&r.report));
-    litellm_result_deinit(&r);
-    return rv;
-}

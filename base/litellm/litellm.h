@@ -78,9 +78,4 @@ int litellm_convert(const struct litellm_source *from, struct litellm_result *re
                     struct errmsg *err);
 void litellm_result_deinit(struct litellm_result *r);
 
-/* Appends a JSON array of resources to @resources, and one line per note for the user to @notes.
- * Returns Q_EINVAL with a message if the configuration or the dump is invalid. */
-int litellm_read(const struct litellm_source *from, struct buf *resources, struct buf *notes,
-                 struct errmsg *err);
-
 #endif /* BASE_LITELLM_LITELLM_H_ */
