@@ -61,7 +61,9 @@ static struct slice guardrails_setting(struct guardrail *g, const char *key, con
 {
     struct slice text = litellm_take_text(g->l, g->params, key), unset;
 
-    return litellm_resolve(g->l, text.n > 0 ? text : slice_str(otherwise), &unset);
+    text = text.n > 0 ? text : slice_str(otherwise);
+    return strstr(key, "api_") != NULL ? litellm_public(g->l, slice_str(key), text)
+                                       : litellm_resolve(g->l, text, &unset);
 }
 
 static void guardrails_begin_webhook(struct guardrail *g, const char *format, const char *action)
@@ -239,8 +241,7 @@ static void guardrails_content_filter(struct guardrail *g)
 static void guardrails_generic(struct guardrail *g)
 {
     const struct slice path = SLICE("/beta/litellm_basic_guardrail_api");
-    yyjson_val *base = litellm_look(g->l, g->params, "api_base");
-    struct slice url = litellm_value(g->l, litellm_take(g->l, base));
+    struct slice url = guardrails_setting(g, "api_base", "");
 
     url.n -= slice_ends(url, path) ? path.n : slice_ends(url, SLICE("/")) ? 1 : 0;
     if (url.n > 0) {
@@ -256,9 +257,9 @@ static void guardrails_generic(struct guardrail *g)
 static bool guardrails_share_provider(struct guardrail *g, const char *model)
 {
     struct slice name;
-    const struct litellm_provider *p =
-        litellm_provider_of(g->l, g->params, slice_str(model), &name);
+    struct litellm_provider *p = litellm_provider_of(g->l, g->params, slice_str(model), &name);
 
+    litellm_provider_write(g->l, p);
     g->provider = p != NULL ? p->name : SLICE("");
     return p != NULL;
 }
@@ -407,7 +408,8 @@ static bool guardrails_prepare_armor(struct guardrail *g)
     }
     g->id = slice_str(arena_printf(a, "projects/%.*s/locations/%.*s/templates/%.*s",
                                    SLICE_FMT(project), SLICE_FMT(place), SLICE_FMT(template)));
-    return guardrails_add_provider(g, url, account, true);
+    return guardrails_add_provider(
+        g, url, account.n > 0 ? slice_trim(litellm_text(g->params, "credentials")) : account, true);
 }
 
 static void guardrails_armor(struct guardrail *g)
@@ -561,10 +563,10 @@ void litellm_guardrails(struct litellm *l)
         }
         if (!converted) {
             (void)litellm_take(l, item);
-            litellm_note(l,
-                         "guardrails: %.*s (%.*s) was not imported, so nothing checks these "
-                         "requests; write a `guardrail` resource (docs/guides/guardrails.md)",
-                         SLICE_FMT(g.name), SLICE_FMT(theirs));
+            litellm_wider(l,
+                          "guardrails: %.*s (%.*s) was not imported, so nothing checks these "
+                          "requests; write a `guardrail` resource (docs/guides/guardrails.md)",
+                          SLICE_FMT(g.name), SLICE_FMT(theirs));
         }
     }
 }

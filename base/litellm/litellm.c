@@ -327,10 +327,12 @@ int litellm_convert(const struct litellm_source *from, struct litellm_result *re
 {
     yyjson_doc *config = NULL, *tables = NULL;
     struct litellm l;
+    struct slice text = from->config;
     int rv;
 
     litellm_begin(&l, from, ret);
-    rv = json_parse_raw_numbers(from->config, &config, err);
+    rv = litellm_with_saved_models(&l, &text, err);
+    rv = rv != 0 ? rv : json_parse_raw_numbers(text, &config, err);
     l.config = yyjson_doc_get_root(config);
     if (rv == 0 && litellm_at(l.config, "model_list") == NULL &&
         litellm_at(l.config, "mcp_servers") == NULL &&

@@ -3,6 +3,9 @@
  *
  *   providers.c   creates one provider for each URL and credential
  *   models.c      converts model_list to routes, with their targets and fallbacks
+ *   saved_models.c adds the deployments of a saved /model/info to it
+ *   secrets.c     writes credentials, and keeps those of the environment out of the result
+ *   settings.c    converts logging, retention and user headers
  *   rules.c       converts the other settings of a route, such as retries and default parameters
  *   prices.c      converts the prices of deployments
  *   guardrails.c  converts guardrails

@@ -11,6 +11,8 @@
 #define LITELLM_BYTES_MAX (1024u << 20) /* The largest tables, resources and report. */
 /* Returns formatted text in the converter's arena. */
 #define LITELLM_FORMAT(l, ...) slice_str(arena_printf(&(l)->arena, __VA_ARGS__))
+#define LITELLM_SAVED          "from_model_info" /* Marks the litellm_params that saved_models.c added. */
+#define LITELLM_SAVE_MODELS    "save the response of GET /model/info, and pass it with --model-info"
 
 enum litellm_section { LITELLM_WIDER, LITELLM_NARROWER, LITELLM_NOTE, LITELLM_SECTIONS_N_ };
 
@@ -21,6 +23,9 @@ struct litellm_provider {
     struct slice name;   /* Empty if it could not be created. */
     const char *vendor;  /* A name in vendor.def, or "" for a self-hosted server. */
     struct slice theirs; /* LiteLLM's name for the vendor. */
+    const struct provider_params *unwritten; /* Its settings, until its resource is written. */
+    bool has_own_url;                        /* Its URL is not that of a known vendor. */
+    bool has_responses;                      /* One of its deployments uses the Responses API. */
 };
 
 struct deployment {
@@ -28,6 +33,7 @@ struct deployment {
     struct litellm_provider *provider; /* NULL if the deployment was skipped. */
     struct slice model;                /* The model's name at the provider. */
     yyjson_val *item, *params, *info;
+    bool uses_responses; /* LiteLLM calls it through the Responses API. */
 };
 
 /* What priority_reservation and its settings have become. */
@@ -163,9 +169,20 @@ struct slice litellm_add_limits(struct litellm *l, struct slice owner,
  * needed, and the model's name at that provider. Returns NULL, with a note, if that fails. */
 struct litellm_provider *litellm_provider_of(struct litellm *l, yyjson_val *params,
                                              struct slice model, struct slice *ret_model);
+/* Writes the resource of @p, unless it is NULL or has been written. */
+void litellm_provider_write(struct litellm *l, struct litellm_provider *p);
+/* Returns the vendor of a model that LiteLLM recognizes without a vendor prefix, or "". */
+struct slice litellm_guess_vendor(struct slice model);
 
 /* Writes a provider's `api_key`, unless @key is empty. It may be "os.environ/X". */
 void litellm_put_key(struct litellm *l, struct jsonw *w, struct slice key);
+/* Returns @key, which was built around the setting @part. If that would print a variable's value, it
+ * returns a reference to another variable instead, and a note says to set that to @form. */
+struct slice litellm_combined_key(struct litellm *l, struct slice key, struct slice part,
+                                  const char *form);
+/* Resolves @text for a URL or header named @field, which nodes store in the clear. Returns "", with
+ * a finding, if a variable's value may be a secret. */
+struct slice litellm_public(struct litellm *l, struct slice field, struct slice text);
 
 /* Iterates over the imported deployments of a model_name. */
 #define LITELLM_EACH_DEPLOYMENT(d, l, model_name)                                                  \
@@ -177,6 +194,12 @@ yyjson_val *litellm_param(struct litellm *l, const struct deployment *d, const c
 /* Looks at a member of router_settings, or else of litellm_settings. */
 yyjson_val *litellm_setting(struct litellm *l, const char *key);
 
+/* Replaces the JSON text @config with one that also has the deployments of the saved /model/info. */
+int litellm_with_saved_models(struct litellm *l, struct slice *config, struct errmsg *err);
+void litellm_report_unsaved_models(struct litellm *l);
+/* These write a team's logging and retention, and a key's `user_header`. */
+void litellm_put_records(struct litellm *l, struct jsonw *w);
+void litellm_put_user_header(struct litellm *l, struct jsonw *w);
 void litellm_models(struct litellm *l);
 void litellm_prices(struct litellm *l);
 /* Reads priority_reservation, after the deployments and before any provider is written. */

@@ -84,7 +84,9 @@ static void server_put_scheme(struct server *s, const char *scheme, struct slice
     } else {
         buf_add_slice(&header, value);
     }
-    litellm_put_key(s->l, s->w, buf_slice(&header));
+    litellm_put_key(s->l, s->w,
+                    litellm_combined_key(s->l, buf_slice(&header), given,
+                                         "the whole value of the Authorization header"));
     jsonw_kstr(s->w, "api_key_header", "Authorization");
     buf_deinit(&header);
 }
@@ -205,8 +207,9 @@ static void server_put_headers(struct server *s)
         yyjson_obj_foreach(fixed, i, n, name, value)
         {
             if (litellm_value(s->l, litellm_look(s->l, value, "")).n > 0) {
-                jsonw_key_slice(s->w, json_slice(name));
-                jsonw_slice(s->w, litellm_value(s->l, litellm_take(s->l, value)));
+                litellm_put(
+                    s->w, yyjson_get_str(name),
+                    litellm_public(s->l, json_slice(name), litellm_take_text(s->l, value, "")));
             }
         }
         jsonw_obj_end(s->w);
@@ -332,7 +335,8 @@ static const char *server_fault(struct server *s, struct slice url)
 /* Returns its name, or "" if it was skipped. */
 static struct slice server_convert(struct server *s)
 {
-    const struct slice url = server_text(s, "url");
+    const struct slice url =
+        litellm_public(s->l, SLICE("url"), litellm_take_text(s->l, s->item, "url"));
     const char *fault = server_fault(s, url), *timeout;
     struct slice name;
 

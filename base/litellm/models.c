@@ -1,6 +1,6 @@
 /* Converts model_list. The deployments that share a model_name become one route. */
 #include "base/crypto.h"
-#include "base/litellm/litellm_i.h"
+#include "base/litellm/database_i.h"
 #include "base/money.h"
 
 yyjson_val *litellm_param(struct litellm *l, const struct deployment *d, const char *key)
@@ -21,6 +21,26 @@ yyjson_val *litellm_setting(struct litellm *l, const char *key)
     return v != NULL ? v : litellm_look(l, other, "");
 }
 
+/* Returns why @item cannot become a deployment, or NULL. */
+static const char *models_fault(struct litellm *l, yyjson_val *item)
+{
+    const struct slice team = litellm_take_text(l, item, "model_info.team_id");
+
+    if (litellm_text(item, "model_name").n == 0 ||
+        litellm_text(item, "litellm_params.model").n == 0) {
+        return "it lacks model_name or litellm_params.model";
+    }
+    LITELLM_EACH (other, team.n > 0 ? litellm_at(l->config, "model_list") : NULL) {
+        const struct slice a = litellm_text(item, "model_name"),
+                           b = litellm_text(other, "model_name");
+        if (!slice_eq(team, litellm_text(other, "model_info.team_id")) &&
+            (slice_glob(a, b) || slice_glob(b, a))) {
+            return "it belongs to one team, and others use its name too";
+        }
+    }
+    return yyjson_is_true(litellm_at(item, "model_info.blocked")) ? "it is blocked" : NULL;
+}
+
 static void models_read(struct litellm *l)
 {
     yyjson_val *list = litellm_look(l, l->config, "model_list"), *item;
@@ -33,14 +53,14 @@ static void models_read(struct litellm *l)
                                .item = item,
                                .params = litellm_look(l, item, "litellm_params"),
                                .info = litellm_look(l, item, "model_info")};
-        if (d.name.n > 0 && litellm_text(d.params, "model").n > 0) {
+        if (models_fault(l, item) == NULL) {
+            d.uses_responses = slice_eq(litellm_text(d.info, "mode"), SLICE("responses")) ||
+                               slice_glob(SLICE("*responses/*"), litellm_text(d.params, "model"));
             l->deployments[l->n_deployments++] = d;
         } else {
             (void)litellm_take(l, item);
-            litellm_note(l,
-                         "model_list[%zu]: skipped, because it lacks model_name or "
-                         "litellm_params.model",
-                         i);
+            litellm_narrower(l, "model_list[%zu] (%.*s): skipped, because %s", i, SLICE_FMT(d.name),
+                             models_fault(l, item));
         }
     }
     litellm_priorities(l);
@@ -54,11 +74,27 @@ static void models_read(struct litellm *l)
                                               litellm_take_text(l, d->params, "model"), &d->model);
             if (d->provider == NULL) {
                 (void)litellm_take(l, d->item);
-                litellm_note(l, "model_name %.*s: a deployment was skipped with all its settings",
-                             SLICE_FMT(d->name));
+                litellm_narrower(l,
+                                 "model_name %.*s: a deployment was skipped with all its settings",
+                                 SLICE_FMT(d->name));
+            } else if (d->uses_responses) {
+                d->provider->has_responses = true;
             }
         }
     }
+    for (i = 0; i < l->n_deployments; i++) {
+        litellm_provider_write(l, l->deployments[i].provider);
+    }
+    if (l->n_deployments == 0) {
+        litellm_note(
+            l,
+            "no model was imported; if LiteLLM keeps them in its database, " LITELLM_SAVE_MODELS);
+    } else {
+        litellm_note(l, "some errors have other statuses: an unknown model gets 403, and a missing "
+                        "user 400; a broken connection or a provider's 401 becomes 502; a timeout "
+                        "gets 504, and is not retried at the same deployment");
+    }
+    litellm_report_unsaved_models(l);
 }
 
 /* --- routes --- */
@@ -69,7 +105,7 @@ static struct slice models_sanitize_name(struct litellm *l, struct slice model)
 
     for (char *c = text; *c != 0; c++) {
         bool plain = (*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z') ||
-                     (*c >= '0' && *c <= '9') || strchr("._-/:@+", *c) != NULL;
+                     (*c >= '0' && *c <= '9') || strchr("._-/:@+*", *c) != NULL;
         *c = plain ? *c : '-';
     }
     return slice_of(text, model.n < NAME_BYTES_MAX ? model.n : NAME_BYTES_MAX);
@@ -100,31 +136,62 @@ struct slice litellm_route_name(struct litellm *l, struct slice model)
     return name;
 }
 
-/* Returns the weight in thousandths. The default is 1000. */
-static uint64_t models_weight(struct litellm *l, const struct deployment *d)
+/* Returns the parameter @key in thousandths, or @otherwise. */
+static uint64_t models_thousandths(struct litellm *l, const struct deployment *d, const char *key,
+                                   uint64_t otherwise)
 {
-    yyjson_val *weight = litellm_look(l, d->params, "weight");
+    yyjson_val *given = litellm_look(l, d->params, key);
     i128 v;
 
-    if (amount_parse_number(litellm_value(l, weight), 3, &v) != 0 || v < 0) {
-        return 1000;
+    if (amount_parse_number(litellm_value(l, given), 3, &v) != 0 || v < 0 || v > INT64_MAX) {
+        return otherwise;
     }
-    (void)litellm_take(l, weight);
-    return v < 1000000000 ? (uint64_t)v : 1000000000;
+    if (strcmp(key, "weight") == 0) {
+        (void)litellm_take(l, given);
+    }
+    return (uint64_t)v;
 }
 
-/* Weights must be integers. If one in a route is fractional, all of them are written in
- * thousandths. */
+/* LiteLLM divides traffic by the first of these parameters that a deployment of @name has. */
+static const char *models_weight_key(struct litellm *l, struct slice name)
+{
+    static const char *const keys[] = {"weight", "rpm", "tpm"};
+
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        size_t n = 0, n_set = 0;
+        LITELLM_EACH_DEPLOYMENT (d, l, name) {
+            n++;
+            n_set += litellm_text(d->params, keys[i]).n > 0;
+        }
+        if (n_set > 0 && n_set < n) {
+            litellm_note(l,
+                         "model_name %.*s: its deployments without `%s` were spares, and now share "
+                         "the traffic; give each an `order` to keep that",
+                         SLICE_FMT(name), keys[i]);
+        }
+        if (n_set > 0) {
+            return n_set == n && n > 1 ? keys[i] : keys[0];
+        }
+    }
+    return keys[0];
+}
+
+/* Weights must be integers of at most a million, so all of a route's are scaled alike. */
 static void models_add_target(struct litellm *l, const struct deployment *d, struct slice model)
 {
-    uint64_t weight = models_weight(l, d);
+    const char *key = models_weight_key(l, d->name);
+    uint64_t weight, unit = 1000, largest = 0;
     struct jsonw *w = &l->out;
-    bool whole = true;
 
     LITELLM_EACH_DEPLOYMENT (other, l, d->name) {
-        whole = whole && models_weight(l, other) % 1000 == 0;
+        weight = models_thousandths(l, other, key, 1000);
+        unit = weight % 1000 == 0 ? unit : 1;
+        largest = weight > largest ? weight : largest;
     }
-    weight = whole ? weight / 1000 : weight < 1000000 ? weight : 1000000;
+    while (largest > (i128)unit * 1000000) {
+        unit *= 10;
+    }
+    weight = (models_thousandths(l, d, key, 1000) + unit - 1) / unit;
     jsonw_obj(w);
     jsonw_kslice(w, "provider", d->provider->name);
     jsonw_kslice(w, "model", model);
@@ -142,24 +209,45 @@ static bool models_has(struct litellm *l, struct slice name)
     return false;
 }
 
-/* Returns the model_name that serves @name: the name itself, or a pattern such as "openai/" with
- * a star. It is empty if there is none. */
+static size_t models_count_stars(struct slice name)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < name.n; i++) {
+        n += name.p[i] == '*';
+    }
+    return n;
+}
+
+/* Returns the model_name that serves @name: the name itself, or the longest pattern that matches
+ * it. It is empty if there is none. */
 static struct slice models_group(struct litellm *l, struct slice name)
 {
-    if (slice_find(name, '*') < name.n) {
-        return SLICE("");
-    }
-    if (models_has(l, name)) {
+    struct slice best = SLICE("");
+
+    if (name.n == 0 || models_has(l, name)) {
         return name;
     }
     for (const struct deployment *d = l->deployments; d < l->deployments + l->n_deployments; d++) {
-        if (d->provider != NULL && slice_eq(d->model, SLICE("*")) &&
-            slice_find(d->name, '*') == d->name.n - 1 && name.n >= d->name.n &&
-            slice_glob(d->name, name)) {
-            return d->name;
+        if (d->provider != NULL && models_count_stars(d->name) == 1 && d->name.n > best.n &&
+            name.n >= d->name.n && slice_glob(d->name, name)) {
+            best = d->name;
         }
     }
-    return SLICE("");
+    return best;
+}
+
+/* Returns the provider's model for @name. Its star stands for what the model_name's has matched. */
+static struct slice models_expand(struct litellm *l, const struct deployment *d, struct slice name)
+{
+    const size_t star = slice_find(d->model, '*');
+
+    if (star == d->model.n || slice_eq(d->name, name)) {
+        return d->model;
+    }
+    return slice_str(arena_printf(&l->arena, "%.*s%.*s%.*s", (int)star, d->model.p,
+                                  (int)(name.n - d->name.n + 1), name.p + slice_find(d->name, '*'),
+                                  (int)(d->model.n - star - 1), d->model.p + star + 1));
 }
 
 /* Writes the deployments that serve @name, sorted by `order`, and returns how many it wrote. */
@@ -177,10 +265,7 @@ static size_t models_add_targets(struct litellm *l, struct slice name, size_t ro
                 order = 1001;
             }
             if (order == at && all++ < room) {
-                models_add_target(l, d,
-                                  slice_eq(group, name)
-                                      ? d->model
-                                      : slice_of(name.p + group.n - 1, name.n - group.n + 1));
+                models_add_target(l, d, models_expand(l, d, name));
                 n++;
             } else if (order > at && order < next) {
                 next = order;
@@ -229,7 +314,8 @@ struct models_plan {
     size_t n, n_targets;  /* Its targets, with and without the fallbacks. */
 };
 
-/* Appends the deployments of the names in @list. Returns whether it named any. */
+/* Appends the deployments of the names in @list, each followed by its own fallbacks. Returns
+ * whether it named any. ROUTE_PLAN_MAX bounds the recursion. */
 static bool models_add_fallbacks(struct litellm *l, struct models_plan *plan, yyjson_val *list)
 {
     yyjson_val *aliases = litellm_setting(l, "model_group_alias"), *item;
@@ -241,7 +327,8 @@ static bool models_add_fallbacks(struct litellm *l, struct models_plan *plan, yy
         struct slice name = json_slice(models_named(item));
         yyjson_val *alias = yyjson_obj_getn(aliases, name.p, name.n);
         name = alias != NULL && !models_has(l, name) ? json_slice(models_named(alias)) : name;
-        if (models_group(l, name).n == 0 || plan->n == ROUTE_PLAN_MAX) {
+        if (models_count_stars(name) > 0 || models_group(l, name).n == 0 ||
+            plan->n == ROUTE_PLAN_MAX) {
             continue;
         }
         (void)litellm_take(l, models_named(item));
@@ -254,6 +341,7 @@ static bool models_add_fallbacks(struct litellm *l, struct models_plan *plan, yy
             jsonw_arr(&l->out);
         }
         plan->n += models_add_targets(l, name, ROUTE_PLAN_MAX - plan->n);
+        (void)models_add_fallbacks(l, plan, models_fallbacks(l, "fallbacks", name));
     }
     return any;
 }
@@ -281,8 +369,9 @@ static void models_write_route(struct litellm *l, struct slice name, struct slic
     bool filtered;
 
     if (!slice_eq(route, name)) {
-        litellm_note(l, "model_name %.*s: the route is named %.*s; clients must request that name",
-                     SLICE_FMT(name), SLICE_FMT(route));
+        litellm_narrower(l,
+                         "model_name %.*s: the route is named %.*s; clients must request that name",
+                         SLICE_FMT(name), SLICE_FMT(route));
     }
     strmap_init(&plan.listed);
     (void)strmap_put(&plan.listed, of, l);
@@ -297,6 +386,8 @@ static void models_write_route(struct litellm *l, struct slice name, struct slic
     filtered = models_add_special(l, &plan, "content_policy_fallbacks", of);
     if (plan.n > plan.n_targets) {
         jsonw_arr_end(&l->out);
+        litellm_note(l, "fallbacks are tried before a failed deployment is retried, and not "
+                        "for an invalid request unless the route has `rejected: any`");
     }
     if (filtered) {
         jsonw_kstr(&l->out, "filtered", "next");
@@ -312,21 +403,28 @@ static bool models_is_new(struct litellm *l, struct slice name)
     return litellm_first_time(l, slice_str(arena_printf(&l->arena, "route %.*s", SLICE_FMT(name))));
 }
 
-/* A pattern gets no route. Clients name the provider, and their requests go straight to it. */
-static void models_note_pattern(struct litellm *l, const struct deployment *d)
+/* A route's name has at most one star. It must also not take over the requests that name a provider
+ * which the cluster had before the import. */
+static bool models_can_route(struct litellm *l, const struct deployment *d)
 {
-    const char *direct = arena_printf(&l->arena, "%.*s/*", SLICE_FMT(d->provider->name));
+    const size_t stars = models_count_stars(d->name);
+    const char *named =
+        arena_printf(&l->arena, "provider/%.*s", (int)slice_find(d->name, '/'), d->name.p);
+    bool is_foreign =
+        stars > 0 && l->from->taken != NULL && strmap_get(l->from->taken, slice_str(named)) != NULL;
 
-    if (!slice_eq(d->name, slice_str(direct)) || !slice_eq(d->model, SLICE("*"))) {
-        litellm_note(l, "model_name %.*s: clients must request %.*s/MODEL instead",
-                     SLICE_FMT(d->name), SLICE_FMT(d->provider->name));
+    for (const struct litellm_provider *p = l->providers; p != NULL; p = p->next) {
+        is_foreign = is_foreign && !slice_eq(p->name, slice_str(named + strlen("provider/")));
     }
-    if (models_is_new(l, d->name)) {
-        litellm_note(l,
-                     "model_name %.*s: a pattern gets no route, so it has no fallbacks, "
-                     "retries, timeout or cache",
-                     SLICE_FMT(d->name));
+    if (stars > 1 || is_foreign) {
+        litellm_narrower(l,
+                         "model_name %.*s: this pattern gets no route, because it %s; its models "
+                         "are at %.*s/MODEL",
+                         SLICE_FMT(d->name),
+                         is_foreign ? "names an existing provider" : "has several stars",
+                         SLICE_FMT(d->provider->name));
     }
+    return stars <= 1 && !is_foreign;
 }
 
 /* Converts {"gpt-4": "gpt-4o"}. */
@@ -338,7 +436,8 @@ static void models_aliases(struct litellm *l)
     yyjson_obj_foreach(aliases, i, n, key, value)
     {
         struct slice of = json_slice(models_named(value));
-        if (models_group(l, of).n > 0 && models_is_new(l, json_slice(key))) {
+        if (models_count_stars(of) == 0 && models_group(l, of).n > 0 &&
+            models_is_new(l, json_slice(key))) {
             (void)litellm_take(l, models_named(value));
             models_write_route(l, json_slice(key), of);
         }
@@ -367,6 +466,10 @@ static void models_limits(struct litellm *l, const struct deployment *d)
     const char *owner =
         arena_printf(&l->arena, "%.*s-%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model));
 
+    if (b.rpm.n + b.tpm.n > 0) {
+        litellm_narrower(l, "the rpm and tpm of deployments are enforced; by default, LiteLLM only "
+                            "divides traffic by them");
+    }
     litellm_add_limits(l, slice_str(owner), &m, &b);
 }
 
@@ -378,9 +481,7 @@ void litellm_models(struct litellm *l)
     litellm_prices(l);
     end = l->deployments + l->n_deployments;
     for (d = l->deployments; d < end; d++) {
-        if (d->provider != NULL && slice_find(d->name, '*') < d->name.n) {
-            models_note_pattern(l, d);
-        } else if (d->provider != NULL && models_is_new(l, d->name)) {
+        if (d->provider != NULL && models_is_new(l, d->name) && models_can_route(l, d)) {
             models_write_route(l, d->name, d->name);
         }
     }

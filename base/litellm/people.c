@@ -68,6 +68,7 @@ static struct slice people_write_team(struct litellm *l, yyjson_val *row, struct
     litellm_annotate(l, id, row);
     litellm_put_team_models(l, row);
     litellm_put_tools(l, &l->out);
+    litellm_put_records(l, &l->out);
     litellm_close(l);
     litellm_add_card(l, name);
     return name;
@@ -190,6 +191,7 @@ static void people_close_key(struct litellm *l, yyjson_val *row, struct slice id
 {
     if (l->level >= KEY_LEVEL_CLIENT) {
         jsonw_kstr(&l->out, "client", "litellm");
+        litellm_put_user_header(l, &l->out);
     }
     litellm_annotate(l, id, row);
     if (litellm_take_flag(l, litellm_look(l, l->config, "general_settings.enforce_user_param"))) {

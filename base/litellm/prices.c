@@ -1,5 +1,6 @@
 /* Converts the prices and token limits of deployments to `model` resources. */
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "base/litellm/litellm_i.h"
 #include "base/money.h"
 
@@ -137,6 +138,25 @@ static bool prices_are_set(struct litellm *l, const struct deployment *d)
            units.request != NULL || units.image != NULL;
 }
 
+/* Whether a deployment of this model is served only by the Responses API. */
+static bool prices_needs_responses(const struct litellm *l, const struct deployment *of)
+{
+    for (const struct deployment *d = l->deployments; d < l->deployments + l->n_deployments; d++) {
+        if (d->uses_responses && d->provider == of->provider && slice_eq(d->model, of->model)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool prices_close(struct litellm *l, const struct deployment *d)
+{
+    if (prices_needs_responses(l, d)) {
+        jsonw_kraw(&l->out, "profile", jsonw_single(&l->arena, "api", SLICE("responses")));
+    }
+    return litellm_close(l);
+}
+
 static void prices_write(struct litellm *l, const struct deployment *d, struct slice name)
 {
     struct jsonw *w = litellm_open(l, KIND_MODEL, name);
@@ -163,7 +183,7 @@ static void prices_write(struct litellm *l, const struct deployment *d, struct s
     if (d->provider->vendor[0] == 0) {
         jsonw_kbool(w, "reasoning_bounded", true);
     }
-    if (litellm_close(l) && units.request_is_image) {
+    if (prices_close(l, d) && units.request_is_image) {
         litellm_note(l, "model %.*s: its price per input image is charged once per request",
                      SLICE_FMT(name));
     }
@@ -175,16 +195,24 @@ static void prices_same_as(struct litellm *l, const struct deployment *d, struct
 {
     struct slice base = litellm_take_text(l, litellm_param(l, d, "base_model"), "");
 
-    if (base.n == 0 || slice_eq(base, d->model)) {
+    if (base.n == 0 && d->provider->has_own_url && strcmp(d->provider->vendor, "openai") == 0 &&
+        !slice_eq(litellm_guess_vendor(d->model), SLICE("openai"))) {
+        litellm_narrower(l,
+                         "model %.*s: budgets refuse it unless OpenAI lists its price; set its "
+                         "input_cost_per_token, which may be 0",
+                         SLICE_FMT(name));
+    }
+    base = slice_eq(base, d->model) ? SLICE("") : base;
+    if (base.n == 0 && !d->uses_responses) {
         return;
     }
-    if (slice_find(base, '/') == base.n) {
+    if (base.n > 0 && slice_find(base, '/') == base.n) {
         base = slice_str(arena_printf(&l->arena, "%s/%.*s", d->provider->vendor, SLICE_FMT(base)));
     }
-    (void)strmap_put(&l->taken, name, (void *)(uintptr_t)d);
+    (void)strmap_put(&l->noted, name, (void *)(uintptr_t)d);
     (void)litellm_open(l, KIND_MODEL, name);
-    jsonw_kslice(&l->out, "same_as", base);
-    litellm_close(l);
+    litellm_put(&l->out, "same_as", base);
+    (void)prices_close(l, d);
 }
 
 /* A model has one price, so another deployment of it can only repeat what was imported. */
@@ -209,7 +237,7 @@ static void prices_convert(struct litellm *l, const struct deployment *d)
 {
     struct slice name = slice_str(
         arena_printf(&l->arena, "%.*s/%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model)));
-    const struct deployment *first = strmap_get(&l->taken, name);
+    const struct deployment *first = strmap_get(&l->noted, name);
     bool priced = prices_are_set(l, d);
 
     if (first == NULL && !priced && d->provider->vendor[0] != 0) {
@@ -223,7 +251,7 @@ static void prices_convert(struct litellm *l, const struct deployment *d)
                          "output tokens; edit its `model` resource to change that",
                          SLICE_FMT(name), PRICES_OUTPUT_TOKENS);
         }
-        (void)strmap_put(&l->taken, name, (void *)(uintptr_t)d);
+        (void)strmap_put(&l->noted, name, (void *)(uintptr_t)d);
         prices_write(l, d, name);
         first = d; /* Its model_info may repeat its litellm_params. */
     }

@@ -1,7 +1,9 @@
 /* Converts litellm_params to providers. Deployments with the same vendor, URL and credential share
  * one provider. */
 #include "base/check.h"
+#include "base/crypto.h"
 #include "base/litellm/litellm_i.h"
+#include "base/text/split.h"
 
 #define PROVIDER_HEADERS_BYTES_MAX (1u << 20)
 
@@ -43,6 +45,7 @@ struct provider_params {  /* The provider settings of one deployment. */
     struct slice region;  /* The AWS region. */
     const char *identity; /* The cloud whose default credential chain is used, or "". */
     struct slice headers; /* A JSON object, or "". */
+    struct slice secret;  /* The part of a combined `key` that is secret, as configured. */
 };
 
 static bool provider_row(struct slice theirs, struct provider_params *a)
@@ -62,8 +65,7 @@ static bool provider_row(struct slice theirs, struct provider_params *a)
     return v != NULL;
 }
 
-/* Returns the vendor of a model that LiteLLM recognizes without a vendor prefix, or "". */
-static struct slice provider_guess(struct slice model)
+struct slice litellm_guess_vendor(struct slice model)
 {
     static const char *const known[][2] = {
         {"claude", "anthropic"}, {"gpt-", "openai"},    {"o1", "openai"},
@@ -166,21 +168,26 @@ static const char *provider_variable(struct litellm *l, struct slice theirs, con
     char *text = arena_printf(&l->arena, "%.*s%s", SLICE_FMT(theirs), tail);
 
     for (char *c = text; *c != 0; c++) {
-        *c = (char)(*c >= 'a' && *c <= 'z' ? *c - 'a' + 'A' : *c == '-' ? '_' : *c);
+        *c = (char)(*c >= 'a' && *c <= 'z' ? *c - 'a' + 'A' : *c);
+        *c = (*c >= 'A' && *c <= 'Z') || (*c >= '0' && *c <= '9') ? *c : '_';
     }
     return text;
 }
 
-/* A variable such as OPENAI_API_BASE overrides the vendor's default URL. */
+/* A variable such as OPENAI_API_BASE overrides the vendor's default URL. Returns a reference to it,
+ * or "" if it is not set. */
 static struct slice provider_default_base(struct litellm *l, const struct provider_params *a)
 {
     struct slice theirs = slice_eq(a->theirs, SLICE("ollama_chat")) ? SLICE("ollama") : a->theirs;
-    struct slice base = provider_setting(l, NULL, "", provider_variable(l, theirs, "_API_BASE"));
+    const char *name = provider_variable(l, theirs, "_API_BASE");
 
-    if (base.n == 0 && (provider_is(a, "openai") || provider_is(a, "anthropic"))) {
-        base = provider_setting(l, NULL, "", provider_variable(l, slice_str(a->ours), "_BASE_URL"));
+    if (provider_setting(l, NULL, "", name).n == 0 &&
+        (provider_is(a, "openai") || provider_is(a, "anthropic"))) {
+        name = provider_variable(l, slice_str(a->ours), "_BASE_URL");
     }
-    return base;
+    return slice_str(provider_setting(l, NULL, "", name).n > 0
+                         ? arena_printf(&l->arena, "os.environ/%s", name)
+                         : "");
 }
 
 static void provider_bedrock(struct litellm *l, yyjson_val *params, struct provider_params *a)
@@ -210,6 +217,11 @@ static void provider_bedrock(struct litellm *l, yyjson_val *params, struct provi
             a->key = slice_str(arena_printf(&l->arena, "%.*s:%.*s%s%.*s", SLICE_FMT(id),
                                             SLICE_FMT(secret), session.n > 0 ? ":" : "",
                                             SLICE_FMT(session)));
+            a->secret = provider_text(l, params, "aws_secret_access_key");
+            if (!slice_starts(a->secret, SLICE("os.environ/"))) {
+                a->secret = provider_text(l, params, "aws_session_token");
+            }
+            a->key = litellm_combined_key(l, a->key, a->secret, "ID:SECRET or ID:SECRET:SESSION");
         }
     }
     if (slice_eq(id, SLICE("os.environ/AWS_ACCESS_KEY_ID")) &&
@@ -223,14 +235,36 @@ static void provider_bedrock(struct litellm *l, yyjson_val *params, struct provi
     a->identity = a->key.n == 0 ? "aws" : "";
 }
 
-/* Builds the URL for Gemini and Claude. It stays "" for other models, and without a project. */
+/* Returns the end of the URL at which Vertex AI serves @model, or NULL. */
+static const char *provider_vertex_api(struct slice model)
+{
+    static const char *const apis[][2] = {{"claude*", "publishers/anthropic"},
+                                          {"gemini*", "publishers/google"},
+                                          {"text-*embedding*", "publishers/google"},
+                                          {"mistral*", "publishers/mistralai"},
+                                          {"codestral*", "publishers/mistralai"},
+                                          {"*-maas", "endpoints/openapi"},
+                                          {"qwen*", "endpoints/openapi"}};
+
+    for (size_t i = 0; i < ARRAY_LEN(apis); i++) {
+        if (slice_glob(slice_str(apis[i][0]), model)) {
+            return apis[i][1];
+        }
+    }
+    return NULL;
+}
+
+/* The URL stays "" for unknown models, and without a project. */
 static void provider_vertex(struct litellm *l, yyjson_val *params, struct provider_params *a)
 {
     struct slice project = provider_setting(l, params, "vertex_ai_project", NULL);
     struct slice place = provider_setting(l, params, "vertex_ai_location", NULL), host = a->base;
     struct slice account = provider_setting(l, params, "vertex_credentials", NULL);
-    bool claude = slice_starts(a->model, SLICE("claude"));
+    const char *api = provider_vertex_api(a->model);
 
+    if (slice_starts(a->model, SLICE("mistralai/"))) {
+        (void)split_next(&a->model, '/');
+    }
     project =
         project.n > 0 ? project : provider_setting(l, params, "vertex_project", "VERTEXAI_PROJECT");
     place =
@@ -244,16 +278,16 @@ static void provider_vertex(struct litellm *l, yyjson_val *params, struct provid
     }
     if (slice_search(host, SLICE("/publishers/")) < host.n) {
         a->base = slice_of(host.p, slice_search(host, SLICE("/models/")));
-    } else if (project.n > 0 && (claude || slice_starts(a->model, SLICE("gemini")))) {
+    } else if (project.n > 0 && api != NULL) {
         host.n -= slice_ends(host, SLICE("/v1")) ? 3 : 0;
-        a->base = slice_str(arena_printf(
-            &l->arena, "%.*s/v1/projects/%.*s/locations/%.*s/publishers/%s", SLICE_FMT(host),
-            SLICE_FMT(project), SLICE_FMT(place), claude ? "anthropic" : "google"));
+        a->base =
+            slice_str(arena_printf(&l->arena, "%.*s/v1/projects/%.*s/locations/%.*s/%s",
+                                   SLICE_FMT(host), SLICE_FMT(project), SLICE_FMT(place), api));
     } else {
         a->base = SLICE("");
     }
     if (slice_starts(slice_trim(account), SLICE("{"))) {
-        a->key = slice_trim(account);
+        a->key = slice_trim(provider_text(l, params, "vertex_credentials"));
     } else if (account.n > 0 && litellm_first_time(l, SLICE("vertex file"))) {
         litellm_note(
             l, "vertex_credentials: set GOOGLE_APPLICATION_CREDENTIALS to this file on each node");
@@ -295,7 +329,10 @@ static bool provider_entra(struct litellm *l, yyjson_val *params, struct provide
     }
     jsonw_obj_end(&w);
     if (own && complete) {
-        a->key = arena_slice(&l->arena, buf_slice(&out));
+        a->secret = provider_text(l, params, "client_secret");
+        a->secret = a->secret.n > 0 ? a->secret : SLICE("os.environ/AZURE_CLIENT_SECRET");
+        a->key = litellm_combined_key(l, arena_slice(&l->arena, buf_slice(&out)), a->secret,
+                                      "a JSON object with tenantId, clientId and clientSecret");
     } else if (uses_entra) {
         a->identity = "azure";
     }
@@ -317,9 +354,9 @@ static struct slice provider_headers(struct litellm *l, yyjson_val *params)
     litellm_put(&w, "OpenAI-Organization", organization);
     yyjson_obj_foreach(litellm_look(l, params, "extra_headers"), i, n, key, value)
     {
-        if (yyjson_is_str(value) || yyjson_is_raw(value)) {
-            jsonw_key_slice(&w, json_slice(key));
-            jsonw_slice(&w, provider_value(l, litellm_take_text(l, value, "")));
+        text = litellm_take_text(l, value, "");
+        if (provider_value(l, text).n > 0) {
+            litellm_put(&w, yyjson_get_str(key), litellm_public(l, json_slice(key), text));
         }
     }
     jsonw_obj_end(&w);
@@ -336,7 +373,6 @@ static void provider_complete(struct litellm *l, yyjson_val *params, struct prov
                                ? a->variable
                                : provider_variable(l, a->theirs, "_API_KEY");
 
-    a->base = a->base.n > 0 ? a->base : provider_default_base(l, a);
     a->base = provider_cut(a->base, tails, provider_is(a, "anthropic") ? 3 : 1);
     a->headers = provider_headers(l, params);
     if (provider_is(a, "bedrock")) {
@@ -351,11 +387,34 @@ static void provider_complete(struct litellm *l, yyjson_val *params, struct prov
     }
 }
 
+/* /model/info omits credentials. The vendor's variable must not be sent to a URL that somebody has
+ * entered in LiteLLM's dashboard, so each such host gets a variable of its own. */
+static void provider_saved_variable(struct litellm *l, struct provider_params *a)
+{
+    struct slice host = a->base;
+    const char *name = "HOST";
+
+    (void)split_next(&host, '/');
+    (void)split_next(&host, '/');
+    host.n = slice_find(slice_of(host.p, host.n < NAME_BYTES_MAX ? host.n : NAME_BYTES_MAX), '/');
+    /* As in Terraform, a hyphen becomes two underscores, so that it differs from a dot. */
+    for (const char *gap = "_"; host.n > 0; gap = "__") {
+        const struct slice part = split_next(&host, '-');
+        name = arena_printf(&l->arena, "%s%s%.*s", name, gap, SLICE_FMT(part));
+    }
+    a->variable = provider_variable(l, slice_str(name), "_API_KEY");
+    if (litellm_first_time(l, slice_str(a->variable))) {
+        litellm_note(
+            l, "model %.*s: /model/info omits credentials, so that of its host is read from %s",
+            SLICE_FMT(a->model), a->variable);
+    }
+}
+
 /* Returns false if the deployment's provider cannot be determined. */
 static bool provider_read(struct litellm *l, yyjson_val *params, struct slice given,
                           struct provider_params *a)
 {
-    struct slice model = provider_value(l, given), custom, unset;
+    struct slice model = provider_value(l, given), custom, base, unset;
     size_t slash = slice_find(model, '/');
 
     *a = (struct provider_params){.ours = "", .identity = ""};
@@ -370,12 +429,20 @@ static bool provider_read(struct litellm *l, yyjson_val *params, struct slice gi
     if (custom.n > 0) {
         a->theirs = custom;
     } else if (a->theirs.n == 0) {
-        a->theirs = provider_guess(model);
+        a->theirs = litellm_guess_vendor(model);
         a->theirs = a->theirs.n == 0 && a->base.n > 0 ? SLICE("openai") : a->theirs;
     }
     a->model = provider_model(model);
-    a->base = litellm_resolve(l, a->base, &unset);
-    if (unset.n > 0 && a->base.n == 0) {
+    if (litellm_text(params, "litellm_credential_name").n > 0 && a->key.n == 0 &&
+        !litellm_is_taken(l, litellm_at(params, "litellm_credential_name"))) {
+        litellm_note(l,
+                     "model %.*s: skipped, because its credential, which may hold its URL, is "
+                     "missing; add %.*s to credential_list",
+                     SLICE_FMT(a->model),
+                     SLICE_FMT(litellm_text(params, "litellm_credential_name")));
+        return false;
+    }
+    if (litellm_resolve(l, a->base, &unset).n == 0 && unset.n > 0) {
         litellm_note(
             l,
             "model %.*s: skipped, because its api_base is in the variable %.*s, which is not set",
@@ -392,7 +459,21 @@ static bool provider_read(struct litellm *l, yyjson_val *params, struct slice gi
         }
         a->ours = ""; /* Assume that an unknown server is OpenAI-compatible. */
     }
+    base = a->base.n > 0 ? a->base : provider_default_base(l, a);
+    if (litellm_take_flag(l, litellm_at(params, LITELLM_SAVED)) && a->base.n > 0 && a->key.n == 0) {
+        provider_saved_variable(l, a);
+    }
+    a->base = litellm_public(l, SLICE("api_base"), base);
+    if (a->base.n == 0 && base.n > 0) {
+        return false;
+    }
     provider_complete(l, params, a);
+    if (l->from->variable == NULL &&
+        (a->identity[0] != 0 || slice_starts(a->key, SLICE("os.environ/")))) {
+        litellm_note(l, "model %.*s: skipped, because it has no credential of its own",
+                     SLICE_FMT(a->model));
+        return false;
+    }
     return a->model.n > 0;
 }
 
@@ -431,7 +512,8 @@ static struct slice provider_before(struct litellm *l, struct slice url, const c
 
 static const char *provider_dialect(const struct provider_params *a)
 {
-    if (provider_is(a, "vertex")) {
+    if (provider_is(a, "vertex") && !slice_ends(a->base, SLICE("/mistralai")) &&
+        !slice_ends(a->base, SLICE("/openapi"))) {
         return slice_ends(a->base, SLICE("/anthropic")) ? "anthropic" : "gemini";
     }
     return provider_is(a, "anthropic") || provider_is(a, "bedrock") || provider_is(a, "gemini")
@@ -469,38 +551,27 @@ static void provider_add_address(struct litellm *l, struct jsonw *w,
     }
 }
 
-void litellm_put_key(struct litellm *l, struct jsonw *w, struct slice key)
+/* Identifies a provider in later imports too, so it must not depend on a secret. */
+static struct slice provider_stable_id(struct litellm *l, const struct provider_params *a)
 {
-    struct slice unset = SLICE(""), name = SLICE("");
+    const struct slice key = a->secret.n > 0 ? a->secret : a->key;
+    const char *id =
+        arena_printf(&l->arena, "%.*s %.*s %.*s", SLICE_FMT(a->theirs), SLICE_FMT(a->base),
+                     slice_starts(key, SLICE("os.environ/")) ? (int)key.n : 0, key.p);
+    char hex[2 * SHA256_BYTES + 1];
+    uint8_t hash[SHA256_BYTES];
 
-    if (slice_starts(key, SLICE("os.environ/"))) {
-        struct slice value = litellm_resolve(l, key, &unset);
-        name = unset;
-        key = unset.n > 0 ? SLICE("") : value;
-    }
-    if (key.n + name.n == 0) {
-        return;
-    }
-    jsonw_key(w, "api_key");
-    jsonw_obj(w);
-    litellm_put(w, "env", name);
-    litellm_put(w, "value", key);
-    jsonw_obj_end(w);
-    if (key.n > 0 && litellm_first_time(l, SLICE("credential"))) {
-        litellm_note(l, "the cluster file contains plaintext credentials from the configuration; "
-                        "delete it after you apply it");
-    }
-    if (name.n > 0 && !slice_ends(name, SLICE("_API_KEY")) && litellm_first_time(l, name)) {
-        litellm_note(l, "nodes read the variable %.*s only if secrets.env_prefix allows it",
-                     SLICE_FMT(name));
-    }
+    do { /* Providers that differ only in a secret or a header are told apart by their order. */
+        crypto_sha256(slice_str(id), hash);
+        hex_encode(hash, sizeof hash / 2, hex);
+        id = hex;
+    } while (!litellm_first_time(l, slice_str(id)));
+    return arena_slice(&l->arena, slice_str(id));
 }
 
-static struct slice provider_write(struct litellm *l, const struct provider_params *a)
+static struct slice provider_name(struct litellm *l, const struct provider_params *a)
 {
     const struct vendor *v = vendor_find(slice_str(a->ours));
-    struct slice name;
-    struct jsonw *w;
 
     if (a->base.n == 0 && (v == NULL || v->base_url == NULL) &&
         !slice_starts(a->theirs, SLICE("ollama"))) {
@@ -515,9 +586,23 @@ static struct slice provider_write(struct litellm *l, const struct provider_para
                      "look for them",
                      SLICE_FMT(a->theirs));
     }
-    name = litellm_name(l, KIND_PROVIDER, a->theirs);
-    w = litellm_open(l, KIND_PROVIDER, name);
+    return litellm_name_for(l, KIND_PROVIDER, a->theirs, provider_stable_id(l, a));
+}
+
+void litellm_provider_write(struct litellm *l, struct litellm_provider *p)
+{
+    const struct provider_params *a = p != NULL ? p->unwritten : NULL;
+    struct jsonw *w;
+
+    if (a == NULL) {
+        return;
+    }
+    p->unwritten = NULL;
+    w = litellm_open(l, KIND_PROVIDER, p->name);
     provider_add_address(l, w, a);
+    if (p->has_responses && strcmp(provider_dialect(a), "openai") == 0) {
+        jsonw_kbool(w, "responses", true);
+    }
     litellm_put(w, "identity", slice_str(a->identity));
     litellm_put_key(l, w, a->key);
     if (a->headers.n > 0) {
@@ -527,7 +612,6 @@ static struct slice provider_write(struct litellm *l, const struct provider_para
     litellm_put_discount(l, w, a->theirs);
     litellm_put_shares(l, w);
     litellm_close(l);
-    return name;
 }
 
 struct litellm_provider *litellm_provider_of(struct litellm *l, yyjson_val *params,
@@ -550,7 +634,14 @@ struct litellm_provider *litellm_provider_of(struct litellm *l, yyjson_val *para
         }
     }
     p = arena_zalloc(&l->arena, sizeof *p);
-    *p = (struct litellm_provider){l->providers, id, provider_write(l, &a), a.ours, a.theirs};
+    *p = (struct litellm_provider){.next = l->providers,
+                                   .id = id,
+                                   .name = provider_name(l, &a),
+                                   .vendor = a.ours,
+                                   .theirs = a.theirs,
+                                   .unwritten = arena_dup(&l->arena, &a, sizeof a),
+                                   .has_own_url =
+                                       a.base.n > 0 && provider_vendor_at(a.base) == NULL};
     l->providers = p;
     return p->name.n > 0 ? p : NULL;
 }

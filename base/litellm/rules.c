@@ -1,27 +1,22 @@
 /* Converts the settings of a route other than its targets. LiteLLM has many of them for each
  * deployment, so they are imported only if all deployments of the route agree. */
 #include "base/check.h"
-#include "base/litellm/litellm_i.h"
+#include "base/litellm/database_i.h"
 #include "base/mem.h"
 
-#define RULES_RETRIES_DEFAULT 2 /* That of a route without `retries`. */
+#define RULES_RETRIES_DEFAULT 2 /* LiteLLM's, and that of a route with recommended settings. */
 
 /* The members of litellm_params that are default values for requests. */
 static const char rules_defaults[] =
-    " temperature top_p top_k min_p max_tokens max_completion_tokens n seed stop logit_bias "
+    "temperature top_p top_k min_p max_tokens max_completion_tokens n seed stop logit_bias "
     "frequency_penalty presence_penalty repetition_penalty reasoning_effort reasoning thinking "
     "output_config verbosity response_format tool_choice parallel_tool_calls service_tier store "
     "user dimensions encoding_format modalities web_search_options prompt_cache_key "
-    "chat_template_kwargs safety_settings guardrailConfig ";
+    "chat_template_kwargs safety_settings guardrailConfig";
 /* The members of extra_body that a transform cannot set, or that the gateway would act on. */
 static const char rules_reserved[] =
-    " model messages input contents prompt system instructions stream stream_options provider "
-    "models fallbacks plugins transforms route usage cache metadata guardrails timeout ";
-
-static bool rules_lists(struct litellm *l, const char *words, struct slice word)
-{
-    return strstr(words, arena_printf(&l->arena, " %.*s ", SLICE_FMT(word))) != NULL;
-}
+    "model messages input contents prompt system instructions stream stream_options provider "
+    "models fallbacks plugins transforms route usage cache metadata guardrails timeout";
 
 static yyjson_val *rules_member(const struct deployment *d, const char *within, struct slice key)
 {
@@ -128,7 +123,7 @@ static void rules_retries(struct litellm *l, struct slice name, size_t needed)
         jsonw_key(&l->out, "retries");
         jsonw_obj(&l->out);
         jsonw_ku64(&l->out, "max", needed > n ? needed : n);
-        if (set) {
+        if (set && l->level >= ROUTE_LEVEL_RETRY) {
             jsonw_ku64(&l->out, "last_target", n);
         }
         jsonw_obj_end(&l->out);
@@ -150,9 +145,25 @@ static void rules_timeouts(struct litellm *l, struct slice name)
     }
 }
 
-static void rules_cache(struct litellm *l)
+/* The proxy makes only the asynchronous calls, whose names begin with an "a". */
+static bool rules_caches_calls(struct litellm *l, struct slice name, yyjson_val *types)
+{
+    const char *wanted = "acompletion";
+
+    LITELLM_EACH_DEPLOYMENT (d, l, name) {
+        if (slice_eq(litellm_text(d->info, "mode"), SLICE("embedding")) ||
+            slice_glob(SLICE("*embed*"), d->model)) {
+            wanted = "aembedding";
+        }
+    }
+    return types == NULL || litellm_has(litellm_take(l, types), slice_str(wanted));
+}
+
+static void rules_cache(struct litellm *l, struct slice name)
 {
     yyjson_val *params = litellm_look(l, l->config, "litellm_settings.cache_params");
+    yyjson_val *type = litellm_look(l, params, "type");
+    const bool is_local = yyjson_equals_str(type, "local");
     const char *ttl;
 
     /* With default_off, only requests that ask for it are cached. A route cannot do that. */
@@ -160,15 +171,23 @@ static void rules_cache(struct litellm *l)
         !litellm_take_flag(l, litellm_setting(l, "cache"))) {
         return;
     }
-    ttl = litellm_take_seconds(l, litellm_look(l, params, "ttl"));
+    (void)litellm_take(l, is_local || yyjson_equals_str(type, "redis") ? type : NULL);
+    ttl = litellm_take_seconds(
+        l, litellm_look(l, params, is_local ? "default_in_memory_ttl" : "default_in_redis_ttl"));
+    ttl = ttl != NULL ? ttl : litellm_take_seconds(l, litellm_look(l, params, "ttl"));
+    if (ttl == NULL) {
+        ttl = is_local ? "600s" : "60s"; /* These are LiteLLM's defaults. */
+    }
+    if (!rules_caches_calls(l, name, litellm_at(params, "supported_call_types"))) {
+        return;
+    }
     jsonw_key(&l->out, "cache");
     jsonw_obj(&l->out);
-    litellm_put(&l->out, "ttl", slice_str(ttl != NULL ? ttl : ""));
+    jsonw_kstr(&l->out, "ttl", ttl);
     jsonw_obj_end(&l->out);
-    if (litellm_first_time(l, SLICE("cache scope"))) {
-        litellm_note(l, "litellm_settings.cache: cached responses are separate for each key unless "
-                        "you widen `cache.scope` (docs/guides/cache.md)");
-    }
+    litellm_note(l, "litellm_settings.cache: tool calls are not cached, and cached responses "
+                    "are separate for each key unless "
+                    "you widen `cache.scope` (docs/guides/cache.md)");
 }
 
 /* Writes the defaults among the members of @within that no deployment disagrees with. */
@@ -181,8 +200,8 @@ static void rules_add_defaults(struct litellm *l, struct slice name, const char 
     LITELLM_EACH_DEPLOYMENT (d, l, name) {
         yyjson_obj_foreach(litellm_at(d->params, within), i, n, key, v)
         {
-            bool fits = *within == 0 ? rules_lists(l, rules_defaults, json_slice(key))
-                                     : !rules_lists(l, rules_reserved, json_slice(key));
+            bool fits = *within == 0 ? litellm_matches(rules_defaults, json_slice(key))
+                                     : !litellm_matches(rules_reserved, json_slice(key));
             char *json;
             if (!fits || strmap_get(written, json_slice(key)) != NULL ||
                 rules_shared(l, name, within, json_slice(key)) != v) {
@@ -262,6 +281,6 @@ void litellm_rules(struct litellm *l, struct slice name, size_t retries_needed)
     if (litellm_take_flag(l, rules_setting(l, name, "drop_params"))) {
         jsonw_kstr(&l->out, "unsupported", "drop");
     }
-    rules_cache(l);
+    rules_cache(l, name);
     rules_transform(l, name);
 }

@@ -2,7 +2,7 @@
  * file adds a note for everything else. A note names the setting but never shows its value, which
  * may be a secret. */
 #include "base/check.h"
-#include "base/litellm/litellm_i.h"
+#include "base/litellm/database_i.h"
 #include "base/money.h"
 
 #define UNUSED_OWNERS_MAX 5 /* A note names this many deployments. */
@@ -98,6 +98,16 @@ const char *litellm_take_seconds(struct litellm *l, yyjson_val *v)
 #define NO_ROUTE  "no imported route uses it"
 #define HAS_KEY   "used only for Azure deployments without an api_key"
 
+/* Without these settings, requests are served that LiteLLM refused. */
+static const char unused_restrictions[] =
+    "*.allowed_params* general_settings.custom_auth general_settings.allowed_ips "
+    "general_settings.allowed_routes "
+    "general_settings.*max_parallel_requests general_settings.enforced_params "
+    "general_settings.user_header_mappings[* "
+    "litellm_settings.guardrails *.blocked_user_list *.banned_keywords_list *.tag_budget_config "
+    "*.enable_tag_filtering "
+    "*.max_budget litellm_params.default_api_key_?pm_limit";
+
 /* Paths may be patterns. The advice is NULL for a setting that Quorate does not need. */
 static const struct {
     const char *path, *advice;
@@ -116,10 +126,21 @@ static const struct {
     {"*fallbacks*", "not imported, because it names no imported model or the route is full"},
     {"*.model_group_alias.*", "not imported, because its model is missing or its name is taken"},
     {"general_settings.database_*", NULL},
-    {"general_settings.store_model_in_db", "models that were added in LiteLLM's dashboard are not "
-                                           "in the configuration; add them manually"},
+    {"general_settings.store_model_in_db", "for the models in the database, " LITELLM_SAVE_MODELS},
+    {"general_settings.store_prompts_in_spend_logs",
+     "not imported; set the teams' `record_content`"},
+    {"*.maximum_spend_logs_retention_period", "not imported; set the teams' `record_keep`"},
+    {"*.maximum_spend_logs_*", NULL},
+    {"*.turn_off_message_logging", NULL},
+    {"general_settings.user_header_*", "not imported; a key has one `user_header`"},
+    {"general_settings.allowed_ips", "not imported; set `allowed_ips` on the keys"},
+    {"general_settings.proxy_batch_write_at", NULL},
+    {"*.enable_tag_filtering", "not imported; give targets a `when` (docs/guides/routing.md)"},
+    {"*retry_policy", "a route's `retries` apply to all kinds of errors alike"},
+    {"*.ssl_verify", "certificates are always verified; give the provider a `ca`"},
+    {"*.cache_params.mode", "with default_off, nothing is cached, even if a request asks for it"},
     {"general_settings.alerting", "use `webhook` resources (docs/guides/alerts.md)"},
-    {"general_settings.max_parallel_requests", "use `concurrency` in a `limit` resource"},
+    {"general_settings.*max_parallel_requests", "use `concurrency` in a `limit` resource"},
     {"general_settings.pass_through_endpoints", "passthrough is only available for providers"},
     {"litellm_settings.guardrails", "use `guardrail` resources (docs/guides/guardrails.md)"},
     {"litellm_settings.cache_params.host", NULL},
@@ -223,6 +244,12 @@ static void unused_walk(struct unused *u, const char *path, yyjson_val *v)
     if (litellm_is_taken(u->l, v) || yyjson_is_null(v)) {
         return;
     }
+    /* These switches are off by default, and /model/info lists several for each deployment. */
+    if (yyjson_is_false(v) && litellm_matches("*_params.use_* *_params.allow_* *_params.merge_* "
+                                              "*.enable_tag_filtering *.store_* *.blocked",
+                                              slice_str(path))) {
+        return;
+    }
     if (!unused_is_opened(u->l, v)) {
         unused_add(u, path, *unused_mark(u->l, v) == UNUSED_SEEN);
         return;
@@ -248,20 +275,48 @@ static void unused_walk(struct unused *u, const char *path, yyjson_val *v)
 
 static void unused_tell(struct litellm *l, const struct unused_note *note)
 {
-    const char *advice = note->seen ? "its value could not be imported" : "has no equivalent";
+    const char *advice =
+        note->seen ? "its value could not be imported" : "no equivalent was imported";
+    const char *owners = "";
     unsigned more = note->n_owners > UNUSED_OWNERS_MAX ? note->n_owners - UNUSED_OWNERS_MAX : 0;
 
     for (size_t i = 0; i < ARRAY_LEN(unused_known); i++) {
         if (slice_glob(slice_str(unused_known[i].path), slice_str(note->path))) {
-            advice = unused_known[i].advice != NULL ? unused_known[i].advice : "not needed";
+            advice = unused_known[i].advice;
             break;
         }
     }
-    if (note->n_owners == 0) {
-        litellm_note(l, "%s: %s", note->path, advice);
-    } else {
-        litellm_note(l, "%s (of %s%s): %s", note->path, note->owners,
-                     more > 0 ? arena_printf(&l->arena, " and %u more", more) : "", advice);
+    if (note->n_owners > 0) {
+        owners = arena_printf(&l->arena, " (of %s%s)", note->owners,
+                              more > 0 ? arena_printf(&l->arena, " and %u more", more) : "");
+    }
+    if (advice != NULL && litellm_matches(unused_restrictions, slice_str(note->path))) {
+        litellm_wider(l, "%s%s: %s", note->path, owners, advice);
+    } else if (advice != NULL) {
+        litellm_note(l, "%s%s: %s", note->path, owners, advice);
+    }
+}
+
+/* LiteLLM's dashboard saves settings in the database, where they override the configuration. */
+static void unused_stored_settings(struct litellm *l)
+{
+    LITELLM_EACH (row, litellm_at(l->tables, "LiteLLM_Config")) {
+        const char *section = arena_strdup(&l->arena, litellm_text(row, "param_name"));
+        yyjson_val *stored = litellm_json(l, row, "param_value"), *key, *v;
+        size_t i, n;
+
+        yyjson_obj_foreach(slice_ends(slice_str(section), SLICE("_settings")) ? stored : NULL, i, n,
+                           key, v)
+        {
+            const struct slice path = LITELLM_FORMAT(l, "%s.%s", section, yyjson_get_str(key));
+            const bool restricts =
+                !yyjson_is_false(v) && litellm_matches(unused_restrictions, path);
+            if (!yyjson_is_null(v) && !yyjson_equals(v, litellm_at(l->config, path.p))) {
+                litellm_report(
+                    l, restricts ? LITELLM_WIDER : LITELLM_NOTE, "setting", path,
+                    "not imported from the database; copy its value into the configuration");
+            }
+        }
     }
 }
 
@@ -280,4 +335,5 @@ void litellm_note_unused(struct litellm *l)
         unused_tell(l, note);
     }
     strmap_deinit(&u.by_path);
+    unused_stored_settings(l);
 }

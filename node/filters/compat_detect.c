@@ -59,6 +59,11 @@ static enum step_result detect_in_head(struct req *r)
     for (size_t i = 0; i < from->n; i++) {
         compat_read_header(h, from->v[i].name, from->v[i].value);
     }
+    for (size_t i = 0; r->caller.key->spec.user_header.n > 0 && i < from->n; i++) {
+        if (slice_ieq(from->v[i].name, r->caller.key->spec.user_header)) {
+            compat_add_user(h, from->v[i].value);
+        }
+    }
     naming_offer_user(r, NAMING_GATEWAY_HEADER, h->user.n > 0 ? h->user : h->users.v[0]);
     for (size_t i = 0; i < h->n_tags; i++) {
         naming_offer_tag(r, h->tag_names[i], h->tag_values[i]);

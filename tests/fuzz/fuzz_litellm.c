@@ -1,7 +1,8 @@
 /* The import of a LiteLLM installation. It must produce a JSON array of resources or an error
  * message.
  *
- * Input: config.yaml as JSON on the first line, then the output of pg_dump. */
+ * Input: config.yaml as JSON on the first line, then the output of pg_dump or, if it starts with a
+ * brace, a response of /model/info. */
 #include <stddef.h>
 #include <stdint.h>
 
@@ -23,11 +24,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct slice all = slice_of((const char *)data, n);
     size_t line = slice_find(all, '\n');
-    const struct litellm_source source = {
-        .config = slice_of(all.p, line),
-        .dump = line < n ? slice_of(all.p + line + 1, n - line - 1) : SLICE(""),
-        .now_ms = 1790000000000,
-        .variable = variable};
+    const struct slice rest = line < n ? slice_of(all.p + line + 1, n - line - 1) : SLICE("");
+    const bool is_json = slice_starts(rest, SLICE("{"));
+    const struct litellm_source source = {.config = slice_of(all.p, line),
+                                          .dump = is_json ? SLICE("") : rest,
+                                          .model_info = is_json ? rest : SLICE(""),
+                                          .now_ms = 1790000000000,
+                                          .variable = variable};
     struct errmsg err = {{0}};
     struct litellm_result result;
     yyjson_doc *doc = NULL;
