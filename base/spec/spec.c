@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/levels.h"
-#include "base/mem.h"
+#include "base/spec/order.h"
 #include "base/text/split.h"
 
 #define SPEC_OLD_TARGETS 32 /* Members below ROUTE_LEVEL refuse a route with more. */
@@ -227,49 +227,9 @@ void spec_pair_insert(struct spec_pair *pairs, size_t n, struct spec_pair p)
     pairs[at] = p;
 }
 
-static void spec_write_obj(struct jsonw *w, yyjson_val *v)
-{
-    struct spec_pair *pairs = mem_alloc((yyjson_obj_size(v) + 1) * sizeof *pairs);
-    yyjson_val *key, *value;
-    size_t i, n;
-
-    yyjson_obj_foreach(v, i, n, key, value)
-    {
-        spec_pair_insert(pairs, i, (struct spec_pair){json_slice(key), value});
-    }
-    jsonw_obj(w);
-    for (i = 0; i < n; i++) {
-        jsonw_key_slice(w, pairs[i].key);
-        spec_write(w, pairs[i].value);
-    }
-    jsonw_obj_end(w);
-    mem_free(pairs);
-}
-
-/* Depth is at most SPEC_WRITE_DEPTH_MAX, see spec_shallow(). */
 void spec_write(struct jsonw *w, yyjson_val *v)
 {
-    yyjson_val *item;
-    size_t i, n;
-
-    if (yyjson_is_obj(v)) {
-        spec_write_obj(w, v);
-    } else if (yyjson_is_arr(v)) {
-        jsonw_arr(w);
-        yyjson_arr_foreach(v, i, n, item)
-        {
-            spec_write(w, item);
-        }
-        jsonw_arr_end(w);
-    } else if (yyjson_is_str(v)) {
-        jsonw_slice(w, json_slice(v));
-    } else if (yyjson_is_raw(v)) {
-        jsonw_raw(w, slice_of(yyjson_get_raw(v), yyjson_get_len(v)));
-    } else if (yyjson_is_bool(v)) {
-        jsonw_bool(w, yyjson_get_bool(v));
-    } else {
-        jsonw_null(w);
-    }
+    (void)order_write(w, NULL, SLICE(""), v);
 }
 
 #define SPEC_WRITE_KEYS_MAX 1024

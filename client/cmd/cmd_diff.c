@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/money.h"
 #include "base/spec/spec.h"
@@ -63,6 +64,20 @@ static void diff_add_amount(struct buf *out, struct slice written)
     }
 }
 
+static bool diff_is_verbatim(const struct field *f)
+{
+    return f != NULL && (f->flags & FIELD_VERBATIM) != 0;
+}
+
+/* Whether a table's cell for @val would also be that of another value, as for "3" and 3. */
+static bool diff_is_ambiguous(yyjson_val *val)
+{
+    const struct slice text = json_slice(val);
+
+    return !yyjson_is_bool(val) && (text.n == 0 || strspn(text.p, "0123456789+-.eE") == text.n ||
+                                    field_is_word("yes no null {} []", text));
+}
+
 static void diff_add_fact(struct diff_facts *d, struct slice path, const struct field *f,
                           yyjson_val *val)
 {
@@ -76,7 +91,12 @@ static void diff_add_fact(struct diff_facts *d, struct slice path, const struct 
     d->at[d->n++] = d->text.n;
     buf_add_slice(&d->text, path);
     buf_add_str(&d->text, ": ");
-    if (yyjson_is_raw(val) || (f && f->type == FIELD_DECIMAL && yyjson_is_str(val))) {
+    if (diff_is_verbatim(f) && diff_is_ambiguous(val)) {
+        struct jsonw w;
+
+        jsonw_init(&w, &d->text);
+        jsonw_val(&w, val);
+    } else if (yyjson_is_raw(val) || (f && f->type == FIELD_DECIMAL && yyjson_is_str(val))) {
         diff_add_amount(&d->text, field_text(val));
     } else {
         table_add_cell(&d->text, val);
@@ -97,7 +117,8 @@ static void diff_add(struct diff_facts *d, struct buf *path, const struct field 
         {
             const struct field *member = t ? field_find(t, json_slice(key)) : NULL;
             buf_printf(path, "%s%s", path_n ? "." : "", yyjson_get_str(key));
-            diff_add(d, path, member, member ? member->table : NULL, item);
+            diff_add(d, path, diff_is_verbatim(f) ? f : member, member ? member->table : NULL,
+                     item);
             path->n = path_n;
         }
     } else if (yyjson_is_arr(val) && yyjson_arr_size(val)) {
@@ -105,7 +126,7 @@ static void diff_add(struct diff_facts *d, struct buf *path, const struct field 
         yyjson_arr_foreach(val, i, n, item)
         {
             buf_printf(path, "[%zu]", i);
-            diff_add(d, path, one, one ? one->table : NULL, item);
+            diff_add(d, path, diff_is_verbatim(f) ? f : one, one ? one->table : NULL, item);
             path->n = path_n;
         }
     } else {
@@ -176,14 +197,50 @@ static void diff_merge(struct buf *out, const struct diff_facts *was, const stru
     }
 }
 
+/* Reports each member that has moved ahead of another. The node sorts all but users' own JSON. */
+static void diff_add_moves(struct buf *out, struct buf *path, yyjson_val *was, yyjson_val *is)
+{
+    yyjson_arr_iter olds = yyjson_arr_iter_with(was);
+    yyjson_val *key, *item, *last_key = NULL, *last_old = NULL;
+    const size_t path_n = path->n;
+    size_t i, n;
+
+    yyjson_arr_foreach(is, i, n, item)
+    {
+        buf_printf(path, "[%zu]", i);
+        diff_add_moves(out, path, yyjson_arr_iter_next(&olds), item);
+        path->n = path_n;
+    }
+    yyjson_obj_foreach(is, i, n, key, item)
+    {
+        yyjson_val *old = yyjson_obj_getn(was, yyjson_get_str(key), yyjson_get_len(key));
+        if (old == NULL) {
+            continue;
+        }
+        if (path_n > 0 && last_old != NULL && old < last_old) {
+            buf_printf(out, "  ~ %.*s: %s now comes before %s\n", SLICE_FMT(buf_slice(path)),
+                       yyjson_get_str(last_key), yyjson_get_str(key));
+        }
+        buf_printf(path, "%s%s", path_n ? "." : "", yyjson_get_str(key));
+        diff_add_moves(out, path, old, item);
+        path->n = path_n;
+        last_key = key;
+        last_old = old;
+    }
+}
+
 void cmd_diff_add(struct buf *out, const struct field_table *t, yyjson_val *before,
                   yyjson_val *after)
 {
     struct diff_facts was, is;
+    struct buf path;
 
     diff_facts_init(&was, t, before);
     diff_facts_init(&is, t, after);
     diff_merge(out, &was, &is);
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    diff_add_moves(out, &path, before, after);
+    buf_deinit(&path);
     diff_facts_deinit(&was);
     diff_facts_deinit(&is);
 }

@@ -1,5 +1,17 @@
 #include "client/update/patch.h"
 
+#include "base/spec/order.h"
+
+static bool patch_is_same(yyjson_mut_val *a, yyjson_mut_val *b)
+{
+    yyjson_doc *x = yyjson_mut_val_imut_copy(a, NULL), *y = yyjson_mut_val_imut_copy(b, NULL);
+    const bool is = order_equal(yyjson_doc_get_root(x), yyjson_doc_get_root(y));
+
+    yyjson_doc_free(x);
+    yyjson_doc_free(y);
+    return is;
+}
+
 /* A removed member becomes a copy of @removed in @target, or is removed there if that is NULL. */
 static void patch_walk(yyjson_mut_doc *doc, yyjson_mut_val *was, yyjson_mut_val *is,
                        yyjson_mut_val *target, yyjson_mut_val *removed)
@@ -18,13 +30,14 @@ static void patch_walk(yyjson_mut_doc *doc, yyjson_mut_val *was, yyjson_mut_val 
     {
         const struct slice name = slice_of(yyjson_mut_get_str(key), yyjson_mut_get_len(key));
         yyjson_mut_val *old = yyjson_mut_obj_getn(was, name.p, name.n), *changed = value;
-        if (yyjson_mut_equals(old, value)) {
+        if (patch_is_same(old, value)) {
             continue;
         }
         if (yyjson_mut_is_obj(old) && yyjson_mut_is_obj(value)) {
             changed = yyjson_mut_obj_getn(target, name.p, name.n);
             changed = yyjson_mut_is_obj(changed) ? changed : yyjson_mut_obj(doc);
             patch_walk(doc, old, value, changed, removed);
+            changed = yyjson_mut_equals(changed, value) ? value : changed; /* For its order. */
         }
         (void)yyjson_mut_obj_put(target, yyjson_mut_val_mut_copy(doc, key),
                                  yyjson_mut_val_mut_copy(doc, changed));

@@ -5,10 +5,10 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "base/limits.h"
+#include "base/spec/order.h"
 
 #define PROMPTS_FIELDS 6
 static const char *const prompt_versions_text[PROMPTS_FIELDS] = {"messages", "model", "params",
@@ -79,15 +79,6 @@ static bool prompt_versions_has_label(yyjson_val *spec, struct slice no)
     return false;
 }
 
-static void prompt_versions_copy(struct jsonw *w, yyjson_val *v)
-{
-    size_t n = 0;
-    char *text = yyjson_val_write(v, 0, &n);
-
-    jsonw_raw(w, text != NULL ? slice_of(text, n) : SLICE("null"));
-    free(text);
-}
-
 static void prompt_versions_write_text(struct jsonw *w, yyjson_val *spec)
 {
     jsonw_obj(w);
@@ -95,7 +86,7 @@ static void prompt_versions_write_text(struct jsonw *w, yyjson_val *spec)
         yyjson_val *v = yyjson_obj_get(spec, prompt_versions_text[i]);
         if (v != NULL) {
             jsonw_key(w, prompt_versions_text[i]);
-            prompt_versions_copy(w, v);
+            jsonw_val(w, v);
         }
     }
     jsonw_obj_end(w);
@@ -132,16 +123,36 @@ static void prompt_versions_write_older(struct jsonw *w, yyjson_val *now, yyjson
     jsonw_obj_end(w);
 }
 
-uint64_t prompt_versions_next(yyjson_val *now, yyjson_val *old)
+/* No model sees the order of a message's fields, or that of the parameters themselves. */
+static bool prompt_versions_is_reordered(yyjson_val *now, yyjson_val *old)
 {
-    return old == NULL                      ? prompt_versions_no(now, 1)
-           : prompt_versions_same(now, old) ? prompt_versions_no(old, 1)
-                                            : prompt_versions_no(old, 1) + 1;
+    yyjson_val *params = yyjson_obj_get(old, "params"), *key, *value;
+    bool is = !order_equal(yyjson_obj_get(now, "config"), yyjson_obj_get(old, "config"));
+    size_t i, n;
+
+    yyjson_obj_foreach(yyjson_obj_get(now, "params"), i, n, key, value)
+    {
+        is = is ||
+             !order_equal(value, yyjson_obj_getn(params, yyjson_get_str(key), yyjson_get_len(key)));
+    }
+    return is;
 }
 
-static void prompt_versions_write(struct jsonw *w, yyjson_val *now, yyjson_val *old)
+uint64_t prompt_versions_next(yyjson_val *now, yyjson_val *old, const struct resource *stored)
 {
-    uint64_t no = prompt_versions_next(now, old);
+    if (stored == NULL) {
+        return prompt_versions_no(now, 1);
+    }
+    return prompt_versions_no(old, 1) +
+           (!prompt_versions_same(now, old) ||
+            (order_is_known(stored->spec) && prompt_versions_is_reordered(now, old)));
+}
+
+static void prompt_versions_write(struct jsonw *w, yyjson_val *now, yyjson_val *old,
+                                  const struct resource *stored)
+{
+    const uint64_t no = prompt_versions_next(now, old, stored);
+    yyjson_val *text = old != NULL && no == prompt_versions_no(old, 1) ? old : now;
     yyjson_val *key, *value;
     size_t i, n;
 
@@ -149,11 +160,11 @@ static void prompt_versions_write(struct jsonw *w, yyjson_val *now, yyjson_val *
     yyjson_obj_foreach(now, i, n, key, value)
     {
         struct slice name = json_slice(key);
-        if (prompt_versions_is_text(name) ||
-            (!slice_eq(name, SLICE("version")) &&
-             (old == NULL || !slice_eq(name, SLICE("versions"))))) {
+        if (!slice_eq(name, SLICE("version")) &&
+            (old == NULL || !slice_eq(name, SLICE("versions")))) {
             jsonw_key_slice(w, name);
-            prompt_versions_copy(w, value);
+            jsonw_val(w, prompt_versions_is_text(name) ? yyjson_obj_getn(text, name.p, name.n)
+                                                       : value);
         }
     }
     jsonw_ku64(w, "version", no);
@@ -186,7 +197,7 @@ int prompt_versions_update(struct arena *a, struct cmd_resource_op *op, const st
     if (rv == 0 && yyjson_is_obj(yyjson_doc_get_root(now))) {
         buf_init(&out, SPEC_BYTES_MAX);
         jsonw_init(&w, &out);
-        prompt_versions_write(&w, yyjson_doc_get_root(now), yyjson_doc_get_root(was));
+        prompt_versions_write(&w, yyjson_doc_get_root(now), yyjson_doc_get_root(was), old);
         if (out.full) {
             errmsg_set(err,
                        "spec: all versions are over %u KiB; a smaller `keep` lets go of old ones",
@@ -242,7 +253,7 @@ static void prompt_versions_write_rest(struct jsonw *w, yyjson_val *spec, uint64
         const uint64_t no = prompt_versions_number(json_slice(key));
         if (no != gone && no != newest) {
             jsonw_key_slice(w, json_slice(key));
-            prompt_versions_copy(w, value);
+            jsonw_val(w, value);
         }
     }
     jsonw_obj_end(w);
@@ -253,7 +264,7 @@ static void prompt_versions_write_rest(struct jsonw *w, yyjson_val *spec, uint64
         if (prompt_versions_number(field_text(value)) != gone &&
             !slice_eq(json_slice(key), label)) {
             jsonw_key_slice(w, json_slice(key));
-            prompt_versions_copy(w, value);
+            jsonw_val(w, value);
         }
     }
     jsonw_obj_end(w);
@@ -281,7 +292,7 @@ int prompt_versions_remove(struct arena *a, struct slice spec, uint64_t no, stru
     {
         if (prompt_versions_is_text(json_slice(key))) {
             jsonw_key_slice(&w, json_slice(key));
-            prompt_versions_copy(&w, value);
+            jsonw_val(&w, value);
         }
     }
     yyjson_obj_foreach(root, i, n, key, value)
@@ -290,7 +301,7 @@ int prompt_versions_remove(struct arena *a, struct slice spec, uint64_t no, stru
         if (!prompt_versions_is_text(name) && !slice_starts(name, SLICE("version")) &&
             !slice_eq(name, SLICE("labels"))) {
             jsonw_key_slice(&w, name);
-            prompt_versions_copy(&w, value);
+            jsonw_val(&w, value);
         }
     }
     jsonw_ku64(&w, "version", newest_no);

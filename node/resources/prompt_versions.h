@@ -14,7 +14,7 @@ int prompt_versions_update(struct arena *a, struct cmd_resource_op *op, const st
  * @label. Another version must remain; the highest becomes the newest. */
 int prompt_versions_remove(struct arena *a, struct slice spec, uint64_t no, struct slice label,
                            struct slice *ret);
-/* Returns the version number that the text of @now gets. @old is the stored spec, or NULL. */
-uint64_t prompt_versions_next(yyjson_val *now, yyjson_val *old);
+/* Returns the version number that the text of @now gets. @old is the spec of @stored, and both may be NULL. */
+uint64_t prompt_versions_next(yyjson_val *now, yyjson_val *old, const struct resource *stored);
 
 #endif /* NODE_RESOURCES_PROMPT_VERSIONS_H_ */

@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/spec/convert/move.h"
+#include "base/spec/order.h"
 #include "raft/command/spec_reseal.h"
 
 #define SEAL_FINGERPRINT_CHARS 8
@@ -376,6 +377,9 @@ int spec_seal(enum kind kind, struct slice name, struct slice json, struct slice
     } else if (kind == KIND_KEY &&
                spec_check_key(yyjson_doc_get_root(doc), yyjson_doc_get_root(old_doc), err) != 0) {
         rv = Q_EINVAL;
+    } else if (kind != KIND_KEY && !spec_has_credentials(kind)) {
+        order_store(&w, kind, yyjson_doc_get_root(doc), old, yyjson_doc_get_root(old_doc));
+        rv = 0;
     } else {
         rv = spec_seal_obj(kind, name, yyjson_doc_get_root(doc), yyjson_doc_get_root(old_doc),
                            seal_key, &w, err);
@@ -529,7 +533,7 @@ static void spec_show_to(const struct spec_viewer *to, enum kind kind, struct sl
             } else if (spec_is_secrets(kind, k)) {
                 spec_show_secrets(&w, kind, value, to);
             } else {
-                spec_write(&w, value);
+                (void)order_write(&w, kind_table(kind), k, value);
             }
         }
         yyjson_doc_free(doc);

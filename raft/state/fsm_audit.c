@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/spec/order.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/quotas/fsm_quota.h"
 
@@ -325,9 +326,10 @@ static bool note_is_secret(enum kind kind, struct slice key, yyjson_val *value)
            yyjson_obj_get(value, "sealed") != NULL;
 }
 
-static void note_members(struct jsonw *w, enum kind kind, yyjson_val *mine, yyjson_val *other,
-                         bool after)
+static void note_members(const struct fsm *f, struct jsonw *w, enum kind kind, yyjson_val *mine,
+                         yyjson_val *other, bool after)
 {
+    const bool has_order = f->s.level >= AUDIT_LEVEL_ORDER;
     yyjson_val *key, *value;
     size_t i, n;
 
@@ -335,7 +337,7 @@ static void note_members(struct jsonw *w, enum kind kind, yyjson_val *mine, yyjs
     yyjson_obj_foreach(mine, i, n, key, value)
     {
         yyjson_val *others = yyjson_obj_getn(other, yyjson_get_str(key), yyjson_get_len(key));
-        bool same = others != NULL && yyjson_equals(value, others);
+        bool same = has_order ? order_equal(value, others) : yyjson_equals(value, others);
         bool secret = note_is_secret(kind, json_slice(key), value);
         if ((kind == KIND_KEY && slice_eq(json_slice(key), SLICE("old_mac"))) ||
             slice_eq(json_slice(key), SLICE(ADMIN_SET))) {
@@ -346,15 +348,15 @@ static void note_members(struct jsonw *w, enum kind kind, yyjson_val *mine, yyjs
             jsonw_str(w, others == NULL ? "set" : same ? "unchanged" : "changed");
         } else if (!secret && !same) {
             jsonw_key_slice(w, json_slice(key));
-            spec_write(w, value);
+            (void)order_write(w, has_order ? kind_table(kind) : NULL, json_slice(key), value);
         }
     }
     jsonw_obj_end(w);
 }
 
 /* What is different on one side; null: there was, or is, none. */
-static void note_side(struct fsm_note *note, const char *side, enum kind kind, yyjson_val *mine,
-                      yyjson_val *other, bool after)
+static void note_side(const struct fsm *f, struct fsm_note *note, const char *side, enum kind kind,
+                      yyjson_val *mine, yyjson_val *other, bool after)
 {
     struct jsonw w;
     struct buf b;
@@ -366,7 +368,7 @@ static void note_side(struct fsm_note *note, const char *side, enum kind kind, y
     }
     buf_init(&b, FSM_NOTE_SIDE_MAX);
     jsonw_init(&w, &b);
-    note_members(&w, kind, mine, other, after);
+    note_members(f, &w, kind, mine, other, after);
     if (b.full) {
         jsonw_str(&note->w, "too large to be kept here");
     } else {
@@ -413,9 +415,9 @@ void fsm_note_resource(struct fsm *f, const struct cmd *c, const struct cmd_reso
     if (fsm_note_begin(f, &note, c,
                        fsm_note_verb(op->kind, yyjson_doc_get_root(was), yyjson_doc_get_root(is)),
                        kind_name(op->kind), op->name)) {
-        note_side(&note, "before", op->kind, yyjson_doc_get_root(was), yyjson_doc_get_root(is),
+        note_side(f, &note, "before", op->kind, yyjson_doc_get_root(was), yyjson_doc_get_root(is),
                   false);
-        note_side(&note, "after", op->kind, yyjson_doc_get_root(is), yyjson_doc_get_root(was),
+        note_side(f, &note, "after", op->kind, yyjson_doc_get_root(is), yyjson_doc_get_root(was),
                   true);
         fsm_note_end(f, &note);
     }

@@ -110,7 +110,7 @@ static int edit_save(struct update *u, struct edit_versions *e, struct slice tex
     if (rc == CLI_OK) {
         yyjson_val *spec = yyjson_obj_get(f.resources[0].val, "spec");
         e->saved = yyjson_is_obj(spec) ? yyjson_val_mut_copy(u->doc, spec) : yyjson_mut_obj(u->doc);
-        if (yyjson_mut_equals(e->shown, e->saved)) {
+        if (yyjson_mut_obj_size(patch_between(u->doc, e->shown, e->saved)) == 0) {
             terminal_eprintf("%s %s: unchanged\n", kind_name(u->kind), u->name);
         } else {
             rc = update_commit(u, e, edit_change);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/spec/order.h"
 #include "client/cmd/cmd_diff.h"
 #include "client/output.h"
 #include "client/terminal.h"
@@ -82,10 +83,27 @@ int update_open(struct update *u, const char *name, bool or_title)
     return rc != CLI_OK ? rc : update_read(u, &exists);
 }
 
-/* Returns NULL if no patch yields @spec, as when a JSON Schema gets a null. */
+static yyjson_val *update_freeze(struct update *u, yyjson_mut_val *v)
+{
+    return owned_doc(u->cli, yyjson_mut_val_imut_copy(v, NULL));
+}
+
+static struct slice update_canonical(struct update *u, yyjson_mut_val *spec)
+{
+    yyjson_val *v = update_freeze(u, spec);
+    struct jsonw w;
+
+    jsonw_init(&w, owned_buf(u->cli, CLI_FILE_BYTES_MAX));
+    if (spec_shallow(v, 0)) { /* The node refuses any other. */
+        (void)order_write(&w, kind_table(u->kind), SLICE(""), v);
+    }
+    return buf_slice(w.out);
+}
+
+/* Returns NULL if no patch yields @spec, as when a JSON Schema gets a null or another order. */
 static yyjson_mut_val *update_patch(struct update *u, yyjson_mut_val *spec)
 {
-    yyjson_mut_val *patch = patch_between(u->doc, u->spec, spec), *name;
+    yyjson_mut_val *patch = patch_between(u->doc, u->spec, spec), *name, *merged;
     size_t i, n;
 
     yyjson_mut_arr_foreach(u->named, i, n, name)
@@ -97,7 +115,8 @@ static yyjson_mut_val *update_patch(struct update *u, yyjson_mut_val *spec)
                 yyjson_mut_val_mut_copy(u->doc, yyjson_mut_obj_get(spec, field)));
         }
     }
-    return yyjson_mut_equals(yyjson_mut_merge_patch(u->doc, u->spec, patch), spec) ? patch : NULL;
+    merged = order_merge(u->doc, update_spec(u->item), update_freeze(u, patch));
+    return slice_eq(update_canonical(u, merged), update_canonical(u, spec)) ? patch : NULL;
 }
 
 static int update_send(struct update *u, yyjson_mut_val *spec, struct http_call *c)

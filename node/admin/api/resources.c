@@ -7,6 +7,7 @@
 #include "base/net/listener.h"
 #include "base/spec/convert/mend.h"
 #include "base/spec/convert/move.h"
+#include "base/spec/order.h"
 #include "base/tz.h"
 #include "node/admin/advice/advice.h"
 #include "node/admin/advice/advice_omitted.h"
@@ -23,6 +24,8 @@
 #include "node/telemetry/model/statement.h"
 #include "node/telemetry/store/row.h"
 #include "raft/state/levels/fsm_compatibility.h"
+
+#define RESOURCE_WARNING_BYTES 4096
 
 void resources_show(const struct call *c, const struct resource *r, struct buf *out)
 {
@@ -319,6 +322,45 @@ static int resource_check(struct call *c, struct slice name, const struct spec *
     return resource_check_zones(c, s, err);
 }
 
+static bool resource_has_unsorted_schema(yyjson_val *v, bool is_properties)
+{
+    yyjson_val *key, *item, *before = NULL;
+    bool has = false;
+    size_t i, n;
+
+    yyjson_arr_foreach(v, i, n, item)
+    {
+        has = has || resource_has_unsorted_schema(item, false);
+    }
+    yyjson_obj_foreach(v, i, n, key, item)
+    {
+        has = has || (is_properties && slice_cmp(json_slice(before), json_slice(key)) > 0) ||
+              resource_has_unsorted_schema(item, yyjson_equals_str(key, "properties"));
+        before = key;
+    }
+    return has;
+}
+
+/* Only the schemas of prompts and routes reach a model. */
+static void resource_warn_sorted(struct call *c, const struct cmd_resource_op *op,
+                                 struct slice written)
+{
+    yyjson_doc *doc = NULL;
+
+    if ((op->kind == KIND_PROMPT || op->kind == KIND_ROUTE) && !order_is_known(op->spec) &&
+        c->change.warning.n < RESOURCE_WARNING_BYTES &&
+        json_parse_raw_numbers(written, &doc, NULL) == 0 &&
+        resource_has_unsorted_schema(yyjson_doc_get_root(doc), false)) {
+        c->change.warning = slice_str(arena_printf(
+            &c->arena,
+            "%.*s%s%s %.*s: an earlier release stored its schema in alphabetical order, which "
+            "stays until you also change %s",
+            SLICE_FMT(c->change.warning), c->change.warning.n > 0 ? "; " : "", kind_name(op->kind),
+            SLICE_FMT(op->name), op->kind == KIND_PROMPT ? "its text or note" : "a value"));
+    }
+    yyjson_doc_free(doc);
+}
+
 /* Seals secrets, keeps what "sealed:..." stands for, and checks the form. On the raft loop, where
  * the stored spec is. */
 bool resources_prepare(struct call *c, struct cmd_resource_op *op)
@@ -328,6 +370,7 @@ bool resources_prepare(struct call *c, struct cmd_resource_op *op)
     const struct resource *old = fsm_get(f, op->kind, op->name, &found) ? &found : NULL;
     struct errmsg err = {{0}};
     struct slice stored = old != NULL ? old->spec : SLICE("");
+    const struct slice written = op->spec;
     struct spec spec;
     struct buf sealed;
     int rv = 0;
@@ -348,6 +391,7 @@ bool resources_prepare(struct call *c, struct cmd_resource_op *op)
                              &sealed, &err);
     if (rv == 0) {
         op->spec = arena_slice(&c->arena, buf_slice(&sealed));
+        resource_warn_sorted(c, op, written);
         rv = spec_parse_new(op->kind, op->name, op->spec, &c->arena, &spec, &err);
         rv = rv != 0 ? rv : resource_check(c, op->name, &spec, &err);
         /* While some members run an older version, they would refuse what the others take. */
@@ -508,8 +552,7 @@ static bool resource_merge(struct call *c, const struct resource *r, struct cmd_
     if (json_parse_raw_numbers(buf_slice(&shown), &doc, NULL) == 0 &&
         json_parse_raw_numbers(op->spec, &patch, NULL) == 0) {
         text = yyjson_mut_val_write(
-            yyjson_merge_patch(merged, yyjson_doc_get_root(doc), yyjson_doc_get_root(patch)), 0,
-            &n);
+            order_merge(merged, yyjson_doc_get_root(doc), yyjson_doc_get_root(patch)), 0, &n);
     }
     if (text == NULL) {
         call_error(c, 400, "invalid_request", "%s %.*s: the patch cannot be merged.",

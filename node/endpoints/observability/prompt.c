@@ -171,7 +171,8 @@ static void prompt_write_aliases(struct jsonw *w, yyjson_val *old, struct slice 
     jsonw_arr_end(w);
 }
 
-static uint64_t prompt_next(const struct prompt_draft *p, yyjson_val *old)
+static uint64_t prompt_next(const struct prompt_draft *p, yyjson_val *old,
+                            const struct resource *stored)
 {
     yyjson_doc *doc;
     uint64_t no = 1;
@@ -184,7 +185,7 @@ static uint64_t prompt_next(const struct prompt_draft *p, yyjson_val *old)
     prompt_write_text(&w, p);
     jsonw_obj_end(&w);
     if (json_parse_raw_numbers(buf_slice(&text), &doc, NULL) == 0) {
-        no = prompt_versions_next(yyjson_doc_get_root(doc), old);
+        no = prompt_versions_next(yyjson_doc_get_root(doc), old, stored);
         yyjson_doc_free(doc);
     }
     buf_deinit(&text);
@@ -192,7 +193,7 @@ static uint64_t prompt_next(const struct prompt_draft *p, yyjson_val *old)
 }
 
 static void prompt_write(struct jsonw *w, const struct prompt_txn *q, struct slice own,
-                         yyjson_val *old, yyjson_val *labels)
+                         const struct resource *stored, yyjson_val *old, yyjson_val *labels)
 {
     static const char *const text[] = {"messages", "model", "params", "config", "note", "chat"};
     bool adds = q->what == PROMPT_ADD;
@@ -204,7 +205,7 @@ static void prompt_write(struct jsonw *w, const struct prompt_txn *q, struct sli
     for (size_t i = 0; i < 6 && !adds; i++) {
         prompt_copy(w, old, text[i]);
     }
-    prompt_write_labels(w, old, labels, adds ? prompt_next(&q->draft, old) : q->no);
+    prompt_write_labels(w, old, labels, adds ? prompt_next(&q->draft, old, stored) : q->no);
     prompt_write_aliases(w, old, own, q->draft.name);
     if (adds && q->draft.tags.n > 0) {
         prompt_member(w, "tags", q->draft.tags);
@@ -237,7 +238,7 @@ static int prompt_update(struct txn *c, const struct prompt_txn *q, struct slice
     }
     buf_init(&out, 4 * SPEC_BYTES_MAX);
     jsonw_init(&w, &out);
-    prompt_write(&w, q, own, yyjson_doc_get_root(was), yyjson_doc_get_root(labels));
+    prompt_write(&w, q, own, old, yyjson_doc_get_root(was), yyjson_doc_get_root(labels));
     if (out.full || out.n > SPEC_BYTES_MAX) {
         errmsg_set(&c->err, "the prompt exceeds %u KiB", SPEC_BYTES_MAX >> 10);
         rv = Q_EINVAL;

@@ -34,13 +34,32 @@ static bool merge_tags(struct jsonw *w, struct slice newer, struct slice older,
     return ok;
 }
 
+/* An updated member keeps its place, and new ones follow. */
 static bool merge_objects(struct jsonw *w, struct slice newer, struct slice older,
-                          struct strmap *taken)
+                          struct strmap *unwritten)
 {
-    bool ok;
+    yyjson_doc *docs[2] = {NULL, NULL};
+    const bool ok = json_parse_raw_numbers(older, &docs[0], NULL) == 0 &&
+                    json_parse_raw_numbers(newer, &docs[1], NULL) == 0;
+    yyjson_val *key, *value;
+    size_t i, n;
 
+    yyjson_obj_foreach(yyjson_doc_get_root(docs[1]), i, n, key, value)
+    {
+        (void)strmap_put(unwritten, json_slice(key), value);
+    }
     jsonw_obj(w);
-    ok = jsonw_merge(w, newer, taken) && jsonw_merge(w, older, taken);
+    for (size_t k = 0; k < 2; k++) {
+        yyjson_obj_foreach(yyjson_doc_get_root(docs[k]), i, n, key, value)
+        {
+            const yyjson_val *update = strmap_remove(unwritten, json_slice(key));
+            if (k == 0 || update != NULL) {
+                jsonw_key_slice(w, json_slice(key));
+                jsonw_val(w, update != NULL ? update : value);
+            }
+        }
+        yyjson_doc_free(docs[k]);
+    }
     jsonw_obj_end(w);
     return ok;
 }
