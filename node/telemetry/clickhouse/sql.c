@@ -338,7 +338,7 @@ static void sql_bound(const char *test, uint64_t v, struct buf *out)
 
 void sql_texts(struct buf *out)
 {
-    buf_add_str(out, "array(''");
+    buf_add_str(out, "concat(''");
     for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {
         if (sql_columns[i].text && sql_columns[i].tag != QUERY_TAG_parts) {
             buf_add_str(out, ", ");

@@ -65,7 +65,7 @@ void sql_text(struct slice v, struct buf *out);     /* Writes a literal. */
 void sql_names(bool with_content, struct buf *out); /* Of the columns, each with a comma. */
 void sql_fields(row_tags tags, struct buf *out);    /* The names of some, between commas. */
 void sql_field(unsigned tag, struct buf *out);
-void sql_texts(struct buf *out); /* Writes an array of all text columns. */
+void sql_texts(struct buf *out); /* Writes all text columns as one text. */
 /* Selects every column, with those not in @tags empty, so that all results have one layout. */
 void sql_select(row_tags tags, struct buf *out);
 

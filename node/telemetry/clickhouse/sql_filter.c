@@ -163,49 +163,44 @@ static void sql_text_term(const struct sql_term *t)
     }
 }
 
+/* One match() for a whole row is several times as fast as one for each column. It can also match
+ * across two columns, but a search in all of them is never exact, so the node checks the result. */
 static void sql_search_term(const struct sql_scope *s, const struct predicate *p, struct buf *out)
 {
-    const bool is_anywhere = p->operand.field->how == HOW_SEARCH;
-
     if (!sql_readable_takes(predicate_needle(p))) {
         buf_add_u8(out, '1');
         return;
     }
-    buf_add_str(out, is_anywhere ? "arrayExists(one -> match(one" : "match(");
-    if (!is_anywhere) {
+    buf_add_str(out, "match(");
+    if (p->operand.field->how == HOW_SEARCH) {
+        sql_texts(out);
+    } else {
         sql_operand(s, &p->operand, out);
     }
     buf_add_str(out, ", ");
     sql_readable(predicate_needle(p),
                  p->op == PREDICATE_LIKE ? READABLE_SAME_CASE : READABLE_ANY_CASE, out);
-    if (is_anywhere) {
-        buf_add_str(out, "), ");
-        sql_texts(out);
-    }
     buf_add_u8(out, ')');
 }
 
-static void sql_sifted(const struct sql_scope *s, const struct predicate *p, const char *select,
-                       struct buf *out)
+/* Items lack content, so they pass if a stored row of their trace does, or one of its requests.
+ * The join finds both in one scan, and holds only the hits in memory. */
+static void sql_sieve(const struct sql_scope *s, const struct predicate *p, struct buf *out)
 {
     struct sql_scope stored = *s;
 
     stored.view = SQL_STORED;
-    buf_add_str(out, select);
+    buf_add_str(out, "(team, " SQL_TRACE ") IN (SELECT hit_team, "
+                     "arrayJoin([hit_trace, ifNull(call_trace, '')]) "
+                     "FROM (SELECT team, request_id, " SQL_TRACE " AS call_trace");
+    sql_filter_from(s, SQL_JOINED_TABLE, out);
+    buf_add_str(out,
+                " AND request_id != '') AS calls ALL RIGHT JOIN (SELECT DISTINCT team AS hit_team, "
+                "if(kind = 0, id, '') AS hit_id, " SQL_TRACE " AS hit_trace");
     sql_filter_from(s, SQL_TABLE, out);
     buf_printf(out, " AND kind <= %d AND ", ROW_TRACE);
     sql_filter_term(&stored, p, out);
-    buf_add_u8(out, ')');
-}
-
-/* Items lack content, so they pass if a stored row of their trace does, or one of its requests. */
-static void sql_sieve(const struct sql_scope *s, const struct predicate *p, struct buf *out)
-{
-    sql_sifted(s, p, "(team, " SQL_TRACE ") IN (SELECT team, " SQL_TRACE, out);
-    buf_add_str(out, " OR (team, " SQL_TRACE ") IN (SELECT team, " SQL_TRACE);
-    sql_filter_from(s, SQL_JOINED_TABLE, out);
-    sql_sifted(s, p, " AND (team, request_id) IN (SELECT team, id", out);
-    buf_add_u8(out, ')');
+    buf_add_str(out, ") AS hits ON calls.team = hits.hit_team AND calls.request_id = hits.hit_id)");
 }
 
 static void sql_leaf(const struct sql_scope *s, const struct predicate *p, struct buf *out)

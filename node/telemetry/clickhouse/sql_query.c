@@ -117,6 +117,13 @@ void sql_query_seeds(const struct sql_scope *s, const struct sql_seeds *q, struc
     } else {
         sql_stored(&period, out);
     }
+    if (q->listed_us > 0 && joined_sieve(s->statement) != NULL) {
+        /* Without older items, this constant saves a second scan of the same text. */
+        buf_add_str(out, " AND (SELECT count() FROM (SELECT 1");
+        sql_filter_from(s, of_items ? SQL_ITEMS_TABLE : SQL_TABLE, out);
+        buf_printf(out, " AND least(seen_us, " SQL_START ") < %" PRIu64 " LIMIT 1)) > 0",
+                   q->listed_us);
+    }
     sql_seed_rows(&period, q, out);
     if (q->after != NULL) {
         buf_printf(out, " AND (ranked, place, team, seed) > (%" PRIu64 ", %" PRIu64 ", ",

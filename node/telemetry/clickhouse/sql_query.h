@@ -14,10 +14,11 @@ struct sql_seeds {
     bool is_ranked, ranks_by_start;
     const struct sql_seed *after; /* NULL for the first ones. */
     size_t limit;
-    bool all_tangled;  /* The finished rows cannot be used. */
-    bool only_tangled; /* sql_groups() counts the others. */
-    bool is_rough;     /* Any request that names a trace is tangled, which saves a subquery. */
-    uint64_t since_us; /* Items that start earlier are left out. */
+    bool all_tangled;   /* The finished rows cannot be used. */
+    bool only_tangled;  /* sql_groups() counts the others. */
+    bool is_rough;      /* Any request that names a trace is tangled, which saves a subquery. */
+    uint64_t since_us;  /* Items that start earlier are left out. */
+    uint64_t listed_us; /* If not 0, the items since then have been listed already. */
 };
 
 /* Returns the scope of @s for all teams, from which the caller may go on. */

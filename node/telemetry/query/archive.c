@@ -41,6 +41,7 @@ struct archive_run {
     bool has_after, has_more;
     bool is_rough;      /* Most pages need only their first seeds. Further ones begin again. */
     uint64_t window_us; /* A page of the newest items first reads only those since then. */
+    uint64_t listed_us; /* That time, once they have been read. */
     /* Rows. */
     struct buf traces;
     uint64_t first_us;
@@ -326,6 +327,7 @@ void archive_rewind(struct query_run *r)
         a->is_rough =
             (r->flags & SCAN_RANKED) != 0 && s->source == FROM_TRACES && !archive_is_tangled(a);
         a->window_us = has_window ? top_us - ARCHIVE_DAY_US : 0;
+        a->listed_us = 0;
         a->has_after = false;
         a->has_more = !a->has_failed;
     }
@@ -366,6 +368,7 @@ static void archive_on_seeds(struct records_query *q)
     archive_end_ask(a, q->status == 0 && (rest.n == 0 || a->has_more));
     if (!a->has_more && !a->has_failed && a->window_us > 0) {
         a->after = (struct sql_seed){.is_ranked = true, .lead = ~a->window_us};
+        a->listed_us = a->window_us;
         a->window_us = 0;
         a->has_after = false;
         a->has_more = true;
@@ -383,7 +386,8 @@ void archive_seeds(struct query_run *r, run_step then)
                                 .all_tangled = archive_is_tangled(a),
                                 .only_tangled = (r->flags & SCAN_RECENT) != 0,
                                 .is_rough = a->is_rough,
-                                .since_us = a->window_us};
+                                .since_us = a->window_us,
+                                .listed_us = a->listed_us};
 
     if (a->has_failed) {
         then(r);
