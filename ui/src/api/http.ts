@@ -1,4 +1,5 @@
 // Sends one request to the admin API, and turns every failure into an ApiError.
+import { parseLossless, stringifyLossless } from '../lib/json';
 
 export class ApiError extends Error {
   // `details` holds the other members of the response's `error` object.
@@ -31,11 +32,11 @@ async function errorOf(response: Response): Promise<ApiError> {
 export async function fetchAdmin(method: string, path: string, body?: unknown,
   options: RequestOptions = {}): Promise<Response> {
   const init: RequestInit = { method, cache: 'no-store', credentials: 'omit', ...options };
-  if (body !== undefined) init.body = typeof body === 'string' || body instanceof Blob ? body : JSON.stringify(body);
+  if (body !== undefined) init.body = typeof body === 'string' || body instanceof Blob ? body : stringifyLossless(body);
   const response = await fetch(`/admin/v1/${path}`, init).catch(() => Promise.reject(unreachable()));
   if (!response.ok) throw await errorOf(response);
   return response;
 }
 
 export const readJson = <T>(response: Response): Promise<T> =>
-  (response.json() as Promise<T>).catch(() => Promise.reject(unreachable()));
+  (response.text().then(parseLossless) as Promise<T>).catch(() => Promise.reject(unreachable()));

@@ -1,4 +1,5 @@
 // Formats numbers, amounts and times. A missing value is shown as a dash.
+import { stringifyLossless } from './json';
 import { currentZone } from './zone';
 
 export type Numeric = number | string | null | undefined;
@@ -124,4 +125,4 @@ export function relativeTime(at: Instant): string {
 
 // Formats content from a client, which may be any JSON value.
 export const asText = (value: unknown): string =>
-  (typeof value === 'string' ? value : JSON.stringify(value, null, 2) ?? '');
+  (typeof value === 'string' ? value : stringifyLossless(value, 2));

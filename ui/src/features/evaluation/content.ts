@@ -1,5 +1,5 @@
 // Inputs and outputs as short texts, for tables and forms.
-import { asText } from '../../lib';
+import { asText, parseLossless, stringifyLossless } from '../../lib';
 import { readSide, textOf } from '../conversation';
 
 /** The text of the last message, if the value is a conversation that ends with one that has only text. */
@@ -13,7 +13,7 @@ export const plainOutput = (value: unknown): unknown => lastText(value, 'output'
 
 export function preview(value: unknown, side: 'input' | 'output'): string {
   if (value === null || value === undefined) return '';
-  const text = lastText(value, side) || (typeof value === 'string' ? value : JSON.stringify(value));
+  const text = lastText(value, side) || (typeof value === 'string' ? value : stringifyLossless(value));
   return text.slice(0, 1000).replace(/\n\s*\n/g, '\n');
 }
 
@@ -24,7 +24,7 @@ export function fromEditable(text: string, original?: unknown): unknown {
   if (text === toEditable(original)) return original ?? null;
   if (text.trim() === '') return null;
   try {
-    return /^\s*[[{]/.test(text) ? JSON.parse(text) as unknown : text;
+    return /^\s*[[{]/.test(text) ? parseLossless(text) : text;
   } catch {
     return text;
   }

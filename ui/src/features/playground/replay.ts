@@ -1,4 +1,5 @@
 // Turns a recorded request or span, of any API, into a chat completion that the playground can send.
+import { stringifyLossless } from '../../lib/json';
 import { Message, Part, readSide, toMessages } from '../conversation';
 import { isObject } from '../prompts/draft';
 import { PromptMessage, PromptText } from '../prompts/model';
@@ -16,7 +17,7 @@ export interface Recorded {
 }
 
 const objects = (value: unknown): Fields[] => (Array.isArray(value) ? value.filter(isObject) : []);
-const asText = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value ?? {}));
+const asText = (value: unknown): string => (typeof value === 'string' ? value : stringifyLossless(value ?? {}));
 
 /** The members that the playground sets itself. */
 const OWN = ['model', 'stream', 'stream_options'];

@@ -1,5 +1,5 @@
 // Messages and parameters while they are edited. They are kept as text, so that unfinished JSON survives a reload.
-import { readAmount } from '../../lib';
+import { parseLossless, readAmount, stringifyLossless } from '../../lib';
 import { placeholderOf, PromptMessage } from './model';
 
 export const PLACEHOLDER = 'placeholder';
@@ -28,7 +28,7 @@ export const isObject = (value: unknown): value is Record<string, unknown> =>
 export function parseJson<T>(text: string, what: string, expected: string, fits: (value: unknown) => value is T): T {
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseLossless(text);
   } catch (error) {
     throw Object.assign(error as Error, { message: `${what}: this is not valid JSON. ${(error as Error).message}` });
   }
@@ -43,7 +43,7 @@ export const blankMessage = (role: string, text = ''): DraftMessage => ({ id: ne
 export function toDraftMessage(message: PromptMessage): DraftMessage {
   const { role = '', content, ...rest } = message;
   if (placeholderOf(message)) return blankMessage(PLACEHOLDER, placeholderOf(message));
-  if (typeof content !== 'string' || 'tool_calls' in rest) return blankMessage(RAW, JSON.stringify(message, null, 2));
+  if (typeof content !== 'string' || 'tool_calls' in rest) return blankMessage(RAW, stringifyLossless(message, 2));
   return { ...blankMessage(role, content), rest };
 }
 
@@ -66,14 +66,14 @@ export function looseMessages(messages: DraftMessage[]): PromptMessage[] {
 export function toDraftParams(params: Record<string, unknown> = {}): DraftParams {
   const { tools, ...rest } = params;
   const number = (name: string) => (typeof rest[name] === 'number' ? String(rest[name]) : '');
-  const hasField = (name: string) => NUMBERS.some((known) => known === name) && number(name) !== '';
-  const more = Object.fromEntries(Object.entries(rest).filter(([name]) => !hasField(name)));
+  const more = { ...rest };
+  for (const name of NUMBERS.filter(number)) delete more[name];
   return {
     temperature: number('temperature'),
     top_p: number('top_p'),
     max_tokens: number('max_tokens'),
-    tools: tools === undefined ? '' : JSON.stringify(tools, null, 2),
-    more: Object.keys(more).length === 0 ? '' : JSON.stringify(more, null, 2),
+    tools: tools === undefined ? '' : stringifyLossless(tools, 2),
+    more: Object.keys(more).length === 0 ? '' : stringifyLossless(more, 2),
   };
 }
 

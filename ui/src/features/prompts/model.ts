@@ -1,4 +1,5 @@
 // A stored prompt, its versions and its variables.
+import { stringifyLossless } from '../../lib/json';
 
 export interface PromptMessage {
   role?: string;
@@ -64,7 +65,7 @@ export function findVersion(prompts: Prompt[], reference: string): { prompt: Pro
 export const placeholderOf = (message: PromptMessage): string =>
   message.type === 'placeholder' && typeof message.name === 'string' ? message.name : '';
 
-const pretty = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value, null, 2));
+const pretty = (value: unknown): string => (typeof value === 'string' ? value : stringifyLossless(value, 2));
 
 function messageLines(message: PromptMessage): string[] {
   if (placeholderOf(message)) return ['', `[placeholder: ${placeholderOf(message)}]`];

@@ -1,7 +1,7 @@
 // Reads the content of a list's rows, and exports it.
 import { collect, Items, Query, term } from '../../api';
 import { Column, exportRows, toast } from '../../design';
-import { count, saveFile } from '../../lib';
+import { count, saveFile, stringifyLossless } from '../../lib';
 import { Row } from './types';
 
 const MOST_EXPORTED = 10_000;
@@ -32,12 +32,12 @@ export async function loadContent<T extends Row>(query: Query, rows: T[]): Promi
 export type Format = 'csv' | 'jsonl';
 
 const cellOf = (value: unknown): string | undefined =>
-  (typeof value === 'string' ? value : JSON.stringify(value ?? undefined));
+  (typeof value === 'string' ? value : stringifyLossless(value ?? undefined) || undefined);
 
 // CSV has the table's columns, with the whole input and output in place of their previews. JSON Lines has every field.
 export function saveContent<T extends Row>(label: string, columns: Column<T>[], rows: T[], format: Format): void {
   if (format === 'jsonl') {
-    const lines = rows.map((row) => `${JSON.stringify(row)}\n`);
+    const lines = rows.map((row) => `${stringifyLossless(row)}\n`);
     saveFile(`${label.toLowerCase()}.jsonl`, new Blob(lines, { type: 'application/x-ndjson' }));
   } else {
     exportRows<T>(label, [

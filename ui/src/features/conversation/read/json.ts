@@ -1,4 +1,5 @@
 // Accessors for JSON of unknown shape. None of them throws.
+import { parseLossless, stringifyLossless } from '../../../lib/json';
 
 export type Fields = Record<string, unknown>;
 
@@ -19,7 +20,7 @@ export const firstText = (...values: unknown[]): string =>
 // Reads a list, also one that `unflatten` left as an object with numeric keys.
 export function list(value: unknown): unknown[] {
   if (Array.isArray(value)) return value;
-  return isFields(value) && Object.keys(value).every((key) => /^\d+$/.test(key)) ? Object.values(value) : [];
+  return isFields(value) && Object.keys(value).every((key) => /^\d+$/.test(key)) ? Object.values({ ...value }) : [];
 }
 
 // Parses an object or a list that was encoded as a string, even repeatedly. Other values stay as they are.
@@ -27,7 +28,7 @@ export function decode(value: unknown): unknown {
   let inner = value;
   for (let i = 0; i < 3 && typeof inner === 'string' && /^\s{0,8}["[{]/.test(inner); i++) {
     try {
-      inner = JSON.parse(inner);
+      inner = parseLossless(inner);
     } catch {
       break;
     }
@@ -58,7 +59,7 @@ export function unflatten(flat: Fields): Fields {
 export function stringify(value: unknown, indent = 2): string {
   if (typeof value === 'string') return value;
   try {
-    return JSON.stringify(value, null, indent) ?? '';
+    return stringifyLossless(value, indent);
   } catch {
     return '(nested too deeply to show)';
   }

@@ -2,7 +2,7 @@ import icon from 'icons/database-add.svg';
 import { useState } from 'react';
 import { call, refreshAll, useList } from '../../../api';
 import { Button, Caveats, Checkbox, Dialog, Field, Form, toast } from '../../../design';
-import { count, link, plural } from '../../../lib';
+import { count, link, plural, stringifyLossless } from '../../../lib';
 import { Suggesting } from '../../resources';
 import { plainOutput } from '../content';
 import { createDataset, Dataset, importPath } from './model';
@@ -14,7 +14,7 @@ const MOST_BYTES = 320 * 1024;
 // An upload ends after this many characters, which is well within its limit.
 const UPLOAD_CHARACTERS = 2_000_000;
 
-const fits = (value: unknown): boolean => new Blob([JSON.stringify(value ?? '')]).size <= MOST_BYTES;
+const fits = (value: unknown): boolean => new Blob([stringifyLossless(value ?? '')]).size <= MOST_BYTES;
 
 /** Returns lines of JSON for the records that can be items, oldest first. */
 function linesOf(records: Recorded[], keepsOutput: boolean): string[] {
@@ -22,7 +22,7 @@ function linesOf(records: Recorded[], keepsOutput: boolean): string[] {
     id: span ?? trace, input, expected: keepsOutput ? plainOutput(output) : undefined,
     source_trace_id: trace, source_span_id: span,
   })).filter(({ input, expected }) => fits(input) && fits(expected));
-  return [...new Map(items.reverse().map((item) => [item.id, JSON.stringify(item)])).values()];
+  return [...new Map(items.reverse().map((item) => [item.id, stringifyLossless(item)])).values()];
 }
 
 function AddDialog({ team, count: selected, load, onClose }: AddManyProps & { onClose(): void }): JSX.Element {

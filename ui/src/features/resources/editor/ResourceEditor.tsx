@@ -12,7 +12,7 @@ import { ObjectFields } from './SpecForm';
 import { TeamBudgetFields } from './TeamBudget';
 import { BlockedFiles, Templates } from './Templates';
 import { Editing, Start, useEditing } from './useEditing';
-import { isSame, Spec, toJson, toYaml } from './values';
+import { isIdentical, Spec, toJson, toYaml } from './values';
 import './editor.css';
 
 export interface ResourceEditorProps {
@@ -74,10 +74,10 @@ function Review({ kind, editing: { review, conflict } }: { kind: string; editing
     <>
       {conflict && <Notice tone="warn">{conflict}</Notice>}
       {review.warnings.map((warning) => <Warning key={warning} kind={kind} text={warning} />)}
-      {isSame(review.was, review.spec)
+      {isIdentical(review.was, review.spec)
         ? <Notice>Nothing changes.</Notice>
         : <Diff label="Changes" before={text(review.was)} after={[text(review.spec), ...review.budgets.map(toYaml)].join('---\n')} />}
-      {hasForecast(kind, review.was !== null) && !isSame(review.was, review.spec)
+      {hasForecast(kind, review.was !== null) && !isIdentical(review.was, review.spec)
         && <Forecast change={toJson({ resources: [{ kind, name: review.draft.name, spec: review.draft.spec }] })} />}
     </>
   );

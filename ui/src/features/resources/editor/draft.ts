@@ -2,7 +2,7 @@
 import { plainError } from '../../../lib';
 import { withoutCommands } from './help';
 import { FieldSchema, KindSchema, labelOf, mapFields, rootOf } from './schema';
-import { isSame, isSpec, parseYaml, Spec, toYaml, Value } from './values';
+import { isIdentical, isSpec, parseYaml, Spec, toYaml, Value } from './values';
 
 export interface Draft { name: string; spec: Spec }
 // `text` names fields by their labels, and `original` as YAML does.
@@ -51,10 +51,10 @@ export function draftFromYaml(kind: KindSchema, text: string, source: Draft): Dr
 
 // Applies the changes from `base` to `mine` on top of `theirs`. Where both changed a value, mine wins.
 export function rebase(base: Value | undefined, mine: Value | undefined, theirs: Value | undefined): Value | undefined {
-  if (isSame(base, mine)) return theirs;
-  if (!isSpec(mine) || !isSpec(theirs)) return mine;
+  if (isIdentical(base, mine)) return theirs;
+  if (isIdentical(base, theirs) || !isSpec(mine) || !isSpec(theirs)) return mine;
   const was = isSpec(base) ? base : {};
-  return Object.keys({ ...theirs, ...mine })
+  return Object.keys({ ...mine, ...theirs })
     .reduce((spec, name) => withMember(spec, name, rebase(was[name], mine[name], theirs[name])), {});
 }
 

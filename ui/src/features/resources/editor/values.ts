@@ -1,5 +1,6 @@
 // Specs as JSON and YAML. Numbers keep their digits: JavaScript would send 0.0000001 as 1e-7 and round large ones.
 import yaml from 'js-yaml';
+import { parseLossless, withOrder } from '../../../lib/json';
 
 export class Exact {
   constructor(readonly text: string) {}
@@ -22,23 +23,22 @@ const toNumber = (text: string): number | Exact => (String(Number(text)) === tex
 // Other spellings, such as "10k" or "500 USD", stay text for the server to read.
 export const numberOrText = (text: string): Value => (NUMBER.test(text) ? toNumber(text) : text);
 
-export function parseJson(text: string): unknown {
-  // Every number becomes a string that starts with "n", and every string value one that starts with "s".
-  const marked = text.replace(/("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|-?\d[\d.eE+-]*/g,
-    (token, quoted?: string, colon?: string) => (colon ? token : quoted ? `"s${token.slice(1)}` : `"n${token}"`));
-  return JSON.parse(marked, (_, v: unknown) => (
-    typeof v !== 'string' ? v : v.startsWith('n') ? toNumber(v.slice(1)) : v.slice(1)));
-}
+export const parseJson = (text: string): unknown => parseLossless(text, toNumber);
 
-// Members are sorted, so equal values have equal text.
-export function toJson(v: Value | undefined): string {
+function write(v: Value | undefined, keysOf: (spec: Spec) => string[]): string {
   if (v instanceof Exact) return v.text;
-  if (Array.isArray(v)) return `[${v.map(toJson).join(',')}]`;
-  if (isSpec(v)) return `{${Object.keys(v).sort().map((k) => `${JSON.stringify(k)}:${toJson(v[k])}`).join(',')}}`;
+  if (Array.isArray(v)) return `[${v.map((item) => write(item, keysOf)).join(',')}]`;
+  if (isSpec(v)) return `{${keysOf(v).map((k) => `${JSON.stringify(k)}:${write(v[k], keysOf)}`).join(',')}}`;
   return JSON.stringify(v) ?? '';
 }
 
-export const isSame = (a: Value | undefined, b: Value | undefined): boolean => toJson(a) === toJson(b);
+export const toJson = (v: Value | undefined): string => write(v, Object.keys);
+
+const sortedKeys = (spec: Spec): string[] => Object.keys(spec).sort();
+export const isSame = (a: Value | undefined, b: Value | undefined): boolean => write(a, sortedKeys) === write(b, sortedKeys);
+
+// The order counts too, as it does in a schema.
+export const isIdentical = (a: Value | undefined, b: Value | undefined): boolean => toJson(a) === toJson(b);
 
 const scalar = (tag: string, words: RegExp, read: (text: string) => Value, is: (v: unknown) => boolean): yaml.Type =>
   new yaml.Type(`tag:yaml.org,2002:${tag}`, {
@@ -63,13 +63,29 @@ Object.defineProperty(Exact.prototype, Symbol.toStringTag, { value: 'Exact' });
 
 export const toYaml = (v: Value): string => yaml.dump(v, { schema: SCHEMA, lineWidth: -1, noRefs: true });
 
+// js-yaml builds plain objects, which list integer keys first. A mapping's nodes are its keys and values in turn.
+function orderKeeper(): (event: string, state: { result: unknown }) => void {
+  const open: unknown[][] = [];
+  return (event, state) => {
+    if (event === 'open') {
+      open.push([]);
+      return;
+    }
+    const nodes = open.pop() ?? [];
+    if (isSpec(state.result) && nodes.length >= 2 * Object.keys(state.result).length) {
+      state.result = withOrder(state.result, nodes.filter((node, i) => i % 2 === 0 && isScalar(node)).map(String));
+    }
+    open[open.length - 1]?.push(state.result);
+  };
+}
+
 const NODES_MAX = 200000;
 
 // Throws an Error that names the line. Returns undefined for an empty text.
 export function parseYaml(text: string): Value | undefined {
   let value: Value | undefined;
   try {
-    value = (yaml.load(text, { schema: SCHEMA }) ?? undefined) as Value | undefined;
+    value = (yaml.load(text, { schema: SCHEMA, listener: orderKeeper() }) ?? undefined) as Value | undefined;
   } catch (e) {
     const error = e as Error & { reason?: string; mark?: { line: number } };
     if (error.mark) error.message = `Line ${error.mark.line + 1}: ${error.reason ?? 'invalid YAML'}.`;
