@@ -22,6 +22,7 @@ import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
 import { checkRefusal } from '../fixtures/sample-refusal.mjs';
+import { checkOrder } from '../fixtures/sample-order.mjs';
 import { checkRetries } from '../fixtures/sample-retries.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
 import { checkSilence } from '../fixtures/sample-silence.mjs';
@@ -239,6 +240,7 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
   await checkTeamEvents(c);
   await checkAnnotations(c);
   await checkRename(c, said.renamed);
+  await checkOrder(c);
   await checkRetries(c);
   await checkSilence(c);
   await checkRefusal(c);

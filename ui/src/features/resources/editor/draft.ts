@@ -54,7 +54,8 @@ export function rebase(base: Value | undefined, mine: Value | undefined, theirs:
   if (isIdentical(base, mine)) return theirs;
   if (isIdentical(base, theirs) || !isSpec(mine) || !isSpec(theirs)) return mine;
   const was = isSpec(base) ? base : {};
-  return Object.keys({ ...mine, ...theirs })
+  const hasMyOrder = !isIdentical(Object.keys(was), Object.keys(mine));
+  return Object.keys(hasMyOrder ? { ...mine, ...theirs } : { ...theirs, ...mine })
     .reduce((spec, name) => withMember(spec, name, rebase(was[name], mine[name], theirs[name])), {});
 }
 
