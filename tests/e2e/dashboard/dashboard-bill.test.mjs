@@ -110,7 +110,7 @@ test("the money screens agree with the vendor's bill", { skip: browserMissing ||
   await p.sees('1 call without a price');
   await shows(p, 'savings?since=24h', { 'Cost': cost(all), ...await parts('', cost, all), 'Not divided / Cost': UNKNOWN,
     'shop / Cost': cost(ofShop), 'a / Cost': cost(ofA),
-    'Cache loss': cost(lost), 'System prompt changed': cost(lost), 'System prompt changed / Cache loss': cost(lost) });
+    'What to change': cost(lost), 'Cache loss': cost(lost), 'System prompt changed': cost(lost), 'System prompt changed / Cache loss': cost(lost) });
   const usage = (name, list, price) => row(name, { 'Cost': cost(list), 'List price': list, 'Charged': price });
   await shows(p, 'usage?since=24h&by=team', { 'Cost': cost(all), 'List price': all, 'Charged': [charged, charged - cost(all)],
     ...usage('shop', ofShop, retail(ofShop)), ...usage('a', ofA, cost(ofA)), ...usage('Total', all, charged) });

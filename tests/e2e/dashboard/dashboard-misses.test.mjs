@@ -30,7 +30,7 @@ test('a team sees its own causes, and a request its own', { skip: BROWSER ? list
   const p = await Page.open(t, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: secret });
   await p.go('usage');
   await p.tab.getByRole('link', { name: 'Savings', exact: true }).click();
-  const list = p.tab.getByRole('list', { name: 'Changes' });
+  const list = p.tab.getByRole('list', { name: 'Causes' });
   await list.waitFor();
   assert.deepEqual(await list.getByRole('link').allTextContents(), ['Expired', 'Written but never read']);
   await p.sees(JSON.parse((await cluster.ctl('cache', 'misses', 'cache_miss=expired', '-o', 'json')).out)[0].fix);

@@ -19,13 +19,13 @@ export const changeOf = ({ finding, fix, saving_usd: usd }: Advice): Change => (
 
 export const ABOUT_CHANGES = 'What each change would have saved. The amounts overlap, so do not add them.';
 
-export function Changes({ changes }: { changes: Change[] }): JSX.Element {
+export function Changes({ changes, label = 'Changes' }: { changes: Change[]; label?: string }): JSX.Element {
   const [shown, more] = useFirst([...changes].sort((a, b) => Number(b.usd) - Number(a.usd)), 6);
   return (
     <Precision.Provider value={decimalsOf(changes.map(({ usd }) => usd))}>
-      <ol className="savings-changes" aria-label="Changes">
-        {shown.map(({ title, href, fix, usd, isUnpriced, note }) => (
-          <li key={title}>
+      <ol className="savings-changes" aria-label={label}>
+        {shown.map(({ title, href, fix, usd, isUnpriced, note }, i) => (
+          <li key={i}>
             <div className="grow">
               <strong>{href ? <a href={href}>{title}</a> : title}</strong>
               <p className="muted">{fix}</p>

@@ -17,7 +17,7 @@ const BREAKDOWNS = [
 
 const NothingToChange = ({ unpriced = 0 }: { unpriced?: number }): JSX.Element => (
   <Empty icon={icon} title="No savings found in this period">
-    Tools that are never called, large results that are sent many times, and prompt cache misses appear here.
+    Tools that are never called, large results that are sent many times, and avoidable cache misses appear here.
     {unpriced > 0 && ` The savings are unknown for ${plural(unpriced, 'request')} without a price.`}
   </Empty>
 );
@@ -45,8 +45,7 @@ export function SavingsScreen(): JSX.Element {
   const grouped = useParts({ ...scope, group: by.value === 'session' ? 'team,session' : by.value, limit: MOST_GROUPS });
   const report = useKept(grouped, JSON.stringify(scope));
   const [misses, causes] = useCauses(period, filter);
-  // Unlike the report's advice, the causes link to their requests, and include those without a price.
-  const changes = [...report.data?.advice.filter(({ kind }) => kind !== 'cache_miss').map(withExample) ?? [], ...causes];
+  const changes = report.data?.advice.map(withExample) ?? [];
   const { groups, total = 0 } = grouped.data ?? {};
   const hrefOf = (group: DividedGroup): string => (group.session
     ? link(['sessions', String(group.session)], { team: String(group.team) })
@@ -71,6 +70,11 @@ export function SavingsScreen(): JSX.Element {
           </Card>
         </>
       )}</Loaded>
+      {causes.length > 0 && (
+        <Card title="Why caches missed" description="What each cause has cost. A fix may save less, because it can have a cost too.">
+          <Changes label="Causes" changes={causes} />
+        </Card>
+      )}
       {causes.length > 0 && <MissDetails period={period} filter={filter} by={by} />}
     </Page>
   );
