@@ -20,6 +20,7 @@ import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
+import { checkUnknownUsage } from '../fixtures/sample-unknown-usage.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
 import { checkRefusal } from '../fixtures/sample-refusal.mjs';
 import { checkOrder } from '../fixtures/sample-order.mjs';
@@ -239,6 +240,7 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
   await checkBreaks(c, said.breaks);
   await checkTeamEvents(c);
   await checkAnnotations(c);
+  await checkUnknownUsage(c);
   await checkRename(c, said.renamed);
   await checkOrder(c);
   await checkRetries(c);

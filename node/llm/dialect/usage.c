@@ -475,8 +475,8 @@ void usage_read_anthropic(struct chat_usage *u, yyjson_val *usage)
         usage_read_tier(u, speed);
         u->tier = slice_eq(speed, SLICE("fast")) ? USAGE_TIER_FAST : USAGE_TIER_STANDARD;
     }
-    /* Priority is capacity that was paid for in advance. */
-    if (tier.n > 0 && !slice_eq(tier, SLICE("standard")) && !slice_eq(tier, SLICE("priority"))) {
+    /* Of the known tiers, only batch changes the price. Priority is paid for in advance. */
+    if (tier.n > 0 && usage_tier_named(tier, USAGE_TIER_BATCH) == USAGE_TIER_BATCH) {
         usage_read_tier(u, tier);
     }
 }
@@ -509,6 +509,7 @@ static void usage_gemini_input(struct chat_usage *u, yyjson_val *usage, uint64_t
                                    [DETAIL_IMAGE] = usage_gemini_modality(u, all, "IMAGE")};
     const uint64_t video = usage_gemini_modality(u, all, "VIDEO");
 
+    (void)usage_gemini_modality(u, all, "TEXT"); /* This spares usage_find_counters() a search. */
     details[DETAIL_VIDEO] = video - usage_min(video, usage_gemini_modality(u, cached, "VIDEO"));
     (void)usage_count(u, usage, "cachedContentTokenCount", &details[DETAIL_READ]);
     usage_split_input(t, details, usage_gemini_modality(u, cached, "AUDIO"),
