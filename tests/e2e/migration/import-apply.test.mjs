@@ -189,7 +189,7 @@ test('an interrupted import leaves new keys disabled, and can be repeated', asyn
   });
   await new Promise((ok) => { relay.listen(0, '127.0.0.1', ok); });
   t.after(() => relay.close());
-  for (const total of ['0', '2', '2']) {
+  for (const total of ['0', '0', '2', '2']) { // The second write records the stored credential.
     assert.match((await attempt('--apply', '--endpoint', `http://127.0.0.1:${relay.address().port}`)).err, /safe to run the command again/);
     assert.deepEqual([(await spec('keys/web')).disabled, await spent('web-once')], [true, total]);
   }

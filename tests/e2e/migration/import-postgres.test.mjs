@@ -83,7 +83,7 @@ async function site(t, db) {
     async run(script) {
       const { stdout, stderr } = await promisify(execFile)(python('litellm'), ['-c', MEASURE, script], options);
       const [clientSeconds, clientMiB] = stdout.split(' ').map(Number), stat = ofNode('stat').split(' ');
-      t.diagnostic(stderr.slice(0, 2000));
+      console.log(stderr.slice(0, 2000));
       return { clientSeconds, clientMiB, nodeSeconds: (Number(stat[13]) + Number(stat[14])) / 100, nodeMiB: /VmHWM:\s*(\d+)/.exec(ofNode('status'))[1] / 1024 };
     },
     async interrupt(script) {
@@ -116,7 +116,7 @@ test("the guide's commands import a real database", { skip }, async (t) => {
       db.sql(crowd(n));
       await run(dumping);
       costs.push(await run(importing));
-      st.diagnostic(JSON.stringify(costs.at(-1)));
+      console.log(JSON.stringify(costs.at(-1)));
       await assertEveryCent();
 
       db.sql('UPDATE "LiteLLM_EndUserTable" SET spend = spend + 0.01; UPDATE "LiteLLM_VerificationToken" SET spend = spend + 0.07');
