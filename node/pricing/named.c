@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 
-/* Without a @name, it returns the highest value. */
 int64_t named_find(const struct spec_provider *p, const struct spec_model *m, enum named_kind kind,
                    const char *name)
 {

@@ -4,6 +4,7 @@
 #include "node/gov/permit/permit_hold.h"
 #include "node/llm/bound/count_request.h"
 #include "node/pricing/guess.h"
+#include "node/pricing/named.h"
 #include "node/replay/attempt.h"
 
 struct reserve_permits {
@@ -119,6 +120,11 @@ enum admission_verdict replay_bound(struct replay_attempt *a)
         route_variant_of(a->candidate).n > 0 ||
         (a->bound == BOUND_LACKS_PROMPT &&
          (x->in.to.price == NULL || x->in.to.price->max_input_tokens == 0))) {
+        reserve_lacks_bound(a);
+    }
+    if (a->sent.tier_odd &&
+        named_find(&x->in.to.provider->spec, x->in.to.price, NAMED_TIER, NULL) > 0) {
+        a->sent.tier_odd = false; /* Records lack its name, so it may be one that has a price. */
         reserve_lacks_bound(a);
     }
     verdict = admission_bound(x, &tools);

@@ -17,7 +17,9 @@ static const struct unjudged_kind {
 } unjudged_kinds[KIND_N_] = {
     [KIND_PROVIDER] = {.judged = UNJUDGED_RATES "input_usd_per_mtok output_usd_per_mtok labels "
                                                 "prices unpriced discount_percent model_discounts"},
-    [KIND_MODEL] = {.judged = "*_usd_per_mtok *_usd *_multiplier same_as long_context peak_hours "
+    [KIND_MODEL] = {.judged = "*_usd_per_mtok request_usd *_second_usd *_search_usd "
+                              "container_usd character_usd image_usd *_multiplier same_as "
+                              "long_context peak_hours "
                               "max_input_tokens max_output_tokens reasoning_bounded"},
     [KIND_ROUTE] = {.judged = UNJUDGED_FAILOVER
                     "targets fallbacks strategy sticky unsupported retries prompt_cache"},

@@ -1,10 +1,10 @@
 #include "node/endpoints/jobs/bill.h"
-#include "node/pricing/named.h"
 
 #include "base/check.h"
 #include "node/endpoints/jobs/unreported.h"
 #include "node/gov/view/view.h"
 #include "node/pipeline/attempt/money/fees.h"
+#include "node/pricing/named.h"
 
 void bill_init(struct bill *b, const struct spec_object *of, const struct spec_model *price,
                const struct view *view)
