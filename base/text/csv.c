@@ -119,12 +119,7 @@ static void csv_add(struct buf *out, enum csv_style style, const char *prefix, s
 
 void csv_add_text(struct buf *out, enum csv_style style, struct slice text, bool last)
 {
-    const struct slice starts = SLICE("=+-@\t\r");
-    const bool is_formula = style == CSV_STANDARD
-                                ? csv_needs_guard(text)
-                                : text.n > 0 && slice_find(starts, text.p[0]) < starts.n;
-
-    csv_add(out, style, is_formula ? "'" : "", text, last);
+    csv_add(out, style, csv_needs_guard(text) ? "'" : "", text, last);
 }
 
 void csv_add_value(struct buf *out, enum csv_style style, struct slice value, bool last)

@@ -11,7 +11,7 @@
  * Q_ENOTFOUND at the end of the table, or Q_EPROTO for an unclosed quote or text after a closing
  * one. With a newline as the @separator, each row is one field. */
 int csv_next_by(struct slice *rest, char separator, struct buf *out, bool *ret_last);
-/* Returns a field without the apostrophe that csv_add_text() may have added in CSV_STANDARD. */
+/* Returns a field without the apostrophe that csv_add_text() may have added. */
 struct slice csv_unguard(struct slice field);
 
 enum csv_style {

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "client/import/cmd_import.h"
 #include "client/import/langfuse.h"
 
@@ -81,15 +82,49 @@ static int langfuse_post_copy(struct import *l, const char *where, yyjson_val *f
 
 /* --- datasets --- */
 
-static int langfuse_item(struct import *l, yyjson_val *one, void *unused)
+/* Langfuse lists the newest item first, so they are stacked and then created oldest first. */
+struct item_stack {
+    struct arena arena;
+    struct stacked_item {
+        struct stacked_item *newer;
+        struct slice json;
+    } * oldest;
+};
+
+static int langfuse_item(struct import *l, yyjson_val *one, void *arg)
 {
     static const char *const keys[] = {"id",       "datasetName",   "input",
                                        "metadata", "sourceTraceId", "sourceObservationId",
                                        "status",   "expectedOutput"};
-    int rc = langfuse_post_copy(l, "dataset-items", one, keys, 8);
+    struct item_stack *stack = arg;
+    struct stacked_item *item = arena_alloc(&stack->arena, sizeof *item);
+    struct jsonw_object o;
 
-    (void)unused;
-    l->items += rc == CLI_OK;
+    (void)l;
+    import_copy(jsonw_begin(&o), one, keys, ARRAY_LEN(keys));
+    *item = (struct stacked_item){stack->oldest, jsonw_finish(&o, &stack->arena)};
+    stack->oldest = item;
+    return CLI_OK;
+}
+
+static int langfuse_items(struct import *l, const char *list)
+{
+    struct item_stack stack = {.oldest = NULL};
+    int rc;
+
+    arena_init(&stack.arena, NULL);
+    rc = langfuse_each(l, list, &stack, langfuse_item);
+    for (const struct stacked_item *item = stack.oldest; item != NULL && rc == CLI_OK;
+         item = item->newer) {
+        const size_t mark = owned_mark(l->cli);
+        struct buf *body = owned_buf(l->cli, HTTP_REPLY_BYTES_MAX);
+
+        buf_add_slice(body, item->json);
+        rc = import_post(l, "dataset-items", body);
+        l->items += rc == CLI_OK;
+        owned_release(l->cli, mark);
+    }
+    arena_deinit(&stack.arena);
     return rc;
 }
 
@@ -105,7 +140,7 @@ static int langfuse_dataset(struct import *l, yyjson_val *one, void *unused)
     buf_add_str(list, "dataset-items?datasetName=");
     http_add_query(list, cli_text(one, "name", ""));
     buf_add_u8(list, 0);
-    return rc != CLI_OK ? rc : langfuse_each(l, list->p, NULL, langfuse_item);
+    return rc != CLI_OK ? rc : langfuse_items(l, list->p);
 }
 
 /* --- scores --- */

@@ -138,20 +138,23 @@ static bool prompt_versions_is_reordered(yyjson_val *now, yyjson_val *old)
     return is;
 }
 
-uint64_t prompt_versions_next(yyjson_val *now, yyjson_val *old, const struct resource *stored)
+uint64_t prompt_versions_next(yyjson_val *now, yyjson_val *old, const struct resource *stored,
+                              bool is_forced)
 {
     if (stored == NULL) {
         return prompt_versions_no(now, 1);
     }
+    /* An application that writes its prompt at every start must not fill the resource. */
+    is_forced = is_forced && stored->spec.n < SPEC_BYTES_MAX / 4;
     return prompt_versions_no(old, 1) +
-           (!prompt_versions_same(now, old) ||
+           (is_forced || !prompt_versions_same(now, old) ||
             (order_is_known(stored->spec) && prompt_versions_is_reordered(now, old)));
 }
 
 static void prompt_versions_write(struct jsonw *w, yyjson_val *now, yyjson_val *old,
-                                  const struct resource *stored)
+                                  const struct resource *stored, bool is_forced)
 {
-    const uint64_t no = prompt_versions_next(now, old, stored);
+    const uint64_t no = prompt_versions_next(now, old, stored, is_forced);
     yyjson_val *text = old != NULL && no == prompt_versions_no(old, 1) ? old : now;
     yyjson_val *key, *value;
     size_t i, n;
@@ -177,7 +180,7 @@ static void prompt_versions_write(struct jsonw *w, yyjson_val *now, yyjson_val *
 }
 
 int prompt_versions_update(struct arena *a, struct cmd_resource_op *op, const struct resource *old,
-                           struct errmsg *err)
+                           bool is_forced, struct errmsg *err)
 {
     yyjson_doc *now = NULL, *was = NULL;
     struct jsonw w;
@@ -197,7 +200,8 @@ int prompt_versions_update(struct arena *a, struct cmd_resource_op *op, const st
     if (rv == 0 && yyjson_is_obj(yyjson_doc_get_root(now))) {
         buf_init(&out, SPEC_BYTES_MAX);
         jsonw_init(&w, &out);
-        prompt_versions_write(&w, yyjson_doc_get_root(now), yyjson_doc_get_root(was), old);
+        prompt_versions_write(&w, yyjson_doc_get_root(now), yyjson_doc_get_root(was), old,
+                              is_forced);
         if (out.full) {
             errmsg_set(err,
                        "spec: all versions are over %u KiB; a smaller `keep` lets go of old ones",

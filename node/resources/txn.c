@@ -4,7 +4,6 @@
 #include "base/limits.h"
 #include "node/gov/quota/team_quota.h"
 #include "node/resources/ownership.h"
-#include "node/resources/prompt_versions.h"
 #include "raft/cluster/propose.h"
 
 #define TXN_TRIES_MAX 20
@@ -34,7 +33,7 @@ static void txn_finish(struct txn *c, int status)
     mailbox_send(c->reply, &c->letter);
 }
 
-/* Prepares the write as the admin API does: versioned, canonical, and supported by every member. */
+/* Prepares the write as the admin API does: canonical, and supported by every member. */
 static int txn_prepare(struct txn *c, const struct fsm *f)
 {
     static const uint8_t no_key[32]; /* These kinds have no credentials. */
@@ -50,13 +49,9 @@ static int txn_prepare(struct txn *c, const struct fsm *f)
         return 0;
     }
     ownership_keep(&c->arena, f, op);
-    if (op->kind == KIND_PROMPT && !c->is_numbered) {
-        rv = prompt_versions_update(&c->arena, op, old, &c->err);
-    }
     buf_init(&out, SPEC_BYTES_MAX);
-    rv = rv != 0 ? rv
-                 : spec_seal(op->kind, op->name, op->spec, old != NULL ? old->spec : SLICE(""),
-                             no_key, &out, &c->err);
+    rv = spec_seal(op->kind, op->name, op->spec, old != NULL ? old->spec : SLICE(""), no_key, &out,
+                   &c->err);
     if (rv == 0) {
         op->spec = arena_slice(&c->arena, buf_slice(&out));
         rv = spec_parse_new(op->kind, op->name, op->spec, &c->arena, &spec, &c->err);

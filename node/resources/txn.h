@@ -26,7 +26,6 @@ struct txn {
     struct slice team;           /* The author's team; may be empty. */
     struct team_pace pace;       /* The caller may set its meter. */
     bool writes;
-    bool is_numbered; /* The prompt in @op already has its version and the older ones. */
     struct cmd_resource_op op;
     int status;
     struct errmsg err;

@@ -384,7 +384,7 @@ bool resources_prepare(struct call *c, struct cmd_resource_op *op)
     if (op->kind == KIND_KEY) {
         rv = declare_key(c, op, old, &stored, &err);
     } else if (op->kind == KIND_PROMPT) {
-        rv = prompt_versions_update(&c->arena, op, old, &err);
+        rv = prompt_versions_update(&c->arena, op, old, false, &err);
     }
     rv = rv != 0 ? rv
                  : spec_seal(op->kind, op->name, op->spec, stored, gov_seal_key(c->api->cfg.gov),

@@ -12,7 +12,7 @@
 #define DATA_LIST_MAX   10000
 
 struct data_txn { /* It lives in the transaction's arena. */
-    enum { DATA_FIND, DATA_PUT, DATA_DROP, DATA_LIST } what;
+    enum { DATA_FIND, DATA_PUT, DATA_CREATE, DATA_DROP, DATA_LIST } what;
     struct slice id, team;
     struct spec_dataset spec;
     struct resource *found; /* For a list: the names and specs. */
@@ -121,7 +121,12 @@ static int data_make(struct txn *c, const struct fsm *f)
         return data_make_list(c, q, f);
     }
     found = data_lookup(c, q, f, &r, &s);
-    if (q->what == DATA_PUT) {
+    if (q->what == DATA_CREATE && found) {
+        errmsg_set(&c->err, "Dataset \"%.*s\" already exists. Use the action update or append.",
+                   SLICE_FMT(q->spec.title));
+        return Q_EEXIST;
+    }
+    if (q->what == DATA_PUT || q->what == DATA_CREATE) {
         data_update(c, q, &s.dataset);
         return 0;
     }
@@ -172,6 +177,11 @@ enum step_result data_put(struct sdk_request *t, const struct spec_dataset *spec
     return data_begin(t, &(struct data_txn){.what = DATA_PUT, .spec = *spec}, then);
 }
 
+enum step_result data_create(struct sdk_request *t, const struct spec_dataset *spec, sdk_fn then)
+{
+    return data_begin(t, &(struct data_txn){.what = DATA_CREATE, .spec = *spec}, then);
+}
+
 enum step_result data_drop(struct sdk_request *t, struct slice id, sdk_fn then)
 {
     return data_begin(t, &(struct data_txn){.what = DATA_DROP, .id = id}, then);
@@ -209,6 +219,17 @@ bool data_found(struct sdk_request *t, struct data_set *ret)
     return true;
 }
 
+/* The time of creation is stored in whole seconds. */
+static int data_newer_cmp(const void *a, const void *b)
+{
+    const struct data_set *x = a, *y = b;
+
+    if (x->spec.created_ms != y->spec.created_ms) {
+        return x->spec.created_ms > y->spec.created_ms ? -1 : 1;
+    }
+    return row_order(x->changed_us, x->name, y->changed_us, y->name);
+}
+
 size_t data_listed(struct sdk_request *t, struct data_set **ret)
 {
     const struct data_txn *q = t->txn->arg;
@@ -218,6 +239,9 @@ size_t data_listed(struct sdk_request *t, struct data_set **ret)
     for (size_t i = 0; i < q->n; i++) {
         const struct resource *r = &q->found[i];
         n += data_read(t, r->name, r->spec, (uint64_t)r->changed_ms * 1000, &(*ret)[n]);
+    }
+    if (sdk_is_corrected(t)) {
+        qsort(*ret, n, sizeof **ret, data_newer_cmp);
     }
     return n;
 }
@@ -253,6 +277,16 @@ size_t data_items_found(struct sdk_request *t, struct row **ret)
 {
     *ret = t->result->rows;
     return report_items(t->result->rows, t->result->n);
+}
+
+void data_newest_first(const struct sdk_request *t, struct row *rows, size_t n)
+{
+    for (size_t i = 0; i < n / 2 && sdk_is_corrected(t); i++) {
+        const struct row newer = rows[n - 1 - i];
+
+        rows[n - 1 - i] = rows[i];
+        rows[i] = newer;
+    }
 }
 
 /* --- rows that outlive their query --- */

@@ -16,6 +16,8 @@ struct data_set {
 enum step_result data_find(struct sdk_request *t, struct slice title, struct slice id, sdk_fn then);
 /* Creates or updates the dataset with spec->title. */
 enum step_result data_put(struct sdk_request *t, const struct spec_dataset *spec, sdk_fn then);
+/* The same, but the request fails with 409 if the dataset exists. */
+enum step_result data_create(struct sdk_request *t, const struct spec_dataset *spec, sdk_fn then);
 enum step_result data_drop(struct sdk_request *t, struct slice id, sdk_fn then);
 /* Returns false after req_fail(). */
 bool data_found(struct sdk_request *t, struct data_set *ret);
@@ -24,11 +26,15 @@ enum step_result data_list(struct sdk_request *t, struct slice title, sdk_fn the
 size_t data_listed(struct sdk_request *t, struct data_set **ret);
 
 /* --- items --- */
+/* This field of an item is 1 if its author has chosen its id. */
+#define DATA_HAS_OWN_ID position
 /* Prepares @r to be stored in full. Returns false after req_fail() if a part is too long. */
 bool data_fits(struct sdk_request *t, struct row *r);
 /* Finds the items of @set that are not deleted, in order of creation. */
 enum step_result data_items(struct sdk_request *t, struct slice set, sdk_fn then);
 size_t data_items_found(struct sdk_request *t, struct row **ret);
+/* Turns @rows, which are oldest first, into the order of the SDKs' lists. */
+void data_newest_first(const struct sdk_request *t, struct row *rows, size_t n);
 /* As data_items(), for the items as they were at the end of the millisecond @at_ms; 0 means now.
  * The request fails if a revision from then was not kept. */
 enum step_result data_items_at(struct sdk_request *t, struct slice set, uint64_t at_ms,

@@ -14,6 +14,7 @@
 #include "node/endpoints/observability/protect.h"
 #include "node/endpoints/observability/span_prompt.h"
 #include "node/gov/quota/quota_meter.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/telemetry/formats/grpc.h"
 #include "node/telemetry/formats/preview.h"
 
@@ -127,6 +128,9 @@ void intake_spans_begin(struct intake *in, struct spans *s)
 {
     spans_begin(s, &in->ingest->write.rows, &in->like);
     s->takes_previews = view_feature_level(in->job.view) >= PREVIEW_LEVEL;
+    s->keeps_types = view_is_corrected(in->job.view, CORRECTION_SDK_VALUES);
+    s->sdk_name = in->sdk_name;
+    s->sdk_version = in->sdk_version;
     s->hash_prompt =
         view_feature_level(in->job.view) >= PROMPT_HASH_LEVEL ? span_prompt_hash : NULL;
     s->prompt_key = in->job.worker->prompt_key;
@@ -314,6 +318,7 @@ struct intake *intake_new(struct req *r,
     static const struct pure_job_ops ops = {
         .run = intake_on_thread, .deinit = intake_deinit, .is_telemetry = true};
     struct intake *in = pure_job_new(&ops, sizeof *in, r, NULL);
+    const struct headers *headers = &exchange_request(r->exchange)->headers;
 
     in->req = r;
     in->ingest = ingest_new(r, on_stored);
@@ -323,6 +328,8 @@ struct intake *intake_new(struct req *r,
     ingest_row_template(r, &in->like);
     in->like.team = arena_slice(&in->arena, in->like.team);
     in->like.key = arena_slice(&in->arena, in->like.key);
+    in->sdk_name = arena_slice(&in->arena, headers_get(headers, "x-langfuse-sdk-name"));
+    in->sdk_version = arena_slice(&in->arena, headers_get(headers, "x-langfuse-sdk-version"));
     return in;
 }
 

@@ -51,6 +51,7 @@ struct intake {
     struct req *req;
     struct intake_pending *pending;
     struct record_policy policy;
+    struct slice sdk_name, sdk_version;
     bool is_unpacked;
     struct body_hold hold;
     int status;       /* Q_EQUOTA or Q_EBUSY if there was no room, with the message in @err. */

@@ -21,7 +21,8 @@ struct prompt_txn { /* It lives in the transaction's arena, because the request 
     struct slice apart;   /* The derived name, which is unique to the team. */
     struct slice team;
     enum { PROMPT_FIND, PROMPT_ADD, PROMPT_MARK, PROMPT_DROP, PROMPT_UNMARK } what;
-    struct slice which; /* The version or label to remove. */
+    struct slice which;   /* The version or label to remove. */
+    struct slice removed; /* A JSON array of the labels that version @no loses. */
     uint64_t no;
     uint64_t changed_us;
 };
@@ -128,17 +129,29 @@ static bool prompt_has(yyjson_val *list, struct slice name)
     return false;
 }
 
-/* Retains the old labels except those that move. "latest" always moves. */
-static void prompt_write_labels(struct jsonw *w, yyjson_val *old, yyjson_val *labels, uint64_t no)
+/* Retains the old labels except those that move or are removed. "latest" always moves. */
+static void prompt_write_labels(struct jsonw *w, yyjson_val *old, yyjson_val *labels,
+                                struct slice removed, uint64_t no)
 {
+    bool is_withdrawn = false, has_label = false;
+    yyjson_doc *gone = NULL;
+    char text[SLICE_U64_BYTES];
     yyjson_val *key, *value, *one;
     size_t i, n;
 
+    if (removed.n > 0) {
+        (void)json_parse(removed, &gone, NULL);
+    }
     jsonw_key(w, "labels");
     jsonw_obj(w);
     yyjson_obj_foreach(yyjson_obj_get(old, "labels"), i, n, key, value)
     {
-        if (!prompt_has(labels, json_slice(key)) && yyjson_is_raw(value)) {
+        if (yyjson_equals_str(key, PROMPT_WITHDRAWN) ||
+            (slice_eq(span_number(value), slice_u64(no, text)) &&
+             prompt_has(yyjson_doc_get_root(gone), json_slice(key)))) {
+            is_withdrawn = true;
+        } else if (!prompt_has(labels, json_slice(key)) && yyjson_is_raw(value)) {
+            has_label = true;
             jsonw_key_slice(w, json_slice(key));
             jsonw_raw(w, slice_of(yyjson_get_raw(value), yyjson_get_len(value)));
         }
@@ -148,9 +161,14 @@ static void prompt_write_labels(struct jsonw *w, yyjson_val *old, yyjson_val *la
         if (!slice_eq(json_slice(one), SLICE("latest"))) {
             jsonw_key_slice(w, json_slice(one));
             jsonw_u64(w, no);
+            has_label = true;
         }
     }
+    if (is_withdrawn && !has_label) {
+        jsonw_ku64(w, PROMPT_WITHDRAWN, no);
+    }
     jsonw_obj_end(w);
+    yyjson_doc_free(gone);
 }
 
 static void prompt_write_aliases(struct jsonw *w, yyjson_val *old, struct slice own,
@@ -185,7 +203,7 @@ static uint64_t prompt_next(const struct prompt_draft *p, yyjson_val *old,
     prompt_write_text(&w, p);
     jsonw_obj_end(&w);
     if (json_parse_raw_numbers(buf_slice(&text), &doc, NULL) == 0) {
-        no = prompt_versions_next(yyjson_doc_get_root(doc), old, stored);
+        no = prompt_versions_next(yyjson_doc_get_root(doc), old, stored, p->is_forced);
         yyjson_doc_free(doc);
     }
     buf_deinit(&text);
@@ -205,7 +223,8 @@ static void prompt_write(struct jsonw *w, const struct prompt_txn *q, struct sli
     for (size_t i = 0; i < 6 && !adds; i++) {
         prompt_copy(w, old, text[i]);
     }
-    prompt_write_labels(w, old, labels, adds ? prompt_next(&q->draft, old, stored) : q->no);
+    prompt_write_labels(w, old, labels, q->removed,
+                        adds ? prompt_next(&q->draft, old, stored) : q->no);
     prompt_write_aliases(w, old, own, q->draft.name);
     if (adds && q->draft.tags.n > 0) {
         prompt_member(w, "tags", q->draft.tags);
@@ -246,6 +265,7 @@ static int prompt_update(struct txn *c, const struct prompt_txn *q, struct slice
     c->op = (struct cmd_resource_op){.kind = KIND_PROMPT,
                                      .name = arena_slice(&c->arena, own),
                                      .spec = arena_slice(&c->arena, buf_slice(&out))};
+    rv = rv != 0 ? rv : prompt_versions_update(&c->arena, &c->op, old, q->draft.is_forced, &c->err);
     c->writes = rv == 0;
     buf_deinit(&out);
     yyjson_doc_free(was);
@@ -270,7 +290,7 @@ static int prompt_remove(struct txn *c, const struct prompt_txn *q, const struct
         return Q_ENOTFOUND;
     }
     c->op = (struct cmd_resource_op){.kind = KIND_PROMPT, .name = arena_slice(&c->arena, r->name)};
-    c->writes = c->is_numbered = true;
+    c->writes = true;
     if (q->what == PROMPT_DROP && (v == NULL || s.prompt.n_older == 0)) {
         c->op.is_delete = true;
         return 0;
@@ -316,9 +336,9 @@ static enum step_result prompt_begin(struct sdk_request *t, const struct prompt_
         view_prompt_find(t->req->view, t->req->caller.key, args->draft.name);
     struct txn *c = sdk_txn_new(t);
     struct prompt_txn *q = arena_dup(&c->arena, args, sizeof *args);
-    struct slice *const texts[] = {&q->draft.name,   &q->draft.messages, &q->draft.model,
-                                   &q->draft.params, &q->draft.config,   &q->draft.note,
-                                   &q->draft.labels, &q->draft.tags,     &q->which};
+    struct slice *const texts[] = {
+        &q->draft.name, &q->draft.messages, &q->draft.model, &q->draft.params, &q->draft.config,
+        &q->draft.note, &q->draft.labels,   &q->draft.tags,  &q->which,        &q->removed};
     struct errmsg ignored;
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
@@ -343,19 +363,26 @@ enum step_result prompt_find(struct sdk_request *t, struct slice name, sdk_fn th
 
 enum step_result prompt_add(struct sdk_request *t, const struct prompt_draft *p, sdk_fn then)
 {
+    const struct headers *headers = &exchange_request(t->req->exchange)->headers;
+    struct prompt_txn args = {.what = PROMPT_ADD, .draft = *p};
+
     if (p->name.n == 0 || p->name.n > NAME_BYTES_MAX) {
         return req_fail(t->req, 400, "invalid_request", "name: expected 1 to %d bytes.",
                         NAME_BYTES_MAX);
     }
-    return prompt_begin(t, &(struct prompt_txn){.what = PROMPT_ADD, .draft = *p}, then);
+    /* The SDKs' servers make a version of every write. An import must be safe to run again. */
+    args.draft.is_forced = sdk_is_corrected(t) &&
+                           !slice_starts(headers_get(headers, "user-agent"), SLICE("quoratectl/"));
+    return prompt_begin(t, &args, then);
 }
 
 enum step_result prompt_mark(struct sdk_request *t, struct slice name, uint64_t no,
-                             struct slice labels, sdk_fn then)
+                             struct slice labels, struct slice removed, sdk_fn then)
 {
     return prompt_begin(t,
                         &(struct prompt_txn){.what = PROMPT_MARK,
                                              .draft = {.name = name, .labels = labels},
+                                             .removed = removed,
                                              .no = no},
                         then);
 }

@@ -4,11 +4,16 @@
 
 #include "node/endpoints/observability/sdk.h"
 
+/* A prompt without labels serves its newest version. So one that loses its last label gets this in
+ * its place, which Langfuse's SDKs do not see. */
+#define PROMPT_WITHDRAWN "quorate-withdrawn"
+
 /* A new version. Absent parts are empty, and all are in the request's arena. */
 struct prompt_draft {
     struct slice name, messages, model, params, config, note;
     struct slice labels, tags; /* JSON arrays. */
     bool chat;
+    bool is_forced; /* prompt_add() sets this; see prompt_versions_update(). */
 };
 struct prompt_found {
     struct slice name; /* The resource's name. */
@@ -20,9 +25,9 @@ struct prompt_found {
 /* For the next three functions, @then calls prompt_found(). */
 enum step_result prompt_find(struct sdk_request *t, struct slice name, sdk_fn then);
 enum step_result prompt_add(struct sdk_request *t, const struct prompt_draft *p, sdk_fn then);
-/* Points @labels, a JSON array, at version @no. */
+/* Points @labels at version @no, and takes @removed from it. Each is a JSON array or empty. */
 enum step_result prompt_mark(struct sdk_request *t, struct slice name, uint64_t no,
-                             struct slice labels, sdk_fn then);
+                             struct slice labels, struct slice removed, sdk_fn then);
 /* For the next two, @then calls sdk_txn_ok(). This one deletes the @version, or the one that has
  * the @label, or the whole prompt if both are empty. */
 enum step_result prompt_drop(struct sdk_request *t, struct slice name, struct slice version,

@@ -4,9 +4,11 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/thresholds.h"
 #include "node/gov/quota/quota_meter.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/request/auth.h"
 
 /* --- the handler --- */
@@ -72,7 +74,42 @@ enum step_result sdk_run(struct req *r)
     return intake_run(in, &t->pending);
 }
 
+/* Phoenix's log_spans() parses the detail of a 400 as JSON, and shows only its invalid spans. */
+static struct slice sdk_spans_detail(struct req *r, const char *message)
+{
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
+
+    jsonw_ku64(w, "total_invalid", 1);
+    jsonw_karr(w, "invalid_spans");
+    jsonw_obj(w);
+    jsonw_kstr(w, "error", message);
+    jsonw_obj_end(w);
+    jsonw_arr_end(w);
+    return jsonw_finish(&o, r->arena);
+}
+
+void sdk_extend_error(struct req *r, const char *message, struct jsonw *w)
+{
+    if (r->error.http == 400 && r->endpoint->methods == METHOD_POST &&
+        strcmp(r->endpoint->paths[0], "/v1/projects/{}/spans") == 0) {
+        jsonw_kslice(w, "detail", sdk_spans_detail(r, message));
+    } else {
+        jsonw_kstr(w, sdk_is_langfuse(r) ? "message" : "detail", message);
+    }
+}
+
 /* --- the request --- */
+
+bool sdk_is_langfuse(const struct req *r)
+{
+    return slice_starts(exchange_request(r->exchange)->path, SLICE("/api/public/"));
+}
+
+bool sdk_is_corrected(const struct sdk_request *t)
+{
+    return view_is_corrected(t->req->view, CORRECTION_SDK_VALUES);
+}
 
 struct slice sdk_param(const struct sdk_request *t, const char *name)
 {
@@ -357,6 +394,8 @@ bool sdk_txn_ok(struct sdk_request *t)
         (void)req_fail(t->req, 404, "not_found", "%s", c->err.text);
     } else if (c->status == Q_EINVAL || c->status == Q_EPROTO || c->status == Q_ETOOBIG) {
         (void)req_fail(t->req, 400, "invalid_request", "%s", c->err.text);
+    } else if (c->status == Q_EEXIST) {
+        (void)req_fail(t->req, 409, "invalid_request", "%s", c->err.text);
     } else if (c->status == Q_EAGAIN) {
         (void)req_fail(t->req, 503, "overloaded", "%s", c->err.text);
     } else if (c->status == Q_EQUOTA) {

@@ -34,6 +34,7 @@ struct sdk_request {
     const struct result *found; /* Of sdk_find(). Each is valid until the request ends. */
     struct sdk_finding *findings;
     bool is_audited;
+    bool needs_no_totals;          /* sdk_find() may return traces that have lost records. */
     bool takes_newest;             /* sdk_query() may stop at PAGED_QUERY_ROWS_MAX. */
     struct sdk_request **waiter;   /* If set, it is cleared when the client disconnects. */
     struct slice unconfirmed;      /* The nodes that may not have the latest transaction yet. */
@@ -62,7 +63,7 @@ struct sdk_endpoint {
     .shares_path = true, .basic_auth = true, .unlogged = true,                                   \
     .data = &(const struct sdk_endpoint){fn, needs}, .check = sdk_check, .run = sdk_run,         \
     .refuse_body = ingest_refuse_body, .send_error = otlp_grpc_send_error, .cancel = sdk_cancel, \
-    .end = sdk_end
+    .extend_error = sdk_extend_error, .end = sdk_end
 /* Defines the handler that a row of endpoints.def names as @fn. */
 #define SDK_HANDLER(fn, needs) const struct handler fn##_handler = {SDK_HANDLER_MEMBERS(fn, needs)}
 
@@ -70,9 +71,13 @@ enum step_result sdk_check(struct req *r);
 enum step_result sdk_run(struct req *r);
 void sdk_cancel(struct req *r);
 void sdk_end(struct req *r);
+void sdk_extend_error(struct req *r, const char *message, struct jsonw *w);
 
 /* --- the request --- */
 
+bool sdk_is_langfuse(const struct req *r);
+/* Whether types, ids and orders are those of the SDK's own server: CORRECTION_SDK_VALUES. */
+bool sdk_is_corrected(const struct sdk_request *t);
 /* Returns a decoded query parameter; empty if it is absent. */
 struct slice sdk_param(const struct sdk_request *t, const char *name);
 /* Returns false after req_fail() if there is a query parameter other than the space-separated

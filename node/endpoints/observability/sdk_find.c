@@ -50,7 +50,8 @@ static enum step_result find_continue(struct sdk_finding *f)
         t->missing = arena_slice(t->req->arena, found->missing);
     }
     /* Records that are lost for good spoil totals, but must not take the others with them. */
-    if (found->warning != NULL && (found->can_improve || find_is_total(&f->query))) {
+    if (found->warning != NULL &&
+        (found->can_improve || (find_is_total(&f->query) && !t->needs_no_totals))) {
         return sdk_incomplete(t, found->warning);
     }
     t->found = found;

@@ -157,8 +157,9 @@ static uint64_t event_seen_us(const struct spans *s, struct slice type, size_t n
     return s->defaults.seen_us + s->n + (slice_ends(type, SLICE("-update")) ? ahead : 0);
 }
 
-/* Returns NULL, or the reason for rejecting the event. */
-static const char *event_add(struct spans *s, struct slice type, yyjson_val *body, size_t n_batch)
+/* Returns NULL, or the reason for rejecting the event. @sent_us is its own time, or 0. */
+static const char *event_add(struct spans *s, struct slice type, yyjson_val *body, uint64_t sent_us,
+                             size_t n_batch)
 {
     static const struct {
         const char *type;
@@ -195,7 +196,9 @@ static const char *event_add(struct spans *s, struct slice type, yyjson_val *bod
                 return "expected a traceId";
             }
         }
-        r.at_us = r.at_us > 0 || slice_ends(type, SLICE("-update")) ? r.at_us : r.seen_us;
+        if (r.at_us == 0 && !slice_ends(type, SLICE("-update"))) {
+            r.at_us = sent_us > 0 ? sent_us : r.seen_us;
+        }
         r.seen_us = event_seen_us(s, type, n_batch);
         spans_put(s, &r);
         return NULL;
@@ -244,7 +247,8 @@ int langfuse_read_events(struct spans *s, struct slice body, struct buf *respons
     {
         struct slice type = json_slice(yyjson_obj_get(one, "type"));
         size_t n_cut = s->n_cut;
-        const char *why = event_add(s, type, yyjson_obj_get(one, "body"), n);
+        const char *why =
+            event_add(s, type, yyjson_obj_get(one, "body"), member_time(one, "timestamp"), n);
         if (why != NULL) {
             spans_refuse(s, why);
         }
@@ -279,13 +283,13 @@ int langfuse_read_scores(struct spans *s, struct slice body, struct slice *ret_i
     if (yyjson_is_arr(root)) {
         yyjson_arr_foreach(root, i, n, one)
         {
-            const char *why = event_add(s, SLICE("score-create"), one, n);
+            const char *why = event_add(s, SLICE("score-create"), one, 0, n);
             if (why != NULL) {
                 spans_refuse(s, why);
             }
         }
     } else {
-        const char *why = event_add(s, SLICE("score-create"), root, 1);
+        const char *why = event_add(s, SLICE("score-create"), root, 0, 1);
         *ret_id = arena_slice(&s->arena, json_slice(yyjson_obj_get(root, "id")));
         if (ret_id->n == 0 && why == NULL) {
             *ret_id = slice_str(arena_printf(&s->arena, "%.*s-0", SLICE_FMT(s->defaults.id)));

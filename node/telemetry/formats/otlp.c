@@ -255,12 +255,13 @@ static bool otlp_scope(struct spans *s, otlp_item_fn item, struct slice bytes)
     struct proto p = proto_of(bytes), scope;
     struct proto_field f, g;
 
-    s->scope = SLICE("");
+    s->scope = s->scope_version = SLICE("");
     while (proto_next(&p, &f)) {
         if (f.no == 1) {
             scope = proto_of(f.bytes);
             while (proto_next(&scope, &g)) {
                 s->scope = g.no == 1 ? g.bytes : s->scope;
+                s->scope_version = g.no == 2 ? g.bytes : s->scope_version;
             }
         } else if (f.no == 2 && !s->rows->full && !item(s, f.bytes)) {
             return false;

@@ -181,6 +181,7 @@ static void otlp_scopes(struct spans *s, yyjson_val *scopes)
     yyjson_arr_foreach(scopes, i, n, scope)
     {
         s->scope = json_slice(yyjson_obj_get(yyjson_obj_get(scope, "scope"), "name"));
+        s->scope_version = json_slice(yyjson_obj_get(yyjson_obj_get(scope, "scope"), "version"));
         yyjson_arr_foreach(yyjson_obj_get(scope, "spans"), k, m, one)
         {
             otlp_json_span(s, one);

@@ -16,8 +16,7 @@
 #include "node/telemetry/formats/span_ids.h"
 #include "node/telemetry/formats/url_params.h"
 
-#define SPAN_HEX_MAX            64  /* Langfuse's own trace ids may be any string. */
-#define SPAN_RESOURCE_ATTRS_MAX 256 /* They are looked at for every span. */
+#define SPAN_HEX_MAX 64 /* Langfuse's own trace ids may be any string. */
 
 enum span_field {
     SPAN_NONE,
@@ -187,7 +186,8 @@ void span_add_attr(struct span *span, struct slice key, struct slice value, bool
         span->alloc_attrs = 2 * span->alloc_attrs + 32;
         span->attrs = mem_realloc(span->attrs, span->alloc_attrs * sizeof *span->attrs);
     }
-    span->attrs[span->n_attrs++] = (struct span_attr){key, value, is_json, false, false};
+    span->attrs[span->n_attrs++] =
+        (struct span_attr){.key = key, .value = value, .is_json = is_json};
 }
 
 static bool span_take(struct span_found *f, const struct span_attr *a)
@@ -514,6 +514,9 @@ static void spans_add_valid(struct spans *s, struct span *span)
     struct row r = s->defaults;
 
     span_find(s, span, &f);
+    if (s->keeps_types) {
+        span_content_types(s, span);
+    }
     r.id = span->id;
     r.trace = span->trace;
     r.parent = span->parent;

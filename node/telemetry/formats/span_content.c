@@ -80,7 +80,7 @@ static void member_write(struct spans *s, struct jsonw *w, const struct member *
     jsonw_key_slice(w, m->key);
     if (m->attr->is_json && !is_cut && first != '{' && first != '[') {
         jsonw_raw(w, value);
-    } else if (body_type(body_of_text(value)) >= BODY_STRING &&
+    } else if (!m->attr->is_text && body_type(body_of_text(value)) >= BODY_STRING &&
                json_parse_raw_numbers(value, &doc, NULL) == 0) {
         yyjson_doc_free(doc);
         jsonw_raw(w, value);

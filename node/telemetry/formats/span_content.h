@@ -5,6 +5,10 @@
 
 #include "node/telemetry/formats/span.h"
 
+#define SPAN_RESOURCE_ATTRS_MAX 256 /* They are looked at for every span. */
+
+/* Sets `is_json` or `is_text` of the attributes whose encoding follows from their sender. */
+void span_content_types(const struct spans *s, struct span *span);
 /* Sets r->meta and r->trace_meta from the attributes that are not taken. */
 void span_content_meta(struct spans *s, const struct span *span, struct row *r);
 /* Returns the list that is flattened into attributes such as "gen_ai.prompt.0.role", or "". */

@@ -73,9 +73,11 @@ static bool content_has_quote(struct body value, content_test test)
 
 static bool content_is_quoting_parameter(struct slice key, struct body value);
 
+/* An object that is encoded in a string could have any member. */
 static bool content_is_or_has_quote(struct slice key, struct body value)
 {
-    return content_may_quote(key, value) ||
+    return content_may_quote(key, value) || body_starts(value, SLICE("{")) ||
+           body_starts(value, SLICE("[{")) ||
            content_has_quote(value, slice_ends(key, SLICE("parameters"))
                                         ? content_is_quoting_parameter
                                         : content_is_or_has_quote);
@@ -99,7 +101,7 @@ void row_content_pattern(bool of_parameter, struct buf *out)
     for (const char *c = content_words; *c != 0; c++) {
         buf_add_u8(out, (uint8_t)(*c == ' ' ? '|' : *c));
     }
-    buf_add_str(out, ")\\x22:[\\x22{[]");
+    buf_add_str(out, ")\\x22:[\\x22{[]|\\x22:\\x22[[]?[{]");
 }
 
 /* --- removing it --- */

@@ -112,8 +112,8 @@ test("the observability SDKs' APIs work on any node", { timeout: 180000 }, async
     await lf('POST', 'dataset-items', { datasetName: 'q a', id: 'i1', metadata: { seen: true } });
     await lf('DELETE', 'dataset-items/i2');
     let a = (await lf('GET', 'dataset-items?datasetName=q%20a', undefined, reader)).json;
-    assert.deepEqual(a.data.map((x) => [x.id, x.input, x.expectedOutput, x.metadata]), [['i0', { q: 0 }, '7', null], ['i1', { q: 1 }, 7, { seen: true }]]);
-    assert.equal((await lf('GET', 'dataset-items?datasetName=q%20a&limit=1&page=2')).json.data[0].id, 'i1');
+    assert.deepEqual(a.data.map((x) => [x.id, x.input, x.expectedOutput, x.metadata]), [['i1', { q: 1 }, 7, { seen: true }], ['i0', { q: 0 }, '7', null]]);
+    assert.equal((await lf('GET', 'dataset-items?datasetName=q%20a&limit=1&page=2')).json.data[0].id, 'i0');
     a = await lf('POST', 'dataset-run-items', { runName: 'first', datasetItemId: 'i0', traceId: 't0' });
     assert.equal(a.status, 200);
     assert.equal((await lf('GET', 'datasets/q%20a/runs/first')).json.datasetRunItems[0].traceId, 't0');
@@ -140,7 +140,7 @@ test("the observability SDKs' APIs work on any node", { timeout: 180000 }, async
     assert.equal((await px('GET', 'projects/p1/spans')).status, 404);
     assert.deepEqual((await px('POST', 'projects/p1/spans', { data: [span, {}] })).json, { total_received: 2, total_queued: 1 });
     let a = (await px('GET', 'projects/p1/spans', undefined, reader)).json.data;
-    assert.deepEqual([a[0].span_kind, a[0].attributes['input.value'], a[0].attributes.more], ['LLM', '<b>', { a: [1] }]);
+    assert.deepEqual([a[0].span_kind, a[0].attributes['input.value'], a[0].attributes['more.a']], ['LLM', '<b>', [1]]);
     assert.equal((await px('GET', 'projects/p1/sessions')).json.data[0].session_id, 's1');
     assert.equal((await px('GET', 'projects/p1/spans', undefined, other)).status, 404);
     await px('POST', 'span_annotations', { data: [{ name: 'tone', span_id: span.context.span_id, annotator_kind: 'LLM', result: { label: 'warm', score: 0.7 } }] });

@@ -79,7 +79,8 @@ static bool notes_read_team(struct call *c, struct annotations_call *op)
     op->row.team = asked.n > 0 ? asked : c->within;
     if (op->row.team.n == 0 && op->action == ANNOTATIONS_CREATE && op->queue.n == 0 &&
         op->row.kind != ROW_DOCUMENT) {
-        call_error(c, 400, "invalid_request", "Name the team with ?team=.");
+        call_error(c, 400, "invalid_request",
+                   "Name the team with --team, or in the API with the parameter `team`.");
         return false;
     }
     return asked.n == 0 || datasets_spec(c, KIND_TEAM, asked, &spec);

@@ -148,7 +148,8 @@ void experiment_report_team(struct call *c)
     struct show *s;
 
     if (team.n == 0) {
-        call_error(c, 400, "invalid_request", "Name the team with ?team=.");
+        call_error(c, 400, "invalid_request",
+                   "Name the team with --team, or in the API with the parameter `team`.");
         return;
     }
     if (!datasets_spec(c, KIND_TEAM, team, &spec) || (s = show_new(c, team)) == NULL) {

@@ -115,6 +115,7 @@ static enum step_result litem_store(struct sdk_request *t)
         old = NULL;
     } else if (old != NULL) {
         row_fill(r, old);
+        r->DATA_HAS_OWN_ID = old->DATA_HAS_OWN_ID;
     }
     r->at_us = r->at_us > 0 ? r->at_us : r->seen_us;
     k = sdk_ingest_new(t);
@@ -168,6 +169,7 @@ static enum step_result langfuse_item_new(struct sdk_request *t)
     r->parent = sdk_text(t, root, "sourceObservationId");
     dataset = sdk_text(t, root, "datasetName");
     yyjson_doc_free(doc);
+    r->DATA_HAS_OWN_ID = r->id.n > 0;
     if (r->id.n == 0) {
         data_id(t, id);
         r->id = arena_slice(t->req->arena, slice_str(id));
@@ -188,13 +190,15 @@ static enum step_result litem_list(struct sdk_request *t)
     const struct sdk_filter traces = sdk_filter(t, "sourceTraceId");
     const struct sdk_filter spans = sdk_filter(t, "sourceObservationId");
     struct row *rows;
+    const size_t n = data_items_found(t, &rows);
     struct list_page p;
 
     if (!list_page_begin(t, "datasetName version sourceTraceId sourceObservationId", 50, 1000,
                          &p)) {
         return STEP_REFUSED;
     }
-    for (size_t i = 0, n = data_items_found(t, &rows); i < n; i++) {
+    data_newest_first(t, rows, n);
+    for (size_t i = 0; i < n; i++) {
         if (!slice_eq(rows[i].code, SLICE("ARCHIVED")) && sdk_filter_matches(traces, rows[i].ran) &&
             sdk_filter_matches(spans, rows[i].parent) && list_page_takes(&p)) {
             litem_write(&p.w, &rows[i]);

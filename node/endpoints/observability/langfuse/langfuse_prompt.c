@@ -25,7 +25,8 @@ static void lprompt_labels(struct jsonw *w, const struct spec_prompt *p, int64_t
     jsonw_key(w, "labels");
     jsonw_arr(w);
     for (size_t i = 0; i < p->n_labels; i++) {
-        if (p->labels[i].no == no || no == 0) {
+        if ((p->labels[i].no == no || no == 0) &&
+            !slice_eq(p->labels[i].name, SLICE(PROMPT_WITHDRAWN))) {
             jsonw_slice(w, p->labels[i].name);
         }
     }
@@ -256,26 +257,53 @@ static enum step_result lprompt_marked(struct sdk_request *t)
         return STEP_REFUSED;
     }
     v = prompt_version(&p.spec, t->params[1]);
-    return lprompt_respond(t, 200, &p, v != NULL ? v : &p.spec.newest);
+    return v != NULL ? lprompt_respond(t, 200, &p, v)
+                     : req_fail(t->req, 404, "not_found", "Prompt version not found.");
+}
+
+static bool lprompt_can_remove(yyjson_val *removed, yyjson_val *added)
+{
+    bool can = yyjson_is_arr(removed);
+    struct strmap kept;
+    yyjson_val *label;
+    size_t i, n;
+
+    strmap_init(&kept);
+    (void)strmap_put(&kept, SLICE("latest"), &kept);
+    yyjson_arr_foreach(added, i, n, label)
+    {
+        (void)strmap_put(&kept, json_slice(label), &kept);
+    }
+    yyjson_arr_foreach(removed, i, n, label)
+    {
+        can = can && yyjson_is_str(label) && strmap_get(&kept, json_slice(label)) == NULL;
+    }
+    strmap_deinit(&kept);
+    return can;
 }
 
 static enum step_result langfuse_prompt_label(struct sdk_request *t)
 {
-    struct slice labels;
-    yyjson_doc *doc;
+    yyjson_val *body = sdk_body(t);
+    const struct slice added = sdk_value(t, body, "newLabels");
+    const struct slice removed = sdk_value(t, body, "removeLabels");
     uint64_t no;
 
-    if (!sdk_json(t, &doc)) {
+    if (body == NULL) {
         return STEP_REFUSED;
     }
-    labels = sdk_value(t, yyjson_doc_get_root(doc), "newLabels");
-    yyjson_doc_free(doc);
-    if (labels.n == 0 || labels.p[0] != '[' || scan_u64(t->params[1], INT64_MAX, &no) != 0) {
+    if ((added.n > 0 ? added.p[0] != '[' : removed.n == 0) ||
+        scan_u64(t->params[1], INT64_MAX, &no) != 0) {
         return req_fail(t->req, 400, "invalid_request",
                         "newLabels must be a list of labels, and the version in the path "
                         "must be a number.");
     }
-    return prompt_mark(t, t->params[0], no, labels, lprompt_marked);
+    if (removed.n > 0 && !lprompt_can_remove(yyjson_obj_get(body, "removeLabels"),
+                                             yyjson_obj_get(body, "newLabels"))) {
+        return req_fail(t->req, 400, "invalid_request",
+                        "removeLabels: expected a list without \"latest\" or any of newLabels.");
+    }
+    return prompt_mark(t, t->params[0], no, added, removed, lprompt_marked);
 }
 
 static enum step_result lprompt_dropped(struct sdk_request *t)

@@ -10,18 +10,70 @@
 static void observation_write(struct sdk_request *t, struct jsonw *w, const struct item *item)
 {
     const struct list_state *l = t->ctx;
+    const bool is_v2 = l->style != NULL && !l->style->numbered;
+    const bool raw =
+        is_v2 && sdk_is_corrected(t) && !slice_ieq(sdk_param(t, "parseIoAsJson"), SLICE("true"));
+    const struct slice *name = strmap_get(l->more, item->row.trace);
+    struct row r = item->row;
 
-    langfuse_write_observation(w, &item->row, l->fields);
+    if (r.trace_name.n == 0 && name != NULL) {
+        r.trace_name = *name;
+    } else if (r.trace_name.n == 0 && r.parent.n == 0) {
+        r.trace_name = r.name.n > 0 ? r.name : r.model_asked;
+    }
+    langfuse_write_observation(w, &r, raw, l->fields);
 }
 
+static enum step_result observations_respond(struct sdk_request *t)
+{
+    struct list_state *l = t->ctx;
+    const struct result *traces = t->found;
+    enum step_result next;
+    struct strmap names;
+
+    strmap_init(&names);
+    for (size_t i = 0; traces != l->found && i < traces->n_items; i++) {
+        const struct row *trace = &traces->items[i].row;
+
+        (void)strmap_put(&names, trace->id,
+                         arena_dup(t->req->arena, &trace->name, sizeof trace->name));
+    }
+    l->more = &names;
+    t->found = l->found;
+    next = l->style != NULL ? list_respond(t, t->found, observation_write)
+                            : list_respond_one(t, "Observation", observation_write);
+    l->more = NULL;
+    strmap_deinit(&names);
+    return next;
+}
+
+/* A span has the name of its trace only if the application has set one, so others are looked up. */
 static enum step_result observations_found(struct sdk_request *t)
 {
-    return list_respond(t, t->found, observation_write);
+    struct list_state *l = t->ctx;
+    struct slice *ids = arena_alloc(t->req->arena, (t->found->n_items + 1) * sizeof *ids);
+    struct langfuse_query q;
+    size_t n = 0;
+
+    l->found = t->found;
+    for (size_t i = 0; i < l->found->n_items; i++) {
+        ids[n] = l->found->items[i].row.trace;
+        n += ids[n].n > 0 && l->found->items[i].row.trace_name.n == 0;
+    }
+    if (n == 0 || !LANGFUSE_HAS(l->fields, CONTEXT)) {
+        return observations_respond(t);
+    }
+    langfuse_query_begin(&q, LANGFUSE_TRACES, t->req->arena);
+    langfuse_query_in(&q, "id", ids, n);
+    langfuse_query_members(&q);
+    jsonw_ku64(&q.w, "limit", n);
+    t->needs_no_totals = true;
+    return list_run(t, &q, observations_respond);
 }
 
 static enum step_result langfuse_observations(struct sdk_request *t)
 {
-    /* Metadata is never truncated, and JSON in input and output is always parsed. */
+    /* Metadata is never truncated. */
     static const struct list_style style = {.view = LANGFUSE_SPANS,
                                             .others = "expandMetadata parseIoAsJson",
                                             .limit = 100,
@@ -46,14 +98,9 @@ static enum step_result langfuse_observations_v1(struct sdk_request *t)
                                          : STEP_REFUSED;
 }
 
-static enum step_result observation_found(struct sdk_request *t)
-{
-    return list_respond_one(t, "Observation", observation_write);
-}
-
 static enum step_result langfuse_observation(struct sdk_request *t)
 {
-    return list_find_one(t, LANGFUSE_SPANS, LANGFUSE_ALL, observation_found);
+    return list_find_one(t, LANGFUSE_SPANS, LANGFUSE_ALL, observations_found);
 }
 
 /* --- traces --- */

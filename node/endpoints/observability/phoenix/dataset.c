@@ -1,6 +1,7 @@
 /* Phoenix's datasets, with their versions, examples and splits. */
 #include "node/endpoints/observability/phoenix/dataset.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 /* --- loading --- */
@@ -291,10 +292,32 @@ static enum step_result phoenix_versions(struct sdk_request *t)
 
 /* --- examples --- */
 
-void dataset_write_example(struct jsonw *w, const struct row *item)
+/* Older items and those of the admin API lack DATA_HAS_OWN_ID, so the form of the id counts too. */
+static bool example_has_own_id(const struct row *item)
 {
-    phoenix_write_id(w, "id", "DatasetExample", item->id);
+    bool is_hex = true, is_base62 = true;
+
+    for (size_t i = 0; i < item->id.n; i++) {
+        is_hex = is_hex && isxdigit((unsigned char)item->id.p[i]) != 0;
+        is_base62 = is_base62 && isalnum((unsigned char)item->id.p[i]) != 0;
+    }
+    return item->DATA_HAS_OWN_ID > 0 || !is_base62 ||
+           item->id.n != (is_hex ? DATASET_HASH_CHARS : DATASET_RANDOM_CHARS);
+}
+
+void dataset_write_ids(const struct sdk_request *t, struct jsonw *w, const struct row *item)
+{
+    if (sdk_is_corrected(t) && example_has_own_id(item)) {
+        jsonw_kslice(w, "id", item->id);
+    } else {
+        phoenix_write_id(w, "id", "DatasetExample", item->id);
+    }
     phoenix_write_id(w, "node_id", "DatasetExample", item->id);
+}
+
+void dataset_write_example(const struct sdk_request *t, struct jsonw *w, const struct row *item)
+{
+    dataset_write_ids(t, w, item);
     sdk_write_raw(w, "input", item->input, "{}");
     sdk_write_raw(w, "output", item->output, "{}");
     sdk_write_raw(w, "metadata", item->meta, "{}");
@@ -334,7 +357,7 @@ static enum step_result examples_respond(struct sdk_request *t)
     jsonw_arr(&w);
     for (size_t i = 0; i < d->items.n; i++) {
         jsonw_obj(&w);
-        dataset_write_example(&w, &d->items.v[i]);
+        dataset_write_example(t, &w, &d->items.v[i]);
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);

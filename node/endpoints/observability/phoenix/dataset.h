@@ -8,6 +8,9 @@
 #define DATASET_SPLIT  "split"
 #define DATASET_MEMBER "member" /* Links an item to a split, or to an experiment on splits. */
 #define DATASET_COLOR  "\"#33c5e8\""
+/* The lengths of the ids that examples get if they have none. */
+#define DATASET_HASH_CHARS   16
+#define DATASET_RANDOM_CHARS 24
 
 struct dataset {
     struct data_set set;
@@ -26,7 +29,9 @@ enum step_result dataset_load(struct sdk_request *t, struct slice id, struct sli
 /* Keeps the items and splits that @wanted names by id or name; all if it is empty. Returns false
  * after req_fail(). */
 bool dataset_select(struct sdk_request *t, struct dataset *d, struct sdk_filter wanted);
+/* Writes an example's `id`, which is its author's if it has one, and its `node_id`. */
+void dataset_write_ids(const struct sdk_request *t, struct jsonw *w, const struct row *item);
 /* Writes the members that describe an example. */
-void dataset_write_example(struct jsonw *w, const struct row *item);
+void dataset_write_example(const struct sdk_request *t, struct jsonw *w, const struct row *item);
 
 #endif /* NODE_ENDPOINTS_OBSERVABILITY_PHOENIX_DATASET_H_ */

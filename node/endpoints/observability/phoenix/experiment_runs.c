@@ -47,7 +47,7 @@ static void run_write(struct sdk_request *t, struct jsonw *w, const struct row *
     jsonw_obj_end(w);
 }
 
-/* --- writing. A repeated run or evaluation replaces the earlier one, and its error. --- */
+/* --- writing. A repeat replaces an evaluation or a failed run, and its error. --- */
 
 static void run_write_stored(struct sdk_request *t, struct jsonw *w, const struct row *r)
 {
@@ -88,6 +88,31 @@ static enum step_result run_store(struct sdk_request *t, struct row *r)
     return phoenix_store(t, k, r, run_write_stored);
 }
 
+static enum step_result run_on_earlier(struct sdk_request *t)
+{
+    if (t->result->n > 0 && t->result->rows[0].code.n == 0) {
+        return req_fail(t->req, 409, "invalid_request",
+                        "This run already exists with a successful result and cannot be updated. "
+                        "Use another repetition_number.");
+    }
+    return run_store(t, t->ctx);
+}
+
+static enum step_result run_store_once(struct sdk_request *t, const struct row *r)
+{
+    enum step_result next;
+    struct buf query;
+
+    t->ctx = arena_dup(t->req->arena, r, sizeof *r);
+    buf_init(&query, QUERY_BYTES_MAX);
+    buf_add_str(&query, "&kind=run&content=0");
+    sdk_query_add(&query, "trace", r->trace);
+    sdk_query_add(&query, "id", r->id);
+    next = sdk_query(t, &query, 0, run_on_earlier);
+    buf_deinit(&query);
+    return next;
+}
+
 static enum step_result run_on_experiment(struct sdk_request *t)
 {
     struct row r = run_row(t, ROW_RUN);
@@ -100,8 +125,10 @@ static enum step_result run_on_experiment(struct sdk_request *t)
     r.attempts = 1;
     (void)scan_u64(sdk_value(t, body, "repetition_number"), UINT32_MAX, &r.attempts);
     r.id = run_hash(t, r.parent, slice_str(arena_u64(t->req->arena, r.attempts)));
-    return r.parent.n > 0 ? run_store(t, &r)
-                          : phoenix_invalid(t, "dataset_example_id is required.");
+    if (r.parent.n == 0) {
+        return phoenix_invalid(t, "dataset_example_id is required.");
+    }
+    return sdk_is_corrected(t) ? run_store_once(t, &r) : run_store(t, &r);
 }
 
 static enum step_result phoenix_run_new(struct sdk_request *t)
@@ -156,6 +183,7 @@ static enum step_result runs_respond(struct sdk_request *t)
         c->rows.v[n] = c->rows.v[i];
         n += c->rows.v[i].kind == ROW_RUN;
     }
+    data_newest_first(t, c->rows.v, n);
     return phoenix_respond_page(t, c->rows.v, n, run_write);
 }
 
@@ -229,7 +257,7 @@ static void missing_write(struct sdk_request *t, struct jsonw *w, const struct r
     }
     jsonw_key(w, "dataset_example");
     jsonw_obj(w);
-    dataset_write_example(w, is_run ? groups_get(&m->items, r->parent).rows : r);
+    dataset_write_example(t, w, is_run ? groups_get(&m->items, r->parent).rows : r);
     jsonw_obj_end(w);
     jsonw_key(w, is_run ? "evaluation_names" : "repetition_numbers");
     jsonw_arr(w);

@@ -30,8 +30,6 @@ static void export_example(struct jsonw *w, const struct dataset *d, const struc
 {
     const struct group of = groups_get(links, item->id);
 
-    phoenix_write_id(w, "id", "DatasetExample", item->id);
-    phoenix_write_id(w, "node_id", "DatasetExample", item->id);
     sdk_write_raw(w, "input", item->input, "{}");
     sdk_write_raw(w, "output", item->output, "{}");
     sdk_write_raw(w, "metadata", item->meta, "{}");
@@ -98,6 +96,7 @@ static enum step_result export_dataset(struct sdk_request *t)
         if (openai) {
             export_openai(&w, &d->items.v[i], tuning);
         } else {
+            dataset_write_ids(t, &w, &d->items.v[i]);
             export_example(&w, d, &links, &d->items.v[i]);
         }
         jsonw_obj_end(&w);

@@ -421,7 +421,7 @@ static enum step_result phoenix_prompt_tag(struct sdk_request *t)
         return STEP_REFUSED;
     }
     return prompt_mark(t, name, ((const struct pprompt_call *)t->ctx)->no,
-                       jsonw_array_of(t->req->arena, sdk_value(t, sdk_body(t), "name")),
+                       jsonw_array_of(t->req->arena, sdk_value(t, sdk_body(t), "name")), SLICE(""),
                        ptag_added);
 }
 

@@ -11,21 +11,21 @@
 #include "node/endpoints/observability/phoenix/dataset.h"
 #include "node/telemetry/formats/item.h"
 
-#define UPLOAD_HASH_CHARS   16
-#define UPLOAD_RANDOM_CHARS 24
-#define UPLOAD_ITEM_BYTES   256 /* An example with its id and its entry in the map of ids. */
+#define UPLOAD_ITEM_BYTES 256 /* An example with its id and its entry in the map of ids. */
 
 struct upload_example {
     struct slice id, span, input, output, meta;
     yyjson_val *splits; /* A name, or a list or object of names. */
     size_t repeats;     /* How many later examples have the same text. */
+    bool has_own_id;
 };
 
 struct upload {            /* It lives in the intake's arena. */
     struct slice boundary; /* Empty unless the body is a form. */
     struct spec_dataset spec;
-    bool syncs; /* The action is "update", which deletes items that are not in the upload. */
-    bool has_ids;
+    bool syncs;   /* The action is "update", which deletes items that are not in the upload. */
+    bool creates; /* The dataset must not exist yet. */
+    bool has_ids, is_corrected;
     struct upload_example *examples;
     size_t n;
     struct slice dataset;
@@ -58,7 +58,7 @@ static struct slice upload_id(struct arena *a, const struct upload_example *e, s
     crypto_sha256(buf_slice(&b), digest);
     buf_deinit(&b);
     hex_encode(digest, sizeof digest, hex);
-    return arena_slice(a, slice_of(hex, UPLOAD_HASH_CHARS));
+    return arena_slice(a, slice_of(hex, DATASET_HASH_CHARS));
 }
 
 static struct slice upload_next_json(struct arena *a, yyjson_arr_iter *list)
@@ -78,7 +78,7 @@ static struct slice upload_next_json(struct arena *a, yyjson_arr_iter *list)
 
 static void upload_name_examples(struct intake *in, struct upload *u)
 {
-    char random[UPLOAD_RANDOM_CHARS + 1];
+    char random[DATASET_RANDOM_CHARS + 1];
     struct strmap seen;
     struct rng rng;
 
@@ -91,8 +91,8 @@ static void upload_name_examples(struct intake *in, struct upload *u)
             first = strmap_get(&seen, e->id);
             e->id = first != NULL ? upload_id(&in->arena, e, ++first->repeats) : e->id;
         } else if (e->id.n == 0) {
-            base62_rng(&rng, random, UPLOAD_RANDOM_CHARS);
-            e->id = arena_slice(&in->arena, slice_of(random, UPLOAD_RANDOM_CHARS));
+            base62_rng(&rng, random, DATASET_RANDOM_CHARS);
+            e->id = arena_slice(&in->arena, slice_of(random, DATASET_RANDOM_CHARS));
         }
         if (u->syncs) {
             (void)strmap_put(&seen, e->id, e);
@@ -115,13 +115,17 @@ static void upload_read_examples(struct intake *in, struct upload *u, yyjson_val
     u->examples = arena_zalloc(&in->arena, (u->n + 1) * sizeof *u->examples);
     for (size_t i = 0; i < u->n; i++) {
         struct upload_example *e = &u->examples[i];
+        yyjson_val *id = yyjson_arr_iter_next(&ids);
+        const struct slice given =
+            u->is_corrected && yyjson_is_raw(id) ? span_number(id) : json_slice(id);
+
         e->splits = yyjson_arr_iter_next(&splits);
         e->input = upload_next_json(&in->arena, &inputs);
         e->output = upload_next_json(&in->arena, &outputs);
         e->meta = upload_next_json(&in->arena, &metas);
         e->span = json_slice(yyjson_arr_iter_next(&spans));
-        e->id =
-            phoenix_read_id(json_slice(yyjson_arr_iter_next(&ids)), "DatasetExample", &in->arena);
+        e->id = phoenix_read_id(given, "DatasetExample", &in->arena);
+        e->has_own_id = given.n > 0 && slice_eq(e->id, given);
         if (!item_fits(&(struct row){.input = e->input, .output = e->output, .meta = e->meta},
                        &in->err)) {
             in->http = 413;
@@ -138,7 +142,7 @@ static bool upload_read_form(struct intake *in, struct slice boundary)
     int rv;
 
     buf_init(&json, SDK_RESPONSE_BYTES_MAX);
-    rv = phoenix_read_table(in->body, boundary, &json);
+    rv = phoenix_read_table(in->body, boundary, upload_of(in)->is_corrected, &json);
     if (rv != 0) {
         intake_refuse(
             in, rv == Q_ETOOBIG ? 413 : 422,
@@ -179,6 +183,7 @@ static void upload_read(struct intake *in)
         u->spec.title = json_slice(yyjson_obj_get(root, "name"));
         u->spec.description = json_slice(yyjson_obj_get(root, "description"));
         u->syncs = !slice_eq(json_slice(yyjson_obj_get(root, "action")), SLICE("append"));
+        u->creates = u->is_corrected && yyjson_equals_str(yyjson_obj_get(root, "action"), "create");
         upload_read_examples(in, u, root);
     }
 }
@@ -199,8 +204,8 @@ static void upload_link(struct upload_splits *s, struct slice name, struct slice
     struct row r;
 
     if (key == NULL) {
-        key = arena_alloc(&in->arena, UPLOAD_RANDOM_CHARS + 1);
-        base62_random(key, UPLOAD_RANDOM_CHARS);
+        key = arena_alloc(&in->arena, DATASET_RANDOM_CHARS + 1);
+        base62_random(key, DATASET_RANDOM_CHARS);
         (void)strmap_put(&s->keys, name, key);
         r = phoenix_document_like(&in->like, &in->arena, DATASET_SPLIT, slice_str(key), SLICE(""));
         r.name = name;
@@ -300,6 +305,7 @@ static struct upload_counts upload_write_items(struct intake *in, const struct u
 
         r = in->like;
         r.id = e->id;
+        r.DATA_HAS_OWN_ID = e->has_own_id;
         r.at_us = r.seen_us + i; /* This preserves their order. */
         r.parent = e->span;
         r.input = old != NULL ? upload_part(e->input, old->input) : e->input;
@@ -390,7 +396,9 @@ static enum step_result upload_on_dataset(struct sdk_request *t)
 
 static enum step_result upload_on_read(struct req *r, struct intake *in)
 {
-    return data_put(r->ctx, &upload_of(in)->spec, upload_on_dataset);
+    const struct upload *u = upload_of(in);
+
+    return (u->creates ? data_create : data_put)(r->ctx, &u->spec, upload_on_dataset);
 }
 
 static enum step_result phoenix_upload(struct sdk_request *t)
@@ -400,6 +408,7 @@ static enum step_result phoenix_upload(struct sdk_request *t)
     struct upload *u = in->ctx = arena_zalloc(&in->arena, sizeof *u);
 
     u->boundary = arena_slice(&in->arena, form_boundary(type));
+    u->is_corrected = sdk_is_corrected(t);
     in->is_json = u->boundary.n == 0;
     in->then = upload_on_read;
     return intake_run(in, &t->pending);

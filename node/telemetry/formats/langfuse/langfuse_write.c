@@ -246,6 +246,21 @@ static void write_times(struct jsonw *w, const struct row *r)
     row_json_time(w, "updatedAt", r->seen_us);
 }
 
+/* A version has no id apart from its name and number. */
+static void write_prompt(struct jsonw *w, const struct row *r)
+{
+    struct buf id;
+
+    buf_init(&id, r->prompt.n + 32);
+    if (r->prompt.n > 0 && r->prompt_version > 0) {
+        buf_printf(&id, "%.*s@%llu", SLICE_FMT(r->prompt), (unsigned long long)r->prompt_version);
+    }
+    write_text(w, "promptId", buf_slice(&id));
+    write_text(w, "promptName", r->prompt);
+    write_optional_decimal(w, "promptVersion", r->prompt_version, 0);
+    buf_deinit(&id);
+}
+
 static void write_call(struct jsonw *w, const struct row *r, unsigned fields)
 {
     static const char *const unknown[] = {"modelId", "inputPrice", "outputPrice", "totalPrice"};
@@ -266,14 +281,12 @@ static void write_call(struct jsonw *w, const struct row *r, unsigned fields)
         write_cost(w, r, yyjson_obj_get(details, "cost"));
     }
     if (LANGFUSE_HAS(fields, PROMPT)) {
-        write_null(w, "promptId");
-        write_text(w, "promptName", r->prompt);
-        write_optional_decimal(w, "promptVersion", r->prompt_version, 0);
+        write_prompt(w, r);
     }
     yyjson_doc_free(doc);
 }
 
-void langfuse_write_observation(struct jsonw *w, const struct row *r, unsigned fields)
+void langfuse_write_observation(struct jsonw *w, const struct row *r, bool raw, unsigned fields)
 {
     write_span_core(w, r);
     jsonw_kslice(w, "projectId", r->team);
@@ -285,7 +298,10 @@ void langfuse_write_observation(struct jsonw *w, const struct row *r, unsigned f
     if (LANGFUSE_HAS(fields, TIMES)) {
         write_times(w, r);
     }
-    if (LANGFUSE_HAS(fields, IO)) {
+    if (LANGFUSE_HAS(fields, IO) && raw) {
+        write_text(w, "input", r->input);
+        write_text(w, "output", r->output);
+    } else if (LANGFUSE_HAS(fields, IO)) {
         write_json(w, "input", r->input, "null");
         write_json(w, "output", r->output, "null");
     }
@@ -402,7 +418,8 @@ static void write_parts(struct jsonw *w, const struct item *trace, const struct 
         if (r.kind == ROW_SCORE) {
             langfuse_write_score(w, &r, false, LANGFUSE_ALL);
         } else {
-            langfuse_write_observation(w, &r, LANGFUSE_ALL);
+            r.trace_name = trace->row.name;
+            langfuse_write_observation(w, &r, false, LANGFUSE_ALL);
         }
         jsonw_obj_end(w);
     }

@@ -37,7 +37,8 @@ enum langfuse_group {
 #define LANGFUSE_ALL             (~0u)
 
 void langfuse_write_word(struct jsonw *w, struct slice word); /* A value, in upper case. */
-void langfuse_write_observation(struct jsonw *w, const struct row *r, unsigned fields);
+/* With @raw, the input and output are strings even if they hold JSON. */
+void langfuse_write_observation(struct jsonw *w, const struct row *r, bool raw, unsigned fields);
 /* With @typed, the value has its own JSON type, as in version 3 of the API. */
 void langfuse_write_score(struct jsonw *w, const struct row *r, bool typed, unsigned fields);
 /* With @ids, observations and scores are listed by id only. */

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/money.h"
 #include "base/strmap.h"
@@ -16,6 +17,7 @@ struct attrs_builder {
     struct arena *arena;
     struct buf list; /* Of struct attr. */
     struct strmap taken;
+    bool is_flat;
 };
 
 static bool attrs_is_one_of(struct slice word, const char *words)
@@ -114,6 +116,25 @@ static bool attrs_holds_objects(yyjson_val *list)
     return yyjson_arr_size(list) > 0;
 }
 
+bool attrs_is_nested(struct slice key, yyjson_val *v)
+{
+    static const char *const whole[] = {"metadata", "parameters", ".variables", ".value"};
+
+    if (key.n >= ATTRS_PREFIX_MAX / 2 || attrs_is_string(key)) {
+        return false;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(whole); i++) {
+        if (slice_ends(key, slice_str(whole[i]))) {
+            return false;
+        }
+    }
+    if (attrs_is_convention(key)) {
+        return yyjson_obj_size(v) > 0 || attrs_holds_objects(v);
+    }
+    return yyjson_obj_size(v) > 0 &&
+           attrs_is_one_of(key, "gen_ai gen_ai.request gen_ai.response gen_ai.usage");
+}
+
 /* A list of objects is flattened as an OpenTelemetry exporter would. */
 static void attrs_add_value(struct attrs_builder *b, struct slice key, yyjson_val *v, bool in_list)
 {
@@ -128,8 +149,8 @@ static void attrs_add_value(struct attrs_builder *b, struct slice key, yyjson_va
             attrs_add_value(b, slice_str(arena_printf(b->arena, "%.*s.%zu", SLICE_FMT(key), i)),
                             one, true);
         }
-    } else if (in_list && key.n < ATTRS_PREFIX_MAX && yyjson_obj_size(v) > 0 &&
-               !slice_ends(key, SLICE("metadata"))) {
+    } else if (key.n < ATTRS_PREFIX_MAX && yyjson_obj_size(v) > 0 &&
+               (b->is_flat || (in_list && !slice_ends(key, SLICE("metadata"))))) {
         yyjson_obj_foreach(v, i, n, name, one)
         {
             attrs_add_value(b,
@@ -208,9 +229,22 @@ static int attrs_cmp(const void *p, const void *q)
 
 static void attrs_begin(struct attrs_builder *b, struct arena *a)
 {
-    b->arena = a;
+    *b = (struct attrs_builder){.arena = a};
     buf_init(&b->list, 4 * ATTRS_BYTES_MAX);
     strmap_init(&b->taken);
+}
+
+/* These were sent as strings, so their white space is part of their value. */
+static void attrs_add_strings(struct attrs_builder *b, struct slice json)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, body_of_text(json)); body_next(&it);) {
+        if (body_type(it.value) > BODY_STRING && attrs_is_string(it.key)) {
+            attrs_add(b, arena_slice(b->arena, it.key),
+                      attrs_quote(body_text(it.value, BODY_WHOLE, b->arena), b->arena));
+        }
+    }
 }
 
 static void attrs_add_object(struct attrs_builder *b, struct slice json)
@@ -220,6 +254,7 @@ static void attrs_add_object(struct attrs_builder *b, struct slice json)
     size_t i, n;
 
     if (json.n > 0 && json_parse_raw_numbers(json, &doc, NULL) == 0) {
+        attrs_add_strings(b, json);
         yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, v)
         {
             attrs_add_value(b, arena_slice(b->arena, json_slice(key)), v, false);
@@ -241,11 +276,12 @@ static struct attrs attrs_end(struct attrs_builder *b)
     return (struct attrs){.v = v, .n = n};
 }
 
-struct attrs attrs_of_span(const struct row *r, struct arena *a)
+struct attrs attrs_of_span(const struct row *r, bool flat, struct arena *a)
 {
     struct attrs_builder b;
 
     attrs_begin(&b, a);
+    b.is_flat = flat;
     attrs_add_fields(&b, r);
     attrs_add_object(&b, r->meta);
     return attrs_end(&b);

@@ -21,7 +21,10 @@ struct attrs {
 /* How keys nest. Tables keep OpenInference's names, such as "llm.model_name", in one piece. */
 enum attrs_style { ATTRS_NESTED, ATTRS_CONVENTIONS };
 
-struct attrs attrs_of_span(const struct row *r, struct arena *a);
+/* Whether a convention has dotted keys for the members of @v, the value of @key. */
+bool attrs_is_nested(struct slice key, yyjson_val *v);
+/* With @flat, every object is divided into dotted keys, as in Phoenix's lists of spans. */
+struct attrs attrs_of_span(const struct row *r, bool flat, struct arena *a);
 /* Moves the next member of @rest to @ret. Returns false at the end. */
 bool attrs_next(struct attrs *rest, enum attrs_style style, struct slice *ret_name,
                 struct attrs *ret);

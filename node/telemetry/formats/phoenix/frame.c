@@ -486,7 +486,7 @@ bool frame_add(struct frame *f, const struct row *span, size_t bytes_max)
     struct attrs joined = {.n = 0};
 
     arena_init(&s.arena, NULL);
-    s.attrs = attrs_of_span(span, &s.arena);
+    s.attrs = attrs_of_span(span, false, &s.arena);
     if (f->concat.path.n > 0) {
         joined = attrs_at(s.attrs, f->concat.path, &s.arena);
     }

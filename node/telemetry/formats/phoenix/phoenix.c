@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "node/telemetry/formats/phoenix/attrs.h"
 #include "node/telemetry/formats/url_params.h"
 
 #define PHOENIX_ID_CHARS 16
@@ -56,6 +57,28 @@ static void pspan_attr(struct spans *s, struct span *span, struct slice key, yyj
     }
 }
 
+/* {"llm": {"model_name": ...}} means the same as "llm.model_name". New keys go into @keys. */
+static void pspan_flatten(struct spans *s, struct arena *keys, struct slice key, yyjson_val *v)
+{
+    yyjson_val *name, *one;
+    size_t i, n;
+
+    if (!s->keeps_types || !yyjson_is_ctn(v) || !attrs_is_nested(key, v) ||
+        s->span->n_attrs + yyjson_get_len(v) > SPAN_ATTRS_MAX) {
+        pspan_attr(s, s->span, key, v);
+        return;
+    }
+    key = slice_str(arena_join(keys, key, SLICE(".")));
+    yyjson_arr_foreach(v, i, n, one)
+    {
+        pspan_flatten(s, keys, slice_str(arena_printf(keys, "%.*s%zu", SLICE_FMT(key), i)), one);
+    }
+    yyjson_obj_foreach(v, i, n, name, one)
+    {
+        pspan_flatten(s, keys, slice_str(arena_join(keys, key, json_slice(name))), one);
+    }
+}
+
 static void pspan_events(struct spans *s, yyjson_val *events)
 {
     yyjson_val *event, *key, *value;
@@ -68,6 +91,9 @@ static void pspan_events(struct spans *s, yyjson_val *events)
         {
             pspan_attr(s, s->part, json_slice(key), value);
         }
+        for (k = 0; k < s->part->n_attrs; k++) {
+            s->part->attrs[k].is_text = s->keeps_types && !s->part->attrs[k].is_json;
+        }
         spans_add_event(s, json_slice(yyjson_obj_get(event, "name")),
                         phoenix_read_time_us(event, "timestamp") * 1000);
     }
@@ -78,8 +104,10 @@ static void pspan_one(struct spans *s, yyjson_val *v)
     yyjson_val *context = yyjson_obj_get(v, "context"), *key, *value;
     struct slice kind = json_slice(yyjson_obj_get(v, "span_kind"));
     struct span *span = s->span;
+    struct arena keys;
     size_t i, n;
 
+    arena_init(&keys, NULL);
     span_init(span);
     span->trace = json_slice(yyjson_obj_get(context, "trace_id"));
     span->id = json_slice(yyjson_obj_get(context, "span_id"));
@@ -92,13 +120,14 @@ static void pspan_one(struct spans *s, yyjson_val *v)
     span->end_ns = phoenix_read_time_us(v, "end_time") * 1000;
     yyjson_obj_foreach(yyjson_obj_get(v, "attributes"), i, n, key, value)
     {
-        pspan_attr(s, span, json_slice(key), value);
+        pspan_flatten(s, &keys, json_slice(key), value);
     }
     if (kind.n > 0) {
         span_add_attr(span, SLICE("openinference.span.kind"), kind, false);
     }
     pspan_events(s, yyjson_obj_get(v, "events"));
     spans_add(s, span);
+    arena_deinit(&keys);
 }
 
 static int phoenix_open(struct slice body, yyjson_doc **ret, yyjson_val **ret_data,

@@ -1,11 +1,15 @@
 /* Converts a dataset upload from Phoenix's client to JSON. The upload is a multipart form with a
  * CSV file, which may be gzipped, and the role of each column. */
+#include <stdlib.h>
+
 #include "base/check.h"
 #include "base/http/form.h"
 #include "base/http/gunzip.h"
 #include "base/jsonw.h"
 #include "base/strmap.h"
+#include "base/text/csv.h"
 #include "base/text/csv_reader.h"
+#include "base/text/split.h"
 #include "node/telemetry/formats/phoenix/phoenix.h"
 
 #define PTABLE_COLUMNS_MAX 256
@@ -25,12 +29,15 @@ static const struct {
 } ptable_roles[PTABLE_ROLES] = {{"input_keys[]", "inputs"},      {"output_keys[]", "outputs"},
                                 {"metadata_keys[]", "metadata"}, {"split_keys[]", "splits"},
                                 {"span_id_key", "span_ids"},     {"example_id_key", "example_ids"}};
+static const char *const ptable_prefixes[PTABLE_SPLITS] = {"input.", "output.", "metadata."};
 
 struct ptable {
     struct slice body, boundary, csv;
     struct slice columns[PTABLE_COLUMNS_MAX];
     const bool *has_role[PTABLE_COLUMNS_MAX]; /* NULL for a column without any. */
     size_t n_columns;
+    bool nests, has_paths;
+    bool is_export;      /* The file is a download, whose formulas have been guarded. */
     struct strmap roles; /* From a column's name to a bool for each role. */
     struct arena *arena;
     enum ptable_role role; /* Of the list that is being written. */
@@ -74,6 +81,9 @@ static void ptable_read_roles(struct ptable *t)
                 roles =
                     roles != NULL ? roles : arena_zalloc(t->arena, PTABLE_ROLES * sizeof *roles);
                 roles[i] = true;
+                t->has_paths =
+                    t->has_paths ||
+                    (i < PTABLE_SPLITS && slice_starts(part.value, slice_str(ptable_prefixes[i])));
                 (void)strmap_put(&t->roles, slice_trim(part.value), roles);
             }
         }
@@ -102,12 +112,74 @@ static int ptable_head(struct ptable *t, const struct csv_row *row)
     for (size_t i = 0; i < row->width; i++) {
         t->columns[i] = arena_slice(t->arena, row->cells[i]);
         t->has_role[i] = strmap_get(&t->roles, slice_trim(row->cells[i]));
+        t->is_export = t->is_export || slice_eq(row->cells[i], SLICE("node_id"));
         any = any || ptable_has_role(t, i);
     }
     if (any) {
         jsonw_karr(t->w, ptable_roles[t->role].member);
     }
     return any ? 0 : Q_ENOTFOUND;
+}
+
+static struct slice ptable_cell(const struct ptable *t, const struct csv_row *row, size_t column)
+{
+    const struct slice cell = column < row->width ? row->cells[column] : SLICE("");
+
+    return t->is_export ? csv_unguard(cell) : cell;
+}
+
+/* If another column has taken its place, the value keeps the name of its own. */
+static void ptable_nest(yyjson_mut_doc *doc, struct slice column, struct slice prefix,
+                        yyjson_mut_val *value)
+{
+    const size_t skip = slice_starts(column, prefix) ? prefix.n : 0;
+    struct slice path = slice_of(column.p + skip, column.n - skip);
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc), *at = root;
+
+    for (int depth = 0; skip > 0 && depth < SPAN_DEPTH_MAX && slice_find(path, '.') + 1 < path.n;
+         depth++) {
+        const struct slice name = split_next(&path, '.');
+
+        if (yyjson_mut_obj_getn(at, name.p, name.n) == NULL) {
+            (void)yyjson_mut_obj_add(at, yyjson_mut_strn(doc, name.p, name.n), yyjson_mut_obj(doc));
+        }
+        at = yyjson_mut_obj_getn(at, name.p, name.n);
+    }
+    if (!yyjson_mut_is_obj(at) || yyjson_mut_obj_getn(at, path.p, path.n) != NULL) {
+        at = root;
+        path = column;
+    }
+    (void)yyjson_mut_obj_add(at, yyjson_mut_strn(doc, path.p, path.n), value);
+}
+
+/* A download has lists as JSON, and an empty cell for a member that only other examples have. */
+static int ptable_write_nested(const struct ptable *t, const struct csv_row *row)
+{
+    yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
+    size_t n = 0;
+    char *json;
+
+    yyjson_mut_doc_set_root(doc, yyjson_mut_obj(doc));
+    for (size_t i = 0; i < t->n_columns; i++) {
+        const struct slice cell = ptable_cell(t, row, i);
+
+        if (ptable_has_role(t, i) && cell.n > 0) {
+            const bool is_json =
+                span_is_json(cell, cell.p[0] == '[' ? YYJSON_TYPE_ARR : YYJSON_TYPE_OBJ);
+
+            ptable_nest(doc, t->columns[i], slice_str(ptable_prefixes[t->role]),
+                        is_json ? yyjson_mut_rawn(doc, cell.p, cell.n)
+                                : yyjson_mut_strn(doc, cell.p, cell.n));
+        }
+    }
+    json = yyjson_mut_write(doc, 0, &n);
+    yyjson_mut_doc_free(doc);
+    if (json == NULL) {
+        return Q_EPROTO;
+    }
+    jsonw_raw(t->w, slice_of(json, n));
+    free(json);
+    return t->w->out->full ? Q_ETOOBIG : 0;
 }
 
 static int ptable_on_row(void *arg, const struct csv_row *row, struct errmsg *err)
@@ -122,6 +194,9 @@ static int ptable_on_row(void *arg, const struct csv_row *row, struct errmsg *er
     if (row->n_filled > t->n_columns) {
         return Q_EPROTO;
     }
+    if (t->nests && t->has_paths && t->role < PTABLE_SPLITS) {
+        return ptable_write_nested(t, row);
+    }
     if (is_object) {
         jsonw_obj(t->w);
     }
@@ -130,7 +205,7 @@ static int ptable_on_row(void *arg, const struct csv_row *row, struct errmsg *er
             if (is_object) {
                 jsonw_key_slice(t->w, t->columns[i]);
             }
-            jsonw_slice(t->w, i < row->width ? row->cells[i] : SLICE(""));
+            jsonw_slice(t->w, ptable_cell(t, row, i));
         }
     }
     if (is_object) {
@@ -162,7 +237,7 @@ static int ptable_list(struct ptable *t, enum ptable_role role)
     return rv == Q_ENOTFOUND ? 0 : rv;
 }
 
-int phoenix_read_table(struct slice body, struct slice boundary, struct buf *json)
+int phoenix_read_table(struct slice body, struct slice boundary, bool nests, struct buf *json)
 {
     struct arena arena;
     struct ptable *t;
@@ -173,6 +248,7 @@ int phoenix_read_table(struct slice body, struct slice boundary, struct buf *jso
     arena_init(&arena, NULL);
     t = arena_zalloc(&arena, sizeof *t);
     t->body = body;
+    t->nests = nests;
     t->boundary = boundary;
     t->arena = &arena;
     t->w = &w;

@@ -5,6 +5,7 @@
 #include "base/text/csv.h"
 #include "base/text/split.h"
 #include "node/telemetry/formats/phoenix/attrs.h"
+#include "node/telemetry/formats/span.h"
 
 #define SHEET_PREFIX_MAX 256 /* An object under a longer name stays one cell. */
 
@@ -38,9 +39,10 @@ static void sheet_read(struct sheet *s, struct slice prefix, yyjson_val *object)
                 cell = arena_zalloc(&s->cells, sizeof *cell);
                 (void)strmap_put(&s->columns, name, cell);
             }
-            cell->is_text = yyjson_is_str(v);
+            /* A spreadsheet runs no number, such as "-3", as a formula. */
+            cell->is_text = yyjson_is_str(v) && !span_is_json(json_slice(v), YYJSON_TYPE_RAW);
             cell->text =
-                cell->is_text || yyjson_is_null(v) ? json_slice(v) : attrs_text(v, &s->line);
+                yyjson_is_str(v) || yyjson_is_null(v) ? json_slice(v) : attrs_text(v, &s->line);
         }
     }
 }

@@ -58,7 +58,7 @@ export const served = operations(`
 // What the reference says about an operation, beyond the vendor's own description.
 export const notes = {
   'POST /api/public/ingestion': 'A call whose model and tokens come in separate events is priced only if they reach one node in that order',
-  'GET /api/public/v2/observations': 'Without `fields`, all groups are returned. Metadata is not truncated, and JSON content is returned as JSON',
+  'GET /api/public/v2/observations': 'Without `fields`, all groups are returned. Metadata is not truncated, and content is returned as strings unless `parseIoAsJson` is true',
   'GET /api/public/v2/metrics': 'The filter columns are the dimensions and measures. Time buckets are in UTC, and empty ones are left out. A `histogram` must be the only metric',
   'GET /api/public/media/{mediaId}': 'The URL is valid for an hour',
   'GET /api/public/v2/prompts': '`filter` is refused; use `name`, `label`, `tag` and the period',

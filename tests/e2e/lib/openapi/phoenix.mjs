@@ -37,7 +37,7 @@ export const served = operations({
 export const notes = {
   'POST /v1/datasets/upload': 'An upload that changes anything creates a version. `flatten_keys` is refused',
   'POST /v1/datasets/{dataset_identifier}/splits': 'A split belongs to one dataset, and changing it creates no version',
-  'GET /v1/datasets/{id}/csv': 'Text that a spreadsheet would run as a formula starts with an apostrophe',
+  'GET /v1/datasets/{id}/csv': 'Text that a spreadsheet would run as a formula starts with an apostrophe. An upload that has the column `node_id` removes it',
   'POST /v1/traces/transfer': 'Gateway requests cannot be moved',
   'GET /v1/projects/{project_identifier}/spans': '`limit` defaults to 100. The status `UNSET` is shown as `OK`',
   'POST /v1/span_annotations': 'The span may arrive later. A repeated annotation without an explanation or metadata keeps the earlier ones',

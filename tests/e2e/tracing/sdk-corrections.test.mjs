@@ -1,0 +1,128 @@
+// Checks the types, ids, orders and errors of Langfuse's and Phoenix's APIs at both compatibility levels, without their SDKs.
+import assert from 'node:assert/strict';
+import test, { after, before } from 'node:test';
+import { Cluster } from '../lib/cluster.mjs';
+import { hex, span } from '../lib/langfuse.mjs';
+import { teamsWithKeys } from '../lib/records.mjs';
+
+const L = '/api/public', now = new Date().toISOString(), times = { start_time: now, end_time: now };
+const sdk = (name, version) => ({ 'x-langfuse-sdk-name': name, 'x-langfuse-sdk-version': version });
+let c, key, readers;
+
+before(async () => {
+  c = await Cluster.start({ nodes: 1 });
+  readers = await teamsWithKeys(c, { shop: {}, quiet: { record_content: false, protect_records: true } });
+  key = (await c.key({ team: 'shop', can: ['read', 'prompts'] })).secret;
+});
+after(() => c.stop());
+
+async function call(method, where, body, headers) {
+  const r = await fetch(c.gatewayUrl(c.nodes[0]) + where,
+    { method, body: JSON.stringify(body), headers: { authorization: `Bearer ${key}`, 'content-type': 'application/json', ...headers } });
+  return { ...JSON.parse(await r.text() || '{}'), status: r.status };
+}
+const setLevel = (level) => c.apply({ kind: 'setting', name: 'compatibility', spec: { level } });
+const upload = (body, headers) => call('POST', '/v1/datasets/upload', { action: 'update', inputs: [{ q: 1 }], ...body }, headers);
+const dataset = ({ data }) => `/v1/datasets/${encodeURIComponent(data.dataset_id)}`;
+
+async function observe(attributes, headers, { scope, resource } = {}) {
+  const sent = span(attributes);
+  await call('POST', `${L}/otel/v1/traces`, { resourceSpans: [{ resource, scopeSpans: [{ scope, spans: [sent] }] }] }, headers);
+  return (await call('GET', `${L}/v2/observations?traceId=${sent.traceId}`, undefined, headers)).data.find((o) => o.id === sent.spanId);
+}
+
+for (const level of [0, 1]) {
+  test(`types, orders and repeats at level ${level}`, async () => {
+    await setLevel(level);
+    const name = `level-${level}`, read = await observe({ '.observation.input': { q: 1 }, '.observation.metadata.n': '3' }, sdk('python', '5.4.0'));
+    assert.deepEqual([read.input, read.metadata.n], level ? ['{"q":1}', 3] : [{ q: 1 }, '3']);
+    const filter = JSON.stringify([{ type: 'stringObject', column: 'metadata', key: 'n', operator: '=', value: '3' }]);
+    assert.deepEqual((await call('GET', `${L}/v2/observations?traceId=${read.traceId}&parseIoAsJson=true&filter=${filter}`)).data[0].input, { q: 1 });
+
+    await call('POST', `${L}/v2/prompts`, { name, prompt: 'Hi' });
+    const again = await call('POST', `${L}/v2/prompts`, { name, prompt: 'Hi', labels: ['production'] });
+    assert.deepEqual([again.version, again.labels], [1 + level, ['production', 'latest']]);
+
+    const made = await upload({ name, inputs: [{}, {}], example_ids: ['a', 'b'] });
+    assert.deepEqual((await call('GET', `${L}/dataset-items?datasetName=${name}`)).data.map((i) => i.id), level ? ['b', 'a'] : ['a', 'b']);
+    const { id } = (await call('POST', `${dataset(made)}/experiments`, {})).data;
+    const run = async (more) => (await call('POST', `/v1/experiments/${encodeURIComponent(id)}/runs`, { dataset_example_id: 'a', ...times, ...more })).status;
+    assert.deepEqual([await run({ error: 'late' }), await run({ output: 1 }), await run({ output: 2 })], [200, 200, level ? 409 : 200]);
+    assert.equal((await upload({ name, action: 'create' })).status, level ? 409 : 200);
+
+    const attributes = { user: { id: 'ada' }, metadata: { tier: 1 }, own: '[1]' }, spans = `/v1/projects/${name}/spans`;
+    await call('POST', spans, { data: [{ name, context: { trace_id: hex(16), span_id: hex(8) }, span_kind: 'CHAIN', ...times, attributes }] });
+    assert.deepEqual((await call('GET', spans)).data[0].attributes,
+      { 'openinference.span.kind': 'CHAIN', ...level ? { 'user.id': 'ada', 'metadata.tier': 1, own: '[1]' } : { ...attributes, own: [1] } });
+  });
+}
+
+test('the ids of level 0 keep working', async () => {
+  await setLevel(0);
+  const own = hex(8), where = dataset(await upload({ name: 'ids', inputs: [{}, {}], example_ids: [own, null] }));
+  const ids = async (query = '') => (await call('GET', `${where}/examples${query}`)).data.examples.map((e) => e.id), old = await ids();
+  assert.equal(old[0], btoa(`DatasetExample:${own}`));
+  await setLevel(1);
+  await upload({ name: 'ids', action: 'append', inputs: [{ q: 1 }, { q: 2 }], example_ids: old });
+  await call('POST', `${where}/splits`, { name: 'first', example_ids: [old[0]] });
+  assert.deepEqual([await ids(), await ids('?split=first')], [[own, old[1]], [own]]);
+});
+
+test('metadata is decoded only for SDKs that encode their strings', async () => {
+  const zip = async (...sender) => (await observe({ '.observation.metadata.zip': '12345' }, ...sender)).metadata.zip;
+  const collected = (language) => ({ scope: { name: 'langfuse-sdk', version: '5.4.0' },
+    resource: { attributes: [{ key: 'telemetry.sdk.language', value: { stringValue: language } }] } });
+  for (const sender of [[], [sdk('python', '4.9.0')], [sdk('javascript', '5.11.1')], [{}, collected('nodejs')]]) assert.equal(await zip(...sender), '12345');
+  for (const sender of [[sdk('javascript', '6.1.0')], [{}, collected('python')]]) assert.equal(await zip(...sender), 12345);
+});
+
+test('a team that records no content keeps none in a string of JSON', async () => {
+  const read = await observe({ 'openinference.span.kind': 'CHAIN', state: { question: 'Why?' }, tier: 'gold' }, { authorization: `Bearer ${readers.quiet}` });
+  assert.deepEqual(read.metadata, { tier: 'gold' });
+});
+
+test("a child has its trace's name, and a score its event's time", async () => {
+  const root = await observe({ name: 'answer' }), timestamp = new Date(Date.now() - 3600000).toISOString();
+  assert.deepEqual([root.traceName, (await observe({ trace: root.traceId, parent: root.id })).traceName], ['answer', 'answer']);
+  await call('POST', `${L}/ingestion`, { batch: [{ id: 'e', type: 'score-create', timestamp, body: { id: 's', traceId: root.traceId, name: 'good', value: 0 } }] });
+  assert.equal(Date.parse((await call('GET', `${L}/v2/scores/s`)).timestamp), Date.parse(timestamp));
+});
+
+test('removeLabels withdraws a version, and does not publish a draft', async () => {
+  const where = `${L}/v2/prompts/greet`, label = (version, body) => call('PATCH', `${where}/versions/${version}`, body);
+  await call('POST', `${L}/v2/prompts`, { name: 'greet', prompt: 'Hi', labels: ['production'] });
+  await call('POST', `${L}/v2/prompts`, { name: 'greet', prompt: 'Draft' });
+  await label(2, { removeLabels: ['production'] });
+  assert.equal((await call('GET', where)).version, 1);
+  for (const removeLabels of ['production', ['latest'], ['a'], [1]]) assert.equal((await label(1, { newLabels: ['a'], removeLabels })).status, 400);
+  assert.equal((await label(9, { removeLabels: ['production'] })).status, 404);
+  assert.deepEqual((await label(1, { removeLabels: ['production'] })).labels, []);
+  await call('POST', `${L}/v2/prompts`, { name: 'greet', prompt: 'Another draft' });
+  assert.equal((await call('GET', where)).status, 404);
+  await label(2, { newLabels: ['production'] });
+  assert.equal((await call('GET', where)).version, 2);
+});
+
+test('repeats of a long prompt leave room for a change', async () => {
+  const write = (prompt) => call('POST', `${L}/v2/prompts`, { name: 'long', prompt: prompt.repeat(30000) });
+  for (let i = 0; i < 40; i++) assert.equal((await write('a')).status, 201);
+  assert.equal((await write('b')).status, 201);
+});
+
+test('errors are where each client looks for them', async () => {
+  assert.match((await upload({ name: 'no' }, { authorization: `Bearer ${readers.shop}` })).detail, /can: \[prompts\]/);
+  assert.match(JSON.parse((await call('POST', '/v1/projects/default/spans', {})).detail).invalid_spans[0].error, /with data/);
+  const refused = await call('GET', `${L}/traces`, undefined, { authorization: 'Bearer wrong' });
+  assert.deepEqual([refused.status, refused.message], [401, refused.error.message]);
+  const listed = await c.ctl('experiment', 'list');
+  assert.match(listed.err, /--team/);
+});
+
+test('unknown operations get 501, and other paths 404', async () => {
+  for (const method of ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE']) {
+    for (const where of [`${L}/v2/evaluators`, `${L}/v3/prompts/a/b`, '/v1/model_providers', '/v1/datasets/a/new', '/graphql']) {
+      assert.equal((await call(method, where)).status, 501, `${method} ${where}`);
+    }
+    for (const where of ['/v1/', '/v1/nothing', '/v1/projects/p/locations/l/endpoints']) assert.equal((await call(method, where)).status, 404, `${method} ${where}`);
+  }
+});
