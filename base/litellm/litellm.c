@@ -290,7 +290,7 @@ static void litellm_begin(struct litellm *l, const struct litellm_source *from,
 static int litellm_finish(struct litellm *l, int rv, struct errmsg *err)
 {
     struct strmap *maps[] = {&l->names,  &l->id_counts, &l->name_counts, &l->noted,
-                             &l->parsed, &l->lists,     &l->accounts,    &l->taken};
+                             &l->parsed, &l->lists,     &l->accounts};
     const struct strmap_entry *e;
     yyjson_doc *written = NULL;
 

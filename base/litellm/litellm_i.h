@@ -59,7 +59,6 @@ struct litellm {
     struct strmap lists;                   /* Maps an array literal to its value in one of those. */
     struct strmap names;                   /* Maps "KIND/ID" to the name that it has got. */
     struct strmap id_counts, name_counts;  /* How often each has been asked for. */
-    struct strmap taken; /* Maps the name of a priced model to its first deployment. */
     struct strmap noted;
     struct litellm_provider *providers;
     struct slice *public_tools; /* The MCP servers that all keys may use. */

@@ -28,7 +28,9 @@ static const char metadata_restrictions[] =
     "allowed_routes allowed_ips allowed_model_region allowed_tools guardrails policies project_id "
     "agent_id tpd_limit model_?tpm_limit mcp_rpm_limit tag_rpm_limit enforced_* end_user_budget_id "
     "require_trace_id denied_passthrough_routes";
-/* Those that allow more, and metadata with another effect. */
+/* These have an effect only as columns. In metadata, they are a portal's own. */
+static const char metadata_only_columns[] = "project_id agent_id model_id aliases";
+/* Columns and metadata that allow more, and metadata with another effect. */
 static const char metadata_grants[] =
     "aliases model_id budget_fallbacks temp_budget_increase throttle_on_budget_exceeded "
     "disable_global_guardrails allowed_passthrough_routes object_permission_id";
@@ -174,7 +176,7 @@ void litellm_note_columns(struct litellm *l, yyjson_val *row, const char *what, 
             const struct slice field = json_slice(key);
             enum litellm_section section;
 
-            if ((k == 0 && litellm_matches(metadata_accounted, field)) ||
+            if (litellm_matches(k == 0 ? metadata_accounted : metadata_only_columns, field) ||
                 !metadata_is_lost(l, objects[k], field, v)) {
                 continue;
             }

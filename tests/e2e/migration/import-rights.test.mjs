@@ -47,7 +47,7 @@ test('the report starts with what became wider, and groups keys', (t) => {
     EndUserTable: [{ user_id: 'eve', budget_id: 'b' }],
     VerificationToken: [key('x', { organization_id: 'o' }), key('y', { organization_id: 'o' }), key('owned', { user_id: 'ann' }),
       key('guest', { team_id: 't', access_group_ids: '{g}' }), key('orphan', { team_id: 'gone' }),
-      key('credit', { max_budget: 1, spend: -2 })],
+      key('credit', { max_budget: 1, spend: -2, metadata: json({ project_id: 'ours' }) })],
   });
   assert.match(r.err, /^Wider[^]*\nNarrower[^]*\nNotes/);
   assert.deepEqual(r.wider, ["keys x, y: the org's budget in USD: was 9/once, is now unlimited",
