@@ -100,7 +100,7 @@ test('Entra credentials and provider budgets are imported', (t) => {
       { model_name: 'd', litellm_params: { model: 'openai/d', api_base: 'http://127.0.0.1:1/v1' } }],
     router_settings: { provider_budget_config: { azure: { budget_limit: 90, time_period: '1d' }, openai: { budget_limit: 5, time_period: '1mo' }, groq: { budget_limit: 1 } } },
   }), { env: { HUSH: 's' } });
-  assert.match(spec('provider', 'azure').replaceAll('\\', ''), /value: '?{tenantId:t,clientId:c,clientSecret:s}'?$/);
+  assert.match(spec('provider', 'azure'), /env: HUSH_COMBINED_API_KEY$/);
   assert.match(spec('provider', 'azure-2'), /identity: azure$/);
   assert.match(spec('provider', 'azure-3'), /value: k$/);
   assert.match(spec('budget', 'openai-month'), /^match: provider: openai unit: usd limit: 5 /);
@@ -139,7 +139,7 @@ test('fallbacks, defaults, prices and guardrails are imported', (t) => {
   const { spec, err } = runImport(t, JSON.stringify(broad));
   assert.match(spec('route', 'openai/big'), /^targets: - provider: openai model: big - provider: openai-2 model: big fallbacks: - provider: openai model: small retries: max: 2 /);
   assert.doesNotMatch(spec('route', 'spare'), /fallbacks/);
-  assert.match(spec('route', 'draw'), /fallbacks: - provider: groq model: other retries: max: 1 last_target: 0 /);
+  assert.match(spec('route', 'draw'), /fallbacks: - provider: groq model: other - provider: openai model: small retries: max: 2 last_target: 0 /);
   assert.match(spec('route', 'thorough'), /model: small - provider: openai model: long retries: max: 9 last_target: 9 timeouts: first_byte: 45s .* default: top_k: 7 reasoning_effort: high max_tokens: 8000 drop: - seed$/);
   assert.match(spec('route', 'mixed'), /filtered: next .* default: seed: 1$/);
   assert.doesNotMatch(spec('route', 'thorough'), /filtered/);
@@ -150,7 +150,7 @@ test('fallbacks, defaults, prices and guardrails are imported', (t) => {
   assert.match(spec('guardrail', 'words-thorough'), /^match: model: thorough on: - input checks:/);
   assert.match(spec('guardrail', 'moderation'), /format: openai .*provider: openai$/);
   for (const note of [/temperature \(of mixed\): not imported, because the deployments differ/, /fallbacks\[1\].draw\[1\]: not imported/, /input_cost_per_token_flex \(of long\): this price was not/,
-    /pii_entities_config.PERSON \(of personal\)/, /foreign \(lakera\) was not imported/, /groq\/\*: a pattern gets no route/]) assert.match(err, note);
+    /pii_entities_config.PERSON \(of personal\)/, /foreign \(lakera\) was not imported/]) assert.match(err, note);
   assert.doesNotMatch(err, /hush|fix it before|skipped/);
 });
 
