@@ -177,7 +177,8 @@ static void model_check_unpriced(struct field_reader *r, const struct field_at *
         (void)v;
         if (!yyjson_equals_str(key, "profile") && !yyjson_equals_str(key, "reasoning_bounded") &&
             !yyjson_equals_str(key, "tier_multipliers") && !yyjson_equals_str(key, "counter_usd") &&
-            !yyjson_equals_str(key, MANAGED_BY) && !slice_starts(json_slice(key), SLICE("max_"))) {
+            !yyjson_equals_str(key, MANAGED_BY) && !yyjson_equals_str(key, ANNOTATIONS) &&
+            !slice_starts(json_slice(key), SLICE("max_"))) {
             field_fail(r, &here, "requires both input_usd_per_mtok and output_usd_per_mtok");
         }
     }

@@ -151,6 +151,7 @@ test('imported keys and end users have the rights that they had', async (t) => {
   const { annotations } = (await c.admin('GET', 'keys/app')).spec;
   assert.equal(annotations['litellm/user_id'], 'boss');
   assert.deepEqual(JSON.parse(annotations['litellm/metadata']), { app: 'shop', max_tokens: 5, deep: [{ n: 1 }], logging: [{}] });
+  await c.apply({ kind: 'model', name: 'openai/unpriced', spec: { profile: { api: 'responses' }, annotations: { a: 'b' } } });
   for (const invalid of [{ a: 'x'.repeat(16384) }, { a: {} }, { '': 'x' }, Object.fromEntries(Array.from({ length: 33 }, (_, i) => [i, '']))]) {
     await assert.rejects(c.apply({ kind: 'team', name: 'noted', spec: { annotations: invalid } }), /annotations: expected at most 32/);
   }
