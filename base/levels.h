@@ -157,6 +157,7 @@
 #define BUDGET_LEVEL_BREAKS 11 /* A budget can assume that a broken stream has ended. */
 #define ANNOTATIONS_LEVEL   11 /* Resources have annotations. */
 #define KEY_LEVEL_CLIENT    11 /* A key names the gateway for which its clients were written. */
+#define MANAGEMENT_LEVEL    11 /* A setting turns on the management APIs of other gateways. */
 #define PERSON_LEVEL_NAMES  11 /* An admin ends a person by any name that SCIM knows. */
 
 #endif /* BASE_LEVELS_H_ */

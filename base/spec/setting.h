@@ -9,13 +9,14 @@
 #define SETTING_SELF_SERVICE     "self_service"
 #define SETTING_OFFBOARDING      "offboarding"
 #define SETTING_COMPATIBILITY    "compatibility"
+#define SETTING_MANAGEMENT       "management"
 #define COMPATIBILITY_NEWEST     1 /* The highest level in corrections.def. */
 #define PERSONAL_KEYS_MAX        20
 #define SETTING_ISSUER_BYTES_MAX 1024
 
 struct spec_setting {
     struct slice time_zone, issuer;
-    bool enabled;
+    bool enabled, serve, allow_private_models;
     int64_t personal_keys;
     uint64_t key_lifetime_ms;
     bool require_provisioning, revoke_all;
@@ -28,6 +29,9 @@ static const char *setting_of_field(yyjson_val *name)
 {
     if (yyjson_equals_str(name, "time_zone") || yyjson_equals_str(name, "issuer")) {
         return SETTING_REPORTING;
+    }
+    if (yyjson_equals_str(name, "serve") || yyjson_equals_str(name, "allow_private_models")) {
+        return SETTING_MANAGEMENT;
     }
     if (yyjson_equals_str(name, "level")) {
         return SETTING_COMPATIBILITY;
@@ -45,11 +49,12 @@ static void setting_check(struct field_reader *r, const struct field_at *at, yyj
     size_t i, n;
 
     if (!field_is_word(SETTING_REPORTING " " SETTING_SELF_SERVICE " " SETTING_OFFBOARDING
-                                         " " SETTING_COMPATIBILITY,
+                                         " " SETTING_COMPATIBILITY " " SETTING_MANAGEMENT,
                        r->name)) {
         field_fail(r, at,
                    "expected the name " SETTING_REPORTING " or " SETTING_SELF_SERVICE
-                   ", or " SETTING_OFFBOARDING " or " SETTING_COMPATIBILITY);
+                   ", or " SETTING_OFFBOARDING " or " SETTING_COMPATIBILITY
+                   " or " SETTING_MANAGEMENT);
     }
     yyjson_obj_foreach(obj, i, n, name, value)
     {
@@ -58,6 +63,11 @@ static void setting_check(struct field_reader *r, const struct field_at *at, yyj
             field_fail(r, &(struct field_at){at, yyjson_get_str(name), 0},
                        "belongs to the setting %s", setting_of_field(name));
         }
+    }
+    /* The field's level keeps this name from nodes that do not know it. */
+    if (slice_eq(r->name, SLICE(SETTING_MANAGEMENT)) &&
+        !yyjson_is_bool(yyjson_obj_get(obj, "serve"))) {
+        field_fail(r, &(struct field_at){at, "serve", 0}, "is required: true or false");
     }
     if (slice_eq(r->name, SLICE(SETTING_COMPATIBILITY)) && s->level < 0) {
         field_fail(r, &(struct field_at){at, "level", 0},
@@ -95,11 +105,17 @@ static const struct field setting_rows[] = {
      .values = "0 for the behavior of version 0.5.0, or 1 for all corrections",
      .doc = "For compatibility: turns on corrections that could disturb running traffic. A new "
             "cluster has the highest level, and an upgrade or a restore never raises it."},
+    {"serve", FIELD_BOOL, FIELD_AT(spec_setting, serve), .level = MANAGEMENT_LEVEL,
+     .doc = "For management: serves LiteLLM's and OpenRouter's management APIs on the gateway's "
+            "port, to callers with an admin token."},
+    {"allow_private_models", FIELD_BOOL, FIELD_AT(spec_setting, allow_private_models),
+     .otherwise = "false", .level = MANAGEMENT_LEVEL,
+     .doc = "For management: lets the models that those callers add use private addresses."},
     MANAGED_BY_ROW,
 };
 static const struct field_table setting_table = {
-    .doc = "A setting of the whole cluster. Its name is reporting, self_service, offboarding or "
-           "compatibility.",
+    .doc = "A setting of the whole cluster. Its name is reporting, self_service, offboarding, "
+           "compatibility or management.",
     .level = 7,
     FIELD_ROWS(setting_rows),
     .check = setting_check};

@@ -1,5 +1,5 @@
 q_library(node_admin
-  PARTS billing people records rights targets
+  PARTS adapter billing people records rights targets
   SOURCES
     adjust.c api.c audit.c backups.c budgets.c cluster.c cluster_time.c coverage.c declare.c dispatch.c events.c
     forward.c forward_wire.c guards.c health.c keys.c limits.c listing.c members.c page.c preview.c quotas.c relief.c

@@ -64,6 +64,8 @@ struct call_change { /* Writes of resources, which are applied or previewed toge
     void (*then)(struct call *c); /* Runs once the patterns have compiled. */
     const char *trouble;          /* Why they have not. */
     void (*on_previewed)(struct call *c, struct fsm *after); /* If set, it responds instead. */
+    /* The same for the outcome in call.submit: a failure, or a success that all nodes have seen. */
+    void (*on_applied)(struct call *c);
     struct slice zone; /* The last time zone that was validated. Many budgets share one. */
     bool is_patch;
     bool is_blind; /* It replaces specs that the caller may not have read. */
@@ -113,10 +115,11 @@ struct call {
     void (*run)(struct call *c); /* What follows the present wait or change of threads. */
     struct call_state state;
     struct call_change change;
-    struct subrequest *inner; /* The request in flight to the gateway. */
-    struct forward *forward;  /* Set once a gateway node has tried to forward the call. */
-    struct listing *listing;  /* Set while the call reads a clone of the state. */
-    char key_text[96];        /* A secret, wiped when the call is freed. */
+    struct adapter_call *adapter; /* Set for the routes of adapter/routes.def. */
+    struct subrequest *inner;     /* The request in flight to the gateway. */
+    struct forward *forward;      /* Set once a gateway node has tried to forward the call. */
+    struct listing *listing;      /* Set while the call reads a clone of the state. */
+    char key_text[96];            /* A secret, wiped when the call is freed. */
     /* Waits on the Raft loop. */
     struct barrier barrier;
     struct submit submit;
@@ -291,6 +294,8 @@ void resources_show(const struct call *c, const struct resource *r, struct buf *
 void resources_warn_omitted(struct call *c);
 /* Raft loop: seals and validates @op's spec. On false, the error response has been sent. */
 bool resources_prepare(struct call *c, struct cmd_resource_op *op);
+/* Raft loop: checks and applies c->change.ops, and responds. */
+void resources_write(struct call *c);
 /* Raft loop: merges @patch into the resource c->wanted, and responds. */
 void resources_patch_with(struct call *c, enum kind k, struct slice patch);
 /* guards.c: runs @then on the Raft loop if the guardrail patterns in c->change.ops compile, and

@@ -468,7 +468,7 @@ static const char *resource_login_cure(const struct api_cfg *cfg)
     return "set advertise.admin on the nodes to the dashboard's https address";
 }
 
-static void resource_run_write(struct call *c)
+void resources_write(struct call *c)
 {
     for (size_t i = 0; i < c->change.n_ops; i++) {
         struct cmd_resource_op *op = &c->change.ops[i];
@@ -478,7 +478,7 @@ static void resource_run_write(struct call *c)
         op->spec = op->is_delete ? op->spec : resources_mend(c, op->kind, op->spec);
     }
     if (level_is_lacking(consensus_fsm(c->api->cfg.consensus), c->change.ops, c->change.n_ops) &&
-        call_awaits_level(c, resource_run_write)) {
+        call_awaits_level(c, resources_write)) {
         return;
     }
     for (size_t i = 0; i < c->change.n_ops; i++) {
@@ -587,7 +587,7 @@ static void resources_run_patch(struct call *c)
                    kind_name(op->kind), SLICE_FMT(op->name), (unsigned long long)r.revision,
                    (long long)op->expect_revision);
     } else if (resource_merge(c, &r, op)) {
-        guards_validate(c, resource_run_write);
+        guards_validate(c, resources_write);
     }
 }
 
@@ -624,7 +624,7 @@ void resources_put(struct call *c)
 {
     if (resource_body(c) && resource_one(c)) {
         c->change.ops[0].spec = buf_slice(&c->body);
-        guards_validate(c, resource_run_write);
+        guards_validate(c, resources_write);
     }
 }
 
@@ -640,7 +640,7 @@ void resources_delete(struct call *c)
 {
     if (resource_one(c)) {
         c->change.ops[0].is_delete = true;
-        call_to_raft(c, resource_run_write, false);
+        call_to_raft(c, resources_write, false);
     }
 }
 
@@ -718,6 +718,6 @@ void resources_apply(struct call *c)
         good = good && resource_read_deletion(c, v, &c->change.ops[c->change.n_ops++]);
     }
     if (good) {
-        guards_validate(c, resource_run_write);
+        guards_validate(c, resources_write);
     }
 }

@@ -185,6 +185,9 @@ static bool input_take(struct input *in, const struct api_field *f, struct slice
     const bool is_own = (in->row->flags & (v != NULL ? API_OWN_BODY : API_OWN_QUERY)) != 0;
     const struct input_verdict is = input_judge(in, f->type, *text, v);
 
+    if (yyjson_is_null(v) && (in->row->flags & API_NULLS) != 0 && !input_has_mark(f, '!')) {
+        return true;
+    }
     if (input_has_mark(f, '-')) {
         input_ignore(in, f->name);
     } else if (text->n == 0 &&

@@ -31,7 +31,8 @@ enum api_flag {
     /* A parser that other APIs share gets all of it, and refuses what is wrong or unknown. */
     API_OWN_QUERY = 1 << 12,
     API_OWN_BODY = 1 << 13,
-    API_FILE = 1 << 14, /* The body is data. */
+    API_FILE = 1 << 14,  /* The body is data. */
+    API_NULLS = 1 << 15, /* Any member of the body may be null, unless it is required. */
 };
 
 struct call;

@@ -107,7 +107,12 @@ bool view_is_corrected(const struct view *v, enum compatibility_correction c)
 
 bool view_has_self_service(const struct view *v)
 {
-    return v->has_self_service;
+    return v->self_service->enabled;
+}
+
+const struct spec_setting *view_management(const struct view *v)
+{
+    return v->management;
 }
 
 bool view_enforces_quotas(const struct view *v)

@@ -337,13 +337,16 @@ static uint64_t view_limits_stamp(struct view_builder *b, const struct fsm *f)
     return b->scope.limit_changes + b->learned;
 }
 
-static bool view_read_self_service(const struct fsm *f, struct arena *arena)
+static const struct spec_setting *view_read_setting(const struct fsm *f, const char *name,
+                                                    struct arena *arena)
 {
+    static const struct spec_setting unset;
     struct resource r;
     struct spec s;
 
-    return fsm_get(f, KIND_SETTING, SLICE(SETTING_SELF_SERVICE), &r) && view_parse(arena, &r, &s) &&
-           s.setting.enabled;
+    return fsm_get(f, KIND_SETTING, slice_str(name), &r) && view_parse(arena, &r, &s)
+               ? arena_dup(arena, &s.setting, sizeof s.setting)
+               : &unset;
 }
 
 static uint64_t view_names_revision(const struct fsm *f)
@@ -447,9 +450,12 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     v->zone = old != NULL ? old->zone : NULL;
     v->settings = SHARED(settings, settings) ? view_table_ref(old->settings)
                                              : view_build_zone(f, settings, &v->zone);
-    v->has_self_service = SHARED(settings, settings)
-                              ? old->has_self_service
-                              : view_read_self_service(f, &v->settings->arena);
+    v->self_service = SHARED(settings, settings)
+                          ? old->self_service
+                          : view_read_setting(f, SETTING_SELF_SERVICE, &v->settings->arena);
+    v->management = SHARED(settings, settings)
+                        ? old->management
+                        : view_read_setting(f, SETTING_MANAGEMENT, &v->settings->arena);
     v->compatibility = SHARED(settings, settings) ? old->compatibility : fsm_compatibility(f);
     v->toolsets = SHARED(toolsets, toolsets) ? view_table_ref(old->toolsets)
                                              : view_build_toolsets(f, toolsets);

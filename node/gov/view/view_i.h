@@ -213,7 +213,8 @@ struct view {
     const struct view_zone *zone; /* In `settings`; NULL for UTC. */
     struct view_scope scope;
     uint32_t level;
-    bool enforces_quotas, has_self_service;
+    const struct spec_setting *self_service, *management; /* In `settings`. */
+    bool enforces_quotas;
     int64_t compatibility;
     uint8_t pepper[32];
     uint8_t mcp_key[32], login_key[32];

@@ -102,6 +102,8 @@ struct req_worker {
     struct hs_scratch *scratch;             /* Work space for matching guardrail patterns. */
     struct mcp_host *mcp_host;              /* Runs the work on users' logins at MCP servers. */
     struct req_bodies *bodies;
+    /* Passes a management request to the admin API, and responds. */
+    void (*relay)(struct exchange *e, struct req_worker *w);
     struct timer trim_timer; /* Returns the memory of large bodies to the system. */
 
     /* State that model calls share. */

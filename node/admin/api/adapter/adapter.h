@@ -1,0 +1,135 @@
+/* What the routes of LiteLLM's and OpenRouter's management APIs share. base/litellm/object.h says
+ * which resources stand for their objects.
+ *
+ * A handler that writes only queues changes, and ends with adapter_commit(). It runs again after a
+ * conflict, so it must have no other effects. In the `fields` of a request, null removes a value and
+ * omission keeps it. All results are in the call's arena.
+ * Thread: Raft loop. What only reads also works in a listing. */
+#ifndef NODE_ADMIN_API_ADAPTER_ADAPTER_H_
+#define NODE_ADMIN_API_ADAPTER_ADAPTER_H_
+
+#include "base/litellm/database_i.h"
+#include "node/admin/api/listing.h"
+#include "node/policy/litellm/litellm_key.h"
+
+#define ADAPTER_PATH           "adapter/"
+#define ADAPTER_FORMAT(c, ...) slice_str(arena_printf(&(c)->arena, __VA_ARGS__))
+
+struct adapter_call {
+    struct jsonw w;               /* Writes to call.out. */
+    struct slice id;              /* For the handler: what its response describes. */
+    struct slice new_key;         /* The hash of the key that adapter_new_key() has queued. */
+    void (*plan)(struct call *c); /* What runs after a conflict, if not the row's handler. */
+    const char *error;            /* The first adapter_fail(), or NULL. */
+    /* Private. */
+    int status;
+    unsigned tries;
+    void (*respond)(struct call *c);
+    struct adapter_spend *spend;
+};
+
+struct adapter_object {
+    enum kind kind;
+    struct slice name, id; /* The id is its LITELLM_ID. */
+    yyjson_val *spec;      /* As stored, with raw numbers. NULL if it does not exist yet. */
+};
+
+/* Whose budgets and limits. */
+struct adapter_owner {
+    struct slice id;              /* Their LITELLM_ID, such as "team/ID". */
+    struct slice team, key, user; /* What new ones match. */
+    struct slice budget_team;     /* If set, the main budget matches this team too. */
+};
+
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wredundant-decls"
+#define X(method, path, roles, handler, ...) void handler(struct call *c);
+#include "node/admin/api/adapter/routes.def"
+#undef X
+#pragma GCC diagnostic pop
+
+/* --- gate.c --- */
+
+/* Worker. Sets call.adapter, or refuses the call and returns false. */
+bool adapter_admit(struct call *c);
+void adapter_write_error(const struct call *c, struct jsonw *w, const char *code,
+                         const char *message);
+
+/* --- lookup.c: these hide what subtree_shows() hides, and do not see queued changes --- */
+
+/* Finds the resource whose LITELLM_ID is @id. On false, @ret describes a new one: it has the kind,
+ * the id, litellm_stable_name() of the id, and no spec. */
+bool adapter_find(struct call *c, enum kind k, struct slice id, struct adapter_object *ret);
+/* Iterates over the resources whose @annotation is @value, or is anything if @value is "". Start
+ * with a zeroed @at. */
+bool adapter_next(struct call *c, enum kind k, const char *annotation, struct slice value,
+                  struct adapter_object *at);
+
+/* --- object.c --- */
+
+yyjson_val *adapter_parse(struct call *c, struct slice json); /* NULL if it is invalid. */
+/* Reads a resource by its name, whether or not the caller may see it. */
+bool adapter_get(struct call *c, enum kind k, struct slice name, struct adapter_object *ret);
+struct slice adapter_note(const struct adapter_object *o, const char *annotation);
+/* Returns the id for a name in a record, also that of a deleted key. Without one, it is @name. */
+struct slice adapter_id_of(struct call *c, enum kind k, struct slice name);
+/* Queues the key, team or user @o, with what @fields say about its annotations, `models` and
+ * `blocked`. Access groups and the ids of models are expanded. */
+void adapter_put_object(struct call *c, const struct adapter_object *o, yyjson_val *fields);
+/* Returns the name of the team for keys that have none, and queues it if it is missing. */
+struct slice adapter_default_team(struct call *c);
+void adapter_write_text(struct jsonw *w, const char *name, struct slice text); /* "" is null. */
+/* Writes the members that adapter_put_object() stores, such as `team_alias` and `metadata`. */
+void adapter_write_object(struct call *c, struct jsonw *w, const struct adapter_object *o);
+
+/* --- change.c --- */
+
+/* Makes adapter_commit() respond with this error, unless an earlier one has been set. */
+void adapter_fail(struct call *c, int status, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Merges @patch (RFC 7396) into what is queued or stored. Without either, it creates the resource
+ * with the recommended settings. A concurrent change of the resource is a conflict. */
+void adapter_put(struct call *c, enum kind k, struct slice name, struct slice patch);
+void adapter_delete(struct call *c, enum kind k, struct slice name);
+/* Queues a correction of what a budget has spent. A call can have one. */
+void adapter_put_spend(struct call *c, struct slice budget, i128 spent);
+/* Applies the queue, which may be empty, and waits for all nodes. @respond then writes the body to
+ * call.adapter->w, and calls call_answer(). */
+void adapter_commit(struct call *c, void (*respond)(struct call *c));
+
+/* --- caps.c --- */
+
+/* Queues the budgets and limits for the ADAPTER_CAPS in @fields. Returns the name of the main
+ * budget, which is soft without `max_budget`, so that spending always counts. */
+struct slice adapter_put_caps(struct call *c, const struct adapter_owner *o, yyjson_val *fields);
+/* These take the id of an adapter_owner. */
+void adapter_delete_caps(struct call *c, struct slice owner);
+struct litellm_key_budget adapter_budget(struct call *c, struct slice owner);
+void adapter_write_caps(struct call *c, struct jsonw *w, struct slice owner);
+
+/* --- keys.c --- */
+
+/* Finds a key that is not revoked, by its secret or its hash. */
+bool adapter_find_key(struct call *c, struct slice text, struct adapter_object *ret);
+/* Queues a key with the fields of /key/generate. Its secret, in call.key_text, begins with @prefix.
+ * Its owner is pinned if they have a budget or limit, stored or queued. */
+void adapter_new_key(struct call *c, const char *prefix, yyjson_val *fields);
+void adapter_update_key(struct call *c, const struct adapter_object *key, yyjson_val *fields);
+/* Also deletes its caps. An imported key is only revoked, because its name does not tell its hash. */
+void adapter_delete_key(struct call *c, const struct adapter_object *key);
+/* Writes the members of LiteLLM_VerificationToken. */
+void adapter_write_key(struct call *c, struct jsonw *w, const struct adapter_object *key);
+
+/* --- paging --- */
+
+struct adapter_page {
+    uint64_t page, size, total; /* Pages count from 1. */
+};
+
+/* Counts an item, and returns whether it is on the page. */
+static inline bool adapter_page_take(struct adapter_page *p)
+{
+    return p->total++ / p->size + 1 == p->page;
+}
+
+#endif /* NODE_ADMIN_API_ADAPTER_ADAPTER_H_ */
