@@ -92,6 +92,32 @@ int carry_read(struct carry *c)
     return rc;
 }
 
+/* Only the audit log remembers a deleted key. */
+static int carry_read_deleted(struct carry *c)
+{
+    const size_t mark = owned_mark(c->cli);
+    int rc = CLI_OK;
+
+    for (const char *after = "0"; rc == CLI_OK && after[0] != 0; owned_release(c->cli, mark)) {
+        yyjson_val *page = NULL, *change;
+        size_t i, n;
+
+        rc = cli_get(c->cli, cli_path(c->cli, "/admin/v1/audit?limit=%d&after=%s", CLI_PAGE, after),
+                     &page);
+        yyjson_arr_foreach(yyjson_obj_get(page, "changes"), i, n, change)
+        {
+            const char *id = cli_text(table_at(change, "before." ANNOTATIONS), LITELLM_ID, NULL);
+
+            if (id != NULL && carry_kind(change) == KIND_KEY &&
+                strcmp(cli_text(change, "what", ""), "delete") == 0) {
+                (void)strmap_put(&c->deleted, slice_str(id), c);
+            }
+        }
+        after = arena_strdup(c->arena, slice_str(cli_text(page, "next", "")));
+    }
+    return rc;
+}
+
 /* --- resources --- */
 
 static struct carry_batch carry_batch(struct carry *c, const char *title)
@@ -212,11 +238,13 @@ static void carry_merge(struct carry *c, struct carry_batch *b, yyjson_val *item
     struct buf *kept = owned_buf(c->cli, SPEC_BYTES_MAX);
     const bool is_disabled = yyjson_is_true(table_at(live, "spec.disabled"));
     const enum kind kind = carry_kind(item);
+    const bool is_new_key = kind == KIND_KEY && live == NULL;
 
     if (kind == KIND_KEY && is_disabled && !is_last) {
         return;
     }
-    if (kind == KIND_KEY && live == NULL) {
+    if (is_new_key &&
+        strmap_get(&c->deleted, slice_str(merge_annotation(wanted, LITELLM_ID))) == NULL) {
         merge_put(doc, wanted, "disabled", yyjson_mut_true(doc));
     } else if (is_disabled && carry_annotation(live, CARRY_LOST, NULL) != NULL) {
         if (cli_opt(c->cli, OPT_ALLOW_WIDER) == NULL) {
@@ -230,6 +258,9 @@ static void carry_merge(struct carry *c, struct carry_batch *b, yyjson_val *item
     }
     b->rc = carry_match_credential(c->cli, live, doc, wanted);
     spec = merge_spec(doc, kind, was, wanted, kept);
+    if (is_new_key) { /* For a deleted key, this counts as a change that was made here. */
+        merge_put(doc, spec, "disabled", yyjson_mut_true(doc));
+    }
     if (is_last && kept->n > 0) {
         terminal_eprintf("%s keeps what was set here:%.*s\n", carry_key(c, item).p,
                          SLICE_FMT(buf_slice(kept)));
@@ -363,7 +394,7 @@ static int carry_plan(struct carry *c, yyjson_val *resources, struct strmap *los
                         "nothing was changed, because rights would become wider than in LiteLLM; "
                         "review the report above, and pass --allow-wider to go on");
     }
-    return CLI_OK;
+    return c->known.n_live > 0 ? carry_read_deleted(c) : CLI_OK;
 }
 
 /* --- spending --- */
@@ -445,8 +476,10 @@ int carry_out(struct carry *c, yyjson_val *resources)
     int rc;
 
     strmap_init(&lost);
+    strmap_init(&c->deleted);
     rc = carry_plan(c, resources, &lost);
     rc = rc ? rc : carry_write(c, resources, &lost);
     strmap_deinit(&lost);
+    strmap_deinit(&c->deleted);
     return rc;
 }

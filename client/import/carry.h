@@ -16,6 +16,7 @@ struct carry {
     struct arena *arena;
     struct strmap live;         /* Maps "KIND/NAME" to the resource as the cluster has listed it. */
     struct strmap known, taken; /* As in struct litellm_source. */
+    struct strmap deleted;      /* The ids of imported keys that were deleted here. */
     struct litellm_result result;
 };
 

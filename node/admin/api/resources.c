@@ -483,12 +483,12 @@ void resources_write(struct call *c)
     }
     for (size_t i = 0; i < c->change.n_ops; i++) {
         struct cmd_resource_op *op = &c->change.ops[i];
+        c->change.is_blind = c->change.is_blind || op->expect_revision < 0;
         if (!subtree_may_touch(c, op->kind, op->name) ||
             !(op->is_delete ? resource_may_delete(c, op) : resources_prepare(c, op))) {
             return;
         }
     }
-    c->change.is_blind = !c->change.is_patch && c->change.if_match.n == 0;
     c->change.advice = arena_alloc(&c->arena, sizeof *c->change.advice);
     *c->change.advice = (struct advice_change){.ops = c->change.ops,
                                                .n = c->change.n_ops,

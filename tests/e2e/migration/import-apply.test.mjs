@@ -41,7 +41,7 @@ async function proxy(t, nodes = 1) {
   const run = async (...flags) => {
     const r = await attempt('--apply', ...flags);
     assert.equal(r.code, 0, r.err);
-    assert.doesNotMatch(r.out + r.err, /-credential/);
+    assert.doesNotMatch(r.out + r.err, /-credential|replaces the stored/);
     return r.err;
   };
   const ask = async (alias, more) => {
@@ -129,12 +129,14 @@ test('a repeat follows LiteLLM, and keeps what was spent and restricted here', a
     assert.equal((await spec('budgets/web-once')).limit, 12);
   });
 
-  await t.test('rotation and revocation stay', async () => {
+  await t.test('rotation, revocation and deletion stay', async () => {
     await cluster.admin('POST', 'keys/web/rotate', { overlap: '0s' });
     await cluster.admin('PATCH', 'keys/old', { revoked: true });
+    await cluster.admin('DELETE', 'keys/job');
     web.key_alias = old.key_alias = 'changed';
     await run();
     assert.deepEqual([await ask('web'), await ask('old')], [401, 401]);
+    assert.notEqual(await ask('job'), 'own-credential');
   });
 });
 

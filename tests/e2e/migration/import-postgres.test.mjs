@@ -60,7 +60,7 @@ const crowd = (n) => `
     FROM generate_series(1, ${n}) i ON CONFLICT DO NOTHING;`;
 
 const MEASURE = `import resource, subprocess, sys
-subprocess.run(['bash', '-ec', sys.argv[1]], check=True, stdout=sys.stderr)
+subprocess.run(['sh', '-ec', sys.argv[1]], check=True, stdout=sys.stderr)
 used = resource.getrusage(resource.RUSAGE_CHILDREN)
 print(used.ru_utime + used.ru_stime, used.ru_maxrss / 1024)`;
 const picodollars = (text) => BigInt(text.split('.')[0] + (text.split('.')[1] ?? '').padEnd(12, '0'));
@@ -77,22 +77,22 @@ async function site(t, db) {
   fs.writeFileSync(path.join(cluster.dir, 'config.yaml'), JSON.stringify({ model_list: [model('chat')], litellm_settings: { max_end_user_budget_id: 'free' } }));
   const options = { cwd: cluster.dir, env: { PATH: `${path.dirname(process.env.QUORATECTL ?? `${root}/build/dev/bin/quoratectl`)}:${process.env.PATH}`,
     DATABASE_URL: db.url, LITELLM_URL: mock.url, LITELLM_MASTER_KEY: 'sk-master', OPENAI_API_KEY: 'of-the-shell',
+    [`HOST_127_0_0_1_${new URL(mock.url).port}_API_KEY`]: 'of-the-shell',
     QUORATE_ENDPOINT: `http://127.0.0.1:${node.admin}`, QUORATE_TOKEN_FILE: 'admin.token' } };
   const ofNode = (file) => fs.readFileSync(`/proc/${node.process.pid}/${file}`, 'utf8');
   return {
     async run(script) {
-      const { stdout, stderr } = await promisify(execFile)(python('litellm'), ['-c', MEASURE, script], options);
+      const { stdout } = await promisify(execFile)(python('litellm'), ['-c', MEASURE, script], options);
       const [clientSeconds, clientMiB] = stdout.split(' ').map(Number), stat = ofNode('stat').split(' ');
-      console.log(stderr.slice(0, 2000));
       return { clientSeconds, clientMiB, nodeSeconds: (Number(stat[13]) + Number(stat[14])) / 100, nodeMiB: /VmHWM:\s*(\d+)/.exec(ofNode('status'))[1] / 1024 };
     },
     async interrupt(script) {
-      const child = execFile('bash', ['-c', `exec ${script}`], options);
+      const child = execFile('sh', ['-c', `exec ${script}`], options);
       child.stderr.on('data', (text) => text.includes('Accounts imported') && child.kill('SIGKILL'));
       await once(child, 'exit');
     },
     async assertEveryCent() {
-      const theirs = (table) => picodollars(db.sql(`SELECT sum(round(spend::text::numeric, 12)) FROM "LiteLLM_${table}"`));
+      const theirs = (table) => BigInt(db.sql(`SELECT sum(ceil(spend::text::numeric * 1e12)) FROM "LiteLLM_${table}"`));
       assert.equal(picodollars((await cluster.admin('GET', 'budgets/end-users-month/values')).spent), theirs('EndUserTable'));
       const { stdout } = await promisify(execFile)('quoratectl', ['budget', 'status', '-o', 'json'], { ...options, maxBuffer: Infinity });
       const ours = JSON.parse(stdout).filter((b) => !b.name.startsWith('end-users')).reduce((sum, b) => sum + picodollars(b.spent), 0n);
@@ -125,7 +125,7 @@ test("the guide's commands import a real database", { skip }, async (t) => {
       await run(importing);
       await assertEveryCent();
 
-      for (const [status, ...request] of [[200, 1, 'chat'], [403, 1, 'stored'], [200, 4, 'stored'], [403, 2, 'chat'], [429, 3, 'chat'],
+      for (const [status, ...request] of [[200, 1, 'chat'], [403, 1, 'stored'], [200, 4, 'stored'], [401, 2, 'chat'], [429, 3, 'chat'],
         [429, 4, 'chat', 'spent'], [200, 4, 'chat', 'customer'], [200, 'master', 'chat']]) {
         assert.equal(await ask(...request), status, request.join(' '));
       }
