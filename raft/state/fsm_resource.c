@@ -6,6 +6,7 @@
  * ledger only after that. */
 #include "base/check.h"
 #include "raft/state/conditions/fsm_condition.h"
+#include "raft/state/fsm_annotation.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
 #include "raft/state/months/month_account.h"
@@ -210,6 +211,7 @@ int fsm_resource_index(struct fsm *f, const struct resource *r, struct errmsg *e
         fsm_refs_of(&s, &refs);
         fsm_ref_write(f, &refs, r->kind, r->name, true);
         fsm_quota_count(f, r, &s, true);
+        fsm_annotation_index(f, r, true);
     }
     if (rv == 0 && r->kind == KIND_BUDGET) {
         fsm_budget_index(f, r->name, &s.budget);
@@ -237,6 +239,7 @@ static void fsm_resource_unindex(struct fsm *f, const struct resource *old)
     fsm_refs_of(&s, &refs);
     fsm_ref_write(f, &refs, old->kind, old->name, false);
     fsm_quota_count(f, old, &s, false);
+    fsm_annotation_index(f, old, false);
 }
 
 static int fsm_resource_expect(const struct fsm *f, const struct cmd_resource_op *op,
@@ -349,8 +352,9 @@ static int fsm_resource_op(struct fsm *f, const struct cmd *c, const struct cmd_
     fsm_refs_of(spec, &refs);
     fsm_ref_write(f, &refs, op->kind, op->name, true);
     fsm_resource_put(f, op, f->s.revision + 1);
-    fsm_quota_count(f, &(struct resource){op->kind, op->name, op->spec, 0, f->s.now_ms}, spec,
-                    true);
+    found = (struct resource){op->kind, op->name, op->spec, 0, f->s.now_ms};
+    fsm_quota_count(f, &found, spec, true);
+    fsm_annotation_index(f, &found, true);
     return 0;
 }
 

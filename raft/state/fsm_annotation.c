@@ -1,0 +1,78 @@
+/* The records are in FSM_X_REF, which a refused command rolls back. Their keys are 0xff (which is
+ * no kind), kind u8, annotation 0, text 0, name 0. */
+#include "raft/state/fsm_annotation.h"
+
+#include "base/spec/annotations.h"
+#include "raft/state/fsm_i.h"
+
+#define FSM_ANNOTATION_PART_MAX 255
+
+struct fsm_annotation_key {
+    size_t ends[3]; /* Of the annotation, the text and the name, each with its NUL. */
+    char bytes[2 + 3 * (FSM_ANNOTATION_PART_MAX + 1)];
+};
+
+static struct slice fsm_annotation_key(struct fsm_annotation_key *k, const struct fsm_annotation *a)
+{
+    const struct slice parts[] = {a->annotation, a->text, a->name};
+    size_t n = 0;
+
+    _Static_assert(NAME_BYTES_MAX <= FSM_ANNOTATION_PART_MAX, "a name must not be cut");
+    k->bytes[n++] = (char)0xff;
+    k->bytes[n++] = (char)a->kind;
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        for (size_t j = 0; j < parts[i].n && j < FSM_ANNOTATION_PART_MAX && parts[i].p[j] != 0;
+             j++) {
+            k->bytes[n++] = parts[i].p[j];
+        }
+        k->bytes[n++] = 0;
+        k->ends[i] = n;
+    }
+    return slice_of(k->bytes, n);
+}
+
+bool fsm_annotation_next(const struct fsm *f, struct fsm_annotation *at, bool keeps_text)
+{
+    struct fsm_annotation_key k;
+    const struct table_rec *rec =
+        table_next(&f->tables[FSM_X_REF], fsm_annotation_key(&k, at), false);
+
+    if (rec == NULL || !slice_starts(table_key(rec), slice_of(k.bytes, k.ends[keeps_text]))) {
+        return false;
+    }
+    at->text = slice_str(table_key(rec).p + k.ends[0]);
+    at->name = slice_str(at->text.p + at->text.n + 1);
+    return true;
+}
+
+void fsm_annotation_index(struct fsm *f, const struct resource *r, bool add)
+{
+    const struct slice sign = SLICE("\"litellm/");
+    struct fsm_annotation_key k;
+    yyjson_val *all, *name, *text;
+    yyjson_doc *doc;
+    size_t i, n;
+
+    if (((r->kind == KIND_BUDGET || r->kind == KIND_LIMIT) && spec_is_child(r->name)) ||
+        memmem(r->spec.p, r->spec.n, sign.p, sign.n) == NULL ||
+        json_parse_loose_raw(r->spec, &doc) != 0) {
+        return;
+    }
+    all = yyjson_obj_get(yyjson_doc_get_root(doc), ANNOTATIONS);
+    yyjson_obj_foreach(all, i, n, name, text)
+    {
+        const struct fsm_annotation a = {r->kind, json_slice(name), json_slice(text), r->name};
+
+        if (slice_find(a.annotation, 0) < a.annotation.n ||
+            !slice_starts(a.annotation, SLICE("litellm/")) ||
+            slice_eq(a.annotation, SLICE("litellm/metadata"))) {
+            continue;
+        }
+        if (add) {
+            table_put(&f->tables[FSM_X_REF], fsm_annotation_key(&k, &a), SLICE(""));
+        } else {
+            (void)table_remove(&f->tables[FSM_X_REF], fsm_annotation_key(&k, &a));
+        }
+    }
+    yyjson_doc_free(doc);
+}
