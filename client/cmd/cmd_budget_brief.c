@@ -124,7 +124,7 @@ static const char *brief_notes(struct arena *a, yyjson_val *status, int64_t now_
             brief_amount(a, status, "presumed"));
     }
     if (brief_number(forecast, "rise_per_hour") > 0 && brief_number(status, "left") > 0) {
-        notes = arena_printf(a, "%s  The last minute's rate was about %s an hour.\n", notes,
+        notes = arena_printf(a, "%s  Spending has risen to about %s an hour.\n", notes,
                              brief_format(a, status, brief_number(forecast, "rise_per_hour")));
     }
     if (brief_number(forecast, "estimated_total") > 0 && brief_number(status, "left") > 0) {

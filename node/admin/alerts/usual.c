@@ -7,11 +7,13 @@
 #define USUAL_DAYS 7
 /* The last day is no history, or a runaway would become usual within hours, and a first morning
  * would be compared with the night. */
-#define USUAL_AGE_FIRST 23
-#define USUAL_AGE_END   (24 * USUAL_DAYS + 2)
-#define USUAL_HOURS_MIN 3
-#define USUAL_CELLS_MAX 1000000 /* With more, the older hours are left out. */
-#define USUAL_RETRY_MS  300000
+#define USUAL_AGE_FIRST    23
+#define USUAL_AGE_END      (24 * USUAL_DAYS + 2)
+#define USUAL_HOURS_MIN    3
+#define USUAL_MARGIN_HOURS 8
+#define USUAL_FENCE        3
+#define USUAL_CELLS_MAX    1000000 /* With more, the older hours are left out. */
+#define USUAL_RETRY_MS     300000
 
 struct usual_cell {
     uint64_t group;
@@ -53,11 +55,23 @@ static double usual_median(struct usual_cell *cells, size_t n)
     return cells[(n - 1) / 2].value;
 }
 
+/* Returns the busiest of the sorted @cells, with a margin while they are few. Tukey's fence caps
+ * earlier runaways. Both grow with the spread, so uneven work gets more room than a steady service. */
+static double usual_busy(const struct usual_cell *cells, size_t n)
+{
+    const double low = cells[(n - 1) / 4].value, high = cells[3 * n / 4].value,
+                 top = cells[n - 1].value;
+    const double busy = top + (top - low) * USUAL_MARGIN_HOURS / (double)n;
+    const double fence = high + USUAL_FENCE * (high - low);
+
+    return busy < fence ? busy : fence;
+}
+
 /* The time of day includes the hours before and after. */
-static bool usual_of_group(struct usual_cell *cells, size_t n, double *ret)
+static bool usual_of_group(struct usual_cell *cells, size_t n, bool is_sum, double *ret)
 {
     struct usual_cell days[USUAL_DAYS + 1] = {{0}};
-    const double active = usual_median(cells, n);
+    const double median = usual_median(cells, n), active = is_sum ? usual_busy(cells, n) : median;
     size_t n_days = 0;
     double daily;
 
@@ -77,7 +91,7 @@ static bool usual_of_group(struct usual_cell *cells, size_t n, double *ret)
     return true;
 }
 
-static void usual_finish(struct usual *u)
+static void usual_finish(struct usual *u, bool is_sum)
 {
     size_t n_groups = 0;
     double value;
@@ -87,7 +101,7 @@ static void usual_finish(struct usual *u)
         while (end < u->n && u->cells[end].group == u->cells[first].group) {
             end++;
         }
-        if (usual_of_group(u->cells + first, end - first, &value)) {
+        if (usual_of_group(u->cells + first, end - first, is_sum, &value)) {
             u->cells[n_groups++] = (struct usual_cell){u->cells[first].group, value, 0};
         }
     }
@@ -138,7 +152,7 @@ void usual_add(struct usual *u, const struct rule *r, const struct result *resul
     u->age += u->span;
     u->span = u->age + u->span > USUAL_AGE_END ? USUAL_AGE_END - u->age : u->span;
     if (u->age >= USUAL_AGE_END || u->n >= USUAL_CELLS_MAX) {
-        usual_finish(u);
+        usual_finish(u, r->is_sum);
     }
 }
 

@@ -1,6 +1,6 @@
-/* The usual hour of each group of an alert, from the last week of its measure. It is the median
- * of the group's active hours, or of this time of day if that is higher. Medians ignore earlier
- * runaways, and the second one allows for office hours and nightly jobs. Does no I/O. */
+/* The usual hour of each group of an alert, from the last week of its measure. For a sum it is
+ * the busiest hour without earlier runaways, and otherwise the median. The median of this time of
+ * day applies if it is higher, which allows for nightly jobs. Does no I/O. */
 #ifndef NODE_ADMIN_ALERTS_USUAL_H_
 #define NODE_ADMIN_ALERTS_USUAL_H_
 

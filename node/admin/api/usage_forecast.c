@@ -1,5 +1,5 @@
 /* GET usage/forecast: each team's estimated spending at the end of the month. A team has no account
- * in the ledger, so its trend comes from hourly usage, and its last minute from the request log.
+ * in the ledger, so its days come from hourly usage.
  * Thread: the admin API's worker, once the Raft loop has copied the usage. */
 #include <stdlib.h>
 
@@ -8,16 +8,14 @@
 #include "node/gov/view/view_zone.h"
 #include "raft/state/forecast/forecast.h"
 
-#define OUTLOOK_HOUR_MS     3600000ll
 #define OUTLOOK_HOURS       (32 * 24) /* They cover the month in any zone. */
 #define OUTLOOK_ROWS_A_TURN 4096
 
 struct outlook_team {
     struct slice name;
-    struct forecast_input input;
+    struct forecast_days days;
+    i128 spent;
     uint64_t n_unpriced;
-    /* The requests of the last minute. */
-    i128 n_recent, recent_pusd, first_us, last_us;
 };
 
 struct outlook {
@@ -29,18 +27,7 @@ struct outlook {
     int64_t now_ms;
     struct strmap teams;
     struct outlook_team all;
-    struct trace_query recent;
 };
-
-static struct outlook_team outlook_new_team(const struct outlook *o, struct slice name)
-{
-    return (struct outlook_team){.name = name,
-                                 .input = {.scale = 1,
-                                           .trend_ms = FORECAST_TREND_MS_MAX,
-                                           .now_ms = o->now_ms,
-                                           .end_ms = o->month.to_ms},
-                                 .first_us = INT64_MAX};
-}
 
 static struct outlook_team *outlook_team(struct outlook *o, struct slice name)
 {
@@ -48,17 +35,10 @@ static struct outlook_team *outlook_team(struct outlook *o, struct slice name)
 
     if (t == NULL) {
         t = arena_alloc(&o->call->arena, sizeof *t);
-        *t = outlook_new_team(o, arena_slice(&o->call->arena, name));
+        *t = (struct outlook_team){.name = arena_slice(&o->call->arena, name)};
         (void)strmap_put(&o->teams, name, t);
     }
     return t;
-}
-
-static void outlook_pay(struct forecast_input *in, int64_t at_ms, i128 pusd)
-{
-    at_ms = (int64_t)i128_max(in->paid_ms, i128_min(at_ms, in->now_ms));
-    forecast_pace_add(&in->pace, in->trend_ms, at_ms - in->paid_ms, i128_max(0, pusd));
-    in->paid_ms = at_ms;
 }
 
 static void outlook_add_row(struct outlook *o, const struct usage_row *r)
@@ -70,39 +50,23 @@ static void outlook_add_row(struct outlook *o, const struct usage_row *r)
         pusd == 0 && slice_eq(usage_dims_mark_of(&r->dims), SLICE(USAGE_MARK_UNPRICED));
 
     for (size_t i = 0; i < ARRAY_LEN(both); i++) {
-        outlook_pay(&both[i]->input, r->hour * OUTLOOK_HOUR_MS + OUTLOOK_HOUR_MS / 2, pusd);
-        both[i]->input.spent += is_in_month ? pusd : 0;
+        forecast_days_add(&both[i]->days, o->month.to_ms, r->hour * FORECAST_HOUR_MS,
+                          i128_max(0, pusd));
+        both[i]->spent += is_in_month ? pusd : 0;
         both[i]->n_unpriced += is_in_month && is_unpriced ? r->sums.requests : 0;
     }
 }
 
-static void outlook_add_recent(struct outlook_team *t, const struct value *measures)
+static void outlook_write_team(const struct outlook *o, const struct outlook_team *t,
+                               struct jsonw *w)
 {
-    t->n_recent += measures[0].number;
-    t->recent_pusd += (i128)(result_number(&measures[1]) * (double)PUSD_PER_USD);
-    t->first_us = i128_min(t->first_us, (i128)result_number(&measures[2]));
-    t->last_us = i128_max(t->last_us, (i128)result_number(&measures[3]));
-}
-
-static void outlook_write_team(struct outlook_team *t, struct jsonw *w)
-{
+    const struct forecast_input in = {
+        .scale = 1, .now_ms = o->now_ms, .end_ms = o->month.to_ms, .spent = t->spent};
+    const struct forecast forecast = forecast_from_days(&in, t->days);
     const int decimals = unit_decimals(UNIT_USD);
     char text[AMOUNT_TEXT_BYTES];
-    struct forecast forecast;
 
-    outlook_pay(&t->input, t->input.now_ms, 0);
-    t->input.pace.busy_ms = 0;
-    if (t->n_recent > 0) { /* The first request only starts the clock. */
-        const i128 span_ms = i128_min((t->last_us - t->first_us) / 1000, FORECAST_RECENT_MS);
-
-        t->input.pace.busy_ms =
-            (uint16_t)i128_min(span_ms, (t->n_recent - 1) * FORECAST_PAYMENT_MS);
-        t->input.pace.recent =
-            (struct forecast_mean){i128_to_i64_sat(t->recent_pusd - t->recent_pusd / t->n_recent),
-                                   (int64_t)(t->last_us - t->first_us)};
-    }
-    forecast = forecast_make(&t->input);
-    jsonw_kstr(w, "spent", amount_text(t->input.spent, decimals, text));
+    jsonw_kstr(w, "spent", amount_text(t->spent, decimals, text));
     jsonw_ku64(w, "unpriced_requests", t->n_unpriced);
     forecast_write(&forecast, decimals, w);
 }
@@ -111,10 +75,10 @@ static int outlook_by_spent(const void *a, const void *b)
 {
     const struct outlook_team *x = a, *y = b;
 
-    return (x->input.spent < y->input.spent) - (x->input.spent > y->input.spent);
+    return (x->spent < y->spent) - (x->spent > y->spent);
 }
 
-static void outlook_write(struct outlook *o, const char *caveat)
+static void outlook_write(struct outlook *o)
 {
     struct call *c = o->call;
     struct outlook_team *teams = arena_alloc(&c->arena, (o->teams.n_live + 1) * sizeof *teams);
@@ -129,38 +93,16 @@ static void outlook_write(struct outlook *o, const char *caveat)
     jsonw_init_obj(&w, &c->out);
     jsonw_kslice(&w, "month", o->month_name);
     jsonw_kslice(&w, "time_zone", o->month.zone);
-    outlook_write_team(&o->all, &w);
-    if (caveat != NULL) {
-        jsonw_kstr(&w, "warning",
-                   arena_printf(&c->arena, "A sudden rise may be missing. %s", caveat));
-    }
+    outlook_write_team(o, &o->all, &w);
     jsonw_karr(&w, "items");
     for (size_t i = 0; i < n; i++) {
         jsonw_obj(&w);
         jsonw_kslice(&w, "team", teams[i].name);
-        outlook_write_team(&teams[i], &w);
+        outlook_write_team(o, &teams[i], &w);
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-}
-
-static void outlook_on_recent(struct trace_query *q)
-{
-    struct outlook *o = CONTAINER_OF(q, struct outlook, recent);
-
-    for (size_t i = 0; q->status == 0 && i < q->result.n_groups; i++) {
-        const struct result_group *g = &q->result.groups[i];
-
-        outlook_add_recent(&o->all, g->measures);
-        outlook_add_recent(
-            outlook_team(o, g->keys[0].type == VALUE_TEXT ? g->keys[0].text : SLICE("")),
-            g->measures);
-    }
-    outlook_write(o, q->status != 0 ? q->err.text : q->result.warning);
-    trace_query_end(q);
-    strmap_deinit(&o->teams);
-    call_reply(o->call, 200);
 }
 
 static void outlook_read_usage(struct letter *l)
@@ -179,17 +121,9 @@ static void outlook_read_usage(struct letter *l)
         mailbox_send(c->api->mailbox, &c->letter);
         return;
     }
-    o->recent = (struct trace_query){.by = c->api->cfg.finder,
-                                     .reply = c->api->mailbox,
-                                     .done = outlook_on_recent,
-                                     .all_teams = o->team.n == 0,
-                                     .sees_cost = call_sees_cost(c),
-                                     .team = o->team};
-    trace_query_begin(
-        &o->recent,
-        SLICE("{\"from\":\"requests\",\"since\":\"1h\",\"filter\":\"received>=1m cost>0\","
-              "\"group\":[\"team\"],\"limit\":100000,\"measures\":"
-              "[\"count\",\"sum(cost)\",\"min(received)\",\"max(received)\"]}"));
+    outlook_write(o);
+    strmap_deinit(&o->teams);
+    call_reply(c, 200);
 }
 
 static void outlook_run(struct call *c)
@@ -198,7 +132,7 @@ static void outlook_run(struct call *c)
     struct outlook *o = CALL_STATE(c, outlook);
     const char *wrong = period_parse(view_zone_name(f, &c->arena), SLICE("this-month"), SLICE(""),
                                      o->now_ms, &c->arena, &o->month);
-    const uint32_t hour = (uint32_t)(o->now_ms / OUTLOOK_HOUR_MS);
+    const uint32_t hour = (uint32_t)(o->now_ms / FORECAST_HOUR_MS);
 
     if (wrong != NULL) {
         call_error(c, 503, "unavailable", "%s", wrong);
@@ -212,7 +146,6 @@ static void outlook_run(struct call *c)
         o->month_name = arena_slice(
             &c->arena, named_period_month(SLICE("this-month"), o->now_ms, &o->month.tz, text));
         strmap_init(&o->teams);
-        o->all = outlook_new_team(o, SLICE(""));
         o->scan = usage_scan_new(f, hour > OUTLOOK_HOURS ? hour - OUTLOOK_HOURS : 0, hour + 1);
         c->letter.deliver = outlook_read_usage;
         mailbox_send(c->api->mailbox, &c->letter);

@@ -123,7 +123,7 @@ void event_text(yyjson_val *event, struct buf *out)
         if (slice_eq(type, slice_str(patterns[i][0]))) {
             words_fill(patterns[i][1], event, out);
             if (yyjson_obj_get(forecast, "rise_per_hour") != NULL) {
-                words_fill(" The last minute's rate was {rise_per_hour} an hour.", forecast, out);
+                words_fill(" Spending has risen to {rise_per_hour} an hour.", forecast, out);
             }
             if (yyjson_obj_get(event, "doubt") != NULL) {
                 words_fill(" That includes {doubt} {unit} of doubt.", event, out);

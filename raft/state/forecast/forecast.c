@@ -139,7 +139,7 @@ struct forecast forecast_from_days(const struct forecast_input *in, struct forec
         }
         needed += more;
         at_ms = next_ms;
-        if (in->end_ms == 0 && (needed > left || sum * FORECAST_HORIZON_MS < left)) {
+        if (in->end_ms == 0 && (needed > left || sum * FORECAST_HORIZON_MS <= left)) {
             break;
         }
     }

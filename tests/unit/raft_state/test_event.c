@@ -458,44 +458,88 @@ static void test_an_early_warning_does_not_silence_a_slow_runaway(void **state)
     while (fsm_event_last(kit.f) == 0 && paid < 70) {
         pay(1, 2 * HOUR_MS, 1);
     }
-    pay(4, 90000, 2);
-    assert_in_range((int64_t)ahead().rise_ph, 79, 80);
+    pay(9, 90000, 2);
+    assert_in_range((int64_t)ahead().rise_ph, 79, 100);
     assert_int_equal(fsm_event_last(kit.f), 2);
 }
 
-static void test_the_forecast_follows_a_rise_within_a_minute(void **state)
+static void test_a_rise_warns_once_and_leaves_the_total_alone(void **state)
 {
     struct event_view e;
-    i128 total;
+    i128 rest;
 
     (void)state;
     kit_raise_level(&kit);
     begin_paying("1000000", "month");
     pay(2 * 24 * 4, HOUR_MS / 4, 100);
-    total = paid + 400 * (kit_view(&kit, "b").ends_at_ms - kit.t_ms) / HOUR_MS;
-    assert_in_range((int64_t)(ahead().total * 100 / total), 99, 100);
-    pay(10, 1000, 1000); /* A short burst is no reason to warn. */
-    pay(100, 9000, 1);
+    rest = 400 * (kit_view(&kit, "b").ends_at_ms - kit.t_ms) / HOUR_MS;
+    assert_true(ahead().total == paid + rest);
+    pay(1, HOUR_MS / 4, 200000); /* One batch has not lasted. */
+    pay(90, 1000, 1000);         /* This is less than a tenth. */
+    assert_true(ahead().rise_ph < 0 && ahead().runs_out_ms == 0);
     expect("");
-    pay(60, 1000, 1000);
-    assert_in_range((ahead().runs_out_ms - kit.t_ms) * 100 / (int64_t)(1000000 - paid), 100, 107);
+    pay(300, 1000, 1000);
+    assert_in_range((ahead().runs_out_ms - kit.t_ms) * 100 / (int64_t)(1000000 - paid), 99, 101);
+    assert_in_range((int64_t)((ahead().total - paid) * 100 / rest), 99, 100);
     assert_true(fsm_event_next(kit.f, 0, &e) && e.what == EVENT_RUNNING_OUT);
-    pay(60, 1000, 1000);
     assert_int_equal(fsm_event_last(kit.f), 1);
-    pass(3 * FORECAST_RECENT_MS + 1);
+    pass(FORECAST_PAUSE_MS + 1);
     assert_true(ahead().rise_ph < 0);
     kit_replay(&kit);
 }
 
-static void test_a_new_budget_knows_its_rate_but_not_its_month(void **state)
+static void test_a_new_budget_knows_its_rise_but_not_its_month(void **state)
 {
     (void)state;
     kit_raise_level(&kit);
-    begin_paying("5200", "month");
+    begin_paying("9200", "month");
     pay(30, 1000, 100);
+    expect("");
+    pay(40, 1000, 100);
     assert_in_range(ahead().runs_out_ms - kit.t_ms, 21900, 22100);
     assert_true(ahead().total < 0);
     assert_int_equal(fsm_event_last(kit.f), 1);
+}
+
+static void test_an_older_log_keeps_its_warnings_and_its_trend(void **state)
+{
+    (void)state;
+    kit_raise_level_to(&kit, FORECAST_LEVEL);
+    begin_paying("5200", "month");
+    pay(30, 1000, 100);
+    assert_int_equal(fsm_event_last(kit.f), 1);
+    pay(96, HOUR_MS, 1);
+    kit_raise_level(&kit);
+    pay(1, HOUR_MS, 1);
+    assert_true(ahead().total > paid);
+    kit_replay(&kit);
+}
+
+static void test_an_hourly_budget_warns(void **state)
+{
+    (void)state;
+    kit_raise_level(&kit);
+    begin_paying("1000", "hour");
+    pay(90, 10000, 10);
+    assert_int_equal(fsm_event_last(kit.f), 1);
+}
+
+static void test_weekends_and_clock_changes_do_not_move_the_total(void **state)
+{
+    const int64_t start_ms = 20000 * FORECAST_DAY_MS + 8 * HOUR_MS;
+    struct forecast_input in = {.scale = 1, .end_ms = start_ms + 30 * FORECAST_DAY_MS};
+    struct forecast_days days = {.n = 0};
+
+    (void)state;
+    for (int day = 0; day < 30; day++) {
+        const int amount = day % 7 < 5 ? 10 : 0;
+
+        in.now_ms = start_ms + day * FORECAST_DAY_MS;
+        assert_true(day < 7 || forecast_from_days(&in, days).total == 220);
+        forecast_days_add(&days, in.end_ms + (day % 3 - 1) * HOUR_MS, in.now_ms + 20 * HOUR_MS,
+                          amount);
+        in.spent += amount;
+    }
 }
 
 static void test_a_rolling_window_that_keeps_up_does_not_run_out(void **state)
@@ -537,8 +581,11 @@ int main(void)
         T(test_a_webhook_is_told_what_comes_after_it),
         T(test_burn_of_steady_use),
         T(test_an_early_warning_does_not_silence_a_slow_runaway),
-        T(test_the_forecast_follows_a_rise_within_a_minute),
-        T(test_a_new_budget_knows_its_rate_but_not_its_month),
+        T(test_a_rise_warns_once_and_leaves_the_total_alone),
+        T(test_an_older_log_keeps_its_warnings_and_its_trend),
+        T(test_an_hourly_budget_warns),
+        T(test_weekends_and_clock_changes_do_not_move_the_total),
+        T(test_a_new_budget_knows_its_rise_but_not_its_month),
         T(test_a_rolling_window_that_keeps_up_does_not_run_out),
         T(test_the_trend_outlasts_an_upgrade),
         T(test_a_forecast_beyond_the_window_is_none),

@@ -16,7 +16,7 @@ import {
 } from '../../lib';
 import { Curve, curveOf, forecastOf, Point } from './curve';
 import { Match, recordFilter } from './scope';
-import { BudgetStatus, spendingUntil } from './status';
+import { BudgetStatus, estimatedSpent } from './status';
 import { History, TOLERANCE, useSpending } from './useSpending';
 
 const DAYS_WITHOUT_WINDOW = 60;
@@ -35,7 +35,7 @@ function seriesFor(budget: BudgetStatus, curve: Curve, period: Period, isRefusin
   const cap = budget.mode === 'hard' ? limit : 2 * Math.max(limit, spent);
   const { forecast } = budget;
   const points = forecast && !isRefusing && period.until !== undefined
-    ? forecastOf((at) => spent + spendingUntil(forecast, now, at), now, [...starts, period.to], cap) : [];
+    ? forecastOf((at) => estimatedSpent(budget, now, at), now, [...starts, period.to], cap) : [];
   const estimate: Series = { label: 'Forecast (estimate)', color: '3', kind: 'line', dashed: true, points };
   return [
     { label: 'Spent so far', color: '1', points: curve.points },

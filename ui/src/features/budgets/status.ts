@@ -32,7 +32,6 @@ export interface SpendingForecast {
   estimated_total: string | null;
   trend_per_hour: string | null;
   rise_per_hour?: string;
-  rise_until?: string;
 }
 
 export interface BudgetStatus extends Terms {
@@ -85,8 +84,7 @@ const RUNNING_OUT: Health = { label: 'Running out', tone: 'warn', rank: 2 };
 const FINE: Health = { label: 'OK', tone: 'good', rank: 1 };
 const IDLE: Health = { label: 'Idle', tone: 'neutral', rank: 0 };
 
-const HOUR_MS = 3_600_000;
-const SOON_MS = 24 * HOUR_MS;
+const SOON_MS = 24 * 3_600_000;
 export const REFUSALS_SINCE = '5m';
 
 // When each budget last refused a request, in Unix milliseconds. A large request fails long before nothing is left.
@@ -113,9 +111,7 @@ const refusedSinceChange = (status: Rated, refusals?: Refusals): boolean =>
 
 export function healthOf(status: Rated, refusals?: Refusals): Health {
   const refuses = status.refusing || (status.mode === 'hard' && refusedSinceChange(status, refusals));
-  // Most rises are short, so one counts only if it leaves less than an hour.
-  const endsSoon = toMs(status.exhausted_at) < Date.now() + (status.forecast?.basis === 'rise' ? HOUR_MS : SOON_MS)
-    || Number(status.left) < Number(status.forecast?.trend_per_hour) * SOON_MS / HOUR_MS && Boolean(status.exhausted_at);
+  const endsSoon = toMs(status.exhausted_at) < Date.now() + SOON_MS;
   if (status.suspended) return REFUSING;
   if (status.prepaid && (refuses || Number(status.left) <= 0)) return NO_CREDIT;
   if (status.prepaid) return endsSoon ? RUNNING_OUT : FINE;
@@ -180,21 +176,21 @@ export function perWindow(window: string): string {
 }
 
 export function forecastBasis(forecast: SpendingForecast | undefined, unit: string): string {
-  if (forecast?.basis === 'rise') return `Estimate; ${amount(forecast.rise_per_hour, unit)} per hour in the last minute`;
+  if (forecast?.basis === 'rise') return `Estimate; spending has risen to ${amount(forecast.rise_per_hour, unit)} per hour`;
   return forecast?.trend_per_hour ? `Estimate at ${amount(forecast.trend_per_hour, unit)} per hour` : 'Too little data';
 }
 
 // The value and note of a figure that shows the forecast's total.
 export const forecastFigure = (forecast: SpendingForecast | undefined, unit: string): { value: string; note: string } =>
   forecast?.estimated_total
-    ? { value: `~${amount(forecast.estimated_total, unit)}`, note: forecastBasis(forecast, unit) }
+    ? { value: `~${amount(forecast.estimated_total, unit)}`, note: forecastBasis({ ...forecast, basis: 'trend' }, unit) }
     : { value: 'Unknown', note: 'Too little data' };
 
-// What the node's forecast spends between two times, or NaN where it is unknown.
-export function spendingUntil(forecast: SpendingForecast, now: number, at: number): number {
-  const turn = forecast.rise_until ? Math.min(at, toMs(forecast.rise_until)) : now;
-  const later = at > turn ? Number(forecast.trend_per_hour ?? NaN) * (at - turn) : 0;
-  return (Number(forecast.rise_per_hour ?? 0) * (turn - now) + later) / HOUR_MS;
+// The straight line to where the node's forecast runs out, or else to its total. It is NaN without a forecast.
+export function estimatedSpent(budget: BudgetStatus, now: number, at: number): number {
+  const [end, total] = budget.exhausted_at
+    ? [budget.exhausted_at, budget.limit] : [budget.resets_at, budget.forecast?.estimated_total ?? NaN];
+  return Number(budget.spent) + (Number(total) - Number(budget.spent)) * (at - now) / Math.max(1, toMs(end) - now);
 }
 
 // The forecast dates from the last report of a node, so it can lie just in the past.
