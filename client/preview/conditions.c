@@ -105,6 +105,22 @@ static void conditions_add_unjudged(struct buf *message, yyjson_val *report)
     }
 }
 
+static bool conditions_add_running_out(struct buf *message, yyjson_val *report)
+{
+    yyjson_val *budget;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(report, "running_out"), i, n, budget)
+    {
+        if (yyjson_equals_str(yyjson_obj_get(budget, "mode"), "hard")) {
+            buf_printf(message, "; a hard budget would run out on %.10s",
+                       cli_text(budget, "exhausted_at", ""));
+            return true;
+        }
+    }
+    return false;
+}
+
 static void conditions_write_one(struct jsonw *w, const char *name, bool has_failed,
                                  const char *caveat, struct buf *message)
 {
@@ -126,10 +142,14 @@ void conditions_write(const struct conditions *c, yyjson_val *report, struct jso
     jsonw_arr(w);
     if (c->on_refusals) {
         const uint64_t n = forecast_count(report, "newly_refused");
+        bool has_failed;
+
         forecast_add_count(&message, n, "request");
         buf_add_str(&message, " would be newly refused");
+        has_failed = n > 0 || conditions_add_running_out(&message, report);
         conditions_add_unjudged(&message, report);
-        conditions_write_one(w, "refusals", n > 0, conditions_refusal_caveat(report), &message);
+        conditions_write_one(w, "refusals", has_failed, conditions_refusal_caveat(report),
+                             &message);
     }
     if (c->on_cost) {
         const struct forecast_cost cost = forecast_total(report);

@@ -318,6 +318,16 @@ static void forecast_add_differences(struct forecast *f, yyjson_val *report)
     size_t i, n;
 
     buf_add_str(&f->out, has_unknown ? ".\n\n" : "");
+    yyjson_arr_foreach(yyjson_obj_get(report, "running_out"), i, n, d)
+    {
+        forecast_add_subject(f, "budget", yyjson_obj_get(d, "name"));
+        forecast_add_time(&f->out, "would run out on about ", cli_text(d, "exhausted_at", ""));
+        if (forecast_count(d, "accounts") > 1) {
+            buf_add_str(&f->out, ", for the first of ");
+            forecast_add_count(&f->out, forecast_count(d, "accounts"), "value");
+        }
+        buf_add_str(&f->out, i + 1 < n ? "\n" : "\n\n");
+    }
     yyjson_arr_foreach(yyjson_obj_get(report, "differences"), i, n, d)
     {
         forecast_add_difference(f, d);

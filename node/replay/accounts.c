@@ -86,7 +86,7 @@ uint64_t replay_lead_in_us(struct replay *r, const struct fsm *f)
 
 /* --- budgets --- */
 
-static struct slice accounts_name(const struct replay_account *a, struct arena *arena)
+struct slice replay_account_name(const struct replay_account *a, struct arena *arena)
 {
     return a->rule.value.n > 0 ? fsm_each_name(arena, a->rule.of->name, a->rule.value)
                                : a->rule.of->name;
@@ -97,7 +97,7 @@ static bool accounts_predates(const struct replay_account *a, uint64_t us)
     return a->from_ms - a->rule.of->spec.window.rolling_ms < (int64_t)(us / 1000);
 }
 
-static bool accounts_is_shared(const struct replay *r, const struct view_rule *rule)
+bool replay_is_shared(const struct replay *r, const struct view_rule *rule)
 {
     return r->cfg.team.n > 0 && rule->of->spec.match.team.n + rule->of->spec.match.key.n == 0;
 }
@@ -111,10 +111,10 @@ void replay_find_openings(struct replay *r)
     arena_init(&arena, NULL);
     for (size_t at = 0; (e = strmap_next(&r->sides[0].accounts, &at)) != NULL;) {
         const struct replay_account *a = e->value;
-        const struct slice name = accounts_name(a, &arena);
+        const struct slice name = replay_account_name(a, &arena);
 
         if (a->rule.owner == KIND_BUDGET && a->buckets == NULL &&
-            accounts_predates(a, r->tally.oldest_us) && !accounts_is_shared(r, &a->rule) &&
+            accounts_predates(a, r->tally.oldest_us) && !replay_is_shared(r, &a->rule) &&
             a->to_ms > fsm_now_ms(r->cfg.present) &&
             fsm_account_by_budget(r->cfg.present, name, &ledger) == 0 &&
             ledger.posted - a->spent > ledger.posted / ACCOUNTS_OPENING_PARTS) {
@@ -136,7 +136,7 @@ static i128 accounts_opening(struct replay *r, const struct replay_account *a)
         return 0;
     }
     arena_init(&arena, &r->pool);
-    o = strmap_get(&r->openings, accounts_name(a, &arena));
+    o = strmap_get(&r->openings, replay_account_name(a, &arena));
     arena_deinit(&arena);
     return o != NULL && o->from_ms == a->from_ms && o->counted == budget_counted(&a->rule.of->spec)
                ? o->amount
@@ -175,6 +175,8 @@ void replay_spend(const struct replay_side *s, struct replay_account *a, i128 am
     if (a->rule.of->spec.window.every != WINDOW_ONCE || s->now_us >= s->replay->cfg.since_us) {
         a->spent += amount;
     }
+    forecast_days_add(&a->days, a->buckets == NULL ? a->to_ms : 0, (int64_t)(s->now_us / 1000),
+                      amount);
     if (a->buckets != NULL) {
         a->buckets[a->from_ms / (a->to_ms - a->from_ms) % ACCOUNTS_BUCKETS] += amount;
     }
@@ -270,7 +272,7 @@ static struct replay_account *accounts_open(struct replay_side *s, const struct 
         a->buckets = mem_zalloc(ACCOUNTS_BUCKETS * sizeof *a->buckets);
         a->bytes += ACCOUNTS_BUCKETS * sizeof *a->buckets;
     }
-    if (accounts_is_shared(s->replay, rule)) {
+    if (replay_is_shared(s->replay, rule)) {
         REPLAY_NOTE(s->replay, other_teams);
     }
     s->value_bytes += rule->value.n > 0 ? a->bytes : 0;

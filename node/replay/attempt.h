@@ -23,6 +23,7 @@ struct replay_fit { /* What a target makes of requests with the same facts. */
     int64_t output_min;
     int64_t output_max; /* If it is positive, a higher limit would reach the provider unchanged. */
     enum profile_maker maker;
+    bool sees_images;       /* The model is known to. */
     bool reasons;           /* The model does so without being asked. */
     struct chat_facts sent; /* Without the request's sizes. */
     struct replay_caching caching;

@@ -180,7 +180,10 @@ static void calls_mark_skipped(struct replay *r, const struct row *row, enum rep
 
     if (why == REPLAY_NOTE_tool_calls) {
         calls_read_tags(r, row->meta, &c.facts);
-        replay_tally_unknown(r, &c, replay_unreplayed_tool_call(r, &c));
+        c.cost_pusd = (uint64_t)i128_max(row->cost_pusd, row->reserved_pusd);
+        replay_reach(r, KIND_MCP_SERVER,
+                     slice_of(row->model.p, slice_search(row->model, SLICE("__"))));
+        replay_tally_unknown(r, &c, replay_unreplayed_tool_call(r, &c, calls_was_refused(row)));
     } else if (why == REPLAY_NOTE_failed_requests && row->attempts > 0 &&
                replay_may_take_changed_route(r, &c)) {
         replay_tally_unknown(r, &c, REPLAY_UNKNOWN(rejected));
@@ -239,6 +242,7 @@ void replay_add(struct replay *r, const struct row *row)
         c->own_bound = c->recorded;
         c->recorded.words[FACTS_BOUND] = 0;
     }
+    r->reaches_route = r->reaches_route || replay_may_take_changed_route(r, c);
     replay_read_failures(r, row, c);
     replay_learn_served(r, c);
     calls_learn(r, c);

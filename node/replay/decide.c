@@ -129,6 +129,9 @@ bool replay_plan(struct replay_attempt *a, struct slice model, uint64_t seed)
     if (route_plan(&q, a->arena, &a->plan) != 0) {
         return false;
     }
+    for (size_t i = 0; i < a->plan.n; i++) {
+        replay_reach(a->side->replay, KIND_PROVIDER, a->plan.candidates[i].provider->name);
+    }
     if (replay_endpoint(a->call) == FACTS_INTERACTION) {
         route_prefer_gemini_api(&a->plan);
     }

@@ -237,6 +237,37 @@ static bool price_is_unknown(const struct replay_attempt *a)
            (a->chat.media || FACT(&c->recorded, hosted) || (a->fit->reasons && !c->reasoned));
 }
 
+/* Raises a->most to the bound of a request whose tokens are unknown. Returns false without one. */
+static bool price_widen_to_bound(struct replay_attempt *a, uint64_t output)
+{
+    const struct admission *x = &a->admission;
+    const struct spec_model *m = x->in.to.price;
+    const struct replay_call *recorded = a->call;
+    struct replay_call worst = *recorded;
+    int64_t prompt = x->facts.prompt;
+
+    if (m == NULL || m->routes || !x->in.is_chat || !price_is_regular(recorded) ||
+        FACT(&recorded->recorded, hosted)) {
+        return false;
+    }
+    if (a->chat.refers) { /* The recorded bound of media holds only for the recorded model. */
+        prompt = m->max_input_tokens;
+    }
+    if (recorded->is_estimated || (a->fit->reasons && !recorded->reasoned)) {
+        if (x->facts.output <= 0 ||
+            view_output_reasoning(x->in.to.provider, x->in.to.model, m) != 0) {
+            return false;
+        }
+        output = (uint64_t)admission_worst_output(x);
+    }
+    worst.usage.input = (uint64_t)i128_max(prompt, worst.usage.input);
+    a->call = &worst;
+    price_widen(a, (struct price_tokens){0, 0, output});
+    price_widen(a, (struct price_tokens){0, worst.usage.input, output});
+    a->call = recorded;
+    return prompt > 0;
+}
+
 void replay_price(struct replay_attempt *a, struct replay_outcome *ret)
 {
     const enum counted shown = a->side->replay->cfg.team.n > 0 ? COUNTED_CHARGED : COUNTED_COST;
@@ -269,5 +300,8 @@ void replay_price(struct replay_attempt *a, struct replay_outcome *ret)
         ret->pusd = bound_counted(&a->cost, shown);
         ret->less_pusd = i128_max(0, ret->pusd - bound_counted(&a->least, shown));
         ret->more_pusd = i128_max(0, bound_counted(&a->most, shown) - ret->pusd);
+        ret->bound_pusd = price_is_unknown(a) && price_widen_to_bound(a, output)
+                              ? bound_counted(&a->most, shown)
+                              : 0;
     }
 }

@@ -7,9 +7,10 @@
 #include "node/gov/view/view_builder.h"
 #include "node/replay/attempt.h"
 
-#define REPLAY_PRICES_PERCENT   2 /* A larger gap to the recorded cost gets a note. */
-#define REPLAY_REFUSALS_PERCENT 5 /* Likewise for the recorded refusals, of all requests. */
-#define REPLAY_REJECTED_PERCENT 2 /* Every route has a few, which would hardly add to the cost. */
+#define REPLAY_PRICES_PERCENT   2  /* A larger gap to the recorded cost gets a note. */
+#define REPLAY_REFUSALS_PERCENT 5  /* Likewise for the recorded refusals, of all requests. */
+#define REPLAY_REJECTED_PERCENT 2  /* Every route has a few, which would hardly add to the cost. */
+#define REPLAY_BOUNDED_PERCENT  10 /* The bounds of more requests would make the range useless. */
 #define REPLAY_RESOURCE_BYTES   2048 /* About what two views take for a key, budget or limit. */
 #define REPLAY_SMALL_BYTES      (1u << 20) /* Such views are built even if memory is short. */
 
@@ -35,6 +36,8 @@ void replay_free(struct replay *r)
     replay_tally_clear(&r->tally);
     for (size_t i = 0; i < KIND_N_; i++) {
         strmap_deinit(&r->changed[i]);
+        strmap_deinit(&r->tightened[i]);
+        strmap_deinit(&r->reached[i]);
     }
     buf_deinit(&r->guardrails);
     buf_deinit(&r->unjudged);
@@ -126,6 +129,7 @@ static int replay_pass(struct replay *r, uint64_t since_us, bool finds_openings)
     if (rv == 0 && finds_openings) {
         replay_find_openings(r);
     }
+    replay_find_shortfalls(r);
     replay_close_side(&r->sides[0]);
     replay_close_side(&r->sides[1]);
     return rv;
@@ -140,6 +144,13 @@ static void replay_conclude(struct replay_tally *t)
     if (*rejected * 100 < t->requests * REPLAY_REJECTED_PERCENT) {
         t->n_unknown -= *rejected;
         *rejected = 0;
+    }
+    if (t->n_bounded > 0 && t->n_bounded == t->unknown[REPLAY_UNKNOWN_price].requests &&
+        t->n_bounded * 100 <= t->requests * REPLAY_BOUNDED_PERCENT) {
+        t->n_unknown -= t->n_bounded;
+        t->unknown[REPLAY_UNKNOWN_price].requests = 0;
+        t->totals[1].more_pusd += t->bounded_pusd;
+        t->notes[REPLAY_NOTE_bounded_cost] = true;
     }
     t->notes[REPLAY_NOTE_other_refusals] =
         i128_max(refusals, -refusals) * 100 > (i128)t->requests * REPLAY_REFUSALS_PERCENT;
@@ -182,6 +193,7 @@ int replay_run(struct replay *r, struct errmsg *err)
     if (rv == 0 && r->openings.n_live > 0) {
         rv = replay_pass(r, since_us, false);
     }
+    replay_find_changes(r); /* It is now known which new resources are reached. */
     replay_tally_net(&r->tally);
     replay_conclude(&r->tally);
     r->tally.notes[REPLAY_NOTE_time_zone] = r->lacks_zone;

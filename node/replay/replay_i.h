@@ -11,6 +11,9 @@
 #include "node/policy/routing/route.h"
 #include "node/pricing/quote.h"
 #include "node/replay/replay.h"
+#include "raft/state/forecast/forecast.h"
+
+#define REPLAY_HORIZON_MS (32 * FORECAST_DAY_MS) /* A preview says nothing about a later time. */
 
 enum replay_note {
 #define X(code, message) REPLAY_NOTE_##code,
@@ -94,6 +97,7 @@ struct replay_outcome {
     struct slice provider, model;
     i128 pusd, list_pusd, charged_pusd; /* The first is in the reader's prices. */
     i128 less_pusd, more_pusd;          /* By how much the cost may be below or above `pusd`. */
+    i128 bound_pusd;   /* The most that it costs if its price is unknown; 0 without a bound. */
     i128 retry_pusd;   /* What it costs if a rate limit has refused it, and the client retries. */
     unsigned unknown;  /* REPLAY_UNKNOWN() bits. The rest is then a guess. */
     bool is_shortened; /* `kind` and `name` then say what cuts the recorded response short. */
@@ -140,6 +144,7 @@ struct replay_account {
     int64_t from_ms, to_ms; /* The window, or the newest bucket of a rolling one. */
     i128 spent, held, *buckets;
     i128 unsure; /* How much more may be spent, where costs are ranges. */
+    struct forecast_days days;
     /* A limit has these. */
     struct permit **permits;
     size_t n_permits;
@@ -174,6 +179,12 @@ struct replay_difference {
     struct strmap keys, users, models; /* The number of requests of each. */
 };
 
+struct replay_shortfall { /* A changed budget that would run out sooner. */
+    int64_t at_ms;        /* For the first of its accounts. */
+    uint64_t accounts;
+    enum spec_mode mode;
+};
+
 struct replay_totals {
     uint64_t by_cause[REPLAY_CAUSES], unpriced;
     i128 pusd, less_pusd, more_pusd;
@@ -186,10 +197,12 @@ struct replay_tally { /* What one pass over the records has found. */
     uint64_t by_effect[REPLAY_EFFECTS];
     struct replay_totals totals[2];
     i128 recorded_pusd, modelled_pusd; /* List prices of the requests that kept their target. */
-    struct strmap models, differences;
+    struct strmap models, differences, shortfalls;
     struct replay_model all_models;
     struct replay_difference unknown[REPLAY_UNKNOWN_N_];
     uint64_t n_unknown; /* A request counts once, however many reasons it has. */
+    uint64_t n_bounded; /* Those of which only the price is unknown, and has a bound. */
+    i128 bounded_pusd;  /* What their bounds add to the range. */
     size_t n_names;
     bool notes[REPLAY_NOTE_N_];
 };
@@ -207,8 +220,11 @@ struct replay {
     struct buf unjudged; /* A JSON array. */
     size_t n_unjudged;
     bool has_change, changes_failover;
-    struct strmap changed[KIND_N_]; /* The resources whose change can affect a request. */
-    struct buf guardrails;          /* The struct spec_match of each proposed one. */
+    bool reaches_route;               /* A request may take a changed route. */
+    struct strmap changed[KIND_N_];   /* The resources whose change can affect a request. */
+    struct strmap tightened[KIND_N_]; /* Of those, the ones that are not merely looser. */
+    struct strmap reached[KIND_N_];   /* Of those, the ones that a request may be sent to. */
+    struct buf guardrails;            /* The struct spec_match of each proposed one. */
 };
 
 #define REPLAY_NOTE(r, code) ((r)->tally.notes[REPLAY_NOTE_##code] = true)
@@ -227,6 +243,13 @@ void replay_hold(struct replay_side *s, const struct replay_flight *f);
 uint64_t replay_lead_in_us(struct replay *r, const struct fsm *f);
 /* Notes what the ledger has spent before the oldest record. */
 void replay_find_openings(struct replay *r);
+
+struct slice replay_account_name(const struct replay_account *a, struct arena *arena);
+bool replay_is_shared(const struct replay *r,
+                      const struct view_rule *rule); /* With unread teams. */
+
+/* --- shortfall.c --- */
+void replay_find_shortfalls(struct replay *r);
 
 /* --- calls.c --- */
 void replay_skip(struct replay *r, uint64_t at_us, enum replay_note why);
@@ -250,7 +273,8 @@ void replay_tally(struct replay *r, const struct replay_call *c, const struct re
 void replay_tally_unknown(struct replay *r, const struct replay_call *c, unsigned unknown);
 void replay_tally_net(struct replay_tally *t); /* Offsets refusals against admissions. */
 void replay_tally_clear(struct replay_tally *t);
-void replay_find_changes(struct replay *r); /* Fills in `changed` and `unjudged`. */
+void replay_find_changes(struct replay *r); /* Fills in `changed`, `tightened` and `unjudged`. */
+void replay_reach(struct replay *r, enum kind kind, struct slice name);
 bool replay_is_changed(const struct replay *r, enum kind kind, struct slice name);
 
 /* --- unreplayed.c --- */
@@ -259,6 +283,7 @@ bool replay_may_take_changed_route(const struct replay *r, const struct replay_c
 /* These return REPLAY_UNKNOWN() bits: for a request that both sides serve, and for an MCP call. */
 unsigned replay_unreplayed(const struct replay *r, const struct replay_call *c,
                            const struct replay_outcome o[2]);
-unsigned replay_unreplayed_tool_call(const struct replay *r, const struct replay_call *c);
+unsigned replay_unreplayed_tool_call(const struct replay *r, const struct replay_call *c,
+                                     bool was_refused);
 
 #endif /* NODE_REPLAY_REPLAY_I_H_ */

@@ -205,6 +205,26 @@ static void report_differences(const struct replay *r, replay_shows_cb shows, vo
     mem_free(all);
 }
 
+static void report_shortfalls(const struct replay *r, replay_shows_cb shows, void *arg,
+                              struct jsonw *w)
+{
+    const struct strmap_entry *e;
+
+    jsonw_karr(w, "running_out");
+    for (size_t at = 0; (e = strmap_next(&r->tally.shortfalls, &at)) != NULL;) {
+        const struct slice name = slice_of(e->key, e->key_n);
+        const struct replay_shortfall *s = e->value;
+
+        jsonw_obj(w);
+        jsonw_kslice(w, "name", shows(arg, KIND_BUDGET, name) ? name : SLICE(""));
+        jsonw_kstr(w, "mode", spec_mode_name(s->mode));
+        jsonw_ku64(w, "accounts", s->accounts);
+        report_time(w, "exhausted_at", (uint64_t)s->at_ms * 1000, true);
+        jsonw_obj_end(w);
+    }
+    jsonw_arr_end(w);
+}
+
 static void report_notes(const struct replay_tally *t, struct jsonw *w)
 {
     static const struct {
@@ -298,12 +318,13 @@ void replay_write(const struct replay *r, replay_shows_cb shows, void *arg, stru
     jsonw_kstr(w, "prices", r->cfg.team.n > 0 ? "charged" : "cost");
     report_totals(w, "present", &t->totals[0], t->requests);
     report_totals(w, "proposed", &t->totals[1], t->requests);
-    jsonw_kbool(w, "changed", t->differences.n_live > 0);
+    jsonw_kbool(w, "changed", t->differences.n_live + t->shortfalls.n_live > 0);
     jsonw_ku64(w, "newly_refused", t->by_effect[EFFECT_REFUSED]);
     jsonw_ku64(w, "newly_served", t->by_effect[EFFECT_ADMITTED]);
     jsonw_ku64(w, "moved", t->by_effect[EFFECT_MOVED]);
     jsonw_ku64(w, "shortened", t->by_effect[EFFECT_SHORTENED]);
     report_differences(r, shows, arg, w);
+    report_shortfalls(r, shows, arg, w);
     jsonw_kraw(w, "not_judged", buf_slice(&r->unjudged));
     report_unknown_requests(t, w);
     report_notes(t, w);

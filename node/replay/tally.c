@@ -210,6 +210,10 @@ void replay_tally(struct replay *r, const struct replay_call *c, const struct re
     if (c->failed != NULL && r->changes_failover && replay_may_take_changed_route(r, c)) {
         unknown |= REPLAY_UNKNOWN(failover);
     }
+    if (unknown == REPLAY_UNKNOWN(price) && o[1].bound_pusd > 0) {
+        t->n_bounded++;
+        t->bounded_pusd += i128_max(0, o[1].bound_pusd - o[1].pusd - o[1].more_pusd);
+    }
     replay_tally_unknown(r, c, unknown);
     for (size_t i = 0; i < o[1].n_exceeded; i++) {
         tally_exceeded(&q, o[1].exceeded[i]);
@@ -290,6 +294,7 @@ void replay_tally_clear(struct replay_tally *t)
         tally_free_names(&t->unknown[i]);
     }
     strmap_deinit(&t->differences);
+    strmap_deinit(&t->shortfalls);
     strmap_deinit(&t->models);
     *t = (struct replay_tally){0};
 }

@@ -158,6 +158,10 @@ static void target_fit_chat(const struct replay_attempt *a, struct replay_fit *f
     fit->output_min = profile.output_min;
     fit->output_max = fit->is_native && !to.limited && profile.family[0] == 0 ? to.max_output : 0;
     fit->maker = profile.maker;
+    fit->sees_images = profile.maker == PROFILE_ANTHROPIC ||
+                       profile.image_tokens >= MEDIA_IMAGES_TILES ||
+                       slice_glob(SLICE("gpt-*.*-mini"), target.model) ||
+                       slice_eq(SLICE("gpt-5-mini"), target.model);
     fit->reasons = profile.thinking != PROFILE_THINKING_OFF;
     fit->caching.of_model = profile_caching(&profile);
     fit->caching.adds_marks = profile.cache == PROFILE_CACHE_MARKS &&
@@ -260,13 +264,18 @@ void replay_aim(struct replay_attempt *a, const struct candidate *to)
 static bool target_knows_request(const struct replay_attempt *a)
 {
     const struct facts *f = &a->call->recorded;
+    /* The provider has accepted them in this form, and audio would make the usage irregular. */
+    const bool takes_media = a->fit->sees_images && a->fit->is_native &&
+                             a->fit->maker == a->call->maker && FACT(f, has_usage) &&
+                             !FACT(f, is_irregular) &&
+                             slice_eq(a->call->provider, a->candidate->provider->name);
 
     if (replay_endpoint(a->call) == FACTS_COUNT) { /* The gateway estimates it if need be. */
         return true;
     }
     return a->admission.in.is_chat && FACT(f, has_tools) && !FACT(f, is_inexact) &&
-           !FACT(f, built_in) && !FACT(f, hosted) && !a->chat.refers && !a->chat.tier_odd &&
-           (FACT(f, parameters) & PARAMETER_OTHER) == 0;
+           !FACT(f, built_in) && !FACT(f, hosted) && (!a->chat.refers || takes_media) &&
+           !a->chat.tier_odd && (FACT(f, parameters) & PARAMETER_OTHER) == 0;
 }
 
 /* Whether the candidate is the model that served the request, in another account of its vendor. */

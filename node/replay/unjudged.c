@@ -6,9 +6,10 @@
 #include "base/text/split.h"
 #include "node/replay/replay_i.h"
 
-#define UNJUDGED_RATES      "requests_per_* *tokens_per_* concurrency estimate_tokens "
-#define UNJUDGED_FAILOVER   "timeouts filtered rejected silence failover_on "
-#define UNJUDGED_HORIZON_MS (32 * 86400000ll) /* A forecast says nothing about a later time. */
+#define UNJUDGED_RATES          "requests_per_* *tokens_per_* concurrency estimate_tokens "
+#define UNJUDGED_FAILOVER       "timeouts filtered rejected silence failover_on "
+#define UNJUDGED_NOT_TOOLS      "models require_targets max_output_tokens responses_keep *tokens_per_*"
+#define UNJUDGED_GUARDRAILS_MAX 32 /* A request that matches more is refused. */
 
 static const struct unjudged_kind {
     const char *judged;   /* The replay models these, or reports their requests as unknown. */
@@ -126,6 +127,56 @@ static bool unjudged_is_raised(const struct field *f, yyjson_val *was, yyjson_va
     return is_raised;
 }
 
+/* Whether the field still admits whatever it has admitted. */
+static bool unjudged_is_looser(struct slice name, yyjson_val *was, yyjson_val *is)
+{
+    i128 from, to;
+
+    if (slice_eq(name, SLICE("mode"))) {
+        return is != NULL && !yyjson_equals_str(is, "hard");
+    }
+    if (slice_eq(name, SLICE("tools"))) { /* Grants are added, and no exclusion is involved. */
+        bool is_longer = yyjson_arr_size(was) > 0 && yyjson_arr_size(is) > yyjson_arr_size(was);
+
+        for (size_t i = 0; i < yyjson_arr_size(is) && is_longer; i++) {
+            is_longer =
+                !slice_starts(json_slice(yyjson_arr_get(is, i)), SLICE("!")) &&
+                (i >= yyjson_arr_size(was) || unjudged_has_item(is, yyjson_arr_get(was, i)));
+        }
+        return is_longer;
+    }
+    return was != NULL &&
+           unjudged_is_listed("limit requests_per_* *tokens_per_* concurrency", name) &&
+           (is == NULL || (amount_parse_number(field_text(was), 12, &from) == 0 &&
+                           amount_parse_number(field_text(is), 12, &to) == 0 && to >= from));
+}
+
+/* Whether the resource is new, and can do nothing to the recorded requests. */
+static bool unjudged_is_inert(const struct unjudged_change *c)
+{
+    struct replay *r = c->replay;
+    struct resource it;
+    struct spec s;
+
+    if (c->before != NULL) {
+        return false;
+    }
+    if (c->kind == KIND_GUARDRAIL && fsm_get(r->cfg.proposed, c->kind, c->name, &it) &&
+        spec_parse(it.kind, it.name, it.spec, &r->arena, &s, NULL) == 0) {
+        bool is_free = true;
+
+        for (size_t i = 0; i < s.guardrail.n_checks; i++) {
+            is_free = is_free && !spec_check_is_outside(&s.guardrail.checks[i]);
+        }
+        return is_free && s.guardrail.only_logs &&
+               r->guardrails.n / sizeof(struct spec_match) <= UNJUDGED_GUARDRAILS_MAX;
+    }
+    if (c->kind == KIND_PROVIDER || c->kind == KIND_MCP_SERVER) {
+        return strmap_get(&r->reached[c->kind], c->name) == NULL;
+    }
+    return c->kind == KIND_ROUTE && !r->reaches_route;
+}
+
 static bool unjudged_is_harmless(const struct unjudged_change *c, const struct field *f,
                                  yyjson_val *was, yyjson_val *is)
 {
@@ -158,9 +209,9 @@ static bool unjudged_is_exception(const struct unjudged_change *c, const struct 
     /* Past requests precede an expiry that will stop the next ones. */
     if (slice_eq(name, SLICE("expires"))) {
         return (was != NULL && unjudged_number(f, was, arena) <= until_ms) ||
-               (is != NULL && unjudged_number(f, is, arena) < until_ms + UNJUDGED_HORIZON_MS);
+               (is != NULL && unjudged_number(f, is, arena) < until_ms + REPLAY_HORIZON_MS);
     }
-    if (unjudged_is_listed(UNJUDGED_RATES, name)) {
+    if (unjudged_is_listed(UNJUDGED_RATES, name) && !unjudged_is_looser(name, was, is)) {
         return yyjson_obj_get(c->after, "queue") != NULL ||
                yyjson_obj_get(c->after, "shares") != NULL;
     }
@@ -215,6 +266,10 @@ static bool unjudged_compare(const struct unjudged_change *c, struct slice name)
         return false;
     }
     (void)strmap_put(&c->replay->changed[c->kind], c->name, c->replay);
+    /* Rules for models and tokens are replayed, and do not apply to MCP calls. */
+    if (!unjudged_is_looser(name, was, is) && !unjudged_is_listed(UNJUDGED_NOT_TOOLS, name)) {
+        (void)strmap_put(&c->replay->tightened[c->kind], c->name, c->replay);
+    }
     c->replay->changes_failover |=
         c->kind == KIND_ROUTE && unjudged_is_listed(UNJUDGED_FAILOVER, name);
     return f == NULL || !unjudged_is_judged(c, f, was, is);
@@ -255,7 +310,7 @@ static void unjudged_write(const struct unjudged_change *c, struct jsonw *w)
         }
     }
     c->replay->has_change |= comes_or_goes;
-    if (fields.n_live > 0 || (is_whole && comes_or_goes)) {
+    if ((fields.n_live > 0 || (is_whole && comes_or_goes)) && !unjudged_is_inert(c)) {
         c->replay->n_unjudged++;
         jsonw_obj(w);
         jsonw_kstr(w, "kind", kind_name(c->kind));
@@ -275,11 +330,20 @@ bool replay_is_changed(const struct replay *r, enum kind kind, struct slice name
     return name.n > 0 && strmap_get(&r->changed[kind], name) != NULL;
 }
 
+void replay_reach(struct replay *r, enum kind kind, struct slice name)
+{
+    if (replay_is_changed(r, kind, name)) {
+        (void)strmap_put(&r->reached[kind], name, r);
+    }
+}
+
 void replay_find_changes(struct replay *r)
 {
     const struct replay_cfg *cfg = &r->cfg;
     struct jsonw w;
 
+    r->n_unjudged = 0;
+    buf_clear(&r->unjudged);
     jsonw_init(&w, &r->unjudged);
     jsonw_arr(&w);
     for (size_t i = 0; i < cfg->n_ops; i++) {

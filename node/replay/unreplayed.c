@@ -178,29 +178,37 @@ unsigned replay_unreplayed(const struct replay *r, const struct replay_call *c,
     return unknown;
 }
 
-static bool unreplayed_has_changed_rule(const struct replay *r, const struct view_key *k,
-                                        const struct replay_call *c, enum kind kind)
+static bool unreplayed_has_changed_rule(const struct replay *r, const struct strmap *changed,
+                                        const struct view_key *k, const struct replay_call *c,
+                                        enum kind kind)
 {
     struct view_rules rules;
 
     (void)view_rules_find(r->sides[1].view, k, &c->facts, c->provider, c->model, kind, &rules);
     for (size_t i = 0; i < rules.n; i++) {
-        if (replay_is_changed(r, kind, rules.v[i].of->name)) {
+        const struct view_budget *b = rules.v[i].of;
+        const bool takes_nothing = changed == r->tightened && kind == KIND_BUDGET &&
+                                   c->cost_pusd == 0 && b->spec.unit != UNIT_REQUESTS &&
+                                   b->spec.limit > 0;
+
+        if (!takes_nothing && strmap_get(&changed[kind], b->name) != NULL) {
             return true;
         }
     }
     return false;
 }
 
-unsigned replay_unreplayed_tool_call(const struct replay *r, const struct replay_call *c)
+unsigned replay_unreplayed_tool_call(const struct replay *r, const struct replay_call *c,
+                                     bool was_refused)
 {
+    const struct strmap *changed = was_refused ? r->changed : r->tightened;
     const struct view_key *k = view_key_find(r->sides[1].view, c->key);
-    const bool is_affected = replay_is_changed(r, KIND_KEY, c->key) ||
-
-                             (k != NULL && (replay_is_changed(r, KIND_TEAM, k->spec.team) ||
-                                            replay_is_changed(r, KIND_USER, k->user) ||
-                                            unreplayed_has_changed_rule(r, k, c, KIND_BUDGET) ||
-                                            unreplayed_has_changed_rule(r, k, c, KIND_LIMIT)));
+    const bool is_affected =
+        strmap_get(&changed[KIND_KEY], c->key) != NULL ||
+        (k != NULL && (strmap_get(&changed[KIND_TEAM], k->spec.team) != NULL ||
+                       replay_is_changed(r, KIND_USER, k->user) ||
+                       unreplayed_has_changed_rule(r, changed, k, c, KIND_BUDGET) ||
+                       unreplayed_has_changed_rule(r, changed, k, c, KIND_LIMIT)));
 
     return is_affected ? REPLAY_UNKNOWN(tool_call) : 0;
 }

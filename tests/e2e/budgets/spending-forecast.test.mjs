@@ -27,21 +27,26 @@ test('the forecast of spending', { skip: !FAKETIME && 'libfaketime is not instal
   assert.match((await cluster.ctl('forecast')).out, /\nfree +1 +unknown +unknown/);
   await assert.rejects(cluster.admin('GET', 'usage/forecast?team=nobody'), /not found/);
 
-  // Two dollars in two days, with twenty days to go.
-  await clock.move(cluster, start + 2 * 86400000);
-  await spendDollar();
-  await settled(2);
-  for (const { forecast } of await both()) {
-    assert.equal(forecast.basis, 'trend');
-    assert.ok(forecast.estimated_total > 22 && forecast.estimated_total < 26, forecast.estimated_total);
-  }
-  assert.equal((await both())[0].exhausted_at, null);
-
-  // The nodes' reports set the pace of this loop.
-  for (let usd = 3; slack.messages.length === 0; usd++) {
+  // A dollar a day, with just under twenty days to go.
+  for (const day of [1, 2]) {
+    await clock.move(cluster, start + day * 86400000);
     await spendDollar();
-    await settled(usd);
+    await settled(day + 1);
   }
-  assert.match(slack.messages[0].text, /^Budget month is estimated to run out at 2026-06-11T0[01]:.* of 400 usd\. The last minute's rate/);
-  for (const { forecast } of await both()) assert.ok(forecast.basis === 'rise' && forecast.estimated_total > 1000, JSON.stringify(forecast));
+  for (const { forecast } of await both()) assert.deepEqual(forecast, { basis: 'trend', estimated_total: '22.98', trend_per_hour: '0.04167' });
+  assert.equal((await both())[0].exhausted_at, null);
+  const preview = await cluster.ctl(...`set budget month limit=8 --replay ${start} --fail-on refusals`.split(' '));
+  assert.match(preview.out, /budget month +would run out on about 2026-06-16[^]*refusals failed/);
+  assert.equal(preview.code, 1);
+
+  await cluster.ctl('set', 'budget', 'month', 'limit=60');
+  for (let i = 1; i <= 8; i++) {
+    if (i === 5) assert.equal((await both())[0].forecast.basis, 'trend');
+    await clock.move(cluster, start + 2 * 86400000 + i * 120000);
+    await spendDollar();
+    await settled(3 + i);
+  }
+  await cluster.until('Slack hears of the rise', async () => slack.messages.length > 0);
+  assert.match(slack.messages[0].text, /^Budget month is estimated to run out at 2026-06-11T0.* of 60 usd\. Spending has risen/);
+  assert.deepEqual((await both()).map(({ forecast }) => [forecast.basis, forecast.estimated_total]), [['rise', '30.97'], ['trend', '30.97']]);
 });

@@ -727,6 +727,128 @@ static void test_a_quality_route_follows_its_records(void **state)
     EXPECT("/present/usd", "'10'");
 }
 
+#define MONTHLY(limit) TEAM "'unit':'usd','window':{'every':'month'},'limit':" limit "}"
+
+static void test_a_budget_is_judged_to_its_windows_end(void **state)
+{
+    (void)state;
+    record(67, MIDNIGHT_US, 2 * HOUR_US); /* The month needs 180 USD. */
+    propose(KIND_BUDGET, "b", MONTHLY("115"));
+    EXPECT("/newly_refused", "0");
+    EXPECT("/running_out",
+           "[{'name':'b','mode':'hard','accounts':1,'exhausted_at':'2026-09-25T14:13:19Z'}]");
+    propose(KIND_BUDGET, "b", MONTHLY("190"));
+    EXPECT("/running_out", "[]");
+    propose(KIND_BUDGET, "b", MONTHLY("115,'each':'key'"));
+    EXPECT("/running_out/0/name", "'b'");
+    put(KIND_BUDGET, "b", MONTHLY("115"));
+    propose(KIND_BUDGET, "b", MONTHLY("130"));
+    EXPECT("/running_out", "[]");
+    propose(KIND_BUDGET, "b", MONTHLY("115,'clamp':true"));
+    EXPECT("/running_out", "[]");
+    propose(KIND_BUDGET, "b", MONTHLY("67"));
+    EXPECT("/running_out/0/name", "'b'");
+    put(KIND_BUDGET, "b", MONTHLY("115,'mode':'soft'"));
+    propose(KIND_BUDGET, "b", MONTHLY("130"));
+    EXPECT("/running_out/0/mode", "'hard'");
+    t.n = 0;
+    record(1, KIT_T0 * 1000 - HOUR_US, 0);
+    propose(KIND_BUDGET, "b", MONTHLY("2"));
+    EXPECT_NOTE("no_forecast");
+}
+
+static double found_usd(const char *pointer)
+{
+    return strtod(found(pointer) + 1, NULL);
+}
+
+#define OPENAI        "{" PROVIDER ",'behaves_as':'openai'"
+#define TO_GPT(model) "{'targets':[{'provider':'o','model':'gpt-" model "'}]"
+
+static void test_harmless_changes_pass_among_images_and_tool_calls(void **state)
+{
+    static const struct {
+        bool passes;
+        enum kind kind;
+        const char *name, *spec;
+    } changes[] = {
+        {true, KIND_BUDGET, "b", MONTHLY("2000")},
+        {true, KIND_BUDGET, "b", MONTHLY("500")},
+        {true, KIND_BUDGET, "b", MONTHLY("1000,'mode':'soft'")},
+        {true, KIND_BUDGET, "b", NULL},
+        {true, KIND_BUDGET, "new", AMPLE "}"},
+        {true, KIND_LIMIT, "l", TEAM "'requests_per_minute':200}"},
+        {true, KIND_LIMIT, "l", NULL},
+        {true, KIND_TEAM, "t", "{'models':['r','x'],'tools':['wiki']}"},
+        {true, KIND_TEAM, "t", "{'models':['r'],'tools':['wiki','quorate']}"},
+        {true, KIND_KEY, "k", "{'team':'t','models':['r']," KIT_MAC "}"},
+        {true, KIND_KEY, "new", "{'team':'t'," KIT_MAC "}"},
+        {true, KIND_PROVIDER, "new", CLAUDE},
+        {true, KIND_MCP_SERVER, "new", "{'url':'http://127.0.0.1:1/mcp'}"},
+        {true, KIND_ROUTE, "new", TO_SMALL ",'cache':{}}"},
+        {true, KIND_ROUTE, "r", TO_GPT("4o") ",'fallbacks':[{'provider':'q','model':'small'}]}"},
+        {true, KIND_GUARDRAIL, "g", "{'checks':[{'type':'pii','action':'log'}]}"},
+        {false, KIND_GUARDRAIL, "g", "{'checks':[{'type':'pii'}]}"},
+        {false, KIND_TEAM, "t", "{'models':['r'],'tools':['wiki','!wiki__search']}"},
+        {false, KIND_TEAM, "t", "{'models':['r'],'tools':['a','b']}"},
+        {false, KIND_LIMIT, "l", TEAM "'requests_per_minute':2}"},
+        {false, KIND_KEY, "k", "{'team':'t','tools':['quorate']," KIT_MAC "}"},
+        {false, KIND_MCP_SERVER, "wiki", "{'url':'http://127.0.0.1:1/mcp'}"},
+        {false, KIND_ROUTE, "r", TO_GPT("3.5-turbo") "}"},
+        {true, KIND_ROUTE, "r", TO_GPT("4o-mini") "}"},
+    };
+    struct facts f = {{t.like.request_facts}};
+
+    (void)state;
+    put(KIND_PROVIDER, "o", OPENAI "}");
+    put(KIND_ROUTE, "r", TO_GPT("4o") "}");
+    put(KIND_TEAM, "t", "{'models':['r'],'tools':['wiki']}");
+    put(KIND_BUDGET, "b", MONTHLY("1000"));
+    put(KIND_LIMIT, "l", TEAM "'requests_per_minute':100}");
+    t.like.provider = SLICE("o");
+    t.like.model = SLICE("gpt-4o");
+    record(120, MIDNIGHT_US, HOUR_US);
+    FACT_SET(&f, refers, true);
+    FACT_SET(&f, media, true);
+    t.like.request_facts = f.words[FACTS_REQUEST];
+    record(5, MIDNIGHT_US, DAY_US);
+    t.like = (struct row){.key = SLICE("k"),
+                          .model_asked = SLICE("mcp/wiki__search"),
+                          .provider = SLICE("mcp"),
+                          .model = SLICE("wiki__search"),
+                          .rpc_method = SLICE("tools/call"),
+                          .status = 200};
+    record(5, MIDNIGHT_US, SECOND_US);
+    for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
+        propose(changes[i].kind, changes[i].name, changes[i].spec);
+        if (changes[i].passes !=
+            (strcmp(found("/unknown"), "[]") == 0 && strcmp(found("/running_out"), "[]") == 0 &&
+             strcmp(found("/newly_refused"), "0") == 0 &&
+             found_usd("/proposed/usd_high") <= found_usd("/present/usd"))) {
+            fail_msg("change %zu: %s %s", i, found("/unknown_requests"), found(""));
+        }
+    }
+    EXPECT_NOTE("bounded_cost"); /* Each image may fill 128,000 tokens. */
+    assert_true(found_usd("/proposed/usd_high") > found_usd("/proposed/usd") + 5 * 0.019);
+    t.like.code = SLICE("rate_limit_exceeded");
+    record(1, MIDNIGHT_US, 0);
+    propose(KIND_LIMIT, "l", TEAM "'requests_per_minute':200}");
+    EXPECT("/unknown_requests/0/requests", "1");
+}
+
+static void test_a_new_resource_that_is_reached_is_not_judged(void **state)
+{
+    (void)state;
+    t.like.model_asked = SLICE("p/big");
+    record(1, MIDNIGHT_US, 0);
+    propose(KIND_ROUTE, "p/*", TO_SMALL ",'cache':{}}");
+    EXPECT("/not_judged/0/fields", "['cache']");
+    t.like.model_asked = SLICE("a/claude-haiku-4-5");
+    record(1, MIDNIGHT_US, 0);
+    propose(KIND_PROVIDER, "a", CLAUDE);
+    EXPECT("/not_judged/0/name", "'a'");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -758,6 +880,9 @@ int main(void)
         TEST(test_a_quiet_start_is_covered),
         TEST(test_a_key_loses_to_another),
         TEST(test_a_quality_route_follows_its_records),
+        TEST(test_a_budget_is_judged_to_its_windows_end),
+        TEST(test_harmless_changes_pass_among_images_and_tool_calls),
+        TEST(test_a_new_resource_that_is_reached_is_not_judged),
         TEST(test_memory_is_short),
     };
 

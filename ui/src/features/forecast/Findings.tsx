@@ -108,6 +108,12 @@ export function Findings({ report }: { report: Report }): JSX.Element {
   return (
     <>
       {replayed > 0 && unknown !== '' && <Notice tone="warn">The effect is partly unknown: {unknown}.</Notice>}
+      {report.running_out?.map(({ name, accounts, exhausted_at: at }, i) => (
+        <Notice key={i} tone="warn">
+          Budget <Name of={name} /> would run out on about <Time at={at} />
+          {accounts > 1 && `, for the first of ${plural(accounts, 'value')}`}.
+        </Notice>
+      ))}
       {replayed > 0 ? <Differences report={report} /> : <p>The effect is unknown: there are no requests to replay.</p>}
       {unjudged.length > 0 && <p className="text-warn">Not judged: {unjudged.join('; ')}.</p>}
       {report.unknown_requests.map((group) => (
