@@ -22,7 +22,7 @@ function randomJson(depth = 0) {
 const schema = (...names) => ({ properties: Object.fromEntries(names.map((name) => [name, { type: 'string' }])), type: 'object' });
 const format = (...names) => ({ response_format: { json_schema: { name: 'v', schema: schema(...names) }, type: 'json_schema' } });
 const prompt = (params, more) => ({ kind: 'prompt', name: 'judge', spec: { model: 'p/m', messages: [{ content: 'Hi', role: 'user' }], params, ...more } });
-const route = (set, more) => ({ kind: 'route', name: 'judged', spec: { targets: ['p/m'], transform: { set, ...more } } });
+const route = (set, more) => ({ kind: 'route', name: 'judged', spec: { targets: [{ provider: 'p', model: 'm' }], transform: { set, ...more } } });
 const [SORTED, WANTED] = [['answer', 'reasoning'], ['reasoning', 'answer']];
 
 async function start(t, options) {
