@@ -182,6 +182,6 @@ test('each part of an item can have 320 KiB, whoever writes it', async () => {
   await post('/v1/datasets/upload?sync=true', { action: 'append', name: 'large', inputs: [{ q: 'e'.repeat(300000) }] });
   await sdk('ours', 'POST', 'dataset-items', { datasetName: 'large', input: `${large('f')}!` }, 413);
   const { data } = await sdk('ours', 'GET', 'dataset-items?datasetName=large');
-  assert.ok(data[0].input === large('a') && data[0].metadata === large('c') && data[0].expectedOutput === 'short');
-  assert.ok(data[1].input === large('d') && data[2].input.q.length === 300000);
+  assert.ok(data[2].input === large('a') && data[2].metadata === large('c') && data[2].expectedOutput === 'short');
+  assert.ok(data[1].input === large('d') && data[0].input.q.length === 300000);
 });

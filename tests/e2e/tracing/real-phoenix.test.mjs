@@ -31,7 +31,7 @@ async function startPhoenix(t) {
   let log = '';
   server.stderr.on('data', (text) => { log += text; });
   t.after(() => { server.kill('SIGKILL'); return ended; });
-  await c.until('Phoenix is ready', () => server.exitCode !== null || fetch(`${url}/readyz`).then((r) => r.ok, () => false), 400000);
+  await c.until('Phoenix is ready', async () => server.exitCode !== null || fetch(`${url}/readyz`).then((r) => r.ok, () => false), 400000);
   assert.equal(server.exitCode, null, log);
   return url;
 }

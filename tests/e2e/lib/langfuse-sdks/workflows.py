@@ -80,7 +80,7 @@ uri = "data:image/png;base64," + base64.b64encode(image).decode()
 with langfuse.start_as_current_observation(name="look", input=[uri]) as look:
     pass
 langfuse.flush()
-stored: Any = api.observations.get_many(trace_id=look.trace_id, fields="io").data[0].input
+stored = json.loads(api.observations.get_many(trace_id=look.trace_id, fields="io").data[0].input)
 assert stored[0].startswith("@@@langfuseMedia:"), stored
 seen = langfuse.resolve_media_references(obj=stored, resolve_with="base64_data_uri")
 assert seen == [uri]
