@@ -65,7 +65,7 @@ static void compare_their_budget(struct compare *c, const char *scope, struct sl
         period, litellm_text(period, "time_period").n > 0 ? "time_period" : "budget_duration");
     const int64_t resets_ms =
         litellm_time(period, "budget_reset_at") + litellm_time(period, "reset_at");
-    const char *window = litellm_window(c->l, duration);
+    const char *window = litellm_window(&c->l->arena, duration);
     const struct slice spent = litellm_text(spender, "spend");
     struct cap cap = {NULL, scope, "usd", model, duration, litellm_amount(limit), 0};
 

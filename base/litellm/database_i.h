@@ -62,7 +62,7 @@ void litellm_note_columns(struct litellm *l, yyjson_val *row, const char *what, 
 /* --- limits.c --- */
 
 /* Converts a budget_duration to a window, or returns NULL. */
-const char *litellm_window(struct litellm *l, struct slice duration);
+const char *litellm_window(struct arena *a, struct slice duration);
 /* Returns the limits of @row, with those of @budget as defaults. Either may be NULL. */
 struct litellm_limits litellm_limits_of(struct litellm *l, yyjson_val *row, yyjson_val *budget);
 bool litellm_has_limits(const struct litellm_limits *b);

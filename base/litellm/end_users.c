@@ -85,10 +85,10 @@ static void end_users_convert(struct litellm *l, const struct end_users *e, yyjs
     if (e->budget.n > 0 && id.n <= NAME_BYTES_MAX) {
         const i128 own = litellm_amount(b.max_budget),
                    shared = litellm_amount(e->shared.max_budget);
-        const char *window = litellm_window(l, b.duration);
+        const char *window = litellm_window(&l->arena, b.duration);
 
         if (b.max_budget.n == 0 || window == NULL ||
-            strcmp(window, litellm_window(l, e->shared.duration)) != 0) {
+            strcmp(window, litellm_window(&l->arena, e->shared.duration)) != 0) {
             litellm_add_account(l, e->budget, id, &(struct litellm_limits){0}, LITELLM_UNLIMITED);
         } else {
             litellm_add_account(l, e->budget, id, &b, own > shared ? own : 0);

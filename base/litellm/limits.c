@@ -52,7 +52,7 @@ bool litellm_has_limits(const struct litellm_limits *b)
 }
 
 /* Common durations such as "30d" reset at calendar boundaries, as they do in LiteLLM. */
-const char *litellm_window(struct litellm *l, struct slice duration)
+const char *litellm_window(struct arena *a, struct slice duration)
 {
     static const struct {
         const char *theirs, *ours;
@@ -69,14 +69,14 @@ const char *litellm_window(struct litellm *l, struct slice duration)
         }
     }
     if (slice_ends(duration, SLICE("mo")) && scan_u64(months, 12, &n) == 0 && n > 0) {
-        return arena_printf(&l->arena, "rolling %ud", (unsigned)n * 30);
+        return arena_printf(a, "rolling %ud", (unsigned)n * 30);
     }
     if (slice_ends(duration, SLICE("w")) &&
         scan_u64(slice_of(duration.p, duration.n - 1), 52, &n) == 0 && n > 0) {
-        return arena_printf(&l->arena, "rolling %ud", (unsigned)n * 7);
+        return arena_printf(a, "rolling %ud", (unsigned)n * 7);
     }
     if (scan_duration_ms(duration, &n) == 0 && n > 0 && n % 60000 == 0) {
-        return arena_printf(&l->arena, "rolling %.*s", SLICE_FMT(duration));
+        return arena_printf(a, "rolling %.*s", SLICE_FMT(duration));
     }
     return NULL;
 }
@@ -193,7 +193,7 @@ static void limits_put_window(struct litellm *l, const char *every, int64_t rese
 struct slice litellm_add_budget(struct litellm *l, struct slice owner,
                                 const struct litellm_match *m, const struct litellm_limits *b)
 {
-    const char *every = litellm_window(l, b->duration);
+    const char *every = litellm_window(&l->arena, b->duration);
     char text[AMOUNT_TEXT_BYTES];
     struct slice unset;
     struct jsonw *w;

@@ -218,6 +218,8 @@ void litellm_mcp_servers(struct litellm *l);
 void litellm_put_tools(struct litellm *l, struct jsonw *w);
 void litellm_people(struct litellm *l);
 void litellm_budgets(struct litellm *l);
+/* Replaces what the name of a route cannot contain. */
+struct slice litellm_sanitize_model(struct arena *a, struct slice model);
 /* Returns the name of the route for a model_name of model_list. */
 struct slice litellm_route_name(struct litellm *l, struct slice model);
 

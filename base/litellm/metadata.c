@@ -1,6 +1,7 @@
 /* Keeps what describes a row as annotations, and reports what loses its effect. Everybody who can
  * read a resource sees its annotations, so whatever looks like a credential is dropped. */
 #include "base/litellm/database_i.h"
+#include "base/text/split.h"
 
 #define METADATA_BYTES_MAX      (8u << 10)
 #define METADATA_TEXT_BYTES_MAX 512 /* The longest of the other annotations. */
@@ -115,6 +116,17 @@ static void metadata_put(struct litellm *l, const char *name, struct slice text)
     }
 }
 
+/* Returns the RULE in the id of a rule for one model or window (object.h), or "". */
+static struct slice metadata_owner(struct slice id)
+{
+    uint64_t n;
+
+    return litellm_matches("model window", split_next(&id, '/')) &&
+                   scan_u64(split_next(&id, ':'), UINT32_MAX, &n) == 0 && n < id.n
+               ? slice_of(id.p + n + 1, id.n - n - 1)
+               : SLICE("");
+}
+
 void litellm_annotate(struct litellm *l, struct slice id, yyjson_val *row)
 {
     static const struct {
@@ -126,6 +138,7 @@ void litellm_annotate(struct litellm *l, struct slice id, yyjson_val *row)
                 {KIND_USER, "user_email", LITELLM_EMAIL},
                 {KIND_USER, "user_role", LITELLM_ROLE},
                 {KIND_KEY, "key_alias", LITELLM_ALIAS},
+                {KIND_KEY, "key_name", LITELLM_KEY_NAME},
                 {KIND_KEY, "user_id", LITELLM_USER},
                 {KIND_KEY, "team_id", LITELLM_TEAM}};
     yyjson_val *metadata = litellm_json(l, row, "metadata");
@@ -137,6 +150,7 @@ void litellm_annotate(struct litellm *l, struct slice id, yyjson_val *row)
     }
     jsonw_kobj(&l->out, ANNOTATIONS);
     metadata_put(l, LITELLM_ID, id);
+    metadata_put(l, LITELLM_OWNER, metadata_owner(id));
     for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
         if (kept[i].kind == l->open.kind) {
             metadata_put(l, kept[i].name, litellm_text(row, kept[i].column));

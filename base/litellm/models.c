@@ -99,9 +99,9 @@ static void models_read(struct litellm *l)
 
 /* --- routes --- */
 
-static struct slice models_sanitize_name(struct litellm *l, struct slice model)
+struct slice litellm_sanitize_model(struct arena *a, struct slice model)
 {
-    char *text = arena_strdup(&l->arena, model);
+    char *text = arena_strdup(a, model);
 
     for (char *c = text; *c != 0; c++) {
         bool plain = (*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z') ||
@@ -113,7 +113,7 @@ static struct slice models_sanitize_name(struct litellm *l, struct slice model)
 
 struct slice litellm_route_name(struct litellm *l, struct slice model)
 {
-    struct slice name = models_sanitize_name(l, model);
+    struct slice name = litellm_sanitize_model(&l->arena, model);
     uint8_t hash[SHA256_BYTES];
     char hex[2 * SHA256_BYTES + 1];
     yyjson_val *item;
@@ -126,7 +126,7 @@ struct slice litellm_route_name(struct litellm *l, struct slice model)
     /* Names such as "GPT 4" and "GPT-4" collide once they are sanitized, so a hash is appended. */
     {
         struct slice other = litellm_text(item, "model_name");
-        if (!slice_eq(other, model) && slice_eq(models_sanitize_name(l, other), name)) {
+        if (!slice_eq(other, model) && slice_eq(litellm_sanitize_model(&l->arena, other), name)) {
             crypto_sha256(model, hash);
             hex_encode(hash, sizeof hash, hex);
             name.n = name.n < NAME_BYTES_MAX - 7 ? name.n : NAME_BYTES_MAX - 7;

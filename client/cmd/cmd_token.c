@@ -35,12 +35,15 @@ int cmd_token_create(struct cli *cli)
     if (cli_opt(cli, OPT_EXPIRES)) {
         jsonw_kstr(&w, "expires", cli_opt(cli, OPT_EXPIRES));
     }
+    if (cli_opt(cli, OPT_HASH)) {
+        jsonw_kstr(&w, "hash", cli_opt(cli, OPT_HASH));
+    }
     jsonw_obj_end(&w);
     rc = cli_call(cli, "POST", "/admin/v1/tokens", body, &doc);
     if (rc == CLI_OK) {
-        cli_show_facts(cli, doc, facts, ARRAY_LEN(facts));
+        cli_show_facts(cli, doc, facts, ARRAY_LEN(facts) - (cli_opt(cli, OPT_HASH) != NULL));
     }
-    if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
+    if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE && !cli_opt(cli, OPT_HASH)) {
         terminal_eprintf(
             "Save the secret now, in a file for --token-file: it will not be shown again.\n");
     }

@@ -15,10 +15,12 @@
 #include "base/prompt.h"
 #include "base/reclaim/reclaim.h"
 #include "base/version/version.h"
+#include "node/admin/api/adapter/relay.h"
 #include "node/admin/api/forward.h"
 #include "node/auth/oidc_config.h"
 #include "node/daemon/rotation.h"
 #include "node/daemon/watchdog.h"
+#include "node/endpoints/system/management.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/http/server/trim.h"
 #include "node/http/server/ws_session.h"
@@ -149,6 +151,17 @@ void worker_on_forwarded(struct node *n, const struct consensus_called *q)
         &(struct forward_host){n->consensus, n->mailbox, w->mailbox, w->admin, worker_hold, w}, q);
 }
 
+static void worker_relay(struct exchange *e, struct req_worker *from)
+{
+    struct node *n = CONTAINER_OF(from, struct worker, req)->node;
+    struct worker *w = n->workers;
+
+    adapter_relay(
+        e, from,
+        &(struct forward_host){n->consensus, n->mailbox, w->mailbox, w->admin, worker_hold, w},
+        &n->stopping);
+}
+
 static bool worker_is_draining(void *arg)
 {
     struct node *n = arg;
@@ -205,6 +218,7 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
                           .consensus = n->consensus,
                           .events = &n->events,
                           .gov = n->gov,
+                          .gov_worker = w->gov,
                           .access_log = n->access_log,
                           .master_key = rotation_master_key(n->rotation),
                           .oidc = w->oidc,
@@ -242,6 +256,7 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
     if (rv != 0) {
         return rv;
     }
+    memcpy(management_file_token, api_token_hash(w->api), sizeof management_file_token);
     eval_start(n->eval, &(struct eval_cfg){w->loop, w->mailbox, w->gateway, &n->finder,
                                            slice_str(n->cfg.name), worker_hold, w});
     serve.arg = w->api;
@@ -322,6 +337,7 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
     w->req.copying = &n->copying;
     w->req.lease = &n->lease;
     w->req.bodies = &n->bodies;
+    w->req.relay = worker_relay;
     w->req.cache = n->cache;
     w->req.items = n->items;
     w->req.seen = n->seen;

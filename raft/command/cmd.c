@@ -13,6 +13,7 @@
 #include "base/levels.h"
 #include "base/limits.h"
 #include "base/plant.h"
+#include "raft/command/adjust_set.h"
 #include "raft/command/calendar.h"
 #include "raft/command/cmd_pack_i.h"
 #include "raft/command/cmd_peek.h"
@@ -134,6 +135,9 @@ static void cmd_head_who(char *head, const struct cmd *c)
     }
     if (c->type == CMD_ADJUST && c->adjust.what == CMD_ADJUST_IMPORT) {
         head[CMD_LEVEL_AT] = LEDGER_LEVEL_IMPORT;
+    }
+    if (c->type == CMD_ADJUST && c->adjust.what == CMD_ADJUST_SET) {
+        head[CMD_LEVEL_AT] = MANAGEMENT_LEVEL;
     }
     if (c->type == CMD_SCIM || (c->type == CMD_TOKEN && c->token.role == TOKEN_SCIM)) {
         head[CMD_LEVEL_AT] = CMD_LEVEL_SCIM;

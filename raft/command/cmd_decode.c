@@ -1,6 +1,7 @@
 /* Decoding of commands: the bodies of all types, read by a cursor (cmd_cursor.h). */
 #include "base/check.h"
 #include "base/limits.h"
+#include "raft/command/adjust_set.h"
 #include "raft/command/calendar.h"
 #include "raft/command/cmd.h"
 #include "raft/command/cmd_cursor.h"
@@ -252,7 +253,7 @@ static void cmd_read_adjust(struct cmd_cursor *c, struct cmd *ret)
     size_t fields = cmd_array(c, 8);
     uint32_t what = cmd_u32(c), spent;
 
-    c->bad = c->bad || what < CMD_ADJUST_SPENT || what > CMD_ADJUST_IMPORT;
+    c->bad = c->bad || what < CMD_ADJUST_SPENT || what > CMD_ADJUST_SET;
     ret->adjust.what = c->bad ? CMD_ADJUST_SPENT : (enum cmd_adjust)what;
     ret->adjust.budget = cmd_text(c, NAME_BYTES_MAX);
     ret->adjust.credit = cmd_bool(c);

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/text/split.h"
+#include "raft/command/adjust_set.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/each/ledger_merge.h"
@@ -411,6 +412,7 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
     struct ledger_account a;
     struct ledger_window was;
     struct ledger_at at;
+    struct cmd difference;
 
     if (adjust_is_done(f, c, ret)) {
         return;
@@ -430,6 +432,15 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
     }
     adjust_open_present(f, &a, &at);
     was = at.w;
+    if (c->adjust.what == CMD_ADJUST_SET) {
+        difference = *c;
+        difference.adjust.what = CMD_ADJUST_SPENT;
+        difference.adjust.credit = audit.credit = audit.amount <= was.posted;
+        difference.adjust.amount = audit.amount =
+            audit.credit ? was.posted - audit.amount : audit.amount - was.posted;
+        c = &difference;
+        audit.what = adjust_recorded_as(c);
+    }
     if (c->adjust.what == CMD_ADJUST_SPENT) {
         adjust_spent(f, &at, c, ret);
     } else if (c->adjust.what == CMD_ADJUST_OVERRIDE) {

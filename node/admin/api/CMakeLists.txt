@@ -1,3 +1,4 @@
+file(GLOB adapter RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS adapter/*.c)
 q_library(node_admin
   PARTS adapter billing people records rights targets
   SOURCES
@@ -5,6 +6,7 @@ q_library(node_admin
     forward.c forward_wire.c guards.c health.c keys.c limits.c listing.c members.c page.c preview.c quotas.c relief.c
     replays.c resources.c rotation.c ui.c upgrade.c usage.c usage_forecast.c usage_parse.c usage_sum.c usage_write.c
     spending_import.c webhooks.c
+    ${adapter}
     billing/credit_read.c billing/credit_write.c billing/months.c billing/overdrafts.c billing/presumed.c
     billing/price_changes.c billing/prices.c billing/statements.c billing/unknown_prices.c
     people/budgets_own.c people/login.c people/people.c people/scim.c people/self.c people/self_approval.c
@@ -21,4 +23,4 @@ q_library(node_admin
     ../advice/advice_provisioning.c ../advice/advice_reasoning.c ../advice/advice_recommended.c ../advice/advice_scope.c
     ../advice/advice_shares.c ../advice/advice_spelling.c ../advice/advice_spending.c ../advice/advice_stop.c
     ../advice/advice_target.c ../advice/advice_tools.c
-  LINKS node_admin_input node_describe ui base base_net base_http storage raft_core node_http_server node_fields node_gov node_provider node_alerts node_usage node_statements node_scim node_self node_webhooks node_mcp node_backup node_secrets node_auth node_recent node_guardrails node_review node_store node_formats node_model node_parts node_query node_annotations node_evals node_resources node_prompts node_routing node_prices node_replay)
+  LINKS base_litellm node_litellm node_request node_admin_input node_describe ui base base_net base_http storage raft_core node_http_server node_fields node_gov node_provider node_alerts node_usage node_statements node_scim node_self node_webhooks node_mcp node_backup node_secrets node_auth node_recent node_guardrails node_review node_store node_formats node_model node_parts node_query node_annotations node_evals node_resources node_prompts node_routing node_prices node_replay)

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "node/admin/api/adapter/adapter.h"
 #include "node/admin/api/people/scim.h"
 #include "node/admin/api/rights/access.h"
 #include "node/admin/api/ui.h"
@@ -173,6 +174,10 @@ static void call_write_error(struct call *c, int status, const char *code, const
     jsonw_init(&w, &c->out);
     if (slice_starts(c->path, SLICE(SCIM_PATH))) {
         scim_write_error(&w, status, code, message);
+        return;
+    }
+    if (slice_starts(c->path, SLICE(ADAPTER_PATH))) {
+        adapter_write_error(&c->out, c->path, status, code, message);
         return;
     }
     jsonw_obj(&w);
@@ -412,13 +417,17 @@ static void call_change_done(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
 
+    if (s->result.status != 0 && c->change.on_applied != NULL) {
+        c->change.on_applied(c);
+        return;
+    }
     if (s->result.status != 0) {
         call_result(c, &s->result);
         return;
     }
     c->revision = s->result.revision;
     if (confirm_is_needed(consensus_fsm(c->api->cfg.consensus), c->change.ops, c->change.n_ops) ||
-        call_gives_key(c)) {
+        call_gives_key(c) || c->change.on_applied != NULL) {
         confirm_begin(&c->confirm, c->api->cfg.finder->confirmer, c->revision, &c->arena,
                       call_confirmed);
         return;
@@ -778,6 +787,11 @@ int api_new(const struct api_cfg *cfg, struct api **ret, struct errmsg *err)
     usage_cache_init(&a->usage, cfg->loop);
     *ret = a;
     return 0;
+}
+
+const uint8_t *api_token_hash(const struct api *a)
+{
+    return a->token_hash;
 }
 
 void api_close(struct api *a, void (*done)(void *arg), void *arg)

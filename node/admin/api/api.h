@@ -31,11 +31,12 @@ struct serve;
  * nobody has it. Implemented by node/ (it knows the workers). */
 typedef void (*api_find_record_cb)(void *owner, struct slice json);
 struct api_cfg {
-    struct loop *loop;             /* Of the worker that serves the admin listener. */
-    struct mailbox *raft_mailbox;  /* Letters for the raft loop. */
-    struct consensus *consensus;   /* Used on the raft loop only. */
-    struct events *events;         /* Used on the raft loop only. */
-    struct gov *gov;               /* gov_pepper(), gov_seal_key(): immutable. */
+    struct loop *loop;            /* Of the worker that serves the admin listener. */
+    struct mailbox *raft_mailbox; /* Letters for the raft loop. */
+    struct consensus *consensus;  /* Used on the raft loop only. */
+    struct events *events;        /* Used on the raft loop only. */
+    struct gov *gov;              /* gov_pepper(), gov_seal_key(): immutable. */
+    struct gov_worker *gov_worker;
     struct master_key *master_key; /* Used on the raft loop only. */
     struct oidc *oidc;             /* NULL: nobody logs in but by an admin token. */
     struct serve *gateway;         /* The listener of the same worker: prompts are tried there. */
@@ -64,6 +65,7 @@ struct api_cfg {
 /* SHA-256 of the token in @file. It does nothing if @file is NULL. */
 int api_read_token(const char *file, uint8_t ret_hash[32], struct errmsg *err);
 int api_new(const struct api_cfg *cfg, struct api **ret, struct errmsg *err);
+const uint8_t *api_token_hash(const struct api *a); /* All zeros without a token file. */
 /* Fails the tests of MCP servers that are under way. Call it before upstream_close(). */
 void api_cancel_probes(struct api *a);
 /* Calls under way complete first; @done then. */

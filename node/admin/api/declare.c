@@ -77,7 +77,7 @@ static int declare_imported(struct call *c, const struct cmd_resource_op *op,
         errmsg_wrap(err, "spec.hash");
         return Q_EINVAL;
     }
-    if (old == NULL && c->within.n > 0) {
+    if (old == NULL && c->within.n > 0 && c->adapter == NULL) {
         errmsg_set(err, "spec.hash: " KEY_HASH_BY_ADMIN);
         return Q_EINVAL;
     }

@@ -1,5 +1,6 @@
 /* Finds a call's row in calls.def, enforces what the row says, and runs its handler. */
 #include "base/check.h"
+#include "node/admin/api/adapter/adapter.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/forward.h"
 #include "node/admin/api/relief.h"
@@ -23,6 +24,12 @@ static const struct api_row dispatch_rows[] = {
 #define X(method, path, roles, handler, ...) \
     {#method, path, roles, handler, .description = __VA_ARGS__},
 #include "node/admin/api/calls.def"
+#undef X
+};
+static const struct api_row dispatch_adapter_rows[] = {
+#define X(method, path, roles, handler, ...) \
+    {#method, ADAPTER_PATH path, roles, handler, .description = __VA_ARGS__},
+#include "node/admin/api/adapter/routes.def"
 #undef X
 };
 
@@ -180,6 +187,8 @@ static void dispatch_run(struct call *c, const struct api_row *row, const struct
         call_refuse(c, 503, "disk_stalled", "The disk of this node is stalled. Use another node.");
     } else if (dispatch_needs_disk(c, row) && c->api->cfg.is_disk_low(c->api->cfg.arg)) {
         call_refuse(c, 503, "disk_low", RELIEF_REFUSAL);
+    } else if (slice_starts(c->path, SLICE(ADAPTER_PATH)) && !adapter_admit(c)) {
+        return;
     } else if ((row->flags & API_RECORDS) != 0 && c->api->cfg.finder->records == NULL) {
         call_refuse(c, 404, "not_found", "Records are disabled on this node: records.size is 0.");
     } else if ((row->flags & (API_RAFT | API_LOCAL)) != 0) {
@@ -191,6 +200,8 @@ static void dispatch_run(struct call *c, const struct api_row *row, const struct
 
 void dispatch_call(struct call *c)
 {
+    const bool is_adapter = slice_starts(c->path, SLICE(ADAPTER_PATH));
+    const size_t n_rows = is_adapter ? ARRAY_LEN(dispatch_adapter_rows) : ARRAY_LEN(dispatch_rows);
     struct slice path = c->path;
     const struct api_row *read = NULL;
     struct dispatch_match read_match = {0};
@@ -202,8 +213,8 @@ void dispatch_call(struct call *c)
     if (path.n > 0 && slice_find(path, '/') == path.n - 1) {
         path.n--; /* "teams/" */
     }
-    for (size_t i = 0; i < ARRAY_LEN(dispatch_rows); i++) {
-        const struct api_row *row = &dispatch_rows[i];
+    for (size_t i = 0; i < n_rows; i++) {
+        const struct api_row *row = is_adapter ? &dispatch_adapter_rows[i] : &dispatch_rows[i];
         struct dispatch_match m;
         if (!dispatch_fits(slice_str(row->path), path, &m)) {
             continue;
@@ -219,7 +230,9 @@ void dispatch_call(struct call *c)
         others =
             others == NULL ? row->method : arena_printf(&c->arena, "%s or %s", others, row->method);
     }
-    if (read != NULL && slice_eq(c->method, SLICE("POST"))) { /* Version 0.1 accepts this too. */
+    if (is_adapter) {
+        adapter_refuse_unserved(c);
+    } else if (read != NULL && slice_eq(c->method, SLICE("POST"))) { /* As in version 0.1. */
         c->method = SLICE("GET");
         dispatch_run(c, read, &read_match);
     } else if (others != NULL) {

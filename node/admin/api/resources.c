@@ -468,6 +468,19 @@ static const char *resource_login_cure(const struct api_cfg *cfg)
     return "set advertise.admin on the nodes to the dashboard's https address";
 }
 
+static void resource_prepare_advice(struct call *c)
+{
+    c->change.advice = arena_alloc(&c->arena, sizeof *c->change.advice);
+    *c->change.advice = (struct advice_change){.ops = c->change.ops,
+                                               .n = c->change.n_ops,
+                                               .secrets = gov_secrets(c->api->cfg.gov),
+                                               .newest = gov_newest(c->api->cfg.gov),
+                                               .is_by_team = c->within.n > 0,
+                                               .has_sso = c->api->cfg.oidc != NULL,
+                                               .login_cure = resource_login_cure(&c->api->cfg)};
+    advice_prepare(consensus_fsm(c->api->cfg.consensus), c->change.advice, &c->arena);
+}
+
 void resources_write(struct call *c)
 {
     for (size_t i = 0; i < c->change.n_ops; i++) {
@@ -489,15 +502,9 @@ void resources_write(struct call *c)
             return;
         }
     }
-    c->change.advice = arena_alloc(&c->arena, sizeof *c->change.advice);
-    *c->change.advice = (struct advice_change){.ops = c->change.ops,
-                                               .n = c->change.n_ops,
-                                               .secrets = gov_secrets(c->api->cfg.gov),
-                                               .newest = gov_newest(c->api->cfg.gov),
-                                               .is_by_team = c->within.n > 0,
-                                               .has_sso = c->api->cfg.oidc != NULL,
-                                               .login_cure = resource_login_cure(&c->api->cfg)};
-    advice_prepare(consensus_fsm(c->api->cfg.consensus), c->change.advice, &c->arena);
+    if (c->change.on_applied == NULL) {
+        resource_prepare_advice(c);
+    }
     if (c->input.dry_run) {
         preview_run(c);
         return;
@@ -506,7 +513,7 @@ void resources_write(struct call *c)
         call_error(c, 503, "disk_low", RELIEF_REFUSAL);
         return;
     }
-    call_change(c, resource_written);
+    call_change(c, c->change.on_applied != NULL ? c->change.on_applied : resource_written);
 }
 
 /* If-Match: "17" or 17; "*" is any that exists (not supported: named). */

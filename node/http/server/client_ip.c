@@ -1,5 +1,6 @@
 /* Finds the address of a request's client, behind any trusted proxies. */
 #include "base/ip/forwarded.h"
+#include "base/net/listener.h"
 #include "node/http/server/session.h"
 
 /* The stream has the address as "192.0.2.1:4711" or "[2001:db8::1]:4711". */
@@ -43,4 +44,13 @@ struct slice client_ip_find(struct exchange *e)
         client_ip_learn_peer(s, e->request.peer_addr);
     }
     return s->peer_is_trusted ? client_ip_forwarded(e) : s->peer_ip;
+}
+
+bool exchange_is_protected(struct exchange *e)
+{
+    const struct slice mapped = SLICE("::ffff:127."), peer = e->session->peer_ip;
+
+    return peer.n > 0 &&
+           (e->request.tls || e->session->peer_is_trusted || slice_starts(peer, mapped) ||
+            addr_is_loopback(arena_strdup(&e->arena, peer)));
 }

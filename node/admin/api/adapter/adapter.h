@@ -14,6 +14,10 @@
 
 #define ADAPTER_PATH           "adapter/"
 #define ADAPTER_FORMAT(c, ...) slice_str(arena_printf(&(c)->arena, __VA_ARGS__))
+#define ADAPTER_IS_OFF \
+    "Management is off. An admin turns it on with `quoratectl set setting management serve=true`."
+#define ADAPTER_CREATED "litellm/created_at"
+#define ADAPTER_MODELS  "litellm/models" /* The list as it was sent, if `models` differs from it. */
 
 struct adapter_call {
     struct jsonw w;               /* Writes to call.out. */
@@ -24,6 +28,7 @@ struct adapter_call {
     /* Private. */
     int status;
     unsigned tries;
+    bool changes_window;
     void (*respond)(struct call *c);
     struct adapter_spend *spend;
 };
@@ -39,6 +44,7 @@ struct adapter_owner {
     struct slice id;              /* Their LITELLM_ID, such as "team/ID". */
     struct slice team, key, user; /* What new ones match. */
     struct slice budget_team;     /* If set, the main budget matches this team too. */
+    struct slice alias; /* If set, it names the main budget, so racing calls cannot share it. */
 };
 
 #pragma GCC diagnostic push
@@ -52,7 +58,8 @@ struct adapter_owner {
 
 /* Worker. Sets call.adapter, or refuses the call and returns false. */
 bool adapter_admit(struct call *c);
-void adapter_write_error(const struct call *c, struct jsonw *w, const char *code,
+void adapter_refuse_unserved(struct call *c);
+void adapter_write_error(struct buf *out, struct slice path, int status, const char *code,
                          const char *message);
 
 /* --- lookup.c: these hide what subtree_shows() hides, and do not see queued changes --- */
@@ -68,11 +75,19 @@ bool adapter_next(struct call *c, enum kind k, const char *annotation, struct sl
 /* --- object.c --- */
 
 yyjson_val *adapter_parse(struct call *c, struct slice json); /* NULL if it is invalid. */
+struct slice adapter_json(struct call *c, yyjson_val *v);
+struct slice adapter_time(struct call *c, int64_t ms); /* "" for 0. */
 /* Reads a resource by its name, whether or not the caller may see it. */
 bool adapter_get(struct call *c, enum kind k, struct slice name, struct adapter_object *ret);
 struct slice adapter_note(const struct adapter_object *o, const char *annotation);
 /* Returns the id for a name in a record, also that of a deleted key. Without one, it is @name. */
 struct slice adapter_id_of(struct call *c, enum kind k, struct slice name);
+/* Whether two specs agree in the annotations by which the adapter finds resources. */
+bool adapter_keeps_ids(struct call *c, struct slice was, struct slice is);
+/* These queue one field, or one member of it. NULL and "" remove it. */
+void adapter_set(struct call *c, const struct adapter_object *o, const char *field, yyjson_val *v);
+void adapter_set_text(struct call *c, const struct adapter_object *o, const char *field,
+                      const char *member, struct slice text);
 /* Queues the key, team or user @o, with what @fields say about its annotations, `models` and
  * `blocked`. Access groups and the ids of models are expanded. */
 void adapter_put_object(struct call *c, const struct adapter_object *o, yyjson_val *fields);
@@ -87,6 +102,7 @@ void adapter_write_object(struct call *c, struct jsonw *w, const struct adapter_
 /* Makes adapter_commit() respond with this error, unless an earlier one has been set. */
 void adapter_fail(struct call *c, int status, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+struct slice adapter_merge(struct call *c, yyjson_val *target, struct slice patch);
 /* Merges @patch (RFC 7396) into what is queued or stored. Without either, it creates the resource
  * with the recommended settings. A concurrent change of the resource is a conflict. */
 void adapter_put(struct call *c, enum kind k, struct slice name, struct slice patch);
@@ -109,13 +125,19 @@ void adapter_write_caps(struct call *c, struct jsonw *w, struct slice owner);
 
 /* --- keys.c --- */
 
-/* Finds a key that is not revoked, by its secret or its hash. */
+/* Returns the hash that a key's name encodes, or "". */
+struct slice adapter_hash_in_name(struct call *c, struct slice name);
+/* Like adapter_next(), but it skips revoked keys, and "" finds none. */
+bool adapter_next_key(struct call *c, const char *annotation, struct slice value,
+                      struct adapter_object *at);
+/* Finds a key that is not revoked, by its secret or its hash. Even on false, @ret has the name that
+ * the key has, had or will have. */
 bool adapter_find_key(struct call *c, struct slice text, struct adapter_object *ret);
 /* Queues a key with the fields of /key/generate. Its secret, in call.key_text, begins with @prefix.
  * Its owner is pinned if they have a budget or limit, stored or queued. */
 void adapter_new_key(struct call *c, const char *prefix, yyjson_val *fields);
 void adapter_update_key(struct call *c, const struct adapter_object *key, yyjson_val *fields);
-/* Also deletes its caps. An imported key is only revoked, because its name does not tell its hash. */
+/* Also deletes its caps. It is only revoked if its records still need it, for its hash or owner. */
 void adapter_delete_key(struct call *c, const struct adapter_object *key);
 /* Writes the members of LiteLLM_VerificationToken. */
 void adapter_write_key(struct call *c, struct jsonw *w, const struct adapter_object *key);

@@ -322,13 +322,33 @@ static bool token_read(struct call *c, struct token_edit *e)
     return true;
 }
 
+static void token_run_with_hash(struct call *c)
+{
+    uint8_t *hash = CALL_STATE(c, token_edit)->hash;
+    struct errmsg err = {{0}};
+    struct token_view other;
+
+    if (declare_hash(call_member(c, "hash"), hash, &err) != 0) {
+        call_error(c, 400, "invalid_request", "hash: %s.", err.text);
+    } else if (fsm_token_find(listing_fsm(c), hash, &other)) {
+        call_error(c, 409, "conflict", "The token %.*s has this hash.", SLICE_FMT(other.name));
+    } else {
+        token_run(c);
+    }
+}
+
 void tokens_create(struct call *c)
 {
     struct token_edit *e = CALL_STATE_NEW(c, token_edit);
 
-    if (token_read(c, e)) {
+    if (!token_read(c, e)) {
+        return;
+    }
+    if (yyjson_obj_get(c->input.body, "hash") == NULL) {
         auth_token_make(c->key_text, e->hash);
         call_to_raft(c, token_run, false);
+    } else {
+        call_to_raft(c, token_run_with_hash, true);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "base/text/textfile.h"
+#include "node/admin/api/adapter/adapter.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/forward.h"
 #include "node/admin/self/caller.h"
@@ -305,6 +306,10 @@ static void auth_run_key(struct call *c)
     mem_wipe(sent->secret, strlen(sent->secret));
     if (v == KEY_MALFORMED || v == KEY_UNKNOWN) {
         call_error(c, 401, "unauthorized", "This token is not valid. " AUTH_EXPECTED);
+    } else if (slice_starts(c->path, SLICE(ADAPTER_PATH))) {
+        call_error(c, 401, "unauthorized",
+                   "This is an API key, and management needs an admin token. An admin gives a "
+                   "master key that right with `quoratectl token create NAME --hash SHA256`.");
     } else if (!self_is_enabled(w.fsm, w.arena, NULL)) {
         call_error(c, 401, "unauthorized",
                    "This is an API key, and self-service is turned off. " AUTH_EXPECTED);
@@ -327,15 +332,31 @@ static void auth_run_key(struct call *c)
     }
 }
 
+/* A token that was created from a hash may be any text. Only the adapter accepts it. */
+static void auth_run_master_key(struct call *c)
+{
+    char *secret = CALL_STATE(c, auth_key)->secret;
+    struct token_view t;
+
+    if (fsm_token_find(consensus_fsm(c->api->cfg.consensus), c->credential.token_hash, &t)) {
+        mem_wipe(secret, strlen(secret));
+        c->is_self = false;
+        (void)auth_look_up(c);
+    } else {
+        auth_run_key(c);
+    }
+}
+
 void auth_verify_key(struct call *c, struct slice token)
 {
+    const bool is_adapter = slice_starts(c->path, SLICE(ADAPTER_PATH));
     struct auth_key *sent = CALL_STATE_NEW(c, auth_key);
 
     sent->secret = arena_strdup(&c->arena, token);
     sent->client_ip = arena_slice(&c->arena, exchange_request(c->exchange)->client_ip);
     c->role = TOKEN_ANALYST;
     c->is_self = true;
-    call_to_raft(c, auth_run_key, false);
+    call_to_raft(c, is_adapter ? auth_run_master_key : auth_run_key, is_adapter);
 }
 
 void auth_whoami(struct call *c)

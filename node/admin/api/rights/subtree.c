@@ -12,6 +12,7 @@
  * teams share. admin_set.c protects what such an admin has set on a key. Thread: Raft loop, or for
  * reads the worker of a listing. */
 #include "base/body/body.h"
+#include "node/admin/api/adapter/adapter.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/api/rights/admin_set.h"
 
@@ -483,6 +484,14 @@ bool subtree_may_change(struct call *c)
         if (!op->is_delete && !subtree_test(c, &next, subtree_may_write) &&
             !subtree_revokes(c, op)) {
             return subtree_refuse(c, op->kind, op->name, op->spec);
+        }
+        /* With another object's id, it would get the changes that are meant for that one. */
+        if (!op->is_delete && c->adapter == NULL &&
+            !adapter_keeps_ids(c, checked > 0 ? old.spec : SLICE(""), op->spec)) {
+            call_error(c, 403, "forbidden",
+                       "%s %.*s: Only an admin can change LiteLLM's ids in annotations.",
+                       kind_name(op->kind), SLICE_FMT(op->name));
+            return false;
         }
         if (checked == 0 && subtree_inherits(c, op)) {
             call_error(c, 409, "conflict",

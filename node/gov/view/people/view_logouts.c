@@ -7,8 +7,9 @@
 #include "raft/state/people/people.h"
 
 /* All is in one map, and the first byte of a key says what its value is. From
- * PERSON_LEVEL_ID on it has only the first two sorts, and view_people.c knows the rest. */
+ * PERSON_LEVEL_ID on it has only the first three sorts, and view_people.c knows the rest. */
 enum logouts_sort {
+    LOGOUTS_TOKEN = 't',  /* It is the hash of an admin token. */
     LOGOUTS_NAME = 'n',   /* int64_t: the logout of a name. */
     LOGOUTS_FOLDED = 'f', /* int64_t: the latest logout of a name in any letter case. */
     LOGOUTS_DIGEST =
@@ -81,6 +82,11 @@ static void logouts_add_record(struct view_table *t, const struct person_record 
     (void)logouts_put(t, LOGOUTS_ALIAS, r->name, alias);
 }
 
+bool view_has_token(const struct view *v, const uint8_t hash[32])
+{
+    return logouts_get(v->logouts, LOGOUTS_TOKEN, slice_of((const char *)hash, 32)) != NULL;
+}
+
 struct view_table *view_build_logouts(const struct fsm *f, uint64_t stamp)
 {
     struct view_table *t = view_table_new(stamp);
@@ -90,6 +96,9 @@ struct view_table *view_build_logouts(const struct fsm *f, uint64_t stamp)
     for (struct token_view at = {.role = TOKEN_LOGOUT}; fsm_token_logout_next(f, &at);) {
         logouts_add_logout(t, LOGOUTS_NAME, at.name, at.expires_ms);
         logouts_add_logout(t, LOGOUTS_FOLDED, person_fold(at.name, &t->arena), at.expires_ms);
+    }
+    for (struct token_view at = {0}; fsm_token_next(f, &at);) {
+        (void)logouts_put(t, LOGOUTS_TOKEN, slice_of((const char *)at.hash, sizeof at.hash), t);
     }
     if (view_people_add(t, f)) {
         return t;

@@ -1,0 +1,201 @@
+/* Collects a call's changes, and applies them as one transaction. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/spec/convert/recommended.h"
+#include "base/spec/order.h"
+#include "node/admin/api/adapter/adapter.h"
+#include "raft/command/adjust_set.h"
+
+#define CHANGE_OPS_MAX   4096
+#define CHANGE_TRIES_MAX 32 /* Portals do not retry a conflict. One caller wins each round. */
+
+struct adapter_spend {
+    struct slice budget;
+    i128 spent;
+};
+
+void adapter_fail(struct call *c, int status, const char *fmt, ...)
+{
+    char text[1024];
+    va_list ap;
+
+    if (c->adapter->error == NULL) {
+        va_start(ap, fmt);
+        (void)vsnprintf(text, sizeof text, fmt, ap);
+        va_end(ap);
+        c->adapter->error = arena_strdup(&c->arena, slice_str(text));
+        c->adapter->status = status;
+    }
+}
+
+/* --- the queue --- */
+
+/* Returns the resource's operation, which starts with what is stored, or NULL after an error. */
+static struct cmd_resource_op *change_op(struct call *c, enum kind k, struct slice name)
+{
+    struct cmd_resource_op *ops = c->change.ops;
+    const size_t n = c->change.n_ops;
+    struct resource old = {.revision = 0};
+    struct buf shown;
+
+    if (n == CHANGE_OPS_MAX) {
+        adapter_fail(
+            c, 413,
+            "One call can change fewer than %d resources. Delete keys in smaller batches first.",
+            CHANGE_OPS_MAX);
+        return NULL;
+    }
+    for (size_t i = n; i-- > 0;) {
+        if (ops[i].kind == k && slice_eq(ops[i].name, name)) {
+            return &ops[i];
+        }
+    }
+    if ((n & (n - 1)) == 0) { /* The array doubles at each power of two. */
+        c->change.ops = arena_alloc(&c->arena, (2 * n + 1) * sizeof *ops);
+        ops = n > 0 ? memcpy(c->change.ops, ops, n * sizeof *ops) : c->change.ops;
+    }
+    buf_init(&shown, 2 * SPEC_BYTES_MAX);
+    if (fsm_get(listing_fsm(c), k, name, &old)) {
+        spec_show(k, old.spec, &shown);
+    }
+    ops[n] = (struct cmd_resource_op){.kind = k,
+                                      .name = arena_slice(&c->arena, name),
+                                      .spec = arena_slice(&c->arena, buf_slice(&shown)),
+                                      .expect_revision = (int64_t)old.revision};
+    buf_deinit(&shown);
+    return &ops[c->change.n_ops++];
+}
+
+struct slice adapter_merge(struct call *c, yyjson_val *target, struct slice patch)
+{
+    yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
+    yyjson_val *changes = adapter_parse(c, patch);
+    char *text = yyjson_mut_val_write(order_merge(doc, target, changes), 0, NULL);
+    const struct slice merged = ADAPTER_FORMAT(c, "%s", text != NULL ? text : "{}");
+
+    if (changes == NULL || text == NULL) {
+        adapter_fail(c, 400, "A value is invalid, or is nested too deeply.");
+    }
+    free(text);
+    yyjson_mut_doc_free(doc);
+    return merged;
+}
+
+void adapter_put(struct call *c, enum kind k, struct slice name, struct slice patch)
+{
+    struct cmd_resource_op *op = change_op(c, k, name);
+
+    if (op != NULL) {
+        op->is_delete = false;
+        op->spec = adapter_merge(c, adapter_parse(c, op->spec), patch);
+    }
+}
+
+void adapter_delete(struct call *c, enum kind k, struct slice name)
+{
+    struct cmd_resource_op *op = change_op(c, k, name);
+
+    if (op != NULL) {
+        op->is_delete = true;
+        op->spec = SLICE("");
+    }
+}
+
+void adapter_put_spend(struct call *c, struct slice budget, i128 spent)
+{
+    const struct adapter_spend s = {arena_slice(&c->arena, budget), spent};
+
+    if (c->within.n > 0) {
+        adapter_fail(c, 403, "spend: only an admin of the cluster can change it.");
+    } else if (c->adapter->spend != NULL) {
+        adapter_fail(c, 400, "spend: one call can set that of only one budget.");
+    }
+    c->adapter->spend = arena_dup(&c->arena, &s, sizeof s);
+}
+
+/* --- applying it --- */
+
+static void change_set_spend(struct call *c, void (*then)(struct call *c))
+{
+    struct cmd cmd = {.type = CMD_ADJUST};
+
+    cmd.adjust.what = CMD_ADJUST_SET;
+    cmd.adjust.budget = c->adapter->spend->budget;
+    cmd.adjust.amount = c->adapter->spend->spent;
+    cmd.adjust.reason = SLICE("set through the management API");
+    cmd.adjust.who = c->who;
+    call_commit(c, &cmd, then);
+}
+
+static void change_finish(struct call *c)
+{
+    for (size_t i = 0; i < c->confirm.n_missing; i++) {
+        headers_add(&c->headers, SLICE("x-quorate-unconfirmed"), c->confirm.missing[i]);
+    }
+    if (c->adapter->spend != NULL) {
+        change_set_spend(c, c->adapter->respond);
+    } else {
+        c->adapter->respond(c);
+    }
+}
+
+static void change_on_applied(struct call *c)
+{
+    if (c->submit.result.status == 0) {
+        change_finish(c);
+    } else if (c->submit.result.status == Q_ECONFLICT && ++c->adapter->tries < CHANGE_TRIES_MAX) {
+        c->change.n_ops = 0;
+        c->adapter->spend = NULL;
+        call_to_raft(c, c->adapter->plan, true);
+    } else {
+        call_result(c, &c->submit.result);
+    }
+}
+
+static void change_write(struct call *c)
+{
+    for (size_t i = 0; i < c->change.n_ops; i++) {
+        struct cmd_resource_op *op = &c->change.ops[i];
+
+        if (op->expect_revision == 0) {
+            op->spec = recommended_add(op->kind, op->spec, MANAGEMENT_LEVEL, &c->arena, NULL);
+        }
+    }
+    c->change.is_patch = true;
+    c->change.on_applied = change_on_applied;
+    resources_write(c);
+}
+
+static void change_after_spend(struct call *c)
+{
+    if (!c->adapter->changes_window) { /* A new window may start at 0, so it is set again then. */
+        c->adapter->spend = NULL;
+    }
+    change_write(c);
+}
+
+void adapter_commit(struct call *c, void (*respond)(struct call *c))
+{
+    struct adapter_call *a = c->adapter;
+    struct account_view account;
+
+    a->respond = respond;
+    if (a->error != NULL) {
+        call_error(c, a->status,
+                   a->status == 403   ? "forbidden"
+                   : a->status == 404 ? "not_found"
+                                      : "invalid_request",
+                   "%s", a->error);
+    } else if (c->change.n_ops == 0) {
+        change_finish(c);
+    } else if (a->spend != NULL &&
+               fsm_account_by_budget(listing_fsm(c), a->spend->budget, &account) == 0 &&
+               a->spend->spent > account.posted) {
+        /* Spending is a second command, so the half that restricts goes first. */
+        change_set_spend(c, change_after_spend);
+    } else {
+        change_write(c);
+    }
+}

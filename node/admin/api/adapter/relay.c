@@ -1,0 +1,214 @@
+#include "node/admin/api/adapter/relay.h"
+
+#include "base/mem.h"
+#include "node/admin/api/adapter/adapter.h"
+#include "node/http/server/subrequest.h"
+#include "node/pipeline/request/worker.h"
+
+#define RELAY_BODY_BYTES_MAX (256u << 10) /* It is read before the caller is authenticated. */
+
+struct relay {
+    struct letter letter;
+    struct forward_host host;
+    const bool *is_stopping;
+    /* Only the client's worker uses these two. */
+    struct exchange *exchange; /* NULL once the client has left. */
+    bool is_away;
+    struct req_worker *worker;
+    struct arena arena;
+    struct exchange_request request;
+    struct buf body, response;
+    struct headers headers;
+    int status;
+};
+
+static void relay_free(struct relay *r)
+{
+    struct req_worker *w = r->worker;
+
+    mem_wipe(r->body.p, r->body.n);
+    mem_wipe(r->response.p, r->response.n);
+    buf_deinit(&r->body);
+    buf_deinit(&r->response);
+    arena_deinit(&r->arena);
+    mem_free(r);
+    w->n_background--;
+    req_worker_check_idle(w);
+}
+
+static void relay_respond(struct letter *l)
+{
+    struct relay *r = CONTAINER_OF(l, struct relay, letter);
+
+    r->is_away = false;
+    if (r->exchange == NULL) {
+        relay_free(r);
+        return;
+    }
+    headers_add_str(&r->headers, "cache-control", "no-store");
+    exchange_reply(r->exchange, r->status, "application/json", buf_slice(&r->response),
+                   &r->headers);
+}
+
+static void relay_send(struct relay *r, struct mailbox *to, void (*deliver)(struct letter *l))
+{
+    r->letter.deliver = deliver;
+    mailbox_send(to, &r->letter);
+}
+
+static void relay_fail(struct relay *r, int status, const char *code, const char *message)
+{
+    r->status = status;
+    adapter_write_error(&r->response, r->request.path, status, code, message);
+    relay_send(r, r->worker->mailbox, relay_respond);
+}
+
+static void relay_on_head(void *owner, int status, const struct headers *h)
+{
+    struct relay *r = owner;
+
+    r->status = status;
+    for (size_t i = 0; i < h->n; i++) {
+        if (litellm_matches("x-* retry-after www-authenticate", h->v[i].name)) {
+            headers_add(&r->headers, h->v[i].name, h->v[i].value);
+        }
+    }
+}
+
+static void relay_on_end(void *owner, int status, struct slice body)
+{
+    struct relay *r = owner;
+    const struct forward_host host = r->host;
+
+    if (status == 0) {
+        relay_fail(r, 500, "internal_error", "The response is too large. Ask for less at a time.");
+    } else {
+        buf_add_slice(&r->response, body);
+        relay_send(r, r->worker->mailbox, relay_respond);
+    }
+    host.hold(host.arg, false);
+}
+
+static void relay_run(struct letter *l)
+{
+    struct relay *r = CONTAINER_OF(l, struct relay, letter);
+
+    r->host.hold(r->host.arg, true);
+    subrequest_replay(r->host.admin, &r->request, buf_slice(&r->body), relay_on_head, relay_on_end,
+                      r);
+}
+
+static void relay_on_raft(struct letter *l)
+{
+    struct relay *r = CONTAINER_OF(l, struct relay, letter);
+
+    if (r->body.full) {
+        relay_fail(r, 413, "request_too_large", "The request body is larger than 256 KiB.");
+    } else if (*r->is_stopping) {
+        relay_fail(r, 503, "draining", "This node is shutting down. Retry on another node.");
+    } else {
+        relay_send(r, r->host.worker, relay_run);
+    }
+}
+
+static bool relay_is_reading(const struct relay *r)
+{
+    return !r->is_away && r->status == 0;
+}
+
+static void relay_on_body(struct exchange *e, struct block *block, const char *p, size_t n)
+{
+    struct relay *r = exchange_owner(e);
+
+    (void)block;
+    if (relay_is_reading(r)) {
+        buf_add(&r->body, p, n);
+    }
+}
+
+static void relay_on_request_end(struct exchange *e)
+{
+    struct relay *r = exchange_owner(e);
+
+    if (relay_is_reading(r)) {
+        r->is_away = true;
+        relay_send(r, r->host.raft_mailbox, relay_on_raft);
+    }
+}
+
+static void relay_on_body_too_large(struct exchange *e)
+{
+    struct relay *r = exchange_owner(e);
+
+    r->body.full = true;
+    relay_on_request_end(e);
+}
+
+static void relay_on_writable(struct exchange *e)
+{
+    (void)e; /* The response is sent in one piece. */
+}
+
+static void relay_on_close(struct exchange *e, int status)
+{
+    struct relay *r = exchange_owner(e);
+
+    (void)status;
+    r->exchange = NULL;
+    if (!r->is_away) {
+        relay_free(r);
+    }
+}
+
+/* These clients write a space as a plus, which the admin API takes literally. */
+static struct slice relay_copy_query(struct arena *a, struct slice query)
+{
+    char *const text = arena_alloc(a, 3 * query.n + 1), *end = text;
+
+    for (const char *at = query.p; at < query.p + query.n; at++) {
+        end = *at == '+' ? stpcpy(end, "%20") : mempcpy(end, at, 1);
+    }
+    return slice_of(text, (size_t)(end - text));
+}
+
+void adapter_relay(struct exchange *e, struct req_worker *w, const struct forward_host *host,
+                   const bool *is_stopping)
+{
+    static const struct exchange_ops ops = {relay_on_body, relay_on_request_end,
+                                            relay_on_body_too_large, relay_on_writable,
+                                            relay_on_close};
+    const struct exchange_request *q = exchange_request(e);
+    const struct view *view = gov_view(w->gov);
+    struct relay *r = mem_alloc(sizeof *r);
+    struct arena *a = &r->arena;
+
+    *r = (struct relay){.host = *host, .is_stopping = is_stopping, .exchange = e, .worker = w};
+    arena_init(a, NULL);
+    buf_init(&r->body, RELAY_BODY_BYTES_MAX);
+    buf_init(&r->response, UPSTREAM_JSON_BYTES_MAX);
+    headers_init(&r->headers, a);
+    r->request = (struct exchange_request){
+        .method = arena_slice(a, q->method),
+        .path = slice_str(arena_join(a, SLICE("/admin/v1/adapter"), q->path)),
+        .query = relay_copy_query(a, q->query),
+        .authority = SLICE(""),
+        .peer_addr = arena_strdup(a, q->client_ip),
+        .client_ip = arena_slice(a, q->client_ip)};
+    headers_init(&r->request.headers, a);
+    for (size_t i = 0; i < q->headers.n; i++) {
+        headers_add(&r->request.headers, q->headers.v[i].name, q->headers.v[i].value);
+    }
+    w->n_background++;
+    r->is_away = true;
+    if (view == NULL) {
+        relay_fail(r, 503, "not_ready", "This node has not joined its cluster yet.");
+    } else if (!view_management(view)->serve) {
+        relay_fail(r, 403, "forbidden", ADAPTER_IS_OFF);
+    } else if (!exchange_is_protected(e)) {
+        relay_fail(r, 403, "forbidden",
+                   "Management needs TLS, loopback, or a proxy that is listed in trusted_proxies.");
+    } else {
+        r->is_away = false;
+    }
+    exchange_accept(e, &ops, r);
+}
