@@ -779,6 +779,7 @@ static void test_harmless_changes_pass_among_images_and_tool_calls(void **state)
         {true, KIND_BUDGET, "new", AMPLE "}"},
         {true, KIND_LIMIT, "l", TEAM "'requests_per_minute':200}"},
         {true, KIND_LIMIT, "l", NULL},
+        {true, KIND_KEY, "k", "{'team':'t','annotations':{'a':'b'}," KIT_MAC "}"},
         {true, KIND_TEAM, "t", "{'models':['r','x'],'tools':['wiki']}"},
         {true, KIND_TEAM, "t", "{'models':['r'],'tools':['wiki','quorate']}"},
         {true, KIND_KEY, "k", "{'team':'t','models':['r']," KIT_MAC "}"},
