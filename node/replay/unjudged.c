@@ -257,7 +257,7 @@ static bool unjudged_compare(const struct unjudged_change *c, struct slice name)
     yyjson_val *was = yyjson_obj_getn(c->before, name.p, name.n),
                *is = yyjson_obj_getn(c->after, name.p, name.n);
 
-    if (yyjson_equals(was, is) || unjudged_is_listed("managed_by annotations", name) ||
+    if (yyjson_equals(was, is) || slice_eq(name, SLICE("managed_by")) ||
         slice_eq(name, SLICE(ANNOTATIONS))) {
         return false;
     }
