@@ -127,6 +127,21 @@ static struct slice metadata_owner(struct slice id)
                : SLICE("");
 }
 
+static void metadata_put_defaults(struct litellm *l, yyjson_val *team)
+{
+    const struct litellm_limits usual = litellm_limits_of(l, NULL, litellm_member_default(l, team));
+    struct jsonw_object budget;
+
+    if (team == NULL && l->user_budgets_cover_teams) {
+        jsonw_kstr(&l->out, LITELLM_COVERS_TEAMS, "true");
+    }
+    if (usual.max_budget.n > 0 && litellm_amount(usual.max_budget) > 0) {
+        litellm_put(jsonw_begin(&budget), "max_budget", usual.max_budget);
+        litellm_put(&budget.w, "budget_duration", usual.duration);
+        metadata_put(l, LITELLM_MEMBER_BUDGET, jsonw_finish(&budget, &l->arena));
+    }
+}
+
 void litellm_annotate(struct litellm *l, struct slice id, yyjson_val *row)
 {
     static const struct {
@@ -155,6 +170,9 @@ void litellm_annotate(struct litellm *l, struct slice id, yyjson_val *row)
         if (kept[i].kind == l->open.kind) {
             metadata_put(l, kept[i].name, litellm_text(row, kept[i].column));
         }
+    }
+    if (l->open.kind == KIND_TEAM) {
+        metadata_put_defaults(l, row);
     }
     if (yyjson_obj_size(metadata) > 0) {
         buf_init(&json, LITELLM_BYTES_MAX);

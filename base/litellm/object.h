@@ -5,7 +5,7 @@
  *   team          team           team_id                       team/ID
  *   user          user           user_id                       user/ID
  *   key           key            token                         key/ID
- *   membership    none                                         member/PAIR(team_id, user_id)
+ *   membership    user           the same as its budget's      member/PAIR(team_id, user_id)
  *
  * A rule for one model has model/PAIR(model, RULE), and one of budget_limits has
  * window/PAIR(duration, RULE), where RULE is the last column. PAIR is litellm_pair().
@@ -21,6 +21,10 @@
 /* The name and the id of the team for keys that have none. */
 #define LITELLM_DEFAULT_TEAM    "litellm"
 #define LITELLM_DEFAULT_TEAM_ID "(no team)"
+/* Annotations of teams, for the members and users who are added later. The first holds a member's
+ * default budget as JSON. The second is on the default team, if users' budgets cover all teams. */
+#define LITELLM_MEMBER_BUDGET "litellm/team_member_budget"
+#define LITELLM_COVERS_TEAMS  "litellm/apply_user_budget_to_team_keys"
 
 enum litellm_table {
     LITELLM_ORGS,

@@ -74,12 +74,38 @@ static struct slice people_write_team(struct litellm *l, yyjson_val *row, struct
     return name;
 }
 
+/* Records that the user whom @row names is a member, so that a portal can manage them. */
+static void people_membership(struct litellm *l, struct slice team_id, yyjson_val *row)
+{
+    const struct slice team = litellm_name_of(l, KIND_TEAM, team_id),
+                       user = litellm_text(row, "user_id");
+    const struct slice id =
+        LITELLM_FORMAT(l, "member/%s", litellm_pair(&l->arena, team_id, user).p);
+
+    if (l->level < ANNOTATIONS_LEVEL || team.n == 0 || user.n == 0 ||
+        !litellm_first_time(l, LITELLM_FORMAT(l, "joined/%s", id.p))) {
+        return;
+    }
+    (void)people_open(l, KIND_USER, id, litellm_stable_name(&l->arena, id));
+    jsonw_kslice(&l->out, "team", team);
+    jsonw_kobj(&l->out, ANNOTATIONS);
+    litellm_put(&l->out, LITELLM_ID, id);
+    litellm_put(&l->out, LITELLM_TEAM, team_id);
+    litellm_put(&l->out, LITELLM_USER, user);
+    litellm_put(&l->out, LITELLM_ROLE, litellm_text(row, "role"));
+    jsonw_obj_end(&l->out);
+    litellm_close(l);
+}
+
 static void people_team(struct litellm *l, yyjson_val *row)
 {
     const struct slice id = litellm_text(row, "team_id");
 
     people_add_limits(l, row, "team", id,
                       people_write_team(l, row, id, litellm_text(row, "team_alias")));
+    LITELLM_EACH (member, litellm_json(l, row, "members_with_roles")) {
+        people_membership(l, id, member);
+    }
 }
 
 static struct slice people_default_team(struct litellm *l)
@@ -143,6 +169,9 @@ static void people_member(struct litellm *l, yyjson_val *row)
 
     b.id = LITELLM_FORMAT(l, "member/%s", litellm_pair(&l->arena, team_id, user).p);
     if (team.n > 0 && user.n > 0 && litellm_first_time(l, b.id)) {
+        if (litellm_parent(l, LITELLM_MEMBERS, row) != NULL || litellm_has_limits(&b)) {
+            people_membership(l, team_id, row);
+        }
         litellm_add_limits(l, LITELLM_FORMAT(l, "%.*s-%.*s", SLICE_FMT(team), SLICE_FMT(user)), &m,
                            &b);
     }
