@@ -90,9 +90,9 @@ static void models_read(struct litellm *l)
             l,
             "no model was imported; if LiteLLM keeps them in its database, " LITELLM_SAVE_MODELS);
     } else {
-        litellm_note(l, "some errors have other statuses: an unknown model gets 403, and a missing "
-                        "user 400; a broken connection or a provider's 401 becomes 502; a timeout "
-                        "gets 504, and is not retried at the same deployment");
+        litellm_note(l, "some errors have other statuses: a missing user gets 400; a broken "
+                        "connection or a provider's 401 becomes 502; a timeout gets 504, and is "
+                        "not retried at the same deployment");
     }
     litellm_report_unsaved_models(l);
 }

@@ -240,6 +240,15 @@ static void prices_convert(struct litellm *l, const struct deployment *d)
     const struct deployment *first = strmap_get(&l->noted, name);
     bool priced = prices_are_set(l, d);
 
+    if (slice_find(d->model, '*') < d->model.n) {
+        if (priced || d->provider->vendor[0] == 0) {
+            litellm_narrower(l,
+                             "model %.*s: a pattern has no price, which budgets need; set "
+                             "input_usd_per_mtok and output_usd_per_mtok on its provider",
+                             SLICE_FMT(name));
+        }
+        return;
+    }
     if (first == NULL && !priced && d->provider->vendor[0] != 0) {
         prices_same_as(l, d, name); /* Without a base_model, the built-in price applies. */
         return;

@@ -3,11 +3,11 @@
 #include "base/jsonw.h"
 #include "base/litellm/database_i.h"
 
-/* Whether @list has an item whose name or pattern at @path matches @text. */
+/* Whether @list has an item with @text at @path. */
 static bool saved_lists(yyjson_val *list, const char *path, struct slice text)
 {
     LITELLM_EACH (item, list) {
-        if (slice_glob(litellm_text(item, path), text)) {
+        if (slice_eq(litellm_text(item, path), text)) {
             return true;
         }
     }
@@ -74,7 +74,18 @@ static void saved_write(struct litellm *l, struct jsonw *w, yyjson_val *item)
     jsonw_obj_end(w);
 }
 
-/* The response also repeats the configuration's deployments, and expands their patterns. */
+/* The response also repeats the configuration's deployments, under their aliases too, and expands
+ * their patterns. They are needed only if the file that is imported lists none. */
+static bool saved_is_new(yyjson_val *config, yyjson_val *item)
+{
+    const struct slice name = litellm_text(item, "model_name");
+    yyjson_val *aliases = litellm_at(config, "router_settings.model_group_alias");
+
+    return yyjson_obj_getn(aliases, name.p, name.n) == NULL &&
+           (yyjson_is_true(litellm_at(item, "model_info.db_model")) ||
+            yyjson_arr_size(litellm_at(config, "model_list")) == 0);
+}
+
 static struct slice saved_merge(struct litellm *l, yyjson_val *config, yyjson_val *saved)
 {
     yyjson_val *listed = litellm_at(config, "model_list"), *key, *v;
@@ -96,8 +107,7 @@ static struct slice saved_merge(struct litellm *l, yyjson_val *config, yyjson_va
     }
     yyjson_arr_foreach(saved, i, n, v)
     {
-        if (yyjson_is_true(litellm_at(v, "model_info.db_model")) ||
-            !saved_lists(listed, "model_name", litellm_text(v, "model_name"))) {
+        if (saved_is_new(config, v)) {
             saved_write(l, w, v);
         }
     }

@@ -122,6 +122,7 @@ static const struct {
     {"search_tools", "search tools are not supported"},
     {"vector_store_registry", "vector stores are not supported"},
     {"environment_variables.*", "no imported setting uses it"},
+    {"*.credential_info", NULL},
     {"credential_list*", "no imported deployment uses it"},
     {"*fallbacks*", "not imported, because it names no imported model or the route is full"},
     {"*.model_group_alias.*", "not imported, because its model is missing or its name is taken"},

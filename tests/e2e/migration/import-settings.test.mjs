@@ -58,14 +58,14 @@ test('models of the database come from a saved /model/info', (t) => {
   const saved = (name, more, info) => model(name, 'openai/gpt-4o', more, { id: name, db_model: true, pricing_overrides: [], input_cost_per_token: 1, rpm: 1, ...info });
   const tables = { ProxyModelTable: ['b', 'later'].map((name) => ({ model_id: name, model_name: name })),
     Config: [{ param_name: 'router_settings', param_value: '{"num_retries": 5}' }] };
-  const data = [saved('a', {}, { db_model: false }), saved('b', { use_litellm_proxy: false, extra_headers: { 'x-key': 'ab****cd' } }),
+  const data = [saved('expanded', {}, { db_model: false }), saved('alias'), saved('b', { use_litellm_proxy: false, extra_headers: { 'x-key': 'ab****cd' } }),
     saved('a', {}, { team_id: 't' }), saved('paused', {}, { blocked: true }), saved('named', { api_base: undefined, litellm_credential_name: 'eu' })];
-  const { out, err, spec } = convert(t, {}, { tables, modelInfo: JSON.stringify({ data }), env: { OPENAI_API_KEY: 'hush' } });
-  assert.deepEqual(out.match(/(?<=kind: (route|model|limit)\nname: ).*/g), ['a', 'b']);
+  const { out, err, spec } = convert(t, { router_settings: { model_group_alias: { alias: 'b' } } }, { tables, modelInfo: JSON.stringify({ data }), env: { OPENAI_API_KEY: 'hush' } });
+  assert.deepEqual(out.match(/(?<=kind: (route|model|limit)\nname: ).*/g), ['a', 'b', 'alias']);
   assert.match(spec('provider', 'openai-2'), /env: HOST_127_0_0_1_1_API_KEY$/);
   for (const note of [/later: it is only in the database; .*--model-info/, /extra_headers \(of b\)/, /belongs to one team/, /add eu to credential_list/,
     /router_settings.num_retries: not imported from the database/]) assert.match(err, note);
-  assert.doesNotMatch(err, /model_name b:|use_litellm_proxy/);
+  assert.doesNotMatch(err, /model_name b:|model_group_alias|use_litellm_proxy/);
   for (const modelInfo of ['{"error": {}}', '{"data": [{"id": "a"}]}', '{"data": [']) assert.match(convert(t, {}, { modelInfo }).err, /not a complete response/);
   assert.match(convert(t, { model_list: [] }).err, /no model was imported/);
 });

@@ -21,7 +21,7 @@ const OFFLINE = { ...Object.fromEntries(LOCAL.map((name) => [`LITELLM_LOCAL_${na
 
 const ERRORS = {
   overflow: [400, { code: 'context_length_exceeded', message: "This model's maximum context length is 8192 tokens." }],
-  filter: [400, { code: 'content_policy_violation', message: 'Your request was rejected as a result of our safety system.' }],
+  filter: [400, { code: 'invalid_prompt', message: 'Invalid prompt: your prompt was flagged as potentially violating our usage policy.' }],
 };
 
 function responseOf(url, { model, stream }) {
@@ -74,7 +74,7 @@ async function startVendor(t) {
 
 // A request has the outcome that LiteLLM must give. If the cluster's differs, `ours` has it, and `named` matches the report.
 const ask = (model, outcome, more) => ({ model, outcome, ...more });
-const unknown = (model) => ask(model, '400', { ours: '403', named: /an unknown model gets 403/ });
+const unknown = (model) => ask(model, '400');
 
 function deployments(url) {
   const at = (name, model, more, info) => ({ model_name: name, model_info: info,
@@ -87,14 +87,15 @@ function deployments(url) {
       model_list: [at('chat', 'openai/gpt-4o'), at('mini', 'gpt-4o-mini'), at('claude', 'anthropic/claude-haiku-4-5')],
       requests: [ask('chat', 'gpt-4o', { path: '/chat/completions' }), ask('chat', 'gpt-4o', { again: true }), ask('claude', 'claude-haiku-4-5'),
         ask('claude', 'claude-haiku-4-5', { path: '/v1/messages', body: { max_tokens: 20 } }), unknown('o1'), unknown('openai/o1'),
-        ask('chat', '401', { headers: { authorization: '' } }), ask('chat', 'gpt-4o', { faults: { 'gpt-4o': [500, 503] } }),
+        ask('chat', 'gpt-4o', { faults: { 'gpt-4o': [500, 503] } }),
         ask('claude', 'claude-haiku-4-5', { faults: { 'claude-haiku-4-5': [529] } }), ask('mini', '500', { faults: { 'gpt-4o-mini': [500, 500, 500] } })],
     },
     'Azure with embeddings and a required user': {
       model_list: [azure('chat', { base_model: 'azure/gpt-4o' }), azure('vectors', { mode: 'embedding' }), azure('locked')],
       general_settings: { enforce_user_param: true },
       requests: [ask('chat', 'chat-eu', { body: { user: 'ann' } }), ask('vectors', 'vectors-eu', { ...embed, body: { user: 'ann' } }),
-        ask('chat', '401', { ours: '400', named: /a missing user 400/ }), ask('chat', '400', { body: { user: 'ann' }, faults: { 'chat-eu': ['filter'] } }),
+        // Without its database client, LiteLLM returns 500 for every failed authorization.
+        ask('chat', '500', { ours: '400', named: /a missing user gets 400/ }), ask('chat', '400', { body: { user: 'ann' }, faults: { 'chat-eu': ['filter'] } }),
         ask('locked', '401', { body: { user: 'ann' }, faults: { 'locked-eu': 401 }, ours: '502', named: /a provider's 401 becomes 502/ })],
     },
     'Responses models and a cache behind a chat application': {
@@ -192,7 +193,7 @@ test('an imported cluster serves what LiteLLM serves', { skip }, async (t) => {
       const modelInfo = await cluster.until('LiteLLM has started', () => fetch(`${url}/model/info`, { headers: { authorization: `Bearer ${MASTER}` } })
         .then((r) => r.text(), () => false), 300_000);
       const imported = runImport(each, JSON.stringify(isSaved ? { model_list: [] } : config), { env, modelInfo });
-      if (process.env.SHOW) console.log(imported.err, isSaved || name === 'patterns' ? imported.out.slice(0, 3000) : '');
+      if (!isSaved) assert.equal(imported.out, runImport(each, JSON.stringify(config), { env }).out, '/model/info adds nothing');
       const gateway = await applyImport(cluster, imported), actual = [], expected = [];
       let question;
       for (const [i, request] of requests.entries()) {

@@ -10,6 +10,7 @@
 #include "node/llm/translate/fit/billing_line.h"
 #include "node/llm/translate/fit/reasoning_native.h"
 #include "node/llm/translate/fit/rejects.h"
+#include "node/llm/translate/repair/patch.h"
 #include "node/llm/translate/strip.h"
 #include "node/pipeline/attempt/prepare/betas.h"
 #include "node/pipeline/attempt/prepare/prompt_cache.h"
@@ -308,6 +309,21 @@ static enum step_result fitting_roles(struct attempt *a, const struct translate_
     return attempt_edit_end(a, &e, roles_plain(&e));
 }
 
+/* Clients name their user for the gateway's budgets, and Mistral's server has no such field. */
+static enum step_result fitting_user(struct attempt *a, const struct translate_target *to)
+{
+    struct body_edit e;
+
+    (void)to;
+    if (a->candidate.provider->form != VIEW_FORM_MISTRAL ||
+        !body_is_given(body_get(attempt_body(a), "user"))) {
+        return STEP_NEXT;
+    }
+    (void)body_edit_begin(&e, attempt_body(a), BODY_SETTINGS);
+    buf_add_slice(&e.out, patch_set(&a->arena, e.text, "user", SLICE("")));
+    return fitting_end(a, &e, "user");
+}
+
 /* --- the table --- */
 
 enum fitting_stage { FITTING_CLIENT_BODY, FITTING_EVERY_BODY };
@@ -322,6 +338,7 @@ static const struct fitting_rule {
     {FITTING_CLIENT_BODY, IN(ANTHROPIC), fitting_billing_line},
     {FITTING_CLIENT_BODY, IN_ANY, fitting_strip},
     {FITTING_CLIENT_BODY, IN(OPENAI), fitting_reasoning},
+    {FITTING_CLIENT_BODY, IN(OPENAI), fitting_user},
     {FITTING_CLIENT_BODY, IN_ANY, fitting_repair_settings},
     {FITTING_CLIENT_BODY, IN_ANY, fitting_predict},
     {FITTING_EVERY_BODY, IN(ANTHROPIC), fitting_beta_fields},
