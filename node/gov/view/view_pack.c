@@ -76,6 +76,7 @@ static void pack_key(struct view_pack *p, struct view_key *k)
     pack_text(p, &s->oidc_group);
     pack_text(p, &s->pin_user);
     pack_text(p, &s->pin_session);
+    pack_text(p, &s->user_header);
     pack_text(p, &s->personal.key);
     pack_text(p, &s->personal.user);
     pack_text(p, &s->personal.group);
