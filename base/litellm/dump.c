@@ -195,6 +195,8 @@ int dump_parse(struct slice text, struct slice prefix, struct buf *out, struct e
         const struct slice line = dump_line(&d);
         if (dump_header(&d, line, &table)) {
             rv = dump_table(&d, table, slice_starts(table, prefix));
+        } else if (slice_eq(slice_trim(line), SLICE("\\."))) {
+            rv = dump_fail(&d, "this table's COPY line was altered; create the dump again");
         } else if (slice_starts(line, SLICE("-- PostgreSQL database dump"))) {
             is_open = !slice_ends(line, SLICE(" complete"));
         }

@@ -6,7 +6,7 @@ import path from 'node:path';
 import test from 'node:test';
 import { addImport, checkImport } from '../../fixtures/sample-import.mjs';
 import { Cluster } from '../lib/cluster.mjs';
-import { key } from '../lib/litellm-import.mjs';
+import { key, runImport } from '../lib/litellm-import.mjs';
 import { provider } from '../lib/provider.mjs';
 
 // Each request costs 0.01 USD, and its answer is the credential that the vendor got.
@@ -197,4 +197,24 @@ test('an interrupted import leaves new keys disabled, and can be repeated', asyn
   }
   await run();
   assert.deepEqual([await spent('web-once'), await ask('web')], ['2', 'first-credential']);
+});
+
+test('a repeat rewrites no resource of any kind', async (t) => {
+  const { vendor, config, tables, run } = await proxy(t);
+  const params = { api_base: vendor.url, api_key: 'os.environ/VENDOR_API_KEY' };
+  config.model_list.push({ model_name: 'coder', litellm_params: { model: 'openai/coder', rpm: 5, ...params }, model_info: { mode: 'responses' } },
+    { model_name: 'anthropic/*', litellm_params: { model: 'anthropic/*', ...params } });
+  config.router_settings = { fallbacks: [{ a: ['b'] }], model_group_alias: { d: 'c' }, timeout: 30 };
+  config.guardrails = [{ guardrail_name: 'shield', litellm_params: { guardrail: 'lakera_v2', mode: 'pre_call', ...params } }];
+  config.mcp_servers = { wiki: { url: `${vendor.url}/mcp`, auth_type: 'bearer_token', auth_value: params.api_key, access_groups: ['docs'], allow_all_keys: true } };
+  Object.assign(config.litellm_settings, { cache: true, cost_margin_config: { global: 0.1 } });
+  tables.UserTable = [{ user_id: 'Eve', max_budget: 3, budget_duration: '3d', spend: 1 }];
+  tables.VerificationToken.push(key('own', { user_id: 'Eve', expires: '2999-01-01 00:00:00', metadata: '{"a": [1]}' }));
+  assert.doesNotMatch(await run('--allow-wider'), /keeps what/);
+  assert.doesNotMatch(await run('--allow-wider'), /written|activated|keeps what|Deleting|warning/);
+});
+
+test('a table whose COPY line is damaged is not skipped', (t) => {
+  const dump = copyOf(['TeamTable', [{ team_id: 't' }]]) + copyOf(['VerificationToken', [key('a')]]).replace(' ', '\u00a0');
+  assert.match(runImport(t, [], { dump }).err, /line 6: this table's COPY line was altered/);
 });
