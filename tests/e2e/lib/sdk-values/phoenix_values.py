@@ -100,7 +100,8 @@ def spans() -> None:
     table = client.spans.get_spans_dataframe(project_identifier="shop").sort_values("name")
     for key in ("metadata", "own"):
         same(f"the column {key}", list(table[f"attributes.{key}"]), [given[key] for given in nested], ordered=False)
-    transcript["table"] = table.filter(regex="^attributes|^name|^status").to_dict("records")
+    # Quorate has the common columns even if they are empty.
+    transcript["table"] = table.dropna(axis="columns", how="all").filter(regex="^attributes|^name|^status").to_dict("records")
     annotations(written[0]["context"]["span_id"])
 
 
@@ -157,7 +158,8 @@ def tables() -> None:
     written = [{"q": q, "in": {"list": [scalar()]}} for q in TEXTS if q[0] not in "[{"] + [{"q": "alone"}]
     made = client.datasets.create_dataset(name="texts", inputs=written, dataset_description="Texts.")
     export = http.get(f"v1/datasets/{made.id}/csv").text
-    transcript["columns"] = next(csv.reader(io.StringIO(export)))
+    # Quorate has the column of splits even if there are none.
+    transcript["columns"] = [name for name in next(csv.reader(io.StringIO(export))) if name != "splits"]
     with tempfile.NamedTemporaryFile("w", suffix=".csv", encoding="utf-8") as file:
         print(export, end="", file=file, flush=True)
         copy = client.datasets.create_dataset(
