@@ -20,6 +20,7 @@ import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
+import { checkManagedKey } from '../fixtures/sample-managed-key.mjs';
 import { checkUnknownUsage } from '../fixtures/sample-unknown-usage.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
 import { checkRefusal } from '../fixtures/sample-refusal.mjs';
@@ -241,6 +242,7 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
   await checkTeamEvents(c);
   await checkAnnotations(c);
   await checkUnknownUsage(c);
+  await checkManagedKey(c);
   await checkRename(c, said.renamed);
   await checkOrder(c);
   await checkRetries(c);

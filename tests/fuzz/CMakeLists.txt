@@ -21,6 +21,7 @@ q_fuzz(dialect JSON SOURCES fuzz_dialect.c LINKS base node_admission node_dialec
 q_fuzz(focus SOURCES fuzz_focus.c LINKS client_reconcile)
 q_fuzz(form SOURCES fuzz_form.c LINKS base base_http)
 q_fuzz(forward SOURCES fuzz_forward.c LINKS node_admin)
+q_fuzz(managed_key JSON SOURCES fuzz_managed_key.c LINKS node_admin)
 q_fuzz(admin_input SOURCES fuzz_admin_input.c LINKS node_admin_input)
 q_fuzz(frames SOURCES fuzz_frames.c LINKS base base_http)
 q_fuzz(guard_service JSON SOURCES fuzz_guard_service.c LINKS base node_adapters)

@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import http from 'node:http';
 import path from 'node:path';
 import test, { after, before } from 'node:test';
+import { ADAPTER_ROUTES } from '../lib/adapter-routes.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { here } from '../lib/here.mjs';
 import { sendSteps } from '../lib/page.mjs';
@@ -332,4 +333,29 @@ test('a token is deleted with its team and has no access to a new team of the sa
   await cluster.apply(team);
   for (const token of [secret, other]) assert.equal((await ask(token, 'GET', 'whoami')).status, 401);
   assert.equal((await ask(lead, 'GET', 'whoami')).status, 200);
+});
+
+test("the management routes obey each role, and keep a team's admin from another team", async () => {
+  await cluster.admin('PUT', 'settings/management', { serve: true });
+  const manage = (where, body) => cluster.admin('POST', `adapter/${where}`, { metadata: { note: 'confidential' }, max_budget: 1, ...body });
+  const ids = { team_id: 'portal', user_id: 'customer' };
+  await manage('team/new', { team_id: ids.team_id });
+  await manage('user/new', { user_id: ids.user_id, teams: [ids.team_id] });
+  const { token: hash } = await manage('key/generate', ids);
+  const values = { ...ids, key: hash, keys: [hash], team_ids: [ids.team_id], user_ids: [ids.user_id], member: { user_id: 'new', role: 'user' },
+    blocked: true, disabled: true };
+  const pick = (names) => Object.fromEntries(Object.entries(values).filter(([name]) => names.includes(name)));
+  const scim = (await cluster.admin('POST', 'tokens', { name: 'directory', role: 'scim' })).secret;
+  const known = await changes();
+  for (const { method, where, roles, query, body } of ADAPTER_ROUTES) {
+    const call = (token) => gateway(token, method, `/${where.replace('*', hash)}?${new URLSearchParams(pick(query))}`, pick(body));
+    if (!/^(key|(v1\/)?model)\/info$/.test(where)) assert.equal((await call(key)).status, 401, where);
+    for (const [token, listed] of [[viewer, /READ|CONTENT/], [operator, /READ|CONTENT|RUN/], [lead, /TEAM|DEV/], [developer, /DEV/], [scim, /SCIM/]]) {
+      const { status, text } = await call(token);
+      if (!listed.test(roles)) assert.equal(status, 403, `${method} ${where}: ${text}`);
+      if (![viewer, operator].includes(token)) assert.doesNotMatch(text, /confidential/, where);
+    }
+  }
+  assert.equal((await ask(lead, 'PUT', 'users/copy', { team: 'ours', annotations: { 'litellm/id': ids.user_id } })).status, 403);
+  assert.deepEqual((await changes()).slice(known.length), []);
 });

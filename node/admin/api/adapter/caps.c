@@ -5,7 +5,7 @@
 #include "node/admin/api/adapter/adapter.h"
 
 #define CAPS_DURATION   "litellm/budget_duration" /* Several spellings mean the same window. */
-#define CAPS_MODELS_MAX 256
+#define CAPS_MODELS_MAX 64
 
 static const struct {
     const char *theirs, *ours, *by_model;
@@ -236,15 +236,18 @@ static void caps_put_map(struct call *c, const struct adapter_owner *o, enum kin
     yyjson_val *model, *v;
     size_t i, n;
 
+    if ((map != NULL && !yyjson_is_null(map) && !yyjson_is_obj(map)) ||
+        yyjson_obj_size(map) > CAPS_MODELS_MAX || yyjson_obj_get(map, "") != NULL) {
+        adapter_fail(c, 400, "Expected an object with limits for at most %d named models.",
+                     CAPS_MODELS_MAX);
+        return;
+    }
     for (struct adapter_object at = {0}; map != NULL && caps_next_model(c, k, o->id, &at);) {
         caps_put_model(c, o, caps_model_of(&at), fields);
     }
     yyjson_obj_foreach(map, i, n, model, v)
     {
-        if (n > CAPS_MODELS_MAX || yyjson_get_len(model) == 0 || yyjson_is_arr(v)) {
-            adapter_fail(c, 400, "Expected limits for at most %d named models.", CAPS_MODELS_MAX);
-            return;
-        }
+        (void)v;
         caps_put_model(c, o, json_slice(model), fields);
     }
 }

@@ -125,6 +125,7 @@ static void change_set_spend(struct call *c, void (*then)(struct call *c))
     cmd.adjust.budget = c->adapter->spend->budget;
     cmd.adjust.amount = c->adapter->spend->spent;
     cmd.adjust.reason = SLICE("set through the management API");
+    cmd.adjust.key = cmd.adjust.node = SLICE("");
     cmd.adjust.who = c->who;
     call_commit(c, &cmd, then);
 }
@@ -146,6 +147,10 @@ static void change_on_applied(struct call *c)
     if (c->submit.result.status == 0) {
         change_finish(c);
     } else if (c->submit.result.status == Q_ECONFLICT && ++c->adapter->tries < CHANGE_TRIES_MAX) {
+        if (c->change.team_set != NULL) {
+            strmap_deinit(c->change.team_set);
+        }
+        c->change.team_set = NULL;
         c->change.n_ops = 0;
         c->adapter->spend = NULL;
         call_to_raft(c, c->adapter->plan, true);

@@ -80,7 +80,9 @@ bool adapter_find_key(struct call *c, struct slice text, struct adapter_object *
 /* Iterates over the budgets and then the limits that match @key. Start with a zeroed @at. */
 static bool keys_next_rule(struct call *c, struct slice key, struct adapter_object *at)
 {
-    at->kind = at->name.n > 0 ? at->kind : KIND_BUDGET;
+    if (at->name.n == 0) {
+        *at = (struct adapter_object){.kind = KIND_BUDGET, .name = SLICE("")};
+    }
     for (;;) {
         if (!fsm_referrer_next(listing_fsm(c), KIND_KEY, key, at->kind, &at->name)) {
             if (at->kind == KIND_LIMIT) {

@@ -1,0 +1,55 @@
+/* The input is a list of request bodies. The first creates a key, and the others update it. Unless a
+ * call is refused, the key has its budget, and its description is valid JSON. */
+#include "node/admin/api/adapter/adapter.h"
+#include "raft/state/fsm_i.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+/* Stores the new budgets and limits, so that the next body finds them. */
+static void store_rules(struct call *c, struct fsm *f)
+{
+    for (size_t i = 0; i < c->change.n_ops; i++) {
+        const struct cmd_resource_op *op = &c->change.ops[i];
+        const struct resource r = {op->kind, op->name, op->spec, 0, 0};
+
+        if (!op->is_delete && op->kind != KIND_KEY && !fsm_get(f, r.kind, r.name, NULL) &&
+            fsm_resource_index(f, &r, &(struct errmsg){{0}}) == 0) {
+            fsm_resource_preset(f, r.kind, r.name, r.spec);
+        }
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+    struct listing listing = {.clone = fsm_new()};
+    struct adapter_call adapter = {0};
+    struct call c = {.listing = &listing, .adapter = &adapter};
+    struct adapter_object key = {0};
+
+    arena_init(&c.arena, NULL);
+    c.input = (struct input){.arena = &c.arena, .ignored = SLICE("")};
+    LITELLM_EACH (body, adapter_parse(&c, slice_of((const char *)data, n))) {
+        struct jsonw_object text;
+
+        if (key.spec == NULL) {
+            adapter_new_key(&c, "sk-", body);
+            ASSERT(adapter.error != NULL || c.change.n_ops >= 2);
+        } else {
+            adapter_update_key(&c, &key, body);
+        }
+        if (adapter.error != NULL || body_at.idx > 4) {
+            break;
+        }
+        key = (struct adapter_object){KIND_KEY, c.change.ops[0].name, adapter.new_key,
+                                      adapter_parse(&c, c.change.ops[0].spec)};
+        ASSERT(slice_eq(adapter_hash_in_name(&c, key.name), key.id));
+        store_rules(&c, listing.clone);
+        adapter_write_key(&c, jsonw_begin(&text), &key);
+        ASSERT(adapter_parse(&c, jsonw_finish(&text, &c.arena)) != NULL);
+        c.change.n_ops = 1;
+        adapter.spend = NULL;
+    }
+    arena_deinit(&c.arena);
+    fsm_free(listing.clone);
+    return 0;
+}
