@@ -162,8 +162,15 @@ static void prices_write(struct litellm *l, const struct deployment *d, struct s
     struct jsonw *w = litellm_open(l, KIND_MODEL, name);
     yyjson_val *search = litellm_param(l, d, "search_context_cost_per_query");
     const struct prices_units units = prices_units_of(l, d);
+    const bool has_input = litellm_param(l, d, "input_cost_per_token") != NULL;
     uint64_t n;
 
+    if (has_input != (litellm_param(l, d, "output_cost_per_token") != NULL) &&
+        d->provider->vendor[0] != 0 && !slice_glob(SLICE("*embed*"), d->model)) {
+        litellm_note(
+            l, "model %.*s: its %s_cost_per_token is not set, so those tokens are free; set it",
+            SLICE_FMT(name), has_input ? "output" : "input");
+    }
     prices_put_tokens(l, d, SLICE(""));
     prices_put_long_context(l, d);
     (void)prices_put(l, "request_usd", units.request, 12);

@@ -54,6 +54,10 @@ test('routes get the weights, cache and patterns of their deployments', (t) => {
   assert.equal(spec('model', 'openai/r'), 'profile: api: responses');
 });
 
+test('half a price is reported', (t) => {
+  assert.match(convert(t, { model_list: [model('a', 'openai/gpt-4o', { output_cost_per_token: 1e-6 })] }).err, /input_cost_per_token is not set/);
+});
+
 test('models of the database come from a saved /model/info', (t) => {
   const saved = (name, more, info) => model(name, 'openai/gpt-4o', more, { id: name, db_model: true, pricing_overrides: [], input_cost_per_token: 1, rpm: 1, ...info });
   const tables = { ProxyModelTable: ['b', 'later'].map((name) => ({ model_id: name, model_name: name })),
