@@ -1,0 +1,50 @@
+/* What the routes for teams, users and members share. A membership is a `user` resource of the team,
+ * whose annotations name the team, the user and the role. */
+#ifndef NODE_ADMIN_API_ADAPTER_TENANTS_H_
+#define NODE_ADMIN_API_ADAPTER_TENANTS_H_
+
+#include "node/admin/api/adapter/adapter.h"
+
+#define TENANTS_MEMBER    "member/" /* Begins the id of a membership, and of its rules. */
+#define TENANTS_BATCH_MAX 100       /* The entries of a list in a request. */
+
+/* --- tenants.c --- */
+
+/* Whether @id is that of the default team or of a membership, which are no teams or users here. */
+bool tenants_is_internal(struct slice id);
+/* Finds the team or user @id, or fails the call with 404. */
+bool tenants_need(struct call *c, enum kind k, struct slice id, struct adapter_object *ret);
+/* Like adapter_find(), for a team or user that may be created. For "", it makes up an id. */
+bool tenants_find(struct call *c, enum kind k, struct slice id, struct adapter_object *ret);
+bool tenants_find_member(struct call *c, struct slice team, struct slice user,
+                         struct adapter_object *ret);
+/* Returns the id of the user whom `user_id` or `user_email` names. An unknown address is its own id. */
+struct slice tenants_user_id(struct call *c, yyjson_val *fields);
+struct slice tenants_owner_id(struct call *c, const struct adapter_object *o);
+/* Returns the body's member @name as a list. If that is too long, it fails the call. */
+yyjson_val *tenants_list(struct call *c, const char *name);
+/* Returns the members of @from that match @patterns. `max_budget_in_team` becomes `max_budget`. */
+yyjson_val *tenants_pick(struct call *c, yyjson_val *from, const char *patterns);
+/* Queues the caps of a user or member, and pins the keys that they must cover. */
+void tenants_put_caps(struct call *c, const struct adapter_owner *o, yyjson_val *fields,
+                      bool is_new);
+
+/* --- members.c --- */
+
+/* Queues a membership with the caps in @fields, or returns false if it exists. */
+bool members_join(struct call *c, const struct adapter_object *team, struct slice user,
+                  struct slice role, yyjson_val *fields);
+/* Does so for a list of LiteLLM's Member, and creates missing users. Returns how many have joined. */
+size_t members_join_all(struct call *c, const struct adapter_object *team, yyjson_val *list,
+                        yyjson_val *fields);
+
+/* --- tenants_json.c: these describe call.adapter->id, for adapter_commit() --- */
+
+void tenants_respond_team(struct call *c);
+void tenants_respond_team_update(struct call *c);
+void tenants_respond_member_add(struct call *c);
+void tenants_respond_member(struct call *c);
+void tenants_respond_user_new(struct call *c);
+void tenants_respond_user_update(struct call *c);
+
+#endif /* NODE_ADMIN_API_ADAPTER_TENANTS_H_ */

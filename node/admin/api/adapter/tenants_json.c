@@ -1,0 +1,270 @@
+/* Describes teams, users and members as LiteLLM does. */
+#include "base/text/split.h"
+#include "node/admin/api/adapter/outline.h"
+#include "node/admin/api/adapter/tenants.h"
+
+/* --- fields --- */
+
+static struct slice tenants_org_id(struct call *c, const struct adapter_object *team)
+{
+    return adapter_id_of(c, KIND_ORG, litellm_text(team->spec, "org"));
+}
+
+static void tenants_write(struct call *c, struct jsonw *w, const struct adapter_object *o)
+{
+    adapter_write_object(c, w, o);
+    adapter_write_caps(c, w, tenants_owner_id(c, o));
+    adapter_write_text(w, "organization_id", tenants_org_id(c, o));
+}
+
+static void tenants_write_id(struct call *c, struct jsonw *w, const struct adapter_object *o)
+{
+    jsonw_kslice(w, arena_printf(&c->arena, "%s_id", kind_name(o->kind)), o->id);
+}
+
+static void tenants_write_secret(struct call *c, struct jsonw *w, const struct adapter_object *user)
+{
+    (void)user;
+    jsonw_kstr(w, "key", c->key_text);
+    adapter_write_text(w, "token_id", c->adapter->new_key);
+}
+
+/* These are also the fields of TeamMemberUpdateResponse and LiteLLM_BudgetTable. */
+static void tenants_write_member(struct call *c, struct jsonw *w,
+                                 const struct adapter_object *member)
+{
+    struct jsonw_object table;
+    struct slice caps;
+    yyjson_val *limit;
+
+    jsonw_kslice(jsonw_begin(&table), "budget_id", member->id);
+    adapter_write_caps(c, &table.w, member->id);
+    caps = jsonw_finish(&table, &c->arena);
+    limit = litellm_at(adapter_parse(c, caps), "max_budget");
+    jsonw_kslice(w, "team_id", adapter_note(member, LITELLM_TEAM));
+    jsonw_kslice(w, "user_id", adapter_note(member, LITELLM_USER));
+    jsonw_items(w, slice_of(caps.p + 1, caps.n - 2));
+    jsonw_key(w, "max_budget_in_team");
+    jsonw_val(w, limit);
+    /* OpenHands takes a missing table for 0, but would subtract from a null in it. */
+    if (yyjson_is_raw(limit) ||
+        adapter_find(c, KIND_LIMIT, member->id, &(struct adapter_object){0})) {
+        jsonw_kstr(w, "budget_source", "custom");
+        jsonw_kraw(w, "litellm_budget_table", caps);
+    } else {
+        jsonw_items(w, SLICE("\"budget_source\":\"none\",\"litellm_budget_table\":null"));
+    }
+}
+
+static void tenants_write_role(struct call *c, struct jsonw *w, const struct adapter_object *member)
+{
+    struct adapter_object user;
+
+    (void)adapter_find(c, KIND_USER, adapter_note(member, LITELLM_USER), &user);
+    jsonw_obj(w);
+    jsonw_kslice(w, "user_id", user.id);
+    adapter_write_text(w, "user_email", adapter_note(&user, LITELLM_EMAIL));
+    jsonw_kstr(w, "role",
+               slice_eq(adapter_note(member, LITELLM_ROLE), SLICE("admin")) ? "admin" : "user");
+    jsonw_obj_end(w);
+}
+
+static void tenants_write_team_id(struct call *c, struct jsonw *w,
+                                  const struct adapter_object *member)
+{
+    (void)c;
+    jsonw_slice(w, adapter_note(member, LITELLM_TEAM));
+}
+
+/* Callers take the first membership of each team in /user/info for that user's own. */
+static void tenants_write_own_team(struct call *c, struct jsonw *w,
+                                   const struct adapter_object *member)
+{
+    struct adapter_object team;
+
+    (void)adapter_get(c, KIND_TEAM, litellm_text(member->spec, "team"), &team);
+    jsonw_obj(w);
+    tenants_write(c, w, &team);
+    jsonw_karr(w, "members_with_roles");
+    tenants_write_role(c, w, member);
+    jsonw_arr_end(w);
+    jsonw_karr(w, "team_memberships");
+    jsonw_obj(w);
+    tenants_write_member(c, w, member);
+    jsonw_obj_end(w);
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+}
+
+static void tenants_write_added(struct call *c, struct jsonw *w, const struct adapter_object *team)
+{
+    struct adapter_object o;
+
+    for (int i = 0; i < 2; i++) {
+        jsonw_karr(w, i == 0 ? "updated_users" : "updated_team_memberships");
+        LITELLM_EACH (item, tenants_list(c, "member")) {
+            const struct slice user = tenants_user_id(c, item);
+
+            if (i == 0 ? adapter_find(c, KIND_USER, user, &o)
+                       : tenants_find_member(c, team->id, user, &o)) {
+                jsonw_obj(w);
+                (i == 0 ? tenants_write : tenants_write_member)(c, w, &o);
+                jsonw_obj_end(w);
+            }
+        }
+        jsonw_arr_end(w);
+    }
+}
+
+/* --- filters --- */
+
+static bool tenants_equals(struct call *c, const char *param, struct slice text)
+{
+    return call_param(c, param).n == 0 || slice_eq(call_param(c, param), text);
+}
+
+static bool tenants_contains(struct call *c, const char *param, struct slice text)
+{
+    return strcasestr(arena_strdup(&c->arena, text),
+                      arena_strdup(&c->arena, call_param(c, param))) != NULL;
+}
+
+static bool tenants_lists_team(struct call *c, const struct adapter_object *team)
+{
+    const struct slice user = call_param(c, "user_id");
+
+    return !tenants_is_internal(team->id) && tenants_equals(c, "team_id", team->id) &&
+           tenants_contains(c, "team_alias", adapter_note(team, LITELLM_ALIAS)) &&
+           tenants_equals(c, "organization_id", tenants_org_id(c, team)) &&
+           (user.n == 0 || tenants_find_member(c, team->id, user, &(struct adapter_object){0}));
+}
+
+static bool tenants_lists_user(struct call *c, const struct adapter_object *user)
+{
+    const struct slice team = call_param(c, "team");
+    struct slice ids = call_param(c, "user_ids");
+    bool is_named = ids.n == 0;
+
+    while (ids.n > 0 && !is_named) {
+        is_named = slice_eq(slice_trim(split_next(&ids, ',')), user->id);
+    }
+    return is_named && !tenants_is_internal(user->id) &&
+           tenants_equals(c, "role", adapter_note(user, LITELLM_ROLE)) &&
+           tenants_contains(c, "user_email", adapter_note(user, LITELLM_EMAIL)) &&
+           (team.n == 0 || tenants_find_member(c, team, user->id, &(struct adapter_object){0}));
+}
+
+static bool tenants_lists_key(struct call *c, const struct adapter_object *key)
+{
+    (void)c;
+    return !yyjson_is_true(litellm_at(key->spec, "revoked"));
+}
+
+/* --- responses --- */
+
+/* clang-format off */
+#define PARTS(...)        (const struct outline_part[]){__VA_ARGS__, {0}}
+#define OBJECT(key, ...)  {.name = (key), .parts = PARTS(__VA_ARGS__)}
+#define LIST(key, k, ...) {.name = (key), .kind = (k), __VA_ARGS__}
+#define FIELDS(writer)    {.write = (writer)}
+#define KEYS(owner) \
+    LIST("keys", KIND_KEY, .by = (owner), .filter = tenants_lists_key, .parts = PARTS(FIELDS(adapter_write_key)))
+#define MEMBERS LIST("team_memberships", KIND_USER, .by = LITELLM_TEAM, .parts = PARTS(FIELDS(tenants_write_member)))
+#define TEAM    FIELDS(tenants_write), LIST("members_with_roles", KIND_USER, .by = LITELLM_TEAM, .write = tenants_write_role)
+#define USER    FIELDS(tenants_write), LIST("teams", KIND_USER, .by = LITELLM_USER, .write = tenants_write_team_id)
+
+static const struct outline_part
+    tenants_team = OBJECT(NULL, TEAM),
+    tenants_team_update = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("data", TEAM)),
+    tenants_team_info = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("team_info", TEAM), KEYS(LITELLM_TEAM), MEMBERS),
+    tenants_team_list = LIST(NULL, KIND_TEAM, .by = LITELLM_ID, .filter = tenants_lists_team,
+                             .parts = PARTS(TEAM, KEYS(LITELLM_TEAM), MEMBERS)),
+    tenants_team_page = OBJECT(NULL, LIST("teams", KIND_TEAM, .by = LITELLM_ID, .filter = tenants_lists_team,
+                                          .parts = PARTS(TEAM), .page_size = 10)),
+    tenants_member = OBJECT(NULL, FIELDS(tenants_write_member)),
+    tenants_member_add = OBJECT(NULL, TEAM, FIELDS(tenants_write_added)),
+    tenants_user = OBJECT(NULL, USER),
+    tenants_user_new = OBJECT(NULL, USER, FIELDS(tenants_write_secret)),
+    tenants_user_update = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("data", USER)),
+    tenants_user_info = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("user_info", USER), KEYS(LITELLM_USER),
+                               LIST("teams", KIND_USER, .by = LITELLM_USER, .write = tenants_write_own_team)),
+    tenants_user_page = OBJECT(NULL, LIST("users", KIND_USER, .by = LITELLM_ID, .filter = tenants_lists_user,
+                                          .parts = PARTS(USER), .page_size = 25));
+/* clang-format on */
+
+static void tenants_respond(struct call *c, enum kind k, struct slice id,
+                            const struct outline_part *root)
+{
+    struct adapter_object o;
+
+    if ((root == &tenants_member && adapter_find(c, k, id, &o)) || tenants_need(c, k, id, &o)) {
+        outline_respond(c, root, &o);
+    } else {
+        call_error(c, 404, "not_found", "%s", c->adapter->error);
+    }
+}
+
+void tenants_respond_team(struct call *c)
+{
+    tenants_respond(c, KIND_TEAM, c->adapter->id, &tenants_team);
+}
+
+void tenants_respond_team_update(struct call *c)
+{
+    tenants_respond(c, KIND_TEAM, c->adapter->id, &tenants_team_update);
+}
+
+void tenants_respond_member_add(struct call *c)
+{
+    tenants_respond(c, KIND_TEAM, c->adapter->id, &tenants_member_add);
+}
+
+void tenants_respond_member(struct call *c)
+{
+    tenants_respond(c, KIND_USER, c->adapter->id, &tenants_member);
+}
+
+void tenants_respond_user_new(struct call *c)
+{
+    tenants_respond(c, KIND_USER, c->adapter->id, &tenants_user_new);
+}
+
+void tenants_respond_user_update(struct call *c)
+{
+    tenants_respond(c, KIND_USER, c->adapter->id, &tenants_user_update);
+}
+
+void adapter_team_info(struct call *c)
+{
+    tenants_respond(c, KIND_TEAM, call_param(c, "team_id"), &tenants_team_info);
+}
+
+void adapter_user_info(struct call *c)
+{
+    tenants_respond(c, KIND_USER, call_param(c, "user_id"),
+                    slice_ends(c->path, SLICE("v2/user/info")) ? &tenants_user
+                                                               : &tenants_user_info);
+}
+
+void adapter_team_list(struct call *c)
+{
+    outline_respond(c, &tenants_team_list, &(struct adapter_object){0});
+}
+
+void adapter_team_page(struct call *c)
+{
+    outline_respond(c, &tenants_team_page, &(struct adapter_object){0});
+}
+
+void adapter_user_page(struct call *c)
+{
+    outline_respond(c, &tenants_user_page, &(struct adapter_object){0});
+}
+
+void adapter_list_none(struct call *c)
+{
+    const char *name = c->input.row->returns;
+
+    buf_add_str(&c->out, name != NULL ? arena_printf(&c->arena, "{\"%s\":[]}", name) : "[]");
+    call_reply(c, 200);
+}
