@@ -176,7 +176,7 @@ test('imported teams and members are managed by their ids', async () => {
   assert.equal((await ok('team/member_update', { team_id: 't-1', user_id: 'ada', role: 'user' })).max_budget_in_team, 3);
   await ok('team/member_update', { team_id: 't-1', user_id: 'ada', max_budget_in_team: null });
   await ok('team/block', { team_id: 't-1' });
-  assert.equal(await ask('sk-ada'), 403);
+  assert.equal(await ask('sk-ada'), 401);
   await ok('team/unblock', { team_id: 't-1' });
   assert.equal(await ask('sk-ada'), 200);
   assert.equal((await ok('team/update', { team_id: 't-1', organization_id: 'o-1' })).data.organization_id, 'o-1');
@@ -199,8 +199,8 @@ test('a first limit covers the keys that its owner already has', async () => {
   assert.deepEqual([await ask('sk-bob'), await ask('sk-bob-own')], [401, 'exhausted']);
 });
 
-test('any text is an id, and a user who comes back starts afresh', async () => {
-  await ok('user/new', { user_id: '*', max_budget: 0 });
+test('ids may be long or odd, and a user who comes back starts afresh', async () => {
+  await refused(400, /not a wildcard/, 'user/new', { user_id: '*', max_budget: 0 });
   for (const user_id of ['Zoë "Z" / 1', 'Zoe@Example.com', 'Zoe@Example.com']) {
     await spendExactly((await ok('user/new', { user_id, max_budget: 1 })).key, 1);
     await ok('user/delete', { user_ids: [user_id] });
