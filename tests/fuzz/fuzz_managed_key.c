@@ -1,6 +1,7 @@
 /* The input is a list of request bodies. The first creates a key, and the others update it. Unless a
- * call is refused, the key has its budget, and its description is valid JSON. */
-#include "node/admin/api/adapter/adapter.h"
+ * call is refused, the key has its budget, and its description is valid JSON. The same list
+ * then joins a team as its members. */
+#include "node/admin/api/adapter/tenants.h"
 #include "raft/state/fsm_i.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -16,6 +17,19 @@ static void store_rules(struct call *c, struct fsm *f)
             fsm_resource_index(f, &r, &(struct errmsg){{0}}) == 0) {
             fsm_resource_preset(f, r.kind, r.name, r.spec);
         }
+    }
+}
+
+static void join_team(struct call *c, yyjson_val *list)
+{
+    const struct adapter_object team = {KIND_TEAM, SLICE("t"), SLICE("t"), NULL};
+
+    *c->adapter = (struct adapter_call){0};
+    c->change.n_ops = 0;
+    if (yyjson_arr_size(list) <= 4 &&
+        members_join_all(c, &team, list, litellm_at(yyjson_arr_get_first(list), "caps")) > 0) {
+        /* The user, the membership and its budget. */
+        ASSERT(c->adapter->error != NULL || c->change.n_ops >= 3);
     }
 }
 
@@ -49,6 +63,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         c.change.n_ops = 1;
         adapter.spend = NULL;
     }
+    join_team(&c, adapter_parse(&c, slice_of((const char *)data, n)));
     arena_deinit(&c.arena);
     fsm_free(listing.clone);
     return 0;
