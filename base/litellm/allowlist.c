@@ -113,6 +113,12 @@ static void allowlist_put(struct litellm *l, struct strmap sets[2])
             }
         }
     }
+    if (both.n_live > ALLOWLIST_MAX && strmap_get(&both, SLICE("*")) == NULL) {
+        litellm_report(l, LITELLM_NOTE, kind_name(l->open.kind), l->open.name,
+                       LITELLM_FORMAT(l, "`models` cannot hold over %d names; set it to patterns",
+                                      ALLOWLIST_MAX)
+                           .p);
+    }
     if (both.n_live == 0 && is_key) {
         (void)strmap_put(&both, SLICE(ALLOWLIST_NONE), l);
     }

@@ -5,6 +5,9 @@
 
 /* Up to this many users of one budget get their own rules, which affect nobody else. */
 #define END_USERS_OWN_MAX 1000
+/* A budget that is shared already stays so while it has more users than this. */
+#define END_USERS_SHARED_MIN 100
+#define END_USERS_ID         SLICE("end-users")
 
 struct end_users {
     struct litellm_limits shared;
@@ -31,7 +34,15 @@ static struct litellm_limits end_users_default(struct litellm *l)
     return b;
 }
 
-static struct litellm_limits end_users_widely_shared(struct litellm *l)
+/* The budget of an earlier import holds what was spent here, so no other may replace it. */
+static bool end_users_had_budget(struct litellm *l, struct slice id)
+{
+    return l->from->known != NULL &&
+           strmap_get(l->from->known, LITELLM_FORMAT(l, "budget/%.*s", SLICE_FMT(id))) != NULL;
+}
+
+/* Returns the smallest budget that has more than @n_users users, or NULL. */
+static yyjson_val *end_users_widely_shared(struct litellm *l, size_t n_users)
 {
     yyjson_val *best = NULL;
     struct strmap counts;
@@ -40,7 +51,7 @@ static struct litellm_limits end_users_widely_shared(struct litellm *l)
     LITELLM_EACH (row, litellm_rows(l, LITELLM_END_USERS)) {
         yyjson_val *budget = litellm_parent(l, LITELLM_BUDGETS, row);
         const struct slice id = litellm_text(budget, "budget_id");
-        if (budget != NULL && litellm_count(l, &counts, id) == END_USERS_OWN_MAX + 1) {
+        if (budget != NULL && litellm_count(l, &counts, id) == n_users + 1) {
             const i128 more = litellm_amount(litellm_text(budget, "max_budget")) -
                               litellm_amount(litellm_text(best, "max_budget"));
             const bool is_first = slice_cmp(id, litellm_text(best, "budget_id")) < 0;
@@ -48,7 +59,7 @@ static struct litellm_limits end_users_widely_shared(struct litellm *l)
         }
     }
     strmap_deinit(&counts);
-    return litellm_limits_of(l, NULL, best);
+    return best;
 }
 
 static void end_users_block(struct litellm *l, struct slice user)
@@ -92,7 +103,7 @@ static void end_users_convert(struct litellm *l, const struct end_users *e, yyjs
             litellm_add_account(l, e->budget, id, &(struct litellm_limits){0}, LITELLM_UNLIMITED);
         } else {
             litellm_add_account(l, e->budget, id, &b, own > shared ? own : 0);
-            b.max_budget = own < shared ? b.max_budget : SLICE("");
+            b.max_budget = own < shared || end_users_had_budget(l, b.id) ? b.max_budget : SLICE("");
         }
     }
     b.rpm = end_users_stricter(b.rpm, e->shared.rpm);
@@ -116,8 +127,15 @@ bool litellm_end_users(struct litellm *l, bool has_pinned_owners)
     struct end_users e = {.shared = end_users_default(l)};
 
     e.is_default = litellm_has_limits(&e.shared);
-    e.shared = e.is_default ? e.shared : end_users_widely_shared(l);
-    e.shared.id = SLICE("end-users");
+    if (!e.is_default) {
+        yyjson_val *row = end_users_widely_shared(l, END_USERS_OWN_MAX);
+
+        if (row == NULL && end_users_had_budget(l, END_USERS_ID)) {
+            row = end_users_widely_shared(l, END_USERS_SHARED_MIN);
+        }
+        e.shared = litellm_limits_of(l, NULL, row);
+    }
+    e.shared.id = END_USERS_ID;
     e.shared.is_for_each_user = true;
     e.budget = litellm_add_limits(l, e.shared.id, has_pinned_owners ? &tagged : &all, &e.shared);
     LITELLM_EACH (row, litellm_rows(l, LITELLM_END_USERS)) {

@@ -54,7 +54,8 @@ struct litellm_source {
 #define LITELLM_KEY_NAME "litellm/key_name" /* Such as "sk-...a1b2". */
 #define LITELLM_EMAIL    "litellm/user_email"
 #define LITELLM_ROLE     "litellm/user_role"
-#define LITELLM_METADATA "litellm/metadata" /* A JSON object, without credentials. */
+#define LITELLM_CREATED  "litellm/created_at" /* Only on what the management API has created. */
+#define LITELLM_METADATA "litellm/metadata"   /* A JSON object, without credentials. */
 
 /* The state of a budget that its resource cannot express. Amounts are in picodollars. */
 struct litellm_account {

@@ -301,6 +301,11 @@ static void unused_tell(struct litellm *l, const struct unused_note *note)
 /* LiteLLM's dashboard saves settings in the database, where they override the configuration. */
 static void unused_stored_settings(struct litellm *l)
 {
+    /* These restrictions are converted only if the configuration has them. */
+    static const char converted[] =
+        "*.max_end_user_budget* *.enforce_user_param *.user_header_* "
+        "*.apply_user_budget_to_team_keys *.provider_budget_config *.turn_off_message_logging";
+
     LITELLM_EACH (row, litellm_at(l->tables, "LiteLLM_Config")) {
         const char *section = arena_strdup(&l->arena, litellm_text(row, "param_name"));
         yyjson_val *stored = litellm_json(l, row, "param_value"), *key, *v;
@@ -311,8 +316,10 @@ static void unused_stored_settings(struct litellm *l)
         {
             const struct slice path = LITELLM_FORMAT(l, "%s.%s", section, yyjson_get_str(key));
             const bool restricts =
-                !yyjson_is_false(v) && litellm_matches(unused_restrictions, path);
-            if (!yyjson_is_null(v) && !yyjson_equals(v, litellm_at(l->config, path.p))) {
+                !yyjson_is_false(v) &&
+                (litellm_matches(unused_restrictions, path) || litellm_matches(converted, path));
+            if ((yyjson_get_len(v) > 0 || yyjson_is_bool(v)) &&
+                !yyjson_equals(v, litellm_at(l->config, path.p))) {
                 litellm_report(
                     l, restricts ? LITELLM_WIDER : LITELLM_NOTE, "setting", path,
                     "not imported from the database; copy its value into the configuration");

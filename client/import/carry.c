@@ -17,13 +17,14 @@
 #include "raft/command/cmd.h"
 
 #define CARRY_LOST           "litellm/lost" /* The annotation of a key that step 1 has disabled. */
+#define CARRY_TRIAL_TEAM     "litellm-import-trial" /* It exists only in dry runs. */
 #define CARRY_PART_BYTES     (256u << 10)
 #define CARRY_PROGRESS_EVERY ((size_t)20 * CMD_IMPORTS_MAX)
 
 /* Changes that are sent in parts. After a failure, it sends nothing more. */
 struct carry_batch {
     struct cli *cli;
-    const char *title;
+    const char *title; /* NULL for a dry run. */
     struct buf *body;
     struct jsonw w;
     size_t n;
@@ -133,9 +134,11 @@ static int carry_flush(struct carry_batch *b)
     if (b->body->n > 0 && b->rc == CLI_OK) {
         jsonw_arr_end(&b->w);
         jsonw_obj_end(&b->w);
-        b->rc = cli_call(b->cli, "POST", "/admin/v1/apply", b->body, &reply);
+        b->rc = cli_call(b->cli, "POST",
+                         b->title != NULL ? "/admin/v1/apply" : "/admin/v1/apply?dry_run=true",
+                         b->body, &reply);
     }
-    if (reply != NULL) {
+    if (reply != NULL && b->title != NULL) {
         cli_warn(reply);
         terminal_eprintf("%s: %zu\n", b->title, b->n);
     }
@@ -346,21 +349,64 @@ static bool carry_is_master(yyjson_val *item)
            slice_starts(slice_str(carry_annotation(item, LITELLM_ID, "")), SLICE("master/"));
 }
 
+/* Portals create resources with ids too, which no dump has. A key from a printed file may lack its
+ * owner, and must still be disabled when it is gone. */
+static bool carry_has_imported(const struct carry *c, yyjson_val *item)
+{
+    const bool is_printed =
+        carry_kind(item) == KIND_KEY && carry_annotation(item, LITELLM_CREATED, NULL) == NULL;
+
+    return carry_owns(c, item) &&
+           strcmp(carry_annotation(item, CARRY_OWNER, is_printed ? CARRY_DEFAULT_OWNER : ""),
+                  c->owner) == 0;
+}
+
+/* Only the cluster can tell whether another key has the secret of a new one. */
+static int carry_try_new_keys(struct carry *c, yyjson_val *resources)
+{
+    struct carry_batch b = carry_batch(c, NULL);
+    yyjson_val *team =
+        owned_parse(c->cli, SLICE("{\"kind\":\"team\",\"name\":\"" CARRY_TRIAL_TEAM "\"}"));
+    yyjson_mut_doc *doc = owned_mut_doc(c->cli);
+    yyjson_val *item;
+    size_t i, n;
+
+    yyjson_arr_foreach(resources, i, n, item)
+    {
+        if (carry_kind(item) == KIND_KEY && strmap_get(&c->live, carry_key(c, item)) == NULL) {
+            yyjson_mut_val *spec = yyjson_mut_obj(doc);
+
+            if (b.body->n == 0) {
+                carry_add(&b, team, spec);
+            }
+            merge_put(doc, spec, "team", yyjson_mut_str(doc, CARRY_TRIAL_TEAM));
+            merge_put(doc, spec, "hash", yyjson_val_mut_copy(doc, table_at(item, "spec.hash")));
+            carry_add(&b, item, spec);
+        }
+    }
+    return carry_flush(&b) == CLI_OK
+               ? CLI_OK
+               : cli_fail(b.rc, "nothing was changed. To take over keys from a printed file, first "
+                                "run this command without --apply, and apply its file");
+}
+
 /* Finds the resources that are @lost, and refuses an import that is not safe. */
 static int carry_plan(struct carry *c, yyjson_val *resources, struct strmap *lost)
 {
     size_t i, n, n_wider = c->result.n_wider, n_new = 0, n_common = 0, n_stored = 0;
     const struct strmap_entry *e;
-    bool has_master = false;
+    bool has_master = false, has_other_keys = false;
     yyjson_val *item;
+    int rc;
 
     yyjson_arr_foreach(resources, i, n, item)
     {
         has_master = has_master || carry_is_master(item);
     }
-    for (i = 0; c->result.has_keys && (e = strmap_next(&c->live, &i)) != NULL;) {
-        if (strcmp(carry_annotation(e->value, CARRY_OWNER, CARRY_DEFAULT_OWNER), c->owner) == 0 &&
-            carry_owns(c, e->value) && (has_master || !carry_is_master(e->value))) {
+    for (i = 0; (e = strmap_next(&c->live, &i)) != NULL;) {
+        if (!carry_has_imported(c, e->value)) {
+            has_other_keys = has_other_keys || carry_kind(e->value) == KIND_KEY;
+        } else if (c->result.has_keys && (has_master || !carry_is_master(e->value))) {
             (void)strmap_put(lost, slice_of(e->key, e->key_n), e->value);
             n_stored += carry_kind(e->value) == KIND_KEY && !carry_is_master(e->value);
         }
@@ -388,6 +434,9 @@ static int carry_plan(struct carry *c, yyjson_val *resources, struct strmap *los
             "nothing was changed, because the dump has none of the keys that were imported before. "
             "For another proxy, pass --owner NAME. To disable those keys, pass --owner %s",
             c->owner);
+    }
+    if (has_other_keys && (rc = carry_try_new_keys(c, resources)) != CLI_OK) {
+        return rc;
     }
     if (n_wider > 0 && cli_opt(c->cli, OPT_ALLOW_WIDER) == NULL) {
         return cli_fail(CLI_REFUSED,

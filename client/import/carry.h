@@ -7,7 +7,7 @@
 #include "base/strmap.h"
 #include "client/cli.h"
 
-#define CARRY_OWNER         "litellm/owner" /* The annotation that tells several proxies apart. */
+#define CARRY_OWNER         "litellm/proxy" /* The annotation that tells several proxies apart. */
 #define CARRY_DEFAULT_OWNER "litellm"
 
 struct carry {

@@ -17,6 +17,7 @@
 #include "raft/command/spec_reseal.h"
 
 #define IMPORT_DUMP_BYTES_MAX (256u << 20)
+#define IMPORT_FILE_MIB_MAX   4u /* The largest file that a node applies. */
 #define IMPORT_PROBE_MS       5000
 
 /* A yaml_doc_cb that keeps the first document. */
@@ -74,8 +75,8 @@ static int import_connect(struct cli *cli, yyjson_val **ret)
     (void)local_use_running(&cli->args);
     if (args_env(&cli->args, &ignored) == 0 && http_init(&cli->http, &cli->args, &ignored) == 0) {
         cli->http.timeout_ms = IMPORT_PROBE_MS;
-        if (cli_peek(cli, "/admin/v1/ratecards?limit=1", NULL) ==
-            200) { /* It has all the kinds, and a quorum. */
+        /* A cluster that answers this has all the kinds, and a quorum. */
+        if (cli_peek(cli, "/admin/v1/ratecards?limit=1", NULL) == 200) {
             (void)cli_peek(cli, "/admin/v1/cluster", ret);
         }
         cli->http.timeout_ms = 0;
@@ -165,6 +166,12 @@ static void import_print(struct carry *c, yyjson_val *resources, yyjson_val *clu
         }
         output_add_resource(out, owned_doc(c->cli, yyjson_mut_val_imut_copy(copy, NULL)));
         owned_release(c->cli, mark);
+    }
+    if (out->n > IMPORT_FILE_MIB_MAX << 20) {
+        (void)cli_fail(CLI_OK,
+                       "warning: `quoratectl apply` takes at most %u MiB; split this file, or "
+                       "import with --apply",
+                       IMPORT_FILE_MIB_MAX);
     }
     output_flush(out);
     if (has_variables) {

@@ -82,24 +82,25 @@ static bool merge_is_covered(yyjson_mut_val *name, yyjson_mut_val *patterns)
     return false;
 }
 
-static yyjson_mut_val *merge_models(yyjson_mut_doc *doc, yyjson_mut_val *a, yyjson_mut_val *b)
+static yyjson_mut_val *merge_models(const struct merge *m, yyjson_mut_val *a, yyjson_mut_val *b)
 {
-    yyjson_mut_val *both = yyjson_mut_arr(doc), *lists[] = {a, b}, *name;
+    yyjson_mut_val *both = yyjson_mut_arr(m->doc), *lists[] = {a, b}, *name;
     size_t i, n;
 
-    if (yyjson_mut_arr_size(a) == 0 || yyjson_mut_arr_size(b) == 0) {
-        return yyjson_mut_arr_size(a) == 0 ? b : a;
-    }
     for (size_t side = 0; side < 2; side++) {
+        /* A key's empty list allows every model, and a team's allows none. */
+        if (m->kind == KIND_KEY ? yyjson_mut_arr_size(lists[side]) == 0 : lists[side] == NULL) {
+            return lists[1 - side];
+        }
         yyjson_mut_arr_foreach(lists[side], i, n, name)
         {
             if (merge_is_covered(name, lists[1 - side]) && !merge_is_covered(name, both)) {
-                (void)yyjson_mut_arr_add_str(doc, both, merge_text(name));
+                (void)yyjson_mut_arr_add_str(m->doc, both, merge_text(name));
             }
         }
     }
-    if (yyjson_mut_arr_size(both) == 0) { /* An empty list would allow every model. */
-        (void)yyjson_mut_arr_add_str(doc, both, "no-default-models");
+    if (yyjson_mut_arr_size(both) == 0 && m->kind == KIND_KEY) {
+        (void)yyjson_mut_arr_add_str(m->doc, both, "no-default-models");
     }
     return both;
 }
@@ -119,9 +120,8 @@ static yyjson_mut_val *merge_stricter(const struct merge *m, const char *name, y
     int64_t live_ms, wanted_ms;
     i128 ours, theirs;
 
-    if (strcmp(name, "models") == 0 &&
-        (m->kind == KIND_KEY || m->kind == KIND_TEAM || m->kind == KIND_ORG)) {
-        return merge_models(m->doc, wanted, live);
+    if (strcmp(name, "models") == 0 && (m->kind == KIND_KEY || m->kind == KIND_TEAM)) {
+        return merge_models(m, wanted, live);
     }
     if (strcmp(name, "expires") == 0 && civil_parse_any(merge_text(live), &live_ms) == 0 &&
         civil_parse_any(merge_text(wanted), &wanted_ms) == 0) {

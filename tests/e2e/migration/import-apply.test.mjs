@@ -6,17 +6,12 @@ import path from 'node:path';
 import test from 'node:test';
 import { addImport, checkImport } from '../../fixtures/sample-import.mjs';
 import { Cluster } from '../lib/cluster.mjs';
-import { key, runImport } from '../lib/litellm-import.mjs';
+import { copyOf, key, runImport } from '../lib/litellm-import.mjs';
 import { provider } from '../lib/provider.mjs';
 
 // Each request costs 0.01 USD, and its answer is the credential that the vendor got.
 const chat = ({ headers }) => ({ choices: [{ index: 0, message: { role: 'assistant', content: headers.authorization.slice(7) }, finish_reason: 'stop' }],
   usage: { prompt_tokens: 5, completion_tokens: 5, total_tokens: 10 } });
-
-function copyOf([name, rows]) {
-  const columns = [...new Set(rows.flatMap(Object.keys))];
-  return `COPY public."LiteLLM_${name}" (${columns.join(', ')}) FROM stdin;\n${rows.map((r) => `${columns.map((c) => r[c] ?? '\\N').join('\t')}\n`).join('')}\\.\n`;
-}
 
 async function proxy(t, nodes = 1) {
   delete process.env.VENDOR_API_KEY;
@@ -178,6 +173,71 @@ test('a printed file has no credential in the clear, and --apply can follow it',
     await assert.rejects(cluster.admin('POST', 'spending/import', { accounts: [{ budget: 'web-once', ...bad }] }), /: 400 /);
   }
   await assert.rejects(cluster.admin('POST', 'apply', { resources: [{ kind: 'team', name: 'shop', spec: {}, if_revision: 0 }] }), /: 409 /);
+});
+
+test('keys without ids stop the import, until a new file has marked them', async (t) => {
+  const { cluster, at, attempt, run, ask, spent } = await proxy(t);
+  await cluster.apply({ kind: 'team', name: 'shop', spec: {} }, { kind: 'key', name: 'web', spec: { team: 'shop', hash: key('web').token } });
+  assert.match((await attempt('--apply')).err, /already used by the key web[^]*nothing was changed.*without --apply/);
+  fs.writeFileSync(at('cluster.yaml'), (await attempt()).out);
+  assert.equal((await cluster.ctl('apply', '-f', at('cluster.yaml'))).code, 0);
+  await run();
+  assert.deepEqual((await cluster.admin('GET', 'teams')).items.map((team) => team.name), ['shop']);
+  assert.deepEqual([await spent('web-once'), await ask('web')], ['2', 'first-credential']);
+});
+
+test('a repeat keeps rights and spending when their form changes', async (t) => {
+  const { cluster, config, tables, run, spec, spent } = await proxy(t);
+  const [web, job] = tables.VerificationToken, gateway = cluster.gatewayUrl(cluster.nodes[0]);
+  const get = (where, token) => fetch(`${gateway}/${where}`, { headers: { authorization: `Bearer ${token}` } });
+  const token = fs.readFileSync(path.join(cluster.dir, 'admin.token'), 'utf8').trim();
+  config.litellm_settings = {};
+  web.model_max_budget = '{"a": {"budget_limit": 1, "time_period": "1d"}}';
+  await cluster.admin('PUT', 'settings/management', { serve: true });
+  await run();
+
+  await t.test("a key's id does not authenticate", async () => {
+    assert.deepEqual([(await get('key/info', 'sk-web')).status, (await get('key/info', web.token)).status], [200, 401]);
+  });
+
+  await t.test('a portal finds imported rules, and keeps its own keys', async () => {
+    assert.deepEqual(Object.keys((await (await get('key/info?key=sk-web', token)).json()).info.model_max_budget), ['a']);
+    const made = await (await fetch(`${gateway}/key/generate`, { method: 'POST', body: '{"team_id": "t1", "max_budget": 1}',
+      headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' } })).json();
+    assert.doesNotMatch(await run('--allow-wider'), /disabled|no longer has/);
+    assert.equal((await get('key/info', made.key)).status, 200);
+  });
+
+  await t.test('a team without models gets none back', async () => {
+    await cluster.admin('PATCH', 'teams/shop', { models: [] });
+    tables.TeamTable[0].models = '{a}';
+    await run();
+    assert.deepEqual((await spec('teams/shop')).models, []);
+  });
+
+  await t.test('a budget stays when its users pass 1,000, in both directions', async () => {
+    const [ada] = tables.EndUserTable;
+    for (const [others, total] of [[1000, 1], [101, 2]]) {
+      tables.EndUserTable = [{ ...ada, spend: total }, ...Array.from({ length: others }, (_, i) => ({ user_id: `u${i}`, budget_id: 'free' }))];
+      await run('--allow-wider');
+      assert.deepEqual([await spent('ada-once'), await spent('end-users-once%2Fada')], [`${total}`, `${total}`]);
+    }
+  });
+
+  await t.test('a key follows its new team', async () => {
+    tables.TeamTable.push({ team_id: 't2' });
+    job.team_id = 't2';
+    await run();
+    assert.equal((await spec('keys/job')).team, 't2');
+  });
+
+  await t.test('a budget keeps its spending in a new window', async () => {
+    for (const duration of ['30d', '3d', null]) {
+      web.budget_duration = duration;
+      await run();
+      assert.equal(await spent('web-once'), '2', duration);
+    }
+  });
 });
 
 test('an interrupted import leaves new keys disabled, and can be repeated', async (t) => {

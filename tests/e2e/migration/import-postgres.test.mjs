@@ -50,6 +50,7 @@ const TEAMS = `
   INSERT INTO "LiteLLM_UserTable" (user_id, teams) VALUES ('owner', '{t1}');
   INSERT INTO "LiteLLM_TeamMembership" (user_id, team_id) VALUES ('owner', 't1');
   INSERT INTO "LiteLLM_EndUserTable" (user_id, budget_id, spend) VALUES ('spent', 'free', 5), ('customer', 'paid', 7);
+  INSERT INTO "LiteLLM_Config" (param_name, param_value) VALUES ('router_settings', '{"num_retries": 5}');
   INSERT INTO "LiteLLM_ProxyModelTable" (model_id, model_name, litellm_params, created_by, updated_by) VALUES ('m', 'stored', '{}', '', '');`;
 const crowd = (n) => `
   INSERT INTO "LiteLLM_VerificationToken" (token, key_alias, team_id, user_id, max_budget, budget_duration, budget_reset_at, spend, rpm_limit, metadata)
@@ -82,7 +83,8 @@ async function site(t, db) {
   const ofNode = (file) => fs.readFileSync(`/proc/${node.process.pid}/${file}`, 'utf8');
   return {
     async run(script) {
-      const { stdout } = await promisify(execFile)(python('litellm'), ['-c', MEASURE, script], options);
+      const { stdout, stderr } = await promisify(execFile)(python('litellm'), ['-c', MEASURE, script], options);
+      if (script === importing) assert.match(stderr, /router_settings.num_retries: not imported from the database/);
       const [clientSeconds, clientMiB] = stdout.split(' ').map(Number), stat = ofNode('stat').split(' ');
       return { clientSeconds, clientMiB, nodeSeconds: (Number(stat[13]) + Number(stat[14])) / 100, nodeMiB: /VmHWM:\s*(\d+)/.exec(ofNode('status'))[1] / 1024 };
     },

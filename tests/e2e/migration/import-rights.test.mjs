@@ -58,8 +58,20 @@ test('the report starts with what became wider, and groups keys', (t) => {
 
 test('an allowlist that is too long is reported as wider', (t) => {
   const models = Array.from({ length: 257 }, (_, i) => model(`m${i}`, 'http://127.0.0.1:1'));
-  assert.deepEqual(convert(t, { VerificationToken: [key('k')] }, { model_list: models }).wider,
-    ['key k: can now call models outside model_list']);
+  const r = convert(t, { VerificationToken: [key('k')] }, { model_list: models });
+  assert.deepEqual(r.wider, ['key k: can now call models outside model_list']);
+  assert.match(r.err, /team litellm: `models` cannot hold over 256 names/);
+});
+
+test("a restriction from LiteLLM's dashboard is reported as wider", (t) => {
+  const r = convert(t, { Config: [{ param_name: 'general_settings', param_value: json({ enforce_user_param: true, allowed_ips: [] }) }] });
+  assert.deepEqual(r.wider.map((line) => line.split(':')[0]), ['setting general_settings.enforce_user_param']);
+});
+
+test('a file that is too large to apply gets a warning', (t) => {
+  const metadata = json({ n: Array(7).fill(0) }).replaceAll('0', '1'.repeat(1100));
+  const r = convert(t, { VerificationToken: Array.from({ length: 550 }, (_, i) => key(`k${i}`, { metadata })) });
+  assert.match(r.err, /takes at most 4 MiB; split this file, or import with --apply/);
 });
 
 test('the conversion and the comparison agree on random databases', (t) => {

@@ -16,7 +16,7 @@
 #define ADAPTER_FORMAT(c, ...) slice_str(arena_printf(&(c)->arena, __VA_ARGS__))
 #define ADAPTER_IS_OFF \
     "Management is off. An admin turns it on with `quoratectl set setting management serve=true`."
-#define ADAPTER_CREATED "litellm/created_at"
+#define ADAPTER_CREATED LITELLM_CREATED
 #define ADAPTER_MODELS  "litellm/models" /* The list as it was sent, if `models` differs from it. */
 
 struct adapter_call {
