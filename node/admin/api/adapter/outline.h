@@ -1,5 +1,5 @@
-/* Writes a response that nests lists of any length, such as teams with their keys. A table describes
- * it, and a listing follows that table one resource at a time. */
+/* Writes a response that nests lists of any length, such as teams with their keys. A table
+ * describes it, and a listing follows that table one resource at a time. */
 #ifndef NODE_ADMIN_API_ADAPTER_OUTLINE_H_
 #define NODE_ADMIN_API_ADAPTER_OUTLINE_H_
 

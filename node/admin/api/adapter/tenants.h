@@ -1,5 +1,5 @@
-/* What the routes for teams, users and members share. A membership is a `user` resource of the team,
- * whose annotations name the team, the user and the role. */
+/* What the routes for teams, users and members share. A membership is a `user` resource of the
+ * team, whose annotations name the team, the user and the role. */
 #ifndef NODE_ADMIN_API_ADAPTER_TENANTS_H_
 #define NODE_ADMIN_API_ADAPTER_TENANTS_H_
 
@@ -18,7 +18,7 @@ bool tenants_need(struct call *c, enum kind k, struct slice id, struct adapter_o
 bool tenants_find(struct call *c, enum kind k, struct slice id, struct adapter_object *ret);
 bool tenants_find_member(struct call *c, struct slice team, struct slice user,
                          struct adapter_object *ret);
-/* Returns the id of the user whom `user_id` or `user_email` names. An unknown address is its own id. */
+/* Returns the id that `user_id` or `user_email` stands for. An unknown address is its own id. */
 struct slice tenants_user_id(struct call *c, yyjson_val *fields);
 struct slice tenants_owner_id(struct call *c, const struct adapter_object *o);
 /* Returns the body's member @name as a list. If that is too long, it fails the call. */
@@ -34,7 +34,7 @@ void tenants_put_caps(struct call *c, const struct adapter_owner *o, yyjson_val 
 /* Queues a membership with the caps in @fields, or returns false if it exists. */
 bool members_join(struct call *c, const struct adapter_object *team, struct slice user,
                   struct slice role, yyjson_val *fields);
-/* Does so for a list of LiteLLM's Member, and creates missing users. Returns how many have joined. */
+/* Does so for a list of LiteLLM's Member, and creates missing users. Returns how many joined. */
 size_t members_join_all(struct call *c, const struct adapter_object *team, yyjson_val *list,
                         yyjson_val *fields);
 

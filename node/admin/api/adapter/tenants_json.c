@@ -52,7 +52,8 @@ static void tenants_write_member(struct call *c, struct jsonw *w,
         jsonw_kstr(w, "budget_source", "custom");
         jsonw_kraw(w, "litellm_budget_table", caps);
     } else {
-        jsonw_items(w, SLICE("\"budget_source\":\"none\",\"litellm_budget_table\":null"));
+        jsonw_kstr(w, "budget_source", "none");
+        jsonw_kraw(w, "litellm_budget_table", SLICE("null"));
     }
 }
 
@@ -168,29 +169,45 @@ static bool tenants_lists_key(struct call *c, const struct adapter_object *key)
 #define LIST(key, k, ...) {.name = (key), .kind = (k), __VA_ARGS__}
 #define FIELDS(writer)    {.write = (writer)}
 #define KEYS(owner) \
-    LIST("keys", KIND_KEY, .by = (owner), .filter = tenants_lists_key, .parts = PARTS(FIELDS(adapter_write_key)))
-#define MEMBERS LIST("team_memberships", KIND_USER, .by = LITELLM_TEAM, .parts = PARTS(FIELDS(tenants_write_member)))
-#define TEAM    FIELDS(tenants_write), LIST("members_with_roles", KIND_USER, .by = LITELLM_TEAM, .write = tenants_write_role)
-#define USER    FIELDS(tenants_write), LIST("teams", KIND_USER, .by = LITELLM_USER, .write = tenants_write_team_id)
+    LIST("keys", KIND_KEY, .by = (owner), .filter = tenants_lists_key, \
+         .parts = PARTS(FIELDS(adapter_write_key)))
+#define MEMBERS LIST("team_memberships", KIND_USER, .by = LITELLM_TEAM, \
+                     .parts = PARTS(FIELDS(tenants_write_member)))
+#define TEAM    FIELDS(tenants_write), \
+    LIST("members_with_roles", KIND_USER, .by = LITELLM_TEAM, .write = tenants_write_role)
+#define USER    FIELDS(tenants_write), \
+    LIST("teams", KIND_USER, .by = LITELLM_USER, .write = tenants_write_team_id)
 
 static const struct outline_part
     tenants_team = OBJECT(NULL, TEAM),
     tenants_team_update = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("data", TEAM)),
-    tenants_team_info = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("team_info", TEAM), KEYS(LITELLM_TEAM), MEMBERS),
+    tenants_team_info = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("team_info", TEAM),
+                               KEYS(LITELLM_TEAM), MEMBERS),
     tenants_team_list = LIST(NULL, KIND_TEAM, .by = LITELLM_ID, .filter = tenants_lists_team,
                              .parts = PARTS(TEAM, KEYS(LITELLM_TEAM), MEMBERS)),
-    tenants_team_page = OBJECT(NULL, LIST("teams", KIND_TEAM, .by = LITELLM_ID, .filter = tenants_lists_team,
-                                          .parts = PARTS(TEAM), .page_size = 10)),
+    tenants_team_page = OBJECT(NULL,
+        LIST("teams", KIND_TEAM, .by = LITELLM_ID, .filter = tenants_lists_team,
+             .parts = PARTS(TEAM), .page_size = 10)),
     tenants_member = OBJECT(NULL, FIELDS(tenants_write_member)),
     tenants_member_add = OBJECT(NULL, TEAM, FIELDS(tenants_write_added)),
     tenants_user = OBJECT(NULL, USER),
     tenants_user_new = OBJECT(NULL, USER, FIELDS(tenants_write_secret)),
     tenants_user_update = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("data", USER)),
-    tenants_user_info = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("user_info", USER), KEYS(LITELLM_USER),
-                               LIST("teams", KIND_USER, .by = LITELLM_USER, .write = tenants_write_own_team)),
-    tenants_user_page = OBJECT(NULL, LIST("users", KIND_USER, .by = LITELLM_ID, .filter = tenants_lists_user,
-                                          .parts = PARTS(USER), .page_size = 25));
+    tenants_user_info = OBJECT(NULL,
+        FIELDS(tenants_write_id), OBJECT("user_info", USER), KEYS(LITELLM_USER),
+        LIST("teams", KIND_USER, .by = LITELLM_USER, .write = tenants_write_own_team)),
+    tenants_user_page = OBJECT(NULL,
+        LIST("users", KIND_USER, .by = LITELLM_ID, .filter = tenants_lists_user,
+             .parts = PARTS(USER), .page_size = 25));
 /* clang-format on */
+#undef PARTS
+#undef OBJECT
+#undef LIST
+#undef FIELDS
+#undef KEYS
+#undef MEMBERS
+#undef TEAM
+#undef USER
 
 static void tenants_respond(struct call *c, enum kind k, struct slice id,
                             const struct outline_part *root)
@@ -265,6 +282,12 @@ void adapter_list_none(struct call *c)
 {
     const char *name = c->input.row->returns;
 
-    buf_add_str(&c->out, name != NULL ? arena_printf(&c->arena, "{\"%s\":[]}", name) : "[]");
+    if (name != NULL) {
+        jsonw_obj(&c->adapter->w);
+        jsonw_kraw(&c->adapter->w, name, SLICE("[]"));
+        jsonw_obj_end(&c->adapter->w);
+    } else {
+        jsonw_raw(&c->adapter->w, SLICE("[]"));
+    }
     call_reply(c, 200);
 }
