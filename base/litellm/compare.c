@@ -368,7 +368,7 @@ static void compare_model(struct compare *c, struct compare_models *m, struct sl
     }
 }
 
-/* Tries every name that the proxy serves or that one of the key's lists has, and one that neither. */
+/* Tries every name that the proxy serves or that the key's lists have, and an unknown one. */
 static void compare_models(struct compare *c, yyjson_val *key, yyjson_val *spec,
                            yyjson_val *team_spec)
 {
@@ -494,9 +494,6 @@ void litellm_compare(struct litellm *l, yyjson_val *resources)
     const struct strmap_entry *e;
 
     arena_init(&c.arena, NULL);
-    for (size_t i = 0; i < ARRAY_LEN(maps); i++) {
-        strmap_init(maps[i]);
-    }
     for (struct litellm_served *s = l->served; s != NULL; s = s->next) {
         (void)strmap_put(&c.served, s->name, s);
     }

@@ -9,7 +9,7 @@
 #define LITELLM_PROXY_USER "litellm-proxy-budget" /* Its row has the whole proxy's spending. */
 /* Keys without a pinned owner get this tag, which keeps owners out of the end users' rules. */
 #define LITELLM_END_USER_TAG "tag.end-users"
-#define LITELLM_UNLIMITED    ((i128)1000000000 * PUSD_PER_USD) /* The override that lifts a limit. */
+#define LITELLM_UNLIMITED    ((i128)1000000000 * PUSD_PER_USD) /* This override lifts a limit. */
 
 /* Iterates over the elements of an array, which may be NULL. */
 #define LITELLM_EACH(v, array)                                                                 \

@@ -50,7 +50,7 @@ struct litellm_source {
 #define LITELLM_ALIAS    "litellm/alias"
 #define LITELLM_USER     "litellm/user_id" /* The owner of a key. */
 #define LITELLM_TEAM     "litellm/team_id"
-#define LITELLM_OWNER    "litellm/owner" /* Of a rule for one model or window: the main rule's id. */
+#define LITELLM_OWNER    "litellm/owner"    /* The main rule of a rule for one model or window. */
 #define LITELLM_KEY_NAME "litellm/key_name" /* Such as "sk-...a1b2". */
 #define LITELLM_EMAIL    "litellm/user_email"
 #define LITELLM_ROLE     "litellm/user_role"

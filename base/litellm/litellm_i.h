@@ -11,7 +11,7 @@
 #define LITELLM_BYTES_MAX (1024u << 20) /* The largest tables, resources and report. */
 /* Returns formatted text in the converter's arena. */
 #define LITELLM_FORMAT(l, ...) slice_str(arena_printf(&(l)->arena, __VA_ARGS__))
-#define LITELLM_SAVED          "from_model_info" /* Marks the litellm_params that saved_models.c added. */
+#define LITELLM_SAVED          "from_model_info" /* Marks the litellm_params of a saved model. */
 #define LITELLM_SAVE_MODELS    "save the response of GET /model/info, and pass it with --model-info"
 
 enum litellm_section { LITELLM_WIDER, LITELLM_NARROWER, LITELLM_NOTE, LITELLM_SECTIONS_N_ };
@@ -175,8 +175,8 @@ struct slice litellm_guess_vendor(struct slice model);
 
 /* Writes a provider's `api_key`, unless @key is empty. It may be "os.environ/X". */
 void litellm_put_key(struct litellm *l, struct jsonw *w, struct slice key);
-/* Returns @key, which was built around the setting @part. If that would print a variable's value, it
- * returns a reference to another variable instead, and a note says to set that to @form. */
+/* Returns @key, which was built around the setting @part. If that would print a variable's value,
+ * it returns a reference to another variable instead, and a note says to set that to @form. */
 struct slice litellm_combined_key(struct litellm *l, struct slice key, struct slice part,
                                   const char *form);
 /* Resolves @text for a URL or header named @field, which nodes store in the clear. Returns "", with
@@ -193,7 +193,7 @@ yyjson_val *litellm_param(struct litellm *l, const struct deployment *d, const c
 /* Looks at a member of router_settings, or else of litellm_settings. */
 yyjson_val *litellm_setting(struct litellm *l, const char *key);
 
-/* Replaces the JSON text @config with one that also has the deployments of the saved /model/info. */
+/* Replaces the JSON text @config with one that also has the deployments of a saved /model/info. */
 int litellm_with_saved_models(struct litellm *l, struct slice *config, struct errmsg *err);
 void litellm_report_unsaved_models(struct litellm *l);
 /* These write a team's logging and retention, and a key's `user_header`. */

@@ -1,4 +1,4 @@
-/* Converts organizations, teams, users, memberships and keys, with their budgets and rate limits. */
+/* Converts organizations, teams, users, memberships and keys, with their budgets and limits. */
 #include "base/crypto.h"
 #include "base/litellm/database_i.h"
 

@@ -281,14 +281,18 @@ static int carry_resources(struct carry *c, yyjson_val *resources, bool is_last)
     yyjson_val *item;
     size_t i, n;
 
-    yyjson_arr_foreach(resources, i, n, item)
-    {
-        yyjson_val *live = strmap_get(&c->live, carry_key(c, item));
+    /* A node rebuilds all rate limits after each part that has one, so they come together. */
+    for (int round = 0; round < 2; round++) {
+        yyjson_arr_foreach(resources, i, n, item)
+        {
+            yyjson_val *live = strmap_get(&c->live, carry_key(c, item));
 
-        if (b.rc == CLI_OK && (live == NULL || carry_owns(c, live))) {
-            carry_merge(c, &b, item, live, is_last);
+            if (b.rc == CLI_OK && (carry_kind(item) == KIND_LIMIT) == (round == 1) &&
+                (live == NULL || carry_owns(c, live))) {
+                carry_merge(c, &b, item, live, is_last);
+            }
+            owned_release(c->cli, mark);
         }
-        owned_release(c->cli, mark);
     }
     return carry_flush(&b);
 }

@@ -1,5 +1,5 @@
-/* The import litellm command. It reports the differences on stderr, and then either prints a cluster
- * file or, with --apply, carries the import out (carry.h). */
+/* The import litellm command. It reports the differences on stderr, and then either prints a
+ * cluster file or, with --apply, carries the import out (carry.h). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -157,6 +157,8 @@ static void import_print(struct carry *c, yyjson_val *resources, yyjson_val *clu
         yyjson_mut_val *copy = yyjson_val_mut_copy(doc, item),
                        *spec = yyjson_mut_obj_get(copy, "spec");
 
+        /* A file must not have even the last characters of a key. */
+        merge_put(doc, yyjson_mut_obj_get(spec, ANNOTATIONS), LITELLM_KEY_NAME, NULL);
         if (level >= ANNOTATIONS_LEVEL) {
             carry_annotate(c, item, doc, spec);
         }
