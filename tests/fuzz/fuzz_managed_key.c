@@ -1,6 +1,7 @@
 /* The input is a list of request bodies. The first creates a key, and the others update it. Unless a
  * call is refused, the key has its budget, and its description is valid JSON. The same list
- * then joins a team as its members. */
+ * then joins a team as its members, and the input is tried as a date of the spend logs. */
+#include "node/admin/api/adapter/spending.h"
 #include "node/admin/api/adapter/tenants.h"
 #include "raft/state/fsm_i.h"
 
@@ -39,6 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct adapter_call adapter = {0};
     struct call c = {.listing = &listing, .adapter = &adapter};
     struct adapter_object key = {0};
+    int64_t ms = 0;
 
     arena_init(&c.arena, NULL);
     c.input = (struct input){.arena = &c.arena, .ignored = SLICE("")};
@@ -64,6 +66,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         adapter.spend = NULL;
     }
     join_team(&c, adapter_parse(&c, slice_of((const char *)data, n)));
+    c.input.query = slice_str(arena_join(&c.arena, SLICE("at="), slice_of((const char *)data, n)));
+    ASSERT(!spending_time(&c, "at", &ms) || ms >= 0);
     arena_deinit(&c.arena);
     fsm_free(listing.clone);
     return 0;

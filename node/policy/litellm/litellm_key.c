@@ -23,7 +23,12 @@ static void key_amount(struct jsonw *w, const char *name, i128 amount, int decim
     jsonw_kraw(w, name, slice_str(amount < 0 ? "null" : amount_text(amount, decimals, text)));
 }
 
-static void key_time(struct jsonw *w, const char *name, int64_t at_ms)
+void litellm_key_write_usd(struct jsonw *w, const char *name, i128 pusd)
+{
+    key_amount(w, name, pusd, 12);
+}
+
+void litellm_key_write_time(struct jsonw *w, const char *name, int64_t at_ms)
 {
     char text[CIVIL_TEXT_BYTES] = "";
 
@@ -61,7 +66,7 @@ void litellm_key_write_budget(struct jsonw *w, const struct litellm_key_budget *
     key_amount(w, "max_budget", b->spec != NULL && b->spec->mode == SPEC_MODE_HARD ? b->limit : -1,
                12);
     key_text(w, "budget_duration", slice_str(durations[every]), slice_str(rolling));
-    key_time(w, "budget_reset_at", b->resets_at_ms);
+    litellm_key_write_time(w, "budget_reset_at", b->resets_at_ms);
 }
 
 /* Anyone who may change the key can put any text there. */
@@ -91,7 +96,7 @@ void litellm_key_write(struct jsonw *w, const struct view *v, const struct view_
         jsonw_slice(w, k->spec.models[i]);
     }
     jsonw_arr_end(w);
-    key_time(w, "expires", k->spec.expires_ms);
+    litellm_key_write_time(w, "expires", k->spec.expires_ms);
     jsonw_kbool(w, "blocked", k->spec.disabled || k->spec.revoked);
     key_amount(w, "rpm_limit", view_key_rate(v, k, METER_REQUESTS_MINUTE), 0);
     key_amount(w, "tpm_limit", view_key_rate(v, k, METER_TOKENS_MINUTE), 0);

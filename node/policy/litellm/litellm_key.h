@@ -19,5 +19,7 @@ void litellm_key_write_budget(struct jsonw *w, const struct litellm_key_budget *
 /* @user is the owner, unless an annotation names one. */
 void litellm_key_write(struct jsonw *w, const struct view *v, const struct view_key *k,
                        const struct spec_annotations *notes, struct slice user);
+void litellm_key_write_usd(struct jsonw *w, const char *name, i128 pusd); /* Null if negative. */
+void litellm_key_write_time(struct jsonw *w, const char *name, int64_t at_ms); /* Null if 0. */
 
 #endif /* NODE_POLICY_LITELLM_LITELLM_KEY_H_ */

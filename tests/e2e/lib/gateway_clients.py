@@ -1,4 +1,4 @@
-"""Calls the gateway with other gateways' Python clients, and prints the results for gateway-clients.test.mjs."""
+"""Calls the gateway with other gateways' Python clients, and prints the results for the tests in ../migration."""
 import io
 import json
 import os
@@ -60,6 +60,20 @@ def by_openrouter() -> dict[str, object]:
     }
 
 
+def by_litellm_reports() -> dict[str, object]:
+    from litellm.proxy._types import LiteLLM_SpendLogs
+    from litellm.proxy.client import Client
+    from litellm.types.proxy.management_endpoints.common_daily_activity import SpendAnalyticsPaginatedResponse
+
+    http = Client(base_url=URL, api_key=KEY).http
+    spent = {"logs": sum(LiteLLM_SpendLogs(**row).spend for row in http.request("GET", "/spend/logs"))}
+    for kind in ("user", "team"):
+        body = http.request("GET", f"/{kind}/daily/activity?start_date=2020-01-01&end_date=2999-01-01")
+        report = SpendAnalyticsPaginatedResponse.model_validate(body, extra="forbid")
+        spent[kind] = sum(e.metrics.spend for day in report.results for e in day.breakdown.entities.values())
+    return {name: round(usd * 1e6) for name, usd in spent.items()}
+
+
 def by_portkey() -> dict[str, object]:
     from portkey_ai import Portkey
 
@@ -74,4 +88,4 @@ def by_portkey() -> dict[str, object]:
 
 
 sys.addaudithook(block_other_hosts)
-print(json.dumps({"litellm": by_litellm, "openrouter": by_openrouter, "portkey": by_portkey}[sys.argv[1]]()))
+print(json.dumps(globals()["by_" + sys.argv[1].replace("-", "_")]()))

@@ -247,8 +247,7 @@ static void queries_open(struct call *c, const char *own, struct jsonw *w)
     }
 }
 
-static void queries_write_term(struct jsonw *w, struct slice field, const char *op,
-                               struct slice value)
+void queries_write_term(struct jsonw *w, struct slice field, const char *op, struct slice value)
 {
     jsonw_obj(w);
     jsonw_kslice(w, "field", field);

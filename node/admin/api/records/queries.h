@@ -9,6 +9,8 @@
 bool queries_read_content(const struct statement *s);
 /* Responds with the outcome of a query that has failed. */
 void queries_refuse(struct call *c, int status, const struct errmsg *err);
+/* Writes one comparison of a filter. */
+void queries_write_term(struct jsonw *w, struct slice field, const char *op, struct slice value);
 /* Writes @row as the caller may see it. */
 void queries_write_row(const struct call *c, struct jsonw *w, const struct row *row, bool content);
 
