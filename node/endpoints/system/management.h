@@ -1,4 +1,5 @@
-/* Recognizes requests for LiteLLM's and OpenRouter's management APIs, which the admin API serves. */
+/* Recognizes requests for LiteLLM's and OpenRouter's management APIs, which the admin API
+ * serves. */
 #ifndef NODE_ENDPOINTS_SYSTEM_MANAGEMENT_H_
 #define NODE_ENDPOINTS_SYSTEM_MANAGEMENT_H_
 

@@ -57,7 +57,7 @@ test("Buttercup's job gets a key with the master key, and its agents stop at the
   await cluster.until('the logs add up', async () => {
     const logs = await ok(`/spend/logs?api_key=${sha256(key)}`, undefined, { token });
     return logs.reduce((sum, row) => sum + row.spend, 0).toFixed(6) === '0.150000';
-  }, 15000);
+  });
   assert.deepEqual(await ok('/key/delete', { keys: [key] }, { token }), { deleted_keys: [key] });
   await cluster.admin('DELETE', 'tokens/master');
   assert.equal((await ask('/key/list', undefined, { token })).status, 401);
@@ -92,6 +92,8 @@ test('spending counts without a limit, and survives changes of the limit', async
   for (const node of cluster.nodes) assert.equal((await chat(key, node)).status, 200);
   await hasSpent(key, 0.03);
   has(await ok('/key/update', { key, max_budget: null }), { spend: 0.03, max_budget: null });
+  has(await ok('/key/update', { key, max_budget: 0.1 + 0.2, budget_duration: '10d' }), { spend: 0.03, max_budget: 0.3 });
+  has(await ok('/key/update', { key, max_budget: 1e-7 }), { max_budget: 1e-7 });
   has(await ok('/key/update', { key, spend: 3, budget_duration: '365d' }), { spend: 3, budget_duration: '365d' });
 });
 
@@ -101,6 +103,7 @@ test('null removes a field, omission keeps it, and so does what an admin has add
     model_tpm_limit: { 'My model': 40 }, model_max_budget: { chat: { budget_limit: 1, time_period: '1d' } } };
   const { key, ...made } = await ok('/key/generate', { ...fields, duration: '1mo', guardrails: [], budget_id: null });
   has(made, { ...fields, token: sha256(key), token_id: sha256(key), team_id: null, key_name: `sk-...${key.slice(-4)}` });
+  assert.deepEqual(await ok('/key/update', { key, ...await info(key) }), { key, ...made }, 'what was read can be written back');
   const [{ name }] = await rulesOf('keys', made.token);
   await cluster.admin('PATCH', `keys/${name}`, { max_output_tokens: 9 });
   has(await ok('/key/update', { key_alias: 'full', rpm_limit: 11 }), { ...fields, rpm_limit: 11, expires: made.expires });
@@ -196,6 +199,7 @@ test('a killed leader leaves no key without its budget', async () => {
 
 test('without the setting, both ports refuse', async () => {
   assert.equal((await ask('/key/list', undefined, { headers: {} })).status, 401);
+  assert.doesNotMatch(JSON.stringify(await cluster.admin('GET', 'audit?limit=10000')) + cluster.logs(), /\bsk-[\w-]{12}/, 'no secret was logged');
   await cluster.admin('DELETE', 'settings/management');
   await cluster.caughtUp();
   refused(await ask('/key/generate', {}), 403, /set setting management serve=true/);

@@ -2,8 +2,8 @@
  * which resources stand for their objects.
  *
  * A handler that writes only queues changes, and ends with adapter_commit(). It runs again after a
- * conflict, so it must have no other effects. In the `fields` of a request, null removes a value and
- * omission keeps it. All results are in the call's arena.
+ * conflict, so it must have no other effects. In the `fields` of a request, null removes a value
+ * and omission keeps it. All results are in the call's arena.
  * Thread: Raft loop. What only reads also works in a listing. */
 #ifndef NODE_ADMIN_API_ADAPTER_ADAPTER_H_
 #define NODE_ADMIN_API_ADAPTER_ADAPTER_H_

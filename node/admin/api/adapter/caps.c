@@ -1,5 +1,5 @@
-/* The budgets and rate limits of a key, team, user or member. They are changed in place, so that the
- * spending stays, and so does whatever an admin has added. */
+/* The budgets and rate limits of a key, team, user or member. They are changed in place, so that
+ * the spending stays, and so does whatever an admin has added. */
 #include "base/spec/convert/recommended.h"
 #include "base/text/split.h"
 #include "node/admin/api/adapter/adapter.h"
@@ -98,10 +98,14 @@ static void caps_put_limit(struct call *c, const struct adapter_object *budget, 
     const i128 limit = caps_amount(c, "max_budget", v, 12, LITELLM_UNLIMITED);
     const struct field_table *t = kind_table(KIND_BUDGET);
     char text[AMOUNT_TEXT_BYTES];
-    struct slice patch = ADAPTER_FORMAT(
-        c, "{\"unit\":\"usd\",\"mode\":\"%s\",\"limit\":%s}", limit < 0 ? "soft" : "hard",
-        amount_text(limit < 0 ? LITELLM_UNLIMITED : limit, 12, text));
+    struct jsonw_object o;
+    struct slice patch;
 
+    jsonw_kstr(jsonw_begin(&o), "unit", "usd");
+    jsonw_kstr(&o.w, "mode", limit < 0 ? "soft" : "hard");
+    jsonw_kraw(&o.w, "limit",
+               slice_str(amount_text(limit < 0 ? LITELLM_UNLIMITED : limit, 12, text)));
+    patch = jsonw_finish(&o, &c->arena);
     if (yyjson_equals_str(litellm_at(budget->spec, "mode"), "soft")) {
         patch = recommended_add(KIND_BUDGET, patch, MANAGEMENT_LEVEL, &c->arena, NULL);
     }
@@ -130,7 +134,8 @@ static void caps_put_window(struct call *c, const struct adapter_object *budget,
         adapter_fail(c, 400,
                      "budget_duration: expected whole minutes or more, such as 1h, 7d or 1mo.");
     } else if (!caps_has_window(c, budget, duration)) {
-        c->adapter->changes_window = true;
+        c->adapter->changes_window |=
+            budget->spec != NULL && adapter_note(budget, LITELLM_OWNER).n == 0;
         adapter_set(c, budget, "window", NULL);
         adapter_set_text(c, budget, "window", "every", slice_str(every));
     }
@@ -265,6 +270,10 @@ struct slice adapter_put_caps(struct call *c, const struct adapter_owner *o, yyj
     }
     if (spent > 0 || (spent == 0 && adapter_budget(c, o->id).spent > 0)) {
         adapter_put_spend(c, budget, i128_min(spent, LITELLM_UNLIMITED));
+    } else if (fields == c->input.body && c->adapter->changes_window && c->adapter->spend == NULL &&
+               adapter_budget(c, o->id).spent > 0) {
+        /* The ledger may start a new window at 0, but LiteLLM keeps the spending until a reset. */
+        adapter_put_spend(c, budget, adapter_budget(c, o->id).spent);
     }
     return budget;
 }

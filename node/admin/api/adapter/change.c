@@ -108,7 +108,7 @@ void adapter_put_spend(struct call *c, struct slice budget, i128 spent)
     const struct adapter_spend s = {arena_slice(&c->arena, budget), spent};
 
     if (c->within.n > 0) {
-        adapter_fail(c, 403, "spend: only an admin of the cluster can change it.");
+        adapter_fail(c, 403, "Only an admin can change spend, or the window that it counts in.");
     } else if (c->adapter->spend != NULL) {
         adapter_fail(c, 400, "spend: one call can set that of only one budget.");
     }
@@ -152,6 +152,7 @@ static void change_on_applied(struct call *c)
         }
         c->change.team_set = NULL;
         c->change.n_ops = 0;
+        c->adapter->changes_window = false;
         c->adapter->spend = NULL;
         call_to_raft(c, c->adapter->plan, true);
     } else {

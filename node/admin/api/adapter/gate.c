@@ -102,5 +102,12 @@ void adapter_write_error(struct buf *out, struct slice path, int status, const c
     jsonw_kobj(&w, "error");
     jsonw_kstr(&w, "message", message);
     jsonw_kstr(&w, "type", code);
-    buf_printf(out, is_openrouter ? ",\"code\":%d}}" : ",\"param\":null,\"code\":\"%d\"}}", status);
+    if (is_openrouter) {
+        jsonw_ki64(&w, "code", status);
+    } else {
+        jsonw_kraw(&w, "param", SLICE("null"));
+        jsonw_kslice(&w, "code", slice_u64((uint64_t)status, (char[SLICE_U64_BYTES]){0}));
+    }
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
 }

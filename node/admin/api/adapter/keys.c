@@ -111,7 +111,8 @@ static yyjson_val *keys_rule_of(struct call *c, struct slice owner)
                : NULL;
 }
 
-/* A request has one user, so the owner hides the end users. As in an import, that needs a reason. */
+/* A request has one user, so the owner hides the end users. As in an import, that needs a
+ * reason. */
 static void keys_pin(struct call *c, const struct adapter_object *key, struct slice team_id,
                      struct slice user)
 {
@@ -206,6 +207,8 @@ void adapter_update_key(struct call *c, const struct adapter_object *key, yyjson
     c->within = owner.team;
     if (litellm_at(fields, "duration") != NULL) {
         keys_put_expiry(c, key, litellm_text(fields, "duration"));
+    } else if (litellm_text(fields, "expires").n > 0) {
+        adapter_set(c, key, "expires", litellm_at(fields, "expires"));
     }
     (void)adapter_put_caps(c, &owner, fields);
 }
