@@ -7,14 +7,6 @@
 #include "base/litellm/litellm_i.h"
 
 #define LITELLM_PROXY_USER "litellm-proxy-budget" /* Its row has the whole proxy's spending. */
-/* Keys without a pinned owner get this tag, which keeps owners out of the end users' rules. */
-#define LITELLM_END_USER_TAG "tag.end-users"
-#define LITELLM_UNLIMITED    ((i128)1000000000 * PUSD_PER_USD) /* This override lifts a limit. */
-
-/* Iterates over the elements of an array, which may be NULL. */
-#define LITELLM_EACH(v, array)                                                                 \
-    for (yyjson_arr_iter v##_at = yyjson_arr_iter_with(array); v##_at.max > 0; v##_at.max = 0) \
-        for (yyjson_val * v; (v = yyjson_arr_iter_next(&v##_at)) != NULL;)
 
 /* --- tables.c --- */
 
@@ -32,9 +24,6 @@ yyjson_val *litellm_json(struct litellm *l, yyjson_val *row, const char *column)
 int64_t litellm_time(yyjson_val *row, const char *column);
 bool litellm_is_blocked(yyjson_val *row);
 yyjson_val *litellm_metadata(struct litellm *l, yyjson_val *row, const char *member);
-bool litellm_has(yyjson_val *list, struct slice text);
-/* Whether @text matches one of @patterns, which are separated by spaces. */
-bool litellm_matches(const char *patterns, struct slice text);
 
 /* --- allowlist.c --- */
 
@@ -61,8 +50,6 @@ void litellm_note_columns(struct litellm *l, yyjson_val *row, const char *what, 
 
 /* --- limits.c --- */
 
-/* Converts a budget_duration to a window, or returns NULL. */
-const char *litellm_window(struct arena *a, struct slice duration);
 /* Returns the limits of @row, with those of @budget as defaults. Either may be NULL. */
 struct litellm_limits litellm_limits_of(struct litellm *l, yyjson_val *row, yyjson_val *budget);
 bool litellm_has_limits(const struct litellm_limits *b);

@@ -82,11 +82,6 @@ struct litellm {
     bool user_budgets_cover_teams, tags_end_users;
 };
 
-/* Returns the member at a path such as "litellm_settings.cache", or NULL. */
-yyjson_val *litellm_at(yyjson_val *obj, const char *path);
-/* Returns the string or number at @path as text, or "". */
-struct slice litellm_text(yyjson_val *obj, const char *path);
-
 /* --- unused.c: a value of the configuration is reported unless it was taken --- */
 
 void litellm_begin_marks(struct litellm *l);
@@ -139,8 +134,6 @@ struct jsonw *litellm_open(struct litellm *l, enum kind kind, struct slice name)
 bool litellm_close(struct litellm *l);
 /* Withdraws the resource that is being written. */
 void litellm_discard(struct litellm *l);
-/* Writes a string member unless @value is empty. */
-void litellm_put(struct jsonw *w, const char *key, struct slice value);
 
 struct litellm_match { /* The `match` of a budget or limit. Later entries may be empty. */
     struct {
@@ -218,8 +211,6 @@ void litellm_mcp_servers(struct litellm *l);
 void litellm_put_tools(struct litellm *l, struct jsonw *w);
 void litellm_people(struct litellm *l);
 void litellm_budgets(struct litellm *l);
-/* Replaces what the name of a route cannot contain. */
-struct slice litellm_sanitize_model(struct arena *a, struct slice model);
 /* Returns the name of the route for a model_name of model_list. */
 struct slice litellm_route_name(struct litellm *l, struct slice model);
 

@@ -53,4 +53,27 @@ struct slice litellm_stable_name(struct arena *a, struct slice id);
 /* Joins two ids without ambiguity. */
 struct slice litellm_pair(struct arena *a, struct slice first, struct slice second);
 
+/* --- helpers for reading and writing objects --- */
+
+/* Keys without a pinned owner get this tag, which keeps owners out of the end users' rules. */
+#define LITELLM_END_USER_TAG "tag.end-users"
+#define LITELLM_UNLIMITED    ((i128)1000000000 * PUSD_PER_USD) /* This override lifts a limit. */
+/* Iterates over the elements of an array, which may be NULL. */
+#define LITELLM_EACH(v, array)                                                                 \
+    for (yyjson_arr_iter v##_at = yyjson_arr_iter_with(array); v##_at.max > 0; v##_at.max = 0) \
+        for (yyjson_val * v; (v = yyjson_arr_iter_next(&v##_at)) != NULL;)
+/* Returns the member at a path such as "litellm_settings.cache", or NULL. */
+yyjson_val *litellm_at(yyjson_val *obj, const char *path);
+/* Returns the string or number at @path as text, or "". */
+struct slice litellm_text(yyjson_val *obj, const char *path);
+bool litellm_has(yyjson_val *list, struct slice text);
+/* Whether @text matches one of @patterns, which are separated by spaces. */
+bool litellm_matches(const char *patterns, struct slice text);
+/* Writes a string member unless @value is empty. */
+void litellm_put(struct jsonw *w, const char *key, struct slice value);
+/* Replaces what the name of a route cannot contain. */
+struct slice litellm_sanitize_model(struct arena *a, struct slice model);
+/* Converts a budget_duration to a window, or returns NULL. */
+const char *litellm_window(struct arena *a, struct slice duration);
+
 #endif /* BASE_LITELLM_OBJECT_H_ */

@@ -8,7 +8,8 @@
 #ifndef NODE_ADMIN_API_ADAPTER_ADAPTER_H_
 #define NODE_ADMIN_API_ADAPTER_ADAPTER_H_
 
-#include "base/litellm/database_i.h"
+#include "base/check.h"
+#include "base/litellm/object.h"
 #include "node/admin/api/listing.h"
 #include "node/policy/litellm/litellm_key.h"
 

@@ -50,9 +50,10 @@ static i128 caps_amount(struct call *c, const char *name, yyjson_val *v, int dec
     i128 amount = -1;
 
     if (v != NULL && !yyjson_is_null(v) &&
-        (amount_parse_number(field_text(v), decimals, &amount) != 0 || amount < 0)) {
+        (amount_parse_number(field_text(v), decimals + 1, &amount) != 0 || amount < 0)) {
         adapter_fail(c, 400, "%s: expected null, or a number that is not negative.", name);
     }
+    amount = amount < 0 ? amount : (amount + 4) / 10; /* The parser alone rounds 0.1 + 0.2 up. */
     return amount <= max ? amount : -1;
 }
 
