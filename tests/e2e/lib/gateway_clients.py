@@ -3,6 +3,7 @@ import io
 import json
 import os
 import sys
+import time
 from collections.abc import Callable
 from typing import Any
 from urllib.parse import urlsplit
@@ -72,6 +73,29 @@ def by_litellm_reports() -> dict[str, object]:
         report = SpendAnalyticsPaginatedResponse.model_validate(body, extra="forbid")
         spent[kind] = sum(e.metrics.spend for day in report.results for e in day.breakdown.entities.values())
     return {name: round(usd * 1e6) for name, usd in spent.items()}
+
+
+def by_openrouter_keys() -> dict[str, object]:
+    from openrouter import OpenRouter, errors
+
+    keys = OpenRouter(api_key=KEY, server_url=f"{URL}/api/v1", retry_config=None).api_keys
+    made = keys.create(name="python", limit=1, limit_reset="monthly")
+    own = OpenRouter(api_key=made.key, server_url=f"{URL}/api/v1", retry_config=None)
+    seen = [made.data, keys.update(hash=made.data.hash, limit=2).data, keys.get(hash=made.data.hash).data]
+    seen.append(own.api_keys.get_current_key_metadata().data)
+    page = keys.list()
+    while page is not None:
+        seen += [key for key in page.result.data if key.name == "python"]
+        page = page.next()
+    response = own.chat.send(model="chat", messages=MESSAGES, max_tokens=10)
+    cost, deadline = None, time.monotonic() + 60
+    while cost is None and time.monotonic() < deadline:
+        try:
+            cost = own.generations.get_generation(id=response.id).data.total_cost
+        except errors.NotFoundResponseError:
+            time.sleep(0.05)
+    keys.delete(hash=made.data.hash)
+    return {"limits": [key.limit for key in seen], "cost": cost}
 
 
 def by_portkey() -> dict[str, object]:

@@ -1,4 +1,4 @@
-// Follows the calls with which amazee.ai hands out credit and bills for it, on three nodes.
+// Follows the calls with which amazee.ai, BayLeaf and Gram hand out credit and bill for it, on three nodes.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -7,6 +7,7 @@ import http from 'node:http';
 import { json as readJson } from 'node:stream/consumers';
 import test, { after, before } from 'node:test';
 import { promisify } from 'node:util';
+import { OpenRouter } from '@openrouter/sdk';
 import { Cluster } from '../lib/cluster.mjs';
 import { dialects } from '../lib/dialects.mjs';
 import { refusesList } from '../lib/provider.mjs';
@@ -150,7 +151,62 @@ test('amazee.ai: a customer spends, starts a new cycle and leaves, and every rep
 test("LiteLLM's types accept the reports", () => byPython('litellm', 'litellm-reports', {
   logs: [...bills.values()][0], user: [...bills.values()][0], team: [...bills.values()][0] }));
 
-test("a team's admin sees only that team, at the prices that it pays", async () => {
+test('BayLeaf: a student gets a daily allowance, and a second key under the same name', async () => {
+  const fields = { name: 'BayLeaf API for ada', limit: 0.04, limit_reset: 'daily' };
+  const { key, data } = await post('/api/v1/keys', fields), path = `/api/v1/keys/${data.hash}`;
+  assert.match(key, /^sk-or-v1-/);
+  assert.deepEqual(data, { ...data, ...fields, hash: sha256(key), limit_remaining: 0.04, usage: 0, disabled: false });
+  await exhaust(key, 0.04, '/api');
+  const figures = ({ data: d }) => [d.usage, d.usage_daily, d.usage_weekly, d.usage_monthly, d.limit - d.limit_remaining].map(micros);
+  await becomes(async () => figures(await get(path)), Array(5).fill(billed(key)));
+  await becomes(async () => figures(await get('/api/v1/auth/key', undefined, key)), Array(5).fill(billed(key)));
+  const second = await post('/api/v1/keys', fields);
+  assert.equal((await ask('GET', path, undefined, second.key)).status, 401);
+  assert.equal((await get('/api/v1/key', undefined, second.key)).data.usage, 0);
+  assert.equal((await ok('DELETE', path)).deleted, true);
+  assert.deepEqual([(await chat(key, '/api')).status, (await ask('GET', path)).json.error.code], [401, 404]);
+  await becomes(async () => sum(await logs({ api_key: data.hash })), billed(key));
+});
+
+test('Gram: an organization is billed by generation, upgrades its plan, and is disabled', async () => {
+  const first = served;
+  const { key, data } = await post('/api/v1/keys', { name: 'gram-prod-1', label: 'acme', limit: 0.03, limit_reset: 'monthly' });
+  const change = async (fields) => (await ok('PATCH', `/api/v1/keys/${data.hash}`, fields)).data;
+  assert.match((await chat(key, '/api', { stream: true })).text, /"cost":0.00701/);
+  await exhaust(key, 0.03, '/api');
+  assert.equal((await change({ limit: 0.06, limit_reset: 'monthly' })).limit, 0.06);
+  await exhaust(key, 0.06, '/api');
+  await becomes(async () => micros((await get('/api/v1/key', undefined, key)).data.usage_monthly), billed(key));
+  const cost = async (_, i) => ({ spend: (await get('/api/v1/generation', { id: `chatcmpl-${first + i}` }, key)).data.total_cost });
+  await becomes(async () => sum(await Promise.all(Array.from({ length: served - first }, cost))), billed(key));
+  assert.equal((await ask('GET', '/api/v1/generation', { id: `chatcmpl-${first - 1}` }, key)).status, 404, "it is another key's");
+  const off = await change({ disabled: true });
+  assert.deepEqual([off.name, off.limit, off.limit_reset, (await chat(key, '/api')).status], ['gram-prod-1', 0.06, 'monthly', 401]);
+  const names = async (query) => (await get('/api/v1/keys', query)).data.map((k) => k.name);
+  assert.deepEqual(await names(), ['BayLeaf API for ada']);
+  assert.deepEqual(await names({ include_disabled: true, offset: 1 }), [(await names({ include_disabled: true }))[1]]);
+  const free = await change({ disabled: false, limit: null, limit_reset: null });
+  assert.deepEqual([free.limit, free.limit_remaining, free.limit_reset, (await chat(key, '/api')).status], [null, null, null, 200]);
+});
+
+test("OpenRouter's SDK manages a key", async () => {
+  const sdk = (apiKey) => new OpenRouter({ apiKey, serverURL: `${nextUrl()}/api/v1`, retryConfig: { strategy: 'none' } });
+  const { apiKeys } = sdk(cluster.token), expiresAt = new Date(day(9));
+  const { key, data: { hash } } = await apiKeys.create({ requestBody: { name: 'sdk', limit: 1, limitReset: 'weekly', expiresAt } });
+  await apiKeys.update({ hash, requestBody: { name: 'renamed' } });
+  const { data } = await apiKeys.get({ hash });
+  assert.deepEqual([data.name, data.limitReset, data.expiresAt], ['renamed', 'weekly', expiresAt]);
+  assert.match(JSON.stringify(await apiKeys.list()), /renamed/);
+  assert.equal((await sdk(key).apiKeys.getCurrentKeyMetadata()).data.limit, 1);
+  const { id } = (await chat(key, '/api')).json;
+  await becomes(async () => (await sdk(key).generations.getGeneration({ id })).data.totalCost, 0.00701);
+  await apiKeys.delete({ hash });
+  await assert.rejects(apiKeys.get({ hash }), { name: 'NotFoundResponseError' });
+});
+
+test("OpenRouter's Python SDK manages a key", () => byPython('clients', 'openrouter-keys', { limits: [1, 2, 2, 2, 2], cost: 0.00701 }));
+
+test("a team's admin sees only that team, at the prices that it pays, and a child key sees nothing", async () => {
   const key = 'sk-retail';
   await cluster.apply({ kind: 'team', name: 'retail', spec: {} },
     { kind: 'key', name: 'retail', spec: { team: 'retail', hash: sha256(key), can: ['delegate'] } },
@@ -159,8 +215,18 @@ test("a team's admin sees only that team, at the prices that it pays", async () 
   await becomes(async () => (await chat(key)).status, 200);
   await becomes(async () => sum(await logs({}, secret)), 2 * billed(key));
   await becomes(async () => micros((await activity('team', {}, secret)).metadata.total_spend), 2 * billed(key));
+  await becomes(async () => micros((await get('/api/v1/key', undefined, key)).data.usage), 2 * billed(key));
   assert.equal((await get('/spend/logs/v2', { ...PERIOD, max_spend: 0.01, status_filter: 'success' }, secret)).total, 0, 'our cost is hidden');
   assert.deepEqual((await activity('team', { team_ids: 'Zurich_1_7' }, secret)).results, []);
+  assert.deepEqual((await get('/api/v1/keys', undefined, secret)).data, []);
+  const [{ hash }] = (await get('/api/v1/keys')).data;
+  for (const method of ['GET', 'PATCH', 'DELETE']) {
+    assert.equal((await ask(method, `/api/v1/keys/${hash}`, method === 'PATCH' ? { limit: 9 } : undefined, secret)).status, 404);
+  }
+  const child = await post('/v1/quorate/keys', { amount: 1 }, key);
+  for (const path of ['key', 'generation?id=x']) {
+    await becomes(async () => (await ask('GET', `/api/v1/${path}`, undefined, child.key)).status, 403);
+  }
 });
 
 test('wrong input is refused, and a period without requests is empty', async () => {
@@ -168,6 +234,9 @@ test('wrong input is refused, and a period without requests is empty', async () 
     for (const wrong of [{ start_date: 'yesterday' }, { end_date: '2026-13-01 00:00:00' }, { exclude_team_ids: 'a' }, { page: 0 }]) {
       assert.equal((await ask('GET', path, { ...PERIOD, ...wrong })).status, 400, `${path} ${JSON.stringify(wrong)}`);
     }
+  }
+  for (const wrong of [{ name: null }, { limit: -1 }, { limit: 'much' }, { limit_reset: 'often' }, { expires_at: 'soon' }, { expires_at: 5 }]) {
+    assert.equal((await ask('POST', '/api/v1/keys', { name: 'x', ...wrong })).json.error?.code, 400, JSON.stringify(wrong));
   }
   assert.deepEqual([await logs({ end_date: day(0) }), await get('/spend/logs', { ...PERIOD, end_date: day(0) })], [[], []]);
   for (const none of [{ page: 2 }, { end_date: day(-1) }, { start_date: day(1) }, { user_id: 'x' }, { model: 'x' }]) {
