@@ -1,11 +1,24 @@
 /* Rate limits in a view. Those that operators write, providers' own and learned ones are few, and
- * are a table that is built again when one changes. Those that `each` makes come with every new
- * user, so they are followed one by one, as budgets are (view_scope.c). */
+ * are a table that is built again when one changes. Those that `each` or a portal makes come with
+ * every new user, so they are followed one by one, as budgets are (view_scope.c). */
+#include "base/body/body.h"
 #include "base/capacity/memory_count.h"
 #include "base/mem.h"
 #include "node/gov/permit/permit_class.h"
 #include "node/gov/view/coverage.h"
 #include "node/gov/view/view_i.h"
+
+static const struct spec_shares view_no_shares;
+
+/* A portal's limits have annotations. Searches for `each` and for tags read only the table. */
+static bool view_limit_is_followed(const struct resource *r, const struct spec_limit *s)
+{
+    const struct spec_match *m = &s->match;
+
+    return spec_is_child(r->name) ||
+           (m->team.n + m->key.n + m->user.n > 0 && s->each.n + m->n_tags + m->provider.n == 0 &&
+            body_may_have(body_of_text(r->spec), ANNOTATIONS));
+}
 
 static void view_limit_free(void *entry)
 {
@@ -86,14 +99,13 @@ static void view_add_learned(struct view_builder *b, struct view_table *t, const
 /* A provider's shares divide every limit that describes its capacity. */
 static void view_divide_limit(const struct view_limit *l, const struct view_table *providers)
 {
-    static const struct spec_shares none;
     const struct spec_budget *spec = &l->pub.spec;
     const struct view_provider *p = spec_shares_cover(&spec->match, spec->each)
                                         ? strmap_get(&providers->map, spec->match.provider)
                                         : NULL;
 
     for (size_t i = 0; i < l->n; i++) {
-        permit_classes_set(l->permits[i], p != NULL ? &p->spec.shares : &none,
+        permit_classes_set(l->permits[i], p != NULL ? &p->spec.shares : &view_no_shares,
                            p != NULL && p->spec.queue_ms > 0);
     }
 }
@@ -111,7 +123,7 @@ struct view_table *view_build_limits(struct view_builder *b, const struct fsm *f
     for (struct resource r = {0}; fsm_next(f, KIND_LIMIT, &r);) {
         if (spec_is_child(r.name)) {
             r.name = fsm_each_past(r.name, past);
-        } else if (view_parse(&t->arena, &r, &s)) {
+        } else if (view_parse(&t->arena, &r, &s) && !view_limit_is_followed(&r, &s.limit)) {
             struct view_limit *l =
                 view_add_limit(b, t, KIND_LIMIT, arena_slice(&t->arena, r.name), &s.limit);
             l->pub.revision = r.revision;
@@ -136,7 +148,7 @@ struct view_table *view_build_limits(struct view_builder *b, const struct fsm *f
     return t;
 }
 
-/* --- the limits of values --- */
+/* --- the limits that are followed --- */
 
 static void view_limit_ref(const struct view_budget *b)
 {
@@ -170,6 +182,17 @@ void view_limits_init(struct view_lists *l)
     view_lists_init(l, view_limit_ref, view_limit_list_free);
 }
 
+/* Parses @r, which may be NULL, and returns whether it is followed. If not, the table is stale. */
+static bool view_limit_read(struct view_follow *s, struct arena *a, const struct resource *r,
+                            struct spec *ret)
+{
+    const bool is_followed =
+        r != NULL && view_parse(a, r, ret) && view_limit_is_followed(r, &ret->limit);
+
+    s->limit_changes += r != NULL && !is_followed;
+    return is_followed;
+}
+
 void view_limits_change(struct view_follow *s, const struct resource *was,
                         const struct resource *is)
 {
@@ -177,20 +200,21 @@ void view_limits_change(struct view_follow *s, const struct resource *was,
     struct arena arena;
     struct spec spec;
 
-    if (!spec_is_child((is != NULL ? is : was)->name)) {
-        s->limit_changes++;
-        return;
-    }
     arena_init(&arena, &s->pool);
-    if (was != NULL && view_parse(&arena, was, &spec)) {
+    if (view_limit_read(s, &arena, was, &spec)) {
         (void)view_list_edit(&s->now.limits, view_list_of(&spec.limit.match, text), was->name,
                              NULL);
     }
-    if (is != NULL && view_parse(&arena, is, &spec)) {
+    if (view_limit_read(s, &arena, is, &spec)) {
         struct view_limit limit = {.pub.revision = is->revision};
         const struct view_budget *added;
 
         view_limit_fill(s->builder, &limit, KIND_LIMIT, is->name, &spec.limit);
+        limit.pub.coverage =
+            coverage_add(&s->now, KIND_LIMIT, is->name, is->revision, &spec.limit.match);
+        for (size_t i = 0; i < limit.n; i++) { /* It may have matched a provider before. */
+            permit_classes_set(limit.permits[i], &view_no_shares, false);
+        }
         added = &view_limit_pack(&limit)->limit.pub;
         (void)view_list_edit(&s->now.limits, view_list_of(&spec.limit.match, text), is->name,
                              added);

@@ -385,11 +385,12 @@ static bool view_search_attempt(struct view_search *s, const struct view *v)
     return !s->full;
 }
 
-/* Goes on from the table of limits to those of values, which all match a key or a fact. */
+/* Goes on from the table of limits to those that are followed, which match a caller or a fact. */
 static void view_search_values(struct view_search *s, const struct view *v)
 {
     if (v->scope.limits.map.n > 0) {
         s->lists = &v->scope.limits;
+        s->team = s->team != NULL ? s->team : view_team_find(v, s->key);
         view_search_key(s);
         view_search_facts(s);
     }
@@ -509,13 +510,16 @@ bool view_rules_find(const struct view *v, const struct view_key *k, const struc
                             .provider = provider,
                             .model = model,
                             .path = &found};
-    const bool is_whole = view_search_attempt(&s, v);
 
+    (void)view_search_attempt(&s, v);
+    if (kind == KIND_LIMIT) {
+        view_search_values(&s, v);
+    }
     ret->n = 0;
     for (size_t i = 0; i < found.n; i++) {
         const struct view_limit *l = (const void *)found.budgets[i];
 
-        if (kind == KIND_LIMIT) {
+        if (kind == KIND_LIMIT && l->pub.spec.of.n == 0) {
             ret->v[ret->n++] = (struct view_rule){&l->pub, l->owner, SLICE(""), l->permits, l->n};
         } else if (found.budgets[i]->spec.of.n == 0) {
             ret->v[ret->n++] = (struct view_rule){found.budgets[i], kind, .value = SLICE("")};
@@ -528,7 +532,7 @@ bool view_rules_find(const struct view *v, const struct view_key *k, const struc
             ret->v[ret->n++] = (struct view_rule){s.eaches[i], kind, .value = value};
         }
     }
-    return is_whole;
+    return !s.full;
 }
 
 /* One that has not followed the last change of @of does not count. Asking for it updates it. */

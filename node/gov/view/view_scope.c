@@ -566,8 +566,8 @@ static void scope_look_at_budget(void *arg, const struct resource *was, const st
         scope_budget(s, was, is);
         scope_spend(s, SCOPE_STEPS);
     } else if ((is != NULL ? is : was)->kind == KIND_LIMIT) {
+        scope_cover(s, was, is); /* First, because the limit points to its new counters. */
         view_limits_change(s, was, is);
-        scope_cover(s, was, is);
         scope_spend(s, SCOPE_STEPS);
     } else if ((is != NULL ? is : was)->kind == KIND_GUARDRAIL) {
         scope_cover(s, was, is);

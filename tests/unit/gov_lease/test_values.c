@@ -7,7 +7,9 @@
 #include <cmocka.h>
 
 #include "node/gov/lease/manager.h"
+#include "node/gov/view/coverage.h"
 #include "node/gov/view/view_i.h"
+#include "node/gov/view/view_rules.h"
 #include "raft/state/fsm_i.h"
 #include "tests/unit/gov_lease/lone.h"
 
@@ -188,6 +190,34 @@ static int64_t rate_of_user(void)
     return atomic_load(&path.permits[0]->limit);
 }
 
+#define OWN(notes, n) "{" notes "\"match\":{\"team\":\"t\"},\"requests_per_minute\":" #n "}"
+#define NOTES         "\"annotations\":{\"litellm/id\":\"team/t\"},"
+
+static void a_portals_limit_does_not_rebuild_the_table_and_applies_once(void **state)
+{
+    static const char *const specs[] = {OWN(NOTES, 1), OWN(NOTES, 2), OWN("", 3), OWN(NOTES, 4)};
+
+    (void)state;
+    lone_start(&n);
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
+        struct view *before = view_ref(gov_view(n.workers[0]));
+        const struct view *v;
+        struct view_rules rules;
+
+        assert_int_equal(kit_put(&n.kit, KIND_LIMIT, "own", specs[i]), 0);
+        show_changes();
+        v = gov_view(n.workers[0]);
+        assert_int_equal(v->limits == before->limits, i < 2);
+        assert_int_equal(rate_of_user(), i + 1);
+        assert_true(view_rules_find(v, view_key_find(v, SLICE("k0000000001")), &n.facts, SLICE(""),
+                                    SLICE(""), KIND_LIMIT, &rules));
+        assert_int_equal(rules.n, 1);
+        assert_ptr_equal(rules.v[0].of->coverage, coverage_find(v, KIND_LIMIT, SLICE("own")));
+        view_unref(before);
+    }
+    lone_stop(&n, true);
+}
+
 static void a_new_value_does_not_rebuild_the_table_of_limits(void **state)
 {
     struct view *before;
@@ -237,6 +267,7 @@ int main(void)
         TEST(a_lower_limit_takes_that_credit_back),
         TEST(a_lower_limit_reaches_a_quiet_value_at_once),
         TEST(it_is_reported_in_its_turn),
+        TEST(a_portals_limit_does_not_rebuild_the_table_and_applies_once),
         TEST(a_new_value_does_not_rebuild_the_table_of_limits),
         TEST(a_value_that_is_behind_its_parent_is_asked_for_again),
     };
