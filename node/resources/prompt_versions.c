@@ -92,18 +92,24 @@ static void prompt_versions_write_text(struct jsonw *w, yyjson_val *spec)
     jsonw_obj_end(w);
 }
 
+static uint64_t prompt_versions_keep(yyjson_val *spec)
+{
+    const struct slice text = field_text(yyjson_obj_get(spec, "keep"));
+    uint64_t keep;
+
+    return scan_u64(text, PROMPT_KEEP_MAX, &keep) == 0 ? keep : 100;
+}
+
 /* Writes the older versions of @old, and its current text if @now has a different one. */
 static void prompt_versions_write_older(struct jsonw *w, yyjson_val *now, yyjson_val *old,
                                         uint64_t newest)
 {
+    const uint64_t keep = prompt_versions_keep(now);
     yyjson_val *key, *value;
-    uint64_t keep, no = 0;
+    uint64_t no = 0;
     char text[24];
     size_t i, n;
 
-    if (scan_u64(field_text(yyjson_obj_get(now, "keep")), PROMPT_KEEP_MAX, &keep) != 0) {
-        keep = 100;
-    }
     jsonw_key(w, "versions");
     jsonw_obj(w);
     yyjson_obj_foreach(yyjson_obj_get(old, "versions"), i, n, key, value)
@@ -144,8 +150,10 @@ uint64_t prompt_versions_next(yyjson_val *now, yyjson_val *old, const struct res
     if (stored == NULL) {
         return prompt_versions_no(now, 1);
     }
-    /* An application that writes its prompt at every start must not fill the resource. */
-    is_forced = is_forced && stored->spec.n < SPEC_BYTES_MAX / 4;
+    /* An application that writes its prompt at every start must neither fill the resource nor
+     * push out the versions that other clients use. */
+    is_forced = is_forced && stored->spec.n < SPEC_BYTES_MAX / 4 &&
+                yyjson_obj_size(yyjson_obj_get(old, "versions")) < prompt_versions_keep(old) / 2;
     return prompt_versions_no(old, 1) +
            (is_forced || !prompt_versions_same(now, old) ||
             (order_is_known(stored->spec) && prompt_versions_is_reordered(now, old)));
@@ -265,8 +273,10 @@ static void prompt_versions_write_rest(struct jsonw *w, yyjson_val *spec, uint64
     jsonw_obj(w);
     yyjson_obj_foreach(yyjson_obj_get(spec, "labels"), i, n, key, value)
     {
-        if (prompt_versions_number(field_text(value)) != gone &&
-            !slice_eq(json_slice(key), label)) {
+        if (yyjson_equals_str(key, PROMPT_WITHDRAWN)) {
+            jsonw_ku64(w, PROMPT_WITHDRAWN, newest);
+        } else if (prompt_versions_number(field_text(value)) != gone &&
+                   !slice_eq(json_slice(key), label)) {
             jsonw_key_slice(w, json_slice(key));
             jsonw_val(w, value);
         }

@@ -10,7 +10,6 @@
 #include "base/check.h"
 #include "node/endpoints/observability/name.h"
 #include "node/filters/prompts.h"
-#include "node/resources/prompt_versions.h"
 
 #define PROMPT_SLUG_CHARS 60
 

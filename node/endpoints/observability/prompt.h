@@ -3,10 +3,7 @@
 #define NODE_ENDPOINTS_OBSERVABILITY_PROMPT_H_
 
 #include "node/endpoints/observability/sdk.h"
-
-/* A prompt without labels serves its newest version. So one that loses its last label gets this in
- * its place, which Langfuse's SDKs do not see. */
-#define PROMPT_WITHDRAWN "quorate-withdrawn"
+#include "node/resources/prompt_versions.h"
 
 /* A new version. Absent parts are empty, and all are in the request's arena. */
 struct prompt_draft {

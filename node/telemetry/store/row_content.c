@@ -73,11 +73,18 @@ static bool content_has_quote(struct body value, content_test test)
 
 static bool content_is_quoting_parameter(struct slice key, struct body value);
 
-/* An object that is encoded in a string could have any member. */
+/* An object that is encoded in a string could have any member. The end of a name reveals it. */
+static bool content_has_encoded_object(struct body value)
+{
+    const struct slice json = body_text(value, BODY_WHOLE, NULL); /* A row's text needs no copy. */
+
+    return slice_search(json, SLICE("\\\":")) < json.n ||
+           slice_search(json, SLICE("\\\" :")) < json.n;
+}
+
 static bool content_is_or_has_quote(struct slice key, struct body value)
 {
-    return content_may_quote(key, value) || body_starts(value, SLICE("{")) ||
-           body_starts(value, SLICE("[{")) ||
+    return content_may_quote(key, value) || content_has_encoded_object(value) ||
            content_has_quote(value, slice_ends(key, SLICE("parameters"))
                                         ? content_is_quoting_parameter
                                         : content_is_or_has_quote);
@@ -101,7 +108,7 @@ void row_content_pattern(bool of_parameter, struct buf *out)
     for (const char *c = content_words; *c != 0; c++) {
         buf_add_u8(out, (uint8_t)(*c == ' ' ? '|' : *c));
     }
-    buf_add_str(out, ")\\x22:[\\x22{[]|\\x22:\\x22[[]?[{]");
+    buf_add_str(out, ")\\x22:[\\x22{[]|\\x5c\\x22 ?:");
 }
 
 /* --- removing it --- */

@@ -148,4 +148,21 @@ if (process.env.QUORATED_RELEASED) {
     assert.doesNotMatch(err, /alphabetical/);
     assert.deepEqual([await sent('@preset/judge'), await sent('judged'), await version()], [WANTED, WANTED, 3]);
   });
+
+  test('the last release serves what was stored in order before a rollback', async (t) => {
+    const { c, ctl, withFile, sent, version } = await start(t, { program: process.env.QUORATED_RELEASED });
+    const file = [prompt(format(...WANTED)), route(format(...WANTED))], [node] = c.nodes;
+    await ctl('cluster', 'hold');
+    await c.upgradeStopped();
+    await c.ready();
+    await c.apply(...file);
+    const audit = await c.admin('GET', 'audit?kind=route');
+    await c.kill(node, 'SIGKILL');
+    c.run(Object.assign(node, { program: process.env.QUORATED_RELEASED }));
+    await c.ready();
+    assert.deepEqual([await sent('@preset/judge'), await sent('judged')], [WANTED, WANTED]);
+    assert.deepEqual((await c.admin('GET', 'audit?kind=route')).items, audit.items);
+    await withFile('apply', ...file);
+    assert.equal(await version(), 1);
+  });
 }

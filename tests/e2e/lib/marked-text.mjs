@@ -109,7 +109,8 @@ export async function sendTraces(call) {
       event('generation-update', { id: 'g', traceId, output: mark('langfuse update'), metadata: { context: mark('langfuse context') } }),
       event('span-create', { id: 's', traceId, name: 'step', metadata: [mark('langfuse list')] })] },
     '/v1/projects/default/spans': { data: [{ name: 'find', context: { trace_id: hex(16), span_id: hex(8) }, span_kind: 'RETRIEVER', status_code: 'OK',
-      start_time: now, end_time: now, attributes: { 'retrieval.documents.0.document.content': mark('phoenix') } }] },
+      start_time: now, end_time: now, attributes: { 'retrieval.documents.0.document.content': mark('phoenix'), site: '{tenant}/eu',
+        state: JSON.stringify([{ question: mark('phoenix') }], null, 2) } }] },
     '/custom/v1/log': { providerResponse: { status: 200, json: { text: mark('helicone response') } },
       providerRequest: { json: { model: 'm', system: mark('helicone system'), messages: [{ role: 'user', content: mark('helicone') }] }, meta: {} } },
   };

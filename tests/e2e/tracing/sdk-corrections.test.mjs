@@ -77,8 +77,23 @@ test('metadata is decoded only for SDKs that encode their strings', async () => 
 });
 
 test('a team that records no content keeps none in a string of JSON', async () => {
-  const read = await observe({ 'openinference.span.kind': 'CHAIN', state: { question: 'Why?' }, tier: 'gold' }, { authorization: `Bearer ${readers.quiet}` });
-  assert.deepEqual(read.metadata, { tier: 'gold' });
+  const labels = { tier: 'gold', site: '{tenant}/eu' };
+  for (const state of ['[\n  {"question": "Why?"}]', '{"question":"Why?"}', '[["user", {"question" : "Why?"}]]']) {
+    const read = await observe({ 'openinference.span.kind': 'CHAIN', state, ...labels }, { authorization: `Bearer ${readers.quiet}` });
+    assert.deepEqual(read.metadata, labels);
+  }
+});
+
+test('values that keep their types are still redacted', async () => {
+  const { masked } = await teamsWithKeys(c, { masked: { record_content: true, protect_records: true } });
+  await c.apply({ kind: 'guardrail', name: 'pii', spec: { match: { team: 'masked' }, checks: [{ type: 'pii', action: 'redact' }] } });
+  const card = '4111111111111111', attributes = { 'openinference.span.kind': 'CHAIN', state: { note: `Card:\n${card}` }, '.observation.metadata.card': card };
+  for (const level of [0, 1]) {
+    await setLevel(level);
+    const { metadata } = await observe(attributes, { authorization: `Bearer ${masked}`, ...sdk('python', '5.4.0') });
+    assert.deepEqual(Object.keys(metadata), ['state', 'card']);
+    assert.doesNotMatch(JSON.stringify(metadata), /41111111/, `level ${level}: ${JSON.stringify(metadata)}`);
+  }
 });
 
 test("a child has its trace's name, and a score its event's time", async () => {
@@ -99,6 +114,10 @@ test('removeLabels withdraws a version, and does not publish a draft', async () 
   assert.deepEqual((await label(1, { removeLabels: ['production'] })).labels, []);
   await call('POST', `${L}/v2/prompts`, { name: 'greet', prompt: 'Another draft' });
   assert.equal((await call('GET', where)).status, 404);
+  assert.equal((await call('DELETE', `${where}?version=3`)).status, 204);
+  assert.equal((await call('GET', where)).status, 404);
+  const { id } = (await call('GET', '/v1/prompts/greet/latest')).data;
+  assert.deepEqual((await call('GET', `/v1/prompt_versions/${encodeURIComponent(id)}/tags`)).data, []);
   await label(2, { newLabels: ['production'] });
   assert.equal((await call('GET', where)).version, 2);
 });
@@ -107,6 +126,20 @@ test('repeats of a long prompt leave room for a change', async () => {
   const write = (prompt) => call('POST', `${L}/v2/prompts`, { name: 'long', prompt: prompt.repeat(30000) });
   for (let i = 0; i < 40; i++) assert.equal((await write('a')).status, 201);
   assert.equal((await write('b')).status, 201);
+});
+
+test('repeats of a prompt push out no earlier version', async () => {
+  await c.apply({ kind: 'prompt', name: 'pinned', spec: { team: 'shop', keep: 4, messages: [{ role: 'user', content: 'First' }] } });
+  for (let i = 0; i < 6; i++) assert.equal((await call('POST', `${L}/v2/prompts`, { name: 'pinned', prompt: 'Second' })).status, 201);
+  assert.equal((await call('GET', `${L}/v2/prompts/pinned?version=1`)).prompt, 'First');
+});
+
+test('the largest page of observations has the names of its traces', async () => {
+  const roots = Array.from({ length: 1000 }, () => span({ name: 'many' }));
+  const spans = roots.flatMap((root) => [root, span({ name: 'child', trace: root.traceId, parent: root.spanId })]);
+  await call('POST', `${L}/otel/v1/traces`, { resourceSpans: [{ scopeSpans: [{ spans }] }] });
+  const { data, message } = await call('GET', `${L}/v2/observations?name=child&limit=1000`);
+  assert.equal(data?.filter((o) => o.traceName === 'many').length, 1000, message);
 });
 
 test('errors are where each client looks for them', async () => {

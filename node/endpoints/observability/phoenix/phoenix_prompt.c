@@ -452,7 +452,8 @@ static enum step_result ptags_found(struct sdk_request *t)
     for (size_t i = 0; i < p->n_labels; i++) {
         tags.v[tags.n] = pprompt_notes(t, c->found.name, p->labels[i].name);
         tags.v[tags.n].name = p->labels[i].name;
-        tags.n += (uint64_t)p->labels[i].no == c->no || t->params[1].n > 0;
+        tags.n += ((uint64_t)p->labels[i].no == c->no || t->params[1].n > 0) &&
+                  !slice_eq(p->labels[i].name, SLICE(PROMPT_WITHDRAWN));
     }
     if (t->params[1].n == 0) {
         return phoenix_respond_page(t, tags.v, tags.n, ptag_write);
