@@ -12,7 +12,7 @@ const build = path.resolve(import.meta.dirname, '../../../build');
 const skip = !process.env.WITH_PYTHON && 'needs Python packages: script/test --only portal-teams-python';
 const TYPES = { 'team/new': 'LiteLLM_TeamTable', 'team/info': 'TeamInfoResponseObject', 'team/list': 'list[TeamListResponseObject]',
   'v2/team/list': 'TeamListResponse', 'team/member_add': 'TeamAddMemberResponse', 'team/member_update': 'TeamMemberUpdateResponse',
-  'team/member_delete': 'LiteLLM_TeamTable', 'team/block': 'LiteLLM_TeamTable', 'budget/update': 'LiteLLM_BudgetTable',
+  'team/member_delete': 'LiteLLM_TeamTable', 'budget/update': 'LiteLLM_BudgetTable',
   'user/new': 'NewUserResponse', 'user/info': 'UserInfoResponse', 'v2/user/info': 'UserInfoV2Response', 'user/list': 'UserListResponse' };
 const TABLES = {
   OrganizationTable: [{ organization_id: 'o-1', organization_alias: 'acme' }],
@@ -175,9 +175,9 @@ test('imported teams and members are managed by their ids', async () => {
   await spendExactly('sk-ada', 2);
   assert.equal((await ok('team/member_update', { team_id: 't-1', user_id: 'ada', role: 'user' })).max_budget_in_team, 3);
   await ok('team/member_update', { team_id: 't-1', user_id: 'ada', max_budget_in_team: null });
-  await ok('team/block', { team_id: 't-1' });
+  await ok('team/update', { team_id: 't-1', blocked: true });
   assert.equal(await ask('sk-ada'), 401);
-  await ok('team/unblock', { team_id: 't-1' });
+  await ok('team/update', { team_id: 't-1', blocked: false });
   assert.equal(await ask('sk-ada'), 200);
   assert.equal((await ok('team/update', { team_id: 't-1', organization_id: 'o-1' })).data.organization_id, 'o-1');
 
@@ -229,7 +229,7 @@ test('a refused call changes nothing', async () => {
     ['user/new', { models: ['small'] }, /models/], ['user/new', { blocked: true }, /blocked/], ['user/update', {}, /user_id/],
     ['team/member_add', { team_id, member: 'x' }, /member/], ['team/member_add', { team_id, member: { user_id: 'x', role: 'owner' } }, /role/],
     ['team/member_add', { team_id, member: { user_id: 'x', max_budget_in_team: 1 } }, /beside/], ['team/member_update', { team_id, user_id: 'x' }, /not found in team/],
-    ['user/delete', { user_ids: Array(101).fill('bob') }, /at most 100/],
+    ['user/delete', { user_ids: Array(101).fill('bob') }, /at most 100/], ['user/new', { teams: [{ team_id, max_budget: 1 }] }, /teams: expected/],
   ]) await refused(400, cause, route, body);
   for (const id of ['none', '', null, '(no team)']) await refused(404, /not found/, 'team/delete', { team_ids: [team_id, id] });
   assert.deepEqual(await everything(), before);

@@ -71,7 +71,7 @@ void adapter_member_add(struct call *c)
                members_join_all(c, &team, list, c->input.body) == 0) {
         adapter_fail(c, 400, "User already in team (team_member_already_in_team).");
     }
-    adapter_commit(c, tenants_respond_member_add);
+    adapter_commit(c, tenants_respond);
 }
 
 /* Finds the membership that the body names. */
@@ -98,7 +98,7 @@ void adapter_member_update(struct call *c)
         }
         members_put_caps(c, &member, "max_budget_in_team" MEMBERS_CAPS);
     }
-    adapter_commit(c, tenants_respond_member);
+    adapter_commit(c, tenants_respond);
 }
 
 void adapter_member_update_budget(struct call *c)
@@ -112,7 +112,7 @@ void adapter_member_update_budget(struct call *c)
         adapter_fail(c, 404,
                      "Budget not found. Expected the budget_id of a membership in /team/info.");
     }
-    adapter_commit(c, tenants_respond_member);
+    adapter_commit(c, tenants_respond);
 }
 
 void adapter_member_delete(struct call *c)
@@ -130,5 +130,5 @@ void adapter_member_delete(struct call *c)
         adapter_delete_caps(c, member.id);
         adapter_delete(c, KIND_USER, member.name);
     }
-    adapter_commit(c, tenants_respond_team);
+    adapter_commit(c, tenants_respond);
 }

@@ -47,7 +47,7 @@ void adapter_team_new(struct call *c)
     teams_put(c, &team);
     teams_copy_margin(c, &team);
     (void)members_join_all(c, &team, tenants_list(c, "members_with_roles"), NULL);
-    adapter_commit(c, tenants_respond_team);
+    adapter_commit(c, tenants_respond);
 }
 
 void adapter_team_update(struct call *c)
@@ -57,19 +57,7 @@ void adapter_team_update(struct call *c)
     if (tenants_need(c, KIND_TEAM, call_member(c, "team_id"), &team)) {
         teams_put(c, &team);
     }
-    adapter_commit(c, tenants_respond_team_update);
-}
-
-void adapter_team_block(struct call *c)
-{
-    struct adapter_object team;
-
-    c->adapter->id = call_member(c, "team_id");
-    if (tenants_need(c, KIND_TEAM, c->adapter->id, &team)) {
-        adapter_set(c, &team, "blocked",
-                    slice_ends(c->path, SLICE("/block")) ? adapter_parse(c, SLICE("true")) : NULL);
-    }
-    adapter_commit(c, tenants_respond_team);
+    adapter_commit(c, tenants_respond);
 }
 
 /* What LiteLLM does not know stays, so the state machine refuses the deletion and names it. */

@@ -38,13 +38,4 @@ bool members_join(struct call *c, const struct adapter_object *team, struct slic
 size_t members_join_all(struct call *c, const struct adapter_object *team, yyjson_val *list,
                         yyjson_val *fields);
 
-/* --- tenants_json.c: these describe call.adapter->id, for adapter_commit() --- */
-
-void tenants_respond_team(struct call *c);
-void tenants_respond_team_update(struct call *c);
-void tenants_respond_member_add(struct call *c);
-void tenants_respond_member(struct call *c);
-void tenants_respond_user_new(struct call *c);
-void tenants_respond_user_update(struct call *c);
-
 #endif /* NODE_ADMIN_API_ADAPTER_TENANTS_H_ */

@@ -178,27 +178,29 @@ static bool tenants_lists_key(struct call *c, const struct adapter_object *key)
 #define USER    FIELDS(tenants_write), \
     LIST("teams", KIND_USER, .by = LITELLM_USER, .write = tenants_write_team_id)
 
-static const struct outline_part
-    tenants_team = OBJECT(NULL, TEAM),
-    tenants_team_update = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("data", TEAM)),
-    tenants_team_info = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("team_info", TEAM),
-                               KEYS(LITELLM_TEAM), MEMBERS),
-    tenants_team_list = LIST(NULL, KIND_TEAM, .by = LITELLM_ID, .filter = tenants_lists_team,
-                             .parts = PARTS(TEAM, KEYS(LITELLM_TEAM), MEMBERS)),
-    tenants_team_page = OBJECT(NULL,
-        LIST("teams", KIND_TEAM, .by = LITELLM_ID, .filter = tenants_lists_team,
-             .parts = PARTS(TEAM), .page_size = 10)),
-    tenants_member = OBJECT(NULL, FIELDS(tenants_write_member)),
-    tenants_member_add = OBJECT(NULL, TEAM, FIELDS(tenants_write_added)),
-    tenants_user = OBJECT(NULL, USER),
-    tenants_user_new = OBJECT(NULL, USER, FIELDS(tenants_write_secret)),
-    tenants_user_update = OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("data", USER)),
-    tenants_user_info = OBJECT(NULL,
+static const struct tenants_response {
+    const char *paths;
+    enum kind kind;
+    struct outline_part root;
+} tenants_responses[] = {
+    {"*/team/new */member_delete", KIND_TEAM, OBJECT(NULL, TEAM)},
+    {"*/team/update", KIND_TEAM, OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("data", TEAM))},
+    {"*/team/info", KIND_TEAM, OBJECT(NULL,
+        FIELDS(tenants_write_id), OBJECT("team_info", TEAM), KEYS(LITELLM_TEAM), MEMBERS)},
+    {"*/v2/team/list", KIND_TEAM, OBJECT(NULL, LIST("teams", KIND_TEAM, .by = LITELLM_ID,
+        .filter = tenants_lists_team, .parts = PARTS(TEAM), .page_size = 10))},
+    {"*/team/list", KIND_TEAM, LIST(NULL, KIND_TEAM, .by = LITELLM_ID,
+        .filter = tenants_lists_team, .parts = PARTS(TEAM, KEYS(LITELLM_TEAM), MEMBERS))},
+    {"*/member_add", KIND_TEAM, OBJECT(NULL, TEAM, FIELDS(tenants_write_added))},
+    {"*/member_update */budget/update", KIND_USER, OBJECT(NULL, FIELDS(tenants_write_member))},
+    {"*/user/new", KIND_USER, OBJECT(NULL, USER, FIELDS(tenants_write_secret))},
+    {"*/user/update", KIND_USER, OBJECT(NULL, FIELDS(tenants_write_id), OBJECT("data", USER))},
+    {"*/v2/user/info", KIND_USER, OBJECT(NULL, USER)},
+    {"*/user/info", KIND_USER, OBJECT(NULL,
         FIELDS(tenants_write_id), OBJECT("user_info", USER), KEYS(LITELLM_USER),
-        LIST("teams", KIND_USER, .by = LITELLM_USER, .write = tenants_write_own_team)),
-    tenants_user_page = OBJECT(NULL,
-        LIST("users", KIND_USER, .by = LITELLM_ID, .filter = tenants_lists_user,
-             .parts = PARTS(USER), .page_size = 25));
+        LIST("teams", KIND_USER, .by = LITELLM_USER, .write = tenants_write_own_team))},
+    {"*/user/list", KIND_USER, OBJECT(NULL, LIST("users", KIND_USER, .by = LITELLM_ID,
+        .filter = tenants_lists_user, .parts = PARTS(USER), .page_size = 25))}};
 /* clang-format on */
 #undef PARTS
 #undef OBJECT
@@ -209,73 +211,28 @@ static const struct outline_part
 #undef TEAM
 #undef USER
 
-static void tenants_respond(struct call *c, enum kind k, struct slice id,
-                            const struct outline_part *root)
+/* Answers a read, or describes call.adapter->id after a write. */
+void tenants_respond(struct call *c)
 {
-    struct adapter_object o;
+    const struct slice path = ADAPTER_FORMAT(c, "/%s", c->input.row->path);
+    const struct tenants_response *r = tenants_responses;
+    struct slice id = c->adapter->id;
+    struct adapter_object o = {0};
 
-    if ((root == &tenants_member && adapter_find(c, k, id, &o)) || tenants_need(c, k, id, &o)) {
-        outline_respond(c, root, &o);
+    while (!litellm_matches(r->paths, path)) {
+        r++;
+        ASSERT(r < tenants_responses + ARRAY_LEN(tenants_responses));
+    }
+    if (slice_ends(path, SLICE("/info"))) {
+        id = call_param(c, r->kind == KIND_TEAM ? "team_id" : "user_id");
+    }
+    if (slice_ends(path, SLICE("/list")) ||
+        (c->adapter->id.n > 0 && adapter_find(c, r->kind, id, &o)) ||
+        tenants_need(c, r->kind, id, &o)) {
+        outline_respond(c, &r->root, &o);
     } else {
         call_error(c, 404, "not_found", "%s", c->adapter->error);
     }
-}
-
-void tenants_respond_team(struct call *c)
-{
-    tenants_respond(c, KIND_TEAM, c->adapter->id, &tenants_team);
-}
-
-void tenants_respond_team_update(struct call *c)
-{
-    tenants_respond(c, KIND_TEAM, c->adapter->id, &tenants_team_update);
-}
-
-void tenants_respond_member_add(struct call *c)
-{
-    tenants_respond(c, KIND_TEAM, c->adapter->id, &tenants_member_add);
-}
-
-void tenants_respond_member(struct call *c)
-{
-    tenants_respond(c, KIND_USER, c->adapter->id, &tenants_member);
-}
-
-void tenants_respond_user_new(struct call *c)
-{
-    tenants_respond(c, KIND_USER, c->adapter->id, &tenants_user_new);
-}
-
-void tenants_respond_user_update(struct call *c)
-{
-    tenants_respond(c, KIND_USER, c->adapter->id, &tenants_user_update);
-}
-
-void adapter_team_info(struct call *c)
-{
-    tenants_respond(c, KIND_TEAM, call_param(c, "team_id"), &tenants_team_info);
-}
-
-void adapter_user_info(struct call *c)
-{
-    tenants_respond(c, KIND_USER, call_param(c, "user_id"),
-                    slice_ends(c->path, SLICE("v2/user/info")) ? &tenants_user
-                                                               : &tenants_user_info);
-}
-
-void adapter_team_list(struct call *c)
-{
-    outline_respond(c, &tenants_team_list, &(struct adapter_object){0});
-}
-
-void adapter_team_page(struct call *c)
-{
-    outline_respond(c, &tenants_team_page, &(struct adapter_object){0});
-}
-
-void adapter_user_page(struct call *c)
-{
-    outline_respond(c, &tenants_user_page, &(struct adapter_object){0});
 }
 
 void adapter_list_none(struct call *c)

@@ -28,7 +28,10 @@ static void users_join(struct call *c, struct slice user, yyjson_val *entry)
         yyjson_is_obj(entry) ? litellm_text(entry, "team_id") : json_slice(entry);
     struct adapter_object team;
 
-    if (!tenants_is_internal(id) && adapter_find(c, KIND_TEAM, id, &team)) {
+    if (yyjson_obj_size(tenants_pick(c, entry, "team_id user_role max_budget_in_team")) <
+        yyjson_obj_size(entry)) {
+        adapter_fail(c, 400, "teams: expected only team_id, user_role and max_budget_in_team.");
+    } else if (!tenants_is_internal(id) && adapter_find(c, KIND_TEAM, id, &team)) {
         (void)members_join(c, &team, user, litellm_text(entry, "user_role"), entry);
     } else if (c->adapter->tries == 0) {
         input_ignore(&c->input, SLICE("teams.*"));
@@ -55,7 +58,7 @@ void adapter_user_new(struct call *c)
             c, "sk-",
             adapter_parse(c, adapter_merge(c, key, jsonw_single(&c->arena, "user_id", user.id))));
     }
-    adapter_commit(c, tenants_respond_user_new);
+    adapter_commit(c, tenants_respond);
 }
 
 void adapter_user_update(struct call *c)
@@ -64,7 +67,7 @@ void adapter_user_update(struct call *c)
 
     (void)tenants_find(c, KIND_USER, tenants_user_id(c, c->input.body), &user);
     users_put(c, &user);
-    adapter_commit(c, tenants_respond_user_update);
+    adapter_commit(c, tenants_respond);
 }
 
 static void users_delete(struct call *c, const struct adapter_object *user)
