@@ -130,8 +130,13 @@ static struct slice metadata_owner(struct slice id)
 static void metadata_put_defaults(struct litellm *l, yyjson_val *team)
 {
     const struct litellm_limits usual = litellm_limits_of(l, NULL, litellm_member_default(l, team));
+    yyjson_val *models = litellm_list(l, team, "models");
     struct jsonw_object budget;
 
+    if (team != NULL &&
+        (yyjson_arr_size(models) == 0 || litellm_has(models, SLICE("all-proxy-models")))) {
+        jsonw_kstr(&l->out, LITELLM_MODELS, "[]");
+    }
     if (team == NULL && l->user_budgets_cover_teams) {
         jsonw_kstr(&l->out, LITELLM_COVERS_TEAMS, "true");
     }

@@ -25,6 +25,9 @@
  * default budget as JSON. The second is on the default team, if users' budgets cover all teams. */
 #define LITELLM_MEMBER_BUDGET "litellm/team_member_budget"
 #define LITELLM_COVERS_TEAMS  "litellm/apply_user_budget_to_team_keys"
+/* The list as LiteLLM has it, if `models` differs. A team with "[]" gets new deployments too. */
+#define LITELLM_MODELS "litellm/models"
+#define LITELLM_GROUP  "litellm/access_group/%.*s" /* Marks the routes of that group. */
 
 enum litellm_table {
     LITELLM_ORGS,

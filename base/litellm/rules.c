@@ -275,6 +275,19 @@ static void rules_transform(struct litellm *l, struct slice name)
 
 void litellm_rules(struct litellm *l, struct slice name, size_t retries_needed)
 {
+    const struct rules_object notes = rules_begin(&l->out, ANNOTATIONS);
+
+    LITELLM_EACH_DEPLOYMENT (d, l, name) {
+        LITELLM_EACH (group, litellm_at(d->info, "access_groups")) {
+            const struct slice note =
+                LITELLM_FORMAT(l, LITELLM_GROUP, SLICE_FMT(json_slice(group)));
+            if (l->level >= ANNOTATIONS_LEVEL &&
+                litellm_first_time(l, litellm_pair(&l->arena, l->open.name, note))) {
+                jsonw_kstr(&l->out, note.p, "true");
+            }
+        }
+    }
+    rules_end(&l->out, &notes);
     rules_strategy(l, name);
     rules_retries(l, name, retries_needed);
     rules_timeouts(l, name);

@@ -162,7 +162,7 @@ static void models_add(struct listing *l, struct slice id, struct slice owner)
 
 static bool models_may_use(const struct req *r, const struct view_provider *p)
 {
-    return p != NULL && p->trouble == NULL &&
+    return p != NULL && p->trouble == NULL && !view_provider_is_routed(p->name) &&
            view_labels_lacking(egress_labels(r), &p->spec, NULL).n == 0;
 }
 

@@ -77,7 +77,8 @@ static const struct spec_model *estimate_at(struct estimator *e, struct slice pr
     vendor = estimate_vendor(slice_of(lower, provider.n));
     for (size_t at = 0; m == NULL && (p = view_provider_next(e->view, &at)) != NULL;) {
         if (p->biller != NULL && slice_eq(slice_str(p->biller->name), vendor)) {
-            m = view_model_find(e->view, p->name, model, 0);
+            m = view_provider_is_routed(p->name) ? NULL
+                                                 : view_model_find(e->view, p->name, model, 0);
         }
     }
     return m != NULL ? m : estimate_of_vendor(e, vendor, model);
@@ -100,7 +101,7 @@ static const struct spec_model *estimate_find(struct estimator *e, struct slice 
                           slice_of(model.p + slash + 1, model.n - slash - 1));
     }
     for (size_t at = 0; m == NULL && (p = view_provider_next(e->view, &at)) != NULL;) {
-        m = view_model_find(e->view, p->name, model, 0);
+        m = view_provider_is_routed(p->name) ? NULL : view_model_find(e->view, p->name, model, 0);
         /* Only what a model resource states. */
         m = m != NULL && m->source.n == 0 && !view_price_is_of_provider(m) ? m : NULL;
     }

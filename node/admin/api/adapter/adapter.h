@@ -18,7 +18,7 @@
 #define ADAPTER_IS_OFF \
     "Management is off. An admin turns it on with `quoratectl set setting management serve=true`."
 #define ADAPTER_CREATED LITELLM_CREATED
-#define ADAPTER_MODELS  "litellm/models" /* The list as it was sent, if `models` differs from it. */
+#define ADAPTER_MODELS  LITELLM_MODELS
 
 struct adapter_call {
     struct jsonw w;               /* Writes to call.out. */
@@ -59,6 +59,7 @@ struct adapter_owner {
 
 /* Worker. Sets call.adapter, or refuses the call and returns false. */
 bool adapter_admit(struct call *c);
+bool adapter_is_set(yyjson_val *v); /* False for null, false and what is empty. */
 void adapter_refuse_unserved(struct call *c);
 void adapter_write_error(struct buf *out, struct slice path, int status, const char *code,
                          const char *message);
@@ -90,7 +91,7 @@ void adapter_set(struct call *c, const struct adapter_object *o, const char *fie
 void adapter_set_text(struct call *c, const struct adapter_object *o, const char *field,
                       const char *member, struct slice text);
 /* Queues the key, team or user @o, with what @fields say about its annotations, `models` and
- * `blocked`. Access groups and the ids of models are expanded. */
+ * `blocked`. Imported access groups are expanded. */
 void adapter_put_object(struct call *c, const struct adapter_object *o, yyjson_val *fields);
 /* Returns the name of the team for keys that have none, and queues it if it is missing. */
 struct slice adapter_default_team(struct call *c);
@@ -142,6 +143,13 @@ void adapter_update_key(struct call *c, const struct adapter_object *key, yyjson
 void adapter_delete_key(struct call *c, const struct adapter_object *key);
 /* Writes the members of LiteLLM_VerificationToken. */
 void adapter_write_key(struct call *c, struct jsonw *w, const struct adapter_object *key);
+
+/* --- deployment.c --- */
+
+/* Queues the resources for @item, an entry of model_list. Returns the route's settings. */
+yyjson_val *deployment_put(struct call *c, const struct adapter_object *route, yyjson_val *item);
+void deployment_delete(struct call *c, const struct adapter_object *route);
+void deployment_ignore(struct call *c, struct slice field); /* Names it in x-quorate-ignored. */
 
 /* --- paging --- */
 

@@ -8,7 +8,7 @@ static const char gate_restrictions[] =
     "enforced_* guardrails policies object_permission* access_group_ids organization* "
     "project_id agent_id workspace_id key_type auto_rotate require_*";
 
-static bool gate_is_set(yyjson_val *v)
+bool adapter_is_set(yyjson_val *v)
 {
     yyjson_val *name, *member;
     bool is_set = yyjson_is_true(v) || (!yyjson_is_obj(v) && yyjson_get_len(v) > 0);
@@ -16,7 +16,7 @@ static bool gate_is_set(yyjson_val *v)
 
     yyjson_obj_foreach(v, i, n, name, member)
     {
-        is_set = is_set || gate_is_set(member);
+        is_set = is_set || adapter_is_set(member);
     }
     return is_set;
 }
@@ -29,7 +29,7 @@ static bool gate_would_lose(const struct api_row *row, struct slice name, yyjson
     while (input_next_field(&rest, &f) && !slice_eq(f.name, name)) {
     }
     /* Every key here is for the models' routes, and none can manage anything. */
-    return f.name.n == 0 && litellm_matches(gate_restrictions, name) && gate_is_set(v) &&
+    return f.name.n == 0 && litellm_matches(gate_restrictions, name) && adapter_is_set(v) &&
            !(slice_eq(name, SLICE("allowed_routes")) && litellm_has(v, SLICE("llm_api_routes"))) &&
            !(slice_eq(name, SLICE("key_type")) &&
              litellm_matches("default llm_api", json_slice(v)));

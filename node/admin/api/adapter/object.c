@@ -157,11 +157,19 @@ static yyjson_val *object_row(struct call *c, const struct adapter_object *o, yy
     jsonw_val(w, litellm_at(fields, "metadata"));
     jsonw_karr(w, "models");
     LITELLM_EACH (model, litellm_at(fields, "models")) {
+        const char *group = arena_printf(&c->arena, LITELLM_GROUP, SLICE_FMT(json_slice(model)));
+        struct adapter_object route = {0};
+
         if (json_slice(model).n == 0 || model_at.idx > OBJECT_MODELS_MAX) {
             adapter_fail(c, 400, "models: expected at most %d names.", OBJECT_MODELS_MAX);
             break;
         }
-        jsonw_slice(w, json_slice(model));
+        while (adapter_next(c, KIND_ROUTE, group, SLICE("true"), &route)) {
+            jsonw_slice(w, route.name);
+        }
+        if (route.spec == NULL) {
+            jsonw_slice(w, json_slice(model));
+        }
     }
     jsonw_arr_end(w);
     return adapter_parse(c, jsonw_finish(&row, &c->arena));

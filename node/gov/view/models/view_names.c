@@ -23,7 +23,9 @@ static const struct view_provider *view_named_provider(const struct view *v, str
 {
     const size_t slash = slice_find(name, '/');
 
-    return slash + 1 < name.n ? view_provider_find(v, slice_of(name.p, slash)) : NULL;
+    return slash + 1 < name.n && !view_provider_is_routed(name)
+               ? view_provider_find(v, slice_of(name.p, slash))
+               : NULL;
 }
 
 static int view_pattern_order(const void *a, const void *b)
@@ -183,7 +185,8 @@ bool view_provider_takes_name(const struct view_provider *p, struct slice model)
 /* Higher is better, and 0 means that @p does not offer the model. */
 static int view_offer_rank(const struct view *v, const struct view_provider *p, struct slice model)
 {
-    if (p->spec.dialect == SPEC_DIALECT_SIM || !view_provider_reaches(p, model)) {
+    if (p->spec.dialect == SPEC_DIALECT_SIM || view_provider_is_routed(p->name) ||
+        !view_provider_reaches(p, model)) {
         return 0;
     }
     return 2 * (view_table_listed(v->models, p->name, model) != NULL) +

@@ -17,6 +17,13 @@
 
 struct fsm;
 
+/* A provider with this prefix may be a tenant's, so only routes lead to it. */
+#define VIEW_ROUTED_PROVIDER "litellm.managed-"
+static inline bool view_provider_is_routed(struct slice name)
+{
+    return slice_starts(name, SLICE(VIEW_ROUTED_PROVIDER));
+}
+
 /* The route that serves a name, or else the providers that can, best first. */
 struct view_offers {
     const struct view_route *route;
