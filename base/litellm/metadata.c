@@ -28,7 +28,7 @@ static const char metadata_accounted[] =
 static const char metadata_restrictions[] =
     "allowed_routes allowed_ips allowed_model_region allowed_tools guardrails policies project_id "
     "agent_id tpd_limit model_?tpm_limit mcp_rpm_limit tag_rpm_limit enforced_* end_user_budget_id "
-    "require_trace_id denied_passthrough_routes";
+    "require_trace_id denied_passthrough_routes allowed_vector_store_indexes";
 /* These have an effect only as columns. In metadata, they are a portal's own. */
 static const char metadata_only_columns[] = "project_id agent_id model_id aliases";
 /* Columns and metadata that allow more, and metadata with another effect. */

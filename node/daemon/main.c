@@ -330,6 +330,7 @@ static void node_drain(struct timer *t)
     poller_stop(n->poller);
     exporter_stop(n->exporter);
     eval_stop(n->eval);
+    n->stops_workers = true;
     n->workers_left = n->n_workers;
     schedule_stop(n->backups, node_on_task_stopped, node_await_task(n));
     alerts_stop(n->alerts, node_on_task_stopped, node_await_task(n));

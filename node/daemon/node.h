@@ -106,8 +106,9 @@ struct node {
     bool rejoining;
     unsigned workers_left;
     bool stopping, failed;
-    bool restarts; /* It stops in order to start again in the same process. */
-    bool leaves;   /* It has been removed from the cluster, or is about to be. */
+    bool stops_workers; /* The lame duck period is over. */
+    bool restarts;      /* It stops in order to start again in the same process. */
+    bool leaves;        /* It has been removed from the cluster, or is about to be. */
 };
 
 /* worker.c. Q_E... with the reason: the port in use, for one. Thread: main. */

@@ -159,7 +159,7 @@ static void worker_relay(struct exchange *e, struct req_worker *from)
     adapter_relay(
         e, from,
         &(struct forward_host){n->consensus, n->mailbox, w->mailbox, w->admin, worker_hold, w},
-        &n->stopping);
+        &n->stops_workers);
 }
 
 static bool worker_is_draining(void *arg)

@@ -9,6 +9,7 @@
 #include "raft/state/fsm_annotation.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
+#include "raft/state/ledger_loss.h"
 #include "raft/state/months/month_account.h"
 #include "raft/state/months/month_setting.h"
 #include "raft/state/people/provenance.h"
@@ -541,6 +542,8 @@ static void fsm_resource_commit(struct fsm *f, const struct cmd *c, const struct
         }
         if (op->is_delete && op->kind == KIND_BUDGET) {
             fsm_budget_request_drop(f, c, op->name);
+        } else if (op->kind == KIND_BUDGET && old.revision != 0) {
+            ledger_budget_continue(f, &old, &specs[i].budget);
         }
         f->s.kind_revision[op->kind] = f->s.revision + 1;
         fsm_resource_effect(f, op, &specs[i]);

@@ -20,7 +20,9 @@
 #include "raft/state/child/child_tree.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/fsm_annotation.h"
 #include "raft/state/ledger_import.h"
+#include "raft/state/ledger_loss.h"
 #include "raft/state/quotas/fsm_quota.h"
 #include "raft/state/usage.h"
 
@@ -190,6 +192,29 @@ static void adjust_open_present(struct fsm *f, const struct ledger_account *a,
     (void)ledger_open(f, a->id, a->cur.wid, ret); /* Rolls; the window may be another by now. */
     ret->is_cur = true;
     ret->w = ret->a.cur;
+}
+
+void ledger_budget_continue(struct fsm *f, const struct resource *old, const struct spec_budget *b)
+{
+    char revision[SLICE_U64_BYTES];
+    struct fsm_annotation asks = {KIND_BUDGET, SLICE(LEDGER_CONTINUES),
+                                  slice_u64(old->revision, revision), SLICE("")};
+    struct account_view was;
+    struct ledger_account a;
+    struct ledger_at at;
+
+    while (!slice_eq(asks.name, old->name)) {
+        if (!fsm_annotation_next(f, &asks, true)) {
+            return;
+        }
+    }
+    if (b->each.n == 0 && fsm_account_by_budget(f, old->name, &was) == 0 &&
+        ledger_account(f, was.acct, &a) && ledger_fate_of(f, &a, b) == LEDGER_FATE_RESET) {
+        ledger_budget_set(f, old->name, b);
+        adjust_open_present(f, &a, &at);
+        adjust_charge(f, &at, was.posted);
+        ledger_save(f, &at);
+    }
 }
 
 void ledger_move_spent(struct fsm *f, uint64_t from, uint64_t to)

@@ -37,9 +37,14 @@ static bool management_accepts(const struct req_worker *w, const struct exchange
               "/health/services /public/* "
               "/v2/key/* /v2/team/* /v2/user/* /v2/model/* /v1/access_group* /v1/keys /v1/keys/* "
               "/v1/credits /v1/activity /v1/analytics/* /v2/guardrails/* /policies/*");
+    const struct view *view = gov_view(w->gov);
     bool is_listed = false;
 
-    (void)w;
+    /* Clients probe such paths for a balance, and would take a 403 for a bad key. */
+    if ((view == NULL || !view_management(view)->serve) &&
+        slice_starts(management_token(q), SLICE("qk-"))) {
+        return false;
+    }
     while (paths.n > 0 && !is_listed) {
         is_listed = slice_glob(scan_word(&paths), q->path);
     }

@@ -97,6 +97,49 @@ test('spending counts without a limit, and survives changes of the limit', async
   has(await ok('/key/update', { key, spend: 3, budget_duration: '365d' }), { spend: 3, budget_duration: '365d' });
 });
 
+test('another window is no second budget, not even for a moment', async () => {
+  await ok('/team/new', { team_id: 'periods' });
+  const member = { team_id: 'periods', user_id: 'pat' };
+  await ok('/team/member_add', { team_id: 'periods', member: { user_id: 'pat' }, max_budget_in_team: 1 });
+  const { key } = await ok('/key/generate', { ...member, max_budget: 0.01 });
+  await cluster.until('one request is served', async () => (await chat(key)).status === 200);
+  await hasSpent(key, 0.01);
+  await cluster.until('the member has spent', async () => (await ok('/team/member_update', member)).spend === 0.01);
+  vendor.asked.length = 0;
+  for (const window of [{ budget_duration: '10d' }, { budget_duration: '3d' }, { budget_duration: null }]) {
+    let changed;
+    await Promise.all([ok('/key/update', { key, ...window }).finally(() => { changed = true; }),
+      times(3, async () => { while (!changed) await chat(key); })]);
+    has(await ok('/team/member_update', { ...member, ...window }), { spend: 0.01, ...window });
+  }
+  assert.deepEqual([vendor.asked.length, (await info(key)).spend], [0, 0.01]);
+});
+
+test("a key is under its owner's budget, even if both are created at once", async () => {
+  const made = await times(8, (i) => Promise.all([ok('/key/generate', { user_id: `racer${i}` }),
+    ok('/user/new', { user_id: `racer${i}`, max_budget: 0, auto_create_key: false })]));
+  await cluster.caughtUp();
+  for (const [{ key }] of made) assert.match((await chat(key)).text, /Budget has been exceeded/);
+});
+
+test("a key that moves keeps an admin's pin, and its rate limit", async () => {
+  const { key, token } = await ok('/key/generate', { rpm_limit: 0 }), [{ name }] = await rulesOf('keys', token);
+  await cluster.admin('PATCH', `keys/${name}`, { pin: { user: 'watched' } });
+  await ok('/key/update', { key, team_id: (await ok('/team/new', {})).team_id });
+  assert.deepEqual((await cluster.admin('GET', `keys/${name}`)).spec.pin, { user: 'watched' });
+  await cluster.caughtUp();
+  assert.equal((await chat(key)).status, 429);
+});
+
+test('a node that is leaving still serves the routes', async (t) => {
+  const own = await managedCluster(t, { nodes: 1, limits: 'lame_duck: 60s' }), [node] = own.cluster.nodes;
+  node.process.kill('SIGTERM');
+  await own.cluster.until('it is leaving', async () => (await own.ask('/readyz')).status === 503);
+  const { status } = await own.ask('/key/generate', {});
+  await own.cluster.kill(node);
+  assert.equal(status, 200);
+});
+
 test('null removes a field, omission keeps it, and so does what an admin has added', async () => {
   const fields = { key_alias: 'full', user_id: 'ada', models: ['chat', 'My model'], metadata: { plan: { seats: 2 } }, max_budget: 5,
     budget_duration: '30d', rpm_limit: 10, tpm_limit: 1000, max_parallel_requests: 2, model_rpm_limit: { chat: 3 },
@@ -125,7 +168,8 @@ test('a restriction is enforced or refused, and a refusal changes nothing', asyn
     { key_type: 'read_only' }, { object_permission: { mcp_servers: ['a'] } }, { metadata: { guardrails: ['pii'] } }, { max_budget: -1 },
     { max_budget: 'much' }, { max_budget: '' }, { budget_duration: '30s' }, { duration: 'soon' }, { models: [7] }, { models: 'chat' },
     { key: 'sk-1234' }, { key_alias: 'x'.repeat(600) }, { model_max_budget: { chat: { limit: 1 } } }, { model_rpm_limit: { chat: {} } },
-    { metadata: { model_rpm_limit: 5 } }, { dry_run: true }, []]) {
+    { metadata: { model_rpm_limit: 5 } }, { prompts: ['a'] }, { metadata: { allowed_vector_store_indexes: ['a'] } },
+    { dry_run: true }, []]) {
     const r = await ask('/key/generate', body);
     assert.deepEqual([r.status, r.json.error?.code], [400, '400'], JSON.stringify(body));
   }
@@ -204,4 +248,7 @@ test('without the setting, both ports refuse', async () => {
   await cluster.caughtUp();
   refused(await ask('/key/generate', {}), 403, /set setting management serve=true/);
   await assert.rejects(cluster.admin('POST', 'adapter/key/generate', {}), /403/);
+  const { secret: token } = await cluster.admin('POST', 'keys', { team: 'litellm' });
+  await cluster.caughtUp();
+  for (const path of ['/api/v1/credits', '/user/balance']) assert.equal((await ask(path, undefined, { token })).status, 404);
 });

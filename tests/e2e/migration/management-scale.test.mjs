@@ -9,7 +9,8 @@ test('the cost of a new key does not grow with the number of keys', async (t) =>
   const threads = `/proc/${cluster.nodes[0].process.pid}/task`;
   const cpuNs = () => fs.readdirSync(threads).reduce((sum, id) => sum + parseInt(fs.readFileSync(`${threads}/${id}/schedstat`, 'utf8'), 10), 0);
   let count = 0;
-  const generate = () => ok('/key/generate', { key_alias: `key ${count++}`, user_id: `user ${count}`, max_budget: 5, budget_duration: '30d' });
+  const generate = () => ok('/key/generate', { key_alias: `key ${count++}`, user_id: `user ${count}`, max_budget: 5, budget_duration: '30d',
+    rpm_limit: 60 });
   // The median of a hundred keys leaves out snapshots and timers.
   async function costAround(nth) {
     await Promise.all(Array.from({ length: 32 }, async () => { while (count < nth - 50) await generate(); }));

@@ -241,7 +241,11 @@ test("a team's admin manages its members, and nothing else", async () => {
   const team = (await everything())[0].find((name) => name.startsWith('mine'));
   const { secret } = await cluster.admin('POST', 'tokens', { name: 'mine', team });
   await cluster.caughtUp();
-  const added = await ok('team/member_add', { team_id: 'mine', member: { user_id: 'ada', role: 'user' }, max_budget_in_team: 1 }, secret);
+  await refused(403, /existing user/, 'team/member_add', { team_id: 'mine', member: { user_id: 'ada' } }, secret);
+  await refused(403, /existing user/, 'key/generate', { user_id: 'ada' }, secret);
+  await ok('team/member_add', { team_id: 'mine', member: { user_id: 'ada' } });
+  await ok('key/generate', { user_id: 'ada' }, secret);
+  const added = await ok('team/member_add', { team_id: 'mine', member: { user_id: 'newcomer', role: 'user' }, max_budget_in_team: 1 }, secret);
   assert.doesNotMatch(JSON.stringify(added), /ada@/);
   assert.deepEqual((await ok('team/list', undefined, secret)).map((one) => one.team_id), ['mine']);
   await refused(404, /not found/, 'team/info?team_id=everyone', undefined, secret);

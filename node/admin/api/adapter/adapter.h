@@ -29,7 +29,8 @@ struct adapter_call {
     /* Private. */
     int status;
     unsigned tries;
-    bool changes_window;
+    const struct cmd_resource_op *applied; /* The handler's changes, once they are committed. */
+    size_t n_applied;
     void (*respond)(struct call *c);
     struct adapter_spend *spend;
 };
@@ -150,6 +151,17 @@ void adapter_write_key(struct call *c, struct jsonw *w, const struct adapter_obj
 yyjson_val *deployment_put(struct call *c, const struct adapter_object *route, yyjson_val *item);
 void deployment_delete(struct call *c, const struct adapter_object *route);
 void deployment_ignore(struct call *c, struct slice field); /* Names it in x-quorate-ignored. */
+
+/* --- pins.c --- */
+
+/* Queues the pin of a key whose team or owner changes. */
+void pins_put_key(struct call *c, const struct adapter_object *key, struct slice team_id,
+                  struct slice user);
+/* Pins the keys that @user has in the team with the name @team, or in any team for "". */
+void pins_put_user(struct call *c, struct slice user, struct slice team);
+/* A key and its owner's first budget do not conflict if two calls create them at once. The later
+ * call finds that out here, after its @op has been applied. */
+void pins_put_missed(struct call *c, const struct cmd_resource_op *op);
 
 /* --- paging --- */
 

@@ -3,6 +3,7 @@
 #include "base/spec/convert/recommended.h"
 #include "base/text/split.h"
 #include "node/admin/api/adapter/adapter.h"
+#include "raft/state/ledger_loss.h"
 
 #define CAPS_DURATION   "litellm/budget_duration" /* Several spellings mean the same window. */
 #define CAPS_MODELS_MAX 64
@@ -130,13 +131,16 @@ static void caps_put_window(struct call *c, const struct adapter_object *budget,
 {
     const struct slice duration = input_text(v);
     const char *every = litellm_window(&c->arena, duration);
+    struct resource old;
 
     if (every == NULL) {
         adapter_fail(c, 400,
                      "budget_duration: expected whole minutes or more, such as 1h, 7d or 1mo.");
     } else if (!caps_has_window(c, budget, duration)) {
-        c->adapter->changes_window |=
-            budget->spec != NULL && adapter_note(budget, LITELLM_OWNER).n == 0;
+        if (fsm_get(listing_fsm(c), KIND_BUDGET, budget->name, &old)) {
+            adapter_set_text(c, budget, ANNOTATIONS, LEDGER_CONTINUES,
+                             arena_u64_slice(&c->arena, old.revision));
+        }
         adapter_set(c, budget, "window", NULL);
         adapter_set_text(c, budget, "window", "every", slice_str(every));
     }
@@ -271,10 +275,6 @@ struct slice adapter_put_caps(struct call *c, const struct adapter_owner *o, yyj
     }
     if (spent > 0 || (spent == 0 && adapter_budget(c, o->id).spent > 0)) {
         adapter_put_spend(c, budget, i128_min(spent, LITELLM_UNLIMITED));
-    } else if (fields == c->input.body && c->adapter->changes_window && c->adapter->spend == NULL &&
-               adapter_budget(c, o->id).spent > 0) {
-        /* The ledger may start a new window at 0, but LiteLLM keeps the spending until a reset. */
-        adapter_put_spend(c, budget, adapter_budget(c, o->id).spent);
     }
     return budget;
 }

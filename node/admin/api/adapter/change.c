@@ -108,7 +108,7 @@ void adapter_put_spend(struct call *c, struct slice budget, i128 spent)
     const struct adapter_spend s = {arena_slice(&c->arena, budget), spent};
 
     if (c->within.n > 0) {
-        adapter_fail(c, 403, "Only an admin can change spend, or the window that it counts in.");
+        adapter_fail(c, 403, "spend: only an admin of the cluster can change it.");
     } else if (c->adapter->spend != NULL) {
         adapter_fail(c, 400, "spend: one call can set that of only one budget.");
     }
@@ -142,19 +142,36 @@ static void change_finish(struct call *c)
     }
 }
 
+static void change_write(struct call *c);
+
+static void change_pin_missed(struct call *c)
+{
+    for (size_t i = 0; i < c->adapter->n_applied; i++) {
+        pins_put_missed(c, &c->adapter->applied[i]);
+    }
+    (c->change.n_ops > 0 ? change_write : change_finish)(c);
+}
+
 static void change_on_applied(struct call *c)
 {
-    if (c->submit.result.status == 0) {
+    struct adapter_call *a = c->adapter;
+    const size_t n_ops = c->change.n_ops;
+
+    if (c->change.team_set != NULL) {
+        strmap_deinit(c->change.team_set);
+    }
+    c->change.team_set = NULL;
+    c->change.n_ops = 0;
+    if (c->submit.result.status == 0 && a->applied == NULL) {
+        a->applied = c->change.ops;
+        a->n_applied = n_ops;
+        a->plan = change_pin_missed;
+        change_pin_missed(c);
+    } else if (c->submit.result.status == 0) {
         change_finish(c);
-    } else if (c->submit.result.status == Q_ECONFLICT && ++c->adapter->tries < CHANGE_TRIES_MAX) {
-        if (c->change.team_set != NULL) {
-            strmap_deinit(c->change.team_set);
-        }
-        c->change.team_set = NULL;
-        c->change.n_ops = 0;
-        c->adapter->changes_window = false;
-        c->adapter->spend = NULL;
-        call_to_raft(c, c->adapter->plan, true);
+    } else if (c->submit.result.status == Q_ECONFLICT && ++a->tries < CHANGE_TRIES_MAX) {
+        a->spend = a->applied != NULL ? a->spend : NULL; /* The handler queues it again. */
+        call_to_raft(c, a->plan, true);
     } else {
         call_result(c, &c->submit.result);
     }
@@ -176,9 +193,7 @@ static void change_write(struct call *c)
 
 static void change_after_spend(struct call *c)
 {
-    if (!c->adapter->changes_window) { /* A new window may start at 0, so it is set again then. */
-        c->adapter->spend = NULL;
-    }
+    c->adapter->spend = NULL;
     change_write(c);
 }
 

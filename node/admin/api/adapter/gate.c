@@ -6,7 +6,7 @@ static const char gate_restrictions[] =
     "*max_budget* budget_id *_budget_id budget_limits budget_duration team_member_* *_limit "
     "max_parallel_requests duration expires* blocked models *_models allowed_* denied_* "
     "enforced_* guardrails policies object_permission* access_group_ids organization* "
-    "project_id agent_id workspace_id key_type auto_rotate require_*";
+    "project_id agent_id workspace_id key_type auto_rotate require_* prompts disable_fallbacks";
 
 bool adapter_is_set(yyjson_val *v)
 {

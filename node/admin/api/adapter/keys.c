@@ -2,7 +2,7 @@
  * hash, so that its records still tell the hash after its deletion. */
 #include "base/clock.h"
 #include "base/crypto.h"
-#include "node/admin/api/adapter/adapter.h"
+#include "node/admin/api/adapter/tenants.h"
 
 #define KEYS_NAME_PREFIX   "key_"
 #define KEYS_SECRET_CHARS  32
@@ -95,42 +95,6 @@ static bool keys_next_rule(struct call *c, struct slice key, struct adapter_obje
     }
 }
 
-/* Returns a stored or queued budget or limit with the id @owner, or NULL. */
-static yyjson_val *keys_rule_of(struct call *c, struct slice owner)
-{
-    struct adapter_object o = {0};
-
-    for (size_t i = 0; i < c->change.n_ops; i++) {
-        o.spec = adapter_parse(c, c->change.ops[i].spec);
-        if (slice_eq(adapter_note(&o, LITELLM_ID), owner)) {
-            return o.spec;
-        }
-    }
-    return adapter_find(c, KIND_BUDGET, owner, &o) || adapter_find(c, KIND_LIMIT, owner, &o)
-               ? o.spec
-               : NULL;
-}
-
-/* A request has one user, so the owner hides the end users. As in an import, that needs a
- * reason. */
-static void keys_pin(struct call *c, const struct adapter_object *key, struct slice team_id,
-                     struct slice user)
-{
-    const bool is_pinned =
-        user.n > 0 &&
-        (keys_rule_of(c, ADAPTER_FORMAT(c, "user/%.*s", SLICE_FMT(user))) != NULL ||
-         keys_rule_of(
-             c, ADAPTER_FORMAT(c, "member/%s", litellm_pair(&c->arena, team_id, user).p)) != NULL);
-    yyjson_val *tag = yyjson_obj_get(litellm_at(keys_rule_of(c, SLICE("end-users")), "match"),
-                                     LITELLM_END_USER_TAG);
-
-    if (is_pinned || tag != NULL || litellm_at(key->spec, "pin") != NULL) {
-        adapter_set_text(c, key, "pin", "user", is_pinned ? user : SLICE(""));
-        adapter_set_text(c, key, "pin", LITELLM_END_USER_TAG,
-                         is_pinned ? SLICE("") : json_slice(tag));
-    }
-}
-
 /* A team that was not made through this API is known by its name. */
 static void keys_put_team(struct call *c, const struct adapter_object *key, struct slice id)
 {
@@ -193,10 +157,11 @@ void adapter_update_key(struct call *c, const struct adapter_object *key, yyjson
     if (moves) {
         keys_put_team(c, key, team);
     }
-    c->within = SLICE(""); /* These two rules also depend on what the caller cannot see. */
     if (keys_changes(key, LITELLM_USER, litellm_at(fields, "user_id"), &user) || moves) {
-        keys_pin(c, key, team, user);
+        tenants_check_stranger(c, team, user);
+        pins_put_key(c, key, team, user);
     }
+    c->within = SLICE(""); /* An alias is unique in the whole cluster. */
     if (keys_changes(key, LITELLM_ALIAS, litellm_at(fields, "key_alias"), &owner.alias) &&
         adapter_next_key(c, LITELLM_ALIAS, owner.alias, &(struct adapter_object){0})) {
         adapter_fail(c, 400,

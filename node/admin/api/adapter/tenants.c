@@ -41,6 +41,19 @@ bool tenants_find_member(struct call *c, struct slice team, struct slice user,
         ret);
 }
 
+void tenants_check_stranger(struct call *c, struct slice team, struct slice user)
+{
+    const struct slice within = c->within;
+    struct adapter_object o;
+
+    c->within = SLICE("");
+    if (within.n > 0 && adapter_find(c, KIND_USER, user, &o) &&
+        !tenants_find_member(c, team, user, &o)) {
+        adapter_fail(c, 403, "user_id: only an admin can bring an existing user into the team.");
+    }
+    c->within = within;
+}
+
 struct slice tenants_user_id(struct call *c, yyjson_val *fields)
 {
     const struct slice id = litellm_text(fields, "user_id"),
@@ -138,12 +151,5 @@ void tenants_put_caps(struct call *c, const struct adapter_owner *o, yyjson_val 
         return;
     }
     (void)adapter_put_caps(c, o, fields);
-    for (struct adapter_object key = {0};
-         c->adapter->error == NULL && adapter_next_key(c, LITELLM_USER, o->user, &key);) {
-        if ((team.n == 0 || slice_eq(team, litellm_text(key.spec, "team"))) &&
-            !slice_eq(o->user, litellm_text(key.spec, "pin.user"))) {
-            adapter_set_text(c, &key, "pin", "user", o->user);
-            adapter_set_text(c, &key, "pin", LITELLM_END_USER_TAG, SLICE(""));
-        }
-    }
+    pins_put_user(c, o->user, team);
 }

@@ -18,6 +18,8 @@ bool tenants_need(struct call *c, enum kind k, struct slice id, struct adapter_o
 bool tenants_find(struct call *c, enum kind k, struct slice id, struct adapter_object *ret);
 bool tenants_find_member(struct call *c, struct slice team, struct slice user,
                          struct adapter_object *ret);
+/* Fails the call of a team's admin if @user exists and is no member: they would be billed. */
+void tenants_check_stranger(struct call *c, struct slice team, struct slice user);
 /* Returns the id that `user_id` or `user_email` stands for. An unknown address is its own id. */
 struct slice tenants_user_id(struct call *c, yyjson_val *fields);
 struct slice tenants_owner_id(struct call *c, const struct adapter_object *o);
