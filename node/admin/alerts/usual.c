@@ -68,10 +68,10 @@ static double usual_busy(const struct usual_cell *cells, size_t n)
 }
 
 /* The time of day includes the hours before and after. */
-static bool usual_of_group(struct usual_cell *cells, size_t n, bool is_sum, double *ret)
+static bool usual_of_group(struct usual_cell *cells, size_t n, bool is_busy, double *ret)
 {
     struct usual_cell days[USUAL_DAYS + 1] = {{0}};
-    const double median = usual_median(cells, n), active = is_sum ? usual_busy(cells, n) : median;
+    const double median = usual_median(cells, n), active = is_busy ? usual_busy(cells, n) : median;
     size_t n_days = 0;
     double daily;
 
@@ -91,7 +91,7 @@ static bool usual_of_group(struct usual_cell *cells, size_t n, bool is_sum, doub
     return true;
 }
 
-static void usual_finish(struct usual *u, bool is_sum)
+static void usual_finish(struct usual *u, bool is_busy)
 {
     size_t n_groups = 0;
     double value;
@@ -101,7 +101,7 @@ static void usual_finish(struct usual *u, bool is_sum)
         while (end < u->n && u->cells[end].group == u->cells[first].group) {
             end++;
         }
-        if (usual_of_group(u->cells + first, end - first, is_sum, &value)) {
+        if (usual_of_group(u->cells + first, end - first, is_busy, &value)) {
             u->cells[n_groups++] = (struct usual_cell){u->cells[first].group, value, 0};
         }
     }
@@ -152,7 +152,7 @@ void usual_add(struct usual *u, const struct rule *r, const struct result *resul
     u->age += u->span;
     u->span = u->age + u->span > USUAL_AGE_END ? USUAL_AGE_END - u->age : u->span;
     if (u->age >= USUAL_AGE_END || u->n >= USUAL_CELLS_MAX) {
-        usual_finish(u, r->is_sum);
+        usual_finish(u, r->is_sum && !r->uses_median);
     }
 }
 

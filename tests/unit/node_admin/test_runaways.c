@@ -1,6 +1,7 @@
 /* Relative alerts and the forecast in simulated time, on Mooncake's hour of conversations repeated
- * for a week, and on an office's month. Each has ten runaways. Sums by the minute stand in for the store. The queries, their
- * aggregation, the usual hours, the verdicts and the ledger are the product's. */
+ * for a week, and on an office's month. Each has ten runaways. Sums by the minute stand in for the
+ * store. The queries, their aggregation, the usual hours, the verdicts and the ledger are the
+ * product's. */
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -177,17 +178,25 @@ static void score_alarm(struct score *s, const struct runaway *real, size_t grou
     s->n_false++;
 }
 
-static struct score watch(const struct runaway *real, size_t n_groups, uint64_t window_minutes,
-                          i128 least_pusd, int end, int every)
+struct setup {
+    size_t n_groups;
+    uint64_t window_minutes;
+    const char *above;
+    bool uses_median;
+};
+
+static struct score watch(const struct runaway *real, struct setup setup, i128 least_pusd, int end,
+                          int every)
 {
+    const size_t n_groups = setup.n_groups;
     char least[AMOUNT_TEXT_BYTES];
     const struct spec_alert spec = {.source = SLICE("requests"),
                                     .filter = SLICE(""),
                                     .measure = SLICE("sum(cost)"),
                                     .group_by = SLICE("team"),
-                                    .above = SLICE("3x"),
+                                    .above = slice_str(setup.above),
                                     .min_value = slice_str(amount_text(least_pusd, 12, least)),
-                                    .window_ms = window_minutes * 60000};
+                                    .window_ms = setup.window_minutes * 60000};
     struct score score = {.n_right = 0};
     struct usual usual = {0};
     struct strmap firing, copy;
@@ -197,6 +206,7 @@ static struct score watch(const struct runaway *real, size_t n_groups, uint64_t 
     struct buf query;
 
     assert_int_equal(rule_read(&spec, &rule, &(struct errmsg){{0}}), 0);
+    rule.uses_median = setup.uses_median;
     strmap_init(&firing);
     arena_init(&arena, NULL);
     buf_init(&query, 4096);
@@ -237,28 +247,33 @@ static struct score watch(const struct runaway *real, size_t n_groups, uint64_t 
     return score;
 }
 
+/* Three runaways stay near three times a busy hour, so only the median or 2x can find them all. */
 static void relative_alerts_find_the_runaways(void **state)
 {
     static const struct {
-        size_t n_groups;
-        uint64_t window_minutes;
+        struct setup setup;
         bool has_office_hours;
         int n_right_min, n_false_max;
-    } cases[] = {
-        {1, 15, false, 9, 0}, {20, 15, false, 9, 0}, {20, 60, true, 6, 0}, {20, 15, true, 7, 0}};
+    } cases[] = {{{1, 15, "3x", false}, false, 9, 0}, {{20, 15, "3x", false}, false, 9, 0},
+                 {{20, 60, "3x", true}, true, 8, 0},  {{20, 15, "3x", true}, true, 9, 1},
+                 {{20, 60, "2x", false}, true, 8, 0}, {{20, 15, "2x", false}, true, 9, 0},
+                 {{20, 60, "3x", false}, true, 6, 0}, {{20, 15, "3x", false}, true, 7, 0}};
     bool holds = true;
 
     (void)state;
     read_requests();
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct setup setup = cases[i].setup;
         struct score s;
 
-        spend_week(cases[i].n_groups, cases[i].has_office_hours);
+        if (i == 0 || !cases[i - 1].has_office_hours) { /* The offices share their traffic. */
+            spend_week(setup.n_groups, cases[i].has_office_hours);
+        }
         /* The least value is half of what a group spends in a full window. */
-        s = watch(runaways, cases[i].n_groups, cases[i].window_minutes,
-                  (i128)hour_pusd * cases[i].window_minutes / 120 / cases[i].n_groups, WEEK, 1);
-        print_message("%zu groups, %d min, %s: %d right within %d min, %d missed, %d false\n",
-                      cases[i].n_groups, (int)cases[i].window_minutes,
+        s = watch(runaways, setup, (i128)hour_pusd * setup.window_minutes / 120 / setup.n_groups,
+                  WEEK, 1);
+        print_message("%s, %zu groups, %d min, %s: %d right within %d min, %d missed, %d false\n",
+                      setup.above, setup.n_groups, (int)setup.window_minutes,
                       cases[i].has_office_hours ? "office hours" : "all day", s.n_right,
                       s.longest_wait, 10 - s.n_right, s.n_false);
         holds = holds && s.n_right >= cases[i].n_right_min && s.n_false <= cases[i].n_false_max;
@@ -388,7 +403,8 @@ static void spend_month(uint64_t seed, struct runaway ret[ARRAY_LEN(runaways)])
 }
 
 /* Spends @sums, which are like a row of `before`, from a daily or monthly budget. Returns the
- * warnings outside of @real in windows that stayed below the 90 % of `budget.exhausted`. *@error is the forecast's worst one. */
+ * warnings outside of @real in windows that stayed below the 90 % of `budget.exhausted`. It raises
+ * *@error to the largest error of the forecast. */
 static int watch_budget(const int64_t *sums, int window, i128 limit, struct runaway real,
                         i128 *error)
 {
@@ -456,7 +472,8 @@ static void an_office_gets_few_false_alarms(void **state)
         struct score s;
 
         spend_month((uint64_t)seed, real);
-        s = watch(real, GROUPS_MAX, 60, (i128)5 * PUSD_PER_USD, MONTH, 5);
+        s = watch(real, (struct setup){GROUPS_MAX, 60, "3x", false}, (i128)5 * PUSD_PER_USD, MONTH,
+                  5);
         n_warnings = watch_budgets(real, &error);
         print_message("seed %d: %d right within %d min, %d false alerts, %d false warnings, "
                       "forecast off by %d %%\n",
