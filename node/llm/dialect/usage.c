@@ -177,6 +177,7 @@ struct usage_details {
     yyjson_val *lifetimes; /* Written tokens by how long they are cached. */
     yyjson_val *cached;    /* Cached tokens by modality. */
     bool is_explicit;      /* Alibaba: the request marked what to cache. */
+    bool is_plain;         /* Beside its objects, `usage` has only the three totals. */
 };
 
 static void usage_openai_details(struct chat_usage *u, yyjson_val *obj, bool nested,
@@ -190,6 +191,9 @@ static void usage_openai_details(struct chat_usage *u, yyjson_val *obj, bool nes
         struct slice name = slice_of(unsafe_yyjson_get_str(key), unsafe_yyjson_get_len(key));
         uint64_t count;
         if (!yyjson_is_obj(v)) {
+            if (!nested && d->is_plain) {
+                continue;
+            }
             const enum usage_detail detail = usage_detail_of(name);
             u->read_told = u->read_told || (detail == DETAIL_READ && !yyjson_is_null(v));
             if (detail < (nested ? DETAIL_N_ : DETAIL_WRITE + 1) && usage_number(u, v, &count) &&
@@ -242,10 +246,10 @@ static bool usage_is_anthropic(yyjson_val *usage)
 /* The prompt's tokens include cached and written ones; where they cannot, or where the total says
  * otherwise, they are beside it. @extra: what the total has beyond prompt and completion. */
 static void usage_openai_input(struct chat_usage *u, yyjson_val *usage, uint64_t prompt,
-                               uint64_t *extra, struct usage_told *t)
+                               bool is_plain, uint64_t *extra, struct usage_told *t)
 {
     uint64_t lasting = 0, cached_audio = 0, cached_image = 0, cached;
-    struct usage_details d = {.cached = NULL};
+    struct usage_details d = {.is_plain = is_plain};
 
     usage_openai_details(u, usage, false, &d);
     cached = d.of[DETAIL_READ] + d.of[DETAIL_WRITE];
@@ -318,12 +322,24 @@ static void usage_openai_duration(struct chat_usage *u, yyjson_val *v)
     }
 }
 
+static size_t usage_count_scalars(yyjson_val *obj)
+{
+    size_t i, n, count = 0;
+    yyjson_val *key, *v;
+
+    yyjson_obj_foreach(obj, i, n, key, v)
+    {
+        count += !unsafe_yyjson_is_ctn(v);
+    }
+    return count;
+}
+
 void usage_read_openai(struct chat_usage *u, yyjson_val *usage)
 {
     uint64_t prompt = 0, completion = 0, total = 0, extra = 0, reasoning = 0, research;
     yyjson_val *details = usage_openai_output_details(usage);
     struct usage_told t = {{0}, {0}};
-    bool has_prompt, has_more;
+    bool has_prompt, is_plain;
 
     if (!yyjson_is_obj(usage)) {
         return;
@@ -333,9 +349,11 @@ void usage_read_openai(struct chat_usage *u, yyjson_val *usage)
     has_prompt = usage_count_either(u, usage, "prompt_tokens", "input_tokens", &prompt);
     (void)usage_count_either(u, usage, "completion_tokens", "output_tokens", &completion);
     (void)usage_count(u, usage, "total_tokens", &total);
-    has_more = yyjson_obj_size(usage) > u->n_read;
-    usage_openai_duration(u, has_prompt ? yyjson_obj_get(usage, "prompt_audio_seconds")
-                                        : yyjson_obj_get(usage, "seconds"));
+    is_plain = usage_count_scalars(usage) == u->n_read; /* That spares the search for rare names. */
+    if (!is_plain) {
+        usage_openai_duration(u, has_prompt ? yyjson_obj_get(usage, "prompt_audio_seconds")
+                                            : yyjson_obj_get(usage, "seconds"));
+    }
     if (!has_prompt && total <= completion) {
         return;
     }
@@ -356,13 +374,13 @@ void usage_read_openai(struct chat_usage *u, yyjson_val *usage)
     } else if (total == 0 && reasoning > completion) { /* It cannot be a part of the completion. */
         completion += reasoning;
     }
-    research = has_more ? usage_openai_research(u, usage) : 0;
+    research = is_plain ? 0 : usage_openai_research(u, usage);
     if (research > 0) {
         extra -= usage_min(extra, research);
         completion += research;
         reasoning = research;
     }
-    usage_openai_input(u, usage, prompt, &extra, &t);
+    usage_openai_input(u, usage, prompt, is_plain, &extra, &t);
     /* What the total has beyond that is hidden reasoning. */
     usage_openai_output(u, details, completion + extra, reasoning, &t);
     memset(t.told, 1, sizeof t.told);
