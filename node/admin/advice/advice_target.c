@@ -233,9 +233,23 @@ void advice_target(struct advice *a, const char *who, struct slice name)
 static void advice_bounded(struct advice *a, enum kind kind, struct slice name)
 {
     const char *text = advice_reasoning(a->f, kind, name, &a->arena);
+    const struct named_price *counter = NULL;
+    struct spec s;
 
     if (text != NULL && advice_is_new(a, text)) {
         advice_say(a, slice_str(text));
+    }
+    if (advice_read(a, kind, name, &s)) {
+        counter = (kind == KIND_MODEL ? s.model.named : s.provider.named)[NAMED_COUNTER];
+    }
+    while (counter != NULL && counter->value == 0) {
+        counter = counter->next;
+    }
+    if (counter != NULL) {
+        advice_sayf(a,
+                    "%s %.*s: counter_usd is charged but not reserved, because a counter has no "
+                    "known bound; requests in flight can exceed a hard budget by that cost",
+                    kind_name(kind), SLICE_FMT(name));
     }
 }
 

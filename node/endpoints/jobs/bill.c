@@ -96,15 +96,24 @@ static const struct spec_model *bill_model(const struct bill *b, struct slice na
     return m != NULL ? m : b->prices.listed;
 }
 
-static void bill_named(const struct bill *b, yyjson_val *response, struct chat_usage *u)
+/* Prices the unknown tier and counters of @u, which was read from @usage. */
+static void bill_named(struct bill *b, yyjson_val *usage, struct chat_usage *u)
 {
     const struct view_provider *p =
         b->view != NULL ? view_provider_find(b->view, b->of->provider) : NULL;
-    yyjson_val *usage = yyjson_obj_get(response, "usage");
 
-    if (p != NULL && usage != NULL) {
-        usage_find_counters(u, usage, u->n_read);
-        named_apply(&p->spec, view_model_find(b->view, p->name, b->of->model, b->of->job.at_ms), u);
+    if (p == NULL || usage == NULL) {
+        return;
+    }
+    usage_find_counters(u, usage, u->n_read);
+    named_apply(&p->spec, b->prices.listed, u);
+    for (unsigned i = 0; i <= u->n_counters; i++) {
+        const enum named_kind kind = i < u->n_counters ? NAMED_COUNTER : NAMED_TIER;
+        const char *name = i < u->n_counters ? u->counters[i].name : u->odd_tier;
+
+        if (name[0] != 0 && named_find(&p->spec, b->prices.listed, kind, name) < 0) {
+            (void)slice_copy_str(slice_str(name), b->unknown[kind], sizeof b->unknown[kind]);
+        }
     }
 }
 
@@ -120,7 +129,7 @@ static void bill_one(struct bill *b, yyjson_val *response, struct chat_usage *u,
     }
     usage_read_tier(u, json_slice(yyjson_obj_get(response, "service_tier")));
     u->tier = bill_tier(b, response);
-    bill_named(b, response, u);
+    bill_named(b, yyjson_obj_get(response, "usage"), u);
     if (usage.model != NULL && usage.model->routes) {
         usage.model = bill_model(b, json_slice(yyjson_obj_get(response, "model")));
     }
@@ -194,10 +203,11 @@ static void bill_totals(struct bill *b, yyjson_val *usage, yyjson_val *done)
     struct chat_usage u = {.known = false};
 
     usage_read_openai(&u, usage);
+    bill_named(b, usage, &u);
     if (!u.known || u.odd || u.input_tokens == 0) {
         unreported_usage(b->of, requests, NULL, &u);
         b->certainty = BILL_GUESSED;
-    } else if (!bill_totals_are_exact(b)) {
+    } else if (!bill_totals_are_exact(b) || u.tools.counters_pusd > 0) {
         b->certainty = BILL_COUNTED;
     }
     /* Totals hide audio, which is the likely output of such a batch. */

@@ -23,6 +23,7 @@ struct bill {
         BILL_COUNTED, /* All tokens are reported, but not which prices they have. */
         BILL_GUESSED
     } certainty;
+    char unknown[NAMED_KIND_N_][USAGE_COUNTER_BYTES]; /* A name without a price, or "". */
     struct buf line; /* The incomplete last line of an output file. */
 };
 /* @cost has BASIS_BOUND if it is an estimate. The provider has then billed at most @worst, which

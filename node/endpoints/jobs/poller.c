@@ -11,6 +11,7 @@
 #include "node/endpoints/jobs/bill.h"
 #include "node/gov/view/view_zone.h"
 #include "node/llm/provider/provider.h"
+#include "node/pipeline/attempt/money/unknown_usage.h"
 #include "raft/cluster/propose.h"
 #include "raft/state/quotas/fsm_quota.h"
 
@@ -126,6 +127,16 @@ static void poller_settle(struct polled *j)
     size_t n = 0;
 
     arena_init(&arena, NULL);
+    for (enum named_kind k = 0; k < NAMED_KIND_N_; k++) {
+        if (j->bill.unknown[k][0] != 0 && !j->poller->stopped &&
+            view_feature_level(j->view) >= UNKNOWN_USAGE_LEVEL) {
+            const struct cmd_condition c =
+                unknown_usage_condition(o->provider, o->model, k, j->bill.unknown[k], &arena);
+
+            propose_detached(consensus, &(struct cmd){.type = CMD_CONDITION, .condition = c},
+                             PROPOSE_ANONYMOUS, loop_now_ms(j->poller->cfg.loop) + POLLER_PAUSE_MS);
+        }
+    }
     billed.job = (struct spec_job){.kind = JOB_NONE};
     billed.bill = poller_bill(j, consensus_fsm(consensus), &arena);
     if (billed.bill.basis == BASIS_BOUND && j->result.worst.basis == BASIS_RESULT) {

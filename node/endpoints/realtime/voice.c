@@ -181,12 +181,10 @@ static uint64_t voice_tokens(yyjson_val *obj, const char *name)
 void voice_usage(struct voice *v, yyjson_val *response, struct buf *out)
 {
     yyjson_val *usage = yyjson_obj_get(response, "usage");
-    yyjson_val *in = yyjson_obj_get(usage, "input_token_details");
-    yyjson_val *cached = yyjson_obj_get(in, "cached_tokens_details");
+    const bool is_told = yyjson_is_uint(yyjson_obj_get(usage, "input_tokens"));
     struct jsonw w;
 
-    if (!yyjson_is_uint(yyjson_obj_get(usage, "input_tokens")) &&
-        !yyjson_equals_str(yyjson_obj_get(response, "status"), "failed")) {
+    if (!is_told && !yyjson_equals_str(yyjson_obj_get(response, "status"), "failed")) {
         v->refers = true;
         buf_add_str(out, "{\"object\":\"realtime.response\"}");
         return;
@@ -195,22 +193,11 @@ void voice_usage(struct voice *v, yyjson_val *response, struct buf *out)
     v->reported = voice_tokens(usage, "input_tokens") + voice_tokens(usage, "output_tokens");
     jsonw_init_obj(&w, out);
     jsonw_kstr(&w, "object", "realtime.response");
-    jsonw_kobj(&w, "usage");
-    jsonw_ku64(&w, "input_tokens", voice_tokens(usage, "input_tokens"));
-    jsonw_kobj(&w, "input_tokens_details");
-    jsonw_ku64(&w, "cached_tokens", voice_tokens(in, "cached_tokens"));
-    jsonw_ku64(&w, "audio_tokens", voice_tokens(in, "audio_tokens"));
-    jsonw_ku64(&w, "image_tokens", voice_tokens(in, "image_tokens"));
-    jsonw_kobj(&w, "cached_tokens_details");
-    jsonw_ku64(&w, "audio_tokens", voice_tokens(cached, "audio_tokens"));
-    jsonw_ku64(&w, "image_tokens", voice_tokens(cached, "image_tokens"));
-    jsonw_obj_end(&w);
-    jsonw_obj_end(&w);
-    jsonw_ku64(&w, "output_tokens", voice_tokens(usage, "output_tokens"));
-    jsonw_kobj(&w, "output_tokens_details");
-    jsonw_ku64(&w, "audio_tokens",
-               voice_tokens(yyjson_obj_get(usage, "output_token_details"), "audio_tokens"));
-    jsonw_obj_end(&w);
-    jsonw_obj_end(&w);
+    jsonw_key(&w, "usage");
+    if (is_told) {
+        jsonw_val(&w, usage);
+    } else {
+        jsonw_raw(&w, SLICE("{\"input_tokens\":0,\"output_tokens\":0}"));
+    }
     jsonw_obj_end(&w);
 }

@@ -169,6 +169,17 @@ test('a budget that becomes hard stops a session with transcription', async () =
   assert.match(error.message, /hard budget/);
 });
 
+test('an unknown counter is named', async (t) => {
+  USAGE.avatar_frames = 3;
+  t.after(() => { delete USAGE.avatar_frames; });
+  const c = await call('avatars', 10), named = async () => (await cluster.admin('GET', 'status/unknown_prices')).items.map(({ name }) => name);
+  c.send('response.create');
+  await c.next('response.done');
+  await cluster.until('it is listed', async () => (await named()).length > 0);
+  assert.deepEqual(await named(), ['avatar_frames']);
+  c.ws.close();
+});
+
 test('model allowlists and guardrails refuse a session, and rate limits refuse a response', async () => {
   for (const [team, code, how] of [['e', 'model_not_allowed', { key: { models: ['gpt-4o'] } }], ['f', 'model_not_found', { model: 'nobody/x' }],
     ['g', 'guardrail_blocked', { more: [{ kind: 'guardrail', name: 'g', spec: { match: { team: 'g' }, checks: [{ type: 'pii' }] } }] }]]) {

@@ -6,13 +6,15 @@ import { provider, world } from '../lib/provider.mjs';
 
 const TOKENS = { prompt_tokens: 1000, completion_tokens: 0, total_tokens: 1000 }; // With gpt-4o, they cost 0.0025 USD.
 const completion = (more) => ({ object: 'chat.completion', choices: [{ index: 0, message: { content: 'Hi' }, finish_reason: 'stop' }], usage: TOKENS, ...more });
+const ENDED = { id: 'resp_1', object: 'response', status: 'completed', output: [], service_tier: 'slow', usage: { ...TOKENS, naps: 1 } };
 const sse = (...events) => events.map((e) => `event: ${e.type}\ndata: ${JSON.stringify(e)}\n\n`).join('');
 
 test('usage that the release does not know', async (t) => {
   let reply, turn = 0;
-  const mock = await provider(t, { '/completions': () => reply, '/messages': () => reply, '/responses': () => reply });
+  const mock = await provider(t, { '/completions': () => reply, '/messages': () => reply, '/responses/resp_1': () => ({ body: ENDED }),
+    '/responses': () => reply });
   const spec = (dialect) => ({ dialect, behaves_as: dialect, base_url: mock.url, api_key: { value: 'a-provider-key' } });
-  const { cluster, secret } = await world(t, { o: spec('openai'), c: spec('anthropic'), flood: spec('openai') }, { nodes: 3 });
+  const { cluster, secret } = await world(t, { o: { ...spec('openai'), responses: true }, c: spec('anthropic'), flood: spec('openai') }, { nodes: 3 });
   await cluster.until('the level allows it', () => cluster.apply({ kind: 'model', name: 'o/gpt-4o', spec: { counter_usd: { gifts: 0 } } }).then(() => true, () => false));
   await cluster.apply({ kind: 'budget', name: 'a', spec: { match: { team: 'a' }, unit: 'usd', limit: 50, window: { every: 'once' } } });
   await cluster.caughtUp();
@@ -89,6 +91,19 @@ test('usage that the release does not know', async (t) => {
     reply = { object: 'response', output: [], usage: TOKENS, tool_usage: { web_search: { num_requests: 1 }, video_gen: { output_tokens: 9 } } };
     await ask('o/gpt-4o', {}, 'responses');
     assert.equal((await listed(1))[0].name, 'video_gen/output_tokens');
+  });
+
+  await t.test("a background response's tier and counter are named", async () => {
+    reply = { body: { id: 'resp_1', object: 'response', status: 'queued', background: true } };
+    assert.equal((await ask('o/gpt-4o', { background: true }, 'responses')).status, 200);
+    assert.deepEqual((await listed(3)).map(({ name }) => name).sort(), ['naps', 'slow', 'video_gen/output_tokens']);
+  });
+
+  await t.test('whoever prices a counter is told that it is not reserved', async () => {
+    for (const subject of [['provider', 'o'], ['model', 'o/gpt-4o']]) {
+      assert.match((await cluster.ctl('set', ...subject, 'counter_usd.naps=1')).err, /can exceed a hard budget/);
+      assert.doesNotMatch((await cluster.ctl('set', ...subject, 'counter_usd.naps=0')).err, /can exceed a hard budget/);
+    }
   });
 
   await t.test('the command for a new model prices its cache, and leaving that out warns', async () => {

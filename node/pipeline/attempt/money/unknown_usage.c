@@ -40,27 +40,36 @@ static bool unknown_is_due(const struct attempt *a, struct slice key)
     return is_due;
 }
 
-static void unknown_report(struct attempt *a, enum named_kind kind, const char *name)
+struct cmd_condition unknown_usage_condition(struct slice provider, struct slice model,
+                                             enum named_kind kind, const char *name,
+                                             struct arena *arena)
 {
     const char *word = kind == NAMED_TIER ? "tier" : "counter";
-    struct cmd_condition c = {KIND_MODEL, a->candidate.provider->name, .active = true,
-                              .event = EVENT_PRICE_UNKNOWN};
+    struct cmd_condition c = {KIND_MODEL, provider, .active = true, .event = EVENT_PRICE_UNKNOWN};
     struct jsonw_object o;
-    struct jsonw *w;
+    struct jsonw *w = jsonw_begin(&o);
 
-    if (name[0] == 0 || named_find(&a->candidate.provider->spec, a->price, kind, name) >= 0) {
+    jsonw_kslice(w, "model", model);
+    jsonw_kstr(w, "kind", word);
+    jsonw_kstr(w, "name", name);
+    c.details = jsonw_finish(&o, arena);
+    c.key = slice_str(arena_printf(arena, "%s %s", word, name));
+    return c;
+}
+
+static void unknown_report(struct attempt *a, enum named_kind kind, const char *name)
+{
+    const struct view_provider *p = a->candidate.provider;
+    struct cmd_condition c;
+
+    if (name[0] == 0 || named_find(&p->spec, a->price, kind, name) >= 0) {
         return;
     }
+    c = unknown_usage_condition(p->name, a->candidate.model, kind, name, &a->arena);
     if (a->req != NULL) {
-        record_why(a->req->record, "The %s %s has no price.", word, name);
+        record_why(a->req->record, "The %.*s has no price.", SLICE_FMT(c.key));
     }
-    c.key = slice_str(arena_printf(&a->arena, "%s %s", word, name));
     if (view_feature_level(a->view) >= UNKNOWN_USAGE_LEVEL && unknown_is_due(a, c.key)) {
-        w = jsonw_begin(&o);
-        jsonw_kslice(w, "model", a->candidate.model);
-        jsonw_kstr(w, "kind", word);
-        jsonw_kstr(w, "name", name);
-        c.details = jsonw_finish(&o, &a->arena);
         learn_condition(a->worker->gov, &c);
     }
 }

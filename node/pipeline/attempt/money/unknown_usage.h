@@ -9,5 +9,9 @@
 void unknown_usage_price(const struct attempt *a);
 /* Names what has no price in the record, and tells the cluster. */
 void unknown_usage_report(struct attempt *a, const struct chat_usage *u);
+/* Returns what the cluster is told about one name. Thread: any. */
+struct cmd_condition unknown_usage_condition(struct slice provider, struct slice model,
+                                             enum named_kind kind, const char *name,
+                                             struct arena *arena);
 
 #endif /* NODE_PIPELINE_ATTEMPT_MONEY_UNKNOWN_USAGE_H_ */
