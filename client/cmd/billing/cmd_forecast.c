@@ -14,16 +14,15 @@ static void outlook_add_row(struct jsonw *w, const char *team, yyjson_val *item)
     jsonw_kstr(w, "spent", cli_text(item, "spent", ""));
     jsonw_kstr(w, "total", cli_text(forecast, "estimated_total", "unknown"));
     jsonw_kstr(w, "trend", cli_text(forecast, "trend_per_hour", "unknown"));
+    jsonw_kstr(w, "rise", cli_text(forecast, "rise_per_hour", ""));
     jsonw_obj_end(w);
 }
 
 static void outlook_show(struct cli *cli, yyjson_val *report)
 {
     static const struct table_column columns[] = {
-        {"team", "TEAM", false},
-        {"spent", "SPENT", true},
-        {"total", "ESTIMATE", true},
-        {"trend", "TREND/H", true},
+        {"team", "TEAM", false},    {"spent", "SPENT", true}, {"total", "ESTIMATE", true},
+        {"trend", "TREND/H", true}, {"rise", "RISE/H", true},
     };
     const char *n_unpriced = cli_text(report, "unpriced_requests", "0");
     yyjson_val *items = yyjson_obj_get(report, "items"), *item;
@@ -63,6 +62,9 @@ int cmd_forecast(struct cli *cli)
         outlook_show(cli, report);
     } else if (rc == CLI_OK) {
         output_print(cli->args.output, report);
+    }
+    if (rc == CLI_OK && yyjson_obj_get(report, "warning") != NULL) {
+        terminal_eprintf("quoratectl: warning: %s\n", cli_text(report, "warning", ""));
     }
     return rc;
 }

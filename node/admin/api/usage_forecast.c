@@ -8,13 +8,13 @@
 #include "node/gov/view/view_zone.h"
 #include "raft/state/forecast/forecast.h"
 
-#define OUTLOOK_HOURS       (32 * 24) /* They cover the month in any zone. */
+#define OUTLOOK_DAYS        32 /* They cover the month in any zone. */
+#define OUTLOOK_HOURS       (OUTLOOK_DAYS * 24)
 #define OUTLOOK_ROWS_A_TURN 4096
 
 struct outlook_team {
     struct slice name;
-    struct forecast_days days;
-    i128 spent;
+    i128 spent, days[OUTLOOK_DAYS], hours[2]; /* The present day and hour come first. */
     uint64_t n_unpriced;
 };
 
@@ -41,6 +41,12 @@ static struct outlook_team *outlook_team(struct outlook *o, struct slice name)
     return t;
 }
 
+static int64_t outlook_days_left(const struct outlook *o, int64_t at_ms)
+{
+    return (o->month.to_ms - 1 - at_ms) / FORECAST_DAY_MS;
+}
+
+/* Rows do not come in the order of time. */
 static void outlook_add_row(struct outlook *o, const struct usage_row *r)
 {
     struct outlook_team *const both[] = {&o->all, outlook_team(o, r->dims.at[USAGE_TEAM])};
@@ -48,10 +54,17 @@ static void outlook_add_row(struct outlook *o, const struct usage_row *r)
     const bool is_in_month = period_place(&o->month, r, &(struct period_place){0});
     const bool is_unpriced =
         pusd == 0 && slice_eq(usage_dims_mark_of(&r->dims), SLICE(USAGE_MARK_UNPRICED));
+    const int64_t hour = o->now_ms / FORECAST_HOUR_MS - r->hour;
+    const int64_t day =
+        outlook_days_left(o, r->hour * FORECAST_HOUR_MS) - outlook_days_left(o, o->now_ms);
 
     for (size_t i = 0; i < ARRAY_LEN(both); i++) {
-        forecast_days_add(&both[i]->days, o->month.to_ms, r->hour * FORECAST_HOUR_MS,
-                          i128_max(0, pusd));
+        if (day >= 0 && day < OUTLOOK_DAYS) {
+            both[i]->days[day] += pusd;
+        }
+        if (hour == 0 || hour == 1) {
+            both[i]->hours[hour] += pusd;
+        }
         both[i]->spent += is_in_month ? pusd : 0;
         both[i]->n_unpriced += is_in_month && is_unpriced ? r->sums.requests : 0;
     }
@@ -60,12 +73,25 @@ static void outlook_add_row(struct outlook *o, const struct usage_row *r)
 static void outlook_write_team(const struct outlook *o, const struct outlook_team *t,
                                struct jsonw *w)
 {
-    const struct forecast_input in = {
-        .scale = 1, .now_ms = o->now_ms, .end_ms = o->month.to_ms, .spent = t->spent};
-    const struct forecast forecast = forecast_from_days(&in, t->days);
+    const struct forecast_input in = {.scale = 1,
+                                      .trend_ms = 2 * FORECAST_DAY_MS,
+                                      .now_ms = o->now_ms,
+                                      .end_ms = o->month.to_ms,
+                                      .spent = t->spent};
+    const i128 recent = i128_max(t->hours[0], t->hours[1]);
     const int decimals = unit_decimals(UNIT_USD);
     char text[AMOUNT_TEXT_BYTES];
+    struct forecast_days days = {.n = 0};
+    struct forecast forecast;
 
+    for (int i = OUTLOOK_DAYS - 1; i >= 0; i--) {
+        forecast_days_add(&days, in.end_ms, in.now_ms - i * FORECAST_DAY_MS,
+                          i128_max(0, t->days[i]));
+    }
+    forecast = forecast_from_days(&in, days);
+    if (forecast.trend_ph > 0 && recent > 2 * forecast_active_day(&days)) {
+        forecast_add_rise(&forecast, &in, recent);
+    }
     jsonw_kstr(w, "spent", amount_text(t->spent, decimals, text));
     jsonw_ku64(w, "unpriced_requests", t->n_unpriced);
     forecast_write(&forecast, decimals, w);

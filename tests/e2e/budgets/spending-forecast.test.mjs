@@ -48,5 +48,6 @@ test('the forecast of spending', { skip: !FAKETIME && 'libfaketime is not instal
   }
   await cluster.until('Slack hears of the rise', async () => slack.messages.length > 0);
   assert.match(slack.messages[0].text, /^Budget month is estimated to run out at 2026-06-11T0.* of 60 usd\. Spending has risen/);
-  assert.deepEqual((await both()).map(({ forecast }) => [forecast.basis, forecast.estimated_total]), [['rise', '30.97'], ['trend', '30.97']]);
+  assert.deepEqual((await both()).map(({ forecast }) => [forecast.basis, forecast.estimated_total]), [['rise', '30.97'], ['rise', '30.97']]);
+  assert.match((await cluster.ctl('forecast')).out, /RISE\/H[^]*\nfree +11 +30.97 +0.04167 +9\n/);
 });
