@@ -74,7 +74,9 @@ static void savings_add_key(struct savings *s, const struct operand *o, const st
     struct slice text;
 
     if (o->field == NULL) {
-        civil_text((int64_t)(e->item.row.at_us / 1000), at);
+        const int64_t at_s = (int64_t)(e->item.row.at_us / 1000000);
+
+        civil_text(1000 * (at_s + tz_offset_s(&s->zone, at_s)), at);
         row_add_text(&s->key, slice_of(at, strcspn(at, "T")));
         return;
     }

@@ -4,6 +4,7 @@
 #define NODE_TELEMETRY_PARTS_SAVINGS_H_
 
 #include "base/strmap.h"
+#include "base/tz.h"
 #include "node/telemetry/model/operand.h"
 #include "node/telemetry/parts/part.h"
 
@@ -46,8 +47,9 @@ struct savings_turn {
 };
 
 struct savings {
-    size_t limit; /* The caller may set these two before the first row. */
+    size_t limit; /* The caller may set these three before the first row. */
     bool has_turns;
+    struct tz zone; /* Of the days. */
 
     enum part_prices prices;
     struct operand group[SAVINGS_GROUP_MAX];

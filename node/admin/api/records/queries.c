@@ -1,5 +1,6 @@
 #include "node/admin/api/records/queries.h"
 
+#include "base/calendar/reporting_zone.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/jsonw.h"
@@ -385,6 +386,10 @@ void queries_parts(struct call *c)
     savings_init(s, call_sees_cost(c) ? PART_COST : PART_CHARGED);
     s->limit = call_number(c, "limit", s->limit);
     s->has_turns = call_flag(c, "turns");
+    if (reporting_zone_default(&c->arena).n > 0 &&
+        tz_load(queries_param(c, "zone"), &c->arena, &s->zone, NULL) != 0) {
+        s->zone = reporting_zone_load(&c->arena);
+    }
     if (savings_group_by(s, queries_param(c, "group"), &err) != 0) {
         queries_refuse(c, Q_EINVAL, &err);
         return;
