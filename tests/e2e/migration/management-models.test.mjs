@@ -152,6 +152,28 @@ test('an imported access group stands for its models, and a new deployment canno
   assert.deepEqual([models, (await chat('imported', key)).status, (await chat('outside', key)).status], [['basic'], 200, 403]);
 });
 
+test("a deployment's id does not avoid the limits for its name", async () => {
+  const price = { input_cost_per_token: 1e-6, output_cost_per_token: 1e-6 }, ids = [await add('capped', price), await add('uncapped', price)];
+  for (const caps of [{ model_max_budget: { capped: { budget_limit: 0 } } }, { model_rpm_limit: { capped: 0 } }]) {
+    const { key } = await ok('/key/generate', caps);
+    assert.equal((await chat(ids[0], key)).status, 429);
+    await served(ids[1], key);
+    await ok('/key/delete', { keys: [key] });
+  }
+  for (const id of ids) await ok('/model/delete', { id });
+});
+
+test('a new team pays the imported margin', async () => {
+  const file = `${cluster.dir}/margin.yaml`, config = JSON.parse(fs.readFileSync(`${cluster.dir}/litellm.yaml`, 'utf8'));
+  fs.writeFileSync(file, JSON.stringify({ ...config, litellm_settings: { cost_margin_config: { global: 0.25 } } }));
+  const imported = await cluster.ctl('import', 'litellm', file, '--db', `${cluster.dir}/dump.sql`, '--apply');
+  assert.equal(imported.code, 0, imported.err);
+  await ok('/team/new', { team_id: 'resold' });
+  const { items } = await cluster.admin('GET', 'ratecards');
+  for (const { name } of items) await cluster.admin('DELETE', `ratecards/${name}`);
+  assert.deepEqual(items.filter((card) => card.spec.match.team.startsWith('resold')).map((card) => card.spec.markup_percent), [25]);
+});
+
 test('Budibase keeps apart the credentials of workspaces that use one name', async () => {
   const was = await stored();
   const params = (i) => ({ api_key: `secret-${i}`, custom_llm_provider: 'openai', use_in_pass_through: false,

@@ -15,6 +15,7 @@ struct openrouter_read { /* It selects the keys, and then reads all usage once. 
     struct listing listing;
     struct strmap items; /* By the key's name. */
     struct adapter_object at;
+    struct arena arena; /* Holds `at` while keys are skipped. */
     uint64_t n_seen;
     struct usage_scan *scan;
     int64_t now_ms;
@@ -77,19 +78,34 @@ static void openrouter_select(struct call *c, struct openrouter_read *s)
     (void)strmap_put(&s->items, s->at.name, arena_dup(&c->arena, &item, sizeof item));
 }
 
+/* Each key is read into an arena of its own, so that memory does not grow with the offset. */
+static void openrouter_next(struct call *c, struct openrouter_read *s)
+{
+    const struct arena lasting = c->arena;
+    bool is_wanted;
+
+    arena_init(&c->arena, NULL);
+    s->is_selected = s->items.n_live == OPENROUTER_PAGE ||
+                     !adapter_next(c, KIND_KEY, LITELLM_ID, SLICE(""), &s->at);
+    is_wanted = !s->is_selected && openrouter_is_listed(c, &s->at, s->now_ms) &&
+                s->n_seen++ >= call_number(c, "offset", 0);
+    arena_deinit(&s->arena);
+    s->arena = c->arena;
+    c->arena = lasting;
+    if (is_wanted) {
+        (void)adapter_get(c, KIND_KEY, s->at.name, &s->at);
+        openrouter_select(c, s);
+    }
+}
+
 static bool openrouter_step(struct call *c)
 {
     struct openrouter_read *s = CALL_STATE(c, openrouter_read);
     struct openrouter_item *item;
     struct usage_row r;
 
-    s->is_selected = s->is_selected || s->items.n_live == OPENROUTER_PAGE ||
-                     !adapter_next(c, KIND_KEY, LITELLM_ID, SLICE(""), &s->at);
     if (!s->is_selected) {
-        if (openrouter_is_listed(c, &s->at, s->now_ms) &&
-            s->n_seen++ >= call_number(c, "offset", 0)) {
-            openrouter_select(c, s);
-        }
+        openrouter_next(c, s);
         return true;
     }
     if (!usage_scan_next(s->scan, &r)) {
@@ -116,6 +132,7 @@ static void openrouter_end(struct call *c)
     }
     jsonw_obj_end(w);
     strmap_deinit(&s->items);
+    arena_deinit(&s->arena);
     usage_scan_free(s->scan);
 }
 
@@ -131,6 +148,7 @@ void openrouter_get(struct call *c)
     s->now_ms = clock_cluster_ms(clock_system());
     s->scan = usage_scan_new(listing_fsm(c), 0, UINT32_MAX);
     strmap_init(&s->items);
+    arena_init(&s->arena, NULL);
     jsonw_init_obj(&s->listing.w, &c->out);
     jsonw_key(&s->listing.w, "data");
     if (s->is_selected) {

@@ -13,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/text/split.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/gov/view/models/view_profile.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_i.h"
@@ -248,10 +249,27 @@ bool view_matches_spelling(const struct spec_match *m, struct slice asked, struc
            slice_glob(m->model, view_undated(full));
 }
 
+/* A portal's deployment can be called by its id, which must not avoid the rules for its name. */
+static bool view_matches_deployment(const struct view *v, const struct spec_match *m,
+                                    struct slice asked, struct slice provider)
+{
+    const struct view_route *group = m->provider.n == 0 && view_provider_is_routed(provider)
+                                         ? strmap_get(&v->routes->map, m->model)
+                                         : NULL;
+
+    for (size_t i = 0; group != NULL && i < group->n; i++) {
+        if (group->targets[i].route != NULL && slice_eq(group->targets[i].route->name, asked)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool view_matches_model(const struct view *v, const struct spec_match *m, struct slice asked,
                         struct slice provider, struct slice model)
 {
     return view_matches_spelling(m, asked, provider, model) ||
+           view_matches_deployment(v, m, asked, provider) ||
            (m->model.n > 0 && view_is_corrected(v, CORRECTION_MODEL_IDENTITY) &&
             view_matches_identity(v, m, provider, model));
 }
