@@ -17,6 +17,7 @@
 struct spec_setting {
     struct slice time_zone, issuer;
     bool enabled, serve, allow_private_models;
+    int budget_status; /* 0 if it is not set. */
     int64_t personal_keys;
     uint64_t key_lifetime_ms;
     bool require_provisioning, revoke_all;
@@ -30,7 +31,7 @@ static const char *setting_of_field(yyjson_val *name)
     if (yyjson_equals_str(name, "time_zone") || yyjson_equals_str(name, "issuer")) {
         return SETTING_REPORTING;
     }
-    if (yyjson_equals_str(name, "serve") || yyjson_equals_str(name, "allow_private_models")) {
+    if (field_is_word("serve allow_private_models budget_status", json_slice(name))) {
         return SETTING_MANAGEMENT;
     }
     if (yyjson_equals_str(name, "level")) {
@@ -39,6 +40,18 @@ static const char *setting_of_field(yyjson_val *name)
     return yyjson_equals_str(name, "require_provisioning") || yyjson_equals_str(name, "revoke_all")
                ? SETTING_OFFBOARDING
                : SETTING_SELF_SERVICE;
+}
+
+static void setting_read_status(struct field_reader *r, const struct field_at *at,
+                                const struct field *f, yyjson_val *v, void *to)
+{
+    uint64_t status = 0;
+
+    if (!yyjson_is_raw(v) || !field_is_word("400 422 429", field_text(v)) ||
+        scan_u64(field_text(v), 429, &status) != 0) {
+        field_refuse(r, at, f, v);
+    }
+    ((struct spec_setting *)to)->budget_status = (int)status;
 }
 
 static void setting_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
@@ -111,6 +124,10 @@ static const struct field setting_rows[] = {
     {"allow_private_models", FIELD_BOOL, FIELD_AT(spec_setting, allow_private_models),
      .otherwise = "false", .level = MANAGEMENT_LEVEL,
      .doc = "For management: lets the models that those callers add use private addresses."},
+    {"budget_status", FIELD_COUNT, .read = setting_read_status, .max = 429, .otherwise = "429",
+     .level = MANAGEMENT_LEVEL, .values = "400, 422 or 429",
+     .doc = "For management: the HTTP status that LiteLLM's clients get instead of 429 when a "
+            "budget is exhausted. It differs between LiteLLM's versions."},
     MANAGED_BY_ROW,
 };
 static const struct field_table setting_table = {

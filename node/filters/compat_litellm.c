@@ -76,6 +76,10 @@ bool compat_litellm_error_body(const struct compat_state *s, struct buf *out)
     if (agent_is(r, AGENT_CLAUDE_CODE) || agent_is(r, AGENT_CODEX)) {
         return false; /* They stop only at errors in their own form. */
     }
+    if (strcmp(code, "budget_exceeded") == 0 && r->error.http == SPEC_BUDGET_STATUS &&
+        view_management(r->view)->budget_status != 0) {
+        r->error.http = view_management(r->view)->budget_status;
+    }
     for (size_t i = 0; i < ARRAY_LEN(litellm_errors); i++) {
         const struct litellm_error *e = &litellm_errors[i];
 

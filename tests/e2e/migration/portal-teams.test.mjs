@@ -163,6 +163,18 @@ test('OpenHands: move an imported user into a team of their own, and back', asyn
   await spendExactly('sk-veteran', 3);
 });
 
+test("OpenHands' agent can get the status by which it recognizes an exhausted budget", async (t) => {
+  const made = await ok('user/new', { max_budget: 0 });
+  const status = async () => (await fetch(`${url()}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${made.key}` },
+    body: JSON.stringify({ model: 'small', max_tokens: 1, messages: [{ role: 'user', content: 'hi' }] }) })).status;
+  assert.equal(await status(), 429);
+  await assert.rejects(cluster.admin('PUT', 'settings/management', { serve: true, budget_status: 200 }), /400, 422 or 429/);
+  t.after(() => cluster.admin('PUT', 'settings/management', { serve: true }));
+  await cluster.admin('PUT', 'settings/management', { serve: true, budget_status: 400 });
+  await cluster.until('the status has changed', async () => await status() === 400);
+  assert.equal(await ask(made.key), 'exhausted');
+});
+
 test('imported teams and members are managed by their ids', async () => {
   const info = await ok('team/info?team_id=t-1');
   assert.deepEqual(info.team_info.members_with_roles, [{ user_id: 'ada', user_email: 'ada@example.com', role: 'admin' }]);
