@@ -13,7 +13,6 @@
 #include "base/levels.h"
 #include "base/limits.h"
 #include "base/plant.h"
-#include "raft/command/adjust_set.h"
 #include "raft/command/calendar.h"
 #include "raft/command/cmd_pack_i.h"
 #include "raft/command/cmd_peek.h"

@@ -147,7 +147,8 @@ enum cmd_adjust {
     CMD_ADJUST_RESOLVE = 3,
     CMD_ADJUST_SETTLE = 4, /* All that is presumed of a node. It needs CMD_LEVEL_SETTLE. */
     CMD_ADJUST_DOUBT = 5,  /* Clears doubt up to the amount. It needs BUDGET_LEVEL_BREAKS. */
-    CMD_ADJUST_IMPORT = 6  /* Another gateway's totals. It needs LEDGER_LEVEL_IMPORT. */
+    CMD_ADJUST_IMPORT = 6, /* Another gateway's totals. It needs LEDGER_LEVEL_IMPORT. */
+    CMD_ADJUST_SET = 7     /* Replaces what was spent. It needs MANAGEMENT_LEVEL. */
 };
 #define CMD_IMPORTS_MAX 500
 struct cmd_import { /* raft/state/ledger_import.h */

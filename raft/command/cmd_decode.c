@@ -1,7 +1,6 @@
 /* Decoding of commands: the bodies of all types, read by a cursor (cmd_cursor.h). */
 #include "base/check.h"
 #include "base/limits.h"
-#include "raft/command/adjust_set.h"
 #include "raft/command/calendar.h"
 #include "raft/command/cmd.h"
 #include "raft/command/cmd_cursor.h"

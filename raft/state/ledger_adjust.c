@@ -16,7 +16,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/text/split.h"
-#include "raft/command/adjust_set.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/each/ledger_merge.h"

@@ -1,4 +1,5 @@
 // Tests the paths, fields, headers and errors on which clients of LiteLLM, OpenRouter and Portkey rely.
+import { File } from 'node:buffer';
 import assert from 'node:assert';
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';

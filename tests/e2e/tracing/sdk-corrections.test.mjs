@@ -1,5 +1,6 @@
 // Checks the types, ids, orders and errors of Langfuse's and Phoenix's APIs at both compatibility levels, without their SDKs.
 import assert from 'node:assert/strict';
+import { btoa } from 'node:buffer';
 import test, { after, before } from 'node:test';
 import { Cluster } from '../lib/cluster.mjs';
 import { hex, span } from '../lib/langfuse.mjs';

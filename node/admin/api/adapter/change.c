@@ -6,7 +6,6 @@
 #include "base/spec/convert/recommended.h"
 #include "base/spec/order.h"
 #include "node/admin/api/adapter/adapter.h"
-#include "raft/command/adjust_set.h"
 
 #define CHANGE_OPS_MAX   4096
 #define CHANGE_TRIES_MAX 32 /* Portals do not retry a conflict. One caller wins each round. */

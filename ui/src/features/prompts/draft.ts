@@ -67,7 +67,7 @@ export function toDraftParams(params: Record<string, unknown> = {}): DraftParams
   const { tools, ...rest } = params;
   const number = (name: string) => (typeof rest[name] === 'number' ? String(rest[name]) : '');
   const more = { ...rest };
-  for (const name of NUMBERS.filter(number)) delete more[name];
+  for (const name of NUMBERS.filter(number)) Reflect.deleteProperty(more, name);
   return {
     temperature: number('temperature'),
     top_p: number('top_p'),
