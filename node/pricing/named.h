@@ -5,7 +5,7 @@
 
 #include "node/pricing/price.h"
 
-/* Returns the multiplier or the price of @name, or -1 if it has none. For NULL, it is the highest. */
+/* Returns the multiplier or price of @name, or -1 if it has none. For NULL, it is the highest. */
 int64_t named_find(const struct spec_provider *p, const struct spec_model *m, enum named_kind kind,
                    const char *name);
 /* Raises @times, the multiplier of a bound, for the tier @name, or for any tier if that is NULL. */

@@ -6,9 +6,11 @@
 #include "base/text/split.h"
 #include "node/replay/replay_i.h"
 
-#define UNJUDGED_RATES          "requests_per_* *tokens_per_* concurrency estimate_tokens "
-#define UNJUDGED_FAILOVER       "timeouts filtered rejected silence failover_on "
-#define UNJUDGED_NOT_TOOLS      "models require_targets max_output_tokens responses_keep *tokens_per_*"
+#define UNJUDGED_RATES    "requests_per_* *tokens_per_* concurrency estimate_tokens "
+#define UNJUDGED_FAILOVER "timeouts filtered rejected silence failover_on "
+
+#define UNJUDGED_NOT_TOOLS "models require_targets max_output_tokens responses_keep *tokens_per_*"
+
 #define UNJUDGED_GUARDRAILS_MAX 32 /* A request that matches more is refused. */
 
 static const struct unjudged_kind {

@@ -36,7 +36,7 @@ struct ledger_loss ledger_loss_of(const struct fsm *f, struct slice name,
 /* LiteLLM keeps the spending when a window changes. A change of a budget asks for that with this
  * annotation, whose text is the revision that it replaces, so that it has an effect only once. */
 #define LEDGER_CONTINUES "litellm/continues"
-/* Does ledger_budget_set() without forgetting what is posted, if the change of @old asks for that. */
+/* Does ledger_budget_set() but keeps what is posted, if the change of @old asks for that. */
 void ledger_budget_continue(struct fsm *f, const struct resource *old, const struct spec_budget *b);
 
 #endif /* RAFT_STATE_LEDGER_LOSS_H_ */

@@ -1,5 +1,5 @@
-/* The input is a list of request bodies. The first creates a key, and the others update it. Unless a
- * call is refused, the key has its budget, and its description is valid JSON. The same list
+/* The input is a list of request bodies. The first creates a key, and the others update it. Unless
+ * a call is refused, the key has its budget, and its description is valid JSON. The same list
  * then joins a team as its members, and the input is tried as a date of the spend logs. */
 #include "node/admin/api/adapter/spending.h"
 #include "node/admin/api/adapter/tenants.h"

@@ -56,7 +56,7 @@ static double usual_median(struct usual_cell *cells, size_t n)
 }
 
 /* Returns the busiest of the sorted @cells, with a margin while they are few. Tukey's fence caps
- * earlier runaways. Both grow with the spread, so uneven work gets more room than a steady service. */
+ * earlier runaways. Both grow with the spread, so uneven work gets more room than steady work. */
 static double usual_busy(const struct usual_cell *cells, size_t n)
 {
     const double low = cells[(n - 1) / 4].value, high = cells[3 * n / 4].value,

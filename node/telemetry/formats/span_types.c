@@ -43,8 +43,7 @@ static bool types_encodes_metadata(const struct spans *s)
 static bool types_is_scalar(struct slice text)
 {
     return slice_eq(text, SLICE("true")) || slice_eq(text, SLICE("false")) ||
-           slice_eq(text, SLICE("null")) ||
-           (!slice_starts(text, SLICE("\"")) && span_is_json(text, YYJSON_TYPE_RAW));
+           slice_eq(text, SLICE("null")) || span_is_json(text, YYJSON_TYPE_RAW);
 }
 
 /* OpenInference encodes the objects of a few attributes, and never a string. Other conventions on

@@ -129,11 +129,12 @@ static inline bool row_has_miss(const struct row *r)
     return r->kind < ROW_TRACE && r->ROW_MISS_CAUSE.n > 0;
 }
 
-enum row_cache_setting { /* The order is part of the disk format. */
-                         ROW_SETTING_NONE,
-                         ROW_SETTING_CLIENT_HOUR, /* A lifetime of an hour, on the client's own marks. */
-                         ROW_SETTING_ROUTE_HOUR, /* The same on those that the gateway adds. */
-                         ROW_SETTING_MARKS
+/* The order is part of the disk format. */
+enum row_cache_setting {
+    ROW_SETTING_NONE,
+    ROW_SETTING_CLIENT_HOUR, /* The client's own marks last an hour. */
+    ROW_SETTING_ROUTE_HOUR,  /* The same on those that the gateway adds. */
+    ROW_SETTING_MARKS
 };
 
 /* A run's `cost_pusd` is the amount charged. This is subtracted, modulo 2^64, for our cost. */

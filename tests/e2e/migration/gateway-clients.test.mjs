@@ -49,7 +49,7 @@ const chat = (who, more, base = '/v1', headers = {}) => ask(who, `${base}/chat/c
 const viaRouter = (more) => chat('native', more, '/api/v1');
 
 async function byPython(t, environment, client, who, expected) {
-  if (!process.env.WITH_PYTHON) return t.skip('needs packages from PyPI, which script/test --only python-clients installs');
+  if (!process.env.WITH_PYTHON) return t.skip('it runs in the steps python-*');
   const { stdout } = await promisify(execFile)(python(environment), [`${import.meta.dirname}/../lib/gateway_clients.py`, client],
     { env: { GATEWAY: url, KEY: `sk-${who}`, LITELLM_LOCAL_MODEL_COST_MAP: 'True' } });
   return assert.deepEqual(JSON.parse(stdout.trim().split('\n').at(-1)), expected);

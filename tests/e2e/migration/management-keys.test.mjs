@@ -201,7 +201,18 @@ test("a team's admin manages and pages through only that team's keys", async () 
   assert.equal((await ask('/key/block', { key }, as)).status, 404);
 });
 
-test("LiteLLM's client and keymeter work unchanged", { skip: !process.env.WITH_PYTHON && 'see the step key-clients' }, async () => {
+test('a refused call does not put the secret in its path into the audit log', async () => {
+  const { key } = await ok('/key/generate', {});
+  const { secret: token } = await cluster.admin('POST', 'tokens', { name: 'onlooker', role: 'read' });
+  await cluster.caughtUp();
+  const headers = { authorization: `Bearer ${token}` };
+  assert.equal((await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/api/v1/keys/${key}`, { method: 'DELETE', headers })).status, 403);
+  const audit = async () => JSON.stringify(await cluster.admin('GET', 'audit?limit=10000&access=true'));
+  await cluster.until('the refusal is in the audit log', async () => (await audit()).includes('DELETE adapter/v1/keys'));
+  assert.ok(!(await audit()).includes(key));
+});
+
+test("LiteLLM's client and keymeter work unchanged", { skip: !process.env.WITH_PYTHON && 'it runs in the steps python-*' }, async () => {
   const run = (environment, args, env) => promisify(execFile)(python(environment), args, { env: { ...process.env, ...env } });
   const urls = cluster.nodes.map((n) => cluster.gatewayUrl(n));
   await run('litellm', [`${import.meta.dirname}/../lib/litellm_keys.py`, cluster.token, ...urls], { LITELLM_LOCAL_MODEL_COST_MAP: 'True' });

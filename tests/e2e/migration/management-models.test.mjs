@@ -231,7 +231,7 @@ test('LiteMaaS publishes a model, sells it up to a limit, and withdraws it', asy
   assert.deepEqual(await stored(), was);
 });
 
-test('litellm.proxy.client manages a model', { skip: !process.env.WITH_PYTHON && 'needs LiteLLM from PyPI' }, async () => {
+test('litellm.proxy.client manages a model', { skip: !process.env.WITH_PYTHON && 'it runs in the steps python-*' }, async () => {
   await promisify(execFile)(python('litellm'),
     [`${import.meta.dirname}/../lib/litellm_models.py`, MASTER, base, nextUrl(), nextUrl(), nextUrl()],
     { env: { LITELLM_LOCAL_MODEL_COST_MAP: 'True' } });

@@ -9,7 +9,7 @@ import { applyImport, key, runImport } from '../lib/litellm-import.mjs';
 import { provider } from '../lib/provider.mjs';
 
 const build = path.resolve(import.meta.dirname, '../../../build');
-const skip = !process.env.WITH_PYTHON && 'needs Python packages: script/test --only portal-teams-python';
+const skip = !process.env.WITH_PYTHON && 'it runs in the steps python-*';
 const TYPES = { 'team/new': 'LiteLLM_TeamTable', 'team/info': 'TeamInfoResponseObject', 'team/list': 'list[TeamListResponseObject]',
   'v2/team/list': 'TeamListResponse', 'team/member_add': 'TeamAddMemberResponse', 'team/member_update': 'TeamMemberUpdateResponse',
   'team/member_delete': 'LiteLLM_TeamTable', 'budget/update': 'LiteLLM_BudgetTable',

@@ -84,16 +84,39 @@ static void deployment_judge(struct call *c, yyjson_val *item, const struct lite
     }
 }
 
+/* Returns an object whose member @name is a list of @item alone. */
+static struct slice deployment_list(struct call *c, const char *name, struct slice item)
+{
+    struct jsonw_object o;
+
+    jsonw_karr(jsonw_begin(&o), name);
+    jsonw_raw(&o.w, item);
+    jsonw_arr_end(&o.w);
+    return jsonw_finish(&o, &c->arena);
+}
+
+static struct slice deployment_config(struct call *c, yyjson_val *item, bool has_key)
+{
+    struct jsonw_object patch;
+
+    jsonw_kstr(jsonw_begin(&patch), "model_name", "m");
+    jsonw_kobj(&patch.w, "litellm_params");
+    jsonw_kraw(&patch.w, "weight", SLICE("null"));
+    jsonw_kraw(&patch.w, "order", SLICE("null"));
+    if (!has_key) {
+        jsonw_kstr(&patch.w, "api_key", "unused");
+    }
+    jsonw_obj_end(&patch.w);
+    return deployment_list(c, "model_list",
+                           adapter_merge(c, item, jsonw_finish(&patch, &c->arena)));
+}
+
 /* Runs the import without an environment. It yields at most one resource of each kind. */
 static void deployment_convert(struct call *c, yyjson_val *item, bool has_key,
                                yyjson_val *ret[KIND_N_])
 {
-    const struct slice patch = ADAPTER_FORMAT(
-        c, "{\"model_name\":\"m\",\"litellm_params\":{\"weight\":null,\"order\":null%s}}",
-        has_key ? "" : ",\"api_key\":\"unused\"");
-    const struct litellm_source source = {
-        .config = ADAPTER_FORMAT(c, "{\"model_list\":[%s]}", adapter_merge(c, item, patch).p),
-        .stores_credentials = true};
+    const struct litellm_source source = {.config = deployment_config(c, item, has_key),
+                                          .stores_credentials = true};
     struct litellm_result result;
     struct errmsg err = {{0}};
     enum kind k;
@@ -243,7 +266,7 @@ yyjson_val *deployment_put(struct call *c, const struct adapter_object *route, y
     jsonw_kslice(jsonw_begin(&text), "provider", provider);
     jsonw_kslice(&text.w, "model", deployment_model(made[KIND_ROUTE]));
     adapter_put(c, KIND_ROUTE, route->name,
-                ADAPTER_FORMAT(c, "{\"targets\":[%s]}", jsonw_finish(&text, &c->arena).p));
+                deployment_list(c, "targets", jsonw_finish(&text, &c->arena)));
     deployment_write_public(jsonw_begin(&text), item);
     adapter_set_text(c, route, ANNOTATIONS, LITELLM_METADATA, jsonw_finish(&text, &c->arena));
     return made[KIND_ROUTE];

@@ -1,4 +1,4 @@
-/* Reads resources, and stores what keys, teams and users have in common by the import's conversion. */
+/* Reads resources, and stores what keys, teams and users share, by the import's conversion. */
 #include "base/clock.h"
 #include "base/text/split.h"
 #include "node/admin/api/adapter/adapter.h"

@@ -3,13 +3,24 @@
 #include <stdio.h>
 
 #include "base/metrics.h"
+#include "node/admin/api/adapter/adapter.h"
+
+/* Other gateways' routes accept a key's secret in the path. */
+static struct slice access_public_path(struct slice path)
+{
+    return slice_search(path, SLICE(ADAPTER_PATH)) < path.n
+               ? slice_of(path.p, slice_search(path, SLICE("/sk-")))
+               : path;
+}
 
 static void access_add_call(const struct call *c, struct access_event e)
 {
     char call[NAME_BYTES_MAX + 1];
 
     if (e.name.n == 0 && c->method.n > 0) { /* The query is left out: it can quote content. */
-        (void)snprintf(call, sizeof call, "%.*s %.*s", SLICE_FMT(c->method), SLICE_FMT(c->path));
+        const struct slice path = access_public_path(c->path);
+
+        (void)snprintf(call, sizeof call, "%.*s %.*s", SLICE_FMT(c->method), SLICE_FMT(path));
         e.name = slice_str(call);
     }
     e.who = c->who;

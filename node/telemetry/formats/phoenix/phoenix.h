@@ -17,7 +17,8 @@ int phoenix_read_spans(struct spans *s, struct slice body, struct slice project,
 int phoenix_read_annotations(struct spans *s, struct slice body, struct errmsg *err);
 
 /* Converts a multipart CSV upload to the JSON form of a dataset upload. Returns Q_EINVAL if it
- * asks for columns to be flattened. With @nests, columns such as "input.a.b" become the objects that a download has divided. */
+ * asks for columns to be flattened. With @nests, columns such as "input.a.b" become the objects
+ * that a download has divided. */
 int phoenix_read_table(struct slice body, struct slice boundary, bool nests, struct buf *json);
 
 /* Returns what follows "@type:" in the decoded @id, or @id itself if it has another form. */
