@@ -28,6 +28,13 @@ static void management_serve(struct exchange *e, struct req_worker *w)
     w->relay(e, w);
 }
 
+static bool management_is_on(const struct req_worker *w)
+{
+    const struct view *view = gov_view(w->gov);
+
+    return view != NULL && view_management(view)->serve;
+}
+
 static bool management_accepts(const struct req_worker *w, const struct exchange_request *q)
 {
     struct slice paths =
@@ -37,33 +44,27 @@ static bool management_accepts(const struct req_worker *w, const struct exchange
               "/health/services /public/* "
               "/v2/key/* /v2/team/* /v2/user/* /v2/model/* /v1/access_group* /v1/keys /v1/keys/* "
               "/v1/credits /v1/activity /v1/analytics/* /v2/guardrails/* /policies/*");
-    const struct view *view = gov_view(w->gov);
     bool is_listed = false;
 
-    /* Clients probe such paths for a balance, and would take a 403 for a bad key. */
-    if ((view == NULL || !view_management(view)->serve) &&
-        slice_starts(management_token(q), SLICE("qk-"))) {
-        return false;
-    }
     while (paths.n > 0 && !is_listed) {
         is_listed = slice_glob(scan_word(&paths), q->path);
     }
-    return is_listed;
+    /* Clients probe such paths for a balance, and would take a 403 for a bad key. */
+    return is_listed && (!slice_starts(management_token(q), SLICE("qk-")) || management_is_on(w));
 }
 
 /* API keys use these paths too. A master key is both, and may ask about itself. */
 static bool management_accepts_token(const struct req_worker *w, const struct exchange_request *q)
 {
-    const struct view *view = gov_view(w->gov);
     const struct slice token = management_token(q);
     uint8_t hash[SHA256_BYTES];
 
-    if (view == NULL || !view_management(view)->serve || token.n == 0 ||
+    if (token.n == 0 || !management_is_on(w) ||
         (q->query.n == 0 && slice_eq(q->path, SLICE("/key/info")))) {
         return false;
     }
     crypto_sha256(token, hash);
-    return slice_starts(token, SLICE("qt-")) || view_has_token(view, hash) ||
+    return slice_starts(token, SLICE("qt-")) || view_has_token(gov_view(w->gov), hash) ||
            crypto_equal(hash, management_file_token, sizeof hash);
 }
 
