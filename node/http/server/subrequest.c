@@ -169,7 +169,9 @@ static struct subrequest *subrequest_run(struct subrequest *i, struct slice body
     struct exchange *e = i->exchange;
 
     exchange_begin(e);
-    memcpy(block->data, body.p, body.n);
+    if (body.n > 0) {
+        memcpy(block->data, body.p, body.n);
+    }
     exchange_feed(e, block, block->data, body.n);
     block_unref(block);
     exchange_feed_end(e);
