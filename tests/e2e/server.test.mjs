@@ -71,7 +71,7 @@ const chat = (url, key, body = {}, headers = {}) => fetch(`${url}/v1/chat/comple
 
 test('the folder, the settings, the line that answers; a second start goes on', { timeout: 180000 }, async (t) => {
   const dir = await folder(t), base = await freeBase(), secret = 'sk-"secret\\ of \'openai';
-  const first = await server(dir, ['--base-port', `${base}`, '--detach'], { QUORATED: quorated, OPENAI_API_KEY: secret, GEMINI_API_KEY: 'g' });
+  const first = await server(dir, ['--base-port', `${base}`, '--regions', 'us,eu', '--detach'], { QUORATED: quorated, OPENAI_API_KEY: secret, GEMINI_API_KEY: 'g' });
   const s = await settings(dir), gateways = s.QUORATE_GATEWAYS.split(' ');
 
   assert.deepEqual(gateways, [0, 10, 20].map((k) => `http://127.0.0.1:${base + k}`));
@@ -83,6 +83,10 @@ test('the folder, the settings, the line that answers; a second start goes on', 
   assert.match((await exec('bash', ['-c', line])).stdout, /"chat.completion"/);
   for (const g of gateways) assert.equal((await chat(g, s.QUORATE_KEY)).status, 200);
   assert.equal((await ctl(dir, 'cluster', 'status')).members.filter((m) => m.role === 'voter').length, 3);
+  assert.deepEqual((await ctl(dir, 'cluster', 'status')).members.map((m) => `${m.name} ${m.region}`).sort(), ['n1 us', 'n2 eu', 'n3 us']);
+  const token = fs.readFileSync(s.QUORATE_TOKEN_FILE, 'utf8').trim();
+  assert.ok(first.stdout.includes(`dashboard  ${s.QUORATE_ENDPOINT}/ui/#/invitation?token=${token}\n`));
+  assert.ok(!fs.readFileSync(path.join(dir, 'n1/quorated.log'), 'utf8').includes(token), 'a node with --config prints no credential');
   const spend = `curl -f "$OPENAI_BASE_URL/responses" -H "Authorization: Bearer $OPENAI_API_KEY" -d '{"model":"sim/echo","input":"Hello"}'`;
   const run = await exec(quoratectl, ['run', '--budget', '2usd', '--', 'sh', '-c', spend], { env: { ...process.env, ...s } });
   assert.match(run.stderr, /sh spent (at least )?[\d.]+ of 2 USD/);
@@ -109,6 +113,7 @@ test('the folder, the settings, the line that answers; a second start goes on', 
   assert.ok(before.every((p) => !runs(p)));
   assert.match(await refused(server(dir, ['--base-port', `${base + 1}`, '--detach'], { QUORATED: quorated })), new RegExp(`--base-port ${base};`));
   assert.match(await refused(server(dir, ['--nodes', '2', '--detach'], { QUORATED: quorated })), /has 3 nodes/);
+  assert.match(await refused(server(dir, ['--regions', 'us', '--detach'], { QUORATED: quorated })), /n2 of .* is not in the region us/);
   await server(dir, ['--detach'], { QUORATED: quorated });
   assert.deepEqual(await settings(dir), s);
   await ctl(dir, 'get', 'team', 'kept');
@@ -207,7 +212,8 @@ test('a node that was replaced is left out from then on, the first one too', { s
 
 test('a command line that is wrong is refused', async (t) => {
   const dir = await folder(t);
-  for (const args of [['--nodes', '0'], ['--nodes', '10'], ['--nodes'], ['--base-port', 'x'], ['--base-port', '70000'], ['--what'], ['--stop']]) {
+  for (const args of [['--nodes', '0'], ['--nodes', '10'], ['--nodes'], ['--base-port', 'x'], ['--base-port', '70000'], ['--what'], ['--stop'],
+    ['--regions', 'a,,b'], ['--regions', 'a,b,c,d']]) {
     assert.match(await refused(server(dir, args, { QUORATED: quorated })), /^script\/server: /);
   }
 });
