@@ -34,6 +34,18 @@ find_engine() {
     explain_missing_engine
 }
 
+# Reads an engine's output, and prints its steps and apt's progress.
+print_steps() {
+    local line count=0 step='^(STEP |Step |\[[0-9]+/[0-9]+\] STEP |#[0-9]+ \[[a-z]+ +[0-9]+/)'
+    while read -r line; do
+        if [[ $line =~ $step ]]; then
+            echo "${line:0:100}" >&2
+        elif [[ $line =~ Get:[0-9]|Unpacking|Setting\ up ]] && ((++count % 100 == 0)); then
+            echo "  ${line:0:98}" >&2
+        fi
+    done
+}
+
 # Builds `image` with a group of script/setup, and sets `user` and the `options` with which to run it.
 prepare_image() {
     local log=$root/build/container-image.log repository
@@ -59,6 +71,6 @@ prepare_image() {
     mkdir -p "$root/build"
     echo "Preparing a container with $engine. The first time takes some minutes; see $log." >&2
     "$engine" build --target dev --tag "$image" --build-arg "PACKAGES=$1" --build-arg "USER_ID=${user%:*}" \
-        ${QUORATE_BASE_IMAGE:+--build-arg "BASE=$QUORATE_BASE_IMAGE"} "$root" >"$log" 2>&1 </dev/null ||
+        ${QUORATE_BASE_IMAGE:+--build-arg "BASE=$QUORATE_BASE_IMAGE"} "$root" 2>&1 </dev/null | tee "$log" | print_steps ||
         die "$(tail -n 30 "$log")"$'\n'"$engine could not build the image."
 }
