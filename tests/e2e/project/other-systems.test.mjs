@@ -27,8 +27,8 @@ function runOn([name, id, codename], dir, script) {
 
 const systems = [['Fedora 42', 'fedora', ''], ['Ubuntu 24.04', 'ubuntu', 'noble'], ['Debian 11', 'debian', 'bullseye']];
 for (const system of systems) {
-  test(`on ${system[0]} without an engine, both commands say what to install`, { skip }, (t) => {
-    for (const script of ['script/server', 'script/test']) {
+  test(`on ${system[0]} without an engine, the commands say what to install`, { skip }, (t) => {
+    for (const script of ['script/demo', 'script/server', 'script/test']) {
       const said = runOn(system, scratch(t), script);
       assert.ok(said.includes(`this is ${system[0]}.\nInstall and start Docker or Podman`), said);
       assert.match(said, /tar -xzf (quorate-\S+)-linux-a..64\.tar\.gz\n +\1\/bin\/quorated --dev/);
