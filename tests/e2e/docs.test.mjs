@@ -19,7 +19,6 @@ import { long } from './lib/tier.mjs';
 const root = path.resolve(here, '../..');
 const pages = ['README.md', ...pagesOf(root)];
 const quickStart = path.join(root, 'docs/tutorial/quick-start.md');
-const firstPages = ['README.md', 'docs/tutorial/quick-start.md']; // They start with nothing, and call a real vendor.
 const binaries = [process.env.QUORATED, process.env.QUORATECTL].map((p) => (p ? path.dirname(p) : path.join(root, 'build/dev/bin')));
 
 const sdks = { SDK_PYTHON: python('openai'), SDK_NODE: process.execPath, SDK_MODULES: here };
@@ -104,6 +103,15 @@ async function runWithVendor(t, script) {
   assert.ok(vendor.bill() > 0);
 }
 
+// The README's reader has exported the vendor's credential before a start at the default address.
+async function runReadme(t, script) {
+  const { cluster, vendor, run } = await startCluster(t);
+  const local = script.replaceAll('http://127.0.0.1:8080', cluster.gatewayUrl(cluster.nodes[0]));
+  assert.match(await run(local.replace('gpt-4o-mini', 'sim/echo'), ''), /^Hello$/m);
+  assert.match(await run(`quoratectl provider discover\n${local}`), /^Hello from the vendor\.$/m);
+  assert.ok(vendor.bill() > 0);
+}
+
 // The example that adds Ollama runs elsewhere, but later ones name that provider.
 const ollama = 'quoratectl provider add ollama --url "$OPENAI_BASE_URL" --price 0.1/0.4\n';
 const setup = scriptOf(quickStart, (b) => b.lang === 'sh') + ollama;
@@ -115,7 +123,8 @@ for (const page of pages) {
     for (const block of blocks) if (block.lang === 'sh' && block.info) checkElsewhere(page, block);
     if (script === null) return;
     if (skip) return t.skip(skip);
-    if (firstPages.includes(page)) return runWithVendor(t, script);
+    if (page === 'README.md') return runReadme(t, script);
+    if (file === quickStart) return runWithVendor(t, script);
     if (long && page.startsWith('docs/guides/')) return; // The last test runs its examples too.
     const { run } = await startCluster(t);
     await run(setup + script);

@@ -48,15 +48,15 @@ class ContainerTest(unittest.TestCase):
         run("mount", "--bind", self.scratch / "os-release", "/etc/os-release")
         self.addCleanup(run, "umount", "/etc/os-release")
 
-    def start(self, *command):
-        """Returns the process, and the key that it has printed when it is ready."""
+    def start(self, *command, wanted=KEY):
+        """Returns the process, and the key or other wanted text that it has printed when it is ready."""
         process = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
         self.addCleanup(process.terminate)
         output = ""
         for line in process.stdout:
             output += line
             if "Press Ctrl-C" in line:
-                return process, KEY.search(output)[1]
+                return process, wanted.search(output)[1]
         raise AssertionError(output[-4000:])
 
     def assert_published(self, *ports):
@@ -72,7 +72,7 @@ class ContainerTest(unittest.TestCase):
         self.assertEqual(fetch(8081, "/admin/v1/teams")[0], 401)
 
         shell = ("podman", "exec", *containers(), "bash", "-ec")
-        example = re.search(r"```sh\n(quoratectl run .*?)```", Path("README.md").read_text(), re.S)[1]
+        example = re.search(r"```sh\n(quoratectl run .*?)```", Path("docs/tutorial/quick-start.md").read_text(), re.S)[1]
         self.assertRegex(run(*shell, example), r"(?s)Hello.*spent 0\.0*[1-9]\d* of 2 USD")
         created = run(*shell, "quoratectl team create small --budget 2requests/year; quoratectl key create --team small")
         capped = re.search(r"qk-[\w-]+", created)[0]
@@ -102,6 +102,14 @@ class ContainerTest(unittest.TestCase):
         process, again = self.start(*server)
         self.assertEqual((again, chat(9010, key)[0]), (key, 200))
         process.send_signal(signal.SIGTERM)
+        self.assertEqual((process.wait(), containers()), (0, []))
+
+    def test_demo_publishes_its_dashboard_and_leaves_no_container(self):
+        process, link = self.start("script/demo", wanted=re.compile(r"^Dashboard: (\S+)", re.M))
+        port, token = re.search(r":(\d+)/ui/.*token=(.+)", link).groups()
+        self.assert_published(port)
+        self.assertEqual(fetch(port, "/admin/v1/teams/agents", token)[0], 200)
+        process.send_signal(signal.SIGINT)
         self.assertEqual((process.wait(), containers()), (0, []))
 
     def test_steps_run_and_their_exit_code_comes_back(self):
