@@ -72,8 +72,7 @@ static void metadata_copy(struct litellm *l, struct jsonw *w, const char *path, 
     size_t i, n;
 
     if (name != NULL) {
-        path =
-            arena_printf(&l->arena, "%s.%.64s", path, is_secret_name ? "*" : yyjson_get_str(name));
+        path = arena_printf(&l->arena, "%s.%.64s", path, is_secret_name ? "*" : json_slice(name).p);
     }
     if (is_secret_name || metadata_has_word(l, metadata_secret_words, json_slice(v)) ||
         (yyjson_get_len(v) > 0 && !yyjson_is_raw(v) && pairs_is_credential(json_slice(name))) ||
