@@ -1,5 +1,6 @@
 #include "base/body/memo.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 #include <string.h>
 
@@ -13,6 +14,9 @@
 #define MEMO_SETS        (1u << 16)
 #define MEMO_WORDS       (BODY_MEMO_VALUE_BYTES / sizeof(uint64_t))
 #define MEMO_BLOCK_BYTES 8192
+#define MEMO_EDGE_BYTES  48 /* What skimming reads at each end of a long string. */
+
+static_assert(2 * MEMO_EDGE_BYTES < JSONINDEX_TEXT_BYTES_MIN, "the ends must not overlap");
 
 /* It needs no lock, because a slot that two threads have mixed up matches no key. */
 struct memo_slot {
@@ -78,25 +82,64 @@ __attribute__((noinline)) static uint64_t memo_add_blocks(const struct body_memo
     return sum;
 }
 
-uint64_t body_memo_key(const struct body_memo *m, struct body_parts *p, size_t i, uint64_t scope)
+/* Adds the bytes from @at to @end, and moves @c to @at. */
+static inline uint64_t memo_add_range(const struct body_memo *m, uint64_t sum, struct body *c,
+                                      size_t at, size_t end)
 {
-    const size_t at = body_item(p, i)->at, n = body_item(p, i)->end - at;
-    struct body *c = &p->cursor_;
-    uint64_t key = scope ^ (uint64_t)n << 32;
+    const size_t n = end - at;
 
-    if (body_is_hashed(p->member_)) {
-        uint64_t digest;
-        memcpy(&digest, body_parts_digests(p) + i * BODY_DIGEST_BYTES, sizeof digest);
-        key = memo_mix(key, digest);
-    } else {
-        if (at < c->at_) {
-            *c = p->member_;
+    body_seek(c, at);
+    return n <= c->here_ && n <= MEMO_BLOCK_BYTES ? memo_add_block(m, sum, c->p_, n)
+                                                  : memo_add_blocks(m, sum, *c, n);
+}
+
+struct memo_reader {
+    struct body cursor;
+    const struct jsonindex_text *texts; /* The long strings that are yet to be skimmed. */
+    size_t n_texts;
+};
+
+/* The place and length of each skimmed string count, so equal sums mean an equal structure. */
+static inline uint64_t memo_add_part(const struct body_memo *m, uint64_t sum, struct memo_reader *r,
+                                     const struct jsonindex_item *part)
+{
+    size_t at = part->at;
+
+    for (; r->n_texts > 0 && r->texts->at < part->end; r->texts++, r->n_texts--) {
+        if (r->texts->at >= at) {
+            sum = memo_mix(sum, (uint64_t)(r->texts->at - at) << 32 | (r->texts->end - at));
+            sum = memo_add_range(m, sum, &r->cursor, at, r->texts->at + MEMO_EDGE_BYTES);
+            at = r->texts->end - MEMO_EDGE_BYTES;
         }
-        body_seek(c, at);
-        key = n <= c->here_ && n <= MEMO_BLOCK_BYTES ? memo_add_block(m, key, c->p_, n)
-                                                     : memo_add_blocks(m, key, *c, n);
     }
-    return key | 1ull << 63; /* An empty slot then matches no key. */
+    return memo_add_range(m, sum, &r->cursor, at, part->end);
+}
+
+uint64_t *body_memo_keys(const struct body_memo *m, const struct body_parts *p,
+                         struct body_memo_scope scope)
+{
+    const char *digests = body_is_hashed(p->member_) ? body_parts_digests(p) : NULL;
+    uint64_t *keys = mem_alloc(p->n * sizeof *keys);
+    struct memo_reader r = {.cursor = p->member_};
+
+    if (scope.skims) {
+        r.texts = jsonindex_texts(p->member_.index_, &r.n_texts);
+    }
+    for (size_t i = 0; i < p->n; i++) {
+        const struct jsonindex_item *part = body_item(p, i);
+        uint64_t key = scope.hash ^ (uint64_t)(part->end - part->at) << 32, digest;
+
+        if (digests != NULL) {
+            memcpy(&digest, digests + i * BODY_DIGEST_BYTES, sizeof digest);
+            key = memo_mix(key, digest);
+        } else {
+            key = memo_add_part(m, key, &r, part);
+        }
+        keys[i] = key | 1ull << 63; /* An empty slot then matches no key. */
+        /* The table is larger than a core's cache, so each lookup would wait for memory. */
+        __builtin_prefetch(m->sets[key % MEMO_SETS]);
+    }
+    return keys;
 }
 
 /* Copies the value to @ret, and returns its key. */

@@ -14,8 +14,13 @@
 struct body_memo;
 struct body_memo *body_memo_new(void); /* Free it with mem_free(). */
 
-/* Returns the key of the part @i. @scope is a hash of all else on which its value depends. */
-uint64_t body_memo_key(const struct body_memo *m, struct body_parts *p, size_t i, uint64_t scope);
+struct body_memo_scope {
+    uint64_t hash; /* Of all else on which a part's value depends. */
+    bool skims;    /* A long string may be recognized by its length and its ends alone. */
+};
+/* Returns the keys of all parts, which the caller frees with mem_free(). */
+uint64_t *body_memo_keys(const struct body_memo *m, const struct body_parts *p,
+                         struct body_memo_scope scope);
 /* Values have BODY_MEMO_VALUE_BYTES. A part with more of them uses the keys that follow its own. */
 bool body_memo_get(const struct body_memo *m, uint64_t key, void *ret);
 void body_memo_put(struct body_memo *m, uint64_t key, const void *value);

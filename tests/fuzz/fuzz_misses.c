@@ -80,7 +80,7 @@ static void check(enum dialect d, struct body scanned, struct slice text)
     static struct body_memo *memo;
     struct fingerprint_request q = {.dialect = d};
     struct outline outline;
-    struct turn *plain;
+    struct turn *plain, *none;
     uint64_t parts;
     struct buf call;
 
@@ -94,6 +94,12 @@ static void check(enum dialect d, struct body scanned, struct slice text)
         ASSERT(t == NULL || (turn_size(t) == turn_size(plain) && !memcmp(t, plain, turn_size(t))));
         mem_free(t);
     }
+    q.only_outline = true;
+    for (size_t most = 0; !fingerprint_try(&q, scanned, most, &none, &outline);) {
+        most = 4 * most + 1;
+    }
+    ASSERT(none == NULL);
+    (void)divide(&outline, text);
     if (plain != NULL) {
         plain->facts.input_tokens = text.n * 10;
         buf_init(&call, 1u << 20);

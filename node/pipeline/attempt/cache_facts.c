@@ -225,5 +225,5 @@ void cache_facts_on_usage(struct attempt *a, const struct chat_usage *u)
     if ((f->flags & TURN_NEEDS_MARKS) != 0 && f->input_tokens >= f->min_tokens && !a->byok) {
         cache_facts_price_setting(a, m, u, &w->known.prices);
     }
-    miss_watch_settle(a->req);
+    w->is_settled = true;
 }

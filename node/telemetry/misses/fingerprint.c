@@ -35,7 +35,18 @@ struct fingerprint {
     size_t n[SECTION_MESSAGES + 1], n_marked;
     struct body longest_system;
     size_t longest_system_bytes;
+    size_t parsed_bytes, parsed_bytes_max;
 };
+
+/* Counts @v as parsed. Returns false, and ends the fingerprint, if that is too much. */
+static bool fingerprint_may_parse(struct fingerprint *f, struct body v)
+{
+    if (f->parsed_bytes_max < SIZE_MAX) {
+        f->parsed_bytes += body_size(v);
+        f->out.full = f->out.full || f->parsed_bytes > f->parsed_bytes_max;
+    }
+    return !f->out.full;
+}
 
 /* --- one value --- */
 
@@ -136,6 +147,9 @@ static struct outline_piece fingerprint_summarize(struct fingerprint *f, struct 
     struct body text = {0};
     size_t n;
 
+    if (!fingerprint_may_parse(f, block)) {
+        return none;
+    }
     if (fingerprint_is_cache_point(f, block)) {
         none.flags |= PIECE_MARKED;
         return none;
@@ -272,6 +286,7 @@ static void fingerprint_add_member(struct fingerprint *f, struct body member,
 {
     const uint64_t scope = turn_mix(f->q->team, 2u * f->q->dialect + f->q->only_outline);
     struct body_parts parts = {.n = 0};
+    uint64_t *keys;
 
     if (f->has_parts && body_is_given(member)) {
         body_parts_init(&parts, member);
@@ -280,12 +295,15 @@ static void fingerprint_add_member(struct fingerprint *f, struct body member,
         fingerprint_add_blocks(f, member, section);
         return;
     }
+    /* An outline only samples long texts, so it need not read them to recognize them. */
+    keys = body_memo_keys(f->q->memo, &parts,
+                          (struct body_memo_scope){.hash = scope, .skims = f->q->only_outline});
     for (size_t i = 0; i < parts.n && !f->out.full; i++) {
         const enum fingerprint_section own =
             section != SECTION_TOOLS && f->n[SECTION_MESSAGES] == 0
                 ? fingerprint_place(f, body_part(&parts, i), section)
                 : section;
-        const uint64_t key = body_memo_key(f->q->memo, &parts, i, scope + own);
+        const uint64_t key = keys[i] ^ (uint64_t)own << 32;
         const struct outline_piece *last = fingerprint_recall(f, &parts, i, key);
         if (last != NULL) {
             fingerprint_append(f, last, body_part_size(&parts, i), own);
@@ -293,6 +311,7 @@ static void fingerprint_add_member(struct fingerprint *f, struct body member,
             fingerprint_learn(f, body_part(&parts, i), key, own);
         }
     }
+    mem_free(keys);
 }
 
 /* --- the request --- */
@@ -347,7 +366,8 @@ static void fingerprint_find(struct fingerprint *f, struct body body, struct fin
         } else if (slice_eq(it.key, SLICE("cache_control"))) {
             m->marks_all = body_is_given(it.value);
         } else if (slice_is_among(it.key, parameters, ARRAY_LEN(parameters)) &&
-                   body_is_given(it.value) && !f->q->only_outline) {
+                   body_is_given(it.value) && !f->q->only_outline &&
+                   fingerprint_may_parse(f, it.value)) {
             buf_add_slice(&f->scratch, it.key);
             fingerprint_add(f, it.value, 0);
             m->parameters += turn_mix(f->q->team, fingerprint_end(f));
@@ -355,10 +375,11 @@ static void fingerprint_find(struct fingerprint *f, struct body body, struct fin
     }
 }
 
-struct turn *fingerprint_make(const struct fingerprint_request *q, struct body body,
-                              struct outline *ret)
+bool fingerprint_try(const struct fingerprint_request *q, struct body body, size_t new_bytes_max,
+                     struct turn **ret_turn, struct outline *ret)
 {
-    struct fingerprint f = {.q = q, .has_parts = body_is_bulky(body)};
+    struct fingerprint f = {
+        .q = q, .has_parts = body_is_bulky(body), .parsed_bytes_max = new_bytes_max};
     struct fingerprint_members m = {.parameters = 0};
     struct turn head = {.n_marked = 0}, *t = NULL;
 
@@ -387,9 +408,23 @@ struct turn *fingerprint_make(const struct fingerprint_request *q, struct body b
         fingerprint_edges(&f, t);
     }
     f.outline.pieces.full = f.outline.pieces.full || f.out.full;
-    *ret = f.outline;
     buf_deinit(&f.out);
     buf_deinit(&f.scratch);
     crypto_bulk_hash_free(f.hash);
+    if (f.parsed_bytes > new_bytes_max) {
+        outline_deinit(&f.outline);
+        return false;
+    }
+    *ret_turn = t;
+    *ret = f.outline;
+    return true;
+}
+
+struct turn *fingerprint_make(const struct fingerprint_request *q, struct body body,
+                              struct outline *ret)
+{
+    struct turn *t = NULL;
+
+    (void)fingerprint_try(q, body, SIZE_MAX, &t, ret);
     return t;
 }

@@ -22,6 +22,8 @@
 #define MISSES_BATCH_MS     20
 #define MISSES_CALL_MS      2000
 #define MISSES_WRITES_MS    1000
+/* Dividing a cost among more pieces could delay a worker for over a millisecond. */
+#define MISSES_QUICK_PIECES 1024
 /* A read is known only when its response has ended. */
 #define MISSES_READ_WAIT_MS (PLANTED(short_prompt_cache) ? 500 : 120000)
 /* Alerts see no record that started more than an hour before it arrived. */
@@ -42,6 +44,7 @@ struct misses {
     struct letter *stopped; /* NULL until misses_stop(). */
 
     /* The rest belongs to the query thread. */
+    struct records_out rows;
     struct judge *judge;
     struct timer judge_timer;
     /* Questions about writes, which wait until the entry has expired. There is a list for each
@@ -97,17 +100,6 @@ static bool misses_read_row(const struct buf *row, size_t at, struct row *ret)
     struct slice rows = row->n > at ? slice_of(row->p + at, row->n - at) : SLICE(""), bytes;
 
     return row_next(&rows, &bytes) == 1 && row_read(bytes, ret) == 0;
-}
-
-static void misses_store_row(struct misses *m, struct buf *row)
-{
-    if (row->n > RECORDS_HEADROOM_BYTES + RECORDS_PART_BYTES) {
-        records_add_long(m->cfg.records, row);
-    } else if (row->n > RECORDS_HEADROOM_BYTES) { /* It can be gathered with others. */
-        buf_consume(row, RECORDS_HEADROOM_BYTES);
-        records_add(m->cfg.records, row);
-    }
-    buf_deinit(row);
 }
 
 static void misses_add_parts(struct misses_question *q)
@@ -246,7 +238,6 @@ static void misses_await_read(struct misses *m, const struct misses_question *of
 static void misses_record_unread(struct misses *m, const struct misses_question *q)
 {
     struct row event;
-    struct buf out;
 
     /* Its user may have been erased meanwhile, and an erasure covers only what arrived before. */
     if (!misses_read_row(&q->row, 0, &event) ||
@@ -257,16 +248,14 @@ static void misses_record_unread(struct misses *m, const struct misses_question 
     if (event.at_us + MISSES_EVENT_AGE_US < event.seen_us) {
         event.at_us = event.seen_us - MISSES_EVENT_AGE_US;
     }
-    buf_init(&out, ROW_BYTES_MAX);
-    row_add(&out, &event);
-    records_add(m->cfg.records, &out);
-    buf_deinit(&out);
+    records_out_add(&m->rows, &event);
 }
 
 /* --- verdicts --- */
 
 /* @v is NULL if there is no verdict. */
-static void misses_finish(struct misses_question *q, const struct turn_verdict *v)
+static void misses_finish(struct misses_question *q, const struct turn_verdict *v,
+                          struct records_out *out)
 {
     struct misses *m = q->misses;
 
@@ -292,20 +281,20 @@ static void misses_finish(struct misses_question *q, const struct turn_verdict *
             misses_add_setting(q, v);
         }
         misses_add_parts(q);
-        misses_store_row(m, &q->row);
+        records_out_take_long(out, &q->row);
     }
     misses_question_free(q);
 }
 
 /* An empty @answer gives no verdicts. */
-static void misses_finish_all(struct list *questions, struct slice answer)
+static void misses_finish_all(struct misses *m, struct list *questions, struct slice answer)
 {
     bool ok = true;
 
     LIST_EACH_SAFE (at, questions) {
         struct turn_verdict v;
         ok = ok && turn_verdict_read(&answer, &v);
-        misses_finish(CONTAINER_OF(at, struct misses_question, link), ok ? &v : NULL);
+        misses_finish(CONTAINER_OF(at, struct misses_question, link), ok ? &v : NULL, &m->rows);
     }
 }
 
@@ -335,8 +324,9 @@ static void misses_on_answer(struct letter *l)
     if (b->caller.what != 0) {
         atomic_fetch_sub(&b->misses->waiting_bytes, sizeof *b + b->caller.body.n);
         consensus_answer(b->misses->cfg.consensus, &b->caller, 0, buf_slice(&b->body));
+    } else {
+        misses_finish_all(b->misses, &b->questions, buf_slice(&b->body));
     }
-    misses_finish_all(&b->questions, buf_slice(&b->body));
     buf_deinit(&b->body);
     mem_free(b);
 }
@@ -356,9 +346,12 @@ static void misses_on_judged(void *batch, struct slice answer)
 
 static void misses_on_judge_timer(struct timer *t)
 {
-    if (judge_tick(CONTAINER_OF(t, struct misses, judge_timer)->judge)) {
+    struct misses *m = CONTAINER_OF(t, struct misses, judge_timer);
+
+    if (judge_tick(m->judge)) {
         timer_start(t, JUDGE_TICK_MS);
     }
+    records_out_flush(&m->rows); /* They have waited long enough. */
 }
 
 static void misses_judge(struct letter *l)
@@ -528,8 +521,11 @@ static void misses_on_writes_timer(struct timer *t)
     }
 }
 
-static void misses_submit(struct misses *m, const struct misses_request *r, struct turn *turn)
+static void misses_submit(struct misses *m, const struct misses_request *r, struct turn *turn,
+                          struct records_out *out)
 {
+    const bool is_quick =
+        turn == NULL && r->outline.pieces.n <= MISSES_QUICK_PIECES * sizeof(struct outline_piece);
     struct misses_question *q = mem_alloc(sizeof *q);
 
     *q = (struct misses_question){.misses = m,
@@ -542,18 +538,18 @@ static void misses_submit(struct misses *m, const struct misses_request *r, stru
     q->bytes = sizeof *q + sizeof *q->bill + (turn != NULL ? turn_size(turn) : 0) + r->row.alloc +
                r->outline.pieces.alloc + r->outline.names.alloc;
     list_init(&q->link);
-    if (atomic_fetch_add(&m->waiting_bytes, q->bytes) > MISSES_WAITING_BYTES) {
-        misses_finish(q, NULL);
+    if (atomic_fetch_add(&m->waiting_bytes, q->bytes) > MISSES_WAITING_BYTES || is_quick) {
+        misses_finish(q, NULL, out);
     } else {
         misses_enqueue(m, &q->link);
     }
 }
 
-void misses_ask(struct misses *m, const struct misses_request *r)
+void misses_ask(struct misses *m, const struct misses_request *r, struct records_out *out)
 {
-    misses_submit(m, r, r->awaits_verdict ? r->turn : NULL);
+    misses_submit(m, r, r->awaits_verdict ? r->turn : NULL, out);
     if (!r->awaits_verdict && r->turn != NULL) { /* Later turns are compared with it. */
-        misses_submit(m, &(struct misses_request){.turn = NULL}, r->turn);
+        misses_submit(m, &(struct misses_request){.turn = NULL}, r->turn, out);
     }
 }
 
@@ -572,6 +568,8 @@ struct misses *misses_new(const struct misses_cfg *cfg)
     for (size_t i = 0; i < ARRAY_LEN(m->writes); i++) {
         list_init(&m->writes[i].questions);
     }
+    records_out_init(&m->rows, cfg->query_loop);
+    m->rows.to = cfg->records;
     timer_init(&m->judge_timer, cfg->query_loop, misses_on_judge_timer);
     timer_init(&m->batch_timer, cfg->loop, misses_send);
     timer_init(&m->writes_timer, cfg->query_loop, misses_on_writes_timer);
@@ -589,10 +587,12 @@ static void misses_on_stop(struct letter *l)
 
     while (judge_tick(m->judge)) {
     }
-    misses_finish_all(&m->unsent, SLICE(""));
+    misses_finish_all(m, &m->unsent, SLICE(""));
     for (size_t i = 0; i < ARRAY_LEN(m->writes); i++) {
-        misses_finish_all(&m->writes[i].questions, SLICE(""));
+        misses_finish_all(m, &m->writes[i].questions, SLICE(""));
     }
+    records_out_flush(&m->rows);
+    records_out_deinit(&m->rows);
     timer_stop(&m->judge_timer);
     timer_stop(&m->writes_timer);
     mailbox_send(m->cfg.mailbox, m->stopped);

@@ -1,6 +1,6 @@
 /* Explains this node's prompt cache misses. It asks the server that has the team's history, adds
  * the verdict to the request's row, and records writes that were never read.
- * Thread: raft, unless noted. Turns are compared and rows completed on the query thread. */
+ * Thread: raft, unless noted. Turns are compared on the query thread. */
 #ifndef NODE_TELEMETRY_MISSES_MISSES_H_
 #define NODE_TELEMETRY_MISSES_MISSES_H_
 
@@ -58,7 +58,8 @@ struct misses_request {
     struct buf row; /* It is empty, or from records_out_init_long(). */
     bool awaits_verdict;
 };
-/* Takes all that @r owns, and stores the row once it has its parts and its verdict. Thread: any. */
-void misses_ask(struct misses *m, const struct misses_request *r);
+/* Takes all that @r owns, and stores the row once it has its parts and its verdict. A row that need
+ * not wait goes to @out. Thread: that of @out. */
+void misses_ask(struct misses *m, const struct misses_request *r, struct records_out *out);
 
 #endif /* NODE_TELEMETRY_MISSES_MISSES_H_ */

@@ -18,6 +18,20 @@ static const enum usage_bucket divide_order[] = {BUCKET_CACHE_READ_EXPLICIT, BUC
                                                  BUCKET_CACHE_WRITE_LONG, BUCKET_CACHE_WRITE,
                                                  BUCKET_INPUT};
 
+/* Spreads `whole` evenly over `units`. A share then costs two multiplications, and no division. */
+struct divide_rate {
+    uint64_t whole, units;
+    uint64_t each, fraction; /* For one unit; the fraction is in 2^-64, and rounded up. */
+};
+
+/* A name of the outline, and what has been looked up for it. */
+struct divide_name {
+    struct slice text;
+    struct part *parts[PART_KIND_N_];
+    size_t n_noted; /* So many parts know that this tool has been called. */
+};
+enum { DIVIDE_NAME_NONE, DIVIDE_NAME_LOST, DIVIDE_NAME_FIRST };
+
 struct division {
     const struct outline *outline;
     const struct outline_piece *pieces;
@@ -27,10 +41,16 @@ struct division {
     uint64_t tokens;   /* Of the buckets in divide_order. */
     bool counts_media; /* The provider has counted the media apart. */
     struct divide_stretch {
-        uint64_t estimate, tokens, done; /* `done` is a running total of the estimate. */
+        struct divide_rate rate;   /* The tokens for the estimate. */
+        uint64_t estimate, tokens; /* Running totals. */
     } text, media;
     size_t hidden_at;
-    struct part done; /* The running totals. */
+    size_t next_bucket; /* In divide_order. */
+    struct divide_bucket {
+        struct divide_rate rates[PART_PRICES_N_];
+        uint64_t tokens, pusd[PART_PRICES_N_]; /* Running totals. */
+    } bucket;
+    struct divide_name *names;
     size_t n;
     struct part *parts;
 };
@@ -38,6 +58,25 @@ struct division {
 static uint64_t divide_share(uint64_t whole, i128 part, i128 of)
 {
     return part >= of ? whole : (uint64_t)(whole * part / of);
+}
+
+static struct divide_rate divide_rate_of(uint64_t whole, uint64_t units)
+{
+    struct divide_rate r = {.whole = whole, .units = units};
+
+    if (units > 0) {
+        r.each = whole / units;
+        r.fraction = (uint64_t)((((unsigned __int128)(whole % units) << 64) + units - 1) / units);
+    }
+    return r;
+}
+
+/* It equals divide_share() for up to 2^32 units, and never exceeds the whole. */
+static inline uint64_t divide_at_rate(const struct divide_rate *r, uint64_t units)
+{
+    return units >= r->units
+               ? r->whole
+               : units * r->each + (uint64_t)((unsigned __int128)units * r->fraction >> 64);
 }
 
 static struct part *divide_part(struct division *d, enum part_kind kind, struct slice name)
@@ -101,7 +140,7 @@ static void divide_known(struct division *d)
 /* --- the prompt --- */
 
 /* A reference has the tokens of its deferred definition, which has none itself. */
-static uint64_t divide_estimate(const struct division *d, const struct outline_piece *p)
+static inline uint64_t divide_estimate(const struct division *d, const struct outline_piece *p)
 {
     if ((p->flags & OUTLINE_DEFERRED) != 0) {
         return 0;
@@ -135,8 +174,8 @@ static void divide_stretch(struct division *d)
         d->hidden_at +=
             d->hidden_at == i && (p->kind <= PART_SYSTEM || hidden == DIVIDE_HIDDEN_AFTER);
     }
-    d->text.estimate = text;
-    d->media.estimate = media = d->counts_media ? 0 : media;
+    d->text.rate.units = text;
+    d->media.rate.units = media = d->counts_media ? 0 : media;
     if (d->tokens <= text + media) {
         text = divide_share(d->tokens, text, text + media);
         media = d->tokens - text;
@@ -146,42 +185,59 @@ static void divide_stretch(struct division *d)
     } else if (hidden == DIVIDE_HIDDEN_NONE && d->tokens - media <= text * DIVIDE_STRETCH_MAX) {
         text = d->tokens - media;
     }
-    d->text.tokens = text;
-    d->media.tokens = media;
+    d->text.rate = divide_rate_of(text, d->text.rate.units);
+    d->media.rate = divide_rate_of(media, d->media.rate.units);
 }
 
 static uint64_t divide_next_tokens(struct division *d, const struct outline_piece *p)
 {
     struct divide_stretch *s = p->kind == PART_MEDIA ? &d->media : &d->text;
-    const uint64_t before = divide_share(s->tokens, s->done, s->estimate);
+    const uint64_t before = s->tokens;
 
-    s->done += divide_estimate(d, p);
-    return divide_share(s->tokens, s->done, s->estimate) - before;
+    s->estimate += divide_estimate(d, p);
+    s->tokens = divide_at_rate(&s->rate, s->estimate);
+    return s->tokens - before;
+}
+
+static void divide_open_bucket(struct division *d)
+{
+    enum usage_bucket b;
+
+    ASSERT(d->next_bucket < ARRAY_LEN(divide_order));
+    b = divide_order[d->next_bucket++];
+    d->bucket = (struct divide_bucket){.tokens = 0};
+    for (size_t k = 0; k < PART_PRICES_N_; k++) {
+        d->bucket.rates[k] = divide_rate_of(d->pusd[b][k], d->bill->tokens[b]);
+    }
 }
 
 /* Gives the next @tokens of the prompt to @to. */
 static void divide_take(struct division *d, uint64_t tokens, uint64_t age, struct part *to)
 {
-    struct part end = {.tokens = d->done.tokens + tokens};
+    struct divide_bucket *b = &d->bucket;
+    uint64_t pusd[PART_PRICES_N_] = {0};
 
-    for (size_t k = 0; k < PART_PRICES_N_; k++) {
-        i128 left = end.tokens;
-        uint64_t pusd;
+    for (uint64_t left = tokens;; divide_open_bucket(d)) {
+        const uint64_t room = b->rates[PART_COST].units - b->tokens, n = left < room ? left : room;
 
-        for (size_t i = 0; i < ARRAY_LEN(divide_order) && left > 0; i++) {
-            const enum usage_bucket b = divide_order[i];
-            end.pusd[k] += divide_share(d->pusd[b][k], left, d->bill->tokens[b]);
-            left -= d->bill->tokens[b];
+        b->tokens += n;
+        for (size_t k = 0; k < PART_PRICES_N_; k++) {
+            const uint64_t total = divide_at_rate(&b->rates[k], b->tokens);
+            pusd[k] += total - b->pusd[k];
+            b->pusd[k] = total;
         }
-        pusd = end.pusd[k] - d->done.pusd[k];
-        to->pusd[k] += pusd;
-        if (to->kind == PART_RESULTS && tokens > PART_LARGE_TOKENS) {
-            to->excess_pusd[k] += divide_share(pusd, tokens - PART_LARGE_TOKENS, tokens);
-            to->age = age > to->age ? age : to->age;
+        left -= n;
+        if (left == 0) {
+            break;
         }
     }
-    to->tokens += tokens;
-    d->done = end;
+    divide_add(to, tokens, pusd);
+    if (to->kind == PART_RESULTS && tokens > PART_LARGE_TOKENS) {
+        for (size_t k = 0; k < PART_PRICES_N_; k++) {
+            to->excess_pusd[k] += divide_share(pusd[k], tokens - PART_LARGE_TOKENS, tokens);
+        }
+        to->age = age > to->age ? age : to->age;
+    }
 }
 
 static bool divide_is_call(const struct division *d, size_t i)
@@ -195,10 +251,10 @@ static bool divide_starts_turn(const struct division *d, size_t i)
 }
 
 /* A result without a name has that of the nearest call with its id. */
-static struct slice divide_name(const struct division *d, size_t i)
+static struct divide_name *divide_name(const struct division *d, size_t i)
 {
     const struct outline_piece *p = &d->pieces[i];
-    const struct outline_name *name;
+    const struct outline_name *all = (const void *)d->outline->names.p, *name;
     uint32_t hash = p->name;
 
     for (size_t k = i;
@@ -206,19 +262,40 @@ static struct slice divide_name(const struct division *d, size_t i)
         hash = divide_is_call(d, k) && d->pieces[k].id == p->id ? d->pieces[k].name : 0;
     }
     if (hash == 0) {
-        return SLICE("");
+        return &d->names[DIVIDE_NAME_NONE];
     }
     name = outline_find(d->outline, hash);
-    return name != NULL ? slice_of(name->text, name->n) : SLICE(PART_OTHER);
+    return &d->names[name != NULL ? DIVIDE_NAME_FIRST + (name - all) : DIVIDE_NAME_LOST];
+}
+
+static void divide_init_names(struct division *d)
+{
+    const struct outline_name *all = (const void *)d->outline->names.p;
+
+    d->names[DIVIDE_NAME_NONE] = (struct divide_name){.text = SLICE("")};
+    d->names[DIVIDE_NAME_LOST] = (struct divide_name){.text = SLICE(PART_OTHER)};
+    for (size_t i = 0; i < d->outline->names.n / sizeof *all; i++) {
+        d->names[DIVIDE_NAME_FIRST + i] = (struct divide_name){.text = {all[i].text, all[i].n}};
+    }
+}
+
+static struct part *divide_named_part(struct division *d, enum part_kind kind,
+                                      struct divide_name *name)
+{
+    if (name->parts[kind] == NULL) {
+        name->parts[kind] = divide_part(d, kind, name->text);
+    }
+    return name->parts[kind];
 }
 
 /* A call may have gone to any server if its name is lost, or only its result is in the prompt. */
-static void divide_note_call(struct division *d, struct slice tool)
+static void divide_note_call(struct division *d, struct divide_name *name)
 {
-    const struct slice server = part_server_of(tool);
+    const struct slice tool = name->text;
 
-    for (struct part *p = d->parts; p < d->parts + d->n; p++) {
-        if (p->kind == PART_DEFINITIONS && slice_eq(p->name, server)) {
+    while (name->n_noted < d->n) {
+        struct part *p = &d->parts[name->n_noted++];
+        if (p->kind == PART_DEFINITIONS && slice_eq(p->name, part_server_of(tool))) {
             p->calls = PART_CALLS_SOME;
         } else if (p->calls != PART_CALLS_SOME &&
                    (tool.n == 0 || slice_eq(tool, SLICE(PART_OTHER)))) {
@@ -237,10 +314,10 @@ static void divide_prompt(struct division *d)
     }
     has_reply = age > 0;
     for (size_t i = 0;; i++) {
-        struct slice name;
+        struct divide_name *name;
 
         if (i == d->hidden_at) {
-            divide_take(d, d->tokens - d->text.tokens - d->media.tokens, 0,
+            divide_take(d, d->tokens - d->text.rate.whole - d->media.rate.whole, 0,
                         divide_part(d, PART_UNDIVIDED, SLICE("")));
         }
         if (i == d->n_pieces) {
@@ -251,9 +328,9 @@ static void divide_prompt(struct division *d)
         if (divide_is_call(d, i) || d->pieces[i].kind == PART_RESULTS) {
             divide_note_call(d, name);
         }
-        name = divide_is_call(d, i) ? SLICE("") : name;
+        name = divide_is_call(d, i) ? &d->names[DIVIDE_NAME_NONE] : name;
         divide_take(d, divide_next_tokens(d, &d->pieces[i]), age,
-                    divide_part(d, (enum part_kind)d->pieces[i].kind, name));
+                    divide_named_part(d, (enum part_kind)d->pieces[i].kind, name));
     }
     for (struct part *p = d->parts; p < d->parts + d->n && has_reply; p++) {
         p->calls = p->calls == PART_CALLS_UNSEEN ? PART_CALLS_NONE : p->calls;
@@ -301,7 +378,8 @@ static void divide_finish(struct division *d, struct parts *ret)
 void divide_write(const struct outline *o, const struct divide_bill *bill, struct buf *out)
 {
     struct part space[DIVIDE_PARTS_MAX];
-    struct division d = {.outline = o, .bill = bill, .parts = space};
+    struct divide_name names[DIVIDE_NAME_FIRST + OUTLINE_NAMES_MAX];
+    struct division d = {.outline = o, .bill = bill, .names = names, .parts = space};
     struct parts parts;
 
     d.pieces = outline_pieces(o, &d.n_pieces);
@@ -310,6 +388,7 @@ void divide_write(const struct outline *o, const struct divide_bill *bill, struc
     divide_price_buckets(&d, PART_CHARGED);
     divide_known(&d);
     divide_stretch(&d);
+    divide_init_names(&d);
     divide_prompt(&d);
     divide_finish(&d, &parts);
     parts_write(&parts, out);

@@ -135,7 +135,7 @@ void records_out_add_with_body(struct records_out *o, const struct row *r,
                                const struct chunkq *body);
 /* Prepares @row for one long row, which row_add() may then append on any thread. */
 void records_out_init_long(struct buf *row);
-/* Adds that row without copying it, and leaves @row empty. */
+/* Adds that row, without copying it unless it is short, and leaves @row empty. */
 void records_out_take_long(struct records_out *o, struct buf *row);
 
 #endif /* NODE_TELEMETRY_STORE_RECORDS_H_ */

@@ -71,13 +71,18 @@ void records_out_init_long(struct buf *row)
 
 void records_out_take_long(struct records_out *o, struct buf *row)
 {
-    if (o->to == NULL || row->n == RECORDS_HEADROOM_BYTES) {
+    if (o->to == NULL || row->n <= RECORDS_HEADROOM_BYTES) {
         buf_deinit(row);
         return;
     }
-    o->long_rows[o->n_long++] = *row;
-    o->long_bytes += row->n;
-    buf_init(row, 0);
+    if (row->n <= RECORDS_HEADROOM_BYTES + RECORDS_PART_BYTES) { /* It is gathered with others. */
+        buf_add(&o->rows, row->p + RECORDS_HEADROOM_BYTES, row->n - RECORDS_HEADROOM_BYTES);
+        buf_deinit(row);
+    } else {
+        o->long_rows[o->n_long++] = *row;
+        o->long_bytes += row->n;
+        buf_init(row, 0);
+    }
     out_on_added(o);
 }
 

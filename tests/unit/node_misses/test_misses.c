@@ -81,7 +81,8 @@ static void a_long_conversation_is_read_only_once(void **state)
     const struct chat_facts *facts;
     struct chunkq bytes;
     struct block *block;
-    struct turn *first;
+    struct turn *first, *second;
+    struct outline outline;
     struct buf json;
 
     (void)state;
@@ -98,12 +99,15 @@ static void a_long_conversation_is_read_only_once(void **state)
     memcpy(block->data, json.p, json.n);
     chunkq_add(&bytes, block, block->data, json.n);
     body_hash(chat_body(scan, &bytes), q.key);
+    assert_false(fingerprint_try(&q, chat_body(scan, &bytes), json.n / 2, &first, &outline));
     first = turn_of_body(&q, chat_body(scan, &bytes));
     assert_int_equal(first->n_messages, 2000);
     for (size_t i = 0; i < json.n; i++) {
         block->data[i] = json.p[i] == 'X' ? 'Y' : json.p[i];
     }
-    assert_true(is_same(first, turn_of_body(&q, chat_body(scan, &bytes))));
+    assert_true(fingerprint_try(&q, chat_body(scan, &bytes), 0, &second, &outline));
+    assert_true(is_same(first, second));
+    outline_deinit(&outline);
     chunkq_deinit(&bytes);
     block_unref(block);
     chat_scan_free(scan);
@@ -112,13 +116,14 @@ static void a_long_conversation_is_read_only_once(void **state)
 }
 
 /* Returns the memo's key for the first message of @json, which arrives in chunks of @step bytes. */
-static uint64_t key_of(const struct body_memo *memo, struct slice json, size_t step, uint64_t scope)
+static uint64_t key_of(const struct body_memo *memo, struct slice json, size_t step,
+                       struct body_memo_scope scope)
 {
     struct chat_scan *scan = chat_scan_new(DIALECT_OPENAI);
     const struct chat_facts *facts;
     struct body_parts parts;
     struct chunkq bytes;
-    uint64_t key;
+    uint64_t *keys, key;
 
     assert_int_equal(chat_scan_feed(scan, json.p, json.n), 0);
     assert_int_equal(chat_scan_end(scan, &facts), 0);
@@ -131,15 +136,46 @@ static uint64_t key_of(const struct body_memo *memo, struct slice json, size_t s
         block_unref(block);
     }
     body_parts_init(&parts, body_get(chat_body(scan, &bytes), "messages"));
-    key = body_memo_key(memo, &parts, 0, scope);
+    keys = body_memo_keys(memo, &parts, scope);
+    key = keys[0];
+    mem_free(keys);
     chunkq_deinit(&bytes);
     chat_scan_free(scan);
     return key;
 }
 
+static uint64_t skimmed_key_of(const struct body_memo *memo, int first_bytes, char middle,
+                               const char *name, size_t step)
+{
+    char text[4096];
+    const int n =
+        snprintf(text, sizeof text,
+                 "{\"model\":\"m\",\"messages\":[{\"a\":\"%0*d\",\"name\":\"%s\",\"b\":\"%0*d\"}]}",
+                 first_bytes, 0, name, 3000 - first_bytes, 0);
+
+    text[500] = middle;
+    return key_of(memo, slice_of(text, (size_t)n), step, (struct body_memo_scope){.skims = true});
+}
+
+/* The memo has the offsets of names. In a message of another shape, they would point into text. */
+static void skimming_skips_only_the_middle_of_long_strings(void **state)
+{
+    struct body_memo *memo = body_memo_new();
+    const uint64_t key = skimmed_key_of(memo, 1000, '0', "read", 4096);
+
+    (void)state;
+    for (size_t step = 1; step < 4096; step = 2 * step + 1) {
+        assert_int_equal(skimmed_key_of(memo, 1000, '1', "read", step), key);
+    }
+    assert_int_not_equal(skimmed_key_of(memo, 1000, '0', "edit", 4096), key);
+    assert_int_not_equal(skimmed_key_of(memo, 1001, '0', "read", 4096), key);
+    mem_free(memo);
+}
+
 static void every_byte_of_a_message_counts_and_its_chunks_do_not(void **state)
 {
     static const int lengths[] = {12, 18, 19, 100, 8178, 8300};
+    const struct body_memo_scope one = {.hash = 1}, other = {.hash = 2};
     struct body_memo *memo = body_memo_new();
     char text[9000];
 
@@ -149,14 +185,14 @@ static void every_byte_of_a_message_counts_and_its_chunks_do_not(void **state)
             snprintf(text, sizeof text, "{\"model\":\"m\",\"messages\":[{\"content\":\"%0*d\"}]}",
                      lengths[i], 0);
         const struct slice json = slice_of(text, (size_t)n);
-        const uint64_t key = key_of(memo, json, json.n, 1);
-        assert_int_not_equal(key_of(memo, json, json.n, 2), key);
+        const uint64_t key = key_of(memo, json, json.n, one);
+        assert_int_not_equal(key_of(memo, json, json.n, other), key);
         for (size_t step = 1; step < json.n; step = 2 * step + 1) {
-            assert_int_equal(key_of(memo, json, step, 1), key);
+            assert_int_equal(key_of(memo, json, step, one), key);
         }
         for (char *p = strchr(text, '0'); *p == '0'; *p++ = '0') {
             *p = '1';
-            assert_int_not_equal(key_of(memo, json, json.n, 1), key);
+            assert_int_not_equal(key_of(memo, json, json.n, one), key);
         }
     }
     mem_free(memo);
@@ -338,6 +374,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_prompt_and_the_team_make_a_difference),
         cmocka_unit_test(a_long_conversation_is_read_only_once),
+        cmocka_unit_test(skimming_skips_only_the_middle_of_long_strings),
         cmocka_unit_test(every_byte_of_a_message_counts_and_its_chunks_do_not),
         cmocka_unit_test(only_a_turn_that_could_have_hit_is_a_miss),
         cmocka_unit_test(a_difference_is_the_gateways_if_its_rules_have_changed),

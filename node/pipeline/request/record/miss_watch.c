@@ -40,14 +40,15 @@ static void watch_release(struct miss_watch *w)
     }
     if (w->is_late) { /* The next turn may come before the row. */
         if (k->turn != NULL) {
-            misses_ask(w->worker->misses, &(struct misses_request){.turn = k->turn});
+            misses_ask(w->worker->misses, &(struct misses_request){.turn = k->turn},
+                       &w->worker->rows);
         }
         k->turn = NULL;
         return;
     }
     if (w->is_settled || k->bill != NULL || k->row.n > 0) {
         k->awaits_verdict = watch_may_have_missed(w);
-        misses_ask(w->worker->misses, k);
+        misses_ask(w->worker->misses, k, &w->worker->rows);
     } else {
         outline_deinit(&k->outline);
     }
@@ -104,7 +105,12 @@ static void watch_job_start(struct miss_watch *w, struct req *r)
         return;
     }
     j->request = w->request;
-    if (!pure_job_start(&j->job, r, watch_job_done, j)) {
+    /* The memo usually knows all but a turn's last messages. Reading those costs less than waking
+     * another thread. */
+    if (body_size(j->job.json) < THRESHOLD_SCAN_BYTES &&
+        fingerprint_try(&j->request, j->job.json, THRESHOLD_PARSE_BYTES, &j->turn, &j->outline)) {
+        watch_job_done(j);
+    } else if (!pure_job_start(&j->job, r, watch_job_done, j)) {
         metric_add(METRIC_prompt_cache_unchecked_total, !w->request.only_outline);
         watch_job_done(j);
     }
@@ -172,12 +178,6 @@ void miss_watch_start(struct req *r, bool ends_soon)
     }
 }
 
-void miss_watch_settle(struct req *r)
-{
-    r->log.watch->is_settled = true;
-    watch_job_start(r->log.watch, r);
-}
-
 bool miss_watch_wants_row(const struct miss_watch *w)
 {
     return w != NULL && (w->known.bill != NULL || watch_may_have_missed(w));
@@ -212,8 +212,7 @@ void miss_watch_end(struct req *r)
     }
     /* That costs less than a job would. */
     if (is_wanted && w->is_hashed_late) {
-        w->known.turn =
-            fingerprint_make(&w->request, body_of_chunks(&r->body.data), &w->known.outline);
+        w->known.turn = fingerprint_make(&w->request, req_body(r), &w->known.outline);
     }
     r->log.watch = NULL;
     watch_release(w);

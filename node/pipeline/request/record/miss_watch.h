@@ -1,7 +1,7 @@
 /* Collects what is needed to explain a request's prompt cache miss: the fingerprint of its body,
  * the facts of its attempt and its row. Once it has all three, it passes them to
- * node/telemetry/misses, which also divides the row's cost among the request's parts. The client
- * waits for none of this. Thread: worker. */
+ * node/telemetry/misses, which also divides the row's cost among the request's parts.
+ * Thread: worker. */
 #ifndef NODE_PIPELINE_REQUEST_RECORD_MISS_WATCH_H_
 #define NODE_PIPELINE_REQUEST_RECORD_MISS_WATCH_H_
 
@@ -10,8 +10,9 @@
 #include "node/telemetry/misses/misses.h"
 
 struct miss_watch {
-    /* The attempt fills these in, and calls miss_watch_settle() if it has succeeded. */
+    /* The attempt fills these in. */
     struct turn_facts facts;
+    bool is_settled;             /* The attempt has succeeded, and its facts are complete. */
     struct misses_request known; /* Only its prices and its bill. */
     enum divide_hidden hidden;
     bool is_late; /* The row awaits a cost. The watch then lives until miss_watch_expect_row(). */
@@ -19,7 +20,7 @@ struct miss_watch {
     /* The rest is internal. */
     struct req_worker *worker;
     struct fingerprint_request request;
-    bool is_settled, is_hashed_late;
+    bool is_hashed_late;
     struct watch_job *unstarted;
     unsigned holds;
 };
@@ -27,7 +28,6 @@ struct miss_watch {
 /* Sets r->log.watch, unless the worker has too much to hash. It is quicker while the body has its
  * index. If the response @ends_soon, the body is kept, and is hashed only if that proves useful. */
 void miss_watch_start(struct req *r, bool ends_soon);
-void miss_watch_settle(struct req *r);
 /* Returns a hash of @text that only requests of the same team share. */
 uint64_t miss_watch_hash(const struct miss_watch *w, struct slice text, uint64_t before);
 
