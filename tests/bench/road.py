@@ -64,12 +64,15 @@ class Kind(NamedTuple):
     sdk: bool = False  # Both ends send all the headers and fields that real ones do.
     agent: str = ""  # The turn has what this agent sends besides text.
     image: bool = False
+    tokens: int = USAGE["prompt_tokens"]  # The input that the provider reports. From 256 on, the cost is divided into parts.
+    cached: int | None = 0  # How many of a turn's tokens were cache reads. With None, the provider has no prompt cache.
 
 
 KINDS = (
     Kind("whole", "OpenAI's dialect over HTTP/1.1, the answer in one piece"),
     Kind("stream", "the same, 18 events that come one by one", stream=True),
     Kind("large", "a prompt of 100 KB", prompt=100_000),
+    Kind("chat", "a prompt of 4 KB, whose cost is divided into parts", prompt=4000, tokens=1000),
     Kind("refused", "a hard budget is spent", team="spent", status=429),
     Kind("limited", "three budgets, limits of requests, tokens and concurrency", team="limited"),
     Kind("sdk", "the same with the headers and fields of OpenAI's SDK and API", team="limited", sdk=True),
@@ -83,6 +86,10 @@ KINDS = (
     Kind("tool", "a call of a priced MCP tool at /mcp, under a hard budget", path=MCP_PATH, team="tooled"),
     Kind("turn", "a coding agent's turn of 200 KB in Anthropic's dialect", path="/v1/messages", prompt=200_000, language="en"),
     Kind("turn-zh", "the same in Chinese", path="/v1/messages", prompt=200_000, language="zh"),
+    Kind("turn-plain", "the English turn to a provider without a prompt cache", path="/v1/messages", prompt=200_000, language="en",
+         tokens=50_000, cached=None),
+    Kind("turn-hit", "a streamed turn of Claude Code with cache marks, which hits the prompt cache", path="/v1/messages",
+         stream=True, prompt=200_000, language="en", agent="claude", tokens=50_000, cached=49_000),
     Kind("turn-modest", "the English turn under a budget of $100", path="/v1/messages", prompt=200_000, language="en",
          team="modest"),
     Kind("turn-sticky", "the English turn on a route with affinity, without a session", path="/v1/messages", prompt=200_000,
@@ -158,19 +165,20 @@ def pieces(kind: Kind) -> list[bytes]:
     """The body of the provider's answer, as it is sent."""
     words = texts(kind)
     # A turn's usage mentions the prompt cache, as a vendor's does, so that the gateway looks for a miss.
-    read = {"cache_read_input_tokens": 0} if kind.language else {}
+    read = {"cache_read_input_tokens": kind.cached} if kind.language and kind.cached is not None else {}
+    fresh = kind.tokens - (kind.cached or 0)
     if kind.path == "/v1/responses":
         output = {"type": "message", "role": "assistant", "content": [{"type": "output_text", "text": WORDS}]}
         return [json.dumps({"id": "resp_1", "object": "response", "status": "completed", "store": False, "output": [output],
-                            "usage": {"input_tokens": 20, "output_tokens": 16,
-                                      "input_tokens_details": {"cached_tokens": 0}}}).encode()]
+                            "usage": {"input_tokens": kind.tokens, "output_tokens": 16,
+                                      "input_tokens_details": {"cached_tokens": kind.cached}}}).encode()]
     if dialect(kind) == "anthropic" and not kind.stream:
         return [json.dumps({"id": "msg_1", "type": "message", "role": "assistant", "model": "m", "stop_reason": "end_turn",
                             "stop_sequence": None, "content": [{"type": "text", "text": WORDS}],
-                            "usage": {"input_tokens": 20, "output_tokens": 16, **read}}).encode()]
+                            "usage": {"input_tokens": fresh, "output_tokens": 16, **read}}).encode()]
     if dialect(kind) == "anthropic":
         message: dict[str, Any] = {"id": "msg_1", "type": "message", "role": "assistant", "model": "m", "content": [],
-                   "stop_reason": None, "stop_sequence": None, "usage": {"input_tokens": 20, "output_tokens": 1}}
+                   "stop_reason": None, "stop_sequence": None, "usage": {"input_tokens": fresh, "output_tokens": 1, **read}}
         block = anthropic_event("content_block_start", index=0, content_block={"type": "text", "text": ""})
         deltas = [anthropic_event("content_block_delta", index=0, delta={"type": "text_delta", "text": w}) for w in words]
         # The gateway keeps what comes before the first word, for as long as it could still ask another provider.
@@ -186,7 +194,7 @@ def pieces(kind: Kind) -> list[bytes]:
                 openai_event([], usage=USAGE) + b"data: [DONE]\n\n"]
     choice = {"index": 0, "message": {"role": "assistant", "content": WORDS}, "finish_reason": "stop"}
     whole = {"id": "chatcmpl-1", "object": "chat.completion", "created": 1700000000, "model": "m", "choices": [choice],
-             "usage": {**USAGE, **read}}
+             "usage": {**USAGE, "prompt_tokens": kind.tokens, "total_tokens": kind.tokens + 16, **read}}
     if kind.sdk:
         choice |= {"message": {"role": "assistant", "content": WORDS, "refusal": None, "annotations": []}, "logprobs": None}
         whole |= {"usage": VENDOR_USAGE, "service_tier": "default", "system_fingerprint": "fp_0123456789"}
@@ -333,7 +341,8 @@ class Road:
         self.kind, self.key, self.provider = kind, key, provider
         self.client = Client2(gateway) if kind.h2 else Client(gateway)
         self.body, self.pieces, self.arrivals = question(kind), pieces(kind), arrivals(kind)
-        self.turn = (Turn(kind.prompt, kind.language, "anthropic", model(kind), agent=kind.agent, image=kind.image)
+        self.turn = (Turn(kind.prompt, kind.language, "anthropic", model(kind), agent=kind.agent, image=kind.image,
+                          stream=kind.stream)
                      if kind.language else None)
 
     def wait(self) -> socket.socket | None:

@@ -93,7 +93,7 @@ class Turn:
     """
 
     def __init__(self, size: int, language: str, dialect: str, model: str, escaped: bool = False, agent: str = "",
-                 image: bool = False) -> None:
+                 image: bool = False, stream: bool = False) -> None:
         def text(value: object) -> bytes:
             return json.dumps(value, ensure_ascii=escaped, separators=(",", ":")).encode()
 
@@ -104,7 +104,7 @@ class Turn:
         if agent == "codex":  # A hard budget makes the gateway remove this default tool from every turn.
             tools.append({"type": "web_search", "external_web_access": False})
         body = {"model": model, **settings(rng, language, agent), "tools": tools,
-                "input" if agent == "codex" else "messages": messages}
+                "input" if agent == "codex" else "messages": messages, **({"stream": True} if stream else {})}
         size -= len(text(body)) + RESULT_BYTES
         while size > 0:
             step = tool_call(dialect, len(messages), file_text(rng, language))

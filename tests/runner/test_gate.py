@@ -11,9 +11,10 @@ from types import ModuleType
 SCRIPT = Path(__file__).resolve().parents[2] / "script/gate"
 
 
-def figures(worker, raft=5000, ms=500):
-    threads = {"worker": worker, "parser": 0, "storage": 0, "raft": raft, "others": 0}
-    return {"run": {"requests": 20, "ms": ms}, "threads": threads, "functions": {}}
+def figures(worker, raft=5000, ms=500, query=20000, wakeups=40, native_ms=200):
+    threads = {"worker": worker, "parser": 0, "query": query, "storage": 0, "raft": raft, "others": 0}
+    return {"run": {"requests": 20, "ms": ms}, "threads": threads, "functions": {},
+            "native": {"requests": 200, "ms": native_ms, "wakeups": wakeups}}
 
 
 class GateTest(unittest.TestCase):
@@ -43,3 +44,11 @@ class GateTest(unittest.TestCase):
         self.assertEqual(self.judge(figures(1000), figures(1000, raft=90000)), "failed")
         self.assertIn("thread raft: 90000, was 5000", self.output.getvalue())
         self.assertEqual(self.judge(figures(1000), figures(1000, raft=90000, ms=5000)), "passed")
+
+    def test_new_work_on_the_query_thread_fails(self):
+        self.assertEqual([self.judge(figures(1000), figures(1000, query=n)) for n in (25000, 50000)], ["passed", "failed"])
+
+    def test_a_wakeup_for_each_request_fails_but_the_timers_of_a_slower_run_do_not(self):
+        self.assertEqual(self.judge(figures(1000), figures(1000, wakeups=240, native_ms=300)), "failed")
+        self.assertIn("wake-ups: 1.20, were 0.20", self.output.getvalue())
+        self.assertEqual(self.judge(figures(1000), figures(1000, wakeups=240, native_ms=1200)), "passed")
