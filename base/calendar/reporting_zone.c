@@ -49,8 +49,12 @@ static void reporting_zone_resolve_date(struct slice *text, const struct tz *zon
 
 bool reporting_zone_resolve(struct slice *since, struct slice *until, struct arena *a)
 {
-    const struct tz zone = reporting_zone_load(a);
+    struct tz zone;
 
+    if (since->n + until->n == 0) {
+        return true;
+    }
+    zone = reporting_zone_load(a);
     if (reporting_zone_default(a).n > 0) {
         reporting_zone_resolve_date(since, &zone, a);
         reporting_zone_resolve_date(until, &zone, a);

@@ -187,6 +187,8 @@ static void import_print(struct carry *c, yyjson_val *resources, yyjson_val *clu
     import_print_accounts(c->result.accounts, notes);
     if (notes->n > 0) {
         terminal_eprintf("A file cannot hold the following. --apply carries all of it over:\n");
+        buf_add_str(notes, "If you will import with --apply later, do not adjust budgets now: that "
+                           "spending would count twice.\n");
     }
     import_print_lines(notes);
 }

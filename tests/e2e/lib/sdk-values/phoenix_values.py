@@ -46,7 +46,9 @@ def note_error(what: str, call: Callable[[], Any]) -> None:
 
 def stored_spans(project: str, n: int) -> list[Any]:
     """Waits for the spans, which Phoenix stores after its response."""
+    deadline = time.monotonic() + 120
     while (page := http.get(f"v1/projects/{project}/spans")).status_code == 404 or len(page.json()["data"]) < n:
+        assert time.monotonic() < deadline, f"{project} has fewer than {n} spans"
         time.sleep(0.2)
     read = sorted(client.spans.get_spans(project_identifier=project), key=lambda span: span["name"])
     for span in read:
