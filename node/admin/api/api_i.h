@@ -102,15 +102,16 @@ struct call {
      * an admin or a developer. */
     struct slice team, *teams;
     size_t n_teams;
+    bool is_self; /* The role `self`: only MAY_SELF routes, and no content, as for an analyst. */
+    bool reads_records;  /* That is audited if the call succeeds. */
     bool is_developer;   /* Of `team`, and not its admin. */
     struct slice within; /* The team that this call is restricted to; "" if none. */
     /* The caller, for self-service (../self/caller.h). NULL if that is off, or for a token. */
     struct self_caller *self;
-    bool is_self; /* The role `self`: only MAY_SELF routes, and no content, as for an analyst. */
-    /* Progress. */
+    /* Progress. The compiler reads these flags as one word, so the Raft loop must write nothing
+     * beside them. */
     bool is_whole;               /* The body is complete, or has exceeded the limit. */
     bool is_verifying;           /* The token is being verified by the Raft loop or the issuer. */
-    bool reads_records;          /* That is audited if the call succeeds. */
     bool done;                   /* The response has been sent. */
     void (*run)(struct call *c); /* What follows the present wait or change of threads. */
     struct call_state state;
