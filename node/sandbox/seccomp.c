@@ -98,6 +98,10 @@ static const uint32_t filter_helper_allowed[] = {
     SYS_read, SYS_write, SYS_recvmsg, SYS_close,
     /* The allocator, and the seeds of hash tables. */
     SYS_brk, SYS_mmap, SYS_mremap, SYS_munmap, SYS_mprotect, SYS_madvise, SYS_futex, SYS_getrandom,
+#ifdef __SANITIZE_THREAD__
+    /* The sanitizer's own thread would spin if it could not sleep. */
+    SYS_nanosleep,
+#endif
     /* Being stopped, continued and ended. */
     SYS_restart_syscall, SYS_rt_sigreturn, SYS_rt_sigprocmask, SYS_exit, SYS_exit_group};
 

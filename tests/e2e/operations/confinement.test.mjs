@@ -55,6 +55,11 @@ test('by default', { timeout: 120000 }, async (t) => {
     }
   });
 
+  await t.test('every thread of an idle helper sleeps', async () => {
+    const pid = await idleHelper();
+    await cluster.until('they sleep', async () => fs.readdirSync(`/proc/${pid}/task`).every((thread) => /^State:\s+S/m.test(proc(pid, `task/${thread}/status`))));
+  });
+
   await t.test('killing a helper costs its request, and no other', async () => {
     const helper = await idleHelper();
     process.kill(helper, 'SIGSTOP');
