@@ -137,14 +137,13 @@ test('every page that sources, scripts or packaging mention exists', () => {
   assert.deepEqual(mentions.filter(([, mention]) => !exists(mention)), []);
 });
 
-// The messages, configuration files and alert rules of 0.2.0 and 0.3.0-dev name these, so the pointers in docs/ must stay.
-test('every page that a release mentions exists', () => {
-  const pages = ['alerts', 'cache', 'guardrails', 'installing', 'kubernetes', 'reference', 'routing', 'usage'];
+// Alert rules stay loaded in Prometheus after an upgrade, and those of 0.2.0 and 0.3.0-dev link to docs/runbook.md.
+test('every section that a released alert rule links to exists', () => {
   const alerts = [
     'backupfailing', 'budgetlow', 'certificateexpiressoon', 'certificateexpiring', 'certificatereloadfailing', 'diskfilling',
     'disklow', 'down', 'errors', 'nobackup', 'nodecutoff', 'nodedown', 'noleader', 'providerdown', 'quorumatrisk',
     'recordsdropped', 'recordsuncopied', 'recordsunderreplicated', 'serverunreachable', 'slow', 'vaultfailing',
   ];
-  const mentions = [...pages.map((page) => `docs/${page}.md`), ...alerts.map((alert) => `docs/runbook.md#quorate${alert}`)];
+  const mentions = alerts.map((alert) => `docs/runbook.md#quorate${alert}`);
   assert.deepEqual(mentions.filter((mention) => !exists(mention)), []);
 });
