@@ -1,6 +1,6 @@
 // What the README's commands and CMake say on a system that lacks what they need. The step `container` has a real engine.
 import assert from 'node:assert';
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -40,6 +40,31 @@ test('an engine that does not respond is named with its error', { skip }, (t) =>
   const dir = scratch(t);
   fs.writeFileSync(path.join(dir, 'docker'), '#!/bin/sh\necho Cannot connect to the Docker daemon >&2\nexit 1\n', { mode: 0o755 });
   assert.match(runOn(systems[0], dir, 'script/test'), /docker is installed, but 'docker info' fails:\nCannot connect/);
+});
+
+const read = (file) => fs.readFileSync(path.join(root, file), 'utf8');
+
+test('Compose passes on exactly the variables from which a node creates providers', () => {
+  const vendors = read('base/spec/vendor/vendor.def').split(/^X\(/m).filter((row) => !/\.(key_env_is_general|retired) =/.test(row));
+  const lists = [...vendors.join('').matchAll(/\.(?:key|url)_env = "([^"]+)"/g),
+    ...read('base/spec/convert/discover.c').matchAll(/discover_first\("([^"]+)"/g)];
+  const wanted = new Set(lists.flatMap(([, names]) => names.split(' ')));
+  assert.deepEqual(/environment: \[(.*?)\]/s.exec(read('compose.yaml'))[1].trim().split(/,\s+/), [...wanted].sort());
+});
+
+test("with Windows' setting for line ends, Git changes neither a script nor a test's input", (t) => {
+  const dir = scratch(t), git = (...args) => execFileSync('git', ['-c', 'core.autocrlf=true', ...args], { cwd: dir, env: { PATH: process.env.PATH } });
+  const files = Object.entries({
+    '.gitattributes': read('.gitattributes'), 'script/setup': read('script/setup'),
+    'tests/fuzz/corpus/http/seed': 'GET / HTTP/1.1\r\n\r\n', 'tests/fixtures/mixed.txt': 'a\r\nb\n', 'docs/image.png': '\0\r\n\n' });
+  for (const [file, content] of files) {
+    fs.mkdirSync(path.dirname(path.join(dir, file)), { recursive: true });
+    fs.writeFileSync(path.join(dir, file), content);
+  }
+  git('init', '--quiet');
+  git('add', '.');
+  git('checkout-index', '--all', '--prefix=clone/');
+  for (const [file, content] of files) assert.equal(fs.readFileSync(path.join(dir, 'clone', file), 'utf8'), content, file);
 });
 
 const configure = (dir, env) => spawnSync('cmake', ['-S', root, '-B', dir], { env: { ...process.env, ...env }, encoding: 'utf8' });
