@@ -9,6 +9,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
+#include "base/text/percent.h"
+#include "base/text/textfile.h"
 #include "base/threads/log_queue.h"
 #include "base/version/version.h"
 #include "node/daemon/dev_files.h"
@@ -24,6 +26,7 @@ struct dev {
     char dir[DEV_PATH_BYTES], file[DEV_PATH_BYTES + 32];
     unsigned port; /* Asked for; 0: any. */
     struct node *node;
+    const char *login; /* The fragment that makes the dashboard's address log in, or "". */
     char key[DEV_KEY_BYTES], key_id[16]; /* "": none is known. */
     bool made;                           /* In this life. */
     unsigned level_looks;
@@ -65,7 +68,7 @@ static void dev_done(struct dev *d)
     (void)printf("quorated " QUORATE_VERSION ": single-node development cluster\n\n%s%s"
                  "gateway      %s\n"
                  "admin        %s\n"
-                 "dashboard    %s/ui/\n"
+                 "dashboard    %s/ui/%s\n"
                  "state        %s\n"
                  "admin token  %s/admin.token\n"
                  "key          %s\n"
@@ -75,7 +78,8 @@ static void dev_done(struct dev *d)
                  "\"content\":\"Hello\"}]}'\n\n"
                  "Press Ctrl-C to stop. The next start reuses this state.\n",
                  d->providers.report, d->providers.report[0] != 0 ? "\n" : "", c->advertise_gateway,
-                 admin, admin, d->dir, d->dir, d->key, d->dir, c->advertise_gateway, d->key);
+                 admin, admin, d->login, d->dir, d->dir, d->key, d->dir, c->advertise_gateway,
+                 d->key);
     (void)fflush(stdout);
 }
 
@@ -235,6 +239,7 @@ int dev_new(const char *dir, unsigned port, struct dev **ret, struct errmsg *err
         return rv;
     }
     d->port = port;
+    d->login = "";
     (void)snprintf(d->file, sizeof d->file, "%s/quorated.yaml", d->dir);
     *ret = d;
     return 0;
@@ -243,6 +248,22 @@ int dev_new(const char *dir, unsigned port, struct dev **ret, struct errmsg *err
 const char *dev_config_file(const struct dev *d)
 {
     return d->file;
+}
+
+/* Output may be kept in a log, so it has the token only if no other machine can use it. */
+void dev_prepare_login(struct dev *d, const struct config *c)
+{
+    char host[256], text[1024];
+    struct slice token;
+    uint16_t port;
+
+    if (c->admin_token_file != NULL && addr_split(c->listen_admin, host, sizeof host, &port) == 0 &&
+        addr_is_loopback(host) &&
+        textfile_read(c->admin_token_file, text, sizeof text, &token) == 0) {
+        d->login = arena_join(&d->arena, SLICE("#/invitation?token="),
+                              percent_encode_copy(&d->arena, token, PERCENT_UNRESERVED));
+    }
+    mem_wipe(text, sizeof text);
 }
 
 void dev_allow_folder(const struct dev *d, struct config *c)

@@ -117,6 +117,33 @@ test('without --dir its state is among the user\'s; a port in use is said, and a
   assert.equal(await p.stop(), 0);
 });
 
+test('its link logs in, and the gateway leads a browser to the dashboard', { timeout: 60000 }, async (t) => {
+  const dir = folder(t), base = await freeBase(), admin = `http://127.0.0.1:${base + 1}`;
+  fs.writeFileSync(path.join(dir, 'admin.token'), 'my+own/token&of=100%25#length\n');
+  const node = await start(['--dir', dir, '--base-port', `${base}`]);
+  const [page, query] = /^dashboard +(\S+)$/m.exec(node.out)[1].split('?');
+  assert.equal(page, `${admin}/ui/#/invitation`);
+  const headers = { authorization: `Bearer ${new URLSearchParams(query).get('token')}` };
+  assert.equal((await (await fetch(`${admin}/admin/v1/whoami`, { headers })).json()).role, 'admin');
+
+  const open = (where, accept, redirect) => fetch(`http://127.0.0.1:${base}${where}`, { headers: { accept }, redirect });
+  for (const where of ['/', '/ui', '/ui/']) {
+    assert.equal((await open(where, 'text/html,*/*')).url, `${admin}/ui/`);
+    assert.equal((await open(where, '*/*')).status, 404);
+  }
+
+  await node.stop();
+  const file = path.join(dir, 'quorated.yaml'), config = fs.readFileSync(file, 'utf8');
+  fs.writeFileSync(file, `${config.replace('admin: "127.0.0.1', 'admin: "0.0.0.0')}tls: {cert: peer.pem, key: peer.key}\n`);
+  const exposed = await start(['--dir', dir]);
+  assert.match(exposed.out, /^dashboard +\S+\/ui\/$/m, 'a token that works from other machines is not printed');
+  await exposed.stop();
+
+  fs.writeFileSync(file, `${config}advertise: {admin: "https://localhost:${base + 1}"}\n`);
+  await start(['--dir', dir]);
+  assert.equal((await open('/', 'text/html', 'manual')).status, 404, 'another admin address is not revealed');
+});
+
 test('what does not go together is refused', async () => {
   for (const args of [['--dev', '--config', 'f'], ['--dev', '--check'], ['--dir', 'd', '--config', 'f'], ['--dev', '--base-port', '65534'], ['--dev', 'word']]) {
     assert.equal((await refused(...args)).code, 2, args.join(' '));

@@ -12,6 +12,8 @@ import urllib.request
 from pathlib import Path
 
 KEY = re.compile(r"^key +(qk-\S+)", re.M)
+LOGIN = re.compile(r"^dashboard +http://127\.0\.0\.1:(\d+)/ui/#/invitation\?token=(\S+)", re.M)
+VENDOR_KEY = {"GROQ_API_KEY": "gsk_4f9d27c1b8e35a60d2c7"}
 
 
 def run(*command, code=0, **options):
@@ -62,14 +64,19 @@ class ContainerTest(unittest.TestCase):
     def assert_published(self, *ports):
         self.assertEqual(sorted(re.findall(r"-> (\S+)", run("podman", "port", *containers()))), [f"127.0.0.1:{p}" for p in ports])
 
+    def assert_link_shows_provider(self, output: str) -> None:
+        (port, token), = LOGIN.findall(output)
+        self.assertEqual(fetch(port, "/admin/v1/providers/groq", token)[0], 200)
+
     def test_compose_serves_under_a_budget_and_keeps_its_state(self):
         self.addCleanup(run, "podman-compose", "down", "--volumes")
-        run("podman-compose", "up", "--build", "--detach")
+        run("podman-compose", "up", "--build", "--detach", env=os.environ | VENDOR_KEY)
         _, key = self.start("podman", "logs", "--follow", *containers())
         self.assert_published(8080, 8081)
         self.assertEqual(chat(8080, key)[0], 200)
         self.assertIn("<title>", fetch(8081, "/ui/")[1])
         self.assertEqual(fetch(8081, "/admin/v1/teams")[0], 401)
+        self.assert_link_shows_provider(run("podman", "logs", *containers()))
 
         shell = ("podman", "exec", *containers(), "bash", "-ec")
         example = re.search(r"```sh\n(quoratectl run .*?)```", Path("docs/tutorial/quick-start.md").read_text(), re.S)[1]
@@ -86,11 +93,12 @@ class ContainerTest(unittest.TestCase):
     def test_server_detaches_stops_and_starts_again(self):
         state = self.scratch / "a state"
         server = ("script/server", "--dir", state)
-        output = run(*server, "--base-port", "9000", "--detach", env=os.environ | {"GROQ_API_KEY": "gsk_4f9d27c1b8e35a60d2c7"})
+        output = run(*server, "--base-port", "9000", "--regions", "us,eu", "--detach", env=os.environ | VENDOR_KEY)
         key = KEY.search(output)[1]
         self.assert_published(9000, 9001, 9010, 9011, 9020, 9021)
         self.assertEqual([chat(port, key)[0] for port in (9000, 9010, 9020)], [200] * 3)
-        self.assertEqual(fetch(9001, "/admin/v1/providers/groq", (state / "admin.token").read_text().strip())[0], 200)
+        self.assert_link_shows_provider(output)
+        self.assertIn('region: "eu"', (state / "n2/quorated.yaml").read_text())
         shell = re.search(r"^podman exec .*", output, re.M)[0].replace(" -it ", " ")
         self.assertIn("default", run("bash", "-c", f"{shell} -ic 'quoratectl get teams'"))
         self.assertIn(key, run(*server, "--detach"))

@@ -45,7 +45,11 @@ test('a login survives a reload, a Ctrl-click and a new tab, and a logout ends i
   await p.isUsable('the login');
   await p.tab.getByLabel('Admin token').fill('qt-wrong');
   await p.press('Log in');
-  await p.sees(/Send the admin token/);
+  await p.sees(/This token is not valid. Check that it is complete/);
+  assert.equal(await p.tab.getByLabel('API key').count(), 0);
+  await p.tab.getByLabel('Admin token').fill(ada);
+  await p.press('Log in');
+  await p.sees(/self-service is turned off. Use an admin token/);
   p.wrong.length = 0; // The browser logs the 401 to the console.
   await p.logIn(cluster.token);
   await p.tab.reload();
@@ -81,6 +85,7 @@ test('a refused client succeeds once its budget request is approved', { skip }, 
   // Another node is another origin, with a login of its own.
   const admin = p.tab, member = p.tab = await admin.context().newPage();
   await member.goto(`http://127.0.0.1:${cluster.nodes[2].admin}/ui/`);
+  await member.getByLabel('Admin token or API key').waitFor();
   await p.logIn(ada);
   await p.sees('devs/ada is refusing requests');
   await member.getByRole('group', { name: 'Budget devs/ada' }).getByText('2 of 2 requests').waitFor();

@@ -157,7 +157,8 @@ void login_verify(struct call *c, struct slice token)
 
 /* --- logging in --- */
 
-/* `issuer` is null without single sign-on. `trouble` says why the issuer cannot be used. */
+/* `issuer` is null without single sign-on. `trouble` says why the issuer cannot be used.
+ * `self_service` says whether an API key can log in. */
 static void login_reply_config(struct call *c)
 {
     const struct oidc *o = c->api->cfg.oidc;
@@ -174,6 +175,8 @@ static void login_reply_config(struct call *c)
         jsonw_kstr(&w, "client_id", oidc_cfg(o)->client_id);
         jsonw_kstr(&w, "scope", oidc_cfg(o)->scope);
     }
+    jsonw_kbool(&w, "self_service",
+                self_is_enabled(consensus_fsm(c->api->cfg.consensus), &c->arena, NULL));
     jsonw_obj_end(&w);
     call_reply(c, 200);
 }

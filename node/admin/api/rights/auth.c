@@ -305,14 +305,16 @@ static void auth_run_key(struct call *c)
     }
     mem_wipe(sent->secret, strlen(sent->secret));
     if (v == KEY_MALFORMED || v == KEY_UNKNOWN) {
-        call_error(c, 401, "unauthorized", "This token is not valid. " AUTH_EXPECTED);
+        call_error(
+            c, 401, "unauthorized",
+            "This token is not valid. Check that it is complete, and belongs to this cluster.");
     } else if (slice_starts(c->path, SLICE(ADAPTER_PATH))) {
         call_error(c, 401, "unauthorized",
                    "This is an API key, and management needs an admin token. An admin gives a "
                    "master key that right with `quoratectl token create NAME --hash SHA256`.");
     } else if (!self_is_enabled(w.fsm, w.arena, NULL)) {
         call_error(c, 401, "unauthorized",
-                   "This is an API key, and self-service is turned off. " AUTH_EXPECTED);
+                   "This is an API key, and self-service is turned off. Use an admin token.");
     } else if (v != KEY_OK) {
         call_error(c, 401, "unauthorized", "This API key %s.",
                    v == KEY_EXPIRED ? "has expired" : "has been revoked or disabled");

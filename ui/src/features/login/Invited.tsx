@@ -17,7 +17,7 @@ function Question({ token }: { token: string }): JSX.Element {
   if (error !== undefined) {
     return (
       <>
-        <Notice tone="bad">This invitation does not work. {error}</Notice>
+        <Notice tone="bad">This login link does not work. {error}</Notice>
         <Button onClick={dismiss}>Continue without it</Button>
       </>
     );

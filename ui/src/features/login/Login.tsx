@@ -7,13 +7,12 @@ import { Issuer, startLogin } from './oidc';
 
 const HINT = (
   <>
-    The first token is in the file that <code>admin_token_file</code> names. You stay logged in until you log out or
-    close the browser.
+    On a development cluster, open the <code>dashboard</code> link that it printed at startup. Otherwise, ask your admin,
+    or use the token in the node’s <code>admin_token_file</code>. You stay logged in until you log out or close the browser.
   </>
 );
 
-function SingleSignOn(): JSX.Element | null {
-  const issuer = useApi<Issuer>('oidc', { every: 0 }).data;
+function SingleSignOn({ issuer }: { issuer: Issuer | undefined }): JSX.Element | null {
   const [error, setError] = useState('');
   if (!issuer?.issuer) return null;
   const trouble = error || issuer.trouble;
@@ -30,15 +29,16 @@ function SingleSignOn(): JSX.Element | null {
 }
 
 export function Login({ notice }: { notice: string }): JSX.Element {
+  const methods = useApi<Issuer & { self_service?: boolean }>('oidc', { every: 0 }).data;
   const [token, setToken] = useState('');
   return (
     <main className="login">
       <h1><img src="/ui/icon.svg" alt="" />Quorate</h1>
       <Card>
         {notice && <Notice tone="warn">{notice}</Notice>}
-        <SingleSignOn />
+        <SingleSignOn issuer={methods} />
         <Form button="Log in" onSubmit={() => logIn({ token: token.trim() })}>
-          <Field label="Admin token or API key" hint={HINT}>
+          <Field label={methods?.self_service ? 'Admin token or API key' : 'Admin token'} hint={HINT}>
             <Input type="password" required autoFocus value={token} onChange={setToken} />
           </Field>
         </Form>

@@ -1,4 +1,5 @@
 // Links that log a colleague in. The token is in the fragment, which a browser sends to no server.
+// `quorated --dev` and script/server print such a link too.
 import { createStore, link, place, readLocation } from '../../lib';
 
 const PATH = 'invitation';
