@@ -10,7 +10,7 @@
 name: quorate
 
 x-node: &node
-  image: quorate:0.5.0
+  image: quorate:0.6.0
   environment:
     QUORATE_ENDPOINT: http://127.0.0.1:8081
     QUORATE_TOKEN_FILE: /etc/quorate/secrets/admin.token

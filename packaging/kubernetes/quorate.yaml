@@ -121,7 +121,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: quorate}
       containers:
         - name: quorated
-          image: quorate:0.5.0
+          image: quorate:0.6.0
           args: [--config, /etc/quorate/nodes/$(POD_NAME).yaml]
           env:
             - name: POD_NAME
