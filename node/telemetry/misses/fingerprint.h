@@ -20,7 +20,7 @@ struct fingerprint_request {
  * no messages, or more than TURN_BLOCKS_MAX blocks. In any case, it initializes @ret. */
 struct turn *fingerprint_make(const struct fingerprint_request *q, struct body body,
                               struct outline *ret);
-/* The same, but it returns false and sets nothing if the memo lacks over @new_bytes_max of @body. */
+/* The same, but returns false and sets nothing if the memo lacks over @new_bytes_max of @body. */
 bool fingerprint_try(const struct fingerprint_request *q, struct body body, size_t new_bytes_max,
                      struct turn **ret_turn, struct outline *ret);
 
