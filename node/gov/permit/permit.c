@@ -369,7 +369,7 @@ void permit_cool_due(struct permit *p, uint64_t now_us)
 /* --- the share --- */
 
 /* @dyn first when it grows, last when it shrinks: a node without a leader sees too little, never
- * too much. */
+ * too much. With @total it is the other way round, or a worker would take the change for use. */
 static void permit_set_total(struct permit *p, int64_t total)
 {
     int64_t before = atomic_load_explicit(&p->total, memory_order_relaxed);
@@ -378,9 +378,11 @@ static void permit_set_total(struct permit *p, int64_t total)
     p->floor = p->floor < total ? p->floor : total;
     if (total > before) {
         atomic_store_explicit(&p->dyn, total - p->floor, memory_order_release);
+    } else {
+        atomic_store_explicit(&p->total, total, memory_order_relaxed);
     }
-    atomic_store_explicit(&p->total, total, memory_order_relaxed);
     atomic_fetch_add_explicit(&p->free, total - before, memory_order_acq_rel);
+    atomic_store_explicit(&p->total, total, memory_order_release);
     atomic_store_explicit(&p->dyn, total - p->floor, memory_order_release);
 }
 

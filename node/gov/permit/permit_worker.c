@@ -398,6 +398,18 @@ static bool hold_is_late(const struct permit_hold *h)
            (now_us >= h->until_us && (!hold_is_undecided(h) || permit_line_admits(h)));
 }
 
+/* A grant that has come since the last try may be the rest of the limit, which looks as if nothing
+ * were left to wait for. The manager's call to try again is then on its way. */
+static bool hold_has_arrived(const struct permit_hold *h)
+{
+    const struct permit *p = h->path.permits[h->short_of];
+    const uint64_t now_us = permit_hold_now_us(h->desk);
+
+    return p->of_class == NULL && now_us < h->last_us && !permit_line_admits(h) &&
+           atomic_load(&p->free) >= h->amounts[h->short_of] &&
+           permit_hold_is_connected(h->desk, now_us);
+}
+
 /* Looks at one that is parked; true when it is decided, and @cb must be told. */
 static bool hold_retry(struct permit_hold *h, struct permit_refusal *why)
 {
@@ -412,7 +424,7 @@ static bool hold_retry(struct permit_hold *h, struct permit_refusal *why)
     if (h->short_of != was && (h->also >> h->short_of & 1) == 0) {
         h->short_us = permit_hold_now_us(h->desk);
     }
-    if (behind || hold_is_late(h) || !hold_may_wait(h)) {
+    if (behind || ((hold_is_late(h) || !hold_may_wait(h)) && !hold_has_arrived(h))) {
         hold_unpark(h);
         permit_hold_uncount(h, was);
         if (permit_line_admits(h)) {
