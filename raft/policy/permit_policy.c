@@ -316,6 +316,13 @@ void permit_tell(struct permit_policy *p, struct permit_demand_pool *dp, struct 
     p->ops->answer(p->arg, d->node, &a);
 }
 
+/* The node has nothing and asks for nothing, so there is nothing to decide. */
+static bool permit_is_inquiry(const struct permit_wish *w)
+{
+    return w->epoch == 0 && w->want == 0 && w->need == 0 && w->used == 0 && w->n_claims == 0 &&
+           w->pressure == PERMIT_CALM;
+}
+
 void permit_policy_ask(struct permit_policy *p, const struct permit_ask *a, uint64_t now_ms)
 {
     struct permit_grant *grants;
@@ -329,6 +336,7 @@ void permit_policy_ask(struct permit_policy *p, const struct permit_ask *a, uint
         const struct permit_wish *w = &a->wishes[i];
         struct permit_demand_pool *dp;
         struct permit_demand *d;
+        bool is_first;
         if (permit_pool_get(p->f, w->pool) == NULL) { /* Nor is there a share, then. */
             grants[answer.n++] = (struct permit_grant){
                 .pool = w->pool, .ver = fsm_applied(p->f), .cap = -1, .due = PERMIT_UNDECIDED};
@@ -336,10 +344,13 @@ void permit_policy_ask(struct permit_policy *p, const struct permit_ask *a, uint
         }
         dp = permit_demand_pool(p, w->pool);
         d = permit_demand(dp, a->node);
+        is_first = d->inc == 0;
         d->inc = a->inc;
         permit_note_wish(d, w, now_ms);
         grants[answer.n++] = permit_grant_now(p, dp, d, now_ms);
-        permit_dirty(p, dp, now_ms);
+        if (!is_first || !permit_is_inquiry(w)) {
+            permit_dirty(p, dp, now_ms);
+        }
     }
     answer.grants = grants;
     p->ops->answer(p->arg, a->node, &answer);
@@ -485,10 +496,9 @@ void permit_policy_applied(struct permit_policy *p, const struct cmd *c, uint64_
 static bool permit_may_forget(const struct permit_policy *p, const struct permit_demand_pool *dp,
                               const struct permit_demand *d, uint64_t now_ms)
 {
-    const int64_t held = permit_size(permit_share_get(p->f, dp->key, d->node, d->inc));
-
     return permit_silent_ms(p, d->node, d->inc, now_ms) > PERMIT_FORGET_MS ||
-           (d->want == 0 && d->used >= held && now_ms - d->wished_ms > PERMIT_TIDY_MS);
+           (d->want == 0 && now_ms - d->wished_ms > PERMIT_TIDY_MS &&
+            d->used >= permit_size(permit_share_get(p->f, dp->key, d->node, d->inc)));
 }
 
 static void permit_tidy(struct permit_policy *p, struct permit_demand_pool *dp, uint64_t now_ms)

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/lease/each/each.h"
+#include "node/gov/lease/each/join.h"
 #include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/worker.h"
 #include "node/gov/view/view_child.h"
@@ -323,6 +324,16 @@ static void client_take(struct client_request *q, const struct permit_path *limi
     client_bound(q, &bound);
     q->hold.cb = client_on_permits;
     q->hold.owner = q;
+    if (gov_join_may_help(limits)) {
+        const struct gov_reserve next = {.view = q->view,
+                                         .key = q->key,
+                                         .path = q->path,
+                                         .provider = SLICE("p"),
+                                         .model = SLICE("m"),
+                                         .bound = bound};
+        gov_join(c->node->workers[c->worker], &next,
+                 &(struct view_facts){.user = slice_str(q->value)});
+    }
     switch (permit_hold_take(gov_permits(c->node->workers[c->worker]), &q->hold, limits, &bound,
                              CLIENT_PERMIT_MS, &why)) {
     case PERMIT_TAKEN:

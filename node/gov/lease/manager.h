@@ -160,6 +160,7 @@ void lease_finals(struct gov *g, struct arena *a, struct cmd *ret);
 bool lease_idle(const struct gov *g); /* No reservation is open. */
 
 /* mark.c; in strict mode nothing is idle and nothing happens. */
+bool mark_is_writing_first(const struct gacct *a); /* @a may be NULL. */
 void mark_init(struct gov *g);
 void mark_deinit(struct gov *g);
 void mark_flush(struct gov *g); /* Hands the marks of this turn to the storage thread now. */

@@ -38,6 +38,13 @@ i128 mark_free(const struct gov *g, const struct slot *s)
     return avail + mark_idle(g, s) + (s->wm_next > s->wm ? s->wm_next - s->wm : 0);
 }
 
+bool mark_is_writing_first(const struct gacct *a)
+{
+    const struct slot *s = a != NULL ? lease_cur(a) : NULL;
+
+    return s != NULL && s->wm_busy && s->wm == 0;
+}
+
 /* max(a few of the largest bound, half a second of demand). */
 static i128 mark_chunk(const struct slot *s)
 {

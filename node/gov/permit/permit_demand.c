@@ -94,6 +94,21 @@ bool permit_demand_is_idle(const struct permit *p, uint64_t now_us)
     return p->want == 0 && now_us - p->offered_us > PERMIT_FORGET_US;
 }
 
+/* Whether this share of an instance covers all that the node wants, the leader has been told of its
+ * use, and at least half of the limit is left. More than the whole limit is left only after it has
+ * been lowered. The use of a short window, or of slots, can stay the same under load. */
+bool permit_demand_is_ample(const struct permit *p)
+{
+    const int64_t limit = atomic_load(&p->limit), total = atomic_load(&p->total);
+    const int64_t elsewhere = atomic_load(&p->elsewhere);
+
+    return permit_window_ms(p->meter) >= PERMIT_BRIEF_MS && p->cap < 0 && p->want > 0 &&
+           p->want <= p->said_want && p->said_want <= total &&
+           permit_demand_used(p) == p->said_used && elsewhere + total <= limit &&
+           elsewhere + atomic_load(&p->free) >= limit / 2 &&
+           permit_key_is_instance(permit_key_of(p));
+}
+
 /* Only what is free can be given back, and a queue would leave nothing free. */
 void permit_demand_note_owed(struct permit *p)
 {
@@ -153,8 +168,8 @@ bool permit_demand_look(struct permit *p, uint64_t now_us)
     change = p->want > p->said_want ? p->want - p->said_want : p->said_want - p->want;
     return permits_look_at_classes(p, now_us) || p->R != p->said_R ||
            (p->want == 0) != (p->said_want == 0) || (p->want > total && change > 0) ||
-           change > p->said_want / 4 || atomic_load(&p->waiters) > 0 || p->is_polled ||
-           p->pressure != PERMIT_CALM;
+           (change > p->said_want / 4 && !permit_demand_is_ample(p)) ||
+           atomic_load(&p->waiters) > 0 || p->is_polled || p->pressure != PERMIT_CALM;
 }
 
 static int64_t permits_amount(int64_t n, int64_t most)

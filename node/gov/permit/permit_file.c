@@ -23,6 +23,7 @@
 #define FILE_SHM        "/dev/shm"
 #define FILE_NAME_BYTES 64
 #define FILE_PAGE_BYTES 4096
+#define FILE_READ_BYTES (8 * FILE_PAGE_BYTES)
 
 struct permit_file {
     int disk, image; /* They are the same descriptor if there is no shared memory. */
@@ -44,7 +45,7 @@ static void file_name(uint64_t token, char ret[FILE_NAME_BYTES])
  * fails. */
 static bool file_copy(int from, int to)
 {
-    char page[FILE_PAGE_BYTES], old[FILE_PAGE_BYTES];
+    char fresh[FILE_READ_BYTES], old[FILE_READ_BYTES];
     struct stat st;
     off_t at = 0;
     ssize_t n;
@@ -52,10 +53,14 @@ static bool file_copy(int from, int to)
     if (from == to) {
         return true;
     }
-    for (; (n = pread(from, page, sizeof page, at)) > 0; at += n) {
-        if ((pread(to, old, (size_t)n, at) != n || memcmp(page, old, (size_t)n) != 0) &&
-            pwrite(to, page, (size_t)n, at) != n) {
-            return false;
+    for (; (n = pread(from, fresh, sizeof fresh, at)) > 0; at += n) {
+        const ssize_t n_old = pread(to, old, (size_t)n, at);
+        for (ssize_t i = 0; i < n; i += FILE_PAGE_BYTES) {
+            const ssize_t size = n - i < FILE_PAGE_BYTES ? n - i : FILE_PAGE_BYTES;
+            if ((i + size > n_old || memcmp(fresh + i, old + i, (size_t)size) != 0) &&
+                pwrite(to, fresh + i, (size_t)size, at + i) != size) {
+                return false;
+            }
         }
     }
     return n < 0 || at == 0 || fstat(to, &st) != 0 || st.st_size <= at || ftruncate(to, at) == 0;

@@ -22,6 +22,7 @@
 #define PERMIT_REST_SAVE_US 60000000 /* The store is saved so often while no ring changes. */
 #define PERMIT_VISITS       1024     /* Permits that are looked at in one turn of the loop. */
 #define PERMIT_RESTERS      4096     /* Those of a resting list that are checked each second. */
+#define PERMIT_REPEATS      32       /* Ample shares that are reported again each second. */
 #define PERMIT_SHORT_MS     60000    /* Shares of windows up to this are never dormant. */
 
 /* --- the lists --- */
@@ -121,12 +122,20 @@ static void permits_drop_closed(const struct permit_manager *m, struct permit *p
     }
 }
 
+/* Repeating the report of an ample share only refreshes the response headers. Among thousands of
+ * occasional users, that would be most of the leader's work. */
+static bool permits_take_repeat(struct permit_manager *m, const struct permit *p)
+{
+    return permit_demand_is_worth_repeating(p) &&
+           (!permit_demand_is_ample(p) || m->n_repeats++ < PERMIT_REPEATS);
+}
+
 /* @p may be gone afterwards. */
 static void permits_visit(struct permit_manager *m, struct permit *p, bool repeats, uint64_t now_us)
 {
     permit_share_catch_up(m, p);
     permits_drop_closed(m, p);
-    if (permit_demand_look(p, now_us) || (repeats && permit_demand_is_worth_repeating(p))) {
+    if (permit_demand_look(p, now_us) || (repeats && permits_take_repeat(m, p))) {
         p->news = true;
     }
     permit_manager_note_urgent(m, p);
@@ -179,6 +188,16 @@ static void permits_wake_some(struct permit_manager *m, struct list *from, uint6
 
 /* --- asking --- */
 
+static void permits_wish(const struct permit_manager *m, struct permit *p, struct arena *a,
+                         struct permit_wish *ret)
+{
+    permit_demand_report(p, ret);
+    permit_demand_add_releases(p, loop_now_us(m->loop), a, ret);
+    if (permit_share_is_joining(m, p)) { /* Otherwise the leader would grant a second time. */
+        ret->want = ret->need = ret->size = p->said_want = p->said_need = 0;
+    }
+}
+
 /* What does not fit is first next time. */
 static void permits_wishes(struct permit_manager *m, struct arena *a, struct permit_ask *ask)
 {
@@ -192,8 +211,7 @@ static void permits_wishes(struct permit_manager *m, struct arena *a, struct per
             break;
         }
         if (p->news) {
-            permit_demand_report(p, &ask->wishes[ask->n]);
-            permit_demand_add_releases(p, loop_now_us(m->loop), a, &ask->wishes[ask->n++]);
+            permits_wish(m, p, a, &ask->wishes[ask->n++]);
             list_remove(it);
             list_push_back(&said, it);
             permit_manager_note_urgent(m, p);
@@ -203,7 +221,7 @@ static void permits_wishes(struct permit_manager *m, struct arena *a, struct per
 }
 
 /* Reports only what is news. The leader remembers the rest; one that is new, or that has missed
- * something, hears of all busy shares once a second. */
+ * something, hears of busy shares once a second, and polls for ample ones when it needs them. */
 static void permits_ask(struct permit_manager *m)
 {
     bool ends;
@@ -287,6 +305,7 @@ static bool permits_any_busy(const struct permit_manager *m)
 static void permits_begin_second(struct permit_manager *m, uint64_t now_us)
 {
     m->said_all_us = now_us;
+    m->n_repeats = 0;
     permits_wake_some(m, &m->resting, now_us);
     permits_wake_some(m, &m->dormant, now_us);
     if (permits_any_busy(m) || !list_empty(&m->resting) || m->unanswered_us != 0) {
@@ -387,7 +406,8 @@ void permit_manager_deliver(struct letter *l)
         permit_manager_note_urgent(m, p);
         permit_manager_soon(m);
     }
-    if (atomic_load_explicit(&p->waiters, memory_order_acquire) > 0) {
+    if (atomic_load_explicit(&p->waiters, memory_order_acquire) > 0 &&
+        !permit_share_is_joining(m, p)) {
         m->ops->retry(m->arg); /* One may have ended on another worker. */
         permit_manager_note_urgent(m, p);
         if (p->pressure != PERMIT_REFUSING || p->said_need == 0 || permit_classes_of(p) != NULL) {
@@ -450,6 +470,7 @@ void permit_manager_deinit(struct permit_manager *m)
     loop_task_cancel(&m->ask_task);
     loop_task_cancel(&m->round_task);
     loop_task_cancel(&m->lapse_task);
+    strmap_deinit(&m->joining);
     permit_told_deinit(m);
     permit_takeover_deinit(m);
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {

@@ -41,6 +41,7 @@ struct permit_manager {
     bool is_full_round; /* It repeats what the leader has been told already. */
     bool must_ask;      /* A question is due, even if there is nothing to report. */
     bool is_ask_held;   /* A question waits for the reply to the last one. */
+    size_t n_repeats;   /* Reports of ample shares that this round has repeated. */
     uint64_t seq, said_us, said_all_us, looked_us, saved_us, tidied_us;
     uint64_t unanswered_us; /* Since when questions have had no reply; 0: the last one has. */
     uint64_t sent_us[PERMIT_SENT_RING], sent_seq[PERMIT_SENT_RING];
@@ -50,6 +51,7 @@ struct permit_manager {
     uint64_t lapses;        /* How often contact has been renewed, or an incarnation has ended. */
     uint64_t ended_lapse;   /* The last of them that was the end of an incarnation. */
     struct permit_cursor adopt_at; /* The search for shares that this node does not know of. */
+    struct strmap joining;         /* key -> permit; see permit_manager_join(). */
     /* permit_told.c */
     struct strmap told; /* permit key -> when the ledger was told last */
     size_t n_telling;   /* Commands under way. */
@@ -78,6 +80,10 @@ void permit_manager_on_leader(struct permit_manager *m); /* There is a new one. 
  * commits, and the second when this node has applied it. */
 void permit_manager_expect(struct permit_manager *m);
 void permit_manager_adopt(struct permit_manager *m, struct slice limit);
+/* The same for an instance that other nodes use already. The first returns whether that command
+ * would grant a share. If so, the leader is not asked for one until the second is called. */
+bool permit_manager_join(struct permit_manager *m, struct slice limit);
+void permit_manager_join_end(struct permit_manager *m, struct slice limit);
 
 /* --- letters of workers --- */
 struct permit_need { /* A share is used, or short: look at it. */
@@ -106,6 +112,7 @@ void permit_demand_report(struct permit *p, struct permit_wish *ret);
 void permit_demand_add_releases(const struct permit *p, uint64_t now_us, struct arena *a,
                                 struct permit_wish *w);
 bool permit_demand_is_worth_repeating(const struct permit *p);
+bool permit_demand_is_ample(const struct permit *p);
 bool permit_demand_is_idle(const struct permit *p, uint64_t now_us);
 int64_t permit_demand_used(const struct permit *p);
 
@@ -115,6 +122,7 @@ void permit_share_catch_up(struct permit_manager *m, struct permit *p); /* With 
 /* Loads the next @n shares of incarnation @inc from the state. Returns false after the last. */
 bool permit_share_adopt_some(struct permit_manager *m, uint32_t inc, struct permit_cursor *at,
                              size_t n);
+bool permit_share_is_joining(const struct permit_manager *m, const struct permit *p);
 bool permit_share_is_ours(const struct permit_manager *m, const struct permit_share *s);
 
 /* permit_takeover.c */

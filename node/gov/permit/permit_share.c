@@ -164,6 +164,57 @@ void permit_manager_adopt(struct permit_manager *m, struct slice limit)
     }
 }
 
+bool permit_share_is_joining(const struct permit_manager *m, const struct permit *p)
+{
+    return p->epoch == 0 && strmap_get(&m->joining, permit_key_of(p)) != NULL;
+}
+
+/* A report still goes with the command. Its reply renews contact, and says what the other nodes
+ * have left, which response headers need. */
+bool permit_manager_join(struct permit_manager *m, struct slice limit)
+{
+    const struct fsm *f = m->ops->state(m->arg);
+    char bytes[PERMIT_KEY_BYTES];
+    bool joins = false;
+
+    if (m->takeover.due || atomic_load(&m->contact->lost)) {
+        return false;
+    }
+    for (int meter = 0; meter < METER_N_; meter++) {
+        const struct slice key = permit_key(bytes, KIND_LIMIT, (enum meter)meter, limit);
+        struct permit *p = permit_table_find(m->table, key);
+        const struct permit_pool *pool = p != NULL ? permit_pool_get(f, key) : NULL;
+        if (pool != NULL && pool->live && p->epoch == 0 && !atomic_load(&p->is_active) &&
+            permit_held(f, key) < pool->limit) {
+            (void)strmap_put(&m->joining, key, p);
+            permit_manager_watch(m, p);
+            permit_manager_poll(m, p);
+            loop_at_turn_end(m->loop, &m->ask_task);
+            joins = true;
+        }
+    }
+    return joins;
+}
+
+void permit_manager_join_end(struct permit_manager *m, struct slice limit)
+{
+    char bytes[PERMIT_KEY_BYTES];
+
+    permit_manager_adopt(m, limit);
+    for (int meter = 0; meter < METER_N_; meter++) {
+        const struct slice key = permit_key(bytes, KIND_LIMIT, (enum meter)meter, limit);
+        struct permit *p =
+            strmap_remove(&m->joining, key) != NULL ? permit_table_find(m->table, key) : NULL;
+        if (p != NULL && atomic_load(&p->need) > atomic_load(&p->free)) {
+            permit_manager_report(m, p);
+        }
+    }
+    if (m->joining.n_live == 0) { /* A map does not shrink by itself. */
+        strmap_deinit(&m->joining);
+        strmap_init(&m->joining);
+    }
+}
+
 /* A share whose command timed out, or whose grant was lost, would never be returned. */
 static void share_search(struct permit_manager *m, uint32_t inc)
 {
@@ -246,7 +297,7 @@ static bool share_grant(struct permit_manager *m, uint32_t inc, const struct per
     } else if (is_recalled) {
         permit_manager_soon(m); /* Its classes may keep more than the cap, so this can recur. */
     }
-    return atomic_load(&p->waiters) > 0;
+    return atomic_load(&p->waiters) > 0 && !permit_share_is_joining(m, p);
 }
 
 void permit_manager_hear(struct permit_manager *m, const struct permit_answer *a)
@@ -286,5 +337,6 @@ void permit_manager_hear(struct permit_manager *m, const struct permit_answer *a
 
 void permit_share_init(struct permit_manager *m)
 {
+    strmap_init(&m->joining);
     loop_task_init(&m->lapse_task, share_on_lapse_task);
 }

@@ -9,6 +9,7 @@ import { content, Stamps } from '../lib/stamps.mjs';
 
 const LIMITS = {
   fresh: { each: 'user', requests_per_minute: 6, tokens_per_minute: 100000 },
+  roaming: { each: 'user', requests_per_day: 6 },
   wide: { requests_per_minute: 600 },
   paced: { each: 'user', requests_per_minute: 10 },
   small: { tokens_per_minute: 1000 },
@@ -55,6 +56,19 @@ test('rate limits of users and teams', { timeout: 120000 }, async (t) => {
     }
     const burst = await Promise.all(Array.from({ length: 12 }, (_, i) => ask(nodes[i % 3], 'fresh', { user: 'burst' })));
     assert.deepEqual(burst.map((r) => r.status).sort(), [...Array(6).fill(200), ...Array(6).fill(429)]);
+  });
+
+  await t.test('a user with a budget gets exactly the daily limit, whichever nodes are new to it', async () => {
+    await cluster.apply({ kind: 'budget', name: 'roaming',
+      spec: { match: { team: 'roaming' }, each: 'user', unit: 'requests', limit: 1000, window: { every: 'once' } } });
+    for (const first of nodes.keys()) {
+      const responses = [];
+      for (let i = 0; i < 9; i++) {
+        if (i < 2) await cluster.caughtUp();
+        responses.push(await ask(nodes[(first + i) % 3], 'roaming', { user: `from-${first}` }));
+      }
+      assert.deepEqual(responses.map((r) => r.status), [...Array(6).fill(200), ...Array(3).fill(429)]);
+    }
   });
 
   await t.test('every node reports what remains of the whole limit', async () => {

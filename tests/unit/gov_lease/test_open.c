@@ -6,7 +6,9 @@
 #include <cmocka.h>
 
 #include "node/gov/lease/each/each.h"
+#include "node/gov/lease/each/join.h"
 #include "node/gov/lease/manager.h"
+#include "node/gov/view/view_permits.h"
 #include "tests/unit/gov_lease/lone.h"
 
 #define DEVS(every)                                                                \
@@ -211,6 +213,116 @@ static void standing_credit_serves_a_returning_user_under_two_budgets(void **sta
     lone_stop(&n, true);
 }
 
+/* --- a user whom only other nodes have seen --- */
+
+static void on_permits(void *owner, const struct permit_refusal *why)
+{
+    (void)owner;
+    (void)why;
+    is_answered = true;
+}
+
+/* No leader answers, so only the command can grant anything. Returns the number of commits. */
+static uint64_t join_user(int64_t bound, struct permit_hold *h)
+{
+    struct cmd budget = {.type = CMD_EACH, .each = {KIND_BUDGET, SLICE("day"), SLICE("ada")}};
+    struct cmd limit = {.type = CMD_EACH, .each = {KIND_LIMIT, SLICE("rate"), SLICE("ada")}};
+    struct gov_reserve q = {.provider = SLICE("p"),
+                            .model = SLICE("m"),
+                            .bound.amount = {[UNIT_USD] = bound, [UNIT_REQUESTS] = 1}};
+    struct permit_refusal why;
+    struct permit_path limits;
+    uint64_t before;
+
+    assert_int_equal(
+        kit_put(&n.kit, KIND_LIMIT, "rate",
+                "{\"each\":\"user\",\"match\":{\"team\":\"t\"},\"requests_per_day\":100}"),
+        0);
+    assert_int_equal(kit_apply(&n.kit, &budget), 0);
+    assert_int_equal(kit_apply(&n.kit, &limit), 0);
+    n.fine_clock = true;
+    lone_start(&n);
+    n.deaf = true;
+    before = n.kit.index;
+    q.view = gov_view(n.workers[0]);
+    q.key = view_key_find(q.view, SLICE("k0000000001"));
+    assert_true(view_path_find(q.view, q.key, &n.facts, q.provider, q.model, &q.path));
+    assert_true(view_permits_find(q.view, q.key, &n.facts, q.provider, q.model, &limits));
+    assert_true(gov_join_may_help(&limits));
+    gov_join(n.workers[0], &q, &n.facts);
+    gov_join(n.workers[1], &q, &n.facts);
+    *h = (struct permit_hold){.cb = on_permits};
+    is_answered = false;
+    assert_int_equal(permit_hold_take(gov_permits(n.workers[0]), h, &limits, &q.bound, 100, &why),
+                     PERMIT_PARKED);
+    lone_run(&n, has_answer);
+    n.deaf = false;
+    return n.kit.index - before;
+}
+
+static void permits_and_credit_come_in_one_commit(void **state)
+{
+    struct permit_hold h;
+
+    (void)state;
+    assert_int_equal(join_user(CENT, &h), 1);
+    assert_int_equal(h.step, HOLD_TAKEN);
+    assert_null(lone_reserve(&n, 0, CENT, LONE_PARK_MS));
+    lone_settle(&n, 0, n.open[0], CENT);
+    permit_hold_end(&h, NULL);
+    lone_stop(&n, false);
+    lone_start(&n);
+    assert_true(kit_view(&n.kit, "day/ada").posted >= CENT);
+    lone_stop(&n, true);
+}
+
+static void a_large_request_is_left_to_the_leader(void **state)
+{
+    struct permit_hold h;
+
+    (void)state;
+    assert_int_equal(join_user(2 * LONE_USD, &h), 0);
+    assert_int_equal(h.step, HOLD_NONE);
+    lone_stop(&n, true);
+}
+
+/* --- a crowd --- */
+
+static bool ada_is_reported(struct lone *l)
+{
+    return kit_view(&l->kit, "day/ada").posted > 0;
+}
+
+static const struct slot *ada_slot(void)
+{
+    return lease_cur(view_builder_acct(n.gov->builder, kit_view(&n.kit, "day/ada").acct));
+}
+
+static bool ada_is_nearly_idle(struct lone *l)
+{
+    return loop_now_ms(l->loop) - ada_slot()->used_ms > 10000;
+}
+
+static void a_small_lease_in_a_crowd_is_reported_once_before_it_is_idle(void **state)
+{
+    uint64_t reported_ms;
+
+    (void)state;
+    lone_start(&n);
+    for (uint64_t i = 0; i < 300; i++) {
+        char name[SLICE_U64_BYTES];
+        struct cmd c = {.type = CMD_EACH, .each = {KIND_BUDGET, SLICE("day"), slice_u64(i, name)}};
+        assert_int_equal(kit_apply(&n.kit, &c), 0);
+    }
+    open_user(CENT);
+    lone_settle(&n, 0, lone_admit(&n, 0, CENT), CENT / 100);
+    lone_run(&n, ada_is_reported);
+    reported_ms = ada_slot()->item_ms;
+    lone_run(&n, ada_is_nearly_idle);
+    assert_int_equal(ada_slot()->item_ms, reported_ms);
+    lone_stop(&n, true);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -222,6 +334,9 @@ int main(void)
         TEST(a_full_node_returns_idle_credit_and_keeps_what_is_reserved),
         TEST(released_credit_is_not_asked_for_again),
         TEST(standing_credit_serves_a_returning_user_under_two_budgets),
+        TEST(permits_and_credit_come_in_one_commit),
+        TEST(a_large_request_is_left_to_the_leader),
+        TEST(a_small_lease_in_a_crowd_is_reported_once_before_it_is_idle),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

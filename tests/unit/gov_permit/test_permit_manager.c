@@ -18,6 +18,7 @@
 struct bench {
     struct clock clock;
     uint64_t now_us;
+    int reads_to_grant; /* If positive, `grant` arrives at that reading of the clock. */
     struct permit_contact contact;
     struct permit_manager manager;
     struct permit *permit;
@@ -38,7 +39,12 @@ struct bench {
 
 static uint64_t bench_mono_us(struct clock *c)
 {
-    return CONTAINER_OF(c, struct bench, clock)->now_us;
+    struct bench *b = CONTAINER_OF(c, struct bench, clock);
+
+    if (b->reads_to_grant > 0 && --b->reads_to_grant == 0) {
+        permit_learn(b->permit, b->grant.epoch, b->grant.ver, b->grant.G, b->grant.floor);
+    }
+    return b->now_us;
 }
 
 static int64_t bench_wall_ms(struct clock *c)
@@ -277,6 +283,38 @@ static void test_a_return_is_repeated_until_the_share_is_gone(void **state)
     assert_true(list_empty(&b->permit->active));
 }
 
+static void expect_taken(void *owner, const struct permit_refusal *why)
+{
+    (void)owner;
+    assert_null(why);
+}
+
+/* The raft thread may run between any two steps of a worker. */
+static void test_a_grant_of_the_whole_limit_during_a_retry_is_no_refusal(void **state)
+{
+    struct bench *b = *state;
+    const struct permit_path path = {{b->permit}, 1};
+    const struct bound one = {.amount[UNIT_REQUESTS] = 1};
+    struct permit_hold h = {.cb = expect_taken};
+    struct permit_refusal why;
+    struct permit_desk desk;
+
+    reply(b, 0, NULL);
+    atomic_store(&b->permit->limit, SHARE);
+    atomic_store(&b->permit->woken, true); /* The bench has no mailbox. */
+    permit_desk_init(&desk, b->manager.loop, &b->manager);
+    for (int reads = 1; reads <= 4; reads++) {
+        permit_drop(b->permit);
+        assert_int_equal(permit_hold_take(&desk, &h, &path, &one, 2000, &why), PERMIT_PARKED);
+        for (b->reads_to_grant = reads; b->reads_to_grant > 0;) {
+            permit_desk_retry(&desk);
+        }
+        permit_desk_retry(&desk);
+        assert_int_equal(h.step, HOLD_TAKEN);
+        permit_hold_end(&h, NULL);
+    }
+}
+
 /* --- instances of `each` --- */
 
 static void put_limit(struct bench *b, const char *rate)
@@ -472,6 +510,89 @@ static void test_a_request_gets_its_grant_without_a_timer(void **state)
     assert_int_equal(b->n_wishes, 3);
 }
 
+/* Returns the permit of a user whom this node has not seen, and for whom a request waits. */
+static struct permit *join_user(struct bench *b)
+{
+    struct cmd c = {.type = CMD_EACH, .each = {KIND_LIMIT, SLICE("l"), SLICE("u1")}};
+    struct permit *p;
+    uint64_t before;
+
+    put_limit(b, "\"requests_per_day\":100");
+    elect(b);
+    assert_int_equal(kit_apply(&b->kit, &c), 0);
+    before = b->kit.index;
+    p = permit_table_open(&b->table, pool_of(b, METER_REQUESTS_DAY, 1), METER_REQUESTS_DAY, 100);
+    assert_true(permit_manager_join(&b->manager, SLICE("l/u1")));
+    assert_false(permit_manager_join(&b->manager, SLICE("l/u1")));
+    park(b, p);
+    pass(b, 1);
+    assert_int_equal(b->kit.index, before);
+    return p;
+}
+
+static void test_a_node_that_joins_gets_only_its_first_share(void **state)
+{
+    struct bench *b = *state;
+    struct permit *p = join_user(b);
+
+    open_user(b, 1);
+    b->n_asks = 0;
+    permit_manager_join_end(&b->manager, SLICE("l/u1"));
+    settle(b);
+    assert_int_equal(usable_of(b, p), 30);
+    assert_int_equal(atomic_load(&p->elsewhere), 70);
+    assert_int_equal(b->n_asks, 0);
+}
+
+static void test_a_node_that_fails_to_join_asks_at_once(void **state)
+{
+    struct bench *b = *state;
+    struct permit *p = join_user(b);
+
+    permit_manager_join_end(&b->manager, SLICE("l/u1"));
+    settle(b);
+    assert_int_equal(usable_of(b, p), 30);
+}
+
+#define CROWD 1000
+
+static void arrive_in_a_crowd(struct bench *b)
+{
+    put_limit(b, "\"requests_per_day\":1000");
+    elect(b);
+    for (int user = 0; user < CROWD; user++) {
+        struct permit *p = arrive(b, METER_REQUESTS_DAY, user);
+        atomic_store(&p->offered, 1);
+        atomic_store(&p->wmax, 1);
+    }
+}
+
+/* They are its use, the end of its demand, and its return. */
+static void test_an_occasional_user_costs_three_reports(void **state)
+{
+    struct bench *b = *state;
+
+    arrive_in_a_crowd(b);
+    pass(b, 40);
+    assert_in_range(b->n_wishes, 3 * CROWD, 3 * CROWD + CROWD / 5);
+    assert_int_equal(permit_held(b->kit.f, pool_of(b, METER_REQUESTS_DAY, CROWD - 1)), 1);
+}
+
+static void test_a_lower_limit_reaches_an_ample_share_in_a_crowd(void **state)
+{
+    struct bench *b = *state;
+    struct permit *p;
+
+    arrive_in_a_crowd(b);
+    pass(b, 1);
+    put_limit(b, "\"requests_per_day\":2");
+    open_user(b, CROWD - 1);
+    p = adopt_user(b, METER_REQUESTS_DAY, CROWD - 1);
+    atomic_store(&p->limit, 2); /* As the next view does. */
+    pass(b, 2);
+    assert_int_equal(usable_of(b, p), 1);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -485,6 +606,11 @@ int main(void)
         TEST(test_what_only_cools_for_a_day_is_not_reported),
         TEST(test_a_return_that_no_leader_got_is_repeated),
         TEST(test_a_request_gets_its_grant_without_a_timer),
+        TEST(test_a_grant_of_the_whole_limit_during_a_retry_is_no_refusal),
+        TEST(test_a_node_that_joins_gets_only_its_first_share),
+        TEST(test_a_node_that_fails_to_join_asks_at_once),
+        TEST(test_an_occasional_user_costs_three_reports),
+        TEST(test_a_lower_limit_reaches_an_ample_share_in_a_crowd),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

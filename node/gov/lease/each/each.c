@@ -74,8 +74,7 @@ static bool each_is_ready(struct waitlist_entry *w)
     const struct gov_each *e = CONTAINER_OF(w, struct gov_each, wait);
 
     for (size_t i = 0; i < e->n; i++) {
-        const struct slot *s = e->items[i].acct != NULL ? lease_cur(e->items[i].acct) : NULL;
-        if (s != NULL && s->wm_busy && s->wm == 0) {
+        if (mark_is_writing_first(e->items[i].acct)) {
             return false;
         }
     }

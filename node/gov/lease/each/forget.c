@@ -167,6 +167,12 @@ static bool forget_is_due(const struct gov *g, const struct gacct *a)
            (a->policy->is_numerous && (s == NULL || s->G == s->S + s->R || standing_is_idle(g, s)));
 }
 
+/* The ledger need not be searched for these, because forget_ended() hears when a value ends. */
+static bool forget_is_quiet_value(const struct gov *g, const struct gacct *a)
+{
+    return a->policy->is_numerous && standing_is_quiet(g, a, lease_cur(a));
+}
+
 /* The oldest are first. */
 static void forget_wake_some(struct gov *g, uint64_t keep_ms)
 {
@@ -201,8 +207,8 @@ void forget_look(struct gov *g)
             forget_release(g, a);
             continue;
         }
-        if (!forget_is_due(g, a) && n++ >= FORGET_A_TICK) {
-            continue; /* They take turns: lease_items(). */
+        if (!forget_is_due(g, a) && (forget_is_quiet_value(g, a) || n++ >= FORGET_A_TICK)) {
+            continue; /* The others take turns: lease_items(). */
         }
         if (a->policy->is_in_tree && !atomic_load(&a->ended)) {
             forget_if_unused(g, a);

@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "base/plant.h"
 #include "node/gov/lease/each/each.h"
+#include "node/gov/lease/each/join.h"
 #include "node/gov/permit/permit_class.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_permits.h"
@@ -155,6 +156,10 @@ static enum step_result attempt_limits(struct attempt *a)
     a->permits.reopen = attempt_reopen;
     a->permits.owner = a;
     attempt_limits_queue(a);
+    if (gov_join_may_help(&r->limits)) {
+        const struct gov_reserve q = attempt_reserve_request(a);
+        gov_join(a->worker->gov, &q, &r->caller.attribution);
+    }
     park_ms = gov_leader_wait_ms(a->worker->gov);
     if (r->timeout_ms > 0 && r->timeout_ms < park_ms) {
         park_ms = r->timeout_ms;
