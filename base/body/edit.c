@@ -1,5 +1,6 @@
 /* Edits. A placeholder is the marker of a gap (jsongaps.h), and `text` is the outline. */
 #include "base/body/body_i.h"
+#include "base/body/jsonscan_i.h"
 #include "base/check.h"
 #include "base/mem.h"
 
@@ -255,17 +256,79 @@ static void edit_feed(struct body *c, size_t end, bool is_valid, body_piece_cb c
     }
 }
 
+struct edit_feeder {
+    struct body rest;
+    const struct jsongaps_range *valid;
+    size_t n_valid;
+    body_piece_cb cb;
+    void *arg;
+};
+
+static struct edit_feeder edit_feeder_of(const struct body_edit *e, const struct chunkq *body,
+                                         body_piece_cb cb, void *arg)
+{
+    struct edit_feeder f = {.rest = body_of_chunks(body), .cb = cb, .arg = arg};
+
+    if (e != NULL) {
+        f.valid = (const void *)e->draft_->valid.p;
+        f.n_valid = e->draft_->valid.n / sizeof *f.valid;
+    }
+    return f;
+}
+
+/* @end does not lie in a valid range. */
+static void edit_feed_to(struct edit_feeder *f, size_t end)
+{
+    for (; f->n_valid > 0 && f->valid->at < end; f->valid++, f->n_valid--) {
+        if (f->valid->end > f->rest.at_) {
+            edit_feed(&f->rest, f->valid->at, false, f->cb, f->arg);
+            edit_feed(&f->rest, f->valid->end, true, f->cb, f->arg);
+        }
+    }
+    edit_feed(&f->rest, end, false, f->cb, f->arg);
+}
+
 void body_edit_feed(const struct body_edit *e, const struct chunkq *body, body_piece_cb cb,
                     void *arg)
 {
-    const struct jsongaps_range *valid = e != NULL ? (const void *)e->draft_->valid.p : NULL;
-    struct body c = body_of_chunks(body);
+    struct edit_feeder f = edit_feeder_of(e, body, cb, arg);
 
-    for (size_t i = 0; valid != NULL && i < e->draft_->valid.n / sizeof *valid; i++) {
-        edit_feed(&c, valid[i].at, false, cb, arg);
-        edit_feed(&c, valid[i].end, true, cb, arg);
+    edit_feed_to(&f, body->n_bytes);
+}
+
+static void edit_scan_piece(void *scan, struct slice piece, bool is_valid)
+{
+    if (!is_valid || !jsonscan_skip_text(scan, piece.n)) {
+        (void)jsonscan_feed(scan, piece.p, piece.n);
     }
-    edit_feed(&c, body->n_bytes, false, cb, arg);
+}
+
+void jsonscan_feed_edit(struct jsonscan *s, const struct jsonscan *before,
+                        const struct body_edit *e, const struct chunkq *body)
+{
+    const struct jsongaps *g = &e->draft_->gaps;
+    const struct jsongaps_place *places = (const void *)g->found.p;
+    const struct jsonindex *x = e->draft_->whole.index_;
+    const size_t n_places = before != NULL && x == &before->index ? g->found.n / sizeof *places : 0;
+    struct edit_feeder f = edit_feeder_of(e, body, edit_scan_piece, s);
+    size_t n, growth = 0; /* This and the shift may wrap around. */
+
+    for (size_t i = 0; i < n_places; i++) {
+        const struct jsongap *gap = places[i].gap;
+        const struct jsonindex_item *items = jsonindex_items(x, &n);
+        const size_t shift = places[i].at + growth - gap->at;
+        const size_t first = body_first_item(x, gap->at);
+
+        /* A gap has either whole values or a part of one string. */
+        if (first < n && items[first].at < gap->end) {
+            edit_feed_to(&f, items[first].at + shift);
+            if (jsonscan_skip_items(s, before, first, body_first_item(x, gap->end))) {
+                body_seek(&f.rest, s->at);
+            }
+        }
+        growth += gap->end - gap->at - jsongaps_marker_bytes(g);
+    }
+    edit_feed_to(&f, body->n_bytes);
 }
 
 bool body_edit_is_intact(struct body_edit *e)

@@ -15,12 +15,6 @@
 
 static_assert(2 * GAPS_EDGE_BYTES + 2 < JSONINDEX_TEXT_BYTES_MIN, "the ends must not overlap");
 
-/* A marker in the output. */
-struct gaps_place {
-    size_t at;
-    const struct jsongap *gap;
-};
-
 static void gaps_digits(uint64_t v, char *out, size_t n)
 {
     memset(out, '0', n);
@@ -293,7 +287,7 @@ bool jsongaps_find(struct jsongaps *g, struct slice output)
 
     buf_clear(&g->found);
     while ((gap = jsongaps_next(g, &rest, &before)) != NULL) {
-        struct gaps_place place = {(size_t)(before.p - output.p) + before.n, gap};
+        struct jsongaps_place place = {(size_t)(before.p - output.p) + before.n, gap};
         if (!slice_starts(rest, g->suffix)) {
             return false;
         }
@@ -304,7 +298,7 @@ bool jsongaps_find(struct jsongaps *g, struct slice output)
 
 void jsongaps_each(const struct jsongaps *g, struct slice output, jsongaps_cb cb, void *arg)
 {
-    const struct gaps_place *places = (const struct gaps_place *)(const void *)g->found.p;
+    const struct jsongaps_place *places = (const struct jsongaps_place *)(const void *)g->found.p;
     size_t done = 0;
 
     for (size_t i = 0; i < g->found.n / sizeof *places; i++) {
@@ -350,8 +344,7 @@ void jsongaps_restore(struct jsongaps *g, struct slice output, struct chunkq *ou
     block_unref(block);
 }
 
-/* Returns the first of the @n @texts that ends after @at. */
-static size_t gaps_first_text(const struct jsonindex_text *texts, size_t n, size_t at)
+size_t jsongaps_first_text(const struct jsonindex_text *texts, size_t n, size_t at)
 {
     size_t low = 0;
 
@@ -368,14 +361,15 @@ static size_t gaps_first_text(const struct jsonindex_text *texts, size_t n, size
 
 void jsongaps_map_texts(const struct jsongaps *g, const struct jsonindex *x, struct buf *ret)
 {
-    const struct gaps_place *places = (const struct gaps_place *)(const void *)g->found.p;
+    const struct jsongaps_place *places = (const struct jsongaps_place *)(const void *)g->found.p;
     size_t n, growth = 0; /* This and the shift may wrap around. */
     const struct jsonindex_text *texts = jsonindex_texts(x, &n);
 
     for (size_t i = 0; i < g->found.n / sizeof *places; i++) {
         const struct jsongap *gap = places[i].gap;
         const size_t shift = places[i].at + growth - gap->at;
-        for (size_t k = gaps_first_text(texts, n, gap->at); k < n && texts[k].at < gap->end; k++) {
+        for (size_t k = jsongaps_first_text(texts, n, gap->at); k < n && texts[k].at < gap->end;
+             k++) {
             const struct jsongaps_range range = {
                 shift + (texts[k].at < gap->at ? gap->at : texts[k].at + 1),
                 shift + (texts[k].end > gap->end ? gap->end : texts[k].end - 1)};

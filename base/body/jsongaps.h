@@ -19,6 +19,12 @@ struct jsongap {
     bool filled;                /* The outline has the original bytes after all. */
 };
 
+/* A marker in the output; `found` lists them. */
+struct jsongaps_place {
+    size_t at;
+    const struct jsongap *gap;
+};
+
 struct jsongaps {
     const struct chunkq *body;
     struct chunk_cursor cursor;
@@ -75,6 +81,9 @@ void jsongaps_join(const struct jsongaps *g, struct block *block, struct slice o
                    struct chunkq *out);
 /* Does all of that with a copy of @output, whose markers must have their suffixes. */
 void jsongaps_restore(struct jsongaps *g, struct slice output, struct chunkq *out);
+
+/* Returns the first of the @n @texts that ends after @at. */
+size_t jsongaps_first_text(const struct jsonindex_text *texts, size_t n, size_t at);
 
 struct jsongaps_range {
     size_t at, end;

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 
+#define SCAN_HITS_MAX        4096
 #define SCAN_ESCAPE_BYTES    6
 #define SCAN_LIST_KEPT_BYTES (8u << 10) /* A larger list is freed on reset. */
 
@@ -54,6 +55,7 @@ struct jsonscan *jsonscan_new(const char *const *fields, size_t n_fields,
     scan_notable_init(s);
     s->vec = jsonvec_get(0);
     buf_init(&s->captures, JSONSCAN_FIELDS_MAX * JSONSCAN_SMALL_BYTES * SCAN_ESCAPE_BYTES);
+    buf_init(&s->hits, SCAN_HITS_MAX * sizeof(struct jsonscan_hit));
     buf_init(&s->index.members, JSONINDEX_MEMBERS_MAX * sizeof(struct jsonindex_member));
     buf_init(&s->index.items, UINT32_MAX);
     buf_init(&s->index.texts, UINT32_MAX);
@@ -68,6 +70,7 @@ void jsonscan_free(struct jsonscan *s)
 {
     if (s != NULL) {
         buf_deinit(&s->captures);
+        buf_deinit(&s->hits);
         jsonindex_deinit(&s->index);
         mem_free(s);
     }
@@ -109,6 +112,7 @@ void jsonscan_reset(struct jsonscan *s)
     s->error[0] = 0;
     s->index.n_bytes = 0;
     scan_list_reset(&s->captures);
+    scan_list_reset(&s->hits);
     scan_list_reset(&s->index.members);
     scan_list_reset(&s->index.items);
     scan_list_reset(&s->index.texts);

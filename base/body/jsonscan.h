@@ -61,6 +61,10 @@ int jsonscan_feed(struct jsonscan *s, const char *p, size_t n);
 /* Passes over @n bytes of a string that another scan has validated. Returns false if they are
  * needed, and must be fed. Once it returns true, it does so for the rest of the string. */
 bool jsonscan_skip_text(struct jsonscan *s, size_t n);
+/* Feeds all of @body, the result of body_edit_finish(). If @before has scanned the old body, the
+ * messages and tools that @e has omitted are not read again. It may be NULL. */
+void jsonscan_feed_edit(struct jsonscan *s, const struct jsonscan *before,
+                        const struct body_edit *e, const struct chunkq *body);
 /* After the last byte: Q_EPROTO when the object is not complete or not an object. */
 int jsonscan_end(struct jsonscan *s);
 const char *jsonscan_error(const struct jsonscan *s);

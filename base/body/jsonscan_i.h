@@ -62,6 +62,13 @@ struct jsonscan_squeeze {
     bool in_string, is_escaped;
 };
 
+/* A word that was counted inside the item that starts at an offset. */
+struct jsonscan_hit {
+    uint32_t item_at;
+    uint8_t word;
+    bool is_type;
+};
+
 struct jsonscan {
     const struct jsonvec *vec;
     struct jsonscan_words fields, deep_keys, deep_types;
@@ -97,6 +104,7 @@ struct jsonscan {
     uint64_t squeezed_fields;
     uint64_t other_lengths;
     struct jsonscan_squeeze squeeze;
+    struct buf hits;     /* It is `full` if there are too many. */
     struct buf captures; /* The text of the captured values. */
     struct jsonscan_value values[JSONSCAN_FIELDS_MAX];
 };
@@ -106,6 +114,11 @@ int jsonscan_fail(struct jsonscan *s, const char *expected);
 void jsonscan_index_value(struct jsonscan *s, size_t end);
 /* An element of a top-level array has ended before @end, and the next one starts at @at. */
 void jsonscan_next_item(struct jsonscan *s, size_t end, size_t at);
+
+/* Passes over the items from @first up to @end of the index of @before, which are the next bytes,
+ * and takes over what was found in them. Returns false if they must be fed. */
+bool jsonscan_skip_items(struct jsonscan *s, const struct jsonscan *before, size_t first,
+                         size_t end);
 
 /* A value has ended just before the offset @end. Deeper values are not recorded. */
 static inline void jsonscan_value_done(struct jsonscan *s, size_t end)
@@ -131,7 +144,7 @@ static inline bool jsonscan_in_array(const struct jsonscan *s)
 
 /* jsonscan_string.c: from the opening quote, which has been read, to the closing one. */
 /* Counts @text if it is one of the words. */
-void jsonscan_count(const struct jsonscan_words *w, struct slice text, unsigned *counts);
+void jsonscan_count(struct jsonscan *s, struct slice text, bool is_type);
 /* The @n bytes at @p follow that quote; it consumes them if the string is short. */
 int jsonscan_string_begin(struct jsonscan *s, const char *p, size_t n);
 /* Consumes some of the @n bytes at @p, which may be none, and advances s->at. */

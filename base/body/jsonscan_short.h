@@ -93,7 +93,7 @@ static inline void scan_note_type(struct jsonscan *s, struct slice text)
     const struct jsonscan_words *w = &s->deep_types;
 
     if (__builtin_expect(w->first[jsonscan_word_hash(text)] < w->n, 0)) {
-        jsonscan_count(w, text, s->types);
+        jsonscan_count(s, text, true);
     }
 }
 
@@ -106,7 +106,7 @@ static inline bool scan_note_key(struct jsonscan *s, struct slice key)
         return false;
     }
     if (notable & SCAN_NOTABLE_COUNTED) {
-        jsonscan_count(&s->deep_keys, key, s->deep);
+        jsonscan_count(s, key, false);
     }
     return key.n > 0 && (notable & SCAN_NOTABLE_DATA(key.p[0])) != 0;
 }

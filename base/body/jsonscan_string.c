@@ -24,13 +24,18 @@ static void scan_text_rune(struct jsonscan *s, uint32_t r)
 }
 
 /* It is not inlined, so that the loops which rarely need it stay small. */
-__attribute__((noinline)) void jsonscan_count(const struct jsonscan_words *w, struct slice text,
-                                              unsigned *counts)
+__attribute__((noinline)) void jsonscan_count(struct jsonscan *s, struct slice text, bool is_type)
 {
-    size_t i = scan_find(w, text);
+    const struct jsonscan_words *w = is_type ? &s->deep_types : &s->deep_keys;
+    const size_t i = scan_find(w, text);
 
-    if (i < w->n) {
-        counts[i]++;
+    if (i == w->n) {
+        return;
+    }
+    (is_type ? s->types : s->deep)[i]++;
+    if (s->depth >= JSONSCAN_DEEP_DEPTH) {
+        const struct jsonscan_hit hit = {s->item.at, (uint8_t)i, is_type};
+        buf_add_fixed(&s->hits, &hit, sizeof hit);
     }
 }
 

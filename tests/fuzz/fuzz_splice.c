@@ -1,7 +1,8 @@
 /* Translation that leaves long texts out gives the same result as translation that reads them. The
  * input is a request in which each ~ becomes a long run of plain text. Its outline is parsed with
  * json_parse_scanned(), and the result is scanned with chat_scan_feed_piece().
- * skeleton_kit_check() calls chat_scan_feed_all() and body_edit_feed(), and checks each scope. */
+ * skeleton_kit_check() calls chat_scan_feed_all(), body_edit_feed() and, through
+ * chat_scan_feed_edit(), jsonscan_feed_edit(). It checks each scope. */
 #include <stddef.h>
 #include <stdint.h>
 

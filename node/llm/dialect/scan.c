@@ -2,12 +2,14 @@
  * in it has no size of its own. */
 #include <string.h>
 
+#include "base/body/bulk.h"
 #include "base/body/jsonscan.h"
 #include "base/check.h"
 #include "base/json.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "node/llm/dialect/prompt.h"
+#include "node/llm/dialect/rescan.h"
 #include "node/llm/dialect/scan.h"
 
 const char *const chat_fields[FIELD_N_] = {
@@ -161,6 +163,17 @@ void chat_scan_feed_piece(void *scan, struct slice piece, bool is_valid)
     } else {
         (void)chat_scan_feed(s, piece.p, piece.n);
     }
+}
+
+void chat_scan_feed_edit(struct chat_scan *s, const struct chat_scan *before,
+                         const struct body_edit *e, const struct chunkq *body)
+{
+    if (s->path != NULL) {
+        body_edit_feed(e, body, chat_scan_feed_piece, s);
+        return;
+    }
+    s->facts.body_bytes += body->n_bytes;
+    jsonscan_feed_edit(s->json, before != NULL ? before->json : NULL, e, body);
 }
 
 struct body chat_body(const struct chat_scan *s, const struct chunkq *bytes)

@@ -2,6 +2,7 @@
  * Where Gemini requires a signature, a placeholder stands in for it. */
 #include "node/llm/translate/strip.h"
 
+#include "base/body/bulk.h"
 #include "base/check.h"
 #include "base/json.h"
 #include "base/json_iter.h"
@@ -424,6 +425,39 @@ static bool strip_search_tools(const struct strip *s, yyjson_mut_val *request)
         }
     }
     return any;
+}
+
+static void strip_omit_other_tools(struct body_edit *e, struct body list)
+{
+    struct body_parts tools;
+
+    body_parts_init(&tools, list);
+    for (size_t first = 0, end; first < tools.n; first = end + 1) {
+        for (end = first; end < tools.n; end++) {
+            const struct body type = body_part_type(&tools, end);
+            if (body_type(type) != BODY_STRING || body_starts(type, SLICE("web_search"))) {
+                break;
+            }
+        }
+        if (end > first) { /* A search is too long to lie between two parts. */
+            body_edit_omit_parts(e, &tools, first, end);
+        }
+    }
+}
+
+struct slice strip_begin_search_edit(struct body_edit *e, struct body request)
+{
+    struct body_iter it;
+
+    body_edit_init(e, request);
+    for (body_iter_init(&it, request); body_is_scanned(request) && body_next(&it);) {
+        if (slice_eq(it.key, SLICE("tools"))) {
+            strip_omit_other_tools(e, it.value);
+        } else if (slice_eq(it.key, SLICE("input")) || slice_eq(it.key, SLICE("instructions"))) {
+            body_edit_omit(e, it.value);
+        }
+    }
+    return body_edit_write(e);
 }
 
 bool strip_cached_search(struct slice body, struct buf *out)

@@ -14,6 +14,8 @@ bool strip_reasoning(enum dialect d, struct slice body, strip_cb rejects, void *
 /* Removes a web search that may use only OpenAI's cached index from a Responses request, unless the
  * request demands a tool. Returns false, and appends nothing to @out, if it removes none. */
 bool strip_cached_search(struct slice body, struct buf *out);
+/* Like body_edit_begin(), with only what strip_cached_search() needs. */
+struct slice strip_begin_search_edit(struct body_edit *e, struct body request);
 
 /* Returns false only if translate_strip() would remove nothing. It does not parse. */
 bool strip_may_apply(enum dialect d, struct body request);

@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/llm/dialect/prompt.h"
+#include "node/llm/dialect/rescan.h"
 #include "node/llm/translate/core/splice.h"
 #include "node/llm/translate/strip.h"
 #include "node/llm/translate/translate.h"
@@ -94,13 +95,18 @@ static void kit_check_texts(const struct jsonindex *skipped, const struct jsonin
 }
 
 /* A scan that skips the texts of an edited body must find what a full scan finds. */
-static void kit_check_rescan(enum dialect d, const struct body_edit *e, const struct chunkq *body)
+static void kit_check_rescan(enum dialect d, const struct chat_scan *before,
+                             const struct body_edit *e, const struct chunkq *body)
 {
     struct chat_scan *a = chat_scan_new(d), *b = chat_scan_new(d);
     const struct chat_facts *f = NULL, *g = NULL;
     const struct jsonindex *x, *y;
 
-    body_edit_feed(e, body, chat_scan_feed_piece, a);
+    if (before != NULL) {
+        chat_scan_feed_edit(a, before, e, body);
+    } else {
+        body_edit_feed(e, body, chat_scan_feed_piece, a);
+    }
     (void)chat_scan_feed_all(b, body);
     ASSERT(chat_scan_end(a, &f) == chat_scan_end(b, &g));
     ASSERT(f == NULL || (f->refers == g->refers && f->thoughts == g->thoughts &&
@@ -115,8 +121,8 @@ static void kit_check_rescan(enum dialect d, const struct body_edit *e, const st
 }
 
 /* Changes the roles where the edit shows them, and otherwise moves all bytes. */
-static void kit_check_body_edit(enum dialect d, struct body scanned, struct slice body,
-                                enum body_scope scope)
+static void kit_check_body_edit(enum dialect d, const struct chat_scan *scan, struct body scanned,
+                                struct slice body, enum body_scope scope)
 {
     struct chunkq edited, expected;
     struct body_edit e, whole;
@@ -136,7 +142,8 @@ static void kit_check_body_edit(enum dialect d, struct body scanned, struct slic
     body_edit_finish(&whole, &expected);
     ASSERT(slice_eq(body_text(body_of_chunks(&edited), BODY_WHOLE, &a),
                     body_text(body_of_chunks(&expected), BODY_WHOLE, &a)));
-    kit_check_rescan(d, &e, &edited);
+    kit_check_rescan(d, NULL, &e, &edited);
+    kit_check_rescan(d, scan, &e, &edited);
     chunkq_deinit(&edited);
     chunkq_deinit(&expected);
     body_edit_deinit(&e);
@@ -179,11 +186,13 @@ size_t skeleton_kit_check(enum dialect d, struct slice body, size_t chunk_bytes)
         kit_check_structure(whole, skeleton);
         (void)body_edit_begin(&e, scanned, BODY_SETTINGS);
         kit_check_edit(d, true, body, skeleton, &e);
+        (void)strip_begin_search_edit(&e, scanned);
+        kit_check_edit(d, true, body, skeleton, &e);
         splice_init_texts(&e, d, scanned);
         (void)body_edit_write(&e);
         kit_check_edit(d, false, body, skeleton, &e);
-        kit_check_body_edit(d, scanned, body, BODY_SETTINGS);
-        kit_check_body_edit(d, scanned, body, BODY_STRUCTURE);
+        kit_check_body_edit(d, scan, scanned, body, BODY_SETTINGS);
+        kit_check_body_edit(d, scan, scanned, body, BODY_STRUCTURE);
         ASSERT(facts == NULL ||
                prompt_bound_of_media(scan, &q, MEDIA_IMAGES_UNKNOWN) == kit_bound(d, whole, facts));
         chat_scan_trim(scan);

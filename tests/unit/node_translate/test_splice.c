@@ -265,6 +265,29 @@ static void test_tool_descriptions_are_not_copied(void **state)
     assert_true(o.one_pass);
 }
 
+static void test_a_cached_search_is_found_among_any_tools(void **state)
+{
+    static const char *const tools[] = {
+        "{'type':'function','description':'@'}",
+        "{'type':'web_search','external_web_access':false}",
+        "{'external_web_access':false,'typ\\u0065':'\\u0077eb_search_preview'}",
+        "{'type':'web_search'}", "{'name':'@'}"};
+    const size_t n = ARRAY_LEN(tools);
+
+    (void)state;
+    for (size_t i = 0; i < n * n * n; i++) {
+        struct buf template, body;
+
+        buf_init(&template, 1024);
+        buf_printf(&template, "{'instructions':'@','tools':[%s,%s, %s],'input':'@'}", tools[i % n],
+                   tools[i / n % n], tools[i / n / n]);
+        expand(template.p, NULL, &body);
+        assert_true(skeleton_kit_check(DIALECT_RESPONSES, buf_slice(&body), 1 + i) > 0);
+        buf_deinit(&template);
+        buf_deinit(&body);
+    }
+}
+
 /* Returns how many of the texts @ the skeleton abridges. */
 static size_t count_abridged(enum dialect d, const char *template)
 {
@@ -380,6 +403,7 @@ int main(void)
         cmocka_unit_test(test_signatures_are_not_parsed),
         cmocka_unit_test(test_tool_descriptions_are_not_copied),
         cmocka_unit_test(test_media_is_not_copied_unless_it_must_be_read),
+        cmocka_unit_test(test_a_cached_search_is_found_among_any_tools),
         cmocka_unit_test(test_a_skeleton_keeps_ids),
         cmocka_unit_test(test_an_escape_does_not_hide_another_vendors_reasoning),
         cmocka_unit_test(test_abridged_media_have_the_same_bound),

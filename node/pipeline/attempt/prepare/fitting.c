@@ -50,7 +50,7 @@ bool attempt_drop_cached_search(struct attempt *a)
     if (a->dialect != DIALECT_RESPONSES || a->api->input != CALL_INPUT_CHAT) {
         return false;
     }
-    dropped = strip_cached_search(body_edit_begin(&e, attempt_body(a), BODY_SETTINGS), &e.out);
+    dropped = strip_cached_search(strip_begin_search_edit(&e, attempt_body(a)), &e.out);
     dropped = attempt_edit_end(a, &e, dropped) == STEP_NEXT && dropped;
     if (dropped) {
         attempt_report_fitted(a, "tools.web_search");

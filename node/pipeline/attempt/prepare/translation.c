@@ -6,6 +6,7 @@
 #include "base/jsonw.h"
 #include "base/thresholds.h"
 #include "node/gov/view/models/view_output.h"
+#include "node/llm/dialect/rescan.h"
 #include "node/llm/provider/cohere.h"
 #include "node/llm/translate/core/splice.h"
 #include "node/llm/translate/response.h"
@@ -85,13 +86,12 @@ static void translate_drop_body(struct attempt *a)
     }
 }
 
-/* Returns the scan that own_body must be fed to. */
-static struct chat_scan *translate_take_body(struct attempt *a, struct chunkq *body)
+/* @scan has been fed @body. */
+static void translate_take_body(struct attempt *a, struct chunkq *body, struct chat_scan *scan)
 {
     translate_drop_body(a);
     chunkq_move(&a->translation.own_body, body);
-    a->translation.own_scan = translate_begin_scan(a);
-    return a->translation.own_scan;
+    a->translation.own_scan = scan;
 }
 
 struct body attempt_body(const struct attempt *a)
@@ -111,14 +111,14 @@ enum step_result attempt_edit_end(struct attempt *a, struct body_edit *e, bool c
 
     if (changed) {
         const bool named = a->translation.facts->named;
-        struct chat_scan *scan;
+        struct chat_scan *scan = translate_begin_scan(a);
         body_edit_finish(e, &body);
-        scan = translate_take_body(a, &body);
         if (named) { /* The path or a header names the model, so the body need not. */
             (void)chat_scan_named(scan, a->candidate.model);
             (void)chat_scan_path(scan, a->candidate.model, a->call->facts->stream);
         }
-        body_edit_feed(e, &a->translation.own_body, chat_scan_feed_piece, scan);
+        chat_scan_feed_edit(scan, a->translation.scan, e, &body);
+        translate_take_body(a, &body, scan);
     }
     body_edit_deinit(e);
     return changed ? translate_end_scan(a) : STEP_NEXT;
@@ -255,10 +255,12 @@ static enum step_result translate_to(struct attempt *a, const struct translate_t
         &a->arena, a->req->dialect, body_text(attempt_body(a), BODY_WHOLE, &a->arena), to, &out,
         &err);
     if (a->translation.translator != NULL) {
+        struct chat_scan *scan = translate_begin_scan(a);
         struct chunkq body;
         chunkq_init(&body);
         chunkq_add_copy(&body, out.p, out.n);
-        (void)chat_scan_feed_all(translate_take_body(a, &body), &a->translation.own_body);
+        (void)chat_scan_feed_all(scan, &body);
+        translate_take_body(a, &body, scan);
     }
     buf_deinit(&out);
     return translate_on_result(a, a->translation.translator != NULL ? NULL : &err);
