@@ -5,10 +5,13 @@
  *
  * OpenAI's conversations are not created through the gateway, so each belongs to the first caller
  * who uses it. */
+#include "base/body/bulk.h"
+#include "base/check.h"
 #include "base/http/form.h"
 #include "base/json.h"
 #include "base/limits.h"
 #include "base/text/split.h"
+#include "base/thresholds.h"
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
 #include "node/gov/lease/owners.h"
@@ -164,6 +167,43 @@ static void item_refs_find_needed(struct item_refs *f, yyjson_val *body)
     }
 }
 
+/* A string in the input is an id. */
+static bool item_refs_are_objects(struct body input, size_t n)
+{
+    struct body_parts items;
+    bool are;
+
+    body_parts_init(&items, input);
+    are = items.n == n;
+    for (size_t i = 0; i < n && are; i++) {
+        are = body_type(body_part(&items, i)) == BODY_OBJECT;
+    }
+    return are;
+}
+
+/* An agent that stores nothing at the provider sends no ids, and its turn need not be parsed. Every
+ * place that the functions above read must have one of these keys on its path. */
+static bool item_refs_may_exist(struct body request, size_t n_items)
+{
+    static const char *const keys[] = {"id", "*container*", "*approval_request_id*",
+                                       "*environment*", "*vector_store_ids*"};
+    static const struct slice members[] = {SLICE_INIT("conversation"), SLICE_INIT("thread"),
+                                           SLICE_INIT("prompt"), SLICE_INIT("cachedContent"),
+                                           SLICE_INIT("cached_content")};
+    struct body_iter it;
+    bool may = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(keys) && !may; i++) {
+        may = body_may_have(request, keys[i]);
+    }
+    for (body_iter_init(&it, request); !may && body_next(&it);) {
+        may = slice_is_among(it.key, members, ARRAY_LEN(members)) ||
+              (slice_eq(it.key, SLICE("input")) && body_type(it.value) == BODY_ARRAY &&
+               !item_refs_are_objects(it.value, n_items));
+    }
+    return may;
+}
+
 /* Each entry of a batch has a request as one of its members. */
 static void item_refs_find_in_members(struct item_refs *f, yyjson_val *entry)
 {
@@ -290,6 +330,11 @@ static enum step_result item_refs_run(struct req *r)
 
     if (r->dialect != DIALECT_RESPONSES && !call->is_batch_upload && !call->facts->state &&
         !call->facts->audio) {
+        return STEP_NEXT;
+    }
+    if (r->dialect == DIALECT_RESPONSES && !call->is_batch_upload && body_is_scanned(req_body(r)) &&
+        r->body.data.n_bytes <= THRESHOLD_SCAN_BYTES &&
+        !item_refs_may_exist(req_body(r), call->facts->n_messages)) {
         return STEP_NEXT;
     }
     f = filter_attach(r, &item_references_filter, sizeof *f);

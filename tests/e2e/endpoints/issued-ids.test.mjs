@@ -79,6 +79,7 @@ test('an id leads back to its account', { timeout: 120000 }, async (t) => {
 
   await t.test('what was created outside the gateway is searched for, and then remembered', async () => {
     await leadsTo('31', 'responses', { conversation: 'conv_at31x0' });
+    await leadsTo('30', 'responses', { input: ['msg_with_a_long_name_at30x0'] });
     await leadsTo('21', 'responses', { tools: [{ type: 'file_search', vector_store_ids: ['vs_at21x0'] }] });
     await leadsTo('10', 'messages', { messages: [{ role: 'user', content: [{ type: 'document', source: { type: 'file', file_id: 'file_at10x0' } }] }] });
   });

@@ -16,6 +16,8 @@
 /* A slot holds 40 bits of a key's hash and an account. A new entry replaces an old one, whose
  * signature is then unknown again. */
 static _Atomic uint64_t reasoning_table[TABLE_SLOTS];
+/* The table stays empty until a route has several accounts or a provider rejects a signature. */
+static _Atomic bool reasoning_table_is_used;
 
 static uint64_t reasoning_key(uint64_t fingerprint, uint64_t seed)
 {
@@ -31,6 +33,7 @@ static uint32_t reasoning_get(uint64_t key)
 
 static void reasoning_put(uint64_t key, uint32_t account)
 {
+    atomic_store_explicit(&reasoning_table_is_used, true, memory_order_relaxed);
     atomic_store_explicit(&reasoning_table[key % TABLE_SLOTS],
                           (key & ~(uint64_t)ACCOUNT_MASK) | account, memory_order_relaxed);
 }
@@ -164,7 +167,8 @@ enum step_result attempt_reasoning_fit(struct attempt *a)
 {
     struct reasoning_check c;
 
-    if (!attempt_reasoning_is_present(a)) {
+    if (!attempt_reasoning_is_present(a) ||
+        !atomic_load_explicit(&reasoning_table_is_used, memory_order_relaxed)) {
         return STEP_NEXT;
     }
     c = reasoning_check_of(a);
