@@ -8,4 +8,4 @@ q_library(node_request
     record/covered.c record/exported.c record/held_row.c record/last_prompt.c record/log.c record/miss_watch.c
     record/origin.c record/record_policy.c record/wait.c
   LINKS base base_net base_http node_http_server node_http_client node_dialect node_gov node_auth node_guardrails
-        node_admission node_recent node_store node_authored node_misses)
+        node_admission node_recent node_store node_authored node_misses node_formats)

@@ -61,6 +61,7 @@ void req_body_take(struct req *r, struct chunkq *body)
     chunkq_move(&r->body.data, body);
     r->body.text.p = NULL;
     r->body.version++;
+    r->log.input_preview = (struct slice){0};
 }
 
 void req_body_replace(struct req *r, struct slice body)

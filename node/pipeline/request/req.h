@@ -149,6 +149,7 @@ struct req_log {
     bool with_content; /* The body and @output are stored too. */
     bool is_own_list;  /* See ROW_OWN_LIST. */
     struct req_output output;
+    struct slice input_preview; /* As in a row; NULL until it has been looked for. */
     struct slice tools;      /* The names of the tools that the response calls, as a JSON array. */
     struct slice rpc_method; /* The method of a remote procedure call that is not a model call. */
     bool only_errors;        /* The request is routine, and is logged only if it fails. */

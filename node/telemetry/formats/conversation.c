@@ -1,10 +1,15 @@
 #include "node/telemetry/formats/conversation.h"
 
+#include "base/body/bulk.h"
 #include "base/check.h"
 #include "base/jsonw.h"
 
-#define CONVERSATION_DEPTH_MAX 4 /* Of the wrappers around a list of messages. */
-#define CONVERSATION_BYTES_MAX (32u << 20)
+#define CONVERSATION_DEPTH_MAX  4 /* Of the wrappers around a list of messages. */
+#define CONVERSATION_BYTES_MAX  (32u << 20)
+#define CONVERSATION_HEAD_BYTES 128 /* A message mostly shows its kind within so many bytes. */
+/* A worker reads so much of a request in well under a millisecond. */
+#define CONVERSATION_QUICK_MESSAGES 1024
+#define CONVERSATION_QUICK_BYTES    (32u << 10)
 
 struct source {         /* Where a text has its messages. */
     struct body list;   /* A list of messages, a single one, or a user's text. */
@@ -339,6 +344,10 @@ static bool conversation_is_step(struct body v)
             (dialog_role_in(it.value) & (DIALOG_ASSISTANT | DIALOG_TOOL))) {
             return true;
         }
+        if (slice_eq(it.key, SLICE("type")) &&
+            (body_is(it.value, SLICE("reasoning")) || body_is(it.value, SLICE("function_call")))) {
+            return true;
+        }
         if (slice_eq(it.key, SLICE("call_id")) || slice_eq(it.key, SLICE("tool_call_id"))) {
             return body_is_given(it.value);
         }
@@ -372,6 +381,59 @@ struct slice conversation_question(const struct row *r, struct arena *a)
         text = conversation_user_text(((const struct body *)(void *)list.p)[i - 1], a);
     }
     buf_deinit(&list);
+    return text;
+}
+
+/* Returns the list that conversation_find() would, if the head of its first message shows that. */
+static struct body conversation_find_quickly(struct body request)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, request); body_next(&it) && !slice_eq(it.key, SLICE("role"));) {
+        if (conversation_is_wrapper(it.key)) {
+            const struct body first = body_get(body_head(it.value, CONVERSATION_HEAD_BYTES), "0");
+            const bool is_list = dialog_is_list(it.key) && body_type(it.value) == BODY_ARRAY &&
+                                 body_type(body_get(first, "role")) == BODY_STRING &&
+                                 message_is_one(first);
+
+            return is_list ? it.value : (struct body){0};
+        }
+    }
+    return (struct body){0};
+}
+
+struct slice conversation_question_quickly(struct body request, struct arena *a)
+{
+    const struct body list = conversation_find_quickly(request);
+    struct slice text = SLICE("");
+    struct body *messages;
+    struct body_parts p;
+    size_t n, bytes = 0;
+
+    body_parts_init(&p, list);
+    n = p.n < CONVERSATION_QUICK_MESSAGES ? p.n : CONVERSATION_QUICK_MESSAGES;
+    messages = arena_alloc(a, n * sizeof *messages);
+    for (size_t i = 0; i < n; i++) { /* Chunks can only be followed forward. */
+        messages[i] = body_part(&p, p.n - n + i);
+    }
+    if (n == 0 || body_part_no(&p, p.n - 1) != p.n - 1 ||
+        body_offset(messages[n - 1]) + body_size(messages[n - 1]) + 1 !=
+            body_offset(list) + body_size(list)) {
+        return text; /* An element may be too short to be a part. */
+    }
+    while (n > 0 && text.n == 0) {
+        struct body m = messages[--n];
+
+        if (conversation_is_step(body_head(m, CONVERSATION_HEAD_BYTES))) {
+            continue;
+        }
+        bytes += body_size(m);
+        if (bytes > CONVERSATION_QUICK_BYTES) {
+            break;
+        }
+        m = body_of_text(body_text(m, BODY_WHOLE, a));
+        text = conversation_is_step(m) ? text : conversation_user_text(m, a);
+    }
     return text;
 }
 

@@ -23,6 +23,8 @@ bool conversation_read_input(const struct row *r, struct arena *a, struct conver
 bool conversation_read_output(const struct row *r, struct arena *a, struct conversation *ret);
 /* Returns the last text of a user in the input, or "". It converts no other message. */
 struct slice conversation_question(const struct row *r, struct arena *a);
+/* The same from the index of a scanned request. It also returns "" rather than read much. */
+struct slice conversation_question_quickly(struct body request, struct arena *a);
 /* Returns the main value of a function's arguments or result, such as "x" of {"args":["x"]}, or
  * else @v. */
 struct body conversation_unwrap(struct body v);

@@ -154,6 +154,17 @@ void preview_set(struct row *r, struct preview *space)
     r->output_preview = line_end(&output);
 }
 
+struct slice preview_of_request(struct body request, struct arena *a)
+{
+    struct preview_line line = {.p = arena_alloc(a, PREVIEW_BYTES_MAX)};
+    struct arena texts;
+
+    arena_init(&texts, NULL);
+    line_add(&line, conversation_question_quickly(request, &texts));
+    arena_deinit(&texts);
+    return line_end(&line);
+}
+
 /* Extends the row that begins at the offset @at of @rows, and ends them. */
 static void preview_extend(struct buf *rows, size_t at)
 {
@@ -164,6 +175,9 @@ static void preview_extend(struct buf *rows, size_t at)
     if (row_next(&rest, &bytes) != 1 || row_read(bytes, &r) != 0 || r.kind > ROW_TRACE ||
         r.input.n + r.output.n == 0) {
         return;
+    }
+    if (r.kind == ROW_REQUEST && r.input_preview.n > 0) {
+        r.input = SLICE("");
     }
     preview_set(&r, &space);
     row_extend(rows, at,

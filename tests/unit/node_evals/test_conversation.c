@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/body/jsonscan.h"
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/rng.h"
@@ -127,6 +128,88 @@ static void test_previews_of_long_responses(void **state)
         preview_set(&r, &space);
         assert_text(r.output_preview, slice_str(arena_printf(&arena, "%0157d…", 0)));
     }
+}
+
+/* Returns the preview from the index, after checking that it changes nothing in the stored row. */
+static struct slice preview_by_index(const char *request, size_t chunk_bytes)
+{
+    struct jsonscan *s = jsonscan_new(NULL, 0, NULL, 0, NULL, 0);
+    struct row r = {.kind = ROW_REQUEST,
+                    .id = SLICE("r"),
+                    .input = json(request),
+                    .output = SLICE("A")},
+               stored;
+    struct slice quick, rest, bytes;
+    struct preview space;
+    struct chunkq q;
+    struct buf rows;
+
+    chunkq_init(&q);
+    for (size_t at = 0; at < r.input.n; at += chunk_bytes) {
+        chunkq_add_copy(&q, r.input.p + at,
+                        chunk_bytes < r.input.n - at ? chunk_bytes : r.input.n - at);
+    }
+    assert_int_equal(jsonscan_feed(s, r.input.p, r.input.n), 0);
+    assert_int_equal(jsonscan_end(s), 0);
+    r.input_preview = quick = preview_of_request(jsonscan_body(s, &q, NULL, NULL), &arena);
+    buf_init(&rows, ROW_LONG_BYTES_MAX);
+    row_add(&rows, &r);
+    preview_add_all(&rows, 0);
+    rest = buf_slice(&rows);
+    assert_int_equal(row_next(&rest, &bytes), 1);
+    assert_int_equal(row_read(bytes, &stored), 0);
+    preview_set(&r, &space);
+    assert_text(stored.input_preview, r.input_preview);
+    assert_text(stored.output_preview, SLICE("A"));
+    buf_deinit(&rows);
+    chunkq_deinit(&q);
+    jsonscan_free(s);
+    return quick;
+}
+
+static void test_the_index_gives_the_same_preview(void **state)
+{
+    static const char *const starts[] = {"'messages'", "'tools':[],'input'", "'contents'",
+                                         "'prompt':'P','messages'", "'role':'user','messages'"};
+    static const char *const messages[][2] = {
+        {"{'role':'user','content':'", "'}"},
+        {"{'content':'\\u00e4", "','role':'user'}"},
+        {"{'content':'", "','role':'assistant'}"},
+        {"{'role':'user','parts':[{'text':'", "'}]}"},
+        {"{'role':'user','content':'<system-reminder>", "'}"},
+        {"{'role':'user','content':' ','name':'", "'}"},
+        {"{'role':'user','name':'", "','content':[{'type':'tool_result'},{'text':'T'}]}"},
+        {"{'role':'assistant','content':'", "'}"},
+        {"{'type':'reasoning','encrypted_content':'", "'}"},
+        {"{'output':'", "','call_id':'c'}"},
+        {"'", "'"}};
+    size_t n_quick = 0;
+    struct rng rng;
+
+    (void)state;
+    rng_init_seed(&rng, 1);
+    for (size_t i = 0; i < 5000; i++) {
+        const char *text = arena_printf(&arena, "{'model':'m',%s:[", starts[i % ARRAY_LEN(starts)]);
+
+        for (size_t n = 1 + rng_below(&rng, 6); n > 0; n--) {
+            const char *const *m = messages[rng_below(&rng, ARRAY_LEN(messages))];
+
+            text = arena_printf(&arena, "%s%s%0*zu%s%s", text, m[0], (int)rng_below(&rng, 150), n,
+                                m[1], n > 1 ? "," : "]}");
+        }
+        n_quick += preview_by_index(text, 1 + rng_below(&rng, 300)).n > 0;
+    }
+    assert_true(n_quick > 1000);
+}
+
+static void test_a_worker_reads_little_for_a_preview(void **state)
+{
+    const char *start = "{'messages':[{'role':'user','content':'Q'},{'role':";
+    const char *end = arena_printf(&arena, ",'content':'%040000d'}]}", 0);
+
+    (void)state;
+    assert_text(preview_by_index(arena_printf(&arena, "%s'tool'%s", start, end), 999), SLICE("Q"));
+    assert_text(preview_by_index(arena_printf(&arena, "%s'user'%s", start, end), 999), SLICE(""));
 }
 
 static void test_ids(void **state)
@@ -252,6 +335,8 @@ int main(void)
         cmocka_unit_test(test_every_shape_gives_one_request),
         cmocka_unit_test(test_previews_of_other_values),
         cmocka_unit_test(test_previews_of_long_responses),
+        cmocka_unit_test(test_the_index_gives_the_same_preview),
+        cmocka_unit_test(test_a_worker_reads_little_for_a_preview),
         cmocka_unit_test(test_ids),
         cmocka_unit_test(test_long_conversations_lose_their_middle),
         cmocka_unit_test(test_parts_merge_in_any_order),

@@ -293,6 +293,7 @@ static void attempt_release_scan(struct attempt *a, enum dialect d, struct chat_
 {
     if (scan != NULL && a->stream && !a->translation.facts->refers) {
         last_prompt_note(a->req);
+        last_prompt_note_preview(a->req);
         call_scan_release(a->worker, d, chat_scan_split(scan));
     }
 }

@@ -6,6 +6,7 @@
 #include "base/body/bulk.h"
 #include "base/keys/prompt_hash.h"
 #include "node/llm/dialect/dialog.h"
+#include "node/telemetry/formats/preview.h"
 
 #define LAST_MESSAGES      6           /* Of a longer list, only the last message is read. */
 #define LAST_MESSAGE_BYTES (16u << 10) /* Nothing is passed over in a longer message. */
@@ -173,5 +174,13 @@ void last_prompt_note(struct req *r)
     if (r->log.is_hashed && view_feature_level(r->view) >= PROMPT_HASH_LEVEL) {
         r->log.prompt_hash =
             last_prompt_hash(r->worker->prompt_key, r->caller.key->spec.team, &whole);
+    }
+}
+
+void last_prompt_note_preview(struct req *r)
+{
+    if (r->log.with_content && r->log.input_preview.p == NULL && body_is_bulky(req_body(r)) &&
+        view_feature_level(r->view) >= PREVIEW_LEVEL) {
+        r->log.input_preview = preview_of_request(req_body(r), r->arena);
     }
 }

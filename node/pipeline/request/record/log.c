@@ -77,7 +77,7 @@ static size_t row_output_bytes(const struct req_output *o)
 
 /* The body is stored as guardrails left it, so redacted values stay redacted. Returns true if it
  * is left for row_add_with_body(), which saves joining a long one. */
-static bool row_content(const struct req *r, struct row *row)
+static bool row_content(struct req *r, struct row *row)
 {
     const struct chunkq *body = &r->body.data;
     const size_t n = body->n_bytes;
@@ -86,6 +86,10 @@ static bool row_content(const struct req *r, struct row *row)
     record_policy_find(r, r->arena, &policy);
     row_set_output(row, &r->log.output, &policy.withhold, r->arena);
     row->flags |= ROW_LONG;
+    if (n <= ROW_LONG_TEXT_BYTES_MAX) { /* A longer body is cut. */
+        last_prompt_note_preview(r);
+        row->input_preview = r->log.input_preview;
+    }
     if (n > ROW_TEXT_BYTES_MAX && n <= ROW_LONG_TEXT_BYTES_MAX) {
         return true;
     }
@@ -93,7 +97,7 @@ static bool row_content(const struct req *r, struct row *row)
     return false;
 }
 
-static void row_hold(const struct req *r, struct row *row, struct buf *out)
+static void row_hold(struct req *r, struct row *row, struct buf *out)
 {
     const bool has_room = r->worker->late_bytes < LATE_BYTES;
 
