@@ -39,6 +39,8 @@ static void nh_portable(const char *key, const char *p, size_t n, uint64_t sums[
 
 /* With link-time optimization, GCC 12 unrolls only loops with a constant count. */
 #define NH_RUN_UNITS 8
+/* A long text is rarely in the cache, and the CPU does not prefetch beyond the end of a page. */
+#define NH_AHEAD_BYTES 2048
 
 static inline NH_AVX2 __m256i nh_avx2_add(__m256i sum, __m256i text, __m256i key)
 {
@@ -65,6 +67,9 @@ static inline __attribute__((always_inline)) NH_AVX2 void nh_avx2_run(__m256i *s
 #pragma GCC unroll 32
     for (size_t i = 0; i < n * passes; i++) {
         const size_t unit = i / passes, pass = i % passes;
+        if (passes == NH_PASSES && pass == 0 && unit % 2 == 1) {
+            __builtin_prefetch((const void *)((uintptr_t)(units + unit) + NH_AHEAD_BYTES));
+        }
         sums[pass] = nh_avx2_add(sums[pass], units[unit], keys[unit + pass]);
         __asm__("" : "+x"(sums[pass])); /* Reordered additions would need too many registers. */
     }

@@ -7,7 +7,7 @@
 #include "node/policy/cache/semantic_index.h"
 #include "node/policy/guardrails/clean_cache.h"
 
-#define CACHES_PAUSE_MS 20 /* Only for responses, which memory serves in the meantime. */
+#define CACHES_PAUSE_MS 100 /* Only for responses, which memory serves in the meantime. */
 
 /* @name is the directory, and the purpose that the encryption key is derived for. */
 static struct disk_cache *caches_start_disk(struct node *n, const char *name, uint64_t bytes_max,

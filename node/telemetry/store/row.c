@@ -227,6 +227,24 @@ void row_add(struct buf *out, const struct row *r)
 }
 
 /* Readers take fields in any order, so the input comes last. */
+/* Another thread has last used the memory at @to, and memcpy() would wait for each page of it. */
+static char *row_copy_body(char *to, const struct chunkq *body)
+{
+    enum { LINE_BYTES = 64, AHEAD_BYTES = 2048 };
+
+    for (const struct chunk *c = body->first; c != NULL; c = c->next) {
+        const char *from = c->p, *end = c->p + c->n;
+
+        for (; end - from > AHEAD_BYTES; from += LINE_BYTES, to += LINE_BYTES) {
+            __builtin_prefetch(from + AHEAD_BYTES);
+            __builtin_prefetch(to + AHEAD_BYTES, 1);
+            memcpy(to, from, LINE_BYTES);
+        }
+        to = slice_put(to, slice_of(from, (size_t)(end - from)));
+    }
+    return to;
+}
+
 void row_add_with_body(struct buf *out, const struct row *r, const struct chunkq *body)
 {
     const size_t at = out->n;
@@ -241,7 +259,7 @@ void row_add_with_body(struct buf *out, const struct row *r, const struct chunkq
     }
     *p++ = (char)(QUERY_TAG_input << 1 | 1);
     p = put_varint(p, body->n_bytes);
-    out->n = (size_t)(p - out->p) + chunkq_peek(body, 0, p, body->n_bytes);
+    out->n = (size_t)(row_copy_body(p, body) - out->p);
     length = htole32((uint32_t)(out->n - at - sizeof length));
     memcpy(out->p + at, &length, sizeof length);
 }
