@@ -5,6 +5,9 @@
 static bool dashboard_redirect_accepts(const struct req_worker *w, const struct exchange_request *q)
 {
     return slice_starts(headers_get(&q->headers, "accept"), SLICE("text/html")) &&
+           headers_get(&q->headers, "x-forwarded-for").n +
+                   headers_get(&q->headers, "forwarded").n ==
+               0 &&
            slice_starts(slice_str(w->admin_url), SLICE("http://127.0.0.1:")) &&
            (slice_starts(q->authority, SLICE("127.0.0.1:")) ||
             slice_starts(q->authority, SLICE("localhost:")));
