@@ -10,8 +10,9 @@
 #include "base/mem.h"
 #include "node/llm/dialect/dialog.h"
 
-#define USUAL_BLOCKS 200
-#define EDGE_BYTES   48
+#define USUAL_BLOCKS  200
+#define USUAL_MEMBERS 100
+#define EDGE_BYTES    48
 /* Marks lie no deeper than this. The rest is hashed as it is spelled, in one pass. */
 #define DEPTH_MAX 5
 
@@ -354,6 +355,10 @@ static void fingerprint_find(struct fingerprint *f, struct body body, struct fin
     struct body_iter it;
 
     for (body_iter_init(&it, body); body_next(&it);) {
+        /* Without an index, or beyond it, finding the members reads the whole body. */
+        if (it.no == (f->has_parts ? USUAL_MEMBERS : 0) && !fingerprint_may_parse(f, body)) {
+            return;
+        }
         if (slice_eq(it.key, api->messages)) {
             m->messages = it.value;
         } else if (slice_eq(it.key, SLICE("tools"))) {

@@ -76,6 +76,9 @@ void records_out_take_long(struct records_out *o, struct buf *row)
         return;
     }
     if (row->n <= RECORDS_HEADROOM_BYTES + RECORDS_PART_BYTES) { /* It is gathered with others. */
+        if (o->rows.n + row->n > RECORDS_PART_BYTES) {
+            records_out_flush(o);
+        }
         buf_add(&o->rows, row->p + RECORDS_HEADROOM_BYTES, row->n - RECORDS_HEADROOM_BYTES);
         buf_deinit(row);
     } else {
