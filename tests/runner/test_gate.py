@@ -12,7 +12,7 @@ SCRIPT = Path(__file__).resolve().parents[2] / "script/gate"
 
 
 def figures(worker, raft=5000, ms=500, query=20000, wakeups=40, native_ms=200):
-    threads = {"worker": worker, "parser": 0, "query": query, "storage": 0, "raft": raft, "others": 0}
+    threads = {"worker": worker, "parser": 0, "query": query, "records": 0, "upkeep": 0, "storage": 0, "raft": raft, "others": 0}
     return {"run": {"requests": 20, "ms": ms}, "threads": threads, "functions": {},
             "native": {"requests": 200, "ms": native_ms, "wakeups": wakeups}}
 
