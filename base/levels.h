@@ -2,8 +2,8 @@
  * reached the feature's (raft/state/levels/fsm_level.h). The spec tables also give levels to
  * fields.
  *
- * Levels 1 to 10 are released, and so closed: log entries are replayed by the rules of their level,
- * and older programs must understand all of theirs. Anything new belongs to level 11. */
+ * Levels 1 to 11 are released, and so closed: log entries are replayed by the rules of their level,
+ * and older programs must understand all of theirs. Anything new belongs to level 12. */
 #ifndef BASE_LEVELS_H_
 #define BASE_LEVELS_H_
 
@@ -141,7 +141,7 @@
 #define AUDIT_LEVEL_ACCESS    10 /* The audit log has access and refusals, and keeps the unsent. */
 #define PARTS_LEVEL           10 /* Rows divide their cost among the parts of the request. */
 
-/* --- Level 11 --- */
+/* --- Level 11: version 0.6.0 --- */
 #define COMPATIBILITY_LEVEL 11 /* A setting turns on corrections that could disturb a cluster. */
 #define LEDGER_LEVEL_RESUME 11 /* A node that was fenced for silence resumes its incarnation. */
 #define FORECAST_LEVEL_DAYS 11 /* Accounts keep their daily spending, and their present rise. */
