@@ -131,6 +131,8 @@ test('its link logs in, and the gateway leads a browser to the dashboard', { tim
     assert.equal((await open(where, 'text/html,*/*')).url, `${admin}/ui/`);
     assert.equal((await open(where, '*/*')).status, 404);
   }
+  const proxied = await fetch(`http://127.0.0.1:${base}/`, { headers: { accept: 'text/html', 'x-forwarded-for': '127.0.0.2' } });
+  assert.equal(proxied.status, 404);
 
   await node.stop();
   const file = path.join(dir, 'quorated.yaml'), config = fs.readFileSync(file, 'utf8');
