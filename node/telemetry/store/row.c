@@ -226,7 +226,6 @@ void row_add(struct buf *out, const struct row *r)
     arena_deinit(&a);
 }
 
-/* Readers take fields in any order, so the input comes last. */
 /* Another thread has last used the memory at @to, and memcpy() would wait for each page of it. */
 static char *row_copy_body(char *to, const struct chunkq *body)
 {
@@ -245,6 +244,7 @@ static char *row_copy_body(char *to, const struct chunkq *body)
     return to;
 }
 
+/* Readers take fields in any order, so the input comes last. */
 void row_add_with_body(struct buf *out, const struct row *r, const struct chunkq *body)
 {
     const size_t at = out->n;
