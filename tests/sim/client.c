@@ -332,7 +332,7 @@ static void client_take(struct client_request *q, const struct permit_path *limi
                                          .model = SLICE("m"),
                                          .bound = bound};
         gov_join(c->node->workers[c->worker], &next,
-                 &(struct view_facts){.user = slice_str(q->value)});
+                 &(struct view_facts){.user = slice_str(q->value)}, limits, &bound);
     }
     switch (permit_hold_take(gov_permits(c->node->workers[c->worker]), &q->hold, limits, &bound,
                              CLIENT_PERMIT_MS, &why)) {

@@ -9,7 +9,7 @@ import { content, Stamps } from '../lib/stamps.mjs';
 
 const LIMITS = {
   fresh: { each: 'user', requests_per_minute: 6, tokens_per_minute: 100000 },
-  roaming: { each: 'user', requests_per_day: 6 },
+  roaming: { each: 'user', requests_per_day: 16 },
   wide: { requests_per_minute: 600 },
   paced: { each: 'user', requests_per_minute: 10 },
   small: { tokens_per_minute: 1000 },
@@ -63,11 +63,11 @@ test('rate limits of users and teams', { timeout: 120000 }, async (t) => {
       spec: { match: { team: 'roaming' }, each: 'user', unit: 'requests', limit: 1000, window: { every: 'once' } } });
     for (const first of nodes.keys()) {
       const responses = [];
-      for (let i = 0; i < 9; i++) {
+      for (let i = 0; i < 19; i++) {
         if (i < 2) await cluster.caughtUp();
         responses.push(await ask(nodes[(first + i) % 3], 'roaming', { user: `from-${first}` }));
       }
-      assert.deepEqual(responses.map((r) => r.status), [...Array(6).fill(200), ...Array(3).fill(429)]);
+      assert.deepEqual(responses.map((r) => r.status), [...Array(16).fill(200), ...Array(3).fill(429)]);
     }
   });
 

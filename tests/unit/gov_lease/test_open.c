@@ -215,6 +215,8 @@ static void standing_credit_serves_a_returning_user_under_two_budgets(void **sta
 
 /* --- a user whom only other nodes have seen --- */
 
+#define RATE(meter, n) "{\"each\":\"user\",\"match\":{\"team\":\"t\"},\"" #meter "\":" #n "}"
+
 static void on_permits(void *owner, const struct permit_refusal *why)
 {
     (void)owner;
@@ -223,21 +225,19 @@ static void on_permits(void *owner, const struct permit_refusal *why)
 }
 
 /* No leader answers, so only the command can grant anything. Returns the number of commits. */
-static uint64_t join_user(int64_t bound, struct permit_hold *h)
+static uint64_t join_user(const char *rate, int64_t bound, struct permit_hold *h)
 {
     struct cmd budget = {.type = CMD_EACH, .each = {KIND_BUDGET, SLICE("day"), SLICE("ada")}};
     struct cmd limit = {.type = CMD_EACH, .each = {KIND_LIMIT, SLICE("rate"), SLICE("ada")}};
-    struct gov_reserve q = {.provider = SLICE("p"),
-                            .model = SLICE("m"),
-                            .bound.amount = {[UNIT_USD] = bound, [UNIT_REQUESTS] = 1}};
+    struct gov_reserve q = {
+        .provider = SLICE("p"),
+        .model = SLICE("m"),
+        .bound.amount = {[UNIT_USD] = bound, [UNIT_TOKENS] = 1000, [UNIT_REQUESTS] = 1}};
     struct permit_refusal why;
     struct permit_path limits;
     uint64_t before;
 
-    assert_int_equal(
-        kit_put(&n.kit, KIND_LIMIT, "rate",
-                "{\"each\":\"user\",\"match\":{\"team\":\"t\"},\"requests_per_day\":100}"),
-        0);
+    assert_int_equal(kit_put(&n.kit, KIND_LIMIT, "rate", rate), 0);
     assert_int_equal(kit_apply(&n.kit, &budget), 0);
     assert_int_equal(kit_apply(&n.kit, &limit), 0);
     n.fine_clock = true;
@@ -249,8 +249,8 @@ static uint64_t join_user(int64_t bound, struct permit_hold *h)
     assert_true(view_path_find(q.view, q.key, &n.facts, q.provider, q.model, &q.path));
     assert_true(view_permits_find(q.view, q.key, &n.facts, q.provider, q.model, &limits));
     assert_true(gov_join_may_help(&limits));
-    gov_join(n.workers[0], &q, &n.facts);
-    gov_join(n.workers[1], &q, &n.facts);
+    gov_join(n.workers[0], &q, &n.facts, &limits, &q.bound);
+    gov_join(n.workers[1], &q, &n.facts, &limits, &q.bound);
     *h = (struct permit_hold){.cb = on_permits};
     is_answered = false;
     assert_int_equal(permit_hold_take(gov_permits(n.workers[0]), h, &limits, &q.bound, 100, &why),
@@ -265,7 +265,7 @@ static void permits_and_credit_come_in_one_commit(void **state)
     struct permit_hold h;
 
     (void)state;
-    assert_int_equal(join_user(CENT, &h), 1);
+    assert_int_equal(join_user(RATE(requests_per_day, 100), CENT, &h), 1);
     assert_int_equal(h.step, HOLD_TAKEN);
     assert_null(lone_reserve(&n, 0, CENT, LONE_PARK_MS));
     lone_settle(&n, 0, n.open[0], CENT);
@@ -276,12 +276,32 @@ static void permits_and_credit_come_in_one_commit(void **state)
     lone_stop(&n, true);
 }
 
+static void the_first_share_covers_the_tokens_of_the_request(void **state)
+{
+    struct permit_hold h;
+
+    (void)state;
+    assert_int_equal(join_user(RATE(tokens_per_minute, 1100), CENT, &h), 1);
+    assert_int_equal(h.step, HOLD_TAKEN);
+    permit_hold_end(&h, NULL);
+    lone_stop(&n, true);
+}
+
+static void a_small_daily_limit_is_left_to_the_leader(void **state)
+{
+    struct permit_hold h;
+
+    (void)state;
+    assert_int_equal(join_user(RATE(requests_per_day, 10), CENT, &h), 0);
+    lone_stop(&n, true);
+}
+
 static void a_large_request_is_left_to_the_leader(void **state)
 {
     struct permit_hold h;
 
     (void)state;
-    assert_int_equal(join_user(2 * LONE_USD, &h), 0);
+    assert_int_equal(join_user(RATE(requests_per_day, 100), 2 * LONE_USD, &h), 0);
     assert_int_equal(h.step, HOLD_NONE);
     lone_stop(&n, true);
 }
@@ -335,6 +355,8 @@ int main(void)
         TEST(released_credit_is_not_asked_for_again),
         TEST(standing_credit_serves_a_returning_user_under_two_budgets),
         TEST(permits_and_credit_come_in_one_commit),
+        TEST(the_first_share_covers_the_tokens_of_the_request),
+        TEST(a_small_daily_limit_is_left_to_the_leader),
         TEST(a_large_request_is_left_to_the_leader),
         TEST(a_small_lease_in_a_crowd_is_reported_once_before_it_is_idle),
     };

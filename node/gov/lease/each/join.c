@@ -12,6 +12,10 @@
 
 /* The command may be lost, so after this time the node also asks for permits in the usual way. */
 #define JOIN_PATIENCE_MS 250
+/* A first share covers four requests, and a partition would strand it for a long window. So a limit
+ * for fewer requests than this is left to the leader, which grants less. */
+#define JOIN_LONG_WINDOW_MS 60000
+#define JOIN_REQUESTS_MIN   16
 
 struct join_item {
     struct cmd_open_item asked;
@@ -23,6 +27,7 @@ struct join_item {
 struct gov_join {
     struct worker_call call;
     struct slice team;
+    i128 tokens; /* The request's bound for rate limits. */
     struct submit submit;
     uint64_t sent_us;
     struct timer patience;
@@ -114,7 +119,7 @@ static bool join_select(struct gov_join *j)
     for (struct join_item *it = j->items; it < j->items + j->n; it++) {
         const bool is_budget = it->asked.kind == KIND_BUDGET;
 
-        it->asked.amount = is_budget ? join_lease(g, it) : 0;
+        it->asked.amount = is_budget ? join_lease(g, it) : j->tokens;
         if (is_budget ? it->asked.amount > 0
                       : n > 0 && permit_manager_join(&g->permits, it->child)) {
             j->items[n++] = *it;
@@ -190,15 +195,35 @@ static void join_add(struct gov_join *j, const struct gov_reserve *q,
     }
 }
 
-void gov_join(struct gov_worker *w, const struct gov_reserve *q, const struct view_facts *facts)
+/* A request that a rate limit may well refuse must not take a lease. */
+static bool join_is_likely_to_pass(const struct permit_path *limits, const struct bound *bound)
+{
+    for (size_t i = 0; i < limits->n; i++) {
+        const struct permit *p = limits->permits[i];
+        const i128 amount = bound->amount[permit_unit(p->meter)];
+        const int requests =
+            permit_window_ms(p->meter) > JOIN_LONG_WINDOW_MS ? JOIN_REQUESTS_MIN : 1;
+
+        if (amount >
+            (gov_join_is_new(p) ? atomic_load(&p->limit) / requests : atomic_load(&p->free))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void gov_join(struct gov_worker *w, const struct gov_reserve *q, const struct view_facts *facts,
+              const struct permit_path *limits, const struct bound *bound)
 {
     struct gov_join *j;
 
-    if (!join_lacks_lease(&q->path, SLICE("")) || !gov_has_leader(w)) {
+    if (!join_lacks_lease(&q->path, SLICE("")) || !join_is_likely_to_pass(limits, bound) ||
+        !gov_has_leader(w)) {
         return;
     }
     j = worker_call_new(w, sizeof *j);
     j->team = arena_slice(&j->call.arena, q->key->spec.team);
+    j->tokens = i128_min(bound->amount[UNIT_TOKENS], SLOT_OUT_MAX);
     join_add(j, q, facts, KIND_BUDGET);
     join_add(j, q, facts, KIND_LIMIT);
     worker_call_start(&j->call, join_deliver, NULL);

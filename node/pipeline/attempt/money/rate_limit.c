@@ -158,7 +158,7 @@ static enum step_result attempt_limits(struct attempt *a)
     attempt_limits_queue(a);
     if (gov_join_may_help(&r->limits)) {
         const struct gov_reserve q = attempt_reserve_request(a);
-        gov_join(a->worker->gov, &q, &r->caller.attribution);
+        gov_join(a->worker->gov, &q, &r->caller.attribution, &r->limits, &bound);
     }
     park_ms = gov_leader_wait_ms(a->worker->gov);
     if (r->timeout_ms > 0 && r->timeout_ms < park_ms) {
