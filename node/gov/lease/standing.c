@@ -26,7 +26,6 @@
 #define STANDING_IDLE_MS   15000 /* Credit unused for so long goes back, but for this. */
 #define STANDING_EBB_MS    4000  /* The averages have forgotten most of it. */
 #define STANDING_REPORT_MS 20000 /* An account of which there is nothing new is told so rarely. */
-#define STANDING_CROWD     256 /* Accounts in use, above which small leases are told less often. */
 
 void standing_init(struct gov *g)
 {
@@ -142,26 +141,14 @@ bool standing_is_idle(const struct gov *g, const struct slot *s)
     return loop_now_ms(g->loop) - s->used_ms > STANDING_IDLE_MS && slot_inflight(s) == 0;
 }
 
-/* lease_trim() would take little or nothing of a value's small lease. The report would only refresh
- * what is shown as left, which is not worth an item for each of thousands of users. */
-static bool standing_tells_ebb(const struct gov *g, const struct slot *s)
-{
-    const i128 held = s->G - s->R - s->S;
-
-    return g->n_active <= STANDING_CROWD || !s->policy->has_first_lease || s->policy->is_prepaid ||
-           held == 0 ||
-           held > i128_max(2 * STANDING_BOUNDS * standing_typical(g, s), s->keep * 3 / 2);
-}
-
 /* How long after its last use it is told of next although nothing has happened: when its demand has
  * ebbed away, when it is idle, and then now and again. */
-static uint64_t standing_next_ms(const struct gov *g, const struct slot *s)
+static uint64_t standing_next_ms(const struct slot *s)
 {
     uint64_t told_ms = s->item_ms > s->used_ms ? s->item_ms - s->used_ms : 0;
 
     if (told_ms <= STANDING_IDLE_MS) {
-        return told_ms < STANDING_EBB_MS && standing_tells_ebb(g, s) ? STANDING_EBB_MS
-                                                                     : STANDING_IDLE_MS + 1;
+        return told_ms < STANDING_EBB_MS ? STANDING_EBB_MS : STANDING_IDLE_MS + 1;
     }
     return told_ms + STANDING_REPORT_MS + s->acct % 16 * (STANDING_REPORT_MS / 32);
 }
@@ -175,7 +162,7 @@ bool standing_has_no_news(const struct gacct *a, const struct slot *s)
 
 bool standing_is_quiet(const struct gov *g, const struct gacct *a, const struct slot *s)
 {
-    return loop_now_ms(g->loop) - s->used_ms < standing_next_ms(g, s) && standing_has_no_news(a, s);
+    return loop_now_ms(g->loop) - s->used_ms < standing_next_ms(s) && standing_has_no_news(a, s);
 }
 
 bool standing_is_at_rest(const struct gov *g, const struct gacct *a, const struct slot *s)

@@ -306,43 +306,6 @@ static void a_large_request_is_left_to_the_leader(void **state)
     lone_stop(&n, true);
 }
 
-/* --- a crowd --- */
-
-static bool ada_is_reported(struct lone *l)
-{
-    return kit_view(&l->kit, "day/ada").posted > 0;
-}
-
-static const struct slot *ada_slot(void)
-{
-    return lease_cur(view_builder_acct(n.gov->builder, kit_view(&n.kit, "day/ada").acct));
-}
-
-static bool ada_is_nearly_idle(struct lone *l)
-{
-    return loop_now_ms(l->loop) - ada_slot()->used_ms > 10000;
-}
-
-static void a_small_lease_in_a_crowd_is_reported_once_before_it_is_idle(void **state)
-{
-    uint64_t reported_ms;
-
-    (void)state;
-    lone_start(&n);
-    for (uint64_t i = 0; i < 300; i++) {
-        char name[SLICE_U64_BYTES];
-        struct cmd c = {.type = CMD_EACH, .each = {KIND_BUDGET, SLICE("day"), slice_u64(i, name)}};
-        assert_int_equal(kit_apply(&n.kit, &c), 0);
-    }
-    open_user(CENT);
-    lone_settle(&n, 0, lone_admit(&n, 0, CENT), CENT / 100);
-    lone_run(&n, ada_is_reported);
-    reported_ms = ada_slot()->item_ms;
-    lone_run(&n, ada_is_nearly_idle);
-    assert_int_equal(ada_slot()->item_ms, reported_ms);
-    lone_stop(&n, true);
-}
-
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -358,7 +321,6 @@ int main(void)
         TEST(the_first_share_covers_the_tokens_of_the_request),
         TEST(a_small_daily_limit_is_left_to_the_leader),
         TEST(a_large_request_is_left_to_the_leader),
-        TEST(a_small_lease_in_a_crowd_is_reported_once_before_it_is_idle),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
