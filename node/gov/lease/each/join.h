@@ -24,8 +24,9 @@ static inline bool gov_join_may_help(const struct permit_path *limits)
     return false;
 }
 
-/* Call this before permit_hold_take(), with its @limits and @bound, and the reservation that will follow. Nothing is reported
- * back: the request waits for permits and credit as usual, and asks for what it has not got. */
+/* Call this before permit_hold_take(), with its @limits and @bound, and the reservation that will
+ * follow. Nothing is reported back: the request waits for permits and credit as usual, and asks for
+ * what it has not got. */
 void gov_join(struct gov_worker *w, const struct gov_reserve *q, const struct view_facts *facts,
               const struct permit_path *limits, const struct bound *bound);
 
