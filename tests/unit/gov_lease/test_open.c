@@ -224,7 +224,22 @@ static void on_permits(void *owner, const struct permit_refusal *why)
     is_answered = true;
 }
 
-/* No leader answers, so only the command can grant anything. Returns the number of commits. */
+static bool has_asked_for_contact(struct lone *l)
+{
+    return l->gov->permits.seq > 0;
+}
+
+/* Without contact to a leader, a node uses only the floor of a share. */
+static void make_contact(void)
+{
+    permit_manager_expect(&n.gov->permits);
+    lone_run(&n, has_asked_for_contact);
+    gov_on_permit_answer(n.gov, &(struct permit_answer){.inc = n.gov->meta.registered,
+                                                        .seq = n.gov->permits.seq,
+                                                        .applied = n.kit.index});
+}
+
+/* The leader answers no more, so only the command can grant anything. Returns the commits. */
 static uint64_t join_user(const char *rate, int64_t bound, struct permit_hold *h)
 {
     struct cmd budget = {.type = CMD_EACH, .each = {KIND_BUDGET, SLICE("day"), SLICE("ada")}};
@@ -242,6 +257,7 @@ static uint64_t join_user(const char *rate, int64_t bound, struct permit_hold *h
     assert_int_equal(kit_apply(&n.kit, &limit), 0);
     n.fine_clock = true;
     lone_start(&n);
+    make_contact();
     n.deaf = true;
     before = n.kit.index;
     q.view = gov_view(n.workers[0]);
