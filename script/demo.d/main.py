@@ -166,7 +166,7 @@ def main() -> int:
     parser.add_argument("--base-port", type=int)
     parser.add_argument("--exit", action="store_true")
     options = parser.parse_args()
-    for each in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+    for each in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT):
         signal.signal(each, lambda number, _: signals.append(number))
     try:
         with tempfile.TemporaryDirectory(prefix="quorate-demo-") as directory:
