@@ -487,8 +487,8 @@ static void policy_applied_batch(struct policy *p, const struct cmd *c, uint64_t
     }
 }
 
-/* A limit or what was spent has been changed by hand: nodes that know the account hear of it at
- * once, so that nobody goes on refusing by what was true before. */
+/* After a refund, or a change of a limit or of what was spent, nodes that know the account hear of
+ * it at once, so that nobody goes on refusing by what was true before. */
 void policy_tell_account(struct policy *p, uint64_t acct)
 {
     struct account_view v;
@@ -580,6 +580,12 @@ static void policy_tell_approval(struct policy *p, const struct cmd_budget_reque
 
 static void policy_tell_changes(struct policy *p, const struct cmd *c, uint64_t now_ms)
 {
+    size_t n_refunded;
+    const uint64_t *refunded = fsm_refunded(p->f, &n_refunded);
+
+    for (size_t i = 0; i < n_refunded; i++) {
+        policy_tell_account(p, refunded[i]);
+    }
     if (c->type == CMD_ADJUST) {
         struct arena a;
 

@@ -98,6 +98,7 @@ struct fsm *fsm_new(void)
     arena_init(&f->arena, &f->pool);
     buf_init(&f->key, FSM_RECORD_BYTES_MAX);
     buf_init(&f->value, FSM_RECORD_BYTES_MAX);
+    buf_init(&f->refunded, FSM_REFUNDED_MAX * sizeof(uint64_t));
     return f;
 }
 
@@ -114,6 +115,7 @@ void fsm_free(struct fsm *f)
     arena_pool_deinit(&f->pool);
     buf_deinit(&f->key);
     buf_deinit(&f->value);
+    buf_deinit(&f->refunded);
     mem_free(f);
 }
 
@@ -405,6 +407,7 @@ void fsm_apply(struct fsm *f, uint64_t index, struct slice entry, struct fsm_res
 
     *ret = (struct fsm_result){.status = 0};
     f->s.applied = index;
+    buf_clear(&f->refunded);
     ret->status = cmd_decode(entry, &f->arena, &c, &ret->err);
     if (ret->status == 0 && (c.type == CMD_SET_TIME || fsm_time_advance(f, &c, ret)) &&
         !fsm_result_recall(f, &c, ret)) {
@@ -434,6 +437,12 @@ struct fsm *fsm_try(const struct fsm *f, const struct cmd *c, struct fsm_result 
 uint64_t fsm_applied(const struct fsm *f)
 {
     return f->s.applied;
+}
+
+const uint64_t *fsm_refunded(const struct fsm *f, size_t *ret_n)
+{
+    *ret_n = f->refunded.n / sizeof(uint64_t);
+    return (const void *)f->refunded.p;
 }
 
 int64_t fsm_now_ms(const struct fsm *f)

@@ -33,6 +33,9 @@ void fsm_apply(struct fsm *f, uint64_t index, struct slice entry, struct fsm_res
 /* What a change of resources would come to: a copy of @f with it, to be freed. @ret as above. */
 struct fsm *fsm_try(const struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 uint64_t fsm_applied(const struct fsm *f);
+/* The first accounts to which the last entry returned money that a job or a child key had taken. */
+#define FSM_REFUNDED_MAX 256
+const uint64_t *fsm_refunded(const struct fsm *f, size_t *ret_n);
 int64_t fsm_now_ms(const struct fsm *f);     /* Ledger time. */
 int64_t fsm_rewound_ms(const struct fsm *f); /* By how much it has been set back in all. */
 uint64_t fsm_hash(

@@ -98,6 +98,7 @@ struct fsm {
     struct arena_pool pool;
     struct arena arena;    /* Of the command being applied. */
     struct buf key, value; /* Scratch of whoever builds a record. */
+    struct buf refunded;   /* See fsm_refunded(). Not state. */
     /* The command being applied, or NULL. The commands that it gives rise to have its client. */
     const struct cmd *applying;
     struct fsm_restore *restore;

@@ -630,6 +630,9 @@ static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms
         at.w.overrun = i128_min(at.w.overrun, at.w.posted);
     }
     ledger_save(f, &at);
+    if (h->back > 0) {
+        buf_add(&f->refunded, &h->account.id, sizeof h->account.id);
+    }
 }
 
 void ledger_correct(struct fsm *f, uint64_t acct, uint32_t wid, i128 more, int64_t from_ms)

@@ -63,6 +63,37 @@ static void test_a_change_by_hand_is_told_at_once(void **state)
     assert_true(kit_view(&b->k, "b").held == 10);
 }
 
+static void test_the_refund_of_a_job_is_told_at_once(void **state)
+{
+    struct bench *b = *state;
+    struct cmd_resource_op op = {
+        .kind = KIND_OBJECT,
+        .name = SLICE("job"),
+        .spec = SLICE("{\"bill\":{\"basis\":\"result\",\"input_tokens\":100,\"requests\":1},"
+                      "\"provider\":\"p\",\"team\":\"t\"}"),
+        .expect_revision = -1};
+    struct cmd end = {.type = CMD_RESOURCES, .resources = {&op, 1}};
+    char job[256];
+
+    bench_commit(b);
+    bench_raise_level(b);
+    (void)snprintf(job, sizeof job,
+                   "{\"job\":{\"at_ms\":%lld,\"holds\":\"%d %llu %u 1000 b\\n\",\"kind\":\"batch\","
+                   "\"team\":\"t\"},\"model\":\"m\",\"provider\":\"p\",\"team\":\"t\"}",
+                   (long long)b->k.t_ms, UNIT_TOKENS, (unsigned long long)b->acct,
+                   kit_view(&b->k, "b").wid);
+    assert_int_equal(kit_put(&b->k, KIND_OBJECT, "job", job), 0);
+    bench_send(b, "n1", 1, bench_item(b, 0, 0, 1000, 1000));
+    bench_turn(b);
+    bench_send(b, "n1", 2, bench_item(b, 1000, 0, 10, 10));
+    bench_turn(b);
+    b->n_replies = 0;
+    assert_int_equal(kit_apply(&b->k, &end), 0);
+    policy_applied(b->p, b->k.index, &end, b->now_ms);
+    assert_int_equal(b->n_replies, 1);
+    assert_true(b->grants[0].left == 900);
+}
+
 static void test_a_change_reaches_a_node_that_opened_an_account_without_credit(void **state)
 {
     struct bench *b = *state;
@@ -556,6 +587,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(test_the_leader_gives_calendars),
         T(test_a_change_by_hand_is_told_at_once),
+        T(test_the_refund_of_a_job_is_told_at_once),
         T(test_a_change_reaches_a_node_that_opened_an_account_without_credit),
         T(test_a_lost_batch_does_not_stall_the_budget),
         T(test_nothing_is_granted_before_the_leader_is_ready),
