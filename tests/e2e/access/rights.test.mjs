@@ -359,3 +359,13 @@ test("the management routes obey each role, and keep a team's admin from another
   assert.equal((await ask(lead, 'PUT', 'users/copy', { team: 'ours', annotations: { 'litellm/id': ids.user_id } })).status, 403);
   assert.deepEqual((await changes()).slice(known.length), []);
 });
+
+// The thread sanitizer reports it if the worker reads that setting from the Raft loop's state.
+test('the login form learns without a token whether self-service is on, also while that changes', async () => {
+  const isOn = async () => (await (await fetch(`http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/oidc`)).json()).self_service;
+  for (const enabled of [true, false, true, false]) {
+    await Promise.all([cluster.admin('PUT', 'settings/self_service', { enabled }), ...Array.from({ length: 20 }, isOn)]);
+    await cluster.caughtUp();
+    assert.equal(await isOn(), enabled);
+  }
+});

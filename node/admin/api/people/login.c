@@ -157,28 +157,35 @@ void login_verify(struct call *c, struct slice token)
 
 /* --- logging in --- */
 
-/* `issuer` is null without single sign-on. `trouble` says why the issuer cannot be used.
- * `self_service` says whether an API key can log in. */
+/* Raft loop: `self_service` says whether an API key can log in. */
+static void login_end_config(struct call *c)
+{
+    struct jsonw *w = CALL_STATE(c, jsonw);
+
+    jsonw_kbool(w, "self_service",
+                self_is_enabled(consensus_fsm(c->api->cfg.consensus), &c->arena, NULL));
+    jsonw_obj_end(w);
+    call_answer(c, 200);
+}
+
+/* `issuer` is null without single sign-on. `trouble` says why the issuer cannot be used. */
 static void login_reply_config(struct call *c)
 {
     const struct oidc *o = c->api->cfg.oidc;
-    struct jsonw w;
+    struct jsonw *w = CALL_STATE_NEW(c, jsonw);
 
-    jsonw_init_obj(&w, &c->out);
-    jsonw_key(&w, "issuer");
+    jsonw_init_obj(w, &c->out);
+    jsonw_key(w, "issuer");
     if (o == NULL) {
-        jsonw_null(&w);
+        jsonw_null(w);
     } else {
-        jsonw_str(&w, oidc_cfg(o)->issuer);
-        jsonw_kstr(&w, "trouble", oidc_last_error(o));
-        jsonw_kstr(&w, "authorization_endpoint", oidc_authorize_url(o));
-        jsonw_kstr(&w, "client_id", oidc_cfg(o)->client_id);
-        jsonw_kstr(&w, "scope", oidc_cfg(o)->scope);
+        jsonw_str(w, oidc_cfg(o)->issuer);
+        jsonw_kstr(w, "trouble", oidc_last_error(o));
+        jsonw_kstr(w, "authorization_endpoint", oidc_authorize_url(o));
+        jsonw_kstr(w, "client_id", oidc_cfg(o)->client_id);
+        jsonw_kstr(w, "scope", oidc_cfg(o)->scope);
     }
-    jsonw_kbool(&w, "self_service",
-                self_is_enabled(consensus_fsm(c->api->cfg.consensus), &c->arena, NULL));
-    jsonw_obj_end(&w);
-    call_reply(c, 200);
+    call_to_raft(c, login_end_config, false);
 }
 
 static struct slice login_seal_refresh(struct call *c, int64_t began_ms, struct slice refresh_token)
