@@ -458,8 +458,8 @@ static void permit_ops_applied(struct permit_policy *p, const struct cmd *c, uin
     }
 }
 
-/* The instances of a limit with `each` are left to the nodes that use them, which report every
- * second. */
+/* The instances of a limit with `each` are left to the nodes that use them, which report a
+ * changed limit within a second. */
 static void permit_resource_applied(struct permit_policy *p, const struct cmd_resource_op *op,
                                     uint64_t now_ms)
 {

@@ -81,6 +81,7 @@ struct permit {
     int64_t cap;         /* What is free above it is to be returned; -1: nothing. */
     int64_t want;        /* Its use, and what the next seconds are expected to add. */
     int64_t said_want, said_R, said_need, said_used; /* In the last report to the leader. */
+    int64_t said_limit;                              /* The limit at that time. */
     int64_t per_s;                                   /* Offered per second, EWMA, in thousandths. */
     int64_t largest, size;                           /* What `wmax` and `least` have been. */
     uint64_t harvested_us, offered_us;

@@ -95,8 +95,8 @@ bool permit_demand_is_idle(const struct permit *p, uint64_t now_us)
 }
 
 /* Whether this share of an instance covers all that the node wants, the leader has been told of its
- * use, and at least half of the limit is left. More than the whole limit is left only after it has
- * been lowered. The use of a short window, or of slots, can stay the same under load. */
+ * use under the present limit, and at least half of that is left. The use of a short window, or of
+ * slots, can stay the same under load. */
 bool permit_demand_is_ample(const struct permit *p)
 {
     const int64_t limit = atomic_load(&p->limit), total = atomic_load(&p->total);
@@ -104,8 +104,8 @@ bool permit_demand_is_ample(const struct permit *p)
 
     return permit_window_ms(p->meter) >= PERMIT_BRIEF_MS && p->cap < 0 && p->want > 0 &&
            p->want <= p->said_want && p->said_want <= total &&
-           permit_demand_used(p) == p->said_used && elsewhere + total <= limit &&
-           elsewhere + atomic_load(&p->free) >= limit / 2 &&
+           permit_demand_used(p) == p->said_used && limit == p->said_limit &&
+           elsewhere + total <= limit && elsewhere + atomic_load(&p->free) >= limit / 2 &&
            permit_key_is_instance(permit_key_of(p));
 }
 
@@ -205,6 +205,7 @@ void permit_demand_report(struct permit *p, struct permit_wish *ret)
     p->said_R = p->R;
     p->said_need = ret->need;
     p->said_used = ret->used;
+    p->said_limit = atomic_load(&p->limit);
     p->news = p->is_polled = false;
 }
 

@@ -244,10 +244,12 @@ static uint64_t join_user(const char *rate, int64_t bound, struct permit_hold *h
 {
     struct cmd budget = {.type = CMD_EACH, .each = {KIND_BUDGET, SLICE("day"), SLICE("ada")}};
     struct cmd limit = {.type = CMD_EACH, .each = {KIND_LIMIT, SLICE("rate"), SLICE("ada")}};
-    struct gov_reserve q = {
-        .provider = SLICE("p"),
-        .model = SLICE("m"),
-        .bound.amount = {[UNIT_USD] = bound, [UNIT_TOKENS] = 1000, [UNIT_REQUESTS] = 1}};
+    struct gov_reserve q = {.provider = SLICE("p"),
+                            .model = SLICE("m"),
+                            .bound.amount = {[UNIT_USD] = bound,
+                                             [UNIT_TOKENS] = 1000,
+                                             [UNIT_OUTPUT_TOKENS] = 100,
+                                             [UNIT_REQUESTS] = 1}};
     struct permit_refusal why;
     struct permit_path limits;
     uint64_t before;
@@ -312,6 +314,15 @@ static void a_small_daily_limit_is_left_to_the_leader(void **state)
     lone_stop(&n, true);
 }
 
+static void a_long_prompt_does_not_take_a_daily_limit_on_output(void **state)
+{
+    struct permit_hold h;
+
+    (void)state;
+    assert_int_equal(join_user(RATE(output_tokens_per_day, 5000), CENT, &h), 0);
+    lone_stop(&n, true);
+}
+
 static void a_large_request_is_left_to_the_leader(void **state)
 {
     struct permit_hold h;
@@ -336,6 +347,7 @@ int main(void)
         TEST(permits_and_credit_come_in_one_commit),
         TEST(the_first_share_covers_the_tokens_of_the_request),
         TEST(a_small_daily_limit_is_left_to_the_leader),
+        TEST(a_long_prompt_does_not_take_a_daily_limit_on_output),
         TEST(a_large_request_is_left_to_the_leader),
     };
 

@@ -593,6 +593,21 @@ static void test_a_lower_limit_reaches_an_ample_share_in_a_crowd(void **state)
     assert_int_equal(usable_of(b, p), 1);
 }
 
+/* Other nodes may have used so much that even a limit above this share leaves it too large. */
+static void test_a_share_is_not_ample_until_it_is_reported_under_a_new_limit(void **state)
+{
+    struct bench *b = *state;
+    struct permit *p;
+
+    arrive_in_a_crowd(b);
+    pass(b, 1);
+    p = adopt_user(b, METER_REQUESTS_DAY, CROWD - 1);
+    assert_true(permit_demand_is_ample(p));
+    atomic_store(&p->elsewhere, 250);
+    atomic_store(&p->limit, 600);
+    assert_false(permit_demand_is_ample(p));
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -611,6 +626,7 @@ int main(void)
         TEST(test_a_node_that_fails_to_join_asks_at_once),
         TEST(test_an_occasional_user_costs_three_reports),
         TEST(test_a_lower_limit_reaches_an_ample_share_in_a_crowd),
+        TEST(test_a_share_is_not_ample_until_it_is_reported_under_a_new_limit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

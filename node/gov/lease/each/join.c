@@ -200,12 +200,14 @@ static bool join_is_likely_to_pass(const struct permit_path *limits, const struc
 {
     for (size_t i = 0; i < limits->n; i++) {
         const struct permit *p = limits->permits[i];
-        const i128 amount = bound->amount[permit_unit(p->meter)];
+        const enum unit unit = permit_unit(p->meter);
+        /* The command has one amount, which sizes the first share of every limit on tokens. */
+        const i128 asked = bound->amount[unit == UNIT_REQUESTS ? unit : UNIT_TOKENS];
         const int requests =
             permit_window_ms(p->meter) > JOIN_LONG_WINDOW_MS ? JOIN_REQUESTS_MIN : 1;
 
-        if (amount >
-            (gov_join_is_new(p) ? atomic_load(&p->limit) / requests : atomic_load(&p->free))) {
+        if (gov_join_is_new(p) ? asked > atomic_load(&p->limit) / requests
+                               : bound->amount[unit] > atomic_load(&p->free)) {
             return false;
         }
     }
