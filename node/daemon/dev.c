@@ -250,7 +250,7 @@ const char *dev_config_file(const struct dev *d)
     return d->file;
 }
 
-/* Output may be kept in a log, so it has the token only if no other machine can use it. */
+/* Output may be kept in a log, so it has the token only while the admin port is on loopback. */
 void dev_prepare_login(struct dev *d, const struct config *c)
 {
     char host[256], text[1024];
