@@ -1,5 +1,6 @@
 /* Recorded requests and the verdicts of judge models. The requests that evaluations build from
  * them must be valid JSON, and so must numeric scores. */
+#include "base/body/jsonscan.h"
 #include "base/check.h"
 #include "node/endpoints/observability/span_prompt.h"
 #include "node/telemetry/evals/sample.h"
@@ -37,6 +38,26 @@ static void check_span(struct slice text, struct arena *a)
     (void)readable_contains(text, r.output_preview, READABLE_ANY_CASE);
 }
 
+/* A preview from the index is empty, or what the whole text gives. */
+static void check_preview(struct slice text, struct arena *a)
+{
+    struct jsonscan *s = jsonscan_new(NULL, 0, NULL, 0, NULL, 0);
+    struct row r = {.kind = ROW_REQUEST, .input = text};
+    struct preview space;
+    struct chunkq body;
+
+    chunkq_init(&body);
+    chunkq_add_copy(&body, text.p, text.n);
+    if (jsonscan_feed(s, text.p, text.n) == 0 && jsonscan_end(s) == 0) {
+        const struct slice quick = preview_of_request(jsonscan_body(s, &body, NULL, NULL), a);
+
+        preview_set(&r, &space);
+        ASSERT(quick.n == 0 || slice_eq(quick, r.input_preview));
+    }
+    chunkq_deinit(&body);
+    jsonscan_free(s);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct slice text =
@@ -47,6 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 
     arena_init(&a, NULL);
     check_span(text, &a);
+    check_preview(text, &a);
     check_json(sample_run(&a, prompt, text).body);
     check_json(sample_run(&a, model, text).body);
     for (unsigned type = 0; EVALUATOR_CALLS_MODEL(type); type++) {

@@ -222,6 +222,11 @@ static void fingerprint_add_blocks(struct fingerprint *f, struct body v,
     struct body_iter it;
 
     if (body_type(v) == BODY_ARRAY) {
+        /* These are not remembered, so a part of them would be parsed in vain. */
+        if (f->parsed_bytes_max < SIZE_MAX &&
+            f->parsed_bytes + body_size(v) > f->parsed_bytes_max) {
+            f->out.full = true;
+        }
         for (body_iter_init(&it, v); !f->out.full && body_next(&it);) {
             fingerprint_add_block(f, it.value, section);
         }

@@ -172,6 +172,70 @@ static void skimming_skips_only_the_middle_of_long_strings(void **state)
     mem_free(memo);
 }
 
+/* Writes tool calls whose results differ in their size and in how many tokens a byte takes. */
+static void write_tool_calls(struct buf *json)
+{
+    static const char *const words[] = {"plain words ", "x[3]=(y<<2);\\n",
+                                        "\xe6\x96\x87\xe5\xad\x97"};
+
+    buf_printf(json, "{\"model\":\"m\",\"messages\":[{\"role\":\"user\",\"content\":\"Go on\"}");
+    for (int i = 0; i < 60; i++) {
+        buf_printf(json,
+                   ",{\"role\":\"assistant\",\"tool_calls\":[{\"id\":\"c%d\",\"type\":\"function\","
+                   "\"function\":{\"name\":\"tool%d\",\"arguments\":\"{}\"}}]},"
+                   "{\"role\":\"tool\",\"tool_call_id\":\"c%d\",\"content\":\"",
+                   i, i % 7, i);
+        for (int k = 0; k < 100 + 10 * i; k++) {
+            buf_add_slice(json, slice_str(words[i % 3]));
+        }
+        buf_printf(json, "\"}");
+    }
+    buf_printf(json, "]}");
+}
+
+static void a_skimmed_outline_equals_that_of_the_whole_text(void **state)
+{
+    struct fingerprint_request q = {.dialect = DIALECT_OPENAI, .memo = body_memo_new()};
+    struct chat_scan *scan = chat_scan_new(q.dialect);
+    const struct outline_piece *expected, *got;
+    const struct chat_facts *facts;
+    struct outline whole, skimmed;
+    size_t n_expected, n;
+    struct chunkq bytes;
+    struct turn *none;
+    struct buf json;
+
+    (void)state;
+    buf_init(&json, 1u << 20);
+    write_tool_calls(&json);
+    assert_int_equal(chat_scan_feed(scan, json.p, json.n), 0);
+    assert_int_equal(chat_scan_end(scan, &facts), 0);
+    chunkq_init(&bytes);
+    chunkq_add_copy(&bytes, json.p, json.n);
+    mem_free(fingerprint_make(&q, body_of_text(buf_slice(&json)), &whole));
+    expected = outline_pieces(&whole, &n_expected);
+    assert_true(n_expected > 120);
+    q.only_outline = true;
+    for (int turn = 0; turn < 2; turn++) { /* The second may parse nothing, so it uses the memo. */
+        assert_true(
+            fingerprint_try(&q, chat_body(scan, &bytes), turn == 0 ? json.n : 0, &none, &skimmed));
+        got = outline_pieces(&skimmed, &n);
+        assert_int_equal(n, n_expected);
+        for (size_t i = 0; i < n; i++) {
+            assert_int_equal(got[i].tokens, expected[i].tokens);
+            assert_int_equal(got[i].kind, expected[i].kind);
+            assert_int_equal(got[i].name, expected[i].name);
+            assert_int_equal(got[i].id, expected[i].id);
+        }
+        outline_deinit(&skimmed);
+    }
+    outline_deinit(&whole);
+    chunkq_deinit(&bytes);
+    chat_scan_free(scan);
+    buf_deinit(&json);
+    mem_free(q.memo);
+}
+
 static void every_byte_of_a_message_counts_and_its_chunks_do_not(void **state)
 {
     static const int lengths[] = {12, 18, 19, 100, 8178, 8300};
@@ -375,6 +439,7 @@ int main(void)
         cmocka_unit_test(only_the_prompt_and_the_team_make_a_difference),
         cmocka_unit_test(a_long_conversation_is_read_only_once),
         cmocka_unit_test(skimming_skips_only_the_middle_of_long_strings),
+        cmocka_unit_test(a_skimmed_outline_equals_that_of_the_whole_text),
         cmocka_unit_test(every_byte_of_a_message_counts_and_its_chunks_do_not),
         cmocka_unit_test(only_a_turn_that_could_have_hit_is_a_miss),
         cmocka_unit_test(a_difference_is_the_gateways_if_its_rules_have_changed),

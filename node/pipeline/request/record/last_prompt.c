@@ -179,7 +179,9 @@ void last_prompt_note(struct req *r)
 
 void last_prompt_note_preview(struct req *r)
 {
-    if (r->log.with_content && r->log.input_preview.p == NULL && body_is_bulky(req_body(r)) &&
+    /* A longer body is cut in its row, and the preview then shows what is left. */
+    if (r->log.with_content && r->log.input_preview.p == NULL &&
+        r->body.data.n_bytes <= ROW_LONG_TEXT_BYTES_MAX && body_is_bulky(req_body(r)) &&
         view_feature_level(r->view) >= PREVIEW_LEVEL) {
         r->log.input_preview = preview_of_request(req_body(r), r->arena);
     }

@@ -86,10 +86,8 @@ static bool row_content(struct req *r, struct row *row)
     record_policy_find(r, r->arena, &policy);
     row_set_output(row, &r->log.output, &policy.withhold, r->arena);
     row->flags |= ROW_LONG;
-    if (n <= ROW_LONG_TEXT_BYTES_MAX) { /* A longer body is cut. */
-        last_prompt_note_preview(r);
-        row->input_preview = r->log.input_preview;
-    }
+    last_prompt_note_preview(r);
+    row->input_preview = r->log.input_preview;
     if (n > ROW_TEXT_BYTES_MAX && n <= ROW_LONG_TEXT_BYTES_MAX) {
         return true;
     }
