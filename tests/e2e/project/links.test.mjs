@@ -1,5 +1,4 @@
-// Checks the relative links and anchors of every tracked Markdown file, that the manual's index is complete, and that the
-// manual stays short.
+// Checks the relative links and anchors of every tracked Markdown file, and that the manual's index is complete.
 import assert from 'node:assert';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
