@@ -142,17 +142,17 @@ struct req_log {
     uint64_t saved_pusd, saved_markup_pusd; /* As in a row. */
     bool cache_hit;                         /* The response came from the response cache. */
     bool is_hashed;
-    /* Time spent waiting for providers, which does not count as overhead. */
-    uint64_t upstream_us;
-    uint64_t sent_us;  /* The start of such a time that has not been added yet, or 0. */
-    uint64_t work_us;  /* Time spent borrowed. Whoever sets @upstream_us resets it. */
     bool with_content; /* The body and @output are stored too. */
     bool is_own_list;  /* See ROW_OWN_LIST. */
+    bool only_errors;  /* The request is routine, and is logged only if it fails. */
+    /* Time spent waiting for providers, which does not count as overhead. */
+    uint64_t upstream_us;
+    uint64_t sent_us; /* The start of such a time that has not been added yet, or 0. */
+    uint64_t work_us; /* Time spent borrowed. Whoever sets @upstream_us resets it. */
     struct req_output output;
     struct slice input_preview; /* As in a row; NULL until it has been looked for. */
     struct slice tools;      /* The names of the tools that the response calls, as a JSON array. */
     struct slice rpc_method; /* The method of a remote procedure call that is not a model call. */
-    bool only_errors;        /* The request is routine, and is logged only if it fails. */
 };
 
 struct req {
@@ -180,9 +180,9 @@ struct req {
     struct req_caller caller;
     struct view_path budgets;  /* The caller's budgets; later, those of the latest attempt. */
     struct each_skip *skipped; /* Rules with `each` whose instances it did not wait for. */
-    bool budgets_found;
     struct permit_path limits; /* The rate limits of the latest attempt. */
-    bool has_own_headers;      /* There may be an x-quorate-* header; saves lookups if not. */
+    bool budgets_found;
+    bool has_own_headers; /* There may be an x-quorate-* header; saves lookups if not. */
     struct req_body body;
     uint64_t timeout_ms; /* The client's limit for the whole request; 0 if none. */
     struct timer deadline;
