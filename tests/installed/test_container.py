@@ -39,7 +39,9 @@ def chat(port, key):
 
 
 def containers():
-    return run("podman", "ps", "--all", "--quiet", "--filter", "name=quorate").split()
+    """The demo's container has no name of ours, but all run one of our images."""
+    lines = run("podman", "ps", "--all", "--format", "{{.ID}} {{.Image}}").splitlines()
+    return [line.split()[0] for line in lines if "quorate" in line]
 
 
 class ContainerTest(unittest.TestCase):
