@@ -4,11 +4,13 @@
  *
  *   no slot, an old window --> a slot that was never current, retired: it goes back whole
  *   no slot, this window ----> the account is active: the next SYNC asks, its reply says G
+ *   no slot, only a claim ---> like an old window: the customer became idle during a fence
  *
  * A state that lags may still show what has gone back long ago: it counts when it has applied the
  * last SYNC whose answer we know. */
 #include "base/check.h"
 #include "node/gov/lease/manager.h"
+#include "raft/state/credit/credit.h"
 
 #define LOST_LEASES_A_TICK 256
 
@@ -50,6 +52,33 @@ static void lost_lease(struct gov *g, uint64_t acct, uint32_t wid, const struct 
     lease_activate(g, a);
 }
 
+/* Without a report, the customer's released credit would stay unproved until the next REGISTER. */
+static void lost_claims(struct gov *g, struct fsm *f)
+{
+    struct account_node l;
+    struct account_view v;
+    struct slice name;
+
+    for (unsigned i = 0; i < LOST_LEASES_A_TICK; i++) {
+        if (!credit_claim_next(f, slice_str(g->name), g->meta.registered, &g->lost_claim, &name,
+                               &l)) {
+            g->lost_claim = 0;
+            return;
+        }
+        if (fsm_account_by_budget(f, name, &v) == 0) {
+            struct gacct *a;
+
+            v.acct = g->lost_claim;
+            a = view_builder_acct_ref(g->builder, &v);
+            if (list_empty(&a->slots)) {
+                lost_reopen(g, a, v.wid, &l);
+                lease_activate(g, a);
+            }
+            gacct_unref(a);
+        }
+    }
+}
+
 void lost_look(struct gov *g)
 {
     const struct slice name = slice_str(g->name);
@@ -60,6 +89,9 @@ void lost_look(struct gov *g)
 
     if (m == NULL || m->inc != g->meta.registered || m->fenced || m->seq < g->told_seq) {
         return;
+    }
+    if (m->resumes > 0 && m->resumes == g->resumes) { /* No earlier reply can open a slot now. */
+        lost_claims(g, f);
     }
     for (unsigned i = 0; i < LOST_LEASES_A_TICK; i++) {
         if (!fsm_lease_next(f, name, m->inc, &g->lost_acct, &g->lost_wid, first, &l)) {

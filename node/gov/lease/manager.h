@@ -115,8 +115,8 @@ struct gov {
     i128 typical[UNIT_N_]; /* Bounds of late. */
     char *standing_at;     /* The budget looked at last; NULL: none. */
 
-    /* lost.c: the lease that was looked at last. */
-    uint64_t lost_acct;
+    /* lost.c: the lease and the claim that were looked at last. */
+    uint64_t lost_acct, lost_claim;
     uint32_t lost_wid;
 
     /* sizes.c */

@@ -364,6 +364,32 @@ bool credit_claim_prove(struct fsm *f, uint32_t node, uint32_t inc, const struct
     return true;
 }
 
+bool credit_claim_next(struct fsm *f, struct slice node, uint32_t inc, uint64_t *acct,
+                       struct slice *ret_name, struct account_node *ret)
+{
+    const struct fsm_member *m = fsm_member_find(f, node);
+    const struct table_rec *rec =
+        m != NULL ? table_next(&f->tables[FSM_T_CREDIT], claim_key(f, m->node, inc, *acct), false)
+                  : NULL;
+    struct claim c;
+
+    if (rec == NULL || table_key(rec).p[0] != 'd' ||
+        claim_read(table_key(rec), table_value(rec), &c) != 0 || c.node != m->node ||
+        c.inc != inc || c.granted == 0) {
+        return false;
+    }
+    *acct = c.acct;
+    *ret_name = c.name;
+    *ret = (struct account_node){.node = m->pub.name,
+                                 .inc = inc,
+                                 .G = c.granted,
+                                 .S = c.settled,
+                                 .R = c.granted - c.most,
+                                 .O = c.over,
+                                 .revoked = c.most - c.settled};
+    return true;
+}
+
 static bool claim_first(struct fsm *f, uint32_t node, struct claim *ret)
 {
     return claim_of(f, table_next(&f->tables[FSM_T_CREDIT], claim_key(f, node, 0, 0), true), ret) &&
