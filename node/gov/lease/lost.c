@@ -4,7 +4,7 @@
  *
  *   no slot, an old window --> a slot that was never current, retired: it goes back whole
  *   no slot, this window ----> the account is active: the next SYNC asks, its reply says G
- *   no slot, only a claim ---> like an old window: the customer became idle during a fence
+ *   no slot, only a claim ---> like an old window: the account got a new number during a fence
  *
  * A state that lags may still show what has gone back long ago: it counts when it has applied the
  * last SYNC whose answer we know. */

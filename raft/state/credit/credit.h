@@ -95,9 +95,9 @@ bool credit_month_known(const struct fsm *f, uint32_t *ret_month, int64_t *ret_e
  * was restored, or 0 if credit is not suspended. */
 int64_t credit_suspended_ms(const struct fsm *f);
 
-/* Finds the next revoked lease of @node's incarnation @inc whose customer has become idle, and
- * whose use is not yet proved. It is after the account number *@acct, which it replaces. @ret_name
- * is the account's name, and lasts until the state changes. */
+/* Finds the next revoked lease of @node's incarnation @inc whose account has got a new number,
+ * and whose use is not yet proved. Its old number follows *@acct, and replaces that. @ret_name is
+ * the account's name, and lasts until the state changes. */
 bool credit_claim_next(struct fsm *f, struct slice node, uint32_t inc, uint64_t *acct,
                        struct slice *ret_name, struct account_node *ret);
 

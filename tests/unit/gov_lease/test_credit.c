@@ -168,6 +168,46 @@ static void and_a_small_share_of_the_balance_after_a_large_one(void **state)
     assert_true(withheld_after(12 * LONE_USD) <= 4 * LONE_USD);
 }
 
+static bool has_nothing_released(struct lone *l)
+{
+    struct credit_account a;
+
+    assert_true(credit_account_find(l->kit.f, SLICE("wallet/ada"), &a));
+    return a.released == 0;
+}
+
+static bool is_idle(void)
+{
+    return !fsm_get(n.kit.f, KIND_BUDGET, SLICE("wallet/ada"), NULL);
+}
+
+/* The node is cut off from before the grant until the customer has been idle and come back. */
+static void a_released_lease_that_the_node_never_heard_of_is_proved_unused(void **state)
+{
+    struct cmd_open_item item = {KIND_BUDGET, SLICE("wallet"), SLICE("ada"), true, LONE_USD};
+    struct cmd come_back = {.type = CMD_EACH, .each = {KIND_BUDGET, item.name, item.value}};
+    struct cmd open = {.type = CMD_OPEN, .team = SLICE("t"), .open = {.node = SLICE("n1")}};
+
+    (void)state;
+    n.resumes = true;
+    lone_start(&n);
+    open.open.inc = n.gov->meta.registered;
+    open.open.items = &item;
+    open.open.n = 1;
+    assert_int_equal(kit_apply(&n.kit, &open), 0);
+    lone_fence(&n);
+    for (int s = 0; s < 7200 && (!is_idle() || has_nothing_released(&n)); s++) {
+        n.kit.t_ms += 1000;
+        assert_int_equal(kit_apply(&n.kit, &(struct cmd){.type = CMD_TICK, .jump_ok = true}), 0);
+    }
+    assert_true(is_idle());
+    assert_int_equal(kit_apply(&n.kit, &come_back), 0);
+    assert_false(has_nothing_released(&n));
+    lone_run(&n, has_nothing_released);
+    assert_int_equal(n.n_registers, 1);
+    lone_stop(&n, true);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -178,6 +218,7 @@ int main(void)
         TEST(the_journal_bills_what_the_ledger_has_not_heard_of),
         TEST(a_crash_withholds_a_few_small_bounds),
         TEST(and_a_small_share_of_the_balance_after_a_large_one),
+        TEST(a_released_lease_that_the_node_never_heard_of_is_proved_unused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
