@@ -92,7 +92,6 @@ async function startProvider(t, trace, teams) {
       setTimeout(() => response.setHeader('content-type', 'application/json').end(body), output * MS_PER_TOKEN / SPEED);
     });
   });
-  server.keepAliveTimeout = 0;
   await once(server.listen({ port: 0, host: '127.0.0.1', backlog: 4096 }), 'listening');
   t.after(() => { server.close(); server.closeAllConnections(); });
   return `http://127.0.0.1:${server.address().port}`;

@@ -1,5 +1,6 @@
 // A real cluster on loopback: its own folder, certificates, free ports; nodes can be killed and started again.
 import { execFile, execFileSync, spawn } from 'node:child_process';
+import { subscribe } from 'node:diagnostics_channel';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -18,6 +19,10 @@ const ctl = process.env.QUORATECTL ?? path.join(root, 'build/dev/bin/quoratectl'
 // A cloud's metadata service is never asked by a test: one that wants it says where its own is.
 const nowhere = '127.0.0.1:21999';
 const identities = { AWS_EC2_METADATA_SERVICE_ENDPOINT: `http://${nowhere}`, GCE_METADATA_HOST: nowhere, AZURE_POD_IDENTITY_AUTHORITY_HOST: `http://${nowhere}` };
+
+// Node closes an idle connection after five seconds. A test that is busy then does so with a request unread, and too late for
+// a node to send it again. So every mock in a test's process keeps its connections, as real providers do.
+subscribe('http.server.request.start', ({ server }) => { server.keepAliveTimeout = 0; });
 
 export { binary, freePorts };
 

@@ -51,7 +51,6 @@ export async function protect(t, as, inner) {
     q.headers['x-account'] = account;
     return inner.http.emit('request', q, r);
   });
-  front.keepAliveTimeout = 600000; // A call that meets a closing connection is not sent again.
   const url = `http://127.0.0.1:${await listen(t, front)}/mcp`;
   as.resources.push(url);
   return url;

@@ -37,7 +37,6 @@ class Server {
       this.log.push(request);
       if (!this.intercept?.(request, res)) await this.#serve(request, res);
     });
-    this.http.keepAliveTimeout = 600000;
   }
 
   calls(method = 'tools/call') { return this.log.filter((r) => r.body?.method === method); }
@@ -200,7 +199,6 @@ export async function balancer(t, cluster, { key, before, beforeModel } = {}) {
     res.on('close', () => out.destroy());
     out.end(body);
   });
-  front.keepAliveTimeout = 600000; // A busy client would reuse a connection just as it is closed.
   await new Promise((ok) => { front.listen(0, '127.0.0.1', ok); });
   t.after(() => { front.closeAllConnections(); front.close(); });
   return { url: `http://127.0.0.1:${front.address().port}` };
