@@ -146,6 +146,7 @@ static struct sync_grant lone_answer(const struct sync_item *it, uint32_t inc)
 {
     struct account_node node = {0};
     struct account_view v = {0};
+    int64_t win_left_ms = -1;
     uint32_t flags;
     bool current;
 
@@ -157,13 +158,16 @@ static struct sync_grant lone_answer(const struct sync_item *it, uint32_t inc)
     flags = it->need > 0 && v.posted + v.presumed + v.held >= v.limit ? SYNC_EXHAUSTED : 0;
     (void)fsm_lease(lone->kit.f, it->acct, current ? v.wid : it->wid, SLICE("n1"), inc, &node);
     flags |= node.revoked > 0 ? SYNC_REVOKED : 0u;
+    if (lone->tells_window_end && v.ends_at_ms != 0) {
+        win_left_ms = v.ends_at_ms - fsm_now_ms(lone->kit.f);
+    }
     return (struct sync_grant){.acct = it->acct,
                                .wid = current ? v.wid : it->wid,
                                .G = node.G,
                                .flags = current ? flags : SYNC_ROLLED,
                                .left = v.limit - v.posted - v.presumed,
                                .limit = v.limit,
-                               .win_left_ms = -1};
+                               .win_left_ms = win_left_ms};
 }
 
 int consensus_sync(struct consensus *c, const struct sync_req *r)

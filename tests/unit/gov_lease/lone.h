@@ -28,6 +28,8 @@ struct lone {
     bool resumes;   /* A fenced node's SYNC is applied; otherwise the fence counts as final. */
     bool no_quorum; /* Commands fail with Q_ENOQUORUM. */
     bool cut_off;   /* The next command is applied, its answer is lost, and then no_quorum. */
+    /* Grants say when their window ends; otherwise they say that it never does. */
+    bool tells_window_end;
     /* What this node has applied, while it lags behind the cluster; NULL: everything. */
     struct fsm *behind;
     i128 grant_max;

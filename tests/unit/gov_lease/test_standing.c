@@ -69,19 +69,16 @@ static void test_the_first_request_of_a_cold_key_waits_for_nobody(void **state)
 /* The first request of a window is no other. */
 static void test_a_new_window_begins_with_it(void **state)
 {
-    struct cmd tick = {.type = CMD_TICK, .jump_ok = true};
-    struct gacct *a;
     uint32_t wid;
 
     (void)state;
     assert_int_equal(kit_put(&n.kit, KIND_BUDGET, "c", KEY_BUDGET("100")), 0);
+    n.tells_window_end = true;
     lone_start(&n);
     wait_a_few_syncs();
     wid = kit_view(&n.kit, "c").wid;
-    n.kit.t_ms += 3600 * 1000;
-    assert_int_equal(kit_apply(&n.kit, &tick), 0);
-    a = view_builder_acct(n.gov->builder, kit_view(&n.kit, "c").acct);
-    atomic_store(&atomic_load(&a->cur)->deadline_us, 1); /* By this node's clock it is over too. */
+    lone_pass_hour(&n);
+    lone_skip(3600 * 1000); /* By this node's clock it is over too. */
     wait_a_few_syncs();
     assert_int_equal(kit_view(&n.kit, "c").wid, wid + 1);
     assert_true(kit_view(&n.kit, "c").held > 0);
