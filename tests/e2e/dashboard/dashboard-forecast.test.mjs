@@ -99,4 +99,28 @@ test('forecasts before saving', { skip: !BROWSER && browserMissing, timeout: 500
     await p.sees('Budget calls saved');
     assert.equal(Number((await cluster.admin('GET', 'budgets/calls')).spec.limit), 7);
   });
+
+  await t.test('saving cancels the previews, which would conflict with the saved change', async () => {
+    const previews = [/\/replay\?/, /\/apply\?dry_run/];
+    await cluster.apply({ kind: 'limit', name: 'key-ci', spec: { match: { key: 'ci' }, requests_per_minute: 5 } });
+    await p.go('keys/ci');
+    await p.sees('5 requests per minute');
+    await p.press('Change budget and limits');
+    await Promise.all([p.tab.waitForResponse(previews[0]), fill('Requests per minute', '')]);
+    const held = [];
+    for (const url of previews) await p.tab.route(url, (route) => held.push(route), { times: 1 });
+    await p.tab.getByRole('combobox', { name: 'Budget resets' }).selectOption('week');
+    await cluster.until('both previews are sent', async () => held.length === previews.length);
+    const ended = held.map((route) => route.request().response());
+    // The previews reach the node after the change, and while the dialog still waits for its response.
+    await p.tab.route(/\/apply$/, async (save) => {
+      const response = await save.fetch();
+      await Promise.all([...held.map((route) => route.continue()), ...ended]);
+      await save.fulfill({ response });
+    }, { times: 1 });
+    await p.press('Save');
+    await p.sees('Budget and limits saved');
+    assert.deepEqual((await Promise.all(ended)).map((response) => response?.status()), [undefined, undefined]);
+    await check('saved-during-forecast');
+  });
 });

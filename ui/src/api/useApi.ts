@@ -15,6 +15,8 @@ export interface Remote<T> {
 export interface Polling {
   // Milliseconds between refreshes, or 0 to load again only after a change.
   every?: number;
+  // Cancels a running request, and keeps the data. It loads again when the pause ends.
+  isPaused?: boolean;
 }
 
 type Loader<T> = (signal: AbortSignal, isPoll: boolean) => Promise<Remote<T> | undefined>;
@@ -32,14 +34,14 @@ export const asApiError = (error: unknown): ApiError =>
   (error instanceof ApiError ? error : new ApiError(0, 'unknown', messageOf(error)));
 
 // A new `key` discards the data and loads again; null loads nothing. `load` may return undefined to change nothing.
-export function useRemote<T>(key: string | null, load: Loader<T>, { every = 5000 }: Polling = {}): Remote<T> {
+export function useRemote<T>(key: string | null, load: Loader<T>, { every = 5000, isPaused }: Polling = {}): Remote<T> {
   const [state, setState] = useState<Remote<T> & { key: string }>();
   const latest = useRef(load);
   latest.current = load;
 
   // A layout effect sends the request before the browser draws the screen, so that both happen at once.
   useLayoutEffect(() => {
-    if (key === null) return undefined;
+    if (key === null || isPaused) return undefined;
     let running = new AbortController();
     let timer = 0;
     let due = false;
@@ -70,7 +72,7 @@ export function useRemote<T>(key: string | null, load: Loader<T>, { every = 5000
       unsubscribe();
       document.removeEventListener('visibilitychange', resume);
     };
-  }, [key, every]);
+  }, [key, every, isPaused]);
 
   return state?.key === key ? state : NOTHING;
 }

@@ -1,4 +1,4 @@
-import { FormEvent, ReactNode, useState } from 'react';
+import { createContext, FormEvent, ReactNode, useContext, useState } from 'react';
 import { messageOf } from '../../api';
 import { Button } from '../Button';
 import { Notice } from '../feedback';
@@ -13,6 +13,11 @@ export interface FormProps {
   onCancel?(): void;
   children?: ReactNode;
 }
+
+const Submitting = createContext(false);
+
+// A preview inside a form stops meanwhile, or it could reach the node after the change and conflict with it.
+export const useIsSubmitting = (): boolean => useContext(Submitting);
 
 export function Form({ button, danger, disabled, onSubmit, onCancel, children }: FormProps): JSX.Element {
   const [busy, setBusy] = useState(false);
@@ -35,7 +40,7 @@ export function Form({ button, danger, disabled, onSubmit, onCancel, children }:
   return (
     <form className="stack" onSubmit={submit}>
       <FieldErrorContext.Provider value={typeof error === 'string' ? undefined : error}>
-        {children}
+        <Submitting.Provider value={busy}>{children}</Submitting.Provider>
       </FieldErrorContext.Provider>
       {typeof error === 'string' && error && <Notice tone="bad">{error}</Notice>}
       <div className="row form-buttons">

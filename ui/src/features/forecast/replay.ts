@@ -1,6 +1,7 @@
 // Has a node replay recorded requests under a proposed change, and follows its progress.
 import { useEffect, useState } from 'react';
 import { apiPath, messageOf, send } from '../../api';
+import { useIsSubmitting } from '../../design';
 
 export interface Affected {
   requests: number;
@@ -59,13 +60,15 @@ async function follow(response: Response, update: (line: Replay) => void): Promi
 // `change` is the body of `POST apply`. Unmounting closes the connection, which cancels the replay on the node.
 export function useReplay(change: string, since: string): Replay {
   const [replay, setReplay] = useState<Replay>({});
+  const isSubmitting = useIsSubmitting();
   useEffect(() => {
+    if (isSubmitting) return undefined;
     const running = new AbortController();
     const update = (line: Replay): void => { if (!running.signal.aborted) setReplay(line); };
     send('POST', apiPath(['replay'], { since }), change, { signal: running.signal })
       .then((response) => follow(response, update))
       .catch((error: unknown) => update({ error: { message: messageOf(error) } }));
     return () => running.abort();
-  }, [change, since]);
+  }, [change, since, isSubmitting]);
   return replay;
 }

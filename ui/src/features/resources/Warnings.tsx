@@ -1,6 +1,6 @@
 // What will not work as the author of a resource expects, for the resource's own page or a change of it.
 import { call, useApi, useRemote } from '../../api';
-import { Notice } from '../../design';
+import { Notice, useIsSubmitting } from '../../design';
 import { described } from './editor/context';
 import { warningSentence } from './editor/help';
 import { resourcePath } from './editor/requests';
@@ -18,6 +18,7 @@ export function Warnings({ kind, name }: { kind: string; name: string }): JSX.El
 // Previews the body of `POST apply` that `changeOf` returns, again whenever `id` changes.
 export function BudgetWarnings({ id, changeOf }: { id: string; changeOf(): object | Promise<object> }): JSX.Element {
   const { data } = useRemote<{ warnings?: string[] }>(`budget warnings ${id}`,
-    async (signal) => ({ data: await call('POST', 'apply?dry_run=true', await changeOf(), { signal }) }), { every: 0 });
+    async (signal) => ({ data: await call('POST', 'apply?dry_run=true', await changeOf(), { signal }) }),
+    { every: 0, isPaused: useIsSubmitting() });
   return <>{data?.warnings?.map((text) => <Warning key={text} kind="budget" text={text} />)}</>;
 }
