@@ -117,7 +117,7 @@ test('forecasts before saving', { skip: !BROWSER && browserMissing, timeout: 500
       const response = await save.fetch();
       await Promise.all([...held.map((route) => route.continue()), ...ended]);
       await save.fulfill({ response });
-    }, { times: 1 });
+    });
     await p.press('Save');
     await p.sees('Budget and limits saved');
     assert.deepEqual((await Promise.all(ended)).map((response) => response?.status()), [undefined, undefined]);
