@@ -217,14 +217,8 @@ int consensus_permit(struct consensus *c, const struct permit_ask *a)
 
 /* --- turning --- */
 
-static void lone_deliver(struct lone *n)
+static void lone_deliver_replies(struct lone *n)
 {
-    while (!list_empty(&n->submits)) {
-        struct submit *s = LIST_FIRST(&n->submits, struct submit, link);
-        list_remove(&s->link);
-        s->cb(s);
-        gov_on_applied(n->gov);
-    }
     while (!list_empty(&n->replies)) {
         struct lone_reply *r = LIST_FIRST(&n->replies, struct lone_reply, link);
         list_remove(&r->link);
@@ -233,6 +227,17 @@ static void lone_deliver(struct lone *n)
         arena_deinit(&r->arena);
         mem_free(r);
     }
+}
+
+static void lone_deliver(struct lone *n)
+{
+    while (!list_empty(&n->submits)) {
+        struct submit *s = LIST_FIRST(&n->submits, struct submit, link);
+        list_remove(&s->link);
+        s->cb(s);
+        gov_on_applied(n->gov);
+    }
+    lone_deliver_replies(n);
 }
 
 static void lone_on_drive(struct timer *t)
@@ -255,6 +260,7 @@ void lone_run(struct lone *n, bool (*until)(struct lone *n))
     n->turns_left = 20000;
     timer_start(&n->driver, 0);
     loop_run(n->loop);
+    lone_deliver_replies(n); /* The rest of the last turn may have sent a SYNC. */
 }
 
 static bool lone_is_ready(struct lone *n)

@@ -62,7 +62,7 @@ void lone_deinit(struct lone *n);
 void lone_start(struct lone *n);
 void lone_begin(struct lone *n); /* Is not ready yet. */
 void lone_stop(struct lone *n, bool gracefully);
-/* Turns the loop until @until. */
+/* Turns the loop until @until. No reply is on its way afterwards. */
 void lone_run(struct lone *n, bool (*until)(struct lone *n));
 /* A reservation of @usd pico-dollars by that worker; its end is in n_open/open or n_refused. Gives
  * the pending one. */
