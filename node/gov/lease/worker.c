@@ -411,11 +411,13 @@ static void worker_park(struct reservation *r, const struct gov_reserve *q)
 {
     struct gov_worker *w = r->worker;
     const uint64_t park_ms = worker_within_timeout(q, q->park_ms);
-    const uint64_t ms = worker_waits_in_vain(w, r) ? 0 : park_ms;
+    /* One look decides both waits, because the leader's answer could expire between two. */
+    const bool is_spent = worker_spent(w, r) != NULL;
+    const uint64_t ms = is_spent || worker_waits_in_vain(w, r) ? 0 : park_ms;
 
     r->step = RESERVATION_PARKED;
     r->parked_us = clock_mono_us(w->shared->clock);
-    r->reprieve_ms = worker_spent(w, r) != NULL ? park_ms : 0;
+    r->reprieve_ms = is_spent ? park_ms : 0;
     r->is_unanswered = false;
     r->give_up_us = park_ms > 0 && w->n_parked < PARKED_MAX
                         ? r->parked_us + worker_within_timeout(q, gov_leader_wait_ms(w)) * 1000

@@ -63,7 +63,7 @@ static bool worker_is_alone(struct gov_worker *w, const struct reservation *r)
 
 bool worker_waits_in_vain(struct gov_worker *w, struct reservation *r)
 {
-    return worker_spent(w, r) != NULL || w->n_parked >= PARKED_MAX || gov_disk_stalled(w) ||
+    return w->n_parked >= PARKED_MAX || gov_disk_stalled(w) ||
            (!overdraft_await(r) && worker_is_alone(w, r));
 }
 

@@ -6,7 +6,8 @@
 
 /* The budget that refuses it for good; NULL: none does. */
 const struct view_budget *worker_spent(struct gov_worker *w, const struct reservation *r);
-/* Whether @r, which is about to be parked, may as well be refused at once. */
+/* Whether @r, which is about to be parked under budgets that are not spent, may as well be refused
+ * at once. */
 bool worker_waits_in_vain(struct gov_worker *w, struct reservation *r);
 /* Whether the leader cannot lend what @r lacks, and still answers. Only then is the money really
  * held. A reply about the old account of a missing child says nothing about its credit. */

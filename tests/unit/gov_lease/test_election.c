@@ -99,6 +99,18 @@ static void test_held_or_spent_money_is_waited_for_no_longer(void **state)
     lone_settle(&n, 0, holder, 0);
 }
 
+/* An answer is good for a refusal for one second, which may end at any step of a request. */
+static void test_an_answer_that_just_expires_is_no_outage(void **state)
+{
+    struct gacct *a = view_builder_acct(n.gov->builder, kit_view(&n.kit, "b").acct);
+
+    (void)state;
+    for (uint64_t age_ms = 940; age_ms <= 1000; age_ms += 2) {
+        atomic_store(&lease_cur(a)->left_at_us, loop_now_us(n.loop) - age_ms * 1000);
+        (void)ms_until_refused(11 * LONE_USD, GOV_EXCEEDED);
+    }
+}
+
 static void test_nobody_waits_for_a_leader_that_is_overdue(void **state)
 {
     (void)state;
@@ -118,6 +130,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_reply_that_decides_nothing_is_no_refusal, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_held_or_spent_money_is_waited_for_no_longer, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_an_answer_that_just_expires_is_no_outage, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_nobody_waits_for_a_leader_that_is_overdue, setup,
                                         teardown),
