@@ -77,7 +77,8 @@ test('agents', { timeout: 3000000, skip: !installed && 'the agents are not insta
         assert.deepEqual(vendors.log.map((e) => e.refusal).filter(Boolean), [], printed);
         assert.ok(!error && printed.includes('Finished.'), printed);
         assert.ok(fs.existsSync(path.join(cwd, 'copy.txt')), printed);
-        assert.equal(fs.readFileSync(path.join(cwd, 'copy.txt'), 'utf8').trim(), `quince${cell}`);
+        assert.equal(fs.readFileSync(path.join(cwd, 'copy.txt'), 'utf8').trim(), `quince${cell}`,
+          `The model got ${JSON.stringify(vendors.log.at(-1).prompt.calls)}, and the agent printed:\n${printed}`);
         if (program.searches) {
           const offered = vendors.log.map((e) => e.prompt.tools.length).filter(Boolean);
           assert.ok(offered[0] < offered.at(-1), 'the tool that was found is not offered');

@@ -42,7 +42,9 @@ export async function strictVendors(t) {
     entry.answer = answer;
     return typeof answer === 'string' || Buffer.isBuffer(answer) ? answer : { body: answer };
   };
+  // The gateway itself asks for a count when a request's reservation does not fit, so these two paths come before their APIs.
   const { url } = await provider(t, { '/responses/input_tokens': ({ bytes }) => ({ object: 'response.input_tokens', input_tokens: bytes.length >> 2 }),
+    '/messages/count_tokens': ({ bytes }) => ({ input_tokens: bytes.length >> 2 }),
     ...Object.fromEntries(Object.entries(APIS).map(([path, api]) => [path, serve(api)])) });
   const spec = (name, path, more) => [name, { dialect: path === '/v1' ? 'openai' : name, prices: name, base_url: `${url}/${name}${path}`, api_key: { value: `key-of-${name}` }, ...more }];
   return Object.assign(vendors, { url, providers: Object.fromEntries([
