@@ -220,7 +220,7 @@ struct consensus {
     uint64_t stand_after_ms;  /* Until then, the votes of an election may wait for slow disks. */
     bool was_late;            /* The timer of elections was, and the sockets are looked at first. */
     uint64_t transfer_at_ms;  /* Not before. */
-    uint64_t transfer_led_ms; /* Since when we lead; 0: we do not. */
+    uint64_t transfer_led_ms; /* Since when we lead, fit or unfit as now; 0: we do not. */
 
     /* applied */
     struct loop_task applied_task;

@@ -12,7 +12,8 @@
 
 #define TRANSFER_AGAIN_MS  1000  /* While draining, */
 #define TRANSFER_PREFER_MS 5000  /* We lead for so long before we give way to a preferred member, */
-#define TRANSFER_TIRED_MS  60000 /* and so long pass between two such attempts, or when unfit. */
+#define TRANSFER_TIRED_MS  60000 /* and so long pass between two such attempts. */
+#define TRANSFER_UNFIT_MS  5000  /* The shortest pause between the attempts of an unfit leader. */
 #define TRANSFER_LAG_MAX   1000  /* Entries that it may be behind. */
 
 /* A voter that was heard within an election timeout; of these the one that has most of the log.
@@ -146,6 +147,16 @@ void consensus_unfit(struct consensus *c, bool unfit)
 {
     c->unfit = unfit;
     c->transfer_at_ms = 0;
+    c->transfer_led_ms = 0;
+}
+
+/* A voter that is writing entries ignores an attempt, so the next one follows soon. Writes wait
+ * during each, so the pause then doubles. */
+static uint64_t transfer_unfit_pause_ms(const struct consensus *c, uint64_t now)
+{
+    const uint64_t ms = TRANSFER_UNFIT_MS + now - c->transfer_led_ms;
+
+    return ms < TRANSFER_TIRED_MS ? ms : TRANSFER_TIRED_MS;
 }
 
 void transfer_sweep(struct consensus *c)
@@ -170,7 +181,8 @@ void transfer_sweep(struct consensus *c)
     }
     to = transfer_pick(c, false);
     if (to != 0) {
-        c->transfer_at_ms = now + (c->draining ? TRANSFER_AGAIN_MS : TRANSFER_TIRED_MS);
+        c->transfer_at_ms =
+            now + (c->draining ? TRANSFER_AGAIN_MS : transfer_unfit_pause_ms(c, now));
         transfer_to(c, to);
     }
 }

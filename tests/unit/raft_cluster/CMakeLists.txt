@@ -18,6 +18,7 @@ q_test(raft_revert SOURCES test_revert.c LINKS raft_core)
 q_test(raft_spread ALONE SOURCES test_spread.c ${kit} LINKS raft_core)
 q_test(raft_standing SOURCES test_standing.c LINKS raft_core)
 q_test(raft_submit ALONE SOURCES test_submit.c LINKS raft_core)
+q_test(raft_transfer ALONE SOURCES test_transfer.c ${kit} LINKS raft_core)
 if(TARGET test_raft_fixture)
     target_compile_definitions(
         test_raft_fixture PRIVATE FIXTURES_DIR="${PROJECT_SOURCE_DIR}/tests/fixtures")
