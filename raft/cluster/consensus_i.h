@@ -167,6 +167,12 @@ struct timekeeper { /* Offsets are from the monotonic clock, and `since` times a
     int64_t reported_ms, reported_at_ms, swept_ms, skew_s;
 };
 
+/* The last attempt to hand the lead over since this node became unfit; all 0 before the first. */
+struct handover {
+    raft_id to;
+    uint64_t at_ms, pause_ms;
+};
+
 struct consensus {
     struct consensus_cfg cfg; /* Strings are copies. */
     struct arena arena;       /* Of these copies. */
@@ -220,7 +226,8 @@ struct consensus {
     uint64_t stand_after_ms;  /* Until then, the votes of an election may wait for slow disks. */
     bool was_late;            /* The timer of elections was, and the sockets are looked at first. */
     uint64_t transfer_at_ms;  /* Not before. */
-    uint64_t transfer_led_ms; /* Since when we lead, fit or unfit as now; 0: we do not. */
+    uint64_t transfer_led_ms; /* Since when we lead; 0: we do not. */
+    struct handover handover;
 
     /* applied */
     struct loop_task applied_task;

@@ -16,28 +16,37 @@
 #define TRANSFER_UNFIT_MS  5000  /* The shortest pause between the attempts of an unfit leader. */
 #define TRANSFER_LAG_MAX   1000  /* Entries that it may be behind. */
 
-/* A voter that was heard within an election timeout; of these the one that has most of the log.
- * Members that should lead come first, or are the only ones (@preferred). */
+/* Whether @s is another voter that was heard within an election timeout. */
+static bool transfer_can_lead(struct consensus *c, const struct raft_server *s, raft_index *match)
+{
+    const struct peer *p = peers_find(&c->peers, s->id);
+
+    return s->role == RAFT_VOTER && s->id != c->id && p != NULL && p->open && p->rejections == 0 &&
+           loop_now_ms(c->loop) - p->heard_ms <= c->election_ms &&
+           raft_match_index(engine_raft(c->engine), s->id, match) == 0;
+}
+
+static bool transfer_lags(struct consensus *c, raft_index match)
+{
+    return match + TRANSFER_LAG_MAX < engine_last(c->engine);
+}
+
+/* Of the voters that can lead, the one that has most of the log. Members that should lead come
+ * first, or are the only ones (@preferred). */
 static raft_id transfer_pick(struct consensus *c, bool preferred)
 {
     const struct raft_configuration *conf = &engine_raft(c->engine)->configuration;
-    uint64_t now = loop_now_ms(c->loop);
     raft_index best_match = 0;
     raft_id best = 0;
     bool best_prefers = false;
 
     for (unsigned i = 0; i < conf->n; i++) {
         raft_id id = conf->servers[i].id;
-        const struct peer *p = peers_find(&c->peers, id);
         const struct member *m = fsm_member_by_raft_id(c->fsm, id);
         bool prefers = m != NULL && m->prefer_leader;
         raft_index match;
-        if (conf->servers[i].role != RAFT_VOTER || id == c->id || p == NULL || !p->open ||
-            p->rejections > 0 || now - p->heard_ms > c->election_ms ||
-            raft_match_index(engine_raft(c->engine), id, &match) != 0) {
-            continue;
-        }
-        if (preferred && (!prefers || match + TRANSFER_LAG_MAX < engine_last(c->engine))) {
+        if (!transfer_can_lead(c, &conf->servers[i], &match) ||
+            (preferred && (!prefers || transfer_lags(c, match)))) {
             continue;
         }
         if (best == 0 || (prefers && !best_prefers) ||
@@ -48,6 +57,25 @@ static raft_id transfer_pick(struct consensus *c, bool preferred)
         }
     }
     return best;
+}
+
+/* The next voter after @last in the configuration that can lead soon, or else the best. */
+static raft_id transfer_pick_after(struct consensus *c, raft_id last)
+{
+    const struct raft_configuration *conf = &engine_raft(c->engine)->configuration;
+    unsigned at = 0;
+
+    while (at < conf->n && conf->servers[at].id != last) {
+        at++;
+    }
+    for (unsigned i = 1; at < conf->n && i < conf->n; i++) {
+        const struct raft_server *s = &conf->servers[(at + i) % conf->n];
+        raft_index match;
+        if (transfer_can_lead(c, s, &match) && !transfer_lags(c, match)) {
+            return s->id;
+        }
+    }
+    return transfer_pick(c, false);
 }
 
 static void transfer_to(struct consensus *c, raft_id to)
@@ -147,22 +175,30 @@ void consensus_unfit(struct consensus *c, bool unfit)
 {
     c->unfit = unfit;
     c->transfer_at_ms = 0;
-    c->transfer_led_ms = 0;
+    c->handover = (struct handover){0};
 }
 
-/* A voter that is writing entries ignores an attempt, so the next one follows soon. Writes wait
- * during each, so the pause then doubles. */
-static uint64_t transfer_unfit_pause_ms(const struct consensus *c, uint64_t now)
+/* A voter that is writing entries ignores an attempt, and one that is unfit too hands the lead
+ * back. So the next attempt follows soon, and goes to another voter. Writes wait during each, so
+ * the pause doubles. */
+static void transfer_unfit(struct consensus *c, uint64_t now)
 {
-    const uint64_t ms = TRANSFER_UNFIT_MS + now - c->transfer_led_ms;
+    struct handover *h = &c->handover;
+    const raft_id to = transfer_pick_after(c, h->to);
+    const uint64_t pause_ms = h->pause_ms == 0 ? TRANSFER_UNFIT_MS : 2 * h->pause_ms;
 
-    return ms < TRANSFER_TIRED_MS ? ms : TRANSFER_TIRED_MS;
+    if (to != 0) {
+        h->to = to;
+        h->at_ms = now;
+        h->pause_ms = pause_ms < TRANSFER_TIRED_MS ? pause_ms : TRANSFER_TIRED_MS;
+        c->transfer_at_ms = now + h->pause_ms;
+        transfer_to(c, to);
+    }
 }
 
 void transfer_sweep(struct consensus *c)
 {
     uint64_t now = loop_now_ms(c->loop);
-    raft_id to;
 
     if (c->engine == NULL || !engine_is_leader(c->engine)) {
         c->transfer_led_ms = 0;
@@ -170,19 +206,20 @@ void transfer_sweep(struct consensus *c)
     }
     if (c->transfer_led_ms == 0) { /* We lead since now. */
         c->transfer_led_ms = now;
-        c->transfer_at_ms = c->unfit ? 0 : c->transfer_at_ms;
+        /* A lead that came straight back keeps the pause, or unfit voters would never rest. */
+        if (c->unfit && now >= c->handover.at_ms + TRANSFER_UNFIT_MS) {
+            c->transfer_at_ms = 0;
+            c->handover.pause_ms = 0;
+        }
     }
     if (now < c->transfer_at_ms) {
         return;
     }
-    if (!c->draining && !c->unfit) {
+    if (c->draining) {
+        c->transfer_at_ms = transfer_to_any(c) ? now + TRANSFER_AGAIN_MS : 0;
+    } else if (c->unfit) {
+        transfer_unfit(c, now);
+    } else {
         transfer_prefer(c, now);
-        return;
-    }
-    to = transfer_pick(c, false);
-    if (to != 0) {
-        c->transfer_at_ms =
-            now + (c->draining ? TRANSFER_AGAIN_MS : transfer_unfit_pause_ms(c, now));
-        transfer_to(c, to);
     }
 }
