@@ -1,5 +1,6 @@
 // A node that crashes first logs the signal, its version and its stack, under its confinement.
 import assert from 'node:assert';
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import test from 'node:test';
 import { world } from '../lib/provider.mjs';
@@ -23,11 +24,17 @@ function crashOf({ cluster, node, secret }) {
   return JSON.parse(lines[0]);
 }
 
+// Any thread can take a signal that is sent to the process, and only the main thread's stack is known.
+function signalMainThread(pid, signal) {
+  const program = `import ctypes, signal, sys; sys.exit(ctypes.CDLL(None).tgkill(${pid}, ${pid}, signal.${signal}))`;
+  execFileSync('python3', ['-c', program]);
+}
+
 for (const signal of ['SIGSEGV', 'SIGABRT']) {
   test(`${signal} is logged, and still ends the node`, async (t) => {
     const w = await start(t), ended = once(w.node.process, 'exit');
     assert.equal((await w.ask()).status, 200);
-    w.node.process.kill(signal);
+    signalMainThread(w.node.process.pid, signal);
     const [code] = await ended, crash = crashOf(w);
     assert.notEqual(code, 0);
     assert.deepEqual([crash.level, crash.node, crash.signal], ['error', w.node.name, signal]);
