@@ -6,6 +6,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/telemetry/replication/replication_i.h"
+#include "node/telemetry/store/pending_read.h"
 #include "node/telemetry/store/placer.h"
 #include "raft/command/spec.h"
 
@@ -33,11 +34,23 @@ struct link_call { /* A call to or from the keeper. */
     struct consensus_call remote;
     /* Otherwise: */
     struct keeper_call incoming;
-    void (*done)(void *arg, int status, struct slice answer);
-    void *arg;
+    struct pending_read caller;
 };
 
 /* --- serving --- */
+
+/* Queries wait for the catalog, so a stall must not keep them waiting. */
+static bool link_is_watched(const struct link_call *c)
+{
+    return c->incoming.what == RECORDS_CALL_CATALOG;
+}
+
+static void link_free_incoming(struct link_call *c)
+{
+    buf_deinit(&c->incoming.body);
+    buf_deinit(&c->incoming.answer);
+    mem_free(c);
+}
 
 static void link_on_answered(struct letter *l)
 {
@@ -54,11 +67,9 @@ static void link_on_served(struct letter *l)
 {
     struct link_call *c = CONTAINER_OF(l, struct link_call, letter);
 
-    c->done(c->arg, c->incoming.status,
-            c->incoming.status == 0 ? buf_slice(&c->incoming.answer) : SLICE(""));
-    buf_deinit(&c->incoming.body);
-    buf_deinit(&c->incoming.answer);
-    mem_free(c);
+    c->caller.done(c->caller.arg, c->incoming.status,
+                   c->incoming.status == 0 ? buf_slice(&c->incoming.answer) : SLICE(""));
+    link_free_incoming(c);
 }
 
 /* All calls of a loop turn share one sync. */
@@ -79,6 +90,9 @@ static void link_on_turn_end(struct loop_task *t)
         call->status = is_lost && call->status == 0 ? Q_ENOSPC : call->status;
         if (c->own != NULL) {
             link_on_answered(&c->letter);
+        } else if (link_is_watched(c) && !pending_read_end(l->records, &c->caller)) {
+            link_free_incoming(c);
+            records_release(l->records);
         } else {
             c->letter.deliver = link_on_served;
             mailbox_send(l->owner->mailbox, &c->letter);
@@ -113,14 +127,20 @@ void keeper_link_serve(struct replication *n, unsigned what, struct slice body,
 {
     struct link_call *c = mem_zalloc(sizeof *c);
 
-    *c = (struct link_call){.link = n->link, .incoming.what = what, .done = done, .arg = arg};
+    *c = (struct link_call){.link = n->link,
+                            .incoming.what = what,
+                            .caller = {.reply = n->mailbox, .done = done, .arg = arg}};
     buf_init(&c->incoming.body, body.n + 1);
     buf_init(&c->incoming.answer, LINK_ANSWER_BYTES);
     buf_add_slice(&c->incoming.body, body);
     c->incoming.request = buf_slice(&c->incoming.body);
     if (n->records != NULL && !n->closing && !records_is_stalled(n->records)) {
         c->letter.deliver = link_on_incoming;
-        records_post(n->records, &c->letter);
+        if (!link_is_watched(c) || pending_read_begin(n->records, &c->caller)) {
+            records_post(n->records, &c->letter);
+        } else {
+            link_free_incoming(c);
+        }
         return;
     }
     if (n->closing) {

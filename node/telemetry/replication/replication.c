@@ -5,6 +5,7 @@
 #include "base/body/body.h"
 #include "base/mem.h"
 #include "node/telemetry/replication/replication_i.h"
+#include "node/telemetry/store/pending_read.h"
 #include "node/telemetry/store/retention.h"
 #include "raft/cluster/gateway_rights.h"
 #include "raft/state/fsm_authored.h"
@@ -216,6 +217,9 @@ static void replication_on_poll(struct timer *t)
         consensus_is_gateway(n->consensus) || consensus_census(n->consensus).servers > 1;
 
     keeper_link_update(n);
+    if (n->records != NULL) {
+        pending_read_watch(n->records);
+    }
     timer_start_on_beat(t, has_links ? REPLICATION_POLL_MS : LOOP_SLOW_BEAT_MS);
 }
 

@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "node/telemetry/scan/scan_i.h"
+#include "node/telemetry/store/pending_read.h"
 #include "node/telemetry/store/segment.h"
 #include "node/telemetry/store/walk.h"
 
@@ -338,23 +339,26 @@ void scan_end(struct scan *c, struct buf *response)
 struct scan_job {
     struct letter letter;
     struct records *records;
-    struct mailbox *reply;
-    void (*done)(void *arg, int status, struct slice response);
-    void *arg;
+    struct pending_read read;
     struct buf request, response;
     struct scan *scan;
     uint64_t until_ms;
     int status;
 };
 
+static void scan_job_free(struct scan_job *j)
+{
+    buf_deinit(&j->request);
+    buf_deinit(&j->response);
+    mem_free(j);
+}
+
 static void scan_on_done(struct letter *l)
 {
     struct scan_job *j = CONTAINER_OF(l, struct scan_job, letter);
 
-    j->done(j->arg, j->status, j->status == 0 ? buf_slice(&j->response) : SLICE(""));
-    buf_deinit(&j->request);
-    buf_deinit(&j->response);
-    mem_free(j);
+    j->read.done(j->read.arg, j->status, j->status == 0 ? buf_slice(&j->response) : SLICE(""));
+    scan_job_free(j);
 }
 
 static void scan_on_step(struct letter *l)
@@ -380,8 +384,12 @@ static void scan_on_step(struct letter *l)
         scan_end(j->scan, &j->response);
     }
     j->status = j->scan == NULL ? Q_EINVAL : s == NULL ? Q_EIO : j->response.full ? Q_ETOOBIG : 0;
-    l->deliver = scan_on_done;
-    mailbox_send(j->reply, l);
+    if (pending_read_end(j->records, &j->read)) {
+        l->deliver = scan_on_done;
+        mailbox_send(j->read.reply, l);
+    } else {
+        scan_job_free(j);
+    }
 }
 
 void scan_serve(struct records *r, struct slice request, struct mailbox *reply,
@@ -389,16 +397,15 @@ void scan_serve(struct records *r, struct slice request, struct mailbox *reply,
 {
     struct scan_job *j = mem_alloc(sizeof *j);
 
-    *j = (struct scan_job){
-        .letter.deliver = scan_on_step, .records = r, .reply = reply, .done = done, .arg = arg};
+    *j = (struct scan_job){.letter.deliver = scan_on_step,
+                           .records = r,
+                           .read = {.reply = reply, .done = done, .arg = arg}};
     buf_init(&j->request, request.n + 1);
     buf_add_slice(&j->request, request);
     buf_init(&j->response, SCAN_CALL_BYTES);
-    if (records_is_stalled(r)) {
-        j->status = Q_EIO;
-        j->letter.deliver = scan_on_done;
-        mailbox_send(reply, &j->letter);
-        return;
+    if (pending_read_begin(r, &j->read)) {
+        walk_send(r, &j->letter);
+    } else {
+        scan_job_free(j);
     }
-    walk_send(r, &j->letter);
 }

@@ -632,6 +632,8 @@ struct records *records_start(const struct records_cfg *cfg)
     timer_init(&r->turn, r->loop, walk_on_turn);
     timer_init(&r->reopen, r->loop, records_on_reopen);
     r->heartbeat = heartbeat_new(HEARTBEAT_RECORDS, clock_system());
+    pthread_mutex_init(&r->reads_lock, NULL);
+    list_init(&r->reads);
     space_init(r);
     records_open(r);
     r->began_empty = r->store != NULL && store_bytes(r->store) == 0;
@@ -682,6 +684,7 @@ void records_free(struct records *r)
     }
     thread_join(r->thread);
     heartbeat_free(r->heartbeat);
+    pthread_mutex_destroy(&r->reads_lock);
     retention_free(r->rules);
     buf_deinit(&r->pending);
     buf_deinit(&r->gather.rows);

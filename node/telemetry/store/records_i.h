@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 
+#include "base/list.h"
 #include "node/telemetry/store/coverage.h"
 #include "node/telemetry/store/placer.h"
 #include "node/telemetry/store/store.h"
@@ -36,6 +37,8 @@ struct records {
     struct store *aside; /* NULL unless has_aside, and until it is needed. */
     bool has_aside, began_empty, is_off;
     struct heartbeat *heartbeat;
+    pthread_mutex_t reads_lock;
+    struct list reads; /* Of struct pending_read. Thread: any, with that lock. */
     struct space space;
     struct coverage coverage;
     uint64_t scrub_ms; /* When the files are checked next. */

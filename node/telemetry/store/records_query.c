@@ -2,10 +2,34 @@
 #include "node/telemetry/store/peer_calls.h"
 
 #include "base/check.h"
+#include "base/mem.h"
+#include "node/telemetry/store/pending_read.h"
 #include "node/telemetry/store/records_i.h"
 
 #define RECORDS_RESULT_BYTES (64u << 20)
 #define RECORDS_SEARCH_MS    2500 /* Peers wait for 3 s. */
+
+/* The records thread works on a copy, because a stall lets the caller go on and free its query. */
+struct query_job {
+    struct records_query copy;
+    struct pending_read read; /* Its `arg` is the caller's query. */
+};
+
+static void query_job_free(struct query_job *j)
+{
+    buf_deinit(&j->copy.query);
+    buf_deinit(&j->copy.result);
+    mem_free(j);
+}
+
+static void records_query_on_stall(void *arg, int status, struct slice response)
+{
+    struct records_query *a = arg;
+
+    (void)response;
+    a->status = status;
+    a->done(a);
+}
 
 static void records_query_deliver(struct letter *l)
 {
@@ -16,7 +40,8 @@ static void records_query_deliver(struct letter *l)
 
 void records_query_done(struct records_query *a, int status)
 {
-    a->status = status;
+    struct query_job *j = CONTAINER_OF(a, struct query_job, copy);
+
     if (a->search != NULL) {
         if (status == 0) {
             search_result(a->search, &a->result);
@@ -24,9 +49,17 @@ void records_query_done(struct records_query *a, int status)
         search_free(a->search);
         a->records->n_searches--;
     }
-    a->search = NULL;
-    a->letter.deliver = records_query_deliver;
-    mailbox_send(a->reply, &a->letter);
+    if (pending_read_end(a->records, &j->read)) {
+        struct records_query *caller = j->read.arg;
+
+        caller->status = status;
+        caller->err = a->err;
+        caller->result = a->result;
+        buf_init(&a->result, 0);
+        caller->letter.deliver = records_query_deliver;
+        mailbox_send(caller->reply, &caller->letter);
+    }
+    query_job_free(j);
 }
 
 /* Runs one step. The message is then queued again, so that other work can run in between. */
@@ -75,14 +108,19 @@ void records_query_init(struct records_query *a, struct slice query, struct mail
 
 void records_query(struct records *r, struct records_query *a)
 {
-    a->records = r;
-    a->search = NULL;
-    if (records_is_stalled(r)) {
-        records_query_done(a, Q_EIO);
-        return;
+    struct query_job *j = mem_alloc(sizeof *j);
+
+    ASSERT(a->result.p == NULL);
+    *j = (struct query_job){*a, {.reply = a->reply, .done = records_query_on_stall, .arg = a}};
+    buf_init(&j->copy.query, a->query.n + 1);
+    buf_add_slice(&j->copy.query, buf_slice(&a->query));
+    j->copy.records = r;
+    j->copy.letter = (struct letter){.deliver = records_on_query};
+    if (pending_read_begin(r, &j->read)) {
+        mailbox_send(r->mailbox, &j->copy.letter);
+    } else {
+        query_job_free(j);
     }
-    a->letter.deliver = records_on_query;
-    mailbox_send(r->mailbox, &a->letter);
 }
 
 struct coverage *records_coverage(struct records *r)

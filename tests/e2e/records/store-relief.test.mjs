@@ -42,11 +42,21 @@ test('a record store that hangs is passed over, and doctor names it', { timeout:
   const key = (await c.key({ team: 'a', can: ['read'] })).secret;
   await c.caughtUp();
   await c.until('the spans are stored', async () => await sendSpans(c, n, key, 5, 100) === 200);
+  await c.until('a request is served', async () => await chat(c, n, key) === 200);
+  const request = await c.until('it is stored', async () => (await c.admin('GET', 'requests?team=a&kind=request', undefined, n)).items[0]);
 
   // Opening a pipe that nobody reads blocks, as a hung disk does.
   const pipe = dataDir(c, n, 'records.catalog.new');
   await c.until('the pipe is in place', async () => execFileSync('mkfifo', [pipe]));
-  await c.until('the thread hangs', async () => await chat(c, n, key) === 200 && /"thread":"records"/.test(c.log(n.name)));
+  // Some of these reach the thread after it has blocked, but before that counts as a stall.
+  const lists = [], lookups = [];
+  await c.until('the thread hangs', async () => {
+    lists.push(listSpans(c, n, 'a').then(({ count }) => count, String));
+    lookups.push(c.admin('GET', `requests/${request.id}`, undefined, n).then(({ id }) => id, String));
+    return await chat(c, n, key) === 200 && /"thread":"records"/.test(c.log(n.name));
+  });
+  assert.deepEqual(new Set(await Promise.all(lists)), new Set([5]));
+  assert.deepEqual(new Set(await Promise.all(lookups)), new Set([request.id]));
   assert.equal(await chat(c, n, key), 200);
   assert.equal(await sendSpans(c, n, key, 1, 100), 503);
   assert.deepEqual(await listSpans(c, n, 'a'), { count: 5, missing: [n.name] });
