@@ -39,10 +39,10 @@ struct link_call { /* A call to or from the keeper. */
 
 /* --- serving --- */
 
-/* Queries wait for the catalog, so a stall must not keep them waiting. */
+/* All calls but an append only read, so a stall can fail them and let the caller go elsewhere. */
 static bool link_is_watched(const struct link_call *c)
 {
-    return c->incoming.what == RECORDS_CALL_CATALOG;
+    return c->incoming.what != RECORDS_CALL_APPEND;
 }
 
 static void link_free_incoming(struct link_call *c)
