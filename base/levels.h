@@ -7,7 +7,7 @@
 #ifndef BASE_LEVELS_H_
 #define BASE_LEVELS_H_
 
-#define CMD_LEVEL 11 /* The highest level that this program knows. */
+#define CMD_LEVEL 12 /* The highest level that this program knows. */
 /* Below this level, a node opens stored data and takes part in consensus, so that the level can
  * rise. It serves no request, and takes no change except to the cluster itself. */
 #define LEVEL_SERVED 7
@@ -159,5 +159,8 @@
 #define KEY_LEVEL_CLIENT    11 /* A key names the gateway for which its clients were written. */
 #define MANAGEMENT_LEVEL    11 /* A setting turns on the management APIs of other gateways. */
 #define PERSON_LEVEL_NAMES  11 /* An admin ends a person by any name that SCIM knows. */
+
+/* --- Level 12 --- */
+#define COMPATIBILITY_LEVEL_2 12 /* The setting `compatibility` can be 2. */
 
 #endif /* BASE_LEVELS_H_ */

@@ -14,6 +14,11 @@ bool compatibility_is_setting(enum kind kind, struct slice name)
     return kind == KIND_SETTING && slice_eq(name, SLICE(SETTING_COMPATIBILITY));
 }
 
+uint32_t compatibility_feature_level(int64_t level)
+{
+    return level < 2 ? COMPATIBILITY_LEVEL : COMPATIBILITY_LEVEL_2;
+}
+
 bool compatibility_has(int64_t level, enum compatibility_correction c)
 {
     return level >= compatibility_rows[c].level;

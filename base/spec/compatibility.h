@@ -14,6 +14,8 @@ enum compatibility_correction {
 
 /* Returns whether this resource is the one that holds the level. */
 bool compatibility_is_setting(enum kind kind, struct slice name);
+/* Returns the feature level that all nodes need before the setting can be @level. */
+uint32_t compatibility_feature_level(int64_t level);
 bool compatibility_has(int64_t level, enum compatibility_correction c);
 /* Returns a sentence that says what @c changes. */
 const char *compatibility_change(enum compatibility_correction c);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/levels.h"
+#include "base/spec/compatibility.h"
 #include "base/spec/order.h"
 #include "base/text/split.h"
 
@@ -163,6 +164,20 @@ static void spec_require_alert_events(struct field_reader *r, const struct field
     }
 }
 
+/* An older node would read a compatibility level that it does not know as 0. */
+static void spec_require_known_compatibility(struct field_reader *r, const struct field_at *top,
+                                             yyjson_val *spec, int level)
+{
+    yyjson_val *v = yyjson_obj_get(spec, "level");
+    uint64_t wanted = 0;
+
+    if (yyjson_is_raw(v) && scan_u64(field_text(v), COMPATIBILITY_NEWEST, &wanted) == 0 &&
+        level < (int)compatibility_feature_level((int64_t)wanted)) {
+        field_fail(r, &(struct field_at){top, "level", 0},
+                   "%u is allowed only once all nodes run this version", (unsigned)wanted);
+    }
+}
+
 int spec_check_level(enum kind kind, struct slice name, struct slice json, int level,
                      struct errmsg *err)
 {
@@ -195,6 +210,9 @@ int spec_check_level(enum kind kind, struct slice name, struct slice json, int l
     field_check_level(&r, &top, kind_table(kind), yyjson_doc_get_root(doc), level);
     if (kind == KIND_WEBHOOK && level < EVENT_LEVEL_TEAM) {
         spec_require_alert_events(&r, &top, yyjson_doc_get_root(doc));
+    }
+    if (kind == KIND_SETTING) {
+        spec_require_known_compatibility(&r, &top, yyjson_doc_get_root(doc), level);
     }
     if (kind == KIND_MODEL && level < MODEL_LEVEL_UNITS) {
         spec_require_token_prices(&r, &top, yyjson_doc_get_root(doc));

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/spec/compatibility.h"
 #include "base/spec/spec.h"
 #include "base/wording/rounded.h"
 #include "client/cli.h"
@@ -264,7 +265,8 @@ static void checks_versions(struct checks *c, yyjson_val *cluster)
 static void checks_compatibility(struct checks *c, yyjson_val *cluster)
 {
     yyjson_val *pending = yyjson_obj_get(cluster, "pending_corrections"), *change;
-    const bool is_ready = checks_number(cluster, "feature_level", 0) >= COMPATIBILITY_LEVEL;
+    const bool is_ready = checks_number(cluster, "feature_level", 0) >=
+                          compatibility_feature_level(COMPATIBILITY_NEWEST);
     size_t i, n;
 
     if (yyjson_arr_size(pending) > 0) {

@@ -438,8 +438,8 @@ static int node_start_consensus(struct node *n, const uint8_t master[32], struct
     rv = rv != 0 ? rv : consensus_start(&cfg, &n->consensus, err);
     if (rv == 0) {
         announce_hold(n->consensus, hold);
-        if (compatibility == 0) {
-            announce_as_upgraded(n->consensus);
+        if (compatibility < COMPATIBILITY_NEWEST) {
+            announce_as_upgraded(n->consensus, (int64_t)compatibility);
         }
         rv = rotation_on_applied(n->rotation, err);
     }

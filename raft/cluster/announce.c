@@ -18,6 +18,7 @@
 
 #include "base/capacity/memory_budget.h"
 #include "base/log.h"
+#include "base/spec/compatibility.h"
 #include "raft/cluster/consensus_i.h"
 #include "raft/state/levels/fsm_level.h"
 
@@ -31,9 +32,10 @@ void announce_hold(struct consensus *c, uint32_t level)
     c->hold_level = level;
 }
 
-void announce_as_upgraded(struct consensus *c)
+/* A new cluster takes its compatibility level from its first feature level, and keeps it. */
+void announce_as_upgraded(struct consensus *c, int64_t level)
 {
-    c->founds_as_upgraded = true;
+    c->first_level = compatibility_feature_level(level + 1) - 1;
 }
 
 /* This node was started with a hold that still matters and that the state does not have yet. */
@@ -173,8 +175,8 @@ void announce_founder(struct consensus *c)
         c->hold_level = 0;
     }
     (void)announce_self(c);
-    if (c->founds_as_upgraded) {
-        (void)announce_gate(c, COMPATIBILITY_LEVEL - 1);
+    if (c->first_level != 0) {
+        (void)announce_gate(c, c->first_level);
     }
     (void)announce_gate(c, cmd_level_known());
     (void)announce_submit_hold(c);

@@ -192,9 +192,9 @@ struct consensus {
     struct errmsg fatal;
     struct errmsg aside; /* Why this node takes no part any more; "": it does. */
     uint64_t announce_at_ms;
-    uint32_t hold_level;     /* announce_hold() */
-    bool founds_as_upgraded; /* announce_as_upgraded() */
-    uint64_t too_old_at_ms;  /* When to say next what keeps the level below LEVEL_SERVED. */
+    uint32_t hold_level;    /* announce_hold() */
+    uint32_t first_level;   /* announce_as_upgraded() */
+    uint64_t too_old_at_ms; /* When to say next what keeps the level below LEVEL_SERVED. */
     bool stopping, draining, unfit;
     void (*stop_cb)(void *arg);
     void *stop_arg;

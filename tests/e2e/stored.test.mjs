@@ -75,7 +75,7 @@ for (const format of formats) {
     const items = await Promise.all(said.budgets.items.map((b) => c.admin('GET', `budgets/${encodeURIComponent(b.name)}/status`)));
     assert.deepEqual(money({ items }), money(said.budgets));
     holds(said.usage, says.usage, 'usage');
-    assert.equal((await c.admin('GET', 'cluster')).compatibility_level, format < 11 ? 0 : 1);
+    assert.equal((await c.admin('GET', 'cluster')).compatibility_level, { 11: 1, 12: 2 }[format] ?? 0);
     holds(said.audit, says.audit, 'audit');
     assert.equal((await c.ctl('audit', 'verify')).code, 0);
     if (said.rows) {

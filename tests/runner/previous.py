@@ -18,7 +18,7 @@ from execute import Outcome
 from main import JOBS, ROOT, run
 from results import Count, count_plain
 
-RELEASED_COMPATIBILITY_LEVEL = "0"  # That of the last release's new clusters.
+RELEASED_COMPATIBILITY_LEVEL = "1"  # That of the last release's new clusters.
 
 
 @dataclass

@@ -28,9 +28,13 @@ bool fsm_is_corrected(const struct fsm *f, enum compatibility_correction c)
 void fsm_compatibility_on_gate(struct fsm *f, uint32_t level_before)
 {
     const bool is_new = !f->s.has_cluster && f->s.revision == 0 && level_before < 7;
+    const char *spec = "{\"level\":0}";
 
-    if (level_before < COMPATIBILITY_LEVEL && f->s.level >= COMPATIBILITY_LEVEL) {
-        fsm_resource_preset(f, KIND_SETTING, SLICE(SETTING_COMPATIBILITY),
-                            is_new ? SLICE("{\"level\":1}") : SLICE("{\"level\":0}"));
+    if (level_before >= COMPATIBILITY_LEVEL || f->s.level < COMPATIBILITY_LEVEL) {
+        return;
     }
+    if (is_new) {
+        spec = f->s.level < COMPATIBILITY_LEVEL_2 ? "{\"level\":1}" : "{\"level\":2}";
+    }
+    fsm_resource_preset(f, KIND_SETTING, SLICE(SETTING_COMPATIBILITY), slice_str(spec));
 }
