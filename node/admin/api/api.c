@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/capacity/working_copies.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/log.h"
@@ -49,6 +50,41 @@ static void call_note_read(struct call *c)
     c->reads_records = false;
 }
 
+static bool call_only_reads(const struct call *c)
+{
+    return slice_eq(c->method, SLICE("GET")) || slice_eq(c->path, SLICE("query"));
+}
+
+/* Sending copies a response, and the management adapter copies it once more. Those second copies
+ * are made one at a time, so only the first is announced. */
+static bool call_has_room(struct call *c)
+{
+    if (c->out.n <= WORKING_SMALL_BYTES || !call_only_reads(c)) {
+        return true;
+    }
+    working_copies_announce(&c->announced_bytes, c->out.n);
+    return working_copies_have_room(c->adapter != NULL ? c->out.n : 0);
+}
+
+const char *call_must_stop(struct call *c)
+{
+    if (atomic_load(&c->client_left)) {
+        metric_inc(METRIC_queries_canceled_total);
+        return "The client has left.";
+    }
+    return call_has_room(c) ? NULL : WORKING_NO_ROOM;
+}
+
+/* Takes the response out of the call, which lasts for as long as a slow client reads. */
+static struct buf call_take_out(struct call *c)
+{
+    const struct buf out = c->out;
+
+    buf_init(&c->out, out.cap);
+    working_copies_announce(&c->announced_bytes, 0);
+    return out;
+}
+
 void call_free(struct call *c)
 {
     struct api *a = c->api;
@@ -57,6 +93,7 @@ void call_free(struct call *c)
     call_note_read(c);
     buf_deinit(&c->body);
     buf_deinit(&c->out);
+    working_copies_announce(&c->announced_bytes, 0);
     if (c->state.deinit != NULL) {
         c->state.deinit(c);
     }
@@ -100,15 +137,22 @@ bool call_send_part(struct call *c, struct slice bytes)
     return has_room;
 }
 
+static void call_write_error(struct call *c, int status, const char *code, const char *message);
+
 static void call_send(struct call *c)
 {
     struct headers h;
+    struct buf out;
     char etag[32];
 
     c->done = true;
     if (c->exchange == NULL) {
         call_free(c);
         return;
+    }
+    if (!call_has_room(c)) {
+        c->content_type = NULL;
+        call_write_error(c, 503, "overloaded", WORKING_NO_ROOM);
     }
     call_note_read(c);
     call_begin_head(c, &h);
@@ -122,9 +166,11 @@ static void call_send(struct call *c)
     if (c->status == 503) {
         headers_add_str(&h, "retry-after", "1");
     }
+    out = call_take_out(c);
     exchange_reply(c->exchange, c->status,
-                   c->content_type != NULL ? c->content_type : "application/json",
-                   buf_slice(&c->out), &h);
+                   c->content_type != NULL ? c->content_type : "application/json", buf_slice(&out),
+                   &h);
+    buf_deinit(&out);
 }
 
 static void call_deliver(struct letter *l)
@@ -557,6 +603,7 @@ static void api_on_close(struct exchange *e, int status)
 
     (void)status;
     c->exchange = NULL;
+    atomic_store(&c->client_left, call_only_reads(c));
     if (c->inner != NULL) {
         subrequest_cancel(c->inner);
         c->done = true;

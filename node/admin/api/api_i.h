@@ -86,6 +86,8 @@ struct call {
     struct letter letter;
     struct api *api;
     struct exchange *exchange; /* NULL once the client has disconnected. */
+    /* Set at that moment too, unless the call may write: a write runs to its end. Thread: any. */
+    atomic_bool client_left;
     struct arena arena;
     /* The request. */
     struct buf body;
@@ -130,6 +132,7 @@ struct call {
     /* The response. */
     int status;
     struct buf out;
+    uint64_t announced_bytes; /* For the copy of `out` that sending makes. */
     const char *content_type;
     struct headers headers;
     uint64_t revision;
@@ -158,6 +161,9 @@ static inline bool call_sees_cost(const struct call *c)
 }
 
 void call_free(struct call *c);
+/* Worker. Returns why a read must stop, for a 503: its client has left, or the node has no memory
+ * for what it has written so far. Returns NULL otherwise, and always for a write. */
+const char *call_must_stop(struct call *c);
 /* Raft loop. For a call that needs a higher feature level: returns true if the cluster is about to
  * reach it, and then runs @again. */
 bool call_awaits_level(struct call *c, void (*again)(struct call *c));

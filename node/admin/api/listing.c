@@ -11,7 +11,8 @@ static void listing_turn(struct letter *letter)
 {
     struct call *c = CONTAINER_OF(letter, struct call, letter);
     struct listing *l = c->listing;
-    bool goes_on = l->end == NULL || (c->exchange != NULL && !c->out.full);
+    const char *stop = call_must_stop(c);
+    bool goes_on = stop == NULL && (l->end == NULL || (c->exchange != NULL && !c->out.full));
 
     for (size_t n = 0; goes_on && n < LISTING_STEPS_A_TURN; n++) {
         goes_on = l->step(c);
@@ -25,7 +26,9 @@ static void listing_turn(struct letter *letter)
     }
     fsm_free(l->clone);
     c->listing = NULL;
-    if (l->end == NULL) {
+    if (stop != NULL) {
+        call_refuse(c, 503, "overloaded", "%s", stop);
+    } else if (l->end == NULL) {
         call_to_raft(c, c->run, false);
     } else if (c->out.full) {
         call_refuse(c, 400, "invalid_request",

@@ -22,7 +22,8 @@ struct listing { /* A member of the handler's own state, which is in the call's 
 void listing_start(struct call *c, struct listing *l, bool (*step)(struct call *c),
                    void (*end)(struct call *c));
 /* The same for a search that precedes a change. After the last step, the call goes on with call.run
- * on the Raft loop. That is @not_found, unless a step has replaced it. */
+ * on the Raft loop. That is @not_found, unless a step has replaced it. A read may end
+ * between two steps instead (call_must_stop()), so call.state.deinit must free what they hold. */
 void listing_search(struct call *c, struct listing *l, bool (*step)(struct call *c),
                     void (*not_found)(struct call *c));
 /* The state that the call reads: the clone during a listing, and otherwise the live one. */

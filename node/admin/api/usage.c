@@ -7,6 +7,7 @@
  * follow (usage_found.h); when they are gone, or another node is asked, all is read again.
  * A sorted report has pages by offset instead, and CSV has all groups in one response. */
 #include "base/crypto.h"
+#include "node/admin/api/records/queries.h"
 #include "node/admin/api/usage_i.h"
 #include "node/gov/view/view_zone.h"
 
@@ -83,15 +84,8 @@ static void usage_on_records(struct trace_query *t)
 
 static void usage_ask_records(struct usage_query *q, enum usage_spans_source source)
 {
-    const struct call *c = q->call;
-
     q->source = source;
-    q->records = (struct trace_query){.by = c->api->cfg.finder,
-                                      .reply = c->api->mailbox,
-                                      .done = usage_on_records,
-                                      .all_teams = c->within.n == 0,
-                                      .sees_cost = call_sees_cost(c),
-                                      .team = c->within};
+    q->records = queries_prepare(q->call, usage_on_records);
     trace_query_begin(&q->records, usage_spans_query(&q->spans, source));
 }
 

@@ -211,6 +211,7 @@ struct sdk_wait {
     struct sdk_request *sdk;
     sdk_fn then;
     struct paged_query look;
+    atomic_bool client_left;
     struct txn txn;
     struct erase erase;
 };
@@ -245,6 +246,7 @@ void sdk_cancel(struct req *r)
     }
     if (t->wait != NULL) {
         t->wait->req = NULL;
+        atomic_store(&t->wait->client_left, true);
         t->wait = NULL;
     }
 }
@@ -269,7 +271,7 @@ static void sdk_wait_end(struct req_worker *worker, struct req *r, enum step_res
 
 static enum step_result sdk_unavailable(struct sdk_request *t)
 {
-    return req_fail(t->req, 503, "overloaded", PAGED_QUERY_UNAVAILABLE);
+    return req_fail(t->req, 503, "overloaded", "%s", t->result->unavailable);
 }
 
 static enum step_result sdk_too_many(struct sdk_request *t)
@@ -290,7 +292,7 @@ static void sdk_on_rows(struct paged_query *l)
             slice_eq(exchange_request(r->exchange)->method, SLICE("GET"))) {
             w->then = sdk_too_many;
         }
-        w->then = l->unavailable ? sdk_unavailable : w->then;
+        w->then = l->unavailable != NULL ? sdk_unavailable : w->then;
         w->sdk->result = l;
         if (l->missing.n > 0) {
             w->sdk->missing = arena_slice(r->arena, l->missing);
@@ -338,7 +340,7 @@ enum step_result sdk_query(struct sdk_request *t, const struct buf *query, size_
     }
     w = sdk_wait_new(t);
     sdk_audit_read(t);
-    paged_query_begin(&w->look, t->req->worker->finder, buf_slice(&text), limit,
+    paged_query_begin(&w->look, t->req->worker->finder, buf_slice(&text), limit, &w->client_left,
                       t->req->worker->mailbox, sdk_on_rows);
     buf_deinit(&text);
     return sdk_wait_begin(w, then);

@@ -184,8 +184,9 @@ static struct subrequest *subrequest_new(struct exchange *as, const struct subre
     return subrequest_run(subrequest_prepare(as, r, into), r->body);
 }
 
-void subrequest_replay(struct serve *to, const struct exchange_request *q, struct slice body,
-                       subrequest_head_cb on_head, subrequest_cb cb, void *owner)
+struct subrequest *subrequest_replay(struct serve *to, const struct exchange_request *q,
+                                     struct slice body, subrequest_head_cb on_head,
+                                     subrequest_cb cb, void *owner)
 {
     const struct subrequest_relay r = {to,      SLICE(""), q->path, body, &q->headers,
                                        on_head, cb,        owner,   NULL};
@@ -199,7 +200,7 @@ void subrequest_replay(struct serve *to, const struct exchange_request *q, struc
     e->request.authority = arena_slice(&e->arena, q->authority);
     e->request.client_ip = arena_slice(&e->arena, q->client_ip);
     e->request.tls = q->tls;
-    (void)subrequest_run(i, body);
+    return subrequest_run(i, body);
 }
 
 struct slice subrequest_key(struct exchange *e)

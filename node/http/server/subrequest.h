@@ -53,8 +53,9 @@ struct subrequest_relay {
 /* Like subrequest_forward(), but the response's body goes to @client as it arrives. */
 struct subrequest *subrequest_relay(struct exchange *client, const struct subrequest_relay *r);
 /* Handles the request @q, which another node has received. @on_head only observes the head. */
-void subrequest_replay(struct serve *to, const struct exchange_request *q, struct slice body,
-                       subrequest_head_cb on_head, subrequest_cb cb, void *owner);
+struct subrequest *subrequest_replay(struct serve *to, const struct exchange_request *q,
+                                     struct slice body, subrequest_head_cb on_head,
+                                     subrequest_cb cb, void *owner);
 /* Call this when the client of a relay is writable again. */
 void subrequest_resume(struct subrequest *i);
 /* Returns the ID of the key that a subrequest runs as, or an empty slice. */

@@ -100,6 +100,7 @@ static bool annotations_find_page(struct annotations_call *c, const struct row *
         *l = (struct annotations_lookup){.query = {.by = c->by,
                                                    .reply = c->reply,
                                                    .done = annotations_on_found,
+                                                   .client_left = c->client_left,
                                                    .all_teams = c->is_admin && c->row.team.n == 0,
                                                    .team = c->row.team},
                                          .call = c,

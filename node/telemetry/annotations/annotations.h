@@ -21,6 +21,7 @@ struct annotations_call {
     const struct cluster_query_env *by;
     struct mailbox *reply;
     void (*done)(struct annotations_call *c); /* Called on the loop of `reply`. */
+    const atomic_bool *client_left; /* Optional, as in struct trace_query. Only for reads. */
     enum annotations_action action;
     /* The kind, the id if the action needs one, the team, node, key, author and seen_us. Only the
      * admin API may leave the team empty, which means any. */

@@ -52,7 +52,7 @@ static void resume_on_rows(struct paged_query *l)
 {
     struct eval *e = CONTAINER_OF(l, struct eval, resume.query);
     struct eval_resume *r = &e->resume;
-    const bool usable = !l->unavailable && (l->missing.n == 0 || ++r->tries > RESUME_TRIES);
+    const bool usable = l->unavailable == NULL && (l->missing.n == 0 || ++r->tries > RESUME_TRIES);
 
     if (!e->stopped && usable && r->heads == NULL) {
         resume_take_heads(e, l);
@@ -81,7 +81,7 @@ static void resume_read(struct timer *t)
                    SLICE_FMT(head->team));
     }
     e->cfg.hold(e->cfg.arg, true);
-    paged_query_begin(&r->query, e->cfg.finder, buf_slice(&query), 0, e->cfg.mailbox,
+    paged_query_begin(&r->query, e->cfg.finder, buf_slice(&query), 0, NULL, e->cfg.mailbox,
                       resume_on_rows);
     buf_deinit(&query);
 }

@@ -1,7 +1,9 @@
 #include "node/telemetry/query/paged_query.h"
 
+#include "base/capacity/working_copies.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/metrics.h"
 #include "base/text/percent.h"
 
 struct query_page {
@@ -33,6 +35,18 @@ static void paged_query_join(struct paged_query *l)
     l->n = search_unique(l->rows, l->n_rows, &l->arena);
 }
 
+/* Sets `unavailable` if the next page is not wanted, or would not fit. */
+static bool paged_query_goes_on(struct paged_query *l)
+{
+    if (l->client_left != NULL && atomic_load(l->client_left)) {
+        metric_inc(METRIC_queries_canceled_total);
+        l->unavailable = "The query was canceled.";
+    } else if (l->n_bytes > WORKING_SMALL_BYTES && !working_copies_have_room(l->n_bytes)) {
+        l->unavailable = WORKING_NO_ROOM; /* The caller will make a copy of the rows. */
+    }
+    return l->unavailable == NULL;
+}
+
 static void paged_query_on_page(struct cluster_query *f)
 {
     struct query_page *p = CONTAINER_OF(f, struct query_page, result);
@@ -40,7 +54,10 @@ static void paged_query_on_page(struct cluster_query *f)
     struct buf query;
 
     l->n_rows += f->page.n;
-    l->unavailable = l->unavailable || f->unavailable;
+    for (const struct row *r = f->page.rows; f->page.n > 0 && r < f->page.rows + f->page.n; r++) {
+        l->n_bytes += sizeof *r + r->input.n + r->output.n + r->meta.n;
+    }
+    l->unavailable = f->unavailable ? PAGED_QUERY_UNAVAILABLE : l->unavailable;
     for (size_t i = l->missing.n > 0 ? f->n_missing : 0; i < f->n_missing; i++) {
         l->missing = slice_str(arena_printf(&l->arena, "%s%s%.*s", i > 0 ? l->missing.p : "",
                                             i > 0 ? ", " : "", SLICE_FMT(f->missing[i])));
@@ -48,7 +65,7 @@ static void paged_query_on_page(struct cluster_query *f)
     l->next_us = f->page.next_us;
     l->next_id = f->page.next_id;
     if (l->limit == 0 && f->page.next_us > 0 && l->n_pages < PAGED_QUERY_PAGES_MAX &&
-        l->n_rows < PAGED_QUERY_ROWS_MAX) {
+        l->n_rows < PAGED_QUERY_ROWS_MAX && paged_query_goes_on(l)) {
         buf_init(&query, QUERY_BYTES_MAX);
         buf_add_slice(&query, l->query);
         paged_query_cursor(&f->page, &query);
@@ -85,10 +102,11 @@ static void paged_query_fetch(struct paged_query *l, struct slice query)
 }
 
 void paged_query_begin(struct paged_query *l, const struct cluster_query_env *by,
-                       struct slice query, size_t limit, struct mailbox *reply,
-                       void (*done)(struct paged_query *l))
+                       struct slice query, size_t limit, const atomic_bool *client_left,
+                       struct mailbox *reply, void (*done)(struct paged_query *l))
 {
-    *l = (struct paged_query){.by = by, .limit = limit, .reply = reply, .done = done};
+    *l = (struct paged_query){
+        .by = by, .limit = limit, .client_left = client_left, .reply = reply, .done = done};
     arena_init(&l->arena, NULL);
     l->query = slice_str(arena_printf(&l->arena, "limit=%zu&%.*s",
                                       limit > 0 ? limit : QUERY_LIMIT_MAX, SLICE_FMT(query)));

@@ -3,6 +3,8 @@
 #ifndef NODE_TELEMETRY_QUERY_PAGED_QUERY_H_
 #define NODE_TELEMETRY_QUERY_PAGED_QUERY_H_
 
+#include <stdatomic.h>
+
 #include "node/telemetry/query/cluster_query.h"
 
 #define PAGED_QUERY_ROWS_MAX  50000
@@ -16,23 +18,25 @@ struct paged_query {
     size_t n;
     uint64_t next_us; /* Where the next page starts; 0 if there is none. */
     struct slice next_id;
-    bool more;        /* The result is incomplete: a limit was reached or a node ran out of time. */
-    bool unavailable; /* As in struct cluster_query. Respond with PAGED_QUERY_UNAVAILABLE. */
+    bool more; /* The result is incomplete: a limit was reached or a node ran out of time. */
+    const char *unavailable; /* If set, the rows must not be used. It is the message of a 503. */
     struct slice missing; /* cluster_query.missing of a page that had any, separated by commas. */
     void (*done)(struct paged_query *l);
     struct arena arena;
     /* Internal. */
     const struct cluster_query_env *by;
     struct mailbox *reply;
+    const atomic_bool *client_left;
     struct slice query;
     struct query_page *pages; /* The most recently fetched first. */
-    size_t n_pages, n_rows, limit;
+    size_t n_pages, n_rows, n_bytes, limit;
 };
 /* @query must have passed query_read() and have no limit. A nonzero @limit fetches one page of that
- * size. With 0, all pages are fetched, and @query must have no `after`. */
+ * size. With 0, all pages are fetched, and @query must have no `after`. @client_left may be NULL.
+ * Once it is true, no further page is fetched. */
 void paged_query_begin(struct paged_query *l, const struct cluster_query_env *by,
-                       struct slice query, size_t limit, struct mailbox *reply,
-                       void (*done)(struct paged_query *l));
+                       struct slice query, size_t limit, const atomic_bool *client_left,
+                       struct mailbox *reply, void (*done)(struct paged_query *l));
 void paged_query_end(struct paged_query *l);
 
 #endif /* NODE_TELEMETRY_QUERY_PAGED_QUERY_H_ */

@@ -131,6 +131,7 @@ static void list_ask(struct request_list *l)
                                       .all_teams = l->team.n == 0,
                                       .sees_cost = l->sees_cost,
                                       .team = l->team,
+                                      .client_left = l->client_left,
                                       .as_span = source->as_span},
                             .list = l};
     trace_query_begin(&p->query, list_params_page(&l->params, source, since_us, limit + 1));

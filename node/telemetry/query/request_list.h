@@ -15,6 +15,7 @@ struct request_list {
     void (*done)(struct request_list *l); /* Called on the loop of `reply`. */
     struct slice team;                    /* "" for all teams. */
     bool sees_cost;                       /* As in struct trace_query. */
+    const atomic_bool *client_left;       /* Likewise. */
     /* The outcome, as in struct trace_query. */
     int status;
     struct errmsg err;

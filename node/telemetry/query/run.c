@@ -6,7 +6,6 @@
  *     pass        find the groups or the page; see pass.c
  *     count       a second pass, for the total of a page
  *     complete    read the traces of the page again, with all fields */
-#include "base/capacity/memory_budget.h"
 #include "base/capacity/working_copies.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -15,7 +14,6 @@
 #include "node/telemetry/query/run_i.h"
 
 #define RUN_BATCH_BYTES   (6u << 20) /* The number of seeds adapts to this. */
-#define RUN_SMALL_BYTES   (1u << 20) /* Queries of this size work even if memory is short. */
 #define RUN_CONTENT_BATCH 8      /* The first traces that are read together with their content. */
 #define RUN_COMPLETE_MS   10000  /* The page is completed even after the time limit. */
 #define RUN_LOOKUP_ROWS   200000 /* A query with a driver waits for the index to read no more. */
@@ -55,22 +53,28 @@ static void run_check_memory(struct query_run *r)
         return;
     }
     working_copies_announce(&r->announced_bytes, 3 * growing);
-    if (growing > RUN_SMALL_BYTES &&
-        !memory_has_room(2 * RUN_BATCH_BYTES +
-                         working_copies_bytes((uint64_t)metric_read(METRIC_bodies_bytes)))) {
+    if (growing > WORKING_SMALL_BYTES && !working_copies_have_room(2 * RUN_BATCH_BYTES)) {
         working_copies_announce(&r->announced_bytes, 0);
         r->status = Q_EBUSY;
-        errmsg_set(&r->err, "This node has too little free memory for the query. Retry, ask for "
-                            "less, or raise limits.memory.");
+        errmsg_set(&r->err, WORKING_NO_ROOM);
+    }
+}
+
+static void run_check_canceled(struct query_run *r)
+{
+    const atomic_bool *client_left = r->query->client_left;
+
+    if (r->status == 0 &&
+        (atomic_load(&r->is_canceled) || (client_left != NULL && atomic_load(client_left)))) {
+        metric_inc(METRIC_queries_canceled_total);
+        r->status = Q_ECANCELED;
+        errmsg_set(&r->err, "The query was canceled.");
     }
 }
 
 bool run_is_over(struct query_run *r)
 {
-    if (r->status == 0 && atomic_load(&r->is_canceled)) {
-        r->status = Q_ECANCELED;
-        errmsg_set(&r->err, "The query was canceled.");
-    }
+    run_check_canceled(r);
     run_check_memory(r);
     if (clock_mono_ms(clock_system()) >= r->until_ms) {
         run_warn(r, "The query ran out of time, so the result is incomplete. Narrow the period or "
@@ -113,6 +117,7 @@ static void run_finish(struct query_run *r)
                    COLLECTOR_PAGE_BYTES >> 20);
     }
     archive_report(r);
+    run_check_canceled(r);
     run_check_memory(r);
     if (r->status != 0) { /* The result would take the memory that may just have been refused. */
         coordinator_finish(r);
@@ -321,7 +326,12 @@ void run_begin(struct query_run *r)
     r->collector.each = r->query->each;
     r->collector.each_arg = r->query;
     r->tags = assembly_tags(&r->statement) | (r->query->each != NULL ? ~OPERAND_CONTENT : 0);
-    if (r->statement.source == FROM_AUTHORED && !r->statement.needs.needs_trace) {
+    if (r->query != &r->engine->warmup.query) {
+        run_check_canceled(r); /* It may have waited for its turn. */
+    }
+    if (r->status != 0) {
+        coordinator_finish(r);
+    } else if (r->statement.source == FROM_AUTHORED && !r->statement.needs.needs_trace) {
         run_on_planned(r);
     } else {
         round_plan(r, run_on_planned);

@@ -4,6 +4,8 @@
 #ifndef NODE_TELEMETRY_QUERY_TRACE_QUERY_H_
 #define NODE_TELEMETRY_QUERY_TRACE_QUERY_H_
 
+#include <stdatomic.h>
+
 #include "base/net/mailbox.h"
 #include "node/telemetry/model/result.h"
 
@@ -21,6 +23,8 @@ struct trace_query {
     struct slice team;
     bool sees_cost; /* Otherwise, the amount charged stands for our cost and the list price. */
     bool as_span;   /* A request that is joined with its span has the span's id and kind. */
+    /* Optional. Setting the flag, on any thread, has the effect of trace_query_cancel(). */
+    const atomic_bool *client_left;
     /* If set, it gets each matching item once and in no order, on the query thread, and the result
      * has none. The rows have no content, and all their amounts whatever `sees_cost` says. */
     void (*each)(void *q, const struct row *r);

@@ -202,7 +202,7 @@ static bool activity_step(struct call *c)
 
     if (a->scan != NULL && usage_scan_next(a->scan, &r)) {
         activity_sum(c, a, &r);
-        return c->exchange != NULL;
+        return true;
     }
     usage_scan_free(a->scan);
     a->scan = NULL;

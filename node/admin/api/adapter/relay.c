@@ -8,12 +8,13 @@
 #define RELAY_BODY_BYTES_MAX (256u << 10) /* It is read before the caller is authenticated. */
 
 struct relay {
-    struct letter letter;
+    struct letter letter, leaving;
+    struct subrequest *inner; /* Only the admin API's worker uses it. */
     struct forward_host host;
     const bool *is_stopping;
-    /* Only the client's worker uses these two. */
+    /* Only the client's worker uses these three. */
     struct exchange *exchange; /* NULL once the client has left. */
-    bool is_away;
+    bool is_away, is_leaving;  /* Whether `letter` and `leaving` are with other threads. */
     struct req_worker *worker;
     struct arena arena;
     struct exchange_request request;
@@ -36,18 +37,28 @@ static void relay_free(struct relay *r)
     req_worker_check_idle(w);
 }
 
+static void relay_free_if_idle(struct relay *r)
+{
+    if (!r->is_away && !r->is_leaving) {
+        relay_free(r);
+    }
+}
+
 static void relay_respond(struct letter *l)
 {
     struct relay *r = CONTAINER_OF(l, struct relay, letter);
+    struct buf response = r->response;
 
     r->is_away = false;
     if (r->exchange == NULL) {
-        relay_free(r);
+        relay_free_if_idle(r);
         return;
     }
     headers_add_str(&r->headers, "cache-control", "no-store");
-    exchange_reply(r->exchange, r->status, "application/json", buf_slice(&r->response),
-                   &r->headers);
+    buf_init(&r->response, 0); /* A slow client holds only the exchange's copy. */
+    exchange_reply(r->exchange, r->status, "application/json", buf_slice(&response), &r->headers);
+    mem_wipe(response.p, response.n);
+    buf_deinit(&response);
 }
 
 static void relay_send(struct relay *r, struct mailbox *to, void (*deliver)(struct letter *l))
@@ -80,6 +91,7 @@ static void relay_on_end(void *owner, int status, struct slice body)
     struct relay *r = owner;
     const struct forward_host host = r->host;
 
+    r->inner = NULL;
     if (status == 0) {
         relay_fail(r, 500, "internal_error", "The response is too large. Ask for less at a time.");
     } else {
@@ -94,8 +106,8 @@ static void relay_run(struct letter *l)
     struct relay *r = CONTAINER_OF(l, struct relay, letter);
 
     r->host.hold(r->host.arg, true);
-    subrequest_replay(r->host.admin, &r->request, buf_slice(&r->body), relay_on_head, relay_on_end,
-                      r);
+    r->inner = subrequest_replay(r->host.admin, &r->request, buf_slice(&r->body), relay_on_head,
+                                 relay_on_end, r);
 }
 
 static void relay_on_raft(struct letter *l)
@@ -109,6 +121,35 @@ static void relay_on_raft(struct letter *l)
     } else {
         relay_send(r, r->host.worker, relay_run);
     }
+}
+
+/* The news that the client has left takes the request's path, so that it cannot overtake it. */
+static void relay_on_left(struct letter *l)
+{
+    struct relay *r = CONTAINER_OF(l, struct relay, leaving);
+
+    r->is_leaving = false;
+    relay_free_if_idle(r);
+}
+
+static void relay_cancel(struct letter *l)
+{
+    struct relay *r = CONTAINER_OF(l, struct relay, leaving);
+
+    if (r->inner != NULL) {
+        subrequest_cancel(r->inner);
+        relay_on_end(r, 499, SLICE(""));
+    }
+    l->deliver = relay_on_left;
+    mailbox_send(r->worker->mailbox, l);
+}
+
+static void relay_leave_on_raft(struct letter *l)
+{
+    const struct relay *r = CONTAINER_OF(l, struct relay, leaving);
+
+    l->deliver = *r->is_stopping ? relay_on_left : relay_cancel;
+    mailbox_send(*r->is_stopping ? r->worker->mailbox : r->host.worker, l);
 }
 
 static bool relay_is_reading(const struct relay *r)
@@ -155,9 +196,12 @@ static void relay_on_close(struct exchange *e, int status)
 
     (void)status;
     r->exchange = NULL;
-    if (!r->is_away) {
-        relay_free(r);
+    if (r->is_away && slice_eq(r->request.method, SLICE("GET"))) { /* A write runs to its end. */
+        r->is_leaving = true;
+        r->leaving.deliver = relay_leave_on_raft;
+        mailbox_send(r->host.raft_mailbox, &r->leaving);
     }
+    relay_free_if_idle(r);
 }
 
 /* These clients write a space as a plus, which the admin API takes literally. */

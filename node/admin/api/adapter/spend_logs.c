@@ -116,7 +116,7 @@ static bool spend_logs_step(struct call *c)
         spend_logs_write(c, s, &r->items[s->n_written++].row);
         return true;
     }
-    if (s->page.page == 0 && r->next.n > 0 && c->exchange != NULL && !c->out.full) {
+    if (s->page.page == 0 && r->next.n > 0 && !c->out.full) {
         s->cursor = arena_slice(&c->arena, r->next);
         c->run = spend_logs_ask;
     }
@@ -154,11 +154,8 @@ static void spend_logs_ask(struct call *c)
     jsonw_items(jsonw_begin(&o), s->statement);
     jsonw_kslice(&o.w, "cursor", s->cursor);
     s->n_written = 0;
-    s->query = (struct trace_query){.by = c->api->cfg.finder,
-                                    .reply = c->api->mailbox,
-                                    .done = spend_logs_on_batch,
-                                    .all_teams = c->within.n == 0,
-                                    .team = c->within};
+    s->query = queries_prepare(c, spend_logs_on_batch);
+    s->query.sees_cost = false;
     trace_query_begin(&s->query, jsonw_finish(&o, &c->arena));
 }
 
@@ -252,7 +249,10 @@ static struct slice spend_logs_statement(struct call *c, struct spend_logs *s)
 
 static void spend_logs_deinit(struct call *c)
 {
-    spending_deinit(&CALL_STATE(c, spend_logs)->spending);
+    struct spend_logs *s = CALL_STATE(c, spend_logs);
+
+    trace_query_end(&s->query);
+    spending_deinit(&s->spending);
 }
 
 static void spend_logs_begin(struct call *c, uint64_t page, uint64_t size)

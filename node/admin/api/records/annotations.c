@@ -102,6 +102,7 @@ void annotations_serve(struct call *c)
         .by = c->api->cfg.finder,
         .reply = c->api->mailbox,
         .done = notes_on_done,
+        .client_left = &c->client_left,
         .row = {.node = slice_str(c->api->cfg.node_name),
                 .author = c->who,
                 .seen_us = (uint64_t)clock_cluster_ms(clock_system()) * 1000},

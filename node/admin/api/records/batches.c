@@ -69,7 +69,7 @@ static void batches_search(struct batches *b, struct batches_look *l, const char
         &l->look, c->api->cfg.finder,
         slice_str(arena_printf(&c->arena, "key=%.*s&kind=%s%s%.*s", SLICE_FMT(c->wanted), kind,
                                team, SLICE_FMT(c->within))),
-        1, c->api->mailbox, batches_found);
+        1, &c->client_left, c->api->mailbox, batches_found);
 }
 
 /* Returns why the key is rejected, or NULL. A rejected key leaves no record of the reason. */

@@ -194,8 +194,8 @@ static void files_on_found(struct paged_query *l)
 
     buf_init(&f->write.rows, FILES_ROWS_BYTES_MAX);
     f->worked.deliver = files_on_worked;
-    if (l->unavailable) {
-        why = PAGED_QUERY_UNAVAILABLE;
+    if (l->unavailable != NULL) {
+        why = l->unavailable;
     } else if (l->more) {
         why = "Not all items could be read. A dataset can have 50,000, and 128 MiB in all.";
     } else if (thread_run_detached("dataset", files_work, f) != 0) {
@@ -233,6 +233,6 @@ void dataset_files_serve(struct call *c)
     }
     query = arena_printf(&c->arena, "content=1&kind=item&dataset=%.*s&team=%.*s",
                          SLICE_FMT(c->wanted), SLICE_FMT(spec.dataset.team));
-    paged_query_begin(&f->look, c->api->cfg.finder, slice_str(query), 0, c->api->mailbox,
-                      files_on_found);
+    paged_query_begin(&f->look, c->api->cfg.finder, slice_str(query), 0, &c->client_left,
+                      c->api->mailbox, files_on_found);
 }

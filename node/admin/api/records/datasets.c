@@ -277,9 +277,9 @@ static void edit_found(struct paged_query *l)
     const struct row *old = l->n > 0 && !item_is_deleted(&l->rows[0]) ? &l->rows[0] : NULL;
     struct call *c = e->call;
 
-    if (l->unavailable) {
+    if (l->unavailable != NULL) {
         paged_query_end(l);
-        call_refuse(c, 503, "overloaded", PAGED_QUERY_UNAVAILABLE);
+        call_refuse(c, 503, "overloaded", "%s", l->unavailable);
         return;
     }
     if (old == NULL && item_is_deleted(&e->item)) {
@@ -369,7 +369,7 @@ void datasets_edit(struct call *c)
     query_add_param(&query, "team", e->item.team);
     query_add_param(&query, "trace", c->wanted);
     query_add_param(&query, "id", e->item.id);
-    paged_query_begin(&e->look, c->api->cfg.finder, buf_slice(&query), 0, c->api->mailbox,
+    paged_query_begin(&e->look, c->api->cfg.finder, buf_slice(&query), 0, NULL, c->api->mailbox,
                       edit_found);
     buf_deinit(&query);
 }

@@ -59,9 +59,9 @@ static void show_found(struct paged_query *l)
     struct show *s = CONTAINER_OF(l, struct show, look);
     const struct slice id = call_param(s->all.call, "id");
 
-    if (l->unavailable) {
+    if (l->unavailable != NULL) {
         paged_query_end(l);
-        call_refuse(s->all.call, 503, "overloaded", PAGED_QUERY_UNAVAILABLE);
+        call_refuse(s->all.call, 503, "overloaded", "%s", l->unavailable);
         return;
     }
     s->all.rows = l->rows;
@@ -137,8 +137,8 @@ void experiment_report_dataset(struct call *c)
     query = arena_printf(&c->arena, "content=1&%s&dataset=%.*s&team=%.*s",
                          s->all.page != NULL && s->page.n_ids == 0 ? "kind=item" : "lasting=1",
                          SLICE_FMT(c->wanted), SLICE_FMT(spec.dataset.team));
-    paged_query_begin(&s->look, c->api->cfg.finder, slice_str(query), 0, c->api->mailbox,
-                      show_found);
+    paged_query_begin(&s->look, c->api->cfg.finder, slice_str(query), 0, &c->client_left,
+                      c->api->mailbox, show_found);
 }
 
 void experiment_report_team(struct call *c)

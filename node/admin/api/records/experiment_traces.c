@@ -107,6 +107,7 @@ static void traced_ask(struct traced *t, struct trace_query *q, struct slice cur
                               .reply = api->mailbox,
                               .done = done,
                               .team = t->x->team,
+                              .client_left = &t->x->call->client_left,
                               .sees_cost = call_sees_cost(t->x->call),
                               .as_span = true};
     trace_query_begin(q, buf_slice(&t->json));

@@ -92,9 +92,9 @@ static void experiments_found(struct paged_query *l)
     size_t n = report_items(l->rows, l->n);
     struct call *c = x->call;
 
-    if (l->unavailable) {
+    if (l->unavailable != NULL) {
         paged_query_end(l);
-        call_refuse(c, 503, "overloaded", PAGED_QUERY_UNAVAILABLE);
+        call_refuse(c, 503, "overloaded", "%s", l->unavailable);
         return;
     }
     if (n == 0 || n > EVAL_ITEMS_MAX || l->more) {
@@ -296,6 +296,6 @@ void experiments_post(struct call *c)
             &x->look, c->api->cfg.finder,
             slice_str(arena_printf(&c->arena, "content=1&kind=item&dataset=%.*s&team=%.*s",
                                    SLICE_FMT(c->wanted), SLICE_FMT(x->plans[0].team))),
-            0, c->api->mailbox, experiments_found);
+            0, NULL, c->api->mailbox, experiments_found);
     }
 }

@@ -111,6 +111,17 @@ static bool queries_allow_analyst(struct call *c)
 
 /* --- running a query --- */
 
+struct trace_query queries_prepare(struct call *c, void (*done)(struct trace_query *q))
+{
+    return (struct trace_query){.by = c->api->cfg.finder,
+                                .reply = c->api->mailbox,
+                                .done = done,
+                                .all_teams = c->within.n == 0,
+                                .team = c->within,
+                                .sees_cost = call_sees_cost(c),
+                                .client_left = &c->client_left};
+}
+
 static void queries_end(struct asking *a)
 {
     trace_query_end(&a->query);
@@ -176,13 +187,8 @@ static void queries_begin(struct call *c, struct asking how)
         return;
     }
     a->call = c;
-    a->query = (struct trace_query){.by = c->api->cfg.finder,
-                                    .reply = c->api->mailbox,
-                                    .done = queries_on_done,
-                                    .all_teams = c->within.n == 0,
-                                    .sees_cost = call_sees_cost(c),
-                                    .team = c->within,
-                                    .each = a->savings != NULL ? queries_on_each : NULL};
+    a->query = queries_prepare(c, queries_on_done);
+    a->query.each = a->savings != NULL ? queries_on_each : NULL;
     trace_query_begin(&a->query, buf_slice(&c->out));
     buf_clear(&c->out);
 }

@@ -4,6 +4,7 @@
 
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/model/statement.h"
+#include "node/telemetry/query/trace_query.h"
 
 /* Whether @s reads what an analyst may not see. */
 bool queries_read_content(const struct statement *s);
@@ -13,5 +14,7 @@ void queries_refuse(struct call *c, int status, const struct errmsg *err);
 void queries_write_term(struct jsonw *w, struct slice field, const char *op, struct slice value);
 /* Writes @row as the caller may see it. */
 void queries_write_row(const struct call *c, struct jsonw *w, const struct row *row, bool content);
+/* Returns a query of the records that the caller may see. It stops if the client leaves. */
+struct trace_query queries_prepare(struct call *c, void (*done)(struct trace_query *q));
 
 #endif /* NODE_ADMIN_API_RECORDS_QUERIES_H_ */

@@ -228,12 +228,7 @@ static void requests_begin_sums(struct letter *letter)
     struct requests *q = CALL_STATE(CONTAINER_OF(letter, struct call, letter), requests);
     const struct request_list *l = &q->list;
 
-    q->sums = (struct trace_query){.by = l->by,
-                                   .reply = l->reply,
-                                   .done = requests_on_sums,
-                                   .all_teams = l->team.n == 0,
-                                   .sees_cost = l->sees_cost,
-                                   .team = l->team};
+    q->sums = queries_prepare(q->call, requests_on_sums);
     trace_query_begin(&q->sums, list_params_sums(&l->params));
 }
 
@@ -258,6 +253,7 @@ static void requests_search(struct call *c, struct slice query, enum requests_fo
     l->by = c->api->cfg.finder;
     l->reply = c->api->mailbox;
     l->team = c->within;
+    l->client_left = &c->client_left;
     l->sees_cost = call_sees_cost(c);
     l->done = form == REQUESTS_ONE ? requests_on_one : requests_on_page;
     if (l->by->records == NULL) {

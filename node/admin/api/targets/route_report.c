@@ -321,7 +321,8 @@ static void report_ask(struct report *p, struct slice json, void (*done)(struct 
                                     .done = done,
                                     .sees_cost = call_sees_cost(c),
                                     .all_teams = c->within.n == 0,
-                                    .team = c->within};
+                                    .team = c->within,
+                                    .client_left = &c->client_left};
     trace_query_begin(&p->query, json);
 }
 
