@@ -14,7 +14,6 @@ import { here } from './lib/here.mjs';
 import { provider } from './lib/provider.mjs';
 import { python } from './lib/python.mjs';
 import { listsMissing, Simulator } from './lib/vendors/simulator.mjs';
-import { long } from './lib/tier.mjs';
 
 const root = path.resolve(here, '../..');
 const pages = ['README.md', ...pagesOf(root)];
@@ -125,7 +124,6 @@ for (const page of pages) {
     if (skip) return t.skip(skip);
     if (page === 'README.md') return runReadme(t, script);
     if (file === quickStart) return runWithVendor(t, script);
-    if (long && page.startsWith('docs/guides/')) return; // The last test runs its examples too.
     const { run } = await startCluster(t);
     await run(setup + script);
   });

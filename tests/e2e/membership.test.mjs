@@ -150,7 +150,7 @@ test('a lost disk is replaced under the same name; replace changes one name for 
   assert.deepEqual(await lost.gone, { code: 0, signal: null });
 });
 
-test('the first node loses its disk: it begins no second cluster', { timeout: 120000 }, async (t) => {
+test('the first node loses its disk: it begins no second cluster', { skip: long, timeout: 120000 }, async (t) => {
   const c = await Cluster.start();
   t.after(() => c.stop());
   const [n1, n2] = c.nodes;
@@ -258,7 +258,7 @@ const reload = (c, n) => { n.process.kill('SIGHUP'); return c.until(`${n.name} h
   return seen > (n.reloads ?? 1) ? (n.reloads = seen) : null;
 }); };
 
-test('authority and certificates change on SIGHUP, without an election', { timeout: 120000 }, async (t) => {
+test('authority and certificates change on SIGHUP, without an election', { skip: long, timeout: 120000 }, async (t) => {
   const c = await Cluster.start({ preset: 'wan' });
   t.after(() => c.stop());
   const before = await c.admin('GET', 'cluster', undefined, await c.leader());

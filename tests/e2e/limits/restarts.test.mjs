@@ -3,7 +3,6 @@ import assert from 'node:assert';
 import test from 'node:test';
 import { Cluster } from '../lib/cluster.mjs';
 import { content, Stamps } from '../lib/stamps.mjs';
-import { long } from '../lib/tier.mjs';
 
 const sleep = (ms) => new Promise((ok) => setTimeout(ok, ms));
 
@@ -52,7 +51,7 @@ async function world(t, rates) {
   return { cluster, stamps, ask, restart, useUp };
 }
 
-test('after each of ten clean restarts requests are served at once, and none of the daily limit is lost', { skip: long, timeout: 240000 }, async (t) => {
+test('after each of ten clean restarts requests are served at once, and none of the daily limit is lost', { timeout: 240000 }, async (t) => {
   const w = await world(t, { requests_per_minute: 6000, requests_per_day: 200 });
   for (let i = 0; i < 10; i++) {
     await w.restart('SIGTERM');
@@ -61,7 +60,7 @@ test('after each of ten clean restarts requests are served at once, and none of 
   assert.equal(await w.useUp(w.cluster.nodes[0], 200), 200);
 });
 
-test('after ten kills under load the daily limit holds, and at most 1% of it is lost', { skip: long, timeout: 240000 }, async (t) => {
+test('after ten kills under load the daily limit holds, and at most 1% of it is lost', { timeout: 240000 }, async (t) => {
   const w = await world(t, { requests_per_minute: 6000, requests_per_day: 1000 });
   for (let i = 0; i < 10; i++) {
     await Promise.all(w.cluster.nodes.map(async (n) => { for (let k = 0; k < 15; k++) assert.equal(await w.ask(n), 200); }));
@@ -78,7 +77,7 @@ test('after ten kills under load the daily limit holds, and at most 1% of it is 
   assert.ok(used <= 1000 && used >= 990, `${used} of 1000`);
 });
 
-test('a node that was fenced while unreachable returns its unused permits', { skip: long, timeout: 120000 }, async (t) => {
+test('a node that was fenced while unreachable returns its unused permits', { timeout: 120000 }, async (t) => {
   const w = await world(t, { requests_per_day: 300 }); // A daily limit does not replenish during the test.
   const [silent, ...others] = w.cluster.nodes;
   const status = async () => (await w.cluster.admin('GET', 'status/limits', undefined, others[0])).items.find((l) => l.name === 't');
