@@ -2,8 +2,8 @@ string(TOLOWER ${CMAKE_SYSTEM_NAME} system)
 q_library(base
   PARTS calendar capacity keys text threads wording
   SOURCES
-    arena.c backoff.c buf.c chunk_cursor.c chunkq.c clock.c crypto.c encode.c err.c json.c jsonw.c log.c mem.c metrics.c
-    money.c plant.c pmap.c prompt.c rng.c slice.c sm.c strmap.c tz.c yaml.c
+    arena.c backoff.c buf.c chunk_cursor.c chunkq.c clock.c crypto.c encode.c err.c json.c json_index.c jsonw.c log.c mem.c
+    metrics.c money.c plant.c pmap.c prompt.c rng.c slice.c sm.c strmap.c table_hash.c tz.c yaml.c
     bundled/roots.c
     calendar/named_period.c calendar/reporting_zone.c
     capacity/cgroup.c capacity/descriptors.c capacity/memory_budget.c capacity/working_copies.c

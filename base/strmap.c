@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/table_hash.h"
 
-#define STRMAP_SEED  0x51f0a7e5u
 #define STRMAP_FIRST 16
 
 void strmap_init(struct strmap *m)
@@ -70,13 +70,13 @@ void *strmap_get(const struct strmap *m, struct slice key)
     if (m->n_live == 0) {
         return NULL;
     }
-    slot = strmap_slot(m, key, slice_hash(key, STRMAP_SEED));
+    slot = strmap_slot(m, key, table_hash(key));
     return m->index[slot] == 0 ? NULL : m->entries[m->index[slot] - 1].value;
 }
 
 void *strmap_put(struct strmap *m, struct slice key, void *value)
 {
-    uint64_t hash = slice_hash(key, STRMAP_SEED);
+    uint64_t hash = table_hash(key);
     struct strmap_entry *e;
     size_t slot;
 
@@ -105,7 +105,7 @@ void *strmap_remove(struct strmap *m, struct slice key)
     if (m->n_live == 0) {
         return NULL;
     }
-    slot = strmap_slot(m, key, slice_hash(key, STRMAP_SEED));
+    slot = strmap_slot(m, key, table_hash(key));
     if (m->index[slot] == 0) {
         return NULL;
     }

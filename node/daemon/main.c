@@ -24,6 +24,7 @@
 #include "base/net/signals.h"
 #include "base/plant.h"
 #include "base/prompt.h"
+#include "base/table_hash.h"
 #include "base/threads/fileread.h"
 #include "base/threads/log_queue.h"
 #include "base/threads/thread.h"
@@ -773,6 +774,7 @@ int main(int argc, char **argv)
     char program[PATH_MAX] = "";
     int rv;
 
+    table_hash_init();
     interrupt_init();
     rv = args_read(argc, argv, &args);
     if (rv >= 0) {

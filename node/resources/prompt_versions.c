@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/json_index.h"
 #include "base/jsonw.h"
 #include "base/limits.h"
 #include "base/spec/order.h"
@@ -29,7 +30,7 @@ static bool prompt_versions_same(yyjson_val *a, yyjson_val *b)
     for (size_t i = 0; i < PROMPTS_FIELDS; i++) {
         yyjson_val *x = yyjson_obj_get(a, prompt_versions_text[i]),
                    *y = yyjson_obj_get(b, prompt_versions_text[i]);
-        if (x != y && !yyjson_equals(x, y)) {
+        if (x != y && !json_equals(x, y)) {
             return false;
         }
     }
@@ -132,15 +133,17 @@ static void prompt_versions_write_older(struct jsonw *w, yyjson_val *now, yyjson
 /* No model sees the order of a message's fields, or that of the parameters themselves. */
 static bool prompt_versions_is_reordered(yyjson_val *now, yyjson_val *old)
 {
-    yyjson_val *params = yyjson_obj_get(old, "params"), *key, *value;
+    yyjson_val *key, *value;
+    struct strmap params;
     bool is = !order_equal(yyjson_obj_get(now, "config"), yyjson_obj_get(old, "config"));
     size_t i, n;
 
+    json_index(yyjson_obj_get(old, "params"), &params);
     yyjson_obj_foreach(yyjson_obj_get(now, "params"), i, n, key, value)
     {
-        is = is ||
-             !order_equal(value, yyjson_obj_getn(params, yyjson_get_str(key), yyjson_get_len(key)));
+        is = is || !order_equal(value, strmap_get(&params, json_slice(key)));
     }
+    strmap_deinit(&params);
     return is;
 }
 

@@ -54,6 +54,7 @@ static void cohere_tools(yyjson_mut_doc *doc, yyjson_mut_val *root)
     yyjson_mut_val *choice = cohere_remove(root, "tool_choice"), *tool;
     yyjson_mut_val *name = yyjson_mut_obj_get(yyjson_mut_obj_get(choice, "function"), "name");
     yyjson_mut_arr_iter it = {0};
+    bool is_strict = false;
 
     (void)yyjson_mut_arr_iter_init(yyjson_mut_obj_get(root, "tools"), &it);
     while ((tool = yyjson_mut_arr_iter_next(&it)) != NULL) {
@@ -61,9 +62,10 @@ static void cohere_tools(yyjson_mut_doc *doc, yyjson_mut_val *root)
         if (name != NULL && !yyjson_mut_equals(name, yyjson_mut_obj_get(function, "name"))) {
             json_iter_remove(&it);
         } else if (yyjson_mut_is_true(cohere_remove(function, "strict"))) {
-            cohere_put(doc, root, "strict_tools", yyjson_mut_true(doc));
+            is_strict = true;
         }
     }
+    cohere_put(doc, root, "strict_tools", is_strict ? yyjson_mut_true(doc) : NULL);
     if (name != NULL || yyjson_mut_equals_str(choice, "required")) {
         choice = yyjson_mut_str(doc, "REQUIRED");
     } else if (yyjson_mut_equals_str(choice, "none")) {

@@ -115,7 +115,7 @@ bool req_attribution_read(struct req *r)
 
 bool req_attribute(struct req *r)
 {
-    return req_attribution_read(r) && facts_required(r);
+    return req_attribution_read(r) && origin_check_users(r) && facts_required(r);
 }
 
 struct slice req_owner(const struct req *r)

@@ -127,6 +127,7 @@ struct req_log {
     struct slice trace;         /* The trace id to use if there is no such header. */
     struct slice prompt;        /* The stored prompt that was expanded into the request. */
     struct slice owners;        /* As in a row. */
+    struct origin_users *users; /* Those of the owners that the client has named, or NULL. */
     struct slice route_targets; /* As in a row, for the latest attempt. */
     /* The first choice, if health has put another target before it. */
     const struct record_attempt *avoided;

@@ -1,6 +1,7 @@
 #include "node/policy/prompts/join.h"
 
 #include "base/check.h"
+#include "base/json_index.h"
 #include "node/llm/dialect/dialog.h"
 #include "node/policy/prompts/param.h"
 #include "node/policy/prompts/template.h"
@@ -60,16 +61,23 @@ static yyjson_val *join_find(yyjson_val *object, struct param_key meaning)
 static void join_parameters(struct join *j, yyjson_val *prompt, yyjson_val *request)
 {
     yyjson_val *key, *value;
+    struct strmap given;
     size_t i, n;
 
+    json_index(request, &given);
     yyjson_obj_foreach(prompt, i, n, key, value)
     {
+        /* Only the few known parameters have other names, and need a search. */
+        const struct param_key meaning = param_key(j->dialect, json_slice(key));
+
         if (!yyjson_equals_str(key, "model") && !join_is_merged(j, key) && !join_is_extra(j, key) &&
-            join_find(request, param_key(j->dialect, json_slice(key))) == NULL) {
+            strmap_get(&given, meaning.name) == NULL &&
+            (meaning.param == NULL || join_find(request, meaning) == NULL)) {
             jsonw_key_slice(&j->w, json_slice(key));
             template_copy(&j->w, value);
         }
     }
+    strmap_deinit(&given);
     yyjson_obj_foreach(request, i, n, key, value)
     {
         if (!join_is_consumed(key) && !join_is_merged(j, key)) {

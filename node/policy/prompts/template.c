@@ -1,12 +1,13 @@
 #include "node/policy/prompts/template.h"
 
 #include "base/check.h"
+#include "base/json_index.h"
 #include "base/mem.h"
 #include "node/llm/dialect/dialog.h"
 
 struct template
 {
-    yyjson_val *variables;
+    struct strmap variables;
     struct buf text; /* The string being rendered. */
     struct jsonw w;
     struct slice last_role;
@@ -23,14 +24,24 @@ static void template_require(struct template *t, struct slice name, const char *
     }
 }
 
-/* Appends a variable, which may be a string, number, boolean or content part with a text. */
+/* A content part stands for its text. */
+static void template_index(struct template *t, yyjson_val *variables)
+{
+    struct strmap_entry *e;
+
+    json_index(variables, &t->variables);
+    for (size_t i = 0; (e = strmap_next(&t->variables, &i)) != NULL;) {
+        yyjson_val *text = yyjson_obj_get(e->value, "text");
+
+        e->value = text != NULL && !yyjson_is_ctn(text) ? text : e->value;
+    }
+}
+
+/* Appends a variable, which may be a string, number or boolean. */
 static bool template_value(const struct template *t, struct slice name, struct buf *out)
 {
-    yyjson_val *v = yyjson_obj_getn(t->variables, name.p, name.n);
+    yyjson_val *v = strmap_get(&t->variables, name);
 
-    if (yyjson_is_obj(v)) {
-        v = yyjson_obj_get(v, "text");
-    }
     if (yyjson_is_raw(v)) {
         buf_add_slice(out, slice_of(yyjson_get_raw(v), yyjson_get_len(v)));
     } else if (yyjson_is_bool(v)) {
@@ -149,7 +160,7 @@ static void template_message(struct template *t, yyjson_val *message, bool is_li
 
 static void template_placeholder(struct template *t, struct slice name)
 {
-    yyjson_val *messages = yyjson_obj_getn(t->variables, name.p, name.n), *message;
+    yyjson_val *messages = strmap_get(&t->variables, name), *message;
     bool ok = yyjson_is_arr(messages);
     size_t i, n;
 
@@ -167,11 +178,12 @@ static void template_placeholder(struct template *t, struct slice name)
 
 int template_write(struct template_job *job, struct buf *out, struct errmsg *err)
 {
-    struct template t = {.variables = job->variables, .err = err};
+    struct template t = {.err = err};
     yyjson_doc *doc = NULL;
     yyjson_val *message;
     size_t i, n;
 
+    template_index(&t, job->variables);
     buf_init(&t.text, out->cap);
     jsonw_init(&t.w, out);
     jsonw_obj(&t.w);
@@ -201,5 +213,6 @@ int template_write(struct template_job *job, struct buf *out, struct errmsg *err
     jsonw_obj_end(&t.w);
     yyjson_doc_free(doc);
     buf_deinit(&t.text);
+    strmap_deinit(&t.variables);
     return t.rv != 0 ? t.rv : out->full ? Q_ETOOBIG : 0;
 }

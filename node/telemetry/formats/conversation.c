@@ -40,12 +40,24 @@ static bool conversation_is_wrapper(struct slice key)
     return slice_is_among(key, keys, ARRAY_LEN(keys));
 }
 
-/* Whether the string @key of @holder is the text of a user, as in the Responses API. */
-static bool conversation_is_prompt(struct body holder, struct slice key)
+/* Whether a string under @key in a request is the text of a user, as in the Responses API. */
+static bool conversation_is_prompt(struct slice key)
 {
-    return (slice_eq(key, SLICE("input")) || slice_eq(key, SLICE("prompt")) ||
-            slice_eq(key, SLICE("contents"))) &&
-           body_is_given(dialog_member(holder, "model system instructions"));
+    return slice_eq(key, SLICE("input")) || slice_eq(key, SLICE("prompt")) ||
+           slice_eq(key, SLICE("contents"));
+}
+
+/* An object is searched only once, however often it repeats the member that raises the question. */
+struct conversation_search {
+    bool is_done, has_found;
+};
+
+static bool conversation_has(struct body v, const char *names, struct conversation_search *s)
+{
+    if (!s->is_done) {
+        *s = (struct conversation_search){true, body_is_given(dialog_member(v, names))};
+    }
+    return s->has_found;
 }
 
 /* The members are tried before the object itself, so that a long request is passed over once. */
@@ -53,6 +65,7 @@ static bool conversation_find(struct body v, unsigned depth, struct source *ret)
 {
     const bool is_list = body_type(v) == BODY_ARRAY;
     const struct body first = is_list ? body_get(v, "0") : (struct body){0};
+    struct conversation_search request = {0}, role = {0};
     struct body_iter it;
 
     if (is_list && message_is_one(first)) {
@@ -69,12 +82,13 @@ static bool conversation_find(struct body v, unsigned depth, struct source *ret)
         if (!conversation_is_wrapper(it.key)) {
             continue;
         }
-        if (body_type(it.value) == BODY_STRING && conversation_is_prompt(v, it.key)) {
+        if (body_type(it.value) == BODY_STRING && conversation_is_prompt(it.key) &&
+            conversation_has(v, "model system instructions", &request)) {
             *ret = (struct source){it.value, v};
             return true;
         }
         if (!(slice_eq(it.key, SLICE("content")) && body_type(it.value) == BODY_ARRAY) &&
-            !(slice_eq(it.key, SLICE("message")) && body_is_given(body_get(v, "role"))) &&
+            !(slice_eq(it.key, SLICE("message")) && conversation_has(v, "role", &role)) &&
             conversation_find(it.value, depth - 1, ret)) {
             ret->holder = body_is_given(ret->holder) ? ret->holder : v;
             return true;

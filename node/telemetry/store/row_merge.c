@@ -1,4 +1,5 @@
 /* Combines the versions of a row as Langfuse does: an update adds to the tags and the metadata. */
+#include "base/json_index.h"
 #include "base/jsonw.h"
 #include "base/strmap.h"
 #include "node/telemetry/store/row.h"
@@ -103,7 +104,7 @@ static void merge_add_parts(struct jsonw *w, yyjson_val *newer, yyjson_val *olde
             x = yyjson_arr_iter_next(&news);
         } else {
             jsonw_val(w, y);
-            x = yyjson_equals(x, y) ? yyjson_arr_iter_next(&news) : x;
+            x = json_equals(x, y) ? yyjson_arr_iter_next(&news) : x;
             y = yyjson_arr_iter_next(&olds);
         }
     }

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
+#include "base/json_index.h"
 #include "base/limits.h"
 
 static void refused(struct slice text, const char *why)
@@ -251,11 +252,42 @@ static void answers_are_read_as_clients_do(void **state)
     }
 }
 
+static void equality_agrees_with_yyjson(void **state)
+{
+    static const char *const texts[] = {"{\"a\":1,\"b\":[2,{\"c\":3,\"d\":4}]}",
+                                        "{\"b\":[2,{\"d\":4,\"c\":3}],\"a\":1}",
+                                        "{\"a\":1,\"b\":[{\"c\":3,\"d\":4},2]}",
+                                        "{\"a\":1,\"c\":1}",
+                                        "{\"a\":1}",
+                                        "{}",
+                                        "[]",
+                                        "[1]",
+                                        "1"};
+    const size_t n = sizeof texts / sizeof texts[0];
+    size_t n_equal = 0;
+
+    (void)state;
+    for (size_t i = 0; i < n * n; i++) {
+        yyjson_doc *a, *b;
+        bool is_equal;
+
+        assert_int_equal(json_parse(slice_str(texts[i / n]), &a, NULL), 0);
+        assert_int_equal(json_parse(slice_str(texts[i % n]), &b, NULL), 0);
+        is_equal = json_equals(yyjson_doc_get_root(a), yyjson_doc_get_root(b));
+        assert_int_equal(is_equal, yyjson_equals(yyjson_doc_get_root(a), yyjson_doc_get_root(b)));
+        n_equal += is_equal;
+        yyjson_doc_free(a);
+        yyjson_doc_free(b);
+    }
+    assert_int_equal(n_equal, n + 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_strict_json_is_read),
         cmocka_unit_test(keys_are_given_once),
+        cmocka_unit_test(equality_agrees_with_yyjson),
         cmocka_unit_test(depth_has_an_end),
         cmocka_unit_test(depth_counts_only_what_is_open),
         cmocka_unit_test(an_escape_is_found_at_every_position),

@@ -1,6 +1,7 @@
 /* Pairs earlier tool calls with their results and rewrites IDs that the provider would reject. Some
  * models restart their numbering in every response or use IDs such as "functions.weather:0", and
  * other providers accept neither. */
+#include "base/table_hash.h"
 #include "node/llm/translate/fit/fit_i.h"
 
 /* The calls that share one client ID, in order. */
@@ -24,7 +25,7 @@ struct calls {
 /* Returns the slot for @id. A free slot has an empty ID. */
 static struct calls_slot *calls_find(const struct calls *all, struct slice id)
 {
-    size_t at = slice_hash(id, 7) % all->n_slots;
+    size_t at = table_hash(id) % all->n_slots;
 
     while (all->slots[at].id.n > 0 && !slice_eq(all->slots[at].id, id)) {
         at = (at + 1) % all->n_slots;

@@ -1,5 +1,6 @@
 /* Reshapes the turns for strict providers. Adjacent turns of one role are merged, blank text is
  * removed, and tool calls and results are made to pair up. */
+#include "base/table_hash.h"
 #include "node/llm/translate/fit/fit_i.h"
 
 #define ORDER_FILLER SLICE(".") /* Stands for a user message that is empty or missing. */
@@ -125,7 +126,7 @@ static struct order_ids order_ids_of(const struct conv_turn *t, enum conv_kind k
 
 static const struct conv_part **order_ids_slot(const struct order_ids *ids, struct slice id)
 {
-    size_t at = slice_hash(id, 7) % ids->n_slots;
+    size_t at = table_hash(id) % ids->n_slots;
 
     while (ids->slots[at] != NULL && !slice_eq(ids->slots[at]->id, id)) {
         at = (at + 1) % ids->n_slots;

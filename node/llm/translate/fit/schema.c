@@ -266,16 +266,15 @@ static yyjson_mut_val *repair_required(struct schema_copy *x, yyjson_val *list)
 static bool repair_is_needed(yyjson_val *schema, void *arg)
 {
     const struct repair *r = arg;
-    bool lacks_items = false, has_items = false;
-    yyjson_val *key, *v;
+    yyjson_val *key, *v, *type = NULL;
+    bool has_items = false;
     size_t i, n;
 
     yyjson_obj_foreach(schema, i, n, key, v)
     {
         struct slice name = json_slice(key);
         if (slice_eq(name, SLICE("type"))) {
-            lacks_items = yyjson_is_arr(v) ? schema_has_type(schema, "array")
-                                           : slice_ieq(json_slice(v), SLICE("array"));
+            type = v;
             if (repair_is_capital(yyjson_is_arr(v) ? yyjson_arr_get_first(v) : v)) {
                 return true;
             }
@@ -287,7 +286,8 @@ static bool repair_is_needed(yyjson_val *schema, void *arg)
             return true;
         }
     }
-    return lacks_items && !has_items;
+    return !has_items && (yyjson_is_arr(type) ? schema_has_type(schema, "array")
+                                              : slice_ieq(json_slice(type), SLICE("array")));
 }
 
 static yyjson_mut_val *repair_type_name(struct schema_copy *x, yyjson_val *type)
@@ -311,13 +311,13 @@ static bool repair_is_nullable(yyjson_val *schema)
            yyjson_is_true(yyjson_obj_get(schema, "nullable")) && !schema_has_type(schema, "null");
 }
 
-static yyjson_mut_val *repair_type(struct schema_copy *x, yyjson_val *schema, yyjson_val *type)
+static yyjson_mut_val *repair_type(struct schema_copy *x, yyjson_val *type, bool is_nullable)
 {
     yyjson_mut_val *list;
     yyjson_val *one;
     size_t i, n;
 
-    if (!yyjson_is_arr(type) && !repair_is_nullable(schema)) {
+    if (!yyjson_is_arr(type) && !is_nullable) {
         return repair_type_name(x, type);
     }
     list = yyjson_mut_arr(x->doc);
@@ -360,6 +360,8 @@ static void repair_items(struct schema_copy *x, yyjson_val *schema, yyjson_mut_v
 static yyjson_mut_val *repair_schema(struct schema_copy *x, yyjson_val *schema)
 {
     const struct repair *r = x->arg;
+    const bool is_nullable = repair_is_nullable(schema);
+    const bool replaces_const = r->no_const && yyjson_obj_get(schema, "enum") == NULL;
     yyjson_mut_val *out, *only;
     yyjson_val *key, *v;
     size_t i, n;
@@ -373,15 +375,14 @@ static yyjson_mut_val *repair_schema(struct schema_copy *x, yyjson_val *schema)
         struct slice name = json_slice(key);
         /* `$schema` may name the older draft. */
         if (repair_is_void(name, v) || slice_eq(name, SLICE("$schema")) ||
-            (slice_eq(name, SLICE("nullable")) && repair_is_nullable(schema))) {
+            (slice_eq(name, SLICE("nullable")) && is_nullable)) {
             continue;
         }
         if (slice_eq(name, SLICE("type"))) {
-            schema_add(x, out, name, repair_type(x, schema, v));
+            schema_add(x, out, name, repair_type(x, v, is_nullable));
         } else if (repair_has_duplicates(name, v)) {
             schema_add(x, out, name, repair_required(x, v));
-        } else if (r->no_const && slice_eq(name, SLICE("const")) &&
-                   yyjson_obj_get(schema, "enum") == NULL) {
+        } else if (replaces_const && slice_eq(name, SLICE("const"))) {
             only = yyjson_mut_arr(x->doc);
             (void)yyjson_mut_arr_append(only, yyjson_val_mut_copy(x->doc, v));
             schema_add(x, out, SLICE("enum"), only);

@@ -88,6 +88,7 @@ bool schema_is_empty(yyjson_val *schema)
 /* Copies a schema, and points its references to the root at the definition ROOT_COPY. */
 static yyjson_mut_val *root_repoint(struct schema_copy *x, yyjson_val *schema)
 {
+    const bool has_inner_ref = schema_has_inner_ref(schema, NULL);
     yyjson_mut_val *out;
     yyjson_val *key, *v;
     size_t i, n;
@@ -99,7 +100,7 @@ static yyjson_mut_val *root_repoint(struct schema_copy *x, yyjson_val *schema)
     yyjson_obj_foreach(schema, i, n, key, v)
     {
         struct slice name = json_slice(key), ref = json_slice(v);
-        if (slice_eq(name, SLICE("$ref")) && schema_has_inner_ref(schema, NULL)) {
+        if (slice_eq(name, SLICE("$ref")) && has_inner_ref && ref.n > 0) {
             schema_add(x, out, name,
                        yyjson_mut_str(x->doc, arena_join(x->arena, SLICE("#/$defs/" ROOT_COPY),
                                                          slice_of(ref.p + 1, ref.n - 1))));
@@ -236,6 +237,7 @@ static void root_merge_other(struct root_merge *m, struct slice name, yyjson_val
 /* Of a union's @branch, only the properties are kept. */
 static void root_merge(struct root_merge *m, yyjson_val *schema, bool branch)
 {
+    bool has_ref = false, has_type = false; /* Only the first of duplicate keys counts. */
     yyjson_val *key, *v, *one;
     size_t i, n, k, len;
 
@@ -247,7 +249,10 @@ static void root_merge(struct root_merge *m, yyjson_val *schema, bool branch)
         struct slice name = json_slice(key);
         bool is_union = schema_word_in(name, "anyOf oneOf") && !m->keep_unions;
         if (slice_eq(name, SLICE("$ref"))) {
-            root_merge(m, root_follow(m->root, schema), branch);
+            if (!has_ref) {
+                root_merge(m, root_follow(m->root, schema), branch);
+            }
+            has_ref = true;
         } else if (is_union || slice_eq(name, SLICE("allOf"))) {
             m->loosened = m->loosened || is_union;
             m->branches = is_union && m->branches == NULL ? v : m->branches;
@@ -263,7 +268,8 @@ static void root_merge(struct root_merge *m, yyjson_val *schema, bool branch)
                 (void)strmap_put(&m->required, json_slice(one), one);
             }
         } else if (slice_eq(name, SLICE("type"))) {
-            m->loosened = m->loosened || !schema_has_type(schema, "object");
+            m->loosened = m->loosened || (!has_type && !schema_has_type(schema, "object"));
+            has_type = true;
         } else if (!branch && !schema_word_in(name, ROOT_DEFS)) {
             root_merge_other(m, name, v);
         }

@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "base/check.h"
+#include "base/table_hash.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/naming.h"
@@ -13,13 +14,61 @@
 #define TRACEPARENT_CHARS 55 /* "00-" trace "-" span "-" flags (W3C Trace Context). */
 #define TRACE_BYTES_MAX   64
 
+/* Of one request. They leave room in a row for the owners that a copy of it adds. */
+#define USER_NAMES_MAX       128
+#define USER_NAMES_BYTES_MAX (ROW_TEXT_BYTES_MAX / 2)
+
 /* --- the users that a client names --- */
+
+struct origin_user {
+    const struct origin_user *next;
+    uint64_t hash;
+    struct slice name;
+};
+
+/* An index of the names in r->log.owners, so that a repeated name does not read that list. */
+struct origin_users {
+    const struct origin_user *first;
+    size_t n, bytes;
+    bool is_over; /* They exceed a limit, so some are missing. */
+};
 
 void origin_add_user(struct req *r, struct slice name)
 {
-    if (name.n > 0 && !slice_eq(name, req_counted(r)->user)) {
-        owner_list_add(&r->log.owners, r->arena, ERASE_USER, name);
+    const size_t before = r->log.owners.n;
+    struct origin_users *all = r->log.users;
+    struct origin_user user;
+
+    if (name.n == 0 || name.n > ERASE_ID_BYTES_MAX || slice_eq(name, req_counted(r)->user) ||
+        (all != NULL && all->is_over)) {
+        return;
     }
+    if (all == NULL) {
+        all = r->log.users = arena_dup(r->arena, &(struct origin_users){0}, sizeof *all);
+    }
+    user = (struct origin_user){.next = all->first, .hash = table_hash(name)};
+    for (const struct origin_user *known = all->first; known != NULL; known = known->next) {
+        if (known->hash == user.hash && slice_eq(known->name, name)) {
+            return;
+        }
+    }
+    user.name = arena_slice(r->arena, name);
+    all->first = arena_dup(r->arena, &user, sizeof user);
+    owner_list_add(&r->log.owners, r->arena, ERASE_USER, name);
+    all->bytes += r->log.owners.n - before;
+    all->is_over = ++all->n > USER_NAMES_MAX || all->bytes > USER_NAMES_BYTES_MAX;
+}
+
+bool origin_check_users(struct req *r)
+{
+    if (r->log.users == NULL || !r->log.users->is_over) {
+        return true;
+    }
+    (void)req_fail(r, 400, "invalid_request",
+                   "The request has too many names for its user, in fields such as `user` and "
+                   "`metadata.user_id`. It may have %d different names, with %u KiB in total.",
+                   USER_NAMES_MAX, USER_NAMES_BYTES_MAX >> 10);
+    return false;
 }
 
 bool origin_is_user_tag(struct slice key)

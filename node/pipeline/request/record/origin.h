@@ -7,6 +7,8 @@
 
 /* Notes that the client has named the user @name. That affects only the record and erasure. */
 void origin_add_user(struct req *r, struct slice name);
+/* Refuses a request with more names than its record keeps, since the others could not erase it. */
+bool origin_check_users(struct req *r);
 /* Whether the value of a tag with this name is a user. */
 bool origin_is_user_tag(struct slice key);
 /* Notes the users in headers and tags, and the owners that the node gives a request of its own. */
