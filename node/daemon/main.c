@@ -82,6 +82,7 @@
 #include "node/telemetry/query/coordinator.h"
 #include "node/telemetry/query/warmup.h"
 #include "node/telemetry/store/request_metrics.h"
+#include "raft/cluster/ahead.h"
 #include "raft/cluster/announce.h"
 
 #define RELEASE_MS             3000
@@ -438,6 +439,7 @@ static int node_start_consensus(struct node *n, const uint8_t master[32], struct
     rv = rv != 0 ? rv : config_compatibility_level(&compatibility, err);
     rv = rv != 0 ? rv : consensus_start(&cfg, &n->consensus, err);
     if (rv == 0) {
+        ahead_start(n->consensus);
         announce_hold(n->consensus, hold);
         if (compatibility < COMPATIBILITY_NEWEST) {
             announce_as_upgraded(n->consensus, (int64_t)compatibility);

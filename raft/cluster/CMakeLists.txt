@@ -1,5 +1,6 @@
 q_library(raft_cluster
   SOURCES admit.c
+          ahead.c
           announce.c
           autopilot.c
           broadcast.c

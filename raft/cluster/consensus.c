@@ -1,4 +1,5 @@
 /* The life of a node's part in the cluster. */
+#include "raft/cluster/ahead.h"
 #include "raft/cluster/consensus_i.h"
 
 #include <stdarg.h>
@@ -554,6 +555,7 @@ static void consensus_stop_now(struct consensus *c)
     timer_stop(&c->stop_timer);
     timer_stop(&c->feed_timer);
     leader_deinit(c);
+    ahead_stop(c);
     install_drop(c);
     join_close(c);
     peers_close(&c->peers, consensus_stopped, c);

@@ -234,6 +234,7 @@ struct consensus {
     bool tells_all; /* All nodes are told of the commit at the end of this turn. */
     bool applied_dirty;
     struct arena apply_arena;
+    struct ahead *ahead; /* NULL before ahead_start(). */
 
     /* submits */
     struct list submits, sent, proposed, applying, answered; /* struct submit.link */

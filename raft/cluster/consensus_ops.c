@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/plant.h"
+#include "raft/cluster/ahead.h"
 #include "raft/cluster/consensus_i.h"
 #include "raft/state/fsm_authored.h"
 
@@ -194,6 +195,11 @@ static void consensus_op_send(void *ctx, const struct raft_message *m, struct en
     consensus_send_message(c, m, entries);
 }
 
+static bool consensus_op_is_ready(void *ctx, raft_index index, struct slice data)
+{
+    return ahead_is_ready(ctx, index, data);
+}
+
 static void consensus_op_apply(void *ctx, raft_index index, raft_term term, uint16_t type,
                                struct slice data)
 {
@@ -205,7 +211,7 @@ static void consensus_op_apply(void *ctx, raft_index index, raft_term term, uint
     if (type == RAFT_COMMAND) {
         fsm_authored_watch(c->fsm,
                            (struct authored_watcher){c->cfg.hooks->authored, c->cfg.hooks_arg});
-        fsm_apply(c->fsm, index, data, &result);
+        ahead_apply(c, index, data, &result);
         if (cmd_level_of(data) > cmd_level_known()) {
             consensus_step_aside(c, "log entry %llu: %s", (unsigned long long)index,
                                  result.err.text);
@@ -269,6 +275,7 @@ const struct engine_ops consensus_engine_ops = {
     .append = consensus_op_append,
     .snapshot_put = consensus_op_put,
     .send = consensus_op_send,
+    .is_ready = consensus_op_is_ready,
     .apply = consensus_op_apply,
     .snapshot_take = consensus_op_take,
     .snapshot_restored = consensus_op_restored,

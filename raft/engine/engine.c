@@ -157,7 +157,7 @@ static void engine_apply_change(struct engine *e, const struct entry *entry)
     ASSERT(engine_step(e, &ev) == 0);
 }
 
-static void engine_apply(struct engine *e)
+void engine_apply(struct engine *e)
 {
     if (e->installing || e->applying || e->halted) {
         return; /* A step inside a step: the outer loop goes on. */
@@ -170,7 +170,9 @@ static void engine_apply(struct engine *e)
             limit = e->raft.last_stored; /* Only what is durable here. */
         }
         entry = e->applied < limit ? engine_log_get(&e->log, e->applied + 1) : NULL;
-        if (entry == NULL) {
+        if (entry == NULL ||
+            (entry->type == RAFT_COMMAND && e->ops->is_ready != NULL &&
+             !e->ops->is_ready(e->ctx, e->applied + 1, slice_of(entry->data, entry->n)))) {
             break;
         }
         e->applied++;

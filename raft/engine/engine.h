@@ -44,6 +44,8 @@ struct engine_ops {
     /* A snapshot that was received becomes ours: the whole log goes. */
     void (*snapshot_put)(void *ctx, uint64_t seq, const struct snapshot_meta *meta);
     void (*send)(void *ctx, const struct raft_message *m, struct entry *const *entries);
+    /* May be NULL. False delays this committed command, and all after it, until engine_apply(). */
+    bool (*is_ready)(void *ctx, raft_index index, struct slice data);
     void (*apply)(void *ctx, raft_index index, raft_term term, uint16_t type, struct slice data);
     /* Begin a snapshot of the state of now, which is at @meta. Once it is durable, entries before
      * @keep_from are not needed; engine_snapshot_done() follows, however long it takes. */
@@ -97,6 +99,8 @@ void engine_tell_commit(struct engine *e, raft_id to);
 int engine_change(struct engine *e,
                   const struct raft_configuration *conf); /* Q_EBUSY: one at a time. */
 int engine_transfer(struct engine *e, raft_id to);
+/* Applies what is committed. Only an owner that has delayed a command needs to call it. */
+void engine_apply(struct engine *e);
 /* From now on nothing is applied, and this node leads no more; the caller feeds it no events. */
 void engine_halt(struct engine *e);
 void engine_durable(struct engine *e, uint64_t seq); /* Everything numbered <= @seq is on disk. */

@@ -111,6 +111,7 @@ void fsm_free(struct fsm *f)
         table_deinit(&f->tables[t]);
     }
     fsm_restore_free(f);
+    fsm_reads_free(f->reads);
     arena_deinit(&f->arena);
     arena_pool_deinit(&f->pool);
     buf_deinit(&f->key);

@@ -36,8 +36,9 @@ bool fsm_annotation_next(const struct fsm *f, struct fsm_annotation *at, bool ke
     struct fsm_annotation_key k;
     const struct table_rec *rec =
         table_next(&f->tables[FSM_X_REF], fsm_annotation_key(&k, at), false);
+    const struct slice range = fsm_reads_note(f, FSM_X_REF, slice_of(k.bytes, k.ends[keeps_text]));
 
-    if (rec == NULL || !slice_starts(table_key(rec), slice_of(k.bytes, k.ends[keeps_text]))) {
+    if (rec == NULL || !slice_starts(table_key(rec), range)) {
         return false;
     }
     at->text = slice_str(table_key(rec).p + k.ends[0]);

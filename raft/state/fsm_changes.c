@@ -110,7 +110,7 @@ bool fsm_referrer_next(const struct fsm *f, enum kind kind, struct slice name, e
     }
     rec = table_next(&f->tables[FSM_X_REF], slice_of(bytes, n + at->n), false);
     key = rec != NULL ? table_key(rec) : SLICE("");
-    if (!slice_starts(key, slice_of(bytes, head))) {
+    if (!slice_starts(key, fsm_reads_note(f, FSM_X_REF, slice_of(bytes, head)))) {
         return false;
     }
     *at = slice_of(key.p + head, key.n - head);

@@ -102,6 +102,7 @@ struct fsm {
     /* The command being applied, or NULL. The commands that it gives rise to have its client. */
     const struct cmd *applying;
     struct fsm_restore *restore;
+    struct fsm_reads *reads; /* NULL unless fsm_reads_begin() has been called. */
     struct authored_watcher authored_watcher;
     /* Rows of hours, and of days, before it name no users and tags. Not state: it follows. */
     uint32_t usage_folded[2];
@@ -134,6 +135,18 @@ int fsm_rebuild(struct fsm *f, struct errmsg *err);
 
 void fsm_gate_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 void fsm_restore_free(struct fsm *f); /* fsm_snapshot.c */
+
+/* fsm_reads.c */
+void fsm_reads_add(struct fsm_reads *r, enum fsm_table t, struct slice key);
+void fsm_reads_free(struct fsm_reads *r);
+/* Notes that @key was read, or all keys that begin with it. Returns @key. */
+static inline struct slice fsm_reads_note(const struct fsm *f, enum fsm_table t, struct slice key)
+{
+    if (f->reads != NULL) {
+        fsm_reads_add(f->reads, t, key);
+    }
+    return key;
+}
 
 void fsm_result_fail(struct fsm_result *ret, int status, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

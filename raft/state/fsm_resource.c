@@ -67,14 +67,17 @@ bool fsm_get(const struct fsm *f, enum kind k, struct slice name, struct resourc
     char key[NAME_BYTES_MAX + 1];
 
     return name.n > 0 && name.n <= NAME_BYTES_MAX &&
-           fsm_resource_of(table_get(&f->tables[FSM_T_RESOURCE], fsm_resource_key(key, k, name)),
-                           ret);
+           fsm_resource_of(
+               table_get(&f->tables[FSM_T_RESOURCE],
+                         fsm_reads_note(f, FSM_T_RESOURCE, fsm_resource_key(key, k, name))),
+               ret);
 }
 
 bool fsm_next(const struct fsm *f, enum kind k, struct resource *at)
 {
     char key[NAME_BYTES_MAX + 1];
 
+    (void)fsm_reads_note(f, FSM_T_RESOURCE, fsm_resource_key(key, k, SLICE("")));
     return fsm_resource_of(
                table_next(&f->tables[FSM_T_RESOURCE], fsm_resource_key(key, k, at->name), false),
                at) &&

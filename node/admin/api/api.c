@@ -14,6 +14,7 @@
 #include "base/metrics.h"
 #include "node/admin/api/adapter/adapter.h"
 #include "node/admin/api/people/scim.h"
+#include "node/admin/api/plan.h"
 #include "node/admin/api/rights/access.h"
 #include "node/admin/api/ui.h"
 #include "node/admin/scim/schema.h"
@@ -187,8 +188,10 @@ void call_reply(struct call *c, int status)
 void call_answer(struct call *c, int status)
 {
     c->status = status;
-    c->letter.deliver = call_deliver;
-    mailbox_send(c->api->mailbox, &c->letter);
+    if (c->plan == NULL) { /* Otherwise the answer is sent if the plan is accepted. */
+        c->letter.deliver = call_deliver;
+        mailbox_send(c->api->mailbox, &c->letter);
+    }
 }
 
 static void call_deliver_stream(struct letter *l)
@@ -487,27 +490,33 @@ void call_too_large(struct call *c)
                "A single change is limited to 1 MiB; apply the resources in smaller files.");
 }
 
-void call_change(struct call *c, void (*then)(struct call *c))
+static void call_submit_change(struct call *c)
 {
     struct cmd cmd = {.type = CMD_RESOURCES};
+
+    cmd.resources.ops = c->change.ops;
+    cmd.resources.n = c->change.n_ops;
+    if (call_submit(c, &cmd, call_change_done) != 0) {
+        call_too_large(c);
+    }
+}
+
+void call_change(struct call *c, void (*then)(struct call *c))
+{
     struct fsm_result admitted = {.status = 0};
 
     if (!subtree_may_change(c)) {
         return;
     }
     resources_warn_omitted(c);
-    admitted.status = team_quota_admit_change(consensus_fsm(c->api->cfg.consensus), c->change.ops,
-                                              c->change.n_ops, &admitted.err);
+    admitted.status =
+        team_quota_admit_change(plan_fsm(c), c->change.ops, c->change.n_ops, &admitted.err);
     if (admitted.status != 0) {
         call_result(c, &admitted);
         return;
     }
-    cmd.resources.ops = c->change.ops;
-    cmd.resources.n = c->change.n_ops;
     c->run = then;
-    if (call_submit(c, &cmd, call_change_done) != 0) {
-        call_too_large(c);
-    }
+    plan_then(c, call_submit_change);
 }
 
 /* --- requests --- */
@@ -830,6 +839,7 @@ int api_new(const struct api_cfg *cfg, struct api **ret, struct errmsg *err)
     }
     a->cfg = *cfg;
     list_init(&a->probes);
+    list_init(&a->plans);
     a->mailbox = mailbox_new(cfg->loop);
     usage_cache_init(&a->usage, cfg->loop);
     *ret = a;

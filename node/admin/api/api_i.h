@@ -31,6 +31,9 @@ struct api {
     /* people.c, on the Raft loop: the MCP logins as last seen, while calls watch them. */
     struct table watched_logins;
     size_t n_watchers;
+    /* plan.c, on the Raft loop: the plans that wait, and the one that the thread runs. */
+    struct list plans;
+    struct plan *planning;
     size_t n_calls;
     bool closing;
     void (*close_cb)(void *arg);
@@ -61,13 +64,15 @@ struct call_change { /* Writes of resources, which are applied or previewed toge
     struct advice_change *advice;
     struct strmap *team_set; /* What the audit log shows a team to have set. */
     struct key_secret *new_secrets;
-    void (*then)(struct call *c); /* Runs once the patterns have compiled. */
-    const char *trouble;          /* Why they have not. */
-    void (*on_previewed)(struct call *c, struct fsm *after); /* If set, it responds instead. */
+    void (*then)(struct call *c);         /* Runs once the patterns have compiled. */
+    const char *trouble;                  /* Why they have not. */
+    struct fsm *before, *after;           /* A preview's states. Whoever responds frees them. */
+    void (*on_previewed)(struct call *c); /* If set, it responds instead, on the Raft loop. */
     /* The same for the outcome in call.submit: a failure, or a success that all nodes have seen. */
     void (*on_applied)(struct call *c);
     struct slice zone; /* The last time zone that was validated. Many budgets share one. */
     bool is_patch;
+    bool has_awaited_level;
     bool is_blind; /* It replaces specs that the caller may not have read. */
     bool is_own;   /* Self-service has checked @ops, which subtree.c would refuse. */
 };
@@ -122,6 +127,8 @@ struct call {
     struct subrequest *inner;     /* The request in flight to the gateway. */
     struct forward *forward;      /* Set once a gateway node has tried to forward the call. */
     struct listing *listing;      /* Set while the call reads a clone of the state. */
+    struct plan *plan;            /* Set while a plan runs. */
+    struct plan *queued_plan;     /* The last one that was too large for the Raft loop. */
     char key_text[96];            /* A secret, wiped when the call is freed. */
     /* Waits on the Raft loop. */
     struct barrier barrier;
@@ -172,7 +179,7 @@ void api_call_ended(struct api *a);
 /* Worker: hands the call to the raft loop; @linearizable waits for a barrier first, unless a read
  * has `stale`. */
 void call_to_raft(struct call *c, void (*run)(struct call *c), bool linearizable);
-/* Raft loop: returns the call to the worker, which sends the response. */
+/* Raft loop, or a plan: returns the call to the worker, which sends the response. */
 void call_answer(struct call *c, int status);
 /* Worker: sends c->out as the response. */
 void call_reply(struct call *c, int status);
@@ -204,8 +211,8 @@ struct slice call_member(const struct call *c, const char *name); /* Likewise, o
 /* Reports those of the space-separated @names that were sent, because they have no effect here. */
 void call_ignore(struct call *c, const char *names);
 struct slice call_decode(struct call *c, struct slice percent);
-/* Raft loop: submits c->change.ops as one atomic change. @then runs once it has been applied and,
- * where required, confirmed by the other nodes. */
+/* Raft loop, or a plan: submits c->change.ops as one atomic change. @then runs once it has been
+ * applied and, where required, confirmed by the other nodes. */
 void call_change(struct call *c, void (*then)(struct call *c));
 /* Writes `unconfirmed`, if any node did not confirm the change. */
 void call_tell_unconfirmed(const struct call *c, struct jsonw *w);
@@ -303,12 +310,13 @@ void resources_warn_omitted(struct call *c);
 bool resources_prepare(struct call *c, struct cmd_resource_op *op);
 /* Raft loop: checks and applies c->change.ops, and responds. */
 void resources_write(struct call *c);
+void resources_plan(struct call *c); /* The same, as the end of a plan. */
 /* Raft loop: merges @patch into the resource c->wanted, and responds. */
 void resources_patch_with(struct call *c, enum kind k, struct slice patch);
 /* guards.c: runs @then on the Raft loop if the guardrail patterns in c->change.ops compile, and
  * rejects the call otherwise. */
 void guards_validate(struct call *c, void (*then)(struct call *c));
-/* preview.c: Raft loop. Reports what c->change.ops would change. */
+/* preview.c: ends a plan. Reports what c->change.ops would change. */
 void preview_run(struct call *c);
 /* budgets.c */
 struct self_budgets;

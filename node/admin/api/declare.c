@@ -10,7 +10,7 @@
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
-#include "node/admin/api/api_i.h"
+#include "node/admin/api/plan.h"
 
 bool declare_name_ok(struct slice s)
 {
@@ -81,7 +81,7 @@ static int declare_imported(struct call *c, const struct cmd_resource_op *op,
         errmsg_set(err, "spec.hash: " KEY_HASH_BY_ADMIN);
         return Q_EINVAL;
     }
-    other = gov_key_of_hash(c->api->cfg.gov, hash, mac);
+    other = plan_key_of_hash(c, hash, mac);
     if (old != NULL && !declare_mac_matches(old, mac)) {
         errmsg_set(
             err,

@@ -191,6 +191,8 @@ static void dispatch_run(struct call *c, const struct api_row *row, const struct
         return;
     } else if ((row->flags & API_RECORDS) != 0 && c->api->cfg.finder->records == NULL) {
         call_refuse(c, 404, "not_found", "Records are disabled on this node: records.size is 0.");
+    } else if (c->adapter != NULL && !slice_eq(c->method, SLICE("GET"))) {
+        call_to_raft(c, adapter_plan, true);
     } else if ((row->flags & (API_RAFT | API_LOCAL)) != 0) {
         call_to_raft(c, row->handler, (row->flags & API_RAFT) != 0);
     } else {

@@ -1,10 +1,12 @@
 #include "node/admin/api/listing.h"
 
+#include "node/admin/api/plan.h"
+
 #define LISTING_STEPS_A_TURN 256
 
 const struct fsm *listing_fsm(const struct call *c)
 {
-    return c->listing != NULL ? c->listing->clone : consensus_fsm(c->api->cfg.consensus);
+    return c->listing != NULL ? c->listing->clone : plan_fsm(c);
 }
 
 static void listing_turn(struct letter *letter)

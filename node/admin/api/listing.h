@@ -26,7 +26,7 @@ void listing_start(struct call *c, struct listing *l, bool (*step)(struct call *
  * between two steps instead (call_must_stop()), so call.state.deinit must free what they hold. */
 void listing_search(struct call *c, struct listing *l, bool (*step)(struct call *c),
                     void (*not_found)(struct call *c));
-/* The state that the call reads: the clone during a listing, and otherwise the live one. */
+/* The state that the call reads: the clone during a listing, and otherwise plan_fsm(). */
 const struct fsm *listing_fsm(const struct call *c);
 
 /* The two ends of {"items": [...], "next": ...}. listing_close() is an @end. */

@@ -1,8 +1,8 @@
 /* What a change would come to, without making it: `quoratectl diff`. The state machine itself
  * decides, on a copy, so that what is refused here is what apply refuses. */
 #include "node/admin/advice/advice.h"
-#include "node/admin/api/api_i.h"
 #include "node/admin/api/billing/price_changes.h"
+#include "node/admin/api/plan.h"
 
 static void preview_spec(const struct call *c, struct jsonw *w, const char *key,
                          const struct fsm *f, const struct cmd_resource_op *op)
@@ -19,6 +19,13 @@ static void preview_spec(const struct call *c, struct jsonw *w, const char *key,
     resources_show(c, &r, &spec);
     jsonw_raw(w, buf_slice(&spec));
     buf_deinit(&spec);
+}
+
+static void preview_hand_over(struct call *c, struct fsm *after, void (*to)(struct call *c))
+{
+    c->change.before = fsm_clone(plan_fsm(c));
+    c->change.after = after;
+    plan_then(c, to);
 }
 
 /* Responds, and frees @after. */
@@ -40,10 +47,10 @@ static void preview_answer(struct call *c, const struct fsm *before, struct fsm 
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);
-    c->change.advice->newest = gov_newest(c->api->cfg.gov);
+    c->change.advice->newest = plan_view(c);
     advice_write(after, c->change.advice, c->change.warning, &w);
     if (call_flag(c, "price_changes")) {
-        price_changes_finish(c, after);
+        preview_hand_over(c, after, price_changes_finish);
         return;
     }
     jsonw_obj_end(&w);
@@ -64,7 +71,7 @@ static bool preview_fits(const struct cmd *cmd)
 
 void preview_run(struct call *c)
 {
-    const struct fsm *now = consensus_fsm(c->api->cfg.consensus);
+    const struct fsm *now = plan_fsm(c);
     struct cmd cmd = {.type = CMD_RESOURCES};
     struct fsm_result result;
     struct fsm *after;
@@ -89,7 +96,7 @@ void preview_run(struct call *c)
         call_result(c, &result);
         fsm_free(after);
     } else if (c->change.on_previewed != NULL) {
-        c->change.on_previewed(c, after);
+        preview_hand_over(c, after, c->change.on_previewed);
     } else {
         preview_answer(c, now, after);
     }

@@ -1,6 +1,7 @@
 #include "node/admin/api/relief.h"
 
 #include "base/check.h"
+#include "node/admin/api/plan.h"
 
 /* A change of one of these may take access away or free space. The opposite change passes too,
  * because it takes no more space than an entry in the log, and undoes a mistake. */
@@ -32,7 +33,7 @@ static bool relief_restricts(struct slice old, struct slice now)
 /* A change that was made already passes, so that a client can repeat it. */
 bool relief_allows(struct call *c)
 {
-    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct fsm *f = plan_fsm(c);
     bool relieves = false;
     struct resource old;
 

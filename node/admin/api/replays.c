@@ -154,13 +154,13 @@ static void replays_work(void *arg)
     mailbox_send(j->call->api->cfg.raft_mailbox, &j->done);
 }
 
-/* Responds to a dry run that has passed, and frees @after. */
-static void replays_start(struct call *c, struct fsm *after)
+/* Responds to a dry run that has passed. */
+static void replays_start(struct call *c)
 {
     struct replay_job *j = CALL_STATE(c, replay_job);
 
-    j->cfg.present = j->present = fsm_clone(consensus_fsm(c->api->cfg.consensus));
-    j->cfg.proposed = j->proposed = after;
+    j->cfg.present = j->present = c->change.before;
+    j->cfg.proposed = j->proposed = c->change.after;
     j->cfg.ops = c->change.ops;
     j->cfg.n_ops = c->change.n_ops;
     if (replays_running < (c->within.n > 0 ? REPLAYS_TEAMS_MAX : REPLAYS_MAX) &&
@@ -170,7 +170,7 @@ static void replays_start(struct call *c, struct fsm *after)
         return;
     }
     fsm_free(j->present);
-    fsm_free(after);
+    fsm_free(j->proposed);
     call_error(c, 503, "overloaded", "Too many replays are running on this node. Retry shortly.");
 }
 

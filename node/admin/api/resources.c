@@ -15,6 +15,7 @@
 #include "node/admin/alerts/rule.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/api/people/people.h"
+#include "node/admin/api/plan.h"
 #include "node/admin/api/quotas.h"
 #include "node/admin/api/records/queries.h"
 #include "node/admin/api/relief.h"
@@ -304,7 +305,7 @@ static int resource_check(struct call *c, struct slice name, const struct spec *
                           struct errmsg *err)
 {
     if (s->kind == KIND_ALERT && slice_eq(s->alert.source, SLICE("attempts")) &&
-        fsm_level(consensus_fsm(c->api->cfg.consensus)) < ROW_LEVEL_ATTEMPT) {
+        fsm_level(plan_fsm(c)) < ROW_LEVEL_ATTEMPT) {
         errmsg_set(
             err,
             "spec.source: attempts needs feature level %d; finish the upgrade of all nodes first",
@@ -361,11 +362,10 @@ static void resource_warn_sorted(struct call *c, const struct cmd_resource_op *o
     yyjson_doc_free(doc);
 }
 
-/* Seals secrets, keeps what "sealed:..." stands for, and checks the form. On the raft loop, where
- * the stored spec is. */
+/* Seals secrets, keeps what "sealed:..." stands for, and checks the form. */
 bool resources_prepare(struct call *c, struct cmd_resource_op *op)
 {
-    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct fsm *f = plan_fsm(c);
     struct resource found;
     const struct resource *old = fsm_get(f, op->kind, op->name, &found) ? &found : NULL;
     struct errmsg err = {{0}};
@@ -411,7 +411,7 @@ bool resources_prepare(struct call *c, struct cmd_resource_op *op)
 /* Older members could not decode a command that names a kind above the cluster's level. */
 static bool resource_may_delete(struct call *c, const struct cmd_resource_op *op)
 {
-    if ((int)fsm_level(consensus_fsm(c->api->cfg.consensus)) < kind_table(op->kind)->level) {
+    if ((int)fsm_level(plan_fsm(c)) < kind_table(op->kind)->level) {
         call_error(c, 404, "not_found", "%s %.*s does not exist", kind_name(op->kind),
                    SLICE_FMT(op->name));
         return false;
@@ -426,9 +426,8 @@ static bool resource_may_delete(struct call *c, const struct cmd_resource_op *op
 
 void resources_warn_omitted(struct call *c)
 {
-    const struct slice omitted =
-        advice_omitted(consensus_fsm(c->api->cfg.consensus), c->change.ops,
-                       c->change.is_blind ? c->change.n_ops : 0, &c->arena);
+    const struct slice omitted = advice_omitted(
+        plan_fsm(c), c->change.ops, c->change.is_blind ? c->change.n_ops : 0, &c->arena);
 
     if (omitted.n > 0 && c->change.warning.n > 0) {
         c->change.warning = slice_str(arena_printf(&c->arena, "%.*s; %.*s", SLICE_FMT(omitted),
@@ -438,19 +437,28 @@ void resources_warn_omitted(struct call *c)
     }
 }
 
-static void resource_written(struct call *c)
+static void resource_plan_response(struct call *c)
 {
     struct jsonw w;
 
+    if (!plan_affords_change(c)) {
+        return;
+    }
     jsonw_init_obj(&w, &c->out);
     jsonw_ku64(&w, "revision", c->revision);
     jsonw_ku64(&w, "applied", c->change.n_ops);
     declare_write_secrets(c, &w);
     call_tell_unconfirmed(c, &w);
-    c->change.advice->newest = gov_newest(c->api->cfg.gov);
-    advice_write(consensus_fsm(c->api->cfg.consensus), c->change.advice, c->change.warning, &w);
+    c->change.advice->secrets = plan_secrets(c);
+    c->change.advice->newest = plan_view(c);
+    advice_write(plan_fsm(c), c->change.advice, c->change.warning, &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
+}
+
+static void resource_written(struct call *c)
+{
+    plan_run(c, resource_plan_response);
 }
 
 /* Without HTTPS, only a browser on the same machine can log in. */
@@ -468,30 +476,51 @@ static const char *resource_login_cure(const struct api_cfg *cfg)
     return "set advertise.admin on the nodes to the dashboard's https address";
 }
 
+/* It reads a clone, because a change of what only warnings depend on must not outdate the plan. */
 static void resource_prepare_advice(struct call *c)
 {
+    struct fsm *before = fsm_clone(plan_fsm(c));
+
     c->change.advice = arena_alloc(&c->arena, sizeof *c->change.advice);
     *c->change.advice = (struct advice_change){.ops = c->change.ops,
                                                .n = c->change.n_ops,
-                                               .secrets = gov_secrets(c->api->cfg.gov),
-                                               .newest = gov_newest(c->api->cfg.gov),
+                                               .secrets = plan_secrets(c),
+                                               .newest = plan_view(c),
                                                .is_by_team = c->within.n > 0,
                                                .has_sso = c->api->cfg.oidc != NULL,
                                                .login_cure = resource_login_cure(&c->api->cfg)};
-    advice_prepare(consensus_fsm(c->api->cfg.consensus), c->change.advice, &c->arena);
+    advice_prepare(before, c->change.advice, &c->arena);
+    fsm_free(before);
+}
+
+static void resource_await_level(struct call *c)
+{
+    c->change.has_awaited_level = true;
+    if (!call_awaits_level(c, resources_write)) {
+        resources_write(c);
+    }
 }
 
 void resources_write(struct call *c)
 {
+    plan_run(c, resources_plan);
+}
+
+void resources_plan(struct call *c)
+{
+    if (!plan_affords_change(c)) {
+        return;
+    }
     for (size_t i = 0; i < c->change.n_ops; i++) {
         struct cmd_resource_op *op = &c->change.ops[i];
         if (!op->is_delete && !c->change.is_patch) {
-            ownership_keep(&c->arena, consensus_fsm(c->api->cfg.consensus), op);
+            ownership_keep(&c->arena, plan_fsm(c), op);
         }
         op->spec = op->is_delete ? op->spec : resources_mend(c, op->kind, op->spec);
     }
-    if (level_is_lacking(consensus_fsm(c->api->cfg.consensus), c->change.ops, c->change.n_ops) &&
-        call_awaits_level(c, resources_write)) {
+    if (!c->change.has_awaited_level &&
+        level_is_lacking(plan_fsm(c), c->change.ops, c->change.n_ops)) {
+        plan_then(c, resource_await_level);
         return;
     }
     for (size_t i = 0; i < c->change.n_ops; i++) {

@@ -13,8 +13,7 @@
 #define PACE_DEBT_US_MAX 5000000
 #define PACE_WAIT_MS_MAX 10000
 
-/* CPU time, so that a busy machine does not count against the team. */
-static uint64_t team_pace_cpu_us(void)
+uint64_t team_pace_cpu_us(void)
 {
     struct timespec ts = {0};
 
@@ -22,34 +21,57 @@ static uint64_t team_pace_cpu_us(void)
     return (uint64_t)ts.tv_sec * 1000000 + (uint64_t)ts.tv_nsec / 1000;
 }
 
+static void team_pace_add(uint64_t *due_us, uint64_t began_us, uint64_t cpu_us)
+{
+    const uint64_t cost_us = cpu_us * PACE_TIMES;
+
+    *due_us = *due_us > began_us ? *due_us : began_us;
+    *due_us += cost_us < PACE_DEBT_US_MAX ? cost_us : PACE_DEBT_US_MAX;
+}
+
 static void team_pace_try(struct timer *t)
 {
     struct team_pace *p = CONTAINER_OF(t, struct team_pace, timer);
     uint64_t *due_us = quota_meter_due_us(p->meter);
-    const uint64_t began_us = clock_mono_us(clock_system()) + PACE_BURST_US;
-    uint64_t cost_us;
+    const uint64_t now_us = clock_mono_us(clock_system());
 
-    if (*due_us > began_us && loop_now_ms(p->loop) >= p->until_ms) {
-        p->run(p, true);
-    } else if (*due_us > began_us) {
-        timer_start(&p->timer, (*due_us - began_us) / 1000 + 1);
-    } else {
-        cost_us = team_pace_cpu_us();
+    if (*due_us <= now_us + PACE_BURST_US) {
+        const uint64_t cpu_us = team_pace_cpu_us();
+
         p->run(p, false);
-        cost_us = (team_pace_cpu_us() - cost_us) * PACE_TIMES;
-        *due_us = *due_us > began_us - PACE_BURST_US ? *due_us : began_us - PACE_BURST_US;
-        *due_us += cost_us < PACE_DEBT_US_MAX ? cost_us : PACE_DEBT_US_MAX;
+        team_pace_add(due_us, now_us, team_pace_cpu_us() - cpu_us);
+    } else if (loop_now_ms(p->loop) >= p->until_ms) {
+        p->run(p, true);
+    } else {
+        timer_start(&p->timer, (*due_us - now_us - PACE_BURST_US) / 1000 + 1);
     }
 }
 
 void team_pace_run(struct team_pace *p, struct loop *l, const struct fsm *f)
 {
-    if (p->meter == NULL || !fsm_quota_enforced(f)) {
+    p->loop = p->meter != NULL && fsm_quota_enforced(f) ? l : NULL;
+    if (p->loop == NULL) {
         p->run(p, false);
         return;
     }
-    p->loop = l;
     p->until_ms = loop_now_ms(l) + PACE_WAIT_MS_MAX;
     timer_init(&p->timer, l, team_pace_try);
     team_pace_try(&p->timer);
+}
+
+bool team_pace_defer(struct team_pace *p)
+{
+    if (p->loop == NULL ||
+        *quota_meter_due_us(p->meter) <= clock_mono_us(clock_system()) + PACE_BURST_US) {
+        return false;
+    }
+    timer_start(&p->timer, 1);
+    return true;
+}
+
+void team_pace_charge(const struct team_pace *p, uint64_t cpu_us)
+{
+    if (p->loop != NULL) {
+        team_pace_add(quota_meter_due_us(p->meter), clock_mono_us(clock_system()) - cpu_us, cpu_us);
+    }
 }

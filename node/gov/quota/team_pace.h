@@ -16,12 +16,19 @@ struct team_pace {
     void (*run)(struct team_pace *p, bool late);
     struct quota_meter *meter; /* The team's; NULL if there is no team. */
     /* The rest is private. */
-    struct loop *loop;
+    struct loop *loop; /* NULL if the work is not paced. */
     struct timer timer;
     uint64_t until_ms;
 };
 
 /* Calls p->run() exactly once: at once if quotas are not enforced or the team has time left. */
 void team_pace_run(struct team_pace *p, struct loop *l, const struct fsm *f);
+/* After team_pace_run(), for work that was queued for another thread. If the team has no time left,
+ * it returns true, and p->run() is called once more. The deadline stays. */
+bool team_pace_defer(struct team_pace *p);
+/* Charges the team for that work. Its result keeps the state machine busy all the same. */
+void team_pace_charge(const struct team_pace *p, uint64_t cpu_us);
+/* The calling thread's CPU time, so that a busy machine does not count against a team. */
+uint64_t team_pace_cpu_us(void);
 
 #endif /* NODE_GOV_QUOTA_TEAM_PACE_H_ */

@@ -1,24 +1,27 @@
 /* What the routes of LiteLLM's and OpenRouter's management APIs share. base/litellm/object.h says
  * which resources stand for their objects.
  *
- * A handler that writes only queues changes, and ends with adapter_commit(). It runs again after a
- * conflict, so it must have no other effects. In the `fields` of a request, null removes a value
- * and omission keeps it. All results are in the call's arena.
- * Thread: Raft loop. What only reads also works in a listing. */
+ * A handler that writes only queues changes, and ends with adapter_commit(). It is a plan
+ * (../plan.h) and runs again after a conflict, so it must have no other effects. Its loops end once
+ * adapter_goes_on() is false. In the `fields` of a request, null removes a value and
+ * omission keeps it. All results are in the call's arena.
+ * Thread: Raft loop, or that of a plan. What only reads also works in a listing. */
 #ifndef NODE_ADMIN_API_ADAPTER_ADAPTER_H_
 #define NODE_ADMIN_API_ADAPTER_ADAPTER_H_
 
 #include "base/check.h"
 #include "base/litellm/object.h"
 #include "node/admin/api/listing.h"
+#include "node/admin/api/plan.h"
 #include "node/policy/litellm/litellm_key.h"
 
 #define ADAPTER_PATH           "adapter/"
 #define ADAPTER_FORMAT(c, ...) slice_str(arena_printf(&(c)->arena, __VA_ARGS__))
 #define ADAPTER_IS_OFF \
     "Management is off. An admin turns it on with `quoratectl set setting management serve=true`."
-#define ADAPTER_CREATED LITELLM_CREATED
-#define ADAPTER_MODELS  LITELLM_MODELS
+#define ADAPTER_CREATED         LITELLM_CREATED
+#define ADAPTER_MODELS          LITELLM_MODELS
+#define ADAPTER_CAPS_MODELS_MAX 64 /* In one map of budgets or rates by model. */
 
 struct adapter_call {
     struct jsonw w;               /* Writes to call.out. */
@@ -33,6 +36,7 @@ struct adapter_call {
     size_t n_applied;
     void (*respond)(struct call *c);
     struct adapter_spend *spend;
+    struct strmap *queued; /* While a plan runs: each operation's number, by kind and name. */
 };
 
 struct adapter_object {
@@ -102,6 +106,11 @@ void adapter_write_object(struct call *c, struct jsonw *w, const struct adapter_
 
 /* --- change.c --- */
 
+void adapter_plan(struct call *c); /* Runs the handler of a row that writes. */
+/* False after adapter_fail(), and once the plan has proved too large for the Raft loop. */
+bool adapter_goes_on(struct call *c);
+/* Fails the call if @n changes are too many, and returns whether it goes on. */
+bool adapter_has_room(struct call *c, size_t n);
 /* Makes adapter_commit() respond with this error, unless an earlier one has been set. */
 void adapter_fail(struct call *c, int status, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

@@ -5,8 +5,7 @@
 #include "node/admin/api/adapter/adapter.h"
 #include "raft/state/ledger_loss.h"
 
-#define CAPS_DURATION   "litellm/budget_duration" /* Several spellings mean the same window. */
-#define CAPS_MODELS_MAX 64
+#define CAPS_DURATION "litellm/budget_duration" /* Several spellings mean the same window. */
 
 static const struct {
     const char *theirs, *ours, *by_model;
@@ -247,9 +246,9 @@ static void caps_put_map(struct call *c, const struct adapter_owner *o, enum kin
     size_t i, n;
 
     if ((map != NULL && !yyjson_is_null(map) && !yyjson_is_obj(map)) ||
-        yyjson_obj_size(map) > CAPS_MODELS_MAX || yyjson_obj_get(map, "") != NULL) {
+        yyjson_obj_size(map) > ADAPTER_CAPS_MODELS_MAX || yyjson_obj_get(map, "") != NULL) {
         adapter_fail(c, 400, "Expected an object with limits for at most %d named models.",
-                     CAPS_MODELS_MAX);
+                     ADAPTER_CAPS_MODELS_MAX);
         return;
     }
     for (struct adapter_object at = {0}; map != NULL && caps_next_model(c, k, o->id, &at);) {
@@ -258,7 +257,9 @@ static void caps_put_map(struct call *c, const struct adapter_owner *o, enum kin
     yyjson_obj_foreach(map, i, n, model, v)
     {
         (void)v;
-        caps_put_model(c, o, json_slice(model), fields);
+        if (adapter_goes_on(c)) {
+            caps_put_model(c, o, json_slice(model), fields);
+        }
     }
 }
 

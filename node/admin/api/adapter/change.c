@@ -29,6 +29,38 @@ void adapter_fail(struct call *c, int status, const char *fmt, ...)
     }
 }
 
+bool adapter_goes_on(struct call *c)
+{
+    return c->adapter->error == NULL && plan_affords(c, 0);
+}
+
+bool adapter_has_room(struct call *c, size_t n)
+{
+    if (n > CHANGE_OPS_MAX) {
+        adapter_fail(c, 413,
+                     "One call can change at most %d resources. Add members or delete keys in "
+                     "smaller batches.",
+                     CHANGE_OPS_MAX);
+    }
+    return adapter_goes_on(c);
+}
+
+static void change_plan(struct call *c)
+{
+    struct strmap queued;
+
+    strmap_init(&queued);
+    c->adapter->queued = &queued;
+    c->adapter->plan(c);
+    c->adapter->queued = NULL;
+    strmap_deinit(&queued);
+}
+
+void adapter_plan(struct call *c)
+{
+    plan_run(c, change_plan);
+}
+
 /* --- the queue --- */
 
 /* Returns the resource's operation, which starts with what is stored, or NULL after an error. */
@@ -37,20 +69,18 @@ static struct cmd_resource_op *change_op(struct call *c, enum kind k, struct sli
     struct cmd_resource_op *ops = c->change.ops;
     const size_t n = c->change.n_ops;
     struct resource old = {.revision = 0};
+    const char kind = (char)k;
+    const struct slice key = slice_of(arena_join(&c->arena, slice_of(&kind, 1), name), 1 + name.n);
+    const uintptr_t number = (uintptr_t)strmap_get(c->adapter->queued, key);
     struct buf shown;
 
-    if (n == CHANGE_OPS_MAX) {
-        adapter_fail(
-            c, 413,
-            "One call can change fewer than %d resources. Delete keys in smaller batches first.",
-            CHANGE_OPS_MAX);
+    if (!adapter_has_room(c, number > 0 ? n : n + 1)) {
         return NULL;
     }
-    for (size_t i = n; i-- > 0;) {
-        if (ops[i].kind == k && slice_eq(ops[i].name, name)) {
-            return &ops[i];
-        }
+    if (number > 0) {
+        return &ops[number - 1];
     }
+    (void)strmap_put(c->adapter->queued, key, (void *)(uintptr_t)(n + 1));
     if ((n & (n - 1)) == 0) { /* The array doubles at each power of two. */
         c->change.ops = arena_alloc(&c->arena, (2 * n + 1) * sizeof *ops);
         ops = n > 0 ? memcpy(c->change.ops, ops, n * sizeof *ops) : c->change.ops;
@@ -85,11 +115,22 @@ struct slice adapter_merge(struct call *c, yyjson_val *target, struct slice patc
 void adapter_put(struct call *c, enum kind k, struct slice name, struct slice patch)
 {
     struct cmd_resource_op *op = change_op(c, k, name);
+    struct arena lasting;
+    struct slice merged;
 
-    if (op != NULL) {
-        op->is_delete = false;
-        op->spec = adapter_merge(c, adapter_parse(c, op->spec), patch);
+    if (op == NULL) {
+        return;
     }
+    lasting = c->arena; /* The parsed forms are many times larger than the result. */
+    arena_init(&c->arena, NULL);
+    merged = adapter_merge(c, adapter_parse(c, op->spec), patch);
+    op->is_delete = false;
+    op->spec = arena_slice(&lasting, merged);
+    if (c->adapter->error != NULL) {
+        arena_adopt(&lasting, &c->arena);
+    }
+    arena_deinit(&c->arena);
+    c->arena = lasting;
 }
 
 void adapter_delete(struct call *c, enum kind k, struct slice name)
@@ -145,10 +186,14 @@ static void change_write(struct call *c);
 
 static void change_pin_missed(struct call *c)
 {
-    for (size_t i = 0; i < c->adapter->n_applied; i++) {
+    for (size_t i = 0; i < c->adapter->n_applied && adapter_goes_on(c); i++) {
         pins_put_missed(c, &c->adapter->applied[i]);
     }
-    (c->change.n_ops > 0 ? change_write : change_finish)(c);
+    if (c->change.n_ops > 0) {
+        change_write(c);
+    } else {
+        plan_then(c, change_finish);
+    }
 }
 
 static void change_on_applied(struct call *c)
@@ -156,21 +201,17 @@ static void change_on_applied(struct call *c)
     struct adapter_call *a = c->adapter;
     const size_t n_ops = c->change.n_ops;
 
-    if (c->change.team_set != NULL) {
-        strmap_deinit(c->change.team_set);
-    }
-    c->change.team_set = NULL;
     c->change.n_ops = 0;
     if (c->submit.result.status == 0 && a->applied == NULL) {
         a->applied = c->change.ops;
         a->n_applied = n_ops;
         a->plan = change_pin_missed;
-        change_pin_missed(c);
+        adapter_plan(c);
     } else if (c->submit.result.status == 0) {
         change_finish(c);
     } else if (c->submit.result.status == Q_ECONFLICT && ++a->tries < CHANGE_TRIES_MAX) {
         a->spend = a->applied != NULL ? a->spend : NULL; /* The handler queues it again. */
-        call_to_raft(c, a->plan, true);
+        call_to_raft(c, adapter_plan, true);
     } else {
         call_result(c, &c->submit.result);
     }
@@ -187,13 +228,18 @@ static void change_write(struct call *c)
     }
     c->change.is_patch = true;
     c->change.on_applied = change_on_applied;
-    resources_write(c);
+    resources_plan(c);
 }
 
 static void change_after_spend(struct call *c)
 {
     c->adapter->spend = NULL;
-    change_write(c);
+    plan_run(c, change_write);
+}
+
+static void change_spend_first(struct call *c)
+{
+    change_set_spend(c, change_after_spend);
 }
 
 void adapter_commit(struct call *c, void (*respond)(struct call *c))
@@ -209,12 +255,12 @@ void adapter_commit(struct call *c, void (*respond)(struct call *c))
                                       : "invalid_request",
                    "%s", a->error);
     } else if (c->change.n_ops == 0) {
-        change_finish(c);
+        plan_then(c, change_finish);
     } else if (a->spend != NULL &&
                fsm_account_by_budget(listing_fsm(c), a->spend->budget, &account) == 0 &&
                a->spend->spent > account.posted) {
         /* Spending is a second command, so the half that restricts goes first. */
-        change_set_spend(c, change_after_spend);
+        plan_then(c, change_spend_first);
     } else {
         change_write(c);
     }

@@ -97,6 +97,9 @@ void adapter_key_delete(struct call *c)
     LITELLM_EACH (item, list) {
         struct adapter_object key = {0};
 
+        if (!adapter_goes_on(c)) {
+            break;
+        }
         if (by_alias ? adapter_next_key(c, LITELLM_ALIAS, json_slice(item), &key)
                      : adapter_find_key(c, json_slice(item), &key)) {
             adapter_delete_key(c, &key);

@@ -66,7 +66,7 @@ bool adapter_find_key(struct call *c, struct slice text, struct adapter_object *
         crypto_sha256(text, hash);
     }
     *ret = keys_of_hash(c, hash);
-    imported = c->listing == NULL ? gov_key_of_hash(c->api->cfg.gov, hash, mac) : SLICE("");
+    imported = c->listing == NULL ? plan_key_of_hash(c, hash, mac) : SLICE("");
     if (imported.n > 0 && !slice_eq(imported, ret->name)) {
         (void)adapter_get(c, KIND_KEY, imported, ret);
         ret->id = ret->id.n > 0 ? ret->id : keys_hex(c, hash);
@@ -84,7 +84,8 @@ static bool keys_next_rule(struct call *c, struct slice key, struct adapter_obje
         *at = (struct adapter_object){.kind = KIND_BUDGET, .name = SLICE("")};
     }
     for (;;) {
-        if (!fsm_referrer_next(listing_fsm(c), KIND_KEY, key, at->kind, &at->name)) {
+        if (!plan_affords(c, at->name.n) ||
+            !fsm_referrer_next(listing_fsm(c), KIND_KEY, key, at->kind, &at->name)) {
             if (at->kind == KIND_LIMIT) {
                 return false;
             }

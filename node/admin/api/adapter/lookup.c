@@ -8,7 +8,7 @@ bool adapter_next(struct call *c, enum kind k, const char *annotation, struct sl
     struct fsm_annotation a = {k, slice_str(annotation),
                                value.n > 0 ? value : adapter_note(at, annotation), at->name};
 
-    while (fsm_annotation_next(listing_fsm(c), &a, value.n > 0)) {
+    while (plan_affords(c, 0) && fsm_annotation_next(listing_fsm(c), &a, value.n > 0)) {
         if (subtree_shows(c, k, a.name) && adapter_get(c, k, arena_slice(&c->arena, a.name), at)) {
             const struct slice text = adapter_note(at, annotation);
 

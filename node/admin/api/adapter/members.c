@@ -40,13 +40,43 @@ bool members_join(struct call *c, const struct adapter_object *team, struct slic
     return true;
 }
 
+/* Returns how many budgets for models the new members in @list need at least. */
+static size_t members_count_budgets(struct call *c, const struct adapter_object *team,
+                                    yyjson_val *list, yyjson_val *fields)
+{
+    yyjson_val *map = litellm_at(fields, "model_max_budget"), *model, *v;
+    struct adapter_object member;
+    struct strmap users, models;
+    size_t i, n;
+
+    strmap_init(&users);
+    strmap_init(&models);
+    yyjson_obj_foreach(map, i, n, model, v)
+    {
+        (void)strmap_put(&models, json_slice(model), v);
+    }
+    LITELLM_EACH (item, models.n_live > 0 ? list : NULL) {
+        if (!tenants_find_member(c, team->id, tenants_user_id(c, item), &member)) {
+            (void)strmap_put(&users, member.id, item);
+        }
+    }
+    n = users.n_live * (models.n_live <= ADAPTER_CAPS_MODELS_MAX ? models.n_live : 0);
+    strmap_deinit(&users);
+    strmap_deinit(&models);
+    return n;
+}
+
 size_t members_join_all(struct call *c, const struct adapter_object *team, yyjson_val *list,
                         yyjson_val *fields)
 {
     struct adapter_object user;
     size_t n = 0;
 
+    (void)adapter_has_room(c, members_count_budgets(c, team, list, fields));
     LITELLM_EACH (item, list) {
+        if (!adapter_goes_on(c)) {
+            break;
+        }
         /* Users belong to the whole cluster, so a team's admin creates only the membership. */
         if (!tenants_find(c, KIND_USER, tenants_user_id(c, item), &user) && c->within.n == 0) {
             adapter_put_object(c, &user, tenants_pick(c, item, "user_email"));
@@ -122,7 +152,7 @@ void adapter_member_delete(struct call *c)
 
     c->adapter->id = call_member(c, "team_id");
     if (members_need(c, &member)) {
-        while (c->adapter->error == NULL &&
+        while (adapter_goes_on(c) &&
                adapter_next_key(c, LITELLM_USER, adapter_note(&member, LITELLM_USER), &key)) {
             if (slice_eq(litellm_text(key.spec, "team"), litellm_text(member.spec, "team"))) {
                 adapter_delete_key(c, &key);

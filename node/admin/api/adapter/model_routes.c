@@ -23,7 +23,7 @@ static bool model_is_callable(struct call *c, struct slice name)
  * over an imported pattern or provider. */
 static void model_claim(struct call *c, struct slice name)
 {
-    struct view *names = view_build_names(listing_fsm(c), gov_newest(c->api->cfg.gov));
+    struct view *names = view_build_names(listing_fsm(c), plan_view(c));
     bool is_taken = fsm_get(listing_fsm(c), KIND_ROUTE, name, NULL);
     struct adapter_object other;
     struct view_offers o;
@@ -141,7 +141,7 @@ static void model_commit(struct call *c, const struct model_change *m)
 
     for (size_t i = 0; i < ARRAY_LEN(open); i++) {
         for (struct adapter_object team = {0};
-             c->adapter->error == NULL &&
+             adapter_goes_on(c) &&
              adapter_next(c, KIND_TEAM, open[i][0], slice_str(open[i][1]), &team);) {
             model_grant(c, m, &team);
         }

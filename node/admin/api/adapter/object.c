@@ -4,6 +4,8 @@
 #include "node/admin/api/adapter/adapter.h"
 
 #define OBJECT_MODELS_MAX 256
+#define OBJECT_PARSE_WORK \
+    128 /* Every step of a plan parses something, so its work is counted there. */
 
 static const struct object_column {
     enum kind kind;
@@ -26,6 +28,7 @@ yyjson_val *adapter_parse(struct call *c, struct slice json)
     const size_t size = yyjson_read_max_memory_usage(json.n, YYJSON_READ_NUMBER_AS_RAW);
     yyjson_alc pool;
 
+    (void)plan_affords(c, OBJECT_PARSE_WORK + json.n);
     if (json.n == 0 || !json_depth_ok(json, JSON_DEPTH_MAX) ||
         !yyjson_alc_pool_init(&pool, arena_alloc(&c->arena, size), size)) {
         return NULL;

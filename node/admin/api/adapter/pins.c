@@ -53,7 +53,7 @@ void pins_put_key(struct call *c, const struct adapter_object *key, struct slice
 void pins_put_user(struct call *c, struct slice user, struct slice team)
 {
     for (struct adapter_object key = {0};
-         c->adapter->error == NULL && adapter_next_key(c, LITELLM_USER, user, &key);) {
+         adapter_goes_on(c) && adapter_next_key(c, LITELLM_USER, user, &key);) {
         if ((team.n == 0 || slice_eq(team, litellm_text(key.spec, "team"))) &&
             !slice_eq(user, litellm_text(key.spec, "pin.user"))) {
             pins_set(c, &key, user, SLICE(""));

@@ -63,12 +63,16 @@ void adapter_team_update(struct call *c)
 /* What LiteLLM does not know stays, so the state machine refuses the deletion and names it. */
 static void teams_delete_parts(struct call *c, struct slice team, enum kind k)
 {
+    char past[NAME_BYTES_MAX + 1];
     struct adapter_object o;
 
     for (struct slice name = SLICE("");
-         c->adapter->error == NULL &&
-         fsm_referrer_next(listing_fsm(c), KIND_TEAM, team, k, &name);) {
-        if (spec_is_child(name) || !adapter_get(c, k, name, &o) ||
+         adapter_goes_on(c) && fsm_referrer_next(listing_fsm(c), KIND_TEAM, team, k, &name);) {
+        if (spec_is_child(name)) {
+            name = fsm_each_past(name, past);
+            continue;
+        }
+        if (!adapter_get(c, k, name, &o) ||
             (o.id.n == 0 && !(k == KIND_RATECARD && slice_eq(name, team)))) {
             continue;
         }

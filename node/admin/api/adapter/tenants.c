@@ -14,7 +14,7 @@ bool tenants_need(struct call *c, enum kind k, struct slice id, struct adapter_o
         adapter_fail(c, 404, "%s not found, passed %s_id=%.*s.", k == KIND_TEAM ? "Team" : "User",
                      kind_name(k), SLICE_FMT(id));
     }
-    return c->adapter->error == NULL;
+    return adapter_goes_on(c);
 }
 
 bool tenants_find(struct call *c, enum kind k, struct slice id, struct adapter_object *ret)

@@ -74,11 +74,10 @@ static void users_delete(struct call *c, const struct adapter_object *user)
 {
     struct adapter_object key = {0}, member = {0};
 
-    while (c->adapter->error == NULL && adapter_next_key(c, LITELLM_USER, user->id, &key)) {
+    while (adapter_goes_on(c) && adapter_next_key(c, LITELLM_USER, user->id, &key)) {
         adapter_delete_key(c, &key);
     }
-    while (c->adapter->error == NULL &&
-           adapter_next(c, KIND_USER, LITELLM_USER, user->id, &member)) {
+    while (adapter_goes_on(c) && adapter_next(c, KIND_USER, LITELLM_USER, user->id, &member)) {
         if (slice_starts(member.id, SLICE(TENANTS_MEMBER))) {
             adapter_delete_caps(c, member.id);
             adapter_delete(c, KIND_USER, member.name);

@@ -53,13 +53,13 @@ static void price_changes_on_done(struct letter *l)
     price_changes_free(j);
 }
 
-void price_changes_finish(struct call *c, struct fsm *after)
+void price_changes_finish(struct call *c)
 {
     struct price_changes_job *j = mem_alloc(sizeof *j);
 
     *j = (struct price_changes_job){.c = c,
-                                    .now = fsm_clone(consensus_fsm(c->api->cfg.consensus)),
-                                    .after = after,
+                                    .now = c->change.before,
+                                    .after = c->change.after,
                                     .done.deliver = price_changes_on_done};
     if (price_changes_threads < PRICE_CHANGES_THREADS_MAX &&
         thread_start(&j->thread, "prices", price_changes_work, j) == 0) {
@@ -75,7 +75,8 @@ void price_changes_list(struct call *c)
     struct jsonw w;
 
     jsonw_init_obj(&w, &c->out);
-    price_changes_finish(c, NULL);
+    c->change.before = fsm_clone(consensus_fsm(c->api->cfg.consensus));
+    price_changes_finish(c);
 }
 
 /* --- decisions --- */

@@ -4,8 +4,8 @@
 
 #include "node/admin/api/api_i.h"
 
-/* Raft loop. Adds the effect of the state @after to the open object in c->out, or the held changes
- * if that is NULL. Then it responds, and frees @after. */
-void price_changes_finish(struct call *c, struct fsm *after);
+/* Raft loop. Adds the effect of a preview to the open object in c->out, or the held changes if
+ * c->change.after is NULL. Then it responds, and frees both states. */
+void price_changes_finish(struct call *c);
 
 #endif /* NODE_ADMIN_API_BILLING_PRICE_CHANGES_H_ */

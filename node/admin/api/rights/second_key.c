@@ -4,7 +4,9 @@
 #include "node/admin/api/rights/second_key.h"
 
 #include "base/body/body.h"
+#include "base/clock.h"
 #include "base/strmap.h"
+#include "node/admin/api/plan.h"
 #include "node/admin/api/rights/admin_set.h"
 
 /* The Raft loop has more to do than this. A source that is missed could only allow more. */
@@ -20,7 +22,7 @@ struct second_key_source {
 
 static const struct fsm *second_key_fsm(const struct second_key *s)
 {
-    return consensus_fsm(s->call->api->cfg.consensus);
+    return plan_fsm(s->call);
 }
 
 static bool second_key_team_pays(struct second_key *s)
@@ -166,11 +168,10 @@ static void second_key_find_sources(struct second_key *s)
 
 /* Returns how many limits the key would inherit from @from. Returns -1, with the field that is in
  * the way, if it states a wider one or would be unusable. */
-static int second_key_fit(const struct second_key *s, const struct second_key_source *from,
-                          const struct key_limits *stated, const struct spec_key *key,
-                          enum key_limit *ret_field)
+static int second_key_fit(const struct second_key_source *from, const struct key_limits *stated,
+                          const struct spec_key *key, enum key_limit *ret_field)
 {
-    const int64_t now_ms = loop_cluster_ms(s->call->api->cfg.loop);
+    const int64_t now_ms = clock_cluster_ms(clock_system());
     int n = 0;
 
     for (enum key_limit i = 0; i < KEY_LIMIT_N_; i++) {
@@ -232,7 +233,7 @@ bool second_key_create(struct second_key *s, struct cmd_resource_op *op, struct 
     }
     second_key_find_sources(s);
     for (const struct second_key_source *from = s->sources; from != NULL; from = from->next) {
-        const int n = second_key_fit(s, from, &stated, &key, &field);
+        const int n = second_key_fit(from, &stated, &key, &field);
         if (n < 0) {
             missed = from;
         } else if (n < fewest) {

@@ -9,8 +9,8 @@
  *   admins change:  users, keys and alerts; budgets and limits that cover a part of the team
  *
  * Only an admin of the cluster changes the team itself, team-wide budgets and limits, and what
- * teams share. admin_set.c protects what such an admin has set on a key. Thread: Raft loop, or for
- * reads the worker of a listing. */
+ * teams share. admin_set.c protects what such an admin has set on a key. Thread: Raft loop or
+ * that of a plan, or for reads the worker of a listing. */
 #include "base/body/body.h"
 #include "node/admin/api/adapter/adapter.h"
 #include "node/admin/api/listing.h"
@@ -361,14 +361,14 @@ static bool subtree_inherits(const struct call *c, const struct cmd_resource_op 
     struct account_view a;
 
     return op->kind == KIND_BUDGET && !op->is_delete &&
-           fsm_account_by_budget(consensus_fsm(c->api->cfg.consensus), op->name, &a) == 0 &&
+           fsm_account_by_budget(listing_fsm(c), op->name, &a) == 0 &&
            (a.posted != 0 || a.held != 0 || a.presumed != 0);
 }
 
 /* Returns whether the change adds some of kind @k, and leaves the team with too many. */
 static bool subtree_has_too_many(const struct call *c, enum kind k)
 {
-    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct fsm *f = listing_fsm(c);
     size_t added = 0, removed = 0, n = 0;
 
     for (size_t i = 0; i < c->change.n_ops; i++) {
