@@ -162,5 +162,6 @@
 
 /* --- Level 12 --- */
 #define COMPATIBILITY_LEVEL_2 12 /* The setting `compatibility` can be 2. */
+#define LEDGER_LEVEL_SUMS     12 /* Money is given back once, and stale doubt is repaired. */
 
 #endif /* BASE_LEVELS_H_ */

@@ -498,7 +498,6 @@ int fsm_account_alone(const struct fsm *f, uint64_t acct, struct account_view *r
 {
     struct ledger_account a;
     struct ledger_window w;
-    struct ledger_bucket aged;
     uint32_t wid;
     int64_t end_ms;
 
@@ -528,20 +527,23 @@ int fsm_account_alone(const struct fsm *f, uint64_t acct, struct account_view *r
                                  .held = w.held,
                                  .presumed = w.presumed,
                                  .overrun = w.overrun,
+                                 .unsure = w.unsure,
+                                 .doubt = w.doubt,
                                  .ends_at_ms = w.end_ms == INT64_MAX ? 0 : w.end_ms};
     ret->prepaid = a.prepaid;
     ret->suspended = a.prepaid && credit_suspended_ms(f) > 0;
     ret->resets_at_ms = ret->ends_at_ms;
     ret->burn_ph = ledger_burn_per_hour(&a, f->s.now_ms);
     if (a.every == WINDOW_ROLLING) {
-        ledger_bucket_aged(f, &a, &aged, &ret->resets_at_ms);
-        ret->posted -= aged.posted;
-        ret->overrun -= aged.over;
-        w.unsure -= aged.unsure;
-        w.doubt -= aged.doubt;
+        const struct ledger_bucket in = ledger_bucket_read(f, &a, &ret->resets_at_ms);
+
+        ret->posted = in.posted;
+        ret->overrun = in.over;
+        ret->unsure = in.unsure;
+        ret->doubt = in.doubt;
     }
-    ret->unsure = i128_min(w.unsure, ret->posted);
-    ret->doubt = i128_min(w.doubt, ret->posted);
+    ret->unsure = i128_min(ret->unsure, ret->posted); /* It may not be repaired yet. */
+    ret->doubt = i128_min(ret->doubt, ret->posted);
     return 0;
 }
 

@@ -11,6 +11,7 @@
 #include "raft/state/child/child_tree.h"
 #include "raft/state/ledger.h"
 #include "raft/state/quotas/fsm_quota.h"
+#include "raft/state/sums.h"
 #include "raft/state/time/fsm_time.h"
 
 #define CHILD_LINGER_MS   10000           /* Its bill can be read for so long after its end. */
@@ -159,12 +160,11 @@ static void child_remove(struct fsm *f, struct child *c)
     child_open(f, n.no, &at);
     ledger_forget(f, &at.a);
     if (n.parent != 0 && spent > 0) {
-        i128 within;
+        i128 room;
         child_open(f, n.parent, &at);
-        within = at.w.limit - (at.w.posted - at.w.overrun + at.w.held + at.w.presumed);
-        within = i128_max(0, i128_min(within, spent - n.own.overrun));
-        ledger_post(f, &at, within, spent - within);
-        ledger_post_unsure(f, &at, unsure, doubt, f->s.now_ms);
+        room = at.w.limit - (at.w.posted - at.w.overrun + at.w.held + at.w.presumed);
+        sums_charge(f, &at, spent, i128_min(room, spent - n.own.overrun));
+        sums_mark(f, &at, unsure, doubt, f->s.now_ms);
         ledger_save(f, &at);
     }
 }

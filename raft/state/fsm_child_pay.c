@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/each/ledger_merge.h"
-#include "raft/state/ledger.h"
+#include "raft/state/sums.h"
 
 #define CHILD_PAID_BYTES  (2 * PATH_BUDGETS_MAX * (NAME_BYTES_MAX + 2))
 #define CHILD_CHARGES_ALL 1024 /* Of all a child's budgets, so that they fit into its record. */
@@ -75,8 +75,10 @@ static bool child_charge_is_current(const struct fsm *f, const struct account_vi
                                     const struct child_charge *was)
 {
     const int64_t bucket_ms = LEDGER_BUCKET_MS(v->rolling_ms);
+    struct ledger_account a;
 
-    return was->wid == v->wid &&
+    return was->wid == v->wid && ledger_account(f, v->acct, &a) &&
+           was->at_ms >= a.cur.refunded_ms &&
            (v->every != WINDOW_ROLLING || was->at_ms / bucket_ms == f->s.now_ms / bucket_ms);
 }
 
@@ -238,7 +240,9 @@ static void child_mark_charges(struct fsm *f, uint64_t acct, const struct child_
         struct ledger_at at;
 
         if (ledger_open(f, acct, all->of[i].wid, &at)) {
-            ledger_post_unsure(f, &at, part, in_doubt, all->of[i].at_ms);
+            const i128 left = sums_claim(&at, part, all->of[i].at_ms);
+
+            sums_mark(f, &at, left, i128_max(0, in_doubt - (part - left)), all->of[i].at_ms);
             ledger_save(f, &at);
         }
         unsure -= part;

@@ -11,6 +11,7 @@
 #include "raft/state/each/ledger_merge.h"
 #include "raft/state/ledger_import.h"
 #include "raft/state/ledger_loss.h"
+#include "raft/state/sums.h"
 #include "raft/state/time/fsm_time.h"
 
 /* --- windows --- */
@@ -77,8 +78,7 @@ static void ledger_first_window(const struct fsm *f, struct ledger_account *a, u
 {
     uint32_t no = 0;
 
-    a->cur =
-        (struct ledger_window){.wid = wid, .end_ms = LEDGER_PENDING, .limit = limit, .ceil = limit};
+    a->cur = sums_empty_window(wid, LEDGER_PENDING, limit);
     if (a->cal == 0) {
         no = window_id(a->every, f->s.now_ms);
         a->wid_base = wid == 0 ? 0 : (int64_t)wid - no;
@@ -115,19 +115,6 @@ static void ledger_retire_window(struct fsm *f, struct ledger_account *a)
     }
 }
 
-/* INV-L and the falling ceiling of a lowered limit. */
-static void ledger_settle_ceil(struct ledger_window *w)
-{
-    i128 sum = w->posted - w->overrun + w->held + w->presumed;
-
-    ASSERT(w->held >= 0);
-    ASSERT(w->presumed >= 0);
-    ASSERT(w->overrun >= 0);
-    ASSERT(w->posted >= w->overrun);
-    ASSERT(sum <= i128_max(w->ceil, w->limit));
-    w->ceil = i128_max(w->limit, sum);
-}
-
 /* Lazily too: from its end on the limit is again the one that the budget states. */
 static bool ledger_override_ends(const struct fsm *f, struct ledger_account *a)
 {
@@ -137,7 +124,7 @@ static bool ledger_override_ends(const struct fsm *f, struct ledger_account *a)
     a->ovr_until_ms = 0;
     a->ovr_limit = 0;
     a->cur.limit = a->base;
-    ledger_settle_ceil(&a->cur);
+    sums_settle_ceiling(&a->cur);
     return true;
 }
 
@@ -145,13 +132,14 @@ static bool ledger_override_ends(const struct fsm *f, struct ledger_account *a)
  * whose calendar has come to its end lasts on until the leader has made the list longer. */
 static bool ledger_roll(struct fsm *f, struct ledger_account *a)
 {
-    bool changed = ledger_override_ends(f, a);
+    const bool is_repaired_now = sums_repair(f, a);
+    bool changed = ledger_override_ends(f, a) || is_repaired_now;
     i128 limit = ledger_limit(f, a);
     uint32_t wid, no;
     int64_t end_ms;
 
     if (a->every == WINDOW_ROLLING) {
-        changed = ledger_bucket_age(f, a) || changed;
+        changed = sums_expire(f, a) || changed;
         ledger_event_rearm(a, &a->cur);
         return changed;
     }
@@ -167,7 +155,7 @@ static bool ledger_roll(struct fsm *f, struct ledger_account *a)
         return true;
     }
     ledger_retire_window(f, a);
-    a->cur = (struct ledger_window){.wid = wid, .end_ms = end_ms, .limit = limit, .ceil = limit};
+    a->cur = sums_empty_window(wid, end_ms, limit);
     return true;
 }
 
@@ -201,30 +189,19 @@ bool ledger_open_at(struct fsm *f, uint64_t acct, uint32_t wid, struct ledger_at
         return false;
     }
     at->w = *old;
+    if (fsm_level(f) >= LEDGER_LEVEL_SUMS) {
+        sums_trim(&at->w);
+    }
     return true;
 }
 
-void ledger_post(struct fsm *f, struct ledger_at *at, i128 amount, i128 over)
+void ledger_open_present(struct fsm *f, uint64_t acct, struct ledger_at *ret)
 {
-    at->w.posted += amount + over;
-    at->w.overrun += over;
-    if (at->is_cur && at->a.every == WINDOW_ROLLING) {
-        (void)ledger_bucket_add(f, &at->a, f->s.now_ms,
-                                (struct ledger_bucket){.posted = amount + over, .over = over});
-    }
-}
-
-void ledger_post_unsure(struct fsm *f, struct ledger_at *at, i128 amount, i128 doubt, int64_t at_ms)
-{
-    const struct ledger_bucket more = {.unsure = amount, .doubt = doubt};
-    const bool rolls = at->is_cur && at->a.every == WINDOW_ROLLING;
-
-    ASSERT(doubt >= 0 && doubt <= amount);
-    ASSERT(doubt == 0 || (!at->a.prepaid && fsm_level(f) >= LEDGER_LEVEL_DOUBT));
-    if (amount > 0 && (!rolls || ledger_bucket_add(f, &at->a, at_ms, more))) {
-        at->w.unsure += amount;
-        at->w.doubt += doubt;
-    }
+    ret->a.id = 0;
+    (void)ledger_open(f, acct, 0, ret); /* It rolls, and the window's number does not matter. */
+    ASSERT(ret->a.id == acct && acct != 0);
+    ret->is_cur = true;
+    ret->w = ret->a.cur;
 }
 
 static void ledger_close_old(struct fsm *f, struct ledger_at *at)
@@ -261,7 +238,7 @@ static void ledger_forward_late(struct fsm *f, struct ledger_at *at)
 
     if (at->w.end_ms > f->s.now_ms && at->w.posted > 0 && fsm_rewound_ms(f) > 0 &&
         at->a.every != WINDOW_ROLLING) {
-        ledger_carry_over(&at->a, &at->w);
+        ledger_carry_over(f, &at->a, &at->w);
         ledger_account_put(f, &at->a);
         found = ledger_account_find(f, at->a.id, &at->a, &at->place); /* Its name has moved. */
         ASSERT(found);
@@ -273,7 +250,7 @@ void ledger_save(struct fsm *f, struct ledger_at *at)
     if (!at->is_cur) {
         ledger_forward_late(f, at);
     }
-    ledger_settle_ceil(&at->w);
+    sums_settle_ceiling(&at->w);
     if (at->a.uncovered > 0) {
         credit_cover(f, at);
     }
@@ -379,15 +356,11 @@ static bool ledger_every_holds(enum window_every to, enum window_every was)
 }
 
 /* Another time zone or anchor, or a longer window, is no second budget. */
-static void ledger_carry(struct ledger_account *a, const struct ledger_window *was)
+static void ledger_carry(struct fsm *f, struct ledger_account *a, const struct ledger_window *was)
 {
-    a->cur.posted = was->posted;
-    a->cur.overrun = was->overrun;
-    a->cur.unsure = was->unsure;
-    a->cur.doubt = was->doubt;
+    sums_carry(f, a, ledger_bucket_of(a, was, f->s.now_ms));
     a->cur.marks = was->marks;
     a->cur.over_bits = was->over_bits;
-    a->cur.ceil = i128_max(a->cur.limit, was->posted - was->overrun);
 }
 
 /* Another rule of windows: the present one is cut short. What a rolling one was made of is known
@@ -405,7 +378,7 @@ static void ledger_every_change(struct fsm *f, struct ledger_account *a,
     ledger_calendar_leave(f, old_cal);
     ledger_first_window(f, a, wid, limit);
     if (fate == LEDGER_FATE_CARRIED) {
-        ledger_carry(a, &was);
+        ledger_carry(f, a, &was);
     } else {
         ledger_import_forget(f, a->budget);
     }
@@ -495,13 +468,13 @@ static void ledger_account_new(struct fsm *f, struct slice name, const struct sp
  * used, so that a late report can never be taken for one of the new kind. Raising a limit counts at
  * once; after lowering it below what is posted, held and presumed nothing is granted, and `ceil` is
  * what is still promised. */
-void ledger_budget_set(struct fsm *f, struct slice name, const struct spec_budget *b)
+static void ledger_budget_change(struct fsm *f, struct slice name, const struct spec_budget *b,
+                                 bool always_carries)
 {
     struct ledger_at at;
     uint64_t id = ledger_child_renew(f, name);
     const enum ledger_fate fate =
         ledger_account(f, id, &at.a) ? ledger_fate_of(f, &at.a, b) : LEDGER_FATE_KEPT;
-    bool found;
 
     if (fate == LEDGER_FATE_REPLACED) {
         ledger_account_leave(f, id); /* ledger_budget_check() has seen that nothing is lost. */
@@ -511,9 +484,7 @@ void ledger_budget_set(struct fsm *f, struct slice name, const struct spec_budge
         ledger_account_new(f, name, b);
         return;
     }
-    found = ledger_open(f, id, 0, &at); /* Rolls; the window does not matter. */
-    (void)found;
-    ASSERT(at.a.id == id);
+    ledger_open_present(f, id, &at);
     at.a.live = true;
     if (at.a.every == WINDOW_ONCE) {
         at.a.cur.end_ms = INT64_MAX; /* ledger_child_ends() */
@@ -524,12 +495,22 @@ void ledger_budget_set(struct fsm *f, struct slice name, const struct spec_budge
     at.a.low_balance = b->low_balance;
     ledger_event_thresholds(&at.a, b);
     if (fate != LEDGER_FATE_KEPT) {
-        ledger_every_change(f, &at.a, &b->window, ledger_limit(f, &at.a), fate);
+        ledger_every_change(f, &at.a, &b->window, ledger_limit(f, &at.a),
+                            always_carries ? LEDGER_FATE_CARRIED : fate);
     }
-    at.is_cur = true;
     at.w = at.a.cur;
     at.w.limit = ledger_limit(f, &at.a);
     ledger_save(f, &at);
+}
+
+void ledger_budget_set(struct fsm *f, struct slice name, const struct spec_budget *b)
+{
+    ledger_budget_change(f, name, b, false);
+}
+
+void ledger_budget_set_carried(struct fsm *f, struct slice name, const struct spec_budget *b)
+{
+    ledger_budget_change(f, name, b, true);
 }
 
 void ledger_budget_drop(struct fsm *f, struct slice name)
@@ -557,8 +538,7 @@ static void ledger_post_presumed(struct fsm *f, uint64_t acct, uint32_t wid)
     }
     for (struct ledger_lease l = {0}; ledger_lease_next(f, acct, wid, &l);) {
         if (l.presumed) {
-            at.w.presumed -= ledger_out(&l);
-            ledger_post(f, &at, ledger_out(&l), 0);
+            sums_prove(f, &at, ledger_out(&l), 0);
             ledger_lease_remove(f, &l);
         }
     }

@@ -5,7 +5,7 @@
  *       posted 340, held 50, presumed 0     held = (90-60-10) + (50-20-0)
  *     window 682 (old): held or presumed is not 0 yet, else it is history
  *
- * INV-L, after every command, for each window:
+ * Only sums.c changes these sums. INV-L, after every command, for each window:
  *   posted - overrun + held + presumed <= ceil, where ceil = limit, or, when the limit was lowered
  * below that sum, the sum at that moment, falling with it; held = sum of G-S-R of the open leases;
  * presumed = sum of G-S-R of the presumed ones; every term >= 0.
@@ -42,7 +42,7 @@ struct ledger_window {
     uint32_t wid;
     int64_t end_ms; /* INT64_MAX: once, rolling. LEDGER_PENDING: its calendar is not known yet. */
     i128 limit, posted, held, presumed, overrun, ceil;
-    /* Of what was posted: estimates and doubt. An earlier window keeps only the doubt. */
+    /* Of what was posted: estimates and doubt. */
     i128 unsure;
     i128 doubt;        /* Of that: what is no cost, but might have been billed. */
     uint8_t marks;     /* ledger_event.c: thresholds that were told, bit by bit; */
@@ -51,6 +51,9 @@ struct ledger_window {
     /* The current window's last refusal (ledger_refusal.h), or 0. */
     int64_t refused_ms;
     i128 refused_left; /* It holds while no more than this is left. */
+    /* The current window's refund of confirmed spending that left least, or 0 (sums_claim()). */
+    int64_t refunded_ms;
+    i128 refunded_left; /* What advances from before it can still take back. */
 };
 struct ledger_account {
     uint64_t id;
@@ -77,7 +80,8 @@ struct ledger_account {
     bool low_told; /* Since the last top-up. */
     i128 low_balance;
     i128 released, loss;
-    i128 uncovered; /* Of charges that were proved late: what nodes still hold as leases. */
+    i128 uncovered;   /* Of charges that were proved late: what nodes still hold as leases. */
+    bool is_repaired; /* It has no stale doubt from below LEDGER_LEVEL_SUMS (ledger_repair.c). */
     struct ledger_window cur;
 };
 struct ledger_lease {
@@ -117,7 +121,12 @@ static inline i128 ledger_avail(const struct ledger_window *w)
     return i128_max(0, w->limit - w->posted - w->held - w->presumed);
 }
 
-/* A refund by hand can leave less posted than was in doubt. */
+static inline bool ledger_rolls(const struct ledger_at *at)
+{
+    return at->is_cur && at->a.every == WINDOW_ROLLING;
+}
+
+/* Until an account is repaired, a refund can have left less posted than was in doubt. */
 static inline i128 ledger_doubt(const struct ledger_window *w)
 {
     return i128_min(w->doubt, w->posted);
@@ -178,12 +187,16 @@ const struct ledger_window *ledger_old_next(const struct fsm *f, uint64_t acct, 
 bool ledger_open(struct fsm *f, uint64_t acct, uint32_t wid, struct ledger_at *ret);
 /* The same, where at->place says that the account is. */
 bool ledger_open_at(struct fsm *f, uint64_t acct, uint32_t wid, struct ledger_at *at);
+/* Opens the present window of an account that exists. */
+void ledger_open_present(struct fsm *f, uint64_t acct, struct ledger_at *ret);
 /* Writes it back; an earlier window that has become empty is closed. Asserts INV-L. */
 void ledger_save(struct fsm *f, struct ledger_at *at);
 /* 0, or Q_EINVAL with a sentence: what the account of that name does not allow. Pure. */
 int ledger_budget_check(const struct fsm *f, struct slice name, const struct spec_budget *b,
                         struct errmsg *err);
 void ledger_budget_set(struct fsm *f, struct slice name, const struct spec_budget *b);
+/* The same, but a new window takes over the spending, whatever its length. */
+void ledger_budget_set_carried(struct fsm *f, struct slice name, const struct spec_budget *b);
 void ledger_budget_drop(struct fsm *f, struct slice name);
 uint64_t ledger_budget_account(const struct fsm *f, struct slice name); /* 0: none */
 void ledger_name(struct fsm *f, struct slice name, uint64_t id);
@@ -200,11 +213,6 @@ bool ledger_window_now(const struct fsm *f, const struct ledger_account *a, uint
 /* The same for a later time. */
 bool ledger_window_at(const struct fsm *f, const struct ledger_account *a, int64_t at_ms,
                       uint32_t *ret_wid, int64_t *ret_end_ms);
-/* Posts spending (of it @over beyond all credit) into the window; rolling ones remember when. */
-void ledger_post(struct fsm *f, struct ledger_at *at, i128 amount, i128 over);
-/* Marks @amount of what was posted at @at_ms as unsure, and @doubt of that as doubt. */
-void ledger_post_unsure(struct fsm *f, struct ledger_at *at, i128 amount, i128 doubt,
-                        int64_t at_ms);
 
 /* Moves what is posted in one account's present window to another's, if both exist. */
 void ledger_move_spent(struct fsm *f, uint64_t from, uint64_t to);
@@ -269,28 +277,38 @@ struct ledger_bucket {
     uint64_t acct;
     int64_t no; /* Since 1970, each rolling_ms / LEDGER_BUCKETS long. */
     i128 posted, over;
-    i128 unsure; /* Bounds among them; a report of one may come later than that it was posted. */
+    i128 unsure;
     i128 doubt;
 };
+void ledger_bucket_read_sums(struct record_reader *v,
+                             struct ledger_bucket *b); /* ledger_record.c */
 int ledger_bucket_bind(void *head, struct slice key, struct slice value);
-/* Adds the amounts of @more to the bucket of @at_ms. False if that has left the window. */
-bool ledger_bucket_add(struct fsm *f, const struct ledger_account *a, int64_t at_ms,
-                       struct ledger_bucket more);
-/* Takes that much out of the newest ones; @amount is at most what all of them hold. */
-void ledger_bucket_take(struct fsm *f, struct ledger_at *at, i128 amount);
-/* Takes back up to @amount that was posted at or after @from_ms, oldest first, so that no later
- * spending leaves the window early. Nothing if it may have left the window itself. */
-void ledger_bucket_refund(struct fsm *f, struct ledger_at *at, int64_t from_ms, i128 amount);
-/* Nothing is unconfirmed any more; takes @amount out where it was. */
-void ledger_bucket_confirm(struct fsm *f, struct ledger_at *at, i128 amount);
-/* Gives back @amount of doubt, the oldest first. */
-void ledger_bucket_clear_doubt(struct fsm *f, struct ledger_at *at, i128 amount);
-/* Drops what is older than the window; true when there was something. */
-bool ledger_bucket_age(struct fsm *f, struct ledger_account *a);
-/* What has aged out by now but was not dropped yet, and when the next will; 0: nothing is in. */
-void ledger_bucket_aged(const struct fsm *f, const struct ledger_account *a,
-                        struct ledger_bucket *ret_sums, int64_t *ret_next_ms);
-void ledger_bucket_sums(const struct fsm *f, uint64_t acct, struct ledger_bucket *ret_sums);
+/* The number of the bucket of @at_ms; 0 unless @a is rolling. */
+int64_t ledger_bucket_no(const struct ledger_account *a, int64_t at_ms);
+int64_t ledger_bucket_gone_ms(const struct ledger_account *a, int64_t no);
+/* The first from number @from on, or NULL. It is valid until the next write to the buckets. */
+const struct ledger_bucket *ledger_bucket_next(const struct fsm *f, uint64_t acct, int64_t from);
+/* Likewise, but a window that does not roll counts as one bucket with the number 0. */
+bool ledger_part_next(const struct fsm *f, const struct ledger_at *at, int64_t from,
+                      struct ledger_bucket *ret);
+struct ledger_span { /* Of bucket numbers, both included. */
+    int64_t first, last;
+    bool is_newest_first;
+};
+/* The buckets from @from_ms on. None if that time has left the window. */
+struct ledger_span ledger_span_since(const struct fsm *f, const struct ledger_at *at,
+                                     int64_t from_ms);
+/* Returns the spending of @w as the bucket of @at_ms. */
+struct ledger_bucket ledger_bucket_of(const struct ledger_account *a, const struct ledger_window *w,
+                                      int64_t at_ms);
+/* Adds up the buckets from number @from on. With @trims, each counts as the repair leaves it. */
+struct ledger_bucket ledger_bucket_total(const struct fsm *f, uint64_t acct, int64_t from,
+                                         bool trims);
+/* Returns what is in the window by now, and when the next bucket leaves it; 0: nothing is in. */
+struct ledger_bucket ledger_bucket_read(const struct fsm *f, const struct ledger_account *a,
+                                        int64_t *ret_next_ms);
+void ledger_bucket_put(struct fsm *f, const struct ledger_bucket *b);
+void ledger_bucket_remove(struct fsm *f, const struct ledger_bucket *b);
 void ledger_bucket_drop(struct fsm *f, uint64_t acct); /* All of them. */
 
 /* ledger_calendar.c: lists of boundaries, shared by all accounts of the same rule and zone. */
@@ -343,6 +361,9 @@ void ledger_resolve_lease(struct fsm *f, struct ledger_at *at, const struct ledg
 /* Ends it: @spent of it, at most all, is posted, the rest is free again. The caller saves. */
 void ledger_resolve(struct fsm *f, struct ledger_at *at, uint32_t node, i128 spent);
 void ledger_reconcile(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
+
+/* ledger_repair.c. The level is about to reach LEDGER_LEVEL_SUMS. */
+void ledger_repair_refunds(struct fsm *f);
 
 /* ledger_check.c: recomputes INV-L from the leases; Q_ECORRUPT with a sentence. */
 int ledger_check(const struct fsm *f, struct errmsg *err);

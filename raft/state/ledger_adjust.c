@@ -23,6 +23,7 @@
 #include "raft/state/ledger_import.h"
 #include "raft/state/ledger_loss.h"
 #include "raft/state/quotas/fsm_quota.h"
+#include "raft/state/sums.h"
 #include "raft/state/usage.h"
 
 /* --- the record --- */
@@ -155,42 +156,10 @@ static bool adjust_is_done(struct fsm *f, const struct cmd *c, struct fsm_result
     return true;
 }
 
-/* Gives back @amount of what was posted. */
-static void adjust_give_back(struct fsm *f, struct ledger_at *at, i128 amount)
-{
-    if (at->a.every == WINDOW_ROLLING) {
-        ledger_bucket_take(f, at, amount);
-    } else {
-        at->w.posted -= amount;
-        at->w.overrun -= i128_min(at->w.overrun, amount);
-    }
-}
-
-/* Gives back @amount, and takes what remains as confirmed. */
-static void adjust_clear_unsure(struct fsm *f, struct ledger_at *at, i128 amount)
-{
-    if (at->a.every == WINDOW_ROLLING) {
-        ledger_bucket_confirm(f, at, amount);
-    } else {
-        adjust_give_back(f, at, amount);
-    }
-    at->w.unsure = at->w.doubt = 0;
-}
-
 /* Beyond the limit it is an overrun. */
 static void adjust_charge(struct fsm *f, struct ledger_at *at, i128 amount)
 {
-    i128 over = i128_max(0, amount - ledger_avail(&at->w));
-
-    ledger_post(f, at, amount - over, over);
-}
-
-static void adjust_open_present(struct fsm *f, const struct ledger_account *a,
-                                struct ledger_at *ret)
-{
-    (void)ledger_open(f, a->id, a->cur.wid, ret); /* Rolls; the window may be another by now. */
-    ret->is_cur = true;
-    ret->w = ret->a.cur;
+    sums_charge(f, at, amount, ledger_avail(&at->w));
 }
 
 void ledger_budget_continue(struct fsm *f, const struct resource *old, const struct spec_budget *b)
@@ -207,10 +176,15 @@ void ledger_budget_continue(struct fsm *f, const struct resource *old, const str
             return;
         }
     }
-    if (b->each.n == 0 && fsm_account_by_budget(f, old->name, &was) == 0 &&
-        ledger_account(f, was.acct, &a) && ledger_fate_of(f, &a, b) == LEDGER_FATE_RESET) {
+    if (b->each.n > 0 || fsm_account_by_budget(f, old->name, &was) != 0 ||
+        !ledger_account(f, was.acct, &a) || ledger_fate_of(f, &a, b) != LEDGER_FATE_RESET) {
+        return;
+    }
+    if (fsm_level(f) >= LEDGER_LEVEL_SUMS) {
+        ledger_budget_set_carried(f, old->name, b);
+    } else {
         ledger_budget_set(f, old->name, b);
-        adjust_open_present(f, &a, &at);
+        ledger_open_present(f, a.id, &at);
         adjust_charge(f, &at, was.posted);
         ledger_save(f, &at);
     }
@@ -225,7 +199,7 @@ void ledger_move_spent(struct fsm *f, uint64_t from, uint64_t to)
     if (from == to || !ledger_account(f, to, &a) || !ledger_account(f, from, &a)) {
         return;
     }
-    adjust_open_present(f, &a, &at);
+    ledger_open_present(f, from, &at);
     amount = at.w.posted;
     if (amount == 0) {
         return;
@@ -233,15 +207,17 @@ void ledger_move_spent(struct fsm *f, uint64_t from, uint64_t to)
     if (fsm_level(f) >= LEDGER_LEVEL_DOUBT) {
         unsure = i128_min(at.w.unsure, amount);
         doubt = ledger_doubt(&at.w);
-        adjust_clear_unsure(f, &at, amount);
+        sums_confirm(f, &at, amount);
     } else {
-        adjust_give_back(f, &at, amount);
+        sums_refund(f, &at, amount);
     }
     ledger_save(f, &at);
-    (void)ledger_account(f, to, &a);
-    adjust_open_present(f, &a, &at);
+    ledger_open_present(f, to, &at);
+    if (at.w.refunded_ms > 0) {
+        at.w.refunded_left += amount; /* That refund took nothing of the advances that move here. */
+    }
     adjust_charge(f, &at, amount);
-    ledger_post_unsure(f, &at, unsure, at.a.prepaid ? 0 : doubt, f->s.now_ms);
+    sums_mark(f, &at, unsure, at.a.prepaid ? 0 : doubt, f->s.now_ms);
     ledger_save(f, &at);
 }
 
@@ -256,7 +232,7 @@ static void adjust_spent(struct fsm *f, struct ledger_at *at, const struct cmd *
                         "raise its limit",
                         SLICE_FMT(c->adjust.budget));
     } else if (c->adjust.credit) {
-        adjust_give_back(f, at, amount);
+        sums_refund(f, at, amount);
     } else {
         adjust_charge(f, at, amount);
         ledger_import_by_hand(f, c, at->w.wid);
@@ -310,24 +286,9 @@ static i128 adjust_confirm(struct fsm *f, struct ledger_at *at, const struct cmd
         fsm_result_fail(ret, Q_EINVAL, "budget %.*s: less than that is unconfirmed",
                         SLICE_FMT(c->adjust.budget));
     } else {
-        adjust_clear_unsure(f, at, sum - spent);
+        sums_confirm(f, at, sum - spent);
     }
     return spent;
-}
-
-/* The operator has seen @most, so doubt that has come since then stays. */
-static void adjust_clear_doubt(struct fsm *f, struct ledger_at *at, i128 most)
-{
-    const i128 amount = most >= ledger_doubt(&at->w) ? at->w.doubt : most;
-
-    if (at->a.every == WINDOW_ROLLING) {
-        ledger_bucket_clear_doubt(f, at, amount);
-    } else {
-        adjust_give_back(f, at, i128_min(amount, at->w.posted));
-        at->w.unsure -= amount;
-        at->w.doubt -= amount;
-    }
-    ASSERT(at->w.doubt >= 0 && at->w.doubt <= at->w.unsure && at->w.posted >= 0);
 }
 
 /* With an amount: of the present window, that is what the operator's records are compared with.
@@ -454,7 +415,7 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
                         SLICE_FMT(c->adjust.budget));
         return;
     }
-    adjust_open_present(f, &a, &at);
+    ledger_open_present(f, a.id, &at);
     was = at.w;
     if (c->adjust.what == CMD_ADJUST_SET) {
         difference = *c;
@@ -470,7 +431,7 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
     } else if (c->adjust.what == CMD_ADJUST_OVERRIDE) {
         adjust_override(f, &at, c, ret);
     } else if (c->adjust.what == CMD_ADJUST_DOUBT) {
-        adjust_clear_doubt(f, &at, c->adjust.amount);
+        sums_free_doubt(f, &at, c->adjust.amount);
         audit.amount = 0;
     } else {
         audit.amount = adjust_resolve(f, &at, c, ret);
@@ -603,10 +564,15 @@ static void adjust_history(struct fsm *f, const struct job_hold *h)
     found = table_head(table_get(&f->tables[FSM_T_HISTORY], buf_slice(k)));
     if (found != NULL) {
         struct ledger_window w = *found;
-        w.posted -= i128_min(h->back, w.posted);
-        w.overrun = i128_min(w.overrun, w.posted);
+        sums_amend(f, &w, h->back);
         ledger_history_put(f, h->account.id, &w);
     }
+}
+
+/* When the hold was charged. A job's @from_ms is early by JOB_SYNC_MS. */
+static int64_t adjust_hold_paid_ms(const struct job_hold *h, int64_t from_ms)
+{
+    return h->paid_ms > 0 ? h->paid_ms : from_ms + JOB_SYNC_MS;
 }
 
 static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms)
@@ -615,19 +581,16 @@ static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms
     bool open = ledger_open(f, h->account.id, h->wid, &at);
 
     if (h->back < 0) { /* Soft budgets hold nothing; and truth is truth. */
-        i128 within =
-            at.a.mode == SPEC_MODE_HARD ? i128_min(-h->back, ledger_room(f, &at.a, &at.a.cur)) : 0;
+        const i128 room = at.a.mode == SPEC_MODE_HARD ? ledger_room(f, &at.a, &at.a.cur) : 0;
+
         at.is_cur = true;
         at.w = at.a.cur;
-        ledger_post(f, &at, within, -h->back - within);
+        sums_charge(f, &at, -h->back, room);
     } else if (!open) {
         adjust_history(f, h);
         return;
-    } else if (at.is_cur && at.a.every == WINDOW_ROLLING) {
-        ledger_bucket_refund(f, &at, from_ms, h->back);
     } else {
-        at.w.posted -= i128_min(h->back, at.w.posted);
-        at.w.overrun = i128_min(at.w.overrun, at.w.posted);
+        sums_withdraw(f, &at, sums_claim(&at, h->back, adjust_hold_paid_ms(h, from_ms)), from_ms);
     }
     ledger_save(f, &at);
     if (h->back > 0) {
@@ -637,7 +600,8 @@ static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms
 
 void ledger_correct(struct fsm *f, uint64_t acct, uint32_t wid, i128 more, int64_t from_ms)
 {
-    adjust_hold(f, &(struct job_hold){{.id = acct}, wid, .back = -more}, from_ms);
+    adjust_hold(f, &(struct job_hold){{.id = acct}, wid, .back = -more, .paid_ms = from_ms},
+                from_ms);
 }
 
 /* Cuts the next hold on a prepaid account off @holds. Its `back` is all that it holds. */
@@ -721,18 +685,21 @@ static void adjust_hold_estimated(struct fsm *f, const struct job_hold *h, i128 
 {
     const bool keeps = h->back > 0 && h->account.mode == SPEC_MODE_HARD && !h->account.prepaid;
     const i128 doubt = keeps ? i128_max(0, h->back - spare) : 0;
+    i128 unsure = h->used + doubt;
     struct job_hold rest = *h;
     struct ledger_at at;
 
     rest.back -= doubt;
     adjust_hold(f, &rest, from_ms);
     if (h->back < 0) { /* It was charged just now. */
-        adjust_open_present(f, &h->account, &at);
+        ledger_open_present(f, h->account.id, &at);
         from_ms = f->s.now_ms;
     } else if (!ledger_open(f, h->account.id, h->wid, &at)) {
         return;
+    } else {
+        unsure = sums_claim(&at, unsure, adjust_hold_paid_ms(h, from_ms));
     }
-    ledger_post_unsure(f, &at, h->used + doubt, doubt, from_ms);
+    sums_mark(f, &at, unsure, i128_max(0, unsure - h->used), from_ms);
     ledger_save(f, &at);
 }
 

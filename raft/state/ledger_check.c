@@ -2,6 +2,7 @@
  * restored snapshot is believed only when it holds. */
 #include "base/err.h"
 #include "raft/state/credit/credit_i.h"
+#include "raft/state/sums.h"
 
 static int ledger_check_window(const struct fsm *f, const struct ledger_account *a,
                                const struct ledger_window *w, struct errmsg *err)
@@ -44,11 +45,15 @@ static int ledger_check_every(const struct fsm *f, const struct ledger_account *
 {
     const struct ledger_calendar *c;
     bool rolls = a->every == WINDOW_ROLLING;
-    struct ledger_bucket sums;
+    const struct ledger_bucket sums = ledger_bucket_total(f, a->id, 0, false);
+    /* Until the repair, buckets can have marks that their account has missed. */
+    const bool has_marks = rolls && !a->is_repaired
+                               ? sums.unsure >= a->cur.unsure && sums.doubt >= a->cur.doubt
+                               : sums.unsure == (rolls ? a->cur.unsure : 0) &&
+                                     sums.doubt == (rolls ? a->cur.doubt : 0);
 
-    ledger_bucket_sums(f, a->id, &sums);
     if (sums.posted != (rolls ? a->cur.posted : 0) || sums.over != (rolls ? a->cur.overrun : 0) ||
-        sums.unsure != (rolls ? a->cur.unsure : 0) || sums.doubt != (rolls ? a->cur.doubt : 0)) {
+        !has_marks) {
         errmsg_set(err, "account %llu: posted is not the sum of its buckets",
                    (unsigned long long)a->id);
         return Q_ECORRUPT;
@@ -57,6 +62,21 @@ static int ledger_check_every(const struct fsm *f, const struct ledger_account *
     if (a->cal != 0 && (c == NULL || c->id != a->cal)) {
         errmsg_set(err, "account %llu: its calendar is not there", (unsigned long long)a->id);
         return Q_ECORRUPT;
+    }
+    return 0;
+}
+
+static int ledger_check_repaired(const struct fsm *f, const struct ledger_account *a,
+                                 struct errmsg *err)
+{
+    const struct ledger_at at = {.a = *a, .w = a->cur, .is_cur = true};
+
+    for (struct ledger_bucket b = {.no = 0}; ledger_part_next(f, &at, b.no, &b); b.no++) {
+        if (!sums_are_nested(&b)) {
+            errmsg_set(err, "account %llu: more is unconfirmed than is posted",
+                       (unsigned long long)a->id);
+            return Q_ECORRUPT;
+        }
     }
     return 0;
 }
@@ -89,6 +109,9 @@ static int ledger_check_of(const struct fsm *f, const struct ledger_account *a, 
     int rv;
 
     rv = ledger_check_every(f, a, err);
+    if (rv == 0 && a->is_repaired) {
+        rv = ledger_check_repaired(f, a, err);
+    }
     rv = rv != 0 ? rv : ledger_check_window(f, a, &a->cur, err);
     for (w = ledger_old_next(f, acct, 0, true); w != NULL && rv == 0;
          w = ledger_old_next(f, acct, w->wid, false)) {

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/plant.h"
 #include "raft/state/credit/credit_i.h"
+#include "raft/state/sums.h"
 #include "raft/state/usage.h"
 
 /* --- finals, sorted so that each lease finds its own --- */
@@ -129,18 +130,15 @@ static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct
     struct ledger_lease rest = *l;
 
     ASSERT(l->revoked == 0);
-    if (l->presumed) {
-        at->w.presumed -= ledger_out(l);
-    } else {
-        at->w.held -= ledger_out(l);
+    if (!l->presumed) {
+        sums_presume(f, at, ledger_out(l));
     }
-    if (more > 0) {
-        ledger_post(f, at, final - l->S, more_over);
-    }
-    ledger_post_unsure(f, at, unsure.all, unsure.doubt, f->s.now_ms);
+    sums_prove(f, at, final - l->S, more_over);
+    sums_mark(f, at, unsure.all, unsure.doubt, f->s.now_ms);
     if (most > final && credit_release_unproved(f, at, most - final)) {
         most = final;
     }
+    sums_release(f, at, l->G - l->R - most);
     if (most > final || (l->O + more_over > 0 && !is_told)) {
         rest.S = final;
         rest.R = l->G - most;
@@ -148,7 +146,6 @@ static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct
         rest.doubt += unsure.doubt;
         rest.presumed = true;
         rest.in_doubt = most > final;
-        at->w.presumed += most - final;
         ledger_lease_put(f, &rest);
     } else {
         ledger_lease_remove(f, l);
@@ -166,12 +163,12 @@ static void ledger_presume(struct fsm *f, struct ledger_at *at, const struct led
         ledger_lease_remove(f, l);
         return;
     }
-    at->w.held -= ledger_out(l);
+    sums_presume(f, at, ledger_out(l));
     if (PLANTED(expiry_returns)) {
+        sums_release(f, at, ledger_out(l));
         ledger_lease_remove(f, l);
         return;
     }
-    at->w.presumed += ledger_out(l);
     p.presumed_ms = at->a.prepaid && fsm_level(f) >= CMD_LEVEL_SETTLE ? f->s.now_ms : 0;
     ledger_lease_put(f, &p);
 }
@@ -564,7 +561,7 @@ void ledger_resolve_lease(struct fsm *f, struct ledger_at *at, const struct ledg
         ledger_drop_revoked(&rest);
         (void)ledger_close_lease(f, at, &rest, &(struct cmd_final){.spent = l->S + spent}, false);
     } else if (spent > 0) {
-        ledger_post(f, at, spent, 0);
+        sums_charge(f, at, spent, spent);
     }
 }
 

@@ -3,8 +3,8 @@
  *   'I' 0, budget  -> struct import_mark */
 #include "raft/state/ledger_import.h"
 
-#include "base/check.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/sums.h"
 
 struct import_mark {
     i128 spent, limit;
@@ -87,7 +87,7 @@ static bool import_is_reset(const struct fsm *f, const struct import_mark *m,
 static i128 import_charge(struct fsm *f, struct ledger_at *at, struct import_mark *m,
                           const struct cmd_import *it)
 {
-    i128 more, over;
+    i128 more;
 
     if (it->resets_ms > 0 && (it->resets_ms <= f->s.now_ms || it->resets_ms <= m->closed_ms)) {
         return 0;
@@ -97,8 +97,7 @@ static i128 import_charge(struct fsm *f, struct ledger_at *at, struct import_mar
     }
     more = i128_max(0, it->spent - m->spent);
     if (more > 0) {
-        over = i128_max(0, more - ledger_avail(&at->w));
-        ledger_post(f, at, more - over, over);
+        sums_charge(f, at, more, ledger_avail(&at->w));
         m->spent = it->spent;
         m->wid = at->w.wid;
     }
@@ -128,7 +127,7 @@ static i128 import_account(struct fsm *f, const struct cmd_import *it, const str
 {
     const struct slice name =
         it->value.n > 0 ? fsm_each_name(&f->arena, it->budget, it->value) : it->budget;
-    struct ledger_at at = {.is_cur = false};
+    struct ledger_at at;
     struct import_mark m;
     i128 more;
 
@@ -141,10 +140,7 @@ static i128 import_account(struct fsm *f, const struct cmd_import *it, const str
         ledger_budget_drop(f, name);
     }
     (void)import_mark_get(f, name, &m);
-    (void)ledger_open(f, ledger_budget_account(f, name), 0, &at);
-    ASSERT(at.a.id != 0);
-    at.is_cur = true;
-    at.w = at.a.cur;
+    ledger_open_present(f, ledger_budget_account(f, name), &at);
     import_override(f, &at, &m, it->limit);
     more = import_charge(f, &at, &m, it);
     ledger_save(f, &at);

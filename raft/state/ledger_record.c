@@ -8,19 +8,27 @@
 
 /* --- windows --- */
 
-static void ledger_window_add_doubt(struct buf *b, const struct ledger_window *w)
+/* Below LEDGER_LEVEL_SUMS, an earlier window keeps only its doubt, and no estimates. */
+static void ledger_window_add_doubt(const struct fsm *f, struct buf *b,
+                                    const struct ledger_window *w)
 {
-    if (w->doubt > 0) {
+    const bool has_estimates = w->unsure > w->doubt && f->s.level >= LEDGER_LEVEL_SUMS;
+
+    if (w->doubt > 0 || has_estimates) {
         record_add_i128(b, w->doubt);
+    }
+    if (has_estimates) {
+        record_add_i128(b, w->unsure);
     }
 }
 
 static void ledger_window_read_doubt(struct record_reader *r, struct ledger_window *w)
 {
-    w->unsure = w->doubt = r->rest.n > 0 ? record_amount(r) : 0;
+    w->doubt = r->rest.n > 0 ? record_amount(r) : 0;
+    w->unsure = r->rest.n > 0 ? record_amount(r) : w->doubt;
 }
 
-static void ledger_window_add(struct buf *b, const struct ledger_window *w)
+static void ledger_window_add(const struct fsm *f, struct buf *b, const struct ledger_window *w)
 {
     buf_add_u64le(b, (uint64_t)w->end_ms);
     record_add_i128(b, w->limit);
@@ -31,7 +39,7 @@ static void ledger_window_add(struct buf *b, const struct ledger_window *w)
     record_add_i128(b, w->ceil);
     buf_add_u8(b, w->marks);
     buf_add_u8(b, w->over_bits);
-    ledger_window_add_doubt(b, w);
+    ledger_window_add_doubt(f, b, w);
 }
 
 static void ledger_window_read(struct record_reader *r, struct ledger_window *w)
@@ -70,7 +78,7 @@ int ledger_window_bind(void *head, struct slice key, struct slice value)
 void ledger_window_put(struct fsm *f, uint64_t acct, const struct ledger_window *w)
 {
     ledger_window_key(f, acct, w->wid);
-    ledger_window_add(fsm_value(f), w);
+    ledger_window_add(f, fsm_value(f), w);
     fsm_put(f, FSM_T_WINDOW);
 }
 
@@ -98,7 +106,7 @@ void ledger_history_put(struct fsm *f, uint64_t acct, const struct ledger_window
     record_add_i128(v, w->limit);
     record_add_i128(v, w->posted);
     record_add_i128(v, w->overrun);
-    ledger_window_add_doubt(v, w);
+    ledger_window_add_doubt(f, v, w);
     fsm_put(f, FSM_T_HISTORY);
 }
 
@@ -130,17 +138,27 @@ const struct ledger_window *ledger_old_next(const struct fsm *f, uint64_t acct, 
     return ledger_is_of(rec, acct) ? table_head(rec) : NULL;
 }
 
+void ledger_bucket_read_sums(struct record_reader *v, struct ledger_bucket *b)
+{
+    b->posted = record_amount(v);
+    b->over = record_amount(v);
+    b->unsure = v->rest.n > 0 ? record_amount(v) : 0;
+    b->doubt = v->rest.n > 0 ? record_amount(v) : 0;
+    v->bad = v->bad || b->over > b->posted || b->doubt > b->unsure;
+}
+
 /* --- accounts --- */
 
 /* Accounts are many and mostly idle: numbers take the bytes that they need, and what is as the
  * budget states it takes none. */
 #define LEDGER_ACCOUNT_BYTES_MAX \
-    (9 + UINT8_MAX + SPEC_ALERTS_MAX + (37 + FORECAST_DAYS) * RECORD_VAR_BYTES)
+    (9 + UINT8_MAX + SPEC_ALERTS_MAX + (40 + FORECAST_DAYS) * RECORD_VAR_BYTES)
 /* Doubt follows this byte, where the fields of a prepaid account begin with 0 or 1. */
 #define LEDGER_DOUBT_MARK 2
 #define LEDGER_PACE_MARK  3 /* The same for the pace, which comes before both. */
 #define LEDGER_SHORT_MARK 4 /* The same for a refusal, which follows the pace. */
 #define LEDGER_DAYS_MARK  5 /* The same for the days, which lie between those two. */
+#define LEDGER_SUMS_MARK  6 /* The same for a repaired account and its refund, before the doubt. */
 
 static void ledger_days_read(struct record_reader *v, struct ledger_account *a)
 {
@@ -158,6 +176,33 @@ static void ledger_days_read(struct record_reader *v, struct ledger_account *a)
             v->bad = v->bad || a->days.spent[i] < 0;
         }
     }
+}
+
+/* Other accounts are as good as repaired, so they need no mark. Below LEDGER_LEVEL_SUMS, a report
+ * without a lease could mark a bucket and leave its account as it was. */
+static bool ledger_may_be_stale(const struct ledger_account *a)
+{
+    return a->cur.unsure > 0 || a->every == WINDOW_ROLLING;
+}
+
+static void ledger_repaired_read(struct record_reader *v, struct ledger_account *a)
+{
+    const bool has_mark = v->rest.n > 0 && v->rest.p[0] == LEDGER_SUMS_MARK;
+
+    if (has_mark) {
+        (void)record_u8(v);
+    }
+    a->is_repaired = has_mark || !ledger_may_be_stale(a);
+    a->cur.refunded_ms = has_mark ? (int64_t)record_var(v) : 0;
+    a->cur.refunded_left = a->cur.refunded_ms != 0 ? record_var_amount(v) : 0;
+    v->bad = v->bad || a->cur.refunded_ms < 0;
+}
+
+static char *ledger_repaired_put(char *at, const struct ledger_window *w)
+{
+    *at++ = LEDGER_SUMS_MARK;
+    at = record_put_var(at, (uint64_t)w->refunded_ms);
+    return w->refunded_ms != 0 ? record_put_var(at, (unsigned __int128)w->refunded_left) : at;
 }
 
 static void ledger_account_read(struct record_reader *k, struct record_reader *v,
@@ -216,6 +261,7 @@ static void ledger_account_read(struct record_reader *k, struct record_reader *v
         w->refused_left = record_var_amount(v);
         v->bad = v->bad || w->refused_ms <= 0;
     }
+    ledger_repaired_read(v, a);
     w->doubt = 0;
     if (v->rest.n > 0 && v->rest.p[0] == LEDGER_DOUBT_MARK) {
         (void)record_u8(v);
@@ -309,6 +355,9 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
     struct buf *v = fsm_value(f);
     char *at = buf_reserve(v, LEDGER_ACCOUNT_BYTES_MAX);
     const bool has_trend = a->pace.trend.sum > 0 || a->pace.trend.us > 0 || a->days.n > 0;
+    const bool has_repair = f->s.level >= LEDGER_LEVEL_SUMS && a->is_repaired &&
+                            (ledger_may_be_stale(a) || w->refunded_ms > 0);
+    const bool has_more = has_trend || a->prepaid || w->refused_ms > 0 || has_repair;
 
     ASSERT(a->budget.n <= UINT8_MAX && a->n_alerts <= SPEC_ALERTS_MAX && w->ceil >= w->limit);
     record_key_u64(fsm_key(f), a->id);
@@ -342,10 +391,10 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
     at = record_put_var(at, (unsigned __int128)(w->ceil - w->limit));
     *at++ = (char)w->marks;
     *at++ = (char)w->over_bits;
-    if (w->unsure > 0 || has_trend || a->prepaid || w->refused_ms > 0) {
+    if (w->unsure > 0 || has_more) {
         at = record_put_var(at, (unsigned __int128)w->unsure);
     }
-    if (has_trend || a->prepaid || w->doubt > 0 || w->refused_ms > 0) {
+    if (w->doubt > 0 || has_more) {
         at = record_put_var(at, (uint64_t)a->pace.trend.sum);
     }
     if (a->pace.trend.us > 0) {
@@ -371,6 +420,7 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
         at = record_put_var(at, (uint64_t)w->refused_ms);
         at = record_put_var(at, (unsigned __int128)w->refused_left);
     }
+    at = has_repair ? ledger_repaired_put(at, w) : at;
     if (w->doubt > 0) {
         ASSERT(!a->prepaid && w->doubt <= w->unsure);
         *at++ = LEDGER_DOUBT_MARK;

@@ -8,6 +8,7 @@
  * a new grant. Until none is left, answers have SYNC_REVOKED, so no new request can use it. */
 #include "base/check.h"
 #include "raft/state/credit/credit_i.h"
+#include "raft/state/sums.h"
 
 static void resume_lease(struct fsm *f, struct ledger_at *at, struct ledger_lease *l)
 {
@@ -15,8 +16,7 @@ static void resume_lease(struct fsm *f, struct ledger_at *at, struct ledger_leas
     ledger_lease_remove(f, l); /* This takes it out of the index of presumed leases. */
     l->presumed = false;
     l->presumed_ms = 0;
-    at->w.presumed -= ledger_out(l);
-    at->w.held += ledger_out(l);
+    sums_resume(f, at, ledger_out(l));
     ledger_lease_put(f, l);
 }
 
@@ -50,7 +50,7 @@ bool ledger_revoke(struct fsm *f, struct ledger_at *at, const struct ledger_leas
         return false;
     }
     ASSERT(l->presumed && excused >= 0 && excused <= ledger_out(l));
-    at->w.presumed -= ledger_out(l);
+    sums_release(f, at, ledger_out(l));
     rest.revoked += ledger_out(l);
     rest.excused += excused;
     ledger_lease_put(f, &rest);
@@ -75,8 +75,7 @@ void ledger_revoked_report(struct fsm *f, struct ledger_at *at, struct ledger_le
     if (at->a.prepaid) {
         credit_released_report(f, at, used, excused, unused);
     } else if (used > excused) { /* Others may have been granted that money since. */
-        const i128 within = i128_min(used - excused, i128_max(0, ledger_room(f, &at->a, &at->w)));
-        ledger_post(f, at, within, used - excused - within);
+        sums_charge(f, at, used - excused, ledger_room(f, &at->a, &at->w));
     }
     l->S += used;
     l->R += unused;
@@ -91,6 +90,6 @@ void ledger_revoked_replace(struct fsm *f, struct ledger_at *at, struct ledger_l
     if (at->a.prepaid) {
         credit_released_report(f, at, 0, 0, amount);
     }
-    at->w.held += amount;
+    sums_grant(f, at, amount);
     resume_reduce(l, amount);
 }

@@ -4,6 +4,7 @@
  * admits more than the limit. */
 #include "base/check.h"
 #include "base/err.h"
+#include "raft/state/sums.h"
 #include "raft/state/time/fsm_time.h"
 
 static int64_t bucket_ms(const struct ledger_account *a)
@@ -11,9 +12,14 @@ static int64_t bucket_ms(const struct ledger_account *a)
     return LEDGER_BUCKET_MS(a->rolling_ms);
 }
 
-static int64_t bucket_gone_ms(const struct ledger_account *a, const struct ledger_bucket *b)
+int64_t ledger_bucket_no(const struct ledger_account *a, int64_t at_ms)
 {
-    return (b->no + 1) * bucket_ms(a) + a->rolling_ms;
+    return a->every == WINDOW_ROLLING ? at_ms / bucket_ms(a) : 0;
+}
+
+int64_t ledger_bucket_gone_ms(const struct ledger_account *a, int64_t no)
+{
+    return (no + 1) * bucket_ms(a) + a->rolling_ms;
 }
 
 int ledger_bucket_bind(void *head, struct slice key, struct slice value)
@@ -23,12 +29,8 @@ int ledger_bucket_bind(void *head, struct slice key, struct slice value)
 
     b->acct = record_from_key_u64(&k);
     b->no = (int64_t)record_from_key_u64(&k);
-    b->posted = record_amount(&v);
-    b->over = record_amount(&v);
-    b->unsure = v.rest.n > 0 ? record_amount(&v) : 0;
-    b->doubt = v.rest.n > 0 ? record_amount(&v) : 0;
-    if (record_end(&k) != 0 || b->no < 0 || b->no > FSM_TIME_MS_MAX || b->over > b->posted ||
-        b->doubt > b->unsure) {
+    ledger_bucket_read_sums(&v, b);
+    if (record_end(&k) != 0 || b->no < 0 || b->no > FSM_TIME_MS_MAX) {
         return Q_EPROTO;
     }
     return record_end(&v);
@@ -43,7 +45,7 @@ static void bucket_key(struct fsm *f, uint64_t acct, int64_t no)
 }
 
 /* Reading builds its key on the stack: the scratch buffers are for writing. */
-static const struct ledger_bucket *bucket_next(const struct fsm *f, uint64_t acct, int64_t from)
+const struct ledger_bucket *ledger_bucket_next(const struct fsm *f, uint64_t acct, int64_t from)
 {
     const uint64_t parts[2] = {acct, (uint64_t)from};
     const struct ledger_bucket *b;
@@ -56,7 +58,7 @@ static const struct ledger_bucket *bucket_next(const struct fsm *f, uint64_t acc
     return b != NULL && b->acct == acct ? b : NULL;
 }
 
-static void bucket_put(struct fsm *f, const struct ledger_bucket *b)
+void ledger_bucket_put(struct fsm *f, const struct ledger_bucket *b)
 {
     struct buf *v;
 
@@ -73,211 +75,108 @@ static void bucket_put(struct fsm *f, const struct ledger_bucket *b)
     fsm_put(f, FSM_T_BUCKET);
 }
 
-static void bucket_remove(struct fsm *f, const struct ledger_bucket *b)
+void ledger_bucket_remove(struct fsm *f, const struct ledger_bucket *b)
 {
     bucket_key(f, b->acct, b->no);
     (void)table_remove(&f->tables[FSM_T_BUCKET], buf_slice(&f->key));
 }
 
-static void bucket_merge(struct fsm *f, struct ledger_bucket b)
+struct ledger_bucket ledger_bucket_of(const struct ledger_account *a, const struct ledger_window *w,
+                                      int64_t at_ms)
 {
-    const struct ledger_bucket *found = bucket_next(f, b.acct, b.no);
+    const int64_t no = ledger_bucket_no(a, at_ms);
 
-    if (found != NULL && found->no == b.no) {
-        b.posted += found->posted;
-        b.over += found->over;
-        b.unsure += found->unsure;
-        b.doubt += found->doubt;
-    }
-    bucket_put(f, &b);
+    return (struct ledger_bucket){a->id, no, w->posted, w->overrun, w->unsure, w->doubt};
 }
 
-bool ledger_bucket_add(struct fsm *f, const struct ledger_account *a, int64_t at_ms,
-                       struct ledger_bucket more)
+bool ledger_part_next(const struct fsm *f, const struct ledger_at *at, int64_t from,
+                      struct ledger_bucket *ret)
 {
-    more.acct = a->id;
-    more.no = (int64_t)i128_min(at_ms, f->s.now_ms) / bucket_ms(a);
-    if (bucket_gone_ms(a, &more) <= f->s.now_ms) {
-        return false;
-    }
-    bucket_merge(f, more);
-    return true;
+    const struct ledger_bucket *b = ledger_rolls(at) ? ledger_bucket_next(f, at->a.id, from) : NULL;
+
+    *ret = b != NULL ? *b : ledger_bucket_of(&at->a, &at->w, 0);
+    return ledger_rolls(at) ? b != NULL : from == 0;
 }
 
-static void bucket_set_sums(const struct fsm *f, struct ledger_at *at)
+struct ledger_span ledger_span_since(const struct fsm *f, const struct ledger_at *at,
+                                     int64_t from_ms)
 {
-    struct ledger_bucket sums;
+    const int64_t no = ledger_rolls(at) ? ledger_bucket_no(&at->a, from_ms) : 0;
+    const bool is_gone = ledger_rolls(at) && ledger_bucket_gone_ms(&at->a, no) <= f->s.now_ms;
 
-    ledger_bucket_sums(f, at->a.id, &sums);
-    at->w.posted = sums.posted;
-    at->w.overrun = sums.over;
-    at->w.unsure = sums.unsure;
-    at->w.doubt = sums.doubt;
+    return (struct ledger_span){no, is_gone ? -1 : INT64_MAX, false};
 }
 
-void ledger_bucket_take(struct fsm *f, struct ledger_at *at, i128 amount)
+struct ledger_bucket ledger_bucket_total(const struct fsm *f, uint64_t acct, int64_t from,
+                                         bool trims)
 {
-    while (amount > 0) {
-        const struct ledger_bucket *found = bucket_next(f, at->a.id, 0);
-        struct ledger_bucket b = {.acct = 0};
-        i128 part;
-        for (; found != NULL; found = bucket_next(f, at->a.id, found->no + 1)) {
-            b = found->posted > 0 ? *found : b;
-        }
-        ASSERT(b.acct == at->a.id);
-        part = i128_min(amount, b.posted);
-        b.posted -= part;
-        b.over = i128_min(b.over, b.posted);
-        amount -= part;
-        bucket_put(f, &b);
+    i128 posted = 0, over = 0, unsure = 0, doubt = 0;
+
+    for (const struct ledger_bucket *b = ledger_bucket_next(f, acct, from); b != NULL;
+         b = ledger_bucket_next(f, acct, b->no + 1)) {
+        posted += b->posted;
+        over += b->over;
+        unsure += trims ? i128_min(b->unsure, b->posted) : b->unsure;
+        doubt += trims ? i128_min(b->doubt, b->posted) : b->doubt;
     }
-    bucket_set_sums(f, at);
+    return (struct ledger_bucket){acct, from, posted, over, unsure, doubt};
 }
 
-void ledger_bucket_refund(struct fsm *f, struct ledger_at *at, int64_t from_ms, i128 amount)
+/* Usually nothing has expired and nothing needs the repair, so only one bucket is read. */
+struct ledger_bucket ledger_bucket_read(const struct fsm *f, const struct ledger_account *a,
+                                        int64_t *ret_next_ms)
 {
-    struct ledger_bucket b = {.no = from_ms / bucket_ms(&at->a)};
-    const struct ledger_bucket *found;
+    const struct ledger_bucket *oldest = ledger_bucket_next(f, a->id, 0), *b = oldest;
+    const bool trims = !a->is_repaired && fsm_level(f) >= LEDGER_LEVEL_SUMS;
 
-    if (bucket_gone_ms(&at->a, &b) <= f->s.now_ms) {
-        return;
+    while (b != NULL && ledger_bucket_gone_ms(a, b->no) <= f->s.now_ms) {
+        b = ledger_bucket_next(f, a->id, b->no + 1);
     }
-    for (; amount > 0 && (found = bucket_next(f, at->a.id, b.no)) != NULL; b.no++) {
-        b = *found;
-        b.posted -= i128_min(amount, b.posted);
-        amount -= found->posted - b.posted;
-        b.over = i128_min(b.over, b.posted);
-        bucket_put(f, &b);
-    }
-    bucket_set_sums(f, at);
-}
-
-void ledger_bucket_confirm(struct fsm *f, struct ledger_at *at, i128 amount)
-{
-    const struct ledger_bucket *found = bucket_next(f, at->a.id, 0);
-
-    for (; found != NULL; found = bucket_next(f, at->a.id, found->no + 1)) {
-        struct ledger_bucket b = *found;
-        i128 part = i128_min(amount, i128_min(b.unsure, b.posted));
-        if (b.unsure > 0) {
-            b.unsure = b.doubt = 0;
-            b.posted -= part;
-            b.over = i128_min(b.over, b.posted);
-            amount -= part;
-            bucket_put(f, &b);
-            found = bucket_next(f, b.acct, b.no);
-        }
-    }
-    ledger_bucket_take(f, at, amount);
-}
-
-void ledger_bucket_clear_doubt(struct fsm *f, struct ledger_at *at, i128 amount)
-{
-    const struct ledger_bucket *found;
-
-    for (struct ledger_bucket b = {.no = 0};
-         amount > 0 && (found = bucket_next(f, at->a.id, b.no)) != NULL; b.no++) {
-        const i128 part = i128_min(amount, found->doubt);
-        b = *found;
-        b.doubt -= part;
-        b.unsure -= part;
-        b.posted -= i128_min(part, b.posted); /* A refund by hand may have taken it already. */
-        b.over = i128_min(b.over, b.posted);
-        amount -= part;
-        if (part > 0) {
-            bucket_put(f, &b);
-        }
-    }
-    bucket_set_sums(f, at);
-}
-
-bool ledger_bucket_age(struct fsm *f, struct ledger_account *a)
-{
-    const struct ledger_bucket *b;
-    bool any = false;
-
-    while ((b = bucket_next(f, a->id, 0)) != NULL && bucket_gone_ms(a, b) <= f->s.now_ms) {
-        a->cur.posted -= b->posted;
-        a->cur.overrun -= b->over;
-        a->cur.unsure -= b->unsure;
-        a->cur.doubt -= b->doubt;
-        fsm_time_keep_bucket(f, a, b, bucket_gone_ms(a, b));
-        bucket_remove(f, b);
-        any = true;
-    }
-    return any;
-}
-
-static void bucket_sum(struct ledger_bucket *sums, const struct ledger_bucket *b)
-{
-    sums->posted += b->posted;
-    sums->over += b->over;
-    sums->unsure += b->unsure;
-    sums->doubt += b->doubt;
-}
-
-void ledger_bucket_aged(const struct fsm *f, const struct ledger_account *a,
-                        struct ledger_bucket *ret_sums, int64_t *ret_next_ms)
-{
-    const struct ledger_bucket *b = bucket_next(f, a->id, 0);
-
-    *ret_sums = (struct ledger_bucket){.acct = a->id};
-    for (; b != NULL && bucket_gone_ms(a, b) <= f->s.now_ms; b = bucket_next(f, a->id, b->no + 1)) {
-        bucket_sum(ret_sums, b);
-    }
-    *ret_next_ms = b != NULL ? bucket_gone_ms(a, b) : 0;
-}
-
-void ledger_bucket_sums(const struct fsm *f, uint64_t acct, struct ledger_bucket *ret_sums)
-{
-    *ret_sums = (struct ledger_bucket){.acct = acct};
-    for (const struct ledger_bucket *b = bucket_next(f, acct, 0); b != NULL;
-         b = bucket_next(f, acct, b->no + 1)) {
-        bucket_sum(ret_sums, b);
-    }
+    *ret_next_ms = b != NULL ? ledger_bucket_gone_ms(a, b->no) : 0;
+    return b == oldest && !trims
+               ? ledger_bucket_of(a, &a->cur, 0)
+               : ledger_bucket_total(f, a->id, b != NULL ? b->no : INT64_MAX, trims);
 }
 
 void ledger_bucket_drop(struct fsm *f, uint64_t acct)
 {
     const struct ledger_bucket *b;
 
-    while ((b = bucket_next(f, acct, 0)) != NULL) {
-        bucket_remove(f, b);
+    while ((b = ledger_bucket_next(f, acct, 0)) != NULL) {
+        ledger_bucket_remove(f, b);
+    }
+}
+
+/* Moves the buckets from number @from on into that of @to_ms. The account must be repaired. */
+static void bucket_redate(struct fsm *f, const struct ledger_account *a, int64_t from,
+                          int64_t to_ms)
+{
+    for (const struct ledger_bucket *b; (b = ledger_bucket_next(f, a->id, from)) != NULL;) {
+        struct ledger_bucket moved = *b;
+
+        from = moved.no + 1;
+        ledger_bucket_remove(f, &moved);
+        moved.no = ledger_bucket_no(a, to_ms);
+        sums_merge_bucket(f, moved);
     }
 }
 
 void ledger_bucket_rewind(struct fsm *f, const struct ledger_account *a)
 {
-    const struct ledger_bucket *found;
-
-    while ((found = bucket_next(f, a->id, f->s.now_ms / bucket_ms(a) + 1)) != NULL) {
-        const struct ledger_bucket b = *found;
-        bucket_remove(f, &b);
-        (void)ledger_bucket_add(f, a, f->s.now_ms, b);
-    }
+    bucket_redate(f, a, ledger_bucket_no(a, f->s.now_ms) + 1, f->s.now_ms);
 }
 
 void ledger_bucket_gather(struct fsm *f, const struct ledger_account *a, int64_t at_ms)
 {
-    struct ledger_bucket all;
-
-    ledger_bucket_sums(f, a->id, &all);
-    if (all.posted > 0) {
-        ledger_bucket_drop(f, a->id);
-        all.no = at_ms / bucket_ms(a);
-        bucket_put(f, &all);
+    if (a->cur.posted > 0) {
+        bucket_redate(f, a, 0, at_ms);
     }
 }
 
 void ledger_bucket_restore(struct fsm *f, struct ledger_account *a, struct ledger_bucket b,
                            int64_t gone_ms)
 {
-    struct ledger_window *w = &a->cur;
-
     b.acct = a->id;
-    b.no = (int64_t)i128_max(0, (gone_ms - a->rolling_ms) / bucket_ms(a) - 1);
-    bucket_merge(f, b);
-    w->posted += b.posted;
-    w->overrun += b.over;
-    w->ceil = i128_max(w->ceil, w->posted - w->overrun + w->held + w->presumed);
+    b.no = (int64_t)i128_max(0, ledger_bucket_no(a, gone_ms - a->rolling_ms) - 1);
+    sums_carry(f, a, b);
 }

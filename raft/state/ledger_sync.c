@@ -4,6 +4,7 @@
 #include "base/plant.h"
 #include "raft/state/child/child.h"
 #include "raft/state/credit/credit_i.h"
+#include "raft/state/sums.h"
 #include "raft/state/usage.h"
 
 /* Cost beyond credit of who never had any. It is what was spent while the budget was a soft one:
@@ -14,19 +15,26 @@ static bool ledger_sync_is_odd(const struct fsm *f, const struct ledger_at *at,
     return over > 0 && l->G == 0 && at->a.mode == SPEC_MODE_HARD && fsm_level(f) < CMD_LEVEL_MODE;
 }
 
-/* Doubt that was reported below its level stays unconfirmed, since it may have been resolved. */
+/* A node counts what is unconfirmed before it reports the amount, so that count may run ahead. From
+ * LEDGER_LEVEL_SUMS on, a report therefore marks no more than it has @posted. The lease takes over
+ * as much as its spending has @risen, and leaves the rest to the next report. If a node reports 8
+ * as doubt while S rises by 3, then 3 are marked now, and 5 when they arrive in S.
+ *
+ * Doubt that was reported below its level stays unconfirmed, since it may have been resolved. */
 static void ledger_sync_unsure(struct fsm *f, struct ledger_at *at, struct ledger_lease *l,
-                               const struct cmd_sync_item *it)
+                               const struct cmd_sync_item *it, i128 risen, i128 posted)
 {
-    const i128 unsure = i128_max(0, it->unsure - l->unsure);
-    i128 doubt = 0;
+    const bool counts_doubt = !at->a.prepaid && fsm_level(f) >= LEDGER_LEVEL_DOUBT;
+    const i128 told = i128_max(0, it->unsure - l->unsure);
+    const i128 told_doubt = counts_doubt ? i128_max(0, it->doubt - l->doubt) : 0;
+    const bool is_limited = fsm_level(f) >= LEDGER_LEVEL_SUMS;
+    const i128 taken = is_limited ? i128_min(told, risen) : told;
+    const i128 marked = is_limited ? i128_min(taken, i128_max(0, posted)) : told;
+    const i128 doubt = i128_min(told_doubt, taken);
 
-    if (!at->a.prepaid && fsm_level(f) >= LEDGER_LEVEL_DOUBT) {
-        doubt = i128_max(0, it->doubt - l->doubt);
-    }
-    ledger_post_unsure(f, at, unsure, i128_min(doubt, unsure), f->s.now_ms);
-    l->unsure += unsure;
-    l->doubt += doubt;
+    sums_mark(f, at, marked, i128_min(doubt, marked), f->s.now_ms);
+    l->unsure += taken;
+    l->doubt += doubt + i128_max(0, told_doubt - told);
 }
 
 /* Takes over what the node reports of one lease. False when it claims more than it was granted:
@@ -36,6 +44,7 @@ static bool ledger_sync_report(struct fsm *f, struct ledger_at *at, struct ledge
 {
     i128 settled = i128_max(l->S, it->S), returned = i128_max(l->R, it->R);
     i128 over = i128_max(l->O, it->O);
+    const i128 risen = settled - l->S + over - l->O, posted = at->w.posted;
 
     if (PLANTED(returns_as_deltas)) {
         returned = i128_min(l->R + it->R, l->G - settled);
@@ -47,17 +56,16 @@ static bool ledger_sync_report(struct fsm *f, struct ledger_at *at, struct ledge
     if (l->revoked > 0) {
         ledger_revoked_report(f, at, l, settled, returned);
     }
+    sums_report(f, at, settled - l->S, returned - l->R, over - l->O);
     if (settled > l->S || over > l->O) {
-        ledger_post(f, at, settled - l->S, over - l->O);
         ledger_burn_add(f, &at->a, settled - l->S + over - l->O);
         ledger_forecast_warn(f, at);
     }
-    at->w.held -= (settled - l->S) + (returned - l->R);
     l->S = settled;
     l->R = returned;
     l->O = over;
     if (it->unsure > 0 && fsm_level(f) >= CMD_LEVEL_UNSURE) {
-        ledger_sync_unsure(f, at, l, it);
+        ledger_sync_unsure(f, at, l, it, risen, at->w.posted - posted);
     }
     return true;
 }
@@ -114,7 +122,7 @@ static void ledger_sync_item(struct fsm *f, const struct fsm_member *m,
                      i128_min(PLANTED(avail_unclipped) ? it->g : ledger_room(f, &at.a, &at.w),
                               LEDGER_G_MAX - l.G));
         l.G += i128_max(0, g);
-        at.w.held += i128_max(0, g);
+        sums_grant(f, &at, i128_max(0, g));
         if (g > 0 && spec_is_child(at.a.budget)) {
             ledger_burn_add(f, &at.a, 0); /* A long stream takes more: its value is not idle. */
         }

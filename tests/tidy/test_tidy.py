@@ -125,6 +125,25 @@ class Reservations(Tree):
             self.silent("node/filters/a.c", f"static void f(void)\n{{\n    g({value});\n}}\n")
 
 
+class Sums(Tree):
+    @staticmethod
+    def function(statement: str, name: str = "f") -> str:
+        return f"static void {name}(struct ledger_lease *l, struct ledger_window *to)\n{{\n    {statement}\n}}\n"
+
+    def test_only_the_module_writes(self) -> None:
+        for statement in ("at->w.posted += 1;", "at.a.cur.doubt = 0;", "to->ceil++;", "g(&at.w.held);", "at->a.loss -= 1;",
+                          "struct ledger_bucket x = *y, z; z.over = 0;", "struct ledger_account *c = d; c->uncovered = 0;",
+                          "x = (struct ledger_window){.wid = 1, .posted = 2};", "ledger_bucket_put(f, &b);"):
+            self.fires("sums", "raft/state/a.c", self.function(statement), line=3)
+            self.fires("sums", "raft/state/ledger_record.c", self.function(statement), line=3)
+            self.silent("raft/state/ledger_record.c", self.function(statement, "ledger_window_read"))
+            self.silent("raft/state/sums.c", self.function(statement))
+
+    def test_leases_views_and_reads_are_free(self) -> None:
+        for statement in ("l->presumed = true;", "view->posted += to->posted;", "g(b && to->held == 0);", "at.w = at.a.cur;"):
+            self.silent("raft/state/a.c", self.function(statement))
+
+
 class Layers(Tree):
     def test_an_empty_tree_has_no_problems(self):
         problems, granted, n_files = tidy.check_all(self.root, True)

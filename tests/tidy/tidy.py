@@ -29,6 +29,7 @@ import parsers
 import prices
 import reservations
 import sizes
+import sums
 from problem import Allow
 from source import Source
 
@@ -37,7 +38,7 @@ SKIPPED = {"build", "node_modules", "corpus", "__pycache__"}
 RULES = [
     "layer-table", "layer", "declaration", "include", "third-party", "self-contained", "file-size", "folder-size",
     "line-length", "function-size", "banned-call", "world", "goto", "state", "float", "prefix", "error-text",
-    "dead-code", "todo", "parser", "body-private", "json-search", "json-text", "price", "reservation", "allow",
+    "dead-code", "todo", "parser", "body-private", "json-search", "json-text", "price", "reservation", "sums", "allow",
 ]
 
 
@@ -90,6 +91,7 @@ def check_all(root, with_headers=True):
             problems += json_text.check(source)
             problems += prices.check(source)
             problems += reservations.check(source)
+            problems += sums.check(source)
             problems += names.check(source, header.code if header else None, nouns[table.module(source.directory)])
     problems += declarations.check([s for s in sources if table.owns(s.path)], table)
     problems += sizes.check_folders([s for s in sources if table.owns(s.path)])

@@ -7,6 +7,7 @@
 #include "raft/state/each/fsm_open.h"
 #include "raft/state/ledger_refusal.h"
 #include "raft/state/months/month_account.h"
+#include "raft/state/sums.h"
 
 /* Replicas below CREDIT_LEVEL_SIZED grant this much, so a log of that level must too. */
 #define CREDIT_LEVEL_8_LEASE ((i128)25 * PUSD_PER_USD)
@@ -30,9 +31,10 @@ static void booking_open(struct fsm *f, struct booking *b)
 }
 
 /* A free model may have overrun before the first top-up. That is on no bill, so it is our cost. */
-static void booking_clear(struct booking *b)
+static void booking_clear(struct fsm *f, struct booking *b)
 {
-    b->at.w.posted = b->at.w.overrun = b->at.w.unsure = 0;
+    sums_refund(f, &b->at, b->at.w.posted);
+    sums_trim(&b->at.w);
     b->at.a.cur = b->at.w;
 }
 
@@ -113,13 +115,13 @@ static bool booking_find_account(struct fsm *f, struct booking *b, struct fsm_re
     }
     booking_open(f, b);
     if (!is_known && fsm_level(f) >= USAGE_PAYERS_LEVEL) {
-        booking_clear(b);
+        booking_clear(f, b);
     }
     b->at.a.has_entries = true;
     return true;
 }
 
-static void booking_refund(struct booking *b, struct fsm_result *ret)
+static void booking_refund(struct fsm *f, struct booking *b, struct fsm_result *ret)
 {
     const struct ledger_window *w = &b->at.w;
     const i128 balance = w->limit - w->posted - w->presumed;
@@ -135,12 +137,12 @@ static void booking_refund(struct booking *b, struct fsm_result *ret)
                         "Retry later with the same id.",
                         amount_text(w->held, 12, text), SLICE_FMT(b->name));
     } else {
-        b->at.a.base -= b->amount;
+        sums_fund(f, &b->at, -b->amount);
     }
 }
 
 /* The money is gone, so the balance may become negative. Nodes return the leases beyond it. */
-static void booking_charge_back(struct booking *b, struct fsm_result *ret)
+static void booking_charge_back(struct fsm *f, struct booking *b, struct fsm_result *ret)
 {
     char text[AMOUNT_TEXT_BYTES];
 
@@ -148,21 +150,11 @@ static void booking_charge_back(struct booking *b, struct fsm_result *ret)
         fsm_result_fail(ret, Q_ENOSPC, "%.*s has paid only %s USD, after refunds.",
                         SLICE_FMT(b->name), amount_text(b->at.a.base, 12, text));
     } else {
-        b->at.a.base -= b->amount;
+        sums_fund(f, &b->at, -b->amount);
     }
 }
 
-/* A charge is a fact, so it is never refused. Nodes return leases that it leaves uncovered. */
-static void booking_charge(struct fsm *f, struct booking *b)
-{
-    struct ledger_window *w = &b->at.w;
-    const i128 within = i128_min(b->amount, i128_max(0, w->limit - w->posted - w->presumed));
-
-    ledger_post(f, &b->at, within, b->amount - within);
-    w->ceil = i128_max(w->ceil, w->posted - w->overrun + w->held + w->presumed);
-}
-
-static void booking_reverse(struct booking *b, struct fsm_result *ret)
+static void booking_reverse(struct fsm *f, struct booking *b, struct fsm_result *ret)
 {
     struct ledger_window *w = &b->at.w;
     char text[AMOUNT_TEXT_BYTES];
@@ -172,9 +164,8 @@ static void booking_reverse(struct booking *b, struct fsm_result *ret)
                         amount_text(w->posted, 12, text));
         return;
     }
-    w->posted -= b->amount;
-    w->overrun -= i128_min(w->overrun, b->amount);
-    w->unsure = i128_min(w->unsure, w->posted);
+    sums_refund(f, &b->at, b->amount);
+    sums_trim(w);
 }
 
 /* The entry's id leads to the customer, whom the audit log need not name. */
@@ -215,7 +206,6 @@ static void booking_store(struct fsm *f, const struct cmd *c, struct booking *b)
     } else {
         credit_correct(f, &b->at, &e);
     }
-    b->at.w.limit = b->at.a.base;
     ledger_save(f, &b->at);
     booking_note(f, c, b);
 }
@@ -232,21 +222,21 @@ static void credit_book(struct fsm *f, const struct cmd *c, const struct credit_
     }
     switch (o->kind) {
     case CREDIT_TOP_UP:
-        b.at.a.base += b.amount;
+        sums_fund(f, &b.at, b.amount);
         b.at.a.low_told = false;
         b.at.w.marks = 0;
         break;
     case CREDIT_REFUND:
-        booking_refund(&b, ret);
+        booking_refund(f, &b, ret);
         break;
     case CREDIT_CHARGE:
-        booking_charge(f, &b);
+        sums_bill(f, &b.at, b.amount);
         break;
     case CREDIT_REVERSAL:
-        booking_reverse(&b, ret);
+        booking_reverse(f, &b, ret);
         break;
     case CREDIT_CHARGEBACK:
-        booking_charge_back(&b, ret);
+        booking_charge_back(f, &b, ret);
         break;
     case CREDIT_KIND_N_:
         UNREACHABLE();

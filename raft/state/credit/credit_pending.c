@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/plant.h"
 #include "raft/state/credit/credit_i.h"
+#include "raft/state/sums.h"
 
 #define PENDING_REST_MS (10 * 60000ll) /* Far longer than a report takes, or a fence. */
 #define PENDING_A_TICK  256
@@ -233,8 +234,14 @@ static void pending_settle(struct fsm *f, struct slice name, struct credit_pendi
     if (p.pusd > p.jobs) {
         credit_release_posted(f, &at, p.pusd - p.jobs);
     } else if (at.w.presumed == 0) { /* Otherwise a journal may still post it. */
+        const i128 more = p.jobs - i128_max(0, p.pusd);
+
         credit_post_late(f, &at, i128_max(0, -p.pusd));
-        ledger_post(f, &at, i128_min(p.jobs - i128_max(0, p.pusd), ledger_avail(&at.w)), 0);
+        if (more < 0) {
+            sums_withdraw(f, &at, -more, 0);
+        } else {
+            sums_charge(f, &at, i128_min(more, ledger_avail(&at.w)), more);
+        }
     }
     ledger_save(f, &at);
 }

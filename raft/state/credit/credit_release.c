@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/plant.h"
 #include "raft/state/credit/credit_i.h"
+#include "raft/state/sums.h"
 
 #define RELEASE_LOOKS_MAX 4096 /* Leases in one TICK. */
 
@@ -110,9 +111,7 @@ static void release_count(struct fsm *f, struct ledger_account *a, i128 released
     if (PLANTED(loss_is_not_booked) || !a->has_entries) {
         return;
     }
-    released = i128_max(released, -a->released);
-    a->released += released;
-    a->loss += loss;
+    released = sums_write_off(a, released, loss);
     credit_budget_add(f, &(struct credit_budget){.name = credit_budget_of(a->budget),
                                                  .each = SLICE(""),
                                                  .released = released,
@@ -152,9 +151,8 @@ void credit_release_posted(struct fsm *f, struct ledger_at *at, i128 amount)
 {
     amount = i128_min(amount, at->w.posted);
     release_count(f, &at->a, amount, 0);
-    at->w.posted -= amount;
-    at->w.overrun = i128_min(at->w.overrun, at->w.posted);
-    at->w.unsure = i128_min(at->w.unsure, at->w.posted);
+    sums_withdraw(f, at, amount, 0);
+    sums_trim(&at->w);
 }
 
 void credit_release_lease(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l,
@@ -176,7 +174,7 @@ void credit_release_lease(struct fsm *f, struct ledger_at *at, const struct ledg
     }
     claim_put(f, &(struct claim){l->node, l->inc, l->acct, at->a.budget, l->S, l->G - l->R, l->O,
                                  is_waived ? CLAIM_WAIVED : CLAIM_OPEN, 0});
-    at->w.presumed -= ledger_out(l);
+    sums_release(f, at, ledger_out(l));
     ledger_lease_remove(f, l);
 }
 
@@ -252,13 +250,10 @@ void credit_release_sweep(struct fsm *f)
 /* The use stays among the month's charges, as its usage has it, and an entry takes it back. */
 static void release_book_loss(struct fsm *f, struct ledger_at *at, i128 amount)
 {
-    struct ledger_window *w = &at->w;
-
     if (amount <= 0) {
         return;
     }
-    w->posted -= amount;
-    w->overrun = i128_min(w->overrun, w->posted);
+    sums_withdraw(f, at, amount, 0);
     credit_entry_add(f, at->a.budget,
                      &(struct credit_entry){.kind = CREDIT_REVERSAL,
                                             .amount = amount,
@@ -274,30 +269,24 @@ static void release_book_loss(struct fsm *f, struct ledger_at *at, i128 amount)
  * they spend before that makes more of the charge our loss. */
 void credit_cover(struct fsm *f, struct ledger_at *at)
 {
-    struct ledger_window *w = &at->w;
+    const struct ledger_window *w = &at->w;
     const i128 lacking = i128_max(0, w->posted + w->presumed - w->limit);
     const i128 loss = i128_min(i128_min(at->a.uncovered, lacking), w->posted);
 
     release_book_loss(f, at, PLANTED(late_use_overdraws) ? 0 : loss);
-    at->a.uncovered =
-        i128_min(at->a.uncovered - loss, i128_max(0, w->posted + w->held + w->presumed - w->limit));
-    w->ceil = i128_max(w->limit, w->posted - w->overrun + w->held + w->presumed);
+    sums_cover(f, at, loss);
 }
 
 void credit_post_late(struct fsm *f, struct ledger_at *at, i128 amount)
 {
     release_count(f, &at->a, -amount, 0);
-    ledger_post(f, at, amount, 0);
-    at->w.ceil += amount;
-    at->a.uncovered += amount;
+    sums_bill_late(f, at, amount, 0);
 }
 
 static void release_bill(struct fsm *f, struct ledger_at *at, i128 used, i128 waived)
 {
     ASSERT(waived >= 0 && waived <= used);
-    ledger_post(f, at, used, 0);
-    at->w.ceil += used;
-    at->a.uncovered += used - waived;
+    sums_bill_late(f, at, used, waived);
     release_book_loss(f, at, waived);
 }
 

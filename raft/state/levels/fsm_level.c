@@ -85,6 +85,9 @@ void fsm_gate_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
     if (c->gate.level <= before) {
         return;
     }
+    if (before < LEDGER_LEVEL_SUMS && c->gate.level >= LEDGER_LEVEL_SUMS) {
+        ledger_repair_refunds(f); /* It reads the sums as the old level left them. */
+    }
     f->s.level = c->gate.level;
     if (before < CMD_LEVEL_MONTH && f->s.level >= CMD_LEVEL_MONTH) {
         month_begin(f);

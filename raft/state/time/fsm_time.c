@@ -44,10 +44,8 @@ static int time_read(struct slice key, struct slice value, struct time_record *r
     ret->budget = k.rest;
     if (ret->sort == TIME_BUCKET) {
         unit = record_u8(&v);
-        ret->bucket.posted = record_amount(&v);
-        ret->bucket.over = record_amount(&v);
-        is_valid =
-            unit < UNIT_N_ && ret->bucket.over <= ret->bucket.posted && k.rest.n <= NAME_BYTES_MAX;
+        ledger_bucket_read_sums(&v, &ret->bucket);
+        is_valid = unit < UNIT_N_ && k.rest.n <= NAME_BYTES_MAX;
     } else {
         ret->number = record_i64(&v);
         ret->at_ms = ret->sort == TIME_REWOUND ? record_i64(&v) : ret->at_ms;
@@ -214,6 +212,10 @@ void fsm_time_keep_bucket(struct fsm *f, const struct ledger_account *a,
     buf_add_u8(v, (uint8_t)a->unit);
     record_add_i128(v, b->posted + was.bucket.posted);
     record_add_i128(v, b->over + was.bucket.over);
+    if (b->unsure + was.bucket.unsure > 0 && f->s.level >= LEDGER_LEVEL_SUMS) {
+        record_add_i128(v, b->unsure + was.bucket.unsure);
+        record_add_i128(v, b->doubt + was.bucket.doubt);
+    }
     fsm_put(f, FSM_T_TIME);
 }
 

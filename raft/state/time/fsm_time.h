@@ -72,6 +72,6 @@ void ledger_return(struct fsm *f, int64_t spent_ms);
 /* Whether a window of @a has ended only because of a jump, so that the account must be kept. */
 bool ledger_has_skipped(const struct fsm *f, const struct ledger_account *a);
 /* Moves what is posted in the earlier window @w to the present one. The caller stores both. */
-void ledger_carry_over(struct ledger_account *a, struct ledger_window *w);
+void ledger_carry_over(struct fsm *f, struct ledger_account *a, struct ledger_window *w);
 
 #endif /* RAFT_STATE_TIME_FSM_TIME_H_ */

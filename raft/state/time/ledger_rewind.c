@@ -3,6 +3,7 @@
  * of every window that has not ended by the new time. */
 #include "base/check.h"
 #include "base/plant.h"
+#include "raft/state/sums.h"
 #include "raft/state/time/fsm_time.h"
 
 static struct slice rewind_key(uint64_t acct, uint32_t wid, char space[12])
@@ -44,22 +45,11 @@ bool ledger_has_skipped(const struct fsm *f, const struct ledger_account *a)
     return a->cur.posted > 0 && fsm_time_has_skipped(f, a->cur.end_ms);
 }
 
-static void rewind_add(struct ledger_window *to, i128 posted, i128 overrun, i128 doubt)
+void ledger_carry_over(struct fsm *f, struct ledger_account *a, struct ledger_window *w)
 {
-    if (!PLANTED(rewind_frees_spending)) {
-        to->posted += posted;
-        to->overrun += overrun;
-        to->unsure += doubt;
-        to->doubt += doubt;
-        to->ceil = i128_max(to->ceil, to->posted - to->overrun + to->held + to->presumed);
-    }
-}
+    struct ledger_account lost = *a;
 
-void ledger_carry_over(struct ledger_account *a, struct ledger_window *w)
-{
-    rewind_add(&a->cur, w->posted, w->overrun, ledger_doubt(w));
-    w->posted = 0;
-    w->overrun = w->unsure = w->doubt = 0;
+    sums_carry_over(f, PLANTED(rewind_frees_spending) ? &lost : a, w);
 }
 
 static void rewind_closed_windows(struct fsm *f, struct ledger_account *a, bool carries)
@@ -68,13 +58,13 @@ static void rewind_closed_windows(struct fsm *f, struct ledger_account *a, bool 
     char space[12];
 
     for (uint32_t wid = 0; (found = rewind_closed(f, a->id, wid)) != NULL;) {
-        const struct ledger_window w = *found;
+        struct ledger_window w = *found;
         wid = w.wid + 1;
         if (w.end_ms <= f->s.now_ms) {
             continue;
         }
         if (carries) {
-            rewind_add(&a->cur, w.posted, w.overrun, ledger_doubt(&w));
+            ledger_carry_over(f, a, &w);
         }
         (void)table_remove(&f->tables[FSM_T_HISTORY], rewind_key(a->id, w.wid, space));
         a->n_history--;
@@ -92,8 +82,8 @@ static void rewind_open_windows(struct fsm *f, struct ledger_account *a, bool ca
         if (w.end_ms > f->s.now_ms) {
             w.end_ms = f->s.now_ms;
             if (carries) {
-                rewind_add(&a->cur, w.presumed, 0, 0);
-                ledger_carry_over(a, &w);
+                sums_carry(f, a, (struct ledger_bucket){.posted = w.presumed});
+                ledger_carry_over(f, a, &w);
                 w.end_ms += w.held > 0 || w.presumed == 0 ? LEDGER_LATE_MS : 0;
             }
             ledger_window_put(f, a->id, &w);
@@ -121,6 +111,8 @@ static void rewind_account(struct fsm *f, struct ledger_account *a, const struct
 {
     const bool is_calendar = a->every != WINDOW_ONCE && a->every != WINDOW_ROLLING;
 
+    (void)sums_repair(f, a);
+    a->cur.refunded_ms = rewind_past(r, a->cur.refunded_ms);
     a->burn_ms = rewind_past(r, a->burn_ms);
     a->warned_ms = rewind_past(r, a->warned_ms);
     a->ovr_until_ms = rewind_end(r, a->ovr_until_ms);
@@ -158,6 +150,9 @@ void ledger_return(struct fsm *f, int64_t spent_ms)
     spent_ms = spent_ms < f->s.now_ms ? spent_ms : f->s.now_ms;
     for (struct ledger_account a = {0}; ledger_account_next(f, &a);) {
         if (a.every == WINDOW_ROLLING) {
+            if (sums_repair(f, &a)) {
+                ledger_account_put(f, &a);
+            }
             ledger_bucket_gather(f, &a, spent_ms);
         } else if (a.every != WINDOW_ONCE && a.cur.posted + a.cur.held + a.cur.presumed > 0 &&
                    f->s.now_ms < return_end_ms(&a, spent_ms)) {

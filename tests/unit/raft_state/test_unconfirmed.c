@@ -107,7 +107,7 @@ static void test_unconfirmed_spend_is_tracked_and_resolved(void **state)
 /* In a rolling window, unconfirmed spend ages out with its bucket. Later spend is unaffected. */
 static void test_unconfirmed_spend_ages_in_a_rolling_window(void **state)
 {
-    struct cmd_sync_item item = {.S = 45, .unsure = 24};
+    struct cmd_sync_item item = {.S = 45, .unsure = 22};
     struct cmd_sync s = {.node = SLICE("n1"), .inc = 1, .seq = 20, .items = &item, .n_items = 1};
     struct cmd c = {.type = CMD_BATCH, .batch = {.syncs = &s, .n_syncs = 1}};
     struct account_view v;
@@ -118,13 +118,13 @@ static void test_unconfirmed_spend_ages_in_a_rolling_window(void **state)
     item.acct = v.acct;
     item.wid = v.wid;
     assert_int_equal(kit_apply(&kit, &c), 0);
-    assert_true(kit_view(&kit, "b").unsure == 7);
+    assert_true(kit_view(&kit, "b").unsure == 5);
     pass(50 * 60 * 1000);
     item.S = 55;
     s.seq++;
     assert_int_equal(kit_apply(&kit, &c), 0);
     v = kit_view(&kit, "b");
-    assert_true(v.posted == 45 && v.unsure == 7);
+    assert_true(v.posted == 45 && v.unsure == 5);
     pass(20 * 60 * 1000);
     v = kit_view(&kit, "b");
     assert_true(v.posted == 10 && v.unsure == 0);

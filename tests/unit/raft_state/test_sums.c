@@ -1,0 +1,231 @@
+/* Money is given back once: samples of the model and the storm, and the repair at level 12. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "raft/state/ledger.h"
+#include "tests/unit/raft_state/bill_model.h"
+#include "tests/unit/raft_state/books.h"
+#include "tests/unit/raft_state/storm.h"
+
+#define OLD_LEVEL (LEDGER_LEVEL_SUMS - 1)
+
+static const char *const windows[] = {"month", "rolling 10h"};
+
+static void test_the_budget_follows_the_bill(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 60; seed++) {
+        bill_model_require(seed, seed % 4 == 0 ? OLD_LEVEL : CMD_LEVEL);
+    }
+}
+
+static bool model_finds(enum bill_fault fault, const char *step)
+{
+    for (uint64_t seed = 0; seed < 2000; seed++) {
+        const struct bill_verdict v = bill_model_run(seed, OLD_LEVEL, OLD_LEVEL);
+
+        if (v.fault == fault && strcmp(v.step, step) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void test_the_model_finds_the_faults_of_level_11(void **state)
+{
+    (void)state;
+    assert_true(model_finds(BILL_REPORTED_UNSURE, "refund"));
+    assert_true(model_finds(BILL_DOUBT_WRONG, "portal"));
+    assert_true(model_finds(BILL_OVERRUN_STAYS, "refund"));
+}
+
+static void test_no_command_breaks_an_invariant(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        (void)storm_run(seed, CMD_LEVEL - (uint32_t)(seed % 4), CMD_LEVEL);
+    }
+}
+
+/* The hash is that of the state machine of version 0.6.0 for the same commands. */
+static void test_older_levels_replay_to_the_same_bytes(void **state)
+{
+    uint64_t hash = 0;
+
+    (void)state;
+    for (uint64_t seed = 0; seed < 30; seed++) {
+        hash = hash * 31 + storm_run(seed, seed % 3 == 0 ? 8 : OLD_LEVEL, OLD_LEVEL);
+    }
+    assert_int_equal(hash, 0x3309d61670b74f45);
+}
+
+/* --- single cases --- */
+
+static struct books b;
+static struct cmd_sync_item slot;
+
+static void start(uint32_t level, const char *every)
+{
+    books_start(&b, 1, level);
+    assert_int_equal(books_budget(&b, 100, every, "hard", false), 0);
+    slot = (struct cmd_sync_item){.acct = kit_view(&b.k, "b").acct, .wid = kit_view(&b.k, "b").wid};
+    slot.g = 50 * USD;
+    assert_int_equal(books_sync(&b, 0, 1, 0, slot), 0);
+    slot.g = 0;
+}
+
+static void spend(int usd, int doubt_usd)
+{
+    slot.S += usd * USD;
+    slot.unsure = slot.doubt += doubt_usd * USD;
+    b.k.t_ms += 5000;
+    assert_int_equal(books_sync(&b, 0, 1, 0, slot), 0);
+}
+
+static void refund(int usd)
+{
+    b.k.t_ms += 5000;
+    assert_int_equal(books_adjust(&b, "b", CMD_ADJUST_SPENT, true, usd * USD, ""), 0);
+}
+
+static void assert_shows(int posted_usd, int doubt_usd)
+{
+    const struct account_view v = kit_view(&b.k, "b");
+
+    assert_int_equal(v.posted, posted_usd * USD);
+    assert_int_equal(v.unsure, doubt_usd * USD);
+    assert_int_equal(v.doubt, doubt_usd * USD);
+}
+
+static void test_the_upgrade_takes_old_refunds_off_the_doubt(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(windows); i++) {
+        start(OLD_LEVEL, windows[i]);
+        spend(8, 8);
+        refund(5);
+        spend(10, 0);
+        assert_shows(13, 8);
+        assert_int_equal(books_gate(&b, LEDGER_LEVEL_SUMS), 0);
+        assert_shows(13, 3);
+        assert_int_equal(books_adjust(&b, "b", CMD_ADJUST_DOUBT, false, 8 * USD, ""), 0);
+        assert_shows(10, 0);
+        books_end(&b);
+    }
+}
+
+static void test_the_upgrade_keeps_the_doubt_of_a_window_without_refunds(void **state)
+{
+    (void)state;
+    start(OLD_LEVEL, "rolling 10h");
+    spend(8, 0);
+    refund(5);
+    assert_int_equal(books_pass(&b, HOUR_MS), 0);
+    spend(6, 6);
+    assert_int_equal(books_gate(&b, LEDGER_LEVEL_SUMS), 0);
+    assert_shows(9, 6);
+    books_end(&b);
+}
+
+/* The refund has left the record of corrections, so only the account's next use repairs it. */
+static void test_stale_doubt_is_hidden_until_it_is_repaired(void **state)
+{
+    struct ledger_account a;
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(windows); i++) {
+        const int later = i == 0 ? 0 : 10; /* Only buckets can tell it from the doubt. */
+
+        start(OLD_LEVEL, windows[i]);
+        spend(8, 8);
+        refund(8);
+        for (int n = 0; n < LEDGER_AUDIT_MAX; n++) {
+            ledger_audit_add(b.k.f, &(struct audit_view){.what = AUDIT_OVERRIDE});
+        }
+        assert_int_equal(books_pass(&b, HOUR_MS), 0);
+        spend(later, 0);
+        assert_int_equal(books_gate(&b, LEDGER_LEVEL_SUMS), 0);
+        assert_true(ledger_account(b.k.f, slot.acct, &a) && !a.is_repaired && a.cur.doubt > 0);
+        assert_shows(later, 0);
+        fsm_free(kit_copy(b.k.f));
+        spend(10, 0);
+        assert_int_equal(books_adjust(&b, "b", CMD_ADJUST_DOUBT, false, 8 * USD, ""), 0);
+        assert_shows(later + 10, 0);
+        books_end(&b);
+    }
+}
+
+static void test_doubt_that_runs_ahead_waits_for_its_amount(void **state)
+{
+    (void)state;
+    start(CMD_LEVEL, "rolling 10h");
+    spend(10, 0);
+    spend(0, 8);
+    assert_int_equal(
+        books_sync(&b, 1, 1, 1, (struct cmd_sync_item){slot.acct, slot.wid, .unsure = USD}), 0);
+    assert_shows(10, 0);
+    spend(8, 0);
+    assert_shows(18, 8);
+    books_end(&b);
+}
+
+static void test_an_advance_returns_only_what_a_refund_has_left(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(windows); i++) {
+        uint64_t before, after;
+
+        start(CMD_LEVEL, windows[i]);
+        before = books_child(&b, 8 * USD);
+        refund(6);
+        after = books_child(&b, 5 * USD);
+        spend(10, 0);
+        assert_int_equal(books_child_change(&b, CHILD_TOP_UP, before, 3 * USD), 0);
+        assert_shows(20, 0);
+        assert_int_equal(books_child_change(&b, CHILD_REVOKE, before, 0), 0);
+        assert_int_equal(books_child_change(&b, CHILD_REVOKE, after, 0), 0);
+        assert_shows(10, 0);
+        books_end(&b);
+    }
+}
+
+static void test_setting_the_time_back_keeps_what_is_unconfirmed(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(windows); i++) {
+        start(CMD_LEVEL, windows[i]);
+        slot.unsure = slot.S = 8 * USD;
+        slot.doubt = 3 * USD;
+        slot.R = 42 * USD;
+        assert_int_equal(books_sync(&b, 0, 1, 0, slot), 0);
+        assert_int_equal(books_pass(&b, 1000 * HOUR_MS), 0);
+        assert_int_equal(books_override(&b, 100 * USD, HOUR_MS), 0); /* This opens the account. */
+        assert_shows(0, 0);
+        b.k.t_ms = KIT_T0 + 60000;
+        assert_int_equal(kit_apply(&b.k, &(struct cmd){.type = CMD_SET_TIME, .jump_ok = true}), 0);
+        assert_int_equal(kit_view(&b.k, "b").unsure, 8 * USD);
+        assert_int_equal(kit_view(&b.k, "b").doubt, 3 * USD);
+        books_end(&b);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_budget_follows_the_bill),
+        cmocka_unit_test(test_the_model_finds_the_faults_of_level_11),
+        cmocka_unit_test(test_no_command_breaks_an_invariant),
+        cmocka_unit_test(test_older_levels_replay_to_the_same_bytes),
+        cmocka_unit_test(test_the_upgrade_takes_old_refunds_off_the_doubt),
+        cmocka_unit_test(test_the_upgrade_keeps_the_doubt_of_a_window_without_refunds),
+        cmocka_unit_test(test_stale_doubt_is_hidden_until_it_is_repaired),
+        cmocka_unit_test(test_doubt_that_runs_ahead_waits_for_its_amount),
+        cmocka_unit_test(test_an_advance_returns_only_what_a_refund_has_left),
+        cmocka_unit_test(test_setting_the_time_back_keeps_what_is_unconfirmed),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
