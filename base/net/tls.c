@@ -313,6 +313,7 @@ int tls_ctx_new(const struct tls_ctx_cfg *cfg, struct tls_ctx **ret, struct errm
     ASSERT(c->ssl != NULL); /* Only out of memory or a broken installation. */
     ERR_clear_error();
     tls_set_options(c->ssl, cfg);
+    tickets_init(c);
     rv = tls_load_identity(c->ssl, cfg, err);
     rv = rv != 0 ? rv : tls_load_trust(c->ssl, cfg, err);
     rv = rv != 0 ? rv : tls_set_alpn(c, cfg, err);
@@ -353,5 +354,6 @@ void tls_ctx_unref(struct tls_ctx *c)
         return;
     }
     SSL_CTX_free(c->ssl);
+    tickets_deinit(c);
     mem_free(c);
 }

@@ -33,5 +33,8 @@ int tls_ctx_trusting(struct slice ca, struct tls_ctx **ret, struct errmsg *err);
 bool tls_ca_is_pem(struct slice ca);
 struct tls_ctx *tls_ctx_ref(struct tls_ctx *c);
 void tls_ctx_unref(struct tls_ctx *c); /* NULL is fine. */
+/* Wipes the ticket keys that are too old at the monotonic time @now_ms. Handshakes do that too, so
+ * it is for an idle server. @c may be NULL. Thread: any. */
+void tls_ctx_expire_tickets(struct tls_ctx *c, uint64_t now_ms);
 
 #endif /* BASE_NET_TLS_H_ */

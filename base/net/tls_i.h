@@ -4,6 +4,7 @@
 #define BASE_NET_TLS_I_H_
 
 #include <openssl/ssl.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -19,6 +20,18 @@ struct sessions;
 
 #define TLS_ALPN_BYTES_MAX 255
 
+#define TLS_TICKET_PERIOD_MS 3600000ull
+
+struct ticket_key {
+    unsigned char name[16], cipher[32], mac[32];
+    uint64_t made_ms;
+    bool is_set;
+};
+struct tickets {
+    pthread_mutex_t lock;
+    struct ticket_key current, previous;
+};
+
 struct tls_ctx {
     atomic_uint refs;
     uint64_t id; /* Never used twice: part of the key of a session. */
@@ -26,7 +39,11 @@ struct tls_ctx {
     SSL_CTX *ssl;
     unsigned alpn_n;
     unsigned char alpn[TLS_ALPN_BYTES_MAX]; /* As on the wire: each name after its length. */
+    struct tickets tickets;
 };
+
+void tickets_init(struct tls_ctx *c);
+void tickets_deinit(struct tls_ctx *c);
 
 /* A DNS name, without wildcards, or an IP address of its alternative names. */
 bool tls_cert_has_name(X509 *cert, const char *name);

@@ -78,6 +78,7 @@ static void rotation_reload_certificates(struct rotation *r, bool is_retry)
     for (unsigned i = 0; tls != NULL && i < n->n_workers; i++) {
         worker_set_tls(&n->workers[i], tls);
     }
+    tls_ctx_expire_tickets(n->tls, UINT64_MAX); /* Open connections may keep it for days. */
     tls_ctx_unref(n->tls);
     n->tls = tls;
     r->is_accepted = verdict == 0;
@@ -204,6 +205,7 @@ static void rotation_on_timer(struct timer *t)
         LOG_INFO("secret files have changed and are read again");
         rotation_reread_secrets(r);
     }
+    tls_ctx_expire_tickets(r->node->tls, loop_now_ms(r->node->loop));
     kms_probe_poll(&r->node->cfg, r->master_key.n_wrapped);
     rotation_publish_gauges(r);
     timer_start_on_beat(t, ROTATION_POLL_MS);

@@ -8,6 +8,7 @@ add_custom_target(net_certs DEPENDS ${certs}/done)
 
 q_test(net_stream LONG SOURCES test_stream.c pair.c LINKS base_net)
 q_test(net_tls SOURCES test_tls.c pair.c LINKS base_net)
+q_test(net_tickets SOURCES test_tickets.c pair.c LINKS base_net)
 q_test(net_identity SOURCES test_certs.c pair.c LINKS base_net)
 q_test(net_dial SOURCES test_dial.c pair.c LINKS base_net)
 q_test(net_loop SOURCES test_loop.c LINKS base_net)
