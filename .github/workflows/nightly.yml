@@ -9,6 +9,17 @@ permissions:
   contents: read
 
 jobs:
+  libraries: # Fails when Debian has a newer version of a library in the last release.
+    runs-on: ubuntu-24.04
+    container: debian:12
+    timeout-minutes: 15
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git python3
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: script/release.d/outdated.py
+
   long:
     runs-on: ubuntu-24.04
     strategy:

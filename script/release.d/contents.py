@@ -12,7 +12,7 @@ import subprocess
 import sys
 import tomllib
 import uuid
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -22,6 +22,9 @@ ROOT = Path(__file__).resolve().parents[2]
 LICENSES: dict[str, str] = tomllib.loads(Path(__file__).with_name("licenses.toml").read_text())
 PROGRAMS = ("quorated", "quoratectl")
 DATA_PACKAGES = ("ca-certificates", "tzdata", "tzdata-legacy")
+# Trivy ignores Debian's packages without this component, and Grype takes the distribution from it.
+SYSTEM = {"type": "operating-system", "bom-ref": "debian", "name": "debian", "version": "13",
+          "description": "The distribution that the libraries come from. The programs need only a Linux kernel."}
 TOOLS = ("cmake", "esbuild", "libharfbuzz-bin", "dpkg", "tar", "gzip")
 
 
@@ -125,6 +128,16 @@ def component(package: Package) -> dict[str, Any]:
     } | hashes
 
 
+def sources(packages: set[Package]) -> dict[Package, dict[str, Any]]:
+    """Debian's advisories name source packages, and Trivy and OSV-Scanner match only a component's own name."""
+    named = {package.name for package in packages}
+    found = {}
+    for package in sorted(package for package in packages if package.source not in named):
+        found[package] = component(replace(package, name=package.source, version=package.source_version, arch="source"))
+        found[package].pop("hashes", None)  # That is the hash of the binary package.
+    return found
+
+
 def sbom(build: Path, version: str, arch: str, contents: dict[str, set[Package]]) -> dict[str, Any]:
     own = {"type": "application", "version": version, "licenses": [{"expression": "Apache-2.0"}]}
     programs = []
@@ -141,11 +154,14 @@ def sbom(build: Path, version: str, arch: str, contents: dict[str, set[Package]]
     }
     if "SOURCE_DATE_EPOCH" in os.environ:
         metadata["timestamp"] = datetime.fromtimestamp(int(os.environ["SOURCE_DATE_EPOCH"]), UTC).strftime("%FT%TZ")
+    packages = set().union(*contents.values())
+    built_from = sources(packages)
     body = {
         "metadata": metadata,
-        "components": programs + [component(package) for package in sorted(set().union(*contents.values()))],
-        "dependencies": [{"ref": "quorate", "dependsOn": list(PROGRAMS)}]
-        + [{"ref": name, "dependsOn": sorted(package.purl for package in contents[name])} for name in PROGRAMS],
+        "components": [SYSTEM, *programs, *map(component, sorted(packages)), *{s["purl"]: s for s in built_from.values()}.values()],
+        "dependencies": [{"ref": "quorate", "dependsOn": [*PROGRAMS, SYSTEM["bom-ref"]]}]
+        + [{"ref": name, "dependsOn": sorted(package.purl for package in contents[name])} for name in PROGRAMS]
+        + [{"ref": package.purl, "dependsOn": [source["purl"]]} for package, source in built_from.items()],
     }
     serial = uuid.uuid5(uuid.NAMESPACE_OID, json.dumps(body))
     return {"bomFormat": "CycloneDX", "specVersion": "1.6", "serialNumber": serial.urn, "version": 1} | body
