@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/text/controls.h"
+#include "base/text/mask.h"
 #include "base/threads/log_queue.h"
 
 static const char *const log_names[] = {"debug", "info", "warn", "error"};
@@ -46,10 +47,14 @@ static void log_time(char *out, size_t cap)
 
 static void log_one_field(struct jsonw *w, const struct log_field *f)
 {
+    struct arena masked;
+
     jsonw_key(w, f->name);
     switch (f->kind) {
     case LOG_FIELD_STR:
-        jsonw_slice(w, slice_of(f->str.p, f->str.n < 2048 ? f->str.n : 2048));
+        arena_init(&masked, NULL);
+        jsonw_slice(w, mask_copy(slice_of(f->str.p, f->str.n < 2048 ? f->str.n : 2048), &masked));
+        arena_deinit(&masked);
         break;
     case LOG_FIELD_I64:
         jsonw_i64(w, f->i64);

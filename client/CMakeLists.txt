@@ -13,7 +13,7 @@ q_library(client
         cmd/cmd_limit.c cmd/cmd_login.c cmd/cmd_master_key.c cmd/cmd_mcp.c cmd/cmd_member.c cmd/cmd_model.c
         cmd/cmd_models.c cmd/cmd_provider.c cmd/cmd_provider_discover.c cmd/cmd_provider_full.c cmd/cmd_quota.c
         cmd/cmd_route.c cmd/cmd_run.c cmd/cmd_shim.c cmd/cmd_snapshot.c cmd/cmd_time.c cmd/cmd_token.c cmd/cmd_upgrade.c
-        cmd/cmd_usage.c cmd/missing_settings.c cmd/route_quality.c
+        cmd/cmd_usage.c cmd/key_name.c cmd/missing_settings.c cmd/route_quality.c
         cmd/billing/cmd_credit.c cmd/billing/cmd_credit_import.c cmd/billing/cmd_forecast.c cmd/billing/cmd_margin.c
         cmd/billing/cmd_price_changes.c cmd/billing/cmd_prices.c cmd/billing/cmd_reconcile.c cmd/billing/cmd_settle.c
         cmd/billing/cmd_statement.c

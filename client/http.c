@@ -11,6 +11,7 @@
 #include "base/bundled/bundled.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/text/mask.h"
 #include "base/text/percent.h"
 #include "base/text/split.h"
 #include "base/text/textfile.h"
@@ -51,6 +52,7 @@ static int http_read_token(struct http *h, const char *file, struct errmsg *err)
         }
     }
     if (rc == 0) {
+        mask_learn(token);
         (void)snprintf(line, sizeof(line), "%s%.*s", prefix, SLICE_FMT(token));
         h->headers = curl_slist_append(NULL, line);
         /* A node is not asked first whether it wants the body. */

@@ -1,12 +1,14 @@
 #include "client/terminal.h"
 
 #include <stdarg.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/mem.h"
 #include "base/text/controls.h"
 #include "base/text/csv.h"
 #include "base/text/csv_guard.h"
+#include "base/text/mask.h"
 
 /* A download to stdout may be split within a character. */
 static struct controls terminal_stdout_controls;
@@ -14,6 +16,8 @@ static struct {
     bool is_on, has_begun;
     struct csv_guard guard;
 } terminal_sheet;
+
+static char **terminal_arguments;
 
 static bool terminal_put(FILE *stream, struct slice text)
 {
@@ -32,6 +36,24 @@ static bool terminal_put_escaped(FILE *stream, struct controls *c, struct slice 
     return is_written;
 }
 
+void terminal_hide_arguments(char **argv)
+{
+    terminal_arguments = argv;
+}
+
+/* Some commands exist to print a new secret on stdout. */
+static bool terminal_echoes_secret(struct slice text)
+{
+    for (char **arg = terminal_arguments; arg != NULL && *arg != NULL; arg++) {
+        const struct slice whole = slice_str(*arg), plain = mask_find(whole);
+
+        if (mask_has_secret(whole) && slice_search(text, plain.n > 0 ? plain : whole) < text.n) {
+            return true;
+        }
+    }
+    return false;
+}
+
 __attribute__((format(printf, 3, 0))) static void terminal_format(FILE *stream, struct controls *c,
                                                                   const char *fmt, va_list ap)
 {
@@ -47,6 +69,11 @@ __attribute__((format(printf, 3, 0))) static void terminal_format(FILE *stream, 
     }
     text = mem_alloc((size_t)n + 1);
     (void)vsnprintf(text, (size_t)n + 1, fmt, ap);
+    if (mask_has_secret(slice_str(text)) &&
+        (stream == stderr || terminal_echoes_secret(slice_str(text)))) {
+        mask_in_place(text);
+        n = (int)strlen(text);
+    }
     (void)terminal_put_escaped(stream, c, slice_of(text, (size_t)n));
     mem_free(text);
 }

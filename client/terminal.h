@@ -7,7 +7,10 @@
 
 #include "base/slice.h"
 
-/* Prints a message to stdout or to stderr, with its control characters escaped. */
+/* Messages on stdout will not repeat a secret that is in @argv. */
+void terminal_hide_arguments(char **argv);
+/* Prints a message to stdout or to stderr, with its control characters escaped. On stderr, all
+ * secrets are masked. */
 void terminal_printf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 void terminal_eprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* Writes data to stdout. A file or a pipe gets its exact bytes. Returns false after an error. */

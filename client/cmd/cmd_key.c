@@ -7,6 +7,7 @@
 #include "client/cmd/cmd.h"
 #include "client/cmd/edit/draft.h"
 #include "client/terminal.h"
+#include "raft/state/child/child.h"
 
 #define KEY_BODY_BYTES_MAX (64u << 10)
 
@@ -196,6 +197,17 @@ int cmd_key_rotate(struct cli *cli)
     return rc;
 }
 
+/* Returns CLI_NO_MATCH if the name is not that of a child key. */
+static int key_revoke_child(struct cli *cli, yyjson_val **ret)
+{
+    const char *path = cli_path(cli, "/admin/v1/child-keys/%s", cli->args.words[0]);
+
+    return slice_starts(slice_str(cli->args.words[0]), SLICE(CHILD_ID_PREFIX)) &&
+                   cli_peek(cli, path, NULL) == 200
+               ? cli_call(cli, "DELETE", path, NULL, ret)
+               : CLI_NO_MATCH;
+}
+
 int cmd_key_revoke(struct cli *cli)
 {
     yyjson_val *doc = NULL;
@@ -203,7 +215,8 @@ int cmd_key_revoke(struct cli *cli)
     int rc;
 
     buf_add_str(body, "{}");
-    rc = key_post(cli, "revoke", body, &doc);
+    rc = key_revoke_child(cli, &doc);
+    rc = rc != CLI_NO_MATCH ? rc : key_post(cli, "revoke", body, &doc);
     if (rc == CLI_OK) {
         terminal_printf("key %s: revoked\n", cli->args.words[0]);
         cli_warn(doc);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client/cmd/cmd.h"
+#include "client/cmd/key_name.h"
 #include "client/main/cmd_help.h"
 #include "client/main/command.h"
 #include "client/main/complete.h"
@@ -21,6 +22,22 @@ static void main_shift(struct args *a, unsigned n)
 {
     a->n_words -= n;
     memmove(a->words, a->words + n, a->n_words * sizeof(a->words[0]));
+}
+
+/* Wherever a command takes the name of an existing key, it also takes its secret. */
+static int main_resolve_keys(struct cli *cli, const struct command *c)
+{
+    struct args *a = &cli->args;
+
+    if (c->run == cmd_key_revoke || c->run == cmd_key_rotate || c->run == cmd_key_status) {
+        return key_name_resolve(cli, &a->words[0], KEY_NAME_ANY_TEXT);
+    }
+    if (c->takes_kind && c->run != cmd_create && a->n_words > 1 &&
+        strcmp(cli_kind(a->words[0]), "key") == 0) {
+        return key_name_resolve(cli, &a->words[1], KEY_NAME_BY_FORM);
+    }
+    return a->value[OPT_KEY] != NULL ? key_name_resolve(cli, &a->value[OPT_KEY], KEY_NAME_BY_FORM)
+                                     : CLI_OK;
 }
 
 static int main_run(struct cli *cli)
@@ -45,6 +62,9 @@ static int main_run(struct cli *cli)
         return CLI_USAGE;
     }
     rc = c->is_local ? CLI_OK : cli_connect(cli);
+    if (rc == CLI_OK && !c->is_local) {
+        rc = main_resolve_keys(cli, c);
+    }
     if (rc == CLI_OK && a->output == OUTPUT_CSV && strcmp(a->value[OPT_OUTPUT], "excel") == 0) {
         terminal_write_for_spreadsheet();
     }
@@ -80,6 +100,7 @@ int main(int argc, char **argv)
     if (argc == 2 && strcmp(argv[1], "__man") == 0) {
         return main_man();
     }
+    terminal_hide_arguments(argv);
     rc = grammar_parse(&cli.args, argc, argv, &err);
     if (rc == 0) {
         rc = main_run(&cli);

@@ -591,7 +591,7 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
         return node_explain(rv, err);
     }
     gov_attach(n->gov, n->consensus);
-    n->access_log = access_log_new(n->loop, n->mailbox, n->consensus);
+    n->access_log = access_log_new(n->loop, n->mailbox, n->consensus, n->gov);
     n->renew = (struct renew){.loop = n->loop, .consensus = n->consensus};
     disk_watch_start(n);
     quiet_start(n);

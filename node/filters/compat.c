@@ -239,7 +239,7 @@ static void compat_response_headers(void *state, struct headers *h)
     const struct compat_state *s = state;
     const struct compat_options *b = s->options;
     const struct req *r = s->req;
-    struct slice trace = b->trace.n > 0 ? b->trace : slice_str(r->id);
+    struct slice trace = b->trace.n > 0 ? naming_mask(r, b->trace) : slice_str(r->id);
 
     if (b->ignored[0] != 0) {
         headers_add_str(h, "x-quorate-ignored", b->ignored);
@@ -325,7 +325,7 @@ static void compat_end(void *state)
 {
     const struct compat_state *s = state;
 
-    s->req->log.trace = s->options->trace;
+    s->req->log.trace = naming_mask(s->req, s->options->trace);
 }
 
 const struct filter compat_filter = {"compat",

@@ -5,8 +5,11 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/crypto.h"
 #include "base/mem.h"
 #include "base/strmap.h"
+#include "base/text/mask.h"
+#include "node/gov/gov.h"
 #include "raft/cluster/propose.h"
 
 #define ACCESS_TICK_MS         1000
@@ -60,6 +63,7 @@ struct access_log {
     struct loop *loop;
     struct mailbox *mailbox;
     struct consensus *consensus;
+    const struct gov *gov;
     struct list kinds;
     struct timer timer; /* Runs while there are any. */
     bool is_stopped;
@@ -237,6 +241,24 @@ static void access_count(struct access_kind *event, uint64_t n, int64_t since_ms
     }
 }
 
+/* An imported key may be any text, so only its hash tells it from a name. */
+static void access_mask_imported(const struct gov *gov, char *name)
+{
+    uint8_t hash[SHA256_BYTES], mac[SHA256_BYTES];
+    struct arena arena;
+
+    arena_init(&arena, NULL);
+    for (char *part = name; (part = strchr(part, '/')) != NULL;) {
+        const size_t n = strcspn(++part, "/");
+
+        crypto_sha256(percent_decode(&arena, slice_of(part, n)), hash);
+        if (gov_key_of_hash(gov, hash, mac).n > 0) {
+            memset(part, '*', n);
+        }
+    }
+    arena_deinit(&arena);
+}
+
 static void access_on_event(struct letter *l)
 {
     struct access_kind *event = CONTAINER_OF(l, struct access_kind, letter);
@@ -244,6 +266,7 @@ static void access_on_event(struct letter *l)
     if (event->log->is_stopped) {
         mem_free(event);
     } else {
+        access_mask_imported(event->log->gov, event->key.name);
         access_count(event, 1, clock_cluster_ms(loop_clock(event->log->loop)));
     }
 }
@@ -328,6 +351,7 @@ static void access_copy_ascii(struct slice text, char *out, size_t size)
 void access_log_add(struct access_log *log, const struct access_event *e)
 {
     struct access_key key;
+    struct arena masked;
 
     if (log == NULL) {
         return;
@@ -338,7 +362,9 @@ void access_log_add(struct access_log *log, const struct access_event *e)
     if (e->who.n > 0 && !slice_copy_str(e->who, key.who, sizeof key.who)) {
         access_copy_ascii(e->who, key.who, sizeof key.who);
     }
-    access_copy_ascii(e->name, key.name, sizeof key.name);
+    arena_init(&masked, NULL);
+    access_copy_ascii(mask_copy(e->name, &masked), key.name, sizeof key.name);
+    arena_deinit(&masked);
     access_copy_ascii(e->address, key.address, sizeof key.address);
     access_copy_ascii(slice_str(e->reason != NULL ? e->reason : ""), key.reason, sizeof key.reason);
     if (e->type == ACCESS_ENDED_TOKEN) {
@@ -350,11 +376,12 @@ void access_log_add(struct access_log *log, const struct access_event *e)
 
 /* --- life --- */
 
-struct access_log *access_log_new(struct loop *l, struct mailbox *m, struct consensus *c)
+struct access_log *access_log_new(struct loop *l, struct mailbox *m, struct consensus *c,
+                                  const struct gov *gov)
 {
     struct access_log *log = mem_zalloc(sizeof *log);
 
-    *log = (struct access_log){.loop = l, .mailbox = m, .consensus = c};
+    *log = (struct access_log){.loop = l, .mailbox = m, .consensus = c, .gov = gov};
     list_init(&log->kinds);
     timer_init(&log->timer, l, access_on_timer);
     strmap_init(&log->sessions);

@@ -29,7 +29,9 @@ struct access_event { /* The texts are copied. What does not apply may be left e
 };
 
 struct access_log;
-struct access_log *access_log_new(struct loop *l, struct mailbox *m, struct consensus *c);
+struct gov;
+struct access_log *access_log_new(struct loop *l, struct mailbox *m, struct consensus *c,
+                                  const struct gov *gov);
 /* Thread: any, until access_log_stop(). It does nothing if @log is NULL. */
 void access_log_add(struct access_log *log, const struct access_event *e);
 /* Submits what has been counted. */

@@ -10,6 +10,7 @@
 #include "base/ip/proxy_url.h"
 #include "base/log.h"
 #include "base/money.h"
+#include "base/text/mask.h"
 #include "base/text/textfile.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -32,6 +33,7 @@ static void fuzz_words(struct slice s)
     ASSERT(slice_trim(s).n <= s.n);
     arena_init(&arena, NULL);
     ASSERT(percent_decode(&arena, s).n <= s.n);
+    ASSERT(mask_copy(s, &arena).n <= s.n && mask_key_id(s).n <= s.n);
     arena_deinit(&arena);
     buf_init(&file, 2 * s.n + 1);
     buf_add_slice(&file, s);

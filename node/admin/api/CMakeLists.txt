@@ -14,7 +14,7 @@ q_library(node_admin
     records/annotations.c records/batches.c records/dataset_files.c records/datasets.c records/erase.c
     records/experiment_report.c records/experiment_traces.c records/experiments.c records/media.c records/queries.c
     records/requests.c
-    rights/access.c rights/admin_set.c rights/auth.c rights/key_limits.c rights/second_key.c rights/subtree.c
+    rights/access.c rights/admin_set.c rights/auth.c rights/key_limits.c rights/misplaced.c rights/second_key.c rights/subtree.c
     targets/drill.c targets/limit_check.c targets/mcp.c targets/playground.c targets/providers.c targets/route_report.c
     targets/routes.c targets/transcribe.c
     ../advice/advice.c ../advice/advice_address.c ../advice/advice_alert.c ../advice/advice_brake.c

@@ -12,10 +12,12 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/text/mask.h"
 #include "node/admin/api/adapter/adapter.h"
 #include "node/admin/api/people/scim.h"
 #include "node/admin/api/plan.h"
 #include "node/admin/api/rights/access.h"
+#include "node/admin/api/rights/misplaced.h"
 #include "node/admin/api/ui.h"
 #include "node/admin/scim/schema.h"
 #include "node/gov/quota/quota_meter.h"
@@ -122,7 +124,8 @@ void call_begin_head(const struct call *c, struct headers *ret)
         headers_add(ret, c->headers.v[i].name, c->headers.v[i].value);
     }
     if (c->input.ignored.n > 0 && call_takes_report(&exchange_request(c->exchange)->headers)) {
-        headers_add(ret, SLICE("x-quorate-ignored"), c->input.ignored);
+        headers_add(ret, SLICE("x-quorate-ignored"),
+                    mask_copy(c->input.ignored, exchange_arena(c->exchange)));
     }
 }
 
@@ -217,6 +220,7 @@ static void call_write_error(struct call *c, int status, const char *code, const
 {
     struct jsonw w;
 
+    message = mask_copy(slice_str(message), &c->arena).p;
     access_note_error(c, status, code);
     c->status = status;
     buf_clear(&c->out);
@@ -505,7 +509,7 @@ void call_change(struct call *c, void (*then)(struct call *c))
 {
     struct fsm_result admitted = {.status = 0};
 
-    if (!subtree_may_change(c)) {
+    if (!subtree_may_change(c) || misplaced_refuse_change(c)) {
         return;
     }
     resources_warn_omitted(c);

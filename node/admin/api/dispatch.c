@@ -5,6 +5,7 @@
 #include "node/admin/api/forward.h"
 #include "node/admin/api/relief.h"
 #include "node/admin/api/rights/access.h"
+#include "node/admin/api/rights/misplaced.h"
 #include "node/admin/describe/forms.h"
 #include "node/admin/describe/openapi.h"
 #include "node/http/server/subrequest.h"
@@ -177,6 +178,8 @@ static void dispatch_run(struct call *c, const struct api_row *row, const struct
         dispatch_forbid(c);
     } else if (c->input.refusal != NULL) {
         call_refuse(c, 400, "invalid_request", "%s", c->input.refusal);
+    } else if (misplaced_refuse_call(c, row)) {
+        return;
     } else if (c->api->cfg.is_gateway && c->forward == NULL && dispatch_needs_server(c, row)) {
         c->reads_records = false; /* The server records that. */
         forward_call(c);

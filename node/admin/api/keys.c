@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "base/text/mask.h"
 #include "node/admin/advice/advice.h"
 #include "node/admin/api/listing.h"
 #include "node/gov/child_json.h"
@@ -183,6 +184,43 @@ static bool key_add_cap(struct call *c, enum kind kind, struct slice members,
     return resources_prepare(c, op);
 }
 
+/* Whoever has found a leaked secret may not know its key's name. Returns @text if it is none. */
+static struct slice key_name_of_secret(struct call *c, struct slice text)
+{
+    uint8_t hash[SHA256_BYTES], mac[SHA256_BYTES];
+    struct slice name = mask_key_id(text);
+
+    if (name.n == 0) {
+        crypto_sha256(text, hash);
+        name = gov_key_of_hash(c->api->cfg.gov, hash, mac);
+    }
+    return name.n > 0 ? arena_slice(&c->arena, name) : text;
+}
+
+void keys_find_hash(struct call *c)
+{
+    uint8_t hash[SHA256_BYTES], mac[SHA256_BYTES];
+    struct errmsg err = {{0}};
+    struct slice name;
+    struct jsonw w;
+
+    if (declare_hash(c->wanted, hash, &err) != 0) {
+        call_error(c, 400, "invalid_request", "%s.", err.text);
+        return;
+    }
+    name = gov_key_of_hash(c->api->cfg.gov, hash, mac);
+    if (name.n == 0) {
+        call_error(c, 404, "not_found", "No imported key has this hash.");
+        return;
+    }
+    jsonw_init_obj(&w, &c->out);
+    if (subtree_shows(c, KIND_KEY, name)) {
+        jsonw_kslice(&w, "id", name);
+    }
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
 static void key_run(struct call *c)
 {
     struct key_edit e = *CALL_STATE(c, key_edit);
@@ -193,6 +231,9 @@ static void key_run(struct call *c)
     struct spec spec;
     struct buf text;
 
+    if (e.what == KEY_REVOKE && !fsm_get(f, KIND_KEY, e.id, NULL)) {
+        e.id = key_name_of_secret(c, e.id);
+    }
     if (!subtree_may_touch(c, KIND_KEY, e.id)) {
         return;
     }

@@ -3,6 +3,7 @@
 #include "node/admin/advice/advice.h"
 #include "node/admin/api/billing/price_changes.h"
 #include "node/admin/api/plan.h"
+#include "node/admin/api/rights/misplaced.h"
 
 static void preview_spec(const struct call *c, struct jsonw *w, const char *key,
                          const struct fsm *f, const struct cmd_resource_op *op)
@@ -76,7 +77,7 @@ void preview_run(struct call *c)
     struct fsm_result result;
     struct fsm *after;
 
-    if (!subtree_may_change(c)) {
+    if (!subtree_may_change(c) || misplaced_refuse_change(c)) {
         return;
     }
     resources_warn_omitted(c);

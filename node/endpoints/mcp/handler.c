@@ -6,6 +6,7 @@
 #include "node/gov/view/view_child.h"
 #include "node/http/server/cors.h"
 #include "node/http/server/subrequest.h"
+#include "node/pipeline/request/naming.h"
 #include "node/pipeline/request/record/covered.h"
 
 static struct mcp_exchange *exchange_of(struct req *r)
@@ -64,7 +65,8 @@ static enum step_result handler_check_message(struct mcp_exchange *x)
     /* Codex names its session here, and not in a header. */
     if (r->caller.attribution.session.n == 0 &&
         mcp_text(mcp_get(meta, "sessionId")).n <= NAME_BYTES_MAX) {
-        r->caller.attribution.session = arena_slice(r->arena, mcp_text(mcp_get(meta, "sessionId")));
+        r->caller.attribution.session =
+            arena_slice(r->arena, naming_mask_counted(r, mcp_text(mcp_get(meta, "sessionId"))));
     }
     return x->stateless && is_request && !mcp_is_proxied(x) ? handler_check_stateless(x)
                                                             : STEP_NEXT;
@@ -193,6 +195,7 @@ static enum step_result handler_guard(struct req *r)
     if (mcp_is_standing(x) && !handler_guard_legs(x)) {
         return STEP_REFUSED;
     }
+    model = naming_mask(r, model);
     handler_name_model(r, model);
     memcpy(r->record->provider, MCP_PROVIDER, sizeof MCP_PROVIDER);
     (void)slice_copy_str(model, r->record->model, sizeof r->record->model);

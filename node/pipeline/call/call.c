@@ -368,9 +368,15 @@ static void call_on_names(struct req *r, enum step_result next)
 static enum step_result call_authorize(struct req *r)
 {
     struct call *call = call_of(r);
-    struct slice model = slice_str(call->facts->model);
+    const struct slice model = naming_mask(r, slice_str(call->facts->model));
 
     (void)slice_copy_str(model, r->record->model_asked, sizeof r->record->model_asked);
+    if (model.p != call->facts->model) { /* It must not reach a provider, usage or metrics. */
+        return req_fail(r, 404, "model_not_found",
+                        "Model \"%.*s\" not found. It looks like a secret: check the order of "
+                        "your client's settings.",
+                        SLICE_FMT(model));
+    }
     r->record->stream = call->facts->stream;
     call_note_facts(call);
     r->caller.attribution.asked = model;

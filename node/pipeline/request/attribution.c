@@ -21,7 +21,7 @@ static bool facts_refuse(struct req *r, const char *what, const char *why)
 /* Returns the pinned value if there is one, and otherwise the header's. */
 static bool facts_text(struct req *r, const char *header, struct slice pinned, struct slice *ret)
 {
-    *ret = pinned.n > 0 ? pinned : req_own_header(r, header);
+    *ret = pinned.n > 0 ? pinned : naming_mask_counted(r, req_own_header(r, header));
     return ret->n <= NAME_BYTES_MAX || facts_refuse(r, header, "is longer than 128 bytes");
 }
 
@@ -36,7 +36,9 @@ static bool facts_read_tags(struct req *r, yyjson_val *root, struct spec_kv *tag
     }
     yyjson_obj_foreach(root, i, size, key, value)
     {
-        struct slice k = json_slice(key), text = json_slice(value);
+        const struct slice k = naming_mask_counted(r, json_slice(key));
+        const struct slice text = naming_mask_counted(r, json_slice(value));
+
         if (!yyjson_is_str(value)) {
             return facts_refuse(r, header, "has a value that is not a string");
         }
@@ -102,7 +104,7 @@ bool req_attribution_read(struct req *r)
         naming_inherit(r);
     }
     if (r->caller.agent != NULL && r->caller.attribution.session.n == 0) {
-        r->caller.attribution.session = agent_session(r);
+        r->caller.attribution.session = naming_mask_counted(r, agent_session(r));
     }
     naming_resolve(r);
     (void)view_path_find(r->view, r->caller.key, &r->caller.attribution, SLICE(""), SLICE(""),

@@ -2,6 +2,7 @@
 
 #include "base/crypto.h"
 #include "base/jsonw.h"
+#include "base/text/mask.h"
 #include "node/admission/access.h"
 #include "node/gov/view/people/view_user.h"
 #include "node/gov/view/view_compatibility.h"
@@ -12,6 +13,7 @@
 #include "node/pipeline/request/record/origin.h"
 
 #define NAMING_INHERITED    "x-quorate-counted"
+#define NAMING_MASKED_BYTES 8192 /* Longer names are refused, or stored as a hash. */
 #define NAMING_DIGEST_BYTES 16
 #define NAMING_AGENT_BYTES  4096 /* No agent's id is longer. */
 /* No tag is longer in JSON, even with every byte escaped. */
@@ -30,12 +32,34 @@ struct naming_offers {
     uint32_t optional; /* A bit for each tag that counts only if a rule names it. */
 };
 
+/* --- secrets in place of names --- */
+
+struct slice naming_mask(const struct req *r, struct slice text)
+{
+    const struct slice own = r->caller.secret;
+
+    if (text.n < MASK_BYTES_MIN || text.n > NAMING_MASKED_BYTES) {
+        return text;
+    }
+    if (mask_has_secret(text)) {
+        return mask_copy(text, r->arena);
+    }
+    return own.n >= MASK_BYTES_MIN && slice_search(text, own) < text.n ? SLICE("***") : text;
+}
+
+struct slice naming_mask_counted(const struct req *r, struct slice name)
+{
+    return name.n >= MASK_BYTES_MIN && view_is_corrected(r->view, CORRECTION_SECRET_NAMES)
+               ? naming_mask(r, name)
+               : name;
+}
+
 /* --- offers --- */
 
 static struct naming_offers *naming_offers(struct req *r)
 {
     if (r->caller.offers == NULL) {
-        const struct slice own = req_own_header(r, "x-quorate-user");
+        const struct slice own = naming_mask_counted(r, req_own_header(r, "x-quorate-user"));
         const struct naming_offers first = {
             .best = {own.n > 0 ? NAMING_OWN_HEADER : NAMING_NONE, own},
             .logged.source = NAMING_NONE};
@@ -66,6 +90,7 @@ void naming_offer_user(struct req *r, enum naming_source source, struct slice na
     if (name.n == 0) {
         return;
     }
+    name = naming_mask_counted(r, name);
     origin_add_user(r, name);
     o = naming_offers(r);
     if (name.n <= NAMING_AGENT_BYTES && agent_is_session_id(name)) {
@@ -96,8 +121,8 @@ static void naming_add_tag(struct req *r, struct slice key, struct slice value, 
         o->tags = arena_alloc(r->arena, TAGS_MAX * sizeof *o->tags);
     }
     o->optional |= (uint32_t)is_optional << o->n_tags;
-    o->tags[o->n_tags++] =
-        (struct spec_kv){arena_slice(r->arena, key), arena_slice(r->arena, value)};
+    o->tags[o->n_tags++] = (struct spec_kv){arena_slice(r->arena, naming_mask_counted(r, key)),
+                                            arena_slice(r->arena, naming_mask_counted(r, value))};
 }
 
 /* Our header replaces other tags, except those that a rule needs. */
@@ -132,7 +157,7 @@ static void naming_read_metadata(struct req *r, struct body metadata)
         if (slice_eq(it.key, SLICE("user_id"))) {
             naming_offer_user(r, NAMING_BODY_METADATA, naming_id(r, it.value));
         } else if (origin_is_user_tag(it.key)) {
-            origin_add_user(r, naming_id(r, it.value));
+            origin_add_user(r, naming_mask_counted(r, naming_id(r, it.value)));
         }
         if (!has_tags || n++ >= 2 * TAGS_MAX) {
             continue;
@@ -157,7 +182,8 @@ void naming_read_body(struct req *r)
         } else if (slice_eq(it.key, SLICE("safety_identifier"))) {
             naming_offer_user(r, NAMING_BODY_SAFETY_IDENTIFIER, naming_id(r, it.value));
         } else if (slice_eq(it.key, SLICE("prompt_cache_key"))) {
-            origin_add_user(r, naming_id(r, it.value)); /* It need not be a person. */
+            origin_add_user(
+                r, naming_mask_counted(r, naming_id(r, it.value))); /* It need not be a person. */
         } else if (slice_eq(it.key, SLICE("metadata"))) {
             naming_read_metadata(r, it.value);
         }

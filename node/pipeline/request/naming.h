@@ -19,6 +19,11 @@ enum naming_source {
     NAMING_NONE
 };
 
+/* Returns a client's @text with its secrets masked, which include the caller's own credential. */
+struct slice naming_mask(const struct req *r, struct slice text);
+/* The same for a user, session or tag. Rules match those, so a correction turns it on. */
+struct slice naming_mask_counted(const struct req *r, struct slice name);
+
 /* These copy their texts. A filter must offer a user before it sets x-quorate-user itself. */
 void naming_offer_user(struct req *r, enum naming_source source, struct slice name);
 void naming_offer_tag(struct req *r, struct slice key, struct slice value);

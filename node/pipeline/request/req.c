@@ -12,6 +12,7 @@
 #include "base/net/loop_thread.h"
 #include "base/sm.h"
 #include "base/text/format.h"
+#include "base/text/mask.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/body_memory.h"
@@ -153,6 +154,7 @@ enum step_result req_fail(struct req *r, int http, const char *code, const char 
     va_start(ap, fmt);
     (void)format_text(text, sizeof text, fmt, ap);
     va_end(ap);
+    mask_in_place(text);
     r->error =
         (struct req_error){.http = http, .code = code, .retry_after_s = -1, .should_retry = -1};
     r->error.message = arena_strdup(r->arena, slice_str(text));

@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/text/format.h"
+#include "base/text/mask.h"
 #include "base/wording/cure.h"
 
 #define RECORD_FIXED_AT    offsetof(struct record, at_ms)
@@ -123,6 +124,7 @@ void record_why(struct record *r, const char *fmt, ...)
         memcpy(r->why + sizeof r->why - sizeof "...", "...", sizeof "...");
     }
     va_end(ap);
+    mask_in_place(r->why + n);
     if (cure_is_imitated(r->why + n)) {
         (void)cure_disarm(r->why + n);
     }

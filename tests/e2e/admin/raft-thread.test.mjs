@@ -227,6 +227,7 @@ test(`with ${VALUES} users`, { timeout: 3400000 }, async (t) => {
     const [child] = (await ok('GET', 'child-keys?limit=10000', undefined, lead)).items;
     await ok('GET', `child-keys/${child.id}`);
     await ok('DELETE', `child-keys/${child.id}`);
+    await ask('GET', `key-hashes/${'0'.repeat(64)}`);
     assert.ok((await ok('DELETE', 'requests?user=user-4&team=crowd')).kept.some(({ name }) => name === 'key-4'));
   });
 

@@ -132,7 +132,7 @@ static void test_every_kind_of_secret(void **state)
     } kinds[] = {
 #define PREFIX(marker, alphabet, min, needs)      {0, marker, #alphabet, min},
 #define INFIX(lead, marker, alphabet, min, needs) {lead, marker, #alphabet, min},
-#include "node/policy/guardrails/detect/secret_kinds.def"
+#include "base/text/secret_kinds.def"
 #undef PREFIX
 #undef INFIX
     };

@@ -5,7 +5,7 @@
 #include "base/metrics.h"
 #include "node/admin/api/adapter/adapter.h"
 
-/* Other gateways' routes accept a key's secret in the path. */
+/* Other gateways' routes accept a key's secret in the path, even one that looks like a name. */
 static struct slice access_public_path(struct slice path)
 {
     return slice_search(path, SLICE(ADAPTER_PATH)) < path.n
@@ -15,7 +15,7 @@ static struct slice access_public_path(struct slice path)
 
 static void access_add_call(const struct call *c, struct access_event e)
 {
-    char call[NAME_BYTES_MAX + 1];
+    char call[HTTP_URL_BYTES_MAX + 32]; /* The log masks it before it is cut. */
 
     if (e.name.n == 0 && c->method.n > 0) { /* The query is left out: it can quote content. */
         const struct slice path = access_public_path(c->path);

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "base/text/mask.h"
 #include "base/text/textfile.h"
 #include "node/admin/api/adapter/adapter.h"
 #include "node/admin/api/api_i.h"
@@ -413,6 +414,7 @@ int api_read_token(const char *file, uint8_t ret_hash[32], struct errmsg *err)
         return Q_EINVAL;
     }
     crypto_sha256(token, ret_hash);
+    mask_learn(token);
     mem_wipe(text, sizeof text);
     return 0;
 }

@@ -85,7 +85,8 @@ void origin_read_headers(struct req *r)
     if (owners.n > 0 && r->log.owners.n == 0 && subrequest_is_internal(r->exchange)) {
         r->log.owners = owners;
     }
-    origin_add_user(r, req_own_header(r, "x-quorate-user")); /* A bound user overrides it. */
+    /* A bound user overrides the header. */
+    origin_add_user(r, naming_mask_counted(r, req_own_header(r, "x-quorate-user")));
     for (size_t i = 0; i < f->n_tags; i++) {
         origin_add_user(r, origin_is_user_tag(f->tags[i].key) ? f->tags[i].value : SLICE(""));
     }

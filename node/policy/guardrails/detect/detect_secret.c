@@ -37,7 +37,7 @@ struct secret_kind {
 static const struct secret_kind secret_prefixed[] = {
 #define PREFIX(marker, alphabet, min, needs) SECRET_EXPAND(0, marker, SECRET_##alphabet, min, needs)
 #define INFIX(lead, marker, alphabet, min, needs)
-#include "node/policy/guardrails/detect/secret_kinds.def"
+#include "base/text/secret_kinds.def"
 #undef PREFIX
 #undef INFIX
 };
@@ -45,7 +45,7 @@ static const struct secret_kind secret_infixed[] = {
 #define PREFIX(marker, alphabet, min, needs)
 #define INFIX(lead, marker, alphabet, min, needs) \
     SECRET_EXPAND(lead, marker, SECRET_##alphabet, min, needs)
-#include "node/policy/guardrails/detect/secret_kinds.def"
+#include "base/text/secret_kinds.def"
 #undef PREFIX
 #undef INFIX
 };
