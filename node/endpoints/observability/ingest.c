@@ -77,7 +77,8 @@ enum step_result ingest_submit(struct req *r, struct ingest *k, struct ingest **
     if (k->write.rows.full) {
         ingest_free(k);
         return ingest_refuse(r, 413,
-                             "The batch expands to more than 64 MiB of records. Send smaller "
+                             "The batch expands to more than 64 MiB of records, or its spans "
+                             "repeat more than 128 MiB of their resources and scopes. Send smaller "
                              "batches.");
     }
     k->worker->n_background++;

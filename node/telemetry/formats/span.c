@@ -473,7 +473,7 @@ bool span_is_id(struct slice id)
     return !zero && id.n <= SPAN_HEX_MAX;
 }
 
-static void span_find(const struct spans *s, struct span *span, struct span_found *f)
+static void span_find(struct spans *s, struct span *span, struct span_found *f)
 {
     for (size_t i = 0; i < span->n_attrs; i++) {
         struct span_attr *a = &span->attrs[i];
@@ -484,8 +484,10 @@ static void span_find(const struct spans *s, struct span *span, struct span_foun
         enum span_field field = span_lookup(s->resource->attrs[i].key, &rank);
         if (field != SPAN_NONE && f->v[field] == NULL) {
             (void)span_take(f, &s->resource->attrs[i]);
+            s->shared_bytes += s->resource->attrs[i].value.n;
         }
     }
+    s->shared_bytes += s->scope.n + s->scope_version.n;
 }
 
 /* Langfuse's SDKs can give a trace an input and output of its own. */
@@ -544,11 +546,13 @@ static void spans_add_valid(struct spans *s, struct span *span)
 
 void spans_add(struct spans *s, struct span *span)
 {
-    if (span_is_id(span->trace) && span_is_id(span->id)) {
-        spans_add_valid(s, span);
-    } else {
+    if (!span_is_id(span->trace) || !span_is_id(span->id)) {
         spans_refuse(s, "a span has no trace id or no span id");
+    } else if (!s->rows->full) {
+        spans_add_valid(s, span);
     }
+    /* A shared value is work for each span, even if its row keeps only a part of it. */
+    s->rows->full = s->rows->full || s->shared_bytes / 2 > s->rows->cap;
     s->is_cut = false;
     buf_clear(&s->events);
     buf_clear(&s->links);

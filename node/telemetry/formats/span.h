@@ -70,6 +70,7 @@ struct spans {
         bool is_output;
     } logged;
     size_t n, n_refused, n_cut;
+    size_t shared_bytes; /* What spans have read of their resource and scope, once for each. */
     /* The team's score configs. They are looked up only if a first reading sets `needs_configs`. */
     const struct row *configs;
     size_t n_configs;

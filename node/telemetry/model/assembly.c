@@ -267,7 +267,7 @@ static int record_order(const void *a, const void *b)
 static struct row *part_merge(struct part *p, const struct stored *v, size_t *n)
 {
     struct row *rows = arena_alloc(&p->arena, *n * sizeof *rows);
-    struct row **order = arena_alloc(&p->arena, *n * sizeof(struct row *)), *newest = NULL;
+    struct row **order = arena_alloc(&p->arena, *n * sizeof(struct row *));
     size_t kept = 0;
 
     for (size_t i = 0; i < *n; i++) {
@@ -275,11 +275,11 @@ static struct row *part_merge(struct part *p, const struct stored *v, size_t *n)
         order[i] = &rows[i];
     }
     qsort(order, *n, sizeof(struct row *), version_order);
-    for (size_t i = 0; i < *n; i++) {
-        if (newest == NULL || identity_order(newest, order[i]) != 0) {
-            newest = order[i];
-        } else {
-            row_merge(newest, order[i], &p->arena);
+    for (size_t i = 0, end = 0; i < *n; i = end) {
+        for (end++; end < *n && identity_order(order[i], order[end]) == 0; end++) {
+        }
+        row_merge_all(order + i, end - i, &p->arena);
+        while (++i < end) {
             order[i]->kind = ROW_KIND_N_; /* It has been merged. */
         }
     }

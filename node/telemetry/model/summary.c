@@ -104,7 +104,7 @@ void summary_link(struct entity *const *records, size_t n, struct arena *a)
 }
 
 /* Takes from @r what describes the whole trace and is still unknown. */
-static void summary_inherit(struct row *t, const struct row *r, struct arena *a)
+static void summary_inherit(struct row *t, const struct row *r)
 {
 #define INHERIT(member) t->member = t->member.n > 0 ? t->member : r->member
     INHERIT(key);
@@ -124,10 +124,26 @@ static void summary_inherit(struct row *t, const struct row *r, struct arena *a)
     INHERIT(source);
     INHERIT(agent);
     t->flags |= r->flags & ROW_PUBLIC;
-    if ((r->tags.n > 0 && !slice_eq(r->tags, t->tags)) ||
-        (r->trace_meta.n > 0 && !slice_eq(r->trace_meta, t->meta))) {
-        row_merge(t, &(struct row){.tags = r->tags, .meta = r->trace_meta}, a);
+}
+
+/* Unites the trace's tags and metadata with those of @root, which may be NULL, and of @records. */
+static void summary_unite(struct row *t, const struct row *root, struct entity *const *records,
+                          size_t n, struct arena *a)
+{
+    struct row **all = arena_alloc(a, (n + 2) * sizeof(struct row *));
+    size_t n_all = 0;
+
+    all[n_all++] = t;
+    for (size_t i = root == NULL; i <= n; i++) {
+        const struct row *r = i == 0 ? root : &records[i - 1]->item.row, *last = all[n_all - 1];
+
+        if ((r->tags.n > 0 && !slice_eq(r->tags, last->tags)) ||
+            (r->trace_meta.n > 0 && !slice_eq(r->trace_meta, last->meta))) {
+            all[n_all++] =
+                arena_dup(a, &(struct row){.tags = r->tags, .meta = r->trace_meta}, sizeof *t);
+        }
     }
+    row_merge_all(all, n_all, a);
 }
 
 static const struct row *summary_root(struct entity *const *records, size_t n)
@@ -172,11 +188,12 @@ static void summary_describe(struct row *t, struct entity *const *records, size_
     const struct row *r = summary_root(records, n);
 
     if (r != NULL) {
-        summary_inherit(t, r, a);
+        summary_inherit(t, r);
     }
     for (size_t i = 0; i < n; i++) {
-        summary_inherit(t, &records[i]->item.row, a);
+        summary_inherit(t, &records[i]->item.row);
     }
+    summary_unite(t, r, records, n, a);
     t->trace_meta = t->meta;
     t->name = t->trace_name.n > 0 ? t->trace_name : t->name;
     if (r == NULL) {

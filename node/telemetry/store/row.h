@@ -256,6 +256,8 @@ bool row_may_be(struct slice bytes, struct slice id);
 void row_fill(struct row *r, const struct row *before);
 /* Does the same, and also unites their tags and metadata, in @a. */
 void row_merge(struct row *r, const struct row *before, struct arena *a);
+/* Merges @n versions, the newest first, into the first one. The others may change. */
+void row_merge_all(struct row *const *versions, size_t n, struct arena *a);
 /* Writes the row as the admin API shows it. @content includes input and output. */
 void row_json(struct jsonw *w, const struct row *r, bool content);
 /* Writes a time such as "2026-12-18T02:59:43.189071+00:00". */

@@ -5,6 +5,8 @@
 #include "node/telemetry/store/row.h"
 #include "node/telemetry/store/row_part.h"
 
+#define MERGE_IN_TURN_MAX 16
+
 static void merge_add_tags(struct jsonw *w, yyjson_doc *doc, struct strmap *taken)
 {
     yyjson_val *tag;
@@ -148,4 +150,19 @@ void row_merge(struct row *r, const struct row *before, struct arena *a)
                         : 0;
     }
     row_fill(r, before);
+}
+
+/* Each merge copies all that has been united so far. Merging halves copies a member log n times
+ * instead of n times. */
+void row_merge_all(struct row *const *versions, size_t n, struct arena *a)
+{
+    if (n > MERGE_IN_TURN_MAX) {
+        row_merge_all(versions, n / 2, a);
+        row_merge_all(versions + n / 2, n - n / 2, a);
+        row_merge(versions[0], versions[n / 2], a);
+        return;
+    }
+    for (size_t i = 1; i < n; i++) {
+        row_merge(versions[0], versions[i], a);
+    }
 }

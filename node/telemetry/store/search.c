@@ -324,21 +324,23 @@ static int page_cmp_id(const void *a, const void *b)
 /* This also removes replicas, and batches that were sent twice. */
 size_t search_unique(struct row *v, size_t n, struct arena *a)
 {
+    struct row **versions;
     size_t kept = 0;
 
-    if (n > 0) {
-        qsort(v, n, sizeof *v, page_cmp_id);
+    if (n == 0) {
+        return 0;
     }
-    for (size_t i = 0; i < n; i++) {
-        if (kept == 0 || page_cmp_identity(&v[i], &v[kept - 1]) != 0) {
-            v[kept++] = v[i];
-        } else {
-            row_merge(&v[kept - 1], &v[i], a);
+    versions = mem_alloc(n * sizeof(struct row *));
+    qsort(v, n, sizeof *v, page_cmp_id);
+    for (size_t i = 0, k; i < n; i += k) {
+        for (k = 0; i + k < n && (k == 0 || page_cmp_identity(&v[i], &v[i + k]) == 0); k++) {
+            versions[k] = &v[i + k];
         }
+        row_merge_all(versions, k, a);
+        v[kept++] = v[i];
     }
-    if (kept > 0) {
-        qsort(v, kept, sizeof *v, page_cmp);
-    }
+    mem_free(versions);
+    qsort(v, kept, sizeof *v, page_cmp);
     return kept;
 }
 

@@ -7,7 +7,8 @@ import { replayWorld } from '../lib/replay.mjs';
 test('repeated members', async (t) => {
   const { cluster, script, keys, recordOf } = await replayWorld(t, { app: { record_content: true } });
   const post = async (path, body) => {
-    const r = await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}${path}`, { method: 'POST', body, headers: { authorization: `Bearer ${keys.app}` } });
+    const r = await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}${path}`, { method: 'POST', body,
+      headers: { authorization: `Bearer ${keys.app}`, 'content-type': 'application/json' } });
     return { status: r.status, headers: r.headers, text: await r.text() };
   };
   const ask = (model, more, path = '/v1/chat/completions') => post(path,
@@ -30,6 +31,33 @@ test('repeated members', async (t) => {
       assert.match(response.text, /too many names for its user.*128 different names, with 32 KiB/);
       assert.doesNotMatch(JSON.stringify(await recordOf(response)), /A secret/);
     }
+  });
+
+  await t.test("a resource's attribute counts for each span that reads it", async () => {
+    const attributes = [{ key: 'langfuse.observation.usage_details', value: { stringValue: `{"input":1${' '.repeat(1 << 20)}}` } }];
+    const span = (_, i) => ({ traceId: 'a'.repeat(32), spanId: `${i + 1}`.padStart(16, '0'), name: 'a' });
+    const ingest = (n) => post('/v1/traces', JSON.stringify({ resourceSpans: [{ resource: { attributes }, scopeSpans: [{ spans: Array.from({ length: n }, span) }] }] }));
+    assert.equal((await ingest(10)).status, 200);
+    const response = await ingest(10000);
+    assert.equal(response.status, 413);
+    assert.match(response.text, /128 MiB of their resources/);
+  });
+
+  await t.test('a trace has the metadata of all its updates, and the latest value wins', async () => {
+    const batch = Array.from({ length: 300 }, (_, i) => ({ id: `e${i}`, type: 'trace-create', timestamp: new Date(Date.now() - 1000 + i).toISOString(),
+      body: { id: 'updated', metadata: { [`k${i}`]: i, last: i } } }));
+    assert.equal((await post('/api/public/ingestion', JSON.stringify({ batch }))).status, 207);
+    const r = await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/api/public/traces/updated`, { headers: { authorization: `Bearer ${keys.app}` } });
+    assert.deepEqual((await r.json()).metadata, Object.assign({}, ...batch.map(({ body }) => body.metadata)));
+  });
+
+  await t.test("a namespace's long name is copied for a few tools, but not for many", async () => {
+    const grouped = (bytes, n) => post('/v1/responses', JSON.stringify({ model: 'chat/gpt-4o', input: 'Hi', store: false,
+      tools: [{ type: 'namespace', name: 'a'.repeat(bytes), description: 'A', tools: Array.from({ length: n }, (_, i) => ({ type: 'function', name: `f${i}` })) }] }));
+    assert.deepEqual([(await grouped(1000, 16)).status, (await grouped(128, 128)).status], [200, 200]);
+    const response = await grouped(1000, 17);
+    assert.equal(response.status, 400);
+    assert.match(response.text, /tools\[0\].name` must be at most 128 bytes long/);
   });
 
   await t.test("a schema's second reference need not be a string", async () => {

@@ -3,6 +3,10 @@
 #include "node/llm/translate/openai/openai.h"
 #include "node/llm/translate/responses/responses.h"
 
+/* Each tool gets a copy of its namespace's name, so a long name limits the number of tools. */
+#define GROUP_SHORT_BYTES      128
+#define GROUP_COPIED_BYTES_MAX (16u << 10)
+
 struct slice responses_tool_name(struct conv *c, struct slice group, struct slice name)
 {
     return group.n == 0
@@ -61,11 +65,14 @@ static int responses_read_group(struct conv *c, yyjson_val *entry, const char *f
 {
     struct slice group = take_str(c, entry, "name");
     struct conv_tool **first = c->last_tool;
-    yyjson_val *tool;
+    yyjson_val *tools = take_peek(c, entry, "tools"), *tool;
     size_t i, n;
     int rv = 0;
 
-    yyjson_arr_foreach(take_peek(c, entry, "tools"), i, n, tool)
+    if (group.n > GROUP_SHORT_BYTES && group.n * yyjson_arr_size(tools) > GROUP_COPIED_BYTES_MAX) {
+        return conv_invalid(c, "at most 128 bytes long, for so many tools", "%s.name", field);
+    }
+    yyjson_arr_foreach(tools, i, n, tool)
     {
         rv = rv != 0 ? rv : responses_read_function(c, tool, group, field);
     }
