@@ -63,11 +63,11 @@ function answer(path, id, text, isStream) {
   ].find(([pattern]) => pattern.test(path))?.[1];
 }
 
-// Sends @event over a WebSocket, and returns the outcome like that of a request.
+// Sends @event, or its JSON text, over a WebSocket, and returns the outcome like that of a request.
 export function converse(url, headers, event) {
   return new Promise((ok, fail) => {
     const ws = new WebSocket(url, { headers }), result = { status: 500, body: '' };
-    ws.on('error', fail).on('open', () => ws.send(JSON.stringify(event))).on('close', () => ok(result));
+    ws.on('error', fail).on('open', () => ws.send(typeof event === 'string' ? event : JSON.stringify(event))).on('close', () => ok(result));
     ws.on('unexpected-response', async (_, r) => ok({ status: r.statusCode, body: Buffer.concat(await r.toArray()).toString() }));
     ws.on('message', (bytes) => {
       const { type } = JSON.parse(bytes);

@@ -5,7 +5,7 @@ import { dictionaries, pickSeed } from './seeds.mjs';
 
 // The models have prices, which hard budgets need.
 const MODELS = { chat: 'gpt-4o', messages: 'claude-sonnet-4-5', responses: 'gpt-5-codex', gemini: 'gemini-2.5-flash', bedrock: 'amazon.nova-pro-v1:0' };
-const PROVIDERS = Object.keys(MODELS);
+export const PROVIDERS = Object.keys(MODELS);
 const EMBEDDERS = ['chat/text-embedding-3-small', 'gemini/gemini-embedding-001', 'bedrock/amazon.titan-embed-text-v2:0'];
 
 const inBody = (path) => (model, stream) => ({ path, fields: { model, stream } });
@@ -13,7 +13,7 @@ const whole = (path) => (model) => ({ path, fields: { model, stream: undefined, 
 const inPath = (pathOf, fields = {}) => (model, stream) => ({ path: pathOf(model, stream), fields: { model: undefined, stream: undefined, ...fields } });
 
 // The client APIs that work with every provider: the name of their seeds, and where the model and the wish for a stream go.
-const CONVERSATIONS = {
+export const CONVERSATIONS = {
   chat: ['chat', inBody('/v1/chat/completions')],
   messages: ['messages', inBody('/v1/messages')],
   responses: ['responses', inBody('/v1/responses')],
@@ -27,7 +27,7 @@ const CONVERSATIONS = {
 };
 
 // The other client APIs, with the models that serve them.
-const OTHERS = [
+export const OTHERS = [
   ['messages', whole('/v1/messages/count_tokens'), PROVIDERS],
   ['responses', whole('/v1/responses/input_tokens'), PROVIDERS],
   ['responses', whole('/v1/responses/compact'), PROVIDERS],

@@ -15,7 +15,7 @@ const STATUSES = [400, 400, 404, 413, 422, 503, 529];
 const repeat = (times, value, change) => Array.from({ length: times }).reduce(change, value);
 
 // Returns {api, status, type, body}.
-function responseTo(url, request, random, mutations) {
+export function responseTo(url, request, random, mutations) {
   const [api] = APIS.find(([, pattern]) => pattern.test(url)), context = { random, dictionary: dictionaries.response };
   const wantsStream = /streamGenerate|-stream$/.test(url) || /"stream":\s*true/.test(request), isOdd = () => mutations > 0 && random.oneIn(25);
   const stream = () => pickSeed(random, (source) => source.responses[api]?.streams), error = () => pickSeed(random, (source) => source.errors);

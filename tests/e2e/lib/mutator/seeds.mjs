@@ -18,7 +18,7 @@ const asked = (api) => QUESTIONS.map((q) => dialects[api].ask('m', q, false)).fi
 const cached = { type: 'text', text, cache_control: { type: 'ephemeral' } }, attached = Buffer.from(text).toString('base64');
 const say = (...content) => ({ type: 'user_input', content });
 
-const requests = {
+export const requests = {
   chat: [...asked('chat'), { n: 2, stop: ['x'], temperature: 0, seed: 1, user: 'ada', metadata: { app: 'a' }, tool_choice: 'auto', parallel_tool_calls: false,
     tools: [{ type: 'function', function: { name: 'f', description: text, strict: true, parameters: { type: 'object', $defs: { a: samples.schema },
       properties: { a: { $ref: '#/$defs/a' }, b: { anyOf: [{ type: 'null' }, { enum: ['x', 1] }] } } } } }],
@@ -59,7 +59,7 @@ const vector = [0.25, -1], completion = { id: 'c', object: 'text_completion', mo
   usage: { prompt_tokens: 3, completion_tokens: 2, total_tokens: 5 } };
 
 // By the provider's API. A stream is a list of {name, data}.
-const responses = {
+export const responses = {
   completions: { documents: [completion], streams: [[{ data: completion }]] },
   embeddings: { documents: [{ object: 'list', model: 'm', data: [0, 1].map((index) => ({ object: 'embedding', index, embedding: vector })),
     usage: { prompt_tokens: 3 } }] },
