@@ -156,9 +156,10 @@ def sbom(build: Path, version: str, arch: str, contents: dict[str, set[Package]]
         metadata["timestamp"] = datetime.fromtimestamp(int(os.environ["SOURCE_DATE_EPOCH"]), UTC).strftime("%FT%TZ")
     packages = set().union(*contents.values())
     built_from = sources(packages)
+    by_purl = {source["purl"]: source for source in built_from.values()}
     body = {
         "metadata": metadata,
-        "components": [SYSTEM, *programs, *map(component, sorted(packages)), *{s["purl"]: s for s in built_from.values()}.values()],
+        "components": [SYSTEM, *programs, *map(component, sorted(packages)), *by_purl.values()],
         "dependencies": [{"ref": "quorate", "dependsOn": [*PROGRAMS, SYSTEM["bom-ref"]]}]
         + [{"ref": name, "dependsOn": sorted(package.purl for package in contents[name])} for name in PROGRAMS]
         + [{"ref": package.purl, "dependsOn": [source["purl"]]} for package, source in built_from.items()],

@@ -72,8 +72,9 @@ def judge(source: str, version: str, offered: list[str], reviewed: Versions) -> 
 
 
 def compare(release: dict[str, Versions], debian: dict[str, Versions]) -> dict[str, str | None]:
+    reviewed = release.get("reviewed", {})
     return {
-        f"{origin} {source}": judge(source, version, [debian[s][source] for s in suites if source in debian[s]], release.get("reviewed", {}))
+        f"{origin} {source}": judge(source, version, [debian[s][source] for s in suites if source in debian[s]], reviewed)
         for origin, suites in SUITES.items()
         for source, version in release[origin].items()
     }
@@ -99,11 +100,13 @@ def download(wanted: set[str], folder: Path) -> dict[str, Versions]:
     entry = "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]"
     (folder / "lists/partial").mkdir(parents=True)
     (folder / "empty").mkdir()
-    (folder / "sources.list").write_text("".join(f"{entry} {url} {s}{suffix} main\n" for s in debian for suffix, url in archives.items()))
+    lines = (f"{entry} {url} {suite}{suffix} main\n" for suite in debian for suffix, url in archives.items())
+    (folder / "sources.list").write_text("".join(lines))
     # The machine's proxy settings apply, but not its sources or hooks.
     own = re.findall(r"^Acquire::(?:https?::|Check-Valid-Until|Retries).*", apt("apt-config", "dump"), re.MULTILINE)
     settings = {"Dir::State::Lists": folder / "lists", "Dir::Cache": folder, "Dir::Etc::SourceList": folder / "sources.list",
-                "Dir::Etc::SourceParts": folder / "empty", "Dir::Etc::Parts": folder / "empty", "APT::Sandbox::User": getpass.getuser()}
+                "Dir::Etc::SourceParts": folder / "empty", "Dir::Etc::Parts": folder / "empty",
+                "APT::Sandbox::User": getpass.getuser()}
     (folder / "apt.conf").write_text("\n".join([f'{name} "{value}";' for name, value in settings.items()] + own) + "\n")
     env = os.environ | {"APT_CONFIG": str(folder / "apt.conf")}
     try:
@@ -127,7 +130,8 @@ def main() -> int:
     parser.add_argument("--store", action="store_true")
     parser.add_argument("sboms", metavar="SBOM", nargs="*", type=Path)
     args = parser.parse_args()
-    release = read_sboms(json.loads(f.read_text()) for f in args.sboms) if args.sboms or args.store else tomllib.loads(RELEASED.read_text())
+    sboms = [json.loads(file.read_text()) for file in args.sboms]
+    release = read_sboms(sboms) if args.sboms or args.store else tomllib.loads(RELEASED.read_text())
     if not release["sysroot"]:
         parser.error("found no libraries; expected the files quorate-VERSION-sbom-ARCH.cdx.json")
     if args.store:

@@ -44,7 +44,8 @@ class Sbom(unittest.TestCase):
 class Comparison(unittest.TestCase):
     def problems(self, reviewed: dict[str, str] | None = None, **changed: dict[str, str]) -> list[str]:
         trixie = {"openssl": "3.5.1-1", "zlib": "1:1.3.dfsg-1", "curl": "8.14.1-2", "node-react": "18.3.1-1"}
-        debian = {"trixie": trixie | changed.get("trixie", {}), "bookworm": {"node-react": "18.1.0-2"} | changed.get("bookworm", {})}
+        debian = {"trixie": trixie | changed.get("trixie", {}),
+                  "bookworm": {"node-react": "18.1.0-2"} | changed.get("bookworm", {})}
         release = tomllib.loads(outdated.as_toml(outdated.read_sboms([make_sbom("3.5.4-1"), make_sbom()])))
         return [p for p in outdated.compare(release | {"reviewed": reviewed or {}}, debian).values() if p]
 
@@ -66,11 +67,13 @@ class Comparison(unittest.TestCase):
     def test_the_newest_version_of_an_index_counts(self) -> None:
         newest: dict[str, str] = {}
         versions = ("3.5.10-1", "3.5.9-1", "3.5.10-1~deb13u1", "4.0-1\nExtra-Source-Only: yes")
-        outdated.read_index("\n\n".join(f"Package: openssl\nStandards-Version: 9\nVersion: {v}" for v in versions), {"openssl"}, newest)
+        index = "\n\n".join(f"Package: openssl\nStandards-Version: 9\nVersion: {v}" for v in versions)
+        outdated.read_index(index, {"openssl"}, newest)
         self.assertEqual(newest, {"openssl": "3.5.10-1"})
 
     def test_the_last_release_is_stored(self) -> None:
-        self.assertLessEqual({"openssl", "c-ares", "nghttp2", "glibc"}, set(tomllib.loads(outdated.RELEASED.read_text())["sysroot"]))
+        stored = tomllib.loads(outdated.RELEASED.read_text())
+        self.assertLessEqual({"openssl", "c-ares", "nghttp2", "glibc"}, set(stored["sysroot"]))
 
 
 if __name__ == "__main__":
