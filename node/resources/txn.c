@@ -16,6 +16,9 @@ void txn_init(struct txn *c)
 
 void txn_end(struct txn *c)
 {
+    if (c->deinit != NULL) {
+        c->deinit(c);
+    }
     arena_deinit(&c->arena);
 }
 

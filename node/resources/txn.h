@@ -18,13 +18,14 @@ struct txn {
      * update a resource. Returns 0, or an error code with @err. It must touch nothing but the
      * transaction. */
     int (*make)(struct txn *c, const struct fsm *f);
-    void (*done)(struct txn *c); /* Runs on the caller's loop. */
-    struct arena arena;          /* Holds the input and output of make(). */
-    void *arg;                   /* The argument of make(), in the arena. */
-    struct slice who;            /* The author, for the audit log. */
-    struct slice address;        /* Likewise. It needs AUDIT_LEVEL_ACCESS. */
-    struct slice team;           /* The author's team; may be empty. */
-    struct team_pace pace;       /* The caller may set its meter. */
+    void (*done)(struct txn *c);   /* Runs on the caller's loop. */
+    void (*deinit)(struct txn *c); /* If set, txn_end() calls it. */
+    struct arena arena;            /* Holds the input and output of make(). */
+    void *arg;                     /* The argument of make(), in the arena. */
+    struct slice who;              /* The author, for the audit log. */
+    struct slice address;          /* Likewise. It needs AUDIT_LEVEL_ACCESS. */
+    struct slice team;             /* The author's team; may be empty. */
+    struct team_pace pace;         /* The caller may set its meter. */
     bool writes;
     struct cmd_resource_op op;
     int status;

@@ -2,6 +2,8 @@
  * no kind), kind u8, annotation 0, text 0, name 0. */
 #include "raft/state/fsm_annotation.h"
 
+#include <stdio.h>
+
 #include "base/spec/annotations.h"
 #include "raft/state/fsm_i.h"
 
@@ -46,14 +48,52 @@ bool fsm_annotation_next(const struct fsm *f, struct fsm_annotation *at, bool ke
     return true;
 }
 
-void fsm_annotation_index(struct fsm *f, const struct resource *r, bool add)
+/* A dataset is indexed by its team, by its title, and by both. */
+static struct fsm_annotation fsm_annotation_of_dataset(char text[FSM_ANNOTATION_PART_MAX + 1],
+                                                       struct slice team, struct slice title,
+                                                       struct slice name)
+{
+    (void)snprintf(text, FSM_ANNOTATION_PART_MAX + 1, "team/%.*s", SLICE_FMT(team));
+    return (struct fsm_annotation){KIND_DATASET, slice_str(text), title, name};
+}
+
+bool fsm_annotation_next_dataset(const struct fsm *f, struct slice team, struct slice title,
+                                 struct slice *name)
+{
+    char text[FSM_ANNOTATION_PART_MAX + 1];
+    struct fsm_annotation at = fsm_annotation_of_dataset(text, team, title, *name);
+    const bool is_found = fsm_annotation_next(f, &at, true);
+
+    *name = at.name;
+    return is_found;
+}
+
+static void fsm_annotation_set(struct fsm *f, const struct fsm_annotation *a, bool add)
+{
+    struct fsm_annotation_key k;
+
+    if (add) {
+        table_put(&f->tables[FSM_X_REF], fsm_annotation_key(&k, a), SLICE(""));
+    } else {
+        (void)table_remove(&f->tables[FSM_X_REF], fsm_annotation_key(&k, a));
+    }
+}
+
+void fsm_annotation_index(struct fsm *f, const struct resource *r, const struct spec *s, bool add)
 {
     const struct slice sign = SLICE("\"litellm/");
-    struct fsm_annotation_key k;
     yyjson_val *all, *name, *text;
     yyjson_doc *doc;
     size_t i, n;
 
+    for (i = 0; i < 3 && r->kind == KIND_DATASET; i++) {
+        char part[FSM_ANNOTATION_PART_MAX + 1];
+        const struct fsm_annotation a =
+            fsm_annotation_of_dataset(part, i == 0 ? SLICE("") : s->dataset.team,
+                                      i == 1 ? SLICE("") : s->dataset.title, r->name);
+
+        fsm_annotation_set(f, &a, add);
+    }
     if (((r->kind == KIND_BUDGET || r->kind == KIND_LIMIT) && spec_is_child(r->name)) ||
         memmem(r->spec.p, r->spec.n, sign.p, sign.n) == NULL ||
         json_parse_loose_raw(r->spec, &doc) != 0) {
@@ -69,11 +109,7 @@ void fsm_annotation_index(struct fsm *f, const struct resource *r, bool add)
             slice_eq(a.annotation, SLICE("litellm/metadata"))) {
             continue;
         }
-        if (add) {
-            table_put(&f->tables[FSM_X_REF], fsm_annotation_key(&k, &a), SLICE(""));
-        } else {
-            (void)table_remove(&f->tables[FSM_X_REF], fsm_annotation_key(&k, &a));
-        }
+        fsm_annotation_set(f, &a, add);
     }
     yyjson_doc_free(doc);
 }

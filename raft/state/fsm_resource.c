@@ -215,7 +215,7 @@ int fsm_resource_index(struct fsm *f, const struct resource *r, struct errmsg *e
         fsm_refs_of(&s, &refs);
         fsm_ref_write(f, &refs, r->kind, r->name, true);
         fsm_quota_count(f, r, &s, true);
-        fsm_annotation_index(f, r, true);
+        fsm_annotation_index(f, r, &s, true);
     }
     if (rv == 0 && r->kind == KIND_BUDGET) {
         fsm_budget_index(f, r->name, &s.budget);
@@ -243,7 +243,7 @@ static void fsm_resource_unindex(struct fsm *f, const struct resource *old)
     fsm_refs_of(&s, &refs);
     fsm_ref_write(f, &refs, old->kind, old->name, false);
     fsm_quota_count(f, old, &s, false);
-    fsm_annotation_index(f, old, false);
+    fsm_annotation_index(f, old, &s, false);
 }
 
 static int fsm_resource_expect(const struct fsm *f, const struct cmd_resource_op *op,
@@ -358,7 +358,7 @@ static int fsm_resource_op(struct fsm *f, const struct cmd *c, const struct cmd_
     fsm_resource_put(f, op, f->s.revision + 1);
     found = (struct resource){op->kind, op->name, op->spec, 0, f->s.now_ms};
     fsm_quota_count(f, &found, spec, true);
-    fsm_annotation_index(f, &found, true);
+    fsm_annotation_index(f, &found, spec, true);
     return 0;
 }
 

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "node/endpoints/observability/name.h"
 #include "node/telemetry/formats/item.h"
+#include "raft/state/fsm_annotation.h"
 
 #define DATA_SLUG_CHARS 40
 #define DATA_LIST_MAX   10000
@@ -15,8 +16,7 @@ struct data_txn { /* It lives in the transaction's arena. */
     enum { DATA_FIND, DATA_PUT, DATA_CREATE, DATA_DROP, DATA_LIST } what;
     struct slice id, team;
     struct spec_dataset spec;
-    struct resource *found; /* For a list: the names and specs. */
-    size_t n;
+    struct fsm *clone; /* For a list, which the worker reads. */
     uint64_t now_us;
 };
 
@@ -75,6 +75,14 @@ static bool data_is_ours(struct txn *c, const struct data_txn *q, const struct r
            slice_eq(ret->dataset.team, q->team);
 }
 
+/* Iterates over the candidates for the team's datasets, with the title if there is one. */
+static bool data_next(const struct data_txn *q, const struct fsm *f, struct slice *name,
+                      struct resource *ret)
+{
+    return q->team.n > 0 && fsm_annotation_next_dataset(f, q->team, q->spec.title, name) &&
+           fsm_get(f, KIND_DATASET, *name, ret);
+}
+
 /* Also finds a dataset that was applied under another name, and then sets q->id to that. */
 static bool data_lookup(struct txn *c, struct data_txn *q, const struct fsm *f,
                         struct resource *ret, struct spec *ret_spec)
@@ -82,10 +90,9 @@ static bool data_lookup(struct txn *c, struct data_txn *q, const struct fsm *f,
     if (fsm_get(f, KIND_DATASET, q->id, ret) && data_is_ours(c, q, ret, ret_spec)) {
         return true;
     }
-    for (struct resource r = {0}; q->spec.title.n > 0 && fsm_next(f, KIND_DATASET, &r);) {
-        if (data_is_ours(c, q, &r, ret_spec) && slice_eq(ret_spec->dataset.title, q->spec.title)) {
-            q->id = arena_slice(&c->arena, r.name);
-            *ret = r;
+    for (struct slice name = SLICE(""); q->spec.title.n > 0 && data_next(q, f, &name, ret);) {
+        if (data_is_ours(c, q, ret, ret_spec) && slice_eq(ret_spec->dataset.title, q->spec.title)) {
+            q->id = arena_slice(&c->arena, name);
             return true;
         }
     }
@@ -93,21 +100,9 @@ static bool data_lookup(struct txn *c, struct data_txn *q, const struct fsm *f,
     return false;
 }
 
-static int data_make_list(struct txn *c, struct data_txn *q, const struct fsm *f)
+static void data_free_clone(struct txn *c)
 {
-    struct spec s;
-
-    q->n = 0;
-    q->found = arena_alloc(&c->arena, DATA_LIST_MAX * sizeof *q->found);
-    for (struct resource r = {0}; q->n < DATA_LIST_MAX && fsm_next(f, KIND_DATASET, &r);) {
-        if (data_is_ours(c, q, &r, &s) &&
-            (q->spec.title.n == 0 || slice_eq(s.dataset.title, q->spec.title))) {
-            q->found[q->n] = r;
-            q->found[q->n].name = arena_slice(&c->arena, r.name);
-            q->found[q->n++].spec = arena_slice(&c->arena, r.spec);
-        }
-    }
-    return 0;
+    fsm_free(((struct data_txn *)c->arg)->clone);
 }
 
 static int data_make(struct txn *c, const struct fsm *f)
@@ -118,7 +113,9 @@ static int data_make(struct txn *c, const struct fsm *f)
     bool found;
 
     if (q->what == DATA_LIST) {
-        return data_make_list(c, q, f);
+        q->clone = fsm_clone(f);
+        c->deinit = data_free_clone;
+        return 0;
     }
     found = data_lookup(c, q, f, &r, &s);
     if (q->what == DATA_CREATE && found) {
@@ -233,12 +230,20 @@ static int data_newer_cmp(const void *a, const void *b)
 size_t data_listed(struct sdk_request *t, struct data_set **ret)
 {
     const struct data_txn *q = t->txn->arg;
-    size_t n = 0;
+    size_t n = 0, room = 0;
+    struct resource r;
 
-    *ret = arena_alloc(t->req->arena, (q->n + 1) * sizeof **ret);
-    for (size_t i = 0; i < q->n; i++) {
-        const struct resource *r = &q->found[i];
-        n += data_read(t, r->name, r->spec, (uint64_t)r->changed_ms * 1000, &(*ret)[n]);
+    for (struct slice name = SLICE("");
+         q->clone != NULL && room < DATA_LIST_MAX && data_next(q, q->clone, &name, &r);) {
+        room++;
+    }
+    *ret = arena_alloc(t->req->arena, (room + 1) * sizeof **ret);
+    for (struct slice name = SLICE(""); n < room && data_next(q, q->clone, &name, &r);) {
+        struct data_set *set = &(*ret)[n];
+
+        n += data_read(t, r.name, r.spec, (uint64_t)r.changed_ms * 1000, set) &&
+             slice_eq(set->spec.team, q->team) &&
+             (q->spec.title.n == 0 || slice_eq(set->spec.title, q->spec.title));
     }
     if (sdk_is_corrected(t)) {
         qsort(*ret, n, sizeof **ret, data_newer_cmp);

@@ -8,6 +8,7 @@
 
 #include "base/body/body.h"
 #include "base/check.h"
+#include "base/strmap.h"
 #include "node/endpoints/observability/name.h"
 #include "node/filters/prompts.h"
 
@@ -21,7 +22,8 @@ struct prompt_txn { /* It lives in the transaction's arena, because the request 
     struct slice team;
     enum { PROMPT_FIND, PROMPT_ADD, PROMPT_MARK, PROMPT_DROP, PROMPT_UNMARK } what;
     struct slice which;   /* The version or label to remove. */
-    struct slice removed; /* A JSON array of the labels that version @no loses. */
+    struct slice removed; /* A JSON array of the labels that version @no loses. Borrowed. */
+    struct strmap gone;   /* The same as a set, for the Raft loop. */
     uint64_t no;
     uint64_t changed_us;
 };
@@ -130,24 +132,20 @@ static bool prompt_has(yyjson_val *list, struct slice name)
 
 /* Retains the old labels except those that move or are removed. "latest" always moves. */
 static void prompt_write_labels(struct jsonw *w, yyjson_val *old, yyjson_val *labels,
-                                struct slice removed, uint64_t no)
+                                const struct strmap *gone, uint64_t no)
 {
     bool is_withdrawn = false, has_label = false;
-    yyjson_doc *gone = NULL;
     char text[SLICE_U64_BYTES];
     yyjson_val *key, *value, *one;
     size_t i, n;
 
-    if (removed.n > 0) {
-        (void)json_parse(removed, &gone, NULL);
-    }
     jsonw_key(w, "labels");
     jsonw_obj(w);
     yyjson_obj_foreach(yyjson_obj_get(old, "labels"), i, n, key, value)
     {
         if (yyjson_equals_str(key, PROMPT_WITHDRAWN) ||
             (slice_eq(span_number(value), slice_u64(no, text)) &&
-             prompt_has(yyjson_doc_get_root(gone), json_slice(key)))) {
+             strmap_get(gone, json_slice(key)) != NULL)) {
             is_withdrawn = true;
         } else if (!prompt_has(labels, json_slice(key)) && yyjson_is_raw(value)) {
             has_label = true;
@@ -167,7 +165,6 @@ static void prompt_write_labels(struct jsonw *w, yyjson_val *old, yyjson_val *la
         jsonw_ku64(w, PROMPT_WITHDRAWN, no);
     }
     jsonw_obj_end(w);
-    yyjson_doc_free(gone);
 }
 
 static void prompt_write_aliases(struct jsonw *w, yyjson_val *old, struct slice own,
@@ -222,7 +219,7 @@ static void prompt_write(struct jsonw *w, const struct prompt_txn *q, struct sli
     for (size_t i = 0; i < 6 && !adds; i++) {
         prompt_copy(w, old, text[i]);
     }
-    prompt_write_labels(w, old, labels, q->removed,
+    prompt_write_labels(w, old, labels, &q->gone,
                         adds ? prompt_next(&q->draft, old, stored) : q->no);
     prompt_write_aliases(w, old, own, q->draft.name);
     if (adds && q->draft.tags.n > 0) {
@@ -328,6 +325,56 @@ static int prompt_make(struct txn *c, const struct fsm *f)
 
 /* --- for endpoints --- */
 
+/* Adds the labels in the JSON array @list to @set, until that has @max. */
+static void prompt_read_labels(struct slice list, size_t max, struct strmap *set)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *label;
+    size_t i, n;
+
+    strmap_init(set);
+    if (list.n == 0 || json_parse(list, &doc, NULL) != 0) {
+        return;
+    }
+    yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, label)
+    {
+        if (set->n_live < max) {
+            (void)strmap_put(set, json_slice(label), set);
+        }
+    }
+    yyjson_doc_free(doc);
+}
+
+/* Spares the Raft loop a long list. Beside "latest", one label too many is enough for a refusal. */
+static struct slice prompt_shorten_labels(struct arena *a, struct slice list)
+{
+    const struct strmap_entry *e;
+    struct strmap set;
+    struct jsonw w;
+    struct buf text;
+
+    if (list.n <= SPEC_BYTES_MAX || body_type(body_of_text(list)) != BODY_ARRAY) {
+        return list;
+    }
+    prompt_read_labels(list, PROMPT_NAMES_MAX + 2, &set);
+    buf_init(&text, 2 * list.n);
+    jsonw_init(&w, &text);
+    jsonw_arr(&w);
+    for (size_t i = 0; (e = strmap_next(&set, &i)) != NULL;) {
+        jsonw_slice(&w, slice_of(e->key, e->key_n));
+    }
+    jsonw_arr_end(&w);
+    list = text.full ? list : arena_slice(a, buf_slice(&text));
+    buf_deinit(&text);
+    strmap_deinit(&set);
+    return list;
+}
+
+static void prompt_deinit(struct txn *c)
+{
+    strmap_deinit(&((struct prompt_txn *)c->arg)->gone);
+}
+
 static enum step_result prompt_begin(struct sdk_request *t, const struct prompt_txn *args,
                                      sdk_fn then)
 {
@@ -335,11 +382,14 @@ static enum step_result prompt_begin(struct sdk_request *t, const struct prompt_
         view_prompt_find(t->req->view, t->req->caller.key, args->draft.name);
     struct txn *c = sdk_txn_new(t);
     struct prompt_txn *q = arena_dup(&c->arena, args, sizeof *args);
-    struct slice *const texts[] = {
-        &q->draft.name, &q->draft.messages, &q->draft.model, &q->draft.params, &q->draft.config,
-        &q->draft.note, &q->draft.labels,   &q->draft.tags,  &q->which,        &q->removed};
+    struct slice *const texts[] = {&q->draft.name,   &q->draft.messages, &q->draft.model,
+                                   &q->draft.params, &q->draft.config,   &q->draft.note,
+                                   &q->draft.labels, &q->draft.tags,     &q->which};
     struct errmsg ignored;
 
+    q->draft.labels = prompt_shorten_labels(&c->arena, q->draft.labels);
+    prompt_read_labels(q->removed, SIZE_MAX, &q->gone);
+    c->deinit = prompt_deinit;
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         *texts[i] = arena_slice(&c->arena, *texts[i]);
     }

@@ -16,6 +16,7 @@
 #include "node/telemetry/query/paged_query.h"
 #include "node/telemetry/query/request_list.h"
 #include "node/telemetry/store/query.h"
+#include "raft/state/fsm_annotation.h"
 
 #define EDIT_ID_BYTES_MAX 255
 
@@ -36,16 +37,19 @@ bool datasets_spec(struct call *c, enum kind kind, struct slice name, struct spe
     return true;
 }
 
-/* Counts the caller's datasets with this title, in @team unless that is empty. */
+/* Counts the caller's datasets with this title, in @team unless that is empty, up to two. */
 static size_t datasets_titled(struct call *c, struct slice title, struct slice team,
                               struct slice *ret_name)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     size_t n = 0;
+    struct resource r;
     struct spec s;
 
-    for (struct resource r = {0}; fsm_next(f, KIND_DATASET, &r);) {
-        if (spec_parse(KIND_DATASET, r.name, r.spec, &c->arena, &s, NULL) == 0 &&
+    for (struct slice name = SLICE("");
+         n < 2 && title.n > 0 && fsm_annotation_next_dataset(f, team, title, &name);) {
+        if (fsm_get(f, KIND_DATASET, name, &r) &&
+            spec_parse(KIND_DATASET, r.name, r.spec, &c->arena, &s, NULL) == 0 &&
             slice_eq(s.dataset.title, title) && (team.n == 0 || slice_eq(s.dataset.team, team)) &&
             subtree_shows(c, KIND_DATASET, r.name)) {
             *ret_name = arena_slice(&c->arena, r.name);
