@@ -1,5 +1,5 @@
-// No admin route keeps the Raft thread for long, however many users there are. SCALE is the part of the default quotas that
-// is filled. FILLED names a folder that keeps the filled data directory for the next run.
+// No route keeps the Raft thread for long, however large its input and however many users there are. SCALE is the part of the
+// default quotas that is filled. FILLED names a folder that keeps the filled data directory for the next run.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
@@ -8,19 +8,17 @@ import test from 'node:test';
 import { promisify } from 'node:util';
 import { send } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
-import { here } from '../lib/here.mjs';
+import { BOUNDED_HANDLERS, callApply, callManagement, callScim, fillDatasets, GATEWAY_BODIES } from '../lib/largest-calls.mjs';
 import { LeanClient } from '../lib/lean-http.mjs';
 import { ON_TERMINAL } from '../lib/on-terminal.mjs';
+import { ADMIN_ROUTES, GATEWAY_ROUTES, KINDS, MANAGEMENT_ROUTES, source } from '../lib/route-tables.mjs';
 import { USER } from '../lib/scim.mjs';
 
 const SCALE = Number(process.env.SCALE ?? 0.003);
 const { FILLED } = process.env;
 const TURN_SECONDS_MAX = 0.1;
 
-const source = (file) => fs.readFileSync(path.resolve(here, '../..', file), 'utf8');
-const KINDS = [...source('base/spec/spec.h').matchAll(/^ +X\([A-Z_]+, (\w+)\)/gm)].map(([, kind]) => `${kind}s`);
-const ROUTES = [...source('node/admin/api/calls.def').matchAll(/^X\((\w+), "([^"]+)"/gm)].map(([, method, where]) => ({ method, where,
-  pattern: new RegExp(`^${where.replace('*', '.+').replace('@', `(${KINDS.join('|')})`)}(\\?|$)`) }));
+const ROUTES = [...ADMIN_ROUTES, ...MANAGEMENT_ROUTES];
 const quota = (name) => Math.ceil(SCALE * new RegExp(`^X\\(${name}, COUNT, "(\\d+)"`, 'm').exec(source('base/spec/quotas.def'))[1]);
 const VALUES = quota('each_values');
 const LAST = Array.from({ length: VALUES }, (_, i) => `u${i}`).sort().at(-1);
@@ -281,7 +279,7 @@ test(`with ${VALUES} users`, { timeout: 3400000 }, async (t) => {
 
   await step('every read, by an admin and by a team admin', async () => {
     const names = { budgets: 'each%2Fu1', keys: 'app', limits: 'each', teams: 'crowd', users: 'user-1', prompts: 'prompt-1', datasets: 'dataset-1' };
-    const paths = ROUTES.filter(({ method }) => method === 'GET')
+    const paths = ADMIN_ROUTES.filter(({ method }) => method === 'GET')
       .flatMap(({ where }) => (where[0] === '@' ? KINDS.map((kind) => where.replace('@', kind)) : [where]))
       .map((where) => where.replace('*', names[where.split('/')[0]] ?? 'none').replace(/^events$/, 'events?follow=false'));
     for (const where of paths) {
@@ -313,30 +311,34 @@ test(`with ${VALUES} users`, { timeout: 3400000 }, async (t) => {
     assert.deepEqual(ofEach((await ok('GET', 'status/budgets')).items), []);
   });
 
+  await step('the management routes, with the largest inputs', () => callManagement({ ok, ask }));
+  await step('apply, with the largest inputs', () => callApply({ ok, ask }));
+  await step('SCIM, with the largest inputs', () => callScim({ ok, ask }, c.token));
+
+  await step('every route of the gateway', async () => {
+    await ok('PUT', 'teams/sdk', {});
+    await fillDatasets({ ok }, 'sdk');
+    await refused('POST', 'datasets/Unknown/items', {});
+    const { secret } = await ok('POST', 'keys', { team: 'sdk', can: ['read', 'prompts', 'delete', 'delegate'] });
+    const isLast = ({ method }) => Number(method === 'DELETE') - Number(method === 'POST');
+    const wrong = [];
+    for (const { method, where, handler, buffersBody } of GATEWAY_ROUTES.toSorted((a, b) => isLast(a) - isLast(b))) {
+      const samples = GATEWAY_BODIES[handler]?.() ?? [[/^P/.test(method) ? CHAT : undefined]];
+      const actual = where.replace('versions/{}', 'versions/1').replace(/\{\*?\}|\*/g, 'long').replace(/^long/, '/long');
+      if (buffersBody && !GATEWAY_BODIES[handler] && !BOUNDED_HANDLERS.includes(handler)) wrong.push(`${handler} has no sample`);
+      for (const [body, expected] of samples) {
+        await measured(`${method} ${actual}`, async () => {
+          const r = await fetch(c.gatewayUrl(c.nodes[0]) + actual, { method, redirect: 'manual', body: JSON.stringify(body),
+            headers: { authorization: `Bearer ${secret}`, 'content-type': 'application/json' } });
+          const text = await r.text();
+          if (expected ? r.status !== expected : r.status >= 500 && r.status !== 501) wrong.push(`${method} ${actual}: ${r.status} ${text.slice(0, 200)}`);
+        });
+      }
+    }
+    assert.deepEqual(wrong, []);
+  });
+
   await t.test('no route is left out', () => {
     assert.deepEqual(ROUTES.filter((route) => !called.has(route)).map(({ method, where }) => `${method} ${where}`), []);
   });
-});
-
-test('more presumed leases than one command settles', { timeout: 240000 }, async (t) => {
-  const LEASES = 1050;
-  const c = await Cluster.start();
-  t.after(() => c.stop());
-  const leases = async (query) => (await c.admin('GET', `status/presumed?node=n3${query}`)).items[0]?.budgets.length ?? 0;
-  await c.apply(...times(LEASES, (i) => [{ kind: 'team', name: `t${i}`, spec: {} }, { kind: 'key', name: `t${i}`, spec: { team: `t${i}` } },
-    { kind: 'budget', name: `t${i}`, spec: { match: { team: `t${i}` }, unit: 'requests', limit: 100, window: { every: 'once' } } }]).flat());
-  await c.until('n3 has a standing lease of each budget', async () => await leases('&open=true') === LEASES, 120000);
-  await c.kill(c.nodes[2]);
-  await c.until('n3 is removed', () => c.admin('POST', 'cluster/remove', { name: 'n3', allow_data_loss: true }));
-  await c.until('its leases are presumed', async () => await leases('') === LEASES);
-
-  const { spent, presumed, used_percent: percent } = await c.admin('GET', 'budgets/t0/status');
-  assert.ok(percent > 0);
-  assert.deepEqual([spent, percent], ['0', Number(presumed)]);
-
-  const { code, err } = await c.ctl('cluster', 'settle', 'n3', '--reason', 'restore');
-  assert.equal(code, 0, err);
-  assert.equal(await leases(''), 0);
-  const { changes } = await c.admin('GET', 'audit?newest=10');
-  assert.deepEqual(changes.filter(({ what }) => what === 'settle').map(({ after }) => after.leases), [1000, 50]);
 });

@@ -40,9 +40,10 @@ bool members_join(struct call *c, const struct adapter_object *team, struct slic
     return true;
 }
 
-/* Returns how many budgets for models the new members in @list need at least. */
-static size_t members_count_budgets(struct call *c, const struct adapter_object *team,
-                                    yyjson_val *list, yyjson_val *fields)
+/* Returns how many resources the new members in @list need at least, if they get budgets for models:
+ * those, the membership and its main budget. */
+static size_t members_count_resources(struct call *c, const struct adapter_object *team,
+                                      yyjson_val *list, yyjson_val *fields)
 {
     yyjson_val *map = litellm_at(fields, "model_max_budget"), *model, *v;
     struct adapter_object member;
@@ -60,7 +61,7 @@ static size_t members_count_budgets(struct call *c, const struct adapter_object 
             (void)strmap_put(&users, member.id, item);
         }
     }
-    n = users.n_live * (models.n_live <= ADAPTER_CAPS_MODELS_MAX ? models.n_live : 0);
+    n = users.n_live * (models.n_live <= ADAPTER_CAPS_MODELS_MAX ? models.n_live + 2 : 0);
     strmap_deinit(&users);
     strmap_deinit(&models);
     return n;
@@ -72,7 +73,7 @@ size_t members_join_all(struct call *c, const struct adapter_object *team, yyjso
     struct adapter_object user;
     size_t n = 0;
 
-    (void)adapter_has_room(c, members_count_budgets(c, team, list, fields));
+    (void)adapter_has_room(c, members_count_resources(c, team, list, fields));
     LITELLM_EACH (item, list) {
         if (!adapter_goes_on(c)) {
             break;
