@@ -12,6 +12,7 @@
 #include "node/gov/level.h"
 #include "node/gov/quota/team_pace.h"
 #include "node/telemetry/query/cluster_query.h"
+#include "raft/state/fsm_annotation.h" /* What make() may read. */
 
 struct txn {
     /* Runs on the raft loop, possibly several times. It reads @f, and sets @op and @writes to

@@ -7,7 +7,6 @@
 #include "base/clock.h"
 #include "node/endpoints/observability/name.h"
 #include "node/telemetry/formats/item.h"
-#include "raft/state/fsm_annotation.h"
 
 #define DATA_SLUG_CHARS 40
 #define DATA_LIST_MAX   10000

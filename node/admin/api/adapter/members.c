@@ -40,7 +40,7 @@ bool members_join(struct call *c, const struct adapter_object *team, struct slic
     return true;
 }
 
-/* Returns how many resources the new members in @list need at least, if they get budgets for models:
+/* Returns how many resources the new members in @list need at least if they get model budgets:
  * those, the membership and its main budget. */
 static size_t members_count_resources(struct call *c, const struct adapter_object *team,
                                       yyjson_val *list, yyjson_val *fields)
