@@ -21,6 +21,8 @@
 #define BLOCK_POOL_BYTES_MAX (4u << 20)
 #define CHUNK_POOL_MAX       1024
 #define CHUNK_SLAB_CHUNKS    100
+#define CHUNK_KEPT_BYTES_MIN 64
+#define CHUNK_WASTE_FACTOR   4
 
 /* A translated turn has hundreds of chunks. If they were scattered over the heap, each step along
  * its queue would miss the cache. */
@@ -311,6 +313,31 @@ void chunkq_add_copy(struct chunkq *q, const void *p, size_t n)
     memcpy(b->data, p, n);
     chunkq_add(q, b, b->data, n);
     block_unref(b);
+}
+
+void chunkq_add_compact(struct chunkq *q, struct block *block, const char *p, size_t n)
+{
+    const struct chunk *last = chunkq_last(q);
+    bool is_kept = n >= block->cap / CHUNK_WASTE_FACTOR && n >= CHUNK_KEPT_BYTES_MIN;
+
+    if (last == NULL) { /* Most queues get no second piece. */
+        is_kept = is_kept || block->cap <= BLOCK_READ_CAP;
+    } else {
+        is_kept = is_kept || (last->block == block && last->p + last->n == p);
+    }
+    if (is_kept) {
+        chunkq_add(q, block, p, n);
+    } else {
+        chunkq_add_copy(q, p, n);
+    }
+}
+
+void chunkq_move_compact(struct chunkq *q, struct chunkq *from)
+{
+    for (const struct chunk *c = from->first; c != NULL; c = c->next) {
+        chunkq_add_compact(q, c->block, c->p, c->n);
+    }
+    chunkq_deinit(from);
 }
 
 void chunkq_move(struct chunkq *q, struct chunkq *from)

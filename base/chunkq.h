@@ -64,6 +64,11 @@ static inline bool chunkq_empty(const struct chunkq *q)
 void chunkq_add(struct chunkq *q, struct block *block, const char *p, size_t n);
 /* Copies @n bytes into a fresh block. For what we write ourselves: heads, splices. */
 void chunkq_add_copy(struct chunkq *q, const void *p, size_t n);
+/* For bytes that stay queued, in pieces whose size a peer chooses. A piece that would keep a much
+ * larger block alive is copied, so the queue's memory stays in proportion to its length. */
+void chunkq_add_compact(struct chunkq *q, struct block *block, const char *p, size_t n);
+/* The same for everything in @from, which becomes empty. */
+void chunkq_move_compact(struct chunkq *q, struct chunkq *from);
 /* Moves everything of @from to the end of @q. */
 void chunkq_move(struct chunkq *q, struct chunkq *from);
 /* Moves the first @n bytes of @from (at most all) to the end of @q. */

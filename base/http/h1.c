@@ -9,7 +9,8 @@
 #include "base/limits.h"
 #include "base/mem.h"
 
-#define LENGTH_MAX (1ll << 53)
+#define LENGTH_MAX       (1ll << 53)
+#define H1_TRAILER_BYTES 16 /* What the arena may add to the name of a trailer. */
 
 struct h1 {
     llhttp_t parser;
@@ -130,6 +131,7 @@ static int h1_on_value_complete(llhttp_t *parser)
     struct slice value = slice_trim(h1_token_take(p));
 
     if (p->trailers) {
+        p->head_n += H1_TRAILER_BYTES;
         return h1_on_trailer(p, value);
     }
     if (p->head.headers.n >= p->limits.headers) {
@@ -259,6 +261,9 @@ static int h1_on_complete(llhttp_t *parser)
     struct h1 *p = parser->data;
 
     p->ended = true;
+    if (p->split.p != NULL) { /* The connection may be idle for long. */
+        buf_deinit(&p->split);
+    }
     p->ops->on_end(p);
     return HPE_PAUSED; /* What follows is the next message's. */
 }
@@ -376,6 +381,11 @@ int h1_eof(struct h1 *p)
     }
     p->error = "the message was cut";
     return Q_EPROTO;
+}
+
+size_t h1_buffered_bytes(const struct h1 *p)
+{
+    return p->split.alloc;
 }
 
 bool h1_idle(const struct h1 *p)

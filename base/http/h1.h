@@ -62,6 +62,8 @@ int64_t h1_parse(struct h1 *p, struct block *block, const char *s, size_t n);
 int h1_eof(struct h1 *p);
 bool h1_idle(const struct h1 *p); /* No byte of a message has been seen since h1_begin(). */
 const char *h1_error(const struct h1 *p);
+/* Returns the memory that the parser has for headers that arrive in pieces. */
+size_t h1_buffered_bytes(const struct h1 *p);
 
 /* Writers. Names must be valid; control characters in values become spaces. Framing headers
  * (content-length, transfer-encoding, connection) are added here and skipped in @h. */

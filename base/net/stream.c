@@ -327,6 +327,18 @@ void stream_close_gently(struct stream *s)
     }
 }
 
+struct stream_usage stream_usage(const struct stream *s)
+{
+    struct stream_usage u = {.queued_bytes = stream_unsent(s)};
+
+    if (s->ctx != NULL) {
+        const bool has_begun = s->tls != NULL && tlsio_is_shaking(s->tls);
+        u.fixed_bytes = has_begun ? TLSIO_HANDSHAKE_BYTES : TLSIO_IDLE_BYTES;
+        u.queued_bytes += has_begun && tlsio_is_inside_message(s->tls) ? TLSIO_MESSAGE_BYTES : 0;
+    }
+    return u;
+}
+
 struct slice stream_alpn(struct stream *s)
 {
     return s->tls != NULL ? tlsio_alpn(s->tls) : SLICE("");

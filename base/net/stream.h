@@ -39,6 +39,8 @@ struct stream_ops {
     /* @status: 0 after stream_close(), else why it failed; stream_errmsg() says more until this
      * returns. The stream frees itself when this returns. */
     void (*on_close)(struct stream *s, int status);
+    /* The TLS handshake has taken more bytes, and waits again. May be NULL. */
+    void (*on_handshake)(struct stream *s);
 };
 
 /* Accepted connections: @fd is taken. @tls NULL for plain; a reference is taken. @owner for
@@ -78,6 +80,12 @@ void stream_write(struct stream *s, struct chunkq *q);
 void stream_write_copy(struct stream *s, const void *p, size_t n);
 /* Bytes given to stream_write() that the kernel has not taken. */
 size_t stream_unsent(const struct stream *s);
+/* An estimate of the stream's memory, including OpenSSL's. */
+struct stream_usage {
+    size_t fixed_bytes;  /* What any TLS connection in this state has. */
+    size_t queued_bytes; /* Unsent bytes, and a handshake message that is incomplete. */
+};
+struct stream_usage stream_usage(const struct stream *s);
 void stream_flush(struct stream *s); /* Now rather than at the end of the turn. */
 /* From now on the stream fails with Q_ETIMEDOUT when the other side's machine has been silent for
  * @silent_ms: nothing that was sent is acknowledged or, when nothing was, the kernel's probes are

@@ -175,6 +175,9 @@ static bool stream_read_handshake(struct stream *s)
     }
     if (rv == Q_EAGAIN) {
         stream_write_collect(s);
+        if (stream_is(s, STREAM_HANDSHAKE) && s->ops->on_handshake != NULL) {
+            s->ops->on_handshake(s);
+        }
         return false;
     }
     if (s->host != NULL) {

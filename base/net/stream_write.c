@@ -278,7 +278,7 @@ void stream_write(struct stream *s, struct chunkq *q)
     if (chunkq_empty(q)) {
         return;
     }
-    chunkq_move(&s->out, q);
+    (s->writing ? chunkq_move_compact : chunkq_move)(&s->out, q);
     s->drain_due = true;
     loop_at_turn_end(s->loop, &s->flush_task);
     if (s->out.n_bytes >= STREAM_GATHER_BYTES && !s->writing) {

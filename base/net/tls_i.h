@@ -31,6 +31,11 @@ struct tickets {
     pthread_mutex_t lock;
     struct ticket_key current, previous;
 };
+/* What OpenSSL allocates for a connection: with room for one record, and during the handshake. */
+#define TLSIO_IDLE_BYTES      (32u << 10)
+#define TLSIO_HANDSHAKE_BYTES (80u << 10)
+/* It zeroes 4/3 of the length that a handshake message announces, which may be 128 KiB. */
+#define TLSIO_MESSAGE_BYTES (172u << 10)
 
 struct tls_ctx {
     atomic_uint refs;
@@ -68,6 +73,7 @@ struct tlsio {
     struct buf *out;   /* Every call below may append to it. */
     char *session_key; /* NULL: not to be resumed. */
     char *peer_name;   /* NULL before it was asked for. */
+    bool is_shaking;
 };
 
 /* @verify_name: what the peer's certificate must carry (client); NULL for a server. @host and
@@ -79,6 +85,9 @@ void tlsio_free(struct tlsio *t);
 void tlsio_offer(struct tlsio *t, const char *alpn);
 /* 0: done; Q_EAGAIN: more ciphertext is needed; Q_ETLS: an alert is in out. */
 int tlsio_handshake(struct tlsio *t, struct errmsg *err);
+bool tlsio_is_shaking(const struct tlsio *t); /* The handshake has begun, and is not complete. */
+/* Whether a server has the beginning of one of the messages that may be large. */
+bool tlsio_is_inside_message(const struct tlsio *t);
 /* 0: *ret_n > 0 bytes; Q_EAGAIN; Q_EOF after close_notify; Q_ETLS. */
 int tlsio_read(struct tlsio *t, char *p, size_t cap, size_t *ret_n, struct errmsg *err);
 /* One record of @n <= 16384 bytes. 0 or Q_ETLS. */

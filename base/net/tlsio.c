@@ -203,11 +203,26 @@ int tlsio_handshake(struct tlsio *t, struct errmsg *err)
 
     ERR_clear_error();
     rv = SSL_do_handshake(t->ssl);
+    t->is_shaking = rv != 1;
     if (rv == 1) {
         return 0;
     }
     rv = tlsio_status(t, rv, "TLS handshake", err);
     return rv == Q_EOF ? Q_ETLS : rv;
+}
+
+bool tlsio_is_shaking(const struct tlsio *t)
+{
+    return t->is_shaking;
+}
+
+/* OpenSSL enters a message's state when it has read the header, and leaves it with the response or
+ * the next header. */
+bool tlsio_is_inside_message(const struct tlsio *t)
+{
+    const OSSL_HANDSHAKE_STATE state = SSL_get_state(t->ssl);
+
+    return state == TLS_ST_SR_CLNT_HELLO || state == TLS_ST_SR_CERT || state == TLS_ST_SR_CERT_VRFY;
 }
 
 int tlsio_read(struct tlsio *t, char *p, size_t cap, size_t *ret_n, struct errmsg *err)

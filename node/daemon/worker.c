@@ -200,6 +200,7 @@ static int worker_start_metrics(struct worker *w, struct errmsg *err)
                                     .addr = w->node->cfg.listen_metrics,
                                     .descriptors = DESCRIPTORS_ADMIN,
                                     .body_bytes_max = 1024,
+                                    .memory_bytes = w->node->cfg.memory_bytes / 4,
                                     .on_request = api_on_metrics_request,
                                     .arg = w->api};
     int rv = serve.addr != NULL ? serve_start(&serve, &w->metrics, err) : 0;
@@ -248,6 +249,7 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
                               .descriptors = DESCRIPTORS_ADMIN,
                               .tls = n->tls,
                               .body_bytes_max = API_FILE_BYTES_MAX,
+                              .memory_bytes = n->cfg.memory_bytes / 4,
                               .trusted_proxies = n->cfg.trusted_proxies,
                               .client_ip_header = n->cfg.client_ip_header,
                               .on_request = api_on_request};
@@ -312,6 +314,7 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
                               .reuseport = n->n_workers > 1,
                               .tls = n->tls,
                               .body_bytes_max = n->cfg.body_bytes_max,
+                              .memory_bytes = n->cfg.memory_bytes / n->n_workers,
                               .trusted_proxies = n->cfg.trusted_proxies,
                               .client_ip_header = n->cfg.client_ip_header,
                               .on_request = req_on_request,

@@ -73,6 +73,7 @@ struct inbound { /* Somebody who sends to us. */
     bool is_gateway;
     bool can_be_via; /* A gateway's link for the log and leases, not for calls. */
     bool told_gone;
+    bool is_open;     /* Its certificate has been accepted. */
     bool is_replaced; /* A newer connection has taken over its descriptor. */
     bool joining;     /* A joiner's: answered on the same link. */
     bool refused;     /* What still comes is not read. */

@@ -3,9 +3,12 @@
 #include <unistd.h>
 
 #include "base/capacity/descriptors.h"
+#include "base/capacity/memory_budget.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "raft/link/peer.h"
+
+#define INBOUND_HANDSHAKES_BYTES_MAX (32u << 20)
 
 void inbound_close(struct inbound *i, const char *why)
 {
@@ -192,7 +195,34 @@ static void inbound_on_read(struct stream *s, struct block *block, const char *b
 
 static void inbound_on_open(struct stream *s)
 {
-    (void)s;
+    ((struct inbound *)stream_owner(s))->is_open = true;
+}
+
+/* Anyone can begin a handshake. The newest ones are kept, as far as their memory fits in a small
+ * part of the budget, so that strangers cannot keep the members out either. */
+static void inbound_limit_handshakes(struct peers *all)
+{
+    const uint64_t share = memory_budget_bytes() / 16;
+    const uint64_t limit =
+        share < INBOUND_HANDSHAKES_BYTES_MAX ? share : INBOUND_HANDSHAKES_BYTES_MAX;
+    uint64_t bytes = 0;
+
+    for (struct list *it = all->inbounds.prev; it != &all->inbounds; it = it->prev) {
+        struct inbound *i = LIST_ENTRY(it, struct inbound, link);
+        if (!i->is_open && !i->refused) {
+            const struct stream_usage u = stream_usage(i->stream);
+            bytes += u.fixed_bytes + u.queued_bytes;
+            if (bytes > limit) {
+                i->refused = true;
+                stream_close(i->stream);
+            }
+        }
+    }
+}
+
+static void inbound_on_handshake(struct stream *s)
+{
+    inbound_limit_handshakes(((struct inbound *)stream_owner(s))->peers);
 }
 
 static void inbound_on_close(struct stream *s, int status)
@@ -233,7 +263,8 @@ static void inbound_on_close(struct stream *s, int status)
 static const struct stream_ops inbound_stream_ops = {.on_open = inbound_on_open,
                                                      .on_read = inbound_on_read,
                                                      .on_eof = peer_on_eof,
-                                                     .on_close = inbound_on_close};
+                                                     .on_close = inbound_on_close,
+                                                     .on_handshake = inbound_on_handshake};
 
 /* The oldest connection that has not identified itself makes room, so that strangers cannot keep
  * the members out. */
@@ -272,6 +303,7 @@ void peers_on_accept(struct listener *l, int fd, void *arg)
     i->stream = stream_accept(all->loop, fd, all->server, &inbound_stream_ops, i);
     stream_watch(i->stream, PEER_SILENT_MS);
     (void)stream_peer_addr(i->stream); /* It is known still when the handshake has failed. */
+    inbound_limit_handshakes(all);
 }
 
 struct inbound *inbound_find(struct peers *all, uint64_t no)

@@ -591,11 +591,15 @@ void api_go_on(struct call *c)
         return;
     }
     if (c->body.full) {
+        const bool is_small = c->body.cap < 1u << 20;
         call_refuse(c, 413, "request_too_large",
-                    "The request body is larger than the limit of %zu MiB.", c->body.cap >> 20);
+                    "The request body is larger than the limit of %zu %s.",
+                    c->body.cap >> (is_small ? 10 : 20), is_small ? "KiB" : "MiB");
         return;
     }
-    if (login_is_path(exchange_request(c->exchange)->path)) {
+    if (exchange_request(c->exchange)->only_authenticates) {
+        call_reply(c, 204);
+    } else if (login_is_path(exchange_request(c->exchange)->path)) {
         login_route(c);
     } else {
         dispatch_call(c);
@@ -713,6 +717,7 @@ void api_on_metrics_request(struct exchange *e, void *arg)
         c->path = SLICE("metrics");
         c->who = SLICE("");
         exchange_accept(e, &api_exchange_ops, c);
+        exchange_set_authenticated(e, c->body.cap); /* Whoever reaches this listener may read. */
     } else if (!api_open_path(arg, e, q->path)) {
         exchange_reply(e, 404, "text/plain", SLICE("The metrics are at /metrics.\n"), NULL);
     }
@@ -750,7 +755,7 @@ static bool api_refuses_address(struct api *a, struct exchange *e)
         return false;
     }
     c = call_new(a, e);
-    c->body.cap = 0;
+    exchange_defer_body(e);
     exchange_accept(e, &api_exchange_ops, c);
     call_refuse(c, 403, "ip_not_allowed", "The address %.*s is not in admin_allowed_ips of %s.%s",
                 SLICE_FMT(text), a->cfg.node_name,
@@ -818,8 +823,15 @@ void api_on_request(struct exchange *e, void *arg)
     } else if (slice_starts(c->path, SLICE(SCIM_PATH))) {
         c->body.cap = SCIM_BODY_BYTES_MAX;
         c->content_type = "application/scim+json";
+    } else if (login_is_path(q->path)) {
+        c->body.cap = EXCHANGE_PUBLIC_BODY_BYTES;
     }
     exchange_accept(e, &api_exchange_ops, c);
+    if (c->is_verifying) {
+        exchange_defer_body(e);
+    } else if (who == AUTH_ADMIN) {
+        exchange_set_authenticated(e, c->body.cap);
+    }
     if (c->is_verifying && who == AUTH_NAMED) {
         auth_verify(c);
     } else if (c->is_verifying && who == AUTH_KEY) {

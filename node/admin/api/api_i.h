@@ -34,6 +34,7 @@ struct api {
     /* plan.c, on the Raft loop: the plans that wait, and the one that the thread runs. */
     struct list plans;
     struct plan *planning;
+    size_t n_token_barriers; /* auth.c, on the Raft loop. */
     size_t n_calls;
     bool closing;
     void (*close_cb)(void *arg);

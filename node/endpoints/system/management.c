@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/limits.h"
 #include "node/pipeline/request/req.h"
 
 uint8_t management_file_token[SHA256_BYTES];
@@ -20,19 +21,34 @@ static struct slice management_token(const struct exchange_request *q)
                : v;
 }
 
-static void management_serve(struct exchange *e, struct req_worker *w)
-{
-    exchange_set_header(e, "authorization",
-                        slice_str(arena_join(exchange_arena(e), SLICE("Bearer "),
-                                             management_token(exchange_request(e)))));
-    w->relay(e, w);
-}
-
 static bool management_is_on(const struct req_worker *w)
 {
     const struct view *view = gov_view(w->gov);
 
     return view != NULL && view_management(view)->serve;
+}
+
+static bool management_knows(const struct req_worker *w, struct slice token)
+{
+    uint8_t hash[SHA256_BYTES];
+
+    crypto_sha256(token, hash);
+    return view_has_token(gov_view(w->gov), hash) ||
+           crypto_equal(hash, management_file_token, sizeof hash);
+}
+
+/* The admin API decides about the token in any case. One that is known here only spares the relay
+ * from asking before it reads the body. */
+static void management_serve(struct exchange *e, struct req_worker *w)
+{
+    const struct slice token = management_token(exchange_request(e));
+
+    exchange_set_header(e, "authorization",
+                        slice_str(arena_join(exchange_arena(e), SLICE("Bearer "), token)));
+    if (token.n > 0 && management_is_on(w) && management_knows(w, token)) {
+        exchange_set_authenticated(e, MANAGEMENT_BODY_BYTES_MAX);
+    }
+    w->relay(e, w);
 }
 
 static bool management_accepts(const struct req_worker *w, const struct exchange_request *q)
@@ -57,15 +73,12 @@ static bool management_accepts(const struct req_worker *w, const struct exchange
 static bool management_accepts_token(const struct req_worker *w, const struct exchange_request *q)
 {
     const struct slice token = management_token(q);
-    uint8_t hash[SHA256_BYTES];
 
     if (token.n == 0 || !management_is_on(w) ||
         (q->query.n == 0 && slice_eq(q->path, SLICE("/key/info")))) {
         return false;
     }
-    crypto_sha256(token, hash);
-    return slice_starts(token, SLICE("qt-")) || view_has_token(gov_view(w->gov), hash) ||
-           crypto_equal(hash, management_file_token, sizeof hash);
+    return slice_starts(token, SLICE("qt-")) || management_knows(w, token);
 }
 
 const struct handler management_handler = {

@@ -282,6 +282,10 @@ int h2_client_recv(struct h2_client *c, struct block *block, const char *p, size
     c->block = block;
     rv = nghttp2_session_mem_recv(c->ng, (const uint8_t *)p, n);
     c->block = NULL;
+    if (rv >= 0 && nghttp2_session_get_outbound_queue_size(c->ng) > H2_QUEUED_FRAMES_MAX) {
+        h2_client_wrong(c, "the server provokes frames and does not read them");
+        rv = NGHTTP2_ERR_FLOODED;
+    }
     if (rv < 0) {
         h2_client_wrong(c, nghttp2_strerror((int)rv));
         errmsg_set(err, "HTTP/2: %s", c->why);

@@ -12,6 +12,8 @@
 #include "node/http/client/proxy.h"
 
 #define WEBSOCKET_CONNECT_MS 5000
+#define WEBSOCKET_PONGS_MAX  4096  /* While the server reads nothing. */
+#define WEBSOCKET_FRAMES_MAX 65536 /* Of one message. wslay allocates for each. */
 #define WEBSOCKET_GUID       "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 
 struct websocket {
@@ -26,6 +28,8 @@ struct websocket {
     struct h1_head head;
     wslay_event_context_ptr frames; /* NULL until the upgrade. */
     struct slice in;
+    size_t n_pongs;  /* Since the server last took all output. */
+    size_t n_frames; /* Of the incomplete message. */
 };
 
 static ssize_t websocket_read(wslay_event_context_ptr frames, uint8_t *to, size_t room, int flags,
@@ -64,9 +68,18 @@ static void websocket_on_message(wslay_event_context_ptr frames,
     struct websocket *w = arg;
 
     (void)frames;
+    w->n_pongs += m->opcode == WSLAY_PING;
+    w->n_frames = wslay_is_ctrl_frame(m->opcode) ? w->n_frames : 0;
     if (w->ops != NULL && m->opcode == WSLAY_TEXT_FRAME && m->msg_length > 0) {
         w->ops->on_message(w->owner, slice_of((const char *)m->msg, m->msg_length));
     }
+}
+
+static void websocket_on_frame(wslay_event_context_ptr frames,
+                               const struct wslay_event_on_frame_recv_start_arg *f, void *arg)
+{
+    (void)frames;
+    ((struct websocket *)arg)->n_frames += !wslay_is_ctrl_frame(f->opcode);
 }
 
 /* --- the handshake --- */
@@ -91,11 +104,12 @@ static void websocket_on_end(struct h1 *parser)
 
 static void websocket_handshake(struct websocket *w, struct block *block)
 {
-    static const struct wslay_event_callbacks callbacks = {.recv_callback = websocket_read,
-                                                           .send_callback = websocket_write,
-                                                           .genmask_callback = websocket_mask,
-                                                           .on_msg_recv_callback =
-                                                               websocket_on_message};
+    static const struct wslay_event_callbacks callbacks = {
+        .recv_callback = websocket_read,
+        .send_callback = websocket_write,
+        .genmask_callback = websocket_mask,
+        .on_frame_recv_start_callback = websocket_on_frame,
+        .on_msg_recv_callback = websocket_on_message};
     int64_t took = h1_parse(w->parser, block, w->in.p, w->in.n);
     bool switches = w->head.status == 101;
 
@@ -171,12 +185,16 @@ static void websocket_on_read(struct stream *s, struct block *block, const char 
          wslay_event_get_close_sent(w->frames))) {
         stream_close_gently(s);
     }
+    if (w->n_pongs > WEBSOCKET_PONGS_MAX || w->n_frames > WEBSOCKET_FRAMES_MAX) {
+        stream_close(s);
+    }
 }
 
 static void websocket_on_drain(struct stream *s)
 {
     struct websocket *w = stream_owner(s);
 
+    w->n_pongs = 0;
     if (w->ops != NULL) {
         w->ops->on_drain(w->owner);
     }
@@ -204,8 +222,11 @@ static void websocket_on_close(struct stream *s, int status)
 struct websocket *websocket_open(struct upstream *u, const struct fetch_request *q,
                                  const struct websocket_ops *ops, void *owner)
 {
-    static const struct stream_ops stream_ops = {
-        websocket_on_open, websocket_on_read, websocket_on_drain, stream_close, websocket_on_close};
+    static const struct stream_ops stream_ops = {.on_open = websocket_on_open,
+                                                 .on_read = websocket_on_read,
+                                                 .on_drain = websocket_on_drain,
+                                                 .on_eof = stream_close,
+                                                 .on_close = websocket_on_close};
     static const struct h1_ops parser_ops = {websocket_on_head, websocket_on_body,
                                              websocket_on_end};
     static const struct h1_limits limits = {FETCH_HEAD_BYTES_MAX, HTTP_URL_BYTES_MAX,

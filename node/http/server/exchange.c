@@ -10,6 +10,9 @@
 #include "node/http/server/cors.h"
 #include "node/http/server/session.h"
 
+#define EXCHANGE_HANDLER_BYTES 4096 /* About what a handler adds to the head. */
+#define EXCHANGE_COMPACT_BYTES 1024 /* Behind this much output, more may have to wait long. */
+
 static void exchange_on_begin(struct loop_task *t);
 
 struct exchange *exchange_new(struct session *s)
@@ -31,6 +34,7 @@ struct exchange *exchange_new(struct session *s)
     chunkq_init(&e->early);
     loop_task_init(&e->begin, exchange_on_begin);
     e->length = -1;
+    e->body_counted_max = EXCHANGE_PUBLIC_BODY_BYTES;
     return e;
 }
 
@@ -79,6 +83,7 @@ void exchange_begin(struct exchange *e)
     struct serve *s = e->session->serve;
 
     e->started_us = loop_now_us(e->session->loop);
+    e->head_bytes = e->arena.used_bytes;
     e->head_only = slice_eq(e->request.method, SLICE("HEAD"));
     if (e->request.client_ip.p == NULL) { /* A subrequest has its parent's. */
         e->request.client_ip = client_ip_find(e);
@@ -113,7 +118,8 @@ static void exchange_tell_body(struct exchange *e, struct block *block, const ch
 
 static void exchange_tell_end(struct exchange *e)
 {
-    if (e->request_ended && !e->end_told && !e->too_large && chunkq_empty(&e->early)) {
+    if (e->request_ended && !e->end_told && !e->too_large && e->body == EXCHANGE_BODY_PASSED &&
+        chunkq_empty(&e->early)) {
         e->end_told = true;
         if (e->ops->on_request_end != NULL) {
             e->ops->on_request_end(e);
@@ -145,6 +151,9 @@ static void exchange_on_begin(struct loop_task *t)
 {
     struct exchange *e = CONTAINER_OF(t, struct exchange, begin);
 
+    if (e->body == EXCHANGE_BODY_DEFERRED) {
+        return;
+    }
     exchange_want_body(e);
     while (!chunkq_empty(&e->early) && !e->closed) {
         struct chunkq one;
@@ -155,13 +164,17 @@ static void exchange_on_begin(struct loop_task *t)
     }
     if (!e->closed) {
         exchange_tell_end(e);
+        session_memory_recount(e->session);
     }
 }
 
 void exchange_feed(struct exchange *e, struct block *block, const char *p, size_t n)
 {
-    if (!e->accepted || !chunkq_empty(&e->early)) {
-        chunkq_add(&e->early, block, p, n);
+    if (e->body == EXCHANGE_BODY_DROPPED) {
+        return;
+    }
+    if (!e->accepted || e->body == EXCHANGE_BODY_DEFERRED || !chunkq_empty(&e->early)) {
+        chunkq_add_compact(&e->early, block, p, n);
         if (e->accepted) {
             loop_at_turn_end(e->session->loop, &e->begin);
         }
@@ -173,7 +186,7 @@ void exchange_feed(struct exchange *e, struct block *block, const char *p, size_
 void exchange_feed_end(struct exchange *e)
 {
     e->request_ended = true;
-    if (e->accepted && chunkq_empty(&e->early)) {
+    if (e->accepted && e->body != EXCHANGE_BODY_DEFERRED && chunkq_empty(&e->early)) {
         exchange_tell_end(e);
     } else if (e->accepted) {
         loop_at_turn_end(e->session->loop, &e->begin);
@@ -187,6 +200,52 @@ void exchange_accept(struct exchange *e, const struct exchange_ops *ops, void *o
     e->ops = ops;
     e->owner = owner;
     loop_at_turn_end(e->session->loop, &e->begin);
+}
+
+void exchange_defer_body(struct exchange *e)
+{
+    e->body = EXCHANGE_BODY_DEFERRED;
+}
+
+void exchange_set_authenticated(struct exchange *e, size_t body_bytes)
+{
+    ASSERT_LOOP_THREAD();
+    e->is_authenticated = e->session->is_known = true;
+    e->body_counted_max = body_bytes;
+    if (e->body == EXCHANGE_BODY_DEFERRED) {
+        e->body = EXCHANGE_BODY_PASSED;
+        loop_at_turn_end(e->session->loop, &e->begin);
+    }
+}
+
+bool exchange_is_authenticated(const struct exchange *e)
+{
+    return e->is_authenticated;
+}
+
+static void exchange_drop_deferred_body(struct exchange *e)
+{
+    if (e->body == EXCHANGE_BODY_DEFERRED) {
+        e->body = EXCHANGE_BODY_DROPPED;
+        chunkq_deinit(&e->early);
+        if (!e->closed) {
+            session_memory_recount(e->session); /* It may read again. */
+        }
+    }
+}
+
+/* Once the handler has the arena, another thread may be using it. */
+void exchange_add_usage(const struct exchange *e, struct session_usage *u)
+{
+    size_t bytes = e->out.n_bytes + e->early.n_bytes;
+
+    if (!e->accepted) {
+        bytes += e->arena.used_bytes;
+    } else if (!e->is_authenticated || !e->request_ended || e->ended) {
+        bytes += e->head_bytes + EXCHANGE_HANDLER_BYTES;
+        bytes += e->body_seen < e->body_counted_max ? e->body_seen : e->body_counted_max;
+    }
+    *(e->is_authenticated ? &u->authenticated_bytes : &u->anonymous_bytes) += bytes;
 }
 
 /* --- the response --- */
@@ -205,6 +264,7 @@ void exchange_respond(struct exchange *e, int status, const struct headers *h, i
     ASSERT_LOOP_THREAD();
     ASSERT(!e->responded);
     e->responded = true;
+    exchange_drop_deferred_body(e);
     e->status_sent = status;
     e->length = length;
     if (!e->kept) {
@@ -221,7 +281,7 @@ bool exchange_send(struct exchange *e, struct chunkq *q)
         chunkq_consume(q, q->n_bytes);
         return true;
     }
-    chunkq_move(&e->out, q);
+    (e->out.n_bytes > EXCHANGE_COMPACT_BYTES ? chunkq_move_compact : chunkq_move)(&e->out, q);
     e->session->ops->send(e);
     e->wants_writable =
         e->session->stream != NULL &&
@@ -270,6 +330,7 @@ void exchange_reply(struct exchange *e, int status, const char *type, struct sli
     if (!e->accepted) {
         exchange_accept(e, &nobody, NULL);
     }
+    exchange_drop_deferred_body(e);
     if (status == 401 && throttle_delays(e, &all, body)) {
         return;
     }
@@ -287,6 +348,7 @@ void exchange_refuse(struct exchange *e, int status, const char *why)
 
     metric_inc(METRIC_http_malformed_total);
     metric_add(METRIC_requests_open, 1); /* exchange_finish() takes it back. */
+    e->head_bytes = e->arena.used_bytes;
     e->started_us = loop_now_us(e->session->loop);
     headers_init(&h, &e->arena);
     serve_refusal_headers(&h);

@@ -57,6 +57,8 @@ struct exchange_request {
     /* The client's IP address, behind any trusted proxies. It is "unknown" if they gave none that
      * is valid, and "" if the node itself is the client. */
     struct slice client_ip;
+    /* A subrequest that asks only whether its credential is accepted, for which 204 stands. */
+    bool only_authenticates;
 };
 
 const struct exchange_request *exchange_request(struct exchange *e);
@@ -73,6 +75,16 @@ uint64_t exchange_started_us(struct exchange *e); /* loop_now_us() when the head
 /* From inside the on_request handler (or later): from here on callbacks run. */
 void exchange_accept(struct exchange *e, const struct exchange_ops *ops, void *owner);
 void *exchange_owner(struct exchange *e);
+
+/* Every handler that checks a credential calls this from on_request. The body then stays with the
+ * client until exchange_set_authenticated(), and is dropped if a response comes first. Any other
+ * handler keeps at most EXCHANGE_PUBLIC_BODY_BYTES of a body. */
+void exchange_defer_body(struct exchange *e);
+#define EXCHANGE_PUBLIC_BODY_BYTES (128u << 10)
+/* The caller is known, so its memory no longer counts against the small limit for strangers. Up to
+ * @body_bytes of its body count as the connection's memory until the body is complete. */
+void exchange_set_authenticated(struct exchange *e, size_t body_bytes);
+bool exchange_is_authenticated(const struct exchange *e);
 
 /* Interim "100 Continue" is sent by serve itself when the body is first wanted.
  * @h: borrowed during the call; framing headers are added by serve (skipped in @h). @length: -1
@@ -116,6 +128,7 @@ struct serve_cfg {
          * h2 / http/1.1. */
         tls;
     uint64_t body_bytes_max;
+    uint64_t memory_bytes; /* Its part of the budget (session_memory.c), or 0 for all there is. */
     struct cors cors;
     struct ip_ranges trusted_proxies; /* Borrowed, as is the name of their header. */
     const char *client_ip_header;

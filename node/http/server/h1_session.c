@@ -5,7 +5,8 @@
  * When it does not: malformed bytes are answered 400 (or 431, 414) and the connection closes; a
  * client that leaves while its answer
  * is being made is noticed, because reading goes on (up to one block of a next request is held). A
- * half-close by the client counts as leaving. */
+ * half-close by the client counts as leaving. Reading pauses while earlier responses are unread,
+ * and while a large body waits for its credential to be checked. */
 #include <stdio.h>
 #include <string.h>
 
@@ -31,6 +32,7 @@ struct h1_session {
     bool parsing;          /* Inside h1_parse(). */
     bool served;           /* An answer has been given on it. */
     bool write_timed;      /* The timer watches for the client to take bytes. */
+    bool awaits_handler;   /* Reading is paused for a deferred body. */
     struct loop_task next; /* Goes on with held bytes or a finished exchange. */
     struct session *session;
 };
@@ -261,6 +263,9 @@ static void h1_session_next(struct loop_task *t)
     if (s->ops != &h1_session_ops) {
         return; /* Another protocol has taken over. */
     }
+    if (!chunkq_empty(&h->held)) {
+        stream_resume(s->stream); /* Parsing pauses it again if need be. */
+    }
     chunkq_init(&held);
     chunkq_move(&held, &h->held);
     while (!chunkq_empty(&held) && !s->closing) {
@@ -269,6 +274,13 @@ static void h1_session_next(struct loop_task *t)
         chunkq_consume(&held, c->n);
     }
     chunkq_deinit(&held);
+    session_memory_recount(s);
+}
+
+static void h1_session_hold(struct session *s, struct block *block, const char *p, size_t n)
+{
+    chunkq_add(&h1_of(s)->held, block, p, n);
+    stream_pause(s->stream); /* One block of a next request is enough to hold. */
 }
 
 /* Parses until the end of a message; the rest is held. */
@@ -278,9 +290,9 @@ static void h1_session_parse(struct session *s, struct block *block, const char 
     const bool was_idle = h1_session_is_idle(h);
     int64_t took;
 
-    if (h->begun && h->exchange->request_ended) {
-        chunkq_add(&h->held, block, p, n);
-        stream_pause(s->stream); /* One block of a next request is enough to hold. */
+    if ((h->begun && h->exchange->request_ended) ||
+        (h->exchange == NULL && stream_unsent(s->stream) > EXCHANGE_SEND_BYTES_MAX)) {
+        h1_session_hold(s, block, p, n);
         return;
     }
     if (h->exchange == NULL) {
@@ -305,11 +317,32 @@ static void h1_session_parse(struct session *s, struct block *block, const char 
     if (h->begun && h->exchange->ended) {
         loop_at_turn_end(s->loop, &h->next);
     }
+    if (h->begun && h->exchange->early.n_bytes > SESSION_DEFERRED_BYTES &&
+        h->exchange->body == EXCHANGE_BODY_DEFERRED && !h->exchange->request_ended) {
+        h->awaits_handler = true;
+        stream_pause(s->stream);
+    }
+}
+
+static void h1_session_count_memory(struct session *s)
+{
+    const struct h1_session *h = h1_of(s);
+    struct session_usage u = {.queued_bytes = h->held.n_bytes + h1_buffered_bytes(h->parser)};
+
+    if (h->exchange != NULL) {
+        exchange_add_usage(h->exchange, &u);
+    }
+    session_memory_report(s, &u);
 }
 
 static void h1_session_on_read(struct session *s, struct block *block, const char *p, size_t n)
 {
-    h1_session_parse(s, block, p, n);
+    if (chunkq_empty(&h1_of(s)->held)) {
+        h1_session_parse(s, block, p, n);
+    } else {
+        h1_session_hold(s, block, p, n);
+    }
+    h1_session_count_memory(s);
 }
 
 /* FIN: the client has left, whether it waits for an answer or not. */
@@ -332,6 +365,8 @@ static void h1_session_on_drain(struct session *s)
         } else {
             exchange_progress(h->exchange, stream_unsent(s->stream));
         }
+    } else if (!chunkq_empty(&h->held)) {
+        loop_at_turn_end(s->loop, &h->next);
     }
 }
 
@@ -384,7 +419,9 @@ static void h1_session_on_timer(struct timer *t)
     if (h->begun && h->exchange->responded && h->exchange->request_ended && !h->write_timed) {
         return; /* The client has taken everything. */
     }
-    if (h->begun && !h->exchange->responded) {
+    if (h->begun && h->exchange->body == EXCHANGE_BODY_DEFERRED) {
+        timer_start(t, HTTP_BODY_STALL_MS); /* It is the client that waits. */
+    } else if (h->begun && !h->exchange->responded) {
         h1_session_refuse(s, 408, "The request body did not arrive in time.");
     } else if (!h->begun && !h1_session_is_idle(h)) {
         h1_session_refuse(s, 408, "The request headers did not arrive in time.");
@@ -395,10 +432,20 @@ static void h1_session_on_timer(struct timer *t)
 
 /* --- responses --- */
 
+static void h1_session_end_wait(struct h1_session *h)
+{
+    if (h->awaits_handler) {
+        h->awaits_handler = false;
+        timer_start(&h->session->timer, HTTP_BODY_STALL_MS);
+        stream_resume(h->session->stream);
+    }
+}
+
 static void h1_session_wants_body(struct exchange *e)
 {
     struct h1_session *h = h1_of(e->session);
 
+    h1_session_end_wait(h);
     if (h->expect_continue) {
         h->expect_continue = false;
         stream_write_copy(e->session->stream, "HTTP/1.1 100 Continue\r\n\r\n", 25);
@@ -443,6 +490,7 @@ static void h1_session_respond(struct exchange *e, int status, const struct head
     h1_write_response(&q, status, in, f, length >= 0 ? (uint64_t)length : 0, connection,
                       slice_str(serve_date(s->serve)));
     stream_write(s->stream, &q);
+    h1_session_end_wait(h);
     if (e->request_ended) {
         timer_stop(&s->timer);
     }
@@ -461,6 +509,9 @@ static void h1_session_send(struct exchange *e)
     }
     stream_write(e->session->stream, &q);
     h1_session_watch_write(e->session);
+    if (stream_unsent(e->session->stream) > SESSION_BACKLOG_BYTES) {
+        h1_session_count_memory(e->session);
+    }
 }
 
 static void h1_session_end(struct exchange *e, const struct headers *trailers)
@@ -490,6 +541,7 @@ const struct session_ops h1_session_ops = {
     .on_gone = h1_session_on_gone,
     .leave = h1_session_leave,
     .drain = h1_session_drain,
+    .count_memory = h1_session_count_memory,
     .wants_body = h1_session_wants_body,
     .respond = h1_session_respond,
     .send = h1_session_send,

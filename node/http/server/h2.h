@@ -19,6 +19,10 @@ struct h2_session {
     int32_t last_id;
     uint64_t opened; /* Which of the last 64 ids were opened; bit 0 is last_id. */
     bool warned, draining, calm;
+    size_t block_bytes;     /* Of the header block that is arriving. */
+    size_t anonymous_bytes; /* What requests without a credential held when last counted, */
+    size_t grown_bytes;     /* and what may have been added since. */
+    bool is_paused;
 };
 
 struct h2_stream {
@@ -30,7 +34,7 @@ struct h2_stream {
     int refuse;        /* The status with which serve itself answers; 0 none. */
     uint64_t moved_ms; /* When a byte of it was last received or sent. */
     size_t head_bytes;
-    size_t unacked; /* Bytes received and not yet given back to the window. */
+    bool is_evicted; /* It is being reset for its memory. */
     struct headers trailers;
     bool has_trailers;
 };
@@ -42,5 +46,11 @@ int h2_guard_on_begin_frame(nghttp2_session *ng, const nghttp2_frame_hd *hd, voi
 int h2_guard_before_frame(nghttp2_session *ng, const nghttp2_frame *f, void *arg);
 void h2_guard_count(struct h2_session *h, bool reset); /* A stream has ended. */
 void h2_guard_on_timer(struct timer *t);
+/* Whether so many frames wait to be sent that the client cannot be reading them. */
+bool h2_guard_is_flooded(struct h2_session *h);
+/* Whether requests without a credential hold so much that no further one may begin. */
+bool h2_guard_is_full(const struct h2_session *h);
+void h2_guard_count_memory(struct session *s);
+void h2_guard_reset_anonymous(struct session *s);
 
 #endif /* NODE_HTTP_SERVER_H2_H_ */

@@ -1,8 +1,13 @@
 /* What a client of HTTP/2 may not do: pass over stream ids and come back to them, send a head that
- * cannot be held, open streams and leave them, cancel most of them. */
+ * cannot be held, open streams and leave them, cancel most of them, provoke frames and not read
+ * them. */
 #include "base/limits.h"
 #include "base/metrics.h"
 #include "node/http/server/h2.h"
+
+#define H2_FIXED_BYTES         (40u << 10) /* nghttp2's buffers, tables and closed streams. */
+#define H2_FRAME_BYTES         192         /* A frame in nghttp2's outbound queue. */
+#define H2_ANONYMOUS_BYTES_MAX (6u << 20)  /* More than the largest heads on all streams. */
 
 /* An id that the client has passed over is closed for ever; nghttp2 takes it for a stream that was
  * there. */
@@ -11,6 +16,11 @@ int h2_guard_on_begin_frame(nghttp2_session *ng, const nghttp2_frame_hd *hd, voi
     struct h2_session *h = arg;
     int32_t back = (h->last_id - hd->stream_id) / 2;
 
+    if (hd->type == NGHTTP2_CONTINUATION) {
+        h->block_bytes += hd->length;
+    } else {
+        h->block_bytes = hd->type == NGHTTP2_HEADERS ? hd->length : 0;
+    }
     if (hd->type != NGHTTP2_HEADERS || hd->stream_id % 2 == 0) {
         return 0;
     }
@@ -88,7 +98,7 @@ static uint64_t h2_guard_stall_ms(const struct h2_stream *st)
         return HTTP_HEAD_MS;
     }
     if (!e->request_ended && !e->responded) {
-        return HTTP_BODY_STALL_MS;
+        return e->body == EXCHANGE_BODY_DEFERRED ? 0 : HTTP_BODY_STALL_MS;
     }
     return e->out.n_bytes > 0 || e->ended || e->aborted ? HTTP_WRITE_STALL_MS : 0;
 }
@@ -118,5 +128,63 @@ void h2_guard_on_timer(struct timer *t)
         (void)nghttp2_submit_rst_stream(h->ng, NGHTTP2_FLAG_NONE, st->id, NGHTTP2_CANCEL);
     }
     timer_start(&s->timer, H2_CHECK_MS);
+    h2_pump_soon(h);
+}
+
+/* --- memory --- */
+
+/* nghttp2 queues a refusal for each stream beyond the limit, without a callback or a bound. */
+bool h2_guard_is_flooded(struct h2_session *h)
+{
+    return nghttp2_session_get_outbound_queue_size(h->ng) > H2_QUEUED_FRAMES_MAX;
+}
+
+bool h2_guard_is_full(const struct h2_session *h)
+{
+    return h->anonymous_bytes > H2_ANONYMOUS_BYTES_MAX;
+}
+
+/* The windows are open before any credential is known, so only TCP can hold a deferred body back.
+ * That delays the other streams too, but for no longer than the check takes. */
+void h2_guard_count_memory(struct session *s)
+{
+    struct h2_session *h = s->proto;
+    /* Huffman coding makes a header up to 8/5 of its size. */
+    struct session_usage u = {.fixed_bytes = H2_FIXED_BYTES,
+                              .queued_bytes =
+                                  h->out.n_bytes + 2 * h->block_bytes +
+                                  H2_FRAME_BYTES * nghttp2_session_get_outbound_queue_size(h->ng)};
+    struct session_usage evicted = {.anonymous_bytes = 0};
+    size_t deferred_bytes = 0;
+
+    LIST_EACH (it, &h->streams) {
+        const struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, link);
+        exchange_add_usage(st->exchange, st->is_evicted ? &evicted : &u);
+        deferred_bytes += st->exchange->request_ended ? 0 : st->exchange->early.n_bytes;
+    }
+    u.queued_bytes += evicted.anonymous_bytes + evicted.authenticated_bytes;
+    h->anonymous_bytes = u.anonymous_bytes + evicted.anonymous_bytes;
+    h->grown_bytes = 0;
+    if (h->is_paused != (deferred_bytes > SESSION_DEFERRED_BYTES)) {
+        h->is_paused = !h->is_paused;
+        (h->is_paused ? stream_pause : stream_resume)(s->stream);
+    }
+    session_memory_report(s, &u);
+}
+
+/* A stream is freed once its reset has left. Until then it counts as the known caller's memory. */
+void h2_guard_reset_anonymous(struct session *s)
+{
+    struct h2_session *h = s->proto;
+
+    LIST_EACH (it, &h->streams) {
+        struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, link);
+        if (!st->exchange->is_authenticated && !st->is_evicted) {
+            st->is_evicted = true;
+            (void)nghttp2_submit_rst_stream(h->ng, NGHTTP2_FLAG_NONE, st->id,
+                                            NGHTTP2_ENHANCE_YOUR_CALM);
+        }
+    }
+    h2_guard_count_memory(s);
     h2_pump_soon(h);
 }

@@ -1,8 +1,7 @@
 /* HTTP/2 towards clients, by nghttp2. Frames of a turn leave in one write; DATA is cut straight out
  * of an exchange's queue.
  *
- * When it goes well: HEADERS -> handler, DATA -> on_body (the window is opened only for what was
- * taken), END_STREAM -> on_request_end; the response's DATA is taken as windows allow. When it does
+ * When it goes well: HEADERS -> handler, DATA -> on_body, END_STREAM -> on_request_end; the response's DATA is taken as windows allow. When it does
  * not: a stream that is reset ends
  * its exchange with Q_ERESET; what clients may not do is in h2_guard.c. */
 #include <nghttp2/nghttp2.h>
@@ -96,6 +95,7 @@ static int h2_on_header(nghttp2_session *ng, const nghttp2_frame *f, const uint8
         return 0; /* Trailers are dropped. */
     }
     st->head_bytes += n_n + v_n + 32;
+    st->h2->grown_bytes += n_n + v_n + 32;
     if (st->head_bytes > HTTP_HEAD_BYTES_MAX ||
         st->exchange->request.headers.n >= HTTP_HEADERS_MAX) {
         st->refuse = 431;
@@ -123,19 +123,28 @@ static void h2_begin(struct h2_stream *st)
         q->authority = headers_get(&q->headers, "host");
     }
     exchange_begin(st->exchange);
+    if (!st->exchange->is_authenticated) { /* A file of the dashboard takes few bytes to ask for. */
+        st->h2->anonymous_bytes += st->exchange->out.n_bytes;
+        st->h2->grown_bytes += st->exchange->out.n_bytes;
+    }
 }
 
 static int h2_on_frame(nghttp2_session *ng, const nghttp2_frame *f, void *arg)
 {
     struct h2_stream *st = nghttp2_session_get_stream_user_data(ng, f->hd.stream_id);
+    struct h2_session *h = arg;
 
-    (void)arg;
+    h->block_bytes = 0;
     if (st == NULL || (f->hd.type != NGHTTP2_HEADERS && f->hd.type != NGHTTP2_DATA)) {
         return 0;
     }
     if (f->hd.type == NGHTTP2_HEADERS && !st->begun) {
         if (st->exchange->request.method.n == 0 || st->exchange->request.path.n == 0) {
             (void)nghttp2_submit_rst_stream(ng, NGHTTP2_FLAG_NONE, st->id, NGHTTP2_PROTOCOL_ERROR);
+            return 0;
+        }
+        if (h2_guard_is_full(h)) {
+            (void)nghttp2_submit_rst_stream(ng, NGHTTP2_FLAG_NONE, st->id, NGHTTP2_REFUSED_STREAM);
             return 0;
         }
         if (st->refuse != 0) {
@@ -161,8 +170,8 @@ static int h2_on_data(nghttp2_session *ng, uint8_t flags, int32_t id, const uint
 
     (void)flags;
     (void)arg;
+    (void)nghttp2_session_consume(ng, id, n);
     if (st == NULL || !st->begun) {
-        (void)nghttp2_session_consume(ng, id, n);
         return 0;
     }
     st->moved_ms = loop_now_ms(st->h2->session->loop);
@@ -170,12 +179,7 @@ static int h2_on_data(nghttp2_session *ng, uint8_t flags, int32_t id, const uint
     memcpy(block->data, p, n);
     exchange_feed(st->exchange, block, block->data, n);
     block_unref(block);
-    if (!st->exchange->accepted) {
-        st->unacked += n;
-    } else {
-        (void)nghttp2_session_consume(ng, id, n + st->unacked);
-        st->unacked = 0;
-    }
+    st->h2->grown_bytes += n;
     return 0;
 }
 
@@ -282,7 +286,7 @@ static void h2_tell_progress(struct h2_session *h)
 {
     LIST_EACH_SAFE (it, &h->streams) {
         struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, link);
-        if (st->begun) {
+        if (st->exchange->wants_writable) {
             exchange_progress(st->exchange, stream_unsent(h->session->stream));
         }
     }
@@ -310,6 +314,7 @@ static void h2_on_pump(struct loop_task *t)
         return;
     }
     h2_tell_progress(h);
+    h2_guard_count_memory(s);
 }
 
 /* --- the session --- */
@@ -328,9 +333,17 @@ static void h2_session_on_read(struct session *s, struct block *block, const cha
         (void)nghttp2_session_send(h->ng); /* The GOAWAY that says why. */
         stream_write(s->stream, &h->out);
         session_close_gently(s);
-        return;
+    } else if (h2_guard_is_flooded(h)) {
+        h2_on_pump(&h->pump); /* A client that reads may have sent all that before our SETTINGS. */
+        if (h2_guard_is_flooded(h)) {
+            metric_inc(METRIC_http_malformed_total);
+            session_close(s);
+        }
     }
     h2_pump_soon(h);
+    if (s->closing || h->grown_bytes > SESSION_DEFERRED_BYTES) { /* Else the pump is soon enough. */
+        h2_guard_count_memory(s);
+    }
 }
 
 static void h2_session_on_eof(struct session *s)
@@ -374,17 +387,6 @@ static void h2_session_drain(struct session *s)
 }
 
 /* --- of an exchange --- */
-
-static void h2_exchange_taken(struct exchange *e)
-{
-    struct h2_stream *st = h2_stream_of(e);
-
-    if (st->unacked > 0) {
-        (void)nghttp2_session_consume(st->h2->ng, st->id, st->unacked);
-        st->unacked = 0;
-        h2_pump_soon(st->h2);
-    }
-}
 
 static void h2_exchange_respond(struct exchange *e, int status, const struct headers *in,
                                 int64_t length)
@@ -461,7 +463,7 @@ static void h2_exchange_wants_body(struct exchange *e)
         (void)nghttp2_submit_headers(st->h2->ng, NGHTTP2_FLAG_NONE, st->id, NULL, &go_on, 1, NULL);
         h2_pump_soon(st->h2);
     }
-    h2_exchange_taken(e);
+    st->moved_ms = loop_now_ms(e->session->loop);
 }
 
 static bool h2_session_is_idle(struct session *s)
@@ -479,6 +481,8 @@ const struct session_ops h2_session_ops = {
     .on_gone = h2_session_on_gone,
     .leave = h2_session_leave,
     .drain = h2_session_drain,
+    .count_memory = h2_guard_count_memory,
+    .reset_anonymous = h2_guard_reset_anonymous,
     .wants_body = h2_exchange_wants_body,
     .respond = h2_exchange_respond,
     .send = h2_exchange_send,

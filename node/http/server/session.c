@@ -31,6 +31,15 @@ static void session_on_open(struct stream *stream)
         session_h1_start(s);
     }
     /* Plain: the first bytes tell. */
+    session_memory_count(s);
+}
+
+static void session_on_handshake(struct stream *stream)
+{
+    struct session *s = stream_owner(stream);
+
+    session_memory_count(s);
+    session_memory_relieve(s->serve);
 }
 
 /* HTTP/2 by prior knowledge begins with its preface; anything else is HTTP/1. */
@@ -71,6 +80,7 @@ static void session_on_read(struct stream *stream, struct block *block, const ch
     } else {
         session_sniff(s, block, p, n);
     }
+    session_memory_relieve(s->serve);
 }
 
 static void session_on_drain(struct stream *stream)
@@ -79,6 +89,7 @@ static void session_on_drain(struct stream *stream)
 
     if (s->ops != NULL && !s->closing) {
         s->ops->on_drain(s);
+        session_memory_recount(s);
     }
 }
 
@@ -107,6 +118,7 @@ static void session_on_close(struct stream *stream, int status)
     if (s->ops != NULL) {
         s->ops->on_gone(s, status != 0 ? status : Q_ERESET);
     }
+    session_memory_leave(s);
     mem_free(s);
     serve_session_gone(serve);
 }
@@ -117,6 +129,7 @@ static const struct stream_ops session_stream_ops = {
     .on_drain = session_on_drain,
     .on_eof = session_on_eof,
     .on_close = session_on_close,
+    .on_handshake = session_on_handshake,
 };
 
 static void session_on_first_timer(struct timer *t)
@@ -138,6 +151,7 @@ struct session *session_accept(struct serve *serve, int fd)
     metric_inc(METRIC_sessions_total);
     metric_add(METRIC_sessions_open, 1);
     s->stream = stream_accept(s->loop, fd, serve->tls, &session_stream_ops, s);
+    session_memory_count(s);
     return s;
 }
 
@@ -194,6 +208,7 @@ static void serve_on_drain_late(struct timer *t)
 static void serve_free(struct serve *s)
 {
     timer_stop(&s->trim_timer);
+    session_memory_deinit(s);
     tls_ctx_unref(s->tls);
     mem_free(s);
 }
@@ -210,10 +225,17 @@ static void serve_on_trim(struct timer *t)
     }
 }
 
+void serve_trim_soon(struct serve *s)
+{
+    if (!timer_is_running(&s->trim_timer)) {
+        timer_start(&s->trim_timer, SERVE_TRIM_MS);
+    }
+}
+
 void serve_session_gone(struct serve *s)
 {
-    if (s->n_most >= s->n_sessions + SERVE_TRIM_CONNS && !timer_is_running(&s->trim_timer)) {
-        timer_start(&s->trim_timer, SERVE_TRIM_MS);
+    if (s->n_most >= s->n_sessions + SERVE_TRIM_CONNS) {
+        serve_trim_soon(s);
     }
     serve_update_listener(s);
     if (s->n_sessions > 0) {
@@ -242,6 +264,7 @@ int serve_start(const struct serve_cfg *cfg, struct serve **ret, struct errmsg *
     timer_init(&s->drain_timer, cfg->loop, serve_on_drain_late);
     timer_init(&s->trim_timer, cfg->loop, serve_on_trim);
     timer_init(&s->overflow_timer, cfg->loop, admission_on_timer);
+    session_memory_init(s);
     rv =
         listener_start(cfg->loop, cfg->addr, cfg->reuseport, serve_on_accept, s, &s->listener, err);
     if (rv != 0) {

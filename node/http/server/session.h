@@ -13,6 +13,29 @@
 
 struct session;
 
+/* The figures that session_memory.c limits. */
+enum session_use {
+    SESSION_USE_ANONYMOUS_DATA,
+    SESSION_USE_ANONYMOUS_FIXED,
+    SESSION_USE_ALL,
+    SESSION_USE_N_,
+};
+
+struct serve_memory {
+    uint64_t bytes[SESSION_USE_N_], limits[SESSION_USE_N_];
+    uint64_t check_at_bytes; /* Above this total, the process is measured again. */
+    uint64_t log_at_ms;
+    struct loop_task task;
+    struct timer timer;
+};
+
+/* What a protocol holds for its client, without the stream. */
+struct session_usage {
+    size_t fixed_bytes;
+    size_t queued_bytes;                         /* It belongs to no request. */
+    size_t anonymous_bytes, authenticated_bytes; /* Of requests. */
+};
+
 struct serve {
     struct serve_cfg cfg;
     struct tls_ctx *tls;
@@ -21,6 +44,7 @@ struct serve {
     size_t n_sessions;
     size_t n_most; /* Since memory was last given back. */
     struct timer trim_timer;
+    struct serve_memory memory;
     unsigned n_overflow; /* Sessions beyond the share of descriptors. */
     struct timer overflow_timer;
     bool paused;  /* At WORKER_SESSIONS_MAX, or with too many overflow sessions. */
@@ -45,9 +69,12 @@ struct session_ops {
     void (*on_gone)(
         struct session *s,
         int status); /* The stream has ended: finish all exchanges, free what is the protocol's. */
-    void (*leave)(struct session *s);   /* The client should go elsewhere soon. */
-    void (*drain)(struct session *s);   /* No new exchanges. */
-    bool (*is_idle)(struct session *s); /* Closing it would end no request. May be NULL. */
+    void (*leave)(struct session *s);        /* The client should go elsewhere soon. */
+    void (*drain)(struct session *s);        /* No new exchanges. */
+    bool (*is_idle)(struct session *s);      /* Closing it would end no request. May be NULL. */
+    void (*count_memory)(struct session *s); /* It calls session_memory_report(). */
+    /* Ends only the requests that have no accepted credential. May be NULL. */
+    void (*reset_anonymous)(struct session *s);
     /* Of an exchange. */
     void (*wants_body)(struct exchange *e); /* The handler has accepted. */
     void (*respond)(struct exchange *e, int status, const struct headers *h, int64_t length);
@@ -76,8 +103,18 @@ struct session {
     enum session_slot slot;
     bool is_throttled; /* Its only request waits for a delayed 401 response. */
     bool peer_is_trusted, closing;
+    bool is_known;               /* One of its requests had an accepted credential. */
+    size_t held[SESSION_USE_N_]; /* Its part of the listener's figures. */
+    size_t data_bytes;           /* What it holds beyond its fixed cost. */
+    uint64_t waiting_since_ms;   /* Since when that has been much, or 0. */
     char sniff[24];
     size_t sniff_n;
+};
+
+enum exchange_body {
+    EXCHANGE_BODY_PASSED,   /* The handler gets it as it arrives. */
+    EXCHANGE_BODY_DEFERRED, /* See exchange_defer_body(). */
+    EXCHANGE_BODY_DROPPED,  /* The response came while it was deferred. */
 };
 
 struct exchange {
@@ -89,6 +126,10 @@ struct exchange {
     uint64_t started_us;
     struct chunkq out; /* Response body that the protocol has not taken. */
     uint64_t body_seen;
+    enum exchange_body body;
+    bool is_authenticated;
+    size_t head_bytes;       /* The size of @arena when the handler got it. */
+    size_t body_counted_max; /* The handler keeps no more of the body, or counts the rest. */
     bool accepted, request_ended, end_told, too_large;
     bool responded, ended, aborted, closed;
     bool wants_writable;
@@ -112,11 +153,17 @@ struct exchange {
 /* While a drain begins: a connection on which nothing was asked yet may bring a request. */
 #define SESSION_FRESH_MS 1000
 
+/* About the most that a connection reads of bodies whose credential is still being checked. */
+#define SESSION_DEFERRED_BYTES (8u << 10)
+/* Less output than this leaves at the end of the turn, so it is not counted when it is queued. */
+#define SESSION_BACKLOG_BYTES (16u << 10)
+
 /* session.c */
 struct session *session_accept(struct serve *s, int fd);
 void session_close(struct session *s);        /* At once. */
 void session_close_gently(struct session *s); /* After what is queued. */
 void serve_session_gone(struct serve *s);
+void serve_trim_soon(struct serve *s);       /* Freed memory goes back to the system. */
 void serve_update_listener(struct serve *s); /* Pauses or resumes it. */
 /* content-type and a request id: what every refusal of serve itself carries. */
 void serve_refusal_headers(struct headers *h);
@@ -134,6 +181,24 @@ void admission_on_timer(struct timer *t);
 /* For a request on an overflow session. Returns true if it has replied with 503. */
 bool admission_refuses(struct exchange *e);
 
+/* session_memory.c */
+void session_memory_init(struct serve *s);
+void session_memory_deinit(struct serve *s);
+/* Measures the session. If a limit is exceeded, relief follows at the end of the turn. */
+void session_memory_count(struct session *s);
+void session_memory_report(struct session *s, const struct session_usage *u);
+void session_memory_leave(struct session *s);
+/* Closes sessions now if a limit is exceeded. No protocol or handler may be on the stack. */
+void session_memory_relieve(struct serve *s);
+
+/* For events that can only free memory. */
+static inline void session_memory_recount(struct session *s)
+{
+    if (s->data_bytes > 0) {
+        session_memory_count(s);
+    }
+}
+
 /* client_ip.c: returns the value for exchange_request.client_ip. */
 struct slice client_ip_find(struct exchange *e);
 
@@ -147,6 +212,8 @@ void exchange_begin(struct exchange *e); /* The head is complete: calls the hand
 void exchange_refuse(struct exchange *e, int status, const char *why);
 void exchange_feed(struct exchange *e, struct block *block, const char *p, size_t n);
 void exchange_feed_end(struct exchange *e);
+/* Adds the memory of @e that waits for its client, or for its credential to be checked. */
+void exchange_add_usage(const struct exchange *e, struct session_usage *u);
 /* The only way an exchange ends; frees it. */
 void exchange_finish(struct exchange *e, int status);
 /* Response bytes have left: perhaps on_writable. */

@@ -200,6 +200,7 @@ struct subrequest *subrequest_replay(struct serve *to, const struct exchange_req
     e->request.authority = arena_slice(&e->arena, q->authority);
     e->request.client_ip = arena_slice(&e->arena, q->client_ip);
     e->request.tls = q->tls;
+    e->request.only_authenticates = q->only_authenticates;
     return subrequest_run(i, body);
 }
 

@@ -46,7 +46,10 @@ size_t ws_gauge_feed(struct ws_gauge *g, const uint8_t *p, size_t n)
             at += !g->too_large;
         }
         if (!g->too_large && gauge_has_head(g) && g->payload_left == 0) {
-            g->message_bytes = gauge_is_data(g) && (g->head[0] & 0x80) != 0 ? 0 : g->message_bytes;
+            g->n_frames += gauge_is_data(g);
+            if (gauge_is_data(g) && (g->head[0] & 0x80) != 0) {
+                g->message_bytes = g->n_frames = 0;
+            }
             g->head_n = 0;
         }
     }

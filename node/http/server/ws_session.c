@@ -19,6 +19,11 @@
 #include "node/http/server/ws_session.h"
 
 #define WS_CODE_TRY_AGAIN_LATER 1013
+/* With this much unread output, reading pauses, since each ping or message would add more. It is
+ * above what handlers queue before they wait, so a client that reads late can still send. */
+#define WS_BACKLOG_BYTES_MAX (2u << 20)
+#define WS_FIXED_BYTES       (8u << 10) /* wslay's two buffers. */
+#define WS_WAITING_BYTES     64         /* What a deferred message takes beside its text. */
 
 struct ws_session {
     struct session *session;
@@ -36,6 +41,8 @@ struct ws_session {
     size_t in_n;
     bool reading;
     bool leaving;
+    bool is_paused;     /* By the handler. */
+    bool is_backlogged; /* See WS_BACKLOG_BYTES_MAX. */
 };
 
 /* One request started by a message. */
@@ -91,6 +98,23 @@ static ssize_t ws_send(wslay_event_context_ptr frames, const uint8_t *p, size_t 
     return (ssize_t)n;
 }
 
+static void ws_count_memory(struct session *s)
+{
+    const struct ws_session *ws = ws_of(s);
+    const uint64_t input = ws->waiting_bytes + ws_gauge_held_bytes(&ws->gauge);
+
+    session_memory_report(
+        s, &(struct session_usage){.fixed_bytes = WS_FIXED_BYTES + ws->arena.used_bytes,
+                                   .queued_bytes = ws->counted_bytes == 0 ? input : 0});
+}
+
+static void ws_update_reading(struct ws_session *ws)
+{
+    if (!ws->session->closing) {
+        (ws->is_paused || ws->is_backlogged ? stream_pause : stream_resume)(ws->session->stream);
+    }
+}
+
 static void ws_flush(struct ws_session *ws)
 {
     if (ws->reading || ws->session->closing) {
@@ -98,6 +122,9 @@ static void ws_flush(struct ws_session *ws)
     }
     if (wslay_event_send(ws->frames) != 0 || wslay_event_get_close_sent(ws->frames)) {
         session_close_gently(ws->session);
+    }
+    if (stream_unsent(ws->session->stream) > SESSION_BACKLOG_BYTES) {
+        ws_count_memory(ws->session);
     }
 }
 
@@ -209,8 +236,8 @@ static void ws_defer(struct ws_session *ws, struct slice text)
 {
     struct ws_waiting *w;
 
-    ws->waiting_bytes += text.n;
-    if (ws->waiting_bytes > ws->session->serve->cfg.body_bytes_max) {
+    ws->waiting_bytes += WS_WAITING_BYTES + text.n;
+    if (ws->waiting_bytes > WS_WAITING_BYTES + ws->session->serve->cfg.body_bytes_max) {
         ws_end(ws, WSLAY_CODE_MESSAGE_TOO_BIG);
         return;
     }
@@ -226,8 +253,8 @@ static void ws_dispatch_waiting(struct ws_session *ws)
     LIST_EACH_SAFE (it, &ws->waiting) {
         struct ws_waiting *w = LIST_ENTRY(it, struct ws_waiting, link);
         if (ws_dispatch(ws, w->text)) {
-            ws->waiting_bytes -= w->text.n;
-            (void)ws_count(ws, ws->waiting_bytes + ws->gauge.message_bytes);
+            ws->waiting_bytes -= WS_WAITING_BYTES + w->text.n;
+            (void)ws_count(ws, ws->waiting_bytes + ws_gauge_held_bytes(&ws->gauge));
             list_remove(&w->link);
             mem_free(w);
         }
@@ -370,11 +397,16 @@ static void ws_on_read(struct session *s, struct block *block, const char *p, si
         session_close(s);
     } else if (ws->gauge.too_large) {
         ws_end(ws, WSLAY_CODE_MESSAGE_TOO_BIG);
-    } else if (!ws_count(ws, ws->waiting_bytes + ws->gauge.message_bytes)) {
+    } else if (!ws_count(ws, ws->waiting_bytes + ws_gauge_held_bytes(&ws->gauge))) {
         ws_end(ws, WS_CODE_TRY_AGAIN_LATER);
     } else {
         ws_flush(ws);
     }
+    if (stream_unsent(s->stream) > WS_BACKLOG_BYTES_MAX) {
+        ws->is_backlogged = true;
+        ws_update_reading(ws);
+    }
+    ws_count_memory(s);
 }
 
 static void ws_on_eof(struct session *s)
@@ -386,6 +418,10 @@ static void ws_on_drain(struct session *s)
 {
     struct ws_session *ws = ws_of(s);
 
+    if (ws->is_backlogged) {
+        ws->is_backlogged = false;
+        ws_update_reading(ws);
+    }
     LIST_EACH_SAFE (it, &ws->turns) {
         exchange_progress(LIST_ENTRY(it, struct ws_turn, link)->exchange, stream_unsent(s->stream));
     }
@@ -440,6 +476,7 @@ static const struct session_ops ws_session_ops = {
     .on_gone = ws_on_gone,
     .leave = ws_leave,
     .drain = ws_leave,
+    .count_memory = ws_count_memory,
     .wants_body = ws_exchange_noop,
     .respond = ws_exchange_respond,
     .send = ws_exchange_send,
@@ -463,9 +500,8 @@ size_t ws_send_text(struct ws_session *ws, struct slice text)
 
 void ws_pause(struct ws_session *ws, bool paused)
 {
-    if (!ws->session->closing) {
-        (paused ? stream_pause : stream_resume)(ws->session->stream);
-    }
+    ws->is_paused = paused;
+    ws_update_reading(ws);
 }
 
 void ws_close(struct ws_session *ws)

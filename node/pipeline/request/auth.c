@@ -480,7 +480,11 @@ static enum step_result req_auth(struct req *r)
     }
     (void)slice_copy_str(r->caller.key->id, r->record->key, sizeof r->record->key);
     (void)slice_copy_str(r->caller.key->spec.team, r->record->team, sizeof r->record->team);
-    return r->caller.key->spec.allowed_ips.n == 0 ? STEP_NEXT : req_auth_address(r);
+    if (r->caller.key->spec.allowed_ips.n > 0 && req_auth_address(r) != STEP_NEXT) {
+        return STEP_REFUSED;
+    }
+    exchange_set_authenticated(r->exchange, BODY_SMALL_BYTES); /* body_memory.c counts the rest. */
+    return STEP_NEXT;
 }
 
 /* During this step the timer only limits the wait for the cluster. */

@@ -229,7 +229,7 @@ static void req_on_body(struct exchange *e, struct block *block, const char *p, 
     if (r->body.discard || r->body.done) {
         return;
     }
-    chunkq_add(&r->body.data, block, p, n);
+    chunkq_add_compact(&r->body.data, block, p, n);
     if (!req_body_reserve(r, r->body.data.n_bytes, &full)) {
         r->body.discard = true;
         req_fail_now(r, &full);
@@ -392,6 +392,7 @@ static struct req *req_new(struct exchange *e, struct req_worker *w, const struc
     timer_init(&r->deadline, w->loop, req_on_deadline);
     list_push_back(&w->open, &r->link);
     w->n_open++;
+    exchange_defer_body(e);
     exchange_accept(e, &req_exchange_ops, r);
     return r;
 }

@@ -81,6 +81,7 @@ static bool serve_entry(struct exchange *e, struct singleflight_worker *w, const
                         arena_u64(exchange_arena(e), cache_source(s->reader)->cost_pusd));
     }
     exchange_accept(e, &serve_ops, s);
+    exchange_set_authenticated(e, 0);
     exchange_respond(e, 200, &h, -1);
     return true;
 }

@@ -87,8 +87,8 @@ static void end_on_close(struct stream *s, int status)
     }
 }
 
-static const struct stream_ops end_ops = {end_on_open, end_on_read, end_on_drain, end_on_eof,
-                                          end_on_close};
+static const struct stream_ops end_ops = {end_on_open, end_on_read,  end_on_drain,
+                                          end_on_eof,  end_on_close, NULL};
 
 static void pair_on_accept(struct listener *l, int fd, void *arg)
 {

@@ -1,11 +1,10 @@
 #include "node/admin/api/adapter/relay.h"
 
+#include "base/limits.h"
 #include "base/mem.h"
 #include "node/admin/api/adapter/adapter.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/worker.h"
-
-#define RELAY_BODY_BYTES_MAX (256u << 10) /* It is read before the caller is authenticated. */
 
 struct relay {
     struct letter letter, leaving;
@@ -52,6 +51,13 @@ static void relay_respond(struct letter *l)
     r->is_away = false;
     if (r->exchange == NULL) {
         relay_free_if_idle(r);
+        return;
+    }
+    if (r->request.only_authenticates && r->status == 204) {
+        r->request.only_authenticates = false;
+        r->status = 0;
+        headers_init(&r->headers, &r->arena);
+        exchange_set_authenticated(r->exchange, MANAGEMENT_BODY_BYTES_MAX);
         return;
     }
     headers_add_str(&r->headers, "cache-control", "no-store");
@@ -228,7 +234,7 @@ void adapter_relay(struct exchange *e, struct req_worker *w, const struct forwar
 
     *r = (struct relay){.host = *host, .is_stopping = is_stopping, .exchange = e, .worker = w};
     arena_init(a, NULL);
-    buf_init(&r->body, RELAY_BODY_BYTES_MAX);
+    buf_init(&r->body, MANAGEMENT_BODY_BYTES_MAX);
     buf_init(&r->response, UPSTREAM_JSON_BYTES_MAX);
     headers_init(&r->headers, a);
     r->request = (struct exchange_request){
@@ -237,7 +243,8 @@ void adapter_relay(struct exchange *e, struct req_worker *w, const struct forwar
         .query = relay_copy_query(a, q->query),
         .authority = SLICE(""),
         .peer_addr = arena_strdup(a, q->client_ip),
-        .client_ip = arena_slice(a, q->client_ip)};
+        .client_ip = arena_slice(a, q->client_ip),
+        .only_authenticates = !exchange_is_authenticated(e)};
     headers_init(&r->request.headers, a);
     for (size_t i = 0; i < q->headers.n; i++) {
         headers_add(&r->request.headers, q->headers.v[i].name, q->headers.v[i].value);
@@ -251,8 +258,13 @@ void adapter_relay(struct exchange *e, struct req_worker *w, const struct forwar
     } else if (!exchange_is_protected(e)) {
         relay_fail(r, 403, "forbidden",
                    "Management needs TLS, loopback, or a proxy that is listed in trusted_proxies.");
+    } else if (r->request.only_authenticates) { /* It travels twice: first without its body. */
+        relay_send(r, r->host.raft_mailbox, relay_on_raft);
     } else {
         r->is_away = false;
+    }
+    if (r->is_away) {
+        exchange_defer_body(e);
     }
     exchange_accept(e, &ops, r);
 }

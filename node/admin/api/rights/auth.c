@@ -1,6 +1,6 @@
 /* Authenticates admin calls by the token in this node's configuration, or by a named token
  * (raft/state/people/fsm_token.c). The worker checks only the format of a named token, and the Raft
- * loop looks it up while the body arrives. An unknown token is looked up again after a barrier,
+ * loop looks it up before the body is read. An unknown token is looked up again after a barrier,
  * since another node may have just created it. If self-service is on, an API key is accepted
  * too. */
 #include <stdio.h>
@@ -27,7 +27,8 @@
 #define AUTH_SECRET_CHARS   32
 #define AUTH_CRC_CHARS      6
 #define AUTH_KEY_BYTES_MAX  1024
-#define AUTH_HANDOVER_TRIES 8 /* The view may follow the state a little later. */
+#define AUTH_BARRIERS_MAX   256 /* Anyone can make up a token, and leave while its call waits. */
+#define AUTH_HANDOVER_TRIES 8   /* The view may follow the state a little later. */
 
 _Static_assert(sizeof AUTH_PREFIX + AUTH_SECRET_CHARS + AUTH_CRC_CHARS == AUTH_TOKEN_BYTES,
                "what the header promises");
@@ -95,6 +96,7 @@ static void auth_on_verified(struct letter *l)
     if (c->exchange == NULL) {
         call_free(c);
     } else {
+        exchange_set_authenticated(c->exchange, c->body.cap);
         api_go_on(c);
     }
 }
@@ -142,13 +144,19 @@ static void auth_run_again(struct call *c)
 
 static void auth_barrier_done(struct barrier *b, int status)
 {
+    struct call *c = CONTAINER_OF(b, struct call, barrier);
+
     (void)status; /* Without a quorum, this node's copy of the state decides. */
-    auth_run_again(CONTAINER_OF(b, struct call, barrier));
+    c->api->n_token_barriers--;
+    auth_run_again(c);
 }
 
 static void auth_run(struct call *c)
 {
-    if (!auth_look_up(c)) {
+    if (c->api->n_token_barriers == AUTH_BARRIERS_MAX) {
+        auth_run_again(c);
+    } else if (!auth_look_up(c)) {
+        c->api->n_token_barriers++;
         c->barrier = (struct barrier){.cb = auth_barrier_done};
         consensus_barrier(c->api->cfg.consensus, &c->barrier);
     }
