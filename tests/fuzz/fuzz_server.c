@@ -195,7 +195,10 @@ static void on_request(struct exchange *e, void *arg)
         n_open++;
         exchange_upgrade(e, &h, &websocket_ops, mem_zalloc(sizeof(size_t)));
     } else if (r->action == 'r') {
+        exchange_defer_body(e);
         reply(r, 403); /* A 401 would wait for the throttle. */
+    } else if (r->action == 'd') {
+        exchange_defer_body(e); /* Its credential is never decided. */
     } else if (r->action == 'e' || r->action == 'a') {
         headers_add_str(&h, "content-type", "text/event-stream");
         exchange_respond(e, 200, &h, -1);
@@ -248,6 +251,7 @@ static struct serve *new_server(uint8_t options)
     timer_init(&server->drain_timer, loop, NULL);
     timer_init(&server->trim_timer, loop, NULL);
     timer_init(&server->overflow_timer, loop, NULL);
+    session_memory_init(server);
     return server;
 }
 

@@ -1,0 +1,122 @@
+// Clients that try to make a node hold memory. Each flood opens a bounded number of connections to loopback, sends a bounded
+// number of bytes, and reads nothing.
+import { randomBytes } from 'node:crypto';
+import fs from 'node:fs';
+import net from 'node:net';
+import tls from 'node:tls';
+import { crc32 } from 'node:zlib';
+
+export const MIB = 2 ** 20;
+export const times = (length, make) => Promise.all(Array.from({ length }, make));
+const join = (parts) => Buffer.concat(parts.map((part) => (Buffer.isBuffer(part) ? part : Buffer.from(part))));
+const repeat = (bytes, n) => Buffer.alloc(bytes.length * n, bytes);
+
+// Returns a figure of the process, such as VmRSS or VmHWM, in MiB.
+export function memoryOf(node, name) {
+  return new RegExp(`${name}:\\s*(\\d+)`).exec(fs.readFileSync(`/proc/${node.process.pid}/status`, 'utf8'))[1] / 1024;
+}
+
+// An admin token with a valid checksum, so that only the Raft loop can tell that it does not exist.
+export function madeUpToken() {
+  const head = `qt-${randomBytes(16).toString('hex')}`, digits = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
+  return head + Array.from({ length: 6 }, (_, i) => digits[Math.floor(crc32(head) / 62 ** (5 - i)) % 62]).join('');
+}
+
+export const head = (method, path, headers = {}) => `${method} ${path} HTTP/1.1\r\nhost: h\r\n${
+  Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`).join('')}\r\n`;
+export const bearer = (token) => ({ authorization: `Bearer ${token}` });
+
+const DATA = 0, HEADERS = 1, SETTINGS = 4, PING = 6, END_STREAM = 1, END_HEADERS = 4;
+
+function frame(type, flags, stream, payload = Buffer.alloc(0)) {
+  const start = Buffer.alloc(9);
+  start.writeUIntBE(payload.length, 0, 3);
+  start.set([type, flags], 3);
+  start.writeUInt32BE(stream, 5);
+  return join([start, payload]);
+}
+
+// RFC 7541, 5.1 and 6.2. A header that enters the table can be repeated with the single byte 0xbe.
+function hpackString(text) {
+  const length = [Math.min(text.length, 127)];
+  for (let rest = text.length - 127, more = rest >= 0; more; more = rest > 127, rest >>= 7) length.push((rest & 127) | (rest > 127 ? 128 : 0));
+  return join([length, text]);
+}
+const literal = (name, value, isIndexed = false) => join([[isIndexed ? 0x40 : 0], hpackString(name), hpackString(value)]);
+const block = (method, path, headers = {}) => join(Object.entries({ ':method': method, ':scheme': 'http', ':path': path, ':authority': 'h', ...headers })
+  .map(([name, value]) => literal(name, value)));
+const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
+const preface = join([PREFACE, frame(SETTINGS, 0, 0)]);
+const shutWindows = join([PREFACE, frame(SETTINGS, 0, 0, Buffer.from([0, 4, 0, 0, 0, 0]))]); // No response body can be sent.
+const streams = (n, make) => join(Array.from({ length: n }, (_, i) => make(2 * i + 1)));
+
+const upgrade = (key) => head('GET', '/v1/responses', { ...bearer(key), connection: 'upgrade', upgrade: 'websocket',
+  'sec-websocket-version': 13, 'sec-websocket-key': randomBytes(16).toString('base64') });
+const wsFrame = (first, text) => join([[first, 0x80 | text.length, 0, 0, 0, 0], text]);
+
+// Resolves to a socket once its bytes have left, the node has closed it, or the node has stopped reading.
+function hold(port, bytes, isTls) {
+  const options = { host: '127.0.0.1', port };
+  const socket = isTls ? tls.connect({ ...options, rejectUnauthorized: false, ALPNProtocols: [bytes.includes(PREFACE) ? 'h2' : 'http/1.1'] }) : net.connect(options);
+  return new Promise((resolve) => {
+    let stalled;
+    const done = () => { clearTimeout(stalled); resolve(socket); };
+    const send = (at) => {
+      clearTimeout(stalled);
+      if (at >= bytes.length || socket.destroyed) return done();
+      stalled = setTimeout(done, 1000); // Only time shows that the node reads no more.
+      return socket.write(bytes.subarray(at, at + MIB / 4), () => send(at + MIB / 4));
+    };
+    socket.pause().on('error', () => {}).on('close', done).once(isTls ? 'secureConnect' : 'connect', () => send(0));
+  });
+}
+
+// Returns the floods by name. Each resolves to its sockets, which the caller destroys. `key` is a valid API key.
+export function floods({ gateway, admin, peer }, key, isTls = false) {
+  const flood = (port, n, make, secure = isTls) => {
+    let bytes;
+    return async () => {
+      const sockets = [];
+      bytes ??= join([make()].flat());
+      while (sockets.length < n) sockets.push(...await times(Math.min(n, 100), () => hold(port, bytes, secure)));
+      return sockets;
+    };
+  };
+  const body = (path, bytes, headers) => () => [head('POST', path, { 'content-length': bytes + 1, ...headers }), Buffer.alloc(bytes, ' ')];
+  const refused = () => [preface, streams(400e3, (id) => frame(HEADERS, END_HEADERS, id, Buffer.from([0x83, 0x86, 0x84, 1, 1, 0x61])))];
+  const heads = () => [shutWindows, streams(128, (id) => frame(HEADERS, END_HEADERS, id,
+    join([block('POST', '/'), id === 1 ? literal('x', 'y'.repeat(4000), true) : [], Buffer.alloc(6, 0xbe)])))];
+  const h2Bodies = (path, headers, frames) => () => [preface, streams(100, (id) => join([frame(HEADERS, END_HEADERS, id, block('POST', path, headers)),
+    repeat(frame(DATA, 0, id, Buffer.alloc(15000, ' ')), frames)]))];
+  // A record with the start of a ClientHello that announces 128 KiB.
+  const hello = () => Buffer.from([22, 3, 1, 0, 6, 1, 2, 0, 0, 3, 3]);
+  return {
+    anonymous: {
+      'HTTP/2 streams beyond the limit': flood(gateway, 1, refused),
+      'HTTP/2 streams beyond the limit, at the admin API': flood(admin, 1, refused),
+      'HTTP/2 pings': flood(gateway, 2, () => [preface, repeat(frame(PING, 0, 0, Buffer.alloc(8)), 500e3)]),
+      'HTTP/2 heads that the header table expands': flood(gateway, 60, heads),
+      'HTTP/2 requests for the dashboard': flood(admin, 10, () => [shutWindows,
+        streams(128, (id) => frame(HEADERS, END_HEADERS | END_STREAM, id, block('GET', '/ui/app.js', { 'accept-encoding': 'gzip' })))]),
+      'HTTP/2 bodies at management': flood(gateway, 10, h2Bodies('/key/generate', bearer(madeUpToken()), 8)),
+      'pipelined requests': flood(gateway, 1, () => repeat(Buffer.from(head('GET', '/healthz')), 300e3)),
+      'pipelined requests for the dashboard': flood(admin, 4, () => head('GET', '/ui/app.js', { 'accept-encoding': 'gzip' }).repeat(500)),
+      'bodies at management': flood(gateway, 300, body('/key/generate', 250e3)),
+      'bodies with a made-up token at the admin API': flood(admin, 300, body('/admin/v1/apply', 250e3, bearer(madeUpToken()))),
+      'bodies with a wrong key at SCIM': flood(admin, 300, body('/admin/v1/scim/v2/Users', 250e3, bearer('wrong'))),
+      'bodies at the login': flood(admin, 600, body('/admin/v1/oidc', 120e3)),
+      'unfinished heads': flood(gateway, isTls ? 300 : 1500, () => `GET / HTTP/1.1\r\nx: ${'y'.repeat(31000)}`),
+      'unfinished handshakes at the peer port': flood(peer, 400, hello, false),
+      ...(isTls && { 'unfinished handshakes': flood(gateway, 400, hello, false) }),
+    },
+    known: {
+      'a body in chunks of one byte': flood(gateway, 1, () => [head('POST', '/v1/chat/completions', { ...bearer(key), 'transfer-encoding': 'chunked' }),
+        `1;${'e'.repeat(4000)}\r\n \r\n`.repeat(15e3)]),
+      'an HTTP/2 body in frames of one byte': flood(gateway, 1, () => [preface,
+        frame(HEADERS, END_HEADERS, 1, block('POST', '/v1/chat/completions', bearer(key))), repeat(frame(DATA, 0, 1, Buffer.from(' ')), 600e3)]),
+      'WebSocket pings': flood(gateway, 1, () => [upgrade(key), repeat(wsFrame(0x89, 'p'.repeat(125)), 500e3)]),
+    },
+    // A known caller's memory is limited only when the process nears its budget. This asks for 450 MiB.
+    smallBodies: flood(gateway, 70, h2Bodies('/v1/chat/completions', bearer(key), 4)),
+  };
+}
