@@ -24,7 +24,8 @@ async function costlyCalls(c, n, key) {
     return status;
   };
   assert.equal(await send(c.token, 'POST', '/team/new', JSON.stringify({ team_id: 'portal' })), 200);
-  const { secret: lead } = await c.admin('POST', 'tokens', { name: 'lead', role: 'team', team: 'portal' });
+  const team = (await c.admin('GET', 'teams', undefined, n)).items.find(({ spec }) => spec.annotations?.['litellm/id'] === 'portal').name;
+  const { secret: lead } = await c.admin('POST', 'tokens', { name: 'lead', role: 'team', team }, n);
   const repeated = `${chat.slice(0, -1)}${list(8000, (i) => `,"user":"u${i}"`).join('')}}`;
   let round = 0;
   return {
@@ -50,7 +51,7 @@ test('a leader under every hostile input at once', { skip, timeout: 1e6 }, async
     const { status, text } = await client.send(keys.other, 'POST', '/v1/chat/completions', chat);
     assert.equal(status, 200, text);
   };
-  await c.apply({ kind: 'budget', name: 'other', spec: { match: { team: 'other' }, limit: '$1000', period: 'month' } });
+  await c.apply({ kind: 'budget', name: 'other', spec: { match: { team: 'other' }, unit: 'requests', limit: 1e8, window: 'month' } });
   await c.admin('PUT', 'settings/management', { serve: true }, n);
   await times(16, async () => { for (let i = 0; i < RECORDS / 16; i++) await ask(); });
   client.close();
