@@ -31,6 +31,7 @@ struct tickets {
     pthread_mutex_t lock;
     struct ticket_key current, previous;
 };
+
 /* What OpenSSL allocates for a connection: with room for one record, and during the handshake. */
 #define TLSIO_IDLE_BYTES      (32u << 10)
 #define TLSIO_HANDSHAKE_BYTES (80u << 10)

@@ -60,10 +60,10 @@ void session_memory_report(struct session *s, const struct session_usage *u)
     } else if (s->waiting_since_ms == 0) {
         s->waiting_since_ms = loop_now_ms(s->loop);
     }
-    session_memory_set(
-        s, (size_t[]){[SESSION_USE_ANONYMOUS_DATA] = u->anonymous_bytes + (s->is_known ? 0 : queued),
-                      [SESSION_USE_ANONYMOUS_FIXED] = s->is_known ? 0 : fixed,
-                      [SESSION_USE_ALL] = fixed + s->data_bytes});
+    session_memory_set(s, (size_t[]){[SESSION_USE_ANONYMOUS_DATA] =
+                                         u->anonymous_bytes + (s->is_known ? 0 : queued),
+                                     [SESSION_USE_ANONYMOUS_FIXED] = s->is_known ? 0 : fixed,
+                                     [SESSION_USE_ALL] = fixed + s->data_bytes});
     if (session_memory_needs_check(m)) {
         loop_at_turn_end(s->loop, &m->task);
     }
@@ -127,18 +127,21 @@ static size_t session_memory_weight(struct session *s, enum session_use use, uin
 }
 
 /* It frees an eighth more than it must, so that a flood pays for one search with many sessions.
- * Each round takes the sessions that hold at least half as much as the largest, oldest first. */
+ * Each round takes the sessions that hold at least half as much as the largest, oldest first.
+ * The memory of sessions that must stay is left out, or small ones would be closed in their place. */
 static void session_memory_reduce(struct serve *serve, enum session_use use, uint64_t grace_ms)
 {
     const struct serve_memory *m = &serve->memory;
-    const uint64_t goal = m->limits[use] - m->limits[use] / 8;
+    uint64_t goal = m->limits[use] - m->limits[use] / 8;
     size_t least = 0;
 
     if (m->bytes[use] <= m->limits[use]) {
         return;
     }
     LIST_EACH (it, &serve->sessions) {
-        size_t weight = session_memory_weight(LIST_ENTRY(it, struct session, link), use, grace_ms);
+        struct session *s = LIST_ENTRY(it, struct session, link);
+        const size_t weight = session_memory_weight(s, use, grace_ms);
+        goal += s->held[use] - weight;
         least = weight / 2 > least ? weight / 2 : least;
     }
     if (use == SESSION_USE_ANONYMOUS_FIXED) {
