@@ -166,8 +166,8 @@ static void session_memory_check_process(struct serve *serve)
     if (m->bytes[SESSION_USE_ALL] <= m->check_at_bytes) {
         return;
     }
-    if (memory_resident_bytes() > budget - budget / 8) {
-        const bool is_urgent = metric_read(METRIC_memory_connections_bytes) > (int64_t)(budget / 2);
+    if (memory_resident_bytes() > budget - budget / 4) {
+        const bool is_urgent = metric_read(METRIC_memory_connections_bytes) > (int64_t)(budget / 3);
         session_memory_reduce(serve, SESSION_USE_ALL, is_urgent ? 0 : SESSION_WAITING_GRACE_MS);
     }
     m->check_at_bytes = m->bytes[SESSION_USE_ALL] + SESSION_MEMORY_CHECK_BYTES;
