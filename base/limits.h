@@ -8,28 +8,30 @@
 #include <stdint.h>
 
 /* --- clients: HTTP --- */
-#define HTTP_BODY_BYTES_MAX       (32u << 20)  /* refuse: 413; configurable downwards and upwards */
-#define HTTP_BODY_BYTES_CAP       (256u << 20) /* the most `limits.body` may be set to */
+#define HTTP_BODY_BYTES_MAX  (32u << 20)  /* refuse: 413; configurable downwards and upwards */
+#define HTTP_BODY_BYTES_CAP  (256u << 20) /* the most `limits.body` may be set to */
+#define BODY_SMALL_BYTES     (64u << 10)  /* up to that a body is not counted */
+#define BODY_TRIM_BYTES      (16u << 20)  /* below the peak: the system gets its memory back ... */
+#define BODY_TRIM_MS         1000         /* ... so much later */
+#define HTTP_HEAD_BYTES_MAX  (32u << 10)  /* refuse: 431; all header names and values */
+#define HTTP_HEADERS_MAX     100          /* refuse: 431 */
+#define HTTP_URL_BYTES_MAX   (8u << 10)   /* refuse: 414 */
+#define HTTP_HEAD_MS         10000        /* a head must arrive within; close */
+#define HTTP_IDLE_MS         75000        /* keep-alive without a request; close */
+#define WS_IDLE_MS           3600000      /* a WebSocket without a request; close */
+#define HTTP_BODY_STALL_MS   30000        /* no body byte for; 408 */
+#define HTTP_WRITE_STALL_MS  300000       /* no byte accepted by the client for; close */
+#define HTTP_PIPELINE_MAX    1     /* h1: the next request is read when the last is answered */
+#define H2_STREAMS_MAX       128   /* SETTINGS_MAX_CONCURRENT_STREAMS */
+#define H2_RESETS_WINDOW     200   /* of the last 200 streams ... */
+#define H2_RESETS_MAX        100   /* ... at most 100 reset: else GOAWAY */
+#define RETRY_AFTER_S_MAX    59    /* SDKs ignore a longer `retry-after` */
+#define JOIN_WAIT_MS         15000 /* a request waits for a node that has just started; 503 */
+#define H2_QUEUED_FRAMES_MAX 2048  /* that wait for a peer which does not read; close */
+#define WORKER_SESSIONS_MAX  8192  /* accept pauses */
+
 #define MANAGEMENT_BODY_BYTES_MAX (256u << 10) /* refuse: 413 */
-#define BODY_SMALL_BYTES          (64u << 10)  /* up to that a body is not counted */
-#define BODY_TRIM_BYTES           (16u << 20) /* below the peak: the system gets its memory back ... */
-#define BODY_TRIM_MS              1000        /* ... so much later */
-#define HTTP_HEAD_BYTES_MAX       (32u << 10) /* refuse: 431; all header names and values */
-#define HTTP_HEADERS_MAX          100         /* refuse: 431 */
-#define HTTP_URL_BYTES_MAX        (8u << 10)  /* refuse: 414 */
-#define HTTP_HEAD_MS              10000       /* a head must arrive within; close */
-#define HTTP_IDLE_MS              75000       /* keep-alive without a request; close */
-#define WS_IDLE_MS                3600000     /* a WebSocket without a request; close */
-#define HTTP_BODY_STALL_MS        30000       /* no body byte for; 408 */
-#define HTTP_WRITE_STALL_MS       300000      /* no byte accepted by the client for; close */
-#define HTTP_PIPELINE_MAX         1     /* h1: the next request is read when the last is answered */
-#define H2_STREAMS_MAX            128   /* SETTINGS_MAX_CONCURRENT_STREAMS */
-#define H2_RESETS_WINDOW          200   /* of the last 200 streams ... */
-#define H2_RESETS_MAX             100   /* ... at most 100 reset: else GOAWAY */
-#define RETRY_AFTER_S_MAX         59    /* SDKs ignore a longer `retry-after` */
-#define JOIN_WAIT_MS              15000 /* a request waits for a node that has just started; 503 */
-#define H2_QUEUED_FRAMES_MAX      2048  /* that wait for a peer which does not read; close */
-#define WORKER_SESSIONS_MAX       8192  /* accept pauses */
+
 #define EXCHANGE_SEND_BYTES_MAX \
     (64u << 10) /* unsent response bytes before the producer is told to wait */
 

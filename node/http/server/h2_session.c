@@ -1,9 +1,9 @@
 /* HTTP/2 towards clients, by nghttp2. Frames of a turn leave in one write; DATA is cut straight out
  * of an exchange's queue.
  *
- * When it goes well: HEADERS -> handler, DATA -> on_body, END_STREAM -> on_request_end; the response's DATA is taken as windows allow. When it does
- * not: a stream that is reset ends
- * its exchange with Q_ERESET; what clients may not do is in h2_guard.c. */
+ * When it goes well: HEADERS -> handler, DATA -> on_body, END_STREAM -> on_request_end; the
+ * response's DATA is taken as windows allow. When it does not: a stream that is reset ends its
+ * exchange with Q_ERESET; what clients may not do is in h2_guard.c. */
 #include <nghttp2/nghttp2.h>
 #include <string.h>
 

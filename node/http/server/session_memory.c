@@ -128,7 +128,7 @@ static size_t session_memory_weight(struct session *s, enum session_use use, uin
 
 /* It frees an eighth more than it must, so that a flood pays for one search with many sessions.
  * Each round takes the sessions that hold at least half as much as the largest, oldest first.
- * The memory of sessions that must stay is left out, or small ones would be closed in their place. */
+ * Sessions that must stay are left out of the sum, or small ones would be closed in their place. */
 static void session_memory_reduce(struct serve *serve, enum session_use use, uint64_t grace_ms)
 {
     const struct serve_memory *m = &serve->memory;
