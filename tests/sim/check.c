@@ -12,6 +12,7 @@
 #include "raft/cluster/consensus_i.h"
 #include "raft/state/ledger.h"
 #include "tests/sim/children/children.h"
+#include "tests/sim/corrections.h"
 #include "tests/sim/money.h"
 #include "tests/sim/node.h"
 #include "tests/sim/probes.h"
@@ -47,6 +48,7 @@ void check_init(void)
 {
     memset(&check, 0, sizeof check);
     money_init();
+    corrections_init();
     rates_init();
     probes_init();
     check.reference = fsm_new();
@@ -186,6 +188,7 @@ static void check_first(const struct fsm *f, uint64_t index, struct slice entry)
         sim_fail("the state after entry %llu differs from the reference",
                  (unsigned long long)index);
     }
+    corrections_applied(check.reference, entry.n > 2 ? (enum cmd_type)entry.p[2] : CMD_TICK);
     money_applied(check.reference, entry.n > 2 && entry.p[2] == CMD_RESOURCES);
     children_applied(check.reference,
                      entry.n <= 2 || (entry.p[2] != CMD_CHILD && entry.p[2] != CMD_TICK));

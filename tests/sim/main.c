@@ -145,13 +145,14 @@ static void main_ended(struct main_job *j, int status)
     if (opt.first_failed == 0 || j->seed < opt.first_failed) {
         opt.first_failed = j->seed;
     }
-    (void)printf(
-        "seed %llu FAILED at %.6f s: %s\n    replay: script/sim --seed %llu --log%s%s%s%s%s%s%s\n",
-        (unsigned long long)j->seed, (double)r.end_us / 1e6, r.failure, (unsigned long long)j->seed,
-        run_all_have_children ? " --children" : "", opt.clocks ? " --clocks" : "",
-        opt.shares ? " --shares" : "", opt.lending ? " --lending" : "",
-        opt.partitions ? " --partitions" : "", opt.plant != NULL ? " --plant " : "",
-        opt.plant != NULL ? opt.plant : "");
+    (void)printf("seed %llu FAILED at %.6f s: %s\n    replay: script/sim --seed %llu "
+                 "--log%s%s%s%s%s%s%s%s\n",
+                 (unsigned long long)j->seed, (double)r.end_us / 1e6, r.failure,
+                 (unsigned long long)j->seed, run_all_have_children ? " --children" : "",
+                 run_has_admin ? " --admin" : "", opt.clocks ? " --clocks" : "",
+                 opt.shares ? " --shares" : "", opt.lending ? " --lending" : "",
+                 opt.partitions ? " --partitions" : "", opt.plant != NULL ? " --plant " : "",
+                 opt.plant != NULL ? opt.plant : "");
     (void)fflush(stdout);
 }
 
@@ -227,24 +228,26 @@ static void main_table(uint64_t ms)
 
 static int main_usage(FILE *out, int code)
 {
-    (void)fprintf(out, "usage: quorate-sim [--seed N | --seeds A..B | --minutes M] [options]\n"
-                       "  --seed N       one seed\n"
-                       "  --seeds A..B   all of them\n"
-                       "  --minutes M    from seed 1 (or A) on, as many as fit\n"
-                       "  --at-least N   with --minutes: this many in any case\n"
-                       "  --each N       fails when a kind of fault was injected fewer times\n"
-                       "  --children     short runs whose load is that of child keys\n"
-                       "  --clocks       runs whose faults are wrong wall clocks\n"
-                       "  --shares       runs in which batch work floods a provider with shares\n"
-                       "  --partitions   runs with long cuts, flapping links and overdrafts\n"
-                       "  --lending      runs that measure how much of a limit can be used\n"
-                       "  --fleet N      instead of faults, measure a run with N gateways\n"
-                       "  --churn N      with --fleet: replace so many gateways meanwhile\n"
-                       "  --jobs J       processes at a time (2)\n"
-                       "  --log          tell what happens, on stderr\n"
-                       "  --traces       print the trace hash of each seed\n"
-                       "  --plant NAME   with this fault planted; ends when it is found\n"
-                       "  --quiet        no table\n");
+    (void)fprintf(out,
+                  "usage: quorate-sim [--seed N | --seeds A..B | --minutes M] [options]\n"
+                  "  --seed N       one seed\n"
+                  "  --seeds A..B   all of them\n"
+                  "  --minutes M    from seed 1 (or A) on, as many as fit\n"
+                  "  --at-least N   with --minutes: this many in any case\n"
+                  "  --each N       fails when a kind of fault was injected fewer times\n"
+                  "  --children     short runs whose load is that of child keys\n"
+                  "  --admin        runs with refunds, charges, resolutions and changed windows\n"
+                  "  --clocks       runs whose faults are wrong wall clocks\n"
+                  "  --shares       runs in which batch work floods a provider with shares\n"
+                  "  --partitions   runs with long cuts, flapping links and overdrafts\n"
+                  "  --lending      runs that measure how much of a limit can be used\n"
+                  "  --fleet N      instead of faults, measure a run with N gateways\n"
+                  "  --churn N      with --fleet: replace so many gateways meanwhile\n"
+                  "  --jobs J       processes at a time (2)\n"
+                  "  --log          tell what happens, on stderr\n"
+                  "  --traces       print the trace hash of each seed\n"
+                  "  --plant NAME   with this fault planted; ends when it is found\n"
+                  "  --quiet        no table\n");
     return code;
 }
 
@@ -304,6 +307,9 @@ static bool main_option(int o)
     case 'k':
         run_all_have_children = true;
         return true;
+    case 'd':
+        run_has_admin = true;
+        return true;
     case 'w':
         opt.clocks = true;
         return true;
@@ -332,25 +338,17 @@ static bool main_option(int o)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
-                                            {"seeds", required_argument, NULL, 'r'},
-                                            {"minutes", required_argument, NULL, 'm'},
-                                            {"jobs", required_argument, NULL, 'j'},
-                                            {"plant", required_argument, NULL, 'p'},
-                                            {"log", no_argument, NULL, 'l'},
-                                            {"at-least", required_argument, NULL, 'a'},
-                                            {"each", required_argument, NULL, 'e'},
-                                            {"traces", no_argument, NULL, 't'},
-                                            {"quiet", no_argument, NULL, 'q'},
-                                            {"fleet", required_argument, NULL, 'f'},
-                                            {"churn", required_argument, NULL, 'c'},
-                                            {"children", no_argument, NULL, 'k'},
-                                            {"clocks", no_argument, NULL, 'w'},
-                                            {"shares", no_argument, NULL, 'g'},
-                                            {"lending", no_argument, NULL, 'n'},
-                                            {"partitions", no_argument, NULL, 'x'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"seed", required_argument, NULL, 's'},     {"seeds", required_argument, NULL, 'r'},
+        {"minutes", required_argument, NULL, 'm'},  {"jobs", required_argument, NULL, 'j'},
+        {"plant", required_argument, NULL, 'p'},    {"log", no_argument, NULL, 'l'},
+        {"at-least", required_argument, NULL, 'a'}, {"each", required_argument, NULL, 'e'},
+        {"traces", no_argument, NULL, 't'},         {"quiet", no_argument, NULL, 'q'},
+        {"fleet", required_argument, NULL, 'f'},    {"churn", required_argument, NULL, 'c'},
+        {"children", no_argument, NULL, 'k'},       {"admin", no_argument, NULL, 'd'},
+        {"clocks", no_argument, NULL, 'w'},         {"shares", no_argument, NULL, 'g'},
+        {"lending", no_argument, NULL, 'n'},        {"partitions", no_argument, NULL, 'x'},
+        {"help", no_argument, NULL, 'h'},           {NULL, 0, NULL, 0}};
     uint64_t started_ms = clock_mono_ms(clock_system());
     int o;
 

@@ -22,6 +22,7 @@ struct money_book {
     i128 drawn;        /* Of those two: the part of overdrafts. */
     i128 carried;      /* From the window before, when the budget got another one. */
     i128 carried_doubt;
+    i128 forgiven;
     i128 cover;  /* As the ledger last said. */
     size_t next; /* Of the same head. */
 };
@@ -124,7 +125,7 @@ static void money_check(const struct fsm *f, struct money_book *b)
             w->posted - w->overrun + w->held + w->presumed + (is_known ? a.released + a.loss : 0);
         money.presumed = money.presumed || (w->presumed != 0 && is_known && !a.prepaid);
     }
-    if (b->billed + b->carried + b->open - b->drawn > b->cover) {
+    if (b->billed + b->carried + b->open - b->drawn > b->cover + b->forgiven) {
         money_amount(b->billed + b->carried + b->open - b->drawn, truth);
         money_amount(b->cover, cover);
         sim_fail("account %llu window %u: the provider may bill %s, the ledger answers for %s",
@@ -179,6 +180,11 @@ void check_billed(const struct check_charge *c, i128 cost)
     if (cost > c->bound) {
         sim_fail("the simulation bills more than the bound");
     }
+}
+
+void money_forgive(uint64_t acct, uint32_t wid, i128 amount)
+{
+    money_book(acct, wid)->forgiven += amount;
 }
 
 i128 money_billed(uint64_t acct, uint32_t wid)
@@ -277,7 +283,7 @@ static i128 money_charged(const struct fsm *f, uint64_t acct, i128 *presumed)
         const struct money_book *b = &money.books[i];
         const struct ledger_window *w =
             b->acct == acct ? money_window(f, acct, b->wid, &cur) : NULL;
-        sum += w != NULL ? w->posted - w->doubt - (b->carried - b->carried_doubt) : 0;
+        sum += w != NULL ? w->posted + b->forgiven - w->doubt - (b->carried - b->carried_doubt) : 0;
         *presumed += w != NULL ? w->presumed : 0;
     }
     return sum;

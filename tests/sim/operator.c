@@ -10,6 +10,7 @@
 #include "raft/cluster/consensus_i.h"
 #include "tests/sim/check.h"
 #include "tests/sim/children/children.h"
+#include "tests/sim/corrections.h"
 #include "tests/sim/each.h"
 #include "tests/sim/node.h"
 #include "tests/sim/partitions.h"
@@ -32,7 +33,7 @@ struct operator_op { /* In a turn of the raft loop of a node. */
     struct barrier barrier;
     struct buf cmd;
     char name[16];
-    bool is_set_up, is_model, is_each;
+    bool is_set_up, is_model, is_each, is_adjustment;
     struct sim_node *member; /* Is asked to leave, or invited back. */
     bool invites;
     uint32_t member_life;
@@ -52,7 +53,7 @@ static struct {
 static void operator_on_written(struct submit *s)
 {
     struct operator_op *op = CONTAINER_OF(s, struct operator_op, submit);
-    uint64_t revision = op->member == NULL ? s->result.revision : 0; /* A settlement has none. */
+    uint64_t revision = op->is_adjustment ? 0 : s->result.revision; /* It counts other things. */
 
     sim_trace((uint64_t)s->result.status);
     if (s->result.status != 0) {
@@ -85,6 +86,7 @@ static void operator_command(struct operator_op *op, struct cmd cmd)
 {
     struct consensus *c = op->node->consensus;
 
+    op->is_adjustment = cmd.type == CMD_ADJUST;
     consensus_origin(c, &cmd.origin, &cmd.origin_inc);
     cmd.reqno = consensus_reqno(c);
     buf_init(&op->cmd, CMD_BYTES_MAX);
@@ -316,6 +318,7 @@ static void operator_on_turn(struct sim_event *e)
 {
     struct operator_op *op = CONTAINER_OF(e, struct operator_op, event);
     struct cmd_resource_op eaches[2];
+    struct correction correction;
 
     if (op->node->fate != NODE_UP || op->node->consensus->engine == NULL) {
         mem_free(op);
@@ -333,7 +336,11 @@ static void operator_on_turn(struct sim_event *e)
     } else if (sim_chance(&sim.rng_load, sim.shape.profile == SIM_PROFILE_members ? 600 : 250) &&
                operator_candidate() != NULL) {
         operator_member(op, operator_candidate());
-    } else if (sim_chance(&sim.rng_load, 80) && !sim.shape.calm && !sim.shape.partitions) {
+    } else if (sim.shape.admin && sim_chance(&sim.rng_load, 200) &&
+               corrections_draw(op->node->consensus->fsm, &correction)) {
+        operator_command(op, correction.cmd);
+    } else if (sim_chance(&sim.rng_load, 80) && !sim.shape.admin && !sim.shape.calm &&
+               !sim.shape.partitions) {
         operator_limit(op);
     } else {
         operator_model(op);

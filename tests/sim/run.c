@@ -31,7 +31,7 @@
 #define RUN_CHILDREN_US       (10 * SIM_S)
 #define RUN_CHILDREN_THINK_US (200 * SIM_MS)
 
-bool run_all_have_children;
+bool run_all_have_children, run_has_admin;
 
 static const char *const run_profiles[] = {
 #define X(name, text) text,
@@ -160,6 +160,10 @@ static void run_shape(void)
     }
     if (run_all_have_children) {
         run_shape_children(s);
+    }
+    if (run_has_admin) { /* Those runs know what the team's budget must show. */
+        s->admin = true;
+        s->children = s->calm = false;
     }
 }
 

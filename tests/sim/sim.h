@@ -134,6 +134,7 @@ struct sim_shape {
     bool prepaid;        /* That budget is prepaid (credit.h). */
     bool children;       /* Child keys (children/children.h). */
     bool children_only;  /* A short run with little other load: --children. */
+    bool admin;          /* The operator corrects a budget: --admin. */
     bool clocks;         /* A run of clocks.c. */
     bool partitions;     /* A run of partitions.c. */
     bool each_first;     /* They are there before the first fault. */
