@@ -8,6 +8,7 @@ import { accountMemoryOf, checkAccounts, MEMORY_BYTES } from '../fixtures/sample
 import { checkAllowances } from '../fixtures/sample-allowances.mjs';
 import { expectAudit } from '../fixtures/sample-audit.mjs';
 import { checkImport } from '../fixtures/sample-import.mjs';
+import { checkRefunds } from '../fixtures/sample-refunds.mjs';
 import { checkBreaks } from '../fixtures/sample-breaks.mjs';
 import { checkDiscounts } from '../fixtures/sample-discounts.mjs';
 import { lookAtDiversions } from '../fixtures/sample-diversion.mjs';
@@ -248,6 +249,13 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
   await checkRetries(c);
   await checkSilence(c);
   await checkRefusal(c);
+});
+
+test('format 12 keeps what refunds have left of doubt and of child keys', { timeout: 120000 }, async (t) => {
+  const { stored, said } = unpack(t, 12), c = await Cluster.start({ nodes: 1, stored });
+  t.after(() => c.stop());
+  await c.caughtUp();
+  await checkRefunds(c, said.refunds);
 });
 
 test('there is a stored folder', () => assert.ok(formats.includes('1')));
