@@ -4,6 +4,7 @@
  *
  * Usually there is one server. A client that listens at /mcp gets the streams of all, merged. */
 #include "base/jsonw.h"
+#include "node/endpoints/mcp/ending.h"
 #include "node/endpoints/mcp/policy.h"
 
 #define LISTEN_SILENCE_MS 86400000
@@ -318,19 +319,21 @@ static enum step_result relay_on_head(struct mcp_leg *leg)
     return STEP_NEXT;
 }
 
+/* A client would resume a call that has timed out, and then wait without end. */
+static bool relay_may_resume(const struct mcp_exchange *x, const struct mcp_remote *m)
+{
+    return m->is_stream && x->req->head_sent &&
+           (mcp_is_get(x) || x->delivery == MCP_DELIVERY_RESUMABLE) &&
+           (m->failure.kind != MCP_FAILURE_TIMEOUT || x->id.n + x->call_id.n == 0);
+}
+
 /* The server has ended its response without a final message, or after it. */
 static enum step_result relay_on_end(struct mcp_leg *leg)
 {
     struct mcp_exchange *x = leg->x;
     struct mcp_remote *m = leg->remote;
-    const bool is_routine =
-        m->status == 405 || (m->status >= 400 && x->purpose == MCP_FOR_DISCOVER);
-    /* A client would resume a call that has timed out, and then wait without end. */
-    const bool may_resume = m->is_stream && x->req->head_sent &&
-                            (mcp_is_get(x) || x->delivery == MCP_DELIVERY_RESUMABLE) &&
-                            (m->failure.kind != MCP_FAILURE_TIMEOUT || x->id.n + x->call_id.n == 0);
 
-    if (mcp_is_complete(x) || may_resume) {
+    if (mcp_is_complete(x) || relay_may_resume(x, m)) {
         return relay_end(x, 200);
     }
     x->charge.is_lost = true;
@@ -342,25 +345,21 @@ static enum step_result relay_on_end(struct mcp_leg *leg)
         x->id = x->call_id;
         mcp_stream_open(x);
     }
-    /* Nobody waits for the response any more, and an HTTP error would end the whole session. */
-    if (x->purpose == MCP_FOR_REPLY && mcp_is_prefixed(x) && m->failure.kind != MCP_FAILURE_ENDED) {
+    switch (ending_of(x, m)) {
+    case ENDING_ACCEPT:
         return relay_end(x, 202);
-    }
-    if (m->failure.kind == MCP_FAILURE_LOGIN && mcp_is_get(x) && x->id.n == 0) {
-        return relay_end(x, 405); /* There is no stream yet. */
-    }
-    if (m->failure.kind == MCP_FAILURE_LOGIN && x->purpose < MCP_FOR_LISTEN) {
+    case ENDING_NO_STREAM:
+        return relay_end(x, 405);
+    case ENDING_STAND_IN:
         return mcp_joined_stand_in(leg, &m->failure);
-    }
-    if (m->failure.kind == MCP_FAILURE_NONE && mcp_is_proxied(x) && m->status >= 400 &&
-        !is_routine) {
+    case ENDING_FAIL:
         return req_fail(x->req, m->status, "upstream_error",
                         "The MCP server %.*s returned status %d.", SLICE_FMT(mcp_leg_name(leg)),
                         m->status);
-    }
-    if (m->failure.kind == MCP_FAILURE_NONE && !x->req->head_sent &&
-        (is_routine ? mcp_is_proxied(x) : x->id.n == 0 && m->status < 300)) {
+    case ENDING_PASS_STATUS:
         return relay_end(x, m->status);
+    case ENDING_REFUSE:
+        break;
     }
     mcp_failure_set(&m->failure, MCP_FAILURE_BAD_RESPONSE,
                     "it returned status %d without a JSON-RPC response", m->status);
