@@ -1,5 +1,11 @@
 /* Decides where an allowance is reserved in place of a bound. A provider can bill more than an
- * allowance, so a budget that has none always reserves the bound. */
+ * allowance, so a budget that has none always reserves the bound.
+ *
+ * The kinds of allowance are ordered, and a wider one includes the narrower ones. An attempt has
+ * two of them: `kind` for the budgets that allow so much, and `others`, which all budgets allow.
+ * The attempt's bound goes by `kind`, and the stricter budgets reserve the `surplus` on top. With
+ * a worst case of 40 USD and a bound of 3 under the team's allowance, the team's budget reserves
+ * 3, and an organization's budget without an allowance 3 + 37. */
 #include "node/admission/admission.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_margin.h"

@@ -1,5 +1,15 @@
 /* Clamping: lowers a request's output limit to what a budget can pay for. The rule is in
- * docs/explanations/reservations.md#clamping. */
+ * docs/explanations/reservations.md#clamping.
+ *
+ * A request's share is what the budget has left, divided among the requests that want it at the
+ * same time. Its stake is the part of that share which it may put at risk: its prompt, and a third
+ * of what the budget has beyond that. The limit is the most output that the stake pays for. Two
+ * floors keep it useful: CLAMP_FLOOR_TOKENS if the request could have them when alone, and
+ * CLAMP_AMPLE_TOKENS if they fit at all.
+ *
+ * With 10 USD left, a prompt of 1 USD and output at 100 USD per million tokens, a lone request
+ * stakes 1 + 9 / 3 = 4 USD, and gets 30,000 tokens. As one of five, its share of 2 USD pays for
+ * 10,000, which the first floor raises to 16,384. */
 #include "base/check.h"
 #include "node/admission/admission.h"
 #include "node/pricing/guess.h"

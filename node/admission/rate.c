@@ -1,4 +1,10 @@
-/* The worst and the likely number of tokens of an attempt, for rate limits. */
+/* The worst and the likely number of tokens of an attempt, for rate limits.
+ *
+ * The worst case is the bound of the prompt, and the output limit for each choice. The likely case
+ * counts the prompt's text at LIKELY_BYTES_PER_TOKEN, adds a flat amount and a little per byte for
+ * media, and takes a usual response as the output. It never exceeds the worst case. So a request
+ * for two choices of up to 100,000 tokens has a worst output of 200,000, and a likely one of twice
+ * LIKELY_OUTPUT_TOKENS. */
 #include "node/admission/admission.h"
 #include "node/pricing/guess.h"
 

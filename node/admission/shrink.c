@@ -1,4 +1,18 @@
-/* The ways to reserve less than the whole bound: metering, and the remedies for a tight budget. */
+/* The ways to reserve less than the whole bound: metering, and the remedies for a tight budget.
+ *
+ * Metering reserves a stream's output in pieces. A request with a limit of 100,000 tokens starts
+ * with a piece of some thousand, and raises its reservation as the output arrives. If a raise is
+ * refused, the stream is cut. The piece includes what the provider generates until it stops.
+ *
+ * Shrinking lowers the bound itself when a hard budget has too little room. It tries the remedies
+ * in the order of their harm, each only if the request still does not fit:
+ *
+ *   1. Pin the service tier, so that the price of a more expensive one need not be reserved.
+ *   2. Reserve the budget's allowance for hosted tools, in place of their worst case.
+ *   3. Lower the output limit, if the budget has `clamp` (clamp.c).
+ *
+ * Say that a bound is 12 USD, of which 6 are for a priority tier that nobody asked for, and 5 USD
+ * are left. Step 1 makes it 6, step 2 has no tools to act on, and step 3 lowers the limit. */
 #include "base/check.h"
 #include "node/admission/admission.h"
 #include "node/pricing/guess.h"
@@ -24,7 +38,10 @@ void admission_meter(struct admission *x, uint64_t usual_tokens)
     admission_set_output(x, x->facts.output);
 }
 
-/* A raise cannot give some budgets more than others. */
+/* Whether all budgets reserve for a single run of the model. A raise adds the same output to every
+ * budget, so it cannot follow hosted tools that run the model again. An allowance replaces those
+ * runs, but only for the budgets that have it. `others` is what the rest go by, so it equals `kind`
+ * when no budget is left out. */
 static bool shrink_is_one_run(const struct admission *x)
 {
     const struct admission_allowance *w = x->allowance;

@@ -1,5 +1,10 @@
 /* A quote is built up in the order: list prices, held prices, the tariff, the allowance and the
- * margin. Every step rounds up. */
+ * margin. Every step rounds up.
+ *
+ * The list price covers the prompt, the most output, and the request's fees. Each run that a hosted
+ * tool may cause adds a whole context and that output again, unless an allowance replaces the runs.
+ * At 1 USD per million tokens, a prompt of 10,000 and an output of 2,000 are 0.012 USD. Five runs
+ * with a context of 198,000 add 1 USD, while an allowance of 0.10 USD adds only that. */
 #include "node/pricing/quote.h"
 
 #include "base/check.h"

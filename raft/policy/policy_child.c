@@ -3,7 +3,10 @@
  * A tree may have hundreds of accounts on several nodes and an amount of a few requests. So nodes
  * get what their waiting requests need, and beyond that a small share of what is left. When an
  * ancestor is short, it is pressed: idle credit below it is recalled, and for a moment only waiters
- * are served, in order of arrival. Setting an amount aside presses an account in the same way. */
+ * are served, in order of arrival. Setting an amount aside presses an account in the same way.
+ *
+ * A child can be granted the least that it or any ancestor has left. So a child with 5 USD left,
+ * under a parent of 10 whose tree has used or leased 8, gets at most 2. */
 #include "raft/policy/policy_i.h"
 #include "raft/state/child/child_tree.h"
 

@@ -131,7 +131,7 @@ bool fsm_budget_rests(const struct fsm *f, struct slice budget);
 struct slice fsm_each_name(struct arena *a, struct slice name, struct slice value);
 /* Returns a name from which fsm_next() passes over the other children of the same parent. */
 struct slice fsm_each_past(struct slice child, char out[NAME_BYTES_MAX + 1]);
-/* The requests for more budget, to be read with budget_request/budget_request.h. */
+/* The requests for more budget, to be read with approvals/budget_request.h. */
 const struct table *fsm_budget_requests(const struct fsm *f);
 /* Nothing is out of the account of such a one, or it has gone: that number is never used again. */
 bool fsm_account_rests(const struct fsm *f, uint64_t acct);

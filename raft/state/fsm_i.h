@@ -45,7 +45,7 @@ enum fsm_table {
     FSM_T_BACKUP,     /* see fsm_backup.c */
     FSM_T_MASTER_KEY, /* "active" -> number u32, check; empty before the first rotation */
     FSM_T_CONDITION,  /* see fsm_condition.c */
-    FSM_T_BUDGET_REQUEST, /* see budget_request/budget_request.c */
+    FSM_T_BUDGET_REQUEST, /* see approvals/budget_request.c */
     FSM_T_MCP_LOGIN,      /* see mcp/mcp_logins.c */
     FSM_T_CHILD,          /* see child/child.h */
     FSM_T_LOGIN,          /* see login/logins.c */
@@ -65,7 +65,7 @@ enum fsm_table {
     FSM_X_OPEN,           /* budget name -> (any key's request may come under it) */
     FSM_X_USAGE,          /* table u8, hour, org, team -> how many rows */
     FSM_X_QUOTA,          /* see fsm_quota.c */
-    FSM_X_MEMBER,         /* see roster/roster.c */
+    FSM_X_MEMBER,         /* see roster.c */
     FSM_X_CHILD,          /* see child/child_tree.c */
     FSM_X_HELD,           /* permit key -> the sum of its shares */
     FSM_X_HOLDER,         /* see permit_record.c */

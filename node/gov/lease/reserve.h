@@ -24,7 +24,7 @@ struct permit_desk *gov_permits(struct gov_worker *w); /* For rate limits (permi
 /* A provider's answer says that it takes @limit of that model: made known to all nodes. */
 void gov_limit_told(struct gov_worker *w, const struct view *v, const struct view_provider *p,
                     struct slice model, enum meter meter, int64_t limit);
-void gov_health_news(struct gov_worker *w); /* health_is_news(): the manager looks now. */
+void gov_health_news(struct gov_worker *w); /* The health manager looks for news now. */
 /* Registers with @g by mail; on_ready (may be NULL) when the first view has come. @no: 0, 1, ... */
 struct gov_worker *gov_worker_new(struct gov *g, struct loop *l, unsigned no,
                                   void (*on_ready)(struct gov_worker *w, void *arg), void *arg);

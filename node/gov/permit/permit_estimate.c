@@ -1,3 +1,6 @@
+/* permit_estimate.h has the model. Say that a request takes 1,000 tokens of a share of 5,000 a
+ * minute, and uses 8,000. Its debt of 7,000 leaves nothing free. Of that, 4,000 enter this window,
+ * and 3,000 the next one, which therefore has 2,000 for other requests. */
 #include "node/gov/permit/permit_estimate.h"
 
 #include "base/crypto.h"

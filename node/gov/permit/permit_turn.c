@@ -1,3 +1,6 @@
+/* permit_turn.h has the model. Say that two teams wait with equal tags, one with requests of 1,000
+ * tokens and one with requests of 100. A turn of the first moves its tag as far as ten turns of the
+ * second, so the second gets those ten before the first is next again. */
 #include "node/gov/permit/permit_turn.h"
 
 #include "base/check.h"

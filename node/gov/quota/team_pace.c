@@ -7,7 +7,11 @@
 #include "node/gov/quota/quota_meter.h"
 #include "raft/state/quotas/fsm_quota.h"
 
-/* Preparing a change is measured. Committing and applying it takes about twice as long again. */
+/* A leaky bucket of the Raft thread's time. Each change moves the team's due time ahead by
+ * PACE_TIMES its cost, and the next one waits until that is at most PACE_BURST_US away. So a team
+ * whose changes take 10 ms each makes five or six at once, and then ten a second.
+ *
+ * Preparing a change is measured. Committing and applying it takes about twice as long again. */
 #define PACE_TIMES       10
 #define PACE_BURST_US    500000 /* The credit of a team that has been idle. */
 #define PACE_DEBT_US_MAX 5000000

@@ -8,7 +8,12 @@
 #define FORECAST_RECENT_TAU_MS 20000 /* A new rate is seen to 95 % after a minute. */
 #define FORECAST_BUSY_MS_MIN   9000  /* One burst has no rate. */
 #define FORECAST_TREND_PART    8     /* The trend needs this part of its time constant. */
+/* More than any budget can spend within the horizon. A product with a duration still fits i128. */
+#define FORECAST_LEFT_MAX ((i128)1 << 80)
 
+/* A pace is a fading sum of money divided by a fading sum of time. A step of dt multiplies both by
+ * tau / (tau + dt), which stands in for exp(-dt / tau) in integers. With a tau of 60 s, a sum of 90
+ * is 60 after 30 s. Fading the time too makes the rate right long before a whole tau has passed. */
 static int64_t forecast_fade(i128 value, int64_t tau_ms, int64_t dt_ms)
 {
     return i128_to_i64_sat(value * tau_ms / (tau_ms + dt_ms));
@@ -98,6 +103,14 @@ i128 forecast_active_day(const struct forecast_days *d)
     return n > 0 ? sum / n : 0;
 }
 
+/* Each remaining day is expected to cost what its weekday has cost on average. spent[i] is the day
+ * i days ago, and the last n of them count: whole weeks, or all days during the first week, when
+ * every day gets their mean. The day i days ago has the weekday of the day (14 - i) % 7 days ahead.
+ * The loop adds up these rates from now until the window ends, which gives the total, and notes
+ * when they pass what is left.
+ *
+ * Say that the last two Tuesdays cost 10 and 14, and the Wednesdays 20 each. At noon on a Tuesday
+ * with 16 left, the rest of the day needs 6. The other 10 last for half of Wednesday. */
 struct forecast forecast_from_days(const struct forecast_input *in, struct forecast_days d)
 {
     const int64_t end_ms = in->now_ms + (int64_t)forecast_rest_ms(in);
@@ -124,7 +137,7 @@ struct forecast forecast_from_days(const struct forecast_input *in, struct forec
     }
     f.period_ms = n * FORECAST_DAY_MS;
     f.trend_ph = (sum + 12ll * n) / (24ll * n);
-    left = i128_min(in->left, (i128)1 << 80) * f.period_ms;
+    left = i128_min(in->left, FORECAST_LEFT_MAX) * f.period_ms;
     if (forecast_is_sustainable(in, sum * in->scale / (24ll * n))) {
         return f;
     }
@@ -147,10 +160,12 @@ struct forecast forecast_from_days(const struct forecast_input *in, struct forec
     return f;
 }
 
+/* A rise is assumed to go on for half of the trend's time constant. If it uses up what is left by
+ * then, it brings the end forward: 30 left at 60 an hour run out in half an hour. */
 void forecast_add_rise(struct forecast *f, const struct forecast_input *in, i128 per_hour)
 {
-    const i128 at_ms =
-        in->now_ms + i128_min(in->left, (i128)1 << 80) * FORECAST_HOUR_MS / i128_max(per_hour, 1);
+    const i128 at_ms = in->now_ms + i128_min(in->left, FORECAST_LEFT_MAX) * FORECAST_HOUR_MS /
+                                        i128_max(per_hour, 1);
 
     f->rise_ph = per_hour;
     f->rise_until_ms = in->now_ms + (int64_t)i128_min(forecast_rest_ms(in), in->trend_ms / 2);
@@ -161,11 +176,14 @@ void forecast_add_rise(struct forecast *f, const struct forecast_input *in, i128
     }
 }
 
+/* The rest of the window is spent at the trend. If the recent rate exceeds 1.5 times the trend, it
+ * applies first, for up to a day. With a trend of 1 an hour, a recent rate of 4 and 30 hours to go,
+ * the total grows by 24 * 4 + 6 * 1, and 50 that are left run out after 12.5 hours. */
 struct forecast forecast_make(const struct forecast_input *in)
 {
     const int64_t idle_ms = in->now_ms > in->paid_ms ? in->now_ms - in->paid_ms : 0;
     const i128 rest_ms = forecast_rest_ms(in);
-    const i128 left = i128_min(i128_max(0, in->left), (i128)1 << 80) * in->scale;
+    const i128 left = i128_min(i128_max(0, in->left), FORECAST_LEFT_MAX) * in->scale;
     struct forecast_pace now = in->pace;
     struct forecast f = {.rise_ph = -1, .total = -1};
     i128 trend, rise = -1, rise_ms = 0, in_rise = 0, after_rise;

@@ -99,7 +99,9 @@ static void rise_add(struct ledger_account *a, int64_t dt_ms, i128 amount)
     }
 }
 
-/* Whether the rise has lasted, and has used both a usual day's spending and a real share. */
+/* Whether the rise has lasted, and has used both a usual day's spending and a real share. That
+ * share is half of a daily budget, a quarter of a weekly one, and a tenth of a monthly one. So
+ * under 1,000 USD a month and 30 on a usual day, a rise matters once it has cost 100. */
 static bool rise_matters(const struct ledger_account *a, const struct forecast_input *in)
 {
     /* The limit of a prepaid account is all the credit that it has ever had. */
