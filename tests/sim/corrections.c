@@ -1,6 +1,6 @@
 /* Money is given back once. So within a window, no node's report makes confirmed spending
  * unconfirmed, and no correction gives confirmed spending back while any is unconfirmed. A changed
- * window keeps all of it or nothing. money.c goes on comparing the rest with the provider's bill. */
+ * window keeps all of it or nothing. money.c compares the rest with the provider's bill. */
 #include "tests/sim/corrections.h"
 
 #include <stdio.h>
