@@ -110,7 +110,9 @@ static void session_memory_evict(struct session *s, enum session_use use)
     if (s->ops != NULL) {
         s->ops->on_gone(s, Q_ERESET);
         s->ops = NULL;
+        s->proto = NULL;
     }
+    timer_stop(&s->timer); /* It is the protocol's, and may be due in this turn. */
     session_memory_leave(s);
 }
 
