@@ -30,7 +30,8 @@ def variables(code: str, kind: str) -> list[str]:
 
 
 def pattern(code: str) -> re.Pattern[str]:
-    writes = [rf"(?<!const )struct ledger_window\b[^;{{)]*(?:=\s*|\))\{{[^;]*?\.(?:{SUMS['window']}) =", r"\bledger_bucket_put\(f,"]
+    writes = [rf"(?<!const )struct ledger_window\b[^;{{)]*(?:=\s*|\))\{{[^;]*?\.(?:{SUMS['window']}) =",
+              r"\bledger_bucket_put\(f,"]
     for kind, sums in SUMS.items():
         owners = [rf"(?:(?<=\.)|(?<=->)){m}" for m in MEMBERS[kind]] + [rf"(?<![\w.>]){v}" for v in variables(code, kind)]
         field = rf"(?:{'|'.join(owners)})(?:\[[^]]*\])?(?:->|\.)(?:{sums})\b"
@@ -41,7 +42,7 @@ def pattern(code: str) -> re.Pattern[str]:
 def check(source: Source) -> Iterator[Problem]:
     if source.path == HOME and len(source.lines) > HOME_LINES_MAX:
         yield Problem(HOME, len(source.lines), "sums", f"at most {HOME_LINES_MAX} lines: move what only reads to another file")
-    if source.path == HOME or "ledger" not in source.code and not source.path.startswith("raft/state/"):
+    if source.path == HOME or ("ledger" not in source.code and not source.path.startswith("raft/state/")):
         return
     for function in source.functions:
         if source.path == RECORDS and re.search(r"_(read|bind)(_|$)", function.name):
