@@ -45,6 +45,8 @@ if(Q_CLIENT_ONLY)
 elseif(Q_MODE STREQUAL "dev")
     set(Q_OPTIMIZE -O1 CACHE STRING "optimisation of the build")
     set(Q_FLAGS ${Q_OPTIMIZE} ${Q_DEBUG_INFO} -fno-semantic-interposition)
+    # A test's own code runs too briefly to repay its optimization.
+    list(APPEND Q_FLAGS $<$<BOOL:$<TARGET_PROPERTY:Q_IS_TEST>>:-O0>)
     if(NOT Q_OPTIMIZE STREQUAL "-O2") # Below that, GCC knows too little about ranges to judge bounds.
         list(APPEND Q_FLAGS -Wno-array-bounds -Wno-stringop-overread -Wno-format-truncation)
     endif()

@@ -38,7 +38,7 @@ function(q_test_program program)
     add_executable(${program} ${ARGN})
     add_dependencies(test-programs ${program})
     target_link_libraries(${program} PRIVATE q_options)
-    set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+    set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests Q_IS_TEST ON)
 endfunction()
 
 # Adds the test @name to a shared program. The function @entry of the first source gets a name of its own.
