@@ -148,7 +148,8 @@ static void fill_on_complete(void *state)
     int64_t now_ms = loop_cluster_ms(a->worker->loop);
 
     if (fill != NULL && chat_answer_error(a->relay.parser).n == 0) {
-        const bool may_store = f->judged ? f->may_store : fill_may_store(f);
+        const bool may_store = !verdict_is_failure(&a->upstream.verdict) &&
+                               (f->judged ? f->may_store : fill_may_store(f));
         int64_t until_ms = may_store ? now_ms + (int64_t)f->ttl_ms : 0;
         struct chunkq q;
         f->entry = NULL;

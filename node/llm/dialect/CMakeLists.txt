@@ -11,6 +11,7 @@ q_library(node_dialect
     dialog.c
     dialog_write.c
     duration.c
+    empty.c
     error.c
     error_class.c
     error_feature.c

@@ -1,6 +1,7 @@
 #include "node/llm/dialect/error_policy.h"
 
 #include <ctype.h>
+#include <string.h>
 
 #include "base/text/split.h"
 
@@ -29,6 +30,16 @@
 /* These do not count in an HTML page, where any footer can have them. */
 #define POLICY_WEAK_HINTS "confidential|secret|personal|complian|abus|copyright|detected|security"
 #define POLICY_HINT_BYTES 1024
+#define POLICY_CONTENT_WORDS                                                               \
+    "content policy|content policies|content_policy|content-policy|inappropriate|harmful|" \
+    "offensive|nsfw|sexual|objectionable|unsafe|prohibited content|illegal content|"       \
+    "explicit content|sensitive content|sensitive data|sensitive information|censorship|敏感|违规"
+/* What follows one of these in quotes is its name. A guardrail's or a policy's name still counts. */
+#define POLICY_NAMED_THINGS                                                                    \
+    "model|models|model_name|model_id|model_group|deployment|deployment_name|engine|endpoint|" \
+    "project|organization|workspace|region|resource|pool|cluster|backend|replica|instance|alias"
+#define POLICY_NAME_BYTES 128
+#define POLICY_NOUN_BYTES 24
 
 bool error_has_phrase(struct slice text, const char *phrases)
 {
@@ -126,19 +137,138 @@ static bool policy_has_acronym(struct slice text)
     return false;
 }
 
+static struct slice policy_lower(struct slice text, char *space, size_t cap)
+{
+    size_t n = 0;
+
+    for (; n < text.n && n < cap; n++) {
+        space[n] = (char)tolower((unsigned char)text.p[n]);
+    }
+    return slice_of(space, n);
+}
+
 bool error_policy_is_hinted(struct slice message)
 {
     char lower[POLICY_HINT_BYTES] = "";
-    size_t n = 0;
+    size_t n;
 
-    for (; n < message.n && n < sizeof lower; n++) {
-        lower[n] = (char)tolower((unsigned char)message.p[n]);
-    }
     /* Proxies quote Google's rate limit errors, which list "violations". */
-    n = slice_search(slice_of(lower, n), SLICE("google.rpc.quotafailure"));
+    n = slice_search(policy_lower(message, lower, sizeof lower), SLICE("google.rpc.quotafailure"));
     message = slice_trim(error_before_echo(slice_of(lower, n)));
     return error_has_phrase(message, POLICY_HINTS) || policy_has_acronym(message) ||
            (!slice_starts(message, SLICE("<")) && error_has_phrase(message, POLICY_WEAK_HINTS));
+}
+
+bool error_policy_is_about_content(struct slice message)
+{
+    char lower[POLICY_HINT_BYTES] = "";
+
+    message = policy_lower(message, lower, sizeof lower);
+    return error_has_phrase(message, POLICY_CONTENT_WORDS) || policy_has_acronym(message);
+}
+
+/* --- quoted names --- */
+
+static bool policy_is_named_thing(struct slice word)
+{
+    for (struct slice rest = SLICE(POLICY_NAMED_THINGS); rest.n > 0;) {
+        if (slice_ieq(word, split_next(&rest, '|'))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool policy_is_in_noun(char c)
+{
+    return isalpha((unsigned char)c) || c == '_';
+}
+
+/* As in `model 'x'`, `model name: 'x'` and `"model": "x"`. */
+static bool policy_follows_noun(struct slice before)
+{
+    for (unsigned words = 0; words < 2; words++) {
+        size_t end = before.n, at;
+        struct slice word;
+
+        while (end > 0 && before.n - end < 5 && strchr(" :=\"'\\", before.p[end - 1]) != NULL) {
+            end--;
+        }
+        for (at = end;
+             at > 0 && end - at < POLICY_NOUN_BYTES && policy_is_in_noun(before.p[at - 1]); at--) {
+        }
+        word = slice_of(before.p + at, end - at);
+        if (!slice_ieq(word, SLICE("name")) && !slice_ieq(word, SLICE("named")) &&
+            !slice_ieq(word, SLICE("id")) && !slice_ieq(word, SLICE("group"))) {
+            return policy_is_named_thing(word);
+        }
+        before.n = at;
+    }
+    return false;
+}
+
+/* As in `the 'x' deployment`. */
+static bool policy_precedes_noun(struct slice after)
+{
+    size_t end = 1;
+
+    while (end < after.n && end < POLICY_NOUN_BYTES && policy_is_in_noun(after.p[end])) {
+        end++;
+    }
+    return slice_starts(after, SLICE(" ")) && policy_is_named_thing(slice_of(after.p + 1, end - 1));
+}
+
+/* Returns the quote that opens at @at, or an empty slice. Within JSON, a double one is escaped. */
+static struct slice policy_quote_at(struct slice text, size_t at)
+{
+    const struct slice rest = slice_of(text.p + at, text.n - at);
+
+    if (at > 0 && (isalnum((unsigned char)text.p[at - 1]) || text.p[at - 1] == '\\')) {
+        return SLICE("");
+    }
+    return slice_of(rest.p, slice_starts(rest, SLICE("\\\""))                           ? 2
+                            : rest.p[0] == '\'' || rest.p[0] == '`' || rest.p[0] == '"' ? 1
+                                                                                        : 0);
+}
+
+/* A quoted sentence is the error of another server, and not a name. */
+static bool policy_may_be_name(struct slice name)
+{
+    unsigned spaces = 0;
+
+    for (size_t i = 0; i < name.n; i++) {
+        spaces += name.p[i] == ' ';
+        if (!isalnum((unsigned char)name.p[i]) && strchr(" -_./:@", name.p[i]) == NULL) {
+            return false;
+        }
+    }
+    return name.n > 0 && isalnum((unsigned char)name.p[0]) && spaces <= 2;
+}
+
+bool error_policy_mask_names(char *p, size_t n, struct slice model)
+{
+    const struct slice text = slice_of(p, n);
+    bool is_masked = false;
+
+    for (size_t at = 0; at < n; at++) {
+        const struct slice quote = policy_quote_at(text, at);
+        const size_t start = at + quote.n;
+        const size_t room = n - start < POLICY_NAME_BYTES ? n - start : POLICY_NAME_BYTES;
+        const struct slice name =
+            slice_of(p + start, quote.n > 0 ? slice_search(slice_of(p + start, room), quote) : 0);
+        const size_t end = start + name.n + quote.n;
+        const bool is_json = slice_eq(quote, SLICE("\""));
+
+        if (name.n < room && policy_may_be_name(name) &&
+            (policy_follows_noun(slice_of(p, at)) ||
+             (!is_json &&
+              (slice_ieq(name, model) || policy_precedes_noun(slice_of(p + end, n - end)))))) {
+            memset(p + start, 'x', name.n);
+            is_masked = true;
+            at = end - 1;
+        }
+    }
+    return is_masked;
 }
 
 uint64_t error_wording(struct slice message)

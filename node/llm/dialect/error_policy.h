@@ -21,6 +21,11 @@ static inline bool error_is_transient(int status)
     return status == 429 || status >= 500;
 }
 
+static inline bool error_is_timeout(int status)
+{
+    return status == 408 || status == 504 || status == 524;
+}
+
 /* Whether an error counts as a block without a probe. Outages also mention policies. */
 static inline bool error_is_block(enum error_suspicion s, int status)
 {
@@ -31,6 +36,11 @@ static inline bool error_is_block(enum error_suspicion s, int status)
 enum error_suspicion error_policy_named(struct slice text);
 /* Whether @message, in any case, hints at a filter with words such as "blocked" or "sensitive". */
 bool error_policy_is_hinted(struct slice message);
+/* Whether @message, in any case, has words that can only be about the content. */
+bool error_policy_is_about_content(struct slice message);
+/* Overwrites the names that the error @text quotes: @model, and whatever it calls a model, a
+ * deployment, a project and so on. Returns false if there is none. */
+bool error_policy_mask_names(char *text, size_t n, struct slice model);
 /* Returns a hash of @message without the words that have digits, such as request ids. */
 uint64_t error_wording(struct slice message);
 /* Returns what precedes the first place where @text repeats the request or the model's output. */

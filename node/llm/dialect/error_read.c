@@ -4,6 +4,7 @@
 #include "base/http/date.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/text/split.h"
 #include "node/llm/dialect/error_class.h"
 
 #define RETRY_DELAY_MAX_S 300
@@ -158,6 +159,56 @@ static int error_implied_status(yyjson_val *error, const struct error_report *r)
     return 0;
 }
 
+bool error_is_load_code(struct slice name)
+{
+    static const char *const codes[] = {"overloaded_error",               /* Anthropic, MiniMax */
+                                        "rate_limit_error",               /* Anthropic */
+                                        "rate_limit_exceeded",            /* OpenAI, Groq */
+                                        "server_is_overloaded",           /* OpenAI */
+                                        "slow_down",                      /* OpenAI */
+                                        "too_many_requests",              /* Azure */
+                                        "RateLimitReached",               /* Azure */
+                                        "NoCapacity",                     /* Azure */
+                                        "RESOURCE_EXHAUSTED",             /* Google */
+                                        "UNAVAILABLE",                    /* Google */
+                                        "ThrottlingException",            /* Bedrock */
+                                        "ServiceUnavailableException",    /* Bedrock */
+                                        "Throttling",                     /* Alibaba */
+                                        "engine_overloaded_error",        /* Moonshot */
+                                        "rate_limit_reached_error",       /* Moonshot */
+                                        "capacity_exceeded",              /* Groq */
+                                        "service_tier_capacity_exceeded", /* Mistral */
+                                        "1302",                           /* Z.ai */
+                                        "1305"};                          /* Z.ai */
+
+    name = split_next(&name, ':'); /* Bedrock appends a namespace, and Alibaba a detail. */
+    name = split_next(&name, '.');
+    for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
+        if (slice_ieq(name, slice_str(codes[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A filter can choose the type by its status, and name itself in the code. */
+static void error_read_codes(yyjson_val *error, struct slice event, struct error_report *ret)
+{
+    static const char *const members[] = {"code", "type", "status", "reason"};
+    bool is_hinted = false;
+
+    ret->names_load = error_is_load_code(event);
+    ret->is_timeout = error_is_timeout(ret->status);
+    for (size_t i = 0; i < ARRAY_LEN(members); i++) {
+        const struct slice name = json_slice(yyjson_obj_get(error, members[i]));
+
+        ret->names_load = ret->names_load || error_is_load_code(name);
+        ret->is_timeout = ret->is_timeout || slice_eq(name, SLICE("timeout_error"));
+        is_hinted = is_hinted || (name.n > 0 && error_suspicion_of(name) != ERROR_SUSPICION_NONE);
+    }
+    ret->names_load = ret->names_load && !is_hinted;
+}
+
 static void error_suspect(struct error_report *r, enum error_suspicion s)
 {
     r->suspicion = s > r->suspicion ? s : r->suspicion;
@@ -219,6 +270,8 @@ void error_read(struct arena *a, struct slice body, struct slice event, struct e
     } else if (ret->cause == ERROR_OTHER && error_says(body, ERROR_KIND_FILTERED)) {
         ret->suspicion = ERROR_SUSPICION_CODE;
     }
+    ret->is_nested = error != NULL && error != yyjson_doc_get_root(doc);
+    error_read_codes(error, event, ret);
     error_read_wording(error, event, ret);
     error_weigh_status(ret, error_implied_status(error, ret));
     yyjson_doc_free(doc);
@@ -232,6 +285,15 @@ void error_read_status(const char *vendor, int status, struct slice body, struct
     r->unexplained = class.unexplained;
     error_suspect(r, class.suspicion);
     error_weigh_status(r, status);
+}
+
+void error_trust_load_code(struct error_report *r)
+{
+    if (r->names_load && r->transient_status != 0 && r->suspicion < ERROR_SUSPICION_FILTER &&
+        !error_policy_is_about_content(r->message)) {
+        r->suspicion = ERROR_SUSPICION_NONE;
+        r->unexplained = r->blames_content = false;
+    }
 }
 
 /* --- toward the client --- */

@@ -27,6 +27,9 @@ struct error_report {
     bool unexplained; /* Nothing in it shows that the provider has failed, rather than refused. */
     bool blames_content; /* Its message hints at a filter, so nothing that it quotes is trusted. */
     bool policy_code;    /* The provider's code is `content_policy_violation`. */
+    bool is_nested;      /* It is the member `error` of its body, as in most vendors' formats. */
+    bool is_timeout;     /* Its code or type stands for 408, 504 or 524. */
+    bool names_load;     /* It has a vendor's code for overload or throttling. */
     int64_t retry_after_ms; /* The delay that Google names in the body, or -1. */
 };
 
@@ -36,6 +39,11 @@ void error_read(struct arena *a, struct slice body, struct slice event, struct e
 
 /* Completes @r for the error response @body, whose @status is more reliable than what it names. */
 void error_read_status(const char *vendor, int status, struct slice body, struct error_report *r);
+
+/* Whether @name is a vendor's documented code or type for overload or throttling. */
+bool error_is_load_code(struct slice name);
+/* Lets such a code outweigh words that only suggest a block, such as "policy" or "detected". */
+void error_trust_load_code(struct error_report *r);
 
 /* Sets the status, code and message by which clients of dialect @d recognize the cause. For other
  * causes it leaves @e unchanged and returns false. */

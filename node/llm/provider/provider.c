@@ -120,27 +120,26 @@ bool provider_content_ok(const struct headers *h)
     return encoding.n == 0 || slice_ieq(encoding, SLICE("identity"));
 }
 
-enum provider_verdict provider_verdict_of(enum error_kind kind)
+enum provider_class provider_class_of(enum error_kind kind)
 {
-    static const enum provider_verdict verdicts[] = {
-        [ERROR_KIND_INVALID] = PROVIDER_CLIENT_ERROR,
-        [ERROR_KIND_NO_MODEL] = PROVIDER_NO_MODEL,
-        [ERROR_KIND_UNSUPPORTED] = PROVIDER_UNSUPPORTED,
-        [ERROR_KIND_TOO_LONG] = PROVIDER_TOO_LONG,
-        [ERROR_KIND_FILTERED] = PROVIDER_FILTERED,
-        [ERROR_KIND_AUTH] = PROVIDER_AUTH,
-        [ERROR_KIND_FORBIDDEN] = PROVIDER_FORBIDDEN,
-        [ERROR_KIND_QUOTA] = PROVIDER_QUOTA,
-        [ERROR_KIND_RATE_LIMITED] = PROVIDER_RATE_LIMITED,
-        [ERROR_KIND_OVERLOADED] = PROVIDER_OVERLOADED,
-        [ERROR_KIND_FAILED] = PROVIDER_FAILED};
+    static const enum provider_class classes[] = {[ERROR_KIND_INVALID] = PROVIDER_CLIENT_ERROR,
+                                                  [ERROR_KIND_NO_MODEL] = PROVIDER_NO_MODEL,
+                                                  [ERROR_KIND_UNSUPPORTED] = PROVIDER_UNSUPPORTED,
+                                                  [ERROR_KIND_TOO_LONG] = PROVIDER_TOO_LONG,
+                                                  [ERROR_KIND_FILTERED] = PROVIDER_FILTERED,
+                                                  [ERROR_KIND_AUTH] = PROVIDER_AUTH,
+                                                  [ERROR_KIND_FORBIDDEN] = PROVIDER_FORBIDDEN,
+                                                  [ERROR_KIND_QUOTA] = PROVIDER_QUOTA,
+                                                  [ERROR_KIND_RATE_LIMITED] = PROVIDER_RATE_LIMITED,
+                                                  [ERROR_KIND_OVERLOADED] = PROVIDER_OVERLOADED,
+                                                  [ERROR_KIND_FAILED] = PROVIDER_FAILED};
 
-    ASSERT(kind < ARRAY_LEN(verdicts));
-    return verdicts[kind];
+    ASSERT(kind < ARRAY_LEN(classes));
+    return classes[kind];
 }
 
-enum provider_verdict provider_classify(const struct provider *p, int status,
-                                        const struct headers *h, struct slice body)
+enum provider_class provider_classify(const struct provider *p, int status, const struct headers *h,
+                                      struct slice body)
 {
     (void)h;
     if (status >= 200 && status < 300) {
@@ -149,7 +148,7 @@ enum provider_verdict provider_classify(const struct provider *p, int status,
     if (status < 400) {
         return PROVIDER_BAD; /* Redirects are not followed. */
     }
-    return provider_verdict_of(error_classify(p->name, status, body).kind);
+    return provider_class_of(error_classify(p->name, status, body).kind);
 }
 
 static int64_t provider_clamp_ms(int64_t ms)

@@ -13,7 +13,7 @@
 #include "node/llm/dialect/error_class.h"
 
 /* The class of a response status, which decides whether to retry, fail over or report it. */
-enum provider_verdict {
+enum provider_class {
     PROVIDER_OK,           /* 2xx */
     PROVIDER_CLIENT_ERROR, /* Any other 4xx: one other target, else the error as it is. */
     PROVIDER_AUTH,         /* 401: our credential; body never forwarded */
@@ -58,9 +58,9 @@ const struct provider *provider_by_dialect(enum dialect d);
 int provider_bedrock_events(struct frames *f, struct slice bytes, struct buf *out);
 
 /* @body: the first bytes of an error body (may be empty). */
-enum provider_verdict provider_classify(const struct provider *p, int status,
-                                        const struct headers *h, struct slice body);
-enum provider_verdict provider_verdict_of(enum error_kind kind);
+enum provider_class provider_classify(const struct provider *p, int status, const struct headers *h,
+                                      struct slice body);
+enum provider_class provider_class_of(enum error_kind kind);
 /* What an answer's headers say that this account may use of the model. */
 struct provider_limit {
     enum { PROVIDER_REQUESTS, PROVIDER_TOKENS, PROVIDER_INPUT, PROVIDER_OUTPUT } of;

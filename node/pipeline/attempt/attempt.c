@@ -160,6 +160,7 @@ static void attempt_free(struct attempt *a)
 
     ASSERT(a->reservation.open == NULL);
     ASSERT(a->reservation.pending == NULL);
+    attempt_verdict_end(a);
     if (a->req != NULL) {
         attempt_record_call(a);
         attempt_count_time(a);
@@ -412,9 +413,11 @@ void attempt_detach(struct attempt *a)
     if (a->sm.state == ATTEMPT_RELAYING && a->stream && a->reservation.open != NULL &&
         attempt_stream_has_failed(a)) { /* The client has left because of the provider's error. */
         a->req->record->client_left = false;
+        attempt_conclude(a, VERDICT_END_CUT, NULL);
         attempt_read_error_event(a);
         attempt_record_stream_error(a);
     }
+    attempt_verdict_on_client_gone(a);
     late_outcome_begin(a);
     attempt_fees_late(a);
     /* Many clients disconnect after the final event, and need no estimate. */

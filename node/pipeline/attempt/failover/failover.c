@@ -80,7 +80,7 @@ bool failover_has_next(const struct call *call)
     return false;
 }
 
-static bool failover_may_retry(const struct call *call)
+bool failover_may_retry(const struct call *call)
 {
     return failover_pick(call, true) != NULL;
 }
@@ -148,7 +148,7 @@ bool failover_is_listed(const struct attempt *a, int status, struct slice body)
 /* Whether @c may serve the request that the provider of @a has refused. */
 static bool failover_may_help(const struct attempt *a, const struct candidate *c)
 {
-    enum provider_verdict verdict = a->upstream.verdict;
+    enum provider_class class = a->upstream.class;
 
     if (a->upstream.evidence == EVIDENCE_TOOLS_RAN) {
         return false;
@@ -156,7 +156,7 @@ static bool failover_may_help(const struct attempt *a, const struct candidate *c
     if (a->call->plan.any_error && c->entry != a->candidate.entry) {
         return true;
     }
-    if (verdict == PROVIDER_FILTERED) {
+    if (class == PROVIDER_FILTERED) {
         return failover_allows_filtered(a);
     }
     if (a->upstream.listed_error) {
@@ -165,10 +165,10 @@ static bool failover_may_help(const struct attempt *a, const struct candidate *c
     if (upstream_must_stay(&a->upstream)) {
         return false;
     }
-    if (verdict == PROVIDER_CLIENT_ERROR) {
+    if (class == PROVIDER_CLIENT_ERROR) {
         return c->entry == a->candidate.entry && failover_likeness(a->call, c) != LIKE_TARGET;
     }
-    return verdict != PROVIDER_TOO_LONG || failover_is_larger(a, c);
+    return class != PROVIDER_TOO_LONG || failover_is_larger(a, c);
 }
 
 /* A client that lists statuses wants its other models only after one of them. Candidates behind one
@@ -192,7 +192,7 @@ static void failover_apply_statuses(struct call *call, int status)
 
 bool failover_after_error(struct attempt *a)
 {
-    enum provider_verdict verdict = a->upstream.verdict;
+    enum provider_class class = a->upstream.class;
     const struct route_plan *p;
 
     if (a->req == NULL) {
@@ -200,8 +200,8 @@ bool failover_after_error(struct attempt *a)
     }
     p = &a->call->plan;
     for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        if ((c->standing == CANDIDATE_IF_TOO_LONG && verdict == PROVIDER_TOO_LONG) ||
-            (c->standing == CANDIDATE_IF_FILTERED && verdict == PROVIDER_FILTERED)) {
+        if ((c->standing == CANDIDATE_IF_TOO_LONG && class == PROVIDER_TOO_LONG) ||
+            (c->standing == CANDIDATE_IF_FILTERED && class == PROVIDER_FILTERED)) {
             c->standing =
                 a->upstream.evidence == EVIDENCE_TOOLS_RAN ? CANDIDATE_SKIPPED : CANDIDATE_OPEN;
         } else if (c->standing == CANDIDATE_OPEN && !failover_may_help(a, c)) {

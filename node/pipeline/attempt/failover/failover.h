@@ -10,6 +10,8 @@ extern const struct req_step failover_step;
 void failover_on_attempt_end(struct call *call, enum attempt_end end);
 /* Whether a candidate remains that may be tried if the current one is skipped. */
 bool failover_has_next(const struct call *call);
+/* Whether another candidate will be tried if the current one fails. */
+bool failover_may_retry(const struct call *call);
 /* After an error response: rules out the candidates that would not help, and returns whether
  * another may be tried. */
 bool failover_after_error(struct attempt *a);

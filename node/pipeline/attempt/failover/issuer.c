@@ -197,7 +197,7 @@ static bool issuer_has_other_target(const struct attempt *a)
 
 static bool issuer_may_search(const struct attempt *a)
 {
-    const enum provider_verdict v = a->upstream.verdict;
+    const enum provider_class v = a->upstream.class;
 
     return a->req != NULL && a->call->issuer != NULL && a->call->object == NULL && !a->byok &&
            a->sm.state == ATTEMPT_PEEKING && !rejection_is_final(a) &&
@@ -241,7 +241,7 @@ bool attempt_issuer_retry(struct attempt *a, struct slice body)
     } else {
         s->missing = SLICE(""); /* A later success does not mean that it was found. */
         /* The cause is known, so neither a probe nor the credential's health is concerned. */
-        a->upstream.verdict = PROVIDER_UNSUPPORTED;
+        a->upstream.class = PROVIDER_UNSUPPORTED;
         a->upstream.unexplained = false;
         return false;
     }

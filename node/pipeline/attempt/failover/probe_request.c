@@ -17,7 +17,7 @@
 bool probe_is_possible(const struct attempt *a)
 {
     return a->provider != NULL && a->reservation.open != NULL &&
-           a->relay.error_charge == CHARGE_NOTHING && attempt_error_charge(a) == CHARGE_NOTHING;
+           attempt_error_charge(a) == CHARGE_NOTHING;
 }
 
 bool probe_has_greeting(const struct attempt *a)
@@ -310,10 +310,7 @@ static enum probe_result probe_judge(struct attempt *a, int status, struct slice
     const struct error_report *first = &a->upstream.original;
     struct error_report report;
 
-    error_read(&a->arena, error, SLICE(""), &report);
-    if (status >= 400) {
-        error_read_status(attempt_error_screen(a).vendor, status, error, &report);
-    }
+    (void)attempt_read_report(a, status, error, &report);
     if (!report.unexplained || report.transient_status != first->transient_status ||
         (!probe_has_greeting(a) &&
          (status != a->upstream.status || probe_may_lack_input(status, report.message)))) {

@@ -69,7 +69,7 @@ bool rejection_may_be_from_tool(const struct attempt *a)
 
 bool rejection_is_final(const struct attempt *a)
 {
-    return a->upstream.verdict == PROVIDER_CLIENT_ERROR && !a->upstream.listed_error &&
+    return a->upstream.class == PROVIDER_CLIENT_ERROR && !a->upstream.listed_error &&
            rejection_setting(a) == SPEC_REJECTED_REFUSE;
 }
 
@@ -89,10 +89,10 @@ static bool rejection_tools_may_have_run(const struct attempt *a, enum error_fea
 {
     const struct attempt_upstream *u = &a->upstream;
 
-    if (u->verdict == PROVIDER_FILTERED) {
+    if (u->class == PROVIDER_FILTERED) {
         return rejection_has_hosted_tools(a);
     }
-    if (u->verdict != PROVIDER_TOO_LONG && (!u->unexplained || rejection_is_lost(a))) {
+    if (u->class != PROVIDER_TOO_LONG && (!u->unexplained || rejection_is_lost(a))) {
         return false;
     }
     if (feature != ERROR_FEATURE_NONE && u->status >= 400 &&
@@ -106,14 +106,14 @@ static enum upstream_evidence rejection_evidence(const struct attempt *a)
 {
     const struct attempt_upstream *u = &a->upstream;
     const bool is_invalid =
-        u->verdict == PROVIDER_CLIENT_ERROR && (u->status >= 400 || u->error.status != 0);
+        u->class == PROVIDER_CLIENT_ERROR && (u->status >= 400 || u->error.status != 0);
     const int setting = rejection_setting(a);
     enum error_feature feature = ERROR_FEATURE_NONE;
 
     if (upstream_is_suspect(u)) {
         return a->provider == NULL || a->api->send != NULL ? EVIDENCE_KNOWN : EVIDENCE_NONE;
     }
-    if (is_invalid || u->unexplained || u->verdict == PROVIDER_UNSUPPORTED) {
+    if (is_invalid || u->unexplained || u->class == PROVIDER_UNSUPPORTED) {
         feature = rejection_feature(a);
     }
     if (!u->drilled && rejection_tools_may_have_run(a, feature)) {
@@ -137,7 +137,7 @@ static enum upstream_evidence rejection_evidence(const struct attempt *a)
         return EVIDENCE_TARGET;
     }
     /* For a stored object, a status such as 404 or 409 has a meaning of its own. */
-    if (u->verdict != PROVIDER_CLIENT_ERROR && u->verdict != PROVIDER_FORBIDDEN &&
+    if (u->class != PROVIDER_CLIENT_ERROR && u->class != PROVIDER_FORBIDDEN &&
         a->api->forwards_method) {
         return EVIDENCE_KNOWN;
     }
@@ -154,7 +154,7 @@ void rejection_judge(struct attempt *a)
 
 enum best_error_kind rejection_kind(const struct attempt *a)
 {
-    const enum provider_verdict v = a->upstream.verdict;
+    const enum provider_class v = a->upstream.class;
 
     if (a->upstream.evidence == EVIDENCE_FEATURE || v == PROVIDER_UNSUPPORTED) {
         return BEST_ERROR_FEATURE;
@@ -194,7 +194,7 @@ static bool rejection_has_alternative(struct attempt *a)
 static void rejection_note(struct attempt *a)
 {
     const enum best_error_kind kind = rejection_kind(a);
-    const enum provider_verdict v = a->upstream.verdict;
+    const enum provider_class v = a->upstream.class;
     struct call *call = a->call;
     const struct candidate *c = &call->plan.candidates[call->candidate_index];
     struct rejection *first;
@@ -232,12 +232,12 @@ static void rejection_on_probe(struct attempt *a, enum probe_result result)
         a->upstream.evidence = EVIDENCE_TARGET;
         outcome = "also rejects a probe";
     } else if (result == PROBE_SERVED) {
-        a->upstream.verdict = PROVIDER_CLIENT_ERROR;
+        a->upstream.class = PROVIDER_CLIENT_ERROR;
         a->upstream.serves_others = true;
         outcome = "serves a probe, so the content may be the cause and went nowhere else";
     }
     if (result != PROBE_REJECTED && upstream_is_suspect(&a->upstream)) {
-        a->upstream.verdict = PROVIDER_FILTERED;
+        a->upstream.class = PROVIDER_FILTERED;
         a->upstream.unexplained = false;
         rejection_judge(a);
         outcome = "does not reject a probe in the same way, so its error counts as a block";

@@ -1,7 +1,5 @@
 #include "node/pipeline/attempt/failover/retry.h"
 
-#include <string.h>
-
 #include "base/metrics.h"
 #include "node/pipeline/attempt/failover/rejection.h"
 #include "node/pipeline/call/backoff.h"
@@ -42,32 +40,6 @@ static bool retry_spend(const struct view_target *t)
     return false;
 }
 
-/* After a timeout, also a proxy's, the provider may still be working on the request. */
-static bool retry_may_help(const struct attempt *a)
-{
-    const struct attempt_upstream *u = &a->upstream;
-
-    if (u->status == 0) {
-        return u->code != NULL && strcmp(u->code, "upstream_unreachable") == 0;
-    }
-    if (upstream_must_stay(u) || attempt_error_charge(a) != CHARGE_NOTHING ||
-        slice_eq(headers_get(&u->headers, "x-should-retry"), SLICE("false"))) {
-        return false;
-    }
-    /* A proxy can report an unfunded account with any status. */
-    if (u->status != 429 &&
-        error_classify(attempt_error_screen(a).vendor, 429, u->original.message).kind ==
-            ERROR_KIND_QUOTA) {
-        return false;
-    }
-    if (u->verdict == PROVIDER_OK) { /* An error has come in place of the content. */
-        return u->failed && u->error.transient_status != 0;
-    }
-    return u->error.transient_status != 0 &&
-           (u->verdict == PROVIDER_RATE_LIMITED || u->verdict == PROVIDER_OVERLOADED ||
-            u->verdict == PROVIDER_FAILED);
-}
-
 /* A provider checks its rate limits before the model runs. */
 static bool retry_tools_may_have_run(const struct attempt *a)
 {
@@ -93,7 +65,7 @@ bool retry_consider(struct attempt *a)
 
     call->retry = NULL;
     if (!backoff_has_tries(call, next.is_lost ? RETRY_LOST_MAX : backoff_limit(&a->candidate)) ||
-        (!next.is_lost && (!retry_may_help(a) || retry_tools_may_have_run(a)))) {
+        (!next.is_lost && (!a->upstream.verdict.may_retry || retry_tools_may_have_run(a)))) {
         return false;
     }
     if (a->upstream.status != 0) {

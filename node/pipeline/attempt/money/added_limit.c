@@ -100,8 +100,8 @@ bool added_limit_lower(struct attempt *a)
 
     if (a->req == NULL || sent == 0 || a->provider == NULL || a->sm.state != ATTEMPT_PEEKING ||
         u->evidence == EVIDENCE_TOOLS_RAN ||
-        (u->verdict != PROVIDER_TOO_LONG && u->verdict != PROVIDER_CLIENT_ERROR &&
-         u->verdict != PROVIDER_UNSUPPORTED)) {
+        (u->class != PROVIDER_TOO_LONG && u->class != PROVIDER_CLIENT_ERROR &&
+         u->class != PROVIDER_UNSUPPORTED)) {
         return false;
     }
     if (a->translation.plan != NULL) {

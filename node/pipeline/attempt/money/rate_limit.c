@@ -397,7 +397,7 @@ void attempt_limits_learn(struct attempt *a)
     const struct view_provider *p = a->candidate.provider;
     size_t n;
 
-    if (!p->spec.learn_limits || a->byok || a->upstream.verdict != PROVIDER_OK ||
+    if (!p->spec.learn_limits || a->byok || a->upstream.class != PROVIDER_OK ||
         a->upstream.fetch == NULL) {
         return;
     }

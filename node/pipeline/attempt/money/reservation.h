@@ -111,9 +111,7 @@ bool attempt_has_result(const struct attempt *a);
 enum attempt_charge attempt_end_charge(const struct attempt *a);
 /* What to charge for a response that broke off. */
 enum attempt_charge attempt_cut_charge(const struct attempt *a);
-/* What to charge for a 2xx response that is not a model's response. */
-enum attempt_charge attempt_unread_charge(const struct attempt *a);
-/* What to charge for an error response. */
+/* What to charge for an error or a failed call, by its verdict. */
 enum attempt_charge attempt_error_charge(const struct attempt *a);
 /* Returns the fees for the request itself and for @tools, which may be NULL. */
 i128 attempt_fees(const struct attempt *a, const struct usage_tools *tools);

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/metrics.h"
 #include "base/plant.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/attempt/cache_facts.h"
 #include "node/pipeline/attempt/failover/probe.h"
 #include "node/pipeline/attempt/money/closing.h"
@@ -60,24 +61,23 @@ enum attempt_charge attempt_end_charge(const struct attempt *a)
                : CHARGE_USAGE;
 }
 
-/* An HTML page comes from a proxy in front of the provider, and an empty body from no model. */
-enum attempt_charge attempt_unread_charge(const struct attempt *a)
-{
-    bool page = slice_starts(headers_get(&a->upstream.headers, "content-type"), SLICE("text/html"));
-    bool empty = a->req != NULL && a->relay.hold.n_bytes == 0 && !a->relay.truncated;
-
-    return page || empty ? CHARGE_NOTHING : attempt_cut_charge(a);
-}
-
-/* An error from the provider means that it did no work. Only a timeout reported by an intermediary
- * leaves that open. */
+/* Whoever has reported a timeout may have left the model running, even at a vendor that would stop
+ * if the gateway closed the connection. */
 enum attempt_charge attempt_error_charge(const struct attempt *a)
 {
-    bool timeout = a->upstream.status == 504 || a->upstream.status == 524;
-    bool own =
-        slice_starts(headers_get(&a->upstream.headers, "content-type"), SLICE("application/json"));
+    const struct verdict *v = &a->upstream.verdict;
+    enum attempt_charge charge;
 
-    return timeout && !own ? attempt_cut_charge(a) : CHARGE_NOTHING;
+    if (a->relay.has_error_event &&
+        (a->relay.event_charge != CHARGE_NOTHING || !v->has_timed_out)) {
+        return a->relay.event_charge;
+    }
+    charge = v->may_have_run ? attempt_cut_charge(a) : CHARGE_NOTHING;
+    if (charge == CHARGE_OBSERVED && v->has_timed_out && !a->candidate.provider->spec.cancel_said &&
+        view_is_corrected(a->view, CORRECTION_TIMEOUT_STATUSES)) {
+        return CHARGE_BOUND;
+    }
+    return charge;
 }
 
 /* --- cost and doubt --- */

@@ -204,7 +204,7 @@ static bool repair_may_help(const struct attempt *a)
     const struct attempt_upstream *u = &a->upstream;
 
     return a->req != NULL && a->provider != NULL && call_is_chat(a->call) &&
-           (u->verdict == PROVIDER_CLIENT_ERROR || u->verdict == PROVIDER_UNSUPPORTED) &&
+           (u->class == PROVIDER_CLIENT_ERROR || u->class == PROVIDER_UNSUPPORTED) &&
            (u->repairable || u->status == 400 || u->status == 422);
 }
 
@@ -241,7 +241,7 @@ bool repair_after_error(struct attempt *a, struct slice body)
 
 static bool repair_was_judged(const struct attempt_upstream *u)
 {
-    const enum provider_verdict v = u->verdict;
+    const enum provider_class v = u->class;
 
     return u->status != 0 &&
            (v == PROVIDER_OK || v == PROVIDER_CLIENT_ERROR || v == PROVIDER_UNSUPPORTED ||
@@ -254,7 +254,7 @@ void repair_on_end(const struct attempt *a)
 
     /* Only a success shows the cause. Other values may have clashed with just this request. */
     if (a->translation.plan->reasoning_was_off && a->upstream.status == 200 &&
-        a->upstream.verdict == PROVIDER_OK) {
+        a->upstream.class == PROVIDER_OK) {
         repair_learn(a);
     }
     if (!a->translation.plan->may_be_blocked || repair_was_judged(&a->upstream)) {

@@ -95,6 +95,7 @@ static void document_on_converted(struct attempt *a, const struct response_error
     } else if (!e->is_fault) {
         attempt_on_stopped(a, e);
     } else if (!attempt_was_refused(a) || !attempt_on_error_event(a, attempt_end_charge(a))) {
+        attempt_conclude(a, VERDICT_END_UNUSABLE, NULL);
         attempt_unusable_error(a);
         attempt_done(a, attempt_end_charge(a), ATTEMPT_FAILED);
     }
@@ -129,7 +130,7 @@ static void document_settle(struct attempt *a)
     static const struct relay_step step = {.run = document_convert, .next = document_on_converted};
     const struct response_error *e;
 
-    attempt_settle(a, attempt_end_charge(a), false);
+    attempt_settle(a, attempt_end_charge(a), verdict_is_failure(&a->upstream.verdict));
     document_add_cost(a);
     a->relay.document = body_document_of(&a->relay.hold);
     e = a->api->finish_document != NULL ? a->api->finish_document(a, &a->relay.hold) : NULL;
@@ -161,6 +162,7 @@ static void document_on_page(struct attempt *a, const struct response_error *unu
     chat_answer_over(a->relay.parser);
     chat_answer_begin(a->relay.parser, false, false, 1);
     a->upstream.status = 0;
+    a->upstream.verdict = (struct verdict){.outcome = VERDICT_PENDING};
     sm_move(&a->sm, ATTEMPT_SENDING);
     attempt_send_now(a);
 }

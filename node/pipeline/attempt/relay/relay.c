@@ -1,7 +1,6 @@
 #include "node/pipeline/attempt/relay/relay.h"
 
 #include "base/check.h"
-#include "base/metrics.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/cache_facts.h"
@@ -203,8 +202,11 @@ void attempt_abort(struct attempt *a, int http, const char *code, const char *me
 static void attempt_commit(struct attempt *a, const struct relay_step *step)
 {
     sm_move(&a->sm, ATTEMPT_RELAYING);
-    attempt_health_success(a);
-    attempt_health_first_token(a);
+    if (a->upstream.verdict.outcome != VERDICT_EMPTY) {
+        attempt_health_success(a);
+        attempt_health_first_token(a);
+    }
+    attempt_empty_forget(a);
     attempt_respond(a, -1, false);
     delivery_begin(a);
     chunkq_move(&a->relay.piece, &a->relay.hold);
@@ -217,9 +219,6 @@ void attempt_done(struct attempt *a, enum attempt_charge charge, enum attempt_en
         attempt_settle(a, charge, end != ATTEMPT_OK);
     }
     delivery_end(a, end != ATTEMPT_OK);
-    if (end != ATTEMPT_OK && a->upstream.verdict != PROVIDER_CLIENT_ERROR) {
-        metric_inc(METRIC_upstream_failures_total);
-    }
     attempt_finish(a, end);
 }
 
@@ -236,15 +235,15 @@ void attempt_on_head(struct attempt *a, int status, const struct headers *h)
     a->upstream.status = status;
     headers_init(&a->upstream.headers, &a->arena);
     headers_copy(&a->upstream.headers, h);
-    a->upstream.verdict = provider_classify(p, status, h, SLICE(""));
-    if (a->upstream.verdict == PROVIDER_OK && !provider_content_ok(h)) {
-        a->upstream.verdict = PROVIDER_BAD;
+    a->upstream.class = provider_classify(p, status, h, SLICE(""));
+    if (a->upstream.class == PROVIDER_OK && !provider_content_ok(h)) {
+        a->upstream.class = PROVIDER_BAD;
     }
     attempt_credential_on_head(a);
-    if (a->reasoning.removed != NULL && a->upstream.verdict == PROVIDER_OK) {
+    if (a->reasoning.removed != NULL && a->upstream.class == PROVIDER_OK) {
         attempt_reasoning_accepted(a);
     }
-    a->relay.raw = attempt_is_passthrough(a) && a->upstream.verdict == PROVIDER_OK &&
+    a->relay.raw = attempt_is_passthrough(a) && a->upstream.class == PROVIDER_OK &&
                    (a->call == NULL || !a->call->lists_objects) &&
                    (!slice_starts(headers_get(h, "content-type"), SLICE("application/json")) ||
                     (a->req != NULL && a->call->raw_response));
@@ -284,6 +283,7 @@ static void attempt_on_filtered(struct attempt *a)
 {
     attempt_upstream_cancel(a);
     attempt_health_success(a);
+    attempt_conclude(a, VERDICT_END_FILTERED, NULL);
     attempt_upstream_error(a, 502, "no_healthy_upstream", "its content filter blocked the request");
     attempt_done(a, attempt_end_charge(a), ATTEMPT_FAILED);
 }
@@ -304,16 +304,19 @@ static void attempt_peek(struct attempt *a)
         if (attempt_on_error_event(a, attempt_end_charge(a))) {
             return;
         }
-        attempt_health_failure(a);
+        attempt_conclude(a, VERDICT_END_COMPLETE, NULL);
         attempt_upstream_error(a, 502, "no_healthy_upstream", "it returned an error event%s",
                                attempt_error_quote(a));
         attempt_upstream_cancel(a);
-        attempt_done(a, attempt_end_charge(a), ATTEMPT_FAILED);
+        attempt_done(a, attempt_error_charge(a), ATTEMPT_FAILED);
         return;
     }
-    if (attempt_is_due(a)) {
+    if (attempt_is_due(a) && !attempt_empty_holds(a)) {
         if (failover_after_content_filter(a)) {
             attempt_on_filtered(a);
+            return;
+        }
+        if (a->stream && attempt_on_empty(a)) {
             return;
         }
         attempt_release_scan(a, a->req->dialect, a->call->scan);
@@ -336,22 +339,28 @@ void attempt_unusable_error(struct attempt *a)
                            attempt_error_quote(a));
 }
 
-/* Counts a broken response against its target. Returns false if it was a refusal instead, which has
- * ended the attempt. Refusals open no breaker, since that would send content past the filter. */
-static bool attempt_count_failure(struct attempt *a, enum attempt_charge charge)
+/* Concludes a broken response. Returns false if it was a refusal before the commit point instead,
+ * which has ended the attempt. */
+static bool attempt_conclude_broken(struct attempt *a, enum verdict_ending ending,
+                                    const struct fetch_failure *why, enum attempt_charge charge)
 {
-    if (!attempt_was_refused(a)) {
-        attempt_health_failure(a);
-        return true;
+    if (a->sm.state == ATTEMPT_PEEKING && attempt_was_refused(a) &&
+        attempt_on_error_event(a, charge)) {
+        return false;
     }
-    return a->sm.state != ATTEMPT_PEEKING || !attempt_on_error_event(a, charge);
+    attempt_conclude(a, ending, why);
+    return true;
 }
 
 static void attempt_bad_body(struct attempt *a)
 {
+    enum attempt_charge unread;
+
     attempt_upstream_cancel(a);
     a->relay.truncated = true; /* The body was not empty, even if nothing is held. */
-    if (!attempt_count_failure(a, attempt_unread_charge(a))) {
+    attempt_judge(a, VERDICT_END_UNREADABLE, NULL);
+    unread = a->upstream.verdict.may_have_run ? attempt_cut_charge(a) : CHARGE_NOTHING;
+    if (!attempt_conclude_broken(a, VERDICT_END_UNREADABLE, NULL, unread)) {
         return;
     }
     if (a->sm.state == ATTEMPT_RELAYING) {
@@ -361,7 +370,7 @@ static void attempt_bad_body(struct attempt *a)
         return;
     }
     attempt_unusable_error(a);
-    attempt_done(a, attempt_unread_charge(a), ATTEMPT_FAILED);
+    attempt_done(a, unread, ATTEMPT_FAILED);
 }
 
 const struct response_error attempt_malformed = {.http = 502,
@@ -380,11 +389,11 @@ struct response_error *attempt_stop_error(struct attempt *a, int http, const cha
 /* Tells the client, if there still is one. */
 static enum attempt_end attempt_report_stop(struct attempt *a, const struct response_error *e)
 {
-    if (!a->stream || !attempt_stream_has_failed(a) || attempt_was_refused(a)) {
+    attempt_judge(a, VERDICT_END_STOPPED, NULL);
+    if (!verdict_is_failure(&a->upstream.verdict)) {
         attempt_health_success(a);
-    } else if (!a->upstream.failed) {
-        attempt_health_failure(a);
     }
+    attempt_conclude(a, VERDICT_END_STOPPED, NULL);
     if (a->sm.state == ATTEMPT_RELAYING) {
         attempt_abort(a, e->http, e->code, e->message);
     } else if (a->sm.state != ATTEMPT_DRAINING) {
@@ -407,7 +416,7 @@ void attempt_on_stopped(struct attempt *a, const struct response_error *e)
 
 void attempt_on_body(struct attempt *a, struct block *block, const char *p, size_t n)
 {
-    if (a->upstream.verdict == PROVIDER_OK) {
+    if (a->upstream.class == PROVIDER_OK) {
         attempt_parse(a, block, p, n);
         return;
     }
@@ -452,9 +461,11 @@ void attempt_on_parsed(struct attempt *a, const struct response_error *e)
 
 /* --- responses that end too early --- */
 
-static void attempt_on_cut(struct attempt *a, enum attempt_charge charge, const char *why)
+/* @failure is NULL if the connection has not failed. */
+static void attempt_on_cut(struct attempt *a, const struct fetch_failure *failure,
+                           enum attempt_charge charge, const char *why)
 {
-    if (!attempt_count_failure(a, charge)) {
+    if (!attempt_conclude_broken(a, VERDICT_END_CUT, failure, charge)) {
         return;
     }
     if (a->sm.state == ATTEMPT_RELAYING) {
@@ -463,7 +474,7 @@ static void attempt_on_cut(struct attempt *a, enum attempt_charge charge, const 
         return;
     }
     attempt_upstream_error(a, 502, "upstream_bad_response", "%s", why);
-    attempt_done(a, charge, ATTEMPT_FAILED);
+    attempt_done(a, a->relay.has_error_event ? attempt_error_charge(a) : charge, ATTEMPT_FAILED);
 }
 
 /* The response has ended and is unusable. @e is NULL if it holds only an error. */
@@ -473,9 +484,9 @@ static void attempt_on_unusable_end(struct attempt *a, const struct response_err
         chat_answer_is_empty(a->relay.parser) ? CHARGE_NOTHING : attempt_cut_charge(a);
 
     if (e != NULL && chat_answer_error(a->relay.parser).n == 0) {
-        attempt_on_cut(a, charge, e->message);
+        attempt_on_cut(a, NULL, charge, e->message);
     } else if (a->sm.state != ATTEMPT_PEEKING || !attempt_on_error_event(a, charge)) {
-        attempt_on_cut(a, charge,
+        attempt_on_cut(a, NULL, charge,
                        arena_printf(&a->arena, "it returned an error%s", attempt_error_quote(a)));
     }
 }
@@ -529,11 +540,12 @@ static void attempt_send_last(struct attempt *a)
         return;
     }
     if (failed) {
+        attempt_conclude(a, VERDICT_END_UNUSABLE, NULL); /* Unless the provider sent the error. */
         attempt_read_error_event(a);
         attempt_record_stream_error(a);
     }
     attempt_record_left_out(a);
-    attempt_settle(a, attempt_end_charge(a), failed);
+    attempt_settle(a, attempt_end_charge(a), failed || verdict_is_failure(&a->upstream.verdict));
     relay_borrow_run(a, &step, &a->relay.last, attempt_output_work(a, &a->relay.last));
 }
 
@@ -581,7 +593,7 @@ void attempt_review_done(struct attempt *a)
 
 void attempt_on_end(struct attempt *a)
 {
-    if (a->upstream.verdict != PROVIDER_OK) {
+    if (a->upstream.class != PROVIDER_OK) {
         attempt_on_error_end(a);
     } else {
         attempt_parse_end(a);
@@ -598,12 +610,16 @@ void attempt_on_parsed_end(struct attempt *a, const struct response_error *e)
         attempt_on_unusable_end(a, e);
         return;
     }
-    if (chat_answer_error(a->relay.parser).n > 0 && !attempt_is_free(a) &&
-        !attempt_was_refused(a)) {
-        attempt_health_failure(a);
-    } else {
+    if (attempt_on_empty(a)) {
+        return;
+    }
+    attempt_judge(a, VERDICT_END_COMPLETE, NULL);
+    if (!verdict_is_failure(&a->upstream.verdict)) {
         attempt_health_success(a); /* This counts even if the client is gone. */
         attempt_health_complete(a);
+    }
+    if (!a->upstream.verdict.is_useful) {
+        attempt_conclude(a, VERDICT_END_COMPLETE, NULL);
     }
     if (a->sm.state == ATTEMPT_PEEKING && failover_after_content_filter(a)) {
         attempt_on_filtered(a);
@@ -622,27 +638,23 @@ void attempt_on_parsed_end(struct attempt *a, const struct response_error *e)
 
 void attempt_on_fail(struct attempt *a, const struct fetch_failure *why)
 {
-    enum attempt_charge charge = why->maybe_processed ? attempt_cut_charge(a) : CHARGE_NOTHING;
-
     a->relay.is_broken = why->status == Q_ERESET; /* On a timeout, it is this side that closes. */
-    if (a->sm.state == ATTEMPT_RELAYING && chat_answer_terminal_seen(a->relay.parser)) {
+    if ((a->sm.state == ATTEMPT_RELAYING || a->relay.may_be_empty) &&
+        chat_answer_terminal_seen(a->relay.parser)) {
         attempt_on_end(a); /* An unclean close after the final event is a success. */
         return;
     }
     /* An error response was cut short. */
-    if (a->upstream.verdict != PROVIDER_OK && a->upstream.status != 0) {
+    if (a->upstream.class != PROVIDER_OK && a->upstream.status != 0) {
         a->relay.truncated = true;
         attempt_on_error_end(a);
         return;
     }
     if (a->sm.state == ATTEMPT_RELAYING) {
-        attempt_on_cut(a, attempt_cut_charge(a), why->why);
+        attempt_on_cut(a, why, attempt_cut_charge(a), why->why);
         return;
     }
-    /* This node's limit (Q_EBUSY) is not the provider's fault. */
-    if (why->status != Q_EBUSY) {
-        attempt_health_failure(a);
-    }
+    attempt_conclude(a, VERDICT_END_CUT, why);
     attempt_failure_error(a, why);
-    attempt_done(a, charge, ATTEMPT_FAILED);
+    attempt_done(a, attempt_error_charge(a), ATTEMPT_FAILED);
 }

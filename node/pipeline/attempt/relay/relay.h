@@ -20,7 +20,8 @@ struct response_filter_link;
 
 struct attempt_relay {
     struct slice error_event;         /* An error that the parser does not keep, or empty. */
-    enum attempt_charge error_charge; /* For a 2xx response that held only an error. */
+    bool has_error_event;             /* A 2xx response has held only an error. */
+    enum attempt_charge event_charge; /* What that response shows of its cost. */
     struct chat_answer *parser; /* Finds events, usage and errors in the provider's dialect. */
     bool hide_usage;            /* The gateway asked for the usage event, but the client did not. */
     bool raw;                   /* A passthrough response that is relayed without parsing. */
@@ -40,6 +41,10 @@ struct attempt_relay {
     bool paused;               /* The client is slow, so the provider is not being read. */
     bool discards;             /* The rest is read only for its usage, and no filter sees it. */
     struct relay_borrow *work; /* NULL until something is offloaded. */
+
+    /* The events before the first output, as they were before the translator and the filters. */
+    struct buf opening;
+    bool may_be_empty; /* A stream has finished without content, and is held for its usage. */
 
     bool is_broken;   /* The provider's side has ended the response early. */
     bool has_paused;  /* Output may have piled up unread. */
@@ -150,6 +155,16 @@ void relay_borrow_end(struct attempt *a);
 void attempt_end_document(struct attempt *a);
 /* It has been reviewed. */
 void attempt_send_document(struct attempt *a);
+
+/* --- relay_empty.c --- */
+
+/* Keeps the provider's @events until there is output, and frees them. */
+void attempt_empty_note(struct attempt *a, const struct chunkq *events);
+void attempt_empty_forget(struct attempt *a);
+/* Whether a stream that has reached its commit point may yet turn out to be empty. */
+bool attempt_empty_holds(struct attempt *a);
+/* Concludes a complete response if it is empty. Returns true if that has freed the attempt. */
+bool attempt_on_empty(struct attempt *a);
 
 /* --- relay_error.c --- */
 

@@ -24,8 +24,7 @@ static void attempt_forward_error(struct attempt *a, int status, struct slice bo
     attempt_record_failure(
         a, code,
         arena_printf(&a->arena, "it returned status %d%s", status, attempt_error_quote(a)));
-    if (a->upstream.verdict != PROVIDER_CLIENT_ERROR && a->upstream.verdict != PROVIDER_TOO_LONG &&
-        a->upstream.verdict != PROVIDER_FILTERED) {
+    if (!a->upstream.verdict.may_be_content) {
         failover_give_up(a->call);
     }
     attempt_settle(a, attempt_error_charge(a), true);
@@ -43,7 +42,7 @@ static void attempt_forward_error(struct attempt *a, int status, struct slice bo
 
 static bool attempt_may_forward(const struct attempt *a)
 {
-    const enum provider_verdict v = a->upstream.verdict;
+    const enum provider_class v = a->upstream.class;
 
     return a->req != NULL && v != PROVIDER_BAD &&
            (a->byok || (v != PROVIDER_AUTH && v != PROVIDER_QUOTA && v != PROVIDER_RATE_LIMITED));
@@ -54,9 +53,9 @@ static void attempt_end_with_error(struct attempt *a, struct slice body, enum at
 {
     const int status = a->upstream.status;
 
-    if (a->upstream.verdict != PROVIDER_CLIENT_ERROR &&
-        (a->upstream.verdict != PROVIDER_FAILED || status >= 400)) {
-        attempt_verdict_error(a);
+    if (a->upstream.class != PROVIDER_CLIENT_ERROR &&
+        (a->upstream.class != PROVIDER_FAILED || status >= 400)) {
+        attempt_class_error(a);
     } else if (status < 400 && a->upstream.error.status != 0 &&
                !upstream_is_suspect(&a->upstream)) {
         attempt_upstream_error(a, 400, "upstream_error", "it returned an error event%s",
@@ -70,7 +69,7 @@ static void attempt_end_with_error(struct attempt *a, struct slice body, enum at
         attempt_upstream_error(a, status, code, "it returned status %d%s", status,
                                attempt_error_quote(a));
     } else {
-        attempt_verdict_error(a);
+        attempt_class_error(a);
     }
     if (a->req != NULL) {
         /* The outcome of a repair is more useful than the error that has caused it. */
@@ -92,12 +91,10 @@ static void attempt_on_error_confirmed(struct attempt *a)
         attempt_done(a, CHARGE_NOTHING, ATTEMPT_OK);
         return;
     }
-    attempt_health_error(a);
+    attempt_conclude(a, VERDICT_END_COMPLETE, NULL);
     if (!failover_after_error(a) && attempt_may_forward(a) &&
         !best_error_outranks(a->call, rejection_kind(a)) && attempt_error_for_client(a, &body)) {
         attempt_forward_error(a, status, body);
-    } else if (a->upstream.verdict == PROVIDER_BAD && status < 300) {
-        attempt_end_with_error(a, SLICE(""), attempt_unread_charge(a));
     } else {
         attempt_end_with_error(a, a->upstream.error_body, attempt_error_charge(a));
     }
@@ -133,7 +130,9 @@ static bool attempt_correct(struct attempt *a, struct slice body)
 void attempt_on_error_end(struct attempt *a)
 {
     a->upstream.error_body = attempt_read_error(a);
-    if (a->upstream.verdict == PROVIDER_FILTERED || upstream_is_suspect(&a->upstream)) {
+    attempt_judge(a, VERDICT_END_COMPLETE, NULL);
+    if (a->upstream.class == PROVIDER_FILTERED || upstream_is_suspect(&a->upstream) ||
+        a->upstream.verdict.may_have_run) {
         rejection_judge(a);
     } else if (attempt_correct(a, a->upstream.error_body)) {
         return;
@@ -143,39 +142,26 @@ void attempt_on_error_end(struct attempt *a)
 
 static void attempt_on_event_confirmed(struct attempt *a)
 {
-    attempt_health_error(a);
+    attempt_conclude(a, VERDICT_END_COMPLETE, NULL);
     (void)failover_after_error(a);
-    attempt_end_with_error(a, SLICE(""), a->relay.error_charge);
-}
-
-/* Returns PROVIDER_OK for a plain failure, which needs no further decision. */
-static enum provider_verdict attempt_event_verdict(const struct error_report *e)
-{
-    if (error_is_block(e->suspicion, e->transient_status)) {
-        return PROVIDER_FILTERED;
-    }
-    if (e->cause == ERROR_RATE_LIMITED) {
-        return PROVIDER_RATE_LIMITED;
-    }
-    if (e->unexplained) {
-        return e->transient_status != 0 ? PROVIDER_FAILED : PROVIDER_CLIENT_ERROR;
-    }
-    return e->cause == ERROR_TOO_LONG ? PROVIDER_TOO_LONG : PROVIDER_OK;
+    attempt_end_with_error(a, SLICE(""), attempt_error_charge(a));
 }
 
 bool attempt_on_error_event(struct attempt *a, enum attempt_charge charge)
 {
     attempt_read_error_event(a);
-    a->upstream.verdict = attempt_event_verdict(&a->upstream.error);
-    if (a->upstream.verdict == PROVIDER_OK) {
+    a->upstream.class = attempt_event_class(&a->upstream.error);
+    a->relay.has_error_event = true;
+    a->relay.event_charge = charge;
+    if (a->upstream.class == PROVIDER_OK) {
         return false;
     }
-    a->relay.error_charge = charge;
+    attempt_judge(a, VERDICT_END_COMPLETE, NULL);
     attempt_upstream_cancel(a);
     relay_borrow_forget_end(a);
     rejection_judge(a);
     /* The parser and the filters have seen this response, so it takes a new attempt. */
-    if (charge == CHARGE_NOTHING && added_limit_lower(a)) {
+    if (attempt_error_charge(a) == CHARGE_NOTHING && added_limit_lower(a)) {
         a->call->repairs =
             arena_dup(a->req->arena, a->translation.plan, sizeof(struct repair_plan));
         attempt_end_with_error(a, SLICE(""), charge);
@@ -205,6 +191,7 @@ void attempt_send_again(struct attempt *a)
     a->upstream.status = 0;
     a->upstream.unexplained = a->upstream.drilled = false;
     a->upstream.error = (struct error_report){0};
+    a->upstream.verdict = (struct verdict){.outcome = VERDICT_PENDING};
     attempt_drop_early(a); /* A drill leaves it unsent, and the body may have changed since. */
     sm_move(&a->sm, ATTEMPT_SENDING);
     attempt_send_now(a);

@@ -26,6 +26,7 @@ void attempt_relay_end(struct attempt *a)
     struct req_worker *w = a->worker;
 
     relay_borrow_end(a);
+    attempt_empty_forget(a);
     chunkq_deinit(&a->relay.piece);
     chunkq_deinit(&a->relay.hold);
     if (body_document_is_parsed(&a->relay.document)) {
@@ -180,6 +181,9 @@ static const struct response_error *attempt_filter_events(struct attempt *a, boo
     if (a->relay.discards) {
         chunkq_deinit(q);
         return NULL;
+    }
+    if (a->sm.state == ATTEMPT_PEEKING && attempt_reads_events(a)) {
+        attempt_empty_note(a, q);
     }
     attempt_screen_errors(a, q, end);
     if (a->translation.translator != NULL && attempt_translate_stream(a, q, end) != 0) {

@@ -186,7 +186,7 @@ struct slice attempt_secret(const struct attempt *a)
 
 void attempt_credential_on_head(struct attempt *a)
 {
-    if (a->upstream.verdict != PROVIDER_OK) {
+    if (a->upstream.class != PROVIDER_OK) {
         return;
     }
     if (a->call != NULL && (a->call->plan.affinity.key | a->call->plan.affinity.sticky |
@@ -220,7 +220,7 @@ static bool credential_fix_skew(struct attempt *a)
     int64_t now_ms = loop_wall_ms(a->worker->loop), there_ms, skew_ms;
 
     if (a->credential.signed_again || a->credential.current->kind != CREDENTIAL_AWS ||
-        a->upstream.verdict != PROVIDER_FORBIDDEN ||
+        a->upstream.class != PROVIDER_FORBIDDEN ||
         http_date_parse(slice_trim(headers_get(&a->upstream.headers, "date")), now_ms, &there_ms) !=
             0) {
         return false;
@@ -240,14 +240,14 @@ static void credential_on_rejected(struct attempt *a)
     uint64_t cooldown_us = CREDENTIAL_COOLDOWN_US;
 
     if (credential_needs_refresh(a->credential.current) &&
-        (a->upstream.verdict == PROVIDER_AUTH || a->credential.current->kind == CREDENTIAL_AWS)) {
+        (a->upstream.class == PROVIDER_AUTH || a->credential.current->kind == CREDENTIAL_AWS)) {
         atomic_store(&a->credential.current->stale, true);
     }
-    if (a->upstream.verdict == PROVIDER_FORBIDDEN) {
+    if (a->upstream.class == PROVIDER_FORBIDDEN) {
         a->credential.suspect = a->credential.current;
         return;
     }
-    if (a->upstream.verdict == PROVIDER_RATE_LIMITED) {
+    if (a->upstream.class == PROVIDER_RATE_LIMITED) {
         if (route_variant_of(&a->candidate).n > 0) {
             return; /* One service tier may be full while the account serves the others. */
         }
@@ -307,8 +307,8 @@ static bool credential_token_is_rejected(const struct attempt *a)
 {
     const struct slice body = a->upstream.error_body;
 
-    return a->upstream.verdict == PROVIDER_AUTH ||
-           (a->upstream.verdict == PROVIDER_FORBIDDEN &&
+    return a->upstream.class == PROVIDER_AUTH ||
+           (a->upstream.class == PROVIDER_FORBIDDEN &&
             a->credential.current->kind == CREDENTIAL_AWS &&
             slice_search(body, SLICE("security token")) < body.n);
 }
@@ -338,8 +338,8 @@ bool attempt_credential_has_other(const struct attempt *a)
         (size_t)__builtin_popcount(a->credential.tried) >= n) {
         return false;
     }
-    if (a->upstream.verdict != PROVIDER_CLIENT_ERROR) {
-        return a->upstream.verdict == PROVIDER_FORBIDDEN;
+    if (a->upstream.class != PROVIDER_CLIENT_ERROR) {
+        return a->upstream.class == PROVIDER_FORBIDDEN;
     }
     /* Stored objects belong to one account. */
     return !a->credential.was_rejected && a->call->object == NULL && !a->call->first_account &&
@@ -362,19 +362,19 @@ bool attempt_credential_retry(struct attempt *a)
 {
     struct credential *refused = a->credential.current;
 
-    if (a->upstream.verdict == PROVIDER_CLIENT_ERROR) {
+    if (a->upstream.class == PROVIDER_CLIENT_ERROR) {
         return credential_retry_rejected(a);
     }
     if (!credential_may_retry(a) || a->upstream.probe_bill != NULL ||
-        (a->upstream.verdict != PROVIDER_AUTH && a->upstream.verdict != PROVIDER_FORBIDDEN &&
-         a->upstream.verdict != PROVIDER_QUOTA && a->upstream.verdict != PROVIDER_RATE_LIMITED)) {
+        (a->upstream.class != PROVIDER_AUTH && a->upstream.class != PROVIDER_FORBIDDEN &&
+         a->upstream.class != PROVIDER_QUOTA && a->upstream.class != PROVIDER_RATE_LIMITED)) {
         return false;
     }
     if (credential_fix_skew(a)) {
         return credential_resend(a, refused);
     }
     credential_on_rejected(a);
-    if (a->upstream.verdict == PROVIDER_RATE_LIMITED && a->candidate.provider->n_passes > 1) {
+    if (a->upstream.class == PROVIDER_RATE_LIMITED && a->candidate.provider->n_passes > 1) {
         attempt_keep_rate_limit(a);
     }
     return !upstream_must_stay(&a->upstream) && attempt_credential_switch(a);

@@ -14,8 +14,8 @@ void late_outcome_begin(struct attempt *a)
     struct attempt_upstream *u = &a->upstream;
     struct late_outcome *l;
 
-    if (!u->sent || u->progress.at_us == 0 || u->progress.has_output || u->reported || u->failed ||
-        u->status >= 300 || a->sm.state == ATTEMPT_RELAYING) {
+    if (!u->sent || u->progress.at_us == 0 || u->progress.has_output || u->reported ||
+        u->verdict.is_final || u->status >= 300 || a->sm.state == ATTEMPT_RELAYING) {
         attempt_record_call(a);
         return;
     }
@@ -40,8 +40,8 @@ static void late_outcome_judge(const struct attempt *a, struct record_call *o)
     const struct attempt_upstream *u = &a->upstream;
 
     o->status = u->status;
-    o->failed = u->failed;
-    if (u->failed || u->status >= 300) {
+    o->failed = verdict_is_failure(&u->verdict);
+    if (o->failed || u->status >= 300) {
         o->code = o->code[0] != 0 ? o->code : "upstream_error";
     } else if (!u->reported && !u->progress.has_output) {
         o->failed = u->progress.is_waiting && silence_is_confirmed(&a->candidate.health->silence);

@@ -11,12 +11,13 @@
 #include "node/llm/dialect/error_read.h"
 #include "node/llm/provider/provider.h"
 #include "node/llm/provider/sim.h"
+#include "node/llm/provider/verdict.h"
 #include "node/pipeline/attempt/relay/error_screen.h"
 #include "node/pipeline/request/step.h"
 
 /* Why a request may or may not be sent again after an error; see rejection.h. */
 enum upstream_evidence {
-    EVIDENCE_KNOWN,   /* The verdict is certain, and decides. */
+    EVIDENCE_KNOWN,   /* The class is certain, and decides. */
     EVIDENCE_TARGET,  /* The target rejects everything. */
     EVIDENCE_FEATURE, /* It lacks a feature that the request uses. */
     EVIDENCE_INVALID, /* It blames a setting, or the route has `rejected: any`. */
@@ -54,7 +55,7 @@ struct attempt_upstream {
     uint64_t sent_us;  /* When the request was sent; 0 until then. */
     uint64_t first_us; /* When the first content of a stream arrived; 0 until then. */
     int status;        /* The provider's HTTP status; 0 until the head arrives. */
-    enum provider_verdict verdict;
+    enum provider_class class;
     bool repairable;           /* The translator repairs what the error complains of. */
     bool listed_error;         /* A route has the error in its `failover_on`. */
     struct error_report error; /* Its message has passed the screen, or is empty. */
@@ -70,7 +71,7 @@ struct attempt_upstream {
     struct probe_request *probe;   /* Set while the attempt waits for one; see probe.h. */
     struct probe_bill *probe_bill; /* Set if the provider may bill the attempt's probe. */
 
-    bool failed;               /* The provider is at fault. */
+    struct verdict verdict;
     const char *code, *reason; /* From attempt_record_failure(), in the request's arena; or NULL. */
 
     struct upstream_progress progress;
@@ -140,9 +141,17 @@ void attempt_platform_headers(struct attempt *a, struct headers *h);
 
 /* --- upstream_error.c --- */
 
+/* Returns the name by which errors.def knows the target's host. */
+const char *attempt_error_vendor(const struct attempt *a);
+/* Reads the @body of an error with @status, or the error in a 2xx response. The class is that of an
+ * error status. */
+struct error_class attempt_read_report(struct attempt *a, int status, struct slice body,
+                                       struct error_report *ret);
+/* Returns the class of an error in a 2xx response, or PROVIDER_OK for a plain failure. */
+enum provider_class attempt_event_class(const struct error_report *e);
 /* Returns what decides which of the provider's errors this client may see. */
 struct error_screen attempt_error_screen(const struct attempt *a);
-/* Sets a->upstream.error and refines the verdict from an error response, and returns its body. */
+/* Sets a->upstream.error and refines the class from an error response, and returns its body. */
 struct slice attempt_read_error(struct attempt *a);
 /* Returns the data of the first of @events that has no nested `error`, but is one. */
 struct slice attempt_find_error_event(struct slice events);
@@ -165,10 +174,26 @@ void attempt_record_stream_error(struct attempt *a);
 bool attempt_error_for_client(struct attempt *a, struct slice *body);
 /* Keeps one credential's 429 for the client, in case the next credential is out of service. */
 void attempt_keep_rate_limit(struct attempt *a);
-/* Sets call->last_error from the verdict on an error response. */
-void attempt_verdict_error(struct attempt *a);
+/* Sets call->last_error from the class of an error response. */
+void attempt_class_error(struct attempt *a);
 /* Sets call->last_error from a transport failure. */
 void attempt_failure_error(struct attempt *a, const struct fetch_failure *why);
+
+/* --- upstream_verdict.c --- */
+
+/* Sets a->upstream.verdict, unless it is final. @why is NULL unless the fetch has failed. */
+void attempt_judge(struct attempt *a, enum verdict_ending ending, const struct fetch_failure *why);
+/* The same, and makes it final. Health and metrics get it then. */
+void attempt_conclude(struct attempt *a, enum verdict_ending ending,
+                      const struct fetch_failure *why);
+/* Gives the verdict that stands unless a drain finds another. */
+void attempt_verdict_on_client_gone(struct attempt *a);
+/* Concludes an attempt that is about to be freed. */
+void attempt_verdict_end(struct attempt *a);
+struct whole_fetch;
+/* Judges a probe that has ended. @error is its error body or event, or empty. */
+struct verdict verdict_of_probe(struct attempt *a, const struct whole_fetch *w, struct slice error,
+                                bool has_output);
 
 /* --- upstream_health.c: input for circuit breakers and latency-based routing --- */
 
@@ -176,9 +201,8 @@ void attempt_failure_error(struct attempt *a, const struct fetch_failure *why);
 struct health_record *attempt_health_record(struct attempt *a);
 void attempt_health_begin(struct attempt *a);   /* The request is about to be sent. */
 void attempt_health_success(struct attempt *a); /* Content has arrived. */
-void attempt_health_failure(struct attempt *a); /* This may follow a success. */
-/* Goes by the verdict on an error response. */
-void attempt_health_error(struct attempt *a);
+/* It gets the final verdict once, and before that another if the client leaves. */
+void attempt_health_verdict(struct attempt *a);
 void attempt_health_first_token(struct attempt *a); /* Records the time to the first token. */
 void attempt_health_complete(struct attempt *a);    /* Records the speed of the output. */
 void attempt_health_end(struct attempt *a);

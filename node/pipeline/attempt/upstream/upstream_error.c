@@ -7,9 +7,11 @@
 #include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/spec/vendor/vendor.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/failover/best_error.h"
 #include "node/pipeline/attempt/failover/failover.h"
+#include "node/pipeline/attempt/failover/rejection.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/offload/borrow.h"
 #include "node/pricing/tariff.h"
@@ -18,8 +20,7 @@
 #define MESSAGE_BYTES_MAX 2000
 #define EVENT_BYTES_MAX   8192
 
-/* Returns the name by which errors.def knows the target's host. */
-static const char *attempt_error_vendor(const struct attempt *a)
+const char *attempt_error_vendor(const struct attempt *a)
 {
     const struct vendor *vendor = a->candidate.provider->vendor;
 
@@ -92,13 +93,70 @@ static void attempt_apply_patterns(const struct attempt *a, struct slice error,
     }
 }
 
-static void attempt_set_verdict(struct attempt *a, struct slice body, struct error_report *report)
+/* A request whose tools may have acted is not given a new way to another target. A provider checks
+ * its rate limits before the model runs. */
+static bool attempt_discounts_words(const struct attempt *a, int status)
+{
+    return view_is_corrected(a->view, CORRECTION_OVERLOAD_CODES) &&
+           (status == 429 || a->req == NULL || a->sm.state != ATTEMPT_PEEKING ||
+            !rejection_has_acting_tools(a));
+}
+
+static struct error_class attempt_read_words(struct attempt *a, int status, struct slice body,
+                                             struct error_report *ret)
+{
+    error_read(&a->arena, body, SLICE(""), ret);
+    if (status < 400) {
+        return (struct error_class){.kind = ERROR_KIND_FAILED};
+    }
+    error_read_status(attempt_error_vendor(a), status, body, ret);
+    return error_classify(attempt_error_vendor(a), status, body);
+}
+
+struct error_class attempt_read_report(struct attempt *a, int status, struct slice body,
+                                       struct error_report *ret)
+{
+    struct error_class class = attempt_read_words(a, status, body, ret);
+    const struct error_report whole = *ret;
+    char *masked;
+
+    if (ret->suspicion == ERROR_SUSPICION_NONE || !attempt_discounts_words(a, status)) {
+        return class;
+    }
+    masked = arena_dup(&a->arena, body.p, body.n);
+    if (error_policy_mask_names(masked, body.n, a->candidate.model)) {
+        class = attempt_read_words(a, status, slice_of(masked, body.n), ret);
+    }
+    if (status >= 400 && status == a->upstream.status) { /* Bedrock's code is in a header. */
+        ret->names_load = ret->names_load ||
+                          error_is_load_code(headers_get(&a->upstream.headers, "x-amzn-errortype"));
+    }
+    error_trust_load_code(ret);
+    ret->message = whole.message;
+    ret->param = whole.param;
+    return class;
+}
+
+enum provider_class attempt_event_class(const struct error_report *e)
+{
+    if (error_is_block(e->suspicion, e->transient_status)) {
+        return PROVIDER_FILTERED;
+    }
+    if (e->cause == ERROR_RATE_LIMITED) {
+        return PROVIDER_RATE_LIMITED;
+    }
+    if (e->unexplained) {
+        return e->transient_status != 0 ? PROVIDER_FAILED : PROVIDER_CLIENT_ERROR;
+    }
+    return e->cause == ERROR_TOO_LONG ? PROVIDER_TOO_LONG : PROVIDER_OK;
+}
+
+static void attempt_set_class(struct attempt *a, struct slice body, struct error_report *report)
 {
     struct attempt_upstream *u = &a->upstream;
-    struct error_class class = error_classify(attempt_error_vendor(a), u->status, body);
+    struct error_class class = attempt_read_report(a, u->status, body, report);
     bool is_suspect;
 
-    error_read_status(attempt_error_vendor(a), u->status, body, report);
     attempt_apply_patterns(a, body, report);
     is_suspect = report->unexplained && report->transient_status != 0;
     if (error_is_block(report->suspicion, u->status)) {
@@ -106,7 +164,7 @@ static void attempt_set_verdict(struct attempt *a, struct slice body, struct err
     } else if (is_suspect && class.kind <= ERROR_KIND_TOO_LONG) { /* It may quote the prompt. */
         class = (struct error_class){.kind = ERROR_KIND_FAILED};
     }
-    u->verdict = provider_verdict_of(class.kind);
+    u->class = provider_class_of(class.kind);
     u->repairable = class.repairable;
     u->unexplained = report->unexplained;
     u->listed_error =
@@ -116,27 +174,28 @@ static void attempt_set_verdict(struct attempt *a, struct slice body, struct err
 struct slice attempt_read_error(struct attempt *a)
 {
     struct slice body = attempt_tail(a, &a->relay.hold, SIZE_MAX);
-    enum provider_verdict *verdict = &a->upstream.verdict;
+    enum provider_class *class = &a->upstream.class;
     struct error_report report;
 
-    error_read(&a->arena, body, SLICE(""), &report);
-    if (a->upstream.status >= 400 && *verdict != PROVIDER_BAD) {
-        attempt_set_verdict(a, body, &report);
+    if (a->upstream.status >= 400 && *class != PROVIDER_BAD) {
+        attempt_set_class(a, body, &report);
+    } else {
+        error_read(&a->arena, body, SLICE(""), &report);
     }
-    if ((*verdict == PROVIDER_CLIENT_ERROR || *verdict == PROVIDER_UNSUPPORTED) &&
+    if ((*class == PROVIDER_CLIENT_ERROR || *class == PROVIDER_UNSUPPORTED) &&
         report.cause == ERROR_TOO_LONG) {
-        *verdict = PROVIDER_TOO_LONG;
+        *class = PROVIDER_TOO_LONG;
         a->upstream.unexplained = false;
     }
     /* A status is more reliable than the type that a body names. */
-    if (*verdict == PROVIDER_TOO_LONG) {
+    if (*class == PROVIDER_TOO_LONG) {
         report.cause = ERROR_TOO_LONG;
-    } else if (*verdict == PROVIDER_FILTERED &&
+    } else if (*class == PROVIDER_FILTERED &&
                (report.cause == ERROR_FILTERED || report.transient_status == 0)) {
         report.cause = ERROR_FILTERED;
     } else {
-        report.cause = a->upstream.status == 429 && *verdict != PROVIDER_QUOTA ? ERROR_RATE_LIMITED
-                                                                               : ERROR_OTHER;
+        report.cause = a->upstream.status == 429 && *class != PROVIDER_QUOTA ? ERROR_RATE_LIMITED
+                                                                             : ERROR_OTHER;
     }
     if (report.cause != ERROR_RATE_LIMITED) {
         report.retry_after_ms = -1;
@@ -183,10 +242,16 @@ void attempt_read_error_event(struct attempt *a)
     if (error.n == 0 || slice_eq(error, SLICE(ERROR_IN_EVENT))) {
         error = a->relay.error_event;
     }
-    error_read(&a->arena, error, SLICE(""), &report);
+    (void)attempt_read_report(a, a->upstream.status, error, &report);
     /* The translator also knows the event's name, but a failed finish hides the error from it. */
-    if (failure != NULL && failure->suspicion >= report.suspicion && (a->stream || error.n == 0)) {
+    if (failure != NULL && failure->suspicion >= report.suspicion && (a->stream || error.n == 0) &&
+        (failure->suspicion == report.suspicion || !slice_eq(failure->message, report.message) ||
+         error_suspicion_of(error) < failure->suspicion)) {
         report = *failure;
+        if (report.suspicion != ERROR_SUSPICION_NONE &&
+            attempt_discounts_words(a, a->upstream.status)) {
+            error_trust_load_code(&report);
+        }
     }
     if (failure != NULL && error.n == 0) {
         error = jsonw_single(&a->arena, "message", failure->message);
@@ -216,7 +281,7 @@ const char *attempt_error_quote(struct attempt *a)
         return "";
     }
     /* These errors are about the credential, and often repeat parts of it. */
-    return a->upstream.verdict == PROVIDER_AUTH ? "" : attempt_quote(a, QUOTE_BYTES_MAX);
+    return a->upstream.class == PROVIDER_AUTH ? "" : attempt_quote(a, QUOTE_BYTES_MAX);
 }
 
 void attempt_record_failure(struct attempt *a, const char *code, const char *reason)
@@ -268,13 +333,14 @@ void attempt_record_call(struct attempt *a)
 {
     const struct attempt_upstream *u = &a->upstream;
     struct record *rec = a->req->record;
+    const bool failed = verdict_is_failure(&u->verdict);
     struct arena *arena = a->req->arena;
     struct record_call call;
 
-    if (u->status == 0 && !u->sent && !u->failed) {
+    if (u->status == 0 && !u->sent && !failed) {
         return;
     }
-    if (rec->attempts == 1 && u->code == NULL && !u->failed && u->late == NULL) {
+    if (rec->attempts == 1 && u->code == NULL && !failed && u->late == NULL) {
         rec->is_one_call = true;
         return;
     }
@@ -285,7 +351,7 @@ void attempt_record_call(struct attempt *a)
                                 .reason = u->reason != NULL ? u->reason : "",
                                 .number = rec->attempts,
                                 .status = u->status,
-                                .failed = u->failed,
+                                .failed = failed,
                                 .end_us = loop_now_us(a->worker->loop) - rec->started_us,
                                 .first_byte_us = rec->first_byte_us};
     for (const struct record_attempt *earlier = rec->earlier; earlier != NULL;
@@ -438,7 +504,7 @@ static void attempt_filter_error(struct attempt *a)
     }
 }
 
-void attempt_verdict_error(struct attempt *a)
+void attempt_class_error(struct attempt *a)
 {
     if (a->upstream.status == 407) {
         attempt_upstream_error(a, 502, "upstream_unreachable",
@@ -446,13 +512,13 @@ void attempt_verdict_error(struct attempt *a)
         return;
     }
     if (a->byok && a->upstream.status >= 400 && a->upstream.status < 500 &&
-        a->upstream.verdict != PROVIDER_BAD && a->upstream.error.cause != ERROR_TOO_LONG) {
+        a->upstream.class != PROVIDER_BAD && a->upstream.error.cause != ERROR_TOO_LONG) {
         attempt_upstream_error(a, a->upstream.status, "upstream_auth",
                                "it rejected the credential sent with the request (%d)",
                                a->upstream.status);
         return;
     }
-    switch (a->upstream.verdict) {
+    switch (a->upstream.class) {
     case PROVIDER_OK:
         UNREACHABLE();
     case PROVIDER_TOO_LONG:

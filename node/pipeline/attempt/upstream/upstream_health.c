@@ -61,11 +61,10 @@ void attempt_health_success(struct attempt *a)
     }
 }
 
-void attempt_health_failure(struct attempt *a)
+static void attempt_health_failure(struct attempt *a)
 {
     struct health_record *r = attempt_health_record(a);
 
-    a->upstream.failed = true;
     if (r != NULL && !upstream_progress_is_stale(a)) {
         if (a->upstream.reported) {
             health_cut(r, a->upstream.streak);
@@ -75,48 +74,26 @@ void attempt_health_failure(struct attempt *a)
     }
 }
 
-void attempt_health_error(struct attempt *a)
+void attempt_health_verdict(struct attempt *a)
 {
-    int64_t ms = provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop));
+    const struct verdict *v = &a->upstream.verdict;
     struct health_record *r;
+    int64_t ms;
 
-    if (upstream_must_stay(&a->upstream) && a->upstream.verdict == PROVIDER_FAILED) {
-        return; /* The content may be the cause. */
-    }
-    if (a->byok && a->upstream.status > 0 && a->upstream.status < 500) {
-        return; /* The error concerns the client's own account. */
-    }
-    switch (a->upstream.verdict) {
-    case PROVIDER_OK:
-    case PROVIDER_CLIENT_ERROR:
-    case PROVIDER_TOO_LONG:
-    case PROVIDER_FILTERED:
-    case PROVIDER_UNSUPPORTED:
+    /* An open breaker sends all content past the target's filters. */
+    if (!v->is_final || v->fault != VERDICT_FAULT_PROVIDER || v->may_be_content) {
         return;
-    case PROVIDER_NO_MODEL:  /* Clients can send any name. */
-    case PROVIDER_FORBIDDEN: /* Other requests may still be allowed. */
-        /* No breaker opens, but a route's own target that is retired or barred has failed. */
-        a->upstream.failed =
-            a->candidate.route != NULL && !spec_is_pattern(a->candidate.route->name);
-        return;
-    case PROVIDER_AUTH:
-        break;
-    case PROVIDER_RATE_LIMITED:
-        a->upstream.failed = true;
-        r = ms > 0 ? attempt_health_record(a) : NULL;
-        if (r != NULL) {
-            health_cool(r, a->candidate.token, (uint64_t)ms, loop_now_us(a->worker->loop));
-            attempt_health_reported(a);
-            return;
-        }
-        break;
-    case PROVIDER_QUOTA:
-    case PROVIDER_OVERLOADED:
-    case PROVIDER_FAILED:
-    case PROVIDER_BAD:
-        break;
     }
-    attempt_health_failure(a);
+    ms = v->outcome == VERDICT_RATE_LIMITED
+             ? provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop))
+             : 0;
+    r = ms > 0 ? attempt_health_record(a) : NULL;
+    if (r != NULL) {
+        health_cool(r, a->candidate.token, (uint64_t)ms, loop_now_us(a->worker->loop));
+        attempt_health_reported(a);
+    } else {
+        attempt_health_failure(a);
+    }
 }
 
 void attempt_health_begin(struct attempt *a)

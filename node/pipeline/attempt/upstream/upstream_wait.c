@@ -52,7 +52,7 @@ static void wait_on_client_timer(struct timer *t)
     if (!wait_has_expired(a)) {
         return;
     }
-    if (a->upstream.status != 0 && a->upstream.verdict != PROVIDER_OK) {
+    if (a->upstream.status != 0 && a->upstream.class != PROVIDER_OK) {
         wait_on_timer(t); /* The status is the outcome, and only its body is late. */
         return;
     }
@@ -78,7 +78,7 @@ void attempt_wait_keepalive(struct attempt *a, struct slice piece)
 {
     bool relayed = a->sm.state == ATTEMPT_RELAYING && a->translation.translator == NULL;
 
-    if (a->call == NULL || a->upstream.verdict != PROVIDER_OK || relayed ||
+    if (a->call == NULL || a->upstream.class != PROVIDER_OK || relayed ||
         !(slice_starts(piece, SLICE(":")) || slice_starts(piece, SLICE("event: ping")) ||
           slice_trim(piece).n == 0)) {
         return;

@@ -1,0 +1,159 @@
+/* The facts select one row of verdict.def, and verdict_of() applies the few exceptions to it. */
+#include "node/llm/provider/verdict.h"
+
+#include "base/check.h"
+#include "base/err.h"
+
+enum { RAN = 1, USEFUL = 2, CONTENT = 4, RETRY = 8 };
+
+static const struct verdict_row {
+    const char *name;
+    enum verdict_source source;
+    enum verdict_fault fault;
+    unsigned properties;
+} verdict_rows[VERDICT_N_] = {
+    [VERDICT_PENDING] = {.name = "pending"},
+#define X(id, name, source, fault, properties, meaning) \
+    [VERDICT_##id] = {name, VERDICT_BY_##source, VERDICT_FAULT_##fault, properties},
+#include "node/llm/provider/verdict.def"
+#undef X
+};
+
+const char *verdict_name(enum verdict_outcome outcome)
+{
+    ASSERT(outcome < VERDICT_N_);
+    return verdict_rows[outcome].name;
+}
+
+/* Whoever reports a timeout has stopped waiting for the model, which may still be working. */
+static bool verdict_is_timeout(const struct verdict_facts *f)
+{
+    if (f->trusts_json_error) {
+        return error_is_timeout(f->status) && f->status >= 500 && !f->is_json;
+    }
+    return error_is_timeout(f->status) ||
+           (f->status < 300 && f->error != NULL && f->error->is_timeout);
+}
+
+static enum verdict_outcome verdict_of_error(const struct verdict_facts *f)
+{
+    static const enum verdict_outcome outcomes[] = {
+        [PROVIDER_OK] = VERDICT_FAILED,
+        [PROVIDER_CLIENT_ERROR] = VERDICT_INVALID,
+        [PROVIDER_AUTH] = VERDICT_BAD_CREDENTIAL,
+        [PROVIDER_FORBIDDEN] = VERDICT_NO_ACCESS,
+        [PROVIDER_NO_MODEL] = VERDICT_NO_ACCESS,
+        [PROVIDER_UNSUPPORTED] = VERDICT_UNSUPPORTED,
+        [PROVIDER_TOO_LONG] = VERDICT_TOO_LONG,
+        [PROVIDER_FILTERED] = VERDICT_BLOCKED,
+        [PROVIDER_RATE_LIMITED] = VERDICT_RATE_LIMITED,
+        [PROVIDER_QUOTA] = VERDICT_NO_FUNDS,
+        [PROVIDER_OVERLOADED] = VERDICT_OVERLOADED,
+        [PROVIDER_FAILED] = VERDICT_FAILED,
+        [PROVIDER_BAD] = VERDICT_PAGE};
+
+    if (f->class == PROVIDER_BAD && f->status < 300 && !f->is_page) {
+        return VERDICT_MALFORMED;
+    }
+    if (outcomes[f->class] != VERDICT_FAILED) {
+        return outcomes[f->class];
+    }
+    if (f->is_unconfirmed) {
+        return VERDICT_SUSPECT;
+    }
+    if (verdict_is_timeout(f)) {
+        return VERDICT_TIMEOUT;
+    }
+    return f->class == PROVIDER_OK && f->error->cause == ERROR_OVERLOADED ? VERDICT_OVERLOADED
+                                                                          : VERDICT_FAILED;
+}
+
+static enum verdict_outcome verdict_of_cut(const struct verdict_facts *f)
+{
+    if (f->failure == Q_EBUSY) {
+        return VERDICT_UNSENT; /* This node's limit is not the provider's fault. */
+    }
+    if (!f->was_sent) {
+        return f->failure == Q_ETLS ? VERDICT_UNTRUSTED : VERDICT_UNREACHABLE;
+    }
+    if (f->failure == Q_ETIMEDOUT) {
+        return f->has_output ? VERDICT_STALLED : VERDICT_SILENT;
+    }
+    if (f->failure == Q_EPROTO || f->failure == Q_ETOOBIG) {
+        return VERDICT_MALFORMED;
+    }
+    return f->status == 0 ? VERDICT_RESET : VERDICT_BROKEN;
+}
+
+static enum verdict_outcome verdict_outcome_of(const struct verdict_facts *f)
+{
+    if (f->status != 0 && f->class != PROVIDER_OK) {
+        return verdict_of_error(f);
+    }
+    if (f->is_refusal) {
+        return f->is_page ? VERDICT_BLOCKED : VERDICT_FILTERED;
+    }
+    if (f->error != NULL) {
+        return f->has_output ? VERDICT_BROKEN : verdict_of_error(f);
+    }
+    switch (f->ending) {
+    case VERDICT_END_COMPLETE:
+        return VERDICT_SERVED;
+    case VERDICT_END_CUT:
+        return verdict_of_cut(f);
+    case VERDICT_END_UNREADABLE:
+        return f->is_page ? VERDICT_PAGE : VERDICT_MALFORMED;
+    case VERDICT_END_UNUSABLE:
+        return VERDICT_UNUSABLE;
+    case VERDICT_END_EMPTY:
+        return VERDICT_EMPTY;
+    case VERDICT_END_FILTERED:
+        return VERDICT_FILTERED;
+    case VERDICT_END_STOPPED:
+        return VERDICT_STOPPED;
+    case VERDICT_END_CLOSED:
+        return f->has_output ? VERDICT_ABANDONED
+               : f->was_sent ? VERDICT_UNANSWERED
+                             : VERDICT_UNSENT;
+    }
+    UNREACHABLE();
+}
+
+/* Vendors write their errors in JSON. So do some intermediaries when they give up on the vendor,
+ * but without the member `error`. */
+static enum verdict_source verdict_error_source(const struct verdict_facts *f)
+{
+    const bool is_gateways = f->status == 502 || error_is_timeout(f->status);
+
+    if (f->status >= 300 &&
+        (!f->is_json || (is_gateways && (f->error == NULL || !f->error->is_nested)))) {
+        return VERDICT_BY_INTERMEDIARY;
+    }
+    return VERDICT_BY_VENDOR;
+}
+
+static bool verdict_is_clients_fault(const struct verdict_facts *f, enum verdict_fault fault)
+{
+    return (fault == VERDICT_FAULT_ACCESS && f->is_clients_model) ||
+           (f->is_clients_key && f->class != PROVIDER_OK && f->status > 0 && f->status < 500);
+}
+
+struct verdict verdict_of(const struct verdict_facts *f)
+{
+    const enum verdict_outcome outcome = verdict_outcome_of(f);
+    const struct verdict_row *row = &verdict_rows[outcome];
+    const bool is_timeout = verdict_is_timeout(f);
+    const bool is_transient =
+        f->status == 0 || (f->error != NULL && f->error->transient_status != 0);
+
+    return (struct verdict){
+        .outcome = outcome,
+        .source = row->source == VERDICT_BY_EITHER ? verdict_error_source(f) : row->source,
+        .fault = verdict_is_clients_fault(f, row->fault) ? VERDICT_FAULT_REQUEST : row->fault,
+        .may_have_run = (row->properties & RAN) != 0 || is_timeout || f->has_begun,
+        .has_timed_out = is_timeout,
+        .is_useful = (row->properties & USEFUL) != 0,
+        .may_be_content = (row->properties & CONTENT) != 0 || f->is_unconfirmed,
+        .may_retry = (row->properties & RETRY) != 0 && is_transient && !is_timeout &&
+                     !f->is_unconfirmed && !f->is_lasting};
+}

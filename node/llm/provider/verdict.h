@@ -1,0 +1,82 @@
+/* The verdict on a call to a provider: what has happened, and what follows from it. Settlement,
+ * retries, failover, health, the request log and metrics read it, and test no statuses or texts of
+ * their own. The outcomes are in verdict.def. Pure. */
+#ifndef NODE_LLM_PROVIDER_VERDICT_H_
+#define NODE_LLM_PROVIDER_VERDICT_H_
+
+#include "node/llm/dialect/error_read.h"
+#include "node/llm/provider/provider.h"
+
+enum verdict_outcome {
+    VERDICT_PENDING, /* There is no verdict yet. */
+#define X(id, ...) VERDICT_##id,
+#include "node/llm/provider/verdict.def"
+#undef X
+    VERDICT_N_
+};
+
+enum verdict_source {
+    VERDICT_BY_NOBODY,
+    VERDICT_BY_INTERMEDIARY,
+    VERDICT_BY_VENDOR,
+    VERDICT_BY_EITHER /* Only the table has this. */
+};
+
+enum verdict_fault {
+    VERDICT_FAULT_NONE,
+    VERDICT_FAULT_REQUEST, /* It says nothing about other requests. */
+    VERDICT_FAULT_ACCESS,  /* A route's own target has failed, but other requests may be allowed. */
+    VERDICT_FAULT_PROVIDER
+};
+
+struct verdict {
+    enum verdict_outcome outcome;
+    enum verdict_source source;
+    enum verdict_fault fault;
+    bool may_have_run; /* The provider may bill it. */
+    bool has_timed_out; /* A server has reported that it stopped waiting for the model. */
+    bool is_useful;
+    bool may_be_content; /* The request's content may be the cause. */
+    bool may_retry;      /* The same target may serve the same request a moment later. */
+    bool is_final;       /* It has been acted on, and does not change any more. */
+};
+
+enum verdict_ending {
+    VERDICT_END_COMPLETE,   /* The response, or an error in its place, has been read. */
+    VERDICT_END_CUT,        /* The connection has failed, or the response has ended early. */
+    VERDICT_END_UNREADABLE, /* The parser has rejected the response. */
+    VERDICT_END_UNUSABLE,   /* It is complete, but the translator has rejected it. */
+    VERDICT_END_EMPTY,      /* See node/llm/dialect/empty.h. */
+    VERDICT_END_FILTERED,   /* Its finish reason is a refusal. */
+    VERDICT_END_STOPPED,    /* The gateway objects to the response. */
+    VERDICT_END_CLOSED      /* Nobody waits for the response any more. */
+};
+
+/* What is known about a call when it ends. */
+struct verdict_facts {
+    enum verdict_ending ending;
+    int failure; /* The status of a struct fetch_failure, or 0. */
+    int status;  /* The HTTP status, or 0. */
+    enum provider_class class;
+    const struct error_report *error; /* NULL unless the provider has sent an error. */
+    bool was_sent;                    /* A byte of the request may have reached the provider. */
+    bool has_begun;                   /* The response shows that a model has begun to work. */
+    bool has_output;
+    bool is_json, is_page;  /* A 2xx without a body counts as a page. */
+    bool is_refusal;        /* The error in a 2xx response refuses the content. */
+    bool is_unconfirmed;    /* The error may be a block, and nothing has shown otherwise. */
+    bool is_lasting;        /* The provider says that a retry will not help. */
+    bool is_clients_key;    /* The call has used the client's own credential. */
+    bool is_clients_model;  /* No route names the target, so the client has chosen it. */
+    bool trusts_json_error; /* Below compatibility level 2, such an error proves that nothing ran. */
+};
+
+struct verdict verdict_of(const struct verdict_facts *f);
+const char *verdict_name(enum verdict_outcome outcome);
+
+static inline bool verdict_is_failure(const struct verdict *v)
+{
+    return v->fault >= VERDICT_FAULT_ACCESS;
+}
+
+#endif /* NODE_LLM_PROVIDER_VERDICT_H_ */
