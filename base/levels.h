@@ -162,5 +162,6 @@
 
 /* --- Level 12 --- */
 #define COMPATIBILITY_LEVEL_2 12 /* The setting `compatibility` can be 2. */
+#define INCIDENT_LEVEL        12 /* Incidents, and their events. */
 
 #endif /* BASE_LEVELS_H_ */

@@ -4,10 +4,11 @@
 #include "base/levels.h"
 #include "base/spec/secret.h"
 
-#define SPEC_EVENTS_ALL      UINT32_MAX
-#define SPEC_EVENTS_ALERTS   (3u << 4) /* alert.firing and alert.resolved */
-#define SPEC_EVENTS_BREAKERS (3u << 9)
-#define SPEC_EVENTS_BUDGETS  (15u | 3u << 7 | 1u << 14 | 1u << 17) /* budget.* and credit.low */
+#define SPEC_EVENTS_ALL       UINT32_MAX
+#define SPEC_EVENTS_ALERTS    (3u << 4) /* alert.firing and alert.resolved */
+#define SPEC_EVENTS_BREAKERS  (3u << 9)
+#define SPEC_EVENTS_INCIDENTS (3u << 19)
+#define SPEC_EVENTS_BUDGETS   (15u | 3u << 7 | 1u << 14 | 1u << 17) /* budget.* and credit.low */
 enum webhook_format { WEBHOOK_JSON, WEBHOOK_SLACK, WEBHOOK_OTLP, WEBHOOK_TEAMS, WEBHOOK_PAGERDUTY };
 struct spec_webhook {
     struct slice url;
@@ -70,7 +71,7 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
             w->events &= SPEC_EVENTS_ALERTS;
             w->corrected_events = w->format == WEBHOOK_PAGERDUTY ? 0 : SPEC_EVENTS_BUDGETS;
         } else if (w->format == WEBHOOK_PAGERDUTY) { /* Only these incidents end by themselves. */
-            w->events = SPEC_EVENTS_ALERTS | SPEC_EVENTS_BREAKERS;
+            w->events = SPEC_EVENTS_ALERTS | SPEC_EVENTS_BREAKERS | SPEC_EVENTS_INCIDENTS;
         }
     }
     if (w->secret.from != SPEC_SECRET_SEALED &&
@@ -102,7 +103,8 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
 #define WEBHOOK_EVENTS                                                                    \
     "budget.alert budget.soft_exceeded budget.overrun budget.exhausted " WEBHOOK_EVENTS_7 \
     " breaker.opened breaker.closed price.changed price.held model.retiring credit.low"   \
-    " route.target_changed audit route.target_rejecting budget.running_out price.unknown"
+    " route.target_changed audit route.target_rejecting budget.running_out price.unknown" \
+    " incident.opened incident.closed"
 
 static int webhook_event_level(yyjson_val *v)
 {
@@ -113,6 +115,9 @@ static int webhook_event_level(yyjson_val *v)
     }
     if (slice_eq(type, SLICE("route.target_rejecting"))) {
         return ROUTE_LEVEL_REJECTED;
+    }
+    if (slice_starts(type, SLICE("incident."))) {
+        return INCIDENT_LEVEL;
     }
     if (slice_eq(type, SLICE("price.unknown"))) {
         return UNKNOWN_USAGE_LEVEL;
@@ -164,7 +169,7 @@ static const struct field webhook_rows[] = {
     {"events", FIELD_LIST, .read = webhook_read_events, .item = &webhook_event,
      .values = "a list of: " WEBHOOK_EVENTS,
      .doc = "The event types to send. By default all except audit are sent; with the format otlp, "
-            "only audit; with pagerduty, those of alerts and breakers."},
+            "only audit; with pagerduty, those of alerts and incidents."},
     {"allow_private", FIELD_BOOL, FIELD_AT(spec_webhook, allow_private), .otherwise = "false",
      .doc = "Allows a public host name to resolve to a private address, which SSRF protection "
             "otherwise rejects."},

@@ -35,6 +35,7 @@ static const struct table_column events_columns[] = {
     {"region", "REGION", false},
     {"route", "ROUTE", false},
     {"target", "TARGET", false},
+    {"cause", "CAUSE", false},
 };
 
 struct events_follow {
@@ -88,6 +89,8 @@ static void events_write_row(struct jsonw *w, yyjson_val *event)
             events_write_group(w, event);
         } else if (yyjson_equals_str(key, "models")) {
             events_write_models(w, value);
+        } else if (yyjson_equals_str(key, "diverted") && yyjson_arr_size(value) > 0) {
+            jsonw_kstr(w, "target", cli_text(yyjson_arr_get_first(value), "target", "-"));
         } else if (yyjson_equals_str(key, "change_usd")) {
             jsonw_kslice(w, "value", json_slice(value));
             jsonw_kstr(w, "unit", "usd/week");

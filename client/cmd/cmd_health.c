@@ -1,6 +1,8 @@
 /* health. */
 #include "base/check.h"
+#include "base/levels.h"
 #include "client/cmd/cmd.h"
+#include "client/terminal.h"
 
 static const struct table_column health_columns[] = {
     {"name", "NAME", false},       {"state", "STATE", false},
@@ -23,6 +25,24 @@ static bool health_has_drill(yyjson_val *items)
     return false;
 }
 
+static int health_print_incidents(struct cli *cli)
+{
+    yyjson_val *doc = NULL, *items = NULL, *item;
+    int level = 0, rc = cmd_feature_level(cli, &level);
+    size_t i, n;
+
+    if (rc == CLI_OK && level >= INCIDENT_LEVEL) {
+        /* Like the table, they must be readable without a leader. */
+        rc = cli_get(cli, "/admin/v1/incidents?stale=true", &doc);
+        items = yyjson_obj_get(doc, "items");
+    }
+    yyjson_arr_foreach(items, i, n, item)
+    {
+        terminal_printf("%s%s\n", i == 0 ? "\n" : "", cli_text(item, "summary", ""));
+    }
+    return rc;
+}
+
 int cmd_health(struct cli *cli)
 {
     yyjson_val *doc = NULL, *items;
@@ -31,5 +51,5 @@ int cmd_health(struct cli *cli)
     if (rc == CLI_OK) {
         cli_show(cli, items, health_columns, ARRAY_LEN(health_columns) - !health_has_drill(items));
     }
-    return rc;
+    return rc == CLI_OK && cli->args.output == OUTPUT_TABLE ? health_print_incidents(cli) : rc;
 }

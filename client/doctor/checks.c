@@ -568,6 +568,7 @@ static const struct checks_row {
     {"certificates", "nodes", checks_certificates, "No endpoint reports an expiry within 21 days."},
     {"credentials", "nodes", checks_credentials, "No provider credential is failing."},
     {"providers", "health", checks_provider, "No circuit breaker is open."},
+    {"incidents", "incidents", checks_incident, "No provider has an open incident."},
     {"budgets", NULL, checks_budgets, "No hard budget is exhausted."},
     {"coverage", NULL, checks_coverage, "No budget, limit or guardrail is known to miss requests."},
     {"credit", "credit", checks_credit, "No prepaid credit is suspended."},

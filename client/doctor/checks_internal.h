@@ -38,6 +38,7 @@ void checks_credentials(struct checks *c, yyjson_val *node);
 
 /* --- checks_resources.c --- */
 
+void checks_incident(struct checks *c, yyjson_val *item);
 void checks_provider(struct checks *c, yyjson_val *item);
 void checks_credit(struct checks *c, yyjson_val *item);
 void checks_budgets(struct checks *c, yyjson_val *cluster);

@@ -13,6 +13,12 @@ void checks_provider(struct checks *c, yyjson_val *item)
     }
 }
 
+void checks_incident(struct checks *c, yyjson_val *item)
+{
+    checks_report(c, checks_is(item, "state", "open") ? CHECKS_WARNING : CHECKS_OK, "%s",
+                  cli_text(item, "summary", "?"));
+}
+
 /* Otherwise the check of the members reports it, once for each node. */
 static bool checks_is_presumed(const struct checks *c, yyjson_val *item)
 {

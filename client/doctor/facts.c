@@ -250,6 +250,9 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
     if (f.level >= UNKNOWN_USAGE_LEVEL) {
         facts_list(&f, f.source, "unknown_prices", "status/unknown_prices", NULL);
     }
+    if (f.level >= INCIDENT_LEVEL) {
+        facts_list(&f, f.source, "incidents", "incidents", NULL);
+    }
     if (f.level >= COVERAGE_LEVEL) {
         facts_list(&f, f.source, "coverage", facts_paged(&f, "status/coverage"), NULL);
     }

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "node/gov/child_refusal.h"
+#include "node/gov/credential_report.h"
 #include "node/gov/key_labels.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/view/view_compatibility.h"
@@ -65,6 +66,16 @@ static void gov_free_texts(struct gov *g)
     mem_free((void *)g->name);
     mem_free((void *)g->secrets.env_prefix);
     mem_free((void *)g->secrets.dir);
+}
+
+static void gov_report_credentials(struct health_manager *m, struct arena *a,
+                                   struct health_report *r)
+{
+    const struct view *v = gov_newest(CONTAINER_OF(m, struct gov, health));
+
+    if (v != NULL) {
+        credential_report(v, m->loop, a, r);
+    }
 }
 
 int gov_new(const struct gov_cfg *cfg, struct gov **ret, struct errmsg *err)
@@ -126,6 +137,7 @@ int gov_new(const struct gov_cfg *cfg, struct gov **ret, struct errmsg *err)
                                          .store = cfg->permits};
     permit_manager_init(&g->permits);
     health_manager_init(&g->health, g->loop, g->name);
+    g->health.report_credentials = gov_report_credentials;
     g->shared.health = g->health.health;
     *ret = g;
     return 0;

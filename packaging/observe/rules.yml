@@ -154,6 +154,18 @@ groups:
             More than 5 % of responses have a 5xx status. `quoratectl health` shows failing providers, and
             `quoratectl explain REQUEST-ID` shows why one request failed. The [HTTP API reference](docs/reference/http-api.md)
             lists the error codes.
+      - alert: QuorateProviderIncident
+        expr: max(quorate_incidents_open) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A provider has an incident, and its traffic is diverted where possible. Run `quoratectl health`.
+          runbook: docs/reference/runbook.md#quorateproviderincident
+          description: |
+            A provider has had an [incident](docs/guides/alerts.md#provider-incidents) for two minutes: it fails, hangs, limits
+            the rate, or rejects a credential. `quoratectl health` says what has failed, since when, and where the traffic goes.
+            Replace a rejected credential, and add a [fallback](docs/guides/failover.md) if nothing is diverted. The incident
+            closes by itself, about a minute after the provider has recovered.
       - alert: QuorateProviderDown
         expr: max(quorate_breakers_open) > 0
         for: 5m

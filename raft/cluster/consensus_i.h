@@ -38,6 +38,7 @@
 #include "raft/engine/rlog.h"
 #include "raft/link/peer.h"
 #include "raft/policy/health_policy.h"
+#include "raft/policy/incident_policy.h"
 #include "raft/policy/permit_policy.h"
 #include "raft/policy/policy.h"
 
@@ -286,7 +287,8 @@ struct consensus {
     struct permit_policy *permits; /* Leader. */
     struct timer permit_timer;
     struct loop_task permit_task;
-    struct health_policy *health; /* Leader. */
+    struct health_policy *health;      /* Leader. */
+    struct incident_policy *incidents; /* Leader. */
 
     /* join */
     struct peer_call join_call;

@@ -138,6 +138,7 @@ static bool rights_allow(const struct cmd *c, struct slice name, uint64_t raft_i
     case CMD_GATE:
     case CMD_NOTIFIED:
     case CMD_BREAKERS:
+    case CMD_INCIDENT:
     case CMD_TOKEN:
     case CMD_QUOTAS:
     case CMD_BACKUP:

@@ -11,6 +11,15 @@ static void health_post(struct consensus *c, enum mail_kind kind, const struct h
     for (size_t i = 0; i < r->n; i++) {
         m->health.cells[i].cell = arena_slice(&m->arena, r->cells[i].cell);
     }
+    m->health.symptoms = arena_alloc(&m->arena, (r->n_symptoms + 1) * sizeof *r->symptoms);
+    for (size_t i = 0; i < r->n_symptoms; i++) {
+        struct health_symptom *s = &m->health.symptoms[i];
+
+        *s = r->symptoms[i];
+        s->cell = arena_slice(&m->arena, s->cell);
+        s->credential = arena_slice(&m->arena, s->credential);
+        s->to = arena_slice(&m->arena, s->to);
+    }
 }
 
 static bool health_send(struct consensus *c, raft_id to, enum wire_type type,
@@ -50,6 +59,7 @@ void health_on_report(struct consensus *c, const struct health_report *r)
 {
     if (c->health != NULL) {
         health_policy_hear(c->health, r, loop_now_ms(c->loop));
+        incident_policy_hear(c->incidents, r, loop_now_ms(c->loop));
     }
 }
 
@@ -71,4 +81,6 @@ void health_leader_changed(struct consensus *c, bool leads)
 {
     health_policy_free(c->health);
     c->health = leads ? health_policy_new(c->fsm, &health_ops, c) : NULL;
+    incident_policy_free(c->incidents);
+    c->incidents = leads ? incident_policy_new(c->fsm, &health_ops, c) : NULL;
 }

@@ -54,6 +54,7 @@ static void leader_tick(struct consensus *c, uint64_t now)
     policy_tick(c->policy, now);
     permit_policy_tick(c->permits, now);
     health_policy_tick(c->health, now);
+    incident_policy_tick(c->incidents, now);
     consensus_status_tell(c);
 }
 

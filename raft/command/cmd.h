@@ -67,9 +67,10 @@ enum cmd_type {
     CMD_MONTH = 32,          /* A month is closed, with an invoice or for good. */
     CMD_CREDIT = 33,         /* Prepaid credit is added, refunded, released or first leased. */
     CMD_SCIM = 34,           /* An identity provider stores or deletes a user. */
-    CMD_OPEN = 35            /* CMD_EACH for several values, with the first leases and permits. */
+    CMD_OPEN = 35,           /* CMD_EACH for several values, with the first leases and permits. */
+    CMD_INCIDENT = 36        /* A provider's incident opens, changes or closes. */
 };
-#define CMD_TYPE_LAST CMD_OPEN
+#define CMD_TYPE_LAST CMD_INCIDENT
 
 /* What grows with use is sent in parts of so many. Each fits with the longest texts and numbers
  * (test_cmd_largest.c). */
@@ -85,6 +86,7 @@ enum cmd_type {
 #define CMD_CHILD_BYTES_MAX     (32u << 10)
 #define CMD_CREDIT_BYTES_MAX    (512u << 10)
 #define CMD_LOGIN_BYTES_MAX     (32u << 10)
+#define CMD_INCIDENT_BYTES_MAX  1024
 #define CMD_SCIM_BYTES_MAX      (80u << 10)
 #define CMD_PRICES_BYTES_MAX    (768u << 10)
 #define CMD_MCP_LOGIN_BYTES_MAX (256u << 10)
@@ -394,6 +396,7 @@ struct cmd {
         struct slice credit;    /* raft/state/credit/credit.h */
         struct slice login;     /* raft/state/login/logins.h */
         struct slice mcp_login; /* raft/state/mcp/mcp_logins.h */
+        struct slice incident;  /* raft/state/incidents/incident.h */
         struct slice scim;      /* raft/state/people/fsm_scim.h */
         struct slice prices;    /* raft/state/conditions/fsm_prices.h */
     };

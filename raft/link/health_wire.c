@@ -2,9 +2,10 @@
 #include "raft/link/wire.h"
 #include "raft/link/wire_i.h"
 
-#define CELL_FIELDS 7
-#define MORE_FIELDS 5                    /* Of each cell, in a second list that may be absent. */
-#define SIGN_FIELDS (HEALTH_SIGN_N_ + 1) /* Likewise, in a third list. */
+#define CELL_FIELDS    7
+#define MORE_FIELDS    5                    /* Of each cell, in a second list that may be absent. */
+#define SIGN_FIELDS    (HEALTH_SIGN_N_ + 1) /* Likewise, in a third list. */
+#define SYMPTOM_FIELDS 7                    /* The last list is not by cell. */
 
 enum { CELL_GOOD = 1, CELL_OVER = 2, CELL_NEWS = 4 };
 
@@ -83,12 +84,57 @@ static void health_read_signs(struct reader *r, struct health_report *m)
     read_end(r, &list);
 }
 
+static void health_pack_symptoms(struct packer *k, const struct health_report *m)
+{
+    pack_array(k, (uint32_t)m->n_symptoms * SYMPTOM_FIELDS);
+    for (size_t i = 0; i < m->n_symptoms; i++) {
+        const struct health_symptom *s = &m->symptoms[i];
+
+        pack_bin(k, s->cell);
+        pack_bin(k, s->credential);
+        pack_u64(k, s->cause);
+        pack_u64(k, s->is_confirmed);
+        pack_u64(k, s->age_ms);
+        pack_bin(k, s->to);
+        pack_u64(k, s->n_diverted);
+    }
+}
+
+static struct slice health_read_name(struct reader *r, struct arena *a)
+{
+    const struct slice name = arena_slice(a, read_bin(r, NAME_BYTES_MAX));
+
+    r->bad = r->bad || slice_find(name, 0) < name.n;
+    return name;
+}
+
+static void health_read_symptoms(struct reader *r, struct arena *a, struct health_report *m)
+{
+    struct reader list = read_array(r, HEALTH_SYMPTOMS_MAX * SYMPTOM_FIELDS);
+
+    m->n_symptoms = list.n / SYMPTOM_FIELDS;
+    m->symptoms = arena_zalloc(a, (m->n_symptoms + 1) * sizeof *m->symptoms);
+    for (size_t i = 0; i < m->n_symptoms; i++) {
+        struct health_symptom *s = &m->symptoms[i];
+
+        s->cell = health_read_name(&list, a);
+        s->credential = health_read_name(&list, a);
+        s->cause = (enum incident_cause)read_u64(&list, INCIDENT_CAUSE_N_ - 1);
+        s->is_confirmed = read_u64(&list, 1) == 1;
+        s->age_ms = (uint32_t)read_u64(&list, UINT32_MAX);
+        s->to = health_read_name(&list, a);
+        s->n_diverted = (uint32_t)read_u64(&list, UINT32_MAX);
+    }
+    read_end(r, &list);
+}
+
 void wire_health(struct buf *out, enum wire_type type, const struct health_report *m)
 {
-    const bool signs = health_has_signs(m), more = signs || health_has_more(m);
+    const bool symptoms = m->n_symptoms > 0;
+    const bool signs = symptoms || health_has_signs(m), more = signs || health_has_more(m);
     struct packer k;
 
-    pack_begin(&k, out, (uint8_t)type, 2u + more + signs);
+    pack_begin(&k, out, (uint8_t)type, 2u + more + signs + symptoms);
     pack_bin(&k, m->node);
     pack_array(&k, (uint32_t)m->n * CELL_FIELDS);
     for (size_t i = 0; i < m->n; i++) {
@@ -108,6 +154,9 @@ void wire_health(struct buf *out, enum wire_type type, const struct health_repor
     if (signs) {
         health_pack_signs(&k, m);
     }
+    if (symptoms) {
+        health_pack_symptoms(&k, m);
+    }
     pack_end(&k);
 }
 
@@ -117,7 +166,7 @@ int wire_read_health(struct slice body, struct arena *a, struct health_report *r
     struct frame f;
 
     frame_open(&f, body);
-    ret->node = arena_slice(a, read_bin(&f.r, NAME_BYTES_MAX));
+    *ret = (struct health_report){.node = arena_slice(a, read_bin(&f.r, NAME_BYTES_MAX))};
     list = read_array(&f.r, HEALTH_CELLS_MAX * CELL_FIELDS);
     ret->n = list.n / CELL_FIELDS;
     ret->cells = arena_zalloc(a, (ret->n + 1) * sizeof *ret->cells);
@@ -142,6 +191,9 @@ int wire_read_health(struct slice body, struct arena *a, struct health_report *r
     }
     if (f.r.i < f.r.n) {
         health_read_signs(&f.r, ret);
+    }
+    if (f.r.i < f.r.n) {
+        health_read_symptoms(&f.r, a, ret);
     }
     return frame_close(&f);
 }

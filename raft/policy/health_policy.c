@@ -577,7 +577,8 @@ static void health_hear_signs(struct health_policy *p, const struct member *m,
     }
     if (s->sign_ms[HEALTH_SIGN_PROBED] > probed_ms + HEALTH_WAITING_MS) {
         health_resolve(p, k);
-        health_tell_each(p, &(struct health_report){SLICE(""), &news, 1}, now_ms);
+        health_tell_each(p, &(struct health_report){.node = SLICE(""), .cells = &news, .n = 1},
+                         now_ms);
     }
 }
 

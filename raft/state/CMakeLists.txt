@@ -1,5 +1,5 @@
 q_library(raft_state
-  PARTS approvals conditions credit each forecast levels months people quotas time
+  PARTS approvals conditions credit each forecast incidents levels months people quotas time
   SOURCES
     account_policy.c breaker.c fsm.c fsm_audit.c fsm_audit_backlog.c fsm_authored.c fsm_changes.c fsm_child.c
     fsm_child_pay.c fsm_item.c fsm_member.c fsm_resource.c fsm_result.c fsm_route.c fsm_snapshot.c ledger.c
@@ -15,6 +15,7 @@ q_library(raft_state
     each/fsm_each.c each/fsm_each_read.c each/fsm_each_sweep.c each/fsm_each_team.c each/fsm_open.c each/ledger_each.c
     each/ledger_merge.c
     forecast/forecast.c forecast/ledger_forecast.c
+    incidents/incident.c incidents/incident_json.c incidents/incident_record.c
     levels/fsm_compatibility.c levels/fsm_level.c
     login/logins.c
     mcp/mcp_logins.c mcp/mcp_sessions.c

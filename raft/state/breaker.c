@@ -45,6 +45,7 @@ int breaker_bind(void *head, struct slice key, struct slice value)
     b->node = record_u32(&v);
     b->since_ms = record_i64(&v);
     b->until_ms = record_i64(&v);
+    b->incident = v.rest.n > 0 ? record_u64(&v) : 0;
     return breaker_key_parts(key, &b->cell, &b->region) ? record_end(&v) : Q_EPROTO;
 }
 
@@ -60,6 +61,9 @@ static void breaker_put(struct fsm *f, const struct breaker *b)
     buf_add_u32le(v, b->node);
     buf_add_u64le(v, (uint64_t)b->since_ms);
     buf_add_u64le(v, (uint64_t)b->until_ms);
+    if (b->incident != 0) {
+        buf_add_u64le(v, b->incident);
+    }
     fsm_put(f, FSM_T_BREAKER);
 }
 
@@ -100,6 +104,17 @@ struct slice breaker_owner(const struct fsm *f, const struct breaker *b)
     return m != NULL ? m->pub.name : SLICE("");
 }
 
+struct incident_symptom breaker_symptom(const struct breaker *b)
+{
+    const bool is_check = breaker_provider(b->cell).n == b->cell.n;
+
+    return (struct incident_symptom){.model = breaker_model(b->cell),
+                                     .credential = SLICE(""),
+                                     .region = b->region,
+                                     .causes = 1u << (is_check ? INCIDENT_CHECK : INCIDENT_ERRORS),
+                                     .since_ms = b->since_ms};
+}
+
 uint64_t breaker_version(const struct fsm *f)
 {
     return f->tables[FSM_T_BREAKER].hash;
@@ -111,6 +126,7 @@ uint64_t breaker_version(const struct fsm *f)
 static void breaker_emit(struct fsm *f, const struct breaker *b, const char *reason)
 {
     const struct slice provider = breaker_provider(b->cell);
+    char digits[SLICE_U64_BYTES];
     struct buf details;
     struct jsonw w;
 
@@ -121,14 +137,16 @@ static void breaker_emit(struct fsm *f, const struct breaker *b, const char *rea
     jsonw_init(&w, &details);
     jsonw_obj(&w);
     if (provider.n < b->cell.n) {
-        jsonw_kslice(&w, "model",
-                     slice_of(provider.p + provider.n + 1, b->cell.n - provider.n - 1));
+        jsonw_kslice(&w, "model", breaker_model(b->cell));
     }
     if (b->region.n > 0) {
         jsonw_kslice(&w, "region", b->region);
     }
     if (reason != NULL) {
         jsonw_kstr(&w, "reason", reason);
+    }
+    if (b->incident != 0) {
+        jsonw_kslice(&w, "incident", slice_u64(b->incident, digits));
     }
     jsonw_obj_end(&w);
     ledger_event_condition(f, reason != NULL ? EVENT_BREAKER_CLOSED : EVENT_BREAKER_OPENED,
@@ -137,6 +155,16 @@ static void breaker_emit(struct fsm *f, const struct breaker *b, const char *rea
 }
 
 /* --- operations --- */
+
+static void breaker_open(struct fsm *f, struct breaker *b)
+{
+    struct incident_symptom s;
+
+    (void)breaker_key_parts(b->key, &b->cell, &b->region);
+    s = breaker_symptom(b);
+    b->incident = incident_note(f, breaker_provider(b->cell), &s);
+    breaker_emit(f, b, NULL);
+}
 
 static void breaker_close(struct fsm *f, const struct breaker *b, const char *reason)
 {
@@ -241,8 +269,7 @@ static void breaker_apply_op(struct fsm *f, const struct breaker_op *op)
             breaker_trip(f, &b);
         }
         if (changed && old == NULL) { /* A relapse during the ramp is the same outage. */
-            (void)breaker_key_parts(b.key, &b.cell, &b.region);
-            breaker_emit(f, &b, NULL);
+            breaker_open(f, &b);
         }
         break;
     case BREAKER_PROBE:

@@ -21,6 +21,7 @@
 #include "base/limits.h"
 #include "base/slice.h"
 #include "raft/command/ops.h"
+#include "raft/state/incidents/incident.h"
 
 #define BREAKERS_MAX         4096 /* Open at once; more are not agreed on: nodes judge alone. */
 #define BREAKER_BACKOFF_MS   1000 /* Doubles with each trip in a row, up to: */
@@ -36,12 +37,13 @@ struct breaker {
     struct slice key;
     struct slice cell, region; /* "openai/gpt-4o", "eu-west" or "" */
     enum breaker_stage stage;
-    uint32_t trips;   /* In a row. */
-    uint32_t good;    /* Probes that went well in a row. */
-    uint64_t token;   /* PROBING; else 0. */
-    uint32_t node;    /* PROBING: whose it is (fsm_member_by_node()); else 0. */
-    int64_t since_ms; /* Of the present state. */
-    int64_t until_ms; /* OPEN: no probe before; PROBING: the token ends; RAMP: it is over. */
+    uint32_t trips;    /* In a row. */
+    uint32_t good;     /* Probes that went well in a row. */
+    uint64_t token;    /* PROBING; else 0. */
+    uint32_t node;     /* PROBING: whose it is (fsm_member_by_node()); else 0. */
+    int64_t since_ms;  /* Of the present state. */
+    int64_t until_ms;  /* OPEN: no probe before; PROBING: the token ends; RAMP: it is over. */
+    uint64_t incident; /* The id of its incident; 0 if it has none. */
 };
 
 /* @out holds BREAKER_KEY_BYTES; names are at most NAME_BYTES_MAX. */
@@ -65,6 +67,15 @@ static inline struct slice breaker_provider(struct slice cell)
 {
     return slice_of(cell.p, slice_find(cell, '/'));
 }
+/* The part after the provider, or "". */
+static inline struct slice breaker_model(struct slice cell)
+{
+    const size_t at = slice_find(cell, '/');
+
+    return at < cell.n ? slice_of(cell.p + at + 1, cell.n - at - 1) : SLICE("");
+}
+/* What @b is to its incident. */
+struct incident_symptom breaker_symptom(const struct breaker *b);
 /* Another number whenever one has changed. */
 uint64_t breaker_version(const struct fsm *f);
 
@@ -76,12 +87,13 @@ void breaker_drop_provider(struct fsm *f, struct slice provider);
 /* Once a second, and at once when one says "too many requests". Not in the log: what is lost comes
  * again with the next message, or is learned anew by the next request. Decoded form;
  * raft/link/health_wire.c encodes it. */
-#define HEALTH_CELLS_MAX  4096  /* In one message, and known to anybody. */
-#define HEALTH_WINDOW_S   10    /* The leader judges by what was told within it. */
-#define HEALTH_COOL_MS    60000 /* At most: then one request tries, whatever the provider said. */
-#define HEALTH_JITTER_MS  20    /* Two pauses whose ends are so close are the same. */
-#define HEALTH_FREE_MS    10000 /* After a pause that was over too soon the next is doubted. */
-#define HEALTH_COUNTS_MAX 1000000u
+#define HEALTH_CELLS_MAX    4096  /* In one message, and known to anybody. */
+#define HEALTH_WINDOW_S     10    /* The leader judges by what was told within it. */
+#define HEALTH_COOL_MS      60000 /* At most: then one request tries, whatever the provider said. */
+#define HEALTH_JITTER_MS    20    /* Two pauses whose ends are so close are the same. */
+#define HEALTH_FREE_MS      10000 /* After a pause that was over too soon the next is doubted. */
+#define HEALTH_SYMPTOMS_MAX 1024  /* In one message. */
+#define HEALTH_COUNTS_MAX   1000000u
 
 enum health_verdict { HEALTH_UNCHECKED, HEALTH_UP, HEALTH_DOWN }; /* Of active checks. */
 
@@ -124,10 +136,21 @@ struct health_cell {
     uint32_t sign_age_ms[HEALTH_SIGN_N_]; /* Likewise. */
     uint32_t waiting; /* Attempts without output at the sender; from the leader, at all nodes. */
 };
+/* To the leader, for incidents: a state that diverts traffic, or else requests that were diverted. */
+struct health_symptom {
+    struct slice cell, credential; /* The latter may be "". */
+    enum incident_cause cause;     /* INCIDENT_NONE for diverted requests. */
+    bool is_confirmed;             /* A probe has failed. */
+    uint32_t age_ms;
+    struct slice to;     /* The cell that has got them, or "". */
+    uint32_t n_diverted; /* Since the last message. */
+};
 struct health_report {
     struct slice node; /* Who tells; "" from the leader. */
     struct health_cell *cells;
     size_t n;
+    struct health_symptom *symptoms;
+    size_t n_symptoms;
 };
 
 #endif /* RAFT_BREAKER_H_ */

@@ -69,6 +69,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_T_TIME] = {"time", 120, 0, fsm_time_bind, 0},
     [FSM_T_CREDIT] = {"credit", 130, 0, credit_bind, 0},
     [FSM_T_SCIM] = {"provisioned user", 170, 0, fsm_scim_bind, 0},
+    [FSM_T_INCIDENT] = {"incident", 180, 0, incident_bind, 0},
     [FSM_X_HELD] = {"held permits", 110, 0, NULL, 0},
     [FSM_X_HOLDER] = {"shares by holder", 111, 0, NULL, 0},
     [FSM_X_QUOTA] = {"use of quotas", 51, 0, NULL, 0},
@@ -337,6 +338,9 @@ static void fsm_apply_cmd(struct fsm *f, const struct cmd *c, struct fsm_result 
         break;
     case CMD_BREAKERS:
         breaker_apply(f, c);
+        break;
+    case CMD_INCIDENT:
+        incident_apply(f, c->incident);
         break;
     case CMD_TOKEN:
         fsm_token_apply(f, c, ret);

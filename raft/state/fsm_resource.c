@@ -466,6 +466,7 @@ static void fsm_resource_effect(struct fsm *f, const struct cmd_resource_op *op,
         }
         if (op->is_delete) {
             breaker_drop_provider(f, op->name);
+            incident_drop_provider(f, op->name);
         }
     } else if (op->kind == KIND_WEBHOOK && op->is_delete) {
         fsm_hook_drop(f, op->name);

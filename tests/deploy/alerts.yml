@@ -126,6 +126,23 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorateErrors"}', value: 1}
           - {labels: '{alertname="QuorateProviderDown"}', value: 1}
+  - name: a provider has an incident without an open breaker, and recovers
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x1600}
+      - {series: 'quorate_breakers_open{job="quorate",instance="a"}', values: 0x20}
+      - {series: 'quorate_incidents_open{job="quorate",instance="a"}', values: 0 1x5 0x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="QuorateProviderIncident"}', value: 1}
+      - expr: *firing
+        eval_time: 8m
+        exp_samples: []
   - name: the gateway is slow
     interval: 1m
     input_series:

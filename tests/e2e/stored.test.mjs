@@ -18,6 +18,7 @@ import { checkInvoices } from '../fixtures/sample-invoices.mjs';
 import { checkRename } from '../fixtures/sample-rename.mjs';
 import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
+import { checkIncidents } from '../fixtures/sample-incidents.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
 import { checkManagedKey } from '../fixtures/sample-managed-key.mjs';
@@ -249,5 +250,14 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
   await checkSilence(c);
   await checkRefusal(c);
 });
+
+for (const format of formats.filter((f) => Number(f) >= 12)) {
+  test(`format ${format} keeps incidents`, { timeout: 120000 }, async (t) => {
+    const { stored, said } = unpack(t, format), c = await Cluster.start({ nodes: 1, stored });
+    t.after(() => c.stop());
+    await c.caughtUp();
+    await checkIncidents(c, said.incidents);
+  });
+}
 
 test('there is a stored folder', () => assert.ok(formats.includes('1')));

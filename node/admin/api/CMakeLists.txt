@@ -15,7 +15,7 @@ q_library(node_admin
     records/experiment_report.c records/experiment_traces.c records/experiments.c records/media.c records/queries.c
     records/requests.c
     rights/access.c rights/admin_set.c rights/auth.c rights/key_limits.c rights/second_key.c rights/subtree.c
-    targets/drill.c targets/limit_check.c targets/mcp.c targets/playground.c targets/providers.c targets/route_report.c
+    targets/drill.c targets/incidents.c targets/limit_check.c targets/mcp.c targets/playground.c targets/providers.c targets/route_report.c
     targets/routes.c targets/transcribe.c
     ../advice/advice.c ../advice/advice_address.c ../advice/advice_alert.c ../advice/advice_brake.c
     ../advice/advice_clamp.c ../advice/advice_grants.c ../advice/advice_honors.c ../advice/advice_labels.c

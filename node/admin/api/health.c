@@ -86,6 +86,16 @@ static void health_regions(struct jsonw *w, const struct fsm *f, struct slice ce
     jsonw_arr_end(w);
 }
 
+static void health_incident(struct jsonw *w, const struct fsm *f, struct slice cell)
+{
+    char digits[SLICE_U64_BYTES];
+    struct incident i;
+
+    if (incident_of_target(f, breaker_provider(cell), breaker_model(cell), &i)) {
+        jsonw_kslice(w, "incident", slice_u64(i.id, digits));
+    }
+}
+
 /* "50% 500, 42 s": what is rehearsed; "" nothing. Read again when the provider is another one. */
 struct health_drill {
     char provider[NAME_BYTES_MAX + 1], text[64];
@@ -198,6 +208,7 @@ void health_status(struct call *c)
         jsonw_kbool(&w, "checked_here", atomic_load(&r->check.ours_us) > now_us);
         jsonw_ku64(&w, "first_ms", atomic_load(&r->first_us) / 1000);
         jsonw_kstr(&w, "drill", health_drill(c, name, &drill));
+        health_incident(&w, f, name);
         health_where(&w, f, name);
         health_regions(&w, f, name);
         jsonw_obj_end(&w);

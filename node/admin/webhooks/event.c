@@ -21,6 +21,8 @@ const char *event_type(const struct event_view *e)
                                         [EVENT_BUDGET_DECIDED] = "budget.request_decided",
                                         [EVENT_BREAKER_OPENED] = "breaker.opened",
                                         [EVENT_BREAKER_CLOSED] = "breaker.closed",
+                                        [EVENT_INCIDENT_OPENED] = "incident.opened",
+                                        [EVENT_INCIDENT_CLOSED] = "incident.closed",
                                         [EVENT_TARGET_CHANGED] = "route.target_changed",
                                         [EVENT_TARGET_REJECTING] = "route.target_rejecting",
                                         [EVENT_PRICE_CHANGED] = "price.changed",
@@ -45,6 +47,7 @@ static const char *event_subject(enum event_what what)
         return "alert";
     }
     if (what == EVENT_BREAKER_OPENED || what == EVENT_BREAKER_CLOSED ||
+        what == EVENT_INCIDENT_OPENED || what == EVENT_INCIDENT_CLOSED ||
         what == EVENT_PRICE_UNKNOWN) {
         return "provider";
     }

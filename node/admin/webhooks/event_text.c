@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/spec/field.h"
+#include "node/admin/webhooks/incident_event.h"
 #include "node/admin/webhooks/price_event.h"
 
 /* Appends @pattern, with the event's member in place of each {name}. */
@@ -135,6 +136,8 @@ void event_text(yyjson_val *event, struct buf *out)
         words_alert(event, slice_eq(type, SLICE("alert.firing")), out);
     } else if (slice_starts(type, SLICE("breaker."))) {
         words_breaker(event, out);
+    } else if (slice_starts(type, SLICE("incident."))) {
+        incident_event_text(event, out);
     } else if (!price_event_text(event, out)) {
         words_fill("Event {id}: {type}.", event, out);
     }

@@ -18,6 +18,7 @@
 #include "node/admin/webhooks/condition.h"
 #include "node/admin/webhooks/event.h"
 #include "node/admin/webhooks/hook_secret.h"
+#include "node/admin/webhooks/incident_event.h"
 #include "node/admin/webhooks/payload.h"
 #include "node/admin/webhooks/price_event.h"
 #include "node/admin/webhooks/retry.h"
@@ -35,6 +36,7 @@
 
 static_assert(SPEC_EVENTS_ALERTS == 3u << (EVENT_FIRING - 1) &&
                   SPEC_EVENTS_BREAKERS == 3u << (EVENT_BREAKER_OPENED - 1) &&
+                  SPEC_EVENTS_INCIDENTS == 3u << (EVENT_INCIDENT_OPENED - 1) &&
                   SPEC_EVENTS_BUDGETS ==
                       (15u | 3u << (EVENT_BUDGET_REQUESTED - 1) | 1u << (EVENT_CREDIT_LOW - 1) |
                        1u << (EVENT_RUNNING_OUT - 1)),
@@ -590,6 +592,7 @@ static uint32_t hook_events(const struct hook *k, const struct fsm *f, int64_t a
 static bool hook_find_event(struct hook *k, const struct fsm *f, struct event_view *ret,
                             struct buf *space)
 {
+    const bool expects_breakers = k->format == WEBHOOK_JSON && k->events == SPEC_EVENTS_ALL;
     uint64_t told;
 
     if (!fsm_hook(f, slice_str(k->name), &told)) {
@@ -598,7 +601,8 @@ static bool hook_find_event(struct hook *k, const struct fsm *f, struct event_vi
     k->passed = k->passed > told ? k->passed : told;
     while (fsm_event_next(f, k->passed, ret)) {
         bool wanted = (hook_events(k, f, ret->t_ms) >> (ret->what - 1) & 1) != 0 &&
-                      hook_is_addressed(k, ret) && hook_follows(k, ret, space);
+                      hook_is_addressed(k, ret) && hook_follows(k, ret, space) &&
+                      incident_event_select(f, k->events, expects_breakers, ret);
         if (wanted && ret->t_ms > fsm_now_ms(f) - HOOKS_GIVE_UP_MS) {
             return true;
         }

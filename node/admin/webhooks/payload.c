@@ -84,7 +84,9 @@ static void payload_dedup_key(struct slice cluster, yyjson_val *event, bool is_p
 {
     static const char *const paired[] = {"alert",    "group", "team",   "webhook",
                                          "provider", "model", "region", NULL};
+    static const char *const incident[] = {"provider", "incident", NULL};
     static const char *const single[] = {"id", "at", NULL};
+    const char *const *name = is_paired ? paired : single;
     char hex[2 * SHA256_BYTES + 1];
     uint8_t hash[SHA256_BYTES];
     struct jsonw members;
@@ -93,7 +95,10 @@ static void payload_dedup_key(struct slice cluster, yyjson_val *event, bool is_p
     buf_init(&subject, PAYLOAD_TEXT_BYTES_MAX);
     jsonw_init_obj(&members, &subject);
     jsonw_kslice(&members, "cluster", cluster);
-    for (const char *const *name = is_paired ? paired : single; *name != NULL; name++) {
+    if (slice_starts(json_slice(yyjson_obj_get(event, "type")), SLICE("incident."))) {
+        name = incident;
+    }
+    for (; *name != NULL; name++) {
         if (yyjson_obj_get(event, *name) != NULL) {
             jsonw_key(&members, *name);
             jsonw_val(&members, yyjson_obj_get(event, *name));
@@ -109,8 +114,9 @@ static void payload_pagerduty(const struct payload_receiver *to, yyjson_val *eve
                               struct slice summary, struct jsonw *w)
 {
     const struct slice type = json_slice(yyjson_obj_get(event, "type"));
-    const bool begins = field_is_word("alert.firing breaker.opened", type);
-    const bool ends = field_is_word("alert.resolved breaker.closed webhook.tested", type);
+    const bool begins = field_is_word("alert.firing breaker.opened incident.opened", type);
+    const bool ends =
+        field_is_word("alert.resolved breaker.closed incident.closed webhook.tested", type);
     const bool is_test = slice_eq(type, SLICE("webhook.test"));
     const char *severity = is_test ? "info" : "warning";
 

@@ -5,4 +5,5 @@ q_library(node_gov_health
           placement.c
           placement_sender.c
           silence.c
+          trouble.c
   LINKS base base_net raft_core)

@@ -20,6 +20,7 @@
 
 #include "node/gov/health/distance.h"
 #include "node/gov/health/silence.h"
+#include "node/gov/health/trouble.h"
 #include "raft/state/breaker.h"
 
 #define HEALTH_TRIP_ROW   5
@@ -72,6 +73,7 @@ struct health_record {
         _Atomic int verdict;       /* Our own: enum health_verdict. */
     } check;
     struct silence silence;
+    struct trouble trouble;
     size_t name_n;
     char name[NAME_BYTES_MAX];
 };

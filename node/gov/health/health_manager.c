@@ -126,16 +126,27 @@ static void health_report(struct health_manager *m)
     struct health *h = m->health;
     uint64_t now_us = loop_now_us(m->loop);
     size_t most = atomic_load(&h->n); /* Workers make more meanwhile: those come the next time. */
+    const bool has_incidents = fsm_level(consensus_fsm(m->consensus)) >= INCIDENT_LEVEL;
     struct health_record *r;
+    struct arena arena;
 
+    arena_init(&arena, NULL);
     report.cells = mem_alloc((most + 1) * sizeof *report.cells);
     for (size_t i = 0; report.n < most && (r = health_next(h, &i)) != NULL;) {
         report.n += health_say(m, r, now_us, &report.cells[report.n]);
+        if (has_incidents) {
+            trouble_report(r, now_us, &report);
+        }
     }
-    if (report.n > 0) {
+    if (has_incidents && m->report_credentials != NULL) {
+        m->report_credentials(m, &arena, &report);
+    }
+    if (report.n + report.n_symptoms > 0) {
         (void)consensus_health(m->consensus, &report);
     }
     mem_free(report.cells);
+    mem_free(report.symptoms);
+    arena_deinit(&arena);
 }
 
 static void health_log_silence(struct health_record *r)
@@ -167,12 +178,13 @@ static void health_stagger(struct health_manager *m)
 static void health_metrics(struct health_manager *m)
 {
     const enum metric names[] = {METRIC_breakers_open, METRIC_providers_failing,
-                                 METRIC_providers_paused};
+                                 METRIC_providers_paused, METRIC_incidents_open};
     int64_t now[ARRAY_LEN(names)] = {(int64_t)breaker_count(consensus_fsm(m->consensus))};
     uint64_t now_us = loop_now_us(m->loop);
     struct health_record *r;
 
     static_assert(ARRAY_LEN(m->gauges) == ARRAY_LEN(names), "one each");
+    now[3] = (int64_t)incident_count_open(consensus_fsm(m->consensus));
     for (size_t i = 0; (r = health_next(m->health, &i)) != NULL;) {
         now[1] += atomic_load(&r->ill_until_us) != 0 || atomic_load(&r->down) ||
                   silence_is_confirmed(&r->silence);

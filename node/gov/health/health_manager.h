@@ -14,10 +14,12 @@ struct health_manager {
     struct health *health;       /* The records. */
     struct distance_meter *meter;
     struct placement_sender *sender;
+    /* Adds the symptoms of credentials, which only the view knows. It may be NULL. */
+    void (*report_credentials)(struct health_manager *m, struct arena *a, struct health_report *r);
     struct timer timer;
     uint64_t version;   /* Of the breakers, when they were last looked at. */
     uint64_t providers; /* The same for the providers. */
-    int64_t gauges[3];  /* As they were last told. */
+    int64_t gauges[4];  /* As they were last told. */
     uint64_t since;     /* Tokens given before that entry were another life's. */
 };
 

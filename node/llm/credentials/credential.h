@@ -26,9 +26,10 @@ struct credential {
     struct slice text;     /* The secret, or the settings for cred_vendor_find(). It is wiped. */
     const char *from;      /* The origin for display, such as "env OPENAI_API_KEY". */
     char account[9]; /* A prefix of the hash of `text`, to tell a provider's credentials apart. */
-    const char *broken;           /* Why the credential is unusable on this node, or NULL. */
-    _Atomic uint64_t cooldown_us; /* When the cooldown after a rejection ends. */
-    _Atomic int refused;          /* The HTTP status of the rejection, or 0. */
+    const char *broken;               /* Why the credential is unusable on this node, or NULL. */
+    _Atomic uint64_t cooldown_us;     /* When the cooldown after a rejection ends. */
+    _Atomic int refused;              /* The HTTP status of the rejection, or 0. */
+    _Atomic uint64_t barred_until_us; /* See credential_is_barred(). */
     /* These two are kept only if the provider has other credentials. */
     _Atomic uint64_t serving_until_us; /* Until then its latest success counts as recent. */
     _Atomic uint32_t rejections;       /* Requests since then that only another one has served. */
@@ -85,5 +86,8 @@ int credential_renewal_poll(const struct credential_renewal *r, uint64_t now_ms)
 
 void credential_reject(struct credential *p, int status, uint64_t now_us, uint64_t cooldown_us);
 bool credential_in_cooldown(const struct credential *p, uint64_t now_us);
+/* Whether it was last rejected for more than a rate limit. That outlasts the cooldown, because the
+ * next request to try it may be a while. */
+bool credential_is_barred(const struct credential *p, uint64_t now_us);
 
 #endif /* NODE_LLM_CREDENTIALS_CREDENTIAL_H_ */

@@ -144,6 +144,24 @@ static size_t route_all_cool(struct route_plan *p, struct health *h, uint64_t no
     return 0;
 }
 
+/* The candidate at @first has lost its place. Its incident shows where the request goes instead. */
+static void route_note_diversion(const struct route_plan *p, struct health *h, size_t first)
+{
+    const struct candidate *from = &p->candidates[first], *to = &p->candidates[0];
+    struct health_record *r = to->health;
+
+    if (first == 0 || from->way == HEALTH_FINE || from->health == NULL) {
+        return;
+    }
+    if (r == NULL) {
+        r = health_find_variant(h, to->provider->name, to->model, route_variant_of(to),
+                                health_has_room(h));
+    }
+    if (r != NULL) {
+        trouble_divert(from->health, r);
+    }
+}
+
 size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng)
 {
     bool was_home;
@@ -155,6 +173,7 @@ size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, 
     }
     was_home = p->candidates[0].is_home && p->candidates[0].way != HEALTH_FINE;
     first = route_sort(p);
+    route_note_diversion(p, h, first);
     if (was_home && !p->candidates[0].is_home) {
         p->candidates[0].why = "because the conversation's target is failing or paused";
     }

@@ -341,6 +341,7 @@ static void time_rewind(struct fsm *f, const struct cmd *c)
     fsm_backup_rewind(f, &r);
     fsm_condition_rewind(f, &r);
     breaker_rewind(f, &r);
+    incident_rewind(f, &r);
     budget_request_rewind(&f->tables[FSM_T_BUDGET_REQUEST], r.from_ms, r.to_ms);
     mcp_logins_rewind(&f->tables[FSM_T_MCP_LOGIN], r.to_ms);
     time_fence_all(f);

@@ -63,6 +63,7 @@ void fsm_condition_rewind(struct fsm *f, const struct rewind *r);
 void fsm_resource_rewind(struct fsm *f, const struct rewind *r);
 void fsm_token_rewind(struct fsm *f, const struct cmd *c, const struct rewind *r);
 void breaker_rewind(struct fsm *f, const struct rewind *r);
+void incident_rewind(struct fsm *f, const struct rewind *r);
 void usage_rewind(struct fsm *f);
 
 /* --- ledger_rewind.c --- */

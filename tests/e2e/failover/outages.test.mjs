@@ -40,6 +40,7 @@ test('provider outages', { timeout: 300000 }, async (t) => {
     { kind: 'team', name: 'shop', spec: {} }, { kind: 'team', name: 'broke', spec: {} },
     { kind: 'budget', name: 'nothing', spec: { match: { team: 'broke' }, unit: 'requests', limit: 0, window: { every: 'day' } } },
     { kind: 'webhook', name: 'on-call', spec: { url: slack.url, format: 'slack' } },
+    { kind: 'webhook', name: 'breakers', spec: { url: slack.url, format: 'slack', names: 'checked', events: ['breaker.opened', 'breaker.closed'] } },
     { kind: 'alert', name: 'error-rate', spec: ERROR_RATE }));
   const [shop, broke] = [await cluster.key({ team: 'shop' }), await cluster.key({ team: 'broke' })];
   await cluster.caughtUp();
@@ -52,7 +53,8 @@ test('provider outages', { timeout: 300000 }, async (t) => {
   await cluster.until('the keys are known', async () => (await chat('sim/echo', { user: 'first' })).status === 200
     && (await chat('sim/echo', { key: broke, user: 'first' })).status !== 401);
   const query = (q) => cluster.admin('POST', 'query', q);
-  const events = async (name) => (await cluster.admin('GET', 'events?follow=false')).items.filter((e) => e.provider === name);
+  const events = async (name) => (await cluster.admin('GET', 'events?follow=false')).items
+    .filter((e) => e.provider === name && e.type.startsWith('breaker.'));
   const posted = (start) => slack.messages.find((m) => m.text.startsWith(start))?.text;
 
   await t.test('attempts count what each provider did, and appear nowhere else', async () => {
@@ -95,7 +97,7 @@ test('provider outages', { timeout: 300000 }, async (t) => {
       }
       return posted('Provider main') && posted('Alert error-rate');
     }, 60000);
-    assert.equal(posted('Provider main'), 'Provider main (model m) is failing in region local. Requests fail over where possible.');
+    assert.match(posted('Provider main'), /^Provider main has an incident: errors for m in region local, since .* UTC\. Traffic goes to spare\/m\.$/);
     assert.match(posted('Alert error-rate'), /is firing for provider=main: avg\(error\) is 100%/);
     assert.deepEqual((await cluster.admin('GET', 'status/alerts')).items[0].firing.map((f) => f.group), [{ provider: 'main' }]);
     assert.match((await cluster.ctl('events')).out, /alert\.firing .* provider=main/);
@@ -125,7 +127,7 @@ test('provider outages', { timeout: 300000 }, async (t) => {
       return posted('Provider quiet') && posted('Provider checked is failing its health checks');
     });
     statuses.checked = 200;
-    await cluster.until('the recovery is reported', async () => posted('Provider checked has recovered'));
+    await cluster.until('the recovery is reported', async () => posted('Provider checked has recovered in region'));
     assert.equal((await events('checked')).length, 2);
   });
 

@@ -142,6 +142,7 @@ static void add_administration(void)
     REFUSED(CMD_GATE, .gate.level = CMD_LEVEL);
     REFUSED(CMD_NOTIFIED);
     REFUSED(CMD_BREAKERS);
+    REFUSED(CMD_INCIDENT);
     REFUSED(CMD_TOKEN, .who = SLICE("admin"), .token.name = ANY);
     REFUSED(CMD_NOTE);
     REFUSED(CMD_QUOTAS);

@@ -475,7 +475,9 @@ static void test_an_outage_has_two_events(void **state)
     struct kit k;
 
     (void)state;
-    begin(&k);
+    begin_old(&k); /* test_incident.c has these events with their incident. */
+    assert_int_equal(
+        kit_apply(&k, &(struct cmd){.type = CMD_GATE, .gate = {.level = INCIDENT_LEVEL - 1}}), 0);
     p = desk_begin(&d, &k);
     hear(p, "n2", (struct health_cell){.bad = 1}, now_ms);
     hear(p, "n1", (struct health_cell){.bad = 1, .trips = HEALTH_TRIP_ALONE}, now_ms);

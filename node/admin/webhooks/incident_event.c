@@ -1,0 +1,160 @@
+#include "node/admin/webhooks/incident_event.h"
+
+#include "base/check.h"
+#include "base/spec/field.h"
+#include "node/admin/webhooks/condition.h"
+#include "raft/state/levels/fsm_compatibility.h"
+
+#define INCIDENT_NAMED_MAX 3 /* Symptoms that the text names. */
+
+static struct slice incident_member(yyjson_val *obj, const char *key)
+{
+    return json_slice(yyjson_obj_get(obj, key));
+}
+
+static void incident_words_member(yyjson_val *obj, const char *key, const char *before,
+                                  struct buf *out)
+{
+    if (incident_member(obj, key).n > 0) {
+        buf_add_str(out, before);
+        buf_add_slice(out, incident_member(obj, key));
+    }
+}
+
+/* Writes "2027-01-04T10:20:30.123Z" as "2027-01-04 10:20:30 UTC". */
+static void incident_words_time(yyjson_val *obj, const char *key, const char *before,
+                                struct buf *out)
+{
+    const struct slice t = incident_member(obj, key);
+
+    if (t.n >= 19) {
+        buf_printf(out, "%s%.10s %.8s UTC", before, t.p, t.p + 11);
+    }
+}
+
+static void incident_words_symptom(yyjson_val *symptom, struct buf *out)
+{
+    static const char *const causes[][2] = {{"errors", "errors"},
+                                            {"health_check", "failed health checks"},
+                                            {"cut", "broken streams"},
+                                            {"rate_limited", "rate limiting (429)"},
+                                            {"empty", "empty responses"},
+                                            {"slow", "very slow responses"},
+                                            {"hanging", "requests that hang"},
+                                            {"stalled", "stalled streams"},
+                                            {"silent", "no response"},
+                                            {"credential", "failed authorization"}};
+
+    for (size_t i = 0; i < ARRAY_LEN(causes); i++) {
+        if (slice_eq(incident_member(symptom, "cause"), slice_str(causes[i][0]))) {
+            buf_add_str(out, causes[i][1]);
+        }
+    }
+    if (slice_eq(incident_member(symptom, "model"), SLICE("*"))) {
+        buf_add_str(out, " for further models");
+    } else {
+        incident_words_member(symptom, "model", " for ", out);
+    }
+    incident_words_member(symptom, "credential", " with credential ", out);
+    incident_words_member(symptom, "region", " in region ", out);
+}
+
+static void incident_words_traffic(yyjson_val *incident, struct buf *out)
+{
+    const bool is_over = yyjson_obj_get(incident, "until") != NULL;
+    yyjson_val *diverted = yyjson_obj_get(incident, "diverted"), *item;
+    size_t i, n;
+
+    if (yyjson_arr_size(diverted) > 0) {
+        buf_add_str(out, is_over ? " Traffic went to " : " Traffic goes to ");
+    } else if (yyjson_obj_get(incident, "credential") != NULL) {
+        buf_add_str(out, is_over ? " Traffic went" : " Traffic goes");
+        buf_add_str(out, " to the provider's other credentials, if it has any");
+    } else {
+        buf_add_str(out, is_over ? " No traffic was" : " So far, no traffic has been");
+        buf_add_str(out, " diverted to another target");
+    }
+    yyjson_arr_foreach(diverted, i, n, item)
+    {
+        const struct slice count = field_text(yyjson_obj_get(item, "requests"));
+
+        incident_words_member(item, "target", i > 0 ? ", " : "", out);
+        if (is_over) {
+            buf_printf(out, " (%.*s request%s)", SLICE_FMT(count),
+                       slice_eq(count, SLICE("1")) ? "" : "s");
+        }
+    }
+    buf_add_u8(out, '.');
+}
+
+static const char *incident_words_state(yyjson_val *incident)
+{
+    const struct slice reason = incident_member(incident, "reason");
+
+    if (reason.n == 0) {
+        return yyjson_obj_get(incident, "until") != NULL ? " is recovering from an incident: "
+                                                         : " has an incident: ";
+    }
+    if (slice_eq(reason, SLICE("recovered"))) {
+        return " has recovered from an incident: ";
+    }
+    return slice_eq(reason, SLICE("deleted")) ? " was deleted, which ends its incident: "
+                                              : " has not been tried lately, which ends its incident: ";
+}
+
+void incident_event_text(yyjson_val *incident, struct buf *out)
+{
+    yyjson_val *affected = yyjson_obj_get(incident, "affected"), *item;
+    size_t i, n;
+
+    incident_words_member(incident, "provider", "Provider ", out);
+    buf_add_str(out, incident_words_state(incident));
+    yyjson_arr_foreach(affected, i, n, item)
+    {
+        if (i == INCIDENT_NAMED_MAX) {
+            buf_printf(out, " and %zu more", n - i);
+            break;
+        }
+        buf_add_str(out, i > 0 ? ", " : "");
+        incident_words_symptom(item, out);
+    }
+    incident_words_time(incident, "since",
+                        yyjson_obj_get(incident, "until") != NULL ? ", from " : ", since ", out);
+    incident_words_time(incident, "until", " to ", out);
+    buf_add_u8(out, '.');
+    incident_words_traffic(incident, out);
+}
+
+/* --- choosing --- */
+
+static bool incident_event_began_with_errors(const struct event_view *e)
+{
+    yyjson_doc *doc = NULL;
+    bool began;
+
+    (void)json_parse_raw_numbers(e->details, &doc, NULL);
+    began = yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "began_with_errors"));
+    yyjson_doc_free(doc);
+    return began;
+}
+
+bool incident_event_select(const struct fsm *f, uint32_t events, bool expects_breakers,
+                           struct event_view *e)
+{
+    const bool keeps_breakers =
+        expects_breakers && !fsm_is_corrected(f, CORRECTION_INCIDENT_EVENTS);
+
+    if (e->what == EVENT_BREAKER_OPENED || e->what == EVENT_BREAKER_CLOSED) {
+        const enum event_what other =
+            e->what == EVENT_BREAKER_OPENED ? EVENT_INCIDENT_OPENED : EVENT_INCIDENT_CLOSED;
+
+        return keeps_breakers || (events >> (other - 1) & 1) == 0 ||
+               condition_has(e->details, "incident", SLICE(""));
+    }
+    if ((e->what == EVENT_INCIDENT_OPENED || e->what == EVENT_INCIDENT_CLOSED) &&
+        expects_breakers && incident_event_began_with_errors(e)) {
+        e->what = e->what == EVENT_INCIDENT_OPENED ? EVENT_BREAKER_OPENED : EVENT_BREAKER_CLOSED;
+        return !keeps_breakers;
+    }
+    return true;
+}

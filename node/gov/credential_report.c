@@ -1,0 +1,47 @@
+#include "node/gov/credential_report.h"
+
+#include "node/gov/health/trouble.h"
+#include "node/llm/credentials/credential.h"
+
+/* A provider's only credential is used whatever has happened to it, so its rejections are failures
+ * of the target. A 429 that rests one of several for a moment is what they are there for. */
+static bool credential_report_is_due(const struct view_provider *p, struct credential *c,
+                                     struct loop *l)
+{
+    char why[CREDENTIAL_ERROR_BYTES];
+
+    if (c->broken != NULL || credential_is_barred(c, loop_now_us(l))) {
+        return p->n_passes > 1;
+    }
+    if (!credential_needs_refresh(c)) {
+        return false;
+    }
+    credential_get_error(c, why);
+    /* Only this thread writes the expiry. */
+    return why[0] != 0 &&
+           (!atomic_load(&c->ready) || (c->expires_ms != 0 && c->expires_ms <= loop_wall_ms(l)));
+}
+
+/* Events leave the cluster, so they have a position instead of a path or a fingerprint. */
+static struct slice credential_report_name(size_t i, struct arena *a)
+{
+    return slice_str(arena_printf(a, "%zu", i + 1));
+}
+
+void credential_report(const struct view *v, struct loop *l, struct arena *a,
+                       struct health_report *report)
+{
+    const struct view_provider *p;
+
+    for (size_t at = 0; (p = view_provider_next(v, &at)) != NULL;) {
+        for (size_t i = 0; i < p->n_passes; i++) {
+            if (credential_report_is_due(p, p->passes[i], l)) {
+                trouble_add(report,
+                            (struct health_symptom){.cell = p->name,
+                                                    .credential = credential_report_name(i, a),
+                                                    .to = SLICE(""),
+                                                    .cause = INCIDENT_CREDENTIAL});
+            }
+        }
+    }
+}

@@ -1,0 +1,107 @@
+#include "node/gov/health/trouble.h"
+
+#include "base/mem.h"
+#include "node/gov/health/health.h"
+#include "raft/policy/health_policy.h"
+
+#define TROUBLE_STORM_ROW 3 /* Responses with 429 in a row. */
+
+void trouble_divert(struct health_record *from, struct health_record *to)
+{
+    for (size_t i = 0; i < INCIDENT_DESTINATIONS_MAX; i++) {
+        struct health_record *was = NULL;
+
+        if (atomic_compare_exchange_strong(&from->trouble.diverted[i].to, &was, to) || was == to) {
+            atomic_fetch_add(&from->trouble.diverted[i].n, 1);
+            return;
+        }
+    }
+}
+
+void trouble_add(struct health_report *report, struct health_symptom s)
+{
+    const size_t n = report->n_symptoms;
+
+    if (n == HEALTH_SYMPTOMS_MAX) {
+        return;
+    }
+    if ((n & (n - 1)) == 0) {
+        report->symptoms = mem_realloc(report->symptoms, (2 * n + 1) * sizeof s);
+    }
+    report->symptoms[report->n_symptoms++] = s;
+}
+
+/* Returns true if any request has been diverted. */
+static bool trouble_report_diverted(struct health_record *r, struct health_report *report)
+{
+    bool any = false;
+
+    for (size_t i = 0; i < INCIDENT_DESTINATIONS_MAX; i++) {
+        const struct health_record *to = atomic_load(&r->trouble.diverted[i].to);
+        const uint32_t n = to != NULL ? atomic_exchange(&r->trouble.diverted[i].n, 0) : 0;
+
+        if (n > 0) {
+            any = true;
+            trouble_add(report, (struct health_symptom){.cell = slice_of(r->name, r->name_n),
+                                                        .credential = SLICE(""),
+                                                        .to = slice_of(to->name, to->name_n),
+                                                        .n_diverted = n});
+        } else if (to != NULL) {
+            atomic_store(&r->trouble.diverted[i].to, NULL);
+        }
+    }
+    return any;
+}
+
+/* A long pause that no request has met has diverted nothing. */
+static bool trouble_of_pauses(struct health_record *r, bool has_diverted, uint64_t now_us,
+                              struct health_symptom *s)
+{
+    struct trouble *t = &r->trouble;
+    const uint64_t passed = now_us / 1000000 - t->second;
+
+    t->second += passed;
+    t->paused = passed < TROUBLE_WINDOW_S ? t->paused << passed : 0;
+    t->wanted = passed < TROUBLE_WINDOW_S ? t->wanted << passed : 0;
+    t->paused |= atomic_load(&r->cool_until_us) > now_us;
+    t->wanted |= has_diverted || atomic_load(&r->busy) >= TROUBLE_STORM_ROW;
+    if ((t->paused & 1) == 0 || __builtin_popcount(t->paused) < TROUBLE_STORM_S ||
+        (t->wanted & t->paused) == 0) {
+        return false;
+    }
+    s->cause = INCIDENT_RATE_LIMITED;
+    s->age_ms = (uint32_t)(TROUBLE_WINDOW_S - 1 - __builtin_clz(t->paused)) * 1000;
+    return true;
+}
+
+static bool trouble_of_vitals(const struct health_record *r, uint64_t now_us,
+                              struct health_symptom *s)
+{
+    if (!silence_is_confirmed(&r->silence)) {
+        return false;
+    }
+    s->cause = INCIDENT_SILENT;
+    s->is_confirmed = true;
+    s->age_ms = health_sign_age(atomic_load(&r->silence.since_us) / 1000, now_us / 1000);
+    return true;
+}
+
+/* A node that alone cannot reach a target opens no breaker, but its own trials keep failing. */
+static bool trouble_of_trips(const struct health_record *r, uint64_t now_us,
+                             struct health_symptom *s)
+{
+    s->cause = INCIDENT_ERRORS;
+    return atomic_load(&r->trips) >= HEALTH_TRIP_ALONE && atomic_load(&r->ill_until_us) > now_us &&
+           atomic_load(&r->gate) == HEALTH_CLOSED;
+}
+
+void trouble_report(struct health_record *r, uint64_t now_us, struct health_report *report)
+{
+    struct health_symptom s = {
+        .cell = slice_of(r->name, r->name_n), .credential = SLICE(""), .to = SLICE("")};
+
+    if (trouble_of_pauses(r, trouble_report_diverted(r, report), now_us, &s) ||
+        trouble_of_vitals(r, now_us, &s) || trouble_of_trips(r, now_us, &s)) {
+        trouble_add(report, s);
+    }
+}
