@@ -65,6 +65,9 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   await p.sees('Breaker opened: down/m');
   assert.equal(await p.tab.getByText('to run out').count(), 0);
   await check('overview-outage');
+  await p.tab.getByRole('link', { name: /down has had an incident since .* Errors for m in region local\. So far, no traffic/ }).click();
+  await p.tab.getByRole('alert').getByText('Incident since').waitFor();
+  await check('provider-incident');
   await p.go('budgets/month');
   await p.sees('Too little data');
   await check('budget-forecast');

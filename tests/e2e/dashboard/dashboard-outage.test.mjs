@@ -87,6 +87,7 @@ test("yesterday's outage", { timeout: 600_000, skip: browserMissing || (!FAKETIM
     await card('Outages').getByText(`${failures.length} attempts failed`).waitFor();
     assert.match(await card('Outages').getByRole('listitem').textContent(), new RegExp(`${from} – ${to}`));
     assert.equal(await p.stat('Attempts').textContent(), main.calls.length.toLocaleString('en'));
+    await card('Past incidents').getByText(/^Errors for m in region local\. Traffic went to .*spare\/m \(\d+ requests?\)/).first().waitFor();
     await p.shot('outage-week');
   });
 

@@ -2,6 +2,7 @@ export * from './causes';
 export * from './download';
 export * from './files';
 export * from './format';
+export * from './incidents';
 export * from './json';
 export * from './location';
 export * from './period';

@@ -3,7 +3,7 @@ import { Groups, mayChange, Remote, seesAll, seesManagement, useApi, useItems, u
 import {
   Badge, Button, Card, Caveats, Empty, FilterBar, InvalidPeriod, Notice, Page, SavedViews, TimePicker,
 } from '../../design';
-import { link, Period, plural, time, usePeriod } from '../../lib';
+import { Incident, link, Period, plural, time, usePeriod } from '../../lib';
 import { useBudgets } from '../budgets';
 import { BudgetRequests } from '../self';
 import { bucketFinder, DAY, Report, timeDimension, useReport } from '../usage';
@@ -17,6 +17,7 @@ import {
   budgetProblems,
   Cluster,
   clusterProblems,
+  incidentProblem,
   priceProblems,
   providerProblems,
   TargetHealth,
@@ -84,6 +85,7 @@ export function OverviewScreen(): JSX.Element {
   const budgets = useBudgets();
   const cluster = useApi<Cluster>(seesAll() ? 'cluster' : null);
   const targets = useList<TargetHealth>(seesAll() ? 'health' : null);
+  const incidents = useList<Incident>(seesAll() ? 'incidents' : null);
   const alerts = useList<Alert>(seesManagement() ? 'status/alerts' : null, { every: 15_000 });
   const prices = useList<{ effect?: object }>(seesAll() ? 'price_changes' : null, { every: 300_000 });
   const totals = useRequests(period, { measures: TOTALS });
@@ -97,11 +99,12 @@ export function OverviewScreen(): JSX.Element {
   const problems = [
     ...(budgets.data?.flatMap(budgetProblems) ?? []),
     ...(cluster.data ? clusterProblems(cluster.data) : []),
+    ...(incidents.data?.map(incidentProblem) ?? []),
     ...(targets.data?.flatMap(providerProblems) ?? []),
     ...(alerts.data?.flatMap(alertProblems) ?? []),
     ...priceProblems(prices.data ?? []),
   ].sort((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'));
-  const isKnown = budgets.data && (!seesAll() || (cluster.data && targets.data));
+  const isKnown = budgets.data && (!seesAll() || (cluster.data && targets.data && incidents.data));
   const doubtful = [usage, totals, budgets].find((remote) => remote.error ?? remote.stale) ?? totals;
   return (
     <Page

@@ -1,5 +1,5 @@
 // Finds what needs attention among budgets, nodes, providers and alerts.
-import { amount, asText, link, percent, plural, relativeTime } from '../../lib';
+import { amount, asText, describeIncident, Incident, link, percent, plural, relativeTime, time } from '../../lib';
 import { BudgetEntry, runsOut, shareOf } from '../budgets';
 
 export interface Cluster {
@@ -11,6 +11,7 @@ export interface Cluster {
 export interface TargetHealth {
   name: string;
   state: string;
+  incident?: string;
 }
 export type Group = Record<string, unknown>;
 export interface Alert {
@@ -75,7 +76,15 @@ export function clusterProblems({ leader, warnings, members }: Cluster): Problem
   ];
 }
 
-export function providerProblems({ name, state }: TargetHealth): Problem[] {
+export function incidentProblem(incident: Incident): Problem {
+  const { provider, since, until } = incident;
+  const when = until ? `had an incident until ${time(until)}` : `has had an incident since ${time(since)}`;
+  const text = `${provider} ${when}. ${describeIncident(incident)}`;
+  return { tone: until ? 'warn' : 'bad', label: until ? 'Recovering' : 'Incident', text, href: link(['providers', provider]) };
+}
+
+export function providerProblems({ name, state, incident }: TargetHealth): Problem[] {
+  if (incident) return [];
   const href = link(['providers'], { q: name.split('/')[0] });
   if (state === 'open')
     return [{ tone: 'bad', label: 'Failing', text: `The circuit breaker of ${name} is open.`, href }];

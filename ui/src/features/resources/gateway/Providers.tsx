@@ -8,6 +8,7 @@ import { count, link, navigate, NONE, percent, Period, plural, setParams, usePar
 import { bucketFinder, spendNote, timeDimension, UsageRow, useChartPeriod, useReport } from '../../usage';
 import { EditorButton } from '../editor/buttons';
 import { useSchema } from '../editor/schema';
+import { Incidents } from '../outage/Incidents';
 import { ProviderActivity } from '../outage/ProviderActivity';
 import { ResourcePage } from '../ResourcePage';
 import { Definition, nameColumn, ResourceTable } from '../ResourceTable';
@@ -161,6 +162,7 @@ export function ProviderDetail({ name }: { name: string }): JSX.Element {
       {(provider) => (
         <>
           <DrillNotice provider={provider} />
+          <Incidents provider={name} period={period} />
           <ProviderActivity provider={name} period={period} cost={cost} calls={total?.requests} withoutRecords={byTheHour}
             waiting={<WaitingStat health={health} provider={name} />} />
           {provider.spec.shares && <ProviderShares provider={name} shares={provider.spec.shares} />}
