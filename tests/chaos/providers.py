@@ -1,17 +1,27 @@
 #!/usr/bin/env python3
-"""Tests failover on three nodes when one of two providers dies, fails, slows down, falls silent or breaks streams.
+"""Tests failover on three nodes when providers have a bad day.
 
   script/chaos providers [--only STEP]... [--seconds N] [--rate N] [--dir DIR]
 
-  --only STEP   run only this step; may be repeated. Steps: %s
-  --seconds N   how long the provider is unhealthy (20; a silence lasts at least 45)
-  --rate N      requests per second across all nodes (300; at most 20 in a silence)
+  --only STEP   run only this incident or load step; may be repeated
+  --seconds N   how long the provider of a load step is unhealthy (20; a silence lasts at least 45)
+  --rate N      requests per second of a load step, across all nodes (300; at most 20 in a silence)
   --dir DIR     keep all files in DIR, which must not exist
 
-Reports the success rate, the time until traffic left the provider, and the time until it returned.
-The step "long" gives a healthy provider only five-minute jobs, of which none may move.
+By default, all incidents run side by side, which takes about three minutes. Each lasts 60 s, at two requests a second from four
+callers. Where the first target loses a third of its requests, 90 %% of new requests must move within 45 s and return within a
+minute of the recovery, and a webhook must get one opening and one closing event.
+
+Incidents: %s
+
+Load steps run one after another, when --only names them, or all of them with --seconds or --rate. They report the success rate,
+the time until traffic left the provider, and the time until it returned. The step "long" gives a healthy provider only five-minute
+jobs, of which none may move.
+
+Load steps: %s
 """
 import argparse
+import asyncio
 import itertools
 import json
 import os
@@ -20,6 +30,7 @@ import shutil
 import socket
 import sys
 import tempfile
+import textwrap
 import threading
 import time
 from collections.abc import Callable
@@ -29,7 +40,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 
+import incidents
 from api import Client, NoAnswer, Unsent
+from provider_faults import INCIDENTS
 from world import Failed, World
 
 CLIENTS = 60
@@ -307,23 +320,11 @@ STEPS: dict[str, tuple[Callable[[Provider], None], Callable[[Provider], None]]] 
 }
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__ % ", ".join(STEPS),
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", action="append", choices=list(STEPS))
-    parser.add_argument("--seconds", type=float, default=20)
-    parser.add_argument("--rate", type=float, default=300)
-    parser.add_argument("--dir")
-    options = parser.parse_args()
-    folder = options.dir or tempfile.mkdtemp(prefix="quorate-providers-")
-    os.makedirs(folder, exist_ok=options.dir is None)
-    world = World(os.path.join(folder, "cluster"), os.environ["QUORATED"], network=False, volumes=None)
-    a, b = Provider(0.03), Provider(0.06)
+def play_steps(world: World, steps: list[str], options: argparse.Namespace) -> int:
+    """Returns the number of steps that have failed."""
+    a, b, leader = Provider(0.03), Provider(0.06), world.leader()
     failed = 0
     try:
-        world.start()
-        leader = world.leader()
-        world.until_all_features()
         targets = [{"provider": name, "model": "m"} for name in "ab"]
         world.client.must(leader, "POST", "apply", {"resources": [
             {"kind": "team", "name": "t", "spec": {}},
@@ -333,9 +334,7 @@ def main() -> int:
             {"kind": "route", "name": "quick", "spec": {"strategy": "latency", "targets": targets}}]})
         secret = world.client.must(leader, "POST", "keys", {"team": "t"})["secret"]
         world.until("all nodes know the key", lambda: knows(world, secret))
-        for step in STEPS:
-            if options.only and step not in options.only:
-                continue
+        for step in steps:
             try:
                 summary = play_long(world, secret, a) if step == "long" else play(world, secret, step, options, a)
                 print(f"ok      {step:<7} {summary}", flush=True)
@@ -343,8 +342,36 @@ def main() -> int:
                 print(f"FAILED  {step:<7} {e}", flush=True)
                 failed += 1
     finally:
-        world.stop()
         b.die()
+    return failed
+
+
+def main() -> int:
+    names = [incident.name for incident in INCIDENTS]
+    lists = tuple(textwrap.fill(", ".join(each), 110, break_on_hyphens=False) for each in (names, STEPS))
+    parser = argparse.ArgumentParser(description=__doc__ % lists, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only", action="append", choices=[*names, *STEPS], metavar="STEP")
+    parser.add_argument("--seconds", type=float)
+    parser.add_argument("--rate", type=float)
+    parser.add_argument("--dir")
+    options = parser.parse_args()
+    has_load_options = options.seconds is not None or options.rate is not None
+    wanted = options.only or (list(STEPS) if has_load_options else names)
+    steps, chosen = [step for step in STEPS if step in wanted], [each for each in INCIDENTS if each.name in wanted]
+    if has_load_options and not steps:
+        parser.error("--seconds and --rate apply only to load steps")
+    options.seconds, options.rate = 20 if options.seconds is None else options.seconds, options.rate or 300
+    folder = options.dir or tempfile.mkdtemp(prefix="quorate-providers-")
+    os.makedirs(folder, exist_ok=options.dir is None)
+    world = World(os.path.join(folder, "cluster"), os.environ["QUORATED"], network=False, volumes=None)
+    failed = 0
+    try:
+        world.start()
+        world.until_all_features()
+        failed += asyncio.run(incidents.play(world, chosen)) if chosen else 0
+        failed += play_steps(world, steps, options) if steps else 0
+    finally:
+        world.stop()
         if options.dir is None and failed == 0:
             shutil.rmtree(folder, ignore_errors=True)
     return 1 if failed else 0
