@@ -405,7 +405,8 @@ static const struct field provider_rows[] = {
     {"cancel", FIELD_WORD, .read = provider_read_cancel, .values = "none bounded exact",
      .doc = "Whether the provider stops billing when the connection closes. With bounded or exact, "
             "a stream is canceled when its client disconnects. With none, it is read to the end. "
-            "By default it is canceled only if the vendor documents that billing stops."},
+            "By default it is canceled only if the vendor documents that billing stops, or if an "
+            "own server's model has a price of 0."},
     {"allow_private", FIELD_BOOL, FIELD_AT(spec_provider, allow_private), .otherwise = "false",
      PROVIDER_OUTSIDE,
      .doc = "Allows a public host name to resolve to a private address, which SSRF protection "

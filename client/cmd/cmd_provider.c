@@ -241,11 +241,13 @@ int cmd_write_key_file(struct jsonw *w, const char *name)
     return rc;
 }
 
-/* An own server hides no reasoning, and its host name usually has a private address. */
+/* An own server hides no reasoning, and stops when the connection closes. Its host name usually has
+ * a private address. */
 static void provider_write_terms(const struct provider_options *options, struct jsonw *w)
 {
     if (options->is_own) {
         jsonw_kbool(w, "reasoning_bounded", true);
+        jsonw_kstr(w, "cancel", "bounded");
         jsonw_kbool(w, "allow_private", true);
     }
     if (options->is_own && slice_ieq(options->dialect, SLICE("openai"))) {

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
+#include "node/llm/dialect/empty.h"
 #include "node/llm/dialect/error_class.h"
 #include "node/llm/dialect/error_feature.h"
 #include "node/llm/dialect/error_limit.h"
@@ -306,6 +307,9 @@ static void fuzz_error(struct arena *a, struct slice body)
     error_read_status("bedrock", body.n % 3 == 0 ? 503 : 400, body, &report);
     (void)error_matches(body, slice_of(body.p, body.n / 2));
     (void)finish_is_filtered_in(body);
+    (void)empty_kind_of(body, body.n % 2 == 0);
+    (void)error_policy_mask_names(arena_join(a, body, SLICE("")), body.n, SLICE("m"));
+    error_trust_load_code(&report);
     for (enum dialect d = 0; d < DIALECT_BEDROCK; d++) {
         ASSERT(!error_for_client(a, d, &report, &e) || e.http == 400 || e.http == 429);
         (void)error_mark_too_long(a, d, &report, body);

@@ -10,16 +10,17 @@
 #define EMPTY_BOILERPLATE                                                                          \
     "id|item_id|request_id|responseId|object|model|modelVersion|createTime|created|provider|"      \
     "system_fingerprint|service_tier|serviceTier|obfuscation|p|phase|usage|usageMetadata|metrics|" \
-    "amazon-bedrock-invocationMetrics|performanceConfig|timings|time_info|x_groq|prompt_token_ids"
+    "amazon-bedrock-invocationMetrics|performanceConfig|timings|time_info|x_groq|"                 \
+    "prompt_token_ids|weight_version"
 /* A filter reports these although it has let everything pass. A block sets a flag beside them. */
 #define EMPTY_RATINGS "severity|category|probability"
 #define EMPTY_REASONS \
     "finish_reason|native_finish_reason|finishReason|stop_reason|stopReason|matched_stop"
-#define EMPTY_TYPES                                                                        \
-    "message|text|output_text|text_delta|ping|message_start|message_delta|message_stop|"   \
-    "content_block_start|content_block_delta|content_block_stop|response.created|"         \
-    "response.in_progress|response.output_item.added|response.output_item.done|"           \
-    "response.content_part.added|response.content_part.done|response.output_text.delta|"   \
+#define EMPTY_TYPES                                                                      \
+    "message|text|output_text|text_delta|ping|message_start|message_delta|message_stop|" \
+    "content_block_start|content_block_delta|content_block_stop|response.created|"       \
+    "response.in_progress|response.output_item.added|response.output_item.done|"         \
+    "response.content_part.added|response.content_part.done|response.output_text.delta|" \
     "response.output_text.done|response.completed"
 /* The other members of the Responses API's response repeat the request. */
 #define EMPTY_RESPONSE_MEMBERS \
@@ -27,7 +28,7 @@
 
 struct empty_walk {
     bool is_stream;
-    bool has_turn;
+    bool has_turn, has_end_turn;
 };
 
 static bool empty_is_among(struct slice word, const char *list)
@@ -40,13 +41,11 @@ static bool empty_is_among(struct slice word, const char *list)
     return false;
 }
 
-/* Claude ends a turn without content when it has nothing to add, such as after a tool's result. */
 static bool empty_reason_explains(struct slice reason)
 {
     const enum finish_kind kind = finish_classify(reason);
 
-    return (kind != FINISH_NONE && kind != FINISH_STOP && kind != FINISH_FAILED) ||
-           slice_ieq(reason, SLICE("end_turn"));
+    return kind != FINISH_NONE && kind != FINISH_STOP && kind != FINISH_FAILED;
 }
 
 static bool empty_string_says(struct empty_walk *w, struct slice key, struct slice text)
@@ -56,6 +55,7 @@ static bool empty_string_says(struct empty_walk *w, struct slice key, struct sli
     }
     if (empty_is_among(key, EMPTY_REASONS)) {
         w->has_turn = true;
+        w->has_end_turn = w->has_end_turn || slice_ieq(text, SLICE("end_turn"));
         return empty_reason_explains(text);
     }
     if (slice_eq(key, SLICE("role"))) {
@@ -94,8 +94,8 @@ static bool empty_says(struct empty_walk *w, struct slice key, yyjson_val *v, un
     }
     if (yyjson_is_num(v)) { /* It may be part of a vector, a stop token or the code of an error. */
         return key.n == 0 || empty_is_among(key, EMPTY_REASONS) ||
-               (yyjson_get_num(v) != 0 && (slice_ends(key, SLICE("code")) ||
-                                           slice_eq(key, SLICE("status"))));
+               (yyjson_get_num(v) != 0 &&
+                (slice_ends(key, SLICE("code")) || slice_eq(key, SLICE("status"))));
     }
     yyjson_arr_foreach(v, i, n, item)
     {
@@ -154,5 +154,5 @@ enum empty_kind empty_kind_of(struct slice text, bool is_stream)
             }
         }
     }
-    return w.has_turn ? EMPTY_TURN : EMPTY_VOID;
+    return w.has_end_turn ? EMPTY_END_TURN : w.has_turn ? EMPTY_TURN : EMPTY_VOID;
 }

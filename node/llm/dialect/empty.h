@@ -11,7 +11,8 @@
 enum empty_kind {
     EMPTY_NO,   /* It has content, or the mark of a block, a filter, a stop sequence or a limit. */
     EMPTY_TURN, /* It is a well-formed turn without content. */
-    EMPTY_VOID  /* It has not even that, as with `"choices": []`. */
+    EMPTY_END_TURN, /* The same with `end_turn`, which Claude sends if it has nothing to add. */
+    EMPTY_VOID      /* It has no turn at all, as with `"choices": []`. */
 };
 
 /* @text is a JSON response in any dialect, or with @is_stream the events of a stream so far. The

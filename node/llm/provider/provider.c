@@ -84,9 +84,7 @@ void provider_response_headers(const struct headers *upstream, struct slice secr
                                            SLICE_INIT("alt-svc"),
                                            SLICE_INIT("strict-transport-security"),
                                            SLICE_INIT("nel"),
-                                           SLICE_INIT("report-to"),
-                                           SLICE_INIT("retry-after"),
-                                           SLICE_INIT("x-should-retry")};
+                                           SLICE_INIT("report-to")};
 
     bool named = headers_connection_names(upstream);
 

@@ -85,6 +85,7 @@ void attempt_upstream_error(struct attempt *a, int http, const char *code, const
                       arena_printf(a->req->arena, "The provider %.*s failed: %s.",
                                    SLICE_FMT(a->candidate.provider->name), text),
                       text);
+    attempt_pass_advice(a, &a->call->last_error);
 }
 
 /* --- start and end --- */
@@ -401,6 +402,7 @@ void attempt_detach(struct attempt *a)
     pure_job_cancel_read(a->req);
     borrow_cancel(a->req);
     if (a->sm.state == ATTEMPT_RESERVING) {
+        late_outcome_on_unsent(a->req);
         if (a->step->cancel != NULL) {
             a->step->cancel(a);
         }

@@ -6,7 +6,7 @@
 #include "node/pipeline/call/call.h"
 
 /* Returns how many retries the routes that lead to @c allow. */
-unsigned backoff_limit(const struct candidate *c);
+unsigned backoff_limit(const struct call *call, const struct candidate *c);
 /* Whether the call has had fewer than @limit retries, and its other limits allow one more. */
 bool backoff_has_tries(const struct call *call, unsigned limit);
 /* Returns the next delay, which is at least @least_ms, or -1 if the call cannot wait that long. */

@@ -103,7 +103,7 @@ static enum step_result route_paused(struct req *r, struct slice model)
     struct call *call = call_of(r);
 
     /* Waiting for the end of the pause adds no load, so it needs no retry budget. */
-    if (backoff_has_tries(call, backoff_limit(call->plan.candidates))) {
+    if (backoff_has_tries(call, backoff_limit(call, call->plan.candidates))) {
         const int64_t ms = backoff_delay_ms(call, (int64_t)(call->plan.cool_us / 1000) + 1);
         if (ms >= 0) {
             return backoff_wait(call, ms);

@@ -24,7 +24,7 @@ export async function targets(t) {
     const raw = Buffer.concat(parts).toString();
     const provider = req.url.split('/')[1];
     const { dialect, behave } = providers.get(provider);
-    const q = { provider, dialect, raw, url: req.url, stream: /"stream": ?true/.test(raw) || req.url.includes('streamGenerate') };
+    const q = { provider, dialect, raw, url: req.url, stream: /"stream": ?true/.test(raw) || /streamGenerate|converse-stream/.test(req.url) };
     received.push(q);
     behave(res, q);
   });

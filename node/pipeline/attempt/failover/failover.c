@@ -5,10 +5,12 @@
 #include "base/check.h"
 #include "base/http/status_lists.h"
 #include "base/metrics.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/failover/rejection.h"
 #include "node/pipeline/attempt/failover/retry.h"
+#include "node/pipeline/attempt/upstream/late_outcome.h"
 #include "node/pipeline/call/backoff.h"
 #include "node/policy/routing/route_terms.h"
 
@@ -145,12 +147,21 @@ bool failover_is_listed(const struct attempt *a, int status, struct slice body)
     return false;
 }
 
+/* Routes and clients can list a target twice. */
+static bool failover_repeats_timeout(const struct attempt *a, const struct candidate *c)
+{
+    return a->upstream.verdict.has_timed_out && c->provider == a->candidate.provider &&
+           slice_eq(c->model, a->candidate.model) &&
+           slice_eq(route_variant_of(c), route_variant_of(&a->candidate)) &&
+           view_is_corrected(a->view, CORRECTION_TIMEOUT_STATUSES);
+}
+
 /* Whether @c may serve the request that the provider of @a has refused. */
 static bool failover_may_help(const struct attempt *a, const struct candidate *c)
 {
     enum provider_class class = a->upstream.class;
 
-    if (a->upstream.evidence == EVIDENCE_TOOLS_RAN) {
+    if (a->upstream.evidence == EVIDENCE_TOOLS_RAN || failover_repeats_timeout(a, c)) {
         return false;
     }
     if (a->call->plan.any_error && c->entry != a->candidate.entry) {
@@ -265,8 +276,8 @@ static enum step_result failover_run(struct req *r)
     }
     c = &call->plan.candidates[call->candidate_index];
     c->standing = CANDIDATE_TRIED;
-    if (c->target != NULL) {
-        retry_earn(c->target);
+    if (c->target != NULL || call->facts->stream) { /* No other request is retried. */
+        retry_earn(c);
     }
     next = attempt_start(call, *c);
     if (next != STEP_REFUSED) {
@@ -297,6 +308,7 @@ static void failover_cancel(struct req *r)
 
     call->attempt = NULL;
     backoff_cancel(r);
+    late_outcome_on_cancel(r, a);
     if (a != NULL) {
         attempt_detach(a);
     }

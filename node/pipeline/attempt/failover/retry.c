@@ -17,9 +17,18 @@ struct retry {
 /* The spent parts of the budgets. Targets whose hashes collide share one. */
 static _Atomic unsigned retry_debts[RETRY_SLOTS];
 
-void retry_earn(const struct view_target *t)
+static _Atomic unsigned *retry_debt(const struct candidate *c)
 {
-    _Atomic unsigned *debt = &retry_debts[t->hash % RETRY_SLOTS];
+    const uint64_t hash = c->target != NULL
+                              ? c->target->hash
+                              : slice_hash(c->model, slice_hash(c->provider->name, 0));
+
+    return &retry_debts[hash % RETRY_SLOTS];
+}
+
+void retry_earn(const struct candidate *c)
+{
+    _Atomic unsigned *debt = retry_debt(c);
     unsigned was = atomic_load_explicit(debt, memory_order_relaxed);
 
     while (was > 0 && !atomic_compare_exchange_weak(debt, &was, was - 1)) {
@@ -27,9 +36,9 @@ void retry_earn(const struct view_target *t)
 }
 
 /* The retry's own attempt earns one part back. */
-static bool retry_spend(const struct view_target *t)
+static bool retry_spend(const struct candidate *c)
 {
-    _Atomic unsigned *debt = &retry_debts[t->hash % RETRY_SLOTS];
+    _Atomic unsigned *debt = retry_debt(c);
     unsigned was = atomic_load(debt);
 
     while (was + RETRY_COST + 1 <= RETRY_BURST * (RETRY_COST + 1)) {
@@ -64,7 +73,8 @@ bool retry_consider(struct attempt *a)
     struct retry next = {call->candidate_index, -1, retry_is_lost(a)};
 
     call->retry = NULL;
-    if (!backoff_has_tries(call, next.is_lost ? RETRY_LOST_MAX : backoff_limit(&a->candidate)) ||
+    if (!backoff_has_tries(call,
+                           next.is_lost ? RETRY_LOST_MAX : backoff_limit(call, &a->candidate)) ||
         (!next.is_lost && (!a->upstream.verdict.may_retry || retry_tools_may_have_run(a)))) {
         return false;
     }
@@ -91,7 +101,7 @@ bool retry_start(struct call *call)
     if (ms < 0) {
         return false;
     }
-    if (!retry->is_lost && !retry_spend(c->target)) {
+    if (!retry->is_lost && !retry_spend(c)) {
         metric_inc(METRIC_retries_refused_total);
         record_why(call->req->record,
                    "It was not retried: retries are limited to 10%% of requests.");

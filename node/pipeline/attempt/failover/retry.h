@@ -8,8 +8,8 @@
 #define RETRY_COST  10 /* This many requests pay for one retry. */
 #define RETRY_BURST 20 /* This many retries can be made before any is paid for. */
 
-/* A request is about to be sent to @t, which adds to its retry budget. */
-void retry_earn(const struct view_target *t);
+/* A request is about to be sent to @c, which adds to its retry budget. */
+void retry_earn(const struct candidate *c);
 /* Notes and returns whether the target of @a, which has been called and failed, may be retried. */
 bool retry_consider(struct attempt *a);
 /* If it returns true, the failover step runs again after a delay, with that target. */

@@ -44,6 +44,20 @@ void closing_begin(struct attempt *a)
     }
 }
 
+/* Reading on would teach nothing about the cost, and keep the server from other requests. A near
+ * address with a price may be a proxy in front of a vendor. */
+static bool closing_is_free_server(const struct attempt *a)
+{
+    const struct view_provider *p = a->candidate.provider;
+    const struct spec_model *m = a->price;
+
+    return p->is_own_server && p->biller == NULL && a->provider != NULL && m != NULL &&
+           (m->price.input_pusd | m->price.output_pusd | m->price.input_audio_pusd |
+            m->price.output_audio_pusd | m->price.output_image_pusd | m->request_pusd |
+            m->character_pusd | m->input_second_pusd | m->output_second_pusd | m->image_pusd |
+            m->video_pusd | m->video_hd_pusd) == 0;
+}
+
 /* A proxy in front of the vendor may keep reading, so `prices` alone does not select the rule. */
 bool closing_stops_billing(const struct attempt *a)
 {
@@ -52,6 +66,9 @@ bool closing_stops_billing(const struct attempt *a)
 
     if (p->spec.cancel_said) {
         return p->spec.cancel != SPEC_CANCEL_NONE;
+    }
+    if (closing_is_free_server(a)) {
+        return !a->must_drain;
     }
     if (p->vendor == NULL || !a->stream || a->must_drain || attempt_is_passthrough(a)) {
         return false;
@@ -91,6 +108,7 @@ void closing_on_client_gone(struct attempt *a)
     const struct view_provider *p = a->candidate.provider;
 
     if (!p->spec.cancel_said && a->stream && !attempt_is_passthrough(a) &&
+        !closing_is_free_server(a) &&
         (closing_stops_billing(a) || billing_depends_on_upstream(p->vendor)) &&
         !closing_is_one_run(a)) {
         a->must_drain = true;
@@ -105,7 +123,7 @@ bool closing_is_better(const struct attempt *a)
     if (a->must_drain || !closing_stops_billing(a)) {
         return false;
     }
-    if (a->candidate.provider->spec.cancel_said) {
+    if (a->candidate.provider->spec.cancel_said || closing_is_free_server(a)) {
         return true;
     }
     if (a->relay.offloaded) {

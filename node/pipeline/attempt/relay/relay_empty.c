@@ -1,6 +1,8 @@
 /* The part of the relay that handles a response with status 200 in which the model has said nothing
  * (node/llm/dialect/empty.h). It fails over like an error. If no other target may be tried, the
  * client gets it as it would without the gateway, and the request is logged as failed. */
+#include <string.h>
+
 #include "node/gov/view/models/view_profile.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/llm/dialect/empty.h"
@@ -58,8 +60,8 @@ static bool empty_is_stop_list(struct body v)
 }
 
 /* Most APIs report a stop sequence, and Claude's end_turn, as a plain stop. A completion of a
- * prompt often has nothing to add. */
-static bool empty_turn_is_explained(const struct attempt *a)
+ * prompt often has nothing to add. A model of no known family may be Claude. */
+static bool empty_turn_is_explained(const struct attempt *a, enum empty_kind kind)
 {
     static const char *const lists[] = {"stop", "stop_sequences", "generationConfig.stopSequences",
                                         "generation_config.stop_sequences",
@@ -72,8 +74,12 @@ static bool empty_turn_is_explained(const struct attempt *a)
         }
     }
     view_profile(a->view, a->candidate.provider, a->dialect, a->candidate.model, &profile);
+    if (profile.maker == PROFILE_ANTHROPIC) {
+        return kind == EMPTY_END_TURN || a->dialect != DIALECT_ANTHROPIC;
+    }
     return a->api->input == CALL_INPUT_PROMPT ||
-           (profile.maker == PROFILE_ANTHROPIC && a->dialect != DIALECT_ANTHROPIC);
+           (kind == EMPTY_END_TURN &&
+            (profile.family[0] == 0 || strcmp(profile.family, "custom") == 0));
 }
 
 static bool empty_has_marked_header(const struct headers *h)
@@ -104,7 +110,7 @@ static enum empty_kind empty_examine(struct attempt *a)
     buf_deinit(&held);
     if (kind == EMPTY_NO || a->translation.facts->max_output == 0 ||
         empty_has_marked_header(&a->upstream.headers) ||
-        (kind == EMPTY_TURN && empty_turn_is_explained(a))) {
+        (kind != EMPTY_VOID && empty_turn_is_explained(a, kind))) {
         return EMPTY_NO;
     }
     return kind;
@@ -129,7 +135,7 @@ bool attempt_on_empty(struct attempt *a)
     }
     attempt_conclude(a, VERDICT_END_EMPTY, NULL);
     /* After an error, the client's SDK would repeat the tools too. */
-    if (rejection_has_acting_tools(a) || (kind == EMPTY_TURN && !failover_may_retry(a->call))) {
+    if (rejection_has_acting_tools(a) || (kind != EMPTY_VOID && !failover_may_retry(a->call))) {
         record_why(a->req->record, "%.*s: " EMPTY_REASON, SLICE_FMT(a->candidate.provider->name));
         (void)slice_copy_str(SLICE(EMPTY_CODE), a->req->record->code, sizeof a->req->record->code);
         attempt_record_failure(a, EMPTY_CODE, EMPTY_REASON);

@@ -1,6 +1,11 @@
 #include "node/pipeline/attempt/upstream/late_outcome.h"
 
+#include "node/pipeline/attempt/money/closing.h"
 #include "node/pipeline/request/record/held_row.h"
+
+/* Without other evidence, a client that leaves sooner is taken to be impatient. */
+#define LATE_PATIENT_US 20000000
+#define LATE_WAITED_US  1000000
 
 struct late_outcome {
     struct record_call *call;   /* Valid until the request is logged, */
@@ -9,13 +14,72 @@ struct late_outcome {
     uint64_t started_us;        /* Of the request. */
 };
 
+/* --- the request --- */
+
+static bool late_target_is_failing(const struct attempt *a)
+{
+    const struct health_record *r = a->candidate.health;
+
+    return r != NULL && !health_is_fine(r, loop_now_us(a->worker->loop));
+}
+
+/* An attempt that is closed now never shows whether waiting would have helped. */
+static bool late_is_overdue(const struct attempt *a)
+{
+    const struct health_record *r = a->candidate.health;
+    const uint64_t now_us = loop_now_us(a->worker->loop);
+
+    return a->upstream.sent && now_us >= a->upstream.sent_us + LATE_PATIENT_US &&
+           (r == NULL || !health_is_serving(r, now_us)) && closing_is_better(a);
+}
+
+static bool late_has_met_failure(const struct req *r, const struct attempt *a)
+{
+    for (const struct record_call *c = r->record->calls; c != NULL; c = c->next) {
+        if (c->failed) {
+            return true;
+        }
+    }
+    if (loop_now_us(r->worker->loop) < r->record->started_us + LATE_WAITED_US || a == NULL) {
+        return false;
+    }
+    if (a->sm.state == ATTEMPT_RESERVING) { /* Calls that hang may hold the money. */
+        return r->log.avoided != NULL || late_target_is_failing(a);
+    }
+    return !chat_answer_content_sent(a->relay.parser) &&
+           (late_target_is_failing(a) || late_is_overdue(a));
+}
+
+void late_outcome_on_cancel(struct req *r, const struct attempt *a)
+{
+    struct record *rec = r->record;
+
+    if (rec->client_left && !r->responded && rec->code[0] == 0 && late_has_met_failure(r, a)) {
+        (void)slice_copy_str(SLICE(HELD_ROW_REQUEST_UNANSWERED), rec->code, sizeof rec->code);
+        record_why(rec, HELD_ROW_REQUEST_REASON);
+    }
+}
+
+void late_outcome_on_unsent(struct req *r)
+{
+    struct record *rec = r->record;
+    const struct record_call *last = rec->calls;
+
+    (void)slice_copy_str(slice_str(last != NULL ? last->provider : ""), rec->provider,
+                         sizeof rec->provider);
+    if (last != NULL) {
+        (void)slice_copy_str(slice_str(last->model), rec->model, sizeof rec->model);
+    }
+}
+
+/* --- the attempt --- */
+
 void late_outcome_begin(struct attempt *a)
 {
     struct attempt_upstream *u = &a->upstream;
     struct late_outcome *l;
 
-    if (!u->sent || u->progress.at_us == 0 || u->progress.has_output || u->reported ||
-        u->verdict.is_final || u->status >= 300 || a->sm.state == ATTEMPT_RELAYING) {
+    if (u->verdict.outcome != VERDICT_UNANSWERED || !u->sent || u->progress.at_us == 0) {
         attempt_record_call(a);
         return;
     }
@@ -41,9 +105,9 @@ static void late_outcome_judge(const struct attempt *a, struct record_call *o)
 
     o->status = u->status;
     o->failed = verdict_is_failure(&u->verdict);
-    if (o->failed || u->status >= 300) {
+    if (o->failed || u->class != PROVIDER_OK) {
         o->code = o->code[0] != 0 ? o->code : "upstream_error";
-    } else if (!u->reported && !u->progress.has_output) {
+    } else if (u->verdict.outcome == VERDICT_UNANSWERED) {
         o->failed = u->progress.is_waiting && silence_is_confirmed(&a->candidate.health->silence);
         o->code = HELD_ROW_UNANSWERED;
         o->reason = o->reason[0] != 0 ? o->reason : "it had sent no content when the client left";
@@ -55,6 +119,7 @@ void late_outcome_end(struct attempt *a)
     struct late_outcome *l = a->upstream.late;
 
     late_outcome_judge(a, &l->outcome);
+    a->late.has_failed = l->outcome.failed || late_target_is_failing(a);
     l->outcome.end_us = loop_now_us(a->worker->loop) - l->started_us;
     if (a->late.req != NULL) {
         *l->call = l->outcome;

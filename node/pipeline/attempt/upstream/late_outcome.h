@@ -5,6 +5,12 @@
 
 #include "node/pipeline/attempt/attempt.h"
 
+/* The call of @r is canceled while @a, which may be NULL, is in flight. If the client has left
+ * without a response and a provider is known to be failing, this records a failure. */
+void late_outcome_on_cancel(struct req *r, const struct attempt *a);
+/* The latest attempt of @r will not be sent, so the record must not name its provider. */
+void late_outcome_on_unsent(struct req *r);
+
 /* Calls attempt_record_call() for an attempt that is letting go of its request. It sets
  * a->upstream.late if the outcome is open. */
 void late_outcome_begin(struct attempt *a);

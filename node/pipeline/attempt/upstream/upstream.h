@@ -172,6 +172,8 @@ void attempt_record_stream_error(struct attempt *a);
 /* Whether @body is a complete JSON object, or a list of one, that does not reveal the credential.
  * If so, it becomes the error in the form that the client's SDK recognizes. */
 bool attempt_error_for_client(struct attempt *a, struct slice *body);
+/* Gives @e the provider's `retry-after` and `x-should-retry`, if it has sent them. */
+void attempt_pass_advice(const struct attempt *a, struct req_error *e);
 /* Keeps one credential's 429 for the client, in case the next credential is out of service. */
 void attempt_keep_rate_limit(struct attempt *a);
 /* Sets call->last_error from the class of an error response. */

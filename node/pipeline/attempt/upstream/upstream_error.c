@@ -299,6 +299,10 @@ void attempt_record_failure(struct attempt *a, const char *code, const char *rea
                    SLICE_FMT(a->candidate.provider->name), SLICE_FMT(a->candidate.model),
                    SLICE_FMT(variant));
     }
+    if (a->upstream.verdict.has_timed_out &&
+        a->upstream.verdict.source == VERDICT_BY_INTERMEDIARY) {
+        record_why(rec, "A proxy gave up, and the model may have run.");
+    }
     a->upstream.code = arena_strdup(a->req->arena, slice_str(code));
     a->upstream.reason = arena_strdup(a->req->arena, all);
     buf_init(&entry, EVENT_BYTES_MAX);
@@ -438,6 +442,25 @@ bool attempt_error_for_client(struct attempt *a, struct slice *body)
 
 /* --- the gateway's own errors --- */
 
+void attempt_pass_advice(const struct attempt *a, struct req_error *e)
+{
+    const struct headers *h = &a->upstream.headers;
+    struct slice should_retry;
+    int64_t ms;
+
+    if (a->upstream.status == 0) {
+        return;
+    }
+    ms = provider_retry_after_ms(h, loop_wall_ms(a->worker->loop));
+    if (ms >= 0) {
+        e->retry_after_s = (ms + 999) / 1000;
+    }
+    should_retry = headers_get(h, "x-should-retry");
+    if (slice_eq(should_retry, SLICE("true")) || slice_eq(should_retry, SLICE("false"))) {
+        e->should_retry = slice_eq(should_retry, SLICE("true"));
+    }
+}
+
 /* The request itself is at fault, so the error has the form that makes a client change it. */
 static void attempt_request_error(struct attempt *a, const char *why)
 {
@@ -465,11 +488,12 @@ static void attempt_describe_rate_limit(struct attempt *a, struct req_error *e)
     e->message =
         arena_printf(a->req->arena, "The provider %.*s failed: it is rate limited%s.",
                      SLICE_FMT(a->candidate.provider->name), attempt_quote(a, MESSAGE_BYTES_MAX));
-    e->retry_after_s = ms >= 0 ? (ms + 999) / 1000 : 1;
     if (ms > 0 && (a->call->retry_after_ms == 0 || ms < a->call->retry_after_ms)) {
         a->call->retry_after_ms = ms;
     }
+    e->retry_after_s = 1;
     e->should_retry = 1;
+    attempt_pass_advice(a, e);
 }
 
 static void attempt_rate_limit_error(struct attempt *a)

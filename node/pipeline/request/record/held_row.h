@@ -7,6 +7,10 @@
 
 /* The code of a call that the gateway closed before any content. */
 #define HELD_ROW_UNANSWERED "unanswered"
+/* The code and the reason of a request whose client left without a response from a failing
+ * provider. */
+#define HELD_ROW_REQUEST_UNANSWERED "upstream_unanswered"
+#define HELD_ROW_REQUEST_REASON     "The client left without a response from a failing provider."
 
 void held_row_init(struct buf *held, const struct row *row);
 /* The slices of @ret point into @held. Thread: any. */

@@ -618,6 +618,7 @@ static void req_late_cost_pass_on(struct req_late_cost *l)
     struct req_late_cost *next = LIST_FIRST(&l->peers, struct req_late_cost, peers);
 
     req_late_cost_add(next, &l->cost);
+    next->has_failed = next->has_failed || l->has_failed;
     if (l->row.n > 0) {
         next->row = l->row;
     }
@@ -627,8 +628,20 @@ static void req_late_cost_pass_on(struct req_late_cost *l)
     list_remove(&l->peers);
 }
 
+static void row_set_unanswered(struct row *row, char *why, size_t size)
+{
+    if ((row->flags & ROW_CLIENT_LEFT) != 0 && row->first_byte_us == 0 && row->code.n == 0) {
+        (void)snprintf(why, size, "%.*s%s" HELD_ROW_REQUEST_REASON, SLICE_FMT(row->why),
+                       row->why.n > 0 ? " " : "");
+        row->why = slice_str(why);
+        row->code = SLICE(HELD_ROW_REQUEST_UNANSWERED);
+        row->route_targets = SLICE("");
+    }
+}
+
 void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
 {
+    char why[sizeof l->req->record->why + sizeof HELD_ROW_REQUEST_REASON];
     struct row row;
     struct buf out;
 
@@ -660,6 +673,9 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
         row.cache_write_tokens += l->cost.cache_write_tokens;
         row.saved_pusd += l->cost.saved_pusd;
         row.saved_markup_pusd += l->cost.saved_markup_pusd;
+        if (l->has_failed) {
+            row_set_unanswered(&row, why, sizeof why);
+        }
         if (l->watch != NULL) {
             records_out_init_long(&out);
             row_add(&out, &row);
