@@ -92,7 +92,7 @@ static bool empty_says(struct empty_walk *w, struct slice key, yyjson_val *v, un
     if (yyjson_is_str(v)) {
         return empty_string_says(w, key, json_slice(v));
     }
-    if (yyjson_is_num(v)) { /* It may be part of a vector, a stop token or the code of an error. */
+    if (yyjson_is_num(v)) { /* It may be a token or the code of an error. */
         return key.n == 0 || empty_is_among(key, EMPTY_REASONS) ||
                (yyjson_get_num(v) != 0 &&
                 (slice_ends(key, SLICE("code")) || slice_eq(key, SLICE("status"))));

@@ -12,10 +12,8 @@
 #include "node/pipeline/attempt/failover/rejection.h"
 
 /* The events of the Responses API repeat the request's instructions and tools three times. */
-#define EMPTY_BYTES_MAX            (256u << 10)
-#define EMPTY_EMBEDDINGS_BYTES_MAX 1024
-#define EMPTY_CODE                 "upstream_empty_response"
-#define EMPTY_REASON               "its response has no content"
+#define EMPTY_BYTES_MAX (256u << 10)
+#define EMPTY_REASON    "its response has no content"
 
 static bool empty_is_possible(const struct attempt *a)
 {
@@ -23,9 +21,7 @@ static bool empty_is_possible(const struct attempt *a)
            chat_answer_usage(a->relay.parser)->output_tokens == 0 &&
            a->sm.state == ATTEMPT_PEEKING && a->req != NULL && !a->upstream.verdict.is_final &&
            !attempt_is_free(a) && a->api->send == NULL && !attempt_is_passthrough(a) &&
-           (a->api->output == CALL_OUTPUT_TEXT ||
-            (a->api->output == CALL_OUTPUT_EMBEDDINGS &&
-             a->relay.hold.n_bytes <= EMPTY_EMBEDDINGS_BYTES_MAX)) &&
+           a->api->output == CALL_OUTPUT_TEXT &&
            view_is_corrected(a->view, CORRECTION_EMPTY_RESPONSES);
 }
 
@@ -137,12 +133,13 @@ bool attempt_on_empty(struct attempt *a)
     /* After an error, the client's SDK would repeat the tools too. */
     if (rejection_has_acting_tools(a) || (kind != EMPTY_VOID && !failover_may_retry(a->call))) {
         record_why(a->req->record, "%.*s: " EMPTY_REASON, SLICE_FMT(a->candidate.provider->name));
-        (void)slice_copy_str(SLICE(EMPTY_CODE), a->req->record->code, sizeof a->req->record->code);
-        attempt_record_failure(a, EMPTY_CODE, EMPTY_REASON);
+        (void)slice_copy_str(SLICE("upstream_empty_response"), a->req->record->code,
+                             sizeof a->req->record->code);
+        attempt_record_failure(a, a->req->record->code, EMPTY_REASON);
         return false;
     }
     attempt_upstream_cancel(a);
-    attempt_upstream_error(a, 502, EMPTY_CODE, EMPTY_REASON);
+    attempt_upstream_error(a, 502, "upstream_empty_response", EMPTY_REASON);
     attempt_done(a, attempt_end_charge(a), ATTEMPT_FAILED);
     return true;
 }
