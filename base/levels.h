@@ -163,5 +163,6 @@
 /* --- Level 12 --- */
 #define COMPATIBILITY_LEVEL_2 12 /* The setting `compatibility` can be 2. */
 #define INCIDENT_LEVEL        12 /* Incidents, and their events. */
+#define PROBE_LIMIT_LEVEL     12 /* A provider limits the daily cost of health probes. */
 
 #endif /* BASE_LEVELS_H_ */

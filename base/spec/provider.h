@@ -71,6 +71,7 @@ struct spec_provider {
     int64_t flat_pusd; /* For an hour. */
     struct spec_drill drill;
     struct spec_health_check health_check;
+    int64_t probe_pusd;  /* For a day. */
     struct slice *paths; /* Of its own, which clients may ask as they are; patterns. */
     size_t n_paths;
     uint64_t queue_ms; /* For its turn a request waits so long; 0: not at all. */
@@ -516,6 +517,10 @@ static const struct field provider_rows[] = {
      .table = &provider_health_table, .level = 6, PROVIDER_OUTSIDE,
      .doc = "An active health check, run by one node per region, so that routes avoid the provider "
             "before a request fails."},
+    {"probe_usd_per_day", FIELD_DECIMAL, FIELD_AT(spec_provider, probe_pusd), 1000 * PUSD_PER_USD,
+     0, 12, .otherwise = "2", .level = PROBE_LIMIT_LEVEL, .unit = "usd", PROVIDER_OUTSIDE,
+     .doc = "What health probes may cost on one UTC day. Each node may spend an equal part, and "
+            "counts anew after a restart. A probe counts as at least 0.0001; 0 turns them off."},
     {"drill", FIELD_OBJECT, FIELD_AT(spec_provider, drill), .table = &drill_table,
      .level = LABELS_LEVEL,
      .doc = "Temporary fault injection, for testing failover. `quoratectl drill` sets it."},

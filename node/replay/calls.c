@@ -200,7 +200,7 @@ void replay_add(struct replay *r, const struct row *row)
     replay_set_covered(r, row->at_us);
     if (row->model_asked.n == 0 && (row->flags & ROW_CALLED) != 0 &&
         slice_eq(row->name, SLICE(RECORD_INTERNAL))) {
-        return; /* A probe for silence is not part of the traffic. */
+        return; /* A health probe is not part of the traffic. */
     }
     if (why != REPLAY_NOTE_N_ && row->at_us >= r->cfg.since_us) {
         calls_mark_skipped(r, row, why);

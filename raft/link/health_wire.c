@@ -2,10 +2,13 @@
 #include "raft/link/wire.h"
 #include "raft/link/wire_i.h"
 
-#define CELL_FIELDS    7
-#define MORE_FIELDS    5                    /* Of each cell, in a second list that may be absent. */
-#define SIGN_FIELDS    (HEALTH_SIGN_N_ + 1) /* Likewise, in a third list. */
-#define SYMPTOM_FIELDS 7                    /* The last list is not by cell. */
+#define CELL_FIELDS 7
+#define MORE_FIELDS 5 /* Of each cell, in a second list that may be absent. */
+#define FIRST_SIGNS (HEALTH_SIGN_SILENT + 1) /* Those that every release knows. */
+#define SIGN_FIELDS (FIRST_SIGNS + 1)        /* Likewise, in a third list. */
+#define DETAIL_FIELDS \
+    (2 * HEALTH_SIGN_N_ - FIRST_SIGNS) /* In a fourth: later signs, all details. */
+#define SYMPTOM_FIELDS 7               /* The last list is not by cell. */
 
 enum { CELL_GOOD = 1, CELL_OVER = 2, CELL_NEWS = 4 };
 
@@ -53,7 +56,7 @@ static bool health_has_signs(const struct health_report *m)
 
     for (size_t i = 0; i < m->n; i++) {
         any |= m->cells[i].waiting;
-        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+        for (size_t s = 0; s < FIRST_SIGNS; s++) {
             any |= m->cells[i].sign_age_ms[s];
         }
     }
@@ -65,7 +68,7 @@ static void health_pack_signs(struct packer *k, const struct health_report *m)
     pack_array(k, (uint32_t)m->n * SIGN_FIELDS);
     for (size_t i = 0; i < m->n; i++) {
         pack_u64(k, m->cells[i].waiting);
-        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+        for (size_t s = 0; s < FIRST_SIGNS; s++) {
             pack_u64(k, m->cells[i].sign_age_ms[s]);
         }
     }
@@ -77,8 +80,48 @@ static void health_read_signs(struct reader *r, struct health_report *m)
 
     for (size_t i = 0; i < m->n; i++) {
         m->cells[i].waiting = (uint32_t)read_u64(&list, UINT32_MAX);
-        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+        for (size_t s = 0; s < FIRST_SIGNS; s++) {
             m->cells[i].sign_age_ms[s] = (uint32_t)read_u64(&list, UINT32_MAX);
+        }
+    }
+    read_end(r, &list);
+}
+
+static bool health_has_details(const struct health_report *m)
+{
+    uint32_t any = 0;
+
+    for (size_t i = 0; i < m->n; i++) {
+        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+            any |= m->cells[i].sign_detail[s] | (s >= FIRST_SIGNS ? m->cells[i].sign_age_ms[s] : 0);
+        }
+    }
+    return any != 0;
+}
+
+static void health_pack_details(struct packer *k, const struct health_report *m)
+{
+    pack_array(k, (uint32_t)m->n * DETAIL_FIELDS);
+    for (size_t i = 0; i < m->n; i++) {
+        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+            if (s >= FIRST_SIGNS) {
+                pack_u64(k, m->cells[i].sign_age_ms[s]);
+            }
+            pack_u64(k, m->cells[i].sign_detail[s]);
+        }
+    }
+}
+
+static void health_read_details(struct reader *r, struct health_report *m)
+{
+    struct reader list = read_array(r, (uint32_t)m->n * DETAIL_FIELDS);
+
+    for (size_t i = 0; i < m->n; i++) {
+        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+            if (s >= FIRST_SIGNS) {
+                m->cells[i].sign_age_ms[s] = (uint32_t)read_u64(&list, UINT32_MAX);
+            }
+            m->cells[i].sign_detail[s] = (uint32_t)read_u64(&list, UINT32_MAX);
         }
     }
     read_end(r, &list);
@@ -130,11 +173,11 @@ static void health_read_symptoms(struct reader *r, struct arena *a, struct healt
 
 void wire_health(struct buf *out, enum wire_type type, const struct health_report *m)
 {
-    const bool symptoms = m->n_symptoms > 0;
-    const bool signs = symptoms || health_has_signs(m), more = signs || health_has_more(m);
+    const bool symptoms = m->n_symptoms > 0, details = symptoms || health_has_details(m);
+    const bool signs = details || health_has_signs(m), more = signs || health_has_more(m);
     struct packer k;
 
-    pack_begin(&k, out, (uint8_t)type, 2u + more + signs + symptoms);
+    pack_begin(&k, out, (uint8_t)type, 2u + more + signs + details + symptoms);
     pack_bin(&k, m->node);
     pack_array(&k, (uint32_t)m->n * CELL_FIELDS);
     for (size_t i = 0; i < m->n; i++) {
@@ -153,6 +196,9 @@ void wire_health(struct buf *out, enum wire_type type, const struct health_repor
     }
     if (signs) {
         health_pack_signs(&k, m);
+    }
+    if (details) {
+        health_pack_details(&k, m);
     }
     if (symptoms) {
         health_pack_symptoms(&k, m);
@@ -191,6 +237,9 @@ int wire_read_health(struct slice body, struct arena *a, struct health_report *r
     }
     if (f.r.i < f.r.n) {
         health_read_signs(&f.r, ret);
+    }
+    if (f.r.i < f.r.n) {
+        health_read_details(&f.r, ret);
     }
     if (f.r.i < f.r.n) {
         health_read_symptoms(&f.r, a, ret);

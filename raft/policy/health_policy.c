@@ -12,9 +12,12 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/strmap.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 #define HEALTH_FORGET_MS  900000 /* A cell that nobody tells of; longer than HEALTH_UNWANTED_MS. */
 #define HEALTH_WAITING_MS 2500 /* A node repeats its number of waiting attempts within this time. */
+
+#define HEALTH_REPEAT_MS 500 /* Two reports of a sign whose times are this close are the same. */
 
 struct health_seen { /* One node's answers from one cell. */
     uint64_t raft_id;
@@ -29,6 +32,7 @@ struct health_seen { /* One node's answers from one cell. */
     uint64_t verdict_ms;         /* When it told: */
     enum health_verdict verdict;
     uint64_t sign_ms[HEALTH_SIGN_N_];
+    uint32_t sign_detail[HEALTH_SIGN_N_];
     uint64_t waiting, waiting_until_ms;
 };
 struct health_known {
@@ -52,6 +56,7 @@ struct health_region { /* One cell, as the nodes of one region see it. */
     uint64_t checker;                           /* A raft id; 0: no node offers to check. */
     enum health_verdict verdict;
     uint64_t sign_ms[HEALTH_SIGN_N_]; /* The latest of each. */
+    uint32_t sign_detail[HEALTH_SIGN_N_];
 };
 struct health_policy {
     const struct fsm *f;
@@ -289,7 +294,10 @@ static void health_look_open(struct health_policy *p, const struct breaker *b, u
                 k->unused >= HEALTH_UNUSED_MAX;
 
     /* Where much traffic waits for it a probe is cheap, and a long back-off is not. */
-    bool urgent = b->stage == BREAKER_OPEN && late_ms < 0 && sum.missed >= HEALTH_URGENT &&
+    bool is_long = sum.missed > 0 && fsm_now_ms(p->f) >= b->since_ms + HEALTH_BACKOFF_MS &&
+                   fsm_is_corrected(p->f, CORRECTION_USEFUL_HEALTH);
+    bool urgent = b->stage == BREAKER_OPEN && late_ms < 0 &&
+                  (sum.missed >= HEALTH_URGENT || is_long) &&
                   fsm_level(p->f) >= BREAKER_URGENT_LEVEL &&
                   fsm_now_ms(p->f) >= b->since_ms + BREAKER_URGENT_MS;
 
@@ -400,7 +408,10 @@ static struct health_region health_of_region(const struct health_policy *p, stru
             continue;
         }
         for (size_t n = 0; n < HEALTH_SIGN_N_; n++) {
-            r.sign_ms[n] = s->sign_ms[n] > r.sign_ms[n] ? s->sign_ms[n] : r.sign_ms[n];
+            if (s->sign_ms[n] > r.sign_ms[n]) {
+                r.sign_ms[n] = s->sign_ms[n];
+                r.sign_detail[n] = s->sign_detail[n];
+            }
         }
         if (s->first_us == 0 && s->offer_ms == 0) {
             continue;
@@ -425,6 +436,7 @@ static void health_address(struct health_region r, const struct member *to, uint
 {
     for (size_t i = 0; i < HEALTH_SIGN_N_; i++) {
         c->sign_age_ms[i] = health_sign_age(r.sign_ms[i], now_ms);
+        c->sign_detail[i] = r.sign_detail[i];
     }
     health_add_latency(&r, health_find(r.k, to->raft_id), -1);
     c->checks = r.checker == to->raft_id;
@@ -559,23 +571,29 @@ static void health_note(struct health_known *k, struct health_seen *s, const str
     }
 }
 
-/* A new probe is announced at once, so that the region's other nodes send none. */
+/* Every new sign but an answer is announced at once, so that the region's nodes take turns with
+ * probes and trials. */
 static void health_hear_signs(struct health_policy *p, const struct member *m,
                               struct health_known *k, const struct health_cell *c, uint64_t now_ms)
 {
     struct health_seen *s = health_node(k, m->raft_id);
-    const uint64_t probed_ms = s->sign_ms[HEALTH_SIGN_PROBED];
+    bool is_news = false;
     struct health_cell news = {.cell = c->cell, .is_news = true};
 
     s->waiting = c->waiting;
     s->waiting_until_ms = now_ms + HEALTH_WAITING_MS;
     for (size_t i = 0; i < HEALTH_SIGN_N_; i++) {
         if (c->sign_age_ms[i] != 0) {
-            s->sign_ms[i] = health_sign_time(c->sign_age_ms[i], now_ms);
+            const uint64_t at_ms = health_sign_time(c->sign_age_ms[i], now_ms);
+
+            is_news =
+                is_news || (i != HEALTH_SIGN_ANSWERED && at_ms > s->sign_ms[i] + HEALTH_REPEAT_MS);
+            s->sign_ms[i] = at_ms;
+            s->sign_detail[i] = c->sign_detail[i];
             k->signs_until_ms = now_ms + HEALTH_WINDOW_S * 1000;
         }
     }
-    if (s->sign_ms[HEALTH_SIGN_PROBED] > probed_ms + HEALTH_WAITING_MS) {
+    if (is_news) {
         health_resolve(p, k);
         health_tell_each(p, &(struct health_report){.node = SLICE(""), .cells = &news, .n = 1},
                          now_ms);

@@ -13,6 +13,7 @@
 #define HEALTH_WANTED_MS   3000   /* A node that wanted it that lately may probe. */
 #define HEALTH_TRIP_ALONE  3      /* Local trips in a row that open a cell with one user. */
 #define HEALTH_URGENT      200    /* Requests that went elsewhere are worth a probe. */
+#define HEALTH_BACKOFF_MS  20000  /* After so long, one such request is. */
 #define HEALTH_OFFER_MS    3500   /* An offer to run active checks holds for so long. */
 #define HEALTH_UNUSED_MAX  2      /* Tokens in a row that nobody used: it is asked too seldom. */
 #define HEALTH_UNWANTED_MS 600000 /* An open one that nobody has wanted for so long is forgotten. */

@@ -97,11 +97,17 @@ void breaker_drop_provider(struct fsm *f, struct slice provider);
 
 enum health_verdict { HEALTH_UNCHECKED, HEALTH_UP, HEALTH_DOWN }; /* Of active checks. */
 
-/* The events from which nodes infer that a target is silent; see node/gov/health/silence.h. */
+/* The events from which nodes infer that a target is failing; see node/gov/health/vitals.h. */
 enum health_sign {
     HEALTH_SIGN_ANSWERED, /* It produced output, or responded to a probe. */
     HEALTH_SIGN_PROBED,   /* A probe was sent. */
     HEALTH_SIGN_SILENT,   /* A probe was sent that then got no response in time. */
+    /* Nodes below feature level 12 know only the signs above, and no details. */
+    HEALTH_SIGN_DEGRADED,  /* Unusually many attempts were found to fail. */
+    HEALTH_SIGN_PASSED,    /* A probe or a trial got a timely response. */
+    HEALTH_SIGN_RECOVERED, /* Enough of them in a row did. */
+    HEALTH_SIGN_TRIED,     /* A request was sent there as a trial. */
+    HEALTH_SIGN_CALLER,    /* One caller began to lose its attempts. */
     HEALTH_SIGN_N_
 };
 
@@ -134,6 +140,7 @@ struct health_cell {
     bool checks;    /* To the leader: the sender can run the checks. From it: the receiver does. */
     enum health_verdict verdict;          /* The sender's; from the leader, the region's. */
     uint32_t sign_age_ms[HEALTH_SIGN_N_]; /* Likewise. */
+    uint32_t sign_detail[HEALTH_SIGN_N_]; /* Only nodes read it. It belongs to the latest sign. */
     uint32_t waiting; /* Attempts without output at the sender; from the leader, at all nodes. */
 };
 /* To the leader, for incidents: a state that diverts traffic, or else requests that were diverted. */

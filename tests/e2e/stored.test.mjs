@@ -28,7 +28,7 @@ import { checkRefusal } from '../fixtures/sample-refusal.mjs';
 import { checkOrder } from '../fixtures/sample-order.mjs';
 import { checkRetries } from '../fixtures/sample-retries.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
-import { checkSilence } from '../fixtures/sample-silence.mjs';
+import { checkProbeLimit, checkSilence } from '../fixtures/sample-silence.mjs';
 import { checkUnitPrice } from '../fixtures/sample-unit-prices.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { FakeClock, FAKETIME } from './lib/fake-clock.mjs';
@@ -252,11 +252,12 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
 });
 
 for (const format of formats.filter((f) => Number(f) >= 12)) {
-  test(`format ${format} keeps incidents`, { timeout: 120000 }, async (t) => {
+  test(`format ${format} keeps incidents and a limit on probes`, { timeout: 120000 }, async (t) => {
     const { stored, said } = unpack(t, format), c = await Cluster.start({ nodes: 1, stored });
     t.after(() => c.stop());
     await c.caughtUp();
     await checkIncidents(c, said.incidents);
+    await checkProbeLimit(c);
   });
 }
 

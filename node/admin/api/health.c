@@ -33,8 +33,8 @@ static const char *health_word(const struct fsm *f, struct slice region,
     if (atomic_load(&r->cool_until_us) > now_us) {
         return "paused";
     }
-    if (silence_is_confirmed(&r->silence)) {
-        return "silent";
+    if (vitals_is_failing(&r->vitals)) {
+        return vitals_has_no_output(&r->vitals) ? "silent" : "degraded";
     }
     if (atomic_load(&r->down)) {
         return "down";
@@ -48,8 +48,7 @@ static const char *health_word(const struct fsm *f, struct slice region,
 /* Without a leader, only this node's attempts are known. */
 static uint32_t health_waiting(const struct health_record *r, uint64_t now_us)
 {
-    const uint32_t own = atomic_load(&r->silence.waiting),
-                   all = atomic_load(&r->silence.all_waiting);
+    const uint32_t own = atomic_load(&r->vitals.waiting), all = atomic_load(&r->vitals.all_waiting);
 
     return all > own && now_us < atomic_load(&r->all_us) + HEALTH_CHECK_US ? all : own;
 }
@@ -188,6 +187,7 @@ void health_status(struct call *c)
         const struct health_record *r = list[i];
         struct slice name = slice_of(r->name, r->name_n);
         if (slice_cmp(name, page.after) <= 0 ||
+            (health_credential_of(name).n > 0 && !vitals_is_failing(&r->vitals)) ||
             !fsm_get(f, KIND_PROVIDER, breaker_provider(name), NULL)) {
             continue;
         }

@@ -2,8 +2,11 @@ q_library(node_gov_health
   SOURCES distance.c
           health.c
           health_manager.c
+          losses.c
           placement.c
           placement_sender.c
-          silence.c
           trouble.c
-  LINKS base base_net raft_core)
+          vitals.c
+          vitals_probe.c
+          vitals_watch.c
+  LINKS base base_net raft_core m)

@@ -7,7 +7,10 @@
 #include "base/mem.h"
 #include "node/gov/health/placement.h"
 
-#define HEALTH_OWN_US 2000000 /* An older latency of our own gives way to that of others. */
+#define HEALTH_OWN_US           2000000 /* An older latency of our own gives way to that of others. */
+#define HEALTH_DAY_MS           86400000
+#define HEALTH_CREDENTIAL_MARK  "#key-"
+#define HEALTH_CREDENTIAL_BYTES (sizeof HEALTH_CREDENTIAL_MARK - 1 + 8) /* With its account. */
 
 struct health *health_new(void)
 {
@@ -15,13 +18,22 @@ struct health *health_new(void)
 
     static_assert(HEALTH_SLOTS >= 2 * HEALTH_CELLS_MAX, "a search ends");
     h->placements = placements_new();
+    h->n_nodes = 1;
     return h;
+}
+
+static void health_record_free(struct health_record *r)
+{
+    if (r != NULL) {
+        vitals_deinit(&r->vitals);
+        mem_free(r);
+    }
 }
 
 void health_free(struct health *h)
 {
     for (size_t i = 0; i < HEALTH_SLOTS; i++) {
-        mem_free(atomic_load(&h->slots[i]));
+        health_record_free(atomic_load(&h->slots[i]));
     }
     placements_free(h->placements);
     mem_free(h);
@@ -38,12 +50,13 @@ static struct health_record *health_make(struct health *h, size_t slot, struct s
         return NULL;
     }
     r = mem_zalloc(sizeof *r);
+    vitals_init(&r->vitals);
     memcpy(r->name, cell.p, cell.n);
     r->name_n = cell.n;
     if (atomic_compare_exchange_strong(&h->slots[slot], &none, r)) {
         return r;
     }
-    mem_free(r); /* Another thread was first; perhaps with the same. */
+    health_record_free(r); /* Another thread was first; perhaps with the same. */
     atomic_fetch_sub(&h->n, 1);
     return health_find_cell(h, cell, true);
 }
@@ -84,6 +97,38 @@ struct health_record *health_find(struct health *h, struct slice provider, struc
                                   bool make)
 {
     return health_find_variant(h, provider, model, SLICE(""), make);
+}
+
+struct health_record *health_find_credential(struct health *h, const struct health_record *target,
+                                             struct slice account, bool make)
+{
+    const struct slice mark = SLICE(HEALTH_CREDENTIAL_MARK);
+    char cell[NAME_BYTES_MAX + HEALTH_CREDENTIAL_BYTES];
+    const size_t n = target->name_n + HEALTH_CREDENTIAL_BYTES;
+
+    if (n > NAME_BYTES_MAX || mark.n + account.n != HEALTH_CREDENTIAL_BYTES) {
+        return NULL;
+    }
+    memcpy(cell, target->name, target->name_n);
+    memcpy(cell + target->name_n, mark.p, mark.n);
+    memcpy(cell + n - account.n, account.p, account.n);
+    return health_find_cell(h, slice_of(cell, n), make);
+}
+
+struct slice health_target_of(struct slice cell)
+{
+    const size_t n = cell.n > HEALTH_CREDENTIAL_BYTES ? cell.n - HEALTH_CREDENTIAL_BYTES : 0;
+
+    return n > 0 && slice_starts(slice_of(cell.p + n, cell.n - n), SLICE(HEALTH_CREDENTIAL_MARK))
+               ? slice_of(cell.p, n)
+               : cell;
+}
+
+struct slice health_credential_of(struct slice cell)
+{
+    const size_t at = health_target_of(cell).n + sizeof HEALTH_CREDENTIAL_MARK - 1;
+
+    return at < cell.n ? slice_of(cell.p + at, cell.n - at) : SLICE("");
 }
 
 bool health_has_room(const struct health *h)
@@ -281,7 +326,7 @@ void health_forget(struct health_record *r)
     atomic_store(&r->unpriced, false);
     atomic_store(&r->check.verdict, HEALTH_UNCHECKED);
     r->was_busy = false;
-    silence_forget(&r->silence);
+    vitals_forget(&r->vitals);
 }
 
 void health_cool(struct health_record *r, uint64_t token, uint64_t ms, uint64_t now_us)
@@ -377,6 +422,28 @@ struct health_sums health_sums(const struct health_record *r, uint64_t now_us)
         return (struct health_sums){0};
     }
     return (struct health_sums){atomic_load(&r->all_good), atomic_load(&r->all_bad)};
+}
+
+void health_count_probe(struct health_record *r, int64_t wall_ms, int64_t pusd)
+{
+    if (atomic_exchange(&r->probe_day, wall_ms / HEALTH_DAY_MS) != wall_ms / HEALTH_DAY_MS) {
+        atomic_store(&r->probe_pusd, 0);
+    }
+    atomic_fetch_add(&r->probe_pusd, pusd);
+}
+
+int64_t health_probe_spend(struct health *h, struct slice provider, int64_t wall_ms)
+{
+    const struct health_record *r;
+    int64_t pusd = 0;
+
+    for (size_t i = 0; (r = health_next(h, &i)) != NULL;) {
+        if (atomic_load(&r->probe_day) == wall_ms / HEALTH_DAY_MS &&
+            slice_eq(breaker_provider(slice_of(r->name, r->name_n)), provider)) {
+            pusd += atomic_load(&r->probe_pusd);
+        }
+    }
+    return pusd;
 }
 
 bool health_take_news(struct health_record *r)

@@ -7,10 +7,12 @@
  *   ill     -> requests go elsewhere; a probe (the cluster's, by token) or a trial (ours, when its
  *              time has come) finds out
  *   cooling -> it said "too many requests", to us or to another node
- *   silent  -> it responds neither to requests nor to a probe; see silence.h
+ *   silent, degraded -> its attempts do not end usefully; see vitals.h
+ *
+ * If a provider has several credentials, each has a record too, of which only the vitals are used.
  *
  * Records are made when a provider first answers or fails, at most HEALTH_CELLS_MAX, and stay. All
- * of it is atomics. Thread: worker, but for what is marked. */
+ * of it is atomics, but for the rare updates of losses.h. Thread: worker, but for what is marked. */
 #ifndef NODE_GOV_HEALTH_H_
 #define NODE_GOV_HEALTH_H_
 
@@ -19,8 +21,8 @@
 #include <stdint.h>
 
 #include "node/gov/health/distance.h"
-#include "node/gov/health/silence.h"
 #include "node/gov/health/trouble.h"
+#include "node/gov/health/vitals.h"
 #include "raft/state/breaker.h"
 
 #define HEALTH_TRIP_ROW   5
@@ -72,8 +74,9 @@ struct health_record {
         _Atomic uint64_t down_us;  /* and the region says that they fail. */
         _Atomic int verdict;       /* Our own: enum health_verdict. */
     } check;
-    struct silence silence;
     struct trouble trouble;
+    struct vitals vitals;
+    _Atomic int64_t probe_day, probe_pusd; /* What this node's probes have cost on that UTC day. */
     size_t name_n;
     char name[NAME_BYTES_MAX];
 };
@@ -81,7 +84,8 @@ struct health {
     _Atomic(struct health_record *) slots[HEALTH_SLOTS];
     _Atomic uint32_t n;
     _Atomic bool led;            /* A leader is known: it gives probes. */
-    _Atomic uint64_t stagger_us; /* This node's part of SILENCE_STAGGER_US. */
+    _Atomic uint64_t stagger_us; /* This node's part of VITALS_STAGGER_US. */
+    _Atomic uint32_t n_nodes;    /* Those that share the daily limit on probes; at least 1. */
     struct distances distances;
     struct placements *placements; /* See placement.h. */
 };
@@ -94,20 +98,38 @@ struct health_record *health_find(struct health *h, struct slice provider, struc
 struct health_record *health_find_variant(struct health *h, struct slice provider,
                                           struct slice model, struct slice variant, bool make);
 struct health_record *health_find_cell(struct health *h, struct slice cell, bool make);
+/* The record of the credential with @account at @target. */
+struct health_record *health_find_credential(struct health *h, const struct health_record *target,
+                                             struct slice account, bool make);
+/* Returns the account in the name of such a record, or "" for any other. */
+struct slice health_credential_of(struct slice cell);
+/* Returns the name without it. */
+struct slice health_target_of(struct slice cell);
 /* For one that the configuration does not name. */
 bool health_has_room(const struct health *h);
 /* for (size_t i = 0; (r = health_next(h, &i)) != NULL;) */
 struct health_record *health_next(struct health *h, size_t *cursor);
 
-enum health_way { HEALTH_FINE, HEALTH_PROBE, HEALTH_ILL, HEALTH_COOLING, HEALTH_SILENT };
+enum health_way {
+    HEALTH_FINE,
+    HEALTH_PROBE,
+    HEALTH_ILL,
+    HEALTH_COOLING,
+    HEALTH_SILENT,
+    HEALTH_DEGRADED
+};
 /* The usual case, in few instructions; false: health_way() knows. */
 static inline bool health_is_fine(const struct health_record *r, uint64_t now_us)
 {
     return atomic_load(&r->gate) == HEALTH_CLOSED && atomic_load(&r->ill_until_us) == 0 &&
            atomic_load(&r->cool_until_us) <= now_us && !atomic_load(&r->down) &&
-           !silence_is_confirmed(&r->silence);
+           !vitals_is_failing(&r->vitals);
 }
-/* @r may be NULL: fine. @dice: 0 to 99. Changes nothing. The route decides on silence. */
+static inline bool health_breaker_is_open(const struct health_record *r)
+{
+    return atomic_load(&r->gate) != HEALTH_CLOSED || atomic_load(&r->ill_until_us) != 0;
+}
+/* @r may be NULL: fine. @dice: 0 to 99. Changes nothing. The route decides on vitals. */
 enum health_way health_way(const struct health *h, const struct health_record *r, uint64_t now_us,
                            unsigned dice);
 /* A request that was advised HEALTH_PROBE or HEALTH_COOLING goes there: true for one of those that
@@ -151,6 +173,9 @@ struct health_sums {
     uint32_t good, bad;
 };
 struct health_sums health_sums(const struct health_record *r, uint64_t now_us);
+void health_count_probe(struct health_record *r, int64_t wall_ms, int64_t pusd);
+/* Returns what this node's probes of @provider have cost today. */
+int64_t health_probe_spend(struct health *h, struct slice provider, int64_t wall_ms);
 /* The manager should look now, since others should know: true once for each news. */
 bool health_take_news(struct health_record *r);
 

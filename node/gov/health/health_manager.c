@@ -29,7 +29,7 @@ static void health_expire(struct health_manager *m)
     for (size_t i = 0; (r = health_next(m->health, &i)) != NULL;) {
         uint64_t ill_us = atomic_load(&r->ill_until_us);
 
-        silence_expire(&r->silence, now_us);
+        vitals_expire(&r->vitals, now_us);
         if (!fsm_get(f, KIND_PROVIDER, breaker_provider(slice_of(r->name, r->name_n)), NULL)) {
             health_forget(r);
         } else if (ill_us != 0 && now_us > ill_us + HEALTH_UNWANTED_MS * 1000ull &&
@@ -115,7 +115,7 @@ static bool health_say(const struct health_manager *m, struct health_record *r, 
         .token = told / 2,
         .token_good = told % 2 == 1};
     health_say_more(r, now_us, ret);
-    return silence_report(&r->silence, now_us, ret) || ret->good > 0 || ret->bad > 0 ||
+    return vitals_report(&r->vitals, now_us, ret) || ret->good > 0 || ret->bad > 0 ||
            ret->wanted > 0 || ret->cool_ms > 0 || ret->cool_over || ret->token != 0 ||
            ret->first_us > 0 || ret->checks;
 }
@@ -149,18 +149,21 @@ static void health_report(struct health_manager *m)
     arena_deinit(&arena);
 }
 
-static void health_log_silence(struct health_record *r)
+static void health_log_vitals(struct health_record *r)
 {
     const struct slice name = slice_of(r->name, r->name_n);
-    const bool is_silent = silence_is_confirmed(&r->silence);
+    const bool is_failing = vitals_is_failing(&r->vitals);
 
-    if (is_silent && !r->silence.is_logged) {
+    if (is_failing && !r->vitals.is_logged && vitals_has_no_output(&r->vitals)) {
         LOG_WARN("a provider is silent: new requests prefer other targets",
                  LOG_SLICE("model", name));
-    } else if (!is_silent && r->silence.is_logged) {
-        LOG_INFO("a provider no longer counts as silent", LOG_SLICE("model", name));
+    } else if (is_failing && !r->vitals.is_logged) {
+        LOG_WARN("a provider is degraded: new requests prefer other targets",
+                 LOG_SLICE("model", name));
+    } else if (!is_failing && r->vitals.is_logged) {
+        LOG_INFO("a provider no longer counts as silent or degraded", LOG_SLICE("model", name));
     }
-    r->silence.is_logged = is_silent;
+    r->vitals.is_logged = is_failing;
 }
 
 /* All nodes notice a silence together. They take turns, so that the first one's probe is known. */
@@ -172,7 +175,8 @@ static void health_stagger(struct health_manager *m)
     for (const struct member *it = NULL; (it = fsm_node_next(f, it)) != NULL; n++) {
         rank = slice_eq(it->name, slice_str(m->name)) ? n : rank;
     }
-    atomic_store(&m->health->stagger_us, n > 0 ? SILENCE_STAGGER_US * rank / n : 0);
+    atomic_store(&m->health->stagger_us, n > 0 ? VITALS_STAGGER_US * rank / n : 0);
+    atomic_store(&m->health->n_nodes, n > 0 ? (uint32_t)n : 1);
 }
 
 static void health_metrics(struct health_manager *m)
@@ -187,8 +191,8 @@ static void health_metrics(struct health_manager *m)
     now[3] = (int64_t)incident_count_open(consensus_fsm(m->consensus));
     for (size_t i = 0; (r = health_next(m->health, &i)) != NULL;) {
         now[1] += atomic_load(&r->ill_until_us) != 0 || atomic_load(&r->down) ||
-                  silence_is_confirmed(&r->silence);
-        health_log_silence(r);
+                  vitals_is_failing(&r->vitals);
+        health_log_vitals(r);
         now[2] += atomic_load(&r->cool_until_us) > now_us;
     }
     for (size_t i = 0; i < ARRAY_LEN(names); i++) { /* Cells only add. */
@@ -244,7 +248,7 @@ void health_manager_hear(struct health_manager *m, const struct health_report *r
         if (r == NULL) {
             continue;
         }
-        silence_merge(&r->silence, c, now_us);
+        vitals_merge(&r->vitals, c, now_us);
         if (c->cool_over) {
             health_cool_over(r, now_us);
         } else if (c->cool_ms > 0 && now_us >= atomic_load(&r->free_us) &&

@@ -77,12 +77,23 @@ static bool trouble_of_pauses(struct health_record *r, bool has_diverted, uint64
 static bool trouble_of_vitals(const struct health_record *r, uint64_t now_us,
                               struct health_symptom *s)
 {
-    if (!silence_is_confirmed(&r->silence)) {
+    static const enum incident_cause causes[VITALS_CAUSE_N_] = {
+        [VITALS_NO_OUTPUT] = INCIDENT_SILENT, [VITALS_STALL] = INCIDENT_STALLED,
+        [VITALS_TRICKLE] = INCIDENT_SLOW,     [VITALS_CUT] = INCIDENT_CUT,
+        [VITALS_EMPTY] = INCIDENT_EMPTY,      [VITALS_ERROR] = INCIDENT_ERRORS};
+    const struct vitals_trouble t = vitals_trouble(&r->vitals);
+
+    if (!vitals_is_failing(&r->vitals)) {
         return false;
     }
-    s->cause = INCIDENT_SILENT;
-    s->is_confirmed = true;
-    s->age_ms = health_sign_age(atomic_load(&r->silence.since_us) / 1000, now_us / 1000);
+    s->cause = causes[t.cause];
+    if (t.cause == VITALS_NO_OUTPUT && (t.is_partial || !t.is_probed)) {
+        s->cause = t.is_partial ? INCIDENT_HANGING : INCIDENT_SLOW;
+    }
+    s->credential = health_credential_of(s->cell);
+    s->cell = health_target_of(s->cell);
+    s->is_confirmed = t.is_probed && t.cause != VITALS_ERROR;
+    s->age_ms = health_sign_age(t.since_us / 1000, now_us / 1000);
     return true;
 }
 

@@ -143,6 +143,9 @@ extern const struct req_step call_resolve_step;
 bool call_is_internal(const struct call *call);
 /* Whether the caller's list of allowed models permits the name @model in this call. */
 bool call_allows_model(const struct call *call, struct slice model);
+/* Tells callers apart for a target's health: by the subject of a JWT, or else by the key at the top
+ * of its tree. What a client can choose freely, such as a user header, does not count. Never 0. */
+uint32_t call_caller_hash(const struct req *r);
 /* Replaces the body and parses it again. A model name that did not come from the body is retained.
  * Returns false after req_fail(). */
 bool call_set_body(struct call *call, struct slice body);

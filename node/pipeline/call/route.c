@@ -2,6 +2,7 @@
  * themselves are in node/policy/routing. */
 #include "base/metrics.h"
 #include "node/gov/view/models/view_names.h"
+#include "node/gov/view/view_child.h"
 #include "node/pipeline/call/backoff.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/call/restricted.h"
@@ -283,20 +284,32 @@ static bool route_restrict(struct req *r, struct route_notes *notes)
 
 static void route_record_avoided(struct req *r, const struct candidate *c)
 {
-    static const char *const reasons[] = {[HEALTH_FINE] = "probe",
-                                          [HEALTH_PROBE] = "probe",
-                                          [HEALTH_ILL] = "circuit_breaker",
-                                          [HEALTH_COOLING] = "cooldown",
-                                          [HEALTH_SILENT] = "silence"};
+    static const char *const reasons[] = {
+        [HEALTH_FINE] = "probe",          [HEALTH_PROBE] = "probe",
+        [HEALTH_ILL] = "circuit_breaker", [HEALTH_COOLING] = "cooldown",
+        [HEALTH_SILENT] = "silence",      [HEALTH_DEGRADED] = "degraded"};
     const struct record_attempt avoided = {.provider = arena_strdup(r->arena, c->provider->name),
                                            .model = arena_strdup(r->arena, c->model),
                                            .code = reasons[c->way]};
 
     r->log.avoided = arena_dup(r->arena, &avoided, sizeof avoided);
-    if (c->way == HEALTH_SILENT) {
-        record_why(r->record, "%s/%s is silent, so other targets came first.", avoided.provider,
-                   avoided.model);
+    if (c->way == HEALTH_SILENT || c->way == HEALTH_DEGRADED) {
+        record_why(r->record, "%s/%s %s, so other targets came first.", avoided.provider,
+                   avoided.model,
+                   c->way == HEALTH_SILENT                 ? "is silent"
+                   : vitals_is_failing(&c->health->vitals) ? "is degraded"
+                                                           : "has been failing for this caller");
     }
+}
+
+uint32_t call_caller_hash(const struct req *r)
+{
+    const struct view_key *key = r->caller.key;
+
+    while (view_child_parent(key) != NULL) {
+        key = view_child_parent(key);
+    }
+    return (uint32_t)slice_hash(r->caller.subject.n > 0 ? r->caller.subject : key->id, 0) | 1;
 }
 
 static enum step_result call_route(struct req *r)
@@ -353,6 +366,7 @@ static enum step_result call_route(struct req *r)
         route_prefer_gemini_api(&call->plan);
     }
     found = call->plan.n > 0;
+    call->plan.caller = call_caller_hash(r);
     if (call->byok) {
         call->plan.n_all = call->plan.n; /* Cooldowns apply to the operator's account only. */
     } else {

@@ -104,6 +104,7 @@ struct route_plan {
     size_t n_statuses;
     struct fetch_timeouts timeouts;
     struct route_affinity affinity;
+    uint32_t caller;    /* See call_caller_hash(); 0 in a preview. */
     uint64_t cool_us;   /* If all candidates are rate limited, the time until one recovers. */
     struct slice unmet; /* A required label that excluded a target, or "". */
 };

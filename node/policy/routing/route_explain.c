@@ -41,6 +41,8 @@ static const char *explain_health(enum health_way way)
         return ", after the others: its circuit breaker is open";
     case HEALTH_SILENT:
         return ", after the others: it is silent";
+    case HEALTH_DEGRADED:
+        return ", after the others: it is degraded";
     case HEALTH_COOLING:
         break;
     }

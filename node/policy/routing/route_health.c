@@ -15,6 +15,7 @@ static enum route_rank route_rank(const struct candidate *c)
     case HEALTH_ILL:
         return RANK_ILL;
     case HEALTH_SILENT:
+    case HEALTH_DEGRADED:
         return RANK_SILENT;
     case HEALTH_COOLING:
         return RANK_COOLING;
@@ -83,17 +84,38 @@ bool route_ignores_silence(const struct candidate *c)
     return false;
 }
 
-/* A silent target gets no trial request for its breaker either, because that would be lost. */
-static enum health_way route_way(const struct health *h, const struct candidate *c, uint64_t now_us,
-                                 unsigned dice)
+/* A target with failing vitals gets no trials for its breaker, because they would be lost. */
+static enum health_way route_way(const struct route_plan *p, const struct health *h,
+                                 const struct candidate *c, uint64_t now_us, unsigned dice)
 {
     const enum health_way way = health_way(h, c->health, now_us, dice);
+    struct vitals *v;
+    uint32_t failer;
 
-    if (way != HEALTH_COOLING && c->health != NULL && silence_is_confirmed(&c->health->silence) &&
-        !route_ignores_silence(c)) {
-        return HEALTH_SILENT;
+    if (c->health == NULL || way == HEALTH_COOLING) {
+        return way;
     }
-    return way;
+    v = &c->health->vitals;
+    if (vitals_diverts(v, p->caller) && !route_ignores_silence(c)) {
+        return vitals_has_no_output(v) ? HEALTH_SILENT : HEALTH_DEGRADED;
+    }
+    /* A breaker that one caller has opened holds for the others once one of them fails too. */
+    failer = atomic_load(&v->losses.only_failer);
+    return way == HEALTH_ILL && failer != 0 && p->caller != 0 && p->caller != failer &&
+                   !atomic_load(&c->health->down)
+               ? HEALTH_FINE
+               : way;
+}
+
+/* Returns true if the request is to find out whether @c has recovered. */
+static bool route_claim_trial(const struct route_plan *p, struct health *h, struct candidate *c,
+                              uint64_t now_us)
+{
+    if (c->way == HEALTH_SILENT || c->way == HEALTH_DEGRADED) {
+        return vitals_claim_trial(&c->health->vitals, p->caller, atomic_load(&h->stagger_us),
+                                  now_us);
+    }
+    return c->way == HEALTH_PROBE && health_claim(h, c->health, c->way, now_us, &c->token);
 }
 
 /* One of those that are due, at most, is tried by this request. False: all are fine. */
@@ -107,14 +129,16 @@ static bool route_ask_ways(struct route_plan *p, struct health *h, uint64_t now_
             continue;
         }
         c->health = route_record(h, c);
-        if (c->health == NULL || health_is_fine(c->health, now_us)) {
+        if (c->health == NULL || (health_is_fine(c->health, now_us) &&
+                                  atomic_load(&c->health->vitals.losses.n_diverted) == 0)) {
             continue;
         }
         troubled = true;
         ramps = atomic_load(&c->health->gate) == HEALTH_RAMP;
-        c->way = route_way(h, c, now_us, ramps ? route_dice(p, rng) : 99);
-        if (c->way == HEALTH_PROBE && (tries || !route_may_probe(p, c, now_us) ||
-                                       !health_claim(h, c->health, c->way, now_us, &c->token))) {
+        c->way = route_way(p, h, c, now_us, ramps ? route_dice(p, rng) : 99);
+        if (!tries && route_may_probe(p, c, now_us) && route_claim_trial(p, h, c, now_us)) {
+            c->way = HEALTH_PROBE;
+        } else if (c->way == HEALTH_PROBE) {
             c->way = HEALTH_ILL;
         }
         tries = tries || c->way == HEALTH_PROBE;
@@ -188,7 +212,10 @@ size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, 
         p->attempts_max += p->attempts_max > 0;
     }
     for (size_t i = 0; i < p->n; i++) {
-        if (p->candidates[i].way == HEALTH_ILL) { /* Without another way too: it may as well ask. */
+        /* Without another way too: it may as well ask. */
+        if (p->candidates[i].way == HEALTH_ILL ||
+            (p->candidates[i].way == HEALTH_DEGRADED &&
+             health_breaker_is_open(p->candidates[i].health))) {
             atomic_fetch_add(&p->candidates[i].health->wanted, 1);
         }
     }
@@ -200,7 +227,7 @@ void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_u
     for (size_t i = 0; i < p->n; i++) {
         struct candidate *c = &p->candidates[i];
         c->health = c->provider->spec.dialect != SPEC_DIALECT_SIM ? route_record(h, c) : NULL;
-        c->way = route_way(h, c, now_us, 99);
+        c->way = route_way(p, h, c, now_us, 99);
     }
     (void)route_sort(p);
     p->n_all = p->n;

@@ -80,7 +80,7 @@ test('silent targets', { concurrency: true, timeout: 240_000 }, async (t) => {
       const first = await p.begin(n1);
       await p.shows('waiting', 1);
       await p.shows('state', 'silent');
-      assert.deepEqual(p.probes, [{ model: 'm', messages: [{ role: 'user', content: 'Hi' }], max_completion_tokens: 1 }]);
+      assert.deepEqual(p.probes.slice(0, 1), [{ model: 'm', messages: [{ role: 'user', content: 'Hi' }], max_completion_tokens: 16 }]);
       for (const n of c.nodes) assert.equal(await p.ask(n), 'spare');
       await p.rows('requests', 'diverted_reason=silence', 3);
       const others = [await p.begin(n2, { model: 'lone-patient' }), await p.begin(n3, { model: 'lone/m' })];

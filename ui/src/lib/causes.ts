@@ -9,6 +9,7 @@ const CAUSES = new Map([
   ['circuit_breaker', 'Circuit breaker open'],
   ['cooldown', 'Cooling down after a rate limit'],
   ['silence', 'Provider silent'],
+  ['degraded', 'Provider degraded'],
   ['unanswered', 'No response before the client left'],
   ['probe', 'Another target was probed'],
   ['guardrail_blocked', 'Blocked by a guardrail'],

@@ -2,17 +2,18 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/metrics.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/llm/dialect/dialog.h"
+#include "node/llm/dialect/empty.h"
 #include "node/llm/dialect/error_policy.h"
 #include "node/llm/provider/cohere.h"
 #include "node/pipeline/attempt/failover/probe.h"
 #include "node/pipeline/attempt/prepare/output_limit.h"
 
-#define PROBE_TEXT             "Hi"
-#define PROBE_TIMEOUT_MS       10000
-#define PROBE_RESPONSE_BYTES   (256u << 10)
-#define PROBE_RESPONSES_TOKENS 16 /* The Responses API accepts no lower limit. */
-#define PROBE_BOUNDARY         "quorate-probe"
+#define PROBE_TEXT           "Hi"
+#define PROBE_TIMEOUT_MS     10000
+#define PROBE_RESPONSE_BYTES (256u << 10)
+#define PROBE_BOUNDARY       "quorate-probe"
 
 bool probe_is_possible(const struct attempt *a)
 {
@@ -164,14 +165,21 @@ static void probe_fetch_empty(struct attempt *a, struct fetch_request *q, struct
     probe_fetch(a, q, h);
 }
 
-int64_t probe_least_output(enum dialect d)
+/* The Responses API accepts no limit below 16, and Azure applies that to GPT-5 in Chat Completions
+ * too. A health probe also needs more than one token to show a stall. */
+int64_t probe_least_output(const struct attempt *a)
 {
-    return d == DIALECT_RESPONSES ? PROBE_RESPONSES_TOKENS : 1;
+    const bool is_longer =
+        view_is_corrected(a->view, CORRECTION_USEFUL_HEALTH) &&
+        (a->upstream.is_probe || (a->dialect == DIALECT_OPENAI &&
+                                  strcmp(output_limit_own_field(a), "max_completion_tokens") == 0));
+
+    return is_longer || a->dialect == DIALECT_RESPONSES ? VITALS_PROBE_TOKENS : 1;
 }
 
 static int64_t probe_output_limit(const struct attempt *a)
 {
-    const int64_t least = probe_least_output(a->dialect);
+    const int64_t least = probe_least_output(a);
 
     if (a->api->output != CALL_OUTPUT_TEXT) {
         return 0;
@@ -253,8 +261,9 @@ static struct slice probe_parse(struct attempt *a, struct slice text, struct cha
     const struct vendor *biller = a->candidate.provider->biller;
     struct chat_answer *parser = chat_answer_new(a->dialect);
     struct block *block = block_new(text.n + 1);
-    struct slice error = SLICE("");
+    struct probe_request *p = a->upstream.probe;
     struct chunkq out;
+    bool is_empty;
 
     chunkq_init(&out);
     chat_answer_begin(parser, a->stream, false, 1);
@@ -262,22 +271,24 @@ static struct slice probe_parse(struct attempt *a, struct slice text, struct cha
         answer_cost_told(parser, biller->cost_member, biller->cost_decimals);
     }
     (void)slice_put(block->data, text);
-    if (chat_answer_feed(parser, block, block->data, text.n, &out) == 0) {
-        (void)chat_answer_end(parser, &out);
-    }
+    p->is_unfinished = chat_answer_feed(parser, block, block->data, text.n, &out) != 0 ||
+                       chat_answer_end(parser, &out) != 0;
     *usage = *chat_answer_usage(parser);
-    a->upstream.probe->has_content = a->stream && chat_answer_content_sent(parser);
-    if (chat_answer_is_empty(parser)) {
-        error = arena_slice(&a->arena, chat_answer_error(parser));
-    }
+    p->has_content = a->stream && chat_answer_content_sent(parser);
+    p->output_bytes = chat_answer_output_bytes(parser);
+    p->error = arena_slice(&a->arena, chat_answer_error(parser));
+    is_empty = chat_answer_is_empty(parser);
     chunkq_deinit(&out);
     chat_answer_over(parser);
     chat_answer_free(parser);
     block_unref(block);
-    return slice_eq(error, SLICE(ERROR_IN_EVENT)) ? attempt_find_error_event(text) : error;
+    if (slice_eq(p->error, SLICE(ERROR_IN_EVENT))) {
+        p->error = attempt_find_error_event(text);
+    }
+    return is_empty ? p->error : SLICE("");
 }
 
-bool probe_request_has_content(struct attempt *a)
+uint64_t probe_request_output_bytes(struct attempt *a)
 {
     const struct probe_request *p = a->upstream.probe;
     struct chat_usage unused;
@@ -285,7 +296,7 @@ bool probe_request_has_content(struct attempt *a)
     if (p->fetch.status < 300 && p->response.n > 0) {
         (void)probe_parse(a, probe_unpack(a, buf_slice(&p->response)), &unused);
     }
-    return p->has_content;
+    return p->output_bytes;
 }
 
 static bool probe_target_has_served(struct attempt *a)
@@ -334,6 +345,7 @@ enum probe_result probe_request_end(struct attempt *a)
     buf_deinit(&p->response);
     usage_clear(&bill.usage);
     if (status >= 400) {
+        p->error = text;
         return probe_judge(a, status, text);
     }
     if (!probe_has_greeting(a) || status >= 300 || failure == Q_EREFUSED || failure == Q_EDNS ||
@@ -341,7 +353,8 @@ enum probe_result probe_request_end(struct attempt *a)
         return PROBE_UNKNOWN;
     }
     if (text.n > 0) {
-        text = probe_parse(a, probe_unpack(a, text), &bill.usage);
+        p->text = probe_unpack(a, text);
+        text = probe_parse(a, p->text, &bill.usage);
     }
     if (text.n > 0) {
         return probe_judge(a, status, text);
@@ -350,4 +363,22 @@ enum probe_result probe_request_end(struct attempt *a)
         a->upstream.probe_bill = arena_dup(&a->arena, &bill, sizeof bill);
     }
     return failure == 0 ? PROBE_SERVED : PROBE_UNKNOWN;
+}
+
+struct verdict probe_request_verdict(struct attempt *a)
+{
+    const struct probe_request *p = a->upstream.probe;
+    struct whole_fetch fetch = p->fetch;
+    const struct probe_bill *bill;
+    bool has_output;
+
+    (void)probe_request_end(a);
+    bill = a->upstream.probe_bill;
+    if (fetch.error == 0 && p->is_unfinished && p->error.n == 0) {
+        fetch.error = Q_ERESET;
+    }
+    has_output = p->has_content ||
+                 (fetch.error == 0 && bill != NULL && p->text.n > 0 &&
+                  (bill->usage.output_tokens > 0 || empty_kind_of(p->text, a->stream) == EMPTY_NO));
+    return verdict_of_probe(a, &fetch, p->error, has_output);
 }

@@ -7,16 +7,17 @@
 #include "base/net/wakeup.h"
 #include "node/pipeline/attempt/failover/issuer.h"
 #include "node/pipeline/attempt/upstream/affinity.h"
+#include "node/pipeline/attempt/upstream/upstream_progress.h"
 
 #define TOKEN_WAIT_MS            5000 /* For the first token of a new credential. */
 #define RATE_LIMITED_COOLDOWN_MS 5000 /* For a 429 without Retry-After. */
 #define CLOCK_SKEW_MS            120000
 
 /* Returns the position from which to search for a usable credential. */
-static size_t credential_first(struct attempt *a, uint64_t now_us)
+static size_t credential_first(struct attempt *a, uint32_t failing, uint64_t now_us)
 {
     const struct view_provider *p = a->candidate.provider;
-    uint32_t excluded = a->credential.tried;
+    uint32_t excluded = a->credential.tried | failing;
     int best;
 
     if (a->credential.tried == 0 && a->credential.issuer >= 0) {
@@ -39,7 +40,13 @@ static void credential_pick(struct attempt *a)
 {
     const struct view_provider *p = a->candidate.provider;
     uint64_t now_us = loop_now_us(a->worker->loop);
-    size_t from = credential_first(a, now_us), best = p->n_passes;
+    int trial;
+    const uint32_t failing = upstream_failing_credentials(a, &trial);
+    size_t from = credential_first(a, failing, now_us), best = p->n_passes;
+    /* A request that needs one account keeps it, even if it is failing. */
+    const bool is_bound = attempt_is_free(a) || a->call->first_account ||
+                          (a->credential.tried == 0 && a->credential.issuer >= 0);
+    const uint32_t skipped = a->credential.tried | (is_bound ? 0 : failing);
 
     a->credential.current = NULL;
     /* Other credentials may not see it. */
@@ -54,10 +61,11 @@ static void credential_pick(struct attempt *a)
         }
         return;
     }
+    from = trial >= 0 && !is_bound ? (size_t)trial : from;
     for (size_t i = 0; i < p->n_passes; i++) {
         size_t at = (from + i) % p->n_passes;
         struct credential *q = p->passes[at];
-        if ((a->credential.tried >> at & 1) != 0 || q->broken != NULL) {
+        if ((skipped >> at & 1) != 0 || q->broken != NULL) {
             continue;
         }
         if (!credential_in_cooldown(q, now_us)) {

@@ -1,6 +1,7 @@
 #include "node/pipeline/attempt/upstream/late_outcome.h"
 
 #include "node/pipeline/attempt/money/closing.h"
+#include "node/pipeline/attempt/upstream/upstream_progress.h"
 #include "node/pipeline/request/record/held_row.h"
 
 /* Without other evidence, a client that leaves sooner is taken to be impatient. */
@@ -79,7 +80,7 @@ void late_outcome_begin(struct attempt *a)
     struct attempt_upstream *u = &a->upstream;
     struct late_outcome *l;
 
-    if (u->verdict.outcome != VERDICT_UNANSWERED || !u->sent || u->progress.at_us == 0) {
+    if (u->verdict.outcome != VERDICT_UNANSWERED || !u->sent || !u->progress.is_watched) {
         attempt_record_call(a);
         return;
     }
@@ -108,7 +109,7 @@ static void late_outcome_judge(const struct attempt *a, struct record_call *o)
     if (o->failed || u->class != PROVIDER_OK) {
         o->code = o->code[0] != 0 ? o->code : "upstream_error";
     } else if (u->verdict.outcome == VERDICT_UNANSWERED) {
-        o->failed = u->progress.is_waiting && silence_is_confirmed(&a->candidate.health->silence);
+        o->failed = upstream_progress_is_failing(a);
         o->code = HELD_ROW_UNANSWERED;
         o->reason = o->reason[0] != 0 ? o->reason : "it had sent no content when the client left";
     }

@@ -7,6 +7,7 @@
 #ifndef NODE_PIPELINE_ATTEMPT_UPSTREAM_UPSTREAM_H_
 #define NODE_PIPELINE_ATTEMPT_UPSTREAM_UPSTREAM_H_
 
+#include "node/gov/health/vitals.h"
 #include "node/http/client/fetch.h"
 #include "node/llm/dialect/error_read.h"
 #include "node/llm/provider/provider.h"
@@ -30,9 +31,8 @@ enum upstream_evidence {
 /* See upstream_progress.c. */
 struct upstream_progress {
     struct timer timer;
-    uint64_t at_us; /* When the attempt began or last had output; 0 if it is not watched. */
-    uint64_t bytes; /* Its output until then. */
-    bool has_output, is_waiting, has_probed;
+    struct vitals_watch watch;
+    bool is_watched; /* Its output shows whether the model runs. */
 };
 
 struct attempt_upstream {
@@ -76,7 +76,7 @@ struct attempt_upstream {
 
     struct upstream_progress progress;
     struct late_outcome *late; /* Set if the client has left before the outcome was known. */
-    bool is_probe;             /* The attempt sends nothing else; see silence_probe.h. */
+    bool is_probe;             /* The attempt sends nothing else; see health_probe.h. */
 
     bool in_flight;  /* It counts toward the target's number of open requests. */
     bool reported;   /* An outcome has been reported to the target's health record. */
@@ -197,12 +197,14 @@ struct whole_fetch;
 struct verdict verdict_of_probe(struct attempt *a, const struct whole_fetch *w, struct slice error,
                                 bool has_output);
 
-/* --- upstream_health.c: input for circuit breakers and latency-based routing --- */
+/* --- upstream_health.c: input for circuit breakers, vitals and latency-based routing --- */
 
 /* Returns the target's record, which is created if there is room, or NULL. */
 struct health_record *attempt_health_record(struct attempt *a);
 void attempt_health_begin(struct attempt *a);   /* The request is about to be sent. */
 void attempt_health_success(struct attempt *a); /* Content has arrived. */
+/* Its output flows, or is complete. */
+void attempt_health_serves(struct attempt *a);
 /* It gets the final verdict once, and before that another if the client leaves. */
 void attempt_health_verdict(struct attempt *a);
 void attempt_health_first_token(struct attempt *a); /* Records the time to the first token. */

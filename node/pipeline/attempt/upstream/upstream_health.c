@@ -42,14 +42,10 @@ static void attempt_health_reported(struct attempt *a)
     }
 }
 
-void attempt_health_success(struct attempt *a)
+void attempt_health_serves(struct attempt *a)
 {
     struct health_record *r = a->upstream.reported ? NULL : attempt_health_record(a);
 
-    if (a->call != NULL && a->call->rejection != NULL) {
-        rejection_on_success(a);
-    }
-    upstream_progress_on_output(a);
     if (r != NULL) {
         /* A request with only one target gets it whatever its health. */
         if (a->call != NULL && a->call->plan.n > 1) {
@@ -61,17 +57,34 @@ void attempt_health_success(struct attempt *a)
     }
 }
 
-static void attempt_health_failure(struct attempt *a)
+void attempt_health_success(struct attempt *a)
 {
-    struct health_record *r = attempt_health_record(a);
+    const struct vitals_watch *w = &a->upstream.progress.watch;
+    /* A trial's first token must not close a breaker that broken streams have opened. */
+    const bool is_early = a->candidate.way == HEALTH_PROBE && a->stream && !a->relay.raw &&
+                          a->upstream.progress.is_watched && !w->of.is_silence_only &&
+                          w->first_us == 0;
 
-    if (r != NULL && !upstream_progress_is_stale(a)) {
-        if (a->upstream.reported) {
-            health_cut(r, a->upstream.streak);
-        }
-        health_bad(r, a->candidate.token, loop_now_us(a->worker->loop));
-        attempt_health_reported(a);
+    if (a->call != NULL && a->call->rejection != NULL) {
+        rejection_on_success(a);
     }
+    upstream_progress_on_output(a);
+    if (!is_early) {
+        attempt_health_serves(a);
+    }
+}
+
+static void attempt_health_failure(struct attempt *a, struct health_record *r)
+{
+    /* An open breaker sends all content past the target's filters. */
+    if (!upstream_progress_on_failure(a) || a->upstream.verdict.may_be_content) {
+        return;
+    }
+    if (a->upstream.reported) {
+        health_cut(r, a->upstream.streak);
+    }
+    health_bad(r, a->candidate.token, loop_now_us(a->worker->loop));
+    attempt_health_reported(a);
 }
 
 void attempt_health_verdict(struct attempt *a)
@@ -80,19 +93,23 @@ void attempt_health_verdict(struct attempt *a)
     struct health_record *r;
     int64_t ms;
 
-    /* An open breaker sends all content past the target's filters. */
-    if (!v->is_final || v->fault != VERDICT_FAULT_PROVIDER || v->may_be_content) {
+    if (!v->is_final || v->fault != VERDICT_FAULT_PROVIDER) {
+        upstream_progress_on_verdict(a);
+        if (v->is_final && v->is_useful && a->candidate.way == HEALTH_PROBE) {
+            attempt_health_serves(a);
+            gov_health_news(a->worker->gov); /* The next trial may be another node's. */
+        }
         return;
     }
-    ms = v->outcome == VERDICT_RATE_LIMITED
+    r = attempt_health_record(a);
+    ms = v->outcome == VERDICT_RATE_LIMITED && !v->may_be_content
              ? provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop))
              : 0;
-    r = ms > 0 ? attempt_health_record(a) : NULL;
-    if (r != NULL) {
+    if (r != NULL && ms > 0) {
         health_cool(r, a->candidate.token, (uint64_t)ms, loop_now_us(a->worker->loop));
         attempt_health_reported(a);
-    } else {
-        attempt_health_failure(a);
+    } else if (r != NULL) {
+        attempt_health_failure(a, r);
     }
 }
 

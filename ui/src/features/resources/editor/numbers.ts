@@ -18,7 +18,7 @@ function kindOf({ type, name }: FieldSchema, place: string, siblings: Spec): Amo
   if (/^alert\.(above|below|min_value)$/.test(place)) return /cost|charged/.test(String(siblings.measure)) ? 'money' : undefined;
   if (type !== 'decimal') return type === 'integer' ? 'count' : undefined;
   if (/^budget\.(limit|.*allowance|self_approve.*)$/.test(place)) return (siblings.unit ?? 'usd') === 'usd' ? 'money' : 'count';
-  if (name === 'low_balance' || name === 'flat_usd_per_hour') return 'money';
+  if (['low_balance', 'flat_usd_per_hour', 'probe_usd_per_day'].includes(name)) return 'money';
   return name === 'min' || name === 'max' ? 'number' : 'rate';
 }
 

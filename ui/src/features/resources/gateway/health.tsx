@@ -19,6 +19,7 @@ const STATES: Record<string, [string, Tone]> = {
   'ok': ['healthy', 'good'],
   'open': ['circuit breaker open', 'bad'],
   'silent': ['silent', 'bad'],
+  'degraded': ['degraded', 'bad'],
   'down': ['down', 'bad'],
   'failing': ['calls have failed', 'warn'],
   'retired': ['retired', 'warn'],
@@ -41,7 +42,7 @@ export const isOfProvider = ({ name }: Health, provider: string): boolean => nam
 export function worstState(all: Health[] | undefined, provider: string): string | undefined {
   const states = all?.filter((health) => isOfProvider(health, provider))
     .map(({ state }) => (state === 'retired' ? 'ok' : state)) ?? [];
-  return states.find((state) => state === 'open' || state === 'silent')
+  return states.find((state) => state === 'open' || state === 'silent' || state === 'degraded')
     ?? states.find((state) => state !== 'ok') ?? states[0];
 }
 

@@ -18,7 +18,7 @@ function Charts({ attempts, diverted }: { attempts: Selection; diverted: Selecti
   const ended = narrow(attempts, `not (${ABANDONED})`);
   const history = useTimeline(attempts.period, { ...queryOf(ended), group: ['error'], measures }, REFRESH);
   const { period } = history;
-  const avoided = narrow(diverted, 'diverted_reason=(circuit_breaker,cooldown,silence)');
+  const avoided = narrow(diverted, 'diverted_reason=(circuit_breaker,cooldown,silence,degraded)');
   const moved = useGroups(history.data ? { ...queryOf(avoided), bucket: period.bucket } : null, REFRESH);
   const abandoned = useGroups(history.data ? { ...queryOf(narrow(attempts, ABANDONED)), bucket: period.bucket } : null, REFRESH);
   const left = abandoned.data?.groups ?? [];

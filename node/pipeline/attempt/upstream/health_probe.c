@@ -1,0 +1,455 @@
+#include "node/pipeline/attempt/upstream/health_probe.h"
+
+#include "node/gov/permit/permit_class.h"
+#include "node/gov/view/models/view_output.h"
+#include "node/gov/view/models/view_profile.h"
+#include "node/gov/view/view_compatibility.h"
+#include "node/gov/view/view_permits.h"
+#include "node/gov/view/view_rules.h"
+#include "node/pipeline/attempt/failover/probe.h"
+#include "node/pipeline/attempt/prepare/fitting.h"
+#include "node/pipeline/attempt/upstream/upstream_progress.h"
+#include "node/pipeline/request/record/held_row.h"
+
+#define HEALTH_PROBE_BYTES   128 /* More than its body has apart from the model's name. */
+#define HEALTH_PROBE_TICK_MS 250
+/* A probe stays open for this many times its wait, so that a slow target can still return. */
+#define HEALTH_PROBE_OPEN_TIMES 3
+/* What a probe counts at least toward the daily limit, so that free ones are limited too. */
+#define HEALTH_PROBE_PUSD_MIN (PUSD_PER_USD / 10000)
+
+struct health_probe {
+    struct probe_request request;
+    struct attempt *attempt;
+    struct chat_facts facts;
+    struct view_path budgets;
+    struct permit_path limits;
+    struct fetch_request fetch; /* Written while the sponsor exists, and sent later. */
+    struct headers headers;
+    struct chunkq body;
+    struct timer timer;
+    uint64_t wait_us;
+    uint64_t half_bytes; /* Its output after half of that wait. */
+    bool is_overdue, is_halfway;
+};
+
+static void health_probe_finish(struct health_probe *p, bool is_error)
+{
+    struct attempt *a = p->attempt;
+
+    timer_stop(&p->timer);
+    chunkq_deinit(&p->body);
+    a->upstream.probe = NULL;
+    if (a->reservation.open != NULL) {
+        attempt_settle(a, CHARGE_NOTHING, is_error);
+    }
+    if (a->upstream.sent) {
+        health_count_probe(a->candidate.health, attempt_wall_ms(a),
+                           (int64_t)i128_max(0, a->late.cost.pusd - HEALTH_PROBE_PUSD_MIN));
+        a->worker->late_bytes += a->late.row.n; /* The row is stored with the attempt's cost. */
+    } else {
+        buf_deinit(&a->late.row);
+    }
+    a->worker->n_background--;
+    attempt_finish(a, ATTEMPT_CUT);
+}
+
+/* --- in flight --- */
+
+/* Below compatibility level 2, any response but a 5xx or a timeout shows that the model runs. */
+static bool health_probe_has_passed(const struct health_probe *p, const struct verdict *v,
+                                    bool is_silence_only)
+{
+    if (is_silence_only) {
+        return v->outcome == VERDICT_SERVED || v->outcome == VERDICT_EMPTY ||
+               p->request.has_content || (p->request.fetch.status / 100 == 4 && !v->has_timed_out);
+    }
+    return v->outcome == VERDICT_SERVED && !p->is_overdue;
+}
+
+/* A rejection shows nothing about the model, and a rate limit or a bad credential is handled
+ * elsewhere. */
+static bool health_probe_has_failed(const struct verdict *v)
+{
+    return v->fault == VERDICT_FAULT_PROVIDER &&
+           (v->may_have_run || v->outcome == VERDICT_FAILED || v->outcome == VERDICT_PAGE);
+}
+
+static void health_probe_on_end(struct whole_fetch *f)
+{
+    struct health_probe *p = CONTAINER_OF(f, struct health_probe, request.fetch);
+    struct attempt *a = p->attempt;
+    const struct vitals_subject of = upstream_progress_subject(a);
+    const uint64_t now_us = loop_now_us(a->worker->loop);
+    const struct verdict v = probe_request_verdict(a);
+    struct record_call outcome = {
+        .code = "", .status = f->status, .end_us = now_us - a->upstream.sent_us};
+
+    if (health_probe_has_passed(p, &v, of.is_silence_only)) {
+        vitals_probe_on_passed(&of, now_us);
+        outcome.reason = "It responded to a health probe.";
+    } else if (f->error == Q_ECANCELED) {
+        outcome.failed = p->is_overdue;
+        outcome.code = p->is_overdue ? "upstream_timeout" : HELD_ROW_UNANSWERED;
+        outcome.reason = "It did not complete a health probe.";
+    } else if (verdict_is_failure(&v)) {
+        outcome.failed = true;
+        outcome.code = "upstream_error";
+        outcome.reason = "A health probe failed.";
+    } else {
+        vitals_probe_on_unclear(&of, now_us);
+        outcome.reason = v.is_useful ? "It responded late to a health probe."
+                                     : "A health probe was rejected, and shows nothing.";
+    }
+    /* An outage that a breaker has found is left to it, since two recoveries take longer. */
+    if (health_probe_has_failed(&v) && !p->is_overdue && !of.is_silence_only &&
+        (vitals_is_failing(of.target) || !health_breaker_is_open(a->candidate.health))) {
+        vitals_probe_on_failed(&of, upstream_progress_cause(&v), a->upstream.sent_us, now_us);
+    }
+    gov_health_news(a->worker->gov);
+    a->upstream.status = f->status;
+    held_row_set_outcome(&a->late.row, &outcome);
+    health_probe_finish(p, v.outcome != VERDICT_SERVED);
+}
+
+static void health_probe_on_overdue(struct health_probe *p, uint64_t now_us)
+{
+    struct attempt *a = p->attempt;
+    const struct vitals_subject of = upstream_progress_subject(a);
+    const uint64_t bytes = probe_request_output_bytes(a);
+    const enum vitals_cause cause = !p->request.has_content ? VITALS_NO_OUTPUT
+                                    : bytes > p->half_bytes ? VITALS_TRICKLE
+                                                            : VITALS_STALL;
+
+    p->is_overdue = true;
+    if (p->request.has_content && of.is_silence_only) {
+        vitals_probe_on_passed(&of, now_us);
+    } else if (fetch_sent_us(p->request.fetch.fetch) != 0) {
+        vitals_probe_on_failed(&of, cause, a->upstream.sent_us, now_us);
+    }
+    gov_health_news(a->worker->gov);
+}
+
+static void health_probe_on_tick(struct timer *t)
+{
+    struct health_probe *p = CONTAINER_OF(t, struct health_probe, timer);
+    struct attempt *a = p->attempt;
+    const uint64_t now_us = loop_now_us(a->worker->loop), age_us = now_us - a->upstream.sent_us;
+
+    if (!p->is_halfway && age_us >= p->wait_us / 2) {
+        p->is_halfway = true;
+        p->half_bytes = probe_request_output_bytes(a);
+    }
+    if (!p->is_overdue && age_us >= p->wait_us) {
+        health_probe_on_overdue(p, now_us);
+    }
+    if (age_us < HEALTH_PROBE_OPEN_TIMES * p->wait_us && a->worker->idle_cb == NULL) {
+        timer_start(t, HEALTH_PROBE_TICK_MS);
+        return;
+    }
+    whole_fetch_cancel(&p->request.fetch, "the probe was given up");
+    health_probe_on_end(&p->request.fetch);
+}
+
+/* --- admission --- */
+
+static void health_probe_on_permitted(void *owner, const struct permit_refusal *why)
+{
+    struct health_probe *p = owner;
+    struct attempt *a = p->attempt;
+    struct vitals_subject of;
+
+    if (why != NULL) {
+        health_probe_finish(p, false);
+        return;
+    }
+    attempt_on_sent(a);
+    of = upstream_progress_subject(a);
+    vitals_probe_on_sent(&of, a->upstream.sent_us);
+    health_count_probe(a->candidate.health, attempt_wall_ms(a), HEALTH_PROBE_PUSD_MIN);
+    gov_health_news(a->worker->gov);
+    timer_start(&p->timer, HEALTH_PROBE_TICK_MS);
+    whole_fetch_start(&p->request.fetch, a->worker->upstream, &p->fetch);
+}
+
+static void health_probe_on_reserved(void *owner, struct reservation *r,
+                                     const struct gov_refusal *unused)
+{
+    struct health_probe *p = owner;
+    struct attempt *a = p->attempt;
+    enum permit_taken taken = PERMIT_TAKEN;
+    struct permit_refusal why;
+    struct bound bound;
+
+    (void)unused;
+    attempt_reserve_end(a, r);
+    if (r == NULL) {
+        health_probe_finish(p, false);
+        return;
+    }
+    if (p->limits.n > 0) {
+        quote_set(&bound, 0, a->admission.facts.prompt, p->request.output_limit);
+        a->permits.cb = health_probe_on_permitted;
+        a->permits.owner = p;
+        taken = permit_hold_take(gov_permits(a->worker->gov), &a->permits, &p->limits, &bound,
+                                 PERMIT_PARK_MS, &why);
+    }
+    if (taken != PERMIT_PARKED) {
+        health_probe_on_permitted(p, taken == PERMIT_REFUSED ? &why : NULL);
+    }
+}
+
+/* The caller has not made this request, so it counts in none of the caller's rate limits, and in no
+ * budget of requests. */
+static bool health_probe_match(struct health_probe *p)
+{
+    struct attempt *a = p->attempt;
+    const struct candidate *c = &a->candidate;
+    const struct view_key *key = a->req->caller.key;
+    struct view_facts facts = a->req->caller.attribution;
+    struct view_path budgets;
+    struct permit_path limits;
+    struct slice name;
+
+    facts.listed = c->named.p != facts.asked.p ? c->named : SLICE("");
+    if (!view_path_find(a->view, key, &facts, c->provider->name, c->model, &budgets) ||
+        !view_permits_find(a->view, key, &facts, c->provider->name, c->model, &limits)) {
+        return false;
+    }
+    view_path_clear(&p->budgets);
+    for (size_t i = 0; i < budgets.n; i++) {
+        if (budgets.budgets[i]->spec.unit != UNIT_REQUESTS) {
+            view_path_append(&p->budgets, budgets.budgets[i]);
+        }
+    }
+    for (size_t i = 0; i < limits.n; i++) {
+        if (permit_owner(limits.permits[i], &name) != KIND_LIMIT) {
+            p->limits.permits[p->limits.n++] = limits.permits[i];
+        }
+    }
+    limits = p->limits;
+    a->permits.has_classes = c->provider->spec.shares.n > 0;
+    return !a->permits.has_classes ||
+           permit_class_path(&limits, permit_class_id(view_share_find(c->provider, key)->name),
+                             &p->limits);
+}
+
+static bool health_probe_bound(struct health_probe *p)
+{
+    struct attempt *a = p->attempt;
+    struct admission *x = &a->admission;
+    struct chat_tools tools = {.hosted = false};
+
+    p->facts = (struct chat_facts){.stream = a->stream,
+                                   .max_output = probe_least_output(a),
+                                   .n = 1,
+                                   .body_bytes = HEALTH_PROBE_BYTES,
+                                   .n_messages = 1,
+                                   .tier_open = true,
+                                   .may_be_us = a->dialect == DIALECT_ANTHROPIC};
+    a->translation.facts = &p->facts;
+    a->long_cache = false;
+    *x = (struct admission){.in = {.to = attempt_fitness_target(a),
+                                   .tariff = a->tariff,
+                                   .key = a->req->caller.key,
+                                   .budgets = &p->budgets,
+                                   .chat = &p->facts,
+                                   .is_chat = a->api->input == CALL_INPUT_CHAT,
+                                   .generates_text = a->api->output == CALL_OUTPUT_TEXT},
+                            .arena = &a->arena,
+                            .hard = p->budgets.hard_bounds};
+    x->in.held = admission_held_price(x, a->candidate.model, a->price, attempt_wall_ms(a));
+    if (admission_measure(x, -1) != ADMISSION_OK ||
+        (x->hard && admission_bound(x, &tools) != ADMISSION_OK)) {
+        return false;
+    }
+    if (x->hard) {
+        admission_finish(x);
+    }
+    return true;
+}
+
+/* --- writing it --- */
+
+static void health_probe_keep(struct attempt *a, const struct fetch_request *q)
+{
+    struct health_probe *p = CONTAINER_OF(a->upstream.probe, struct health_probe, request);
+
+    headers_init(&p->headers, &a->arena);
+    headers_copy(&p->headers, q->headers);
+    chunkq_move(&p->body, q->body);
+    p->fetch = *q;
+    p->fetch.headers = &p->headers;
+    p->fetch.body = &p->body;
+    p->fetch.timeouts = (struct fetch_timeouts){.connect_ms = q->timeouts.connect_ms};
+}
+
+/* Without a credential in question, it takes one that is not failing, or else the one that has
+ * waited longest for a probe. */
+static bool health_probe_credential(struct attempt *a, struct credential *in_question)
+{
+    const struct view_provider *p = a->candidate.provider;
+    struct credential *best = in_question;
+    uint64_t best_us = UINT64_MAX;
+
+    for (size_t i = 0; i < p->n_passes && in_question == NULL; i++) {
+        const struct vitals *v = upstream_credential_vitals(a, &a->candidate, p->passes[i]);
+        const uint64_t probed_us =
+            v != NULL && vitals_is_failing(v) ? 1 + vitals_at(v, HEALTH_SIGN_PROBED) : 0;
+
+        a->credential.current = p->passes[i];
+        if (probed_us < best_us && p->passes[i]->broken == NULL &&
+            !credential_in_cooldown(p->passes[i], loop_now_us(a->worker->loop)) &&
+            attempt_credential_grant(a)) {
+            best = p->passes[i];
+            best_us = probed_us;
+        }
+    }
+    a->credential.current = best;
+    return best != NULL ? attempt_credential_grant(a) : p->n_passes == 0;
+}
+
+/* A model that searches or researches by itself would do so for a greeting too. */
+static bool health_probe_suits(const struct attempt *a)
+{
+    const struct candidate *c = &a->candidate;
+    struct model_profile profile;
+
+    view_profile(a->view, c->provider, a->dialect, c->model, &profile);
+    return probe_has_greeting(a) && profile.work == PROFILE_WORK_NONE &&
+           c->provider->trouble == NULL &&
+           (a->api->input == CALL_INPUT_CHAT || a->dialect == DIALECT_OPENAI) &&
+           (c->named.n == 0 || call_allows_model(a->call, c->named));
+}
+
+/* @v has asked for the probe. It is that of @c, or of @credential there. */
+static bool health_probe_start(const struct attempt *sponsor, const struct candidate *c,
+                               struct vitals *v, struct credential *credential)
+{
+    struct attempt *a = attempt_new(sponsor->call, *c);
+    struct health_probe *p = arena_zalloc(&a->arena, sizeof *p);
+    struct gov_reserve q;
+    bool is_ready;
+
+    p->attempt = a;
+    p->request =
+        (struct probe_request){.fetch.done = health_probe_on_end, .defer = health_probe_keep};
+    p->wait_us = vitals_probe_wait_us(&c->health->vitals);
+    chunkq_init(&p->body);
+    timer_init(&p->timer, a->worker->loop, health_probe_on_tick);
+    a->worker->n_background++;
+    a->candidate.way = HEALTH_FINE; /* A breaker's trial remains the sponsor's. */
+    a->upstream.is_probe = true;
+    a->upstream.probe = &p->request;
+    if (c != &sponsor->candidate && fitness_has_two_apis(c->provider) &&
+        a->api->input == CALL_INPUT_CHAT) {
+        attempt_choose_api(a);
+    }
+    a->stream = a->stream || (vitals_needs_stream(v) && a->api->input == CALL_INPUT_CHAT);
+    a->translation.framed = a->stream && a->dialect == DIALECT_BEDROCK;
+    is_ready = health_probe_suits(a) && health_probe_credential(a, credential) &&
+               health_probe_match(p) && health_probe_bound(p) &&
+               vitals_probe_claim(v, loop_now_us(a->worker->loop));
+    if (is_ready) {
+        attempt_platform_begin(a);
+        probe_request_send(a);
+        held_row_of_probe(a->req, c->provider->name, c->model, &a->late.row);
+        q = attempt_reserve_request(a);
+        q.path = p->budgets;
+        q.cb = health_probe_on_reserved;
+        q.owner = p;
+    }
+    a->req = NULL;
+    a->call = NULL;
+    if (!is_ready) {
+        health_probe_finish(p, false);
+        return false;
+    }
+    if (attempt_reserve_begin(a, &q)) {
+        health_probe_on_reserved(p, a->reservation.open, NULL);
+    }
+    return true;
+}
+
+/* An unanswered probe leaves all the reasoning that its output limit does not cover in doubt. */
+static bool health_probe_is_costly(const struct attempt *sponsor, const struct candidate *c)
+{
+    return sponsor->admission.hard &&
+           view_output_reasoning(c->provider, c->model,
+                                 view_model_find(sponsor->view, c->provider->name, c->model,
+                                                 attempt_wall_ms(sponsor))) != 0;
+}
+
+/* Each node may spend an equal part of the provider's daily limit. Routine probes stop at half of
+ * it, so that they leave enough for an outage. */
+static bool health_probe_is_affordable(const struct attempt *sponsor, const struct candidate *c,
+                                       enum vitals_need need)
+{
+    struct health *h = gov_health(sponsor->worker->gov);
+    const int64_t parts = (int64_t)atomic_load(&h->n_nodes) * (need == VITALS_URGENT_PROBE ? 1 : 2);
+
+    return health_probe_spend(h, c->provider->name, attempt_wall_ms(sponsor)) <
+           c->provider->spec.probe_pusd / parts;
+}
+
+/* @w is NULL unless the sponsor itself waits at @c. */
+static bool health_probe_if_due(const struct attempt *sponsor, const struct candidate *c,
+                                struct vitals *v, struct credential *credential,
+                                const struct vitals_watch *w)
+{
+    const uint64_t now_us = loop_now_us(sponsor->worker->loop);
+    const struct vitals_asker asker = {
+        .watch = w,
+        .stagger_us = atomic_load(&gov_health(sponsor->worker->gov)->stagger_us),
+        .is_costly = vitals_is_failing(v) && health_probe_is_costly(sponsor, c),
+        .is_silence_only = !view_is_corrected(sponsor->view, CORRECTION_USEFUL_HEALTH)};
+    const enum vitals_need need = vitals_probe_need(v, asker, now_us);
+
+    /* Below that level, no route could turn this off. */
+    if (need == VITALS_NO_PROBE || view_feature_level(sponsor->view) < SILENCE_LEVEL ||
+        sponsor->byok || sponsor->worker->leaving || route_ignores_silence(c)) {
+        return false;
+    }
+    /* A probe is of use only if the traffic has another way. */
+    if (sponsor->call->plan.n < 2 && (c->provider->n_passes < 2 || asker.is_silence_only)) {
+        return false;
+    }
+    if (!health_probe_is_affordable(sponsor, c, need)) {
+        if (vitals_probe_claim(v, now_us) && need == VITALS_URGENT_PROBE) {
+            vitals_probe_on_unclear(
+                &(struct vitals_subject){.target = v, .is_silence_only = asker.is_silence_only},
+                now_us);
+        }
+        return false;
+    }
+    return health_probe_start(sponsor, c, v, credential);
+}
+
+void health_probe_for_wait(struct attempt *a)
+{
+    struct vitals_watch *w = &a->upstream.progress.watch;
+    const bool is_credential = w->of.credential != NULL && !vitals_is_failing(w->of.target);
+
+    if (a->call != NULL &&
+        health_probe_if_due(a, &a->candidate, is_credential ? w->of.credential : w->of.target,
+                            is_credential ? a->credential.current : NULL, w)) {
+        vitals_watch_on_probe(w, loop_now_us(a->worker->loop));
+    }
+}
+
+void health_probe_in_passing(const struct attempt *sponsor, const struct candidate *c)
+{
+    const struct view_provider *p = c->provider;
+    struct vitals *target = &c->health->vitals;
+
+    if (vitals_may_need_probe(target)) {
+        (void)health_probe_if_due(sponsor, c, target, NULL, NULL);
+    }
+    for (size_t i = 0; p->n_passes > 1 && i < p->n_passes && !vitals_is_failing(target); i++) {
+        struct vitals *v = upstream_credential_vitals(sponsor, c, p->passes[i]);
+
+        if (v != NULL && vitals_may_need_probe(v)) {
+            (void)health_probe_if_due(sponsor, c, v, p->passes[i], NULL);
+        }
+    }
+}

@@ -1,0 +1,130 @@
+// A target whose calls do not end usefully is avoided: by everybody if a probe fails too, and otherwise by the caller whom it concerns.
+// tests/unit/gov_health/test_outages.c covers the timing of these and further outages.
+import assert from 'node:assert/strict';
+import http from 'node:http';
+import { json } from 'node:stream/consumers';
+import test from 'node:test';
+import { listen, teamKey } from '../lib/chat.mjs';
+import { Cluster } from '../lib/cluster.mjs';
+import { refusesList } from '../lib/provider.mjs';
+
+const USAGE = { prompt_tokens: 8, completion_tokens: 2, total_tokens: 10 };
+const event = (delta, more) => `data: ${JSON.stringify({ choices: [{ index: 0, delta, finish_reason: more ? 'stop' : null }], ...more })}\n\n`;
+const sendJson = (r, status, body) => r.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
+const firstToken = (r) => r.writeHead(200, { 'content-type': 'text/event-stream' }).write(event({ role: 'assistant', content: 'Let' }));
+
+// If `fault` returns true, it has dealt with the call.
+async function mock(t, name) {
+  const p = { fault: () => false, calls: [] };
+  const port = await listen(t, http.createServer(async (q, r) => {
+    if (refusesList(q, r)) return;
+    const body = await json(q), text = body.messages[0].content, message = { role: 'assistant', content: `from ${name}` };
+    const call = { body, text, isProbe: text === 'Hi', key: q.headers.authorization?.slice('Bearer '.length) };
+    p.calls.push(call);
+    if (p.fault(call, r)) return;
+    if (body.stream) r.writeHead(200, { 'content-type': 'text/event-stream' }).end(`${event(message, { usage: USAGE })}data: [DONE]\n\n`);
+    else sendJson(r, 200, { choices: [{ index: 0, finish_reason: 'stop', message }], usage: USAGE });
+  }));
+  p.probes = () => p.calls.filter(({ isProbe }) => isProbe);
+  p.resources = (spec) => [
+    { kind: 'provider', name, spec: { dialect: 'openai', base_url: `http://127.0.0.1:${port}/v1`, behaves_as: 'openai', ...spec } },
+    { kind: 'model', name: `${name}/m`, spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 2, max_output_tokens: 1000, reasoning_bounded: true } }];
+  return p;
+}
+
+// The defaults need 20 s to confirm an outage, so the cases run side by side, each with its own provider.
+test('degraded targets', { concurrency: true, timeout: 180_000 }, async (t) => {
+  const c = await Cluster.start({ workers: 2 });
+  t.after(() => c.stop());
+  await teamKey(c);
+  await c.apply(...(await mock(t, 'spare')).resources(), { kind: 'team', name: 'all', spec: {} });
+  const [ann, bob] = [(await c.key({ team: 'all' })).secret, (await c.key({ team: 'all' })).secret];
+  const [n1, n2] = c.nodes;
+
+  async function world(name, provider) {
+    const p = await mock(t, name);
+    await c.apply(...p.resources(provider),
+      { kind: 'route', name, spec: { targets: [{ provider: name, model: 'm' }], fallbacks: [{ provider: 'spare', model: 'm' }] } });
+    p.ask = async (node, { key = ann, text = 'private', ...more } = {}) => {
+      const body = JSON.stringify({ model: name, max_tokens: 50, messages: [{ role: 'user', content: text }], ...more });
+      const response = fetch(`${c.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body });
+      return /"from (\w+)"/.exec(await response.then((r) => r.text()).catch(() => ''))?.[1];
+    };
+    p.rows = async (node) => (await c.admin('GET', 'health', undefined, node)).items.filter((i) => i.name.startsWith(`${name}/m`));
+    p.shows = (states) => c.until(`${name} is ${states}`, async () => (await Promise.all(c.nodes.map(p.rows)))
+      .every((rows) => rows.map(({ state }) => state).join() === states), 60_000);
+    await c.caughtUp();
+    return p;
+  }
+
+  await Promise.all([
+    t.test('one stalled stream moves the traffic, and only a streamed probe brings it back', async () => {
+      const p = await world('stalls');
+      p.fault = ({ body }, r) => body.stream && (firstToken(r), true);
+      p.ask(n1, { stream: true });
+      await p.shows('degraded');
+      assert.equal(await p.ask(n2, { key: bob }), 'spare');
+      await c.until('the log has the reason', async () => (
+        await c.admin('POST', 'query', { from: 'requests', filter: 'diverted_reason=degraded' })).items.length > 0);
+      p.fault = () => false;
+      await c.until('it is back', async () => await p.ask(n2) === 'stalls', 60_000);
+      assert.deepEqual(new Set(p.probes().map(({ body }) => `${body.stream} ${body.max_completion_tokens}`)), new Set(['true 16']));
+    }),
+
+    t.test('a credential that hangs is probed, avoided and used again', async () => {
+      const p = await world('keys', { api_keys: ['good', 'bad'] });
+      p.fault = ({ key }) => key === 'bad';
+      const hanging = () => p.calls.filter(({ key, isProbe }) => key === 'bad' && !isProbe).length;
+      await c.until('a call hangs', async () => { p.ask(n1); return hanging() > 0; });
+      // Further calls show that the target works.
+      await c.until('it is avoided', async () => { p.ask(n1); return (await p.rows(n1)).length === 2; }, 60_000);
+      await p.shows('ok,silent');
+      assert.ok(p.probes().every(({ key }) => key === 'bad'));
+      for (const n of [...c.nodes, ...c.nodes]) assert.equal(await p.ask(n), 'keys');
+      p.fault = () => false;
+      await c.until('it is back', async () => await p.ask(n1) && (await p.rows(n1)).length === 1, 60_000);
+    }),
+
+    t.test("one caller's errors reorder the targets only for that caller", async () => {
+      const p = await world('provoked');
+      p.fault = ({ text }, r) => text === 'poison' && sendJson(r, 500, { error: { message: 'The server had an error.', type: 'server_error' } });
+      assert.equal(await p.ask(n1), 'provoked');
+      for (let i = 0; i < 30; i++) assert.equal(await p.ask(n1, { key: bob, text: 'poison' }), 'spare');
+      assert.ok(p.calls.filter(({ text }) => text === 'poison').length <= 8);
+      assert.deepEqual([await p.ask(n1), await p.ask(n1, { key: bob })], ['provoked', 'spare']);
+      await p.shows('ok');
+    }),
+
+    t.test('empty responses for several callers move the traffic', async () => {
+      const p = await world('empty');
+      p.fault = (_, r) => sendJson(r, 200, { choices: [], usage: { prompt_tokens: 8, completion_tokens: 0, total_tokens: 8 } });
+      const servers = [];
+      for (let i = 0; i < 20; i++) servers.push(await p.ask(n2, { key: i % 2 ? ann : bob }));
+      assert.deepEqual(servers, Array(20).fill('spare'));
+      await p.shows('degraded');
+    }),
+
+    t.test('a rejected probe ends no silence', async () => {
+      const p = await world('strict');
+      p.fault = () => true;
+      p.ask(n1);
+      await p.shows('silent');
+      p.fault = ({ isProbe }, r) => !isProbe || sendJson(r, 400, { error: { message: 'A field is missing.', type: 'invalid_request_error' } });
+      await c.until('a probe is rejected', async () => (
+        await c.admin('POST', 'query', { from: 'requests', filter: 'provider=strict name=internal status=400' })).items.length > 0, 60_000);
+      await p.shows('silent');
+    }),
+
+    t.test('probes repeat while a call is overdue, until the daily limit is spent', async () => {
+      const [limited, off, free] = [await world('limited', { probe_usd_per_day: 0.0003 }), await world('off', { probe_usd_per_day: 0 }),
+        await world('free')];
+      for (const p of [limited, off, free]) {
+        p.fault = ({ isProbe }) => !isProbe;
+        p.ask(n1);
+      }
+      await c.until('the third probe', async () => free.probes().length >= 3, 90_000);
+      assert.deepEqual([limited.probes().length, off.probes().length], [1, 0]);
+      await free.shows('ok');
+    }),
+  ]);
+});
