@@ -137,4 +137,15 @@ test('clients', async (t) => {
     const { code, provider } = await row('queued');
     assert.deepEqual([code, provider], ['upstream_unanswered', 'p']);
   });
+
+  await t.test('at compatibility level 1, which takes a timeout in JSON for a plain error, a keep-alive causes no retry', async () => {
+    await w.cluster.admin('PUT', 'settings/compatibility', { level: 1 });
+    const head = Promise.withResolvers();
+    let calls = 0;
+    behave = async (res, q) => { calls++; await head.promise; fails(504)(res, q); };
+    const stream = await new OpenAI({ baseURL: `${w.url}/v1`, apiKey: w.secret }).chat.completions.create({ model: 'p/late', messages, stream: true });
+    head.resolve();
+    await assert.rejects(Array.fromAsync(stream));
+    assert.equal(calls, 1);
+  });
 });

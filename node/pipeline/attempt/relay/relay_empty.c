@@ -37,7 +37,8 @@ static void empty_keep(struct buf *text, const struct chunkq *q)
 
 void attempt_empty_note(struct attempt *a, const struct chunkq *events)
 {
-    if (chat_answer_output_bytes(a->relay.parser) == 0) {
+    if (chat_answer_output_bytes(a->relay.parser) == 0 &&
+        view_is_corrected(a->view, CORRECTION_EMPTY_RESPONSES)) {
         empty_keep(&a->relay.opening, events);
     }
 }
