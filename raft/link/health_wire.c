@@ -3,8 +3,12 @@
 #include "raft/link/wire_i.h"
 
 #define CELL_FIELDS 7
-#define MORE_FIELDS 5                    /* Of each cell, in a second list that may be absent. */
-#define SIGN_FIELDS (HEALTH_SIGN_N_ + 1) /* Likewise, in a third list. */
+#define MORE_FIELDS 5 /* Of each cell, in a second list that may be absent. */
+#define FIRST_SIGNS (HEALTH_SIGN_SILENT + 1) /* Those that every release knows. */
+#define SIGN_FIELDS (FIRST_SIGNS + 1)        /* Likewise, in a third list. */
+#define DETAIL_FIELDS \
+    (2 * HEALTH_SIGN_N_ - FIRST_SIGNS) /* In a fourth: later signs, all details. */
+#define SYMPTOM_FIELDS 7               /* The last list is not by cell. */
 
 enum { CELL_GOOD = 1, CELL_OVER = 2, CELL_NEWS = 4 };
 
@@ -52,7 +56,7 @@ static bool health_has_signs(const struct health_report *m)
 
     for (size_t i = 0; i < m->n; i++) {
         any |= m->cells[i].waiting;
-        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+        for (size_t s = 0; s < FIRST_SIGNS; s++) {
             any |= m->cells[i].sign_age_ms[s];
         }
     }
@@ -64,7 +68,7 @@ static void health_pack_signs(struct packer *k, const struct health_report *m)
     pack_array(k, (uint32_t)m->n * SIGN_FIELDS);
     for (size_t i = 0; i < m->n; i++) {
         pack_u64(k, m->cells[i].waiting);
-        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+        for (size_t s = 0; s < FIRST_SIGNS; s++) {
             pack_u64(k, m->cells[i].sign_age_ms[s]);
         }
     }
@@ -76,19 +80,104 @@ static void health_read_signs(struct reader *r, struct health_report *m)
 
     for (size_t i = 0; i < m->n; i++) {
         m->cells[i].waiting = (uint32_t)read_u64(&list, UINT32_MAX);
-        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+        for (size_t s = 0; s < FIRST_SIGNS; s++) {
             m->cells[i].sign_age_ms[s] = (uint32_t)read_u64(&list, UINT32_MAX);
         }
     }
     read_end(r, &list);
 }
 
+static bool health_has_details(const struct health_report *m)
+{
+    uint32_t any = 0;
+
+    for (size_t i = 0; i < m->n; i++) {
+        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+            any |= m->cells[i].sign_detail[s] | (s >= FIRST_SIGNS ? m->cells[i].sign_age_ms[s] : 0);
+        }
+    }
+    return any != 0;
+}
+
+static void health_pack_details(struct packer *k, const struct health_report *m)
+{
+    pack_array(k, (uint32_t)m->n * DETAIL_FIELDS);
+    for (size_t i = 0; i < m->n; i++) {
+        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+            if (s >= FIRST_SIGNS) {
+                pack_u64(k, m->cells[i].sign_age_ms[s]);
+            }
+            pack_u64(k, m->cells[i].sign_detail[s]);
+        }
+    }
+}
+
+static void health_read_details(struct reader *r, struct health_report *m)
+{
+    struct reader list = read_array(r, (uint32_t)m->n * DETAIL_FIELDS);
+
+    for (size_t i = 0; i < m->n; i++) {
+        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+            if (s >= FIRST_SIGNS) {
+                m->cells[i].sign_age_ms[s] = (uint32_t)read_u64(&list, UINT32_MAX);
+            }
+            m->cells[i].sign_detail[s] = (uint32_t)read_u64(&list, UINT32_MAX);
+        }
+    }
+    read_end(r, &list);
+}
+
+static void health_pack_symptoms(struct packer *k, const struct health_report *m)
+{
+    pack_array(k, (uint32_t)m->n_symptoms * SYMPTOM_FIELDS);
+    for (size_t i = 0; i < m->n_symptoms; i++) {
+        const struct health_symptom *s = &m->symptoms[i];
+
+        pack_bin(k, s->cell);
+        pack_bin(k, s->credential);
+        pack_u64(k, s->cause);
+        pack_u64(k, s->is_confirmed);
+        pack_u64(k, s->age_ms);
+        pack_bin(k, s->to);
+        pack_u64(k, s->n_diverted);
+    }
+}
+
+static struct slice health_read_name(struct reader *r, struct arena *a)
+{
+    const struct slice name = arena_slice(a, read_bin(r, NAME_BYTES_MAX));
+
+    r->bad = r->bad || slice_find(name, 0) < name.n;
+    return name;
+}
+
+static void health_read_symptoms(struct reader *r, struct arena *a, struct health_report *m)
+{
+    struct reader list = read_array(r, HEALTH_SYMPTOMS_MAX * SYMPTOM_FIELDS);
+
+    m->n_symptoms = list.n / SYMPTOM_FIELDS;
+    m->symptoms = arena_zalloc(a, (m->n_symptoms + 1) * sizeof *m->symptoms);
+    for (size_t i = 0; i < m->n_symptoms; i++) {
+        struct health_symptom *s = &m->symptoms[i];
+
+        s->cell = health_read_name(&list, a);
+        s->credential = health_read_name(&list, a);
+        s->cause = (enum incident_cause)read_u64(&list, INCIDENT_CAUSE_N_ - 1);
+        s->is_confirmed = read_u64(&list, 1) == 1;
+        s->age_ms = (uint32_t)read_u64(&list, UINT32_MAX);
+        s->to = health_read_name(&list, a);
+        s->n_diverted = (uint32_t)read_u64(&list, UINT32_MAX);
+    }
+    read_end(r, &list);
+}
+
 void wire_health(struct buf *out, enum wire_type type, const struct health_report *m)
 {
-    const bool signs = health_has_signs(m), more = signs || health_has_more(m);
+    const bool symptoms = m->n_symptoms > 0, details = symptoms || health_has_details(m);
+    const bool signs = details || health_has_signs(m), more = signs || health_has_more(m);
     struct packer k;
 
-    pack_begin(&k, out, (uint8_t)type, 2u + more + signs);
+    pack_begin(&k, out, (uint8_t)type, 2u + more + signs + details + symptoms);
     pack_bin(&k, m->node);
     pack_array(&k, (uint32_t)m->n * CELL_FIELDS);
     for (size_t i = 0; i < m->n; i++) {
@@ -108,6 +197,12 @@ void wire_health(struct buf *out, enum wire_type type, const struct health_repor
     if (signs) {
         health_pack_signs(&k, m);
     }
+    if (details) {
+        health_pack_details(&k, m);
+    }
+    if (symptoms) {
+        health_pack_symptoms(&k, m);
+    }
     pack_end(&k);
 }
 
@@ -117,7 +212,7 @@ int wire_read_health(struct slice body, struct arena *a, struct health_report *r
     struct frame f;
 
     frame_open(&f, body);
-    ret->node = arena_slice(a, read_bin(&f.r, NAME_BYTES_MAX));
+    *ret = (struct health_report){.node = arena_slice(a, read_bin(&f.r, NAME_BYTES_MAX))};
     list = read_array(&f.r, HEALTH_CELLS_MAX * CELL_FIELDS);
     ret->n = list.n / CELL_FIELDS;
     ret->cells = arena_zalloc(a, (ret->n + 1) * sizeof *ret->cells);
@@ -142,6 +237,12 @@ int wire_read_health(struct slice body, struct arena *a, struct health_report *r
     }
     if (f.r.i < f.r.n) {
         health_read_signs(&f.r, ret);
+    }
+    if (f.r.i < f.r.n) {
+        health_read_details(&f.r, ret);
+    }
+    if (f.r.i < f.r.n) {
+        health_read_symptoms(&f.r, a, ret);
     }
     return frame_close(&f);
 }

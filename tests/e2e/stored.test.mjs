@@ -19,6 +19,7 @@ import { checkInvoices } from '../fixtures/sample-invoices.mjs';
 import { checkRename } from '../fixtures/sample-rename.mjs';
 import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
+import { checkIncidents } from '../fixtures/sample-incidents.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
 import { checkManagedKey } from '../fixtures/sample-managed-key.mjs';
@@ -28,7 +29,7 @@ import { checkRefusal } from '../fixtures/sample-refusal.mjs';
 import { checkOrder } from '../fixtures/sample-order.mjs';
 import { checkRetries } from '../fixtures/sample-retries.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
-import { checkSilence } from '../fixtures/sample-silence.mjs';
+import { checkProbeLimit, checkSilence } from '../fixtures/sample-silence.mjs';
 import { checkUnitPrice } from '../fixtures/sample-unit-prices.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { FakeClock, FAKETIME } from './lib/fake-clock.mjs';
@@ -257,5 +258,15 @@ test('format 12 keeps what refunds have left of doubt and of child keys', { time
   await c.caughtUp();
   await checkRefunds(c, said.refunds);
 });
+
+for (const format of formats.filter((f) => Number(f) >= 12)) {
+  test(`format ${format} keeps incidents and a limit on probes`, { timeout: 120000 }, async (t) => {
+    const { stored, said } = unpack(t, format), c = await Cluster.start({ nodes: 1, stored });
+    t.after(() => c.stop());
+    await c.caughtUp();
+    await checkIncidents(c, said.incidents);
+    await checkProbeLimit(c);
+  });
+}
 
 test('there is a stored folder', () => assert.ok(formats.includes('1')));

@@ -33,8 +33,8 @@ static const char *health_word(const struct fsm *f, struct slice region,
     if (atomic_load(&r->cool_until_us) > now_us) {
         return "paused";
     }
-    if (silence_is_confirmed(&r->silence)) {
-        return "silent";
+    if (vitals_is_failing(&r->vitals)) {
+        return vitals_has_no_output(&r->vitals) ? "silent" : "degraded";
     }
     if (atomic_load(&r->down)) {
         return "down";
@@ -48,8 +48,7 @@ static const char *health_word(const struct fsm *f, struct slice region,
 /* Without a leader, only this node's attempts are known. */
 static uint32_t health_waiting(const struct health_record *r, uint64_t now_us)
 {
-    const uint32_t own = atomic_load(&r->silence.waiting),
-                   all = atomic_load(&r->silence.all_waiting);
+    const uint32_t own = atomic_load(&r->vitals.waiting), all = atomic_load(&r->vitals.all_waiting);
 
     return all > own && now_us < atomic_load(&r->all_us) + HEALTH_CHECK_US ? all : own;
 }
@@ -84,6 +83,16 @@ static void health_regions(struct jsonw *w, const struct fsm *f, struct slice ce
         jsonw_obj_end(w);
     }
     jsonw_arr_end(w);
+}
+
+static void health_incident(struct jsonw *w, const struct fsm *f, struct slice cell)
+{
+    char digits[SLICE_U64_BYTES];
+    struct incident i;
+
+    if (incident_of_target(f, breaker_provider(cell), breaker_model(cell), &i)) {
+        jsonw_kslice(w, "incident", slice_u64(i.id, digits));
+    }
 }
 
 /* "50% 500, 42 s": what is rehearsed; "" nothing. Read again when the provider is another one. */
@@ -178,6 +187,7 @@ void health_status(struct call *c)
         const struct health_record *r = list[i];
         struct slice name = slice_of(r->name, r->name_n);
         if (slice_cmp(name, page.after) <= 0 ||
+            (health_credential_of(name).n > 0 && !vitals_is_failing(&r->vitals)) ||
             !fsm_get(f, KIND_PROVIDER, breaker_provider(name), NULL)) {
             continue;
         }
@@ -198,6 +208,7 @@ void health_status(struct call *c)
         jsonw_kbool(&w, "checked_here", atomic_load(&r->check.ours_us) > now_us);
         jsonw_ku64(&w, "first_ms", atomic_load(&r->first_us) / 1000);
         jsonw_kstr(&w, "drill", health_drill(c, name, &drill));
+        health_incident(&w, f, name);
         health_where(&w, f, name);
         health_regions(&w, f, name);
         jsonw_obj_end(&w);

@@ -85,6 +85,7 @@ void attempt_upstream_error(struct attempt *a, int http, const char *code, const
                       arena_printf(a->req->arena, "The provider %.*s failed: %s.",
                                    SLICE_FMT(a->candidate.provider->name), text),
                       text);
+    attempt_pass_advice(a, &a->call->last_error);
 }
 
 /* --- start and end --- */
@@ -160,6 +161,7 @@ static void attempt_free(struct attempt *a)
 
     ASSERT(a->reservation.open == NULL);
     ASSERT(a->reservation.pending == NULL);
+    attempt_verdict_end(a);
     if (a->req != NULL) {
         attempt_record_call(a);
         attempt_count_time(a);
@@ -400,6 +402,7 @@ void attempt_detach(struct attempt *a)
     pure_job_cancel_read(a->req);
     borrow_cancel(a->req);
     if (a->sm.state == ATTEMPT_RESERVING) {
+        late_outcome_on_unsent(a->req);
         if (a->step->cancel != NULL) {
             a->step->cancel(a);
         }
@@ -412,9 +415,11 @@ void attempt_detach(struct attempt *a)
     if (a->sm.state == ATTEMPT_RELAYING && a->stream && a->reservation.open != NULL &&
         attempt_stream_has_failed(a)) { /* The client has left because of the provider's error. */
         a->req->record->client_left = false;
+        attempt_conclude(a, VERDICT_END_CUT, NULL);
         attempt_read_error_event(a);
         attempt_record_stream_error(a);
     }
+    attempt_verdict_on_client_gone(a);
     late_outcome_begin(a);
     attempt_fees_late(a);
     /* Many clients disconnect after the final event, and need no estimate. */

@@ -5,10 +5,12 @@
 #include "base/check.h"
 #include "base/http/status_lists.h"
 #include "base/metrics.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/failover/rejection.h"
 #include "node/pipeline/attempt/failover/retry.h"
+#include "node/pipeline/attempt/upstream/late_outcome.h"
 #include "node/pipeline/call/backoff.h"
 #include "node/policy/routing/route_terms.h"
 
@@ -80,7 +82,7 @@ bool failover_has_next(const struct call *call)
     return false;
 }
 
-static bool failover_may_retry(const struct call *call)
+bool failover_may_retry(const struct call *call)
 {
     return failover_pick(call, true) != NULL;
 }
@@ -145,18 +147,27 @@ bool failover_is_listed(const struct attempt *a, int status, struct slice body)
     return false;
 }
 
+/* Routes and clients can list a target twice. */
+static bool failover_repeats_timeout(const struct attempt *a, const struct candidate *c)
+{
+    return a->upstream.verdict.has_timed_out && c->provider == a->candidate.provider &&
+           slice_eq(c->model, a->candidate.model) &&
+           slice_eq(route_variant_of(c), route_variant_of(&a->candidate)) &&
+           view_is_corrected(a->view, CORRECTION_TIMEOUT_STATUSES);
+}
+
 /* Whether @c may serve the request that the provider of @a has refused. */
 static bool failover_may_help(const struct attempt *a, const struct candidate *c)
 {
-    enum provider_verdict verdict = a->upstream.verdict;
+    enum provider_class class = a->upstream.class;
 
-    if (a->upstream.evidence == EVIDENCE_TOOLS_RAN) {
+    if (a->upstream.evidence == EVIDENCE_TOOLS_RAN || failover_repeats_timeout(a, c)) {
         return false;
     }
     if (a->call->plan.any_error && c->entry != a->candidate.entry) {
         return true;
     }
-    if (verdict == PROVIDER_FILTERED) {
+    if (class == PROVIDER_FILTERED) {
         return failover_allows_filtered(a);
     }
     if (a->upstream.listed_error) {
@@ -165,10 +176,10 @@ static bool failover_may_help(const struct attempt *a, const struct candidate *c
     if (upstream_must_stay(&a->upstream)) {
         return false;
     }
-    if (verdict == PROVIDER_CLIENT_ERROR) {
+    if (class == PROVIDER_CLIENT_ERROR) {
         return c->entry == a->candidate.entry && failover_likeness(a->call, c) != LIKE_TARGET;
     }
-    return verdict != PROVIDER_TOO_LONG || failover_is_larger(a, c);
+    return class != PROVIDER_TOO_LONG || failover_is_larger(a, c);
 }
 
 /* A client that lists statuses wants its other models only after one of them. Candidates behind one
@@ -192,7 +203,7 @@ static void failover_apply_statuses(struct call *call, int status)
 
 bool failover_after_error(struct attempt *a)
 {
-    enum provider_verdict verdict = a->upstream.verdict;
+    enum provider_class class = a->upstream.class;
     const struct route_plan *p;
 
     if (a->req == NULL) {
@@ -200,8 +211,8 @@ bool failover_after_error(struct attempt *a)
     }
     p = &a->call->plan;
     for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        if ((c->standing == CANDIDATE_IF_TOO_LONG && verdict == PROVIDER_TOO_LONG) ||
-            (c->standing == CANDIDATE_IF_FILTERED && verdict == PROVIDER_FILTERED)) {
+        if ((c->standing == CANDIDATE_IF_TOO_LONG && class == PROVIDER_TOO_LONG) ||
+            (c->standing == CANDIDATE_IF_FILTERED && class == PROVIDER_FILTERED)) {
             c->standing =
                 a->upstream.evidence == EVIDENCE_TOOLS_RAN ? CANDIDATE_SKIPPED : CANDIDATE_OPEN;
         } else if (c->standing == CANDIDATE_OPEN && !failover_may_help(a, c)) {
@@ -265,8 +276,8 @@ static enum step_result failover_run(struct req *r)
     }
     c = &call->plan.candidates[call->candidate_index];
     c->standing = CANDIDATE_TRIED;
-    if (c->target != NULL) {
-        retry_earn(c->target);
+    if (c->target != NULL || call->facts->stream) { /* No other request is retried. */
+        retry_earn(c);
     }
     next = attempt_start(call, *c);
     if (next != STEP_REFUSED) {
@@ -297,6 +308,7 @@ static void failover_cancel(struct req *r)
 
     call->attempt = NULL;
     backoff_cancel(r);
+    late_outcome_on_cancel(r, a);
     if (a != NULL) {
         attempt_detach(a);
     }

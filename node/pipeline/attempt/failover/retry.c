@@ -1,7 +1,5 @@
 #include "node/pipeline/attempt/failover/retry.h"
 
-#include <string.h>
-
 #include "base/metrics.h"
 #include "node/pipeline/attempt/failover/rejection.h"
 #include "node/pipeline/call/backoff.h"
@@ -19,9 +17,18 @@ struct retry {
 /* The spent parts of the budgets. Targets whose hashes collide share one. */
 static _Atomic unsigned retry_debts[RETRY_SLOTS];
 
-void retry_earn(const struct view_target *t)
+static _Atomic unsigned *retry_debt(const struct candidate *c)
 {
-    _Atomic unsigned *debt = &retry_debts[t->hash % RETRY_SLOTS];
+    const uint64_t hash = c->target != NULL
+                              ? c->target->hash
+                              : slice_hash(c->model, slice_hash(c->provider->name, 0));
+
+    return &retry_debts[hash % RETRY_SLOTS];
+}
+
+void retry_earn(const struct candidate *c)
+{
+    _Atomic unsigned *debt = retry_debt(c);
     unsigned was = atomic_load_explicit(debt, memory_order_relaxed);
 
     while (was > 0 && !atomic_compare_exchange_weak(debt, &was, was - 1)) {
@@ -29,9 +36,9 @@ void retry_earn(const struct view_target *t)
 }
 
 /* The retry's own attempt earns one part back. */
-static bool retry_spend(const struct view_target *t)
+static bool retry_spend(const struct candidate *c)
 {
-    _Atomic unsigned *debt = &retry_debts[t->hash % RETRY_SLOTS];
+    _Atomic unsigned *debt = retry_debt(c);
     unsigned was = atomic_load(debt);
 
     while (was + RETRY_COST + 1 <= RETRY_BURST * (RETRY_COST + 1)) {
@@ -40,32 +47,6 @@ static bool retry_spend(const struct view_target *t)
         }
     }
     return false;
-}
-
-/* After a timeout, also a proxy's, the provider may still be working on the request. */
-static bool retry_may_help(const struct attempt *a)
-{
-    const struct attempt_upstream *u = &a->upstream;
-
-    if (u->status == 0) {
-        return u->code != NULL && strcmp(u->code, "upstream_unreachable") == 0;
-    }
-    if (upstream_must_stay(u) || attempt_error_charge(a) != CHARGE_NOTHING ||
-        slice_eq(headers_get(&u->headers, "x-should-retry"), SLICE("false"))) {
-        return false;
-    }
-    /* A proxy can report an unfunded account with any status. */
-    if (u->status != 429 &&
-        error_classify(attempt_error_screen(a).vendor, 429, u->original.message).kind ==
-            ERROR_KIND_QUOTA) {
-        return false;
-    }
-    if (u->verdict == PROVIDER_OK) { /* An error has come in place of the content. */
-        return u->failed && u->error.transient_status != 0;
-    }
-    return u->error.transient_status != 0 &&
-           (u->verdict == PROVIDER_RATE_LIMITED || u->verdict == PROVIDER_OVERLOADED ||
-            u->verdict == PROVIDER_FAILED);
 }
 
 /* A provider checks its rate limits before the model runs. */
@@ -92,8 +73,9 @@ bool retry_consider(struct attempt *a)
     struct retry next = {call->candidate_index, -1, retry_is_lost(a)};
 
     call->retry = NULL;
-    if (!backoff_has_tries(call, next.is_lost ? RETRY_LOST_MAX : backoff_limit(&a->candidate)) ||
-        (!next.is_lost && (!retry_may_help(a) || retry_tools_may_have_run(a)))) {
+    if (!backoff_has_tries(call,
+                           next.is_lost ? RETRY_LOST_MAX : backoff_limit(call, &a->candidate)) ||
+        (!next.is_lost && (!a->upstream.verdict.may_retry || retry_tools_may_have_run(a)))) {
         return false;
     }
     if (a->upstream.status != 0) {
@@ -119,7 +101,7 @@ bool retry_start(struct call *call)
     if (ms < 0) {
         return false;
     }
-    if (!retry->is_lost && !retry_spend(c->target)) {
+    if (!retry->is_lost && !retry_spend(c)) {
         metric_inc(METRIC_retries_refused_total);
         record_why(call->req->record,
                    "It was not retried: retries are limited to 10%% of requests.");

@@ -42,14 +42,10 @@ static void attempt_health_reported(struct attempt *a)
     }
 }
 
-void attempt_health_success(struct attempt *a)
+void attempt_health_serves(struct attempt *a)
 {
     struct health_record *r = a->upstream.reported ? NULL : attempt_health_record(a);
 
-    if (a->call != NULL && a->call->rejection != NULL) {
-        rejection_on_success(a);
-    }
-    upstream_progress_on_output(a);
     if (r != NULL) {
         /* A request with only one target gets it whatever its health. */
         if (a->call != NULL && a->call->plan.n > 1) {
@@ -61,62 +57,60 @@ void attempt_health_success(struct attempt *a)
     }
 }
 
-void attempt_health_failure(struct attempt *a)
+void attempt_health_success(struct attempt *a)
 {
-    struct health_record *r = attempt_health_record(a);
+    const struct vitals_watch *w = &a->upstream.progress.watch;
+    /* A trial's first token must not close a breaker that broken streams have opened. */
+    const bool is_early = a->candidate.way == HEALTH_PROBE && a->stream && !a->relay.raw &&
+                          a->upstream.progress.is_watched && !w->of.is_silence_only &&
+                          w->first_us == 0;
 
-    a->upstream.failed = true;
-    if (r != NULL && !upstream_progress_is_stale(a)) {
-        if (a->upstream.reported) {
-            health_cut(r, a->upstream.streak);
-        }
-        health_bad(r, a->candidate.token, loop_now_us(a->worker->loop));
-        attempt_health_reported(a);
+    if (a->call != NULL && a->call->rejection != NULL) {
+        rejection_on_success(a);
+    }
+    upstream_progress_on_output(a);
+    if (!is_early) {
+        attempt_health_serves(a);
     }
 }
 
-void attempt_health_error(struct attempt *a)
+static void attempt_health_failure(struct attempt *a, struct health_record *r)
 {
-    int64_t ms = provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop));
-    struct health_record *r;
+    /* An open breaker sends all content past the target's filters. */
+    if (!upstream_progress_on_failure(a) || a->upstream.verdict.may_be_content) {
+        return;
+    }
+    if (a->upstream.reported) {
+        health_cut(r, a->upstream.streak);
+    }
+    health_bad(r, a->candidate.token, loop_now_us(a->worker->loop));
+    attempt_health_reported(a);
+}
 
-    if (upstream_must_stay(&a->upstream) && a->upstream.verdict == PROVIDER_FAILED) {
-        return; /* The content may be the cause. */
-    }
-    if (a->byok && a->upstream.status > 0 && a->upstream.status < 500) {
-        return; /* The error concerns the client's own account. */
-    }
-    switch (a->upstream.verdict) {
-    case PROVIDER_OK:
-    case PROVIDER_CLIENT_ERROR:
-    case PROVIDER_TOO_LONG:
-    case PROVIDER_FILTERED:
-    case PROVIDER_UNSUPPORTED:
-        return;
-    case PROVIDER_NO_MODEL:  /* Clients can send any name. */
-    case PROVIDER_FORBIDDEN: /* Other requests may still be allowed. */
-        /* No breaker opens, but a route's own target that is retired or barred has failed. */
-        a->upstream.failed =
-            a->candidate.route != NULL && !spec_is_pattern(a->candidate.route->name);
-        return;
-    case PROVIDER_AUTH:
-        break;
-    case PROVIDER_RATE_LIMITED:
-        a->upstream.failed = true;
-        r = ms > 0 ? attempt_health_record(a) : NULL;
-        if (r != NULL) {
-            health_cool(r, a->candidate.token, (uint64_t)ms, loop_now_us(a->worker->loop));
-            attempt_health_reported(a);
-            return;
+void attempt_health_verdict(struct attempt *a)
+{
+    const struct verdict *v = &a->upstream.verdict;
+    struct health_record *r;
+    int64_t ms;
+
+    if (!v->is_final || v->fault != VERDICT_FAULT_PROVIDER) {
+        upstream_progress_on_verdict(a);
+        if (v->is_final && v->is_useful && a->candidate.way == HEALTH_PROBE) {
+            attempt_health_serves(a);
+            gov_health_news(a->worker->gov); /* The next trial may be another node's. */
         }
-        break;
-    case PROVIDER_QUOTA:
-    case PROVIDER_OVERLOADED:
-    case PROVIDER_FAILED:
-    case PROVIDER_BAD:
-        break;
+        return;
     }
-    attempt_health_failure(a);
+    r = attempt_health_record(a);
+    ms = v->outcome == VERDICT_RATE_LIMITED && !v->may_be_content
+             ? provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop))
+             : 0;
+    if (r != NULL && ms > 0) {
+        health_cool(r, a->candidate.token, (uint64_t)ms, loop_now_us(a->worker->loop));
+        attempt_health_reported(a);
+    } else if (r != NULL) {
+        attempt_health_failure(a, r);
+    }
 }
 
 void attempt_health_begin(struct attempt *a)
