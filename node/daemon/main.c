@@ -24,6 +24,7 @@
 #include "base/net/signals.h"
 #include "base/plant.h"
 #include "base/prompt.h"
+#include "base/spec/compatibility.h"
 #include "base/table_hash.h"
 #include "base/threads/fileread.h"
 #include "base/threads/log_queue.h"
@@ -442,7 +443,8 @@ static int node_start_consensus(struct node *n, const uint8_t master[32], struct
         ahead_start(n->consensus);
         announce_hold(n->consensus, hold);
         if (compatibility < COMPATIBILITY_NEWEST) {
-            announce_as_upgraded(n->consensus, (int64_t)compatibility);
+            announce_as_upgraded(n->consensus,
+                                 compatibility_feature_level((int64_t)compatibility + 1) - 1);
         }
         rv = rotation_on_applied(n->rotation, err);
     }

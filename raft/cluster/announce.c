@@ -18,7 +18,6 @@
 
 #include "base/capacity/memory_budget.h"
 #include "base/log.h"
-#include "base/spec/compatibility.h"
 #include "raft/cluster/consensus_i.h"
 #include "raft/state/levels/fsm_level.h"
 
@@ -32,10 +31,9 @@ void announce_hold(struct consensus *c, uint32_t level)
     c->hold_level = level;
 }
 
-/* A new cluster takes its compatibility level from its first feature level, and keeps it. */
-void announce_as_upgraded(struct consensus *c, int64_t level)
+void announce_as_upgraded(struct consensus *c, uint32_t level)
 {
-    c->first_level = compatibility_feature_level(level + 1) - 1;
+    c->first_level = level;
 }
 
 /* This node was started with a hold that still matters and that the state does not have yet. */
