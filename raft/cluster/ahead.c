@@ -28,15 +28,6 @@ static void ahead_drop(struct ahead *a)
     a->job = NULL;
 }
 
-/* The join is left until it is needed, because a thread that ends first returns its free memory. */
-static void ahead_join(struct ahead *a)
-{
-    if (a->has_thread) {
-        thread_join(a->thread);
-    }
-    a->has_thread = false;
-}
-
 static void ahead_on_done(struct letter *l)
 {
     struct ahead *a = CONTAINER_OF(l, struct ahead, done);
@@ -60,8 +51,9 @@ void ahead_start(struct consensus *c)
 
 void ahead_stop(struct consensus *c)
 {
-    if (c->ahead != NULL) {
-        ahead_join(c->ahead);
+    if (c->ahead != NULL && c->ahead->has_thread) {
+        thread_join(c->ahead->thread);
+        c->ahead->has_thread = false;
     }
 }
 
@@ -77,7 +69,9 @@ bool ahead_is_ready(struct consensus *c, uint64_t index, struct slice entry)
     if (a->job == NULL) {
         return true;
     }
-    ahead_join(a);
+    if (a->has_thread) { /* Its job is done, but it may still be returning its free memory. */
+        (void)pthread_detach(a->thread);
+    }
     a->index = index;
     a->is_running = a->has_thread = thread_start(&a->thread, "apply", ahead_work, a) == 0;
     if (!a->is_running) {

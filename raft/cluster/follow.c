@@ -140,7 +140,7 @@ static void follow_ask(struct consensus *c)
 {
     c->follow.asked_ms = loop_now_ms(c->loop);
     c->follow.must_ask = false;
-    follow_send(c, c->follow.upstream, engine_applied(c->engine) + 1);
+    follow_send(c, c->follow.upstream, engine_last(c->engine) + 1);
 }
 
 static void follow_choose(struct consensus *c)
@@ -171,7 +171,7 @@ static void follow_choose(struct consensus *c)
 
 void follow_on_raft(struct consensus *c, struct raft_message *m)
 {
-    raft_index before = engine_applied(c->engine);
+    raft_index before = engine_last(c->engine);
 
     if (m->type == RAFT_INSTALL_SNAPSHOT) {
         c->follow.must_ask = true; /* The server has stopped sending. */
@@ -182,7 +182,7 @@ void follow_on_raft(struct consensus *c, struct raft_message *m)
         c->follow.must_ask = true; /* A frame was lost. */
     }
     (void)engine_receive(c->engine, m);
-    if (engine_applied(c->engine) > before) {
+    if (engine_last(c->engine) > before) {
         c->follow.progress_ms = loop_now_ms(c->loop);
     }
 }

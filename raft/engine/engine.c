@@ -157,8 +157,23 @@ static void engine_apply_change(struct engine *e, const struct entry *entry)
     ASSERT(engine_step(e, &ev) == 0);
 }
 
+const struct entry *engine_next_ready(struct engine *e)
+{
+    const struct entry *entry = engine_log_get(&e->log, e->applied + 1);
+
+    if (entry != NULL && entry->type == RAFT_COMMAND && e->ops->is_ready != NULL &&
+        !e->ops->is_ready(e->ctx, e->applied + 1, slice_of(entry->data, entry->n))) {
+        return NULL;
+    }
+    return entry;
+}
+
 void engine_apply(struct engine *e)
 {
+    if (e->follows) {
+        engine_follow_apply(e);
+        return;
+    }
     if (e->installing || e->applying || e->halted) {
         return; /* A step inside a step: the outer loop goes on. */
     }
@@ -169,10 +184,8 @@ void engine_apply(struct engine *e)
         if (e->raft.last_stored < limit && !PLANTED(apply_not_durable)) {
             limit = e->raft.last_stored; /* Only what is durable here. */
         }
-        entry = e->applied < limit ? engine_log_get(&e->log, e->applied + 1) : NULL;
-        if (entry == NULL ||
-            (entry->type == RAFT_COMMAND && e->ops->is_ready != NULL &&
-             !e->ops->is_ready(e->ctx, e->applied + 1, slice_of(entry->data, entry->n)))) {
+        entry = e->applied < limit ? engine_next_ready(e) : NULL;
+        if (entry == NULL) {
             break;
         }
         e->applied++;

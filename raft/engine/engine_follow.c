@@ -49,30 +49,35 @@ void engine_follow(struct engine *e)
     engine_log_reset(&e->log, 1);
 }
 
-static void engine_follow_entry(struct engine *e, const struct raft_entry *entry)
+void engine_follow_apply(struct engine *e)
 {
-    struct raft_configuration conf;
+    for (const struct entry *entry; !e->halted && (entry = engine_next_ready(e)) != NULL;) {
+        const struct slice data = slice_of(entry->data, entry->n);
 
-    e->applied++;
-    e->ops->apply(e->ctx, e->applied, entry->term, (uint16_t)entry->type,
-                  slice_of(entry->buf.base, entry->buf.len));
-    if (e->halted) { /* That one was not applied. */
-        e->applied--;
-    } else if (entry->type == RAFT_CHANGE) {
-        ASSERT(raft_conf_decode(slice_of(entry->buf.base, entry->buf.len), &conf) == 0);
-        raft_configuration_close(&e->conf);
-        e->conf = conf;
+        e->applied++;
+        e->ops->apply(e->ctx, e->applied, entry->term, entry->type, data);
+        if (e->halted) { /* That one was not applied. */
+            e->applied--;
+        } else if (entry->type == RAFT_CHANGE) {
+            raft_configuration_close(&e->conf);
+            ASSERT(raft_conf_decode(data, &e->conf) == 0);
+        }
     }
+    engine_log_trim(&e->log, e->applied + 1);
 }
 
+/* The log holds only the entries that wait behind a delayed one. */
 static void engine_follow_append(struct engine *e, struct raft_append_entries *a)
 {
     for (unsigned i = 0; i < a->n_entries && !e->halted; i++) {
-        if (a->prev_log_index + i == e->applied) {
-            engine_follow_entry(e, &a->entries[i]);
+        const struct raft_entry *in = &a->entries[i];
+
+        if (a->prev_log_index + i == engine_last(e)) {
+            engine_log_push(&e->log,
+                            entry_new(in->term, (uint16_t)in->type, in->buf.base, in->buf.len));
         }
     }
-    engine_log_reset(&e->log, e->applied + 1);
+    engine_follow_apply(e);
     if (a->n_entries > 0) {
         raft_free(a->entries[0].batch);
         mem_free(a->entries);

@@ -49,6 +49,9 @@ struct engine {
 
 /* One event in, everything that follows from it done. Errors are the library's. */
 int engine_step(struct engine *e, struct raft_event *ev);
+/* Returns the entry after the last applied one, or NULL if it is absent or the owner delays it. */
+const struct entry *engine_next_ready(struct engine *e);
+void engine_follow_apply(struct engine *e);
 void engine_follow_receive(struct engine *e, struct raft_message *m);
 void engine_note_offer(struct engine *e, raft_id to); /* Of the present snapshot. */
 void engine_meta_close(struct snapshot_meta *m);

@@ -13,7 +13,7 @@ struct fsm_reads {
 
 struct fsm_reads_check {
     const struct fsm_reads *reads;
-    bool with_ranges, has_conflict;
+    bool with_new, has_conflict;
 };
 
 void fsm_reads_begin(struct fsm *clone)
@@ -43,9 +43,9 @@ static void fsm_reads_on_resource(void *arg, const struct table_rec *was,
     struct fsm_reads_check *c = arg;
     const struct slice key = table_key(is != NULL ? is : was);
 
-    c->has_conflict =
-        c->has_conflict || strmap_get(&c->reads->resources, key) != NULL ||
-        (c->with_ranges && strmap_get(&c->reads->resources, slice_of(key.p, 1)) != NULL);
+    c->has_conflict = c->has_conflict || strmap_get(&c->reads->resources, key) != NULL ||
+                      ((c->with_new || was != NULL) &&
+                       strmap_get(&c->reads->resources, slice_of(key.p, 1)) != NULL);
 }
 
 /* The prefix of an annotation ends with a NUL, and that of a referrer one byte after a NUL. */
@@ -55,6 +55,9 @@ static void fsm_reads_on_ref(void *arg, const struct table_rec *was, const struc
     const struct slice key = table_key(is != NULL ? is : was);
     const size_t after = (uint8_t)key.p[0] == 0xff ? 1 : 2;
 
+    if (is != NULL && !c->with_new) {
+        return;
+    }
     for (size_t i = 1; i + after <= key.n && !c->has_conflict; i++) {
         c->has_conflict =
             key.p[i] == 0 && strmap_get(&c->reads->refs, slice_of(key.p, i + after)) != NULL;
@@ -72,14 +75,14 @@ static bool fsm_reads_compare(const struct table *was, const struct table *is, t
     return has_ended && !c->has_conflict;
 }
 
-bool fsm_reads_hold(const struct fsm *clone, const struct fsm *now, bool with_ranges)
+bool fsm_reads_hold(const struct fsm *clone, const struct fsm *now, bool with_new)
 {
-    struct fsm_reads_check c = {.reads = clone->reads, .with_ranges = with_ranges};
+    struct fsm_reads_check c = {.reads = clone->reads, .with_new = with_new};
 
     return fsm_level(clone) == fsm_level(now) &&
            fsm_reads_compare(&clone->tables[FSM_T_RESOURCE], &now->tables[FSM_T_RESOURCE],
                              fsm_reads_on_resource, &c) &&
-           (!with_ranges || clone->reads->refs.n_live == 0 ||
+           (clone->reads->refs.n_live == 0 ||
             fsm_reads_compare(&clone->tables[FSM_X_REF], &now->tables[FSM_X_REF], fsm_reads_on_ref,
                               &c));
 }

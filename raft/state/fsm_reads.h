@@ -10,9 +10,9 @@
 /* From now on, @clone notes what fsm_get(), fsm_next(), fsm_referrer_next() and
  * fsm_annotation_next() read. Its own clones do not. */
 void fsm_reads_begin(struct fsm *clone);
-/* Whether @now would give @clone's reader the same resources. Without @with_ranges, a resource that
- * was never asked for does not count, even if a walk would now find it. The cost is that of the
- * differences, and too many of them count as a conflict. */
-bool fsm_reads_hold(const struct fsm *clone, const struct fsm *now, bool with_ranges);
+/* Whether @now would give @clone's reader the same resources. Without @with_new, a resource that
+ * has entered a walked range does not count, unless it was asked for by name. The cost is that of
+ * the differences, and too many of them count as a conflict. */
+bool fsm_reads_hold(const struct fsm *clone, const struct fsm *now, bool with_new);
 
 #endif /* RAFT_STATE_FSM_READS_H_ */

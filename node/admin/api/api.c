@@ -354,6 +354,7 @@ static void call_barrier_done(struct barrier *b, int status)
     if (status != 0) {
         call_error(c, 503, "no_quorum", "There is no leader with a quorum%s",
                    slice_eq(c->method, SLICE("GET")) ? "; ?stale=true reads this node's copy."
+                   : plan_has_changed(c)             ? ": only a part of the change was made."
                                                      : ": nothing was changed.");
         return;
     }

@@ -3,6 +3,7 @@
 #include <semaphore.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/threads/thread.h"
 #include "node/admin/api/adapter/adapter.h"
 #include "raft/state/fsm_ahead.h"
@@ -11,9 +12,10 @@
 #define PLAN_BODY_WORK 8 /* For each byte of a body, which plans copy and parse several times. */
 #define PLAN_TRIES_MAX 32
 /* For this many attempts, a plan keeps the thread and this node's other plans wait, so only other
- * nodes can disturb it. After them, it tolerates new resources in the ranges that it has walked, as
- * any change tolerates those that are on their way through the log. */
+ * nodes can disturb it. After them, a plan that deletes nothing tolerates new resources in the
+ * ranges that it has walked, as any change tolerates those that are on their way through the log. */
 #define PLAN_TRIES_STRICT 4
+#define PLAN_DRAIN_US     10000000 /* A node that shuts down starts no plan that is older. */
 
 struct plan_hash { /* A key's hash that no key had. */
     struct plan_hash *next;
@@ -26,6 +28,8 @@ struct plan { /* In the call's arena. */
     void (*run)(struct call *c);
     struct slice team; /* call.within, which a running plan may lift for a moment. */
     unsigned tries;
+    bool is_urgent; /* It is small, or its call has changed something. These lead the queue. */
+    uint64_t queued_us;
     /* The present attempt. */
     void (*then)(struct call *c); /* NULL if it has answered. */
     size_t work, allowance;
@@ -56,6 +60,11 @@ bool plan_affords(struct call *c, size_t work)
 bool plan_affords_change(struct call *c)
 {
     return plan_affords(c, fsm_ahead_work(plan_fsm(c), c->change.ops, c->change.n_ops));
+}
+
+bool plan_has_changed(const struct call *c)
+{
+    return c->revision > 0 || (c->adapter != NULL && c->adapter->has_set_spend);
 }
 
 void plan_then(struct call *c, void (*then)(struct call *c))
@@ -207,23 +216,40 @@ static bool plan_is_current(const struct plan *p)
 {
     const struct api_cfg *cfg = &p->call->api->cfg;
     const struct view *view = gov_newest(cfg->gov);
+    bool with_new = p->tries < PLAN_TRIES_STRICT;
 
+    for (size_t i = 0; i < p->call->change.n_ops && !with_new; i++) {
+        with_new = p->call->change.ops[i].is_delete;
+    }
     for (const struct plan_hash *h = p->unused; h != NULL && view != p->view; h = h->next) {
         if (view_key_of_hash(view, h->hash, (uint8_t[32]){0}) != NULL) {
             return false;
         }
     }
-    return fsm_reads_hold(p->clone, consensus_fsm(cfg->consensus), p->tries < PLAN_TRIES_STRICT);
+    return fsm_reads_hold(p->clone, consensus_fsm(cfg->consensus), with_new);
 }
 
-/* Moves the waiting plans of @team behind all others. */
+static void plan_queue(struct plan *p)
+{
+    struct list *const plans = &p->call->api->plans;
+    struct list *next = p->is_urgent ? plans->next : plans;
+
+    while (next != plans && LIST_ENTRY(next, struct plan, link)->is_urgent) {
+        next = next->next;
+    }
+    list_push_back(next, &p->link); /* This inserts it before @next. */
+}
+
+/* Moves the waiting plans of @team behind all others, unless they are urgent. */
 static void plan_end_turn(struct api *a, struct slice team)
 {
     struct list own;
 
     list_init(&own);
     LIST_EACH_SAFE (it, &a->plans) {
-        if (slice_eq(LIST_ENTRY(it, struct plan, link)->team, team)) {
+        const struct plan *p = LIST_ENTRY(it, struct plan, link);
+
+        if (!p->is_urgent && slice_eq(p->team, team)) {
             list_remove(it);
             list_push_back(&own, it);
         }
@@ -240,7 +266,7 @@ static void plan_on_done(struct letter *l)
     struct fsm *clone = p->clone;
     struct view *view = p->view;
     const bool writes = p->then != NULL && !c->input.dry_run;
-    const bool is_revoked = writes && c->revision == 0 && auth_has_ended(c);
+    const bool is_revoked = writes && !plan_has_changed(c) && auth_has_ended(c);
     const bool is_outdated = writes && !is_revoked && !plan_is_current(p);
     const bool repeats = is_outdated && ++p->tries < PLAN_TRIES_MAX;
 
@@ -249,8 +275,10 @@ static void plan_on_done(struct letter *l)
     if (is_revoked || is_outdated) {
         plan_abandon(p);
     }
-    if (repeats) {
-        (p->tries <= PLAN_TRIES_STRICT ? list_push_front : list_push_back)(&a->plans, &p->link);
+    if (repeats && p->tries <= PLAN_TRIES_STRICT) {
+        list_push_front(&a->plans, &p->link);
+    } else if (repeats) {
+        plan_queue(p);
     }
     a->planning = NULL;
     plan_start_next(a);
@@ -296,12 +324,12 @@ static void plan_start(struct plan *p)
 
 static void plan_enqueue(struct call *c)
 {
-    list_push_back(&c->api->plans, &c->queued_plan->link);
+    plan_queue(c->queued_plan);
     plan_start_next(c->api);
 }
 
 /* A team's calls may all have passed its pace before the first one was charged. A call that has
- * changed something must not be refused for that. */
+ * changed something must not be refused for that, or for a shutdown. */
 static void plan_start_next(struct api *a)
 {
     while (a->planning == NULL && !list_empty(&a->plans)) {
@@ -310,7 +338,10 @@ static void plan_start_next(struct api *a)
 
         list_remove(&p->link);
         c->run = plan_enqueue;
-        if (p->tries > 0 || c->revision > 0 || !team_pace_defer(&c->pace)) {
+        if (!p->is_urgent && a->cfg.is_draining(a->cfg.arg) &&
+            clock_mono_us(clock_system()) > p->queued_us + PLAN_DRAIN_US) {
+            call_result(c, &(struct fsm_result){.status = Q_ECANCELED});
+        } else if (p->tries > 0 || plan_has_changed(c) || !team_pace_defer(&c->pace)) {
             plan_start(p);
         }
     }
@@ -322,6 +353,7 @@ static bool plan_must_yield(const struct call *c)
     const struct plan *other = c->api->planning;
 
     return other != NULL && other->tries > 0 && other->tries <= PLAN_TRIES_STRICT &&
+           c->change.n_ops > 0 && !c->input.dry_run &&
            (c->within.n == 0 || other->team.n == 0 || slice_eq(c->within, other->team));
 }
 
@@ -331,14 +363,14 @@ void plan_run(struct call *c, void (*plan)(struct call *c))
 
     ASSERT(c->plan == NULL);
     *p = (struct plan){.call = c, .run = plan, .team = c->within};
-    if (!plan_must_yield(c)) {
-        plan_attempt(p, FSM_WORK_SMALL);
-        if (p->work <= p->allowance) {
-            plan_accept(p);
-            return;
-        }
-        plan_abandon(p);
+    plan_attempt(p, FSM_WORK_SMALL);
+    if (p->work <= p->allowance && (p->then == NULL || !plan_must_yield(c))) {
+        plan_accept(p);
+        return;
     }
+    plan_abandon(p);
+    p->is_urgent = p->work <= p->allowance || plan_has_changed(c);
+    p->queued_us = clock_mono_us(clock_system());
     c->queued_plan = p;
     plan_enqueue(c);
 }

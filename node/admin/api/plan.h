@@ -21,6 +21,8 @@ void plan_run(struct call *c, void (*plan)(struct call *c));
  * and the plan should then end soon, with any result. Outside a plan, it returns true. */
 bool plan_affords(struct call *c, size_t work);
 bool plan_affords_change(struct call *c); /* The same for the work of c->change.ops. */
+/* Whether an earlier step of the call has been committed, so that the call must run to its end. */
+bool plan_has_changed(const struct call *c);
 /* Continues with @then on the Raft loop. Outside a plan, that is at once. */
 void plan_then(struct call *c, void (*then)(struct call *c));
 

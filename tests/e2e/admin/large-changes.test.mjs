@@ -58,14 +58,23 @@ test('large changes on three nodes', { timeout: 300000 }, async (t) => {
     const resources = times(1500, (i) => ({ kind: 'user', name: `taken-${i}`, spec: { team: 'bulk' } }));
     const large = fetch(`http://127.0.0.1:${node.admin}/admin/v1/apply`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ resources }) });
     const isOurs = await c.apply({ kind: 'user', name: 'taken-0', spec: { team: 'open-0' }, if_revision: 0 }).then(() => false, (e) => / 409 /.test(e.message));
-    const { ok: isServed } = await large;
+    const { ok: isServed, status } = await large;
+    assert.notEqual(status, 401);
     assert.equal(isServed, isOurs);
     assert.equal((await c.admin('GET', 'users/taken-0')).spec.team, isOurs ? 'bulk' : 'open-0');
     assert.equal((await names('users')).filter((name) => name.startsWith('taken-')).length, isOurs ? 1500 : 1);
   });
 
+  await t.test('a gateway-only node applies them in order', async () => {
+    const gateway = await c.addGateway('g1');
+    await c.ready();
+    await Promise.all(['x', 'y'].map((prefix) => c.apply(...times(400, (i) => ({ kind: 'team', name: `${prefix}-${i}`, spec: {} })))));
+    const { keys } = await c.apply({ kind: 'key', name: 'late', spec: { team: 'y-399' } });
+    await c.until('the key works', async () => (await chatWith(gateway, keys[0].secret, 'chat')).status === 200);
+  });
+
   await t.test('a node that restarts replays them to the same state', async () => {
-    const last = c.nodes.at(-1);
+    const last = c.servers().at(-1);
     await c.kill(last);
     c.run(last);
     await c.ready();

@@ -71,6 +71,24 @@ static void test_a_walk_reads_its_whole_kind(void **state)
     assert_true(holds_after(KIND_TEAM, "new", "{}"));
     assert_false(holds_after(KIND_USER, "zoe", "{}"));
     assert_true(fsm_reads_hold(planned, kit.f, false));
+    assert_false(holds_after(KIND_USER, "ann", "{\"team\":\"t\"}"));
+    assert_false(fsm_reads_hold(planned, kit.f, false));
+}
+
+static void test_only_new_referrers_can_be_tolerated(void **state)
+{
+    struct slice at = SLICE("");
+
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_USER, "bob", "{\"team\":\"other\"}"), 0);
+    fsm_free(planned);
+    planned = fsm_clone(kit.f);
+    fsm_reads_begin(planned);
+    assert_true(fsm_referrer_next(planned, KIND_TEAM, SLICE("other"), KIND_USER, &at));
+    assert_false(holds_after(KIND_USER, "eve", "{\"team\":\"other\"}"));
+    assert_true(fsm_reads_hold(planned, kit.f, false));
+    assert_false(holds_after(KIND_USER, "bob", NULL));
+    assert_false(fsm_reads_hold(planned, kit.f, false));
 }
 
 static void test_a_new_referrer_outdates_a_plan(void **state)
@@ -180,6 +198,7 @@ int main(void)
     const struct CMUnitTest tests[] = {T(test_only_a_resource_that_was_read_outdates_a_plan),
                                        T(test_an_absent_resource_was_read_too),
                                        T(test_a_walk_reads_its_whole_kind),
+                                       T(test_only_new_referrers_can_be_tolerated),
                                        T(test_a_new_referrer_outdates_a_plan),
                                        T(test_a_new_annotation_outdates_a_plan),
                                        T(test_applying_to_a_copy_equals_applying),

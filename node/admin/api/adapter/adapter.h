@@ -36,6 +36,7 @@ struct adapter_call {
     size_t n_applied;
     void (*respond)(struct call *c);
     struct adapter_spend *spend;
+    bool has_set_spend;
     struct strmap *queued; /* While a plan runs: each operation's number, by kind and name. */
 };
 

@@ -234,6 +234,7 @@ static void change_write(struct call *c)
 static void change_after_spend(struct call *c)
 {
     c->adapter->spend = NULL;
+    c->adapter->has_set_spend = true;
     plan_run(c, change_write);
 }
 

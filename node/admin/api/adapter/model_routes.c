@@ -28,6 +28,10 @@ static void model_claim(struct call *c, struct slice name)
     struct adapter_object other;
     struct view_offers o;
 
+    /* The names may come from the view, so these walks tell a plan what it depends on. */
+    (void)fsm_next(listing_fsm(c), KIND_PROVIDER, &(struct resource){0});
+    (void)fsm_next(listing_fsm(c), KIND_MODEL, &(struct resource){0});
+    (void)fsm_next(listing_fsm(c), KIND_ROUTE, &(struct resource){0});
     if (view_name_resolve(names, NULL, name, &o) && o.route != NULL) {
         is_taken =
             is_taken || (adapter_get(c, KIND_ROUTE, o.route->name, &other) && other.id.n == 0);

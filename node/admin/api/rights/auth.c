@@ -257,11 +257,12 @@ bool auth_has_ended(const struct call *c)
     struct arena arena;
     bool has_ended;
 
-    if (c->credential.login_ms == 0) {
+    if (c->credential.login_ms == 0) { /* A token may be created again, with other rights. */
         return !slice_eq(c->who, SLICE("admin")) &&
                (!fsm_token_find(consensus_fsm(c->api->cfg.consensus), c->credential.token_hash,
                                 &t) ||
-                auth_is_past(t.expires_ms));
+                auth_is_past(t.expires_ms) || !slice_eq(t.team, c->team) ||
+                t.role != (c->is_developer ? TOKEN_DEVELOPER : c->role));
     }
     arena_init(&arena, NULL);
     if (view != NULL) {
