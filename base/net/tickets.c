@@ -29,6 +29,7 @@ void tls_ctx_expire_tickets(struct tls_ctx *c, uint64_t now_ms)
     if (c != NULL) {
         (void)pthread_mutex_lock(&c->tickets.lock);
         tickets_expire_locked(&c->tickets, now_ms);
+        c->tickets.is_retired = c->tickets.is_retired || now_ms == UINT64_MAX;
         (void)pthread_mutex_unlock(&c->tickets.lock);
     }
 }
@@ -53,6 +54,10 @@ static bool tickets_find(struct tickets *t, const unsigned char *name, uint64_t 
     }
     *ret = name != NULL && memcmp(name, t->previous.name, sizeof ret->name) == 0 ? t->previous
                                                                                  : t->current;
+    /* OpenSSL 3.0 cannot omit a TLS 1.3 ticket here, so it gets one that nobody can open. */
+    if (t->is_retired) {
+        mem_wipe(&t->current, sizeof t->current);
+    }
     (void)pthread_mutex_unlock(&t->lock);
     return ret->is_set && (name == NULL || memcmp(name, ret->name, sizeof ret->name) == 0);
 }

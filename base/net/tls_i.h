@@ -30,6 +30,7 @@ struct ticket_key {
 struct tickets {
     pthread_mutex_t lock;
     struct ticket_key current, previous;
+    bool is_retired; /* Its keys were expired at UINT64_MAX, and no timer would wipe new ones. */
 };
 
 /* What OpenSSL allocates for a connection: with room for one record, and during the handshake. */

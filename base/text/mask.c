@@ -15,15 +15,16 @@
 #define MASK_STARS         "***"
 #define MASK_DIGEST_CHARS  12
 #define MASK_JUDGED_BYTES  256 /* No more of a token is judged, so that the work stays linear. */
-#define MASK_WORD_LETTERS  18
-#define MASK_LITELLM_CHARS 22 /* Its keys are so short that a few look like camel case. */
+#define MASK_RANDOM_CHARS  12
+#define MASK_RANDOM_SIGNS  6
+#define MASK_NO_WORD_CHARS 32
 #define MASK_LEARNED_MAX   8
 /* The ends of an API key and of an admin token: 32 random characters and the checksum. */
 #define MASK_TAIL_CHARS   38
 #define MASK_CRC_CHARS    6
 #define MASK_ISSUED_BYTES 95
 
-/* The alphabets and needs of secret_kinds.def. mask_is_words() stands in for the last two. */
+/* The alphabets and needs of secret_kinds.def. mask_is_random() stands in for the last two. */
 #define MASK_CAPITALS ""
 #define MASK_ALNUM    ""
 #define MASK_WORD     "_"
@@ -110,41 +111,42 @@ static size_t mask_span(struct slice s, const char *punctuation, size_t max)
     return n;
 }
 
-static size_t mask_skip(struct slice *s, char low, char high)
+/* Counts what is rare in a word but common in random text: changes between letters and digits,
+ * changes of case other than those of camel case, and long runs of consonants. */
+static size_t mask_count_signs(struct slice s)
 {
-    size_t n = 0;
+    const unsigned char *p = (const unsigned char *)s.p;
+    size_t signs = 0, consonants = 0, lower = 0;
 
-    while (n < s->n && s->p[n] >= low && s->p[n] <= high) {
-        n++;
+    for (size_t i = 0; i < s.n; i++) {
+        consonants = isalpha(p[i]) && strchr("aeiouy", tolower(p[i])) == NULL ? consonants + 1 : 0;
+        signs += consonants >= 4;
+        if (i > 0 && !isdigit(p[i]) != !isdigit(p[i - 1])) {
+            signs += lower < 4; /* A number may follow a word. */
+        } else if (lower > 0 && isupper(p[i])) {
+            signs += i + 2 >= s.n || !islower(p[i + 1]) || !islower(p[i + 2]);
+        } else {
+            signs += i > 1 && islower(p[i]) && isupper(p[i - 1]) && isupper(p[i - 2]);
+        }
+        lower = islower(p[i]) ? lower + 1 : 0;
     }
-    *s = mask_from(*s, n);
-    return n;
+    return signs;
 }
 
-/* Such as "team", "EU", "MyTeam2", "gpt4o" and "20260301". */
-static bool mask_is_word(struct slice s, bool may_be_camel)
+/* Judges the segments between punctuation. Those that are short or have few signs do not count. */
+static bool mask_is_random(struct slice s, size_t signs_min)
 {
-    const bool is_date = s.n == 8 && slice_starts(s, SLICE("20"));
-    size_t upper = mask_skip(&s, 'A', 'Z'), lower = mask_skip(&s, 'a', 'z');
-    bool fits = upper + lower <= MASK_WORD_LETTERS && (upper < 2 || lower == 0);
+    size_t chars = 0, signs = 0;
 
-    while (fits && (upper = mask_skip(&s, 'A', 'Z')) > 0) {
-        lower = mask_skip(&s, 'a', 'z');
-        fits = may_be_camel && upper == 1 && lower >= 2 && lower < MASK_WORD_LETTERS;
-    }
-    return fits && mask_skip(&s, '0', '9') <= (is_date ? 8u : 4u) && mask_skip(&s, 'a', 'z') <= 2 &&
-           s.n == 0;
-}
-
-static bool mask_is_words(struct slice s)
-{
-    for (size_t at = 0, n; at < s.n; at += n + 1) {
+    for (size_t at = 0, n, own; at < s.n; at += n + 1) {
         n = mask_span(mask_from(s, at), "", s.n);
-        if (!mask_is_word(slice_of(s.p + at, n), s.n != MASK_LITELLM_CHARS)) {
-            return false;
+        own = n >= MASK_NO_WORD_CHARS ? n : mask_count_signs(slice_of(s.p + at, n));
+        if (n >= 4 && 8 * own >= n) {
+            chars += n;
+            signs += own;
         }
     }
-    return true;
+    return chars >= MASK_RANDOM_CHARS && signs >= signs_min;
 }
 
 static bool mask_meets(struct slice body, unsigned needs)
@@ -163,11 +165,13 @@ static bool mask_meets(struct slice body, unsigned needs)
 /* Returns the length of the token that follows a marker, or 0 if it is none of this kind. */
 static size_t mask_body(struct slice s, const struct mask_kind *k)
 {
+    const bool is_exact = (k->needs & SECRET_EXACT) != 0; /* Its length is evidence too. */
     size_t n = mask_span(s, k->punctuation, MASK_JUDGED_BYTES);
 
-    if (n < k->min || ((k->needs & SECRET_EXACT) != 0 && n != k->min) ||
+    if (n < k->min || (is_exact && n != k->min) ||
         (s.p[n - 1] == '-' && slice_starts(mask_from(s, n), SLICE(MASK_STARS))) ||
-        !mask_meets(slice_of(s.p, n), k->needs) || mask_is_words(slice_of(s.p, n))) {
+        !mask_meets(slice_of(s.p, n), k->needs) ||
+        !mask_is_random(slice_of(s.p, n), is_exact ? 1 : MASK_RANDOM_SIGNS)) {
         return 0;
     }
     for (n = mask_span(s, k->punctuation, s.n); s.p[n - 1] == '.';) { /* A sentence ends. */
@@ -243,7 +247,7 @@ static bool mask_found(struct mask_match *ret, size_t at, size_t shown, size_t n
     return true;
 }
 
-static bool mask_at_word(struct slice text, size_t at, struct mask_match *ret)
+static bool mask_at_word(struct slice text, size_t at, bool needs_proof, struct mask_match *ret)
 {
     static const struct mask_kind bearer = {"", MASK_BASE64 "~", MASK_BYTES_MIN, SECRET_ANY};
     const struct slice s = mask_from(text, at);
@@ -251,6 +255,9 @@ static bool mask_at_word(struct slice text, size_t at, struct mask_match *ret)
 
     if ((n = mask_known(s)) > 0) {
         return mask_found(ret, at, 0, n);
+    }
+    if (needs_proof) {
+        return false;
     }
     if (s.p[0] == 'e' && (n = mask_jwt(s)) > 0) {
         return mask_found(ret, at, strlen("eyJ"), n);
@@ -290,7 +297,7 @@ static size_t mask_next_run(struct slice text, size_t at)
     return text.n;
 }
 
-static bool mask_search(struct slice text, size_t at, struct mask_match *ret)
+static bool mask_search(struct slice text, size_t at, bool needs_proof, struct mask_match *ret)
 {
     while ((at = mask_next_run(text, at)) < text.n) {
         bool is_start = true;
@@ -301,7 +308,7 @@ static bool mask_search(struct slice text, size_t at, struct mask_match *ret)
             if (n > 0) {
                 return mask_found(ret, at, n - MASK_TAIL_CHARS, n);
             }
-            if (is_start && mask_at_word(text, at, ret)) {
+            if (is_start && mask_at_word(text, at, needs_proof, ret)) {
                 return true;
             }
             is_start = !mask_joins[(unsigned char)text.p[at]] || (is_start && text.p[at] == '-');
@@ -327,7 +334,7 @@ static size_t mask_decode(char *p, size_t n)
     return used;
 }
 
-static bool mask_has_encoded(struct slice text)
+static bool mask_has_encoded(struct slice text, bool needs_proof)
 {
     struct mask_match m;
     char *copy;
@@ -337,7 +344,7 @@ static bool mask_has_encoded(struct slice text)
         return false;
     }
     copy = mem_dup(text.p, text.n);
-    has = mask_search(slice_of(copy, mask_decode(copy, text.n)), 0, &m);
+    has = mask_search(slice_of(copy, mask_decode(copy, text.n)), 0, needs_proof, &m);
     mem_free_secret(copy, text.n);
     return has;
 }
@@ -346,14 +353,23 @@ bool mask_has_secret(struct slice text)
 {
     struct mask_match m;
 
-    return text.n >= MASK_BYTES_MIN && (mask_search(text, 0, &m) || mask_has_encoded(text));
+    return text.n >= MASK_BYTES_MIN &&
+           (mask_search(text, 0, false, &m) || mask_has_encoded(text, false));
+}
+
+bool mask_has_proven(struct slice text)
+{
+    struct mask_match m;
+
+    return text.n >= MASK_BYTES_MIN &&
+           (mask_search(text, 0, true, &m) || mask_has_encoded(text, true));
 }
 
 struct slice mask_find(struct slice text)
 {
     struct mask_match m;
 
-    return mask_search(text, 0, &m) ? slice_of(text.p + m.from, m.to - m.from) : SLICE("");
+    return mask_search(text, 0, false, &m) ? slice_of(text.p + m.from, m.to - m.from) : SLICE("");
 }
 
 struct slice mask_key_id(struct slice text)
@@ -368,11 +384,11 @@ struct slice mask_key_id(struct slice text)
 /* Returns the new length, and wipes the rest. */
 static size_t mask_bytes(char *p, size_t size)
 {
-    const size_t n = mask_has_encoded(slice_of(p, size)) ? mask_decode(p, size) : size;
+    const size_t n = mask_has_encoded(slice_of(p, size), false) ? mask_decode(p, size) : size;
     size_t at = 0, used = 0;
     struct mask_match m;
 
-    for (; mask_search(slice_of(p, n), at, &m); at = m.to) {
+    for (; mask_search(slice_of(p, n), at, false, &m); at = m.to) {
         char stand_in[sizeof MASK_STARS + MASK_DIGEST_CHARS] = MASK_STARS;
         uint8_t hash[SHA256_BYTES];
         size_t length;

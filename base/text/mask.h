@@ -3,8 +3,8 @@
  * It knows Quorate's keys and tokens, JWTs, the vendors' tokens of secret_kinds.def, whatever
  * follows "Bearer ", and the texts given to mask_learn(), also if they are percent-encoded.
  * A secret keeps its prefix, and an API key also its public id: "qk-ci-***5d41402abc4b". The digest
- * keeps different secrets apart. Names of words and numbers, such as "sk-team-2026", stay as they
- * are. Thread: any. */
+ * keeps different secrets apart. What follows a prefix must look random, so "sk-team-2026" stays as
+ * it is, and so does about one in a hundred random keys of only 22 characters. Thread: any. */
 #ifndef BASE_TEXT_MASK_H_
 #define BASE_TEXT_MASK_H_
 
@@ -14,6 +14,8 @@
 #define MASK_BYTES_MIN 16 /* Nothing shorter is taken for a secret. */
 
 bool mask_has_secret(struct slice text);
+/* Counts only what cannot be a name: a text with the right checksum, or a learned one. */
+bool mask_has_proven(struct slice text);
 /* Returns @text itself if it has no secret, and otherwise a copy in @a. */
 struct slice mask_copy(struct slice text, struct arena *a);
 /* Masks a C string, which never grows. */

@@ -1,7 +1,10 @@
 #include "client/cmd/key_name.h"
 
+#include <string.h>
+
 #include "base/crypto.h"
 #include "base/text/mask.h"
+#include "raft/state/child/child.h"
 
 /* People paste a secret with what surrounded it in a header, a URL or a file. */
 static struct slice key_name_unwrap(struct slice text, struct arena *a)
@@ -22,25 +25,18 @@ static struct slice key_name_unwrap(struct slice text, struct arena *a)
 }
 
 /* Returns CLI_NO_MATCH if no key has this secret, or if the node is too old to tell. */
-static int key_name_ask(struct cli *cli, struct slice secret, const char **ret)
+static int key_name_ask(struct cli *cli, struct slice secret, yyjson_val **ret)
 {
     char hex[2 * SHA256_BYTES + 1];
     uint8_t hash[SHA256_BYTES];
-    yyjson_val *found;
     int rc;
 
     crypto_sha256(secret, hash);
     hex_encode(hash, sizeof hash, hex);
     cli->probes = true;
-    rc = cli_get(cli, cli_path(cli, "/admin/v1/key-hashes/%s", hex), &found);
+    rc = cli_get(cli, cli_path(cli, "/admin/v1/key-hashes/%s", hex), ret);
     cli->probes = false;
-    if (rc != CLI_OK) {
-        return rc;
-    }
-    *ret = cli_text(found, "id", NULL);
-    return *ret != NULL ? CLI_OK
-                        : cli_fail(CLI_REFUSED, "that secret belongs to another team's key. Ask "
-                                                "an admin to run this command.");
+    return rc;
 }
 
 /* A refused token looks like a missing key to key_name_ask(). */
@@ -61,11 +57,34 @@ static int key_name_fail(struct cli *cli, struct slice secret)
                     "is complete, or give the key's name from 'quoratectl key list'.");
 }
 
+/* Compares with the lists, because @text may be a secret. A caller who may not list sees no name. */
+static int key_name_is_listed(struct cli *cli, const char *text, bool *ret)
+{
+    const bool is_child = slice_starts(slice_str(text), SLICE(CHILD_ID_PREFIX));
+    yyjson_val *list, *items = NULL, *item;
+    int rc = CLI_OK;
+    size_t i, n;
+
+    *ret = false;
+    for (int pass = 0; pass <= is_child && rc == CLI_OK; pass++) {
+        cli->probes = true;
+        rc = cli_list(cli, pass == 0 ? "/admin/v1/keys" : "/admin/v1/child-keys", &list, &items);
+        cli->probes = false;
+        yyjson_arr_foreach(rc == CLI_OK ? items : NULL, i, n, item)
+        {
+            *ret = *ret || strcmp(cli_text(item, pass == 0 ? "name" : "id", ""), text) == 0;
+        }
+    }
+    return rc == CLI_NO_MATCH ? CLI_OK : rc;
+}
+
 int key_name_resolve(struct cli *cli, const char **word, enum key_name_care care)
 {
     struct arena *a = owned_arena(cli);
     const struct slice text = key_name_unwrap(slice_str(*word), a);
     const bool is_secret = mask_has_secret(slice_str(*word));
+    yyjson_val *found = NULL;
+    bool is_name;
     int rc;
 
     if (mask_key_id(text).n > 0) {
@@ -75,9 +94,21 @@ int key_name_resolve(struct cli *cli, const char **word, enum key_name_care care
     if (care == KEY_NAME_BY_FORM && !is_secret && !slice_starts(text, SLICE("sk-"))) {
         return CLI_OK;
     }
-    rc = key_name_ask(cli, text, word);
-    if (rc != CLI_NO_MATCH) {
+    rc = key_name_ask(cli, text, &found);
+    if (rc != CLI_OK && (rc != CLI_NO_MATCH || !is_secret)) {
+        return rc == CLI_NO_MATCH ? CLI_OK : rc;
+    }
+    found = rc == CLI_OK ? found : NULL;
+    /* A name wins, because anyone may import the hash of another key's name. */
+    rc = key_name_is_listed(cli, *word, &is_name);
+    if (rc != CLI_OK || is_name) {
         return rc;
     }
-    return is_secret ? key_name_fail(cli, text) : CLI_OK;
+    if (found == NULL) {
+        return key_name_fail(cli, text);
+    }
+    *word = cli_text(found, "id", NULL);
+    return *word != NULL ? CLI_OK
+                         : cli_fail(CLI_REFUSED, "that secret belongs to another team's key. Ask "
+                                                 "an admin to run this command.");
 }

@@ -241,8 +241,19 @@ static void access_count(struct access_kind *event, uint64_t n, int64_t since_ms
     }
 }
 
+/* Anyone may import the hash of a route's word or of a name, which must not hide those. */
+static bool access_is_public(const struct fsm *f, struct slice part)
+{
+    bool is_public = part.n < MASK_BYTES_MIN && !slice_starts(part, SLICE("sk-"));
+
+    for (enum kind k = 0; !is_public && k < KIND_N_; k++) {
+        is_public = fsm_get(f, k, part, NULL);
+    }
+    return is_public;
+}
+
 /* An imported key may be any text, so only its hash tells it from a name. */
-static void access_mask_imported(const struct gov *gov, char *name)
+static void access_mask_imported(const struct access_log *log, char *name)
 {
     uint8_t hash[SHA256_BYTES], mac[SHA256_BYTES];
     struct arena arena;
@@ -250,9 +261,11 @@ static void access_mask_imported(const struct gov *gov, char *name)
     arena_init(&arena, NULL);
     for (char *part = name; (part = strchr(part, '/')) != NULL;) {
         const size_t n = strcspn(++part, "/");
+        const struct slice text = percent_decode(&arena, slice_of(part, n));
 
-        crypto_sha256(percent_decode(&arena, slice_of(part, n)), hash);
-        if (gov_key_of_hash(gov, hash, mac).n > 0) {
+        crypto_sha256(text, hash);
+        if (gov_key_of_hash(log->gov, hash, mac).n > 0 &&
+            !access_is_public(consensus_fsm(log->consensus), text)) {
             memset(part, '*', n);
         }
     }
@@ -266,7 +279,7 @@ static void access_on_event(struct letter *l)
     if (event->log->is_stopped) {
         mem_free(event);
     } else {
-        access_mask_imported(event->log->gov, event->key.name);
+        access_mask_imported(event->log, event->key.name);
         access_count(event, 1, clock_cluster_ms(loop_clock(event->log->loop)));
     }
 }

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/strmap.h"
+#include "base/text/mask.h"
 #include "node/gov/confirm.h"
 #include "node/telemetry/authored/erased.h"
 #include "raft/cluster/propose.h"
@@ -287,6 +288,20 @@ static void erase_on_raft(struct letter *l)
     team_pace_run(&e->pace, e->by->confirmer->loop, f);
 }
 
+/* A user or session that looks like a secret may have been recorded masked. */
+static void erase_add_masked_ids(struct erase *e)
+{
+    struct slice *ids = arena_alloc(&e->arena, 2 * e->n * sizeof *ids);
+
+    for (size_t i = 0, given = e->n; i < given; i++) {
+        ids[i] = e->ids[i];
+        if (mask_has_secret(ids[i])) {
+            ids[e->n++] = mask_copy(ids[i], &e->arena);
+        }
+    }
+    e->ids = ids;
+}
+
 void erase_begin(struct erase *e, const struct cluster_query_env *by, struct mailbox *reply)
 {
     bool is_valid = e->n > 0 && e->n <= ERASE_IDS_MAX && e->team.n <= NAME_BYTES_MAX;
@@ -301,9 +316,14 @@ void erase_begin(struct erase *e, const struct cluster_query_env *by, struct mai
         erase_finish(e, Q_EINVAL, "Give 1 to 1,000 ids, each of 1 to 1,024 bytes.");
         return;
     }
-    e->audit_names = arena_dup(&e->arena, e->ids, e->n * sizeof *e->ids);
-    for (size_t i = 0; e->what == ERASE_USER && i < e->n; i++) {
-        e->audit_names[i] = erased_pseudonym(by->authored, e->ids[i], &e->arena);
+    if (e->what == ERASE_USER || e->what == ERASE_SESSION) {
+        erase_add_masked_ids(e);
+    }
+    e->audit_names = arena_alloc(&e->arena, e->n * sizeof *e->ids);
+    for (size_t i = 0; i < e->n; i++) {
+        e->audit_names[i] = e->what == ERASE_USER
+                                ? erased_pseudonym(by->authored, e->ids[i], &e->arena)
+                                : mask_copy(e->ids[i], &e->arena);
     }
     e->letter.deliver = erase_on_raft;
     mailbox_send(by->raft_mailbox, &e->letter);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/capacity/memory_budget.h"
 #include "base/capacity/working_copies.h"
 #include "base/check.h"
 #include "base/crypto.h"
@@ -59,14 +60,16 @@ static bool call_only_reads(const struct call *c)
 }
 
 /* Sending copies a response, and the management adapter copies it once more. Those second copies
- * are made one at a time, so only the first is announced. */
+ * are made one at a time, so only the first is announced. Monitoring must work above all when
+ * memory is short. */
 static bool call_has_room(struct call *c)
 {
-    if (c->out.n <= WORKING_SMALL_BYTES || !call_only_reads(c)) {
+    if (c->out.n <= WORKING_SMALL_BYTES || !call_only_reads(c) ||
+        slice_eq(c->path, SLICE("metrics")) || slice_eq(c->path, SLICE("health"))) {
         return true;
     }
     working_copies_announce(&c->announced_bytes, c->out.n);
-    return working_copies_have_room(c->adapter != NULL ? c->out.n : 0);
+    return memory_has_room(c->adapter != NULL ? 2 * c->out.n : c->out.n);
 }
 
 const char *call_must_stop(struct call *c)

@@ -378,6 +378,10 @@ static void key_begin(struct call *c, struct key_edit *e)
         call_refuse(c, 400, "invalid_request", "Expected a JSON object.");
         return;
     }
+    if (e->what == KEY_ROTATE && e->id.n > KEY_NAME_CHARS_MAX) { /* It would not fit a secret. */
+        call_refuse(c, 404, "not_found", "key \"%.*s\" not found.", SLICE_FMT(e->id));
+        return;
+    }
     if (e->what != KEY_REVOKE && !e->is_brought) {
         gov_key_make(gov_pepper(c->api->cfg.gov), arena_strdup(&c->arena, e->id), c->key_text,
                      e->mac);

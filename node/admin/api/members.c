@@ -3,6 +3,7 @@
  * and `cluster` shows how far it is. */
 #include "base/check.h"
 #include "base/limits.h"
+#include "base/text/mask.h"
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/replication/replication.h"
 #include "raft/command/spec.h"
@@ -40,6 +41,12 @@ static void members_submit(struct call *c)
 {
     struct cmd cmd = {.type = CMD_MEMBER};
 
+    /* The command would write the secret to the Raft log before it fails. */
+    if (!CALL_STATE(c, members_action)->invite && mask_has_secret(c->wanted) &&
+        fsm_member(consensus_fsm(c->api->cfg.consensus), c->wanted) == NULL) {
+        call_error(c, 404, "not_found", "%.*s is not a member", SLICE_FMT(c->wanted));
+        return;
+    }
     cmd.member.name = c->wanted;
     cmd.member.wish = CALL_STATE(c, members_action)->wish;
     cmd.member.invite = CALL_STATE(c, members_action)->invite;

@@ -58,7 +58,7 @@ static enum step_result handler_check_message(struct mcp_exchange *x)
         return mcp_refuse(x, 400, MCP_HEADER_MISMATCH,
                           "The header %s is missing or differs from the body.", header);
     }
-    r->log.rpc_method = arena_slice(r->arena, x->in.method);
+    r->log.rpc_method = arena_slice(r->arena, naming_mask(r, x->in.method));
     if (r->log.traceparent.n == 0 && mcp_get(meta, "traceparent") != NULL) {
         r->log.traceparent = arena_slice(r->arena, mcp_text(mcp_get(meta, "traceparent")));
     }

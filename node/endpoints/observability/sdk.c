@@ -241,6 +241,9 @@ void sdk_cancel(struct req *r)
     intake_cancel(&t->pending);
     sdk_find_cancel(t);
     if (t->waiter != NULL) {
+        if (t->waiter_stops != NULL) {
+            atomic_store(t->waiter_stops, true);
+        }
         *t->waiter = NULL;
         t->waiter = NULL;
     }

@@ -37,6 +37,7 @@ struct sdk_request {
     bool needs_no_totals;          /* sdk_find() may return traces that have lost records. */
     bool takes_newest;             /* sdk_query() may stop at PAGED_QUERY_ROWS_MAX. */
     struct sdk_request **waiter;   /* If set, it is cleared when the client disconnects. */
+    atomic_bool *waiter_stops;     /* If set beside `waiter`, it then becomes true. */
     struct slice unconfirmed;      /* The nodes that may not have the latest transaction yet. */
     struct slice missing;          /* The nodes whose rows a query may have missed. */
     struct sdk_wait *wait;         /* A query or transaction in flight, or NULL. */

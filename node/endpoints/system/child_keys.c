@@ -14,6 +14,7 @@
 #include "node/pipeline/request/auth.h"
 #include "node/pipeline/request/budget_cure.h"
 #include "node/pipeline/request/key_cure.h"
+#include "node/pipeline/request/naming.h"
 #include "node/pipeline/request/validity.h"
 
 struct keys_request {
@@ -190,6 +191,12 @@ static bool keys_read_body(struct req *r, struct keys_request *q)
     if (child_request_parse(req_body_text(r), q->cmd.op, r->arena, &q->asked, &err) != 0) {
         (void)req_fail(r, 400, "invalid_request", "%s", err.text);
         r->error.param = q->asked.param;
+        return false;
+    }
+    if (naming_is_secret(r, q->asked.terms.name)) {
+        (void)req_fail(r, 400, "invalid_request",
+                       "name: this looks like a secret. Give a name instead.");
+        r->error.param = "name";
         return false;
     }
     if (header.n > CHILD_REQUEST_ID_BYTES_MAX) {

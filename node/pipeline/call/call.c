@@ -365,17 +365,45 @@ static void call_on_names(struct req *r, enum step_result next)
     req_resume(r, next == STEP_NEXT ? call_check_access(r) : next);
 }
 
+/* Empties the name in @arg if it is that of this model, with or without the provider. */
+static void call_strike_model(void *arg, struct slice provider, struct slice model,
+                              const struct spec_model *price)
+{
+    struct slice *name = arg;
+
+    (void)price;
+    if (slice_eq(*name, model) ||
+        (name->n == provider.n + 1 + model.n && slice_starts(*name, provider) &&
+         name->p[provider.n] == '/' && slice_ends(*name, model))) {
+        name->n = 0;
+    }
+}
+
+/* A pattern does not count: it would also match a secret. */
+static bool call_is_configured(const struct view *v, struct slice name)
+{
+    const struct view_route *route = view_route_find(v, name);
+
+    if (route != NULL && slice_eq(route->name, name)) {
+        return true;
+    }
+    view_prices_each(v, call_strike_model, &name);
+    return name.n == 0;
+}
+
 static enum step_result call_authorize(struct req *r)
 {
     struct call *call = call_of(r);
-    const struct slice model = naming_mask(r, slice_str(call->facts->model));
+    const struct slice model = slice_str(call->facts->model), masked = naming_mask(r, model);
+    const bool is_suspect = masked.p != model.p && !call_is_configured(r->view, model);
 
-    (void)slice_copy_str(model, r->record->model_asked, sizeof r->record->model_asked);
-    if (model.p != call->facts->model) { /* It must not reach a provider, usage or metrics. */
+    (void)slice_copy_str(is_suspect ? masked : model, r->record->model_asked,
+                         sizeof r->record->model_asked);
+    if (is_suspect && naming_is_secret(r, model)) { /* It must not reach a provider or usage. */
         return req_fail(r, 404, "model_not_found",
                         "Model \"%.*s\" not found. It looks like a secret: check the order of "
                         "your client's settings.",
-                        SLICE_FMT(model));
+                        SLICE_FMT(masked));
     }
     r->record->stream = call->facts->stream;
     call_note_facts(call);

@@ -34,17 +34,27 @@ struct naming_offers {
 
 /* --- secrets in place of names --- */
 
+static bool naming_has_own_secret(const struct req *r, struct slice text)
+{
+    return r->caller.secret.n >= MASK_BYTES_MIN && slice_search(text, r->caller.secret) < text.n;
+}
+
 struct slice naming_mask(const struct req *r, struct slice text)
 {
-    const struct slice own = r->caller.secret;
-
     if (text.n < MASK_BYTES_MIN || text.n > NAMING_MASKED_BYTES) {
         return text;
     }
     if (mask_has_secret(text)) {
         return mask_copy(text, r->arena);
     }
-    return own.n >= MASK_BYTES_MIN && slice_search(text, own) < text.n ? SLICE("***") : text;
+    return naming_has_own_secret(r, text) ? SLICE("***") : text;
+}
+
+bool naming_is_secret(const struct req *r, struct slice text)
+{
+    return naming_has_own_secret(r, text) ||
+           (view_is_corrected(r->view, CORRECTION_SECRET_NAMES) ? mask_has_secret(text)
+                                                                : mask_has_proven(text));
 }
 
 struct slice naming_mask_counted(const struct req *r, struct slice name)

@@ -21,7 +21,9 @@ enum naming_source {
 
 /* Returns a client's @text with its secrets masked, which include the caller's own credential. */
 struct slice naming_mask(const struct req *r, struct slice text);
-/* The same for a user, session or tag. Rules match those, so a correction turns it on. */
+/* Whether to refuse @text as a name. One that only looks like a secret waits for a correction. */
+bool naming_is_secret(const struct req *r, struct slice text);
+/* naming_mask() for a user, session or tag. Rules match those, so a correction turns it on. */
 struct slice naming_mask_counted(const struct req *r, struct slice name);
 
 /* These copy their texts. A filter must offer a user before it sets x-quorate-user itself. */

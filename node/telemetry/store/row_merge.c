@@ -152,14 +152,28 @@ void row_merge(struct row *r, const struct row *before, struct arena *a)
     row_fill(r, before);
 }
 
+/* Returns the duration that merging in turn gives. A half would derive it from outdated times. */
+static uint64_t merge_total_us(struct row *const *v, size_t n)
+{
+    struct row r = {.at_us = v[0]->at_us, .end_us = v[0]->end_us, .total_us = v[0]->total_us};
+
+    for (size_t i = 1; i < n && r.total_us == 0; i++) {
+        row_fill(&r, v[i]);
+    }
+    return r.total_us;
+}
+
 /* Each merge copies all that has been united so far. Merging halves copies a member log n times
  * instead of n times. */
 void row_merge_all(struct row *const *versions, size_t n, struct arena *a)
 {
     if (n > MERGE_IN_TURN_MAX) {
+        const uint64_t total_us = merge_total_us(versions, n);
+
         row_merge_all(versions, n / 2, a);
         row_merge_all(versions + n / 2, n - n / 2, a);
         row_merge(versions[0], versions[n / 2], a);
+        versions[0]->total_us = total_us;
         return;
     }
     for (size_t i = 1; i < n; i++) {

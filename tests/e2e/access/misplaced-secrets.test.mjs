@@ -51,8 +51,8 @@ test('misplaced secrets', async (t) => {
   await t.test('are in no output, log or file', async () => {
     const secrets = [
       await issue('my-app'), await childOf(parent), await token('leaked', { role: 'read' }), c.token,
-      await bring('imported', `sk-${random(16)}`), `qlogin-${random(60)}`, `qrefresh-${random(60)}`,
-      `eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJhIn0.${random(40)}`, `sk-ant-api03-${random(60)}`, `sk-${randomBytes(16).toString('hex')}`, `AIza${random(27)}`,
+      await bring('imported', 'sk-gT4x_9QbLw2Rk7VdYp0sZA'), `qlogin-${random(60)}`, `qrefresh-${random(60)}`,
+      `eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJhIn0.${random(40)}`, `sk-ant-api03-${random(60)}`, `sk-${randomBytes(16).toString('hex')}`, 'AIzaSyD8k-Wq3Zr7Lm0Xc5Vb2Nh9Jt4Gf6Ps1Ke',
     ];
     // The secrets take their turns side by side, because the gateway waits for an unknown object to appear.
     await Promise.all(secrets.map(async (s) => {
@@ -73,6 +73,12 @@ test('misplaced secrets', async (t) => {
         for (const where of [`v1/${typed}`, `v1/models/${typed}`, `v1/responses/${typed}`, `v1/files/${typed}`, `api/public/traces/${typed}`]) await send('GET', `${gateway}/${where}`, app);
         await send('POST', `${gateway}/mcp/${typed}`, app, { jsonrpc: '2.0', id: 1, method: 'tools/list' });
       }
+      for (const [method, where, body] of [
+        ['POST', `budgets/${s}/adjust`, { amount: '-1', reason: 'r' }], ['POST', `budgets/${s}/override`, { limit: '5', reason: 'r', until: '2099-01-01T00:00:00Z' }], ['POST', `budgets/${s}/resolve`, { actual: '0', reason: 'r' }],
+        ['POST', `providers/${s}/drill`, { fault: '500', for: '60s' }], ['POST', `pricelists/${s}/approve`, { ids: ['a'] }], ['POST', `budget_requests/${s}/approve`, {}], ['PUT', `datasets/${s}/items?id=a`, { input: 'a' }],
+        ['POST', 'cluster/add', { name: s }], ['POST', 'cluster/remove', { name: s }], ['POST', 'cluster/settle', { name: s, reason: 'r' }],
+        ...['tokens', 'agent-logins', 'child-keys', 'queues', 'views', 'comments'].map((kind) => ['DELETE', `${kind}/${s}`]),
+      ]) await send(method, `${admin}/${where}`, c.token, body);
       for (const typed of [s, `Bearer ${s}`]) {
         for (const model of [typed, `sim/${typed}`]) assert.equal((await chat(app, { model })).status, 404);
         assert.equal((await chat(app, { user: typed, prompt_cache_key: typed, metadata: { user_id: typed, tags: [typed] } })).status, 200);
@@ -83,6 +89,8 @@ test('misplaced secrets', async (t) => {
           assert.equal((await send('POST', `${admin}/keys`, c.token, { team: 'app', ...body })).status, 400);
         }
         await send('POST', `${admin}/tokens`, c.token, { name: typed, role: 'read' });
+        await send('POST', `${gateway}/v1/quorate/keys`, parent, { amount: 1, name: typed });
+        await send('POST', `${gateway}/mcp`, app, { jsonrpc: '2.0', id: 1, method: typed });
         await send('POST', `${gateway}/user/new`, c.token, { user_id: typed, auto_create_key: false });
         await send('PUT', `${admin}/budgets/b`, c.token, { limit: 1, match: { key: typed } });
       }
@@ -156,6 +164,55 @@ test('misplaced secrets', async (t) => {
     for (const secret of [await issue('seven'), foreign]) {
       assert.equal((await send('POST', `${admin}/keys/${secret}/revoke`, c.token, {})).status, 200);
       assert.equal((await chat(secret)).status, 401);
+    }
+  });
+
+  await t.test('a name wins over an imported secret', async () => {
+    const payments = await issue('payments'), child = await childOf(parent), id = child.slice(3, -39);
+    for (const text of ['payments', id, 'revoke']) await bring(`as-${text}`, text);
+    for (const [name, secret] of [['payments', payments], [id, child]]) {
+      assert.match((await ctl('key', 'revoke', name)).out, new RegExp(`^key ${name}: revoked`));
+      assert.equal((await chat(secret)).status, 401);
+    }
+    await send('POST', `${admin}/keys/payments/revoke`, developer, {});
+    await c.until('the audit log has the path', async () => JSON.stringify(await c.admin('GET', 'audit?access=true&limit=1000')).includes('POST keys/payments/revoke'));
+  });
+
+  await t.test('what only looks like a secret is refused from level 2, unless it exists', async () => {
+    const odd = 'sk-Zq7Lw2Xc9Vb4Nm1Ks8Jd5H', proven = await issue('proven');
+    const status = async (method, where, body) => (await send(method, `${admin}/${where}`, c.token, body)).status;
+    const note = (text) => status('PUT', 'teams/noted', { annotations: { note: `key:\n${text}` } });
+    await c.admin('PUT', 'settings/compatibility', { level: 1 });
+    assert.equal(await status('POST', `keys/${'k'.repeat(54)}/rotate`, {}), 404);
+    await issue(odd);
+    await token(odd, { role: 'read' });
+    await c.admin('PUT', `budgets/${odd}`, { unit: 'usd', limit: 9, window: { every: 'month' }, match: { team: 'other' } });
+    await c.admin('PUT', `routes/${odd}`, { targets: [{ provider: 'sim', model: 'echo' }] });
+    await c.admin('PUT', `models/sim/${odd}`, { input_usd_per_mtok: 1, output_usd_per_mtok: 1 });
+    assert.deepEqual([await note(odd), await note(proven), await status('POST', 'tokens', { name: c.token, role: 'read' })], [200, 400, 400]);
+    const isRefused = async (model) => /looks like a secret/.test((await chat(app, { model })).text);
+    assert.deepEqual([await isRefused(`sim/${odd}2`), await isRefused(`sim/${proven}`)], [false, true]);
+
+    await c.admin('PUT', 'settings/compatibility', { level: 2 });
+    assert.deepEqual([await note(odd), await note('sk-ant-api03-Hf3Gp6Ty0RuZq7Lw2Xc9')], [200, 400]);
+    assert.deepEqual([await isRefused(`sim/${odd}2`), await isRefused(`sim/${odd}`)], [true, false]);
+    assert.equal((await chat(app, { model: odd })).status, 200);
+    await c.until('the route is recorded by its name', async () => (await c.admin('GET', `requests?filter=model_asked=${odd}`)).items.length > 0);
+    assert.equal((await send('POST', `${gateway}/v1/quorate/keys`, parent, { amount: 1, name: odd })).status, 400);
+    // That --key is an idempotency key, and no key has it as its secret.
+    for (const args of [['key', 'rotate', odd], ['key', 'revoke', odd], ['token', 'delete', odd], ['budget', 'adjust', odd, '-1usd', '--reason', 'test', '--key', `${odd}2`]]) {
+      const r = await ctl(...args);
+      assert.equal(r.code, 0, r.err);
+    }
+  });
+
+  await t.test('a masked user or session is erased by its real id', async () => {
+    for (const what of ['user', 'session']) {
+      const id = `sk-${what}-Jd5Hf3Gp6Ty0RuZq7Lw2`;
+      await chat(app, {}, { [`x-quorate-${what}`]: id, 'x-quorate-metadata': JSON.stringify({ erased: what }) });
+      await c.until('the record', async () => (await c.admin('GET', 'requests?limit=5')).items.some((r) => r[what]?.endsWith(sha256(id).slice(0, 12))));
+      const erased = await c.admin('DELETE', `requests?${what}=${id}`);
+      assert.deepEqual([erased.count, erased.records], [1, 1]);
     }
   });
 });

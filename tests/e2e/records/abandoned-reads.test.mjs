@@ -62,6 +62,7 @@ test('reads of many records', async (t) => {
       [admin, 'GET', '/admin/v1/requests?limit=1000&content=1'],
       [admin, 'GET', '/admin/v1/requests/parts'],
       [gateway, 'GET', '/api/public/observations?limit=100&page=20', '', key],
+      [gateway, 'GET', '/api/public/score-configs', '', key],
     ]) {
       await t.test(`${method} ${path} stops when its client leaves on ${protocol}`, async (t) => {
         const before = await metric('queries_canceled_total');
@@ -96,4 +97,35 @@ test('reads of many records', async (t) => {
     await c.ready();
     assert.deepEqual(await lists(1), [503]);
   });
+});
+
+test('large responses when memory is short', { skip: /[at]san/.test(binary) && 'a sanitizer multiplies the memory' }, async (t) => {
+  const c = await Cluster.start({ nodes: 1, limits: 'lame_duck: 0s, memory: 320MiB, bodies: 128MiB' });
+  t.after(() => c.stop());
+  const n = c.nodes[0], key = (await teamsWithKeys(c, { app: {} })).app;
+  const get = async (path) => {
+    const r = await fetch(`http://127.0.0.1:${n.admin}/admin/v1/${path}`, { headers: { authorization: `Bearer ${c.token}` } });
+    return [r.status, await r.text()];
+  };
+  const expectLarge = async (path) => {
+    const [status, text] = await get(path);
+    assert.deepEqual([status, text.length > 1 << 20], [200, true], `${path}: ${text.length} bytes`);
+  };
+  const name = (i) => `${'budget-'.repeat(17)}${i}`;
+  await c.admin('POST', 'apply', { resources: Array.from({ length: 3000 }, (_, i) => ({ kind: 'budget', name: name(i), spec: { unit: 'usd', limit: 1, window: { every: 'month' }, match: { user: name(i) } } })) });
+
+  // Uploads that do not finish. Five copies of them would exceed the budget.
+  const uploads = Array.from({ length: 68 }, () => net.connect(new URL(c.gatewayUrl(n)).port, '127.0.0.1').on('error', () => {}));
+  t.after(() => uploads.forEach((socket) => socket.destroy()));
+  for (const socket of uploads) socket.write(`POST /v1/chat/completions HTTP/1.1\r\nhost: h\r\nauthorization: Bearer ${key}\r\ncontent-length: 1000000\r\n\r\n{`);
+  await c.until('the bodies count', async () => (await get('metrics'))[1].match(/^quorate_bodies_bytes (\S+)/m)?.[1] >= 64 << 20);
+  await expectLarge('budgets?limit=3000');
+  uploads.forEach((socket) => socket.destroy());
+
+  await c.kill(n, 'SIGTERM');
+  c.edit(n, (text) => text.replace('memory: 320MiB, bodies: 128MiB', 'memory: 64KiB'));
+  c.run(n);
+  await c.ready();
+  assert.equal((await get('budgets?limit=3000'))[0], 503);
+  await expectLarge('metrics');
 });

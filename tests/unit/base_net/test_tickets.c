@@ -93,6 +93,11 @@ static void check_rotation(int version)
     tls_ctx_expire_tickets(server, now_ms + 2 * HOUR_MS);
     assert_memory_equal(&server->tickets.current, &wiped, sizeof wiped);
     assert_memory_equal(&server->tickets.previous, &wiped, sizeof wiped);
+
+    tls_ctx_expire_tickets(server, UINT64_MAX); /* A retired context keeps no key. */
+    assert_false(resumes(server, clients, &busy));
+    assert_false(resumes(server, clients, &busy));
+    assert_memory_equal(&server->tickets.current, &wiped, sizeof wiped);
     SSL_SESSION_free(busy);
     SSL_SESSION_free(idle);
     SSL_CTX_free(clients);

@@ -288,6 +288,18 @@ static void test_parts_merge_in_any_order(void **state)
     assert_text(ba.input, ab.input);
 }
 
+static void test_the_latest_end_wins_among_many_updates(void **state)
+{
+    struct row rows[20] = {[0].end_us = 900, [18].end_us = 500, [19].at_us = 100}, *all[20];
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        all[i] = &rows[i];
+    }
+    row_merge_all(all, ARRAY_LEN(all), &arena);
+    assert_int_equal(rows[0].total_us, 800);
+}
+
 static struct slice encode(struct slice text, yyjson_write_flag flags)
 {
     yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
@@ -340,6 +352,7 @@ int main(void)
         cmocka_unit_test(test_ids),
         cmocka_unit_test(test_long_conversations_lose_their_middle),
         cmocka_unit_test(test_parts_merge_in_any_order),
+        cmocka_unit_test(test_the_latest_end_wins_among_many_updates),
         cmocka_unit_test(test_a_phrase_is_found_however_it_is_escaped),
     };
     int failed;

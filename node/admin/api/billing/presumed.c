@@ -4,6 +4,7 @@
  *   POST cluster/settle  {"name", "spent", "reason"} */
 #include "base/jsonw.h"
 #include "base/strmap.h"
+#include "base/text/mask.h"
 #include "node/admin/api/budgets.h"
 #include "node/admin/api/listing.h"
 #include "raft/state/child/child.h"
@@ -166,7 +167,12 @@ static void presumed_on_settled(struct call *c)
 
 static void presumed_run_settle(struct call *c)
 {
-    if (fsm_level(consensus_fsm(c->api->cfg.consensus)) >= CMD_LEVEL_SETTLE) {
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct slice node = CALL_STATE(c, presumed_settlement)->cmd.adjust.node;
+
+    if (mask_has_secret(node) && fsm_member_find(f, node) == NULL) { /* Keep it out of the log. */
+        call_error(c, 404, "not_found", "No node was ever called %.*s.", SLICE_FMT(node));
+    } else if (fsm_level(f) >= CMD_LEVEL_SETTLE) {
         call_commit(c, &CALL_STATE(c, presumed_settlement)->cmd, presumed_on_settled);
     } else if (!call_awaits_level(c, presumed_run_settle)) {
         call_error(c, 409, "conflict",

@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto.h"
+#include "base/text/mask.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/api/people/people.h"
 #include "node/admin/self/personal_key.h"
@@ -226,11 +227,27 @@ static uint32_t token_level(const struct token_edit *e)
     return LEVEL_SERVED;
 }
 
+/* Deleting a token that does not exist would still write its name to the Raft log. */
+static bool token_is_misplaced_secret(const struct fsm *f, const struct token_edit *e)
+{
+    bool is_misplaced = e->is_delete && e->role != TOKEN_LOGOUT && mask_has_secret(e->name);
+
+    for (struct token_view t = {0}; is_misplaced && fsm_token_next(f, &t);) {
+        is_misplaced = !slice_eq(t.name, e->name);
+    }
+    return is_misplaced;
+}
+
 static void token_run(struct call *c)
 {
     const struct token_edit *e = CALL_STATE(c, token_edit);
     struct cmd cmd = {.type = CMD_TOKEN};
 
+    if (token_is_misplaced_secret(consensus_fsm(c->api->cfg.consensus), e)) {
+        call_error(c, 404, "not_found", "There is no token %.*s. Give its name, not its secret.",
+                   SLICE_FMT(e->name));
+        return;
+    }
     if (fsm_level(consensus_fsm(c->api->cfg.consensus)) < token_level(e)) {
         if (call_awaits_level(c, token_run)) {
             return;

@@ -7,11 +7,13 @@
 struct erase_call { /* In the call's arena. */
     struct erase erase;
     struct call *call;
+    size_t n_given; /* The erasure adds the masked forms of ids. */
 };
 
 static void erase_call_done(struct erase *e)
 {
-    struct call *c = CONTAINER_OF(e, struct erase_call, erase)->call;
+    const struct erase_call *k = CONTAINER_OF(e, struct erase_call, erase);
+    struct call *c = k->call;
     const int status = e->status;
     const struct errmsg err = e->err;
     struct jsonw w;
@@ -20,7 +22,7 @@ static void erase_call_done(struct erase *e)
     if (status == 0) {
         jsonw_obj(&w);
         jsonw_kstr(&w, "erased", erase_what_text(e->what));
-        jsonw_ku64(&w, "count", e->n);
+        jsonw_ku64(&w, "count", k->n_given);
         jsonw_ku64(&w, "records", e->n_records);
         jsonw_ku64(&w, "traces", e->n_traces);
         jsonw_ku64(&w, "sessions", e->n_sessions);
@@ -28,7 +30,7 @@ static void erase_call_done(struct erase *e)
         jsonw_kraw(&w, "kept", e->kept);
         jsonw_kslice(&w, "team", e->team);
         jsonw_karr(&w, "audit_names");
-        for (size_t i = 0; i < e->n; i++) {
+        for (size_t i = 0; i < k->n_given; i++) {
             jsonw_slice(&w, e->audit_names[i]);
         }
         jsonw_arr_end(&w);
@@ -92,6 +94,7 @@ void erase_call(struct call *c)
         return;
     }
     k->call = c;
+    k->n_given = e->n;
     e->ids = ids;
     e->who = c->who;
     e->address = c->address;

@@ -3,21 +3,30 @@
 #include "base/text/mask.h"
 #include "node/admin/api/adapter/adapter.h"
 #include "node/admin/api/plan.h"
+#include "node/gov/lease/reserve.h"
+#include "node/gov/view/view_compatibility.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 #define MISPLACED_ADVICE "Give a name instead. Secrets are not stored in the clear."
 
+static bool misplaced_is_secret(struct slice text, bool trusts_form)
+{
+    return trusts_form ? mask_has_secret(text) : mask_has_proven(text);
+}
+
 bool misplaced_refuse_call(struct call *c, const struct api_row *row)
 {
-    /* A resource may have had such a name before, and these handlers look a secret up. */
-    const bool takes_any_name = row->path[0] == '@' || row->handler == keys_revoke ||
-                                slice_starts(c->path, SLICE(ADAPTER_PATH));
-    struct slice name = json_slice(yyjson_obj_get(c->input.body, "name"));
+    const struct slice name = json_slice(yyjson_obj_get(c->input.body, "name"));
+    const struct view *view = gov_view(c->api->cfg.gov_worker);
+    /* An update may repeat a name that exists. */
+    const bool trusts_form = slice_eq(c->method, SLICE("POST")) && view != NULL &&
+                             view_is_corrected(view, CORRECTION_SECRET_NAMES);
 
-    if (slice_eq(c->method, SLICE("GET")) || (row->flags & API_READS) != 0 || takes_any_name) {
-        return false;
-    }
-    name = mask_has_secret(c->wanted) ? c->wanted : name;
-    if (!mask_has_secret(name)) {
+    /* Resources are checked as changes, and most calls under cluster/ name an existing node. */
+    if (slice_eq(c->method, SLICE("GET")) || (row->flags & API_READS) != 0 || row->path[0] == '@' ||
+        slice_starts(c->path, SLICE(ADAPTER_PATH)) ||
+        (slice_starts(c->path, SLICE("cluster/")) && !slice_eq(c->path, SLICE("cluster/add"))) ||
+        !misplaced_is_secret(name, trusts_form)) {
         return false;
     }
     call_refuse(c, 400, "invalid_request", "%.*s looks like a secret. " MISPLACED_ADVICE,
@@ -33,20 +42,45 @@ static bool misplaced_has_only_names(enum kind k)
            k == KIND_MODEL || k == KIND_TOOLSET;
 }
 
-/* Returns a secret that @op would add to the state, or an empty slice. */
-static struct slice misplaced_find(const struct fsm *f, const struct cmd_resource_op *op)
+/* Returns a secret in @text that the spec @old lacks, or an empty slice. */
+static struct slice misplaced_find_new(struct slice text, struct slice old, bool trusts_form)
 {
-    struct slice rest = misplaced_has_only_names(op->kind) ? op->spec : SLICE(""), secret;
-    struct resource old = {.spec = SLICE("")};
+    struct slice secret;
 
-    if (op->spec.n == 0 || (!mask_has_secret(op->name) && mask_find(rest).n == 0)) {
-        return SLICE("");
+    while ((secret = mask_find(text)).n > 0 &&
+           (slice_search(old, secret) < old.n || (!trusts_form && !mask_has_proven(secret)))) {
+        text = slice_of(secret.p + secret.n, (size_t)(text.p + text.n - secret.p) - secret.n);
     }
-    if (!fsm_get(f, op->kind, op->name, &old) && mask_has_secret(op->name)) {
+    return secret;
+}
+
+/* Returns a secret that @op would add to the state, or an empty slice. */
+static struct slice misplaced_find(struct call *c, const struct cmd_resource_op *op)
+{
+    const struct slice spec = misplaced_has_only_names(op->kind) ? op->spec : SLICE("");
+    /* Escapes can hide a secret in JSON. Without them, parsing would reveal nothing more. */
+    const bool is_suspect = slice_find(spec, '\\') < spec.n || mask_find(spec).n > 0;
+    struct resource old = {.spec = SLICE("")};
+    struct slice secret = SLICE("");
+    bool trusts_form;
+    yyjson_doc *doc;
+
+    if (op->spec.n == 0 || (!is_suspect && !mask_has_secret(op->name))) {
+        return secret;
+    }
+    trusts_form = fsm_is_corrected(plan_fsm(c), CORRECTION_SECRET_NAMES);
+    if (!fsm_get(plan_fsm(c), op->kind, op->name, &old) &&
+        misplaced_is_secret(op->name, trusts_form)) {
         return op->name;
     }
-    while ((secret = mask_find(rest)).n > 0 && slice_search(old.spec, secret) < old.spec.n) {
-        rest = slice_of(secret.p + secret.n, (size_t)(rest.p + rest.n - secret.p) - secret.n);
+    if (is_suspect && json_parse_loose(spec, &doc) == 0) {
+        /* A document's keys and values are one array. */
+        for (size_t i = 0; secret.n == 0 && i < yyjson_doc_get_val_count(doc); i++) {
+            secret =
+                misplaced_find_new(json_slice(yyjson_doc_get_root(doc) + i), old.spec, trusts_form);
+        }
+        secret = arena_slice(&c->arena, secret);
+        yyjson_doc_free(doc);
     }
     return secret;
 }
@@ -55,7 +89,7 @@ bool misplaced_refuse_change(struct call *c)
 {
     for (size_t i = 0; i < c->change.n_ops; i++) {
         const struct cmd_resource_op *op = &c->change.ops[i];
-        const struct slice secret = misplaced_find(plan_fsm(c), op);
+        const struct slice secret = misplaced_find(c, op);
 
         if (secret.n > 0) {
             const struct slice shown = mask_has_secret(secret) ? secret : SLICE("a bearer token");

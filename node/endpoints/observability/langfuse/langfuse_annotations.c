@@ -8,6 +8,7 @@ struct lnote {
     struct req_worker *worker;
     struct sdk_request *sdk; /* NULL once the client has disconnected. */
     uint64_t page;
+    atomic_bool client_left;
 };
 
 static void lnote_write_outcome(struct jsonw *w, const struct annotations_call *c)
@@ -95,7 +96,9 @@ static enum step_result lnote_run(struct sdk_request *t, enum row_kind kind, str
     ingest_row_template(t->req, &n->call.row);
     n->call.row.kind = kind;
     n->call.row.id = id;
+    n->call.client_left = &n->client_left;
     t->waiter = &n->sdk;
+    t->waiter_stops = n->call.action == ANNOTATIONS_LIST ? &n->client_left : NULL;
     worker->n_background++;
     annotations_begin(&n->call);
     return STEP_WAIT;
