@@ -140,7 +140,7 @@ struct health_cell {
     bool checks;    /* To the leader: the sender can run the checks. From it: the receiver does. */
     enum health_verdict verdict;          /* The sender's; from the leader, the region's. */
     uint32_t sign_age_ms[HEALTH_SIGN_N_]; /* Likewise. */
-    uint32_t sign_detail[HEALTH_SIGN_N_]; /* Only nodes read it. It belongs to the latest sign. */
+    uint32_t sign_detail[HEALTH_SIGN_N_]; /* That of the latest sign. Only nodes read it. */
     uint32_t waiting; /* Attempts without output at the sender; from the leader, at all nodes. */
 };
 /* To the leader, for incidents: a state that diverts traffic, or else requests that were diverted. */

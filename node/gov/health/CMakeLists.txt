@@ -9,4 +9,4 @@ q_library(node_gov_health
           vitals.c
           vitals_probe.c
           vitals_watch.c
-  LINKS base base_net raft_core m)
+  LINKS base base_net raft_core)

@@ -1,22 +1,22 @@
 #include "node/gov/health/losses.h"
 
-#include <math.h>
 #include <stddef.h>
 
 #include "base/check.h"
 
-#define LOSSES_GOOD_WEIGHT 0.405 /* -log(2/3) */
-#define LOSSES_SHARE_MIN   0.015 /* No target counts as better, so a bad attempt adds 3.1 at most. */
-#define LOSSES_PRIOR       32    /* Good attempts that are assumed before the first one. */
-#define LOSSES_MEMORY      512   /* The usual share is that of about so many attempts. */
-/* A failure that the client can retry at once weighs half as much as a wait in vain. */
-#define LOSSES_FAILURE_WEIGHT 0.5
+/* Scores and weights are in thousandths, and so are the counts of what is usual. */
+#define LOSSES_ONE         1000
+#define LOSSES_LOG_2       693
+#define LOSSES_GOOD_WEIGHT 405 /* -log(2/3) */
+#define LOSSES_SHARE_MIN   15  /* No target counts as better, so a bad attempt adds 3.1 at most. */
+#define LOSSES_PRIOR       (32 * LOSSES_ONE) /* Good attempts that are assumed before the first one. */
+#define LOSSES_MEMORY      (512 * LOSSES_ONE) /* The usual share is that of about so many attempts. */
 
-#define LOSSES_SUSPECT_SCORE 5  /* Two bad attempts, where few are usual. */
-#define LOSSES_ALARM_SCORE   9  /* Three. */
-#define LOSSES_SEVERAL_SCORE 12 /* Four. */
-#define LOSSES_OVERDUE_MAX   15
-#define LOSSES_NEARLY_ALL    0.8 /* Some attempts from before a total outage still end well. */
+#define LOSSES_SUSPECT_SCORE 5000  /* Two bad attempts, where few are usual. */
+#define LOSSES_ALARM_SCORE   9000  /* Three. */
+#define LOSSES_SEVERAL_SCORE 12000 /* Four. */
+#define LOSSES_OVERDUE_MAX   15000
+#define LOSSES_NEARLY_ALL    800 /* Some attempts from before a total outage still end well. */
 
 #define LOSSES_PASSES         3        /* Useful attempts in a row that bring a caller back. */
 #define LOSSES_WAIT_PAUSE_US  30000000 /* Between trials, each of which may be a wait in vain. */
@@ -38,26 +38,37 @@ void losses_deinit(struct losses *l)
 
 /* --- scores --- */
 
-static void counts_add(struct loss_counts *c, double bad, double all)
+static int64_t score_max(int64_t a, int64_t b)
 {
-    c->bad += bad;
-    c->all += all;
+    return a > b ? a : b;
+}
+
+static void counts_add(struct loss_counts *c, int64_t bad, int64_t all)
+{
+    c->bad += bad * LOSSES_ONE;
+    c->all += all * LOSSES_ONE;
     if (c->all > LOSSES_MEMORY) {
-        c->bad *= LOSSES_MEMORY / c->all;
+        c->bad = c->bad * LOSSES_MEMORY / c->all;
         c->all = LOSSES_MEMORY;
     }
 }
 
-static double counts_bad_weight(const struct loss_counts *usual)
+/* Returns log(q / p). Between 1 and 2, log(x) is close to 2 (x - 1) / (x + 1). */
+static int64_t counts_bad_weight(const struct loss_counts *usual)
 {
-    const double p = fmax(LOSSES_SHARE_MIN, usual->bad / (usual->all + LOSSES_PRIOR));
+    const int64_t p =
+        score_max(LOSSES_SHARE_MIN, usual->bad * LOSSES_ONE / (usual->all + LOSSES_PRIOR));
+    int64_t x = (LOSSES_ONE + 2 * p) * LOSSES_ONE / (3 * p), weight = 0;
 
-    return log((p + (1 - p) / 3) / p);
+    for (; x >= 2 * LOSSES_ONE; x /= 2) {
+        weight += LOSSES_LOG_2;
+    }
+    return weight + 2 * LOSSES_ONE * (x - LOSSES_ONE) / (x + LOSSES_ONE);
 }
 
-static double score_after_good(double score)
+static int64_t score_after_good(int64_t score)
 {
-    return fmax(0, score - LOSSES_GOOD_WEIGHT);
+    return score_max(0, score - LOSSES_GOOD_WEIGHT);
 }
 
 static void losses_lock(struct losses *l)
@@ -73,7 +84,7 @@ static void losses_lock(struct losses *l)
 static void losses_unlock(struct losses *l)
 {
     uint32_t n_diverted = 0;
-    double sum = l->overdue + l->lost;
+    int64_t sum = l->overdue + l->lost;
 
     for (size_t i = 0; i < LOSSES_CALLERS; i++) {
         n_diverted += l->callers[i].is_diverted;
@@ -154,12 +165,12 @@ static struct loss_caller *losses_enter(struct losses *l, uint32_t caller, uint6
     return c;
 }
 
-static double losses_worst_caller(const struct losses *l)
+static int64_t losses_worst_caller(const struct losses *l)
 {
-    double worst = 0;
+    int64_t worst = 0;
 
     for (size_t i = 0; i < LOSSES_CALLERS; i++) {
-        worst = l->callers[i].is_diverted ? worst : fmax(worst, l->callers[i].score);
+        worst = l->callers[i].is_diverted ? worst : score_max(worst, l->callers[i].score);
     }
     return worst;
 }
@@ -253,10 +264,11 @@ void losses_on_useful(struct losses *l, uint32_t caller, bool is_late, uint64_t 
     losses_unlock(l);
 }
 
-enum losses_doubt losses_on_overdue(struct losses *l, double weight)
+enum losses_doubt losses_on_overdue(struct losses *l, int64_t weight)
 {
     losses_lock(l);
-    l->overdue = fmin(LOSSES_OVERDUE_MAX, l->overdue + weight * counts_bad_weight(&l->usual_late));
+    l->overdue += weight * counts_bad_weight(&l->usual_late);
+    l->overdue = l->overdue < LOSSES_OVERDUE_MAX ? l->overdue : LOSSES_OVERDUE_MAX;
     losses_unlock(l);
     return (enum losses_doubt)atomic_load(&l->doubt);
 }
@@ -292,8 +304,8 @@ static enum loss_finding losses_divert(struct losses *l, struct loss_caller *c, 
 static enum loss_finding losses_count(struct losses *l, struct loss_caller *c, enum loss_kind kind,
                                       uint64_t now_us)
 {
-    const double weight =
-        counts_bad_weight(&l->usual_lost) * (kind == LOSS_WAIT ? 1 : LOSSES_FAILURE_WEIGHT);
+    /* A failure that the client can retry at once weighs half as much as a wait in vain. */
+    const int64_t weight = counts_bad_weight(&l->usual_lost) / (kind == LOSS_WAIT ? 1 : 2);
 
     c->score += weight;
     if (kind != LOSS_ERROR) {
@@ -303,7 +315,8 @@ static enum loss_finding losses_count(struct losses *l, struct loss_caller *c, e
     }
     if (l->lost - losses_worst_caller(l) >= LOSSES_SEVERAL_SCORE ||
         (c->score >= LOSSES_ALARM_SCORE && kind != LOSS_ERROR && losses_has_other_victim(l))) {
-        return l->run.bad < LOSSES_NEARLY_ALL * l->run.all ? LOSS_OF_SOME : LOSS_OF_SEVERAL;
+        return l->run.bad * LOSSES_ONE < LOSSES_NEARLY_ALL * l->run.all ? LOSS_OF_SOME
+                                                                        : LOSS_OF_SEVERAL;
     }
     return c->score >= LOSSES_ALARM_SCORE ? losses_divert(l, c, kind, now_us) : LOSS_IS_USUAL;
 }

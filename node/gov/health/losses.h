@@ -42,7 +42,7 @@ enum loss_finding {
 enum losses_doubt { LOSSES_CALM, LOSSES_SUSPECT, LOSSES_ALARMED };
 
 struct loss_counts {
-    double bad, all;
+    int64_t bad, all;
 };
 
 /* A trial may cost a client its request. So at low traffic, trials are spaced by requests too. */
@@ -53,7 +53,7 @@ static inline bool trial_is_due(uint32_t n_skipped, uint64_t due_us, uint64_t no
 
 struct loss_caller {
     uint32_t id; /* 0 if the slot is free. */
-    double score;
+    int64_t score;
     uint64_t lost_us;
     uint64_t trial_us, pause_us; /* While it is diverted: its next trial, and the pause after it. */
     uint32_t passes, n_skipped;
@@ -75,7 +75,7 @@ struct losses {
     _Atomic uint32_t only_failer; /* The one caller whose errors have opened a breaker, or 0. */
 
     pthread_mutex_t lock; /* Guards the rest. */
-    double overdue, lost;
+    int64_t overdue, lost;
     struct loss_counts usual_late, usual_lost;
     struct loss_counts run; /* Since @lost was 0. It becomes usual once @lost is 0 again. */
     struct loss_caller callers[LOSSES_CALLERS];
@@ -91,7 +91,7 @@ void losses_expire(struct losses *l, uint64_t now_us);
 /* @caller is a hash, and never 0. An attempt that @is_late was overdue at some time. */
 void losses_on_useful(struct losses *l, uint32_t caller, bool is_late, uint64_t now_us);
 /* Counts as @weight overdue attempts. */
-enum losses_doubt losses_on_overdue(struct losses *l, double weight);
+enum losses_doubt losses_on_overdue(struct losses *l, int64_t weight);
 enum loss_finding losses_on_lost(struct losses *l, uint32_t caller, enum loss_kind kind,
                                  uint64_t now_us);
 /* Notes a failure, and returns true if it seems to be the caller's own, because others are served

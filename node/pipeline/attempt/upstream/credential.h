@@ -2,9 +2,10 @@
  *
  * Requests rotate through a provider's credentials, but a conversation keeps the one that holds its
  * prompt cache. One that gets a 401, is out of credit or is rate limited cools down while the
- * others serve, and so does one whose attempts hang (upstream_progress.h). A 403 is blamed on the credential only if another one then succeeds. Until the
- * client has seen anything, the same attempt retries with the next credential. A token that can be
- * renewed first gets one more try, with its successor.
+ * others serve. One whose attempts hang is avoided too (upstream_progress.h). A 403 is blamed on
+ * the credential only if another one then succeeds. Until the client has seen anything, the same
+ * attempt retries with the next credential. A token that can be renewed first gets one more try,
+ * with its successor.
  * Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_UPSTREAM_CREDENTIAL_H_
 #define NODE_PIPELINE_ATTEMPT_UPSTREAM_CREDENTIAL_H_
