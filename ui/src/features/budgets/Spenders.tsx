@@ -1,7 +1,8 @@
 // Who spent a budget, by user, key and model, with links to their requests.
-import { allOf, term } from '../../api';
+import { allOf, mayOperate, term } from '../../api';
 import { Button, Card, Column, Loaded, Money, Table } from '../../design';
 import { amount, link, time } from '../../lib';
+import { resolve } from './actions';
 import { Amount } from './BudgetTable';
 import { Counting, Scope, Spender, useRequestFilter, useScope, useSpenders } from './useSpenders';
 import { TOLERANCE } from './useSpending';
@@ -44,16 +45,26 @@ function Top({ scope, by, title, field }: typeof DIMENSIONS[0] & { scope: Scope 
 function Breakdown({ filter, ...counting }: Counting & { filter: string }): JSX.Element {
   const found = useScope(counting, filter);
   const { data } = found;
+  const { budget } = counting;
+  const doubt = Number(budget.doubt ?? 0);
   return (
     <Card title="Who spent it" description={data && data.period.from > 0 && `Since ${time(data.period.from)}`}
       actions={data && <Button small href={requestsOf(data)}>View requests</Button>}>
       <Loaded of={found}>{(scope) => (
         <>
           <div className="grid thirds">{DIMENSIONS.map((each) => <Top key={each.by} scope={scope} {...each} />)}</div>
-          {Math.abs(scope.total - scope.counted) > TOLERANCE * Math.max(scope.total, Number(counting.budget.spent)) && (
+          {doubt > 0 && (
+            <p className="muted small row">
+              <span className="grow">
+                The budget also counts {amount(doubt, scope.unit)} of doubt: what calls without reported usage may have cost beyond their estimates.
+              </span>
+              {mayOperate() && <Button small aria-label="Resolve the doubt" onClick={() => resolve(budget)}>Resolve</Button>}
+            </p>
+          )}
+          {Math.abs(scope.total + doubt - scope.counted) > TOLERANCE * Math.max(scope.total, Number(budget.spent)) && (
             <p className="muted small">
-              These add up to {amount(scope.total, scope.unit)}, and the budget has counted {amount(scope.counted, scope.unit)}{' '}
-              without adjustments. The newest requests, expired records and changes to the budget cause differences.
+              These add up to {amount(scope.total, scope.unit)}, and the budget has counted {amount(scope.counted - doubt, scope.unit)}{' '}
+              without adjustments{doubt > 0 && ' and doubt'}. The newest requests, expired records and changes to the budget cause differences.
             </p>
           )}
         </>
