@@ -6,7 +6,7 @@
 #include "node/gov/view/view.h"
 #include "raft/state/breaker.h"
 
-/* Appends them to the symptoms of @report. Their names are in @a. */
+/* Appends them to the symptoms of @report, and names all its credentials alike, in @a. */
 void credential_report(const struct view *v, struct loop *l, struct arena *a,
                        struct health_report *report);
 

@@ -9,6 +9,7 @@
 struct incident_watch { /* What the leader has heard of one open incident. */
     uint64_t began_ms, counted_ms, ticked_ms;
     uint64_t heard_ms[INCIDENT_SYMPTOMS_MAX];
+    int64_t heard_at_ms[INCIDENT_SYMPTOMS_MAX]; /* The same in the ledger's time, which can jump. */
     uint64_t success_ms, failure_ms; /* The latest reports of what is affected; 0 means never. */
     struct {
         char target[NAME_BYTES_MAX + 1];
@@ -54,6 +55,13 @@ void incident_policy_free(struct incident_policy *p)
     }
 }
 
+static void incident_heard(const struct incident_policy *p, struct incident_watch *w, size_t at,
+                           uint64_t now_ms)
+{
+    w->heard_ms[at] = now_ms;
+    w->heard_at_ms[at] = fsm_now_ms(p->f);
+}
+
 static struct incident_watch *incident_watch(struct incident_policy *p, const struct incident *i,
                                              uint64_t now_ms)
 {
@@ -67,7 +75,9 @@ static struct incident_watch *incident_watch(struct incident_policy *p, const st
     }
     /* Nodes need time to report to a new leader, and to repeat a new symptom. */
     for (size_t n = 0; n < i->n_symptoms; n++) {
-        w->heard_ms[n] = w->heard_ms[n] != 0 ? w->heard_ms[n] : now_ms;
+        if (w->heard_ms[n] == 0) {
+            incident_heard(p, w, n, now_ms);
+        }
     }
     return w;
 }
@@ -103,7 +113,7 @@ static void incident_hear_symptom(struct incident_policy *p, struct slice provid
     } else if (at < i.n_symptoms) {
         const struct incident_symptom *known = &i.symptoms[at];
 
-        incident_watch(p, &i, now_ms)->heard_ms[at] = now_ms;
+        incident_heard(p, incident_watch(p, &i, now_ms), at, now_ms);
         if (known->until_ms == 0 && (s->causes & ~known->causes) == 0 &&
             (known->is_confirmed || !s->is_confirmed)) {
             return;
@@ -167,15 +177,14 @@ void incident_policy_hear(struct incident_policy *p, const struct health_report 
             incident_hear_diversion(p, s, now_ms);
             continue;
         }
-        incident_hear_symptom(
-            p, breaker_provider(s->cell),
-            &(struct incident_symptom){.model = breaker_model(s->cell),
-                                       .credential = s->credential,
-                                       .region = m->region,
-                                       .causes = 1u << s->cause,
-                                       .is_confirmed = s->is_confirmed,
-                                       .since_ms = fsm_now_ms(p->f) - s->age_ms},
-            now_ms);
+        incident_hear_symptom(p, breaker_provider(s->cell),
+                              &(struct incident_symptom){.model = breaker_model(s->cell),
+                                                         .credential = s->credential,
+                                                         .region = m->region,
+                                                         .causes = 1u << s->cause,
+                                                         .is_confirmed = s->is_confirmed,
+                                                         .since_ms = fsm_now_ms(p->f) - s->age_ms},
+                              now_ms);
     }
     for (size_t i = 0; p->watches.n_live > 0 && i < r->n; i++) {
         incident_hear_cell(p, &r->cells[i], now_ms);
@@ -206,9 +215,9 @@ static enum incident_reason incident_judge(const struct incident_policy *p,
                                            uint64_t now_ms)
 {
     const uint32_t doublings = i->n_repetitions > 0 ? i->n_repetitions - 1 : 0;
-    const int64_t wait_ms = (int64_t)INCIDENT_QUIET_MS
-                            << (doublings < INCIDENT_DOUBLINGS_MAX ? doublings
-                                                                   : INCIDENT_DOUBLINGS_MAX);
+    const int64_t wait_ms =
+        (int64_t)INCIDENT_QUIET_MS
+        << (doublings < INCIDENT_DOUBLINGS_MAX ? doublings : INCIDENT_DOUBLINGS_MAX);
     const int64_t until_ms = incident_until_ms(i), quiet_ms = fsm_now_ms(p->f) - until_ms;
     /* The success that ends a symptom comes just before its end. */
     const bool has_served =
@@ -247,7 +256,7 @@ static void incident_look(struct incident_policy *p, const struct incident *i, u
         if (i->symptoms[n].until_ms == 0 && now_ms > w->heard_ms[n] + INCIDENT_REPORT_MS) {
             c.op = INCIDENT_OP_END;
             c.symptom = i->symptoms[n];
-            c.symptom.until_ms = fsm_now_ms(p->f) - (int64_t)(now_ms - w->heard_ms[n]);
+            c.symptom.until_ms = w->heard_at_ms[n];
             incident_submit(p, &c);
         }
     }

@@ -143,7 +143,7 @@ struct health_cell {
     uint32_t sign_detail[HEALTH_SIGN_N_]; /* That of the latest sign. Only nodes read it. */
     uint32_t waiting; /* Attempts without output at the sender; from the leader, at all nodes. */
 };
-/* To the leader, for incidents: a state that diverts traffic, or else requests that were diverted. */
+/* To the leader, for incidents: a state that diverts traffic, or else diverted requests. */
 struct health_symptom {
     struct slice cell, credential; /* The latter may be "". */
     enum incident_cause cause;     /* INCIDENT_NONE for diverted requests. */

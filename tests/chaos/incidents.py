@@ -140,7 +140,8 @@ class Run:
 
     def returned_after(self) -> float | None:
         least = BACK_OF_HALF if self.incident.part else MOVED
-        return next((r.at - self.recovered for r in self.requests if self.recovered <= r.at < self.requests[-1].at - WINDOW_SECONDS
+        last = self.requests[-1].at - WINDOW_SECONDS
+        return next((r.at - self.recovered for r in self.requests if self.recovered <= r.at < last
                      and self.is_back(r) and self.share(self.is_back, r.at, r.at + WINDOW_SECONDS) >= least), None)
 
     def judge(self) -> tuple[str, list[str]]:
@@ -164,7 +165,8 @@ class Run:
 
 def provider(name: str, url: str, keys: list[str], **more: str) -> dict[str, object]:
     return {"kind": "provider", "name": name, "spec": {
-        "dialect": "openai", "base_url": f"{url}/v1", "reasoning_bounded": True, "api_keys": [{"value": k} for k in keys], **more}}
+        "dialect": "openai", "base_url": f"{url}/v1", "reasoning_bounded": True,
+        "api_keys": [{"value": k} for k in keys], **more}}
 
 
 def apply(world: World, resources: list[dict[str, object]]) -> None:

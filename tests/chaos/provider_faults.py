@@ -59,7 +59,8 @@ class Call:
 
     def reply(self, status: int, body: object, more: str = "") -> None:
         kind, text = ("text/html", body) if isinstance(body, str) else ("application/json", json.dumps(body))
-        self.writer.write(f"HTTP/1.1 {status} X\r\ncontent-type: {kind}\r\ncontent-length: {len(text)}\r\n{more}\r\n{text}".encode())
+        head = f"HTTP/1.1 {status} X\r\ncontent-type: {kind}\r\ncontent-length: {len(text)}\r\n{more}"
+        self.writer.write(f"{head}\r\n{text}".encode())
 
     def begin(self) -> None:
         kind = "text/event-stream" if self.streams else "application/json"
@@ -76,7 +77,8 @@ class Call:
 
     def finish(self, text: str | None, tokens: int) -> None:
         """Ends the response with `text`, or without any choice. A stream must have begun."""
-        choice = {"index": 0, "delta" if self.streams else "message": {"role": "assistant", "content": text}, "finish_reason": "stop"}
+        message = {"role": "assistant", "content": text}
+        choice = {"index": 0, "delta" if self.streams else "message": message, "finish_reason": "stop"}
         whole = {"id": "c", "model": "m", "choices": [] if text is None else [choice],
                  "usage": {"prompt_tokens": 10, "completion_tokens": tokens, "total_tokens": 10 + tokens}}
         if self.streams:
@@ -226,7 +228,8 @@ INCIDENTS = [
     Incident("error-event", error_first, streams=True),
     Incident("late-error-event", after_a_token(error_event, status(500, OVERLOADED)), streams=True),
     Incident("cut-30", some(0.3, after_a_token(reset, reset)), must_move=False, streams=True),
-    Incident("key-revoked", status(401, error("invalid_api_key", "Incorrect API key provided")), part="credential", replaces_key=True),
+    Incident("key-revoked", status(401, error("invalid_api_key", "Incorrect API key provided")),
+             part="credential", replaces_key=True),
     Incident("key-hangs", hang, part="credential"),
     Incident("region", status(503, OVERLOADED), part="region"),
     Incident("tls", listener="tls"),

@@ -15,8 +15,8 @@ minute of the recovery, and a webhook must get one opening and one closing event
 Incidents: %s
 
 Load steps run one after another, when --only names them, or all of them with --seconds or --rate. They report the success rate,
-the time until traffic left the provider, and the time until it returned. The step "long" gives a healthy provider only five-minute
-jobs, of which none may move.
+the time until traffic left the provider, and the time until it returned. The step "long" gives a healthy provider only
+five-minute jobs, of which none may move.
 
 Load steps: %s
 """

@@ -43,6 +43,7 @@ static void incident_words_symptom(yyjson_val *symptom, struct buf *out)
                                             {"hanging", "requests that hang"},
                                             {"stalled", "stalled streams"},
                                             {"silent", "no response"},
+                                            {"quota", "exhausted funds"},
                                             {"credential", "failed authorization"}};
 
     for (size_t i = 0; i < ARRAY_LEN(causes); i++) {
@@ -99,7 +100,7 @@ static const char *incident_words_state(yyjson_val *incident)
         return " has recovered from an incident: ";
     }
     return slice_eq(reason, SLICE("deleted")) ? " was deleted, which ends its incident: "
-                                              : " has not been tried lately, which ends its incident: ";
+                                              : " is unused, which ends its incident: ";
 }
 
 void incident_event_text(yyjson_val *incident, struct buf *out)

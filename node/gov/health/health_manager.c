@@ -135,7 +135,7 @@ static void health_report(struct health_manager *m)
     for (size_t i = 0; report.n < most && (r = health_next(h, &i)) != NULL;) {
         report.n += health_say(m, r, now_us, &report.cells[report.n]);
         if (has_incidents) {
-            trouble_report(r, now_us, &report);
+            trouble_report(consensus_fsm(m->consensus), r, now_us, &report);
         }
     }
     if (has_incidents && m->report_credentials != NULL) {

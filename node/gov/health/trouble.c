@@ -31,42 +31,58 @@ void trouble_add(struct health_report *report, struct health_symptom s)
     report->symptoms[report->n_symptoms++] = s;
 }
 
-/* Returns true if any request has been diverted. */
-static bool trouble_report_diverted(struct health_record *r, struct health_report *report)
-{
-    bool any = false;
-
-    for (size_t i = 0; i < INCIDENT_DESTINATIONS_MAX; i++) {
-        const struct health_record *to = atomic_load(&r->trouble.diverted[i].to);
-        const uint32_t n = to != NULL ? atomic_exchange(&r->trouble.diverted[i].n, 0) : 0;
-
-        if (n > 0) {
-            any = true;
-            trouble_add(report, (struct health_symptom){.cell = slice_of(r->name, r->name_n),
-                                                        .credential = SLICE(""),
-                                                        .to = slice_of(to->name, to->name_n),
-                                                        .n_diverted = n});
-        } else if (to != NULL) {
-            atomic_store(&r->trouble.diverted[i].to, NULL);
-        }
-    }
-    return any;
-}
-
-/* A long pause that no request has met has diverted nothing. */
-static bool trouble_of_pauses(struct health_record *r, bool has_diverted, uint64_t now_us,
-                              struct health_symptom *s)
+static void trouble_tick(struct health_record *r, uint64_t now_us)
 {
     struct trouble *t = &r->trouble;
     const uint64_t passed = now_us / 1000000 - t->second;
 
     t->second += passed;
     t->paused = passed < TROUBLE_WINDOW_S ? t->paused << passed : 0;
-    t->wanted = passed < TROUBLE_WINDOW_S ? t->wanted << passed : 0;
+    t->diverting = passed < TROUBLE_WINDOW_S ? t->diverting << passed : 0;
     t->paused |= atomic_load(&r->cool_until_us) > now_us;
-    t->wanted |= has_diverted || atomic_load(&r->busy) >= TROUBLE_STORM_ROW;
+    for (size_t i = 0; i < INCIDENT_DESTINATIONS_MAX; i++) {
+        if (atomic_load(&t->diverted[i].n) > 0) {
+            t->diverted[i].n_held += atomic_exchange(&t->diverted[i].n, 0);
+            t->diverting |= 1;
+        } else if (t->diverting == 0 && atomic_load(&t->diverted[i].to) != NULL) {
+            atomic_store(&t->diverted[i].to, NULL);
+            t->diverted[i].n_held = 0;
+        }
+    }
+}
+
+/* A node leaves a target before the cluster agrees, and those requests belong to the incident. */
+static void trouble_report_diverted(const struct fsm *f, struct health_record *r,
+                                    struct health_report *report)
+{
+    const struct slice cell = slice_of(r->name, r->name_n);
+    struct incident incident;
+
+    if (r->trouble.diverting == 0 ||
+        !incident_of_target(f, breaker_provider(cell), breaker_model(cell), &incident)) {
+        return;
+    }
+    for (size_t i = 0; i < INCIDENT_DESTINATIONS_MAX; i++) {
+        const struct health_record *to = atomic_load(&r->trouble.diverted[i].to);
+
+        if (to != NULL && r->trouble.diverted[i].n_held > 0) {
+            trouble_add(report,
+                        (struct health_symptom){.cell = cell,
+                                                .credential = SLICE(""),
+                                                .to = slice_of(to->name, to->name_n),
+                                                .n_diverted = r->trouble.diverted[i].n_held});
+            r->trouble.diverted[i].n_held = 0;
+        }
+    }
+}
+
+/* A long pause that no request has met has diverted nothing. */
+static bool trouble_of_pauses(const struct health_record *r, struct health_symptom *s)
+{
+    const struct trouble *t = &r->trouble;
+
     if ((t->paused & 1) == 0 || __builtin_popcount(t->paused) < TROUBLE_STORM_S ||
-        (t->wanted & t->paused) == 0) {
+        ((t->diverting & t->paused) == 0 && atomic_load(&r->busy) < TROUBLE_STORM_ROW)) {
         return false;
     }
     s->cause = INCIDENT_RATE_LIMITED;
@@ -106,13 +122,23 @@ static bool trouble_of_trips(const struct health_record *r, uint64_t now_us,
            atomic_load(&r->gate) == HEALTH_CLOSED;
 }
 
-void trouble_report(struct health_record *r, uint64_t now_us, struct health_report *report)
+void trouble_report(const struct fsm *f, struct health_record *r, uint64_t now_us,
+                    struct health_report *report)
 {
     struct health_symptom s = {
         .cell = slice_of(r->name, r->name_n), .credential = SLICE(""), .to = SLICE("")};
+    const enum incident_cause refusal = (enum incident_cause)atomic_load(&r->trouble.refusal);
+    bool has_errors = atomic_load(&r->gate) == HEALTH_OPEN;
 
-    if (trouble_of_pauses(r, trouble_report_diverted(r, report), now_us, &s) ||
-        trouble_of_vitals(r, now_us, &s) || trouble_of_trips(r, now_us, &s)) {
+    trouble_tick(r, now_us);
+    trouble_report_diverted(f, r, report);
+    if (trouble_of_pauses(r, &s) || trouble_of_vitals(r, now_us, &s) ||
+        trouble_of_trips(r, now_us, &s)) {
+        trouble_add(report, s);
+        has_errors = has_errors || s.cause == INCIDENT_ERRORS;
+    }
+    if (has_errors && refusal != INCIDENT_NONE) {
+        s.cause = refusal;
         trouble_add(report, s);
     }
 }

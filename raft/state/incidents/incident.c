@@ -138,8 +138,7 @@ static void incident_announce(struct fsm *f, struct incident *i)
     if (!i->is_announced) {
         i->is_announced = true;
         for (size_t n = 0; n < i->n_symptoms; n++) {
-            i->began_with_errors |=
-                (i->symptoms[n].causes & INCIDENT_BREAKER_CAUSES) != 0;
+            i->began_with_errors |= (i->symptoms[n].causes & INCIDENT_BREAKER_CAUSES) != 0;
         }
         incident_emit(f, i, EVENT_INCIDENT_OPENED);
     }
@@ -150,7 +149,8 @@ static void incident_announce(struct fsm *f, struct incident *i)
 static void incident_end_symptom(const struct fsm *f, struct incident_symptom *s, int64_t at_ms)
 {
     if (s->until_ms == 0) {
-        s->until_ms = at_ms > s->since_ms && at_ms < f->s.now_ms ? at_ms : f->s.now_ms;
+        s->until_ms =
+            at_ms >= s->since_ms && at_ms > 0 && at_ms < f->s.now_ms ? at_ms : f->s.now_ms;
     }
 }
 

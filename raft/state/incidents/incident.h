@@ -38,6 +38,7 @@ enum incident_cause {
     INCIDENT_HANGING, /* A share of the attempts gets no output. */
     INCIDENT_STALLED, /* Streams stop after their first output. */
     INCIDENT_SILENT,
+    INCIDENT_QUOTA,      /* The account is out of funds. */
     INCIDENT_CREDENTIAL, /* It is rejected, or cannot be obtained. */
     INCIDENT_CAUSE_N_
 };
@@ -46,7 +47,7 @@ enum incident_reason { INCIDENT_OPEN, INCIDENT_RECOVERED, INCIDENT_UNUSED, INCID
 
 struct incident_symptom {
     struct slice model, credential, region; /* Each may be "". */
-    uint32_t causes;                        /* A bit for each enum incident_cause that it has had. */
+    uint32_t causes;                        /* A bit for each of its causes so far. */
     bool is_confirmed;                      /* A probe has failed since it last began. */
     int64_t since_ms, until_ms;             /* @until_ms is 0 while it lasts. */
 };

@@ -12,6 +12,7 @@ static const char *const incident_causes[INCIDENT_CAUSE_N_] = {
     [INCIDENT_HANGING] = "hanging",
     [INCIDENT_STALLED] = "stalled",
     [INCIDENT_SILENT] = "silent",
+    [INCIDENT_QUOTA] = "quota",
     [INCIDENT_CREDENTIAL] = "credential"};
 
 static void incident_write_cause(uint32_t causes, struct jsonw *w)

@@ -71,6 +71,7 @@ test("yesterday's outage", { timeout: 600_000, skip: browserMissing || (!FAKETIM
     for (let i = 0; i < 20; i++) await send(i % 2 ? 'chat' : 'split');
   }
   await recorded();
+  await c.until('the incident has ended', async () => (await c.admin('GET', 'incidents')).items.every((i) => i.until));
   await clock.move(c, Date.now());
   await send('chat');
   await recorded();
@@ -87,7 +88,7 @@ test("yesterday's outage", { timeout: 600_000, skip: browserMissing || (!FAKETIM
     await card('Outages').getByText(`${failures.length} attempts failed`).waitFor();
     assert.match(await card('Outages').getByRole('listitem').textContent(), new RegExp(`${from} – ${to}`));
     assert.equal(await p.stat('Attempts').textContent(), main.calls.length.toLocaleString('en'));
-    await card('Past incidents').getByText(/^Errors for m in region local\. Traffic went to .*spare\/m \(\d+ requests?\)/).first().waitFor();
+    await card('Past incidents').getByText(/^Errors for m in region local\. Traffic went to .*spare\/m \(\d+ requests?\).* It lasted 1\d(\.\d)?\smin/).first().waitFor();
     await p.shot('outage-week');
   });
 

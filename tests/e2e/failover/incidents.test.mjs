@@ -20,7 +20,7 @@ async function start(t, options) {
   const server = http.createServer(async (req, res) => {
     const [, name, hook] = req.url.split('/'), body = await text(req);
     if (name === 'hook') got[hook].push(JSON.parse(body));
-    const status = { failing: 500, stormy: 429, keyed: req.headers.authorization === 'Bearer revoked-key' ? 401 : 200,
+    const status = { failing: 500, stormy: 429, locked: 401, keyed: req.headers.authorization === 'Bearer revoked-key' ? 401 : 200,
       brief: req.headers.authorization === 'Bearer busy-key' ? 429 : 200 }[name] ?? 200;
     res.writeHead(status, { 'content-type': 'application/json', ...status === 429 && { 'retry-after': '20' } })
       .end(JSON.stringify(status === 200 ? ANSWER : { error: { message: 'No.' } }));
@@ -41,8 +41,12 @@ async function start(t, options) {
   let n = 0;
   const send = async (models) => {
     const node = c.nodes.filter((each) => each.process).at(n++ % 2 - 1), key = keys[Math.floor(n / 2) % 2];
-    await Promise.all(models.map(async (model) => (await fetch(`${c.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST',
-      headers: { authorization: `Bearer ${key.secret}` }, body: JSON.stringify({ model, messages: [{ role: 'user', content: `Hi ${n}` }] }) })).text()));
+    return Promise.all(models.map(async (model) => {
+      const r = await fetch(`${c.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${key.secret}` },
+        body: JSON.stringify({ model, messages: [{ role: 'user', content: `Hi ${n}` }] }) });
+      await r.text();
+      return r.headers.get('x-quorate-attempts');
+    }));
   };
   const types = (name, provider) => got[name].filter((e) => e.provider === provider).map((e) => e.type);
   const fail = () => c.until('two breakers and two incidents have opened', async () => {
@@ -57,11 +61,11 @@ async function start(t, options) {
     await c.until('everything is delivered', async () => ['all', 'both', 'only'].every((name) => types(name, 'keyed').length === 2)
       && types('released', 'failing').length === 4);
   };
-  return { c, got, send, types, fail, close };
+  return { c, got, provider, route, send, types, fail, close };
 }
 
 test('an outage is one incident', { timeout: 120000 }, async (t) => {
-  const { c, got, send, types, fail, close } = await start(t);
+  const { c, got, provider, route, send, types, fail, close } = await start(t);
   await send(['stormy-m']);
   await fail();
   await c.until('the storm is an incident', async () => {
@@ -94,7 +98,7 @@ test('an outage is one incident', { timeout: 120000 }, async (t) => {
     assert.deepEqual(types('released', 'failing'), ['breaker.opened', 'breaker.opened', 'breaker.closed', 'breaker.closed']);
     assert.deepEqual([...types('released', 'stormy'), ...types('released', 'keyed')], []);
     for (const name of ['both', 'only']) {
-      for (const provider of ['failing', 'stormy', 'keyed']) assert.deepEqual(types(name, provider), INCIDENTS);
+      for (const of of ['failing', 'stormy', 'keyed']) assert.deepEqual(types(name, of), INCIDENTS);
     }
   });
 
@@ -116,6 +120,18 @@ test('an outage is one incident', { timeout: 120000 }, async (t) => {
       assert.deepEqual([keys('trigger').length, new Set(keys('trigger')).size], [n, n]);
       assert.deepEqual(keys('resolve'), keys('trigger'));
     }
+  });
+
+  await t.test("a breaker's incident names a rejected credential as its cause, and counts every diverted request", async () => {
+    await c.apply(provider('locked', 'only-key'), route('locked', 'm'));
+    await c.caughtUp();
+    const incident = async () => (await c.admin('GET', 'incidents?provider=locked')).items[0];
+    let diverted = 0;
+    await c.until('it has that cause', async () => {
+      diverted += (await send(['locked-m']))[0] === '1';
+      return (await incident())?.cause === 'credential';
+    });
+    await c.until('they are counted', async () => (await incident()).diverted[0]?.requests === diverted);
   });
 
   await t.test('incidents survive a new leader', async () => {

@@ -340,6 +340,17 @@ static void test_an_incident_closes_after_the_time_was_set_back(void **state)
     assert_events(1, 1);
 }
 
+static void test_a_jump_of_the_time_does_not_prolong_an_incident(void **state)
+{
+    (void)state;
+    fail_for(3, "n1", symptom("openai/gpt-4o", INCIDENT_SILENT));
+    kit.t_ms += 3600000;
+    assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_NOOP, .jump_ok = true}), 0);
+    serve_for(10, 1, 0);
+    assert_events(1, 1);
+    assert_last_has("\"until\":\"2026-09-21T14:13:22Z\",\"reason");
+}
+
 static void test_a_breaker_from_below_the_level_has_no_incident(void **state)
 {
     struct cmd raise = {.type = CMD_GATE, .gate = {.level = INCIDENT_LEVEL - 1}};
@@ -374,6 +385,7 @@ int main(void)
         TEST(test_open_and_closed_incidents_are_bounded),
         TEST(test_a_late_or_repeated_command_changes_nothing),
         TEST(test_an_incident_closes_after_the_time_was_set_back),
+        TEST(test_a_jump_of_the_time_does_not_prolong_an_incident),
         TEST(test_a_breaker_from_below_the_level_has_no_incident)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -24,6 +24,7 @@ const CAUSES: Record<string, string> = {
   hanging: 'requests that hang',
   stalled: 'stalled streams',
   silent: 'no response',
+  quota: 'exhausted funds',
   credential: 'failed authorization',
 };
 

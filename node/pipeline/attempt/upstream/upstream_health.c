@@ -76,6 +76,12 @@ void attempt_health_success(struct attempt *a)
 
 static void attempt_health_failure(struct attempt *a, struct health_record *r)
 {
+    static const enum incident_cause refusals[VERDICT_N_] = {
+        [VERDICT_BAD_CREDENTIAL] = INCIDENT_CREDENTIAL,
+        [VERDICT_NO_FUNDS] = INCIDENT_QUOTA,
+        [VERDICT_RATE_LIMITED] = INCIDENT_RATE_LIMITED,
+        [VERDICT_EMPTY] = INCIDENT_EMPTY};
+
     /* An open breaker sends all content past the target's filters. */
     if (!upstream_progress_on_failure(a) || a->upstream.verdict.may_be_content) {
         return;
@@ -83,6 +89,7 @@ static void attempt_health_failure(struct attempt *a, struct health_record *r)
     if (a->upstream.reported) {
         health_cut(r, a->upstream.streak);
     }
+    atomic_store(&r->trouble.refusal, (int)refusals[a->upstream.verdict.outcome]);
     health_bad(r, a->candidate.token, loop_now_us(a->worker->loop));
     attempt_health_reported(a);
 }
