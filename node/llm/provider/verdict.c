@@ -37,20 +37,19 @@ static bool verdict_is_timeout(const struct verdict_facts *f)
 
 static enum verdict_outcome verdict_of_error(const struct verdict_facts *f)
 {
-    static const enum verdict_outcome outcomes[] = {
-        [PROVIDER_OK] = VERDICT_FAILED,
-        [PROVIDER_CLIENT_ERROR] = VERDICT_INVALID,
-        [PROVIDER_AUTH] = VERDICT_BAD_CREDENTIAL,
-        [PROVIDER_FORBIDDEN] = VERDICT_NO_ACCESS,
-        [PROVIDER_NO_MODEL] = VERDICT_NO_ACCESS,
-        [PROVIDER_UNSUPPORTED] = VERDICT_UNSUPPORTED,
-        [PROVIDER_TOO_LONG] = VERDICT_TOO_LONG,
-        [PROVIDER_FILTERED] = VERDICT_BLOCKED,
-        [PROVIDER_RATE_LIMITED] = VERDICT_RATE_LIMITED,
-        [PROVIDER_QUOTA] = VERDICT_NO_FUNDS,
-        [PROVIDER_OVERLOADED] = VERDICT_OVERLOADED,
-        [PROVIDER_FAILED] = VERDICT_FAILED,
-        [PROVIDER_BAD] = VERDICT_PAGE};
+    static const enum verdict_outcome outcomes[] = {[PROVIDER_OK] = VERDICT_FAILED,
+                                                    [PROVIDER_CLIENT_ERROR] = VERDICT_INVALID,
+                                                    [PROVIDER_AUTH] = VERDICT_BAD_CREDENTIAL,
+                                                    [PROVIDER_FORBIDDEN] = VERDICT_NO_ACCESS,
+                                                    [PROVIDER_NO_MODEL] = VERDICT_NO_ACCESS,
+                                                    [PROVIDER_UNSUPPORTED] = VERDICT_UNSUPPORTED,
+                                                    [PROVIDER_TOO_LONG] = VERDICT_TOO_LONG,
+                                                    [PROVIDER_FILTERED] = VERDICT_BLOCKED,
+                                                    [PROVIDER_RATE_LIMITED] = VERDICT_RATE_LIMITED,
+                                                    [PROVIDER_QUOTA] = VERDICT_NO_FUNDS,
+                                                    [PROVIDER_OVERLOADED] = VERDICT_OVERLOADED,
+                                                    [PROVIDER_FAILED] = VERDICT_FAILED,
+                                                    [PROVIDER_BAD] = VERDICT_PAGE};
 
     if (f->class == PROVIDER_BAD && f->status < 300 && !f->is_page) {
         return VERDICT_MALFORMED;

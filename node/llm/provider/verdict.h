@@ -33,7 +33,7 @@ struct verdict {
     enum verdict_outcome outcome;
     enum verdict_source source;
     enum verdict_fault fault;
-    bool may_have_run; /* The provider may bill it. */
+    bool may_have_run;  /* The provider may bill it. */
     bool has_timed_out; /* A server has reported that it stopped waiting for the model. */
     bool is_useful;
     bool may_be_content; /* The request's content may be the cause. */
@@ -62,13 +62,14 @@ struct verdict_facts {
     bool was_sent;                    /* A byte of the request may have reached the provider. */
     bool has_begun;                   /* The response shows that a model has begun to work. */
     bool has_output;
-    bool is_json, is_page;  /* A 2xx without a body counts as a page. */
-    bool is_refusal;        /* The error in a 2xx response refuses the content. */
-    bool is_unconfirmed;    /* The error may be a block, and nothing has shown otherwise. */
-    bool is_lasting;        /* The provider says that a retry will not help. */
-    bool is_clients_key;    /* The call has used the client's own credential. */
-    bool is_clients_model;  /* No route names the target, so the client has chosen it. */
-    bool trusts_json_error; /* Below compatibility level 2, such an error proves that nothing ran. */
+    bool is_json, is_page; /* A 2xx without a body counts as a page. */
+    bool is_refusal;       /* The error in a 2xx response refuses the content. */
+    bool is_unconfirmed;   /* The error may be a block, and nothing has shown otherwise. */
+    bool is_lasting;       /* The provider says that a retry will not help. */
+    bool is_clients_key;   /* The call has used the client's own credential. */
+    bool is_clients_model; /* No route names the target, so the client has chosen it. */
+    bool
+        trusts_json_error; /* Below compatibility level 2, such an error proves that nothing ran. */
 };
 
 struct verdict verdict_of(const struct verdict_facts *f);

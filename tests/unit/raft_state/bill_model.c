@@ -499,7 +499,7 @@ static const struct model_step {
     {"time", step_later, 2, false},      {"refund", step_refund, 3, true},
     {"charge", step_charge, 1, true},    {"import", step_import, 1, true},
     {"resolve", step_resolve, 1, false}, {"free doubt", step_free_doubt, 2, false},
-    {"settle", step_settle, 1, false},    {"limit", step_limit, 1, true},
+    {"settle", step_settle, 1, false},   {"limit", step_limit, 1, true},
     {"window", step_window, 1, false},   {"portal", step_portal, 1, false},
     {"advance", step_advance, 4, false},
 };

@@ -52,7 +52,7 @@ static void verdict_add_failure(struct attempt *a, struct verdict_facts *f)
     f->is_json = verdict_has_type(a, SLICE("application/json"));
     f->is_page = verdict_has_type(a, SLICE("text/html")) ||
                  (u->class == PROVIDER_BAD && a->req != NULL && a->relay.hold.n_bytes == 0 &&
- !a->relay.truncated);
+                  !a->relay.truncated);
     f->is_lasting = f->error != NULL && verdict_is_lasting(a);
     f->is_clients_key = a->byok;
     f->is_clients_model = a->candidate.route == NULL || spec_is_pattern(a->candidate.route->name);
@@ -136,7 +136,8 @@ struct verdict verdict_of_probe(struct attempt *a, const struct whole_fetch *w, 
     struct verdict_facts f = {.failure = w->error,
                               .status = w->status,
                               .class = w->status >= 300 ? PROVIDER_BAD : PROVIDER_OK,
-                              .was_sent = w->error != Q_EREFUSED && w->error != Q_EDNS && w->error != Q_ETLS,
+                              .was_sent = w->error != Q_EREFUSED && w->error != Q_EDNS &&
+                                          w->error != Q_ETLS,
                               .has_output = has_output,
                               .is_json = slice_starts(slice_trim(error), SLICE("{"))};
     struct error_report report;
