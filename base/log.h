@@ -4,8 +4,8 @@
  *
  * Fields are given as a NULL-terminated list of constructors:
  *   LOG_INFO("leader elected", LOG_U64("term", term), LOG_STR("leader", name));
- * A secret is never a field, and one that a client has put into a name is masked. Lines are cut at LOG_LINE_BYTES_MAX. Thread: any (one mutex around
- * write). */
+ * A secret is never a field, and one that a client has put into a name is masked. Lines are cut at
+ * LOG_LINE_BYTES_MAX. Thread: any (one mutex around write). */
 #ifndef BASE_LOG_H_
 #define BASE_LOG_H_
 

@@ -57,7 +57,7 @@ static int key_name_fail(struct cli *cli, struct slice secret)
                     "is complete, or give the key's name from 'quoratectl key list'.");
 }
 
-/* Compares with the lists, because @text may be a secret. A caller who may not list sees no name. */
+/* Compares with the lists, because @text may be a secret. Not every caller may list. */
 static int key_name_is_listed(struct cli *cli, const char *text, bool *ret)
 {
     const bool is_child = slice_starts(slice_str(text), SLICE(CHILD_ID_PREFIX));

@@ -13,7 +13,7 @@
 #define PLAN_TRIES_MAX 32
 /* For this many attempts, a plan keeps the thread and this node's other plans wait, so only other
  * nodes can disturb it. After them, a plan that deletes nothing tolerates new resources in the
- * ranges that it has walked, as any change tolerates those that are on their way through the log. */
+ * ranges that it has walked, as any change tolerates those on their way through the log. */
 #define PLAN_TRIES_STRICT 4
 #define PLAN_DRAIN_US     10000000 /* A node that shuts down starts no plan that is older. */
 

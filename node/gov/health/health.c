@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "node/gov/health/placement.h"
 
-#define HEALTH_OWN_US           2000000 /* An older latency of our own gives way to that of others. */
+#define HEALTH_OWN_US           2000000 /* Others' latency replaces an older one of our own. */
 #define HEALTH_DAY_MS           86400000
 #define HEALTH_CREDENTIAL_MARK  "#key-"
 #define HEALTH_CREDENTIAL_BYTES (sizeof HEALTH_CREDENTIAL_MARK - 1 + 8) /* With its account. */

@@ -12,7 +12,7 @@
  * If a provider has several credentials, each has a record too, of which only the vitals are used.
  *
  * Records are made when a provider first answers or fails, at most HEALTH_CELLS_MAX, and stay. All
- * of it is atomics, but for the rare updates of losses.h. Thread: worker, but for what is marked. */
+ * of it is atomics, except for the rare updates of losses.h. Thread: worker, unless marked. */
 #ifndef NODE_GOV_HEALTH_H_
 #define NODE_GOV_HEALTH_H_
 

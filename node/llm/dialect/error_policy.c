@@ -34,7 +34,7 @@
     "content policy|content policies|content_policy|content-policy|inappropriate|harmful|" \
     "offensive|nsfw|sexual|objectionable|unsafe|prohibited content|illegal content|"       \
     "explicit content|sensitive content|sensitive data|sensitive information|censorship|敏感|违规"
-/* What follows one of these in quotes is its name. A guardrail's or a policy's name still counts. */
+/* What follows one of these in quotes is its name. A guardrail's or policy's name still counts. */
 #define POLICY_NAMED_THINGS                                                                    \
     "model|models|model_name|model_id|model_group|deployment|deployment_name|engine|endpoint|" \
     "project|organization|workspace|region|resource|pool|cluster|backend|replica|instance|alias"

@@ -394,7 +394,7 @@ static void attempt_drain(struct attempt *a)
     }
 }
 
-void attempt_detach(struct attempt *a)
+static void attempt_detach(struct attempt *a)
 {
     bool unsent = a->upstream.delayed || a->upstream.signing != NULL ||
                   (a->upstream.fetch != NULL && fetch_sent_us(a->upstream.fetch) == 0);
@@ -464,6 +464,14 @@ void attempt_detach(struct attempt *a)
     attempt_upstream_cancel(a);
     attempt_settle(a, attempt_cut_charge(a), false);
     attempt_free(a);
+}
+
+void attempt_on_cancel(struct req *r, struct attempt *a)
+{
+    late_outcome_on_cancel(r, a);
+    if (a != NULL) {
+        attempt_detach(a);
+    }
 }
 
 void attempt_abandon(struct attempt *a, enum attempt_end end)

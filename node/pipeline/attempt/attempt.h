@@ -108,7 +108,7 @@ static inline bool attempt_is_free(const struct attempt *a)
 /* Returns an attempt at @c that runs no steps. */
 struct attempt *attempt_new(struct call *call, struct candidate c);
 /* Starts an attempt at @c. After STEP_WAIT, failover_on_attempt_end() follows once, never from
- * inside this call, unless attempt_detach() comes first. After STEP_REFUSED, call->last_error is
+ * inside this call, unless attempt_on_cancel() is first. After STEP_REFUSED, call->last_error is
  * set. */
 enum step_result attempt_start(struct call *call, struct candidate c);
 /* Continues after a step has waited. @a may be freed, so this must be the callback's last use of
@@ -118,9 +118,9 @@ void attempt_resume(struct attempt *a, enum step_result next);
 void attempt_finish(struct attempt *a, enum attempt_end end);
 /* Settles the attempt with @charge, unless it has been settled, and calls attempt_finish(). */
 void attempt_done(struct attempt *a, enum attempt_charge charge, enum attempt_end end);
-/* The client has disconnected or its deadline has passed. The attempt lets go of the request, and
- * either cancels the provider's request or drains it. */
-void attempt_detach(struct attempt *a);
+/* The client has disconnected or its deadline has passed. @a, which may be NULL, lets go of the
+ * request, and either cancels the provider's request or drains it. */
+void attempt_on_cancel(struct req *r, struct attempt *a);
 /* The same while the request goes on without this response: its call gets the outcome @end. */
 void attempt_abandon(struct attempt *a, enum attempt_end end);
 /* Yields to other connections if the request is large. */

@@ -6,7 +6,7 @@
 #define BACKOFF_FIRST_MS    500u
 #define BACKOFF_DOUBLINGS   4
 #define BACKOFF_SDK_RETRIES 2     /* The default of OpenAI's and Anthropic's SDKs. */
-#define BACKOFF_TOTAL_MS    30000 /* Load balancers often close a connection after 60 s of silence. */
+#define BACKOFF_TOTAL_MS    30000 /* Load balancers often close after 60 s of silence. */
 
 /* It lives in the request's arena. */
 struct backoff {
@@ -17,8 +17,8 @@ struct backoff {
 };
 
 /* The innermost route that has retries decides. Without one, retries are left to the client's SDK,
- * unless a keep-alive has sent status 200: no SDK retries an error event. Those retries would repeat
- * a timeout for free as long as it is taken for a plain error. */
+ * unless a keep-alive has sent status 200: no SDK retries an error event. Those retries would
+ * repeat a timeout for free as long as it is taken for a plain error. */
 unsigned backoff_limit(const struct call *call, const struct candidate *c)
 {
     const struct route_chain own = {c->route, c->outer};

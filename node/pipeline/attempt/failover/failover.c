@@ -10,7 +10,6 @@
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/failover/rejection.h"
 #include "node/pipeline/attempt/failover/retry.h"
-#include "node/pipeline/attempt/upstream/late_outcome.h"
 #include "node/pipeline/call/backoff.h"
 #include "node/policy/routing/route_terms.h"
 
@@ -308,10 +307,7 @@ static void failover_cancel(struct req *r)
 
     call->attempt = NULL;
     backoff_cancel(r);
-    late_outcome_on_cancel(r, a);
-    if (a != NULL) {
-        attempt_detach(a);
-    }
+    attempt_on_cancel(r, a);
 }
 
 static void failover_fail(struct call *call)
