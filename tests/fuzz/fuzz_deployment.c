@@ -22,16 +22,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     const struct adapter_object route = {.kind = KIND_ROUTE, .name = SLICE("id")};
     struct listing listing = {.clone = fsm_new()};
-    struct adapter_call adapter = {0};
+    struct strmap queued;
+    struct adapter_call adapter = {.queued = &queued};
     struct call c = {.listing = &listing, .adapter = &adapter};
     yyjson_val *body;
 
+    strmap_init(&queued);
     arena_init(&c.arena, NULL);
     c.input = (struct input){.arena = &c.arena, .ignored = SLICE("")};
     body = adapter_parse(&c, slice_of((const char *)data, n));
     if (yyjson_is_obj(body) && deployment_put(&c, &route, body) != NULL && adapter.error == NULL) {
         check_provider(&c, &c.change.ops[0]);
     }
+    strmap_deinit(&queued);
     arena_deinit(&c.arena);
     fsm_free(listing.clone);
     return 0;

@@ -21,12 +21,25 @@ static void store_rules(struct call *c, struct fsm *f)
     }
 }
 
+/* Forgets all but the first @n operations of the change. */
+static void keep_ops(struct call *c, size_t n)
+{
+    const struct strmap_entry *e;
+
+    for (size_t i = 0; (e = strmap_next(c->adapter->queued, &i)) != NULL;) {
+        if ((uintptr_t)e->value > n) {
+            (void)strmap_remove(c->adapter->queued, slice_of(e->key, e->key_n));
+        }
+    }
+    c->change.n_ops = n;
+}
+
 static void join_team(struct call *c, yyjson_val *list)
 {
     const struct adapter_object team = {KIND_TEAM, SLICE("t"), SLICE("t"), NULL};
 
-    *c->adapter = (struct adapter_call){0};
-    c->change.n_ops = 0;
+    *c->adapter = (struct adapter_call){.queued = c->adapter->queued};
+    keep_ops(c, 0);
     if (yyjson_arr_size(list) <= 4 &&
         members_join_all(c, &team, list, litellm_at(yyjson_arr_get_first(list), "caps")) > 0) {
         /* The user, the membership and its budget. */
@@ -37,11 +50,13 @@ static void join_team(struct call *c, yyjson_val *list)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct listing listing = {.clone = fsm_new()};
-    struct adapter_call adapter = {0};
+    struct strmap queued;
+    struct adapter_call adapter = {.queued = &queued};
     struct call c = {.listing = &listing, .adapter = &adapter};
     struct adapter_object key = {0};
     int64_t ms = 0;
 
+    strmap_init(&queued);
     arena_init(&c.arena, NULL);
     c.input = (struct input){.arena = &c.arena, .ignored = SLICE("")};
     LITELLM_EACH (body, adapter_parse(&c, slice_of((const char *)data, n))) {
@@ -62,12 +77,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         store_rules(&c, listing.clone);
         adapter_write_key(&c, jsonw_begin(&text), &key);
         ASSERT(adapter_parse(&c, jsonw_finish(&text, &c.arena)) != NULL);
-        c.change.n_ops = 1;
+        keep_ops(&c, 1);
         adapter.spend = NULL;
     }
     join_team(&c, adapter_parse(&c, slice_of((const char *)data, n)));
     c.input.query = slice_str(arena_join(&c.arena, SLICE("at="), slice_of((const char *)data, n)));
     ASSERT(!spending_time(&c, "at", &ms) || ms >= 0);
+    strmap_deinit(&queued);
     arena_deinit(&c.arena);
     fsm_free(listing.clone);
     return 0;

@@ -133,7 +133,7 @@ test('the cluster runs evaluators and experiments', { timeout: 240000 }, async (
     assert.ok((await call('/api/public/dataset-items', { datasetName: 'names', input: { name: 'Ada' }, expectedOutput: 'Dear Ada' })).ok);
     assert.match((await run('names', '--key', 'app', '--prompt', 'greet@1,greet')).out, /greet@1 .*exact_match=0\n.*greet@2 .*exact_match=1/);
     assert.match((await run('names', '--key', 'app', '--prompt', 'greet@9')).err, /Prompt version greet@9 not found/);
-    assert.match((await run('names', '--key', secret, '--prompt', 'greet')).err, /not its secret/);
+    assert.match((await run('names', '--key', secret, '--prompt', 'greet')).out, /exact_match=1/);
     await assert.rejects(c.admin('POST', 'datasets/names/experiments'), /400/);
     await c.admin('POST', 'keys/thrifty/revoke');
     const r = await run('names', '--key', 'thrifty', '--prompt', 'greet', '-o', 'json');
