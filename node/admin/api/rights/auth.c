@@ -135,6 +135,28 @@ static bool auth_look_up(struct call *c)
     return true;
 }
 
+static void auth_barrier_done(struct barrier *b, int status)
+{
+    struct call *c = CONTAINER_OF(b, struct call, barrier);
+
+    (void)status; /* Without a quorum, this node's copy of the state decides. */
+    c->api->n_token_barriers--;
+    c->run(c);
+}
+
+/* Calls @again once this node knows every token, or refuses the call. */
+static void auth_catch_up(struct call *c, void (*again)(struct call *c))
+{
+    if (c->api->n_token_barriers == AUTH_BARRIERS_MAX) {
+        call_error(c, 503, "overloaded", "Too many unknown tokens are being checked. Try again.");
+        return;
+    }
+    c->api->n_token_barriers++;
+    c->run = again;
+    c->barrier = (struct barrier){.cb = auth_barrier_done};
+    consensus_barrier(c->api->cfg.consensus, &c->barrier);
+}
+
 static void auth_run_again(struct call *c)
 {
     if (!auth_look_up(c)) {
@@ -142,23 +164,10 @@ static void auth_run_again(struct call *c)
     }
 }
 
-static void auth_barrier_done(struct barrier *b, int status)
-{
-    struct call *c = CONTAINER_OF(b, struct call, barrier);
-
-    (void)status; /* Without a quorum, this node's copy of the state decides. */
-    c->api->n_token_barriers--;
-    auth_run_again(c);
-}
-
 static void auth_run(struct call *c)
 {
-    if (c->api->n_token_barriers == AUTH_BARRIERS_MAX) {
-        auth_run_again(c);
-    } else if (!auth_look_up(c)) {
-        c->api->n_token_barriers++;
-        c->barrier = (struct barrier){.cb = auth_barrier_done};
-        consensus_barrier(c->api->cfg.consensus, &c->barrier);
+    if (!auth_look_up(c)) {
+        auth_catch_up(c, auth_run_again);
     }
 }
 
@@ -345,18 +354,37 @@ static void auth_run_key(struct call *c)
 }
 
 /* A token that was created from a hash may be any text. Only the adapter accepts it. */
-static void auth_run_master_key(struct call *c)
+static bool auth_look_up_master_key(struct call *c)
 {
     char *secret = CALL_STATE(c, auth_key)->secret;
     struct token_view t;
 
-    if (fsm_token_find(consensus_fsm(c->api->cfg.consensus), c->credential.token_hash, &t)) {
-        mem_wipe(secret, strlen(secret));
-        c->is_self = false;
-        (void)auth_look_up(c);
-    } else {
+    if (!fsm_token_find(consensus_fsm(c->api->cfg.consensus), c->credential.token_hash, &t)) {
+        return false;
+    }
+    mem_wipe(secret, strlen(secret));
+    c->is_self = false;
+    return auth_look_up(c);
+}
+
+static void auth_run_master_key_again(struct call *c)
+{
+    if (!auth_look_up_master_key(c)) {
         auth_run_key(c);
     }
+}
+
+static void auth_run_master_key(struct call *c)
+{
+    char *secret = CALL_STATE(c, auth_key)->secret;
+
+    if (auth_look_up_master_key(c)) {
+        return;
+    }
+    if (c->api->n_token_barriers == AUTH_BARRIERS_MAX) {
+        mem_wipe(secret, strlen(secret)); /* The call is about to be refused. */
+    }
+    auth_catch_up(c, auth_run_master_key_again);
 }
 
 void auth_verify_key(struct call *c, struct slice token)
@@ -368,7 +396,7 @@ void auth_verify_key(struct call *c, struct slice token)
     sent->client_ip = arena_slice(&c->arena, exchange_request(c->exchange)->client_ip);
     c->role = TOKEN_ANALYST;
     c->is_self = true;
-    call_to_raft(c, is_adapter ? auth_run_master_key : auth_run_key, is_adapter);
+    call_to_raft(c, is_adapter ? auth_run_master_key : auth_run_key, false);
 }
 
 void auth_whoami(struct call *c)
