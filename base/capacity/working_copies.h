@@ -17,7 +17,8 @@
 void working_copies_announce(uint64_t *announced, uint64_t bytes);
 /* Returns the room to leave for the announced copies, and for bodies of @held_bytes in all. */
 uint64_t working_copies_bytes(uint64_t held_bytes);
-/* Returns whether the memory budget has room for @bytes beside all those copies. */
+/* Returns whether the memory budget has room for @bytes beside all those copies, the program's
+ * code, and the growth of client connections. */
 bool working_copies_have_room(uint64_t bytes);
 
 #endif /* BASE_CAPACITY_WORKING_COPIES_H_ */
