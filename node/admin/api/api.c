@@ -721,7 +721,6 @@ void api_on_metrics_request(struct exchange *e, void *arg)
         c->path = SLICE("metrics");
         c->who = SLICE("");
         exchange_accept(e, &api_exchange_ops, c);
-        exchange_set_authenticated(e, c->body.cap); /* Whoever reaches this listener may read. */
     } else if (!api_open_path(arg, e, q->path)) {
         exchange_reply(e, 404, "text/plain", SLICE("The metrics are at /metrics.\n"), NULL);
     }

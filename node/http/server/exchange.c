@@ -234,6 +234,14 @@ static void exchange_drop_deferred_body(struct exchange *e)
     }
 }
 
+enum session_use exchange_use(const struct exchange *e)
+{
+    if (e->is_authenticated) {
+        return SESSION_USE_KNOWN;
+    }
+    return e->body == EXCHANGE_BODY_DEFERRED ? SESSION_USE_UNDECIDED : SESSION_USE_ANONYMOUS_DATA;
+}
+
 /* Once the handler has the arena, another thread may be using it. */
 void exchange_add_usage(const struct exchange *e, struct session_usage *u)
 {
@@ -245,7 +253,10 @@ void exchange_add_usage(const struct exchange *e, struct session_usage *u)
         bytes += e->head_bytes + EXCHANGE_HANDLER_BYTES;
         bytes += e->body_seen < e->body_counted_max ? e->body_seen : e->body_counted_max;
     }
-    *(e->is_authenticated ? &u->authenticated_bytes : &u->anonymous_bytes) += bytes;
+    u->request_bytes[exchange_use(e)] += bytes;
+    if (!e->is_authenticated && e->length > (int64_t)u->public_response_bytes) {
+        u->public_response_bytes = (size_t)e->length;
+    }
 }
 
 /* --- the response --- */

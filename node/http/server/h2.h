@@ -22,6 +22,7 @@ struct h2_session {
     size_t block_bytes;     /* Of the header block that is arriving. */
     size_t anonymous_bytes; /* What requests without a credential held when last counted, */
     size_t grown_bytes;     /* and what may have been added since. */
+    uint64_t sent_ms;       /* When the last DATA frame was made. */
     bool is_paused;
 };
 
@@ -34,12 +35,14 @@ struct h2_stream {
     int refuse;        /* The status with which serve itself answers; 0 none. */
     uint64_t moved_ms; /* When a byte of it was last received or sent. */
     size_t head_bytes;
-    bool is_evicted; /* It is being reset for its memory. */
+    size_t withheld_bytes; /* Of a deferred body: its window has not been given back. */
+    bool is_evicted;       /* It is being reset for its memory. */
     struct headers trailers;
     bool has_trailers;
 };
 
 void h2_pump_soon(struct h2_session *h);
+void h2_pump(struct h2_session *h); /* Not from a callback of nghttp2. */
 
 /* h2_guard.c: what a client may not do, and is told. */
 int h2_guard_on_begin_frame(nghttp2_session *ng, const nghttp2_frame_hd *hd, void *arg);
@@ -51,6 +54,7 @@ bool h2_guard_is_flooded(struct h2_session *h);
 /* Whether requests without a credential hold so much that no further one may begin. */
 bool h2_guard_is_full(const struct h2_session *h);
 void h2_guard_count_memory(struct session *s);
-void h2_guard_reset_anonymous(struct session *s);
+size_t h2_guard_stalled_bytes(struct session *s, uint64_t grace_ms);
+bool h2_guard_shed(struct session *s, enum session_use use, uint64_t grace_ms);
 
 #endif /* NODE_HTTP_SERVER_H2_H_ */

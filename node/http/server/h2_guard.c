@@ -139,13 +139,31 @@ bool h2_guard_is_flooded(struct h2_session *h)
     return nghttp2_session_get_outbound_queue_size(h->ng) > H2_QUEUED_FRAMES_MAX;
 }
 
+/* A proxy's next request may be a known caller's, so there only the listener's limits apply. */
 bool h2_guard_is_full(const struct h2_session *h)
 {
-    return h->anonymous_bytes > H2_ANONYMOUS_BYTES_MAX;
+    return !h->session->is_known && h->anonymous_bytes > H2_ANONYMOUS_BYTES_MAX;
 }
 
-/* The windows are open before any credential is known, so only TCP can hold a deferred body back.
- * That delays the other streams too, but for no longer than the check takes. */
+static size_t h2_guard_stream_bytes(const struct h2_stream *st)
+{
+    struct session_usage u = {.fixed_bytes = 0};
+
+    exchange_add_usage(st->exchange, &u);
+    return u.request_bytes[exchange_use(st->exchange)];
+}
+
+static void h2_guard_return_window(struct h2_stream *st)
+{
+    if (st->withheld_bytes > 0 && st->exchange->body != EXCHANGE_BODY_DEFERRED) {
+        (void)nghttp2_session_consume_stream(st->h2->ng, st->id, st->withheld_bytes);
+        st->withheld_bytes = 0;
+        h2_pump_soon(st->h2);
+    }
+}
+
+/* The windows are open before any credential is known, so only TCP can hold the start of a deferred
+ * body back. That would delay known callers' streams too, so their connection takes one window. */
 void h2_guard_count_memory(struct session *s)
 {
     struct h2_session *h = s->proto;
@@ -154,37 +172,83 @@ void h2_guard_count_memory(struct session *s)
                               .queued_bytes =
                                   h->out.n_bytes + 2 * h->block_bytes +
                                   H2_FRAME_BYTES * nghttp2_session_get_outbound_queue_size(h->ng)};
-    struct session_usage evicted = {.anonymous_bytes = 0};
     size_t deferred_bytes = 0;
 
     LIST_EACH (it, &h->streams) {
-        const struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, link);
-        exchange_add_usage(st->exchange, st->is_evicted ? &evicted : &u);
+        struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, link);
+        if (st->is_evicted) { /* It stays only if the client does not read its reset. */
+            u.queued_bytes += h2_guard_stream_bytes(st);
+        } else {
+            exchange_add_usage(st->exchange, &u);
+            h2_guard_return_window(st);
+        }
         deferred_bytes += st->exchange->request_ended ? 0 : st->exchange->early.n_bytes;
     }
-    u.queued_bytes += evicted.anonymous_bytes + evicted.authenticated_bytes;
-    h->anonymous_bytes = u.anonymous_bytes + evicted.anonymous_bytes;
+    h->anonymous_bytes =
+        u.request_bytes[SESSION_USE_ANONYMOUS_DATA] + u.request_bytes[SESSION_USE_UNDECIDED];
     h->grown_bytes = 0;
-    if (h->is_paused != (deferred_bytes > SESSION_DEFERRED_BYTES)) {
+    if (h->is_paused != (!s->is_known && deferred_bytes > SESSION_DEFERRED_BYTES)) {
         h->is_paused = !h->is_paused;
         (h->is_paused ? stream_pause : stream_resume)(s->stream);
     }
     session_memory_report(s, &u);
 }
 
-/* A stream is freed once its reset has left. Until then it counts as the known caller's memory. */
-void h2_guard_reset_anonymous(struct session *s)
+/* Returns what resetting @st would free of @use, or 0 if it must stay. */
+static size_t h2_guard_weight(const struct h2_stream *st, enum session_use use, uint64_t grace_ms)
+{
+    const struct h2_session *h = st->h2;
+    const struct exchange *e = st->exchange;
+    uint64_t moved_ms = st->moved_ms;
+
+    if (st->is_evicted || exchange_use(e) != use) {
+        return 0;
+    }
+    /* With an open window, a response only waits for its turn. */
+    if (e->out.n_bytes > 0 && h->sent_ms > moved_ms &&
+        nghttp2_session_get_stream_remote_window_size(h->ng, st->id) > 0) {
+        moved_ms = h->sent_ms;
+    }
+    return use != SESSION_USE_KNOWN || loop_now_ms(h->session->loop) >= moved_ms + grace_ms
+               ? h2_guard_stream_bytes(st)
+               : 0;
+}
+
+size_t h2_guard_stalled_bytes(struct session *s, uint64_t grace_ms)
 {
     struct h2_session *h = s->proto;
+    size_t bytes = 0;
 
     LIST_EACH (it, &h->streams) {
+        const struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, link);
+        if (!st->is_evicted) {
+            bytes += h2_guard_weight(st, SESSION_USE_KNOWN, grace_ms);
+        } else if (loop_now_ms(s->loop) >= st->moved_ms + grace_ms) {
+            bytes += h2_guard_stream_bytes(st);
+        }
+    }
+    return bytes;
+}
+
+/* A stream is freed once its reset has left. If only such streams remain, the client reads none. */
+bool h2_guard_shed(struct session *s, enum session_use use, uint64_t grace_ms)
+{
+    struct h2_session *h = s->proto;
+    size_t most = 0;
+
+    LIST_EACH (it, &h->streams) {
+        const size_t bytes = h2_guard_weight(LIST_ENTRY(it, struct h2_stream, link), use, grace_ms);
+        most = bytes > most ? bytes : most;
+    }
+    LIST_EACH (it, &h->streams) {
         struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, link);
-        if (!st->exchange->is_authenticated && !st->is_evicted) {
+        if (h2_guard_weight(st, use, grace_ms) > (use == SESSION_USE_KNOWN ? 0 : most / 2)) {
             st->is_evicted = true;
+            st->moved_ms = loop_now_ms(s->loop);
             (void)nghttp2_submit_rst_stream(h->ng, NGHTTP2_FLAG_NONE, st->id,
                                             NGHTTP2_ENHANCE_YOUR_CALM);
         }
     }
-    h2_guard_count_memory(s);
-    h2_pump_soon(h);
+    h2_pump(h);
+    return most > 0 || use != SESSION_USE_KNOWN;
 }

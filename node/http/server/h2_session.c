@@ -170,7 +170,12 @@ static int h2_on_data(nghttp2_session *ng, uint8_t flags, int32_t id, const uint
 
     (void)flags;
     (void)arg;
-    (void)nghttp2_session_consume(ng, id, n);
+    if (st != NULL && st->exchange->body == EXCHANGE_BODY_DEFERRED) {
+        st->withheld_bytes += n;
+        (void)nghttp2_session_consume_connection(ng, n);
+    } else {
+        (void)nghttp2_session_consume(ng, id, n);
+    }
     if (st == NULL || !st->begun) {
         return 0;
     }
@@ -263,7 +268,7 @@ static int h2_send_data(nghttp2_session *ng, nghttp2_frame *f, const uint8_t *he
     if (stream_unsent(h->session->stream) + h->out.n_bytes > H2_OUT_BYTES_MAX) {
         return NGHTTP2_ERR_WOULDBLOCK; /* on_drain goes on. */
     }
-    st->moved_ms = loop_now_ms(h->session->loop);
+    st->moved_ms = h->sent_ms = loop_now_ms(h->session->loop);
     chunkq_add_copy(&h->out, head, 9);
     chunkq_move_n(&h->out, &st->exchange->out, n);
     return 0;
@@ -292,9 +297,8 @@ static void h2_tell_progress(struct h2_session *h)
     }
 }
 
-static void h2_on_pump(struct loop_task *t)
+void h2_pump(struct h2_session *h)
 {
-    struct h2_session *h = CONTAINER_OF(t, struct h2_session, pump);
     struct session *s = h->session;
 
     if (s->closing) {
@@ -317,6 +321,11 @@ static void h2_on_pump(struct loop_task *t)
     h2_guard_count_memory(s);
 }
 
+static void h2_on_pump(struct loop_task *t)
+{
+    h2_pump(CONTAINER_OF(t, struct h2_session, pump));
+}
+
 /* --- the session --- */
 
 static void h2_session_on_read(struct session *s, struct block *block, const char *p, size_t n)
@@ -334,7 +343,7 @@ static void h2_session_on_read(struct session *s, struct block *block, const cha
         stream_write(s->stream, &h->out);
         session_close_gently(s);
     } else if (h2_guard_is_flooded(h)) {
-        h2_on_pump(&h->pump); /* A client that reads may have sent all that before our SETTINGS. */
+        h2_pump(h); /* A client that reads may have sent all that before our SETTINGS. */
         if (h2_guard_is_flooded(h)) {
             metric_inc(METRIC_http_malformed_total);
             session_close(s);
@@ -482,7 +491,8 @@ const struct session_ops h2_session_ops = {
     .leave = h2_session_leave,
     .drain = h2_session_drain,
     .count_memory = h2_guard_count_memory,
-    .reset_anonymous = h2_guard_reset_anonymous,
+    .stalled_bytes = h2_guard_stalled_bytes,
+    .shed = h2_guard_shed,
     .wants_body = h2_exchange_wants_body,
     .respond = h2_exchange_respond,
     .send = h2_exchange_send,

@@ -75,6 +75,7 @@ static void session_on_read(struct stream *stream, struct block *block, const ch
     if (s->closing) {
         return;
     }
+    s->moved_ms = loop_now_ms(s->loop);
     if (s->ops != NULL) {
         s->ops->on_read(s, block, p, n);
     } else {
@@ -88,6 +89,7 @@ static void session_on_drain(struct stream *stream)
     struct session *s = stream_owner(stream);
 
     if (s->ops != NULL && !s->closing) {
+        s->moved_ms = loop_now_ms(s->loop);
         s->ops->on_drain(s);
         session_memory_recount(s);
     }

@@ -16,14 +16,15 @@ struct session;
 /* The figures that session_memory.c limits. */
 enum session_use {
     SESSION_USE_ANONYMOUS_DATA,
-    SESSION_USE_ANONYMOUS_FIXED,
-    SESSION_USE_ALL,
+    SESSION_USE_UNDECIDED,
+    SESSION_USE_KNOWN,
     SESSION_USE_N_,
 };
 
 struct serve_memory {
     uint64_t bytes[SESSION_USE_N_], limits[SESSION_USE_N_];
-    uint64_t check_at_bytes; /* Above this total, the process is measured again. */
+    uint64_t check_at_bytes;  /* Above this total, the process is measured again. */
+    uint64_t published_bytes; /* Its part of the sum of all listeners' known callers. */
     uint64_t log_at_ms;
     struct loop_task task;
     struct timer timer;
@@ -32,8 +33,9 @@ struct serve_memory {
 /* What a protocol holds for its client, without the stream. */
 struct session_usage {
     size_t fixed_bytes;
-    size_t queued_bytes;                         /* It belongs to no request. */
-    size_t anonymous_bytes, authenticated_bytes; /* Of requests. */
+    size_t queued_bytes;                  /* It belongs to no request. */
+    size_t request_bytes[SESSION_USE_N_]; /* By exchange_use(). */
+    size_t public_response_bytes;         /* The longest response that needs no credential. */
 };
 
 struct serve {
@@ -73,8 +75,11 @@ struct session_ops {
     void (*drain)(struct session *s);        /* No new exchanges. */
     bool (*is_idle)(struct session *s);      /* Closing it would end no request. May be NULL. */
     void (*count_memory)(struct session *s); /* It calls session_memory_report(). */
-    /* Ends only the requests that have no accepted credential. May be NULL. */
-    void (*reset_anonymous)(struct session *s);
+    /* Only a protocol with several requests at a time has these two. The first returns the memory
+     * of known callers' requests that have not moved for @grace_ms. The second ends those, or the
+     * largest requests of another @use, and returns false if the connection must close instead. */
+    size_t (*stalled_bytes)(struct session *s, uint64_t grace_ms);
+    bool (*shed)(struct session *s, enum session_use use, uint64_t grace_ms);
     /* Of an exchange. */
     void (*wants_body)(struct exchange *e); /* The handler has accepted. */
     void (*respond)(struct exchange *e, int status, const struct headers *h, int64_t length);
@@ -106,7 +111,8 @@ struct session {
     bool is_known;               /* One of its requests had an accepted credential. */
     size_t held[SESSION_USE_N_]; /* Its part of the listener's figures. */
     size_t data_bytes;           /* What it holds beyond its fixed cost. */
-    uint64_t waiting_since_ms;   /* Since when that has been much, or 0. */
+    uint64_t moved_ms;           /* When its client last sent or took bytes, or had none to. */
+    size_t unsent_bytes;         /* The stream's, at the last look. */
     char sniff[24];
     size_t sniff_n;
 };
@@ -212,6 +218,7 @@ void exchange_begin(struct exchange *e); /* The head is complete: calls the hand
 void exchange_refuse(struct exchange *e, int status, const char *why);
 void exchange_feed(struct exchange *e, struct block *block, const char *p, size_t n);
 void exchange_feed_end(struct exchange *e);
+enum session_use exchange_use(const struct exchange *e);
 /* Adds the memory of @e that waits for its client, or for its credential to be checked. */
 void exchange_add_usage(const struct exchange *e, struct session_usage *u);
 /* The only way an exchange ends; frees it. */

@@ -4,14 +4,19 @@
  * A listener adds up three figures over its connections, each with a limit in proportion to its
  * part of the memory budget:
  *
- *   anonymous data         the headers, bodies and unread responses of requests that have no
- *                          accepted credential; the largest holders lose them
- *   anonymous connections  the fixed cost of connections that never showed one; the oldest go
- *   all                    those, and the idle connections, unfinished requests and unread
- *                          responses of known callers; the largest holders go, but only while the
- *                          process is near its budget
+ *   anonymous data  the headers, bodies and unread responses of requests that have no accepted
+ *                   credential; the largest holders lose them
+ *   undecided       the fixed cost of connections that never showed one, and requests whose
+ *                   credential is being checked; the oldest go, and sooner if the process is near
+ *                   its budget
+ *   known           the idle connections, unfinished requests and unread responses of known
+ *                   callers; the largest that stand still go, but only near the budget
  *
- * A complete request that waits for the node or a provider counts for nothing here. */
+ * Strangers add nothing to the last figure, so they cannot get a known caller cut. A complete
+ * request of a known caller that waits for the node or a provider counts for nothing here. */
+#include <stdatomic.h>
+#include <string.h>
+
 #include "base/capacity/memory_budget.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -20,31 +25,51 @@
 #define SESSION_FIXED_BYTES        2048
 #define SESSION_ANONYMOUS_MIN      (2u << 20) /* The dashboard's files must fit. */
 #define SESSION_ANONYMOUS_MAX      (16u << 20)
+#define SESSION_PUBLIC_RESPONSES   4    /* So many scrapes fit, however many metrics there are. */
 #define SESSION_WAITING_BYTES      4096 /* Less than this does not count as waiting. */
 #define SESSION_WAITING_GRACE_MS   2000
 #define SESSION_MEMORY_CHECK_BYTES (1u << 20) /* The process is measured after this much growth, */
 #define SESSION_MEMORY_CHECK_MS    250        /* or after this time. */
 #define SESSION_MEMORY_LOG_MS      10000
 
+/* What known callers hold, on the listeners where that is much. */
+static _Atomic uint64_t session_known_bytes;
+
 static void session_memory_set(struct session *s, const size_t bytes[SESSION_USE_N_])
 {
     struct serve_memory *m = &s->serve->memory;
+    int64_t grown = 0;
 
-    if (bytes[SESSION_USE_ALL] != s->held[SESSION_USE_ALL]) {
-        metric_add(METRIC_memory_connections_bytes,
-                   (int64_t)bytes[SESSION_USE_ALL] - (int64_t)s->held[SESSION_USE_ALL]);
-    }
     for (int use = 0; use < SESSION_USE_N_; use++) {
+        grown += (int64_t)bytes[use] - (int64_t)s->held[use];
         m->bytes[use] += bytes[use] - s->held[use]; /* It wraps around if the session shrinks. */
         s->held[use] = bytes[use];
     }
+    if (grown != 0) {
+        metric_add(METRIC_memory_connections_bytes, grown);
+    }
+}
+
+/* Returns the figures whose limits depend on the process. */
+static uint64_t session_memory_elastic_bytes(const struct serve_memory *m)
+{
+    return m->bytes[SESSION_USE_UNDECIDED] + m->bytes[SESSION_USE_KNOWN];
 }
 
 static bool session_memory_needs_check(const struct serve_memory *m)
 {
     return m->bytes[SESSION_USE_ANONYMOUS_DATA] > m->limits[SESSION_USE_ANONYMOUS_DATA] ||
-           m->bytes[SESSION_USE_ANONYMOUS_FIXED] > m->limits[SESSION_USE_ANONYMOUS_FIXED] ||
-           m->bytes[SESSION_USE_ALL] > m->check_at_bytes;
+           m->bytes[SESSION_USE_UNDECIDED] > m->limits[SESSION_USE_UNDECIDED] ||
+           session_memory_elastic_bytes(m) > m->check_at_bytes;
+}
+
+/* A write that leaves some bytes unsent has no callback. */
+static void session_memory_note_sent(struct session *s, size_t unsent_bytes)
+{
+    if (unsent_bytes < s->unsent_bytes) {
+        s->moved_ms = loop_now_ms(s->loop);
+    }
+    s->unsent_bytes = unsent_bytes;
 }
 
 void session_memory_report(struct session *s, const struct session_usage *u)
@@ -53,17 +78,24 @@ void session_memory_report(struct session *s, const struct session_usage *u)
     const struct stream_usage stream = stream_usage(s->stream);
     const size_t fixed = SESSION_FIXED_BYTES + stream.fixed_bytes + u->fixed_bytes;
     const size_t queued = stream.queued_bytes + u->queued_bytes;
+    const size_t data = queued + u->request_bytes[SESSION_USE_ANONYMOUS_DATA] +
+                        u->request_bytes[SESSION_USE_UNDECIDED] +
+                        u->request_bytes[SESSION_USE_KNOWN];
+    size_t bytes[SESSION_USE_N_];
 
-    s->data_bytes = queued + u->anonymous_bytes + u->authenticated_bytes;
-    if (s->data_bytes < SESSION_WAITING_BYTES) {
-        s->waiting_since_ms = 0;
-    } else if (s->waiting_since_ms == 0) {
-        s->waiting_since_ms = loop_now_ms(s->loop);
+    if (s->data_bytes < SESSION_WAITING_BYTES && data >= SESSION_WAITING_BYTES) {
+        s->moved_ms = loop_now_ms(s->loop);
     }
-    session_memory_set(s, (size_t[]){[SESSION_USE_ANONYMOUS_DATA] =
-                                         u->anonymous_bytes + (s->is_known ? 0 : queued),
-                                     [SESSION_USE_ANONYMOUS_FIXED] = s->is_known ? 0 : fixed,
-                                     [SESSION_USE_ALL] = fixed + s->data_bytes});
+    s->data_bytes = data;
+    session_memory_note_sent(s, stream.queued_bytes);
+    memcpy(bytes, u->request_bytes, sizeof bytes);
+    bytes[s->is_known ? SESSION_USE_KNOWN : SESSION_USE_UNDECIDED] += fixed;
+    bytes[s->is_known ? SESSION_USE_KNOWN : SESSION_USE_ANONYMOUS_DATA] += queued;
+    session_memory_set(s, bytes);
+    if (SESSION_PUBLIC_RESPONSES * u->public_response_bytes >
+        m->limits[SESSION_USE_ANONYMOUS_DATA]) {
+        m->limits[SESSION_USE_ANONYMOUS_DATA] = SESSION_PUBLIC_RESPONSES * u->public_response_bytes;
+    }
     if (session_memory_needs_check(m)) {
         loop_at_turn_end(s->loop, &m->task);
     }
@@ -86,7 +118,7 @@ void session_memory_leave(struct session *s)
 
 /* --- relief --- */
 
-static void session_memory_evict(struct session *s, enum session_use use)
+static void session_memory_evict(struct session *s, enum session_use use, uint64_t grace_ms)
 {
     struct serve *serve = s->serve;
     const uint64_t now_ms = loop_now_ms(s->loop);
@@ -96,13 +128,11 @@ static void session_memory_evict(struct session *s, enum session_use use)
         serve->memory.log_at_ms = now_ms + SESSION_MEMORY_LOG_MS;
         LOG_WARN("client connections hold too much memory, so some are closed",
                  LOG_STR("address", stream_peer_addr(s->stream)), LOG_U64("bytes", s->held[use]),
-                 LOG_STR("credential", use == SESSION_USE_ALL && s->is_known ? "valid" : "none"));
+                 LOG_STR("credential", use == SESSION_USE_KNOWN ? "valid" : "none"));
     }
     serve_trim_soon(serve);
     /* A proxy carries the requests of strangers and of known callers on one connection. */
-    if (use == SESSION_USE_ANONYMOUS_DATA && s->is_known && !s->closing &&
-        s->ops->reset_anonymous != NULL) {
-        s->ops->reset_anonymous(s);
+    if (s->is_known && !s->closing && s->ops->shed != NULL && s->ops->shed(s, use, grace_ms)) {
         return;
     }
     /* The socket closes at the end of the turn, but many more may be read before that. */
@@ -116,28 +146,39 @@ static void session_memory_evict(struct session *s, enum session_use use)
     session_memory_leave(s);
 }
 
-/* Returns what closing @s would free, or 0 if it must stay. */
+/* Returns what evicting @s would free, or 0 if it must stay. */
 static size_t session_memory_weight(struct session *s, enum session_use use, uint64_t grace_ms)
 {
-    if (use != SESSION_USE_ALL || !s->is_known || s->ops == NULL || s->closing) {
+    size_t stalled;
+
+    if (use != SESSION_USE_KNOWN || s->held[use] == 0 || s->closing) {
         return s->held[use];
     }
-    if (s->waiting_since_ms != 0) {
-        return loop_now_ms(s->loop) >= s->waiting_since_ms + grace_ms ? s->held[use] : 0;
+    if (s->data_bytes == 0) {
+        return s->ops->is_idle != NULL && s->ops->is_idle(s) ? s->held[use] : 0;
     }
-    return s->data_bytes == 0 && s->ops->is_idle != NULL && s->ops->is_idle(s) ? s->held[use] : 0;
+    session_memory_note_sent(s, stream_unsent(s->stream));
+    if (s->ops->stalled_bytes != NULL &&
+        (s->unsent_bytes == 0 || s->moved_ms + grace_ms > loop_now_ms(s->loop))) {
+        stalled = s->ops->stalled_bytes(s, grace_ms);
+        return stalled < s->held[use] ? stalled : s->held[use];
+    }
+    return s->data_bytes >= SESSION_WAITING_BYTES && loop_now_ms(s->loop) >= s->moved_ms + grace_ms
+               ? s->held[use]
+               : 0;
 }
 
 /* It frees an eighth more than it must, so that a flood pays for one search with many sessions.
  * Each round takes the sessions that hold at least half as much as the largest, oldest first.
- * Sessions that must stay are left out of the sum, or small ones would be closed in their place. */
-static void session_memory_reduce(struct serve *serve, enum session_use use, uint64_t grace_ms)
+ * What must stay is left out of the sum, or small sessions would be closed in its place. */
+static void session_memory_reduce(struct serve *serve, enum session_use use, uint64_t limit,
+                                  uint64_t grace_ms)
 {
     const struct serve_memory *m = &serve->memory;
-    uint64_t goal = m->limits[use] - m->limits[use] / 8;
+    uint64_t goal = limit - limit / 8;
     size_t least = 0;
 
-    if (m->bytes[use] <= m->limits[use]) {
+    if (m->bytes[use] <= limit) {
         return;
     }
     LIST_EACH (it, &serve->sessions) {
@@ -146,42 +187,64 @@ static void session_memory_reduce(struct serve *serve, enum session_use use, uin
         goal += s->held[use] - weight;
         least = weight / 2 > least ? weight / 2 : least;
     }
-    if (use == SESSION_USE_ANONYMOUS_FIXED) {
+    if (use == SESSION_USE_UNDECIDED) {
         least = 1; /* A handshake costs the most, and the newest is likely a real client's. */
     }
     for (; least > 0 && m->bytes[use] > goal; least /= 2) {
         LIST_EACH (it, &serve->sessions) {
             struct session *s = LIST_ENTRY(it, struct session, link);
             if (m->bytes[use] > goal && session_memory_weight(s, use, grace_ms) >= least) {
-                session_memory_evict(s, use);
+                session_memory_evict(s, use, grace_ms);
             }
         }
     }
+}
+
+/* Returns the sum over all listeners, with @bytes as this one's part. */
+static uint64_t session_memory_publish(struct serve_memory *m, uint64_t bytes)
+{
+    const uint64_t more = bytes - m->published_bytes; /* It wraps around if the part shrinks. */
+
+    m->published_bytes = bytes;
+    return atomic_fetch_add(&session_known_bytes, more) + more;
 }
 
 static void session_memory_check_process(struct serve *serve)
 {
     struct serve_memory *m = &serve->memory;
     const uint64_t budget = memory_budget_bytes();
+    uint64_t resident, known;
 
-    m->check_at_bytes = m->limits[SESSION_USE_ALL];
-    if (m->bytes[SESSION_USE_ALL] <= m->check_at_bytes) {
+    m->check_at_bytes = m->limits[SESSION_USE_KNOWN];
+    if (session_memory_elastic_bytes(m) <= m->check_at_bytes) {
+        (void)session_memory_publish(m, 0);
         return;
     }
-    if (memory_resident_bytes() > budget - budget / 4) {
-        const bool is_urgent = metric_read(METRIC_memory_connections_bytes) > (int64_t)(budget / 3);
-        session_memory_reduce(serve, SESSION_USE_ALL, is_urgent ? 0 : SESSION_WAITING_GRACE_MS);
+    resident = memory_resident_bytes();
+    known = session_memory_publish(m, m->bytes[SESSION_USE_KNOWN]);
+    /* The last quarter is needed, since other threads cannot reuse what a worker has freed. */
+    if (resident > budget - budget / 4) {
+        /* Callers who fill memory this fast would not stand still before it is full. */
+        const bool is_urgent = known > budget / 8 && resident + known > budget;
+        session_memory_reduce(serve, SESSION_USE_UNDECIDED, m->limits[SESSION_USE_UNDECIDED] / 4,
+                              0);
+        session_memory_reduce(serve, SESSION_USE_KNOWN, m->limits[SESSION_USE_KNOWN],
+                              is_urgent ? 0 : SESSION_WAITING_GRACE_MS);
     }
-    m->check_at_bytes = m->bytes[SESSION_USE_ALL] + SESSION_MEMORY_CHECK_BYTES;
+    (void)session_memory_publish(m, m->bytes[SESSION_USE_KNOWN]);
+    m->check_at_bytes = session_memory_elastic_bytes(m) + SESSION_MEMORY_CHECK_BYTES;
     timer_start(&m->timer, SESSION_MEMORY_CHECK_MS);
 }
 
 void session_memory_relieve(struct serve *serve)
 {
-    if (session_memory_needs_check(&serve->memory)) {
-        session_memory_reduce(serve, SESSION_USE_ANONYMOUS_DATA, 0);
-        session_memory_reduce(serve, SESSION_USE_ANONYMOUS_FIXED, 0);
-        if (serve->memory.bytes[SESSION_USE_ALL] > serve->memory.check_at_bytes) {
+    const struct serve_memory *m = &serve->memory;
+
+    if (session_memory_needs_check(m)) {
+        for (enum session_use use = 0; use < SESSION_USE_KNOWN; use++) {
+            session_memory_reduce(serve, use, m->limits[use], 0);
+        }
+        if (session_memory_elastic_bytes(m) > m->check_at_bytes) {
             session_memory_check_process(serve);
         }
     }
@@ -205,14 +268,15 @@ void session_memory_init(struct serve *serve)
 
     m->limits[SESSION_USE_ANONYMOUS_DATA] =
         data > SESSION_ANONYMOUS_MIN ? data : SESSION_ANONYMOUS_MIN;
-    m->limits[SESSION_USE_ANONYMOUS_FIXED] = part / 4;
-    m->limits[SESSION_USE_ALL] = m->check_at_bytes = part / 8;
+    m->limits[SESSION_USE_UNDECIDED] = part / 4;
+    m->limits[SESSION_USE_KNOWN] = m->check_at_bytes = part / 8;
     loop_task_init(&m->task, session_memory_on_task);
     timer_init(&m->timer, serve->cfg.loop, session_memory_on_timer);
 }
 
 void session_memory_deinit(struct serve *serve)
 {
+    (void)session_memory_publish(&serve->memory, 0);
     loop_task_cancel(&serve->memory.task);
     timer_stop(&serve->memory.timer);
 }

@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import test from 'node:test';
 import { binary, Cluster } from '../lib/cluster.mjs';
 import { bearer, floods, head, madeUpToken, memoryOf, MIB, times } from '../lib/floods.mjs';
+import { freePorts } from '../lib/ports.mjs';
 import { teamsWithKeys } from '../lib/records.mjs';
 
 const isSanitized = /[at]san/.test(binary); // A sanitizer multiplies the memory.
@@ -142,4 +143,68 @@ test("strangers on a proxy's connection do not end a known caller's request", as
   await c.until('the strangers are reset', async () => await metric('memory_evicted_total') > 0);
   session.settings({ initialWindowSize: 65535 });
   assert.equal(JSON.parse(await text(known.end(chat('kept')))).choices[0].message.content, 'kept');
+});
+
+test('near the budget, a shared connection loses only its stalled requests', { skip: isSanitized && 'a sanitizer multiplies the memory' }, async (t) => {
+  const { c, n, key } = await start(t, { limits: 'lame_duck: 0s, memory: 128MiB', workers: 1 });
+  let release;
+  const released = new Promise((resolve) => { release = resolve; });
+  const provider = http.createServer(async (q, r) => {
+    await released;
+    r.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify({ id: 'c', usage: { prompt_tokens: 1, completion_tokens: 1 },
+      choices: [{ index: 0, message: { role: 'assistant', content: 'kept' }, finish_reason: 'stop' }] }));
+  });
+  await once(provider.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => provider.close().closeAllConnections());
+  await c.apply({ kind: 'provider', name: 'slow', spec: { dialect: 'openai', base_url: `http://127.0.0.1:${provider.address().port}/v1` } });
+  const session = http2.connect(c.gatewayUrl(n), { maxSessionMemory: 100 });
+  t.after(() => session.destroy());
+  const paid = h2Post(session, '/v1/chat/completions', key, chat('hi', 'slow/m'));
+  await once(provider, 'request');
+  const stalled = Array.from({ length: 100 }, () => session.request({ ':method': 'POST', ':path': '/v1/chat/completions', ...bearer(key) }));
+  const resets = times(100, (_, i) => once(stalled[i], 'error'));
+  await times(100, (_, i) => new Promise((resolve) => { stalled[i].write(Buffer.alloc(62e3, ' '), resolve); }));
+  const sockets = await floods(n, key).smallBodies();
+  await resets;
+  for (const socket of sockets) socket.destroy();
+  release();
+  assert.match((await paid).text, /"kept"/);
+});
+
+test('requests that wait for the cluster neither delay a known caller nor count as refused ones', async (t) => {
+  const { c, n, metric } = await start(t, { nodes: 3, limits: 'lame_duck: 0s, memory: 1GiB' });
+  const sessions = await times(3, async () => {
+    const session = http2.connect(`http://127.0.0.1:${n.admin}`, { maxSessionMemory: 100 });
+    t.after(() => session.destroy());
+    await h2Post(session, '/admin/v1/whoami', c.token, '');
+    return session;
+  });
+  await times(2, (_, i) => c.kill(c.nodes[i + 1])); // An unknown token waits for a quorum.
+  let answered = 0;
+  const waiting = Array.from({ length: 20 }, () => sessions[0].request({ ':method': 'POST', ':path': '/admin/v1/apply', ...bearer(madeUpToken()) })
+    .on('response', () => answered++).on('error', () => {}));
+  await times(20, (_, i) => new Promise((resolve) => { waiting[i].write(Buffer.alloc(900e3, ' '), resolve); }));
+  await once(sessions[0].request({ ':path': '/healthz' }), 'response');
+  assert.equal(answered, 0);
+  assert.equal(await metric('memory_evicted_total'), 0);
+
+  const refusals = Array.from({ length: 300 }, (_, i) => h2Post(sessions[i % 3], '/admin/v1/adapter/key/generate', `master-${i}`, ''));
+  const first = await Promise.any(refusals);
+  assert.equal(first.status, 503);
+  assert.match(first.text, /Too many unknown tokens/);
+});
+
+test('unread scrapes count as strangers, and leave room for a real one', async (t) => {
+  const { c, n, metric } = await start(t, { limits: 'lame_duck: 0s, memory: 128MiB' }), [port] = await freePorts(1);
+  await c.kill(n);
+  c.edit(n, (config) => config.replace('listen: {', `listen: {metrics: "127.0.0.1:${port}", `));
+  c.run(n);
+  await c.ready();
+  for (let i = 0; i < 3; i++) {
+    const session = http2.connect(`http://127.0.0.1:${port}`, { settings: { initialWindowSize: 0 } }).on('error', () => {});
+    t.after(() => session.destroy());
+    for (let k = 0; k < 100; k++) session.request({ ':path': '/metrics' }).on('error', () => {});
+  }
+  await c.until('they are closed', async () => await metric('memory_evicted_total') > 0);
+  assert.match(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text(), /^quorate_memory_evicted_total [1-9]/m);
 });
