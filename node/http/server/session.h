@@ -25,6 +25,7 @@ struct serve_memory {
     uint64_t bytes[SESSION_USE_N_], limits[SESSION_USE_N_];
     uint64_t check_at_bytes;  /* Above this total, the process is measured again. */
     uint64_t published_bytes; /* Its part of the sum of all listeners' known callers. */
+    uint64_t peak_bytes;      /* Since memory was last given back. */
     uint64_t log_at_ms;
     struct loop_task task;
     struct timer timer;

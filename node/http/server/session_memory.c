@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "node/http/server/session.h"
+#include "node/http/server/trim.h"
 
 #define SESSION_FIXED_BYTES        2048
 #define SESSION_ANONYMOUS_MIN      (2u << 20) /* The dashboard's files must fit. */
@@ -209,12 +210,25 @@ static uint64_t session_memory_publish(struct serve_memory *m, uint64_t bytes)
     return atomic_fetch_add(&session_known_bytes, more) + more;
 }
 
+/* What a worker has freed stays resident, and other threads cannot reuse it. */
+static void session_memory_trim(struct serve_memory *m)
+{
+    const uint64_t bytes = session_memory_elastic_bytes(m);
+
+    if (bytes > m->peak_bytes ||
+        (m->peak_bytes - bytes > m->limits[SESSION_USE_KNOWN] &&
+         memory_resident_bytes() > memory_budget_bytes() / 2 && trim_memory())) {
+        m->peak_bytes = bytes;
+    }
+}
+
 static void session_memory_check_process(struct serve *serve)
 {
     struct serve_memory *m = &serve->memory;
     const uint64_t budget = memory_budget_bytes();
     uint64_t resident, known;
 
+    session_memory_trim(m);
     m->check_at_bytes = m->limits[SESSION_USE_KNOWN];
     if (session_memory_elastic_bytes(m) <= m->check_at_bytes) {
         (void)session_memory_publish(m, 0);
@@ -222,7 +236,7 @@ static void session_memory_check_process(struct serve *serve)
     }
     resident = memory_resident_bytes();
     known = session_memory_publish(m, m->bytes[SESSION_USE_KNOWN]);
-    /* The last quarter is needed, since other threads cannot reuse what a worker has freed. */
+    /* The last quarter is for queries, strangers and the program's code. */
     if (resident > budget - budget / 4) {
         /* Callers who fill memory this fast would not stand still before it is full. */
         const bool is_urgent = known > budget / 8 && resident + known > budget;
