@@ -24,6 +24,7 @@
 #include "node/http/server/trim.h"
 
 #define SESSION_FIXED_BYTES        2048
+#define SESSION_PART_MIN           (8u << 20) /* Closing connections would free too little. */
 #define SESSION_ANONYMOUS_MIN      (2u << 20) /* The dashboard's files must fit. */
 #define SESSION_ANONYMOUS_MAX      (16u << 20)
 #define SESSION_PUBLIC_RESPONSES   4    /* So many scrapes fit, however many metrics there are. */
@@ -277,7 +278,8 @@ static void session_memory_on_timer(struct timer *t)
 void session_memory_init(struct serve *serve)
 {
     struct serve_memory *m = &serve->memory;
-    const uint64_t part = serve->cfg.memory_bytes > 0 ? serve->cfg.memory_bytes : INT64_MAX;
+    const uint64_t given = serve->cfg.memory_bytes > 0 ? serve->cfg.memory_bytes : INT64_MAX;
+    const uint64_t part = given > SESSION_PART_MIN ? given : SESSION_PART_MIN;
     const uint64_t data = part / 16 < SESSION_ANONYMOUS_MAX ? part / 16 : SESSION_ANONYMOUS_MAX;
 
     m->limits[SESSION_USE_ANONYMOUS_DATA] =

@@ -47,7 +47,7 @@ const answer = (more) => ({ body }) => ({ id: 'c1', object: 'chat.completion', c
   choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }], usage: { prompt_tokens: 10, completion_tokens: 0, total_tokens: 10, ...more } });
 
 test('small and low-detail images fit a small budget', async (t) => {
-  const vendor = await provider(t, { '/chat/completions': answer(), '/responses': () => ({ id: 'r', object: 'response', output: [], usage: { input_tokens: 10, output_tokens: 0 } }) });
+  const vendor = await provider(t, { '/chat/completions': answer(), '/responses': () => ({ id: 'r', object: 'response', output: [{ type: 'message', role: 'assistant', content: [{ type: 'output_text', text: 'ok' }] }], usage: { input_tokens: 10, output_tokens: 0 } }) });
   const { cluster, url, secret } = await world(t, { openai: { dialect: 'openai', base_url: `${vendor.url}/v1`, prices: 'openai', responses: true } });
   const png = (side) => {
     const head = Buffer.from('89504e470d0a1a0a0000000d494844520000000000000000', 'hex');
