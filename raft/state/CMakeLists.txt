@@ -5,7 +5,8 @@ q_library(raft_state
     fsm_child_pay.c fsm_item.c fsm_member.c fsm_resource.c fsm_result.c fsm_route.c fsm_snapshot.c ledger.c
     ledger_adjust.c ledger_calendar.c ledger_check.c ledger_close.c ledger_event.c ledger_loss.c ledger_record.c
     ledger_refusal.c ledger_resume.c ledger_rolling.c ledger_settle.c ledger_sync.c permit.c permit_record.c roster.c
-    fsm_ahead.c fsm_annotation.c fsm_reads.c ledger_import.c ledger_repair.c sums.c usage.c usage_flat.c
+    fsm_ahead.c fsm_annotation.c fsm_reads.c ledger_advance.c ledger_import.c ledger_repair.c
+    sums.c usage.c usage_flat.c
     approvals/budget_request.c approvals/budget_step.c approvals/fsm_budget_request.c
     child/child.c child/child_tree.c
     conditions/fsm_allowance.c conditions/fsm_backup.c conditions/fsm_condition.c conditions/fsm_prices.c

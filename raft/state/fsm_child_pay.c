@@ -78,7 +78,7 @@ static bool child_charge_is_current(const struct fsm *f, const struct account_vi
     struct ledger_account a;
 
     return was->wid == v->wid && ledger_account(f, v->acct, &a) &&
-           was->at_ms >= a.cur.refunded_ms &&
+           !ledger_refunded_since(&a, was->at_ms) &&
            (v->every != WINDOW_ROLLING || was->at_ms / bucket_ms == f->s.now_ms / bucket_ms);
 }
 
@@ -240,9 +240,10 @@ static void child_mark_charges(struct fsm *f, uint64_t acct, const struct child_
         struct ledger_at at;
 
         if (ledger_open(f, acct, all->of[i].wid, &at)) {
-            const i128 left = sums_claim(&at, part, all->of[i].at_ms);
+            const int64_t at_ms = all->of[i].at_ms;
+            const i128 left = ledger_advance_claim(f, &at, part, at_ms, at_ms);
 
-            sums_mark(f, &at, left, i128_max(0, in_doubt - (part - left)), all->of[i].at_ms);
+            sums_mark(f, &at, left, i128_max(0, in_doubt - (part - left)), at_ms);
             ledger_save(f, &at);
         }
         unsure -= part;

@@ -107,6 +107,7 @@ static void ledger_retire_window(struct fsm *f, struct ledger_account *a)
 {
     bool empty = a->cur.held == 0 && a->cur.presumed == 0;
 
+    a->n_refunds = 0;
     if (empty && a->mode == SPEC_MODE_HARD && !ledger_has_overdraft(f, a)) {
         ledger_close_window(f, a, &a->cur);
     } else {
@@ -622,7 +623,10 @@ static void ledger_sweep_account(struct fsm *f, uint64_t acct)
     if (a.n_old == 0 && a.cur.held == 0 && a.budget.p[0] == LEDGER_NAMELESS) {
         ledger_forget(f, &a);
     } else if (a.n_old == 0 && a.cur.held == 0 && a.cur.presumed == 0 &&
-               (a.cur.end_ms <= f->s.now_ms || (a.every == WINDOW_ROLLING && a.cur.posted == 0) ||
+               (a.cur.end_ms <= f->s.now_ms ||
+                (a.every == WINDOW_ROLLING && a.cur.posted == 0 &&
+                 !ledger_refunded_since(&a, f->s.now_ms - a.rolling_ms -
+                                                LEDGER_BUCKET_MS(a.rolling_ms))) ||
                 ledger_child_ends(f, &a)) &&
                !ledger_import_keeps(f, a.budget)) {
         ledger_forget(f, &a);

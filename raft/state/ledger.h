@@ -51,9 +51,11 @@ struct ledger_window {
     /* The current window's last refusal (ledger_refusal.h), or 0. */
     int64_t refused_ms;
     i128 refused_left; /* It holds while no more than this is left. */
-    /* The current window's refund of confirmed spending that left least, or 0 (sums_claim()). */
-    int64_t refunded_ms;
-    i128 refunded_left; /* What advances from before it can still take back. */
+};
+#define LEDGER_REFUNDS_MAX 4
+struct ledger_refund {
+    int64_t at_ms;
+    i128 amount; /* What older advances have yet to forfeit. */
 };
 struct ledger_account {
     uint64_t id;
@@ -82,6 +84,9 @@ struct ledger_account {
     i128 released, loss;
     i128 uncovered;   /* Of charges that were proved late: what nodes still hold as leases. */
     bool is_repaired; /* It has no stale doubt from below LEDGER_LEVEL_SUMS (ledger_repair.c). */
+    /* Of the present window, oldest first (ledger_advance.c). */
+    uint8_t n_refunds;
+    struct ledger_refund refunds[LEDGER_REFUNDS_MAX];
     struct ledger_window cur;
 };
 struct ledger_lease {
@@ -361,6 +366,14 @@ void ledger_resolve_lease(struct fsm *f, struct ledger_at *at, const struct ledg
 /* Ends it: @spent of it, at most all, is posted, the rest is free again. The caller saves. */
 void ledger_resolve(struct fsm *f, struct ledger_at *at, uint32_t node, i128 spent);
 void ledger_reconcile(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
+
+/* ledger_advance.c. The caller saves the account. */
+void ledger_refund_add(struct ledger_account *a, struct ledger_refund r);
+bool ledger_refunded_since(const struct ledger_account *a, int64_t ms);
+/* An advance from @paid_ms, which lies in the buckets from @from_ms on, wants to withdraw or mark
+ * @amount. Returns what it may, and forfeits the rest. */
+i128 ledger_advance_claim(struct fsm *f, struct ledger_at *at, i128 amount, int64_t paid_ms,
+                          int64_t from_ms);
 
 /* ledger_repair.c. The level is about to reach LEDGER_LEVEL_SUMS. */
 void ledger_repair_refunds(struct fsm *f);

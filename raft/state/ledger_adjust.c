@@ -201,9 +201,11 @@ void ledger_move_spent(struct fsm *f, uint64_t from, uint64_t to)
     }
     ledger_open_present(f, from, &at);
     amount = at.w.posted;
-    if (amount == 0) {
+    if (amount == 0 && at.a.n_refunds == 0) {
         return;
     }
+    a = at.a;
+    at.a.n_refunds = 0;
     if (fsm_level(f) >= LEDGER_LEVEL_DOUBT) {
         unsure = i128_min(at.w.unsure, amount);
         doubt = ledger_doubt(&at.w);
@@ -213,10 +215,12 @@ void ledger_move_spent(struct fsm *f, uint64_t from, uint64_t to)
     }
     ledger_save(f, &at);
     ledger_open_present(f, to, &at);
-    if (at.w.refunded_ms > 0) {
-        at.w.refunded_left += amount; /* That refund took nothing of the advances that move here. */
+    for (size_t i = 0; i < a.n_refunds; i++) {
+        ledger_refund_add(&at.a, a.refunds[i]);
     }
-    adjust_charge(f, &at, amount);
+    if (amount > 0) {
+        adjust_charge(f, &at, amount);
+    }
     sums_mark(f, &at, unsure, at.a.prepaid ? 0 : doubt, f->s.now_ms);
     ledger_save(f, &at);
 }
@@ -569,10 +573,13 @@ static void adjust_history(struct fsm *f, const struct job_hold *h)
     }
 }
 
-/* When the hold was charged. A job's @from_ms is early by JOB_SYNC_MS. */
-static int64_t adjust_hold_paid_ms(const struct job_hold *h, int64_t from_ms)
+/* A job's @from_ms is early by JOB_SYNC_MS. */
+static i128 adjust_hold_claim(struct fsm *f, struct ledger_at *at, const struct job_hold *h,
+                              i128 amount, int64_t from_ms)
 {
-    return h->paid_ms > 0 ? h->paid_ms : from_ms + JOB_SYNC_MS;
+    const int64_t paid_ms = h->paid_ms > 0 ? h->paid_ms : from_ms + JOB_SYNC_MS;
+
+    return ledger_advance_claim(f, at, amount, paid_ms, from_ms);
 }
 
 static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms)
@@ -590,7 +597,7 @@ static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms
         adjust_history(f, h);
         return;
     } else {
-        sums_withdraw(f, &at, sums_claim(&at, h->back, adjust_hold_paid_ms(h, from_ms)), from_ms);
+        sums_withdraw(f, &at, adjust_hold_claim(f, &at, h, h->back, from_ms), from_ms);
     }
     ledger_save(f, &at);
     if (h->back > 0) {
@@ -697,7 +704,7 @@ static void adjust_hold_estimated(struct fsm *f, const struct job_hold *h, i128 
     } else if (!ledger_open(f, h->account.id, h->wid, &at)) {
         return;
     } else {
-        unsure = sums_claim(&at, unsure, adjust_hold_paid_ms(h, from_ms));
+        unsure = adjust_hold_claim(f, &at, h, unsure, from_ms);
     }
     sums_mark(f, &at, unsure, i128_max(0, unsure - h->used), from_ms);
     ledger_save(f, &at);

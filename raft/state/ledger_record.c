@@ -151,14 +151,15 @@ void ledger_bucket_read_sums(struct record_reader *v, struct ledger_bucket *b)
 
 /* Accounts are many and mostly idle: numbers take the bytes that they need, and what is as the
  * budget states it takes none. */
-#define LEDGER_ACCOUNT_BYTES_MAX \
-    (9 + UINT8_MAX + SPEC_ALERTS_MAX + (40 + FORECAST_DAYS) * RECORD_VAR_BYTES)
+#define LEDGER_ACCOUNT_BYTES_MAX        \
+    (11 + UINT8_MAX + SPEC_ALERTS_MAX + \
+     (38 + 2 * LEDGER_REFUNDS_MAX + FORECAST_DAYS) * RECORD_VAR_BYTES)
 /* Doubt follows this byte, where the fields of a prepaid account begin with 0 or 1. */
 #define LEDGER_DOUBT_MARK 2
 #define LEDGER_PACE_MARK  3 /* The same for the pace, which comes before both. */
 #define LEDGER_SHORT_MARK 4 /* The same for a refusal, which follows the pace. */
 #define LEDGER_DAYS_MARK  5 /* The same for the days, which lie between those two. */
-#define LEDGER_SUMS_MARK  6 /* The same for a repaired account and its refund, before the doubt. */
+#define LEDGER_SUMS_MARK  6 /* The same for a repaired account and its refunds, before the doubt. */
 
 static void ledger_days_read(struct record_reader *v, struct ledger_account *a)
 {
@@ -187,22 +188,35 @@ static bool ledger_may_be_stale(const struct ledger_account *a)
 
 static void ledger_repaired_read(struct record_reader *v, struct ledger_account *a)
 {
-    const bool has_mark = v->rest.n > 0 && v->rest.p[0] == LEDGER_SUMS_MARK;
-
-    if (has_mark) {
-        (void)record_u8(v);
+    a->is_repaired = !ledger_may_be_stale(a);
+    a->n_refunds = 0;
+    if (v->rest.n == 0 || v->rest.p[0] != LEDGER_SUMS_MARK) {
+        return;
     }
-    a->is_repaired = has_mark || !ledger_may_be_stale(a);
-    a->cur.refunded_ms = has_mark ? (int64_t)record_var(v) : 0;
-    a->cur.refunded_left = a->cur.refunded_ms != 0 ? record_var_amount(v) : 0;
-    v->bad = v->bad || a->cur.refunded_ms < 0;
+    (void)record_u8(v);
+    a->is_repaired = record_bool(v) || a->is_repaired;
+    for (uint8_t n = record_u8(v); n > 0 && !v->bad; n--) {
+        const int64_t at_ms = (int64_t)record_var(v);
+        const i128 amount = record_var_amount(v);
+
+        v->bad = v->bad || a->n_refunds == LEDGER_REFUNDS_MAX || at_ms < 0 ||
+                 at_ms > FSM_TIME_MS_MAX || amount <= 0;
+        if (!v->bad) {
+            a->refunds[a->n_refunds++] = (struct ledger_refund){at_ms, amount};
+        }
+    }
 }
 
-static char *ledger_repaired_put(char *at, const struct ledger_window *w)
+static char *ledger_repaired_put(char *at, const struct ledger_account *a, bool is_repaired)
 {
     *at++ = LEDGER_SUMS_MARK;
-    at = record_put_var(at, (uint64_t)w->refunded_ms);
-    return w->refunded_ms != 0 ? record_put_var(at, (unsigned __int128)w->refunded_left) : at;
+    *at++ = (char)is_repaired;
+    *at++ = (char)a->n_refunds;
+    for (size_t i = 0; i < a->n_refunds; i++) {
+        at = record_put_var(at, (uint64_t)a->refunds[i].at_ms);
+        at = record_put_var(at, (unsigned __int128)a->refunds[i].amount);
+    }
+    return at;
 }
 
 static void ledger_account_read(struct record_reader *k, struct record_reader *v,
@@ -355,8 +369,9 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
     struct buf *v = fsm_value(f);
     char *at = buf_reserve(v, LEDGER_ACCOUNT_BYTES_MAX);
     const bool has_trend = a->pace.trend.sum > 0 || a->pace.trend.us > 0 || a->days.n > 0;
-    const bool has_repair = f->s.level >= LEDGER_LEVEL_SUMS && a->is_repaired &&
-                            (ledger_may_be_stale(a) || w->refunded_ms > 0);
+    const bool is_repaired =
+        f->s.level >= LEDGER_LEVEL_SUMS && a->is_repaired && ledger_may_be_stale(a);
+    const bool has_repair = is_repaired || a->n_refunds > 0;
     const bool has_more = has_trend || a->prepaid || w->refused_ms > 0 || has_repair;
 
     ASSERT(a->budget.n <= UINT8_MAX && a->n_alerts <= SPEC_ALERTS_MAX && w->ceil >= w->limit);
@@ -420,7 +435,7 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
         at = record_put_var(at, (uint64_t)w->refused_ms);
         at = record_put_var(at, (unsigned __int128)w->refused_left);
     }
-    at = has_repair ? ledger_repaired_put(at, w) : at;
+    at = has_repair ? ledger_repaired_put(at, a, is_repaired) : at;
     if (w->doubt > 0) {
         ASSERT(!a->prepaid && w->doubt <= w->unsure);
         *at++ = LEDGER_DOUBT_MARK;

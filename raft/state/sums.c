@@ -7,42 +7,47 @@
  *   0 <= doubt <= unsure <= posted     0 <= overrun <= posted     0 <= held     0 <= presumed
  *   posted - overrun + held + presumed <= ceil
  *
- * The ceiling is the limit, unless that was lowered below the sum or sums_raise() names a reason.
- * In the table, "first" means that a sum falls by the whole amount or to zero, and "last" that it
- * falls only as far as it must to fit into `posted`.
+ * `ceil` rises only to the limit, or where the table says "fits": then as far as that sum needs.
+ * Saving lets it fall to the limit or to that sum, whichever is higher. "First" means that a sum
+ * falls by the whole amount or to zero, "last" only as far as it must to fit into `posted`, and
+ * "excess" is the part of x beyond the room. A movement takes or marks at most what is there.
  *
- *   Movement             held   presumed  posted  overrun    unsure  doubt  Cause
- *   grant x              +x                                                 A node gets credit
- *   report s, r, o       -s -r            +s +o   +o                        It spends or returns
- *   presume x            -x     +x                                          It is lost
- *   resume x             +x     -x                                          It is back
- *   prove s, o                  -s        +s +o   +o                        A journal, or an admin
- *   release x                   -x                                          The rest of a lease
- *   charge, bill x                        +x      + no room                 An admin, or an advance
- *   mark u, d                                                +u      +d     No usage was reported
- *   refund x                              -x      first      first   first  `budget adjust`
- *   confirm x                             -x      first      to 0    to 0   `budget resolve`
- *   free doubt x                          -x      first      -x      -x     `resolve --doubt`
- *   withdraw, amend x                     -x      last       last    last   An advance is unused
- *   carry p, o, u, d                      +p      +o         +u      +d     The window changes
- *   expire p, o, u, d                     -p      -o         -u      -d     A bucket is too old
- *   repair, trim                                             last    last   Level 12 begins
- *   unmark x                                                 first   first  The same
+ *   Movement           held  presumed posted overrun unsure doubt ceil  Cause
+ *   grant x            +x                                               A node gets credit
+ *   report s, r, o     -s -r          +s +o  +o                         It spends or returns
+ *   presume x          -x    +x                                         It is lost
+ *   resume x           +x    -x                                         It is back
+ *   prove s, o               -s       +s +o  +o                         A journal, or an admin
+ *   release x                -x                                         The rest of a lease
+ *   charge x                          +x     +excess                    An admin, or an advance
+ *   mark u, d                                        +u     +d          No usage was reported
+ *   refund x                          -x     first   first  first       `budget adjust`
+ *   confirm x                         -x     first   to 0   to 0        `budget resolve`
+ *   free doubt x                      -x     first   -x     -x          `resolve --doubt`
+ *   withdraw, amend x                 -x     last    last   last        An advance is unused
+ *   postpone x         (x moves to a later bucket)                      A refund has taken it
+ *   carry p, o, u, d                  +p     +o      +u     +d    fits  The window changes
+ *   expire p, o, u, d                 -p     -o      -u     -d          A bucket is too old
+ *   repair, trim                                     last   last        Level 12 begins
+ *   unmark x                                         first  first       The same
+ *   fund x             (the limit changes by x)                         A customer pays
+ *   bill x                            +x     +excess              fits  A customer owes
+ *   bill late x, w     (uncovered +x -w) +x                       fits  Released credit was used
+ *   cover l            (uncovered -l, and to the sum beyond the limit)  Leases have returned
+ *   write off r, l     (released +r, loss +l)                           Nobody is billed
  *
  * Money is given back once. If 18 are posted and 8 of them are doubt, a refund of 8 leaves 10 and
- * no doubt to free. An advance (a job's bound, or what is set aside for a child key) is limited
- * likewise: if a refund has left 2 posted, sums_claim() lets all older advances take back only 2.
+ * no doubt to free. If those 8 are an advance (a job's bound, or a child key's amount), the account
+ * remembers the refund, and the advance withdraws and marks 8 less (ledger_advance.c).
  *
  *   Account             Fixed          Rolling                     Prepaid
  *   The limit           its budget's   its budget's                its credit (fund)
  *   Spending ends       with a window  bucket by bucket (expire)   never
- *   Room for a charge   what is free   what is free                also what is held (bill)
- *   Use proved late     is overrun     is overrun                  is `uncovered` (bill late), and
- *                                                                  then paid or a `loss` (cover)
+ *   Room for a charge   what is free   what is free                that and what is held (bill)
+ *   Use proved late     is overrun     is overrun                  is `uncovered` or a `loss`
  *   Unproved credit     is presumed    is presumed                 is `released` (write off)
  *   Doubt               counts         counts                      is never posted
  *   A refund takes                     the oldest doubt and estimates, then the newest spending
- *   Advances            are limited    are limited                 follow usage (credit_pending.c)
  *
  * Log entries below LEDGER_LEVEL_SUMS replay by their own rules: giving back leaves `unsure` and
  * `doubt` alone, marks are unlimited, and a rolling window's overrun always falls last. */
@@ -161,6 +166,7 @@ struct step {
     int posted, over, unsure, doubt;
 };
 static const struct step take_any = {POSTED, -1, 0, 0, 0}, take_unsure = {UNSURE, -1, 0, 0, 0},
+                         take_confirmed = {CONFIRMED, -1, 0, 0, 0},
                          take_estimate = {ESTIMATE, -1, 0, -1, 0},
                          take_doubt = {DOUBT, -1, 0, -1, -1}, drop_overrun = {OVERRUN, 0, -1, 0, 0},
                          drop_estimate = {ESTIMATE, 0, 0, -1, 0},
@@ -223,31 +229,11 @@ static i128 sums_step(struct fsm *f, struct ledger_at *at, struct step s, i128 a
 
 /* --- credit --- */
 
-static void sums_lend(struct fsm *f, struct ledger_at *at, i128 held, i128 presumed)
+void sums_lend(struct fsm *f, struct ledger_at *at, i128 held, i128 presumed)
 {
     at->w.held += held;
     at->w.presumed += presumed;
     sums_assert(f, &at->a, &at->w);
-}
-
-void sums_grant(struct fsm *f, struct ledger_at *at, i128 amount)
-{
-    sums_lend(f, at, amount, 0);
-}
-
-void sums_presume(struct fsm *f, struct ledger_at *at, i128 amount)
-{
-    sums_lend(f, at, -amount, amount);
-}
-
-void sums_resume(struct fsm *f, struct ledger_at *at, i128 amount)
-{
-    sums_lend(f, at, amount, -amount);
-}
-
-void sums_release(struct fsm *f, struct ledger_at *at, i128 amount)
-{
-    sums_lend(f, at, 0, -amount);
 }
 
 void sums_report(struct fsm *f, struct ledger_at *at, i128 settled, i128 returned, i128 over)
@@ -290,6 +276,15 @@ void sums_mark(struct fsm *f, struct ledger_at *at, i128 unsure, i128 doubt, int
     }
 }
 
+/* Below LEDGER_LEVEL_SUMS, buckets can have marks that their window has missed. */
+static void window_recount(const struct fsm *f, uint64_t acct, struct ledger_window *w)
+{
+    const struct ledger_bucket all = ledger_bucket_total(f, acct, 0, false);
+
+    w->unsure = all.unsure;
+    w->doubt = all.doubt;
+}
+
 /* Ends a movement that gave money back: the overrun falls by as much as `posted` has since @was. */
 static void sums_overrun_first(struct fsm *f, struct ledger_at *at, const struct ledger_window *was)
 {
@@ -297,6 +292,8 @@ static void sums_overrun_first(struct fsm *f, struct ledger_at *at, const struct
 
     if (sums_are_strict(f) || !ledger_rolls(at)) {
         (void)sums_step(f, at, drop_overrun, more, newest_first);
+    } else {
+        window_recount(f, at->a.id, &at->w);
     }
 }
 
@@ -308,14 +305,10 @@ void sums_refund(struct fsm *f, struct ledger_at *at, i128 amount)
     if (sums_are_strict(f)) {
         amount = sums_step(f, at, take_doubt, amount, oldest_first);
         amount = sums_step(f, at, take_estimate, amount, oldest_first);
+        ledger_refund_add(&at->a, (struct ledger_refund){f->s.now_ms, amount});
     }
     (void)sums_step(f, at, take_any, amount, newest_first);
     sums_overrun_first(f, at, &was);
-    if (sums_are_strict(f) && amount > 0 && !at->a.prepaid &&
-        (was.refunded_ms == 0 || at->w.posted <= was.refunded_left)) {
-        at->w.refunded_ms = f->s.now_ms;
-        at->w.refunded_left = at->w.posted;
-    }
 }
 
 void sums_confirm(struct fsm *f, struct ledger_at *at, i128 amount)
@@ -324,8 +317,8 @@ void sums_confirm(struct fsm *f, struct ledger_at *at, i128 amount)
 
     ASSERT(amount <= at->w.posted);
     amount = sums_step(f, at, take_unsure, amount, oldest_first);
-    (void)sums_step(f, at, drop_doubt, at->w.doubt, oldest_first);
-    (void)sums_step(f, at, drop_estimate, at->w.unsure, oldest_first);
+    (void)sums_step(f, at, drop_doubt, LEDGER_AMOUNT_MAX, oldest_first);
+    (void)sums_step(f, at, drop_estimate, LEDGER_AMOUNT_MAX, oldest_first);
     (void)sums_step(f, at, take_any, amount, newest_first);
     sums_overrun_first(f, at, &was);
 }
@@ -339,23 +332,36 @@ void sums_free_doubt(struct fsm *f, struct ledger_at *at, i128 most)
     sums_overrun_first(f, at, &was);
 }
 
-i128 sums_claim(struct ledger_at *at, i128 amount, int64_t paid_ms)
+void sums_postpone(struct fsm *f, struct ledger_at *at, i128 amount, int64_t from_ms, int64_t to_ms)
 {
-    if (paid_ms < at->w.refunded_ms) {
-        amount = i128_min(amount, at->w.refunded_left);
-        at->w.refunded_left -= amount;
+    const struct ledger_span in = {ledger_bucket_no(&at->a, from_ms),
+                                   ledger_bucket_no(&at->a, to_ms) - 1, false};
+    const i128 overrun = at->w.overrun, x = amount - sums_step(f, at, take_confirmed, amount, in);
+
+    if (x > 0) {
+        sums_add(f, at, (struct ledger_bucket){.posted = x, .over = overrun - at->w.overrun},
+                 to_ms);
     }
-    return amount;
 }
 
 /* The oldest goes first, so that no later spending leaves a rolling window early. */
 void sums_withdraw(struct fsm *f, struct ledger_at *at, i128 amount, int64_t from_ms)
 {
-    (void)sums_step(f, at, take_any, amount, ledger_span_since(f, at, from_ms));
+    const struct ledger_span in = ledger_span_since(f, at, from_ms);
+
+    if (sums_are_strict(f)) {
+        amount = sums_step(f, at, take_confirmed, amount, in);
+        amount = sums_step(f, at, take_estimate, amount, in);
+    }
+    (void)sums_step(f, at, take_any, amount, in);
+    if (!sums_are_strict(f) && ledger_rolls(at) && in.last >= 0) {
+        window_recount(f, at->a.id, &at->w);
+    }
 }
 
 void sums_amend(const struct fsm *f, struct ledger_window *w, i128 amount)
 {
+    ASSERT(amount >= 0);
     w->posted -= i128_min(amount, w->posted);
     w->overrun = i128_min(w->overrun, w->posted);
     if (sums_are_strict(f)) {
@@ -383,6 +389,7 @@ void sums_carry_over(struct fsm *f, struct ledger_account *a, struct ledger_wind
 {
     struct ledger_bucket all = ledger_bucket_of(a, from, f->s.now_ms);
 
+    ASSERT(all.over >= 0 && all.over <= all.posted && all.doubt <= all.unsure);
     window_add(from, -1, &all);
     if (!sums_are_strict(f)) {
         all.unsure = all.doubt = i128_min(all.doubt, all.posted);
@@ -410,6 +417,7 @@ void sums_trim(struct ledger_window *w)
 {
     w->unsure = i128_min(w->unsure, w->posted);
     w->doubt = i128_min(w->doubt, w->unsure);
+    ASSERT(w->doubt >= 0 && w->overrun >= 0 && w->overrun <= w->posted);
 }
 
 bool sums_repair(struct fsm *f, struct ledger_account *a)
@@ -427,10 +435,7 @@ bool sums_repair(struct fsm *f, struct ledger_account *a)
         ledger_bucket_put(f, &b);
     }
     if (a->every == WINDOW_ROLLING) {
-        const struct ledger_bucket all = ledger_bucket_total(f, a->id, 0, false);
-
-        a->cur.unsure = all.unsure;
-        a->cur.doubt = all.doubt;
+        window_recount(f, a->id, &a->cur);
     }
     sums_trim(&a->cur);
     sums_assert(f, a, &a->cur);

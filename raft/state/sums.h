@@ -13,12 +13,30 @@ bool sums_are_nested(const struct ledger_bucket *b);
 
 /* --- credit --- */
 
-void sums_grant(struct fsm *f, struct ledger_at *at, i128 amount);
 void sums_report(struct fsm *f, struct ledger_at *at, i128 settled, i128 returned, i128 over);
-void sums_presume(struct fsm *f, struct ledger_at *at, i128 amount);
-void sums_resume(struct fsm *f, struct ledger_at *at, i128 amount);
 void sums_prove(struct fsm *f, struct ledger_at *at, i128 spent, i128 over);
-void sums_release(struct fsm *f, struct ledger_at *at, i128 amount);
+/* Adds to `held` and `presumed`. Callers use the four names below. */
+void sums_lend(struct fsm *f, struct ledger_at *at, i128 held, i128 presumed);
+
+static inline void sums_grant(struct fsm *f, struct ledger_at *at, i128 amount)
+{
+    sums_lend(f, at, amount, 0);
+}
+
+static inline void sums_presume(struct fsm *f, struct ledger_at *at, i128 amount)
+{
+    sums_lend(f, at, -amount, amount);
+}
+
+static inline void sums_resume(struct fsm *f, struct ledger_at *at, i128 amount)
+{
+    sums_lend(f, at, amount, -amount);
+}
+
+static inline void sums_release(struct fsm *f, struct ledger_at *at, i128 amount)
+{
+    sums_lend(f, at, 0, -amount);
+}
 
 /* --- spending --- */
 
@@ -31,8 +49,9 @@ void sums_refund(struct fsm *f, struct ledger_at *at, i128 amount);
 /* Gives back @amount of what is unconfirmed, and confirms the rest. */
 void sums_confirm(struct fsm *f, struct ledger_at *at, i128 amount);
 void sums_free_doubt(struct fsm *f, struct ledger_at *at, i128 most);
-/* Returns how much of an advance from @paid_ms can still be posted, and counts that as used. */
-i128 sums_claim(struct ledger_at *at, i128 amount, int64_t paid_ms);
+/* Moves up to @amount of confirmed spending from @from_ms on into the bucket of @to_ms. */
+void sums_postpone(struct fsm *f, struct ledger_at *at, i128 amount, int64_t from_ms,
+                   int64_t to_ms);
 /* Takes back up to @amount that was posted from @from_ms on. */
 void sums_withdraw(struct fsm *f, struct ledger_at *at, i128 amount, int64_t from_ms);
 /* The same for a closed window, of which only a record remains. */

@@ -157,7 +157,7 @@ bool ledger_child_ends(struct fsm *f, const struct ledger_account *a)
     if (a->every != WINDOW_ONCE || !spec_is_child(a->budget) || a->has_entries) {
         return false;
     }
-    switch (a->cur.posted == 0 ? EACH_CHANGED : fsm_each_keeps(f, a->budget)) {
+    switch (a->cur.posted == 0 && a->n_refunds == 0 ? EACH_CHANGED : fsm_each_keeps(f, a->budget)) {
     case EACH_KEPT:
         return false;
     case EACH_CHANGED:

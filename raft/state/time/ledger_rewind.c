@@ -112,7 +112,9 @@ static void rewind_account(struct fsm *f, struct ledger_account *a, const struct
     const bool is_calendar = a->every != WINDOW_ONCE && a->every != WINDOW_ROLLING;
 
     (void)sums_repair(f, a);
-    a->cur.refunded_ms = rewind_past(r, a->cur.refunded_ms);
+    for (size_t i = 0; i < a->n_refunds; i++) {
+        a->refunds[i].at_ms = rewind_past(r, a->refunds[i].at_ms);
+    }
     a->burn_ms = rewind_past(r, a->burn_ms);
     a->warned_ms = rewind_past(r, a->warned_ms);
     a->ovr_until_ms = rewind_end(r, a->ovr_until_ms);

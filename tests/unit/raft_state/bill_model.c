@@ -38,7 +38,9 @@ struct advance { /* A job, or a child key that is set aside. */
     const char *job;
     uint64_t child;
     i128 amount;
-    bool is_void; /* Its window has ended, or all spending was refunded. */
+    i128 refunded;   /* What the admin has meant for it. */
+    bool is_reached; /* Confirmed spending was refunded while it ran. */
+    bool is_void;    /* Its window has ended. */
 };
 
 struct model {
@@ -50,6 +52,7 @@ struct model {
     int64_t began_ms;
     const char *every;
     i128 imported;
+    i128 withheld; /* What advances were due, and have not got back. */
     enum bill_fault fault;
 };
 
@@ -257,7 +260,7 @@ static i128 advanced(const struct model *m)
     i128 sum = 0;
 
     for (int i = 0; i < MODEL_ADVANCES; i++) {
-        sum += m->advances[i].is_void ? 0 : m->advances[i].amount;
+        sum += m->advances[i].is_void ? 0 : m->advances[i].amount - m->advances[i].refunded;
     }
     return sum;
 }
@@ -268,12 +271,28 @@ static void forgive_lost(struct model *m, i128 amount)
     m->t.hidden = i128_min(m->t.hidden, m->t.lost);
 }
 
-/* A refund concerns lost calls, then requests, and an advance only if it takes everything. */
+/* The admin means as much for the advances as requests cannot explain, and often more. */
+static void refund_confirmed(struct model *m, i128 amount)
+{
+    const i128 least = i128_max(0, amount - i128_max(0, m->t.vouched - advanced(m)));
+    i128 meant = draw(m, 4) == 0 ? least : amount;
+
+    m->t.vouched -= amount;
+    for (struct advance *a = m->advances; a < m->advances + MODEL_ADVANCES; a++) {
+        const i128 part = a->is_void ? 0 : i128_min(meant, a->amount - a->refunded);
+
+        a->is_reached = a->is_reached || amount > 0;
+        a->refunded += part;
+        meant -= part;
+    }
+}
+
+/* A refund concerns lost calls, and then requests or advances. */
 static void step_refund(struct model *m)
 {
     const struct account_view was = status(m);
-    const bool is_all = draw(m, 4) == 0, is_dated = was.every == WINDOW_ROLLING && advanced(m) > 0;
-    const i128 most = is_dated || draw(m, 2) == 0 ? m->t.lost : was.posted - advanced(m);
+    const bool is_all = draw(m, 4) == 0;
+    const i128 most = draw(m, 2) == 0 ? m->t.lost : was.posted;
     const i128 amount = is_all ? was.posted : draw_up_to(m, i128_max(0, most));
     const i128 of_lost = i128_min(amount, m->t.lost);
     const int rv = draw(m, 3) == 0
@@ -282,11 +301,8 @@ static void step_refund(struct model *m)
 
     if (rv == 0) {
         forgive_lost(m, of_lost);
-        m->t.vouched -= amount - of_lost;
+        refund_confirmed(m, amount - of_lost);
         expect(m, status(m).overrun == i128_max(0, was.overrun - amount), BILL_OVERRUN_STAYS);
-    }
-    if (rv == 0 && is_all) {
-        void_advances(m);
     }
 }
 
@@ -403,6 +419,16 @@ static void step_portal(struct model *m)
 
 /* --- advances --- */
 
+static bool is_advancing(const struct model *m)
+{
+    bool any = false;
+
+    for (int i = 0; i < MODEL_ADVANCES; i++) {
+        any = any || m->advances[i].amount > 0;
+    }
+    return any;
+}
+
 static void begin_advance(struct model *m, struct advance *a)
 {
     const int no = ready_node(m);
@@ -423,6 +449,31 @@ static void begin_advance(struct model *m, struct advance *a)
     }
 }
 
+/* After a refund the ledger may give an advance less than it is due, and another one that much
+ * more. Together they never get more, whether they return it or leave it unconfirmed. */
+static void end_advance(struct model *m, struct advance *a, i128 used, bool is_estimate)
+{
+    const struct account_view was = status(m);
+    const i128 whole = a->is_void ? 0 : a->amount - (is_estimate ? 0 : used);
+    i128 got = whole;
+
+    if (a->job == NULL) { /* It may have expired, which returns its amount too. */
+        (void)books_child_change(&m->b, CHILD_REVOKE, a->child, 0);
+    } else if (books_job_end(&m->b, a->job, (int)(used / USD), is_estimate) != 0) {
+        return;
+    }
+    if (a->is_reached) {
+        got = (was.posted - was.unsure) - (status(m).posted - status(m).unsure);
+        m->withheld += i128_max(0, whole - a->refunded) - got;
+        expect(m, got >= 0 && got <= whole && m->withheld >= 0, BILL_REPORTED_UNSURE);
+    }
+    m->t.vouched -= got;
+    m->t.lost += is_estimate ? got : 0;
+    m->t.hidden += is_estimate ? i128_min(used, got) : 0;
+    *a = (struct advance){.amount = 0};
+    m->withheld = is_advancing(m) ? m->withheld : 0;
+}
+
 static void step_advance(struct model *m)
 {
     struct advance *a = &m->advances[draw(m, MODEL_ADVANCES)];
@@ -431,19 +482,9 @@ static void step_advance(struct model *m)
 
     if (a->amount == 0) {
         begin_advance(m, a);
-        return;
+    } else {
+        end_advance(m, a, used, is_estimate);
     }
-    if (a->job == NULL) { /* It may have expired, which returns its amount too. */
-        (void)books_child_change(&m->b, CHILD_REVOKE, a->child, 0);
-    } else if (books_job_end(&m->b, a->job, (int)(used / USD), is_estimate) != 0) {
-        return;
-    }
-    if (!a->is_void) {
-        m->t.vouched -= is_estimate ? a->amount : a->amount - used;
-        m->t.lost += is_estimate ? a->amount : 0;
-        m->t.hidden += is_estimate ? used : 0;
-    }
-    *a = (struct advance){.amount = 0};
 }
 
 /* Child keys expire, so they end before the time passes. */
@@ -451,9 +492,7 @@ static void step_later(struct model *m)
 {
     for (struct advance *a = m->advances; a < m->advances + MODEL_ADVANCES; a++) {
         if (a->child != 0) {
-            (void)books_child_change(&m->b, CHILD_REVOKE, a->child, 0);
-            m->t.vouched -= a->is_void ? 0 : a->amount;
-            *a = (struct advance){.amount = 0};
+            end_advance(m, a, 0, false);
         }
     }
     step_time(m);
@@ -499,7 +538,7 @@ static const struct model_step {
     {"time", step_later, 2, false},      {"refund", step_refund, 3, true},
     {"charge", step_charge, 1, true},    {"import", step_import, 1, true},
     {"resolve", step_resolve, 1, false}, {"free doubt", step_free_doubt, 2, false},
-    {"settle", step_settle, 1, false},    {"limit", step_limit, 1, true},
+    {"settle", step_settle, 1, false},   {"limit", step_limit, 1, true},
     {"window", step_window, 1, false},   {"portal", step_portal, 1, false},
     {"advance", step_advance, 4, false},
 };

@@ -174,11 +174,18 @@ static int books_apply_child(struct books *b, struct child_cmd cmd)
 
 uint64_t books_child(struct books *b, i128 amount)
 {
+    return books_child_of(b, "b", amount);
+}
+
+uint64_t books_child_of(struct books *b, const char *budget, i128 amount)
+{
+    const size_t n = strlen(budget);
+    const char *list = arena_printf(&b->arena, "%c%c%s", (char)n, 0, budget);
     const struct child_cmd cmd = {
         .op = CHILD_CREATE,
         .amount = amount,
         .terms = {.can = CHILD_CAN_ALL, .depth = CHILD_DEPTH_MAX, .set_aside = true},
-        .budgets = {"\1\0b", 3}};
+        .budgets = {list, n + 2}};
 
     return books_apply_child(b, cmd) == 0 ? b->k.res.revision : 0;
 }

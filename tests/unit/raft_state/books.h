@@ -41,6 +41,7 @@ const char *books_job(struct books *b, const struct account_view *v, i128 hold);
 int books_job_end(struct books *b, const char *name, int usd, bool is_estimate);
 /* Sets @amount aside from "b" for a new child key. Returns its number, or 0. */
 uint64_t books_child(struct books *b, i128 amount);
+uint64_t books_child_of(struct books *b, const char *budget, i128 amount);
 int books_child_change(struct books *b, enum child_op op, uint64_t no, i128 amount);
 int books_credit(struct books *b, enum credit_kind kind, i128 amount); /* Of the budget "w". */
 

@@ -175,10 +175,8 @@ static void check(const struct ledger_at *at, struct sums want, enum movement m)
         assert_true(all.posted == is.posted && all.over == is.overrun && all.unsure == is.unsure &&
                     all.doubt == is.doubt);
     }
-    if (ledger_rolls(at) && m == WITHDRAW) { /* "Last" holds for each bucket. */
+    if (ledger_rolls(at) && m == WITHDRAW) { /* The overrun falls last in each bucket. */
         want.overrun = min(want.overrun, is.overrun);
-        want.unsure = min(want.unsure, is.unsure);
-        want.doubt = min(want.doubt, is.doubt);
     }
     assert_memory_equal(&is, &want, sizeof is);
     n_tried++;

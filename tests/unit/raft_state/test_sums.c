@@ -192,6 +192,201 @@ static void test_an_advance_returns_only_what_a_refund_has_left(void **state)
     }
 }
 
+static uint64_t set_aside(int usd)
+{
+    uint64_t child;
+
+    b.k.t_ms += 5000;
+    child = books_child(&b, usd * USD);
+    assert_true(child != 0);
+    return child;
+}
+
+static void revoke_child(uint64_t child)
+{
+    assert_int_equal(books_child_change(&b, CHILD_REVOKE, child, 0), 0);
+}
+
+/* 0.6.0 counts a rolling window's buckets again whenever it gives money back. */
+static void test_level_11_recounts_marks_that_only_a_bucket_has(void **state)
+{
+    struct ledger_account a;
+
+    (void)state;
+    for (int is_refund = 0; is_refund < 2; is_refund++) {
+        books_start(&b, 1, OLD_LEVEL);
+        assert_int_equal(books_budget(&b, 100, "rolling 10h", "soft", false), 0);
+        slot = (struct cmd_sync_item){kit_view(&b.k, "b").acct, kit_view(&b.k, "b").wid,
+                                      .unsure = 2 * USD};
+        assert_int_equal(books_sync(&b, 0, 1, 1, slot), 0);
+        slot.O = 9 * USD;
+        assert_int_equal(books_sync(&b, 0, 1, 2, slot), 0);
+        assert_true(ledger_account(b.k.f, slot.acct, &a) && a.cur.unsure == 2 * USD);
+        assert_int_equal(
+            books_adjust(&b, "b", is_refund ? CMD_ADJUST_SPENT : CMD_ADJUST_RESOLVE, true, USD, ""),
+            0);
+        assert_true(ledger_account(b.k.f, slot.acct, &a));
+        assert_int_equal(a.cur.unsure, is_refund ? 4 * USD : 0);
+        assert_int_equal(ledger_bucket_total(b.k.f, slot.acct, 0, false).unsure, a.cur.unsure);
+        books_end(&b);
+    }
+}
+
+static void test_each_refund_reaches_the_advances_before_it(void **state)
+{
+    (void)state;
+    for (int n = 1; n <= LEDGER_REFUNDS_MAX + 2; n++) {
+        uint64_t child;
+
+        start(CMD_LEVEL, windows[n % 2]);
+        spend(1, 0);
+        refund(1);
+        child = set_aside(8);
+        spend(10, 0);
+        for (int i = 0; i < n; i++) {
+            refund(1);
+        }
+        revoke_child(child);
+        assert_shows(n < LEDGER_REFUNDS_MAX ? 10 : 11, 0); /* The first has joined a later one. */
+        books_end(&b);
+    }
+}
+
+/* The refund empties the second key's bucket, whichever key ends first. */
+static void test_expired_spending_does_not_pay_for_a_refunded_advance(void **state)
+{
+    (void)state;
+    for (int is_late = 0; is_late < 2; is_late++) {
+        uint64_t first, second;
+
+        start(CMD_LEVEL, "rolling 10m");
+        first = set_aside(5);
+        assert_int_equal(books_pass(&b, 8 * 60000), 0);
+        second = set_aside(5);
+        refund(5);
+        if (!is_late) {
+            revoke_child(first);
+        }
+        assert_int_equal(books_pass(&b, 3 * 60000), 0);
+        spend(10, 0);
+        if (is_late) {
+            revoke_child(first);
+        }
+        revoke_child(second);
+        assert_shows(10, 0);
+        books_end(&b);
+    }
+}
+
+static void test_a_refunded_advance_passes_no_doubt_on(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(windows); i++) {
+        struct cmd_sync_item own = {.g = 8 * USD};
+        struct ledger_account a;
+
+        start(CMD_LEVEL, windows[i]);
+        spend(10, 0);
+        own.acct = set_aside(8);
+        assert_true(ledger_account(b.k.f, own.acct, &a));
+        own.wid = a.cur.wid;
+        assert_int_equal(books_sync(&b, 1, 1, 1, own), 0);
+        own.S = own.unsure = own.doubt = 8 * USD;
+        own.g = 0;
+        assert_int_equal(books_sync(&b, 1, 1, 2, own), 0);
+        refund(6);
+        revoke_child(own.acct);
+        assert_int_equal(books_pass(&b, 60000), 0);
+        assert_shows(12, 2);
+        books_end(&b);
+    }
+}
+
+static void test_a_job_that_returns_leaves_earlier_doubt(void **state)
+{
+    const char *job;
+
+    (void)state;
+    start(CMD_LEVEL, "rolling 1m"); /* Its buckets are shorter than a job's time is exact. */
+    spend(8, 8);
+    b.k.t_ms -= 4000;
+    spend(5, 0);
+    job = books_job(&b, (struct account_view[]){kit_view(&b.k, "b")}, 5 * USD);
+    b.k.t_ms += 5000;
+    assert_int_equal(books_job_end(&b, job, 0, false), 0);
+    assert_shows(8, 8);
+    books_end(&b);
+}
+
+static void test_a_refund_outlasts_an_upgrade_and_setting_the_time_back(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        uint64_t child;
+
+        start(i < 2 ? OLD_LEVEL : CMD_LEVEL, windows[i % 2]);
+        spend(10, 0);
+        child = set_aside(8);
+        refund(8);
+        if (i < 2) {
+            assert_int_equal(books_gate(&b, LEDGER_LEVEL_SUMS), 0);
+        } else {
+            b.k.t_ms = KIT_T0 + 1000;
+            assert_int_equal(kit_apply(&b.k, &(struct cmd){.type = CMD_SET_TIME, .jump_ok = true}),
+                             0);
+        }
+        fsm_free(kit_copy(b.k.f));
+        revoke_child(child);
+        assert_shows(10, 0);
+        books_end(&b);
+    }
+}
+
+static const char *open_user(const char *user)
+{
+    struct cmd each = {.type = CMD_EACH, .each = {KIND_BUDGET, SLICE("users"), slice_str(user)}};
+
+    assert_int_equal(kit_apply(&b.k, &each), 0);
+    return arena_printf(&b.arena, "users/%s", user);
+}
+
+/* Two spellings of a user spend, and have child keys of which an admin refunds a part. After the
+ * merge and the keys' end, what they have spent must remain. Some seeds upgrade after the merge. */
+static void test_merged_users_keep_their_refunds(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 60; seed++) {
+        uint64_t children[4];
+        i128 bill = 0;
+
+        books_start(&b, seed, seed % 3 == 0 ? OLD_LEVEL : CMD_LEVEL);
+        assert_int_equal(
+            kit_put(&b.k, KIND_BUDGET, "users",
+                    arena_printf(&b.arena,
+                                 "{\"each\":\"user\",\"limit\":100,\"match\":{\"team\":"
+                                 "\"t\"},\"unit\":\"usd\",\"window\":{\"every\":\"%s\"}}",
+                                 windows[seed % 2])),
+            0);
+        for (size_t i = 0; i < ARRAY_LEN(children); i++) {
+            const char *budget = open_user(i % 2 == 0 ? "Bo@x" : "bo@x");
+            const i128 spent = books_draw(&b, 2) * 10 * USD, back = books_draw(&b, 3) * 4 * USD;
+
+            b.k.t_ms += 5000;
+            children[i] = books_child_of(&b, budget, 8 * USD);
+            assert_int_equal(books_adjust(&b, budget, CMD_ADJUST_SPENT, false, spent, ""), 0);
+            assert_int_equal(books_adjust(&b, budget, CMD_ADJUST_SPENT, true, back, ""), 0);
+            bill += spent;
+        }
+        assert_int_equal(kit_put(&b.k, KIND_SETTING, "compatibility", "{\"level\":1}"), 0);
+        (void)books_gate(&b, CMD_LEVEL);
+        for (size_t i = 0; i < ARRAY_LEN(children); i++) {
+            revoke_child(children[i]);
+        }
+        assert_int_equal(kit_view(&b.k, open_user("bo@x")).posted, bill);
+        books_end(&b);
+    }
+}
+
 static void test_setting_the_time_back_keeps_what_is_unconfirmed(void **state)
 {
     (void)state;
@@ -224,6 +419,13 @@ int main(void)
         cmocka_unit_test(test_stale_doubt_is_hidden_until_it_is_repaired),
         cmocka_unit_test(test_doubt_that_runs_ahead_waits_for_its_amount),
         cmocka_unit_test(test_an_advance_returns_only_what_a_refund_has_left),
+        cmocka_unit_test(test_level_11_recounts_marks_that_only_a_bucket_has),
+        cmocka_unit_test(test_each_refund_reaches_the_advances_before_it),
+        cmocka_unit_test(test_expired_spending_does_not_pay_for_a_refunded_advance),
+        cmocka_unit_test(test_a_refunded_advance_passes_no_doubt_on),
+        cmocka_unit_test(test_a_job_that_returns_leaves_earlier_doubt),
+        cmocka_unit_test(test_a_refund_outlasts_an_upgrade_and_setting_the_time_back),
+        cmocka_unit_test(test_merged_users_keep_their_refunds),
         cmocka_unit_test(test_setting_the_time_back_keeps_what_is_unconfirmed),
     };
 
