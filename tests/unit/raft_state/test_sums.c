@@ -252,24 +252,28 @@ static void test_each_refund_reaches_the_advances_before_it(void **state)
     }
 }
 
-/* The refund empties the second key's bucket, whichever key ends first. */
+/* The refund empties the second key's bucket. Older money leaves the window, whether it is plain
+ * spending, or a key that ends before or after that. */
 static void test_expired_spending_does_not_pay_for_a_refunded_advance(void **state)
 {
+    enum { SPENT, ENDS_EARLY, ENDS_LATE };
+
     (void)state;
-    for (int is_late = 0; is_late < 2; is_late++) {
+    for (int older = SPENT; older <= ENDS_LATE; older++) {
         uint64_t first, second;
 
         start(CMD_LEVEL, "rolling 10m");
-        first = set_aside(5);
+        first = older == SPENT ? 0 : set_aside(5);
+        spend(older == SPENT ? 5 : 0, 0);
         assert_int_equal(books_pass(&b, 8 * 60000), 0);
         second = set_aside(5);
         refund(5);
-        if (!is_late) {
+        if (older == ENDS_EARLY) {
             revoke_child(first);
         }
         assert_int_equal(books_pass(&b, 3 * 60000), 0);
         spend(10, 0);
-        if (is_late) {
+        if (older == ENDS_LATE) {
             revoke_child(first);
         }
         revoke_child(second);
