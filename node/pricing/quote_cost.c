@@ -1,4 +1,9 @@
-/* What a response did cost: by its usage, or at most if that is missing. */
+/* What a response did cost: by its usage, or at most if that is missing.
+ *
+ * Without final usage, the estimate is what is known, plus the further tokens at their highest
+ * prices, plus fees. It is cut to the reservation, but never below what is known. A stream has
+ * reported 0.02 USD, and 1,000 tokens at 10 USD per million follow before it breaks. The
+ * estimate is 0.03, or 0.025 if only that much was reserved. */
 #include "base/check.h"
 #include "node/pricing/quote.h"
 

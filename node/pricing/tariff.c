@@ -1,3 +1,12 @@
+/* Two factors turn a list price into the amounts that are counted. Each product is rounded up:
+ *
+ *   cost    = list * (1 - the provider's discount)
+ *   charged = (list or cost, by the card's basis) * (1 + its markup - its discount)
+ *
+ * With a list price of 10 USD and 20 % off, the cost is 8. A markup of 50 % charges 15 on the
+ * list price, or 12 on the cost. Without a card, the cost is charged. If the provider reports
+ * what it bills, the bound is without its discount: a cost of 10, and a charge of 15 on either
+ * basis. */
 #include "node/pricing/tariff.h"
 
 #include "base/check.h"

@@ -3,7 +3,17 @@
  *   gather claims -> guarantees -> what stays unlent -> the rest by priority -> each class among
  *   the nodes -> stop borrowers if a guarantee is not met -> room to grow -> grants and caps
  *
- * Use cannot be recalled, so a class is allotted more only out of what is not in use. */
+ * Use cannot be recalled, so a class is allotted more only out of what is not in use.
+ *
+ * A class's demand is its use plus what its waiting requests need. It is entitled to that up to
+ * its guarantee. The `unlent` percent of a guarantee is withheld as far as it is idle. The rest
+ * of the pool is lent by priority, in equal parts within one (water filling), which gives each
+ * class its due.
+ *
+ * Of 100 slots, A is guaranteed 40 with 25 % unlent, and demands 10. B has no guarantee, and
+ * demands 95. A is entitled to 10, and 10 more are withheld, so B is due 80. If B uses those and
+ * A's demand rises to 40, nothing is withheld and B is due 60. Its requests keep running, but it
+ * starts none until its use has fallen that far. */
 #include "raft/policy/permit_allot.h"
 
 #include "base/arena.h"

@@ -1,6 +1,12 @@
 /* Takes shares away from silent nodes and from incarnations that have ended, once their last use
  * has left the window. The work depends on the number of holders and of shares that are due, and
- * not on the number of pools. */
+ * not on the number of pools.
+ *
+ * A silent node can admit requests until its share lapses (PERMIT_TTL_MS), and the last of them
+ * counts for a whole window. So the leader waits for both, and for PERMIT_SLACK_MS. It adds the
+ * drift of two clocks, and a millisecond for rounding. For an incarnation that has ended,
+ * PERMIT_REGISTER_MS replaces the lapse and the slack. With a limit per minute, that is 60 + 5 +
+ * 12 seconds and 31 ms. */
 #include "base/mem.h"
 #include "raft/policy/permit_policy_i.h"
 

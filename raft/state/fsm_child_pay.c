@@ -1,5 +1,10 @@
 /* Sets a child key's amount aside. A top-level child is charged to its root's budgets in advance,
- * and what it does not spend returns to the windows that paid. */
+ * and what it does not spend returns to the windows that paid.
+ *
+ * Each payment is kept with its window and time. A child spends its oldest money first, so the
+ * latest payments return first. It gets 10 in March and 5 in April, and has spent 8 when it
+ * ends. Of the 7 that return, 5 go to April, and 2 correct the record of March, which frees
+ * nothing. */
 #include "base/check.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/each/ledger_merge.h"

@@ -1,6 +1,11 @@
 /* In FSM_T_QUOTA:
  *
- *   'I' 0, budget  -> struct import_mark */
+ *   'I' 0, budget  -> struct import_mark
+ *
+ * Another gateway reports a running total for its period. The mark has the highest one seen, and
+ * an import charges only what exceeds it. Totals of 30, 30, 25 and 42 in one period charge 30,
+ * 0, 0 and 12. If that period has ended and the next dump says 5, the mark starts again, and 5
+ * are charged. */
 #include "raft/state/ledger_import.h"
 
 #include "raft/state/each/ledger_merge.h"

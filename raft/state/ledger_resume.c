@@ -5,7 +5,11 @@
  *
  * Revoked credit is in none of the window's sums, but the node may still have it. What the node
  * reports as spent of it is posted late, what it returns frees nothing, and the rest is replaced by
- * a new grant. Until none is left, answers have SYNC_REVOKED, so no new request can use it. */
+ * a new grant. Until none is left, answers have SYNC_REVOKED, so no new request can use it.
+ *
+ * An admin settles a fenced node's lease of 10 with 4 as spent: 10 are revoked, and 4 of them
+ * are excused. The node returns and reports 7 as spent. The first 4 are posted already, so 3 are
+ * charged. The other 3 are granted again if the window has room. */
 #include "base/check.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/sums.h"

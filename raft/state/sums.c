@@ -33,7 +33,7 @@
  *   fund x             (the limit changes by x)                         A customer pays
  *   bill x                            +x     +excess              fits  A customer owes
  *   bill late x, w     (uncovered +x -w) +x                       fits  Released credit was used
- *   cover l            (uncovered -l, and to the sum beyond the limit)  Leases have returned
+ *   cover l            (uncovered -l, at most what exceeds the limit)   Leases have returned
  *   write off r, l     (released +r, loss +l)                           Nobody is billed
  *
  * Money is given back once. If 18 are posted and 8 of them are doubt, a refund of 8 leaves 10 and

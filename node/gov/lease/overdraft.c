@@ -1,3 +1,14 @@
+/* A worker may draw on a slot up to its ceiling, which the manager computes from its copy of the
+ * ledger:
+ *
+ *   ceiling = booked + max(0, min(overdraft_per_node - unbooked, left - unreported))
+ *
+ * `booked` is what the ledger has of this slot's draws, and `unbooked` what it lacks of other
+ * windows' draws. `left` is the limit less what is posted, or presumed of other nodes, and
+ * `unreported` is the use of this node's lease that the ledger lacks.
+ *
+ * With an overdraft of 5 USD, of which yesterday's window has 1 unbooked, the node may draw 4.
+ * If 96 of the limit of 100 are posted, and it has used 2 more of its lease, it may draw only 2. */
 #include "node/gov/lease/overdraft.h"
 
 #include "base/check.h"

@@ -5,7 +5,11 @@
  *
  * So that one follows only when all parts were applied. When one is refused (below feature level 5,
  * or this disk is an old copy) the caller goes on without them, and all is presumed spent. Repeated
- * after a crash they change nothing. */
+ * after a crash they change nothing.
+ *
+ * parts_open() finds the spending that no usage explains. A request is charged to each of its
+ * budgets, so the account with the most, less its doubt, stands for the total. If a team's
+ * account has 9 USD, a user's 4, and the usage cells 7, then 2 are unexplained. */
 #include <stdlib.h>
 
 #include "base/check.h"

@@ -1,5 +1,14 @@
 /* Which class may take a free permit. The leader's allotments decide between nodes. The rules here
- * cover the moment before the leader has heard of a request, and the time without a leader. */
+ * cover the moment before the leader has heard of a request, and the time without a leader.
+ *
+ * A class takes what is assured to it without regard to others. Beyond that, it must leave free
+ * what they claim. A class of a better rank claims its unused allotment, or what its waiting
+ * requests need if that is more. One of a worse rank claims only what is assured to it and
+ * unused. At an equal rank, the allotment is claimed only against a request that exceeds its own
+ * class's. Use within a guarantee ranks before all borrowing.
+ *
+ * The node has 10 free slots. A is allotted and assured 6, and uses 2. B, which only borrows,
+ * must leave 4 free, and so may take 6. */
 #include "node/gov/permit/permit_class.h"
 
 #include "node/gov/permit/permit_hold.h"

@@ -1,4 +1,14 @@
-/* What this node wants of one rate limit, what it returns, and what it reports to the leader. */
+/* What this node wants of one rate limit, what it returns, and what it reports to the leader.
+ *
+ * The node keeps a moving average of what requests ask for per second (PERMIT_TAU_MS). `ahead`
+ * is that rate over the limit's window, for at most PERMIT_AHEAD_S, or over one second for
+ * slots. Arrivals scatter by about their square root, so the node wants two deviations and two
+ * large requests more, within the limit:
+ *
+ *   want = used + need + ahead + 2 sqrt(ahead) sqrt(largest) + 2 largest
+ *
+ * With 2,500 tokens a second under a limit per minute, `ahead` is 10,000. If the largest request
+ * takes 400, 30,000 are in use and none waits, it wants 30,000 + 10,000 + 4,000 + 800 = 44,800. */
 #include "node/gov/permit/permit_class.h"
 #include "node/gov/permit/permit_manager.h"
 

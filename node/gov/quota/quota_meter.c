@@ -1,3 +1,6 @@
+/* A charge raises the level of a bucket, which drains at the rate. At 1,000 spans a second, a
+ * bucket holds 5,000. A batch of 8,000 is admitted into an empty one and takes 8 seconds to
+ * drain, so the next waits just over 3 seconds. */
 #include "node/gov/quota/quota_meter.h"
 
 #include <pthread.h>

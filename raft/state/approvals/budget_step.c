@@ -1,3 +1,6 @@
+/* A person may raise a budget's limit by `step` at a time, by `steps_max` in all, until its
+ * window ends. With a limit of 100, a step of 20 and 50 in all, the limit becomes 120, 140 and
+ * 150, and the fourth step is refused. */
 #include "raft/state/approvals/budget_step.h"
 
 #include "raft/state/fsm_i.h"
