@@ -1,5 +1,10 @@
 /* Sets a child key's amount aside. A top-level child is charged to its root's budgets in advance,
- * and what it does not spend returns to the windows that paid. */
+ * and what it does not spend returns to the windows that paid.
+ *
+ * Each payment is kept with its window and time. A child spends its oldest money first, so the
+ * latest payments return first. It gets 10 in March and 5 in April, and has spent 8 when it
+ * ends. Of the 7 that return, 5 go to April, and 2 correct the record of March, which frees
+ * nothing. */
 #include "base/check.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/each/ledger_merge.h"
@@ -78,7 +83,7 @@ static bool child_charge_is_current(const struct fsm *f, const struct account_vi
     struct ledger_account a;
 
     return was->wid == v->wid && ledger_account(f, v->acct, &a) &&
-           was->at_ms >= a.cur.refunded_ms &&
+           !ledger_refunded_since(&a, was->at_ms) &&
            (v->every != WINDOW_ROLLING || was->at_ms / bucket_ms == f->s.now_ms / bucket_ms);
 }
 
@@ -240,9 +245,10 @@ static void child_mark_charges(struct fsm *f, uint64_t acct, const struct child_
         struct ledger_at at;
 
         if (ledger_open(f, acct, all->of[i].wid, &at)) {
-            const i128 left = sums_claim(&at, part, all->of[i].at_ms);
+            const int64_t at_ms = all->of[i].at_ms;
+            const i128 left = ledger_advance_claim(f, &at, part, at_ms, at_ms);
 
-            sums_mark(f, &at, left, i128_max(0, in_doubt - (part - left)), all->of[i].at_ms);
+            sums_mark(f, &at, left, i128_max(0, in_doubt - (part - left)), at_ms);
             ledger_save(f, &at);
         }
         unsure -= part;
