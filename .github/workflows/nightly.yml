@@ -25,7 +25,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: ["1", "2", "3", "4", "5", "6", "7", "8", fuzzers]
+        part: ["1", "2", "3", "4", "5", "6", "7", "8", "9", fuzzers]
     container:
       image: debian:12
       options: --privileged --init # The tests create network and mount namespaces.
@@ -42,7 +42,7 @@ jobs:
         with:
           init-shell: none
       - if: matrix.part != 'fuzzers'
-        run: script/test --all --shard ${{ matrix.part }}/8
+        run: script/test --all --shard ${{ matrix.part }}/9
       - if: matrix.part == 'fuzzers'
         run: script/setup fuzz && script/fuzz --minutes 3
       - if: failure()

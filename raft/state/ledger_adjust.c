@@ -462,6 +462,7 @@ struct job_hold {
     i128 back;       /* What was charged, less what was used. */
     int64_t paid_ms; /* When a child key's tree was charged to this budget; otherwise 0. */
     i128 used;
+    bool has_outlasted_tree; /* Any earlier payment of the tree may have paid for it. */
 };
 
 /* The account that a hold with this @name is of now; 0 if there is none. That of a child key is
@@ -515,6 +516,7 @@ static bool adjust_hold_next(const struct fsm *f, struct slice *holds, const str
                                    !child_is_account(ret->account.budget)
                                ? (int64_t)i128_min(acct, FSM_TIME_MS_MAX)
                                : 0;
+            ret->has_outlasted_tree = ret->paid_ms > 0;
             return true;
         }
     }
@@ -579,7 +581,7 @@ static i128 adjust_hold_claim(struct fsm *f, struct ledger_at *at, const struct 
 {
     const int64_t paid_ms = h->paid_ms > 0 ? h->paid_ms : from_ms + JOB_SYNC_MS;
 
-    return ledger_advance_claim(f, at, amount, paid_ms, from_ms);
+    return ledger_advance_claim(f, at, amount, h->has_outlasted_tree ? 0 : paid_ms, from_ms);
 }
 
 static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms)

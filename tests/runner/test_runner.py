@@ -114,7 +114,7 @@ class RunnerTest(unittest.TestCase):
     def test_a_release_and_each_nightly_shard_fit_into_three_hours(self):
         steps = plan.load(E2E.parents[1])
         needed = plan.longest_first(release.steps_of(E2E.parents[1], steps))
-        for names in (needed, *plan.shards(steps, plan.longest_first(plan.up_to(steps, "slow")), 8)):
+        for names in (needed, *plan.shards(steps, plan.longest_first(plan.up_to(steps, "slow")), 9)):
             self.assertLessEqual(plan.duration(plan.with_prerequisites(steps, names)), 3 * 3600, names[0])
 
     def test_a_test_is_delayed_only_if_one_of_its_days_could_end(self):

@@ -316,16 +316,12 @@ static void test_any_number_of_top_ups_returns(void **state)
     assert_int_equal(posted(), 0);
 }
 
-static void test_a_job_that_outlasts_its_child_is_refunded_where_the_child_paid(void **state)
+/* A job holds all of the child's 100, and ends unused after the child and a payment of 7. */
+static void let_a_job_outlast(uint64_t top)
 {
     char spec[256], id[CHILD_ID_BYTES];
     struct child c;
-    uint64_t top;
 
-    (void)state;
-    put_budget("rolling 1h");
-    top = create(0, 100, true);
-    pass(20 * MINUTE_MS);
     assert_int_equal(take(top, 100), 100);
     settle(top, 100);
     assert_true(child_tree_get(fsm_children(k.f), top, &c));
@@ -341,6 +337,37 @@ static void test_a_job_that_outlasts_its_child_is_refunded_where_the_child_paid(
     assert_int_equal(kit_put(&k, KIND_OBJECT, "j",
                              "{\"bill\":{\"basis\":\"result\"},\"provider\":\"p\",\"team\":\"t\"}"),
                      0);
+}
+
+static void test_a_job_that_outlasts_its_child_is_refunded_where_the_child_paid(void **state)
+{
+    uint64_t top;
+
+    (void)state;
+    put_budget("rolling 1h");
+    top = create(0, 100, true);
+    pass(20 * MINUTE_MS);
+    let_a_job_outlast(top);
+    assert_int_equal(posted(), 7);
+}
+
+static void test_a_top_up_does_not_hide_a_refund_from_a_job(void **state)
+{
+    struct cmd refund = {.type = CMD_ADJUST,
+                         .adjust = {.what = CMD_ADJUST_SPENT,
+                                    .credit = true,
+                                    .budget = SLICE("b"),
+                                    .amount = 90,
+                                    .reason = SLICE("a test")}};
+    uint64_t top;
+
+    (void)state;
+    put_budget("once");
+    top = create(0, 90, true);
+    assert_int_equal(kit_apply(&k, &refund), 0);
+    pass(MINUTE_MS);
+    assert_int_equal(change(CHILD_TOP_UP, 0, top, 10), 0);
+    let_a_job_outlast(top);
     assert_int_equal(posted(), 7);
 }
 
@@ -493,6 +520,7 @@ int main(void)
         TEST(test_refunds_of_a_nested_tree_that_expires_keep_their_dates),
         TEST(test_any_number_of_top_ups_returns),
         TEST(test_a_job_that_outlasts_its_child_is_refunded_where_the_child_paid),
+        TEST(test_a_top_up_does_not_hide_a_refund_from_a_job),
         cmocka_unit_test_setup_teardown(test_refunds_are_dated_only_from_their_level_on,
                                         set_up_before_dated_refunds, tear_down),
         TEST(test_a_top_up_gives_up_a_budget_that_has_gone),
