@@ -465,8 +465,8 @@ static void fsm_resource_effect(struct fsm *f, const struct cmd_resource_op *op,
             permit_forget(f, op->name);
         }
         if (op->is_delete) {
+            incident_drop_provider(f, op->name); /* Its events depend on the breakers. */
             breaker_drop_provider(f, op->name);
-            incident_drop_provider(f, op->name);
         }
     } else if (op->kind == KIND_WEBHOOK && op->is_delete) {
         fsm_hook_drop(f, op->name);

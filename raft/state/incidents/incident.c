@@ -2,7 +2,9 @@
 #include "raft/state/incidents/incident.h"
 
 #include "base/jsonw.h"
+#include "raft/state/breaker.h"
 #include "raft/state/ledger.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 #define INCIDENT_BREAKER_CAUSES (1u << INCIDENT_ERRORS | 1u << INCIDENT_CHECK | 1u << INCIDENT_CUT)
 
@@ -24,6 +26,15 @@ static size_t incident_place(const struct incident *i, const struct incident_sym
     return at;
 }
 
+/* Whether the symptom at @at is long over, while another keeps the incident open. Its return is a
+ * new outage, of which that incident would tell nobody. */
+static bool incident_is_past(const struct fsm *f, const struct incident *i, size_t at)
+{
+    const int64_t until_ms = i->symptoms[at].until_ms;
+
+    return until_ms != 0 && f->s.now_ms - until_ms >= INCIDENT_JOIN_MS && incident_until_ms(i) == 0;
+}
+
 bool incident_find(const struct fsm *f, struct slice provider, const struct incident_symptom *s,
                    struct incident *ret, size_t *ret_at)
 {
@@ -32,13 +43,15 @@ bool incident_find(const struct fsm *f, struct slice provider, const struct inci
     for (struct incident i = {0}; incident_next_of(f, provider, &i); n++) {
         *ret = i;
         *ret_at = incident_place(&i, s);
-        if (*ret_at < i.n_symptoms) {
+        if (*ret_at < i.n_symptoms && !incident_is_past(f, &i, *ret_at)) {
             return true;
         }
     }
     if (n > 0 && ret->n_symptoms == INCIDENT_SYMPTOMS_MAX) {
-        *ret_at = INCIDENT_SYMPTOMS_MAX - 1;
-        return true;
+        *ret_at = *ret_at < ret->n_symptoms ? *ret_at : INCIDENT_SYMPTOMS_MAX - 1;
+        if (!incident_is_past(f, ret, *ret_at)) {
+            return true;
+        }
     }
     return n > 0 &&
            (n >= INCIDENTS_OF_PROVIDER_MAX || f->s.now_ms - ret->grown_ms < INCIDENT_JOIN_MS);
@@ -51,11 +64,13 @@ bool incident_of_target(const struct fsm *f, struct slice provider, struct slice
 
     for (struct incident i = {0}; incident_next_of(f, provider, &i);) {
         for (size_t n = 0; n < i.n_symptoms; n++) {
-            if (slice_eq(i.symptoms[n].model, model)) {
+            const bool is_named = slice_eq(i.symptoms[n].model, model);
+
+            if (is_named && !incident_is_past(f, &i, n)) {
                 *ret = i;
                 return true;
             }
-            if (i.symptoms[n].model.n == 0 || n == INCIDENT_SYMPTOMS_MAX - 1) {
+            if (!is_named && (i.symptoms[n].model.n == 0 || n == INCIDENT_SYMPTOMS_MAX - 1)) {
                 *ret = i;
                 is_found = true;
             }
@@ -133,13 +148,26 @@ static void incident_emit(struct fsm *f, const struct incident *i, enum event_wh
     ledger_event_condition(f, what, i->provider, jsonw_finish(&o, &f->arena));
 }
 
+/* Until CORRECTION_INCIDENT_EVENTS, some webhooks hear of such an incident only from its breakers,
+ * so it must have one. A failed probe, or one node's failures, can open it without any. */
+static bool incident_begins_with_errors(const struct fsm *f, const struct incident *i)
+{
+    bool has_errors = false;
+
+    for (const struct breaker *b = NULL; (b = breaker_next(f, b)) != NULL;) {
+        has_errors |= b->incident == i->id;
+    }
+    for (size_t n = 0; n < i->n_symptoms && fsm_is_corrected(f, CORRECTION_INCIDENT_EVENTS); n++) {
+        has_errors |= (i->symptoms[n].causes & INCIDENT_BREAKER_CAUSES) != 0;
+    }
+    return has_errors;
+}
+
 static void incident_announce(struct fsm *f, struct incident *i)
 {
     if (!i->is_announced) {
         i->is_announced = true;
-        for (size_t n = 0; n < i->n_symptoms; n++) {
-            i->began_with_errors |= (i->symptoms[n].causes & INCIDENT_BREAKER_CAUSES) != 0;
-        }
+        i->began_with_errors = incident_begins_with_errors(f, i);
         incident_emit(f, i, EVENT_INCIDENT_OPENED);
     }
 }

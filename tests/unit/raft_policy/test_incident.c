@@ -261,6 +261,43 @@ static void test_an_old_incident_hides_no_new_outage(void **state)
     assert_true(slice_eq(first_open().symptoms[0].credential, SLICE("2")));
 }
 
+static void test_a_model_that_fails_again_beside_a_lasting_symptom_is_a_new_outage(void **state)
+{
+    struct health_symptom revoked = symptom("openai", INCIDENT_CREDENTIAL);
+    struct incident of_model;
+
+    (void)state;
+    revoked.credential = SLICE("2");
+    fail_for(5, "n1", symptom("openai/gpt-4o", INCIDENT_SILENT));
+    fail_for(INCIDENT_JOIN_MS / 1000 + 30, "n1", revoked);
+    assert_events(1, 0);
+    for (unsigned i = 0; i < 5; i++) {
+        fail_for(1, "n1", revoked);
+        fail_for(1, "n1", symptom("openai/gpt-4o", INCIDENT_SILENT));
+    }
+    assert_events(2, 0);
+    assert_true(incident_of_target(kit.f, SLICE("openai"), SLICE("gpt-4o"), &of_model));
+    assert_int_equal(of_model.id, 2);
+    for (unsigned i = 0; i < QUIET_S; i++) {
+        report((struct health_report){.node = SLICE("n1"), .symptoms = &revoked, .n_symptoms = 1});
+        serve_for(2, 1, 0);
+    }
+    assert_events(2, 1);
+}
+
+static void test_at_compatibility_1_only_a_breaker_speaks_for_an_incident(void **state)
+{
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_SETTING, "compatibility", "{\"level\":1}"), 0);
+    fail_for(5, "n1", symptom("openai/gpt-4o", INCIDENT_ERRORS));
+    assert_last_has("\"began_with_errors\":false");
+    serve_for(2 * QUIET_S, 1, 0);
+    op(&kit, (struct breaker_op){.what = BREAKER_TRIP, .key = key_in("eu")});
+    fail_for(5, "n1", symptom("openai/gpt-4o", INCIDENT_ERRORS));
+    assert_events(2, 1);
+    assert_last_has("\"began_with_errors\":true");
+}
+
 static void test_invented_models_share_one_incident(void **state)
 {
     char cell[32];
@@ -381,6 +418,8 @@ int main(void)
         TEST(test_only_successes_show_a_recovery),
         TEST(test_slow_flapping_soon_stays_one_incident),
         TEST(test_an_old_incident_hides_no_new_outage),
+        TEST(test_a_model_that_fails_again_beside_a_lasting_symptom_is_a_new_outage),
+        TEST(test_at_compatibility_1_only_a_breaker_speaks_for_an_incident),
         TEST(test_invented_models_share_one_incident),
         TEST(test_open_and_closed_incidents_are_bounded),
         TEST(test_a_late_or_repeated_command_changes_nothing),
