@@ -12,6 +12,11 @@
 #define TOKEN_WAIT_MS            5000 /* For the first token of a new credential. */
 #define RATE_LIMITED_COOLDOWN_MS 5000 /* For a 429 without Retry-After. */
 #define CLOCK_SKEW_MS            120000
+#define TURN_SLOTS               1024
+
+/* Each provider has its own round-robin position, by the hash of its name. With a common one, two
+ * providers that are called alternately would each use only every other credential. */
+static _Thread_local uint32_t credential_turns[TURN_SLOTS];
 
 /* Returns the position from which to search for a usable credential. */
 static size_t credential_first(struct attempt *a, uint32_t failing, uint64_t now_us)
@@ -33,7 +38,7 @@ static size_t credential_first(struct attempt *a, uint32_t failing, uint64_t now
         }
     }
     best = attempt_affinity_credential(a, excluded);
-    return best >= 0 ? (size_t)best : a->worker->credential_turn++;
+    return best >= 0 ? (size_t)best : credential_turns[slice_hash(p->name, 0) % TURN_SLOTS]++;
 }
 
 static void credential_pick(struct attempt *a)
