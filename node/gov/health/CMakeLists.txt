@@ -5,6 +5,7 @@ q_library(node_gov_health
           losses.c
           placement.c
           placement_sender.c
+          sole_failer.c
           trouble.c
           vitals.c
           vitals_probe.c

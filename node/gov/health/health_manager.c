@@ -10,6 +10,7 @@
 #include "base/metrics.h"
 #include "base/plant.h"
 #include "node/gov/health/placement.h"
+#include "node/gov/health/sole_failer.h"
 #include "raft/policy/health_policy.h"
 
 #define HEALTH_TICK_MS 1000
@@ -108,7 +109,7 @@ static bool health_say(const struct health_manager *m, struct health_record *r, 
     *ret = (struct health_cell){
         .cell = slice_of(r->name, r->name_n),
         .good = health_take(&r->good),
-        .bad = health_take(&r->bad),
+        .bad = sole_failer_is_pending(r, now_us) ? 0 : health_take(&r->bad),
         .wanted = health_take(&r->wanted),
         .cool_ms = cool_us > now_us ? (uint32_t)((cool_us - now_us + 999) / 1000) : 0,
         .cool_over = atomic_exchange(&r->cool_over, false),

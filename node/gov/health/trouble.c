@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "node/gov/health/health.h"
+#include "node/gov/health/sole_failer.h"
 #include "raft/policy/health_policy.h"
 
 #define TROUBLE_STORM_ROW 3 /* Responses with 429 in a row. */
@@ -119,7 +120,7 @@ static bool trouble_of_trips(const struct health_record *r, uint64_t now_us,
 {
     s->cause = INCIDENT_ERRORS;
     return atomic_load(&r->trips) >= HEALTH_TRIP_ALONE && atomic_load(&r->ill_until_us) > now_us &&
-           atomic_load(&r->gate) == HEALTH_CLOSED;
+           atomic_load(&r->gate) == HEALTH_CLOSED && !sole_failer_is_pending(r, now_us);
 }
 
 void trouble_report(const struct fsm *f, struct health_record *r, uint64_t now_us,

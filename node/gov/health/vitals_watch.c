@@ -331,5 +331,12 @@ bool vitals_watch_on_failure(struct vitals_watch *w, struct vitals_failure f, ui
     } else if (f.cause != VITALS_ERROR || is_own) {
         watch_lose(w, f.cause != VITALS_ERROR ? LOSS_FAILURE : LOSS_ERROR, f.cause, now_us);
     }
+    /* An outage may have begun since the last probe, and nobody else may be there to notice.
+     * A server that is starting must get its time, though. */
+    if (is_own && f.cause == VITALS_ERROR && !atomic_load(&v->is_cold) &&
+        losses_diverts(&v->losses, w->caller) &&
+        vitals_age(vitals_at(v, HEALTH_SIGN_ANSWERED), now_us) >= VITALS_WAIT_US_MIN) {
+        atomic_store(&v->diverted_us, now_us);
+    }
     return !is_own;
 }

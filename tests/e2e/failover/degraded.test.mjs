@@ -1,6 +1,7 @@
 // A target whose calls do not end usefully is avoided: by everybody if a probe fails too, and otherwise by the caller whom it concerns.
 // tests/unit/gov_health/test_outages.c covers the timing of these and further outages.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import http from 'node:http';
 import { json } from 'node:stream/consumers';
 import test from 'node:test';
@@ -11,6 +12,7 @@ import { refusesList } from '../lib/provider.mjs';
 const USAGE = { prompt_tokens: 8, completion_tokens: 2, total_tokens: 10 };
 const event = (delta, more) => `data: ${JSON.stringify({ choices: [{ index: 0, delta, finish_reason: more ? 'stop' : null }], ...more })}\n\n`;
 const sendJson = (r, status, body) => r.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
+const serverError = (r) => sendJson(r, 500, { error: { message: 'The server had an error.', type: 'server_error' } });
 const firstToken = (r) => r.writeHead(200, { 'content-type': 'text/event-stream' }).write(event({ role: 'assistant', content: 'Let' }));
 
 // If `fault` returns true, it has dealt with the call.
@@ -18,11 +20,12 @@ async function mock(t, name) {
   const p = { fault: () => false, calls: [] };
   const port = await listen(t, http.createServer(async (q, r) => {
     if (refusesList(q, r)) return;
-    const body = await json(q), text = body.messages[0].content, message = { role: 'assistant', content: `from ${name}` };
+    const body = await json(q), text = body.prompt ?? body.messages[0].content, message = { role: 'assistant', content: `from ${name}` };
     const call = { body, text, isProbe: text === 'Hi', key: q.headers.authorization?.slice('Bearer '.length) };
     p.calls.push(call);
     if (p.fault(call, r)) return;
-    if (body.stream) r.writeHead(200, { 'content-type': 'text/event-stream' }).end(`${event(message, { usage: USAGE })}data: [DONE]\n\n`);
+    if (body.prompt) sendJson(r, 200, { created: 1, data: [{ revised_prompt: message.content, b64_json: 'AA==' }] });
+    else if (body.stream) r.writeHead(200, { 'content-type': 'text/event-stream' }).end(`${event(message, { usage: USAGE })}data: [DONE]\n\n`);
     else sendJson(r, 200, { choices: [{ index: 0, finish_reason: 'stop', message }], usage: USAGE });
   }));
   p.probes = () => p.calls.filter(({ isProbe }) => isProbe);
@@ -45,12 +48,13 @@ test('degraded targets', { concurrency: true, timeout: 180_000 }, async (t) => {
     const p = await mock(t, name);
     await c.apply(...p.resources(provider),
       { kind: 'route', name, spec: { targets: [{ provider: name, model: 'm' }], fallbacks: [{ provider: 'spare', model: 'm' }] } });
-    p.ask = async (node, { key = ann, text = 'private', ...more } = {}) => {
-      const body = JSON.stringify({ model: name, max_tokens: 50, messages: [{ role: 'user', content: text }], ...more });
-      const response = fetch(`${c.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body });
+    p.ask = async (node, { key = ann, text = 'private', path = 'chat/completions', signal, ...more } = {}) => {
+      const body = JSON.stringify({ model: name, ...!more.prompt && { max_tokens: 50, messages: [{ role: 'user', content: text }] }, ...more });
+      const response = fetch(`${c.gatewayUrl(node)}/v1/${path}`, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body, signal });
       return /"from (\w+)"/.exec(await response.then((r) => r.text()).catch(() => ''))?.[1];
     };
     p.rows = async (node) => (await c.admin('GET', 'health', undefined, node)).items.filter((i) => i.name.startsWith(`${name}/m`));
+    p.incidents = async () => (await c.admin('GET', `incidents?provider=${name}`)).items;
     p.shows = (states) => c.until(`${name} is ${states}`, async () => (await Promise.all(c.nodes.map(p.rows)))
       .every((rows) => rows.map(({ state }) => state).join() === states), 60_000);
     await c.caughtUp();
@@ -80,6 +84,7 @@ test('degraded targets', { concurrency: true, timeout: 180_000 }, async (t) => {
       await c.until('it is avoided', async () => { p.ask(n1); return (await p.rows(n1)).length === 2; }, 60_000);
       await p.shows('ok,silent');
       assert.ok(p.probes().every(({ key }) => key === 'bad'));
+      await c.until('its incident names it by position', async () => (await p.incidents())[0]?.credential === '2');
       for (const n of [...c.nodes, ...c.nodes]) assert.equal(await p.ask(n), 'keys');
       p.fault = () => false;
       await c.until('it is back', async () => await p.ask(n1) && (await p.rows(n1)).length === 1, 60_000);
@@ -87,12 +92,66 @@ test('degraded targets', { concurrency: true, timeout: 180_000 }, async (t) => {
 
     t.test("one caller's errors reorder the targets only for that caller", async () => {
       const p = await world('provoked');
-      p.fault = ({ text }, r) => text === 'poison' && sendJson(r, 500, { error: { message: 'The server had an error.', type: 'server_error' } });
+      p.fault = ({ text }, r) => text === 'poison' && serverError(r);
       assert.equal(await p.ask(n1), 'provoked');
       for (let i = 0; i < 30; i++) assert.equal(await p.ask(n1, { key: bob, text: 'poison' }), 'spare');
       assert.ok(p.calls.filter(({ text }) => text === 'poison').length <= 8);
       assert.deepEqual([await p.ask(n1), await p.ask(n1, { key: bob })], ['provoked', 'spare']);
       await p.shows('ok');
+    }),
+
+    t.test('a probe decides whether the errors of the only caller are an outage', async () => {
+      const [provoked, down] = [await world('alone'), await world('down')];
+      provoked.fault = ({ text }, r) => text === 'poison' && serverError(r);
+      down.fault = (_, r) => serverError(r);
+      const burst = async (p) => assert.deepEqual(
+        await Promise.all(Array.from({ length: 30 }, () => p.ask(n1, { key: bob, text: 'poison' }))), Array(30).fill('spare'));
+      await burst(provoked);
+      await c.until('the breaker of the other one is open', async () => {
+        await Promise.all([burst(provoked), burst(down)]);
+        return (await down.rows(n2)).some(({ state }) => ['open', 'probing'].includes(state));
+      });
+      assert.deepEqual([(await provoked.incidents()).length, (await down.incidents()).length], [0, 1]);
+      assert.deepEqual([provoked.probes().length, down.probes().length], [1, 1]);
+      assert.deepEqual([await provoked.ask(n2), await provoked.ask(n1)], ['alone', 'alone']);
+    }),
+
+    t.test('providers that are called alternately each use all their credentials', async () => {
+      const pair = [await world('left', { api_keys: ['a', 'b'] }), await world('right', { api_keys: ['a', 'b'] })];
+      const agent = new http.Agent({ keepAlive: true, maxSockets: 1 }); // One connection stays with one worker.
+      t.after(() => agent.destroy());
+      for (let i = 0; i < 8; i++) {
+        const q = http.request(`${c.gatewayUrl(c.nodes[2])}/v1/chat/completions`, { agent, method: 'POST', headers: { authorization: `Bearer ${ann}` } })
+          .end(JSON.stringify({ model: i % 2 ? 'left' : 'right', messages: [{ role: 'user', content: `Turn ${i}` }] }));
+        await json((await once(q, 'response'))[0]);
+      }
+      for (const p of pair) assert.deepEqual(p.calls.map(({ key }) => key).sort(), ['a', 'a', 'b', 'b']);
+    }),
+
+    t.test('trials find a recovery if no request can start a probe', async () => {
+      const p = await world('drawing');
+      p.fault = ({ isProbe }, r) => !isProbe || serverError(r);
+      const left = new AbortController();
+      p.ask(n1, { signal: left.signal });
+      await c.until('it has an incident', async () => (await p.incidents()).length > 0, 60_000);
+      left.abort();
+      p.fault = ({ isProbe }, r) => isProbe && serverError(r);
+      const draw = () => p.ask(n2, { path: 'images/generations', prompt: 'A cat' });
+      assert.equal(await draw(), 'spare');
+      await c.until('it is back', async () => await draw() === 'drawing', 60_000);
+    }),
+
+    t.test("a probe's timeout costs an estimate, and its doubt counts toward the daily limit", async () => {
+      // A node's part of the limit is 0.001 USD, which is less than the worst case of one probe.
+      const [limited, free] = [await world('doubted', { probe_usd_per_day: 0.003 }), await world('proxied')];
+      for (const p of [limited, free]) {
+        p.fault = ({ isProbe }, r) => !isProbe || sendJson(r, 504, { message: 'Endpoint request timed out' });
+        p.ask(n1);
+      }
+      await c.until('the third probe', async () => free.probes().length >= 3, 90_000);
+      assert.equal(limited.probes().length, 1);
+      const { items } = await c.admin('POST', 'query', { from: 'requests', filter: 'provider=doubted name=internal status=504' });
+      assert.deepEqual(items.map((row) => [row.input_tokens, row.output_tokens, row.cost_usd].map(Number)), [[8, 0, 0.000008]]);
     }),
 
     t.test('empty responses for several callers move the traffic', async () => {

@@ -214,6 +214,25 @@ static void test_errors_reach_the_breaker_unless_they_are_one_callers_own(void *
     assert_true(counts(&b, 2, false));
 }
 
+static void test_a_diverted_callers_errors_start_probes_while_nobody_is_served(void **state)
+{
+    const struct vitals_failure f = {.cause = VITALS_ERROR, .is_provokable = true};
+    uint64_t now_us = START;
+    struct vitals_watch w;
+
+    (void)state;
+    serve(&a, 0, &now_us);
+    vitals_probe_on_passed(&(struct vitals_subject){.target = &a}, now_us);
+    while (!vitals_diverts(&a, 2)) {
+        assert_false(counts(&a, 2, true));
+    }
+    now_us += 40 * SECOND;
+    assert_false(is_due(&a, false, now_us));
+    w = begin(&a, 2, now_us);
+    assert_false(vitals_watch_on_failure(&w, f, now_us));
+    assert_true(is_due(&a, false, now_us));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -227,6 +246,7 @@ int main(void)
         TEST(test_a_long_outage_has_few_probes_and_expires_without_any),
         TEST(test_requests_are_trials_only_while_probes_show_nothing),
         TEST(test_errors_reach_the_breaker_unless_they_are_one_callers_own),
+        TEST(test_a_diverted_callers_errors_start_probes_while_nobody_is_served),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

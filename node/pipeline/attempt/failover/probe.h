@@ -32,6 +32,8 @@ void probe_cancel(struct attempt *a);
 struct probe_bill {
     int64_t output_limit;
     struct chat_usage usage;
+    bool has_timed_out; /* Its error says that the model may have run. */
+    i128 doubt_pusd;    /* Set by the settlement. */
 };
 
 struct probe_request {

@@ -335,6 +335,22 @@ static enum probe_result probe_judge(struct attempt *a, int status, struct slice
     return PROBE_UNKNOWN;
 }
 
+/* A timeout shows nothing about the account, and may be billed. */
+static enum probe_result probe_on_error(struct attempt *a, struct slice error,
+                                        struct probe_bill *bill)
+{
+    const struct whole_fetch *fetch = &a->upstream.probe->fetch;
+
+    bill->has_timed_out = view_is_corrected(a->view, CORRECTION_TIMEOUT_STATUSES) &&
+                          probe_has_greeting(a) && a->api->output != CALL_OUTPUT_TOKEN_COUNT &&
+                          verdict_of_probe(a, fetch, error, false).outcome == VERDICT_TIMEOUT;
+    if (!bill->has_timed_out) {
+        return probe_judge(a, fetch->status, error);
+    }
+    a->upstream.probe_bill = arena_dup(&a->arena, bill, sizeof *bill);
+    return PROBE_UNKNOWN;
+}
+
 enum probe_result probe_request_end(struct attempt *a)
 {
     struct probe_request *p = a->upstream.probe;
@@ -346,7 +362,7 @@ enum probe_result probe_request_end(struct attempt *a)
     usage_clear(&bill.usage);
     if (status >= 400) {
         p->error = text;
-        return probe_judge(a, status, text);
+        return probe_on_error(a, text, &bill);
     }
     if (!probe_has_greeting(a) || status >= 300 || failure == Q_EREFUSED || failure == Q_EDNS ||
         failure == Q_EBUSY) {
@@ -357,7 +373,7 @@ enum probe_result probe_request_end(struct attempt *a)
         text = probe_parse(a, p->text, &bill.usage);
     }
     if (text.n > 0) {
-        return probe_judge(a, status, text);
+        return probe_on_error(a, text, &bill);
     }
     if (a->api->output != CALL_OUTPUT_TOKEN_COUNT) {
         a->upstream.probe_bill = arena_dup(&a->arena, &bill, sizeof bill);
@@ -378,7 +394,7 @@ struct verdict probe_request_verdict(struct attempt *a)
         fetch.error = Q_ERESET;
     }
     has_output = p->has_content ||
-                 (fetch.error == 0 && bill != NULL && p->text.n > 0 &&
+                 (fetch.error == 0 && bill != NULL && !bill->has_timed_out && p->text.n > 0 &&
                   (bill->usage.output_tokens > 0 || empty_kind_of(p->text, a->stream) == EMPTY_NO));
     return verdict_of_probe(a, &fetch, p->error, has_output);
 }

@@ -160,7 +160,8 @@ static void settle_probe(struct attempt *a, struct gov_actual *ret)
     if (!is_reported) {
         const uint64_t tokens[BUCKET_N_] = {
             [BUCKET_INPUT] = PROBE_PROMPT_TOKENS,
-            [BUCKET_OUTPUT] = a->upstream.status != 0 ? (uint64_t)bill->output_limit : 0};
+            [BUCKET_OUTPUT] =
+                a->upstream.status != 0 && !bill->has_timed_out ? (uint64_t)bill->output_limit : 0};
         usage_clear(&bill->usage);
         usage_supply(&bill->usage, tokens);
     }
@@ -169,6 +170,7 @@ static void settle_probe(struct attempt *a, struct gov_actual *ret)
         const struct bound worst = worst_of_probe(a);
         ret->is_estimate = true;
         ret->doubt = doubt_beyond(&ret->cost, &worst);
+        bill->doubt_pusd = ret->doubt.of[COUNTED_COST];
     }
     ret->error = ret->error || !a->upstream.is_probe;
     if (gov_is_for_customer(a->reservation.open)) {

@@ -1,5 +1,6 @@
 #include "node/pipeline/attempt/upstream/health_probe.h"
 
+#include "node/gov/health/sole_failer.h"
 #include "node/gov/permit/permit_class.h"
 #include "node/gov/view/models/view_output.h"
 #include "node/gov/view/models/view_profile.h"
@@ -13,6 +14,8 @@
 
 #define HEALTH_PROBE_BYTES   128 /* More than its body has apart from the model's name. */
 #define HEALTH_PROBE_TICK_MS 250
+/* A probe that is due waits this long for a request in whose API it can be sent. */
+#define HEALTH_PROBE_SPONSOR_US 5000000
 /* A probe stays open for this many times its wait, so that a slow target can still return. */
 #define HEALTH_PROBE_OPEN_TIMES 3
 /* What a probe counts at least toward the daily limit, so that free ones are limited too. */
@@ -44,8 +47,11 @@ static void health_probe_finish(struct health_probe *p, bool is_error)
         attempt_settle(a, CHARGE_NOTHING, is_error);
     }
     if (a->upstream.sent) {
+        const struct probe_bill *bill = a->upstream.probe_bill;
+        const i128 worst_pusd = a->late.cost.pusd + (bill != NULL ? bill->doubt_pusd : 0);
+
         health_count_probe(a->candidate.health, attempt_wall_ms(a),
-                           (int64_t)i128_max(0, a->late.cost.pusd - HEALTH_PROBE_PUSD_MIN));
+                           (int64_t)i128_max(0, worst_pusd - HEALTH_PROBE_PUSD_MIN));
         a->worker->late_bytes += a->late.row.n; /* The row is stored with the attempt's cost. */
     } else {
         buf_deinit(&a->late.row);
@@ -87,12 +93,14 @@ static void health_probe_on_end(struct whole_fetch *f)
 
     if (health_probe_has_passed(p, &v, of.is_silence_only)) {
         vitals_probe_on_passed(&of, now_us);
+        sole_failer_on_probe(a->candidate.health, true, now_us);
         outcome.reason = "It responded to a health probe.";
     } else if (f->error == Q_ECANCELED) {
         outcome.failed = p->is_overdue;
         outcome.code = p->is_overdue ? "upstream_timeout" : HELD_ROW_UNANSWERED;
         outcome.reason = "It did not complete a health probe.";
     } else if (verdict_is_failure(&v)) {
+        sole_failer_on_probe(a->candidate.health, false, now_us);
         outcome.failed = true;
         outcome.code = "upstream_error";
         outcome.reason = "A health probe failed.";
@@ -126,6 +134,7 @@ static void health_probe_on_overdue(struct health_probe *p, uint64_t now_us)
         vitals_probe_on_passed(&of, now_us);
     } else if (fetch_sent_us(p->request.fetch.fetch) != 0) {
         vitals_probe_on_failed(&of, cause, a->upstream.sent_us, now_us);
+        sole_failer_on_probe(a->candidate.health, false, now_us);
     }
     gov_health_news(a->worker->gov);
 }
@@ -153,6 +162,14 @@ static void health_probe_on_tick(struct timer *t)
 
 /* --- admission --- */
 
+static void health_probe_on_refused(struct health_probe *p)
+{
+    const struct vitals_subject of = upstream_progress_subject(p->attempt);
+
+    vitals_probe_on_unclear(&of, loop_now_us(p->attempt->worker->loop));
+    health_probe_finish(p, false);
+}
+
 static void health_probe_on_permitted(void *owner, const struct permit_refusal *why)
 {
     struct health_probe *p = owner;
@@ -160,7 +177,7 @@ static void health_probe_on_permitted(void *owner, const struct permit_refusal *
     struct vitals_subject of;
 
     if (why != NULL) {
-        health_probe_finish(p, false);
+        health_probe_on_refused(p);
         return;
     }
     attempt_on_sent(a);
@@ -184,7 +201,7 @@ static void health_probe_on_reserved(void *owner, struct reservation *r,
     (void)unused;
     attempt_reserve_end(a, r);
     if (r == NULL) {
-        health_probe_finish(p, false);
+        health_probe_on_refused(p);
         return;
     }
     if (p->limits.n > 0) {
@@ -322,9 +339,48 @@ static bool health_probe_suits(const struct attempt *a)
            (c->named.n == 0 || call_allows_model(a->call, c->named));
 }
 
+/* Each node may spend an equal part of the provider's daily limit. Routine probes stop at half of
+ * it, so that they leave enough for an outage. */
+static bool health_probe_is_affordable(const struct attempt *sponsor, const struct candidate *c,
+                                       enum vitals_need need)
+{
+    struct health *h = gov_health(sponsor->worker->gov);
+    const int64_t parts = (int64_t)atomic_load(&h->n_nodes) * (need == VITALS_URGENT_PROBE ? 1 : 2);
+
+    return health_probe_spend(h, c->provider->name, attempt_wall_ms(sponsor)) <
+           c->provider->spec.probe_pusd / parts;
+}
+
+/* Returns true if the sponsor is to send the probe. One that has no suitable probe leaves that to
+ * others for a while. If none is sent, trials must find a recovery. */
+static bool health_probe_claim(const struct attempt *sponsor, const struct candidate *c,
+                               struct vitals *v, struct vitals_asker asker, enum vitals_need need,
+                               bool is_suitable)
+{
+    const uint64_t now_us = loop_now_us(sponsor->worker->loop);
+
+    if (!is_suitable && vitals_is_failing(v) &&
+        vitals_probe_need(v, asker, now_us - HEALTH_PROBE_SPONSOR_US) == VITALS_NO_PROBE) {
+        return false;
+    }
+    if (is_suitable && !vitals_probe_claim(v, now_us)) {
+        return false;
+    }
+    if (is_suitable && health_probe_is_affordable(sponsor, c, need)) {
+        return true;
+    }
+    if (need == VITALS_URGENT_PROBE && (is_suitable || vitals_is_failing(v))) {
+        vitals_probe_on_unclear(
+            &(struct vitals_subject){.target = v, .is_silence_only = asker.is_silence_only},
+            now_us);
+    }
+    return false;
+}
+
 /* @v has asked for the probe. It is that of @c, or of @credential there. */
 static bool health_probe_start(const struct attempt *sponsor, const struct candidate *c,
-                               struct vitals *v, struct credential *credential)
+                               struct vitals *v, struct credential *credential,
+                               struct vitals_asker asker, enum vitals_need need)
 {
     struct attempt *a = attempt_new(sponsor->call, *c);
     struct health_probe *p = arena_zalloc(&a->arena, sizeof *p);
@@ -348,8 +404,8 @@ static bool health_probe_start(const struct attempt *sponsor, const struct candi
     a->stream = a->stream || (vitals_needs_stream(v) && a->api->input == CALL_INPUT_CHAT);
     a->translation.framed = a->stream && a->dialect == DIALECT_BEDROCK;
     is_ready = health_probe_suits(a) && health_probe_credential(a, credential) &&
-               health_probe_match(p) && health_probe_bound(p) &&
-               vitals_probe_claim(v, loop_now_us(a->worker->loop));
+               health_probe_match(p) && health_probe_bound(p);
+    is_ready = health_probe_claim(sponsor, c, v, asker, need, is_ready);
     if (is_ready) {
         attempt_platform_begin(a);
         probe_request_send(a);
@@ -380,18 +436,6 @@ static bool health_probe_is_costly(const struct attempt *sponsor, const struct c
                                                  attempt_wall_ms(sponsor))) != 0;
 }
 
-/* Each node may spend an equal part of the provider's daily limit. Routine probes stop at half of
- * it, so that they leave enough for an outage. */
-static bool health_probe_is_affordable(const struct attempt *sponsor, const struct candidate *c,
-                                       enum vitals_need need)
-{
-    struct health *h = gov_health(sponsor->worker->gov);
-    const int64_t parts = (int64_t)atomic_load(&h->n_nodes) * (need == VITALS_URGENT_PROBE ? 1 : 2);
-
-    return health_probe_spend(h, c->provider->name, attempt_wall_ms(sponsor)) <
-           c->provider->spec.probe_pusd / parts;
-}
-
 /* @w is NULL unless the sponsor itself waits at @c. */
 static bool health_probe_if_due(const struct attempt *sponsor, const struct candidate *c,
                                 struct vitals *v, struct credential *credential,
@@ -403,26 +447,21 @@ static bool health_probe_if_due(const struct attempt *sponsor, const struct cand
         .stagger_us = atomic_load(&gov_health(sponsor->worker->gov)->stagger_us),
         .is_costly = vitals_is_failing(v) && health_probe_is_costly(sponsor, c),
         .is_silence_only = !view_is_corrected(sponsor->view, CORRECTION_USEFUL_HEALTH)};
-    const enum vitals_need need = vitals_probe_need(v, asker, now_us);
+    const bool is_arbiter = v == &c->health->vitals && sole_failer_needs_probe(c->health, now_us);
+    const enum vitals_need need =
+        is_arbiter ? VITALS_URGENT_PROBE : vitals_probe_need(v, asker, now_us);
 
     /* Below that level, no route could turn this off. */
     if (need == VITALS_NO_PROBE || view_feature_level(sponsor->view) < SILENCE_LEVEL ||
         sponsor->byok || sponsor->worker->leaving || route_ignores_silence(c)) {
         return false;
     }
-    /* A probe is of use only if the traffic has another way. */
-    if (sponsor->call->plan.n < 2 && (c->provider->n_passes < 2 || asker.is_silence_only)) {
+    /* A probe is of use only if the traffic has another way, or other callers' may have. */
+    if (!is_arbiter && sponsor->call->plan.n < 2 &&
+        (c->provider->n_passes < 2 || asker.is_silence_only)) {
         return false;
     }
-    if (!health_probe_is_affordable(sponsor, c, need)) {
-        if (vitals_probe_claim(v, now_us) && need == VITALS_URGENT_PROBE) {
-            vitals_probe_on_unclear(
-                &(struct vitals_subject){.target = v, .is_silence_only = asker.is_silence_only},
-                now_us);
-        }
-        return false;
-    }
-    return health_probe_start(sponsor, c, v, credential);
+    return health_probe_start(sponsor, c, v, credential, asker, need);
 }
 
 void health_probe_for_wait(struct attempt *a)
@@ -442,10 +481,15 @@ void health_probe_in_passing(const struct attempt *sponsor, const struct candida
     const struct view_provider *p = c->provider;
     struct vitals *target = &c->health->vitals;
 
-    if (vitals_may_need_probe(target)) {
+    if (vitals_may_need_probe(target) ||
+        (atomic_load(&target->losses.only_failer) != 0 &&
+         sole_failer_needs_probe(c->health, loop_now_us(sponsor->worker->loop)))) {
         (void)health_probe_if_due(sponsor, c, target, NULL, NULL);
     }
-    for (size_t i = 0; p->n_passes > 1 && i < p->n_passes && !vitals_is_failing(target); i++) {
+    if (p->n_passes < 2 || !view_is_corrected(sponsor->view, CORRECTION_USEFUL_HEALTH)) {
+        return;
+    }
+    for (size_t i = 0; i < p->n_passes && !vitals_is_failing(target); i++) {
         struct vitals *v = upstream_credential_vitals(sponsor, c, p->passes[i]);
 
         if (v != NULL && vitals_may_need_probe(v)) {

@@ -44,7 +44,8 @@ uint32_t upstream_failing_credentials(const struct attempt *a, int *ret_trial)
     uint32_t failing;
 
     *ret_trial = -1;
-    if (progress_sound_credentials(a, &failing) == 0 || failing == 0 || route_ignores_silence(c)) {
+    if (!view_is_corrected(a->view, CORRECTION_USEFUL_HEALTH) ||
+        progress_sound_credentials(a, &failing) == 0 || failing == 0 || route_ignores_silence(c)) {
         return 0;
     }
     for (int i = 0; i < (int)c->provider->n_passes && a->credential.tried == 0; i++) {
@@ -91,7 +92,7 @@ static struct vitals_watch *progress_watch(struct attempt *a)
     struct vitals_watch *w = &a->upstream.progress.watch;
     const bool is_new = w->of.target == NULL;
 
-    if (!is_new && a->candidate.provider->n_passes < 2) {
+    if (!is_new && (a->candidate.provider->n_passes < 2 || w->of.is_silence_only)) {
         return w;
     }
     if (w->caller == 0 || attempt_health_record(a) == NULL) {
@@ -111,9 +112,10 @@ static uint64_t progress_bytes(const struct attempt *a)
 
 void upstream_progress_on_output(struct attempt *a)
 {
-    struct vitals_watch *w = a->upstream.progress.is_watched ? progress_watch(a) : NULL;
+    struct vitals_watch *w = &a->upstream.progress.watch;
 
-    if (w != NULL && (w->first_us == 0 || w->of.is_silence_only)) {
+    if (a->upstream.progress.is_watched && (w->first_us == 0 || w->of.is_silence_only) &&
+        progress_watch(a) != NULL) {
         vitals_watch_on_output(w, progress_bytes(a), loop_now_us(a->worker->loop));
     }
 }
