@@ -9,7 +9,7 @@
 #define LOSSES_LOG_2       693
 #define LOSSES_GOOD_WEIGHT 405 /* -log(2/3) */
 #define LOSSES_SHARE_MIN   15  /* No target counts as better, so a bad attempt adds 3.1 at most. */
-#define LOSSES_PRIOR       (32 * LOSSES_ONE) /* Good attempts assumed before the first one. */
+#define LOSSES_PRIOR       (32 * LOSSES_ONE)  /* Good attempts assumed before the first one. */
 #define LOSSES_MEMORY      (512 * LOSSES_ONE) /* The usual share covers about so many attempts. */
 
 #define LOSSES_SUSPECT_SCORE 5000  /* Two bad attempts, where few are usual. */

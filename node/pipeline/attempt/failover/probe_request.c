@@ -341,9 +341,10 @@ static enum probe_result probe_on_error(struct attempt *a, struct slice error,
 {
     const struct whole_fetch *fetch = &a->upstream.probe->fetch;
 
-    bill->has_timed_out = view_is_corrected(a->view, CORRECTION_TIMEOUT_STATUSES) &&
-                          probe_has_greeting(a) && a->api->output != CALL_OUTPUT_TOKEN_COUNT &&
-                          verdict_of_probe(a, fetch, error, false).outcome == VERDICT_TIMEOUT;
+    bill->has_timed_out =
+        view_is_corrected(a->view, CORRECTION_TIMEOUT_STATUSES) && probe_has_greeting(a) &&
+        a->api->output != CALL_OUTPUT_TOKEN_COUNT &&
+        upstream_verdict_of_probe(a, fetch, error, false).outcome == VERDICT_TIMEOUT;
     if (!bill->has_timed_out) {
         return probe_judge(a, fetch->status, error);
     }
@@ -396,5 +397,5 @@ struct verdict probe_request_verdict(struct attempt *a)
     has_output = p->has_content ||
                  (fetch.error == 0 && bill != NULL && !bill->has_timed_out && p->text.n > 0 &&
                   (bill->usage.output_tokens > 0 || empty_kind_of(p->text, a->stream) == EMPTY_NO));
-    return verdict_of_probe(a, &fetch, p->error, has_output);
+    return upstream_verdict_of_probe(a, &fetch, p->error, has_output);
 }

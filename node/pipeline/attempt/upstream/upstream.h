@@ -194,8 +194,8 @@ void attempt_verdict_on_client_gone(struct attempt *a);
 void attempt_verdict_end(struct attempt *a);
 struct whole_fetch;
 /* Judges a probe that has ended. @error is its error body or event, or empty. */
-struct verdict verdict_of_probe(struct attempt *a, const struct whole_fetch *w, struct slice error,
-                                bool has_output);
+struct verdict upstream_verdict_of_probe(struct attempt *a, const struct whole_fetch *w,
+                                         struct slice error, bool has_output);
 
 /* --- upstream_health.c: input for circuit breakers, vitals and latency-based routing --- */
 

@@ -130,8 +130,8 @@ void attempt_verdict_end(struct attempt *a)
     }
 }
 
-struct verdict verdict_of_probe(struct attempt *a, const struct whole_fetch *w, struct slice error,
-                                bool has_output)
+struct verdict upstream_verdict_of_probe(struct attempt *a, const struct whole_fetch *w,
+                                         struct slice error, bool has_output)
 {
     struct verdict_facts f = {.failure = w->error,
                               .status = w->status,
