@@ -454,7 +454,8 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
 /* --- jobs --- */
 
 /* A node posts a job's bound with its next SYNC: about when the job gets into the log. */
-#define JOB_SYNC_MS 2000
+#define JOB_SYNC_MS      2000
+#define JOB_LATE_SYNC_MS 60000 /* By then, it has been posted or its node is fenced. */
 
 struct job_hold {
     struct ledger_account account;
@@ -531,6 +532,14 @@ static bool adjust_job_ends(struct fsm *f, const struct resource *old,
            ret->object.job.kind != JOB_NONE;
 }
 
+/* Whether @posted falls short of @amount by what nodes may yet report. */
+static bool adjust_is_in_leases(const struct ledger_window *w, i128 posted, i128 amount)
+{
+    return posted < amount && posted + w->held + w->presumed >= amount;
+}
+
+/* From LEDGER_LEVEL_SUMS, only confirmed spending can be marked as an estimate or as doubt, so a
+ * bill that overtook its bound would leave that bound confirmed. */
 void ledger_job_check(struct fsm *f, const struct cmd *c, const struct resource *old,
                       const struct spec_object *now, struct fsm_result *ret)
 {
@@ -551,8 +560,10 @@ void ledger_job_check(struct fsm *f, const struct cmd *c, const struct resource 
             continue;
         }
         /* The bound is still in a lease: there is nothing to take it back from yet. */
-        if ((rolls && age_ms < JOB_SYNC_MS) ||
-            (w->posted < h.back && w->posted + w->held + w->presumed >= h.back)) {
+        if ((rolls && age_ms < JOB_SYNC_MS) || adjust_is_in_leases(w, w->posted, h.back) ||
+            (fsm_level(f) >= LEDGER_LEVEL_SUMS && age_ms < JOB_LATE_SYNC_MS &&
+             adjust_is_in_leases(w, w->posted - w->unsure,
+                                 h.back + (now->bill.basis == BASIS_BOUND ? h.used : 0)))) {
             fsm_result_fail(ret, Q_ECONFLICT, "object %.*s: its bound is not posted yet",
                             SLICE_FMT(old->name));
         }

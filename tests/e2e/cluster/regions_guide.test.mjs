@@ -21,7 +21,7 @@ const NAMES = ['eu1', 'us1', 'ap1'];
 const block = (lang, part) => blocksOf(path.join(root, 'docs/guides/regions.md')).find((b) => b.lang === lang && b.text.includes(part)).text;
 
 async function until(what, check) {
-  for (const end = Date.now() + 60000; !check(); await sleep(200)) assert.ok(Date.now() < end, `timed out: ${what}`);
+  for (const end = Date.now() + 60000; !await check(); await sleep(200)) assert.ok(Date.now() < end, `timed out: ${what}`);
 }
 
 test('the three-region guide gives a cluster that fails over between regions', { timeout: 200000 }, async (t) => {
@@ -74,21 +74,23 @@ test('the three-region guide gives a cluster that fails over between regions', {
   fs.writeFileSync(path.join(dir, 'haproxy.cfg'), onLoopback(block('haproxy', 'frontend'))
     .replace('bind :443', `bind 127.0.0.1:${front}`).replace(/\/etc\/(quorate|haproxy)/g, dir));
   const haproxy = start('haproxy', 'haproxy', '-db', '-f', 'haproxy.cfg');
-  const servedBy = () => {
+  const servedBy = async () => {
     const body = JSON.stringify({ model: 'sim/echo', max_tokens: 10, messages: [{ role: 'user', content: 'Hello' }] });
     const response = curl(`https://127.0.0.1:${front}/v1/chat/completions`, '-i', '-H', `authorization: Bearer ${key}`, '-d', body);
     if (!/^HTTP\S+ 200/.test(response)) return '';
     const id = /^x-request-id: (\S+)/im.exec(response)[1];
-    // The lookup can fail while the nodes elect a leader; the caller then sends another request.
-    return /"node": *"(\w+)"/.exec(shell(`${exports}\nquoratectl explain ${id} -o json || true`))?.[1] ?? '';
+    // The node's name comes with the stored record. The lookup can fail while the nodes elect a leader; the caller then sends another request.
+    let explained = '';
+    await until('the request is stored', () => (explained = shell(`${exports}\nquoratectl explain ${id} -o json || true`)) === '' || explained.includes('"node"'));
+    return /"node": *"(\w+)"/.exec(explained)?.[1] ?? '';
   };
-  await until('a local node serves', () => servedBy() === 'eu1');
+  await until('a local node serves', async () => await servedBy() === 'eu1');
 
   await kill('eu1');
-  await until('another region serves', () => /^(us|ap)/.test(servedBy()));
+  await until('another region serves', async () => /^(us|ap)/.test(await servedBy()));
 
   startNode('eu1');
-  await until('the region serves again', () => servedBy() === 'eu1');
+  await until('the region serves again', async () => await servedBy() === 'eu1');
 
   haproxy.log = '';
   await kill('us1', 'ap1');

@@ -322,6 +322,23 @@ static void test_a_job_that_returns_leaves_earlier_doubt(void **state)
     books_end(&b);
 }
 
+static void test_a_bill_waits_for_its_bound_behind_doubt(void **state)
+{
+    struct account_view v;
+    const char *job;
+
+    (void)state;
+    start(CMD_LEVEL, "month");
+    spend(20, 20);
+    v = kit_view(&b.k, "b");
+    job = books_job(&b, &v, 8 * USD);
+    assert_int_equal(books_job_end(&b, job, 0, true), Q_ECONFLICT);
+    spend(8, 0);
+    assert_int_equal(books_job_end(&b, job, 0, true), 0);
+    assert_shows(28, 28);
+    books_end(&b);
+}
+
 static void test_a_refund_outlasts_an_upgrade_and_setting_the_time_back(void **state)
 {
     (void)state;
@@ -428,6 +445,7 @@ int main(void)
         cmocka_unit_test(test_expired_spending_does_not_pay_for_a_refunded_advance),
         cmocka_unit_test(test_a_refunded_advance_passes_no_doubt_on),
         cmocka_unit_test(test_a_job_that_returns_leaves_earlier_doubt),
+        cmocka_unit_test(test_a_bill_waits_for_its_bound_behind_doubt),
         cmocka_unit_test(test_a_refund_outlasts_an_upgrade_and_setting_the_time_back),
         cmocka_unit_test(test_merged_users_keep_their_refunds),
         cmocka_unit_test(test_setting_the_time_back_keeps_what_is_unconfirmed),
