@@ -24,8 +24,9 @@
 #include "node/http/server/trim.h"
 
 #define SESSION_FIXED_BYTES        2048
-#define SESSION_PART_MIN           (8u << 20) /* Closing connections would free too little. */
-#define SESSION_ANONYMOUS_MIN      (2u << 20) /* The dashboard's files must fit. */
+#define SESSION_PART_MIN           (8u << 20)  /* Closing connections would free too little. */
+#define SESSION_URGENT_MIN         (32u << 20) /* A few large responses are no flood. */
+#define SESSION_ANONYMOUS_MIN      (2u << 20)  /* The dashboard's files must fit. */
 #define SESSION_ANONYMOUS_MAX      (16u << 20)
 #define SESSION_PUBLIC_RESPONSES   4    /* So many scrapes fit, however many metrics there are. */
 #define SESSION_WAITING_BYTES      4096 /* Less than this does not count as waiting. */
@@ -240,7 +241,8 @@ static void session_memory_check_process(struct serve *serve)
     /* The last quarter is for queries, strangers and the program's code. */
     if (resident > budget - budget / 4) {
         /* Callers who fill memory this fast would not stand still before it is full. */
-        const bool is_urgent = known > budget / 8 && resident + known > budget;
+        const bool is_urgent =
+            known > SESSION_URGENT_MIN && known > budget / 8 && resident + known > budget;
         session_memory_reduce(serve, SESSION_USE_UNDECIDED, m->limits[SESSION_USE_UNDECIDED] / 4,
                               0);
         session_memory_reduce(serve, SESSION_USE_KNOWN, m->limits[SESSION_USE_KNOWN],
