@@ -122,14 +122,14 @@ static void test_names_are_kept(void **state)
         "sk-customer-a3f9b2c1",
         "sk-k8sCluster01-ec2worker",
         "sk-OpenAIGPT4oMini",
-        "task-" RANDOM,
+        ("task-" RANDOM),
         "risk-0123456789abcdef0123",
         "550e8400-e29b-41d4-a716-446655440000",
         "us.anthropic.claude-sonnet-4-5-20250929-v1:0",
         "hf_meta-llama/Llama-3.3-70B-Instruct",
         "pplx-70b-online-large-context",
         "pat.johnson-smith@example.com",
-        "user_" RANDOM "_account__session_0f3a",
+        ("user_" RANDOM "_account__session_0f3a"),
         "eyJhZnRlciI6ImEgY3Vyc29yIn0",
         "Send it as a bearer token-in-the-header, 100% of the time."};
 

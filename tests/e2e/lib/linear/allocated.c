@@ -1,7 +1,7 @@
 /* Preloaded into a node under callgrind. It turns allocated bytes into instructions, so that they
  * are counted, and attributed to their callers, like any other work. */
 #include <stddef.h>
-#include <sys/resource.h>
+#include <sys/types.h>
 
 #define BYTES_PER_STEP 32
 
