@@ -167,6 +167,16 @@ test('misplaced secrets', async (t) => {
     }
   });
 
+  await t.test('a secret is no reason, annotation or name of a variable', async () => {
+    const secret = `sk-proj-Zq7Lw2Xc9Vb4Nm1K${random(24)}`, provider = { dialect: 'openai', base_url: `${gateway}/v1` };
+    await c.admin('PUT', 'budgets/reasoned', { match: { team: 'other' }, unit: 'usd', limit: 1, window: { every: 'day' } });
+    await assert.rejects(c.admin('POST', 'budgets/reasoned/adjust', { amount: '-0.1', reason: `leak of ${secret}` }), /400.*contains a secret/);
+    for (const more of [{ api_key: { env: secret } }, { api_key: { file: `/${secret}` } }, { annotations: { note: secret } }]) {
+      await assert.rejects(c.admin('PUT', 'providers/slip', { ...provider, ...more }), /400.*looks like a secret/);
+    }
+    await c.admin('PUT', 'providers/slip', { ...provider, annotations: { note: 'ours' }, api_key: { value: secret } });
+  });
+
   await t.test('a name wins over an imported secret', async () => {
     const payments = await issue('payments'), child = await childOf(parent), id = child.slice(3, -39);
     for (const text of ['payments', id, 'revoke']) await bring(`as-${text}`, text);

@@ -29,7 +29,7 @@ static void expect_masked(struct arena *a, const char *text)
     const struct slice masked = mask_copy(slice_str(text), a);
     char *same = arena_strdup(a, slice_str(text));
 
-    if (masked.p == text || strstr(percent_decode(a, masked).p, "Vb4Nm1") != NULL) {
+    if (masked.p == text || strstr(arena_strdup(a, percent_decode(a, masked)), "Vb4Nm1") != NULL) {
         fail_msg("%s became %s", text, masked.p);
     }
     assert_false(mask_has_secret(masked));

@@ -17,14 +17,22 @@ static bool misplaced_is_secret(struct slice text, bool trusts_form)
 bool misplaced_refuse_call(struct call *c, const struct api_row *row)
 {
     const struct slice name = json_slice(yyjson_obj_get(c->input.body, "name"));
+    const struct slice reason = json_slice(yyjson_obj_get(c->input.body, "reason"));
     const struct view *view = gov_view(c->api->cfg.gov_worker);
     /* An update may repeat a name that exists. */
     const bool trusts_form = slice_eq(c->method, SLICE("POST")) && view != NULL &&
                              view_is_corrected(view, CORRECTION_SECRET_NAMES);
 
+    if (slice_eq(c->method, SLICE("GET")) || (row->flags & API_READS) != 0 ||
+        slice_starts(c->path, SLICE(ADAPTER_PATH))) {
+        return false;
+    }
+    if (misplaced_is_secret(reason, trusts_form)) {
+        call_refuse(c, 400, "invalid_request", "reason: it contains a secret. " MISPLACED_ADVICE);
+        return true;
+    }
     /* Resources are checked as changes, and most calls under cluster/ name an existing node. */
-    if (slice_eq(c->method, SLICE("GET")) || (row->flags & API_READS) != 0 || row->path[0] == '@' ||
-        slice_starts(c->path, SLICE(ADAPTER_PATH)) ||
+    if (row->path[0] == '@' ||
         (slice_starts(c->path, SLICE("cluster/")) && !slice_eq(c->path, SLICE("cluster/add"))) ||
         !misplaced_is_secret(name, trusts_form)) {
         return false;
@@ -42,6 +50,21 @@ static bool misplaced_has_only_names(enum kind k)
            k == KIND_MODEL || k == KIND_TOOLSET;
 }
 
+static bool misplaced_has_credentials(enum kind k)
+{
+    return k == KIND_PROVIDER || k == KIND_WEBHOOK || k == KIND_MCP_SERVER || k == KIND_GUARDRAIL;
+}
+
+/* Whether @v, in a spec with credentials, is an annotation or says where a credential is. A
+ * document's keys and values are one array. */
+static bool misplaced_is_name(yyjson_val *spec, yyjson_val *v)
+{
+    yyjson_val *notes = yyjson_obj_get(spec, "annotations");
+
+    return v > spec && (yyjson_equals_str(v - 1, "env") || yyjson_equals_str(v - 1, "file") ||
+                        (notes != NULL && v > notes && v <= notes + 2 * yyjson_obj_size(notes)));
+}
+
 /* Returns a secret in @text that the spec @old lacks, or an empty slice. */
 static struct slice misplaced_find_new(struct slice text, struct slice old, bool trusts_form)
 {
@@ -57,7 +80,9 @@ static struct slice misplaced_find_new(struct slice text, struct slice old, bool
 /* Returns a secret that @op would add to the state, or an empty slice. */
 static struct slice misplaced_find(struct call *c, const struct cmd_resource_op *op)
 {
-    const struct slice spec = misplaced_has_only_names(op->kind) ? op->spec : SLICE("");
+    const bool has_only_names = misplaced_has_only_names(op->kind);
+    const struct slice spec =
+        has_only_names || misplaced_has_credentials(op->kind) ? op->spec : SLICE("");
     /* Escapes can hide a secret in JSON. Without them, parsing would reveal nothing more. */
     const bool is_suspect = slice_find(spec, '\\') < spec.n || mask_find(spec).n > 0;
     struct resource old = {.spec = SLICE("")};
@@ -74,10 +99,12 @@ static struct slice misplaced_find(struct call *c, const struct cmd_resource_op 
         return op->name;
     }
     if (is_suspect && json_parse_loose(spec, &doc) == 0) {
-        /* A document's keys and values are one array. */
+        yyjson_val *root = yyjson_doc_get_root(doc);
+
         for (size_t i = 0; secret.n == 0 && i < yyjson_doc_get_val_count(doc); i++) {
-            secret =
-                misplaced_find_new(json_slice(yyjson_doc_get_root(doc) + i), old.spec, trusts_form);
+            if (has_only_names || misplaced_is_name(root, root + i)) {
+                secret = misplaced_find_new(json_slice(root + i), old.spec, trusts_form);
+            }
         }
         secret = arena_slice(&c->arena, secret);
         yyjson_doc_free(doc);

@@ -5,6 +5,7 @@
 
 #define BYTES_PER_STEP 32
 
+int setpriority(int which, id_t who, int priority); /* Its header depends on feature macros. */
 void *__libc_malloc(size_t n);
 void *__libc_calloc(size_t count, size_t size);
 void *__libc_realloc(void *p, size_t n);
