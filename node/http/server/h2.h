@@ -22,6 +22,7 @@ struct h2_session {
     size_t block_bytes;     /* Of the header block that is arriving. */
     size_t anonymous_bytes; /* What requests without a credential held when last counted, */
     size_t grown_bytes;     /* and what may have been added since. */
+    bool has_new_input;     /* Since the memory was counted. */
     uint64_t sent_ms;       /* When the last DATA frame was made. */
     bool is_paused;
 };

@@ -187,6 +187,7 @@ void h2_guard_count_memory(struct session *s)
     h->anonymous_bytes =
         u.request_bytes[SESSION_USE_ANONYMOUS_DATA] + u.request_bytes[SESSION_USE_UNDECIDED];
     h->grown_bytes = 0;
+    h->has_new_input = false;
     if (h->is_paused != (!s->is_known && deferred_bytes > SESSION_DEFERRED_BYTES)) {
         h->is_paused = !h->is_paused;
         (h->is_paused ? stream_pause : stream_resume)(s->stream);

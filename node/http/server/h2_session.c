@@ -287,14 +287,19 @@ static ssize_t h2_send(nghttp2_session *ng, const uint8_t *p, size_t n, int flag
     return (ssize_t)n;
 }
 
-static void h2_tell_progress(struct h2_session *h)
+/* Returns whether a stream has output that could not leave. */
+static bool h2_tell_progress(struct h2_session *h)
 {
+    bool has_output = false;
+
     LIST_EACH_SAFE (it, &h->streams) {
         struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, link);
+        has_output = has_output || st->exchange->out.n_bytes > 0;
         if (st->exchange->wants_writable) {
             exchange_progress(st->exchange, stream_unsent(h->session->stream));
         }
     }
+    return has_output;
 }
 
 void h2_pump(struct h2_session *h)
@@ -317,8 +322,11 @@ void h2_pump(struct h2_session *h)
         session_close_gently(s);
         return;
     }
-    h2_tell_progress(h);
-    h2_guard_count_memory(s);
+    /* Most pumps relay an event at once, and so hold as little as before. */
+    if (h2_tell_progress(h) || h->has_new_input || s->data_bytes > 0 ||
+        stream_unsent(s->stream) > 0) {
+        h2_guard_count_memory(s);
+    }
 }
 
 static void h2_on_pump(struct loop_task *t)
@@ -337,6 +345,7 @@ static void h2_session_on_read(struct session *s, struct block *block, const cha
     if (s->closing) {
         return;
     }
+    h->has_new_input = true;
     if (rv < 0) {
         metric_inc(METRIC_http_malformed_total);
         (void)nghttp2_session_send(h->ng); /* The GOAWAY that says why. */
