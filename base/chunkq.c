@@ -322,8 +322,9 @@ void chunkq_add_compact(struct chunkq *q, struct block *block, const char *p, si
 
     if (last == NULL) { /* Most queues get no second piece. */
         is_kept = is_kept || block->cap <= BLOCK_READ_CAP;
-    } else {
-        is_kept = is_kept || (last->block == block && last->p + last->n == p);
+    } else { /* A large piece also pays for the one after it, which often ends a body. */
+        is_kept = is_kept || (last->block == block && last->p + last->n == p) ||
+                  (last->n >= block->cap / CHUNK_WASTE_FACTOR && n >= CHUNK_KEPT_BYTES_MIN);
     }
     if (is_kept) {
         chunkq_add(q, block, p, n);
