@@ -14,6 +14,7 @@
 #include "base/metrics.h"
 #include "node/http/server/h2.h"
 
+#define H2_UNCOUNTED_BYTES   4096
 #define H2_OUT_BYTES_MAX     (256u << 10) /* Unsent bytes after which no more frames are made. */
 #define H2_WINDOW            (1 << 20)
 #define H2_CONNECTION_WINDOW (16 << 20)
@@ -322,9 +323,9 @@ void h2_pump(struct h2_session *h)
         session_close_gently(s);
         return;
     }
-    /* Most pumps relay an event at once, and so hold as little as before. */
+    /* Most pumps relay one event, which the connection's fixed cost covers. */
     if (h2_tell_progress(h) || h->has_new_input || s->data_bytes > 0 ||
-        stream_unsent(s->stream) > 0) {
+        stream_unsent(s->stream) > H2_UNCOUNTED_BYTES) {
         h2_guard_count_memory(s);
     }
 }
