@@ -22,7 +22,7 @@
 #define CHUNK_POOL_MAX       1024
 #define CHUNK_SLAB_CHUNKS    100
 #define CHUNK_KEPT_BYTES_MIN 64
-#define CHUNK_WASTE_FACTOR   4
+#define CHUNK_WASTE_FACTOR   8 /* A full HTTP/2 frame or TLS record may keep a bulk block. */
 
 /* A translated turn has hundreds of chunks. If they were scattered over the heap, each step along
  * its queue would miss the cache. */
@@ -322,9 +322,8 @@ void chunkq_add_compact(struct chunkq *q, struct block *block, const char *p, si
 
     if (last == NULL) { /* Most queues get no second piece. */
         is_kept = is_kept || block->cap <= BLOCK_READ_CAP;
-    } else { /* A large piece also pays for the one after it, which often ends a body. */
-        is_kept = is_kept || (last->block == block && last->p + last->n == p) ||
-                  (last->n >= block->cap / CHUNK_WASTE_FACTOR && n >= CHUNK_KEPT_BYTES_MIN);
+    } else {
+        is_kept = is_kept || (last->block == block && last->p + last->n == p);
     }
     if (is_kept) {
         chunkq_add(q, block, p, n);
