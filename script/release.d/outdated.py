@@ -67,7 +67,7 @@ def judge(source: str, version: str, offered: list[str], reviewed: Versions) -> 
     if current is None:
         return f"{source} {version} is not in Debian's archive, or the mirror is out of date"
     if is_newer(current, version) and reviewed.get(source) != current:
-        return f"{source} {version} is outdated: Debian has {current}; see https://security-tracker.debian.org/tracker/{source}"
+        return f"{source} {version} is outdated: Debian has {current}"
     return None
 
 
