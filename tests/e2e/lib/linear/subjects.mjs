@@ -87,6 +87,11 @@ const forms = Object.entries({
 }).map(([path, form]) => ({ name: `form of ${path}`, path, team: 'unguarded', request: { headers: { 'x-quorate-provider': 'o' }, form },
   added: addedRepetitions('/form', wordsIn('node/endpoints/llm/media.c'), ['as duplicate strings']) }));
 
+const batched = Object.entries({ '/v1/chat/completions': requests.chat.at(-1), '/v1/responses': requests.responses.at(-1),
+  '/v1/completions': { prompt: [text], max_tokens: 16 }, '/v1/embeddings': { input: [text] } })
+  .map(([url, body]) => ({ name: `batch file for ${url}`, path: '/v1/files', team: 'unguarded', headers: { 'x-quorate-provider': 'o' },
+    request: { lines: [{ ...line, url, body: { ...body, model: 'gpt-4o' } }] } }));
+
 const item = { type: 'message', role: 'user', content: [{ type: 'input_text', text }] };
 const sockets = Object.entries({
   '/v1/realtime?model=o/gpt-realtime': { response: { instructions: text, input: [item], tools: [tool], metadata: { a: 'a' } } },
@@ -172,4 +177,9 @@ const telemetry = [
       ['as duplicate strings', 'as words']) })),
 ];
 
-export const SUBJECTS = [...gateways, ...headed, ...forms, ...sockets, ...mcp, ...rest, ...telemetry, ...schemas, ...repaired, ...conversations, ...others, ...ordered, ...named];
+// Both encodings share what is done with attributes, so the requests that `make` writes are not repeated in protobuf.
+const binary = telemetry.filter(({ name, make }) => name.startsWith('OTLP') && !make)
+  .map(({ name, path, request }) => ({ name: `${name} in protobuf`, path, request: { message: request.body } }));
+
+export const SUBJECTS = [...gateways, ...headed, ...forms, ...batched, ...sockets, ...mcp, ...rest, ...telemetry, ...binary, ...schemas, ...repaired,
+  ...conversations, ...others, ...ordered, ...named];

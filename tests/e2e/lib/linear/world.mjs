@@ -8,6 +8,7 @@ import { budget, configuration } from '../mutator/inputs.mjs';
 import { Random } from '../mutator/mutations.mjs';
 import { responseTo } from '../mutator/provider.mjs';
 import { teamsWithKeys } from '../records.mjs';
+import { protobuf } from './protobuf.mjs';
 import { json, Members } from './repeat.mjs';
 
 export const TEAMS = ['redacting', 'blocking', 'unguarded'];
@@ -17,6 +18,14 @@ const textOf = (v) => (typeof v === 'string' ? v : json(v));
 const pairsOf = (v = {}) => (v instanceof Members ? v.pairs : Object.entries(v)).flatMap(([name, value]) => [value].flat().map((one) => [name, textOf(one)]));
 const formOf = (fields) => `${pairsOf(fields).map(([name, value]) =>
   `--b\r\ncontent-disposition: form-data; name="${name}"${/^(file|image)/.test(name) ? '; filename="a"' : ''}\r\n\r\n${value}\r\n`).join('')}--b--\r\n`;
+
+// The content type and the bytes of each kind of request.
+const PAYLOADS = {
+  body: (body) => ['application/json', json(body)],
+  form: (form) => ['multipart/form-data; boundary=b', formOf(form)],
+  message: (message) => ['application/x-protobuf', protobuf(message)],
+  lines: (lines) => PAYLOADS.form({ purpose: 'batch', file: lines.map((line) => `${json(line)}\n`).join('') }),
+};
 
 export class World {
   response = null; // {status, type, body}, if the provider is not to send a usual one.
@@ -45,18 +54,18 @@ export class World {
     return this;
   }
 
-  // Resolves to {status, text}. A request has one of `body`, `form` and `event`, or is a GET.
-  async send(team, path, { headers, query, body, form, event }) {
+  // Resolves to {status, text}. A request has an `event` or one of the payloads, or is a GET.
+  async send(team, path, { headers, query, event, ...payloads }) {
     const [node] = this.cluster.nodes, authorization = `Bearer ${this.keys[team]}`;
     this.other.received.length = this.tools.log.length = 0;
     if (event) {
       const result = await converse(this.cluster.gatewayUrl(node) + path, { authorization }, json(event));
       return { status: result.status, text: result.body };
     }
-    const payload = form ? formOf(form) : body && json(body);
+    const kind = Object.keys(PAYLOADS).find((name) => payloads[name]), [type, payload] = kind ? PAYLOADS[kind](payloads[kind]) : ['application/json'];
     const all = [['host', `127.0.0.1:${node.gateway}`], ['authorization', authorization], ['x-quorate-cache', 'refresh'],
       ...path.includes('messages') ? [['anthropic-version', '2023-06-01']] : [],
-      ['content-type', form ? 'multipart/form-data; boundary=b' : 'application/json'], ['content-length', `${Buffer.byteLength(payload ?? '')}`], ...pairsOf(headers)];
+      ['content-type', type], ['content-length', `${Buffer.byteLength(payload ?? '')}`], ...pairsOf(headers)];
     const target = path + (query ? `?${new URLSearchParams(pairsOf(query))}` : '');
     return new Promise((ok, fail) => {
       http.request({ host: '127.0.0.1', port: node.gateway, path: target, agent, method: payload ? 'POST' : 'GET', headers: all.flat(), maxHeaderSize: 1 << 20 }, (r) => {
