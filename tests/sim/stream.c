@@ -236,7 +236,8 @@ static void stream_on_read(struct sim_event *e)
         struct stream_chunk *c = LIST_FIRST(&s->incoming, struct stream_chunk, link);
         uint64_t at = c->due_us;
         if (at <= sim.now_us && net_is_cut(s->far, s->node)) {
-            if (s->silent_us != 0 && sim.now_us >= at + s->silent_us) {
+            if (s->silent_us != 0 && sim.now_us >= at + s->silent_us &&
+                !net_is_mute(s->far, s->node)) {
                 stream_give_up(s);
                 return;
             }
@@ -427,7 +428,7 @@ static void stream_on_dial(struct sim_event *e)
         stream_fail(s, Q_ETIMEDOUT, "timed out");
         return;
     }
-    if (net_is_cut(s->node, s->far)) {
+    if (net_is_cut(s->node, s->far) || net_is_blocked(s->node, s->far)) {
         sim_at(&s->dial, sim.now_us + sim_between(&sim.rng_net, STREAM_RETRY_US, 500 * SIM_MS));
         return;
     }
