@@ -30,6 +30,8 @@ enum allowance {
 enum budget_quorum_loss { BUDGET_LOSS_STATIC, BUDGET_LOSS_OPEN };
 /* What a provider is assumed to do after its side has broken a stream. */
 enum budget_broken { BUDGET_BROKEN_RUNNING, BUDGET_BROKEN_ENDED };
+/* How a call counts that has ended without usage. */
+enum budget_lost { BUDGET_LOST_WORST_CASE, BUDGET_LOST_ESTIMATE };
 struct spec_budget {
     struct spec_match match;
     struct slice each; /* "user": it holds nothing itself, and each value has one like it. */
@@ -45,7 +47,9 @@ struct spec_budget {
     i128 limit;
     i128 allowance;  /* Reserved for what has no tight bound; 0: none. */
     bool allows_all; /* It is `allowance` rather than `hosted_tool_allowance`. */
+    /* These two are what applies; see budget_check_lost(). */
     enum budget_broken broken_streams;
+    enum budget_lost lost_calls;
     enum budget_quorum_loss on_loss;
     i128 overdraft; /* What a node without a leader may spend beyond its lease; 0 unless open. */
     i128 step, steps_max; /* What its user may add at once, and in a window; 0 if nothing. */
@@ -224,8 +228,9 @@ static const struct field budget_percent = {
 static void budget_check_prepaid(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                                  struct spec_budget *b)
 {
-    static const char *const others[] = {
-        "limit", "window", "alerts", "near_end", "counts", "max_request_share", "broken_streams"};
+    static const char *const others[] = {"limit",          "window",    "alerts",
+                                         "near_end",       "counts",    "max_request_share",
+                                         "broken_streams", "lost_calls"};
 
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
         if (yyjson_obj_get(obj, others[i]) != NULL) {
@@ -319,6 +324,20 @@ static void budget_check_steps(struct field_reader *r, const struct field_at *at
     }
 }
 
+/* Shortcuts write both fields, and whoever asks for the strict rule may know only one of them. So
+ * the stricter statement wins. */
+static void budget_check_lost(yyjson_val *obj, struct spec_budget *b)
+{
+    if ((b->broken_streams == BUDGET_BROKEN_RUNNING &&
+         yyjson_obj_get(obj, "broken_streams") != NULL) ||
+        (b->lost_calls == BUDGET_LOST_WORST_CASE && yyjson_obj_get(obj, "lost_calls") != NULL)) {
+        b->broken_streams = BUDGET_BROKEN_RUNNING;
+        b->lost_calls = BUDGET_LOST_WORST_CASE;
+    } else if (b->lost_calls == BUDGET_LOST_ESTIMATE) {
+        b->broken_streams = BUDGET_BROKEN_ENDED;
+    }
+}
+
 static void budget_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                          void *to)
 {
@@ -335,6 +354,7 @@ static void budget_check(struct field_reader *r, const struct field_at *at, yyjs
         field_fail(r, &(struct field_at){at, "hosted_tool_allowance", 0},
                    "allowance covers hosted tools too; remove one of the two");
     }
+    budget_check_lost(obj, b);
     budget_check_overdraft(r, at, b);
     budget_check_steps(r, at, b);
     match_check_each(r, at, b->each, b->of, &b->match);
@@ -395,12 +415,19 @@ static const struct field budget_rows[] = {
     {"clamp", FIELD_BOOL, FIELD_AT(spec_budget, clamp), .otherwise = "false", BUDGET_HARD,
      .doc = "Lowers max_tokens to fit the remaining budget instead of rejecting the request, if "
             "that leaves room for a useful response."},
+    {"lost_calls", FIELD_WORD, FIELD_AT(spec_budget, lost_calls), .values = "worst_case estimate",
+     .otherwise = "worst_case", .level = BUDGET_LEVEL_LOST,
+     .doc = "How a hard budget counts a call that ends without usage. With worst_case, it counts "
+            "all that the call could have cost. With estimate, a call that the provider cuts off "
+            "counts until the break, and one that it loses in a confirmed outage counts its "
+            "estimate. The budget can then be exceeded by what the provider bills for such calls."},
     {"broken_streams", FIELD_WORD, FIELD_AT(spec_budget, broken_streams), .values = "running ended",
      .otherwise = "running", .level = BUDGET_LEVEL_BREAKS,
      .doc = "What to assume when the provider's side breaks a stream that has begun. With running, "
             "a hard budget counts the whole output limit. With ended, it counts what could have "
             "been generated until the break, so it can be exceeded if a proxy in between lets the "
-            "provider continue."},
+            "provider continue. `lost_calls` includes this. If running or worst_case is stated, it "
+            "overrides the other field."},
     {"max_request_share", FIELD_DECIMAL, FIELD_FILLED, FIELD_AT(spec_budget, share_millionth),
      1000000, .decimals = 6, BUDGET_HARD, .values = "a part of the limit, such as 0.2",
      .doc = "The largest fraction of the limit that a single request may reserve."},

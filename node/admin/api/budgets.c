@@ -211,6 +211,8 @@ static void budget_doubt_json(const struct fsm *f, struct slice name, i128 doubt
         if (spec_parse(KIND_BUDGET, b.name, b.spec, &arena, &spec, NULL) == 0) {
             jsonw_kstr(w, "broken_streams",
                        spec.budget.broken_streams == BUDGET_BROKEN_ENDED ? "ended" : "running");
+            jsonw_kstr(w, "lost_calls",
+                       spec.budget.lost_calls == BUDGET_LOST_ESTIMATE ? "estimate" : "worst_case");
         }
         arena_deinit(&arena);
     }

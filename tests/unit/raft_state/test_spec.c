@@ -283,6 +283,26 @@ static void test_budgets(void **state)
     refuse(KIND_BUDGET, "b", B("{\"team\":\"t\"}", ""), "spec.window: required; expected");
 }
 
+static void test_lost_calls(void **state)
+{
+#define LOST(more) take(KIND_BUDGET, "b", B("{\"team\":\"t\"}", W more)).budget
+    (void)state;
+    assert_int_equal(LOST("").lost_calls, BUDGET_LOST_WORST_CASE);
+    assert_int_equal(LOST(",\"lost_calls\":\"estimate\"").lost_calls, BUDGET_LOST_ESTIMATE);
+    assert_int_equal(LOST(",\"lost_calls\":\"estimate\"").broken_streams, BUDGET_BROKEN_ENDED);
+    assert_int_equal(LOST(",\"broken_streams\":\"ended\"").lost_calls, BUDGET_LOST_WORST_CASE);
+    /* The stricter statement wins. */
+    assert_int_equal(LOST(",\"lost_calls\":\"estimate\",\"broken_streams\":\"running\"").lost_calls,
+                     BUDGET_LOST_WORST_CASE);
+    assert_int_equal(
+        LOST(",\"lost_calls\":\"worst_case\",\"broken_streams\":\"ended\"").broken_streams,
+        BUDGET_BROKEN_RUNNING);
+    refuse(KIND_BUDGET, "b",
+           "{\"match\":{\"team\":\"t\"},\"prepaid\":true,\"lost_calls\":\"estimate\"}",
+           "lost_calls: does not apply to a prepaid budget");
+#undef LOST
+}
+
 static void test_limits(void **state)
 {
     struct spec s = take(KIND_LIMIT, "l",
@@ -561,6 +581,7 @@ int main(void)
         T(test_providers),
         T(test_routes),
         T(test_budgets),
+        T(test_lost_calls),
         T(test_limits),
         T(test_keys),
         T(test_webhooks),

@@ -23,7 +23,7 @@ const ACCEPTED: Rules = {
     'url prefix region access_key_id secret_access_key allow_private': without('directory'),
   },
   'budget': {
-    'limit window alerts near_end counts max_request_share broken_streams': without('prepaid'),
+    'limit window alerts near_end counts max_request_share broken_streams lost_calls': without('prepaid'),
     'low_balance release_after': beside('prepaid'),
     'unit': ({ prepaid, unit = 'usd' }) => !prepaid || unit === 'usd',
     'mode': ({ prepaid, mode = 'hard' }) => !prepaid || mode === 'hard',
@@ -70,7 +70,7 @@ const USEFUL: Rules = {
   'budget': {
     'unit mode': without('prepaid'),
     'prepaid counts on_quorum_loss': mayChange,
-    'broken_streams': ({ mode = 'hard' }) => mode === 'hard',
+    'broken_streams lost_calls': ({ mode = 'hard' }) => mode === 'hard',
   },
   'budget.match': { org: mayChange },
   'key': {
