@@ -30,21 +30,19 @@ const SANITIZER_REPORT = /^.*(ERROR: \w+Sanitizer|: runtime error: |assertion fa
 
 const CERTIFICATE_DAYS = '1500'; // Long enough for tests that move the clock.
 
-function openssl(dir, ...args) {
-  execFileSync('openssl', args, { cwd: dir, stdio: ['ignore', 'ignore', 'ignore'] });
+// Writes FILE.key and FILE.pem. Reading the system's trust anchors would take most of OpenSSL's time.
+function makeCertificate(dir, file, name, ...args) {
+  execFileSync('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-noenc', '-subj', `/CN=${name}`,
+    '-days', CERTIFICATE_DAYS, '-keyout', `${file}.key`, '-out', `${file}.pem`, ...args],
+  { cwd: dir, stdio: 'ignore', env: { ...process.env, SSL_CERT_FILE: '/dev/null' } });
 }
 
-function makeAuthority(dir) {
-  openssl(dir, 'ecparam', '-name', 'prime256v1', '-genkey', '-noout', '-out', 'ca.key');
-  openssl(dir, 'req', '-x509', '-new', '-key', 'ca.key', '-subj', '/CN=test-ca', '-days', CERTIFICATE_DAYS, '-out', 'ca.pem');
-}
+function makeAuthority(dir) { makeCertificate(dir, 'ca', 'test-ca'); }
 
 function makeCertificates(dir, names, authority = dir) {
   for (const name of names) {
-    fs.writeFileSync(path.join(dir, 'ext'), `subjectAltName=DNS:${name},DNS:localhost,IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n`);
-    openssl(dir, 'ecparam', '-name', 'prime256v1', '-genkey', '-noout', '-out', `${name}.key`);
-    openssl(dir, 'req', '-new', '-key', `${name}.key`, '-subj', `/CN=${name}`, '-out', `${name}.csr`);
-    openssl(dir, 'x509', '-req', '-in', `${name}.csr`, '-CA', path.join(authority, 'ca.pem'), '-CAkey', path.join(authority, 'ca.key'), '-CAcreateserial', '-days', CERTIFICATE_DAYS, '-extfile', 'ext', '-out', `${name}.pem`);
+    makeCertificate(dir, name, name, '-config', '/dev/null', '-CA', path.join(authority, 'ca.pem'), '-CAkey', path.join(authority, 'ca.key'),
+      '-addext', `subjectAltName=DNS:${name},DNS:localhost,IP:127.0.0.1`, '-addext', 'extendedKeyUsage=serverAuth,clientAuth');
   }
 }
 

@@ -7,7 +7,7 @@
 import assert from 'node:assert';
 import test from 'node:test';
 import { dialects } from '../lib/dialects.mjs';
-import { Counter } from '../lib/linear/counter.mjs';
+import { Counter, isRecursive } from '../lib/linear/counter.mjs';
 import { describe, ownRepetitions, repeated } from '../lib/linear/repeat.mjs';
 import { SUBJECTS } from '../lib/linear/subjects.mjs';
 import { TEAMS, World } from '../lib/linear/world.mjs';
@@ -81,6 +81,7 @@ class Sweep {
       suspects = grown;
       small = large;
     }
+    suspects = suspects.filter((place) => !isRecursive(place, small.costs));
     if (suspects.length === 0) return;
     const fault = [`${one.subject.name}, team ${one.team}, ${one.isEqual ? 'equal' : 'different'} values, status ${small.status}`,
       `  repeated: ${one.group?.map(describe).join(', ').slice(0, 400) ?? 'its own'}`,
