@@ -5,6 +5,7 @@ import test from 'node:test';
 import { promisify } from 'node:util';
 import { provider, world } from '../lib/provider.mjs';
 import { python } from '../lib/python.mjs';
+import { long } from '../lib/tier.mjs';
 
 const SDK = `
 import json, sys, openai
@@ -43,7 +44,7 @@ test('decisions', async (t) => {
     }, { secret });
   }
 
-  await t.test('the SDK gets its answers, and only the input is charged', { skip: !python('openai') && 'the Python SDK is not installed' }, async () => {
+  await t.test('the SDK gets its answers, and only the input is charged', { skip: long || (!python('openai') && 'the Python SDK is not installed') }, async () => {
     const request = { model: MODEL, input: 'My parcel is lost.', questions: [predicate('Urgent?'), predicate('Polite?')] };
     const { stdout } = await promisify(execFile)(python('openai'), ['-c', SDK, `${url}/v1`, (await member('sdk')).secret, JSON.stringify(request)]);
     const { headers, decision } = JSON.parse(stdout);

@@ -9,6 +9,7 @@ import { chat, chatProvider, metric, teamKey } from '../lib/chat.mjs';
 import { binary, Cluster } from '../lib/cluster.mjs';
 import { here } from '../lib/here.mjs';
 import { AWS, MODELS, run, Services, wrap } from '../lib/keyless.mjs';
+import { long } from '../lib/tier.mjs';
 import { listsMissing as skip } from '../lib/vendors/simulator.mjs';
 
 const newKey = () => `${crypto.randomBytes(32).toString('hex')}\n`;
@@ -81,7 +82,7 @@ test('a cluster starts, serves, rotates and restores with no clear key on disk',
   assert.deepEqual(leaks(), ['n2-data/planted']);
 });
 
-test('a running node', { skip, timeout: 300000 }, async (t) => {
+test('a running node', { skip: skip || long, timeout: 300000 }, async (t) => {
   const s = await Services.start(t), c = await Cluster.start({ nodes: 1 });
   t.after(() => c.stop());
   t.afterEach(() => Object.assign(s, { fault: () => null, skewMs: 0, lifetime: 3600, log: [] }));
