@@ -162,7 +162,7 @@ static void node_on_called(void *arg, const struct consensus_called *q)
 {
     if (q->what == ASK_RENEW) {
         renew_called(&((struct node *)arg)->renew, q);
-    } else if (q->what == FORWARD_CALL) {
+    } else if (q->what == FORWARD_CALL || q->what == FORWARD_CANCEL) {
         worker_on_forwarded(arg, q);
     } else if (q->what == ASK_SURVEY) {
         survey_called(((struct node *)arg)->gov, q);

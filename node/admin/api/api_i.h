@@ -34,7 +34,7 @@ struct api {
     /* plan.c, on the Raft loop: the plans that wait, and the one that the thread runs. */
     struct list plans;
     struct plan *planning;
-    size_t n_token_barriers; /* auth.c, on the Raft loop. */
+    size_t n_token_checks; /* On the Raft loop: the unknown tokens that wait for other nodes. */
     size_t n_calls;
     bool closing;
     void (*close_cb)(void *arg);

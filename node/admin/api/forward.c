@@ -10,6 +10,7 @@
 #include "raft/cluster/gateway_rights.h"
 
 #define FORWARD_WAIT_MS       120000 /* An erasure or a rotation of the master key can take long. */
+#define FORWARD_WATCH_MS      20     /* How often a read checks whether its client has left. */
 #define FORWARD_LEVEL_DRY_RUN 11     /* Older servers preview only `apply?dry_run=true`. */
 
 /* Requests hold tokens, and responses may hold new secrets. */
@@ -24,6 +25,7 @@ static void forward_wipe(struct buf *b)
 struct forward { /* In the call's arena. */
     struct call *call;
     struct consensus_call ask;
+    struct timer watch; /* It runs while a server works on a read. */
     struct buf request;
     uint64_t servers[MEMBERS_MAX]; /* Those that have not been tried, with the best one last. */
     size_t n_servers;
@@ -88,6 +90,39 @@ static void forward_run_here(struct call *c)
     dispatch_call(c);
 }
 
+static void forward_on_canceled(struct consensus_call *k, int status, struct slice answer)
+{
+    (void)status; /* Either way, the forwarded call gets its own answer. */
+    (void)answer;
+    mem_free(k);
+}
+
+/* The call may end at any moment, so the worker cannot send the Raft loop a letter about it. */
+static void forward_on_watch(struct timer *t)
+{
+    struct forward *f = CONTAINER_OF(t, struct forward, watch);
+    struct call *c = f->call;
+    struct consensus_call *k;
+
+    if (!atomic_load(&c->client_left)) {
+        timer_start(t, FORWARD_WATCH_MS);
+        return;
+    }
+    k = mem_alloc(sizeof *k);
+    *k = (struct consensus_call){.to = f->ask.to,
+                                 .what = FORWARD_CANCEL,
+                                 .body = slice_str(arena_u64(&c->arena, f->ask.seq)),
+                                 .cb = forward_on_canceled};
+    consensus_call(c->api->cfg.consensus, k);
+}
+
+/* No further server is asked. */
+static void forward_end(struct forward *f)
+{
+    forward_wipe(&f->request);
+    f->call->api->n_token_checks -= f->on_token != NULL;
+}
+
 static void forward_try_next(struct forward *f)
 {
     struct call *c = f->call;
@@ -96,9 +131,12 @@ static void forward_try_next(struct forward *f)
     if (f->n_servers > 0) {
         f->ask.to = f->servers[--f->n_servers];
         consensus_call(k, &f->ask);
+        if (f->on_token == NULL && slice_eq(c->method, SLICE("GET"))) {
+            timer_start(&f->watch, FORWARD_WATCH_MS);
+        }
         return;
     }
-    forward_wipe(&f->request);
+    forward_end(f);
     if (f->on_token == NULL && fsm_level(consensus_fsm(k)) < f->level) {
         call_stream(c, forward_run_here);
     } else {
@@ -113,12 +151,13 @@ static void forward_on_answer(struct consensus_call *k, int status, struct slice
     struct forward *f = CONTAINER_OF(k, struct forward, ask);
     int http;
 
+    timer_stop(&f->watch);
     /* A change that may have been made is never sent again. */
     if (status == Q_EDRAINING || (status == Q_EREFUSED && f->on_token != NULL)) {
         forward_try_next(f);
         return;
     }
-    forward_wipe(&f->request);
+    forward_end(f);
     if (status != 0 || !forward_wire_read_response(&answer, &f->call->arena, &http, &f->headers)) {
         call_error(f->call, 504, "outcome_unknown",
                    "This gateway forwarded the request to a server, and got no response. A change "
@@ -134,6 +173,7 @@ static void forward_send(struct call *c)
     struct consensus *k = c->api->cfg.consensus;
     struct forward *f = c->forward;
 
+    timer_init(&f->watch, c->api->cfg.finder->confirmer->loop, forward_on_watch);
     for (int pass = 0; pass < 2; pass++) {
         for (const struct member *m = NULL; (m = fsm_member_next(consensus_fsm(k), m)) != NULL;) {
             if (slice_eq(m->name, slice_str(consensus_upstream(k))) == (pass == 1) &&
@@ -200,13 +240,26 @@ void forward_check_token(struct call *c, char *token, struct slice client_ip,
 /* --- on a server --- */
 
 struct forwarded {
-    struct letter letter;
+    struct letter letter, cancel;
+    struct list link;         /* In forwarded_running, until it is answered or canceled. */
+    atomic_uint n_letters;    /* Of those two, how many have not reached their end. */
+    struct subrequest *inner; /* Only the worker uses it. */
     struct forward_host host;
     struct consensus_called from;
     char gateway_addr[64];
     struct buf request, response;
     int status;
 };
+
+/* Only the Raft loop uses it. */
+static struct list forwarded_running = {&forwarded_running, &forwarded_running};
+
+static void forwarded_release(struct forwarded *f)
+{
+    if (atomic_fetch_sub(&f->n_letters, 1) == 1) {
+        mem_free(f);
+    }
+}
 
 static void forwarded_answer(struct letter *l)
 {
@@ -215,7 +268,8 @@ static void forwarded_answer(struct letter *l)
     consensus_answer(f->host.consensus, &f->from, f->status, buf_slice(&f->response));
     forward_wipe(&f->request);
     forward_wipe(&f->response);
-    mem_free(f);
+    list_remove(&f->link);
+    forwarded_release(f);
 }
 
 static void forwarded_on_head(void *owner, int status, const struct headers *h)
@@ -230,6 +284,7 @@ static void forwarded_on_end(void *owner, int status, struct slice body)
     struct forwarded *f = owner;
     const struct forward_host host = f->host;
 
+    f->inner = NULL;
     buf_add_slice(&f->response, body);
     f->status = status == 0 || f->response.full ? Q_EPROTO : 0;
     f->letter.deliver = forwarded_answer;
@@ -249,16 +304,53 @@ static void forwarded_run(struct letter *l)
     if (!forward_wire_read_request(&rest, &arena, &q) || login_is_path(q.path)) {
         forwarded_on_end(f, 0, SLICE(""));
     } else {
-        subrequest_replay(f->host.admin, &q, rest, forwarded_on_head, forwarded_on_end, f);
+        f->inner =
+            subrequest_replay(f->host.admin, &q, rest, forwarded_on_head, forwarded_on_end, f);
     }
     arena_deinit(&arena);
 }
 
+static void forwarded_on_cancel(struct letter *l)
+{
+    struct forwarded *f = CONTAINER_OF(l, struct forwarded, cancel);
+
+    if (f->inner != NULL) {
+        subrequest_cancel(f->inner);
+        forwarded_on_end(f, 0, SLICE(""));
+    }
+    forwarded_release(f);
+}
+
+/* A gateway can cancel only its own calls. */
+static void forwarded_cancel(struct consensus *k, const struct consensus_called *q)
+{
+    uint64_t seq;
+    const int rv = scan_u64(q->body, UINT64_MAX, &seq);
+
+    LIST_EACH_SAFE (it, &forwarded_running) {
+        struct forwarded *f = LIST_ENTRY(it, struct forwarded, link);
+        if (rv == 0 && f->from.from == q->from && f->from.seq == seq) {
+            list_remove(&f->link);
+            atomic_fetch_add(&f->n_letters, 1);
+            f->cancel.deliver = forwarded_on_cancel;
+            mailbox_send(f->host.worker, &f->cancel);
+        }
+    }
+    consensus_answer(k, q, rv == 0 ? 0 : Q_EPROTO, SLICE(""));
+}
+
 void forward_on_called(const struct forward_host *host, const struct consensus_called *q)
 {
-    struct forwarded *f = mem_alloc(sizeof *f);
+    struct forwarded *f;
 
-    *f = (struct forwarded){.letter.deliver = forwarded_run, .host = *host, .from = *q};
+    if (q->what == FORWARD_CANCEL) {
+        forwarded_cancel(host->consensus, q);
+        return;
+    }
+    f = mem_alloc(sizeof *f);
+    *f = (struct forwarded){
+        .letter.deliver = forwarded_run, .n_letters = 1, .host = *host, .from = *q};
+    list_push_back(&forwarded_running, &f->link);
     (void)slice_copy_str(gateway_rights_address(host->consensus, q->from), f->gateway_addr,
                          sizeof f->gateway_addr);
     buf_init(&f->request, q->body.n + 1);

@@ -10,13 +10,16 @@
 #include "raft/cluster/consensus.h"
 
 #define FORWARD_CALL 100 /* consensus_call.what */
+/* The body is the `seq` of a FORWARD_CALL, in decimal. Servers up to 0.6.0 ignore it. */
+#define FORWARD_CANCEL 101
 
 struct call;
 /* Worker of a gateway. Responds with a server's response. While no server is new enough, it
  * dispatches the call again to run here. */
 void forward_call(struct call *c);
 /* Raft loop of a gateway. Runs @then if @token is the one in a server's admin_token_file, and
- * otherwise rejects the call. It wipes @token. */
+ * otherwise rejects the call. It wipes @token, and ends the check that the caller has counted in
+ * api.n_token_checks. */
 void forward_check_token(struct call *c, char *token, struct slice client_ip,
                          void (*then)(struct call *c));
 
@@ -27,7 +30,7 @@ struct forward_host {
     void (*hold)(void *arg, bool held); /* Keeps the worker from stopping. */
     void *arg;
 };
-/* Raft loop of a server. Answers a FORWARD_CALL. */
+/* Raft loop of a server. Answers a FORWARD_CALL or a FORWARD_CANCEL. */
 void forward_on_called(const struct forward_host *host, const struct consensus_called *q);
 
 #endif /* NODE_ADMIN_API_FORWARD_H_ */

@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { Cluster } from '../lib/cluster.mjs';
 
 const OFFICE = '127.0.5.0/24';
@@ -63,6 +64,49 @@ test('a token that only the gateway knows changes nothing', async () => {
   }
   await c.kill(g2, 'SIGTERM');
   assert.doesNotMatch(c.log('n1'), /may not make/);
+});
+
+const metric = async (n, name) => Number(new RegExp(`^quorate_${name} (\\S+)`, 'm').exec(await (await fetch(`http://127.0.0.1:${n.admin}/metrics`)).text())[1]);
+
+// The server stands still during `act`, so the gateway's calls to it stay pending.
+async function whileServerIsStopped(act) {
+  n1.process.kill('SIGSTOP');
+  try {
+    return await act();
+  } finally {
+    n1.process.kill('SIGCONT');
+  }
+}
+
+test('a forwarded read stops when its client leaves', async () => {
+  const { secret } = await c.admin('POST', 'tokens', { name: 'mover', role: 'admin' }, g1);
+  const where = `/admin/v1/providers?secrets_for=${encodeURIComponent((await c.admin('GET', 'cluster')).public_key)}`;
+  let round = 0;
+  const write = async () => assert.ok((await admin(g1, 'PUT', `teams/round-${round++}`, secret, {})).status < 300);
+  // The server finds the read and its cancellation together, so it stops before it audits the export.
+  await c.until('the server cancels a read', async () => {
+    await write();
+    const before = await metric(n1, 'requests_total');
+    await whileServerIsStopped(async () => {
+      await assert.rejects(fetch(`http://127.0.0.1:${g1.admin}${where}`, { headers: { authorization: `Bearer ${secret}` }, signal: AbortSignal.timeout(100) }));
+      await setTimeout(60); // Nothing shows when the gateway has sent its message.
+    });
+    await write();
+    assert.equal(await metric(n1, 'requests_total') - before, 3, 'the read, the write and the scrape');
+    return (await c.admin('GET', 'audit?newest=1')).changes.slice(-2).every((change) => change.name?.startsWith('round-'));
+  });
+  await c.until('a read is served', async () => (await send(g1.admin, 'GET', where, secret)).status === 200);
+  assert.equal((await lastAudit()).what, 'export_secrets');
+});
+
+test('at most 256 tokens wait for a server to check them', async () => {
+  let calls;
+  await c.until('one is refused', () => whileServerIsStopped(async () => {
+    calls = Array.from({ length: 257 }, (_, i) => admin(g1, 'GET', 'whoami', c.token, undefined, from(`127.0.5.${i % 200 + 10}`)));
+    return /Too many unknown tokens/.test((await Promise.race(calls)).body.error?.message);
+  }).finally(() => Promise.all(calls)));
+  assert.equal((await Promise.all(calls)).filter((r) => /Too many unknown tokens/.test(r.body.error?.message)).length, 1);
+  await c.until('the checks are counted out', async () => (await admin(g1, 'GET', 'whoami', c.token)).status === 200);
 });
 
 test('the admin listener serves only the listed networks', async () => {

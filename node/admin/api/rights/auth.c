@@ -27,7 +27,7 @@
 #define AUTH_SECRET_CHARS   32
 #define AUTH_CRC_CHARS      6
 #define AUTH_KEY_BYTES_MAX  1024
-#define AUTH_BARRIERS_MAX   256 /* Anyone can make up a token, and leave while its call waits. */
+#define AUTH_CHECKS_MAX     256 /* Anyone can make up a token, and leave while its call waits. */
 #define AUTH_HANDOVER_TRIES 8   /* The view may follow the state a little later. */
 
 _Static_assert(sizeof AUTH_PREFIX + AUTH_SECRET_CHARS + AUTH_CRC_CHARS == AUTH_TOKEN_BYTES,
@@ -140,18 +140,35 @@ static void auth_barrier_done(struct barrier *b, int status)
     struct call *c = CONTAINER_OF(b, struct call, barrier);
 
     (void)status; /* Without a quorum, this node's copy of the state decides. */
-    c->api->n_token_barriers--;
+    c->api->n_token_checks--;
     c->run(c);
+}
+
+/* Counts a check that waits for other nodes, or refuses the call. */
+static bool auth_begin_check(struct call *c)
+{
+    if (c->api->n_token_checks == AUTH_CHECKS_MAX) {
+        call_error(c, 503, "overloaded", "Too many unknown tokens are being checked. Try again.");
+        return false;
+    }
+    c->api->n_token_checks++;
+    return true;
+}
+
+/* A call belongs to the worker once it is refused, so its secret must be wiped before. */
+static void auth_wipe_if_busy(struct call *c, char *secret)
+{
+    if (c->api->n_token_checks == AUTH_CHECKS_MAX) {
+        mem_wipe(secret, strlen(secret));
+    }
 }
 
 /* Calls @again once this node knows every token, or refuses the call. */
 static void auth_catch_up(struct call *c, void (*again)(struct call *c))
 {
-    if (c->api->n_token_barriers == AUTH_BARRIERS_MAX) {
-        call_error(c, 503, "overloaded", "Too many unknown tokens are being checked. Try again.");
+    if (!auth_begin_check(c)) {
         return;
     }
-    c->api->n_token_barriers++;
     c->run = again;
     c->barrier = (struct barrier){.cb = auth_barrier_done};
     consensus_barrier(c->api->cfg.consensus, &c->barrier);
@@ -319,7 +336,10 @@ static void auth_run_key(struct call *c)
         w.view != NULL ? self_caller_of_key(&w, slice_str(sent->secret), &self, &key) : KEY_UNKNOWN;
 
     if ((v == KEY_MALFORMED || v == KEY_UNKNOWN) && c->api->cfg.token_file == NULL) {
-        forward_check_token(c, sent->secret, sent->client_ip, auth_accept_admin);
+        auth_wipe_if_busy(c, sent->secret);
+        if (auth_begin_check(c)) {
+            forward_check_token(c, sent->secret, sent->client_ip, auth_accept_admin);
+        }
         return;
     }
     mem_wipe(sent->secret, strlen(sent->secret));
@@ -381,9 +401,7 @@ static void auth_run_master_key(struct call *c)
     if (auth_look_up_master_key(c)) {
         return;
     }
-    if (c->api->n_token_barriers == AUTH_BARRIERS_MAX) {
-        mem_wipe(secret, strlen(secret)); /* The call is about to be refused. */
-    }
+    auth_wipe_if_busy(c, secret);
     auth_catch_up(c, auth_run_master_key_again);
 }
 
