@@ -9,6 +9,7 @@
 #include "base/metrics.h"
 #include "base/net/listener.h"
 #include "base/net/wakeup.h"
+#include "node/http/client/fetch_memory.h"
 #include "node/mcp/connect.h"
 #include "node/mcp/cookie.h"
 #include "node/mcp/redirect.h"
@@ -171,6 +172,11 @@ static bool remote_accept(struct mcp_remote *m, struct mcp_event *e)
     return e->valid;
 }
 
+static void remote_count_memory(struct mcp_remote *m)
+{
+    fetch_memory_keep(m->fetch, m->document.n + m->sse.n_held + m->waiting_bytes);
+}
+
 struct mcp_event *mcp_remote_peek(const struct mcp_remote *m)
 {
     return list_empty(&m->events) ? NULL : LIST_FIRST(&m->events, struct mcp_event, link);
@@ -191,6 +197,7 @@ struct mcp_event *mcp_remote_next(struct mcp_remote *m)
     e = LIST_FIRST(&m->events, struct mcp_event, link);
     list_remove(&e->link);
     m->waiting_bytes -= sizeof *e + e->data.n;
+    remote_count_memory(m);
     if (remote_accept(m, e)) {
         return e;
     }
@@ -452,6 +459,7 @@ static void remote_on_body(struct fetch *f, struct block *block, const char *p, 
         remote_fail(m, MCP_FAILURE_TIMEOUT, "it sent no message within its timeout");
         return;
     }
+    remote_count_memory(m);
     if (m->waiting_bytes > WAITING_BYTES_MAX && !m->paused) {
         m->paused = true;
         fetch_pause(f);
@@ -475,6 +483,7 @@ static void remote_on_end(struct fetch *f)
 {
     struct mcp_remote *m = fetch_owner(f);
 
+    fetch_memory_take(f, &m->counted_bytes);
     m->fetch = NULL;
     m->sent = true;
     if (m->document.n > 0 && remote_has_lost_session(m)) {
@@ -756,6 +765,7 @@ void mcp_remote_free(struct mcp_remote *m)
     remote_drop_events(m);
     loop_task_cancel(&m->news);
     timer_stop(&m->token_timer);
+    (void)fetch_memory_hold(&m->counted_bytes, 0);
     sse_deinit(&m->sse);
     buf_deinit(&m->document);
     chunkq_deinit(&m->body);

@@ -106,6 +106,7 @@ struct mcp_remote {
     struct arena arena;
     struct headers headers;
     struct chunkq body;
+    size_t counted_bytes; /* Of a complete response. */
     struct slice secret;
     struct slice own_cookie; /* From the configured headers, */
     bool has_version;        /* which may set the protocol version too. */

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/http/client/fetch_i.h"
+#include "node/http/client/fetch_memory.h"
 #include "node/http/client/h2_client.h"
 
 #define CONN_H2_UNSENT_MAX (256u << 10) /* Unsent bytes after which no more frames are made. */
@@ -19,6 +20,7 @@ struct conn_h2 {
     struct h2_client *client;
     struct loop_task pump;
     uint64_t read_ms; /* When bytes last came. */
+    size_t counted_bytes;
     bool pinged;
     bool calmed;
     bool leaving; /* GOAWAY was said by us. */
@@ -102,6 +104,10 @@ static void conn_h2_on_pump(struct loop_task *t)
         rv = h2_client_send(h->client, &out, CONN_H2_UNSENT_MAX - unsent, &err);
         stream_write(c->stream, &out);
         chunkq_deinit(&out);
+    }
+    /* Frames pile up only behind a full socket. h2_client_recv() bounds them. */
+    if (unsent >= CONN_H2_UNSENT_MAX || h->counted_bytes > 0) {
+        (void)fetch_memory_hold(&h->counted_bytes, h2_client_queued_bytes(h->client));
     }
     if (rv != 0 || h2_client_is_over(h->client)) {
         conn_h2_lost(c, h2_client_is_broken(h->client) ? Q_EPROTO : Q_ERESET, err.text);
@@ -235,6 +241,7 @@ static void conn_h2_free(struct conn *c)
     struct conn_h2 *h = c->proto;
 
     loop_task_cancel(&h->pump);
+    (void)fetch_memory_hold(&h->counted_bytes, 0);
     h2_client_free(h->client);
     mem_free(h);
 }

@@ -34,6 +34,9 @@ static void fetch_detach(struct fetch *f)
 {
     struct conn *c = f->conn;
 
+    if (f->memory.bytes > 0) {
+        fetch_memory_set(f, 0);
+    }
     pool_forget(f);
     f->conn = NULL;
     if (c != NULL) {
@@ -146,6 +149,27 @@ static void fetch_on_total_late(struct timer *t)
     fetch_failed(f, Q_ETIMEDOUT, "the response exceeded the total timeout");
 }
 
+static void fetch_give_back(struct fetch *f, size_t n)
+{
+    if (f->memory.is_waiting) {
+        f->memory.owed_bytes += n;
+    } else if (f->conn != NULL) {
+        f->conn->ops->taken(f->conn, f, n);
+    }
+}
+
+static inline void fetch_deliver(struct fetch *f, struct block *block, const char *p, size_t n)
+{
+    f->memory.kept_bytes += n;
+    f->in_callback = true;
+    f->ops->on_body(f, block, p, n);
+    f->in_callback = false;
+    if (!f->canceled) {
+        fetch_memory_count(f);
+        fetch_give_back(f, n);
+    }
+}
+
 /* What came while paused, then the end if that has come too. */
 static void fetch_on_deliver(struct loop_task *t)
 {
@@ -159,15 +183,10 @@ static void fetch_on_deliver(struct loop_task *t)
         struct block *block = block_new(n);
         memcpy(block->data, f->held.p, n);
         buf_clear(&f->held);
-        f->in_callback = true;
-        f->ops->on_body(f, block, block->data, n);
-        f->in_callback = false;
+        fetch_deliver(f, block, block->data, n);
         block_unref(block);
         if (f->canceled) {
             return;
-        }
-        if (f->conn != NULL) {
-            f->conn->ops->taken(f->conn, f, n);
         }
     }
     if (f->after == FETCH_AFTER_END) {
@@ -284,7 +303,7 @@ static void fetch_watch_idle(struct fetch *f)
     if (f->stage != FETCH_STREAMING || f->done) {
         return;
     }
-    if (f->paused) {
+    if (f->paused || f->memory.is_waiting) {
         timer_stop(&f->stage_timer);
     } else {
         timer_start(&f->stage_timer, f->timeouts.idle_ms);
@@ -302,6 +321,7 @@ void fetch_head(struct fetch *f, int status, const struct headers *h)
     f->in_callback = true;
     f->ops->on_head(f, status, h);
     f->in_callback = false; /* A cancel in it takes effect when the parser has returned. */
+    fetch_memory_count(f);
 }
 
 void fetch_body(struct fetch *f, struct block *block, const char *p, size_t n)
@@ -315,14 +335,10 @@ void fetch_body(struct fetch *f, struct block *block, const char *p, size_t n)
         if (f->held.full) {
             fetch_failed(f, Q_ETOOBIG, "the response body overflowed the receive buffer");
         }
+        fetch_memory_count(f);
         return;
     }
-    f->in_callback = true;
-    f->ops->on_body(f, block, p, n);
-    f->in_callback = false;
-    if (!f->canceled && f->conn != NULL) {
-        f->conn->ops->taken(f->conn, f, n);
-    }
+    fetch_deliver(f, block, p, n);
 }
 
 void fetch_complete(struct fetch *f)
@@ -360,12 +376,26 @@ void fetch_resume(struct fetch *f)
 {
     f->paused = false;
     if (f->conn != NULL) {
-        f->conn->ops->pause(f->conn, f, false);
+        f->conn->ops->pause(f->conn, f, f->memory.is_waiting);
     }
     fetch_watch_idle(f);
     if (f->held.n > 0 || f->after != FETCH_AFTER_NOTHING) {
         loop_at_turn_end(f->upstream->loop, &f->deliver_task);
     }
+}
+
+void fetch_set_waiting(struct fetch *f, bool is_waiting)
+{
+    const size_t owed = f->memory.owed_bytes;
+
+    if (is_waiting == f->memory.is_waiting || f->done) {
+        return;
+    }
+    f->memory.is_waiting = is_waiting;
+    f->memory.owed_bytes = 0;
+    f->conn->ops->pause(f->conn, f, is_waiting || f->paused);
+    fetch_give_back(f, owed);
+    fetch_watch_idle(f);
 }
 
 static void fetch_on_cancel_task(struct loop_task *t)
@@ -383,6 +413,9 @@ void fetch_cancel(struct fetch *f)
     timer_stop(&f->stage_timer);
     timer_stop(&f->total_timer);
     if (f->in_callback) { /* The parser still holds its arena. */
+        if (f->memory.bytes > 0) {
+            fetch_memory_set(f, 0);
+        }
         loop_task_cancel(&f->fail_task);
         f->fail_task.run = fetch_on_cancel_task;
         loop_at_turn_end(f->upstream->loop, &f->fail_task);

@@ -19,6 +19,8 @@
 #define ORIGIN_UNUSED_MS  120000 /* Then it is forgotten. */
 #define ORIGIN_PROTO_MS   600000 /* How long it is remembered that HTTP/2 does not work. */
 #define ORIGIN_CALM_MS    30000  /* How long fewer calls are made after ENHANCE_YOUR_CALM. */
+/* A response of this size is part of a request's fixed cost. */
+#define FETCH_UNCOUNTED_BYTES (32u << 10)
 
 struct upstream {
     struct loop *loop;
@@ -33,6 +35,18 @@ struct upstream {
 };
 
 enum pool_proto { POOL_PROTO_UNKNOWN, POOL_PROTO_H1, POOL_PROTO_H2 };
+
+struct pool_memory {
+    struct list fetches; /* Those that are counted, oldest first. */
+    size_t bytes;
+    size_t grown_bytes; /* Since the process was measured. */
+    bool is_short;
+    bool is_shedding;   /* Responses were ended in this turn, and their memory is not free yet. */
+    struct fetch *turn; /* The large response that is read even then, or NULL. */
+    size_t turn_bytes;  /* Its size when it last made progress. */
+    unsigned n_ticks;   /* For which others have waited since then, or since a turn ended. */
+    struct timer timer; /* It runs while anything is counted. */
+};
 
 struct pool { /* An origin's connections. */
     struct list link;
@@ -57,6 +71,7 @@ struct pool { /* An origin's connections. */
     unsigned calls_a_conn;  /* h2: what a connection allowed last. */
     struct timer timer;     /* Unused; or the end of the calm. */
     struct loop_task serve;
+    struct pool_memory memory;
 };
 
 struct conn;
@@ -100,6 +115,14 @@ struct conn {
 
 enum fetch_after { FETCH_AFTER_NOTHING, FETCH_AFTER_END, FETCH_AFTER_FAIL };
 
+struct fetch_memory {
+    struct list link;  /* In pool_memory.fetches, unless @bytes is 0. */
+    size_t bytes;      /* As counted. */
+    size_t kept_bytes; /* By the owner. */
+    size_t owed_bytes; /* Delivered while it waited, and not yet given back to the window. */
+    bool is_waiting;
+};
+
 struct fetch {
     struct list link; /* In pool->waiting. */
     struct upstream *upstream;
@@ -127,6 +150,7 @@ struct fetch {
     struct loop_task deliver_task;
     struct loop_task fail_task;
     struct fetch_failure failure;
+    struct fetch_memory memory;
     char addr[64];
 };
 
@@ -163,5 +187,12 @@ void fetch_failed(struct fetch *f, int status, const char *why);
 /* The other side has not looked at it: sent again, a few times. */
 void fetch_refused(struct fetch *f, const char *why);
 void upstream_maybe_closed(struct upstream *u); /* One of n_conns has gone. */
+/* Holds the server back, or lets it go on. Unlike in a pause, what still arrives is delivered. */
+void fetch_set_waiting(struct fetch *f, bool is_waiting);
+/* fetch_memory.c */
+void fetch_memory_init(struct pool_memory *m, struct loop *loop);
+void fetch_memory_set(struct fetch *f, size_t bytes); /* It was counted, or @bytes is not 0. */
+/* Measures @f after it has grown. This may fail any fetch of its pool. */
+void fetch_memory_count(struct fetch *f);
 
 #endif /* NODE_HTTP_CLIENT_FETCH_I_H_ */

@@ -10,8 +10,9 @@
 #include "base/mem.h"
 #include "node/http/client/h2_client_i.h"
 
-#define H2_CONNECTION_WINDOW (4 << 20)
-#define H2_IDS_END           (1 << 30) /* Half of the ids: time for a new connection. */
+#define H2_CONNECTION_WINDOW  (4 << 20)
+#define H2_CLIENT_FRAME_BYTES 192       /* A frame in nghttp2's outbound queue. */
+#define H2_IDS_END            (1 << 30) /* Half of the ids: time for a new connection. */
 
 static void h2_client_wrong(struct h2_client *c, const char *why)
 {
@@ -342,6 +343,11 @@ void h2_client_goodbye(struct h2_client *c)
 {
     c->going = true;
     (void)nghttp2_session_terminate_session(c->ng, NGHTTP2_NO_ERROR);
+}
+
+size_t h2_client_queued_bytes(struct h2_client *c)
+{
+    return H2_CLIENT_FRAME_BYTES * nghttp2_session_get_outbound_queue_size(c->ng);
 }
 
 unsigned h2_client_calls(const struct h2_client *c)

@@ -58,6 +58,7 @@ void h2_client_fail_calls(struct h2_client *c, int status, const char *why);
 void h2_client_ping(struct h2_client *c);
 void h2_client_goodbye(struct h2_client *c); /* GOAWAY: we are leaving. */
 
+size_t h2_client_queued_bytes(struct h2_client *c); /* Of the frames that wait in nghttp2. */
 unsigned h2_client_calls(const struct h2_client *c);
 /* How many calls the other side allows at once; 1 before it has said so. */
 unsigned h2_client_calls_max(struct h2_client *c);

@@ -313,6 +313,7 @@ static struct pool *pool_new(struct upstream *u, const struct origin *o)
     list_init(&p->waiting);
     timer_init(&p->timer, u->loop, pool_on_timer);
     loop_task_init(&p->serve, pool_on_serve);
+    fetch_memory_init(&p->memory, u->loop);
     list_push_front(&u->origins, &p->link);
     return p;
 }

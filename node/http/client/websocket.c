@@ -9,12 +9,14 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "node/http/client/fetch_i.h"
+#include "node/http/client/fetch_memory.h"
 #include "node/http/client/proxy.h"
 
-#define WEBSOCKET_CONNECT_MS 5000
-#define WEBSOCKET_PONGS_MAX  4096  /* While the server reads nothing. */
-#define WEBSOCKET_FRAMES_MAX 65536 /* Of one message. wslay allocates for each. */
-#define WEBSOCKET_GUID       "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+#define WEBSOCKET_CONNECT_MS  5000
+#define WEBSOCKET_PONGS_MAX   4096  /* While the server reads nothing. */
+#define WEBSOCKET_FRAMES_MAX  65536 /* Of one message. wslay allocates for each. */
+#define WEBSOCKET_FRAME_BYTES 64    /* What it adds to the payload. */
+#define WEBSOCKET_GUID        "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 
 struct websocket {
     struct upstream *upstream;
@@ -28,8 +30,10 @@ struct websocket {
     struct h1_head head;
     wslay_event_context_ptr frames; /* NULL until the upgrade. */
     struct slice in;
-    size_t n_pongs;  /* Since the server last took all output. */
-    size_t n_frames; /* Of the incomplete message. */
+    size_t n_pongs;       /* Since the server last took all output. */
+    size_t n_frames;      /* Of the incomplete message, */
+    size_t message_bytes; /* and their size so far. */
+    size_t counted_bytes;
 };
 
 static ssize_t websocket_read(wslay_event_context_ptr frames, uint8_t *to, size_t room, int flags,
@@ -69,7 +73,9 @@ static void websocket_on_message(wslay_event_context_ptr frames,
 
     (void)frames;
     w->n_pongs += m->opcode == WSLAY_PING;
-    w->n_frames = wslay_is_ctrl_frame(m->opcode) ? w->n_frames : 0;
+    if (!wslay_is_ctrl_frame(m->opcode)) {
+        w->n_frames = w->message_bytes = 0;
+    }
     if (w->ops != NULL && m->opcode == WSLAY_TEXT_FRAME && m->msg_length > 0) {
         w->ops->on_message(w->owner, slice_of((const char *)m->msg, m->msg_length));
     }
@@ -78,8 +84,13 @@ static void websocket_on_message(wslay_event_context_ptr frames,
 static void websocket_on_frame(wslay_event_context_ptr frames,
                                const struct wslay_event_on_frame_recv_start_arg *f, void *arg)
 {
+    struct websocket *w = arg;
+
     (void)frames;
-    ((struct websocket *)arg)->n_frames += !wslay_is_ctrl_frame(f->opcode);
+    if (!wslay_is_ctrl_frame(f->opcode)) {
+        w->n_frames++;
+        w->message_bytes += WEBSOCKET_FRAME_BYTES;
+    }
 }
 
 /* --- the handshake --- */
@@ -177,6 +188,7 @@ static void websocket_on_read(struct stream *s, struct block *block, const char 
     struct websocket *w = stream_owner(s);
 
     w->in = slice_of(p, n);
+    w->message_bytes += w->n_frames > 0 ? n : 0;
     if (w->ops != NULL && w->frames == NULL) {
         websocket_handshake(w, block);
     }
@@ -185,7 +197,8 @@ static void websocket_on_read(struct stream *s, struct block *block, const char 
          wslay_event_get_close_sent(w->frames))) {
         stream_close_gently(s);
     }
-    if (w->n_pongs > WEBSOCKET_PONGS_MAX || w->n_frames > WEBSOCKET_FRAMES_MAX) {
+    if (w->n_pongs > WEBSOCKET_PONGS_MAX || w->n_frames > WEBSOCKET_FRAMES_MAX ||
+        !fetch_memory_hold(&w->counted_bytes, w->message_bytes)) {
         stream_close(s);
     }
 }
@@ -209,6 +222,7 @@ static void websocket_on_close(struct stream *s, int status)
         w->ops->on_close(w->owner, status != 0 ? status : Q_ERESET,
                          status != 0 ? stream_errmsg(s) : "the WebSocket was closed");
     }
+    (void)fetch_memory_hold(&w->counted_bytes, 0);
     wslay_event_context_free(w->frames);
     h1_free(w->parser);
     chunkq_deinit(&w->request);

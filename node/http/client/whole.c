@@ -1,6 +1,7 @@
 #include "node/http/client/whole.h"
 
 #include "base/check.h"
+#include "node/http/client/fetch_memory.h"
 
 #define WHOLE_POLL_MS 100 /* How often a wait checks whether it is canceled. */
 
@@ -33,6 +34,10 @@ static void whole_on_body(struct fetch *f, struct block *block, const char *p, s
     struct whole_fetch *w = fetch_owner(f);
 
     (void)block;
+    /* A job that waits has only one response at a time. */
+    if (w->body == NULL || w->waiter != NULL) {
+        fetch_memory_keep(f, 0);
+    }
     if (w->on_bytes != NULL && !w->on_bytes(w, slice_of(p, n))) {
         whole_stop(w, Q_ECANCELED, "the response was not read to its end");
     } else if (w->body != NULL) {

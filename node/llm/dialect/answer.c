@@ -406,7 +406,11 @@ static void answer_keep(struct chat_answer *a, struct answer_piece *w, size_t be
         return;
     }
     a->event_n += n - begin;
-    chunkq_add(a->passing ? w->out : &a->pending, w->block, w->p + begin, n - begin);
+    if (a->passing) {
+        chunkq_add(w->out, w->block, w->p + begin, n - begin);
+    } else if (n > begin) {
+        chunkq_add_compact(&a->pending, w->block, w->p + begin, n - begin);
+    }
     if (a->pending.n_bytes > ANSWER_EVENT_BYTES) {
         a->passing = true;
         a->content_seen = a->content_sent = true;

@@ -4,6 +4,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "base/plant.h"
+#include "node/http/client/fetch_memory.h"
 
 #define PEER_TIMEOUT_MS       50   /* A healthy node in the region replies well within this. */
 #define PEER_DOWN_MS          5000 /* How long a node that timed out is skipped. */
@@ -170,6 +171,7 @@ static void singleflight_on_body(struct fetch *fetch, struct block *block, const
     struct singleflight *f = fetch_owner(fetch);
     struct chunkq q;
 
+    fetch_memory_keep(fetch, 0); /* The cache counts it. */
     for (; f->status == 200 && f->lines < 2 && n > 0; p++, n--) {
         buf_add_u8(&f->head, (uint8_t)*p);
         f->lines += *p == '\n';

@@ -1,6 +1,7 @@
 #include "node/pipeline/attempt/relay/relay.h"
 
 #include "base/check.h"
+#include "node/http/client/fetch_memory.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/cache_facts.h"
@@ -15,6 +16,7 @@
 /* A JSON response up to this size is sent in one piece, with its cost in a header. */
 #define DOCUMENT_HOLD_BYTES    (256u << 10)
 #define HOLD_BYTES_MAX         (32u << 20)
+#define HOLD_PIECES_USUAL      16 /* Each can keep a whole block alive, so further ones are copied. */
 #define RESPONSE_HEADERS_USUAL 40
 
 /* --- toward the client --- */
@@ -160,9 +162,19 @@ static void attempt_send_piece(struct attempt *a, const struct response_error *u
 static const struct relay_step attempt_piece_step = {attempt_edit_piece, attempt_send_piece,
                                                      .drains = true};
 
+/* Once a piece has gone on, only its unfinished event stays, in the translator and the filters. */
+static void attempt_release_memory(struct attempt *a)
+{
+    if (a->relay.completed_bytes > 0) {
+        fetch_memory_keep(a->upstream.fetch,
+                          chat_answer_unfinished_bytes(a->relay.parser) + a->relay.unscreened.n);
+    }
+}
+
 /* Passes a->relay.piece on to the client by way of @step. */
 static void attempt_relay(struct attempt *a, const struct relay_step *step)
 {
+    attempt_release_memory(a);
     attempt_show_output(a, &a->relay.piece);
     relay_borrow_run(a, step, &a->relay.piece, attempt_output_work(a, &a->relay.piece));
 }
@@ -422,8 +434,9 @@ void attempt_on_body(struct attempt *a, struct block *block, const char *p, size
     }
     a->relay.truncated = a->relay.truncated || a->relay.hold.n_bytes + n > ERROR_BODY_BYTES_MAX;
     if (!a->relay.truncated && a->req != NULL) {
-        chunkq_add(&a->relay.hold, block, p, n);
+        chunkq_add_compact(&a->relay.hold, block, p, n);
     }
+    fetch_memory_keep(a->upstream.fetch, a->relay.hold.n_bytes);
 }
 
 void attempt_on_parsed(struct attempt *a, const struct response_error *e)
@@ -442,13 +455,15 @@ void attempt_on_parsed(struct attempt *a, const struct response_error *e)
     }
     switch ((enum attempt_state)a->sm.state) {
     case ATTEMPT_PEEKING:
-        chunkq_move(&a->relay.hold, &a->relay.piece);
+        (a->relay.n_held_pieces++ < HOLD_PIECES_USUAL ? chunkq_move : chunkq_move_compact)(
+            &a->relay.hold, &a->relay.piece);
         attempt_peek(a);
         return;
     case ATTEMPT_RELAYING:
         attempt_relay(a, &attempt_piece_step);
         return;
     case ATTEMPT_DRAINING:
+        attempt_release_memory(a);
         attempt_show_output(a, &a->relay.piece);
         break;
     case ATTEMPT_RESERVING:
@@ -648,6 +663,14 @@ void attempt_on_fail(struct attempt *a, const struct fetch_failure *why)
     if (a->upstream.class != PROVIDER_OK && a->upstream.status != 0) {
         a->relay.truncated = true;
         attempt_on_error_end(a);
+        return;
+    }
+    if (why->status == Q_ENOMEM) {
+        attempt_on_stopped(
+            a,
+            attempt_stop_error(a, 503, "overloaded",
+                               "This node has too little free memory for the provider's response. "
+                               "Retry shortly, or ask an administrator to raise limits.memory."));
         return;
     }
     if (a->sm.state == ATTEMPT_RELAYING) {

@@ -46,6 +46,9 @@ struct attempt_relay {
     struct buf opening;
     bool may_be_empty; /* A stream has finished without content, and is held for its usage. */
 
+    size_t counted_bytes;   /* The memory of a complete response (fetch_memory.h). */
+    unsigned n_held_pieces; /* In @hold. */
+
     bool is_broken;   /* The provider's side has ended the response early. */
     bool has_paused;  /* Output may have piled up unread. */
     uint64_t read_ms; /* When a Messages stream under a hard budget was last read before that. */

@@ -1,5 +1,6 @@
 /* The first half of the relay: from the provider's bytes to events in the client's dialect. */
 #include "base/body/body.h"
+#include "node/http/client/fetch_memory.h"
 #include "node/llm/provider/cohere.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/prepare/output_limit.h"
@@ -27,6 +28,9 @@ void attempt_relay_end(struct attempt *a)
 
     relay_borrow_end(a);
     attempt_empty_forget(a);
+    if (a->relay.counted_bytes > 0) {
+        (void)fetch_memory_hold(&a->relay.counted_bytes, 0);
+    }
     chunkq_deinit(&a->relay.piece);
     chunkq_deinit(&a->relay.hold);
     if (body_document_is_parsed(&a->relay.document)) {

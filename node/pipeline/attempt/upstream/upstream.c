@@ -7,6 +7,7 @@
 #include "base/chunk_cursor.h"
 #include "base/metrics.h"
 #include "node/gov/view/models/view_output.h"
+#include "node/http/client/fetch_memory.h"
 #include "node/http/server/subrequest.h"
 #include "node/http/server/transcript.h"
 #include "node/llm/translate/embed.h"
@@ -37,6 +38,7 @@ static void attempt_fetch_end(struct fetch *f)
 {
     struct attempt *a = fetch_owner(f);
 
+    fetch_memory_take(f, &a->relay.counted_bytes);
     a->upstream.fetch = NULL;
     if (a->relay.offloaded) {
         relay_borrow_defer_end(a, NULL);
