@@ -117,12 +117,10 @@ def quorate(s: Servers, upstream: int, workers: int, api: str = CHAT) -> Gateway
                    {kind: Target(node.gateway, api, f"{kind}/m", {"authorization": f"Bearer {key}"}) for kind in KINDS})
 
 
-def litellm(s: Servers, upstream: int, workers: int, model: str = "openai/m", base: str = "/v1", **more: str) -> Gateway:
+def start_litellm(s: Servers, settings: str, workers: int, **more: str) -> tuple[subprocess.Popen[bytes], int, str]:
+    """Returns its process, port and master key. `more` are environment variables."""
     port, key = free_ports(1)[0], "sk-" + os.urandom(24).hex()
-    config = s.write("litellm.yaml", f"general_settings: {{master_key: {key}}}\nmodel_list:\n" + "".join(f"""
-  - model_name: {kind}
-    litellm_params: {{model: {model}, api_base: "http://127.0.0.1:{upstream}/{kind}{base}", api_key: none}}
-""" for kind in KINDS))
+    config = s.write("litellm.yaml", f"general_settings: {{master_key: {key}}}\n{settings}")
     bundled = {f"LITELLM_LOCAL_{name}": "True" for name in (
         "MODEL_COST_MAP", "ANTHROPIC_BETA_HEADERS", "POLICY_TEMPLATES", "BLOG_POSTS", "AUTOROUTER_PRESETS")}
     env = environment(s, LITELLM_MODE="PRODUCTION", LITELLM_LOG="ERROR", LITELLM_TELEMETRY_DISABLED="true", HF_HUB_OFFLINE="1",
@@ -138,6 +136,14 @@ def litellm(s: Servers, upstream: int, workers: int, model: str = "openai/m", ba
         return sum(map(cpu_ns, tree(process.pid))) - before < IDLE_NS_PER_SECOND
 
     s.until("LiteLLM is ready", "litellm", all_workers_are_ready, seconds=300)
+    return process, port, key
+
+
+def litellm(s: Servers, upstream: int, workers: int, model: str = "openai/m", base: str = "/v1", **more: str) -> Gateway:
+    process, port, key = start_litellm(s, "model_list:\n" + "".join(f"""
+  - model_name: {kind}
+    litellm_params: {{model: {model}, api_base: "http://127.0.0.1:{upstream}/{kind}{base}", api_key: none}}
+""" for kind in KINDS), workers, **more)
     return Gateway(process, {kind: Target(port, CHAT, kind, {"authorization": f"Bearer {key}"}) for kind in KINDS})
 
 
@@ -163,18 +169,10 @@ def portkey(s: Servers, upstream: int, _workers: int) -> Gateway:
                              for kind in KINDS})
 
 
-def tensorzero(s: Servers, upstream: int, workers: int) -> Gateway:
-    """PyPI has no standalone gateway. The Python package contains the same Rust server, and Python only starts it."""
+def start_tensorzero(s: Servers, settings: str, workers: int, **more: str) -> tuple[subprocess.Popen[bytes], int]:
+    """Returns its process and port. PyPI has no standalone gateway, but the Python package contains the same Rust server."""
     config = s.write("tensorzero.toml", "[gateway]\ndisable_pseudonymous_usage_analytics = true\n"
-                     "observability.enabled = false\n" + "".join(f"""
-[models.{kind}]
-routing = ["upstream"]
-[models.{kind}.providers.upstream]
-type = "openai"
-model_name = "m"
-api_base = "{base_url(upstream, kind)}/"
-api_key_location = "none"
-""" for kind in KINDS))
+                     f"observability.enabled = false\n{settings}")
     script = s.write("serve.py", f"""import signal
 from tensorzero import _start_http_gateway
 gateway = _start_http_gateway(config_file={config!r}, clickhouse_url=None, postgres_url=None, valkey_url=None, async_setup=False)
@@ -182,7 +180,7 @@ print("serving", gateway.base_url, flush=True)
 signal.pause()
 """)
     process = s.spawn("tensorzero", home("tensorzero", "bin", "python"), script,
-                      env=environment(s, TOKIO_WORKER_THREADS=str(workers)))
+                      env=environment(s, TOKIO_WORKER_THREADS=str(workers), **more))
 
     def port() -> int:
         with open(s.path("tensorzero.log"), encoding="utf-8", errors="replace") as f:
@@ -190,7 +188,20 @@ signal.pause()
         return int(found[1]) if found else 0
 
     s.until("TensorZero listens", "tensorzero", port)
-    return Gateway(process, {kind: Target(port(), "/openai" + CHAT, f"tensorzero::model_name::{kind}", {}) for kind in KINDS})
+    return process, port()
+
+
+def tensorzero(s: Servers, upstream: int, workers: int) -> Gateway:
+    process, port = start_tensorzero(s, "".join(f"""
+[models.{kind}]
+routing = ["upstream"]
+[models.{kind}.providers.upstream]
+type = "openai"
+model_name = "m"
+api_base = "{base_url(upstream, kind)}/"
+api_key_location = "none"
+""" for kind in KINDS), workers)
+    return Gateway(process, {kind: Target(port, "/openai" + CHAT, f"tensorzero::model_name::{kind}", {}) for kind in KINDS})
 
 
 STARTERS: dict[str, dict[str, Callable[[Servers, int, int], Gateway]]] = {

@@ -1,16 +1,25 @@
-"""A mock vendor, and the ways in which it has a bad day. incidents.py runs them side by side."""
+"""A mock vendor, its bill, and the ways in which it has a bad day. bad_day.py plays them against a gateway.
+
+The bill is an assumption: nothing for a hang, a reset or the vendor's own error page; the prompt and the output that was sent for
+a broken stream; and the whole output limit where the model keeps running."""
 import asyncio
 import contextlib
 import json
+import re
 import socket
 import ssl
 import struct
 import time
+from collections import defaultdict
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-TOKENS = 40  # Of a whole response.
+MODEL = "gpt-6.3-astra"
+INPUT_USD, OUTPUT_USD = 8e-6, 40e-6  # Its list prices for a token.
+OUTPUT_TOKENS_MAX = 128_000
+PROMPT_TOKENS = 10
+TOKENS = 40  # Of an ordinary response.
 LAST_WORD = "Done"
 TLS_HANDSHAKE_FAILURE = bytes([21, 3, 3, 0, 2, 2, 40])
 OVERLOADED = {"error": {"type": "server_error", "message": "The server is overloaded. Please try again later."}}
@@ -40,6 +49,10 @@ class Call:
     writer: asyncio.StreamWriter
     headers: dict[str, str]
     body: dict[str, Any]
+    is_count: bool = False  # It asks for the size of a prompt, which is free.
+    at: float = field(default_factory=time.monotonic)
+    serial: int = 0  # Among the calls of a first target, from 1.
+    billed_tokens: int | None = None  # Of output. With None, the prompt is free too.
 
     @property
     def streams(self) -> bool:
@@ -48,8 +61,16 @@ class Call:
     @property
     def number(self) -> int | None:
         """That of the client's request. The gateway's own probes have none."""
-        _, is_ours, number = str(self.body["messages"][-1]["content"]).partition("Request ")
-        return int(number) if is_ours else None
+        found = re.search(r"Request (\d+)", str(self.body.get("messages")))
+        return int(found[1]) if found else None
+
+    @property
+    def output_limit(self) -> int:
+        return self.body.get("max_tokens") or self.body.get("max_completion_tokens") or OUTPUT_TOKENS_MAX
+
+    @property
+    def usd(self) -> float:
+        return 0 if self.billed_tokens is None else PROMPT_TOKENS * INPUT_USD + self.billed_tokens * OUTPUT_USD
 
     async def pause(self, seconds: float | None) -> None:
         """Waits, and ends the call if the gateway closes the connection meanwhile."""
@@ -73,20 +94,28 @@ class Call:
         self.chunk(f"data: {json.dumps(data)}\n\n")
 
     def say(self, text: str) -> None:
-        self.event({"id": "c", "model": "m", "choices": [{"index": 0, "delta": {"content": text}}]})
+        self.billed_tokens = (self.billed_tokens or 0) + len(text.split())
+        self.event(self.envelope([{"index": 0, "delta": {"role": "assistant", "content": text}}]))
+
+    def envelope(self, choices: list[object]) -> dict[str, object]:
+        return {"id": "c", "object": "chat.completion" + ".chunk" * self.streams, "created": 1, "model": MODEL, "choices": choices}
 
     def finish(self, text: str | None, tokens: int) -> None:
         """Ends the response with `text`, or without any choice. A stream must have begun."""
         message = {"role": "assistant", "content": text}
         choice = {"index": 0, "delta" if self.streams else "message": message, "finish_reason": "stop"}
-        whole = {"id": "c", "model": "m", "choices": [] if text is None else [choice],
-                 "usage": {"prompt_tokens": 10, "completion_tokens": tokens, "total_tokens": 10 + tokens}}
-        if self.streams:
-            self.event(whole)
+        choices: list[object] = [] if text is None else [choice]
+        usage = {"prompt_tokens": PROMPT_TOKENS, "completion_tokens": tokens, "total_tokens": PROMPT_TOKENS + tokens}
+        self.billed_tokens = tokens
+        if self.is_count:
+            self.reply(200, {"input_tokens": PROMPT_TOKENS})
+        elif self.streams:
+            self.event(self.envelope(choices))
+            self.event(self.envelope([]) | {"usage": usage})
             self.chunk("data: [DONE]\n\n")
             self.chunk("")
         else:
-            self.reply(200, whole)
+            self.reply(200, self.envelope(choices) | {"usage": usage})
 
 
 Fault = Callable[[Call], Awaitable[None]]
@@ -98,7 +127,7 @@ async def serve(c: Call) -> None:
         c.begin()
         c.say("word " * (TOKENS // 2))
     await c.pause(0.2)
-    c.finish("word " * (TOKENS // 2 - 1) + LAST_WORD, TOKENS)
+    c.finish("word " * (TOKENS // 2 - 1) + LAST_WORD, min(TOKENS, c.output_limit))
 
 
 async def hang(c: Call) -> None:
@@ -131,7 +160,7 @@ def after_a_token(then: Fault, otherwise: Fault) -> Fault:
 
 
 async def trickle(c: Call) -> None:
-    tokens = min(TOKENS, c.body.get("max_tokens") or c.body.get("max_completion_tokens") or TOKENS)
+    tokens = min(TOKENS, c.output_limit)
     if c.streams:
         c.begin()
     for _ in range(tokens - 1):
@@ -172,25 +201,49 @@ def empty(text: str | None) -> Fault:
     return fault
 
 
+def runs_on(then: Fault) -> Fault:
+    """The model writes up to its output limit and is billed, whatever the gateway gets. A probe is quick."""
+    async def fault(c: Call) -> None:
+        if c.number is None:
+            await serve(c)
+        else:
+            c.billed_tokens = c.output_limit
+            await then(c)
+    return fault
+
+
+def late_and_long(seconds: float) -> Fault:
+    """Every call, a probe too, uses its whole output limit, and is billed even if the gateway has closed it."""
+    async def fault(c: Call) -> None:
+        c.billed_tokens = c.output_limit
+        await c.pause(seconds)
+        if c.streams:
+            c.begin()
+        c.finish(LAST_WORD, c.output_limit)
+    return fault
+
+
 def is_among(share: float, n: int) -> bool:
     """Selects `share` of all numbers, evenly and in no step with the callers or the nodes."""
     return n * 0.6180339887 % 1 < share
 
 
-def some(share: float, then: Fault, spares_probes: bool = False) -> Fault:
-    calls = iter(range(1 << 30))
-
+def some(share: float, then: Fault) -> Fault:
     async def fault(c: Call) -> None:
-        is_spared = spares_probes and c.number is None
-        await (then if not is_spared and is_among(share, next(calls)) else serve)(c)
+        await (then if is_among(share, c.serial) else serve)(c)
     return fault
 
 
+async def some_long_jobs(c: Call) -> None:
+    """The same requests take long at every vendor."""
+    await (late(20, 0) if is_among(0.2, c.number or 1) else serve)(c)
+
+
 def one_at_a_time(seconds: float) -> Fault:
-    lock = asyncio.Lock()
+    locks: dict[object, asyncio.Lock] = defaultdict(asyncio.Lock)  # Several servers can have this fault.
 
     async def fault(c: Call) -> None:
-        async with lock:
+        async with locks[c.writer.get_extra_info("sockname")]:
             await c.pause(seconds)
         await serve(c)
     return fault
@@ -207,6 +260,12 @@ class Incident:
     replaces_key: bool = False  # It ends when the operator replaces the credential.
     listener: str = ""  # "closed", or "tls" if handshakes fail.
     fades_seconds: float = 0.0  # After its end, ever fewer calls fail for this long.
+    hits_all: bool = True  # It affects every call of its target, and probes too.
+    patience_seconds: float = 30.0  # How long a client waits for a whole response.
+    may_lose: bool = True  # Clients may lose requests.
+    fallback: Fault | None = serve  # What the fallback does meanwhile, if there is one.
+    # If the vendor bills calls that it has lost: how many times its limit a budget may be billed.
+    billed_limits: float = 0.0
 
 
 def error(kind: str, message: str) -> dict[str, object]:
@@ -217,25 +276,26 @@ TIMEOUT_PAGE = status(504, "<html><body><h1>504 Gateway Time-out</h1></body></ht
 RATE_LIMIT = error("rate_limit_exceeded", "Rate limit reached for requests")
 INCIDENTS = [
     Incident("silence", hang),
+    Incident("silence-patient", hang, patience_seconds=60, may_lose=False),
     Incident("keep-alives", keep_alive, streams=True),
     Incident("late", late(40, 40)),
-    Incident("late-quick-probe", late(40, 4)),
-    Incident("hangs-30", some(0.3, hang), must_move=False),
-    Incident("hangs-80", some(0.8, hang)),
+    Incident("late-quick-probe", late(40, 4), hits_all=False),
+    Incident("hangs-30", some(0.3, hang), must_move=False, hits_all=False),
+    Incident("hangs-80", some(0.8, hang), hits_all=False),
     Incident("stalls", after_a_token(hang, hang), streams=True),
     Incident("trickles", trickle, streams=True),
-    Incident("overloaded-30", some(0.3, status(503, OVERLOADED)), must_move=False),
+    Incident("overloaded-30", some(0.3, status(503, OVERLOADED)), must_move=False, hits_all=False),
     Incident("error-event", error_first, streams=True),
     Incident("late-error-event", after_a_token(error_event, status(500, OVERLOADED)), streams=True),
-    Incident("cut-30", some(0.3, after_a_token(reset, reset)), must_move=False, streams=True),
+    Incident("cut-30", some(0.3, after_a_token(reset, reset)), must_move=False, streams=True, hits_all=False),
     Incident("key-revoked", status(401, error("invalid_api_key", "Incorrect API key provided")),
-             part="credential", replaces_key=True),
-    Incident("key-hangs", hang, part="credential"),
+             part="credential", replaces_key=True, hits_all=False),
+    Incident("key-hangs", hang, part="credential", hits_all=False),
     Incident("region", status(503, OVERLOADED), part="region"),
     Incident("tls", listener="tls"),
     Incident("refused", listener="closed"),
     Incident("resets", reset),
-    Incident("resets-10", some(0.1, reset), must_move=False),
+    Incident("resets-10", some(0.1, reset), must_move=False, hits_all=False),
     Incident("timeout-page", TIMEOUT_PAGE),
     Incident("html", status(200, "<html><body>We are down for maintenance.</body></html>")),
     Incident("no-choices", empty(None)),
@@ -243,10 +303,17 @@ INCIDENTS = [
     Incident("slow-recovery", status(500, OVERLOADED), fades_seconds=20),
     Incident("429-retry-after", status(429, RATE_LIMIT, "retry-after: 20\r\n")),
     Incident("429", status(429, RATE_LIMIT)),
-    Incident("400-30", some(0.3, status(400, error("invalid_request_error", "Invalid request."))), must_move=False),
-    Incident("over-capacity", one_at_a_time(1.0), must_move=False),
-    Incident("long-jobs-cut", some(0.1, TIMEOUT_PAGE, spares_probes=True), must_move=False),
-    Incident("healthy", must_move=False),
+    Incident("400-30", some(0.3, status(400, error("invalid_request_error", "Invalid request."))), must_move=False,
+             hits_all=False),
+    Incident("over-capacity", one_at_a_time(1.0), must_move=False, hits_all=False),
+    Incident("long-jobs-cut", some(0.1, runs_on(TIMEOUT_PAGE)), must_move=False, billed_limits=1),
+    Incident("all-jobs-cut", runs_on(TIMEOUT_PAGE), must_move=False, fallback=None, billed_limits=1),
+    Incident("billed-late", late_and_long(40), must_move=False, fallback=late_and_long(0.3), billed_limits=3),
+    Incident("billed-late-alone", late_and_long(40), must_move=False, fallback=None, billed_limits=3),
+    Incident("billed-later", late_and_long(100), must_move=False, fallback=late_and_long(0.3), billed_limits=3),
+    Incident("billed-later-alone", late_and_long(100), must_move=False, fallback=None, billed_limits=3),
+    Incident("healthy-long-jobs", some_long_jobs, must_move=False, fallback=some_long_jobs, may_lose=False, hits_all=False),
+    Incident("healthy", must_move=False, may_lose=False),
 ]
 
 
@@ -285,8 +352,8 @@ class Mock:
         self.writers.add(writer)
         with contextlib.suppress(OSError, asyncio.IncompleteReadError, asyncio.CancelledError):
             while True:
-                (method, *_), headers = await read_head(reader)
-                call = Call(reader, writer, headers, json.loads(await read_body(reader, headers) or "{}"))
+                (method, path, *_), headers = await read_head(reader)
+                call = Call(reader, writer, headers, json.loads(await read_body(reader, headers) or "{}"), path.endswith("_tokens"))
                 if method == "POST":
                     await self.handle(call)
                 else:
@@ -297,23 +364,34 @@ class Mock:
 
 @dataclass
 class Vendor:
-    """The first target of one incident."""
+    """The first target of one incident, and its fallback."""
     incident: Incident
     began: float = float("inf")
     ended: float = float("inf")
     reached: set[int] = field(default_factory=set)  # The requests that came to the part that fails.
-    calls: int = 0
+    calls: list[Call] = field(default_factory=list)
+    serial: int = 0
+
+    @property
+    def bill(self) -> float:
+        """The USD that both have billed for the clients' requests."""
+        return sum(c.usd for c in self.calls if c.number is not None)
 
     async def handle(self, c: Call) -> None:
         now, incident = time.monotonic(), self.incident
         is_hit = incident.part != "credential" or "second" in c.headers.get("authorization", "")
         if is_hit and c.number is not None:
             self.reached.add(c.number)
-        self.calls += 1
+        self.calls.append(c)
+        self.serial = c.serial = self.serial + 1
         if incident.replaces_key:
             fails = now >= self.began and "new" not in c.headers["authorization"]
         elif self.ended <= now < self.ended + incident.fades_seconds:
-            fails = not is_among((now - self.ended) / incident.fades_seconds, self.calls)
+            fails = not is_among((now - self.ended) / incident.fades_seconds, c.serial)
         else:
             fails = self.began <= now < self.ended
         await (incident.fault if is_hit and fails else serve)(c)
+
+    async def handle_fallback(self, c: Call) -> None:
+        self.calls.append(c)
+        await ((self.began <= time.monotonic() < self.ended and self.incident.fallback) or serve)(c)

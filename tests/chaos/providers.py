@@ -1,16 +1,21 @@
 #!/usr/bin/env python3
 """Tests failover on three nodes when providers have a bad day.
 
-  script/chaos providers [--only STEP]... [--seconds N] [--rate N] [--dir DIR]
+  script/chaos providers [--only STEP]... [--budget AMOUNT] [--seconds N] [--rate N] [--dir DIR]
 
-  --only STEP   run only this incident or load step; may be repeated
-  --seconds N   how long the provider of a load step is unhealthy (20; a silence lasts at least 45)
-  --rate N      requests per second of a load step, across all nodes (300; at most 20 in a silence)
-  --dir DIR     keep all files in DIR, which must not exist
+  --only STEP      run only this incident or load step; may be repeated
+  --budget AMOUNT  each incident's budget: 500usd/month (the default) or 5usd/day
+  --seconds N      how long the provider of a load step is unhealthy (20; a silence lasts at least 45)
+  --rate N         requests per second of a load step, across all nodes (300; at most 20 in a silence)
+  --dir DIR        keep all files in DIR, which must not exist; cluster/INCIDENT.txt lists its requests and calls
 
-By default, all incidents run side by side, which takes about three minutes. Each lasts 60 s, at two requests a second from four
+By default, all incidents run side by side, which takes about four minutes. Each lasts 60 s, at two requests a second from four
 callers. Where the first target loses a third of its requests, 90 %% of new requests must move within 45 s and return within a
 minute of the recovery, and a webhook must get one opening and one closing event.
+
+The mock keeps a bill at a frontier model's prices, and requests set no output limit. A budget may count a tenth of its limit more
+than the bill; for the smaller one, that is required only if the incident hits every call. Where a proxy cuts off jobs that are
+billed, the budget must hold. Where every call is billed but answered late, the bill must stay within three times the limit.
 
 Incidents: %s
 
@@ -351,6 +356,7 @@ def main() -> int:
     lists = tuple(textwrap.fill(", ".join(each), 110, break_on_hyphens=False) for each in (names, STEPS))
     parser = argparse.ArgumentParser(description=__doc__ % lists, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", action="append", choices=[*names, *STEPS], metavar="STEP")
+    parser.add_argument("--budget", choices=[incidents.MONTH, incidents.DAY], default=incidents.MONTH)
     parser.add_argument("--seconds", type=float)
     parser.add_argument("--rate", type=float)
     parser.add_argument("--dir")
@@ -368,7 +374,7 @@ def main() -> int:
     try:
         world.start()
         world.until_all_features()
-        failed += asyncio.run(incidents.play(world, chosen)) if chosen else 0
+        failed += asyncio.run(incidents.play(world, chosen, options.budget)) if chosen else 0
         failed += play_steps(world, steps, options) if steps else 0
     finally:
         world.stop()

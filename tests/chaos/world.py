@@ -322,7 +322,8 @@ def _free_ports(n):
         port = random.randrange(12000, 32000)
         with contextlib.suppress(OSError):
             socket.create_server(("127.0.0.1", port)).close()
-            ports.append(port)
+            if port not in ports:
+                ports.append(port)
     return ports
 
 
