@@ -1,6 +1,7 @@
 /* The checks of resources: providers, budgets, prepaid credit, prices and backups. */
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "base/wording/rounded.h"
 #include "client/cli.h"
 #include "client/doctor/checks_internal.h"
@@ -52,24 +53,39 @@ static bool checks_doubt_reaches(yyjson_val *status, int percent_of_limit)
     return doubt > 0 && doubt >= limit / 100 * percent_of_limit;
 }
 
+/* Returns the changes after which an outage adds less doubt, or NULL if there are none. Both fields
+ * are set, because a stated `running` would override the newer one. */
+static const char *checks_doubt_cure(const struct checks *c, yyjson_val *item)
+{
+    const bool is_running = checks_is(item, "broken_streams", "running");
+
+    if (checks_number(c->cluster, "feature_level", 0) < BUDGET_LEVEL_LOST ||
+        !checks_is(item, "lost_calls", "worst_case")) {
+        return is_running ? "broken_streams=ended" : NULL;
+    }
+    return is_running ? "broken_streams=ended lost_calls=estimate" : "lost_calls=estimate";
+}
+
 /* Some doubt is normal, so a budget that has the setting is named only when it is short. */
 static void checks_doubt(struct checks *c, yyjson_val *item, yyjson_val *fullest)
 {
     const char *name = cli_text(item, "name", "?"), *unit = cli_text(item, "unit", "");
-    const char *amount = cli_text(item, "doubt", "0");
+    const char *amount = cli_text(item, "doubt", "0"), *cure = checks_doubt_cure(c, item);
     char usd[AMOUNT_TEXT_BYTES];
 
     amount = checks_is(item, "unit", "usd") ? rounded_usd_text(amount, usd) : amount;
-    if (checks_is(item, "broken_streams", "running") && checks_doubt_reaches(item, 5)) {
-        checks_report(c, CHECKS_WARNING,
-                      "%s counts %s %s of doubt. To count broken streams only until the break, run "
-                      "'quoratectl set budget %s broken_streams=ended'. To free the doubt, see "
-                      "'budget resolve --doubt'.",
-                      name, amount, unit, name);
+    if (cure != NULL && checks_doubt_reaches(item, 5)) {
+        checks_report(
+            c, CHECKS_WARNING,
+            "%s counts %s %s of doubt. To count less for calls that a provider loses, run "
+            "'quoratectl set budget %s %s'. To free the doubt, see "
+            "'budget resolve --doubt'.",
+            name, amount, unit, name, cure);
     } else if (checks_is(item, "broken_streams", "ended") && checks_doubt_reaches(fullest, 50)) {
-        checks_report(c, CHECKS_WARNING,
-                      "%s counts %s %s of doubt. To free it, see 'budget resolve --doubt'.", name,
-                      amount, unit);
+        checks_report(
+            c, CHECKS_WARNING,
+            "%s counts %s %s of doubt%s. To free it, see 'budget resolve --doubt'.", name, amount,
+            unit, checks_is(item, "lost_calls", "estimate") ? " despite lost_calls: estimate" : "");
     }
 }
 

@@ -48,9 +48,10 @@ static bool recommended_is_excluded(const struct recommended *r, yyjson_val *spe
         const struct slice word = scan_word(&rest);
         const size_t eq = slice_find(word, '=');
         yyjson_val *v = yyjson_obj_getn(spec, word.p, eq);
+        const struct slice text = yyjson_is_null(v) ? SLICE("null") : field_text(v);
 
         ASSERT(eq < word.n);
-        if (slice_eq(yyjson_is_true(v) ? SLICE("true") : field_text(v),
+        if (slice_eq(yyjson_is_true(v) ? SLICE("true") : text,
                      slice_of(word.p + eq + 1, word.n - eq - 1))) {
             return true;
         }

@@ -15,6 +15,7 @@ struct recommended {
     const char *unless; /* It does not apply if one of these holds: "unit=requests prepaid=true". */
     const char *beside; /* It applies only beside a field whose name contains this text. */
     const char *effect; /* A clause for users. */
+    int replaced_at;    /* From this level, it is still added, but another row is advised. */
 };
 
 /* Returns NULL past the last row. */

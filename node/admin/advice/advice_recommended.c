@@ -31,6 +31,9 @@ struct slice advice_recommended(const struct fsm *before, const struct advice_ch
         struct slice first = SLICE("");
         uint64_t count = 0;
 
+        if (r->replaced_at != 0 && r->replaced_at <= (int)fsm_level(before)) {
+            continue;
+        }
         for (size_t k = 0; k < c->n; k++) {
             if (advice_is_new_without(before, &c->ops[k], r) && count++ == 0) {
                 first = c->ops[k].name;

@@ -3,6 +3,7 @@ import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
+import { allFeatures } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 
 const budget = (name, more) => ({ kind: 'budget', name, spec: { match: { user: name }, unit: 'usd', limit: 5, window: 'day', ...more } });
@@ -45,6 +46,20 @@ test('imported resources lack nothing', async (t) => {
   assert.deepEqual(await notesOf(out), []);
   assert.equal((await c.admin('GET', 'teams/shop')).spec.protect_records, true);
   assert.deepEqual((await c.admin('GET', 'budgets')).items.map(({ spec }) => spec.clamp), [true, true]);
+});
+
+test('shortcuts add lost_calls unless the strict rule is asked for, and apply advises only that field', async (t) => {
+  const { c, apply } = await start(t);
+  await allFeatures(c);
+  const cases = [['', 'estimate', 'ended'], ['--broken-streams running', undefined, 'running'], ['--lost-calls worst_case', 'worst_case', undefined]];
+  for (const [i, [flags, ...expected]] of cases.entries()) {
+    const { code, err } = await c.ctl(...`budget create b${i} --user u --budget 5usd/day ${flags}`.trim().split(' '));
+    assert.equal(code, 0, err);
+    const { spec } = await c.admin('GET', `budgets/b${i}`);
+    assert.deepEqual([spec.lost_calls, spec.broken_streams], expected);
+  }
+  assert.deepEqual(await apply(budget('plain', { clamp: true })), ['quoratectl: note: recommended, but not set: `lost_calls: estimate` on budget plain']);
+  assert.deepEqual(await apply(budget('taught', { clamp: true, lost_calls: 'estimate' }), budget('strict', { clamp: true, broken_streams: 'running' })), []);
 });
 
 test("a shortcut's budget becomes soft by the same command as in version 0.5.0", async (t) => {

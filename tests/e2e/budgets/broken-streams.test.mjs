@@ -76,7 +76,7 @@ test('broken streams on three nodes', { timeout: 180000 }, async (t) => {
     const call = await team('all', { users: { each: 'user' }, rolling: { window: { every: 'rolling 24h' } }, tokens: { unit: 'tokens', limit: 1000000 } });
     await call(2, 'close', 'messages', history(1000));
     const before = await Promise.all(['all-users/ada', 'all-rolling', 'all-tokens'].map(inDoubt));
-    assert.match(await doctor(), /set\s+budget\s+all-users\s+broken_streams=ended/);
+    assert.match(await doctor(), /set\s+budget\s+all-users\s+broken_streams=ended\s+lost_calls=estimate/);
     assert.doesNotMatch(await doctor(), /-new\s+broken_streams/);
 
     const shown = JSON.parse((await c.ctl('budget', 'resolve', 'all-users', '--doubt', '--dry-run', '-o', 'json')).out);

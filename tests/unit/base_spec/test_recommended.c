@@ -27,6 +27,22 @@ static void a_choice_of_the_user_wins(void **state)
     expect(KIND_BUDGET, 10, "{\"clamp\":null}", "{}");
 }
 
+static void declining_one_rule_for_lost_calls_declines_both(void **state)
+{
+    static const char *const specs[][2] = {
+        {"{\"clamp\":null}", "{\"lost_calls\":\"estimate\",\"broken_streams\":\"ended\"}"},
+        {"{\"clamp\":true,\"broken_streams\":\"running\"}", NULL},
+        {"{\"clamp\":true,\"lost_calls\":\"worst_case\"}", NULL},
+        {"{\"clamp\":null,\"broken_streams\":null}", "{}"},
+        {"{\"clamp\":null,\"lost_calls\":null}", "{}"}};
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
+        expect(KIND_BUDGET, BUDGET_LEVEL_LOST, specs[i][0], specs[i][1]);
+    }
+    expect(KIND_BUDGET, BUDGET_LEVEL_LOST - 1, specs[0][0], "{\"broken_streams\":\"ended\"}");
+}
+
 static void nothing_is_added_where_it_has_no_effect(void **state)
 {
     (void)state;
@@ -70,6 +86,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_choice_of_the_user_wins),
+        cmocka_unit_test(declining_one_rule_for_lost_calls_declines_both),
         cmocka_unit_test(nothing_is_added_where_it_has_no_effect),
         cmocka_unit_test(every_level_accepts_what_it_is_given),
         cmocka_unit_test(corrections_are_off_at_0_and_on_at_the_newest_level),

@@ -108,7 +108,8 @@ static void caps_put_limit(struct call *c, const struct adapter_object *budget, 
                slice_str(amount_text(limit < 0 ? LITELLM_UNLIMITED : limit, 12, text)));
     patch = jsonw_finish(&o, &c->arena);
     if (yyjson_equals_str(litellm_at(budget->spec, "mode"), "soft")) {
-        patch = recommended_add(KIND_BUDGET, patch, MANAGEMENT_LEVEL, &c->arena, NULL);
+        patch =
+            recommended_add(KIND_BUDGET, patch, (int)fsm_level(listing_fsm(c)), &c->arena, NULL);
     }
     adapter_put(c, KIND_BUDGET, budget->name, patch);
     for (const struct field *f = t->rows; limit < 0 && f < t->rows + t->n; f++) {
@@ -204,8 +205,8 @@ static void caps_put_rates(struct call *c, const struct adapter_owner *o, struct
         }
         adapter_put(c, KIND_LIMIT, limit.name, patch);
         adapter_put(c, KIND_LIMIT, limit.name,
-                    recommended_add(KIND_LIMIT, adapter_json(c, merged), MANAGEMENT_LEVEL,
-                                    &c->arena, NULL));
+                    recommended_add(KIND_LIMIT, adapter_json(c, merged),
+                                    (int)fsm_level(listing_fsm(c)), &c->arena, NULL));
     }
 }
 

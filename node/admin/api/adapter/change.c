@@ -223,7 +223,8 @@ static void change_write(struct call *c)
         struct cmd_resource_op *op = &c->change.ops[i];
 
         if (op->expect_revision == 0) {
-            op->spec = recommended_add(op->kind, op->spec, MANAGEMENT_LEVEL, &c->arena, NULL);
+            op->spec = recommended_add(op->kind, op->spec, (int)fsm_level(listing_fsm(c)),
+                                       &c->arena, NULL);
         }
     }
     c->change.is_patch = true;

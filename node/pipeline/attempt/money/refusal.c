@@ -316,9 +316,30 @@ static struct req_error refusal_unavailable(struct req *r, const struct gov_refu
                              : "");
 }
 
+static const char *refusal_doubt_remedy(struct req *r, const struct view_budget *b,
+                                        const struct gov_refusal *why)
+{
+    const char *field;
+
+    if (view_feature_level(r->view) < BUDGET_LEVEL_LOST) {
+        field = "";
+    } else if (refusal_is_child_amount(r, why)) {
+        field =
+            " An outage adds less if all hard budgets of the root key have lost_calls: estimate.";
+    } else if (b->spec.lost_calls == BUDGET_LOST_ESTIMATE) {
+        field = " The budget already has lost_calls: estimate.";
+    } else {
+        field = " With lost_calls: estimate, an outage adds less.";
+    }
+    return refusal_is_child_amount(r, why)
+               ? field
+               : arena_printf(r->arena, " To free it, see quoratectl budget resolve --doubt.%s",
+                              field);
+}
+
 /* Returns @rest, after a sentence about doubt if the request would fit without that. */
 static const char *refusal_doubt(struct req *r, const struct view_budget *b,
-                                 const struct gov_refusal *why, const char *hint, const char *rest)
+                                 const struct gov_refusal *why, const char *rest)
 {
     if (why->need <= why->unspent || why->need > why->unspent + why->doubt ||
         key_cure_is_customer(r)) {
@@ -326,11 +347,11 @@ static const char *refusal_doubt(struct req *r, const struct view_budget *b,
     }
     return arena_printf(
         r->arena,
-        " It would fit without %s of doubt, which calls without reported usage may have cost%s.%s",
+        " It would fit without %s of doubt, which calls without reported usage may have cost.%s%s",
         view_personal_sees(r->view, r->caller.key, req_bound_user(r), &b->spec)
             ? refusal_amount(r, why->unit, why->doubt, true)
             : "an amount",
-        refusal_is_child_amount(r, why) ? "" : hint, rest);
+        refusal_doubt_remedy(r, b, why), rest);
 }
 
 struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
@@ -355,7 +376,7 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
         return e;
     }
     if (b != NULL) {
-        advice.sentences = refusal_doubt(r, b, why, "", advice.sentences);
+        advice.sentences = refusal_doubt(r, b, why, advice.sentences);
     }
     switch (why->code) {
     case GOV_EXCEEDED:
@@ -396,7 +417,7 @@ static const char *refusal_explanation(struct req *r, const struct view_budget *
                                        const struct gov_refusal *why, struct refusal_advice advice,
                                        const char *rest)
 {
-    rest = refusal_doubt(r, b, why, " (see quoratectl budget resolve --help)", rest);
+    rest = refusal_doubt(r, b, why, rest);
     return cure_disarm(arena_printf(r->arena, "%s%s.%s", refusal_cause(r, why), advice.clause,
                                     refusal_amounts(r, why, advice.reserved, rest)));
 }
