@@ -3,17 +3,19 @@
 //   SEEDS=N runs more seeds, and SEED=N is the first one.
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
+import { allFeatures } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { random } from '../lib/query-model.mjs';
 import { inParallel, post, underestimated } from '../lib/vendors/client.mjs';
 import { listsMissing, Simulator } from '../lib/vendors/simulator.mjs';
-import { PROVIDERS, randomRequest } from '../lib/vendors/traffic.mjs';
+import { CLIENT_FAULTS, OUTAGE_FAULTS, PROVIDERS, randomRequest } from '../lib/vendors/traffic.mjs';
 
 const FIRST_SEED = Number(process.env.SEED ?? 1), SEEDS = Number(process.env.SEEDS ?? 12);
 const REQUESTS = 60;
 const LIMITS = [1, 2, 3, 5, 20, 500]; // Routers and searches fit only the large ones.
+const LENIENT = { lost_calls: 'estimate' };
 
-const referenceOf = (body) => /ref-\d+-\d+/.exec(JSON.stringify(body))?.[0];
+const referenceOf = (body) => /ref-\w+-\d+/.exec(JSON.stringify(body))?.[0];
 const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
 
 describe('random traffic under small hard budgets', { skip: listsMissing, concurrency: 4 }, () => {
@@ -22,9 +24,13 @@ describe('random traffic under small hard budgets', { skip: listsMissing, concur
 
   before(async () => {
     [cluster, simulator] = await Promise.all([Cluster.start({ nodes: 3 }), Simulator.start()]);
-    await cluster.apply(...Object.entries(PROVIDERS).map(([name, args]) => ({ kind: 'provider', name, spec: simulator.provider(...args) })));
-    simulator.respond = ({ body }) => {
+    await allFeatures(cluster);
+    // Each kind of traffic has its own providers, so that one's outage is not another's.
+    await cluster.apply(...Object.entries(PROVIDERS).flatMap(([name, args]) => ['', '-up', '-down'].map((suffix) => (
+      { kind: 'provider', name: name + suffix, spec: { ...simulator.provider(...args), headers: { 'x-provider': name + suffix } } }))));
+    simulator.respond = ({ body, headers }) => {
       const request = inFlight.get(referenceOf(body));
+      if (!request) return { text: 'Hello.', timesOut: headers['x-provider'].endsWith('-down') }; // This is a probe.
       if (request.fault === 'leave early') request.leaving.abort();
       return request.script;
     };
@@ -33,9 +39,9 @@ describe('random traffic under small hard budgets', { skip: listsMissing, concur
   after(() => Promise.all([cluster?.stop(), simulator?.stop()]));
 
   // Returns the keys that spend a team's budget, each with the amount of its own cap.
-  async function createKeys(r, team, limit, clamp, withChildren) {
+  async function createKeys(r, team, limit, clamp, withChildren, spec) {
     await cluster.apply({ kind: 'team', name: team, spec: {} },
-      { kind: 'budget', name: team, spec: { match: { team }, unit: 'usd', limit, window: { every: 'once' }, clamp } });
+      { kind: 'budget', name: team, spec: { match: { team }, unit: 'usd', limit, window: { every: 'once' }, clamp, ...spec } });
     const { secret } = await cluster.key({ team, can: ['delegate'] });
     await cluster.caughtUp();
     const keys = [{ secret, amount: limit }];
@@ -50,7 +56,8 @@ describe('random traffic under small hard budgets', { skip: listsMissing, concur
 
   async function send(request) {
     inFlight.set(request.reference, Object.assign(request, { leaving: new AbortController() }));
-    const headers = { authorization: `Bearer ${request.key.secret}`, 'anthropic-version': '2023-06-01', 'x-quorate-session': request.reference };
+    const headers = { authorization: `Bearer ${request.key.secret}`, 'anthropic-version': '2023-06-01', 'x-quorate-session': request.reference,
+      ...(request.fault === 'deadline' && { 'x-quorate-timeout-ms': '200' }) };
     request.response = await post(request.node.gateway, request.path, headers, request.body,
       { signal: request.leaving.signal, leaveAfter: request.fault === 'leave' ? 2 : undefined });
   }
@@ -86,33 +93,48 @@ describe('random traffic under small hard budgets', { skip: listsMissing, concur
     await cluster.until('the budget covers the bill', async () => (await cluster.admin('GET', 'budgets/late/status')).spent >= requests[0].bill + requests[1].bill);
   });
 
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+  async function check(t, seed, { id = seed, traffic, spec, more } = {}) {
     const clamp = seed % 2 === 1, withChildren = seed % 3 === 0;
-    test(`seed ${seed}, ${clamp ? 'with' : 'without'} clamp${withChildren ? ', with child keys' : ''}`, async (t) => {
-      const r = random(Math.imul(seed, 0x9e3779b1)), team = `team${seed}`, limit = r.pick(LIMITS);
-      const keys = await createKeys(r, team, limit, clamp, withChildren);
-      const requests = Array.from({ length: REQUESTS }, (_, i) => ({ ...randomRequest(r, `ref-${seed}-${i}`), key: r.pick(keys), node: r.pick(cluster.nodes) }));
-      await inParallel(requests, r.pick([2, 6, 16]), send);
-      await settle(team, requests);
+    const r = random(Math.imul(seed, 0x9e3779b1)), team = `team${id}`, limit = r.pick(LIMITS);
+    const keys = await createKeys(r, team, limit, clamp, withChildren, spec);
+    await more?.(team);
+    const requests = Array.from({ length: REQUESTS }, (_, i) => ({ ...randomRequest(r, `ref-${id}-${i}`, traffic), key: r.pick(keys), node: r.pick(cluster.nodes) }));
+    await inParallel(requests, r.pick([2, 6, 16]), send);
+    await settle(team, requests);
 
-      const served = requests.filter((request) => request.attempts.length > 0), charged = sum(requests.map((request) => request.charge));
-      t.diagnostic(`seed ${seed}: ${served.length} of ${REQUESTS} served; billed ${sum(served.map((x) => x.bill)).toFixed(3)}, charged ${charged.toFixed(3)} of ${limit} USD`);
-      assert.ok(served.length > 0, `nothing was served: ${requests[0].response.text}`);
-      const isUnder = (key, cap) => key === cap || (key.parent && isUnder(key.parent, cap));
-      for (const cap of keys) {
-        const under = served.filter((request) => isUnder(request.key, cap)), bill = sum(under.map((request) => request.bill));
-        assert.ok(bill <= cap.amount + 1e-9, `billed ${bill} of ${cap.amount} USD:\n${under.map(show).join('\n')}`);
-      }
-      const isExact = (request) => !request.mayCancel && request.attempts.every((entry) => entry.reported);
-      const wrong = requests.filter((x) => isExact(x) && Math.abs(x.charge - x.bill) > 0.01 * x.bill + 1e-9);
-      assert.ok(wrong.length === 0, wrong.map(show).join('\n'));
-      const status = await cluster.until(`the ledger shows the ${charged} USD that were charged`, async () => {
-        const now = await cluster.admin('GET', `budgets/${team}/status`);
-        return Math.abs(now.spent - now.doubt - charged) < 1e-6 && now;
-      });
-      const estimated = requests.filter((x) => !isExact(x));
-      assert.ok(Number(status.doubt) >= sum(estimated.map((x) => 0.99 * x.bill - x.charge)) - 1e-9, `${status.doubt} USD of doubt:\n${estimated.map(show).join('\n')}`);
-      assert.equal(Number(status.overrun), 0, `a request cost more than was reserved:\n${await underestimated(cluster)}`);
+    const served = requests.filter((request) => request.attempts.length > 0), charged = sum(requests.map((request) => request.charge));
+    t.diagnostic(`seed ${seed}: ${served.length} of ${REQUESTS} served; billed ${sum(served.map((x) => x.bill)).toFixed(3)}, charged ${charged.toFixed(3)} of ${limit} USD`);
+    assert.ok(served.length > 0, `nothing was served: ${requests[0].response.text}`);
+    const isUnder = (key, cap) => key === cap || (key.parent && isUnder(key.parent, cap));
+    for (const cap of keys) {
+      const under = served.filter((request) => isUnder(request.key, cap)), bill = sum(under.map((request) => request.bill));
+      assert.ok(bill <= cap.amount + 1e-9, `billed ${bill} of ${cap.amount} USD:\n${under.map(show).join('\n')}`);
+    }
+    const isExact = (request) => !request.mayCancel && request.attempts.every((entry) => entry.reported);
+    const wrong = requests.filter((x) => isExact(x) && Math.abs(x.charge - x.bill) > 0.01 * x.bill + 1e-9);
+    assert.ok(wrong.length === 0, wrong.map(show).join('\n'));
+    const status = await cluster.until(`the ledger shows the ${charged} USD that were charged`, async () => {
+      const now = await cluster.admin('GET', `budgets/${team}/status`);
+      return Math.abs(now.spent - now.doubt - charged) < 1e-6 && now;
     });
+    const estimated = requests.filter((x) => !isExact(x));
+    assert.ok(Number(status.doubt) >= sum(estimated.map((x) => 0.99 * x.bill - x.charge)) - 1e-9, `${status.doubt} USD of doubt:\n${estimated.map(show).join('\n')}`);
+    assert.equal(Number(status.overrun), 0, `a request cost more than was reserved:\n${await underestimated(cluster)}`);
+  }
+
+  // It makes the gateway probe, and release what it may. The team's other budget must not follow it.
+  async function addLenientBudget(team) {
+    await cluster.apply({ kind: 'budget', name: `${team}-lenient`, spec: { match: { team }, unit: 'usd', limit: 100000, window: { every: 'once' }, ...LENIENT } });
+    await cluster.caughtUp();
+  }
+
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+    const title = `seed ${seed}, ${seed % 2 === 1 ? 'with' : 'without'} clamp${seed % 3 === 0 ? ', with child keys' : ''}`;
+    test(title, (t) => check(t, seed));
+    if (seed % 5 !== 1) continue;
+    test(`${title}: while probes pass, clients cannot exceed a budget with lost_calls`,
+      (t) => check(t, seed, { id: `${seed}c`, traffic: { faults: CLIENT_FAULTS, suffix: '-up' }, spec: LENIENT }));
+    test(`${title}: a budget without lost_calls holds in an outage that is billed`,
+      (t) => check(t, seed, { id: `${seed}o`, traffic: { faults: OUTAGE_FAULTS, suffix: '-down' }, more: addLenientBudget }));
   }
 });

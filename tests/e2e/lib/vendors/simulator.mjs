@@ -141,7 +141,7 @@ export class Simulator {
       Object.assign(entry, { at: this.now(), project: this.projects[entry.account], charges: chargesOf(turn) });
       if (script.reasons) turn.signature = entry.signature = signatureOf(entry, ++this.#signatures);
       this.log.push(Object.assign(entry, { model: turn.model.name, tier: turn.tier, usage: turn.usage, usd: turn.usd }));
-      const delivered = await (ask.stream ? stream : deliver)(res, api, turn, request, script, entry);
+      const delivered = await (ask.stream && !script.timesOut ? stream : deliver)(res, api, turn, request, script, entry);
       entry.reported = delivered && !api.hidesUsage?.(turn, ask);
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
@@ -152,10 +152,11 @@ export class Simulator {
 }
 
 // These two return whether the whole response was sent.
-async function deliver(res, api, turn, request, { pauseMs, drop }) {
+async function deliver(res, api, turn, request, { pauseMs, drop, timesOut }) {
   if (pauseMs) await sleep(pauseMs);
   if (drop) res.destroy();
-  if (res.destroyed) return false;
+  if (timesOut) res.writeHead(504, { 'content-type': 'text/html' }).end('<h1>504 Gateway Time-out</h1>');
+  if (res.destroyed || timesOut) return false;
   for (const header of Object.entries(api.headers?.(turn) ?? {})) res.setHeader(...header);
   send(res, 200, api.whole(turn, request));
   return true;

@@ -94,19 +94,29 @@ const FEATURES = {
   searchSize: [{ search_context_size: 'high' }],
 };
 
+// Each list has the faults among 25 requests. A client can cause those of the second, and the third is an outage.
+const FAULTS = [...Array(3).fill('leave'), 'leave early', 'drop'];
+export const CLIENT_FAULTS = ['slow', ...Array(3).fill(['leave', 'leave early', 'deadline', 'timeout']).flat()];
+export const OUTAGE_FAULTS = ['slow drop', ...Array(12).fill(['drop', 'timeout']).flat()];
+const OVERDUE_MS = 11000;
+
 // Returns {reference, path, body, fault, script, mayCancel}. The prompt contains the reference.
-export function randomRequest(r, reference) {
+// A request's fault is one of `faults`, and `suffix` is added to its provider's name.
+export function randomRequest(r, reference, { faults = FAULTS, suffix = '' } = {}) {
   const [model, own, ...features] = r.pick(TARGETS), api = r.below(4) === 0 ? r.pick(Object.keys(CLIENTS)) : own;
-  const fault = [...Array(3).fill('leave'), 'leave early', 'drop'][r.below(25)];
+  const fault = faults[r.below(25)];
+  const isSlow = fault?.startsWith('slow');
   const options = {
-    model, text: `${reference} ${r.pick(['Tell me more. ', '\u{13000}\u{1D11E}']).repeat(r.pick([2, 40, 700]))}`, tools: r.below(3) === 0 || undefined,
-    limit: r.pick([undefined, 100, 1500, 1500, 4000, 4000, 8000]), stream: fault === 'leave' || r.below(2) === 0 || undefined,
+    model: model.replace('/', `${suffix}/`), text: `${reference} ${r.pick(['Tell me more. ', '\u{13000}\u{1D11E}']).repeat(r.pick([2, 40, 700]))}`, tools: r.below(3) === 0 || undefined,
+    limit: r.pick([undefined, 100, 1500, 1500, 4000, 4000, 8000]), stream: fault === 'leave' || (r.below(2) === 0 && !isSlow) || undefined,
     limitField: r.below(2) === 0 || model.startsWith('openai') ? 'max_completion_tokens' : 'max_tokens',
     ...Object.fromEntries(features.filter(() => r.below(2) === 0).map((feature) => [feature, r.pick(FEATURES[feature])])),
   };
-  const [path, body] = CLIENTS[api](options), script = { pauseMs: fault ? 10 : r.pick([0, 0, 3]), drop: fault === 'drop' };
+  const [path, body] = CLIENTS[api](options), script = { pauseMs: fault ? 10 : r.pick([0, 0, 3]), drop: fault?.endsWith('drop'), timesOut: fault === 'timeout' };
   // A connection that closes at once looks like an idle one that never delivered the request.
   if (script.drop && !options.stream) script.pauseMs = 2500;
+  if (fault === 'deadline') script.pauseMs = options.stream ? 50 : 400;
+  if (isSlow) script.pauseMs = OVERDUE_MS;
   // A gateway that cancels a stream estimates its output from what it saw, so such a stream must contain all that is billed.
   const mayCancel = Boolean(fault) && /^(openrouter\/(openai|openrouter)|fireworks)\//.test(model);
   if (mayCancel) script.text = 'word '.repeat(20);
