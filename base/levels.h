@@ -165,6 +165,7 @@
 #define LEDGER_LEVEL_SUMS     12 /* Money is given back once, and stale doubt is repaired. */
 #define INCIDENT_LEVEL        12 /* Incidents, and their events. */
 #define BUDGET_LEVEL_LOST     12 /* A budget can count the calls lost in an outage by estimate. */
+#define ROUTE_LEVEL_HEDGE     12 /* A route hedges the requests whose target hangs. */
 #define PROBE_LIMIT_LEVEL     12 /* A provider limits the daily cost of health probes. */
 
 #endif /* BASE_LEVELS_H_ */

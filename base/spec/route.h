@@ -48,6 +48,7 @@ struct spec_route {
     enum { SPEC_FILTERED_REFUSE, SPEC_FILTERED_NEXT } filtered;
     enum { SPEC_REJECTED_NEXT, SPEC_REJECTED_REFUSE, SPEC_REJECTED_ANY } rejected;
     enum { SPEC_SILENCE_AVOID, SPEC_SILENCE_IGNORE } silence;
+    enum { SPEC_HEDGE_INHERIT, SPEC_HEDGE_NEVER, SPEC_HEDGE_CONFIRMED } hedge;
     struct spec_failover_on failover_on;
     struct spec_cache cache;
     struct spec_prompt_cache prompt_cache;
@@ -331,6 +332,11 @@ static const struct field route_rows[] = {
          "What happens when a target accepts requests but responds to none: avoid probes it, and "
          "prefers other targets if the probe waits too. ignore keeps using it, as for a busy "
          "server of your own, and also applies to nested routes."},
+    {"hedge", FIELD_WORD, FIELD_AT(spec_route, hedge), .values = "inherit never confirmed",
+     .otherwise = "inherit", .level = ROUTE_LEVEL_HEDGE,
+     .doc = "With confirmed, requests that wait at a target also go to the next one once a probe "
+            "has confirmed an outage, and the first output wins. Both calls may be billed. inherit "
+            "follows an outer route, and otherwise means never."},
     {"failover_on", FIELD_OBJECT, FIELD_AT(spec_route, failover_on), .table = &failover_on_table,
      .level = 8,
      .doc = "Further errors that mean that a target cannot serve the request, in addition to the "
@@ -349,7 +355,6 @@ static const struct field route_rows[] = {
      .doc =
          "Rewrites requests that name this route: adds messages, and sets or removes parameters."},
     FIELD_NOT_YET("guardrails"),
-    FIELD_NOT_YET("hedge"),
     FIELD_INSTEAD("regions", "set `region` on each target instead"),
     ANNOTATIONS_ROW(),
     MANAGED_BY_ROW,

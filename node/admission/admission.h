@@ -73,6 +73,7 @@ struct admission { /* It starts zeroed, and the caller sets the first four membe
     const char *hosted;    /* A tool that the provider runs; NULL if the request has none. */
     int64_t hidden_tokens; /* The part of the prompt's bound that built-in tools add. */
     int64_t first_piece;   /* The output that a metered stream reserves at first, or 0. */
+    bool takes_all;        /* Clamping gives it all that fits, because less has bought nothing. */
     const struct view_budget *lowered_for; /* The output limit was lowered to fit it; or NULL. */
 };
 

@@ -5,7 +5,8 @@
  * same time. Its stake is the part of that share which it may put at risk: its prompt, and a third
  * of what the budget has beyond that. The limit is the most output that the stake pays for. Two
  * floors keep it useful: CLAMP_FLOOR_TOKENS if the request could have them when alone, and
- * CLAMP_AMPLE_TOKENS if they fit at all.
+ * CLAMP_AMPLE_TOKENS if they fit at all. After a response that such a limit has cut off before its
+ * text, the next request stakes all that no other holds.
  *
  * With 10 USD left, a prompt of 1 USD and output at 100 USD per million tokens, a lone request
  * stakes 1 + 9 / 3 = 4 USD, and gets 30,000 tokens. As one of five, its share of 2 USD pays for
@@ -75,7 +76,7 @@ static i128 clamp_stake(const struct admission *x, const struct view_budget *b, 
     const i128 prompt = admission_need_for(x, &b->spec, x->facts.prompt, 0);
 
     if (!clamp_is_allowed(x, b) || (!clamp_chooses(x, b) && admission_need(x, &b->spec) <= share) ||
-        unspent <= prompt) {
+        unspent <= prompt || x->takes_all) {
         return share;
     }
     return i128_min(share, prompt + (unspent - prompt) / CLAMP_OUTPUT_PART);
@@ -92,7 +93,7 @@ i128 clamp_share(const struct admission *x, const struct view_budget *b,
     const i128 share = i128_min(demand->left / clamp_min(ways, CLAMP_WAYS_MAX),
                                 unused / clamp_min(ways - demand->holders, CLAMP_WAYS_MAX));
 
-    return clamp_stake(x, b, demand->left, i128_min(left, share));
+    return clamp_stake(x, b, demand->left, i128_min(left, x->takes_all ? unused : share));
 }
 
 int64_t clamp_limit(const struct admission *x, const struct view_budget *b, i128 unspent, i128 left,

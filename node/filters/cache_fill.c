@@ -221,6 +221,7 @@ static const struct response_filter fill_response_filter = {.review = fill_revie
                                                             .on_output = fill_on_output,
                                                             .on_complete = fill_on_complete,
                                                             .on_client_gone = fill_on_client_gone,
+                                                            .on_standby = fill_end,
                                                             .end = fill_end};
 
 void cache_fill_begin(struct attempt *a)

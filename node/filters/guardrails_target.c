@@ -153,7 +153,8 @@ uint64_t guardrails_filter_fingerprint(const struct req *r)
 bool guardrails_target_may_reply(const struct guardrails_state *g)
 {
     /* The gateway would mistake the reply to its own call for a verdict. */
-    return g->attempt == NULL || (!call_is_internal(g->call) && !failover_has_next(g->call));
+    return g->attempt == NULL ||
+           (!call_is_internal(g->call) && !failover_has_next(g->call) && g->call->hedge == NULL);
 }
 
 /* Leaves g->c.rules as the response needs them. */

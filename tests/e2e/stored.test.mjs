@@ -29,6 +29,7 @@ import { checkRefusal } from '../fixtures/sample-refusal.mjs';
 import { checkOrder } from '../fixtures/sample-order.mjs';
 import { checkRetries } from '../fixtures/sample-retries.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
+import { checkHedge } from '../fixtures/sample-hedge.mjs';
 import { checkProbeLimit, checkSilence } from '../fixtures/sample-silence.mjs';
 import { checkUnitPrice } from '../fixtures/sample-unit-prices.mjs';
 import { Cluster } from './lib/cluster.mjs';
@@ -266,6 +267,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await c.caughtUp();
     await checkIncidents(c, said.incidents);
     await checkProbeLimit(c);
+    await checkHedge(c);
   });
 }
 

@@ -104,6 +104,8 @@ void permit_hold_cancel(struct permit_hold *h); /* A parked one: no cb follows. 
 bool permit_hold_renew(struct permit_hold *h, struct permit_refusal *why);
 /* The request leaves now; also when it leaves once more. */
 void permit_hold_sent(struct permit_hold *h);
+/* Gives back the concurrency slots of the caller's own limits, for a request that has been sent. */
+void permit_hold_free_slots(struct permit_hold *h);
 /* @cost: what was used, per unit; NULL: nothing, and it counts as not sent. A hold of nothing is
  * fine. */
 void permit_hold_end(struct permit_hold *h, const struct bound *cost);

@@ -610,6 +610,27 @@ static int64_t hold_used(const struct permit_hold *h, size_t i, const struct bou
     return h->estimate.is_set ? permit_estimate_used(h->path.permits[i], used, &h->estimate) : used;
 }
 
+void permit_hold_free_slots(struct permit_hold *h)
+{
+    struct permit_hold slots = {.desk = h->desk, .step = h->step};
+    const size_t n = h->step == HOLD_SENT ? h->path.n : 0;
+    struct slice name;
+
+    h->path.n -= n;
+    for (size_t i = 0; i < n; i++) {
+        struct permit *p = h->path.permits[i];
+        struct permit_hold *to =
+            p->meter == METER_CONCURRENCY && permit_owner(p, &name) == KIND_LIMIT ? &slots : h;
+
+        to->amounts[to->path.n] = h->amounts[i];
+        to->buckets[to->path.n] = h->buckets[i];
+        to->path.permits[to->path.n++] = p;
+    }
+    if (slots.path.n > 0) {
+        permit_hold_end(&slots, &(struct bound){.amount = {0}});
+    }
+}
+
 void permit_hold_end(struct permit_hold *h, const struct bound *cost)
 {
     struct permit_desk *d = h->desk;

@@ -2,10 +2,10 @@ q_library(node_attempt
   PARTS failover money prepare relay upstream
   SOURCES
     attempt.c cache_facts.c gate.c part_facts.c target_cure.c
-    failover/best_error.c failover/failover.c failover/issuer.c failover/probe.c failover/probe_request.c
-    failover/rejection.c failover/rejection_event.c failover/retry.c
+    failover/best_error.c failover/failover.c failover/hedge.c failover/issuer.c failover/probe.c
+    failover/probe_request.c failover/rejection.c failover/rejection_event.c failover/retry.c
     money/added_limit.c money/bound.c money/bound_tools.c money/closing.c money/cost.c money/cost_model.c
-    money/delivery.c money/earlier_turn.c money/estimate.c money/fees.c money/first_lease.c money/fixed_charge.c
+    money/cut_off.c money/delivery.c money/earlier_turn.c money/estimate.c money/fees.c money/first_lease.c money/fixed_charge.c
     money/headline.c money/margin.c money/meter.c money/off_peak.c money/rate_bound.c money/rate_limit.c money/rating.c
     money/refusal.c money/refusal_advice.c
     money/reservation.c money/settle.c money/sizing.c money/sizing_prompt.c money/unknown_usage.c money/worst.c
@@ -17,4 +17,4 @@ q_library(node_attempt
     upstream/upstream_drill.c upstream/upstream_error.c upstream/upstream_health.c upstream/upstream_platform.c
     upstream/upstream_progress.c upstream/upstream_verdict.c upstream/upstream_wait.c
   LINKS base base_spec base_net base_http node_http_server node_http_client node_admission node_bound node_dialect node_fields node_translate node_provider
-        node_credentials node_gov node_guardrails node_pricing node_prompts node_routing node_recent node_request node_call)
+        node_cache node_credentials node_gov node_guardrails node_pricing node_prompts node_routing node_recent node_request node_call)

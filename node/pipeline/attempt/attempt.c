@@ -8,6 +8,7 @@
 #include "base/text/format.h"
 #include "node/gov/view/models/view_names.h"
 #include "node/pipeline/attempt/failover/failover.h"
+#include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/failover/retry.h"
 #include "node/pipeline/attempt/money/closing.h"
 #include "node/pipeline/attempt/money/cost.h"
@@ -24,14 +25,15 @@
  * that writes 40 tokens a second finishes 128,000 tokens in that time. */
 #define DRAIN_AGE_MS_MAX 3600000
 
-/* Peeking returns to sending to retry with another credential, or to fetch another page. */
+/* Peeking returns to sending to retry with another credential, or to fetch another page.
+ * Only a standby returns from draining. */
 #define TO(s) SM_BIT(ATTEMPT_##s)
 static const struct sm_state attempt_states[] = {
     [ATTEMPT_RESERVING] = {"reserving", TO(SENDING) | TO(DONE)},
     [ATTEMPT_SENDING] = {"sending", TO(PEEKING) | TO(DRAINING) | TO(DONE)},
     [ATTEMPT_PEEKING] = {"peeking", TO(SENDING) | TO(RELAYING) | TO(DRAINING) | TO(DONE)},
     [ATTEMPT_RELAYING] = {"relaying", TO(DRAINING) | TO(DONE)},
-    [ATTEMPT_DRAINING] = {"draining", TO(DONE)},
+    [ATTEMPT_DRAINING] = {"draining", TO(PEEKING) | TO(DONE)},
     [ATTEMPT_DONE] = {"done", 0},
 };
 
@@ -77,6 +79,9 @@ void attempt_upstream_error(struct attempt *a, int http, const char *code, const
     va_end(ap);
     if (a->upstream.late != NULL) {
         late_outcome_set_error(a, code, text);
+    }
+    if (a->standby != NULL) {
+        hedge_note_error(a->standby, http, code, text);
     }
     if (a->req == NULL) {
         return;
@@ -322,6 +327,7 @@ enum step_result attempt_start(struct call *call, struct candidate c)
 
 void attempt_finish(struct attempt *a, enum attempt_end end)
 {
+    struct standby *standby = a->standby;
     struct call *call = a->call;
 
     if (call != NULL && (a->sm.state == ATTEMPT_RESERVING || call->last_error.unusable)) {
@@ -333,6 +339,8 @@ void attempt_finish(struct attempt *a, enum attempt_end end)
     attempt_free(a);
     if (call != NULL) {
         failover_on_attempt_end(call, end);
+    } else if (standby != NULL) {
+        hedge_on_standby_end(standby);
     }
 }
 
@@ -381,7 +389,9 @@ static void attempt_drain(struct attempt *a)
 {
     struct req_worker *w = a->worker;
 
-    sm_move(&a->sm, ATTEMPT_DRAINING);
+    if (a->sm.state != ATTEMPT_DRAINING) {
+        sm_move(&a->sm, ATTEMPT_DRAINING);
+    }
     list_push_back(&w->drains, &a->link);
     w->n_drains++;
     metric_inc(METRIC_upstream_drained_total);
@@ -394,57 +404,8 @@ static void attempt_drain(struct attempt *a)
     }
 }
 
-static void attempt_detach(struct attempt *a)
+static void attempt_drain_or_close(struct attempt *a, bool unsent)
 {
-    bool unsent = a->upstream.delayed || a->upstream.signing != NULL ||
-                  (a->upstream.fetch != NULL && fetch_sent_us(a->upstream.fetch) == 0);
-
-    pure_job_cancel_read(a->req);
-    borrow_cancel(a->req);
-    if (a->sm.state == ATTEMPT_RESERVING) {
-        late_outcome_on_unsent(a->req);
-        if (a->step->cancel != NULL) {
-            a->step->cancel(a);
-        }
-        if (a->reservation.open != NULL) {
-            attempt_settle(a, CHARGE_NOTHING, false);
-        }
-        attempt_free(a);
-        return;
-    }
-    if (a->sm.state == ATTEMPT_RELAYING && a->stream && a->reservation.open != NULL &&
-        attempt_stream_has_failed(a)) { /* The client has left because of the provider's error. */
-        a->req->record->client_left = false;
-        attempt_conclude(a, VERDICT_END_CUT, NULL);
-        attempt_read_error_event(a);
-        attempt_record_stream_error(a);
-    }
-    attempt_verdict_on_client_gone(a);
-    late_outcome_begin(a);
-    attempt_fees_late(a);
-    /* Many clients disconnect after the final event, and need no estimate. */
-    if (a->reservation.open != NULL && !attempt_is_free(a) && !attempt_has_result(a)) {
-        estimate_read_request(a);
-    }
-    if (a->reservation.open != NULL && !unsent && !a->relay.discards) {
-        part_facts_begin(a);
-    }
-    req_late_cost_begin(&a->late, a->req);
-    /* The response is complete, and only a filter or another thread was still working on it. */
-    if (a->relay.reviewer != NULL || relay_borrow_is_for_client(a)) {
-        (void)attempt_is_wanted(a);
-        a->req = NULL;
-        a->call = NULL;
-        if (a->reservation.open != NULL) {
-            attempt_settle(a, attempt_end_charge(a), false);
-        }
-        attempt_free(a);
-        return;
-    }
-    attempt_bound_late(a);
-    closing_on_client_gone(a);
-    a->req = NULL;
-    a->call = NULL;
     if (a->upstream.probe != NULL) { /* Other requests may be waiting for its result. */
         a->must_drain = true;
         attempt_drain(a);
@@ -466,6 +427,69 @@ static void attempt_detach(struct attempt *a)
     attempt_free(a);
 }
 
+static void attempt_cancel_unsent(struct attempt *a)
+{
+    if (a->step->cancel != NULL) {
+        a->step->cancel(a);
+    }
+    if (a->reservation.open != NULL) {
+        attempt_settle(a, CHARGE_NOTHING, false);
+    }
+    attempt_free(a);
+}
+
+static void attempt_detach(struct attempt *a)
+{
+    bool unsent = a->upstream.delayed || a->upstream.signing != NULL ||
+                  (a->upstream.fetch != NULL && fetch_sent_us(a->upstream.fetch) == 0);
+
+    pure_job_cancel_read(a->req);
+    borrow_cancel(a->req);
+    if (a->sm.state == ATTEMPT_RESERVING) {
+        late_outcome_on_unsent(a->req);
+        attempt_cancel_unsent(a);
+        return;
+    }
+    if (a->sm.state == ATTEMPT_RELAYING && a->stream && a->reservation.open != NULL &&
+        attempt_stream_has_failed(a)) { /* The client has left because of the provider's error. */
+        a->req->record->client_left = false;
+        attempt_conclude(a, VERDICT_END_CUT, NULL);
+        attempt_read_error_event(a);
+        attempt_record_stream_error(a);
+    }
+    attempt_verdict_on_client_gone(a);
+    late_outcome_begin(a);
+    attempt_fees_late(a);
+    /* Many clients disconnect after the final event, and need no estimate. */
+    if (a->reservation.open != NULL && !attempt_is_free(a) && !attempt_has_result(a)) {
+        estimate_read_request(a);
+    }
+    if (a->reservation.open != NULL && !unsent && !a->relay.discards && !a->upstream.has_rival) {
+        part_facts_begin(a);
+    }
+    req_late_cost_begin(&a->late, a->req);
+    /* The response is complete, and only a filter or another thread was still working on it. */
+    if (a->relay.reviewer != NULL || relay_borrow_is_for_client(a)) {
+        (void)attempt_is_wanted(a);
+        a->req = NULL;
+        a->call = NULL;
+        if (a->reservation.open != NULL) {
+            attempt_settle(a, attempt_end_charge(a), false);
+        }
+        attempt_free(a);
+        return;
+    }
+    attempt_bound_late(a);
+    closing_on_client_gone(a);
+    a->req = NULL;
+    a->call = NULL;
+    if (a->standby != NULL) {
+        sm_move(&a->sm, ATTEMPT_DRAINING);
+    } else {
+        attempt_drain_or_close(a, unsent);
+    }
+}
+
 void attempt_on_cancel(struct req *r, struct attempt *a)
 {
     late_outcome_on_cancel(r, a);
@@ -476,6 +500,7 @@ void attempt_on_cancel(struct req *r, struct attempt *a)
 
 void attempt_abandon(struct attempt *a, enum attempt_end end)
 {
+    struct standby *standby = a->standby;
     struct call *call = a->call;
 
     a->relay.discards = true;
@@ -487,7 +512,56 @@ void attempt_abandon(struct attempt *a, enum attempt_end end)
         attempt_end_repair(a);
         attempt_detach(a);
         failover_on_attempt_end(call, end);
+    } else if (standby != NULL) {
+        attempt_stand_down(a);
+        hedge_on_standby_end(standby);
     } else if (closing_is_better(a)) {
         attempt_give_up(a);
     }
+}
+
+/* --- hedging --- */
+
+void attempt_lose(struct attempt *a)
+{
+    a->upstream.has_rival = true;
+    attempt_count_time(a);
+    attempt_end_repair(a);
+    if (a->sm.state == ATTEMPT_RESERVING) {
+        pure_job_cancel_read(a->req);
+        attempt_cancel_unsent(a);
+    } else {
+        attempt_detach(a);
+    }
+}
+
+void attempt_stand_by(struct attempt *a, struct standby *s)
+{
+    RESPONSE_FILTER_EACH (it, a, on_standby) {
+        it->filter->on_standby(it->state);
+    }
+    a->standby = s;
+    attempt_lose(a);
+}
+
+void attempt_stand_down(struct attempt *a)
+{
+    a->standby = NULL;
+    attempt_drain_or_close(a, false);
+}
+
+void attempt_take_over(struct attempt *a, struct call *call)
+{
+    a->standby = NULL;
+    a->call = call;
+    a->req = call->req;
+    call->attempt = a;
+    call->keepalive.is_admitted = true;
+    late_outcome_cancel(a);
+    req_late_cost_end(&a->late, a->worker);
+    a->late = (struct req_late_cost){.req = NULL};
+    a->upstream.verdict = (struct verdict){.outcome = VERDICT_PENDING};
+    a->upstream.has_rival = false;
+    attempt_credential_on_head(a); /* The conversation stays with this target. */
+    sm_move(&a->sm, ATTEMPT_PEEKING);
 }

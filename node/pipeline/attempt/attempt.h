@@ -77,8 +77,9 @@ struct attempt {
     struct attempt_estimate estimate;
     struct response_filter_link *filters; /* The most recently added comes first. */
 
-    bool must_drain;  /* Closing the connection would not stop the provider's work. */
-    struct list link; /* In worker->drains while it is draining. */
+    bool must_drain;         /* Closing the connection would not stop the provider's work. */
+    struct standby *standby; /* Set while it may get its request back; see hedge.h. */
+    struct list link;        /* In worker->drains while it is draining. */
     struct timer drain_timer;
     struct req_late_cost late;
 };
@@ -123,6 +124,14 @@ void attempt_done(struct attempt *a, enum attempt_charge charge, enum attempt_en
 void attempt_on_cancel(struct req *r, struct attempt *a);
 /* The same while the request goes on without this response: its call gets the outcome @end. */
 void attempt_abandon(struct attempt *a, enum attempt_end end);
+
+/* For hedge.h. These make the current attempt a standby, and make a standby a drain or the current
+ * attempt again. attempt_lose() makes the current attempt a drain. A drain may end at once. */
+void attempt_stand_by(struct attempt *a, struct standby *s);
+void attempt_stand_down(struct attempt *a);
+void attempt_take_over(struct attempt *a, struct call *call);
+void attempt_lose(struct attempt *a);
+
 /* Yields to other connections if the request is large. */
 extern const struct attempt_step attempt_yield_step;
 

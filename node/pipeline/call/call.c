@@ -157,7 +157,7 @@ void call_end(struct req *r)
 {
     struct call *call = call_of(r);
 
-    ASSERT(call->attempt == NULL);
+    ASSERT(call->attempt == NULL && call->hedge == NULL);
     if (call->keepalive.started) {
         timer_stop(&call->keepalive.timer);
     }

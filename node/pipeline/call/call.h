@@ -68,6 +68,7 @@ struct call {
 
     /* The state of failover.c. */
     struct attempt *attempt; /* The attempt in flight, or NULL. */
+    struct hedge *hedge;     /* Set while earlier ones are standbys; see hedge.h. */
     unsigned candidate_index;
     unsigned client_tries;       /* One more than the retries that the client allows; 0 if unset. */
     struct backoff *backoff;     /* See backoff.h; usually NULL. */

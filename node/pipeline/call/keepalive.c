@@ -76,7 +76,7 @@ static bool keepalive_is_held(const struct call *call)
 {
     const struct req *r = call->req;
 
-    return !call->keepalive.is_admitted && !r->head_sent && !r->responded &&
+    return !call->keepalive.is_admitted && call->hedge == NULL && !r->head_sent && !r->responded &&
            r->log.waits.current != REQ_WAIT_CACHE;
 }
 

@@ -78,6 +78,18 @@ struct spec_prompt_cache route_prompt_cache(const struct candidate *to)
     return s;
 }
 
+bool route_hedges(const struct candidate *at)
+{
+    const struct route_chain own = {at->route, at->outer};
+
+    for (const struct route_chain *r = &own; r != NULL; r = r->outer) {
+        if (r->route != NULL && r->route->spec.hedge != SPEC_HEDGE_INHERIT) {
+            return r->route->spec.hedge == SPEC_HEDGE_CONFIRMED && !route_ignores_silence(at);
+        }
+    }
+    return false;
+}
+
 struct route_tally route_tally(const struct route_plan *p, const struct candidate *c,
                                const struct candidate *without)
 {

@@ -20,6 +20,8 @@ void route_keep_listed(struct route_plan *p, const struct view *v, const struct 
 /* Returns the value that the route's target sets for the field @name. It may be absent. */
 struct body route_parameter(const struct candidate *to, struct slice name);
 struct spec_prompt_cache route_prompt_cache(const struct candidate *to);
+/* Whether a request that hangs at @at may be hedged. */
+bool route_hedges(const struct candidate *at);
 
 /* What has been sent so far that matters to one candidate. */
 struct route_tally {

@@ -75,7 +75,7 @@ test('a route with fallbacks takes one command, and a target is provider/model',
   assert.deepEqual([down.asked[0].body.model, down.asked[0].headers.authorization], ['org/m:8b', 'Bearer private-2']);
   await ctl('route update chat fallbacks-=sim/echo');
   await cluster.apply({ kind: 'route', name: 'applied', spec: { targets: 'down/org/m:8b', fallbacks: ['sim/lorem'] } });
-  assert.deepEqual(await specOf('routes/chat'), { ...await specOf('routes/applied'), retries: { last_target: 2 } });
+  assert.deepEqual(await specOf('routes/chat'), { ...await specOf('routes/applied'), hedge: 'confirmed', retries: { last_target: 2 } });
 });
 
 test('a PII guardrail takes one command', async () => {

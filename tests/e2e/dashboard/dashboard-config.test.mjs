@@ -200,7 +200,7 @@ async function routeByForm() {
   await save();
   assert.deepEqual(await specOf('routes/smart'), {
     targets: [{ provider: 'sim', model: 'lorem', weight: 3 }, { provider: 'sim', model: 'echo' }], timeouts: { connect: '2s' },
-    retries: { last_target: 2 } });
+    hedge: 'confirmed', retries: { last_target: 2 } });
 
   await p.press('New route');
   await view('YAML');

@@ -109,12 +109,12 @@ test('silent targets', { concurrency: true, timeout: 240_000 }, async (t) => {
     }),
 
     t.test('long jobs stay, and the probe has its own row and cost', async () => {
-      const p = await world('long');
+      const p = await world('long', { budget: { match: { provider: 'long' } } });
       await c.apply({ kind: 'limit', name: 'long', spec: { match: { team: 'long' }, concurrency: 1 } });
       await c.caughtUp();
       p.holds = (isProbe) => !isProbe;
       const job = await p.begin(n1);
-      const [row] = await p.rows('requests', 'name=internal', 1);
+      const row = await c.until('the probe has a row', async () => (await c.admin('POST', 'query', { from: 'requests', filter: 'provider=long name=internal' })).items[0]);
       assert.deepEqual([row.provider, row.status, Number(row.cost_usd)], ['long', 200, 0.00001]);
       await p.shows('state', 'ok');
       job.answer();
@@ -124,7 +124,7 @@ test('silent targets', { concurrency: true, timeout: 240_000 }, async (t) => {
 
     t.test('there is no probe without consent, budget or capacity', async () => {
       const all = [await world('off', { route: { silence: 'ignore' } }), await world('full', { provider: { concurrency: 1 } }),
-        await world('poor', { budget: { unit: 'output_tokens', limit: 5, max_request_share: 1 } })];
+        await world('poor', { budget: { match: { provider: 'poor' }, unit: 'output_tokens', limit: 5, max_request_share: 1 } })];
       const control = await world('control'), jobs = [];
       for (const p of [...all, control]) {
         p.holds = () => true;
@@ -159,12 +159,13 @@ test('silent targets', { concurrency: true, timeout: 240_000 }, async (t) => {
       for (const [name] of apis) {
         const row = await c.until(`the probe of ${name} is given up`, async () => (
           await c.admin('POST', 'query', { from: 'requests', filter: `provider=${name} name=internal` })).items[0], 120_000);
-        assert.deepEqual([row.code, row.user, Number(row.cost_usd), Number(row.charged_usd)], ['upstream_timeout', 'ann', 0.000008, 0]);
+        assert.deepEqual([row.code, row.user || '', Number(row.cost_usd)], ['upstream_timeout', '', 0.000008]);
         const [request, probe] = calls.filter(({ url }) => url.startsWith(`/${name}/`));
         assert.equal(probe.url, request.url);
         assert.match(probe.headers, /vendor-key/);
         assert.doesNotMatch(probe.body, /private/);
       }
+      assert.equal(Number((await c.admin('GET', 'budgets/wallet%2Fann/status')).spent), 0);
     }),
 
     t.test('an attempt whose client has left shows what the provider did', async () => {

@@ -140,8 +140,8 @@ test('fallbacks, defaults, prices and guardrails are imported', (t) => {
   assert.match(spec('route', 'openai/big'), /^targets: - provider: openai model: big - provider: openai-2 model: big fallbacks: - provider: openai model: small retries: max: 2 /);
   assert.doesNotMatch(spec('route', 'spare'), /fallbacks/);
   assert.match(spec('route', 'draw'), /fallbacks: - provider: groq model: other - provider: openai model: small retries: max: 2 last_target: 0 /);
-  assert.match(spec('route', 'thorough'), /model: small - provider: openai model: long retries: max: 9 last_target: 9 timeouts: first_byte: 45s .* default: top_k: 7 reasoning_effort: high max_tokens: 8000 drop: - seed$/);
-  assert.match(spec('route', 'mixed'), /filtered: next .* default: seed: 1$/);
+  assert.match(spec('route', 'thorough'), /model: small - provider: openai model: long retries: max: 9 last_target: 9 timeouts: first_byte: 45s .* default: top_k: 7 reasoning_effort: high max_tokens: 8000 drop: - seed hedge: confirmed$/);
+  assert.match(spec('route', 'mixed'), /filtered: next .* default: seed: 1 hedge: confirmed$/);
   assert.doesNotMatch(spec('route', 'thorough'), /filtered/);
   assert.match(spec('model', 'openai/long'), /long_context: above_tokens: 200000 input_usd_per_mtok: 3 output_usd_per_mtok: 2 /);
   assert.match(spec('model', 'openai/draw'), /image_usd: 0.04 /);
@@ -228,7 +228,7 @@ test('the imported file can be applied, and Bedrock models are priced', async (t
   ], { tables: { VerificationToken: [key('one')] } });
   assert.doesNotMatch(out, /https:/);
   assert.doesNotMatch(err, /fix it before you apply the file|skipped/);
-  assert.match(spec('route', 'GPT-4'), /model: b weight: 750 .* model: c weight: 250 retries: last_target: 2$/);
+  assert.match(spec('route', 'GPT-4'), /model: b weight: 750 .* model: c weight: 250 retries: last_target: 2 hedge: confirmed$/);
   const cluster = await Cluster.start({ nodes: 1 });
   t.after(() => cluster.stop());
   fs.writeFileSync(path.join(cluster.dir, 'cluster.yaml'), out);

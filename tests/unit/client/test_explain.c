@@ -88,7 +88,7 @@ static void test_paths_as_people_and_messages_write_them(void **state)
     explains("node.limits.body", "default 32MiB");
     explains("budget.colour", "budget has no field colour; valid fields: match each ");
     explains("budget.mode.hard", "mode has no field hard; valid fields: none");
-    explains("route.hedge", "route.hedge: not enforced by this version");
+    explains("route.guardrails", "route.guardrails: not enforced by this version");
     assert_true(explain_is_path(SLICE("limits")));
     assert_false(explain_is_path(SLICE("req_01HZX.budget")));
 }

@@ -8,13 +8,13 @@
 #include "node/gov/view/view_compatibility.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/response.h"
+#include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/failover/rejection.h"
 #include "node/pipeline/attempt/failover/retry.h"
 #include "node/pipeline/call/backoff.h"
 #include "node/policy/routing/route_terms.h"
 
 #define FILTERED_LOOK_BYTES (16u << 10)
-#define STATUS_TIMEOUT      408 /* Other gateways list a timeout under this status. */
 
 /* --- choosing the next candidate --- */
 
@@ -51,6 +51,13 @@ static enum failover_likeness failover_likeness(const struct call *call, const s
                : LIKE_NOTHING;
 }
 
+static bool failover_is_open(const struct call *call, const struct candidate *c,
+                             const struct candidate *without)
+{
+    return route_is_within_limits(&call->plan, c, without) &&
+           (call->hedge == NULL || hedge_may_use(call, c));
+}
+
 /* Returns the next candidate, or NULL. With @budgeted, the retry budget must cover it. */
 static struct candidate *failover_pick(const struct call *call, bool budgeted)
 {
@@ -62,7 +69,7 @@ static struct candidate *failover_pick(const struct call *call, bool budgeted)
     for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
         if ((best == NULL || (c->way == HEALTH_FINE &&
                               failover_likeness(call, c) < failover_likeness(call, best))) &&
-            route_is_within_limits(p, c, NULL) && (affords || failover_is_free(call, c))) {
+            failover_is_open(call, c, NULL) && (affords || failover_is_free(call, c))) {
             best = c;
         }
     }
@@ -74,7 +81,7 @@ bool failover_has_next(const struct call *call)
     const struct route_plan *p = &call->plan;
 
     for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        if (route_is_within_limits(p, c, &p->candidates[call->candidate_index])) {
+        if (failover_is_open(call, c, &p->candidates[call->candidate_index])) {
             return true;
         }
     }
@@ -279,17 +286,26 @@ static enum step_result failover_run(struct req *r)
         retry_earn(c);
     }
     next = attempt_start(call, *c);
+    if (next == STEP_RESPONDED && call->hedge != NULL) {
+        hedge_end(call);
+    }
     if (next != STEP_REFUSED) {
         return next;
     }
     c->standing = CANDIDATE_SKIPPED; /* Nothing was sent, so this does not count as a retry. */
     best_error_offer_last(call, false);
+    if (call->hedge != NULL) {
+        hedge_on_refused(call);
+    }
     if (failover_allows_next(&call->last_error) &&
         failover_move(call, failover_pick(call, false))) {
         return STEP_AGAIN;
     }
     if (failover_allows_next(&call->last_error) && retry_start(call)) {
         return STEP_WAIT;
+    }
+    if (call->hedge != NULL) {
+        return hedge_wait(call);
     }
     error = best_error_respond(call);
     if (error == NULL) {
@@ -308,22 +324,42 @@ static void failover_cancel(struct req *r)
     call->attempt = NULL;
     backoff_cancel(r);
     attempt_on_cancel(r, a);
+    if (call->hedge != NULL) {
+        hedge_end(call);
+    }
 }
 
 static void failover_fail(struct call *call)
 {
-    const struct req_error *e = best_error_respond(call);
+    const struct req_error *e;
 
+    if (call->hedge != NULL) {
+        (void)hedge_wait(call);
+        return;
+    }
+    e = best_error_respond(call);
     if (e != NULL) {
         req_fail_now(call->req, e);
     }
+}
+
+bool failover_try_next(struct call *call, bool is_retry)
+{
+    const struct candidate *next = failover_pick(call, is_retry);
+
+    if (next == NULL) {
+        return false;
+    }
+    call->req->worker->retry_debt += !is_retry || failover_is_free(call, next) ? 0 : RETRY_COST;
+    (void)failover_move(call, next);
+    req_resume(call->req, STEP_AGAIN);
+    return true;
 }
 
 static void failover_next(struct call *call)
 {
     struct req *r = call->req;
     bool skipped = call->plan.candidates[call->candidate_index].standing == CANDIDATE_SKIPPED;
-    const struct candidate *next;
 
     if (call->repairs) { /* This is no retry: the same target gets a different request. */
         call->plan.candidates[call->candidate_index].standing = CANDIDATE_OPEN;
@@ -336,16 +372,9 @@ static void failover_next(struct call *call)
     }
     if (!skipped && call->last_error.http == 504 &&
         strcmp(call->last_error.code, "upstream_timeout") == 0) {
-        failover_apply_statuses(call, STATUS_TIMEOUT);
+        failover_apply_statuses(call, FAILOVER_STATUS_TIMEOUT);
     }
-    next = failover_pick(call, !skipped);
-    if (next != NULL) {
-        r->worker->retry_debt += skipped || failover_is_free(call, next) ? 0 : RETRY_COST;
-        (void)failover_move(call, next);
-        req_resume(r, STEP_AGAIN);
-        return;
-    }
-    if (!retry_start(call)) {
+    if (!failover_try_next(call, !skipped) && !retry_start(call)) {
         failover_give_up(call);
         failover_fail(call);
     }
@@ -357,6 +386,12 @@ void failover_on_attempt_end(struct call *call, enum attempt_end end)
     if (end == ATTEMPT_FAILED || end == ATTEMPT_REFUSED) {
         best_error_offer_last(call, call->plan.candidates[call->candidate_index].standing ==
                                         CANDIDATE_TRIED);
+    }
+    if (call->hedge != NULL && (end == ATTEMPT_OK || end == ATTEMPT_CUT)) {
+        hedge_end(call);
+    } else if (call->hedge != NULL &&
+               call->plan.candidates[call->candidate_index].standing == CANDIDATE_SKIPPED) {
+        hedge_on_refused(call);
     }
     switch (end) {
     case ATTEMPT_OK:

@@ -5,9 +5,14 @@
 
 #include "node/pipeline/attempt/attempt.h"
 
+#define FAILOVER_STATUS_TIMEOUT 408 /* Other gateways list a timeout under this status. */
+
 extern const struct req_step failover_step;
 
 void failover_on_attempt_end(struct call *call, enum attempt_end end);
+/* Resumes the request with the next candidate, if there is one. With @is_retry, the retry budget
+ * must cover it. */
+bool failover_try_next(struct call *call, bool is_retry);
 /* Whether a candidate remains that may be tried if the current one is skipped. */
 bool failover_has_next(const struct call *call);
 /* Whether another candidate will be tried if the current one fails. */

@@ -6,6 +6,8 @@
 #include "base/net/wakeup.h"
 #include "node/gov/lease/overdraft.h"
 #include "node/gov/view/view_child.h"
+#include "node/pipeline/attempt/failover/hedge.h"
+#include "node/pipeline/attempt/money/cut_off.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 
 /* Above this part, it does not overtake requests that wait. */
@@ -143,6 +145,7 @@ void sizing_on_reserved(struct attempt *a)
                    "The output limit was lowered to %lld tokens to fit the budget %.*s.",
                    (long long)a->admission.facts.output, SLICE_FMT(a->admission.lowered_for->name));
     }
+    cut_off_on_reserved(s);
     if (sizing_wants_recall(a)) {
         sizing_prompt_recall(s);
     }
@@ -257,6 +260,7 @@ static void sizing_on_survey(void *owner, const struct survey_result *result)
 
     s->survey = NULL;
     s->demand = *result;
+    cut_off_on_survey(s);
     /* Later surveys include this request's own first one, and would hide that demand grows. */
     s->demand.peak = peak >= 0 ? peak : result->peak;
     s->needs = SIZING_DECISION;
@@ -296,10 +300,12 @@ static enum step_result sizing_survey(struct attempt_sizing *s)
         s->survey = survey_check(s->attempt->worker->gov, s->checked,
                                  sizing_enough(s->attempt, s->checked), sizing_on_check, s);
     } else {
+        struct sip_id ids[SURVEY_IDS_MAX];
+        const size_t n_ids = cut_off_survey_ids(s, ids);
+
         s->is_watching = s->waiter.is_waiting;
-        s->survey =
-            survey_start(s->attempt->worker->gov, s->budget, &s->waiter, s->prompt.prefixes->ids,
-                         s->prompt.prefixes->n, sizing_on_survey, s);
+        s->survey = survey_start(s->attempt->worker->gov, s->budget, &s->waiter, ids, n_ids,
+                                 sizing_on_survey, s);
     }
     return s->has_waited ? req_wait(s->attempt->req, REQ_WAIT_BUDGET) : STEP_WAIT;
 }
@@ -425,6 +431,9 @@ enum step_result sizing_run(struct attempt *a)
     s = a->reservation.sizing;
     if (s != NULL) {
         s->is_for_limits = false;
+    }
+    if (s != NULL && s->has_waited && hedge_skips(a)) {
+        return STEP_REFUSED;
     }
     if (s != NULL && admission_has_long_prompt(&a->admission) && !sizing_prompt_read(s)) {
         return STEP_WAIT;

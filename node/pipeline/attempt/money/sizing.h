@@ -66,6 +66,11 @@ struct attempt_sizing {
     bool is_watching; /* Its last survey left watches, and none has woken it yet. */
     struct timer timer;
 
+    struct {
+        const struct view_budget *budget; /* It has the mark of cut_off.h; usually NULL. */
+        int64_t mark;
+    } cut_off;
+
     unsigned refusals;
     unsigned races;         /* Refusals in a row of what the survey had found to be free. */
     struct gov_refusal why; /* The latest. */

@@ -6,6 +6,7 @@
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/cache_facts.h"
 #include "node/pipeline/attempt/failover/failover.h"
+#include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/money/cost.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/relay/response_id.h"
@@ -211,8 +212,16 @@ void attempt_abort(struct attempt *a, int http, const char *code, const char *me
     }
 }
 
+static void attempt_win(struct attempt *a)
+{
+    if (a->call->hedge != NULL) {
+        hedge_end(a->call);
+    }
+}
+
 static void attempt_commit(struct attempt *a, const struct relay_step *step)
 {
+    attempt_win(a);
     sm_move(&a->sm, ATTEMPT_RELAYING);
     if (a->upstream.verdict.outcome != VERDICT_EMPTY) {
         attempt_health_success(a);
@@ -337,6 +346,8 @@ static void attempt_peek(struct attempt *a)
     } else if (a->relay.hold.n_bytes > HOLD_BYTES_MAX) {
         attempt_on_stopped(a, attempt_stop_error(a, 502, "upstream_bad_response",
                                                  "The provider's response is too large."));
+    } else if (a->relay.hold_stream && a->stream && chat_answer_content_sent(a->relay.parser)) {
+        attempt_win(a);
     }
 }
 
@@ -439,8 +450,36 @@ void attempt_on_body(struct attempt *a, struct block *block, const char *p, size
     fetch_memory_keep(a->upstream.fetch, a->relay.hold.n_bytes);
 }
 
+/* Whether a standby's response should serve the client, while it arrives or @at_end. */
+static bool attempt_has_output(const struct attempt *a, bool at_end)
+{
+    if (at_end) {
+        return !attempt_error_first(a) && (a->api->output != CALL_OUTPUT_TEXT ||
+                                           chat_answer_output_bytes(a->relay.parser) > 0 ||
+                                           chat_answer_usage(a->relay.parser)->output_tokens > 0);
+    }
+    return a->stream
+               ? chat_answer_content_sent(a->relay.parser) || a->relay.hold.n_bytes > HOLD_BYTES_MAX
+               : a->relay.hold.n_bytes > DOCUMENT_HOLD_BYTES;
+}
+
+/* Returns false if the standby @a must wait before it can handle @e. */
+static bool attempt_may_go_on(struct attempt *a, const struct response_error *e, bool at_end)
+{
+    static const struct relay_step piece = {.next = attempt_on_parsed, .drains = true},
+                                   end = {.next = attempt_on_parsed_end, .drains = true};
+
+    if ((e != NULL && e->is_fault) || !attempt_has_output(a, at_end)) {
+        return true;
+    }
+    return e != NULL ? hedge_on_output(a, NULL) : hedge_on_output(a, at_end ? &end : &piece);
+}
+
 void attempt_on_parsed(struct attempt *a, const struct response_error *e)
 {
+    if (a->standby != NULL && !attempt_may_go_on(a, e, false)) {
+        return;
+    }
     if (e != NULL && e->is_fault) {
         attempt_bad_body(a);
         return;
@@ -463,6 +502,10 @@ void attempt_on_parsed(struct attempt *a, const struct response_error *e)
         attempt_relay(a, &attempt_piece_step);
         return;
     case ATTEMPT_DRAINING:
+        if (a->standby != NULL) {
+            chunkq_move_compact(&a->relay.hold, &a->relay.piece);
+            return;
+        }
         attempt_release_memory(a);
         attempt_show_output(a, &a->relay.piece);
         break;
@@ -617,6 +660,9 @@ void attempt_on_end(struct attempt *a)
 
 void attempt_on_parsed_end(struct attempt *a, const struct response_error *e)
 {
+    if (a->standby != NULL && !attempt_may_go_on(a, e, true)) {
+        return;
+    }
     if (e != NULL && !e->is_fault) {
         attempt_on_stopped(a, e);
         return;
@@ -641,6 +687,7 @@ void attempt_on_parsed_end(struct attempt *a, const struct response_error *e)
         return;
     }
     if (attempt_holds_document(a)) {
+        attempt_win(a);
         chunkq_move(&a->relay.hold, &a->relay.piece);
         attempt_end_document(a);
         return;

@@ -132,7 +132,8 @@ bool attempt_on_empty(struct attempt *a)
     }
     attempt_conclude(a, VERDICT_END_EMPTY, NULL);
     /* After an error, the client's SDK would repeat the tools too. */
-    if (rejection_has_acting_tools(a) || (kind != EMPTY_VOID && !failover_may_retry(a->call))) {
+    if (rejection_has_acting_tools(a) ||
+        (kind != EMPTY_VOID && !failover_may_retry(a->call) && a->call->hedge == NULL)) {
         record_why(a->req->record, "%.*s: " EMPTY_REASON, SLICE_FMT(a->candidate.provider->name));
         (void)slice_copy_str(SLICE("upstream_empty_response"), a->req->record->code,
                              sizeof a->req->record->code);

@@ -92,7 +92,7 @@ static void attempt_on_error_confirmed(struct attempt *a)
         return;
     }
     attempt_conclude(a, VERDICT_END_COMPLETE, NULL);
-    if (!failover_after_error(a) && attempt_may_forward(a) &&
+    if (!failover_after_error(a) && attempt_may_forward(a) && a->call->hedge == NULL &&
         !best_error_outranks(a->call, rejection_kind(a)) && attempt_error_for_client(a, &body)) {
         attempt_forward_error(a, status, body);
     } else {

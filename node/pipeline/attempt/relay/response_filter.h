@@ -38,6 +38,8 @@ struct response_filter {
     /* The client is gone. Returns true if the response should still be read. It is called again
      * periodically during the drain. */
     bool (*on_client_gone)(void *state);
+    /* Another attempt follows while this one goes on (failover/hedge.h). */
+    void (*on_standby)(void *state);
     /* The attempt is about to be charged. The filter may change @charge, or settle the reservation
      * itself and return true. */
     bool (*on_settle)(void *state, enum attempt_charge *charge);

@@ -4,6 +4,7 @@
 #include "node/gov/permit/permit_class.h"
 #include "node/gov/view/models/view_output.h"
 #include "node/gov/view/models/view_profile.h"
+#include "node/gov/view/view_child.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_permits.h"
 #include "node/gov/view/view_rules.h"
@@ -11,6 +12,7 @@
 #include "node/pipeline/attempt/prepare/fitting.h"
 #include "node/pipeline/attempt/upstream/upstream_progress.h"
 #include "node/pipeline/request/record/held_row.h"
+#include "node/policy/routing/route_terms.h"
 
 #define HEALTH_PROBE_BYTES   128 /* More than its body has apart from the model's name. */
 #define HEALTH_PROBE_TICK_MS 250
@@ -216,8 +218,44 @@ static void health_probe_on_reserved(void *owner, struct reservation *r,
     }
 }
 
-/* The caller has not made this request, so it counts in none of the caller's rate limits, and in no
- * budget of requests. */
+/* Below compatibility level 2, usage and the log attribute a probe to its sponsor. */
+static bool health_probe_is_nobodys(const struct attempt *a)
+{
+    return view_is_corrected(a->view, CORRECTION_PROBE_PAYERS);
+}
+
+static bool health_probe_counts_in(const struct attempt *a, const struct view_budget *b)
+{
+    const struct view_child *child = a->req->caller.key->child;
+    const struct spec_match *m = &b->spec.match;
+    const bool is_callers = m->team.n + m->key.n + m->user.n + m->session.n + m->n_tags > 0 ||
+                            spec_is_child(b->name) || b->spec.prepaid ||
+                            (child != NULL && b == child->budget);
+
+    return b->spec.unit != UNIT_REQUESTS &&
+           !(is_callers &&
+             (health_probe_is_nobodys(a) || b->spec.lost_calls == BUDGET_LOST_ESTIMATE));
+}
+
+static struct gov_reserve health_probe_reserve_request(struct health_probe *p)
+{
+    static const struct view_key nobody = {.id = {"", 0}, .user = {"", 0}, .spec.team = {"", 0}};
+    struct gov_reserve q = attempt_reserve_request(p->attempt);
+
+    q.path = p->budgets;
+    q.cb = health_probe_on_reserved;
+    q.owner = p;
+    if (health_probe_is_nobodys(p->attempt)) {
+        q.key = &nobody;
+        q.user = SLICE("");
+        q.n_tags = 0;
+        q.is_rated = q.is_user_inferred = false;
+        q.timeout_ms = 0;
+    }
+    return q;
+}
+
+/* The caller has not made this request, so it counts in none of the caller's rate limits. */
 static bool health_probe_match(struct health_probe *p)
 {
     struct attempt *a = p->attempt;
@@ -228,14 +266,21 @@ static bool health_probe_match(struct health_probe *p)
     struct permit_path limits;
     struct slice name;
 
+    /* A child key's own amount stands in for the budgets that it was set aside from. */
+    while (health_probe_is_nobodys(a) && view_child_parent(key) != NULL) {
+        key = view_child_parent(key);
+    }
     facts.listed = c->named.p != facts.asked.p ? c->named : SLICE("");
     if (!view_path_find(a->view, key, &facts, c->provider->name, c->model, &budgets) ||
         !view_permits_find(a->view, key, &facts, c->provider->name, c->model, &limits)) {
         return false;
     }
+    if (health_probe_is_nobodys(a)) { /* No rate card applies. */
+        a->tariff = route_has_tariff(c, NULL) ? route_tariff(c, NULL, a->price, &a->arena) : NULL;
+    }
     view_path_clear(&p->budgets);
     for (size_t i = 0; i < budgets.n; i++) {
-        if (budgets.budgets[i]->spec.unit != UNIT_REQUESTS) {
+        if (health_probe_counts_in(a, budgets.budgets[i])) {
             view_path_append(&p->budgets, budgets.budgets[i]);
         }
     }
@@ -409,11 +454,9 @@ static bool health_probe_start(const struct attempt *sponsor, const struct candi
     if (is_ready) {
         attempt_platform_begin(a);
         probe_request_send(a);
-        held_row_of_probe(a->req, c->provider->name, c->model, &a->late.row);
-        q = attempt_reserve_request(a);
-        q.path = p->budgets;
-        q.cb = health_probe_on_reserved;
-        q.owner = p;
+        held_row_of_probe(a->req, c->provider->name, c->model, !health_probe_is_nobodys(a),
+                          &a->late.row);
+        q = health_probe_reserve_request(p);
     }
     a->req = NULL;
     a->call = NULL;

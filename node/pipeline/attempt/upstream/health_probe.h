@@ -4,8 +4,8 @@
  *   write -> reserve -> take the provider's permits -> send -> settle
  *
  * The probe is an attempt of its own, with its own reservation and row. A request sponsors it: it
- * names the key and the budgets, but does not wait, and may end first. A probe that a budget or a
- * limit refuses is no evidence. Thread: worker. */
+ * lends its API and its path to the target, but does not pay or wait, and may end first. A probe
+ * that a budget or a limit refuses is no evidence. Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_UPSTREAM_HEALTH_PROBE_H_
 #define NODE_PIPELINE_ATTEMPT_UPSTREAM_HEALTH_PROBE_H_
 

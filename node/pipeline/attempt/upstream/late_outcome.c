@@ -8,10 +8,16 @@
 #define LATE_PATIENT_US 20000000
 #define LATE_WAITED_US  1000000
 
+/* The request's arena may be on loan for a later attempt when the outcome becomes known. */
+struct late_texts {
+    char code[sizeof((struct record *)NULL)->code], reason[RECORD_WHY_BYTES];
+};
+
 struct late_outcome {
     struct record_call *call;   /* Valid until the request is logged, */
     struct buf row;             /* which fills this. */
     struct record_call outcome; /* Its texts are in the attempt's arena. */
+    struct late_texts *texts;   /* For @call, and as long valid. */
     uint64_t started_us;        /* Of the request. */
 };
 
@@ -88,9 +94,25 @@ void late_outcome_begin(struct attempt *a)
     attempt_record_call(a);
     l->started_us = a->req->record->started_us;
     l->call = a->req->record->calls;
+    l->texts = arena_alloc(a->req->arena, sizeof *l->texts);
     l->outcome = *l->call;
     l->call->held = &l->row;
     late_outcome_set_error(a, l->call->code, l->call->reason);
+}
+
+void late_outcome_cancel(struct attempt *a)
+{
+    struct record_call **at = &a->req->record->calls;
+
+    if (a->upstream.late == NULL) {
+        return;
+    }
+    while (*at != a->upstream.late->call) {
+        at = &(*at)->next;
+    }
+    a->upstream.as_standby = *at;
+    a->upstream.late = NULL;
+    *at = (*at)->next;
 }
 
 void late_outcome_set_error(struct attempt *a, const char *code, const char *reason)
@@ -111,7 +133,10 @@ static void late_outcome_judge(const struct attempt *a, struct record_call *o)
     } else if (u->verdict.outcome == VERDICT_UNANSWERED) {
         o->failed = upstream_progress_is_failing(a);
         o->code = HELD_ROW_UNANSWERED;
-        o->reason = o->reason[0] != 0 ? o->reason : "it had sent no content when the client left";
+        if (o->reason[0] == 0) {
+            o->reason = u->has_rival ? "it had sent no content when it was given up"
+                                     : "it had sent no content when the client left";
+        }
     }
 }
 
@@ -123,9 +148,13 @@ void late_outcome_end(struct attempt *a)
     a->late.has_failed = l->outcome.failed || late_target_is_failing(a);
     l->outcome.end_us = loop_now_us(a->worker->loop) - l->started_us;
     if (a->late.req != NULL) {
+        l->outcome.next = l->call->next; /* late_outcome_cancel() may have changed it. */
         *l->call = l->outcome;
-        l->call->code = arena_strdup(a->late.req->arena, slice_str(l->outcome.code));
-        l->call->reason = arena_strdup(a->late.req->arena, slice_str(l->outcome.reason));
+        (void)slice_copy_str(slice_str(l->outcome.code), l->texts->code, sizeof l->texts->code);
+        (void)slice_copy_str(slice_str(l->outcome.reason), l->texts->reason,
+                             sizeof l->texts->reason);
+        l->call->code = l->texts->code;
+        l->call->reason = l->texts->reason;
     } else {
         held_row_set_outcome(&l->row, &l->outcome);
         held_row_store(&l->row, a->worker);

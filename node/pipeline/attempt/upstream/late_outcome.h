@@ -16,6 +16,8 @@ void late_outcome_on_unsent(struct req *r);
 void late_outcome_begin(struct attempt *a);
 /* These two need a->upstream.late. */
 void late_outcome_set_error(struct attempt *a, const char *code, const char *reason);
+/* The attempt has its request again, and will be recorded as usual. */
+void late_outcome_cancel(struct attempt *a);
 void late_outcome_end(struct attempt *a);
 
 #endif /* NODE_PIPELINE_ATTEMPT_UPSTREAM_LATE_OUTCOME_H_ */

@@ -309,7 +309,8 @@ void attempt_record_failure(struct attempt *a, const char *code, const char *rea
     (void)buf_reserve(&entry, 1024); /* A refusal then fits without reallocation. */
     jsonw_init(&w, &entry);
     jsonw_obj(&w);
-    jsonw_ku64(&w, "attempt", rec->attempts);
+    jsonw_ku64(&w, "attempt",
+               a->upstream.as_standby != NULL ? a->upstream.as_standby->number : rec->attempts);
     jsonw_kslice(&w, "provider", a->candidate.provider->name);
     jsonw_kslice(&w, "model", a->candidate.model);
     if (variant.n > 0) {
@@ -361,6 +362,10 @@ void attempt_record_call(struct attempt *a)
     for (const struct record_attempt *earlier = rec->earlier; earlier != NULL;
          earlier = earlier->next) {
         call.start_us = earlier->end_us;
+    }
+    if (u->as_standby != NULL) {
+        call.number = u->as_standby->number;
+        call.start_us = u->as_standby->start_us;
     }
     rec->calls = arena_dup(arena, &call, sizeof call);
 }

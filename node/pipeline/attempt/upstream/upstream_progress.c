@@ -1,6 +1,7 @@
 #include "node/pipeline/attempt/upstream/upstream_progress.h"
 
 #include "node/gov/view/view_compatibility.h"
+#include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/upstream/health_probe.h"
 
 /* --- credentials --- */
@@ -145,6 +146,9 @@ static void progress_on_tick(struct timer *t)
         health_probe_for_wait(a);
     } else if (w->first_us != now_us) {
         attempt_health_serves(a);
+    }
+    if (w->first_us == 0 && vitals_watch_is_hung(w)) {
+        hedge_begin(a);
     }
 }
 

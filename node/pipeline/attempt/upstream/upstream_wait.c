@@ -8,7 +8,8 @@
 static bool wait_is_over(const struct attempt *a)
 {
     return a->upstream.probe != NULL ||
-           (a->sm.state != ATTEMPT_SENDING && a->sm.state != ATTEMPT_PEEKING) ||
+           (a->sm.state != ATTEMPT_SENDING && a->sm.state != ATTEMPT_PEEKING &&
+            a->standby == NULL) ||
            a->relay.reviewer != NULL || (a->stream && chat_answer_content_sent(a->relay.parser));
 }
 
@@ -18,7 +19,8 @@ static bool wait_has_expired(struct attempt *a)
     if (a->reservation.meter_wait_until_ms != 0) { /* It has sent output, which is waiting. */
         a->upstream.was_paused = true;
     } else if (a->relay.offloaded) {
-        a->upstream.was_paused = borrow_postpones_timer(a->req, &a->upstream.first_timer);
+        a->upstream.was_paused =
+            a->req != NULL && borrow_postpones_timer(a->req, &a->upstream.first_timer);
         return false;
     }
     if (a->upstream.was_paused) {

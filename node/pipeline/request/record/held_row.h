@@ -15,9 +15,9 @@
 void held_row_init(struct buf *held, const struct row *row);
 /* The slices of @ret point into @held. Thread: any. */
 bool held_row_decode(const struct buf *held, struct row *ret);
-/* Writes the row of a probe for which the caller of @r pays. */
+/* Writes the row of a probe that @r sponsors. Only with @is_callers does it name the caller. */
 void held_row_of_probe(const struct req *r, struct slice provider, struct slice model,
-                       struct buf *ret);
+                       bool is_callers, struct buf *ret);
 void held_row_set_outcome(struct buf *held, const struct record_call *outcome);
 /* Stores the row, and frees @held. */
 void held_row_store(struct buf *held, struct req_worker *w);

@@ -1,0 +1,377 @@
+#include "node/pipeline/attempt/failover/hedge.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/http/status_lists.h"
+#include "base/metrics.h"
+#include "node/pipeline/attempt/failover/failover.h"
+#include "node/pipeline/attempt/failover/issuer.h"
+#include "node/pipeline/attempt/failover/rejection.h"
+#include "node/pipeline/call/backoff.h"
+#include "node/pipeline/request/record/held_row.h"
+#include "node/policy/routing/route_terms.h"
+
+/* An idle call asks again after a pause that grows by the first, up to the second. */
+#define HEDGE_PAUSE_MS     250
+#define HEDGE_PAUSE_MS_MAX 3000
+
+/* What the request says about its latest attempt, and the next one overwrites. */
+struct hedge_latest {
+    unsigned candidate_index, body_version;
+    struct record record;
+    struct req_log log;
+    struct view_path budgets;
+    struct permit_path limits;
+    struct slice listed;
+};
+
+/* Both are in the request's arena. */
+struct standby {
+    struct list link;
+    struct call *call;
+    struct attempt *attempt;
+    struct hedge_latest latest;
+    /* Its error. The arena may be on loan to another thread when that becomes known. */
+    int http;
+    char code[sizeof((struct record *)NULL)->code], text[RECORD_WHY_BYTES];
+};
+struct hedge {
+    struct call *call;
+    struct list standbys;
+    uint8_t entry;      /* That of the first standby's candidate. */
+    struct timer timer; /* Runs exactly while the call is idle. */
+    uint64_t pause_ms;
+    uint64_t refused; /* A bit for each candidate whose refusal may pass. */
+    bool has_waited;
+    /* The record and the error before the latest try, which leaves no trace if it is refused. */
+    struct record before;
+    struct req_error error_before;
+};
+static_assert(ROUTE_PLAN_MAX <= 64, "each candidate has a bit");
+
+/* --- the next attempt --- */
+
+/* Another target would lack the state, or do the work a second time. */
+static bool hedge_is_safe(const struct attempt *a)
+{
+    const struct call *call = a->call;
+    const struct chat_facts *f = call->facts;
+
+    return !f->state && !f->thread && !f->begins_thread && call->object == NULL &&
+           call->previous_response.n == 0 &&
+           (call->issuer == NULL || call->issuer->needed.n == 0) && !f->background &&
+           !a->must_drain && !attempt_is_passthrough(a) && !rejection_has_acting_tools(a);
+}
+
+static bool hedge_is_waiting_for_output(const struct attempt *a)
+{
+    const struct chat_answer *parser = a->relay.parser;
+
+    return (a->sm.state == ATTEMPT_SENDING ||
+            (a->sm.state == ATTEMPT_PEEKING && a->upstream.class == PROVIDER_OK)) &&
+           !chat_answer_content_sent(parser) && !chat_answer_terminal_seen(parser) &&
+           chat_answer_output_bytes(parser) == 0;
+}
+
+bool hedge_may_use(const struct call *call, const struct candidate *c)
+{
+    const struct route_plan *p = &call->plan;
+
+    return (c->health == NULL || !vitals_is_failing(&c->health->vitals)) &&
+           status_lists_allow(p->statuses, p->n_statuses, call->hedge->entry, c->entry,
+                              FAILOVER_STATUS_TIMEOUT);
+}
+
+static bool hedge_has_target(struct attempt *a)
+{
+    struct call *call = a->call;
+    struct hedge supposed = {.entry = a->candidate.entry}, *real = call->hedge;
+    bool has;
+
+    call->hedge = real != NULL ? real : &supposed;
+    has = failover_has_next(call);
+    call->hedge = real;
+    return has;
+}
+
+/* Otherwise it would take the money that calls which hang have just released, and hang too. */
+bool hedge_skips(struct attempt *a)
+{
+    const struct candidate *c = &a->candidate;
+
+    if (c->way != HEALTH_FINE || c->health == NULL || !vitals_is_failing(&c->health->vitals) ||
+        !route_hedges(c) || !hedge_has_target(a) || !hedge_is_safe(a)) {
+        return false;
+    }
+    attempt_upstream_error(a, 502, "no_healthy_upstream",
+                           "its outage was confirmed while the request waited for a budget");
+    a->call->last_error.try_next = true;
+    return true;
+}
+
+/* New requests go to these targets anyway, so the retry budget does not apply. */
+static void hedge_try(struct hedge *h)
+{
+    h->before = *h->call->req->record;
+    h->error_before = h->call->last_error;
+    if (!failover_try_next(h->call, false)) {
+        (void)hedge_wait(h->call);
+    }
+}
+
+static void hedge_on_timer(struct timer *t)
+{
+    hedge_try(CONTAINER_OF(t, struct hedge, timer));
+}
+
+static struct hedge *hedge_of(struct attempt *a)
+{
+    struct call *call = a->call;
+
+    if (call->hedge == NULL) {
+        call->hedge = arena_zalloc(a->req->arena, sizeof *call->hedge);
+        call->hedge->call = call;
+        call->hedge->entry = a->candidate.entry;
+        list_init(&call->hedge->standbys);
+        timer_init(&call->hedge->timer, a->worker->loop, hedge_on_timer);
+    }
+    return call->hedge;
+}
+
+void hedge_begin(struct attempt *a)
+{
+    struct call *call = a->call;
+    struct req *r = a->req;
+    struct standby *s;
+
+    if (call == NULL || a->upstream.must_wait || !route_hedges(&a->candidate) ||
+        !hedge_is_waiting_for_output(a) || !hedge_has_target(a)) {
+        return;
+    }
+    if (!hedge_is_safe(a)) {
+        a->upstream.must_wait = true;
+        record_why(r->record, "It was not hedged, because it has state at the provider, runs in "
+                              "the background or has hosted tools that act.");
+        return;
+    }
+    ASSERT(call->attempt == a && !borrow_is_pending(r) && !r->responded);
+    metric_inc(METRIC_upstream_hedges_total);
+    attempt_upstream_error(a, 504, HELD_ROW_UNANSWERED,
+                           "it had sent no output when a probe failed, so the request was hedged");
+    a->upstream.code = a->upstream.reason = NULL; /* Its outcome is still open. */
+    s = arena_alloc(r->arena, sizeof *s);
+    *s = (struct standby){.call = call,
+                          .attempt = a,
+                          .latest = {call->candidate_index, r->body.version, *r->record, r->log,
+                                     r->budgets, r->limits, r->caller.attribution.listed}};
+    hedge_note_error(s, 502, "upstream_bad_response", "its response has no content");
+    list_push_back(&hedge_of(a)->standbys, &s->link);
+    call->attempt = NULL;
+    call->retry = NULL;
+    permit_hold_free_slots(&a->permits); /* The client still has only one request open. */
+    attempt_stand_by(a, s);
+    hedge_try(call->hedge);
+}
+
+/* --- when nothing can be sent --- */
+
+void hedge_on_refused(struct call *call)
+{
+    const struct req_error *e = &call->last_error;
+
+    if (!e->unusable && (e->budget != NULL || e->http == 429 || e->http == 503)) {
+        call->hedge->refused |= 1ull << call->candidate_index;
+    }
+}
+
+static void hedge_restore_target(struct record *rec, const struct record *was)
+{
+    memcpy(rec->provider, was->provider, sizeof rec->provider);
+    memcpy(rec->model, was->model, sizeof rec->model);
+    rec->reserved_pusd = was->reserved_pusd;
+    rec->lowered_output = was->lowered_output;
+}
+
+/* Returns the link to the entry of attempt @number among those that another has followed. */
+static struct record_attempt **hedge_earlier(struct record *rec, unsigned number)
+{
+    struct record_attempt **at = &rec->earlier;
+
+    for (unsigned i = 1; i < number; i++) {
+        at = &(*at)->next;
+    }
+    return at;
+}
+
+/* A request may ask a hundred times, and its record says so once. */
+static void hedge_forget_try(struct hedge *h)
+{
+    struct call *call = h->call;
+    struct record *rec = call->req->record;
+
+    rec->attempts = h->before.attempts;
+    rec->failures = h->before.failures;
+    *hedge_earlier(rec, rec->attempts) = NULL;
+    memcpy(rec->why, h->before.why, sizeof rec->why);
+    hedge_restore_target(rec, &h->before);
+    if (!h->has_waited) {
+        record_why(rec, "The hedge had to wait (%s).", call->last_error.code);
+    }
+    h->has_waited = true;
+    call->last_error = h->error_before;
+}
+
+static void hedge_reopen(struct hedge *h)
+{
+    for (size_t i = 0; i < h->call->plan.n; i++) {
+        if ((h->refused >> i & 1) != 0) {
+            h->call->plan.candidates[i].standing = CANDIDATE_OPEN;
+        }
+    }
+    h->refused = 0;
+}
+
+enum step_result hedge_wait(struct call *call)
+{
+    struct hedge *h = call->hedge;
+    const bool is_for_budget = h->refused != 0 && call->last_error.budget != NULL;
+
+    ASSERT(call->attempt == NULL && !list_empty(&h->standbys));
+    if (h->refused != 0 && call->req->record->calls == h->before.calls) {
+        hedge_forget_try(h);
+    }
+    hedge_reopen(h);
+    h->pause_ms = (uint64_t)i128_min(h->pause_ms + HEDGE_PAUSE_MS, HEDGE_PAUSE_MS_MAX);
+    timer_start(&h->timer, h->pause_ms);
+    return req_wait(call->req, is_for_budget ? REQ_WAIT_BUDGET : REQ_WAIT_RETRY);
+}
+
+/* --- the end of the race --- */
+
+void hedge_end(struct call *call)
+{
+    struct hedge *h = call->hedge;
+
+    call->hedge = NULL;
+    timer_stop(&h->timer);
+    while (!list_empty(&h->standbys)) {
+        struct standby *s = LIST_FIRST(&h->standbys, struct standby, link);
+
+        list_remove(&s->link);
+        attempt_stand_down(s->attempt);
+    }
+}
+
+/* Makes the attempt of @s the request's latest again. @code is the outcome of the present one. */
+static void hedge_restore(const struct standby *s, const char *code)
+{
+    const struct hedge_latest *was = &s->latest;
+    struct req *r = s->call->req;
+
+    req_wait_end(r);
+    if (r->record->attempts > was->record.attempts) {
+        struct record_attempt **own;
+
+        record_retry(r->record, r->arena, code, loop_now_us(r->worker->loop));
+        own = hedge_earlier(r->record, was->record.attempts);
+        *own = (*own)->next;
+    }
+    hedge_restore_target(r->record, &was->record);
+    s->call->candidate_index = was->candidate_index;
+    r->budgets = was->budgets;
+    r->limits = was->limits;
+    r->caller.attribution.listed = was->listed;
+    r->log.route_targets = was->log.route_targets;
+    r->log.share = was->log.share;
+    r->log.priority = was->log.priority;
+    r->log.waits = was->log.waits; /* All the time since then was the provider's. */
+    r->log.upstream_us = was->log.upstream_us;
+    r->log.sent_us = was->log.sent_us;
+}
+
+/* Until its bound is computed, an attempt may be in the middle of replacing the request's body. */
+static bool hedge_is_busy(const struct call *call)
+{
+    return borrow_is_pending(call->req) ||
+           (call->attempt != NULL && call->attempt->admission.in.budgets == NULL);
+}
+
+static void hedge_take_over(struct standby *s)
+{
+    struct call *call = s->call;
+    struct attempt *a = s->attempt, *loser = call->attempt;
+
+    list_remove(&s->link);
+    hedge_reopen(call->hedge);
+    hedge_end(call);
+    backoff_cancel(call->req);
+    call->attempt = NULL;
+    call->retry = NULL;
+    call->repairs = NULL;
+    call->rejection = NULL;
+    if (loser != NULL && loser->sm.state == ATTEMPT_RESERVING) {
+        call->plan.candidates[call->candidate_index].standing = CANDIDATE_OPEN;
+    }
+    if (loser != NULL) {
+        attempt_lose(loser);
+    }
+    hedge_restore(s, loser != NULL ? HELD_ROW_UNANSWERED : call->last_error.code);
+    record_why(call->req->record, "%.*s had output first.", SLICE_FMT(a->candidate.provider->name));
+    attempt_take_over(a, call);
+}
+
+bool hedge_on_output(struct attempt *a, const struct relay_step *again)
+{
+    struct standby *s = a->standby;
+    const struct req *r = s->call->req;
+
+    if (hedge_is_busy(s->call)) {
+        if (again != NULL) {
+            relay_borrow_wait(a, again);
+        }
+        return again == NULL;
+    }
+    /* The cache may be serving the client. Further pages must not come from a body that has since
+     * been redacted for another target. */
+    if (!r->responded && (a->api->next_page == NULL || r->body.version == s->latest.body_version)) {
+        hedge_take_over(s);
+    }
+    return true;
+}
+
+void hedge_note_error(struct standby *s, int http, const char *code, const char *text)
+{
+    s->http = http;
+    (void)slice_copy_str(slice_str(code), s->code, sizeof s->code);
+    (void)slice_copy_str(slice_str(text), s->text, sizeof s->text);
+}
+
+void hedge_on_standby_end(struct standby *s)
+{
+    struct call *call = s->call;
+    struct hedge *h = call->hedge;
+    const bool is_idle = timer_is_running(&h->timer);
+    struct slice provider;
+
+    list_remove(&s->link);
+    if (!list_empty(&h->standbys)) {
+        return;
+    }
+    hedge_end(call);
+    if (!is_idle) {
+        return;
+    }
+    hedge_restore(s, call->last_error.code);
+    call->req->log.upstream_us += loop_now_us(call->req->worker->loop) - call->req->log.sent_us;
+    call->req->log.sent_us = 0;
+    provider = call->plan.candidates[call->candidate_index].provider->name;
+    call->last_error = (struct req_error){.http = s->http,
+                                          .code = s->code,
+                                          .message = arena_printf(call->req->arena,
+                                                                  "The provider %.*s failed: %s.",
+                                                                  SLICE_FMT(provider), s->text),
+                                          .retry_after_s = -1,
+                                          .should_retry = -1};
+    failover_on_attempt_end(call, ATTEMPT_FAILED);
+}

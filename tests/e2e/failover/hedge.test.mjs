@@ -1,0 +1,252 @@
+// Once a probe has confirmed that a target hangs, the requests that wait there also go to the next one.
+import assert from 'node:assert/strict';
+import http from 'node:http';
+import { json } from 'node:stream/consumers';
+import test from 'node:test';
+import { listen, metric, teamKey } from '../lib/chat.mjs';
+import { Cluster } from '../lib/cluster.mjs';
+import { refusesList } from '../lib/provider.mjs';
+
+const USAGE = { prompt_tokens: 8, completion_tokens: 1, total_tokens: 9 }, COST = 0.00001;
+const event = (delta, more) => `data: ${JSON.stringify({ choices: [{ index: 0, delta, finish_reason: more ? 'stop' : null }], ...more })}\n\n`;
+const user = (content) => [{ role: 'user', content }];
+
+// While `holds` is set, it keeps its calls in `jobs`. A held stream has its headers and an empty event.
+async function mock(t, name) {
+  const p = { holds: false, jobs: [], probes: 0 };
+  const port = await listen(t, http.createServer(async (q, r) => {
+    if (refusesList(q, r)) return;
+    const body = await json(q), text = JSON.stringify(body), message = { role: 'assistant', content: `from ${name.at(-1)}` };
+    const head = () => r.headersSent || r.writeHead(200, { 'content-type': body.stream ? 'text/event-stream' : 'application/json' });
+    const whole = q.url.endsWith('/embeddings') ? { data: [{ index: 0, embedding: [1] }], model: message.content }
+      : { choices: [{ index: 0, finish_reason: 'stop', message, text: message.content }] };
+    const job = { text, closed: new Promise((ok) => { r.on('close', ok); }),
+      begin: () => r.write(event({ content: 'first ' })),
+      answer: () => head() && r.end(body.stream ? `${event(message, { usage: USAGE })}data: [DONE]\n\n` : JSON.stringify({ ...whole, usage: USAGE })),
+      fail: (status) => r.writeHead(status, { 'content-type': 'application/json' }).end('{"error": {"message": "It is down."}}'),
+      cut: () => q.socket.resetAndDestroy() };
+    if (text.includes('"Hi"')) p.probes++;
+    else p.jobs.push(job);
+    if (!p.holds) job.answer();
+    else if (body.stream && head()) r.write(event({ role: 'assistant', content: '' }));
+  }));
+  p.resources = (spec) => [
+    { kind: 'provider', name, spec: { dialect: 'openai', base_url: `http://127.0.0.1:${port}/v1`, ...spec } },
+    { kind: 'model', name: `${name}/m`, spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 2, max_output_tokens: 1000, reasoning_bounded: true } }];
+  return p;
+}
+
+// A probe needs 20 s to confirm a hang, so the cases run side by side, each with its own providers and team.
+test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
+  const c = await Cluster.start({ workers: 2 });
+  t.after(() => c.stop());
+  await teamKey(c);
+  const [n1, n2, n3] = c.nodes;
+
+  // The route leads to a, b and c, as far as `n` says. All have served a request, and a hangs.
+  async function world(name, { n = 2, route, provider, more = [] } = {}) {
+    const w = {}, letters = [...'abc'.slice(0, n)], targets = letters.map((x) => ({ provider: `${name}-${x}`, model: 'm' }));
+    for (const x of letters) w[x] = await mock(t, `${name}-${x}`);
+    await c.apply(...letters.flatMap((x) => w[x].resources(provider)), { kind: 'team', name, spec: {} },
+      { kind: 'route', name, spec: { targets: targets.slice(0, 1), fallbacks: targets.slice(1), hedge: 'confirmed', ...route } },
+      { kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', limit: 100, window: { every: 'once' } } }, ...more);
+    const headers = { authorization: `Bearer ${(await c.key({ team: name })).secret}`, 'x-quorate-user': 'ann' };
+    w.ask = async (node, body, { path = 'v1/chat/completions', signal, deadline } = {}) => {
+      const r = await fetch(`${c.gatewayUrl(node)}/${path}`, { method: 'POST', signal, headers: { ...headers, ...deadline && { 'x-quorate-timeout-ms': deadline } },
+        body: JSON.stringify(path.includes('chat') ? { model: name, max_tokens: 5, messages: user('private'), ...body } : body) });
+      let text = '';
+      await r.body.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write: (s) => { text += s; } })).catch(() => {}); // An error aborts a stream.
+      return { status: r.status, text, id: r.headers.get('x-request-id'), provider: r.headers.get('x-quorate-provider'),
+        from: [...new Set(text.match(/(?<=from )[abc]\b/g))].join() };
+    };
+    // Returns when a has the request.
+    w.begin = async (node, body, options) => {
+      const before = w.a.jobs.length, client = new AbortController();
+      const result = w.ask(node, body, { signal: client.signal, ...options }).catch(() => 'left');
+      return { result, leave: () => client.abort(), ...await w.job('a', before) };
+    };
+    w.job = (x, i = 0) => c.until(`${name}-${x} has call ${i}`, async () => w[x].jobs[i], 90_000);
+    w.rows = (from, filter, count) => c.until(`${name} has ${count} ${from} with ${filter}`, async () => {
+      const { items } = await c.admin('POST', 'query', { from, filter: `team=${name} ${filter}` });
+      return items.length >= count && items;
+    });
+    w.spent = (usd) => c.until(`${name} has spent ${usd}`, async () => Math.abs(Number((await c.admin('GET', `budgets/${name}/status`)).spent) - usd) < 1e-9);
+    await c.caughtUp();
+    for (const x of letters) {
+      for (const node of c.nodes) assert.equal((await w.ask(node, { model: `${name}-${x}/m` })).from, x);
+      w[x].jobs = [];
+    }
+    w.warm = 3 * n * COST;
+    w.a.holds = true;
+    return w;
+  }
+  // Returns when hedges have had time to be sent.
+  async function confirmed(w, name) {
+    await c.until(`${name} is silent`, async () => (await c.admin('GET', 'health')).items.some((i) => i.name === `${name}-a/m` && i.state === 'silent'));
+    await new Promise((ok) => { setTimeout(ok, 3000); }); // Nothing shows that a call was not sent.
+    return w;
+  }
+
+  await Promise.all([
+    t.test('the fallback serves every API, and late usage is charged to the same user', async () => {
+      const w = await world('apis'), model = 'apis', contents = [{ role: 'user', parts: [{ text: 'private' }] }], jobs = [];
+      for (const [i, stream] of [false, true].entries()) {
+        jobs.push(await w.begin(c.nodes[i], { stream }),
+          await w.begin(n3, { model, stream, max_tokens: 5, messages: user('private') }, { path: 'v1/messages' }),
+          await w.begin(n2, { model, stream, input: 'private' }, { path: 'v1/responses' }),
+          await w.begin(n1, { model, stream, prompt: 'private' }, { path: 'v1/completions' }),
+          await w.begin(n2, { contents }, { path: `v1beta/models/apis:${stream ? 'streamGenerateContent?alt=sse' : 'generateContent'}` }));
+      }
+      jobs.push(await w.begin(n1, { messages: user('long '.repeat(200_000)), stream: true }));
+      for (const job of jobs) assert.equal((await job.result).from, 'b');
+      assert.equal(w.b.jobs.length, jobs.length);
+      for (const job of jobs) job.answer();
+      await w.spent(w.warm + 2 * COST * jobs.length);
+      const { id, provider } = await jobs[0].result, [row] = await w.rows('requests', `id=${id}`, 1);
+      assert.deepEqual([provider, row.provider, row.status, row.user, row.attempts, Number(row.cost_usd)], ['apis-b', 'apis-b', 200, 'ann', 2, 2 * COST]);
+      const attempts = await w.rows('attempts', 'model_asked=apis', 2 * jobs.length);
+      assert.deepEqual([...new Set(attempts.map((a) => `${a.provider} ${a.status} ${a.error} ${a.user}`))].sort(), ['apis-a 200 false ann', 'apis-b 200 false ann']);
+    }),
+
+    t.test('embeddings are hedged', async () => {
+      const w = await world('embed'), job = await w.begin(n1, { model: 'embed', input: 'private' }, { path: 'v1/embeddings' });
+      assert.equal((await job.result).provider, 'embed-b');
+    }),
+
+    t.test('the first target can still win', async () => {
+      const w = await world('race');
+      w.b.holds = true;
+      const jobs = [await w.begin(n1), await w.begin(n2, { stream: true }),
+        await w.begin(n3, { model: 'race', stream: true, max_tokens: 5, messages: user('private') }, { path: 'v1/messages' })];
+      await w.job('b', 2);
+      for (const job of jobs) job.answer();
+      for (const job of jobs) assert.equal((await job.result).from, 'a');
+      assert.equal((await jobs[2].result).text.match(/event: message_start/g).length, 1);
+      for (const job of w.b.jobs) job.answer();
+      await w.spent(w.warm + 6 * COST);
+      const { id, provider } = await jobs[0].result, [row] = await w.rows('requests', `id=${id}`, 1);
+      assert.deepEqual([provider, row.provider, Number(row.cost_usd)], ['race-a', 'race-a', 2 * COST]);
+      const attempts = await w.rows('attempts', 'model_asked=race', 6);
+      assert.deepEqual([...new Set(attempts.map((a) => `${a.provider} ${a.id.at(-1)} ${a.status}`))].sort(), ['race-a 1 200', 'race-b 2 200']);
+    }),
+
+    t.test('a request goes on while either attempt does', async () => {
+      const w = await world('fails'), jobs = [];
+      w.b.holds = true;
+      for (let i = 0; i < 4; i++) jobs.push(await w.begin(n1, { messages: user(`job ${i}`) }));
+      await w.job('b', 3);
+      const second = (i) => w.b.jobs.find(({ text }) => text.includes(`job ${i}`));
+      const after = async (first, job, then) => { first(); await job.closed; then(); };
+      await after(() => second(0).cut(), second(0), jobs[0].answer);
+      await after(() => jobs[1].fail(500), jobs[1], second(1).answer);
+      await after(() => second(2).fail(500), second(2), jobs[2].answer);
+      await after(() => second(3).fail(500), second(3), jobs[3].cut);
+      const results = await Promise.all(jobs.map((job) => job.result));
+      assert.deepEqual(results.map((r) => r.from), ['a', 'b', 'a', '']);
+      assert.ok(results[3].status >= 500, results[3].text);
+    }),
+
+    t.test('a refused hedge waits for money, and the first attempt goes on', async () => {
+      const tight = { kind: 'budget', name: 'tight', spec: { match: { provider: 'poor-b' }, unit: 'usd', limit: 1, window: { every: 'once' } } };
+      const w = await world('poor', { more: [tight] });
+      await c.apply({ ...tight, spec: { ...tight.spec, limit: 3 * COST } });
+      await c.caughtUp();
+      const [served, broken, waits] = [await w.begin(n1), await w.begin(n2), await w.begin(n3, { stream: true })];
+      await confirmed(w, 'poor');
+      assert.equal(w.b.jobs.length, 0);
+      served.answer();
+      const { from, id } = await served.result, [row] = await w.rows('requests', `id=${id}`, 1);
+      assert.deepEqual([from, row.provider, row.attempts, Number(row.cost_usd)], ['a', 'poor-a', 1, COST]);
+      assert.match(JSON.stringify(await c.admin('GET', `requests/${id}`)), /The hedge had to wait \(budget_exceeded\)/);
+      broken.cut();
+      assert.equal((await broken.result).status, 429);
+      await c.apply(tight);
+      assert.equal((await waits.result).from, 'b');
+    }),
+
+    t.test('a hedge needs no second slot, and fills the cache for those that wait', async () => {
+      const w = await world('slots', { route: { cache: { ttl: '1h' } }, more: [{ kind: 'limit', name: 'slots', spec: { match: { team: 'slots' }, concurrency: 2 } }] });
+      const job = await w.begin(n1, { temperature: 0 }), same = w.ask(n1, { temperature: 0 });
+      assert.deepEqual([(await job.result).from, (await same).from], ['b', 'b']);
+      assert.deepEqual([w.a.jobs.length, w.b.jobs.length], [1, 1]);
+    }),
+
+    t.test("each target's guardrails apply", async () => {
+      const guard = (name, pattern, action) => ({ kind: 'guardrail', name, spec: { match: { provider: 'guarded-b' }, on: 'input', checks: [{ type: 'regex', deny: [pattern], action }] } });
+      const w = await world('guarded', { more: [guard('blocks', 'forbidden', 'block'), guard('redacts', 'secret', 'redact')] });
+      w.b.holds = true;
+      const [blocked, redacted] = [await w.begin(n1, { messages: user('forbidden') }), await w.begin(n1, { messages: user('a secret'), stream: true })];
+      assert.doesNotMatch((await w.job('b')).text, /secret/);
+      await confirmed(w, 'guarded');
+      for (const job of [blocked, redacted]) job.answer();
+      assert.deepEqual([(await blocked.result).from, (await redacted.result).from, w.b.jobs.length], ['a', 'a', 1]);
+    }),
+
+    t.test('a third target follows when the second hangs too', async () => {
+      const w = await world('chain', { n: 3 });
+      w.b.holds = true;
+      const jobs = [await w.begin(n1), await w.begin(n2, { stream: true })];
+      for (const job of jobs) assert.equal((await job.result).from, 'c');
+      for (const job of [...jobs, ...w.b.jobs]) job.answer();
+      await w.spent(w.warm + 6 * COST);
+    }),
+
+    t.test('both calls end with the client, where closing stops the bill', async () => {
+      const w = await world('leaves', { provider: { cancel: 'bounded' } });
+      w.b.holds = true;
+      const [left, late] = [await w.begin(n1, { stream: true }), await w.begin(n2, {}, { deadline: 35_000 })];
+      await w.job('b', 1);
+      left.leave();
+      assert.equal((await late.result).status, 504);
+      await Promise.all([...w.a.jobs, ...w.b.jobs].map((job) => job.closed));
+    }),
+
+    t.test("the route's timeout still ends the first attempt", async () => {
+      const w = await world('timed', { route: { timeouts: { first_token: '35s' } } });
+      w.b.holds = true;
+      const job = await w.begin(n1, { stream: true });
+      (await w.job('b')).cut();
+      assert.match((await job.result).text, /timed-a failed.*first_token/);
+    }),
+
+    t.test('some requests are never hedged', async () => {
+      const w = await world('stays', { provider: { responses: true }, more: [
+        { kind: 'route', name: 'stays-off', spec: { targets: [{ provider: 'stays-a', model: 'm' }], fallbacks: [{ provider: 'stays-b', model: 'm' }] } }] });
+      await c.admin('DELETE', 'budgets/stays');
+      await c.caughtUp();
+      const older = await w.begin(n1);
+      await new Promise((ok) => { setTimeout(ok, 1500); }); // It must be clearly older than the last output.
+      (await w.begin(n1)).answer();
+      const respond = (more) => w.begin(n1, { model: 'stays', input: 'private', ...more }, { path: 'v1/responses' });
+      const begun = await w.begin(n1, { stream: true });
+      begun.begin();
+      const tools = [{ type: 'mcp', server_label: 'shop', server_url: 'https://example.com/mcp', require_approval: 'never' }];
+      await w.begin(n1, { model: 'stays-off' });
+      for (const more of [{ background: true }, { tools }, { prompt: { id: 'pmpt_1' } }]) await respond(more);
+      await new Promise((ok) => { setTimeout(ok, 1500); });
+      const control = await w.begin(n1, { messages: user('control') });
+      assert.equal((await control.result).from, 'b');
+      await confirmed(w, 'stays');
+      assert.equal(w.b.jobs.length, 1);
+      older.answer();
+      assert.equal((await older.result).from, 'a');
+    }),
+
+    t.test("no person pays for a probe, and only the provider's budget can prevent one", async () => {
+      const budget = (name, match, spec) => ({ kind: 'budget', name, spec: { match, unit: 'usd', limit: 1, window: { every: 'once' }, ...spec } });
+      const w = await world('payer', { more: [budget('vendor', { provider: 'payer-a' }),
+        budget('person', { team: 'payer', provider: 'payer-a' }, { each: 'user', unit: 'output_tokens', limit: 3 + 5, max_request_share: 1 })] });
+      const job = await w.begin(n1);
+      assert.equal((await job.result).from, 'b');
+      job.answer();
+      await w.spent(w.warm + 2 * COST);
+      const row = await c.until('the probe is given up', async () => (await c.admin('POST', 'query', { from: 'requests', filter: 'provider=payer-a name=internal' })).items[0]);
+      assert.ok(!row.team && !row.user && !row.key && Number(row.cost_usd) > 0, JSON.stringify(row));
+      await c.until('the provider has paid', async () => Number((await c.admin('GET', 'budgets/vendor/status')).spent) > 4.5 * COST);
+      await w.spent(w.warm + 2 * COST);
+    }),
+  ]);
+
+  // Many attempts are still open here, so the nodes also stop with standbys and drains.
+  assert.ok(await metric(c, n1, 'upstream_hedges_total') > 0);
+});
