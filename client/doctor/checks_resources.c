@@ -75,12 +75,11 @@ static void checks_doubt(struct checks *c, yyjson_val *item, yyjson_val *fullest
 
     amount = checks_is(item, "unit", "usd") ? rounded_usd_text(amount, usd) : amount;
     if (cure != NULL && checks_doubt_reaches(item, 5)) {
-        checks_report(
-            c, CHECKS_WARNING,
-            "%s counts %s %s of doubt. To count less for calls that a provider loses, run "
-            "'quoratectl set budget %s %s'. To free the doubt, see "
-            "'budget resolve --doubt'.",
-            name, amount, unit, name, cure);
+        checks_report(c, CHECKS_WARNING,
+                      "%s counts %s %s of doubt. To assume that providers do not bill the calls "
+                      "that they lose, run 'quoratectl set budget %s %s'. To free the doubt, see "
+                      "'budget resolve --doubt'.",
+                      name, amount, unit, name, cure);
     } else if (checks_is(item, "broken_streams", "ended") && checks_doubt_reaches(fullest, 50)) {
         checks_report(
             c, CHECKS_WARNING,

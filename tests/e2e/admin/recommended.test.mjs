@@ -58,6 +58,8 @@ test('shortcuts add lost_calls unless the strict rule is asked for, and apply ad
     const { spec } = await c.admin('GET', `budgets/b${i}`);
     assert.deepEqual([spec.lost_calls, spec.broken_streams], expected);
   }
+  assert.match((await c.ctl('set', 'budget', 'b0', 'broken_streams=running')).err, /running overrides lost_calls/);
+  assert.doesNotMatch((await c.ctl('set', 'budget', 'b0', 'lost_calls-')).err, /overrides/);
   assert.deepEqual(await apply(budget('plain', { clamp: true })), ['quoratectl: note: recommended, but not set: `lost_calls: estimate` on budget plain']);
   assert.deepEqual(await apply(budget('taught', { clamp: true, lost_calls: 'estimate' }), budget('strict', { clamp: true, broken_streams: 'running' })), []);
 });

@@ -319,22 +319,20 @@ static struct req_error refusal_unavailable(struct req *r, const struct gov_refu
 static const char *refusal_doubt_remedy(struct req *r, const struct view_budget *b,
                                         const struct gov_refusal *why)
 {
-    const char *field;
+    const bool has_field = view_feature_level(r->view) >= BUDGET_LEVEL_LOST;
+    const char *field = b->spec.lost_calls == BUDGET_LOST_ESTIMATE
+                            ? " The budget already has lost_calls: estimate."
+                            : " With lost_calls: estimate, an outage adds less.";
 
-    if (view_feature_level(r->view) < BUDGET_LEVEL_LOST) {
-        field = "";
-    } else if (refusal_is_child_amount(r, why)) {
-        field =
-            " An outage adds less if all hard budgets of the root key have lost_calls: estimate.";
-    } else if (b->spec.lost_calls == BUDGET_LOST_ESTIMATE) {
-        field = " The budget already has lost_calls: estimate.";
-    } else {
-        field = " With lost_calls: estimate, an outage adds less.";
+    if (refusal_is_child_amount(r, why)) { /* Its doubt cannot be freed. */
+        return has_field ? " An outage adds less if all hard budgets of the root key have "
+                           "lost_calls: estimate."
+                         : "";
     }
-    return refusal_is_child_amount(r, why)
-               ? field
-               : arena_printf(r->arena, " To free it, see quoratectl budget resolve --doubt.%s",
-                              field);
+    return arena_printf(
+        r->arena,
+        " An admin can free it with quoratectl budget resolve --doubt %s --reason outage.%s",
+        cure_quote(r->arena, slice_str(why->budget)), has_field ? field : "");
 }
 
 /* Returns @rest, after a sentence about doubt if the request would fit without that. */
