@@ -21,6 +21,7 @@
 
 #define API_BODY_BYTES_MAX   (4u << 20)
 #define API_ANSWER_BYTES_MAX (64u << 20)
+#define API_CHALLENGE        "Bearer realm=\"quorate\""
 
 struct api {
     struct api_cfg cfg;
@@ -169,6 +170,7 @@ static inline bool call_sees_cost(const struct call *c)
 }
 
 void call_free(struct call *c);
+bool call_only_reads(const struct call *c); /* False until the call has been dispatched. */
 /* Worker. Returns why a read must stop, for a 503: its client has left, or the node has no memory
  * for what it has written so far. Returns NULL otherwise, and always for a write. */
 const char *call_must_stop(struct call *c);

@@ -131,7 +131,7 @@ static void forward_try_next(struct forward *f)
     if (f->n_servers > 0) {
         f->ask.to = f->servers[--f->n_servers];
         consensus_call(k, &f->ask);
-        if (f->on_token == NULL && slice_eq(c->method, SLICE("GET"))) {
+        if (call_only_reads(c)) {
             timer_start(&f->watch, FORWARD_WATCH_MS);
         }
         return;

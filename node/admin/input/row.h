@@ -31,8 +31,9 @@ enum api_flag {
     /* A parser that other APIs share gets all of it, and refuses what is wrong or unknown. */
     API_OWN_QUERY = 1 << 12,
     API_OWN_BODY = 1 << 13,
-    API_FILE = 1 << 14,  /* The body is data. */
-    API_NULLS = 1 << 15, /* Any member of the body may be null, unless it is required. */
+    API_FILE = 1 << 14,     /* The body is data. */
+    API_NULLS = 1 << 15,    /* Any member of the body may be null, unless it is required. */
+    API_MONITORS = 1 << 16, /* Its response is sent even if memory is short. */
 };
 
 struct call;
