@@ -18,11 +18,9 @@ static bool facts_refuse(struct req *r, const char *what, const char *why)
     return false;
 }
 
-/* Returns the pinned value if there is one, and otherwise the header's. */
-static bool facts_text(struct req *r, const char *header, struct slice pinned, struct slice *ret)
+static bool facts_fits(struct req *r, const char *header, struct slice text)
 {
-    *ret = pinned.n > 0 ? pinned : naming_mask_counted(r, req_own_header(r, header));
-    return ret->n <= NAME_BYTES_MAX || facts_refuse(r, header, "is longer than 128 bytes");
+    return text.n <= NAME_BYTES_MAX || facts_refuse(r, header, "is longer than 128 bytes");
 }
 
 static bool facts_read_tags(struct req *r, yyjson_val *root, struct spec_kv *tags, size_t *n)
@@ -92,11 +90,15 @@ static bool facts_required(struct req *r)
 bool req_attribution_read(struct req *r)
 {
     const struct spec_key *k = &r->caller.key->spec;
-    struct slice user = req_bound_user(r);
+    const struct slice bound = req_bound_user(r);
+    struct view_facts *f = &r->caller.attribution;
 
-    if (!facts_text(r, "x-quorate-user", user, &r->caller.attribution.user) ||
-        !facts_text(r, "x-quorate-session", k->pin_session, &r->caller.attribution.session) ||
-        !facts_tags(r)) {
+    f->user = bound.n > 0 ? bound : naming_own_user(r);
+    f->session = k->pin_session.n > 0
+                     ? k->pin_session
+                     : naming_mask_counted(r, req_own_header(r, "x-quorate-session"));
+    if (!facts_fits(r, "x-quorate-user", f->user) ||
+        !facts_fits(r, "x-quorate-session", f->session) || !facts_tags(r)) {
         return false;
     }
     if (r->has_own_headers) {
@@ -110,8 +112,7 @@ bool req_attribution_read(struct req *r)
     (void)view_path_find(r->view, r->caller.key, &r->caller.attribution, SLICE(""), SLICE(""),
                          &r->budgets);
     r->budgets_found = true;
-    r->caller.attribution.card =
-        view_card_find(r->view, r->caller.key, user, &r->caller.attribution);
+    r->caller.attribution.card = view_card_find(r->view, r->caller.key, bound, f);
     return true;
 }
 

@@ -64,12 +64,27 @@ struct slice naming_mask_counted(const struct req *r, struct slice name)
                : name;
 }
 
+struct slice naming_own_user(struct req *r)
+{
+    const struct slice sent = req_own_header(r, "x-quorate-user");
+    struct req_caller *c = &r->caller;
+
+    if (sent.n < MASK_BYTES_MIN) {
+        return sent;
+    }
+    if (sent.p != c->own_user.p || sent.n != c->own_user.n) { /* A filter may set the header. */
+        c->own_user = sent;
+        c->own_user_masked = naming_mask_counted(r, sent);
+    }
+    return c->own_user_masked;
+}
+
 /* --- offers --- */
 
 static struct naming_offers *naming_offers(struct req *r)
 {
     if (r->caller.offers == NULL) {
-        const struct slice own = naming_mask_counted(r, req_own_header(r, "x-quorate-user"));
+        const struct slice own = naming_own_user(r);
         const struct naming_offers first = {
             .best = {own.n > 0 ? NAMING_OWN_HEADER : NAMING_NONE, own},
             .logged.source = NAMING_NONE};

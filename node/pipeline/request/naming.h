@@ -25,6 +25,8 @@ struct slice naming_mask(const struct req *r, struct slice text);
 bool naming_is_secret(const struct req *r, struct slice text);
 /* naming_mask() for a user, session or tag. Rules match those, so a correction turns it on. */
 struct slice naming_mask_counted(const struct req *r, struct slice name);
+/* Returns x-quorate-user after naming_mask_counted(), which scans each value only once. */
+struct slice naming_own_user(struct req *r);
 
 /* These copy their texts. A filter must offer a user before it sets x-quorate-user itself. */
 void naming_offer_user(struct req *r, enum naming_source source, struct slice name);

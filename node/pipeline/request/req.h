@@ -51,6 +51,7 @@ struct req_caller {
     struct slice secret;                /* The key or personal key as it was sent; empty if none. */
     const struct person_claims *claims; /* Of a JWT or login token; otherwise NULL. */
     struct view_facts attribution;      /* User, session and tags; set by req_attribute(). */
+    struct slice own_user, own_user_masked; /* Private to naming_own_user(). */
     struct naming_offers *offers; /* Further users and tags that it names, or NULL; see naming.h. */
     const struct agent *agent;    /* The coding agent that it comes from, or NULL; see agent.h. */
     struct slice vendor_key;  /* The client's own provider key (`byok: allow`); empty if none. */

@@ -86,7 +86,7 @@ void origin_read_headers(struct req *r)
         r->log.owners = owners;
     }
     /* A bound user overrides the header. */
-    origin_add_user(r, naming_mask_counted(r, req_own_header(r, "x-quorate-user")));
+    origin_add_user(r, naming_own_user(r));
     for (size_t i = 0; i < f->n_tags; i++) {
         origin_add_user(r, origin_is_user_tag(f->tags[i].key) ? f->tags[i].value : SLICE(""));
     }
