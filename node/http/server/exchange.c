@@ -249,7 +249,7 @@ void exchange_add_usage(const struct exchange *e, struct session_usage *u)
 
     if (!e->accepted) {
         bytes += e->arena.used_bytes;
-    } else if (!e->is_authenticated || !e->request_ended || e->ended) {
+    } else if (!exchange_is_served(e)) {
         bytes += e->head_bytes + EXCHANGE_HANDLER_BYTES;
         bytes += e->body_seen < e->body_counted_max ? e->body_seen : e->body_counted_max;
     }

@@ -12,6 +12,9 @@ struct h2_session {
     nghttp2_session *ng;
     struct session *session;
     struct list streams;
+    /* Those that may hold memory or wait for the client. The others wait for the node, and cost a
+     * pump nothing. */
+    struct list busy;
     size_t n_streams;
     struct loop_task pump;
     struct chunkq out;
@@ -28,7 +31,7 @@ struct h2_session {
 };
 
 struct h2_stream {
-    struct list link;
+    struct list link, busy_link;
     struct h2_session *h2;
     struct exchange *exchange;
     int32_t id;

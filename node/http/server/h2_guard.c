@@ -174,8 +174,8 @@ void h2_guard_count_memory(struct session *s)
                                   H2_FRAME_BYTES * nghttp2_session_get_outbound_queue_size(h->ng)};
     size_t deferred_bytes = 0;
 
-    LIST_EACH (it, &h->streams) {
-        struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, link);
+    LIST_EACH (it, &h->busy) {
+        struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, busy_link);
         if (st->is_evicted) { /* It stays only if the client does not read its reset. */
             u.queued_bytes += h2_guard_stream_bytes(st);
         } else {

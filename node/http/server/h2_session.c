@@ -29,6 +29,13 @@ static struct h2_stream *h2_stream_of(struct exchange *e)
     return e->proto;
 }
 
+static void h2_stream_set_busy(struct h2_stream *st)
+{
+    if (list_empty(&st->busy_link)) {
+        list_push_back(&st->h2->busy, &st->busy_link);
+    }
+}
+
 /* --- requests --- */
 
 static void h2_warn(struct h2_session *h)
@@ -56,6 +63,7 @@ static int h2_on_begin_headers(nghttp2_session *ng, const nghttp2_frame *f, void
     st->exchange->request.http_major = 2;
     st->moved_ms = loop_now_ms(h->session->loop);
     list_push_back(&h->streams, &st->link);
+    list_push_back(&h->busy, &st->busy_link);
     if (h->n_streams++ == 0) {
         timer_start(&h->session->timer, H2_CHECK_MS);
     }
@@ -195,6 +203,7 @@ static void h2_stream_free(struct h2_stream *st, int status)
     bool begun = st->begun;
 
     list_remove(&st->link);
+    list_remove(&st->busy_link);
     st->h2->n_streams--;
     mem_free(st);
     if (begun) {
@@ -288,19 +297,18 @@ static ssize_t h2_send(nghttp2_session *ng, const uint8_t *p, size_t n, int flag
     return (ssize_t)n;
 }
 
-/* Returns whether a stream has output that could not leave. */
-static bool h2_tell_progress(struct h2_session *h)
+static void h2_tell_progress(struct h2_session *h)
 {
-    bool has_output = false;
-
-    LIST_EACH_SAFE (it, &h->streams) {
-        struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, link);
-        has_output = has_output || st->exchange->out.n_bytes > 0;
-        if (st->exchange->wants_writable) {
-            exchange_progress(st->exchange, stream_unsent(h->session->stream));
+    LIST_EACH_SAFE (it, &h->busy) {
+        struct h2_stream *st = LIST_ENTRY(it, struct h2_stream, busy_link);
+        struct exchange *e = st->exchange;
+        if (e->wants_writable) {
+            exchange_progress(e, stream_unsent(h->session->stream));
+        } else if (exchange_is_served(e) &&
+                   e->out.n_bytes + e->early.n_bytes + st->withheld_bytes == 0) {
+            list_remove(it);
         }
     }
-    return has_output;
 }
 
 void h2_pump(struct h2_session *h)
@@ -323,8 +331,9 @@ void h2_pump(struct h2_session *h)
         session_close_gently(s);
         return;
     }
+    h2_tell_progress(h);
     /* Most pumps relay one event, which the connection's fixed cost covers. */
-    if (h2_tell_progress(h) || h->has_new_input || s->data_bytes > 0 ||
+    if (!list_empty(&h->busy) || h->has_new_input || s->data_bytes > 0 ||
         stream_unsent(s->stream) > H2_UNCOUNTED_BYTES) {
         h2_guard_count_memory(s);
     }
@@ -440,6 +449,7 @@ static void h2_exchange_send(struct exchange *e)
 {
     struct h2_stream *st = h2_stream_of(e);
 
+    h2_stream_set_busy(st);
     (void)nghttp2_session_resume_data(st->h2->ng, st->id);
     h2_pump_soon(st->h2);
 }
@@ -452,6 +462,7 @@ static void h2_exchange_end(struct exchange *e, const struct headers *trailers)
         st->trailers = *trailers;
         st->has_trailers = true;
     }
+    h2_stream_set_busy(st);
     (void)nghttp2_session_resume_data(st->h2->ng, st->id);
     h2_pump_soon(st->h2);
 }
@@ -544,6 +555,7 @@ void session_h2_start(struct session *s)
 
     h->session = s;
     list_init(&h->streams);
+    list_init(&h->busy);
     chunkq_init(&h->out);
     loop_task_init(&h->pump, h2_on_pump);
     h->ng = h2_new(h);

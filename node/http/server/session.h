@@ -220,6 +220,11 @@ void exchange_refuse(struct exchange *e, int status, const char *why);
 void exchange_feed(struct exchange *e, struct block *block, const char *p, size_t n);
 void exchange_feed_end(struct exchange *e);
 enum session_use exchange_use(const struct exchange *e);
+/* Whether a known caller's request is complete, and its response is not. */
+static inline bool exchange_is_served(const struct exchange *e)
+{
+    return e->accepted && e->is_authenticated && e->request_ended && !e->ended;
+}
 /* Adds the memory of @e that waits for its client, or for its credential to be checked. */
 void exchange_add_usage(const struct exchange *e, struct session_usage *u);
 /* The only way an exchange ends; frees it. */
