@@ -2,6 +2,8 @@
 // number of bytes, and reads nothing.
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
+import http from 'node:http';
+import https from 'node:https';
 import net from 'node:net';
 import tls from 'node:tls';
 import { crc32 } from 'node:zlib';
@@ -54,20 +56,49 @@ const upgrade = (key) => head('GET', '/v1/responses', { ...bearer(key), connecti
   'sec-websocket-version': 13, 'sec-websocket-key': randomBytes(16).toString('base64') });
 const wsFrame = (first, text) => join([[first, 0x80 | text.length, 0, 0, 0, 0], text]);
 
+// A worker reads every socket that it wants to read in each turn of its loop, and a response takes a turn. In so many turns it would
+// empty the kernel's buffers.
+const TURNS = 64;
+const probes = new Map();
+async function takeTurns(port, isTls) {
+  const agent = new (isTls ? https : http).Agent({ keepAlive: true, rejectUnauthorized: false });
+  for (let i = 0; i < TURNS; i++) {
+    await new Promise((resolve) => { // The flood may get the probe closed too.
+      (isTls ? https : http).get({ host: '127.0.0.1', port, path: '/healthz', agent }, (r) => r.resume()).on('error', () => {}).on('close', resolve);
+    });
+  }
+  agent.destroy();
+}
+
+// Resolves once the node has had that many turns since this call. Sockets that wait together share the probes.
+async function turnsPass(port, isTls) {
+  await probes.get(port);
+  if (!probes.has(port)) probes.set(port, takeTurns(port, isTls).finally(() => probes.delete(port)));
+  await probes.get(port);
+}
+
 // Resolves to a socket once its bytes have left, the node has closed it, or the node has stopped reading.
-function hold(port, bytes, isTls) {
+function hold(port, bytes, isTls, awaitTurns) {
   const options = { host: '127.0.0.1', port };
   const socket = isTls ? tls.connect({ ...options, rejectUnauthorized: false, ALPNProtocols: [bytes.includes(PREFACE) ? 'h2' : 'http/1.1'] }) : net.connect(options);
   return new Promise((resolve) => {
-    let stalled;
-    const done = () => { clearTimeout(stalled); resolve(socket); };
-    const send = (at) => {
-      clearTimeout(stalled);
-      if (at >= bytes.length || socket.destroyed) return done();
-      stalled = setTimeout(done, 1000); // Only time shows that the node reads no more.
-      return socket.write(bytes.subarray(at, at + MIB / 4), () => send(at + MIB / 4));
+    let sent = 0;
+    const done = () => resolve(socket);
+    const send = () => {
+      if (sent >= bytes.length || socket.destroyed) return done();
+      return socket.write(bytes.subarray(sent, sent += MIB / 4), send);
     };
-    socket.pause().on('error', () => {}).on('close', done).once(isTls ? 'secureConnect' : 'connect', () => send(0));
+    const watch = async () => {
+      for (let before; before !== sent && socket.writableLength > 0;) {
+        before = sent;
+        await awaitTurns();
+      }
+      done();
+    };
+    socket.pause().on('error', () => {}).on('close', done).once(isTls ? 'secureConnect' : 'connect', () => {
+      send();
+      if (bytes.length > MIB / 4) watch(); // The kernel takes less at once.
+    });
   });
 }
 
@@ -78,7 +109,7 @@ export function floods({ gateway, admin, peer }, key, isTls = false) {
     return async () => {
       const sockets = [];
       bytes ??= join([make()].flat());
-      while (sockets.length < n) sockets.push(...await times(Math.min(n, 100), () => hold(port, bytes, secure)));
+      while (sockets.length < n) sockets.push(...await times(Math.min(n, 100), () => hold(port, bytes, secure, () => turnsPass(port, secure))));
       return sockets;
     };
   };

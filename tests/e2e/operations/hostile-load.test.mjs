@@ -1,7 +1,7 @@
 // Tests that a leader with limits.memory: 384MiB stays within it, keeps leading, and serves another team without an error, while
 // every input that costs memory or time arrives at once. LOAD_SECONDS sets the duration; without it, each input comes once.
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import net from 'node:net';
 import test from 'node:test';
 import { setTimeout } from 'node:timers/promises';
@@ -56,14 +56,14 @@ test('a leader under every hostile input at once', { skip, timeout: 1e6 }, async
   await times(16, async () => { for (let i = 0; i < RECORDS / 16; i++) await ask(); });
   client.close();
 
-  const { anonymous, known, smallBodies } = floods(n, keys.hostile), rounds = {};
-  const held = (flood) => async () => {
-    const sockets = await flood();
-    await setTimeout(1000); // The floods must overlap.
-    for (const socket of sockets) socket.destroy();
+  const { anonymous, known, smallBodies } = floods(n, keys.hostile), rounds = {}, progress = new EventEmitter();
+  // Each flood stays until all have arrived, and the other team has been served beside them.
+  const allFloods = async () => {
+    const sockets = await Promise.all(Object.values({ ...anonymous, ...known, smallBodies }).map((flood) => flood()));
+    await once(progress, 'served');
+    for (const socket of sockets.flat()) socket.destroy();
   };
-  const inputs = { ...await costlyCalls(c, n, keys.hostile),
-    ...Object.fromEntries(Object.entries({ ...anonymous, ...known, smallBodies }).map(([name, flood]) => [name, held(flood)])) };
+  const inputs = { ...await costlyCalls(c, n, keys.hostile), floods: allFloods };
   const terms = async () => (await c.statuses()).map(({ leader, term }) => ({ leader, term }));
   const before = await terms(), end = Date.now() + SECONDS * 1000;
   assert.ok(before.every(({ leader, term }) => leader === n.name && term > 0), JSON.stringify(before));
@@ -78,6 +78,7 @@ test('a leader under every hostile input at once', { skip, timeout: 1e6 }, async
   const other = times(4, async () => {
     for (; isLoaded; served++) {
       await ask();
+      progress.emit('served');
       if (served % 8 === 0) client.close(); // New connections must get in too.
       await setTimeout(20);
     }
