@@ -17,14 +17,14 @@
 #include "base/metrics.h"
 #include "node/http/client/fetch_i.h"
 
-#define FETCH_LARGE_BYTES   (512u << 10) /* More than the relay holds of a response that it passes. */
+#define FETCH_LARGE_BYTES   (512u << 10) /* The relay holds less of a response that it passes. */
 #define FETCH_MEASURE_BYTES (1u << 20)   /* The process is measured after this much growth, */
 #define FETCH_TICK_MS       50           /* and at this interval. */
 /* A response stands still if it grows by less than this in so many ticks. They are counted, because
  * time also passes while the worker is busy. */
 #define FETCH_PROGRESS_BYTES (64u << 10)
 #define FETCH_STALL_TICKS    40
-#define FETCH_SHARE_MIN      (UPSTREAM_JSON_BYTES_MAX + (8u << 20)) /* The largest one always fits. */
+#define FETCH_SHARE_MIN      (UPSTREAM_JSON_BYTES_MAX + (8u << 20)) /* The largest one fits. */
 
 enum fetch_pressure { FETCH_AMPLE, FETCH_SHORT, FETCH_FULL };
 
@@ -94,10 +94,12 @@ static void fetch_memory_shed(struct fetch *f)
 /* It frees twice what may arrive until the next measurement, so that the sum falls. */
 static void fetch_memory_shed_largest(struct pool_memory *m)
 {
+    const uint64_t reading = atomic_load(&fetch_reading_bytes);
     const size_t before = m->bytes;
     const bool has_grown = m->grown_bytes >= FETCH_MEASURE_BYTES;
 
-    if (m->bytes * atomic_load(&fetch_n_holders) < atomic_load(&fetch_reading_bytes)) {
+    /* If little is being read, the memory is in complete responses or WebSockets. */
+    if (reading < fetch_memory_share() / 2 || m->bytes * atomic_load(&fetch_n_holders) < reading) {
         return;
     }
     while (m->bytes > 0 && before - m->bytes < 2 * FETCH_MEASURE_BYTES) {
@@ -120,7 +122,7 @@ static bool fetch_memory_must_wait(const struct fetch *f)
     const struct pool_memory *m = &f->pool->memory;
 
     return (m->is_shedding && f->memory.bytes > 0) ||
- (m->is_short && f->memory.bytes >= FETCH_LARGE_BYTES && f != m->turn);
+           (m->is_short && f->memory.bytes >= FETCH_LARGE_BYTES && f != m->turn);
 }
 
 /* Returns whether a response waits. */
@@ -128,8 +130,8 @@ static bool fetch_memory_review(struct pool_memory *m)
 {
     const enum fetch_pressure pressure = fetch_memory_pressure();
     /* Complete responses are being converted, and must not arrive faster than they leave. */
-    const bool may_begin =
-        atomic_load(&fetch_other_bytes) < fetch_memory_share() / 2 || m->n_ticks >= FETCH_STALL_TICKS;
+    const bool may_begin = atomic_load(&fetch_other_bytes) < fetch_memory_share() / 2 ||
+                           m->n_ticks >= FETCH_STALL_TICKS;
     bool has_waiting = false;
 
     m->is_short = pressure != FETCH_AMPLE;

@@ -17,7 +17,7 @@
 /* A JSON response up to this size is sent in one piece, with its cost in a header. */
 #define DOCUMENT_HOLD_BYTES    (256u << 10)
 #define HOLD_BYTES_MAX         (32u << 20)
-#define HOLD_PIECES_USUAL      16 /* Each can keep a whole block alive, so further ones are copied. */
+#define HOLD_PIECES_USUAL      16 /* Each can keep a block alive, so further ones are copied. */
 #define RESPONSE_HEADERS_USUAL 40
 
 /* --- toward the client --- */
