@@ -80,7 +80,7 @@ static int budget_get_all(struct cli *cli, yyjson_val **ret, yyjson_val **ret_it
 }
 
 /* The limit in the table is the one that holds. */
-static void budget_show_overrides(yyjson_val *rows)
+static void budget_show_notes(yyjson_val *rows)
 {
     yyjson_val *row;
     size_t i, n;
@@ -91,6 +91,10 @@ static void budget_show_overrides(yyjson_val *rows)
             terminal_printf("\n%s: the limit is overridden to %s until %s, then returns to %s\n",
                             cli_text(row, "name", ""), cli_text(row, "limit", ""),
                             cli_text(row, "override_until", ""), cli_text(row, "stated_limit", ""));
+        }
+        if (yyjson_obj_get(row, "uncounted")) {
+            terminal_printf("\n%s: up to %s is not counted, for calls that were lost in outages\n",
+                            cli_text(row, "name", ""), cli_text(row, "uncounted", ""));
         }
     }
 }
@@ -130,7 +134,7 @@ static void budget_show(struct cli *cli, yyjson_val *rows, bool one)
     }
     cli_show(cli, rows, budget_columns, ARRAY_LEN(budget_columns));
     if (cli->args.output == OUTPUT_TABLE) {
-        budget_show_overrides(rows);
+        budget_show_notes(rows);
     }
     if (one && yyjson_arr_size(nodes)) {
         terminal_printf("\n");

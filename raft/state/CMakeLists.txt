@@ -17,6 +17,7 @@ q_library(raft_state
     each/ledger_merge.c
     forecast/forecast.c forecast/ledger_forecast.c
     incidents/incident.c incidents/incident_json.c incidents/incident_record.c
+    incidents/incident_uncounted.c
     levels/fsm_compatibility.c levels/fsm_level.c
     login/logins.c
     mcp/mcp_logins.c mcp/mcp_sessions.c

@@ -11,6 +11,7 @@
 #include "raft/state/credit/credit.h"
 #include "raft/state/each/fsm_each_read.h"
 #include "raft/state/forecast/ledger_forecast.h"
+#include "raft/state/incidents/incident.h"
 #include "raft/state/ledger.h"
 #include "raft/state/ledger_refusal.h"
 #include "raft/usage/budget_history.h"
@@ -218,6 +219,19 @@ static void budget_doubt_json(const struct fsm *f, struct slice name, i128 doubt
     }
 }
 
+static struct incident_uncounted budget_uncounted(const struct fsm *f, const struct account_view *a)
+{
+    return incident_uncounted_of(f, a->budget, budget_history_start_ms(f, a));
+}
+
+static void budget_uncounted_json(struct incident_uncounted u, enum unit unit, struct jsonw *w)
+{
+    if (u.n_calls > 0) {
+        budgets_amount(w, "uncounted", u.amount, unit);
+        jsonw_ki64(w, "uncounted_calls", u.n_calls);
+    }
+}
+
 static void budget_json(const struct budget_report *r, const struct account_view *a,
                         struct jsonw *w)
 {
@@ -241,6 +255,7 @@ static void budget_json(const struct budget_report *r, const struct account_view
     budgets_amount(w, "spent", a->posted, a->unit);
     budgets_amount(w, "unconfirmed", a->unsure - a->doubt, a->unit);
     budget_doubt_json(r->fsm, name, a->doubt, a->unit, w);
+    budget_uncounted_json(budget_uncounted(r->fsm, a), a->unit, w);
     jsonw_ku64(w, "used_percent", budgets_percent(a));
     budgets_amount(w, "held", a->held, a->unit);
     budgets_amount(w, "presumed", a->presumed, a->unit);
@@ -307,6 +322,7 @@ struct budget_summary {
     struct account_view at;
     size_t n, n_refusing;
     i128 spent, doubt, presumed;
+    struct incident_uncounted uncounted;
     /* The most used values so far are among these. There is room for twice @limit. */
     struct budget_value *top;
     size_t limit, n_top, n_written;
@@ -373,6 +389,7 @@ static void budget_summary_add(const struct budget_report *r, struct budget_summ
     s->n++;
     s->spent += a.posted;
     s->doubt += a.doubt;
+    incident_uncounted_add(&s->uncounted, budget_uncounted(r->fsm, &a));
     s->presumed += a.presumed;
 }
 
@@ -397,6 +414,7 @@ static void budget_summary_totals(const struct budget_report *r, const struct bu
     budgets_amount(w, "limit", b->limit, b->unit);
     budgets_amount(w, "spent", b->prepaid ? totals.charges : s->spent, b->unit);
     budget_doubt_json(r->fsm, s->name, s->doubt, b->unit, w);
+    budget_uncounted_json(s->uncounted, b->unit, w);
     jsonw_ku64(w, "values", b->prepaid ? totals.accounts : s->n);
     jsonw_ku64(w, "refusing_values", s->n_refusing);
 }

@@ -88,6 +88,25 @@ static void incident_words_traffic(yyjson_val *incident, struct buf *out)
     buf_add_u8(out, '.');
 }
 
+static void incident_words_uncounted(yyjson_val *incident, struct buf *out)
+{
+    const struct slice calls = field_text(yyjson_obj_get(incident, "uncounted_calls"));
+    const struct slice usd = incident_member(incident, "uncounted_usd");
+    const size_t cents_end = slice_find(usd, '.') + 3;
+
+    if (usd.n > 0) {
+        buf_printf(out,
+                   " Budgets counted %.*s lost call%s by estimate, and left out about %.*s USD "
+                   "that the provider might bill.",
+                   SLICE_FMT(calls), slice_eq(calls, SLICE("1")) ? "" : "s",
+                   (int)(cents_end < usd.n ? cents_end : usd.n), usd.p);
+    }
+    if (yyjson_obj_get(incident, "late_usage_at") != NULL) {
+        incident_words_time(incident, "late_usage_at", " Usage arrived late at ", out);
+        buf_add_str(out, ", so further lost calls count in full.");
+    }
+}
+
 static const char *incident_words_state(yyjson_val *incident)
 {
     const struct slice reason = incident_member(incident, "reason");
@@ -124,6 +143,7 @@ void incident_event_text(yyjson_val *incident, struct buf *out)
     incident_words_time(incident, "until", " to ", out);
     buf_add_u8(out, '.');
     incident_words_traffic(incident, out);
+    incident_words_uncounted(incident, out);
 }
 
 /* --- choosing --- */

@@ -142,6 +142,9 @@ static void health_report(struct health_manager *m)
     if (has_incidents && m->report_credentials != NULL) {
         m->report_credentials(m, &arena, &report);
     }
+    if (has_incidents && atomic_load(&h->led)) {
+        uncounted_report(&h->uncounted, consensus_fsm(m->consensus), now_us, &report);
+    }
     if (report.n + report.n_symptoms > 0) {
         (void)consensus_health(m->consensus, &report);
     }

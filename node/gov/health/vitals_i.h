@@ -50,6 +50,10 @@ static inline bool vitals_is_idle(const struct vitals *v, uint64_t now_us)
 
 /* Returns the wait for a first output that is unusual where @usual_us is usual. */
 uint64_t vitals_patience_us(const struct vitals *v, uint64_t usual_us, bool is_cold);
+/* Returns the time without progress after which the attempt is overdue. */
+uint64_t vitals_watch_patience_us(const struct vitals_watch *w);
+/* Whether a sign at @at_us is too old to mean anything. */
+bool vitals_has_expired(const struct vitals *v, uint64_t at_us, uint64_t now_us);
 /* Returns the number of timely responses in a row since @v was last found degraded. */
 uint32_t vitals_passes(const struct vitals *v);
 

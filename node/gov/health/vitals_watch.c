@@ -195,13 +195,15 @@ static void watch_raise_doubt(struct vitals *v, const struct vitals_watch *w,
     }
 }
 
-static uint64_t watch_patience_us(const struct vitals_watch *w)
+uint64_t vitals_watch_patience_us(const struct vitals_watch *w)
 {
     const struct vitals *v = w->of.target;
 
     return w->first_us != 0
                ? VITALS_WAIT_US_MIN
-               : vitals_patience_us(v, atomic_load(&v->usual_us[w->is_stream]), w->is_cold);
+               : vitals_patience_us(
+                     v, atomic_load(&v->usual_us[w->is_stream && !w->of.is_silence_only]),
+                     w->is_cold);
 }
 
 void vitals_watch_on_tick(struct vitals_watch *w, uint64_t bytes, uint64_t now_us)
@@ -223,7 +225,7 @@ void vitals_watch_on_tick(struct vitals_watch *w, uint64_t bytes, uint64_t now_u
         }
     }
     w->is_overdue =
-        !w->of.is_silence_only && vitals_age(w->progress_us, now_us) >= watch_patience_us(w);
+        !w->of.is_silence_only && vitals_age(w->progress_us, now_us) >= vitals_watch_patience_us(w);
     if (w->is_overdue && !w->was_overdue) {
         w->was_overdue = true;
         for (size_t n = watch_blamed(w, blamed); n-- > 0;) {

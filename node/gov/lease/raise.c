@@ -25,6 +25,18 @@ static void raise_undo(struct reservation *r, const int64_t *more, size_t n)
     }
 }
 
+void worker_journal_again(struct gov_worker *w, struct reservation *r)
+{
+    if (!worker_must_journal(w, r)) {
+        return;
+    }
+    if (r->step == RESERVATION_RAISING) {
+        list_remove(&r->link); /* The write that holds it has other amounts. */
+    }
+    r->step = RESERVATION_RAISING;
+    worker_journal_res(w, r);
+}
+
 bool gov_raise(struct gov_worker *w, struct reservation *r, const struct bound *to)
 {
     int64_t more[PATH_BUDGETS_MAX];
@@ -53,14 +65,7 @@ bool gov_raise(struct gov_worker *w, struct reservation *r, const struct bound *
         }
     }
     r->bound = *to;
-    if (!worker_must_journal(w, r)) {
-        return true;
-    }
-    if (r->step == RESERVATION_RAISING) {
-        list_remove(&r->link); /* The write that holds it now says less. */
-    }
-    r->step = RESERVATION_RAISING;
-    worker_journal_res(w, r);
+    worker_journal_again(w, r);
     return true;
 }
 

@@ -106,7 +106,7 @@ struct gov_reserve {
     bool is_rated;         /* A rate card applies. */
     bool is_user_inferred; /* Only the body or an application's header names @user. */
     /* Is added to @bound for the budgets that allow less than @surplus_below. May be NULL, and must
-     * otherwise outlive the reservation. */
+     * otherwise stay until the reservation is granted. */
     const struct bound *surplus;
     enum allowance surplus_below;
     /* How long it waits for money that others hold; 0: it never waits. If the leader does not
@@ -137,6 +137,10 @@ struct gov_actual {
     struct doubt doubt; /* Zero unless the cost is an estimate. */
     /* The smaller doubt for budgets that assume that a broken stream has ended; or NULL. */
     const struct doubt *doubt_if_ended;
+    /* The doubt for budgets that follow `lost_calls: estimate`, in place of that one; or NULL. */
+    const struct doubt *doubt_if_lost;
+    bool is_in_outage;  /* Those count no allowance either. */
+    bool child_follows; /* A child key's own budget is one of them. */
     uint64_t input_tokens, cached_tokens, output_tokens;
     uint64_t cache_write_tokens;
     i128 cache_write_pusd, tool_fees_pusd; /* Parts of the cost, which usage shows apart. */
@@ -151,12 +155,15 @@ struct gov_actual {
      * Hard budgets that are not prepaid count it as doubt. */
     i128 forgiven_pusd;
 };
-static inline const struct doubt *gov_actual_doubt(const struct gov_actual *a,
-                                                   const struct spec_budget *b)
-{
-    return a->doubt_if_ended != NULL && b->broken_streams == BUDGET_BROKEN_ENDED ? a->doubt_if_ended
-                                                                                 : &a->doubt;
-}
+/* Whether @b counts lost calls by their estimates. */
+bool gov_budget_is_lenient(const struct view_budget *b, bool child_follows);
+/* Returns the doubt of @a that applies to @b. */
+const struct doubt *gov_actual_doubt(const struct gov_actual *a, const struct view_budget *b);
+const struct view_path *gov_path(const struct reservation *r);
+/* Gives back what @r holds beyond what @a would count: of the lenient budgets, or with @is_over, of
+ * all. It can still be raised, and settled. */
+void gov_lower(struct gov_worker *w, struct reservation *r, const struct gov_actual *a,
+               bool is_over);
 /* Whether a rate card or a balance bills @r. Otherwise its team pays our cost. */
 bool gov_is_for_customer(const struct reservation *r);
 /* Charges a customer at most @delivered_pusd. */

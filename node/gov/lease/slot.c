@@ -103,6 +103,12 @@ void slot_add_back(struct slot *s, int64_t more)
     atomic_fetch_add_explicit(&s->avail, more, memory_order_acq_rel);
 }
 
+void slot_give_back(struct slot *s, int64_t part)
+{
+    atomic_fetch_add_explicit(&slot_own(s)->refund_d, part, memory_order_relaxed);
+    atomic_fetch_add_explicit(&s->avail, part, memory_order_acq_rel);
+}
+
 bool slot_take(struct slot *s, int64_t w)
 {
     if (!slot_take_more(s, w)) {
@@ -154,8 +160,7 @@ int64_t slot_pay(struct slot *s, int64_t w, int64_t cost)
     ASSERT(cost >= 0);
     slot_use(s, cost);
     if (cost <= w) {
-        atomic_fetch_add_explicit(&slot_own(s)->refund_d, w - cost, memory_order_relaxed);
-        atomic_fetch_add_explicit(&s->avail, w - cost, memory_order_acq_rel);
+        slot_give_back(s, w - cost);
         return 0;
     }
     /* The bound was wrong: pay from what is here, the rest is overrun. */

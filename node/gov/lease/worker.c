@@ -73,6 +73,10 @@ void worker_free_reservation(struct reservation *r)
     struct gov_worker *w = r->worker;
 
     ASSERT(r->draws == NULL);
+    if (r->admitted != NULL) {
+        mem_free(r->admitted);
+        r->admitted = NULL;
+    }
     timer_stop(&r->park);
     worker_revive_release(r);
     view_unref(r->view);

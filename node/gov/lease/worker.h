@@ -132,6 +132,7 @@ struct reservation {
         *slots[PATH_BUDGETS_MAX];      /* Of each budget of the path; NULL: a soft one had none. */
     int64_t amounts[PATH_BUDGETS_MAX]; /* Of soft ones 0. */
     size_t n_slots;
+    int64_t *admitted;             /* The amounts before gov_lower(); usually NULL. */
     struct overdraft_draws *draws; /* The parts of @amounts that no lease covers; usually NULL. */
     const struct view_budget *short_of; /* Parked: the first budget that had too little. */
     int64_t short_by;                   /* Its bound there. */
@@ -329,6 +330,8 @@ static inline bool worker_must_journal(const struct gov_worker *w, const struct 
 }
 /* Puts RES into the write of this turn, and @r on its list. */
 void worker_journal_res(struct gov_worker *w, struct reservation *r);
+/* The amounts of @r, which is open, have changed. */
+void worker_journal_again(struct gov_worker *w, struct reservation *r);
 void worker_free_reservation(struct reservation *r);
 /* A budget that has been deleted since the request's view was made limits it no more. */
 void worker_skip_gone(struct reservation *r);

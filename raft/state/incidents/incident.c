@@ -246,7 +246,11 @@ void incident_apply(struct fsm *f, struct slice bytes)
     i.id = c.id - 1;
     if (c.op == INCIDENT_OP_SYMPTOM) {
         (void)incident_note(f, c.provider, &c.symptom);
-    } else if (incident_next_of(f, c.provider, &i) && i.id == c.id) {
+    } else if (!incident_next_of(f, c.provider, &i) || i.id != c.id) {
+        return;
+    } else if (c.op == INCIDENT_OP_UNCOUNTED) {
+        incident_uncounted_apply(f, &i, &c.uncounted);
+    } else {
         incident_change(f, &i, &c);
     }
 }

@@ -20,6 +20,7 @@
 #define INCIDENTS_OF_PROVIDER_MAX 4   /* Open at once. */
 #define INCIDENT_SYMPTOMS_MAX     16  /* The last one has the model "*", and stands for the rest. */
 #define INCIDENT_DESTINATIONS_MAX 4
+#define INCIDENT_BUDGETS_MAX      4096 /* Those whose uncounted amounts it keeps apart. */
 /* A new symptom joins an incident that has grown within this time. Otherwise it opens its own, so
  * that a revoked credential or a broken model does not hide next week's outage. */
 #define INCIDENT_JOIN_MS 300000
@@ -55,6 +56,14 @@ struct incident_destination {
     struct slice target; /* "anthropic/claude-sonnet-5" */
     uint64_t n_requests;
 };
+/* What lost calls may have cost beyond what was counted; see node/gov/health/outage.h. As a change,
+ * the numbers are negative when usage has arrived after all. */
+struct incident_uncounted {
+    uint64_t budget; /* From incident_budget_id(), or 0 for the whole incident. */
+    int64_t n_calls;
+    int64_t amount; /* In the budget's unit, or else our cost in picodollars. */
+    bool is_late;   /* Late usage has ended the leniency. */
+};
 /* The slices are valid until the next apply. */
 struct incident {
     uint64_t id;
@@ -64,6 +73,9 @@ struct incident {
     bool began_with_errors; /* When it was announced, it had a cause that opens a breaker. */
     uint32_t n_repetitions; /* Incidents of its provider that came just before it, in a row. */
     int64_t grown_ms, closed_ms;
+    struct incident_uncounted uncounted; /* Its calls and its amount. */
+    int64_t late_ms;                     /* When late usage ended the leniency; or 0. */
+    uint32_t n_budgets;
     size_t n_symptoms, n_destinations; /* Neither list loses or reorders its items. */
     struct incident_symptom symptoms[INCIDENT_SYMPTOMS_MAX];
     struct incident_destination destinations[INCIDENT_DESTINATIONS_MAX];
@@ -91,13 +103,21 @@ int64_t incident_until_ms(const struct incident *i);
 /* Writes all but its provider into an open object. */
 void incident_write(const struct incident *i, struct jsonw *w);
 
+/* An incident can outlast the erasure of a user, so it keeps no names of budgets. */
+uint64_t incident_budget_id(struct slice name);
+void incident_uncounted_add(struct incident_uncounted *sum, struct incident_uncounted more);
+/* Adds up what @budget has not counted in the incidents that have added to that since @since_ms. */
+struct incident_uncounted incident_uncounted_of(const struct fsm *f, struct slice budget,
+                                                int64_t since_ms);
+
 /* --- the body of CMD_INCIDENT --- */
 enum incident_op {
     INCIDENT_OP_SYMPTOM = 1, /* @symptom has begun, or has another cause. It needs no @id. */
     INCIDENT_OP_END,         /* @symptom has ended, at its until_ms. */
     INCIDENT_OP_DIVERT,      /* Further requests went to @destination. */
     INCIDENT_OP_ANNOUNCE,
-    INCIDENT_OP_CLOSE /* For @reason, unless a symptom lasts. */
+    INCIDENT_OP_CLOSE,    /* For @reason, unless a symptom lasts. */
+    INCIDENT_OP_UNCOUNTED /* Adds @uncounted. */
 };
 struct incident_cmd {
     enum incident_op op;
@@ -106,11 +126,13 @@ struct incident_cmd {
     enum incident_reason reason;
     struct incident_symptom symptom;
     struct incident_destination destination;
+    struct incident_uncounted uncounted;
 };
 void incident_cmd_write(const struct incident_cmd *c, struct buf *out);
 int incident_cmd_read(struct slice bytes, struct incident_cmd *ret);
 
 /* --- for the state machine --- */
+enum { INCIDENT_KEY_LAST_ID, INCIDENT_KEY_OPEN, INCIDENT_KEY_CLOSED, INCIDENT_KEY_UNCOUNTED };
 int incident_bind(void *head, struct slice key, struct slice value);
 void incident_apply(struct fsm *f, struct slice bytes);
 /* Returns the id of the incident that has @s now, or 0 if there is no room for one. */
@@ -119,5 +141,14 @@ void incident_drop_provider(struct fsm *f, struct slice provider);
 uint64_t incident_take_id(struct fsm *f);
 /* Stores @i as open or as closed. Its slices are invalid afterwards. */
 void incident_put(struct fsm *f, const struct incident *i);
+
+struct rewind;
+int incident_uncounted_bind(struct slice key, struct slice value);
+/* Stores @i, as incident_put() does. */
+void incident_uncounted_apply(struct fsm *f, struct incident *i,
+                              const struct incident_uncounted *more);
+void incident_uncounted_drop(struct fsm *f, uint64_t id);
+void incident_uncounted_rewind(struct fsm *f, const struct rewind *r, struct slice key,
+                               struct slice value);
 
 #endif /* RAFT_STATE_INCIDENTS_INCIDENT_H_ */

@@ -1,5 +1,6 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
+#include "base/money.h"
 #include "raft/state/incidents/incident.h"
 
 static const char *const incident_causes[INCIDENT_CAUSE_N_] = {
@@ -66,6 +67,17 @@ static void incident_write_lists(const struct incident *i, struct jsonw *w)
     jsonw_arr_end(w);
 }
 
+static void incident_write_uncounted(const struct incident *i, struct jsonw *w)
+{
+    char usd[AMOUNT_TEXT_BYTES];
+
+    if (i->uncounted.n_calls > 0) {
+        jsonw_kstr(w, "uncounted_usd", amount_text(i->uncounted.amount, 12, usd));
+        jsonw_ki64(w, "uncounted_calls", i->uncounted.n_calls);
+    }
+    incident_write_time("late_usage_at", i->late_ms, w);
+}
+
 void incident_write(const struct incident *i, struct jsonw *w)
 {
     static const char *const reasons[] = {[INCIDENT_RECOVERED] = "recovered",
@@ -88,5 +100,6 @@ void incident_write(const struct incident *i, struct jsonw *w)
     if (i->reason != INCIDENT_OPEN) {
         jsonw_kstr(w, "reason", reasons[i->reason]);
     }
+    incident_write_uncounted(i, w);
     incident_write_lists(i, w);
 }

@@ -2,12 +2,11 @@
  *
  *   INCIDENT_KEY_LAST_ID                -> the last id that was given
  *   INCIDENT_KEY_OPEN, provider, 0, id  -> an incident
- *   INCIDENT_KEY_CLOSED, id             -> an incident */
+ *   INCIDENT_KEY_CLOSED, id             -> an incident
+ *   INCIDENT_KEY_UNCOUNTED, ...         -> see incident_uncounted.c */
 #include "base/check.h"
 #include "raft/state/incidents/incident.h"
 #include "raft/state/time/fsm_time.h"
-
-enum { INCIDENT_KEY_LAST_ID, INCIDENT_KEY_OPEN, INCIDENT_KEY_CLOSED };
 
 struct incident_key {
     char bytes[1 + NAME_BYTES_MAX + 1 + sizeof(uint64_t)];
@@ -105,6 +104,10 @@ static void incident_encode(const struct incident *i, struct buf *out)
     buf_add_u32le(out, i->n_repetitions);
     buf_add_u64le(out, (uint64_t)i->grown_ms);
     buf_add_u64le(out, (uint64_t)i->closed_ms);
+    buf_add_u64le(out, (uint64_t)i->uncounted.n_calls);
+    buf_add_u64le(out, (uint64_t)i->uncounted.amount);
+    buf_add_u64le(out, (uint64_t)i->late_ms);
+    buf_add_u32le(out, i->n_budgets);
     buf_add_u8(out, (uint8_t)i->n_symptoms);
     buf_add_u8(out, (uint8_t)i->n_destinations);
     for (size_t n = 0; n < i->n_symptoms; n++) {
@@ -127,6 +130,10 @@ static int incident_decode(struct slice value, struct incident *ret)
     ret->n_repetitions = record_u32(&r);
     ret->grown_ms = incident_read_time(&r);
     ret->closed_ms = incident_read_time(&r);
+    ret->uncounted = (struct incident_uncounted){.n_calls = record_i64(&r)};
+    ret->uncounted.amount = record_i64(&r);
+    ret->late_ms = incident_read_time(&r);
+    ret->n_budgets = record_u32(&r);
     ret->n_symptoms = record_u8(&r);
     ret->n_destinations = record_u8(&r);
     if (ret->id == 0 || ret->n_symptoms == 0 || ret->n_symptoms > INCIDENT_SYMPTOMS_MAX ||
@@ -157,6 +164,9 @@ int incident_bind(void *head, struct slice key, struct slice value)
     if (key.n == 1 && key.p[0] == INCIDENT_KEY_LAST_ID) {
         return value.n == sizeof(uint64_t) ? 0 : Q_EPROTO;
     }
+    if (key.n > 0 && key.p[0] == INCIDENT_KEY_UNCOUNTED) {
+        return incident_uncounted_bind(key, value);
+    }
     return incident_decode(value, &i) == 0 && slice_eq(key, incident_key_of(&k, &i)) ? 0 : Q_EPROTO;
 }
 
@@ -171,6 +181,11 @@ void incident_cmd_write(const struct incident_cmd *c, struct buf *out)
         incident_add_destination(out, &c->destination);
     } else if (c->op == INCIDENT_OP_CLOSE) {
         buf_add_u8(out, (uint8_t)c->reason);
+    } else if (c->op == INCIDENT_OP_UNCOUNTED) {
+        buf_add_u64le(out, c->uncounted.budget);
+        buf_add_u64le(out, (uint64_t)c->uncounted.n_calls);
+        buf_add_u64le(out, (uint64_t)c->uncounted.amount);
+        buf_add_u8(out, c->uncounted.is_late);
     }
 }
 
@@ -179,7 +194,7 @@ int incident_cmd_read(struct slice bytes, struct incident_cmd *ret)
     struct record_reader r = {bytes, false};
     const uint8_t op = record_u8(&r);
 
-    if (op < INCIDENT_OP_SYMPTOM || op > INCIDENT_OP_CLOSE) {
+    if (op < INCIDENT_OP_SYMPTOM || op > INCIDENT_OP_UNCOUNTED) {
         return Q_EPROTO;
     }
     *ret = (struct incident_cmd){.op = (enum incident_op)op};
@@ -192,6 +207,11 @@ int incident_cmd_read(struct slice bytes, struct incident_cmd *ret)
     } else if (op == INCIDENT_OP_CLOSE) {
         ret->reason = incident_read_reason(&r);
         r.bad = r.bad || ret->reason == INCIDENT_OPEN;
+    } else if (op == INCIDENT_OP_UNCOUNTED) {
+        ret->uncounted.budget = record_u64(&r);
+        ret->uncounted.n_calls = record_i64(&r);
+        ret->uncounted.amount = record_i64(&r);
+        ret->uncounted.is_late = record_bool(&r);
     }
     return record_end(&r);
 }
@@ -272,6 +292,9 @@ void incident_put(struct fsm *f, const struct incident *i)
         incident_count(f, INCIDENT_KEY_CLOSED) >= INCIDENTS_CLOSED_MAX &&
         incident_next_closed(f, &oldest)) {
         (void)table_remove(t, incident_key_of(&k, &oldest));
+        if (oldest.n_budgets > 0) {
+            incident_uncounted_drop(f, oldest.id);
+        }
     }
     fsm_put(f, FSM_T_INCIDENT);
 }
@@ -283,11 +306,16 @@ void incident_rewind(struct fsm *f, const struct rewind *r)
 
     for (const struct table_rec *rec = table_next(&was, SLICE(""), true); rec != NULL;
          rec = table_next(&was, table_key(rec), false)) {
+        if (table_key(rec).p[0] == INCIDENT_KEY_UNCOUNTED) {
+            incident_uncounted_rewind(f, r, table_key(rec), table_value(rec));
+            continue;
+        }
         if (incident_decode(table_value(rec), &i) != 0) {
             continue; /* This is the last id. */
         }
         i.grown_ms = rewind_past(r, i.grown_ms);
         i.closed_ms = rewind_past(r, i.closed_ms);
+        i.late_ms = rewind_past(r, i.late_ms);
         for (size_t n = 0; n < i.n_symptoms; n++) {
             i.symptoms[n].since_ms = rewind_past(r, i.symptoms[n].since_ms);
             i.symptoms[n].until_ms = rewind_past(r, i.symptoms[n].until_ms);

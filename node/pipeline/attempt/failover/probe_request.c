@@ -207,7 +207,7 @@ void probe_request_send(struct attempt *a)
     const struct attempt_translation translation = a->translation;
     const char *operation = a->call->operation;
 
-    metric_inc(METRIC_upstream_probes_total);
+    metric_add(METRIC_upstream_probes_total, a->upstream.probe->defer == NULL);
     a->upstream.probe->output_limit = probe_output_limit(a);
     a->translation.betas = NULL;
     if (probe_has_greeting(a)) {

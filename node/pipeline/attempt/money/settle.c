@@ -9,6 +9,7 @@
 #include "node/pipeline/attempt/failover/probe.h"
 #include "node/pipeline/attempt/money/closing.h"
 #include "node/pipeline/attempt/money/cost.h"
+#include "node/pipeline/attempt/money/lost_call.h"
 #include "node/pipeline/attempt/money/off_peak.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/money/sizing.h"
@@ -105,18 +106,6 @@ static void settle_reported(struct attempt *a, const struct chat_usage *u, struc
     attempt_limits_end(a, CHARGE_USAGE, &ret->cost);
 }
 
-/* An assumption never adds doubt. */
-static void settle_broken(struct attempt *a, struct gov_actual *actual)
-{
-    const struct bound worst = worst_until_break(a);
-    struct doubt doubt = doubt_beyond(&actual->cost, &worst);
-
-    for (size_t i = 0; i < ARRAY_LEN(doubt.of); i++) {
-        doubt.of[i] = i128_min(doubt.of[i], actual->doubt.of[i]);
-    }
-    actual->doubt_if_ended = arena_dup(&a->arena, &doubt, sizeof doubt);
-}
-
 /* The worst case does not leave this function, except as doubt and for rate limits. */
 static void settle_estimated(struct attempt *a, enum attempt_charge charge, struct gov_actual *ret)
 {
@@ -144,8 +133,8 @@ static void settle_estimated(struct attempt *a, enum attempt_charge charge, stru
         ret->is_estimate = true;
         ret->doubt = doubt_beyond(&ret->cost, &worst.cost);
     }
-    if (worst_is_broken(a)) {
-        settle_broken(a, ret);
+    if (ret->is_estimate) {
+        lost_call_assume(a, ret);
     }
     attempt_limits_end(a, charge, &worst.cost);
 }
@@ -171,6 +160,9 @@ static void settle_probe(struct attempt *a, struct gov_actual *ret)
         ret->is_estimate = true;
         ret->doubt = doubt_beyond(&ret->cost, &worst);
         bill->doubt_pusd = ret->doubt.of[COUNTED_COST];
+        if (a->upstream.is_probe) {
+            lost_call_assume_of_probe(a, ret);
+        }
     }
     ret->error = ret->error || !a->upstream.is_probe;
     if (gov_is_for_customer(a->reservation.open)) {
@@ -221,7 +213,7 @@ static i128 settle_doubt_pusd(const struct view_path *path, const struct gov_act
     for (size_t i = 0; i < path->n; i++) {
         const struct spec_budget *b = &path->budgets[i]->spec;
         if (b->unit == UNIT_USD && budget_counts_doubt(b)) {
-            most = i128_max(most, gov_actual_doubt(actual, b)->of[COUNTED_COST]);
+            most = i128_max(most, gov_actual_doubt(actual, path->budgets[i])->of[COUNTED_COST]);
         }
     }
     return most;
@@ -232,9 +224,13 @@ static i128 settle_doubt_pusd(const struct view_path *path, const struct gov_act
 static void settle_explain_estimate(struct attempt *a, i128 doubt_pusd)
 {
     struct record *record = a->req->record;
+    const char *rule = a->reservation.lost != NULL ? lost_call_explain(a) : NULL;
     char usd[AMOUNT_TEXT_BYTES];
 
     record_why(record, "The cost is an estimate.");
+    if (rule != NULL && strlen(record->why) < sizeof record->why / 2) {
+        record_why(record, "%s", rule);
+    }
     if (doubt_pusd > 0 && a->tariff == NULL && strlen(record->why) < sizeof record->why / 2) {
         record_why(record, "A hard budget adds at least %s USD of doubt.",
                    amount_text(doubt_pusd, unit_decimals(UNIT_USD), usd));
@@ -344,7 +340,9 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     }
     a->reservation.open = NULL;
     attempt_log_cost(a, u, &actual);
-    delivery_post(a, r, &actual);
+    if (a->reservation.lost == NULL || !lost_call_on_settle(a, r, &actual)) {
+        delivery_post(a, r, &actual);
+    }
 }
 
 void attempt_settle_job(struct attempt *a, struct spec_job *ret)

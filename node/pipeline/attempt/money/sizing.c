@@ -120,13 +120,16 @@ static double sizing_room(const struct attempt *a, const struct view_budget *b)
     return need > 0 ? (double)survey_room(a->worker->gov, b) / (double)need : SIZING_NOTABLE;
 }
 
-/* Whether a broken stream would cost a budget much for its prompt, whose bound is still loose. */
+/* Whether a broken call would cost a budget much for its prompt, whose bound is still loose. */
 static bool sizing_wants_recall(const struct attempt *a)
 {
     const struct view_path *path = &a->req->budgets;
 
-    for (size_t i = 0; i < path->n && a->stream && a->reservation.sizing->budget == NULL; i++) {
-        if (path->budgets[i]->spec.broken_streams == BUDGET_BROKEN_ENDED &&
+    for (size_t i = 0; i < path->n && a->reservation.sizing->budget == NULL; i++) {
+        const struct spec_budget *b = &path->budgets[i]->spec;
+
+        if ((b->lost_calls == BUDGET_LOST_ESTIMATE ||
+             (a->stream && b->broken_streams == BUDGET_BROKEN_ENDED)) &&
             sizing_room(a, path->budgets[i]) < SIZING_IN_LINE) {
             return true;
         }
@@ -154,6 +157,21 @@ void sizing_on_reserved(struct attempt *a)
     for (; s->n_held < path->n; s->n_held++) {
         s->held[s->n_held] = path->budgets[s->n_held]->acct;
         survey_join(a->worker->gov, s->held[s->n_held], SURVEY_HOLDER);
+    }
+}
+
+void sizing_on_released(struct attempt *a, const struct view_path *path, bool child_follows)
+{
+    struct attempt_sizing *s = a->reservation.sizing;
+
+    for (size_t i = 0; s != NULL && i < path->n; i++) {
+        for (size_t k = s->n_held; k-- > 0;) {
+            if (s->held[k] == path->budgets[i]->acct &&
+                gov_budget_is_lenient(path->budgets[i], child_follows)) {
+                survey_leave(a->worker->gov, s->held[k], SURVEY_HOLDER);
+                s->held[k] = s->held[--s->n_held];
+            }
+        }
     }
 }
 

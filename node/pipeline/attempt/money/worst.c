@@ -161,22 +161,12 @@ struct bound worst_case(struct attempt *a, enum attempt_charge charge)
     return worst_of_seen(a, chat_answer_usage(a->relay.parser), output);
 }
 
-/* --- budgets that assume that a broken stream has ended --- */
-
-/* A background response outlives its stream, and time is no bound on the price of other media. */
-bool worst_is_broken(const struct attempt *a)
-{
-    return a->stream && a->upstream.status / 100 == 2 &&
-           (a->relay.is_broken || chat_answer_error(a->relay.parser).n > 0) && !a->must_drain &&
-           admission_needs_bound(&a->admission) && !attempt_is_passthrough(a) &&
-           a->api->output == CALL_OUTPUT_TEXT && a->api->bound == NULL &&
-           !chat_answer_usage(a->relay.parser)->odd;
-}
+/* --- budgets that assume that a broken call has ended --- */
 
 /* Even of a stream that shows everything, a break loses what was on its way. */
 static i128 worst_output_lost(const struct attempt *a)
 {
-    const bool has_shown = answer_shows_all(a->relay.parser) && a->relay.read_ms > 0;
+    const bool has_shown = a->stream && answer_shows_all(a->relay.parser) && a->relay.read_ms > 0;
     const uint64_t since_ms = has_shown ? a->relay.read_ms : a->upstream.sent_us / 1000;
 
     return ((i128)loop_now_us(a->worker->loop) / 1000 - since_ms) * HIDDEN_TOKENS_PER_SECOND / 1000;

@@ -10,9 +10,7 @@
 
 /* @charge is CHARGE_OBSERVED or CHARGE_BOUND. */
 struct bound worst_case(struct attempt *a, enum attempt_charge charge);
-/* Whether the provider's side has broken a stream, which a budget may assume to have ended. */
-bool worst_is_broken(const struct attempt *a);
-/* The worst case under that assumption. */
+/* The worst case if the provider has stopped when its side broke the connection. */
 struct bound worst_until_break(const struct attempt *a);
 /* The worst case of the attempt's probe. */
 struct bound worst_of_probe(const struct attempt *a);

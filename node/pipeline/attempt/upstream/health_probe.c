@@ -1,5 +1,6 @@
 #include "node/pipeline/attempt/upstream/health_probe.h"
 
+#include "base/metrics.h"
 #include "node/gov/health/sole_failer.h"
 #include "node/gov/permit/permit_class.h"
 #include "node/gov/view/models/view_output.h"
@@ -16,8 +17,6 @@
 
 #define HEALTH_PROBE_BYTES   128 /* More than its body has apart from the model's name. */
 #define HEALTH_PROBE_TICK_MS 250
-/* A probe that is due waits this long for a request in whose API it can be sent. */
-#define HEALTH_PROBE_SPONSOR_US 5000000
 /* A probe stays open for this many times its wait, so that a slow target can still return. */
 #define HEALTH_PROBE_OPEN_TIMES 3
 /* What a probe counts at least toward the daily limit, so that free ones are limited too. */
@@ -29,13 +28,16 @@ struct health_probe {
     struct chat_facts facts;
     struct view_path budgets;
     struct permit_path limits;
-    struct fetch_request fetch; /* Written while the sponsor exists, and sent later. */
+    /* These are written while the sponsor exists, and used later. */
+    struct gov_reserve reserve;
+    struct fetch_request fetch;
     struct headers headers;
     struct chunkq body;
     struct timer timer;
     uint64_t wait_us;
     uint64_t half_bytes; /* Its output after half of that wait. */
     bool is_overdue, is_halfway;
+    bool was_silent; /* It had no output when it became overdue. */
 };
 
 static void health_probe_finish(struct health_probe *p, bool is_error)
@@ -83,6 +85,24 @@ static bool health_probe_has_failed(const struct verdict *v)
            (v->may_have_run || v->outcome == VERDICT_FAILED || v->outcome == VERDICT_PAGE);
 }
 
+/* This node's lack of connections, which its clients can cause, says nothing about the target. */
+static void health_probe_report_outage(const struct health_probe *p, const struct verdict *v,
+                                       const struct vitals_subject *of, uint64_t now_us)
+{
+    const struct attempt *a = p->attempt;
+    const enum vitals_cause cause = upstream_progress_cause(v);
+    const int error = p->request.fetch.error;
+
+    if (p->is_overdue || error == Q_ECANCELED || error == Q_EBUSY) {
+        return;
+    }
+    if ((cause != VITALS_ERROR && cause != VITALS_EMPTY) || v->outcome == VERDICT_UNREACHABLE) {
+        outage_on_probe_lost(of, health_breaker_is_open(a->candidate.health), now_us);
+    } else {
+        outage_on_probe_cleared(of, now_us);
+    }
+}
+
 static void health_probe_on_end(struct whole_fetch *f)
 {
     struct health_probe *p = CONTAINER_OF(f, struct health_probe, request.fetch);
@@ -93,6 +113,9 @@ static void health_probe_on_end(struct whole_fetch *f)
     struct record_call outcome = {
         .code = "", .status = f->status, .end_us = now_us - a->upstream.sent_us};
 
+    if (p->was_silent && v.outcome == VERDICT_SERVED && outage_is_open(of.target)) {
+        health_on_late_usage(gov_health(a->worker->gov), a->candidate.health, now_us);
+    }
     if (health_probe_has_passed(p, &v, of.is_silence_only)) {
         vitals_probe_on_passed(&of, now_us);
         sole_failer_on_probe(a->candidate.health, true, now_us);
@@ -116,6 +139,7 @@ static void health_probe_on_end(struct whole_fetch *f)
         (vitals_is_failing(of.target) || !health_breaker_is_open(a->candidate.health))) {
         vitals_probe_on_failed(&of, upstream_progress_cause(&v), a->upstream.sent_us, now_us);
     }
+    health_probe_report_outage(p, &v, &of, now_us);
     gov_health_news(a->worker->gov);
     a->upstream.status = f->status;
     held_row_set_outcome(&a->late.row, &outcome);
@@ -132,11 +156,15 @@ static void health_probe_on_overdue(struct health_probe *p, uint64_t now_us)
                                                             : VITALS_STALL;
 
     p->is_overdue = true;
+    p->was_silent = !p->request.has_content;
     if (p->request.has_content && of.is_silence_only) {
         vitals_probe_on_passed(&of, now_us);
     } else if (fetch_sent_us(p->request.fetch.fetch) != 0) {
         vitals_probe_on_failed(&of, cause, a->upstream.sent_us, now_us);
         sole_failer_on_probe(a->candidate.health, false, now_us);
+    }
+    if (fetch_sent_us(p->request.fetch.fetch) != 0) {
+        outage_on_probe_lost(&of, health_breaker_is_open(a->candidate.health), now_us);
     }
     gov_health_news(a->worker->gov);
 }
@@ -182,6 +210,7 @@ static void health_probe_on_permitted(void *owner, const struct permit_refusal *
         health_probe_on_refused(p);
         return;
     }
+    metric_inc(METRIC_upstream_probes_total);
     attempt_on_sent(a);
     of = upstream_progress_subject(a);
     vitals_probe_on_sent(&of, a->upstream.sent_us);
@@ -384,58 +413,25 @@ static bool health_probe_suits(const struct attempt *a)
            (c->named.n == 0 || call_allows_model(a->call, c->named));
 }
 
-/* Each node may spend an equal part of the provider's daily limit. Routine probes stop at half of
- * it, so that they leave enough for an outage. */
-static bool health_probe_is_affordable(const struct attempt *sponsor, const struct candidate *c,
-                                       enum vitals_need need)
+void health_probe_drop(struct health_probe *p)
 {
-    struct health *h = gov_health(sponsor->worker->gov);
-    const int64_t parts = (int64_t)atomic_load(&h->n_nodes) * (need == VITALS_URGENT_PROBE ? 1 : 2);
-
-    return health_probe_spend(h, c->provider->name, attempt_wall_ms(sponsor)) <
-           c->provider->spec.probe_pusd / parts;
+    p->attempt->req = NULL;
+    p->attempt->call = NULL;
+    health_probe_finish(p, false);
 }
 
-/* Returns true if the sponsor is to send the probe. One that has no suitable probe leaves that to
- * others for a while. If none is sent, trials must find a recovery. */
-static bool health_probe_claim(const struct attempt *sponsor, const struct candidate *c,
-                               struct vitals *v, struct vitals_asker asker, enum vitals_need need,
-                               bool is_suitable)
+struct health_probe *health_probe_new(const struct attempt *sponsor, const struct candidate *c,
+                                      const struct vitals *v, struct credential *credential)
 {
-    const uint64_t now_us = loop_now_us(sponsor->worker->loop);
-
-    if (!is_suitable && vitals_is_failing(v) &&
-        vitals_probe_need(v, asker, now_us - HEALTH_PROBE_SPONSOR_US) == VITALS_NO_PROBE) {
-        return false;
-    }
-    if (is_suitable && !vitals_probe_claim(v, now_us)) {
-        return false;
-    }
-    if (is_suitable && health_probe_is_affordable(sponsor, c, need)) {
-        return true;
-    }
-    if (need == VITALS_URGENT_PROBE && (is_suitable || vitals_is_failing(v))) {
-        vitals_probe_on_unclear(
-            &(struct vitals_subject){.target = v, .is_silence_only = asker.is_silence_only},
-            now_us);
-    }
-    return false;
-}
-
-/* @v has asked for the probe. It is that of @c, or of @credential there. */
-static bool health_probe_start(const struct attempt *sponsor, const struct candidate *c,
-                               struct vitals *v, struct credential *credential,
-                               struct vitals_asker asker, enum vitals_need need)
-{
-    struct attempt *a = attempt_new(sponsor->call, *c);
+    struct call *call = sponsor->call;
+    struct repair_plan *repairs = call->repairs;
+    struct attempt *a = attempt_new(call, *c);
     struct health_probe *p = arena_zalloc(&a->arena, sizeof *p);
-    struct gov_reserve q;
-    bool is_ready;
 
+    call->repairs = repairs; /* They are for the sponsor's next attempt. */
     p->attempt = a;
     p->request =
         (struct probe_request){.fetch.done = health_probe_on_end, .defer = health_probe_keep};
-    p->wait_us = vitals_probe_wait_us(&c->health->vitals);
     chunkq_init(&p->body);
     timer_init(&p->timer, a->worker->loop, health_probe_on_tick);
     a->worker->n_background++;
@@ -448,95 +444,47 @@ static bool health_probe_start(const struct attempt *sponsor, const struct candi
     }
     a->stream = a->stream || (vitals_needs_stream(v) && a->api->input == CALL_INPUT_CHAT);
     a->translation.framed = a->stream && a->dialect == DIALECT_BEDROCK;
-    is_ready = health_probe_suits(a) && health_probe_credential(a, credential) &&
-               health_probe_match(p) && health_probe_bound(p);
-    is_ready = health_probe_claim(sponsor, c, v, asker, need, is_ready);
-    if (is_ready) {
-        attempt_platform_begin(a);
-        probe_request_send(a);
-        held_row_of_probe(a->req, c->provider->name, c->model, !health_probe_is_nobodys(a),
-                          &a->late.row);
-        q = health_probe_reserve_request(p);
+    if (health_probe_suits(a) && health_probe_credential(a, credential) && health_probe_match(p) &&
+        health_probe_bound(p)) {
+        return p;
     }
+    health_probe_drop(p);
+    return NULL;
+}
+
+void health_probe_write(struct health_probe *p)
+{
+    struct attempt *a = p->attempt;
+    struct gov_reserve *q = &p->reserve;
+    struct spec_kv *tags;
+
+    attempt_platform_begin(a);
+    probe_request_send(a);
+    held_row_of_probe(a->req, a->candidate.provider->name, a->candidate.model,
+                      !health_probe_is_nobodys(a), &a->late.row);
+    *q = health_probe_reserve_request(p);
+    q->user = arena_slice(&a->arena, q->user);
+    tags = arena_alloc(&a->arena, (q->n_tags + 1) * sizeof *tags);
+    for (size_t i = 0; i < q->n_tags; i++) {
+        tags[i] = (struct spec_kv){arena_slice(&a->arena, q->tags[i].key),
+                                   arena_slice(&a->arena, q->tags[i].value)};
+    }
+    q->tags = tags;
     a->req = NULL;
     a->call = NULL;
-    if (!is_ready) {
-        health_probe_finish(p, false);
-        return false;
-    }
-    if (attempt_reserve_begin(a, &q)) {
+}
+
+const struct attempt *health_probe_attempt(const struct health_probe *p)
+{
+    return p->attempt;
+}
+
+void health_probe_send(struct health_probe *p)
+{
+    struct attempt *a = p->attempt;
+
+    p->wait_us = vitals_probe_wait_us(&a->candidate.health->vitals);
+    if (attempt_reserve_begin(a, &p->reserve)) {
         health_probe_on_reserved(p, a->reservation.open, NULL);
-    }
-    return true;
-}
-
-/* An unanswered probe leaves all the reasoning that its output limit does not cover in doubt. */
-static bool health_probe_is_costly(const struct attempt *sponsor, const struct candidate *c)
-{
-    return sponsor->admission.hard &&
-           view_output_reasoning(c->provider, c->model,
-                                 view_model_find(sponsor->view, c->provider->name, c->model,
-                                                 attempt_wall_ms(sponsor))) != 0;
-}
-
-/* @w is NULL unless the sponsor itself waits at @c. */
-static bool health_probe_if_due(const struct attempt *sponsor, const struct candidate *c,
-                                struct vitals *v, struct credential *credential,
-                                const struct vitals_watch *w)
-{
-    const uint64_t now_us = loop_now_us(sponsor->worker->loop);
-    const struct vitals_asker asker = {
-        .watch = w,
-        .stagger_us = atomic_load(&gov_health(sponsor->worker->gov)->stagger_us),
-        .is_costly = vitals_is_failing(v) && health_probe_is_costly(sponsor, c),
-        .is_silence_only = !view_is_corrected(sponsor->view, CORRECTION_USEFUL_HEALTH)};
-    const bool is_arbiter = v == &c->health->vitals && sole_failer_needs_probe(c->health, now_us);
-    const enum vitals_need need =
-        is_arbiter ? VITALS_URGENT_PROBE : vitals_probe_need(v, asker, now_us);
-
-    /* Below that level, no route could turn this off. */
-    if (need == VITALS_NO_PROBE || view_feature_level(sponsor->view) < SILENCE_LEVEL ||
-        sponsor->byok || sponsor->worker->leaving || route_ignores_silence(c)) {
-        return false;
-    }
-    /* A probe is of use only if the traffic has another way, or other callers' may have. */
-    if (!is_arbiter && sponsor->call->plan.n < 2 &&
-        (c->provider->n_passes < 2 || asker.is_silence_only)) {
-        return false;
-    }
-    return health_probe_start(sponsor, c, v, credential, asker, need);
-}
-
-void health_probe_for_wait(struct attempt *a)
-{
-    struct vitals_watch *w = &a->upstream.progress.watch;
-    const bool is_credential = w->of.credential != NULL && !vitals_is_failing(w->of.target);
-
-    if (a->call != NULL &&
-        health_probe_if_due(a, &a->candidate, is_credential ? w->of.credential : w->of.target,
-                            is_credential ? a->credential.current : NULL, w)) {
-        vitals_watch_on_probe(w, loop_now_us(a->worker->loop));
-    }
-}
-
-void health_probe_in_passing(const struct attempt *sponsor, const struct candidate *c)
-{
-    const struct view_provider *p = c->provider;
-    struct vitals *target = &c->health->vitals;
-
-    if (vitals_may_need_probe(target) ||
-        (atomic_load(&target->losses.only_failer) != 0 &&
-         sole_failer_needs_probe(c->health, loop_now_us(sponsor->worker->loop)))) {
-        (void)health_probe_if_due(sponsor, c, target, NULL, NULL);
-    }
-    if (p->n_passes < 2 || !view_is_corrected(sponsor->view, CORRECTION_USEFUL_HEALTH)) {
-        return;
-    }
-    for (size_t i = 0; i < p->n_passes && !vitals_is_failing(target); i++) {
-        struct vitals *v = upstream_credential_vitals(sponsor, c, p->passes[i]);
-
-        if (v != NULL && vitals_may_need_probe(v)) {
-            (void)health_probe_if_due(sponsor, c, v, p->passes[i], NULL);
-        }
     }
 }

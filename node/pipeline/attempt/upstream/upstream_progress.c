@@ -2,6 +2,7 @@
 
 #include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/attempt/failover/hedge.h"
+#include "node/pipeline/attempt/money/lost_call.h"
 #include "node/pipeline/attempt/upstream/health_probe.h"
 
 /* --- credentials --- */
@@ -106,6 +107,11 @@ static struct vitals_watch *progress_watch(struct attempt *a)
     return w;
 }
 
+const struct vitals_watch *upstream_progress_watch(struct attempt *a)
+{
+    return progress_watch(a);
+}
+
 static uint64_t progress_bytes(const struct attempt *a)
 {
     return a->stream ? chat_answer_output_bytes(a->relay.parser) : 0;
@@ -144,6 +150,7 @@ static void progress_on_tick(struct timer *t)
     vitals_watch_on_tick(w, progress_bytes(a), now_us);
     if (w->progress_us != now_us) {
         health_probe_for_wait(a);
+        lost_call_on_tick(a);
     } else if (w->first_us != now_us) {
         attempt_health_serves(a);
     }
@@ -240,6 +247,11 @@ bool upstream_progress_is_failing(const struct attempt *a)
     return (w->is_waiting || w->is_overdue) &&
            (vitals_is_failing(w->of.target) ||
             (w->of.credential != NULL && vitals_is_failing(w->of.credential)));
+}
+
+bool upstream_progress_is_confirmed(const struct attempt *a)
+{
+    return outage_is_confirmed(&a->upstream.progress.watch.of, loop_now_us(a->worker->loop));
 }
 
 void upstream_progress_end(struct attempt *a)

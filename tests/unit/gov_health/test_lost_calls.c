@@ -1,0 +1,245 @@
+/* What a hard budget counts against what the provider bills, under the rule of outage.h. Three nodes
+ * run in simulated time, with many seeds. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "base/check.h"
+#include "region.h"
+
+#ifndef SEEDS
+#define SEEDS 12
+#endif
+#define LIMIT (80 * REGION_WORST) /* About 500 USD at a frontier model's prices. */
+
+/* The seed's lowest bits choose the settings. */
+static struct region *world(unsigned seed, bool is_lenient)
+{
+    struct region *r = region_new(seed);
+
+    r->closes = seed % 2 == 1;
+    r->has_no_fallback = seed / 2 % 2 == 1;
+    r->is_silence_only = seed / 4 % 3 == 2;
+    r->has_credentials = seed / 4 % 3 == 1;
+    r->budget = (struct region_budget){.limit = LIMIT, .is_lenient = is_lenient};
+    region_run(r, 20);
+    return r;
+}
+
+static void run(struct region *r, region_script script, double seconds)
+{
+    r->script = script;
+    region_run(r, seconds);
+}
+
+/* Lets every call end, and frees @r. */
+static struct region_budget finish(struct region *r)
+{
+    struct region_budget b;
+
+    run(r, NULL, 90);
+    r->rate = 0;
+    run(r, NULL, 640);
+    b = r->budget;
+    assert_int_equal(b.held, 0);
+    region_free(r);
+    return b;
+}
+
+/* --- faults, for which the provider bills nothing --- */
+
+static void hang(struct region *r, struct job *job)
+{
+    (void)r;
+    job->first = job->end = REGION_NEVER;
+    job->bill = 0;
+}
+
+static void hang_a_third(struct region *r, struct job *job)
+{
+    if (region_chance(r, 0.3)) {
+        hang(r, job);
+    }
+}
+
+static void hang_most(struct region *r, struct job *job)
+{
+    if (region_chance(r, 0.8)) {
+        hang(r, job);
+    }
+}
+
+static void hang_one_credential(struct region *r, struct job *job)
+{
+    if (job->credential == 1 || !r->has_credentials) {
+        hang(r, job);
+    }
+}
+
+static void stall(struct region *r, struct job *job)
+{
+    const double first = job->first;
+
+    hang(r, job);
+    job->first = first;
+    job->pace = 0;
+}
+
+static void time_out(struct region *r, struct job *job)
+{
+    hang(r, job);
+    job->end = 15;
+    job->fails = true;
+    job->cause = VITALS_NO_OUTPUT;
+}
+
+static void cut(struct region *r, struct job *job)
+{
+    time_out(r, job);
+    job->end = 0.3;
+    job->cause = VITALS_CUT;
+}
+
+static const region_script faults[] = {hang,  time_out,  cut,         hang_one_credential,
+                                       stall, hang_most, hang_a_third};
+#define N_TOTAL_FAULTS 5 /* So many of them affect every call. */
+
+static void test_an_outage_costs_at_most_a_tenth_of_the_limit(void **state)
+{
+    bool is_met = true;
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(faults); i++) {
+        for (unsigned seed = 0; seed < SEEDS; seed++) {
+            struct region *r = world(seed, true);
+            struct region_budget b;
+
+            /* A partial fault can go unconfirmed if two credentials divide the evidence or calls
+             * are closed early. Below compatibility level 2, a first token ends every outage. */
+            if ((i >= N_TOTAL_FAULTS && (r->is_silence_only || r->closes || r->has_credentials)) ||
+                (faults[i] == stall && r->is_silence_only)) {
+                region_free(r);
+                continue;
+            }
+            run(r, faults[i], 60);
+            b = finish(r);
+            if (b.counted - b.billed > LIMIT / 10) {
+                print_error("fault %zu, seed %u: %lld counted, %lld billed\n", i, seed,
+                            (long long)b.counted, (long long)b.billed);
+                is_met = false;
+            }
+        }
+    }
+    assert_true(is_met);
+}
+
+/* --- providers that bill everything --- */
+
+static void any_fault_billed(struct region *r, struct job *job)
+{
+    faults[r->now_us / 20000000 % ARRAY_LEN(faults)](r, job);
+    job->bill = REGION_WORST;
+}
+
+/* Clients disconnect at any time, and send jobs that take long, hang, stall or are cut off. */
+static void provoked(struct region *r, struct job *job)
+{
+    const double thinking = region_between(r, 0, 200);
+
+    if (job->is_probe) {
+        return;
+    }
+    job->patience = region_between(r, 0.3, 60);
+    if (region_chance(r, 0.2)) {
+        job->first += thinking;
+        job->end += thinking;
+        job->bill = REGION_WORST;
+    } else if (r->n_callers == 1 || region_chance(r, 0.5)) {
+        any_fault_billed(r, job);
+    }
+}
+
+static void test_while_probes_pass_no_client_exceeds_the_limit(void **state)
+{
+    (void)state;
+    for (unsigned seed = 0; seed < 2 * SEEDS; seed++) {
+        struct region *r = world(seed, true);
+        struct region_budget b;
+
+        r->n_callers = seed < SEEDS ? 1 : 8;
+        r->rate = seed % 5 == 0 ? 10 : 1;
+        if (seed % 3 == 0) { /* An outage that is over excuses nothing. */
+            run(r, cut, 5);
+            run(r, NULL, 90);
+            r->budget.billed = r->budget.counted;
+        }
+        run(r, provoked, 400);
+        b = finish(r);
+        assert_in_range(b.billed, LIMIT / 8, b.counted);
+        assert_true(b.counted <= LIMIT);
+    }
+}
+
+static void test_a_budget_without_the_field_holds_if_every_lost_call_is_billed(void **state)
+{
+    (void)state;
+    for (unsigned seed = 0; seed < SEEDS; seed++) {
+        struct region *r = world(seed, false);
+        struct region_budget b;
+
+        run(r, any_fault_billed, 400);
+        b = finish(r);
+        assert_in_range(b.billed, LIMIT / 8, b.counted);
+        assert_true(b.counted <= LIMIT);
+    }
+}
+
+static double lateness;
+
+static void late(struct region *r, struct job *job)
+{
+    (void)r;
+    job->first += lateness;
+    job->end += lateness;
+    job->bill = REGION_WORST;
+}
+
+/* Each of the two releases frees at most the limit. From compatibility level 2, a late response does
+ * not close the outage, so the second one comes after usage has ended the leniency. */
+static void test_a_provider_that_answers_everything_late_exceeds_it_by_a_bounded_amount(
+    void **state)
+{
+    static const double seconds[] = {15, 25, 40, 120, 550};
+    int64_t most[2] = {0};
+
+    (void)state;
+    for (unsigned seed = 0; seed < 5 * SEEDS; seed += 2) { /* With these, every call is read. */
+        struct region *r = world(seed, true);
+        int64_t *at = &most[r->is_silence_only];
+        struct region_budget b;
+
+        lateness = seconds[seed / SEEDS];
+        r->rate = 8;
+        run(r, late, 900);
+        b = finish(r);
+        assert_true(b.billed <= b.counted); /* Late usage is charged in full. */
+        *at = b.billed > *at ? b.billed : *at;
+    }
+    assert_in_range(most[0] - LIMIT, LIMIT / 2, LIMIT + 2 * REGION_WORST);
+    assert_in_range(most[1] - LIMIT, LIMIT / 2, 2 * LIMIT);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_an_outage_costs_at_most_a_tenth_of_the_limit),
+        cmocka_unit_test(test_while_probes_pass_no_client_exceeds_the_limit),
+        cmocka_unit_test(test_a_budget_without_the_field_holds_if_every_lost_call_is_billed),
+        cmocka_unit_test(
+            test_a_provider_that_answers_everything_late_exceeds_it_by_a_bounded_amount),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
