@@ -20,6 +20,7 @@ import { checkRename } from '../fixtures/sample-rename.mjs';
 import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
 import { checkIncidents } from '../fixtures/sample-incidents.mjs';
+import { checkLostCalls } from '../fixtures/sample-lost-calls.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
 import { checkManagedKey } from '../fixtures/sample-managed-key.mjs';
@@ -268,6 +269,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await checkIncidents(c, said.incidents);
     await checkProbeLimit(c);
     await checkHedge(c);
+    await checkLostCalls(c, said.lostCalls);
   });
 }
 

@@ -1,6 +1,7 @@
 // How budgets with `lost_calls: estimate` count calls without usage, in outages and while probes pass.
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { addLostCalls, checkLostCalls } from '../../fixtures/sample-lost-calls.mjs';
 import { allFeatures, closeConnections, keys } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { ESTIMATE, losingVendor } from '../lib/losing-vendor.mjs';
@@ -152,11 +153,12 @@ test('a node that stops does not wait for a probe, and counts the call in full',
   const c = await Cluster.start({ nodes: 1 });
   t.after(() => c.stop());
   await allFeatures(c);
-  const p = await losingVendor(t, c, 'stop', { new: ESTIMATE });
+  const said = await addLostCalls(t, c), p = await losingVendor(t, c, 'stop', { new: ESTIMATE });
   Object.assign(p, { fault: 'timeout', probeFault: 'hang' });
   assert.equal(await p.ask(), 502);
   await c.until('a probe has come', async () => p.probes.length > 0);
-  await c.kill(c.nodes[0], 'SIGTERM');
+  assert.equal((await c.kill(c.nodes[0], 'SIGTERM')).code, 0);
   c.run(c.nodes[0]);
   assert.ok((await p.shows('new', inDoubt(1))).doubt < 1.1);
+  await checkLostCalls(c, said);
 });

@@ -41,7 +41,9 @@ static struct region_budget finish(struct region *r)
 
     run(r, NULL, 90);
     r->rate = 0;
-    run(r, NULL, 640);
+    for (int i = 0; i < 64 && r->budget.held > 0; i++) {
+        run(r, NULL, 10);
+    }
     b = r->budget;
     assert_int_equal(b.held, 0);
     region_free(r);
@@ -207,7 +209,7 @@ static void late(struct region *r, struct job *job)
 }
 
 /* Each of the two releases frees at most the limit. From compatibility level 2, a late response does
- * not close the outage, so the second one comes after usage has ended the leniency. */
+ * not close the outage, so usage ends the leniency before the second one frees much. */
 static void test_a_provider_that_answers_everything_late_exceeds_it_by_a_bounded_amount(
     void **state)
 {
@@ -222,12 +224,12 @@ static void test_a_provider_that_answers_everything_late_exceeds_it_by_a_bounded
 
         lateness = seconds[seed / SEEDS];
         r->rate = 8;
-        run(r, late, 900);
+        run(r, late, 2 * lateness + 60);
         b = finish(r);
         assert_true(b.billed <= b.counted); /* Late usage is charged in full. */
         *at = b.billed > *at ? b.billed : *at;
     }
-    assert_in_range(most[0] - LIMIT, LIMIT / 2, LIMIT + 2 * REGION_WORST);
+    assert_in_range(most[0] - LIMIT, LIMIT / 2, LIMIT + LIMIT / 20);
     assert_in_range(most[1] - LIMIT, LIMIT / 2, 2 * LIMIT);
 }
 

@@ -39,6 +39,7 @@ export interface BudgetStatus extends Terms {
   override_until?: string;
   unconfirmed: string;
   doubt?: string; // Nodes of earlier versions lack it.
+  uncounted?: string; // What calls that outages have lost may have cost beyond their estimates.
   used_percent: number;
   held: string;
   presumed: string;
