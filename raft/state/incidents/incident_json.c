@@ -75,7 +75,9 @@ static void incident_write_uncounted(const struct incident *i, struct jsonw *w)
         jsonw_kstr(w, "uncounted_usd", amount_text(i->uncounted.amount, 12, usd));
         jsonw_ki64(w, "uncounted_calls", i->uncounted.n_calls);
     }
-    incident_write_time("late_usage_at", i->late_ms, w);
+    if (i->uncounted.n_calls > 0 || i->n_budgets > 0) { /* Otherwise no budget was lenient. */
+        incident_write_time("late_usage_at", i->late_ms, w);
+    }
 }
 
 void incident_write(const struct incident *i, struct jsonw *w)

@@ -1,5 +1,5 @@
-/* What a hard budget counts against what the provider bills, under the rule of outage.h. Three nodes
- * run in simulated time, with many seeds. */
+/* What a hard budget counts against what the provider bills, under the rule of outage.h. Three
+ * nodes run in simulated time, with many seeds. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -208,10 +208,9 @@ static void late(struct region *r, struct job *job)
     job->bill = REGION_WORST;
 }
 
-/* Each of the two releases frees at most the limit. From compatibility level 2, a late response does
- * not close the outage, so usage ends the leniency before the second one frees much. */
-static void test_a_provider_that_answers_everything_late_exceeds_it_by_a_bounded_amount(
-    void **state)
+/* Each of the two releases frees at most the limit. From compatibility level 2, a late response
+ * does not close the outage, so usage ends the leniency before the second one frees much. */
+static void test_late_answers_exceed_the_limit_by_a_bounded_amount(void **state)
 {
     static const double seconds[] = {15, 25, 40, 120, 550};
     int64_t most[2] = {0};
@@ -233,14 +232,26 @@ static void test_a_provider_that_answers_everything_late_exceeds_it_by_a_bounded
     assert_in_range(most[1] - LIMIT, LIMIT / 2, 2 * LIMIT);
 }
 
+static void test_a_call_waits_for_a_probe_at_most_30_seconds(void **state)
+{
+    struct region *r = world(0, true);
+    const struct outage_loss l = {{.target = &r->vitals[0][0]}, r->now_us, r->now_us};
+
+    (void)state;
+    assert_int_equal(outage_judge(&l, false, r->now_us + 29999999), OUTAGE_UNDECIDED);
+    assert_int_equal(outage_judge(&l, false, r->now_us + 30000000), OUTAGE_NOT_COVERED);
+    assert_int_equal(outage_judge(&l, true, r->now_us), OUTAGE_NOT_COVERED);
+    region_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_outage_costs_at_most_a_tenth_of_the_limit),
         cmocka_unit_test(test_while_probes_pass_no_client_exceeds_the_limit),
         cmocka_unit_test(test_a_budget_without_the_field_holds_if_every_lost_call_is_billed),
-        cmocka_unit_test(
-            test_a_provider_that_answers_everything_late_exceeds_it_by_a_bounded_amount),
+        cmocka_unit_test(test_late_answers_exceed_the_limit_by_a_bounded_amount),
+        cmocka_unit_test(test_a_call_waits_for_a_probe_at_most_30_seconds),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
