@@ -51,6 +51,19 @@ static void cluster_show_data(yyjson_val *data)
     }
 }
 
+static void cluster_show_links(yyjson_val *links)
+{
+    yyjson_val *link;
+    size_t i, n;
+
+    yyjson_arr_foreach(links, i, n, link)
+    {
+        terminal_printf("%sthe link between %s and %s has failed, %s s ago\n", i == 0 ? "\n" : "",
+                        cli_text(link, "node", "?"), cli_text(link, "peer", "?"),
+                        cli_text(link, "failed_seconds", "?"));
+    }
+}
+
 int cmd_cluster_status(struct cli *cli)
 {
     yyjson_val *root = NULL;
@@ -79,6 +92,7 @@ int cmd_cluster_status(struct cli *cli)
             cli_show(cli, yyjson_obj_get(root, "gateways"), gateway_columns,
                      ARRAY_LEN(gateway_columns));
         }
+        cluster_show_links(yyjson_obj_get(root, "failed_links"));
         cluster_show_data(yyjson_obj_get(root, "data"));
         cli_warn(root);
     }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/levels.h"
+#include "base/spec/compatibility.h"
 #include "client/cmd/billing/cmd_settle.h"
 #include "client/cmd/cmd.h"
 #include "client/terminal.h"
@@ -22,7 +23,8 @@
 #define MEMBER_AWAY      50 /* Looks in a row that nobody answered. */
 
 /* POST /admin/v1/cluster/@action */
-static int member_post(struct cli *cli, const char *action, const char *name, const char *role)
+static int member_post_as(struct cli *cli, const char *action, const char *name, const char *role,
+                          bool is_lost)
 {
     const char *path = cli_path(cli, "/admin/v1/cluster/%s", action);
     struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
@@ -37,8 +39,16 @@ static int member_post(struct cli *cli, const char *action, const char *name, co
     if (strcmp(action, "remove") == 0 && cli_opt(cli, OPT_I_KNOW)) {
         jsonw_kbool(&w, "allow_data_loss", true);
     }
+    if (is_lost) {
+        jsonw_kbool(&w, "lost", true);
+    }
     jsonw_obj_end(&w);
     return cli_call(cli, "POST", path, body, NULL);
+}
+
+static int member_post(struct cli *cli, const char *action, const char *name, const char *role)
+{
+    return member_post_as(cli, action, name, role, false);
 }
 
 struct member_look { /* What `cluster` says. */
@@ -48,6 +58,8 @@ struct member_look { /* What `cluster` says. */
     uint64_t at_stake; /* Those that would be lost with it. */
     bool hands_over;   /* The cluster's feature level has hand-over. */
     bool responds;     /* The member is in contact with the cluster. */
+    bool is_heard;     /* It is in contact with some member, if not with the leader. */
+    bool spares_heard; /* The compatibility level refuses to remove such a member as lost. */
 };
 
 static uint64_t member_number(yyjson_val *obj, const char *key)
@@ -68,11 +80,14 @@ static int member_look(struct cli *cli, const char *name, struct member_look *re
     }
     (void)snprintf(ret->leader, sizeof ret->leader, "%s", cli_text(root, "leader", ""));
     ret->hands_over = member_number(root, "feature_level") >= RECORDS_LEVEL_SEGMENTS;
+    ret->spares_heard = compatibility_has((int64_t)member_number(root, "compatibility_level"),
+                                          CORRECTION_LOST_NODES);
     yyjson_arr_foreach(yyjson_obj_get(root, "gateways"), i, max, m)
     {
         if (strcmp(cli_text(m, "name", ""), name) == 0) {
             (void)snprintf(ret->role, sizeof ret->role, "gateway");
             ret->responds = yyjson_is_true(yyjson_obj_get(m, "healthy"));
+            ret->is_heard = yyjson_is_true(yyjson_obj_get(m, "heard"));
         }
     }
     yyjson_arr_foreach(yyjson_obj_get(root, "members"), i, max, m)
@@ -80,6 +95,7 @@ static int member_look(struct cli *cli, const char *name, struct member_look *re
         if (strcmp(cli_text(m, "name", ""), name) == 0) {
             (void)snprintf(ret->role, sizeof ret->role, "%s", cli_text(m, "role", ""));
             ret->responds = member_number(m, "heard_ms") < MEMBER_SILENT_MS; /* Not for -1. */
+            ret->is_heard = yyjson_is_true(yyjson_obj_get(m, "heard"));
             ret->pending = member_number(yyjson_obj_get(m, "records"), "to_hand_over");
             ret->at_stake = member_number(yyjson_obj_get(m, "records"), "at_stake");
         }
@@ -207,7 +223,10 @@ static int member_remove(struct cli *cli, const char *name)
     struct member_look before;
     int rc = member_look(cli, name, &before);
 
-    rc = rc ? rc : member_post(cli, "remove", name, NULL);
+    rc = rc ? rc
+            : member_post_as(cli, "remove", name, NULL,
+                             before.spares_heard && cli_opt(cli, OPT_LOST) &&
+                                 !cli_opt(cli, OPT_FORCE));
     if (rc == CLI_OK && before.hands_over) {
         cli->http.patient = true;
         rc = member_hand_over(cli, name);
@@ -226,21 +245,42 @@ static int member_remove(struct cli *cli, const char *name)
     return rc;
 }
 
+/* The node may have failed just now, so it gets time to fall silent. */
+static int member_await_silence(struct cli *cli, const char *name, struct member_look *now)
+{
+    int rc = CLI_OK;
+
+    for (unsigned i = 0; rc == CLI_OK && (now->responds || (now->is_heard && now->spares_heard));
+         i++) {
+        if (i > MEMBER_SILENT_MS / MEMBER_LOOK_MS + MEMBER_SAY) {
+            return cli_fail(
+                CLI_REFUSED,
+                now->responds
+                    ? "%s is still running; omit --lost to remove it, or run 'cluster settle "
+                      "%s' for what its earlier runs have left"
+                    : "%s is still running, but a link to it has failed, which 'cluster status' "
+                      "names; "
+                      "repair the link, or add --force to remove %s anyway",
+                name, name);
+        }
+        (void)poll(NULL, 0, MEMBER_LOOK_MS);
+        rc = member_look(cli, name, now);
+    }
+    return rc;
+}
+
 /* The node may be removed already, by an earlier attempt or for its silence. */
 static int member_remove_lost(struct cli *cli, const char *name)
 {
     struct member_look now;
     int rc = member_look(cli, name, &now);
 
-    for (unsigned i = 0; rc == CLI_OK && now.responds; i++) { /* It may have failed just now. */
-        if (i > MEMBER_SILENT_MS / MEMBER_LOOK_MS + MEMBER_SAY) {
-            return cli_fail(CLI_REFUSED,
-                            "%s is still running; omit --lost to remove it, or run 'cluster settle "
-                            "%s' for what its earlier runs have left",
-                            name, name);
-        }
-        (void)poll(NULL, 0, MEMBER_LOOK_MS);
-        rc = member_look(cli, name, &now);
+    if (rc == CLI_OK && !cli_opt(cli, OPT_FORCE)) {
+        rc = member_await_silence(cli, name, &now);
+    }
+    if (rc == CLI_OK && now.is_heard) {
+        (void)cli_fail(CLI_OK, "warning: a member still hears %s, and its removal shuts it down",
+                       name);
     }
     rc = rc ? rc : cmd_settle_preview(cli, name, true);
     if (rc != CLI_OK || cli_opt(cli, OPT_DRY_RUN)) {
@@ -255,8 +295,9 @@ int cmd_cluster_remove(struct cli *cli)
     if (cli_opt(cli, OPT_LOST)) {
         return member_remove_lost(cli, cli->args.words[0]);
     }
-    if (cli_opt(cli, OPT_SPENT) || cli_opt(cli, OPT_REASON) || cli_opt(cli, OPT_DRY_RUN)) {
-        return cli_fail(CLI_USAGE, "--spent, --reason and --dry-run need --lost");
+    if (cli_opt(cli, OPT_SPENT) || cli_opt(cli, OPT_REASON) || cli_opt(cli, OPT_DRY_RUN) ||
+        cli_opt(cli, OPT_FORCE)) {
+        return cli_fail(CLI_USAGE, "--spent, --reason, --force and --dry-run need --lost");
     }
     return member_remove(cli, cli->args.words[0]);
 }

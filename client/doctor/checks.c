@@ -109,10 +109,17 @@ static bool checks_is_up(yyjson_val *member)
     return heard_ms >= 0 && heard_ms < SILENT_MS && !checks_is(member, "health", "disk_stalled");
 }
 
-/* Older versions do not report a member's health. */
+/* Some member is in contact with it, so it runs, whatever the leader sees. */
+static bool checks_is_heard(yyjson_val *member)
+{
+    return yyjson_is_true(yyjson_obj_get(member, "heard"));
+}
+
+/* Older versions do not report a member's health. A failed link says nothing about its copy. */
 static bool checks_is_healthy(yyjson_val *member)
 {
-    return checks_is_up(member) && strcmp(cli_text(member, "health", "healthy"), "healthy") == 0;
+    return checks_is_up(member) && (strcmp(cli_text(member, "health", "healthy"), "healthy") == 0 ||
+                                    checks_is(member, "health", "link_failed"));
 }
 
 /* Returns how many voters are reachable. */
@@ -151,9 +158,9 @@ static bool checks_is_lost(const struct checks *c, yyjson_val *member)
     unsigned voters;
     const unsigned up = checks_count_voters(c->cluster, &voters);
 
-    return member != NULL && !checks_is_up(member) && !checks_is(member, "role", "gateway") &&
-           !checks_is(member, "health", "disk_stalled") && up > voters / 2 &&
-           !checks_is(c->cluster, "leader", "");
+    return member != NULL && !checks_is_up(member) && !checks_is_heard(member) &&
+           !checks_is(member, "role", "gateway") && !checks_is(member, "health", "disk_stalled") &&
+           up > voters / 2 && !checks_is(c->cluster, "leader", "");
 }
 
 static void checks_presumed(struct checks *c, yyjson_val *item)
@@ -163,8 +170,14 @@ static void checks_presumed(struct checks *c, yyjson_val *item)
     const char *usd = rounded_usd_text(cli_text(item, "held_usd", "?"), text);
     const size_t n = yyjson_arr_size(yyjson_obj_get(item, "budgets"));
     yyjson_val *member = checks_named(yyjson_obj_get(c->cluster, "members"), "name", name);
+    yyjson_val *gateway = checks_named(yyjson_obj_get(c->cluster, "gateways"), "name", name);
 
-    if (checks_is_lost(c, member)) {
+    if ((checks_is_heard(member) && yyjson_is_true(yyjson_obj_get(member, "fenced"))) ||
+        (checks_is_heard(gateway) && !yyjson_is_true(yyjson_obj_get(gateway, "healthy")))) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s runs, and withholds %s USD in %zu budget%s until it reaches the leader.",
+                      name, usd, n, n == 1 ? "" : "s");
+    } else if (checks_is_lost(c, member)) {
         checks_report(c, CHECKS_WARNING,
                       "%s (%s) is unreachable, and withholds %s USD in %zu budget%s. Start it, or "
                       "run 'cluster remove %s --lost'.",
@@ -196,7 +209,11 @@ static void checks_member(struct checks *c, yyjson_val *member)
     if (checks_is(member, "role", "gateway") || checks_is_up(member)) {
         return;
     }
-    if (!checks_is_lost(c, member)) {
+    if (checks_is_heard(member)) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s (%s) runs, but some members do not reach it. Check the network.", name,
+                      role);
+    } else if (!checks_is_lost(c, member)) {
         checks_report(c, CHECKS_WARNING,
                       "%s (%s) is unreachable. Start it. If most voters are lost for good, see "
                       "QuorateNoLeader in the runbook.",
@@ -206,6 +223,37 @@ static void checks_member(struct checks *c, yyjson_val *member)
                       "%s (%s) is unreachable. Start it, or run 'cluster remove %s%s'.", name, role,
                       name, presumed != NULL ? " --lost" : "");
     }
+}
+
+/* Nobody dials a gateway node, so only servers have a peer address. */
+static const char *checks_peer_address(const struct checks *c, const char *name)
+{
+    return cli_text(checks_named(yyjson_obj_get(c->cluster, "members"), "name", name), "peer",
+                    "a gateway node");
+}
+
+static void checks_link(struct checks *c, yyjson_val *link)
+{
+    const char *node = cli_text(link, "node", "?"), *peer = cli_text(link, "peer", "?");
+    const char *leader = cli_text(c->cluster, "leader", "");
+    char effect[256] = "";
+
+    if (strcmp(leader, node) == 0 || strcmp(leader, peer) == 0) {
+        (void)snprintf(effect, sizeof effect,
+                       " Until then, or until the leadership moves, %s gets no new leases.",
+                       strcmp(leader, node) == 0 ? peer : node);
+    } else if (leader[0] != 0) {
+        (void)snprintf(effect, sizeof effect, " Until then, keep the leader %s running.", leader);
+    }
+    checks_report(c, CHECKS_WARNING,
+                  "The link between %s (%s) and %s (%s) has failed, although both run. Check the "
+                  "network in both directions, and their peer certificates.%s",
+                  node, checks_peer_address(c, node), peer, checks_peer_address(c, peer), effect);
+}
+
+static void checks_links(struct checks *c, yyjson_val *cluster)
+{
+    checks_each(c, yyjson_obj_get(cluster, "failed_links"), checks_link);
 }
 
 static void checks_warning(struct checks *c, yyjson_val *text)
@@ -322,7 +370,10 @@ static void checks_dataset_copy(struct checks *c, yyjson_val *member)
                       "%s has an incomplete copy of datasets and scores. Wait before you stop or "
                       "replace another server; records.repair_rate sets the speed.",
                       cli_text(member, "name", "?"));
-    } else if (checks_is(member, "state", "unknown")) {
+    } else if (checks_is(member, "state", "unknown") &&
+               !checks_is(checks_named(yyjson_obj_get(c->cluster, "members"), "name",
+                                       cli_text(member, "name", "?")),
+                          "health", "link_failed")) {
         checks_report(c, CHECKS_WARNING,
                       "%s does not report on its copy of datasets and scores. Check that it runs.",
                       cli_text(member, "name", "?"));
@@ -553,6 +604,7 @@ static const struct checks_row {
     {"leader", "nodes", checks_leader, "There is a leader."},
     {"quorum", NULL, checks_quorum, "The cluster survives the loss of a voter."},
     {"members", NULL, checks_members, "Every server is reachable."},
+    {"links", NULL, checks_links, "No link between two running nodes is known to have failed."},
     {"versions", NULL, checks_versions, "All members run the same version."},
     {"compatibility", NULL, checks_compatibility, "No correction waits for a higher level."},
     {"state", "nodes", checks_state, "No endpoint reports a different state."},

@@ -39,6 +39,17 @@ groups:
           description: |
             A server is not healthy, and `quoratectl doctor` names it. If it is running but unreachable, check the peer port
             in both directions, and its peer certificate. If it is behind or copying, wait, and check its disk.
+      - alert: QuorateLinkFailed
+        expr: max by (node, peer) (quorate_cluster_link_failed) > 0 or on () max(quorate_cluster_links_failed) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A link between two running nodes has failed. Run `quoratectl doctor`.
+          runbook: docs/reference/runbook.md#quoratelinkfailed
+          description: |
+            `quoratectl doctor` names the two nodes, and so do the labels `node` and `peer`, unless the scrape lacks labels.
+            Both run, so remove neither. Check routes, firewalls and the peer port in both directions. All nodes keep serving
+            [while some voter reaches everyone](docs/guides/regions.md#one-link-fails), so keep the leader running.
       - alert: QuorateQuorumAtRisk
         expr: min(quorate_cluster_failure_tolerance and quorate_raft_leader == 1 and quorate_cluster_voters > 1) < 1
         for: 5m

@@ -3,6 +3,7 @@ q_library(raft_cluster
           ahead.c
           announce.c
           autopilot.c
+          ballot.c
           broadcast.c
           call.c
           consensus.c
@@ -18,6 +19,8 @@ q_library(raft_cluster
           install.c
           join.c
           leader.c
+          links.c
+          links_graph.c
           mail.c
           members.c
           members_hello.c

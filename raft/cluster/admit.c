@@ -192,6 +192,7 @@ void admit_on_request(struct consensus *c, struct inbound *from, const struct wi
         admit_refuse(from, Q_EPERM, "its certificate does not carry its name, or is for gateways");
         return;
     }
+    links_on_joiner(c, w->name);
     if (c->engine == NULL || !engine_is_leader(c->engine) || !fsm_cluster(c->fsm, uuid, check)) {
         admit_redirect(c, from, w);
         return;

@@ -71,6 +71,9 @@ void call_on_frame(struct consensus *c, raft_id from, enum wire_type type,
         }
         return;
     }
+    if (m->seq == 0) {
+        links_on_answer(c, peers_find(&c->peers, from));
+    }
     LIST_EACH (at, &c->calls) {
         struct consensus_call *k = CONTAINER_OF(at, struct consensus_call, link);
         if (k->seq == m->seq && k->to == from) {
@@ -143,8 +146,10 @@ bool consensus_can_call(struct consensus *c, const struct member *m)
     if (m->raft_id == c->id || m->level < CMD_LEVEL_CALL) {
         return false;
     }
-    return c->cfg.gateway && m->gateway ? c->follow.upstream != 0 && !m->fenced
-                                        : p != NULL && p->open;
+    return c->cfg.gateway && m->gateway
+               ? c->follow.upstream != 0 && !m->fenced
+               : p != NULL && p->open && !links_has_failed(c, c->id, p->id) &&
+                     !links_has_failed(c, p->id, c->id);
 }
 
 size_t consensus_others(struct consensus *c, uint64_t *ret, size_t max)

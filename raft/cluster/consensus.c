@@ -203,6 +203,7 @@ static void consensus_on_sweep(struct timer *t)
             failover_sweep(c);
         }
         timekeeper_sweep(c);
+        links_sweep(c);
         consensus_status_metrics(c);
         standing_sweep(c);
         announce_sweep(c);
@@ -222,6 +223,7 @@ static void consensus_peer_up(void *ctx, struct peer *p)
 {
     struct consensus *c = ctx;
 
+    links_on_joined(c, slice_str(p->name));
     if (c->engine != NULL && engine_is_leader(c->engine)) {
         consensus_status_tell_one(c, p->id);
     }
@@ -555,6 +557,7 @@ static void consensus_stop_now(struct consensus *c)
     timer_stop(&c->stop_timer);
     timer_stop(&c->feed_timer);
     leader_deinit(c);
+    links_deinit(c);
     ahead_stop(c);
     install_drop(c);
     join_close(c);

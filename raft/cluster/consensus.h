@@ -189,9 +189,10 @@ void consensus_status(struct consensus *c, struct consensus_status *ret);
 /* Only a healthy voter counts towards the failure tolerance. */
 enum consensus_health {
     CONSENSUS_HEALTHY,
-    CONSENSUS_COPYING, /* Its log is current, but it lacks datasets or scores. */
-    CONSENSUS_BEHIND,  /* It lacks entries that the leader had ten seconds ago. */
-    CONSENSUS_STALLED, /* Its disk makes no progress. */
+    CONSENSUS_COPYING,     /* Its log is current, but it lacks datasets or scores. */
+    CONSENSUS_BEHIND,      /* It lacks entries that the leader had ten seconds ago. */
+    CONSENSUS_STALLED,     /* Its disk makes no progress. */
+    CONSENSUS_LINK_FAILED, /* This node does not reach it, but another one does. */
     CONSENSUS_UNREACHABLE
 };
 enum consensus_health consensus_server_health(struct consensus *c, uint64_t raft_id);
@@ -220,6 +221,18 @@ const char *consensus_upstream(struct consensus *c);
 /* Asks the leader, if need be by its link, to hand over; "": to anybody. 0: it was asked.
  * Q_ENOTFOUND: no voter of that name. Q_ENOTLEADER: there is none to ask. */
 int consensus_transfer(struct consensus *c, struct slice to_name);
+
+/* --- links --- */
+struct consensus_link { /* In the order of their names. Valid until the next turn. */
+    const struct member *a, *b;
+    uint64_t failed_ms; /* For how long this node has known. */
+};
+/* The links that have failed between nodes that run. Returns their number, which may exceed @max. */
+size_t consensus_failed_links(struct consensus *c, struct consensus_link *out, size_t max);
+/* Whether this node or another is known to be in contact with that member. */
+bool consensus_is_heard(struct consensus *c, uint64_t raft_id);
+/* A member that would lose the leader if @raft_id led, so that the lead would move on; or NULL. */
+const struct member *consensus_transfer_strands(struct consensus *c, uint64_t raft_id);
 
 /* --- time --- */
 /* After the time is set back, credentials are judged by the former time for so long, while the

@@ -12,6 +12,8 @@
  *   stall.c       a node whose disk hangs withdraws until it recovers
  *   revert.c      a server that was started from an older disk catches up
  *   transfer.c    leadership is handed over
+ *   links.c       which links work; links_graph.c: what follows from that
+ *   ballot.c      votes by way of a third voter
  *   read.c        linearizable reads by read index
  *   leader.c      what only the leader does: members, promotion, ticks, the policy
  *   timekeeper.c  the cluster's time, and the stamps of commands
@@ -34,6 +36,7 @@
 #include "base/net/mailbox.h"
 #include "base/net/resolve.h"
 #include "raft/cluster/consensus.h"
+#include "raft/cluster/links.h"
 #include "raft/cluster/standing.h"
 #include "raft/engine/rlog.h"
 #include "raft/link/peer.h"
@@ -168,7 +171,7 @@ struct timekeeper { /* Offsets are from the monotonic clock, and `since` times a
     int64_t reported_ms, reported_at_ms, swept_ms, skew_s;
 };
 
-/* The last attempt to hand the lead over since this node became unfit; all 0 before the first. */
+/* The last of a series of attempts to hand the lead over; all 0 before the first. */
 struct handover {
     raft_id to;
     uint64_t at_ms, pause_ms;
@@ -228,7 +231,11 @@ struct consensus {
     bool was_late;            /* The timer of elections was, and the sockets are looked at first. */
     uint64_t transfer_at_ms;  /* Not before. */
     uint64_t transfer_led_ms; /* Since when we lead; 0: we do not. */
-    struct handover handover;
+    struct handover handover; /* Since this node became unfit. */
+    struct handover reroute;  /* Because of failed links. */
+    struct handover withheld; /* When failed links last kept the lead from preferred members. */
+
+    struct links links;
 
     /* applied */
     struct loop_task applied_task;
@@ -477,7 +484,8 @@ void members_leave(struct consensus *c, const char *why);
 bool members_are_without_us(struct consensus *c);
 bool members_linked(struct consensus *c, raft_id id); /* It has said hello. */
 bool members_heard(struct consensus *c, raft_id id);  /* Leader: it answers us. */
-/* Leader: whether it has been silent for @ms, during which we led. Never if @ms is 0. */
+/* Leader: whether it has been silent for @ms, during which we led, and no other server reaches it.
+ * Never if @ms is 0. */
 bool members_is_dead(struct consensus *c, raft_id id, uint64_t ms);
 /* members_hello.c */
 const char *members_on_hello(void *ctx, struct inbound *from, const struct wire_hello *h);

@@ -156,6 +156,34 @@ void consensus_meet(struct consensus *c, raft_id id, const char *address)
     }
 }
 
+/* It waits until the term and the vote are durable. */
+static void consensus_send_held(struct consensus *c, raft_id to, struct slice frame)
+{
+    if (c->n_meta_writes > 0) {
+        struct held_frame *h = mem_alloc(sizeof *h + frame.n);
+        h->to = to;
+        h->n = frame.n;
+        memcpy(h->bytes, frame.p, frame.n);
+        list_push_back(&c->held, &h->link);
+    } else {
+        (void)consensus_send_frame(c, to, frame);
+    }
+}
+
+static void consensus_send_ballot(struct consensus *c, const struct raft_message *m,
+                                  struct slice frame)
+{
+    const raft_id via = links_suspect(c, m->server_id) != NULL ? ballot_via(c, m) : 0;
+    struct buf b;
+
+    if (via != 0) {
+        buf_init(&b, frame.n + 4096);
+        wire_ballot(&b, &(struct wire_ballot){c->id, m->server_id, frame});
+        consensus_send_held(c, via, buf_slice(&b));
+        buf_deinit(&b);
+    }
+}
+
 static void consensus_send_message(struct consensus *c, const struct raft_message *m,
                                    struct entry *const *entries)
 {
@@ -170,14 +198,9 @@ static void consensus_send_message(struct consensus *c, const struct raft_messag
     buf_init(&b, WIRE_FRAME_BYTES_MAX + 4096);
     wire_raft(&b, m, entries);
     metric_add(METRIC_raft_sent_bytes_total, p != NULL && !p->is_gateway ? (int64_t)b.n : 0);
-    if (c->n_meta_writes > 0) {
-        struct held_frame *h = mem_alloc(sizeof *h + b.n);
-        h->to = m->server_id;
-        h->n = b.n;
-        memcpy(h->bytes, b.p, b.n);
-        list_push_back(&c->held, &h->link);
-    } else {
-        (void)consensus_send_frame(c, m->server_id, buf_slice(&b));
+    consensus_send_held(c, m->server_id, buf_slice(&b));
+    if (m->type == RAFT_REQUEST_VOTE || m->type == RAFT_REQUEST_VOTE_RESULT) {
+        consensus_send_ballot(c, m, buf_slice(&b));
     }
     buf_deinit(&b);
 }

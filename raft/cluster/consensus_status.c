@@ -275,6 +275,9 @@ enum consensus_health consensus_server_health(struct consensus *c, uint64_t raft
                          : p != NULL && loop_now_ms(c->loop) < p->stalled_until_ms) {
         return CONSENSUS_STALLED;
     }
+    if (p != NULL && links_has_failed(c, c->id, raft_id)) {
+        return CONSENSUS_LINK_FAILED;
+    }
     if (raft_id != c->id && (p == NULL || !p->open || !p->welcomed)) {
         return CONSENSUS_UNREACHABLE;
     }
@@ -289,11 +292,10 @@ enum consensus_health consensus_server_health(struct consensus *c, uint64_t raft
 
 const char *consensus_health_name(enum consensus_health h)
 {
-    static const char *const names[] = {[CONSENSUS_HEALTHY] = "healthy",
-                                        [CONSENSUS_COPYING] = "copying",
-                                        [CONSENSUS_BEHIND] = "behind",
-                                        [CONSENSUS_STALLED] = "disk_stalled",
-                                        [CONSENSUS_UNREACHABLE] = "unreachable"};
+    static const char *const names[] = {
+        [CONSENSUS_HEALTHY] = "healthy",         [CONSENSUS_COPYING] = "copying",
+        [CONSENSUS_BEHIND] = "behind",           [CONSENSUS_STALLED] = "disk_stalled",
+        [CONSENSUS_LINK_FAILED] = "link_failed", [CONSENSUS_UNREACHABLE] = "unreachable"};
 
     return names[h];
 }
@@ -344,6 +346,7 @@ void consensus_status_metrics(struct consensus *c)
         {METRIC_cluster_voters, n.voters},
         {METRIC_cluster_voters_healthy, n.voters_healthy},
         {METRIC_cluster_failure_tolerance, n.failure_tolerance},
+        {METRIC_cluster_links_failed, (int64_t)consensus_failed_links(c, NULL, 0)},
         {METRIC_cluster_nodes_presumed, fsm_nodes_presumed(c->fsm)},
         {METRIC_cluster_gateways, n.gateways},
         {METRIC_cluster_gateways_healthy, n.gateways_healthy},

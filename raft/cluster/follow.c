@@ -13,6 +13,7 @@
 #define FOLLOW_SILENT_MS 3000 /* The leader sends its status and a TICK every second. */
 #define FOLLOW_SHUN_MS   15000
 #define FOLLOW_ASK_MS    200
+#define FOLLOW_PROBE_MS  1000
 #define FOLLOW_LINKS_MS  500   /* At the start, other servers get so long to beat the leader. */
 #define FOLLOW_LAG_MAX   20000 /* Entries. */
 #define FOLLOW_RTT_MS    20    /* Smaller differences are noise. */
@@ -143,6 +144,28 @@ static void follow_ask(struct consensus *c)
     follow_send(c, c->follow.upstream, engine_last(c->engine) + 1);
 }
 
+/* A link may be open although nothing passes. */
+static bool follow_is_proven(const struct consensus *c, const struct peer *p)
+{
+    const uint64_t welcomed_ms = p->hello_ms + p->rtt_ms;
+
+    return p->id == c->follow.upstream || p->id == c->follow.leader ||
+           loop_now_ms(c->loop) <
+               (p->answered_ms > welcomed_ms ? p->answered_ms : welcomed_ms) + FOLLOW_SILENT_MS;
+}
+
+/* Servers that would be better than @best, which may be NULL, are chosen once they answer. */
+static void follow_probe(struct consensus *c, const struct peer *best)
+{
+    LIST_EACH (it, &c->peers.all) {
+        struct peer *p = LIST_ENTRY(it, struct peer, link);
+        if (p->open && !p->forgotten && loop_now_ms(c->loop) >= p->probed_ms + FOLLOW_PROBE_MS &&
+            (best == NULL || follow_rank(c, p) < follow_rank(c, best))) {
+            links_probe(c, p);
+        }
+    }
+}
+
 static void follow_choose(struct consensus *c)
 {
     struct follow *f = &c->follow;
@@ -153,11 +176,12 @@ static void follow_choose(struct consensus *c)
     LIST_EACH (it, &c->peers.all) {
         const struct peer *p = LIST_ENTRY(it, struct peer, link);
         all_open = all_open && p->open;
-        if (p->open && !p->forgotten &&
+        if (p->open && !p->forgotten && follow_is_proven(c, p) &&
             (best == NULL || follow_rank(c, p) < follow_rank(c, best))) {
             best = p;
         }
     }
+    follow_probe(c, best);
     if (best == NULL || best->id == f->upstream ||
         (best->id == f->leader && !all_open && now < f->began_ms + FOLLOW_LINKS_MS)) {
         return;

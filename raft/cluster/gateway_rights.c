@@ -25,6 +25,7 @@ bool gateway_rights_allow_frame(enum wire_type type, uint32_t level)
     case WIRE_CALL:
     case WIRE_CALL_ANSWER:
     case WIRE_RELAY:
+    case WIRE_LINKS:
         return true;
     case WIRE_TRANSFER:
         return level < GATEWAY_RIGHTS_LEVEL;
@@ -42,6 +43,7 @@ bool gateway_rights_allow_frame(enum wire_type type, uint32_t level)
     case WIRE_SEEN:
     case WIRE_HEALTH_SHARED:
     case WIRE_STALLED:
+    case WIRE_BALLOT:
         break;
     }
     return false;

@@ -3,11 +3,11 @@
 #include "raft/cluster/consensus_i.h"
 #include "raft/cluster/gateway_rights.h"
 
-static void inbox_raft(struct consensus *c, struct inbound *from, struct slice body)
+static void inbox_raft(struct consensus *c, raft_id from, struct slice body)
 {
     struct raft_message m;
     char addr[256] = "";
-    struct peer *p = peers_find(&c->peers, from->id);
+    struct peer *p = peers_find(&c->peers, from);
 
     if (c->engine == NULL || wire_read_raft(body, NULL, &m) != 0) {
         return;
@@ -15,7 +15,7 @@ static void inbox_raft(struct consensus *c, struct inbound *from, struct slice b
     if (p != NULL) {
         (void)slice_copy_str(slice_str(p->addr), addr, sizeof addr);
     }
-    m.server_id = from->id;
+    m.server_id = from;
     m.server_address = addr;
     standing_on_message(c, &m);
     if (c->cfg.gateway) {
@@ -26,8 +26,11 @@ static void inbox_raft(struct consensus *c, struct inbound *from, struct slice b
         c->appended_ms = loop_now_ms(c->loop);
     }
     if (m.type == RAFT_INSTALL_SNAPSHOT) {
-        install_on_message(c, from->id, &m);
+        install_on_message(c, from, &m);
         return;
+    }
+    if (m.type == RAFT_APPEND_ENTRIES_RESULT) { /* On a slow line, a probe waits behind entries. */
+        links_on_answer(c, p);
     }
     if (!revert_admits(c, p, &m)) {
         return;
@@ -84,6 +87,9 @@ static void inbox_sync(struct consensus *c, const struct inbound *from, struct s
 
     if (wire_read_sync(body, a, &r) == 0 && slice_eq(r.node, slice_str(from->name))) {
         leader_on_sync(c, &r);
+        if (from->is_gateway) { /* It reports only while it hears the leader. */
+            links_on_answer(c, peers_find(&c->peers, from->id));
+        }
     }
 }
 
@@ -173,6 +179,25 @@ static void inbox_ask(struct consensus *c, const struct inbound *from, const str
     }
 }
 
+static void inbox_links(struct consensus *c, const struct inbound *from, const struct wire_frame *f,
+                        struct arena *a)
+{
+    struct wire_ballot ballot;
+    struct wire_links links;
+    struct slice vote;
+
+    if (c->engine == NULL) {
+        return;
+    }
+    if (f->type == WIRE_LINKS && wire_read_links(f->body, a, &links) == 0) {
+        links_on_report(c, from, &links);
+    } else if (f->type == WIRE_BALLOT && !c->cfg.gateway &&
+               wire_read_ballot(f->body, a, &ballot) == 0 &&
+               ballot_on_frame(c, from->id, &ballot, &vote)) {
+        inbox_raft(c, ballot.from, vote);
+    }
+}
+
 /* What is asked on a link of its own, and answered there. */
 static void inbox_conversation(struct consensus *c, struct inbound *from,
                                const struct wire_frame *f, struct arena *a)
@@ -202,7 +227,7 @@ void consensus_on_frame(void *ctx, struct inbound *from, const struct wire_frame
     arena_init(&a, loop_arena_pool(c->loop));
     switch (f->type) {
     case WIRE_RAFT:
-        inbox_raft(c, from, f->body);
+        inbox_raft(c, from->id, f->body);
         break;
     case WIRE_SUBMIT:
     case WIRE_RESULT:
@@ -241,6 +266,10 @@ void consensus_on_frame(void *ctx, struct inbound *from, const struct wire_frame
     case WIRE_CALL_ANSWER:
     case WIRE_RELAY:
         inbox_call(c, from, f, &a);
+        break;
+    case WIRE_LINKS:
+    case WIRE_BALLOT:
+        inbox_links(c, from, f, &a);
         break;
     case WIRE_TRANSFER:
         inbox_transfer(c, f->body);

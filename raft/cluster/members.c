@@ -60,7 +60,7 @@ bool members_heard(struct consensus *c, raft_id id)
 {
     const struct peer *p = peers_find(&c->peers, id);
 
-    return id == c->id || (p != NULL && p->heard_ms != 0 &&
+    return id == c->id || (p != NULL && p->heard_ms != 0 && !p->is_missed &&
                            loop_now_ms(c->loop) < p->heard_ms + 2 * c->election_ms + 1000);
 }
 
@@ -69,7 +69,8 @@ bool members_is_dead(struct consensus *c, raft_id id, uint64_t ms)
     const struct peer *p = ms != 0 ? peers_find(&c->peers, id) : NULL;
     uint64_t now = loop_now_ms(c->loop);
 
-    return p != NULL && now >= p->heard_ms + ms && now >= p->known_ms + ms && now >= c->led_ms + ms;
+    return p != NULL && now >= p->heard_ms + ms && now >= p->known_ms + ms &&
+           now >= c->led_ms + ms && !links_is_reached_by_server(c, id);
 }
 
 /* --- the next configuration --- */
@@ -149,7 +150,7 @@ static bool members_caught_up(struct consensus *c, raft_id id)
         return false;
     }
     if (raft_match_index(engine_raft(c->engine), id, &match) != 0 || match == 0 ||
-        match + MEMBERS_CAUGHT_UP < engine_last(c->engine) ||
+        match + MEMBERS_CAUGHT_UP < engine_last(c->engine) || p->is_missed ||
         now >= p->heard_ms + c->election_ms / 2) {
         p->caught_up_ms = 0;
         return false;

@@ -6,6 +6,7 @@ q_library(raft_link
           permit_wire.c
           wire.c
           wire_join.c
+          wire_links.c
           wire_pack.c
           wire_raft.c
           wire_sync.c

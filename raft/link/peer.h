@@ -59,6 +59,11 @@ struct peer { /* Somebody we send to. */
     uint64_t stalled_until_ms; /* Its report of a stalled disk holds until then (stall.c). */
     unsigned rejections;       /* In a row, of entries that it has acknowledged (revert.c), */
     uint64_t rejecting_ms;     /* and since when. */
+    uint64_t read_ms;          /* When bytes of it came last (links.c). */
+    uint64_t probed_ms;        /* When it was last asked for an echo, */
+    uint64_t answered_ms;      /* and when it last answered that, or entries. */
+    bool is_missed;            /* It does not answer, even if frames of it arrive. */
+    bool may_lead;             /* By its last report, it would keep the leadership. */
 };
 struct inbound { /* Somebody who sends to us. */
     struct list link;

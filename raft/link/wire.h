@@ -54,9 +54,11 @@ enum wire_type {
     WIRE_CALL_ANSWER = 24,
     /* WIRE_JOIN of a gateway or a forgotten member, which an older leader would misread. */
     WIRE_ADMIT = 25,
-    WIRE_FOLLOW = 26, /* A gateway to a server: send me the log from `index` on; 0: stop. */
-    WIRE_RELAY = 27,  /* A call or an answer between two gateways, by way of a server. */
-    WIRE_STALLED = 29 /* Answers a hello: our disk is stalled. It has no fields. Level 8. */
+    WIRE_FOLLOW = 26,  /* A gateway to a server: send me the log from `index` on; 0: stop. */
+    WIRE_RELAY = 27,   /* A call or an answer between two gateways, by way of a server. */
+    WIRE_STALLED = 29, /* Answers a hello: our disk is stalled. It has no fields. Level 8. */
+    WIRE_LINKS = 30,   /* Who reaches the nodes that somebody does not hear. */
+    WIRE_BALLOT = 31   /* A vote, or the request for one, by way of a third voter. */
 };
 
 enum wire_sender {
@@ -138,6 +140,19 @@ struct wire_seen {
     uint64_t term;
     int64_t now_ms; /* The cluster's time; 0 if the leader does not report it. */
 };
+enum wire_reach { WIRE_PROBING, WIRE_REACHED, WIRE_MISSED };
+struct wire_links {
+    bool may_lead; /* The sender would keep the leadership. */
+    struct wire_sighting {
+        uint64_t by, of;
+        enum wire_reach reach;
+    } * of;
+    size_t n;
+};
+struct wire_ballot {
+    uint64_t from, to;
+    struct slice frame;
+};
 /* The four kinds of frame about reads, and WIRE_FOLLOW. Fields that a kind does not use are 0. */
 struct wire_ask {
     uint64_t seq, term;
@@ -172,6 +187,8 @@ void wire_permit(struct buf *out, const struct permit_ask *m);
 void wire_permit_answer(struct buf *out, const struct permit_answer *m);
 void wire_health(struct buf *out, enum wire_type type, const struct health_report *m);
 void wire_seen(struct buf *out, const struct wire_seen *m);
+void wire_links(struct buf *out, const struct wire_links *m);
+void wire_ballot(struct buf *out, const struct wire_ballot *m);
 void wire_ask(struct buf *out, enum wire_type type, const struct wire_ask *m);
 void wire_call(struct buf *out, enum wire_type type, const struct wire_call *m);
 
@@ -188,6 +205,7 @@ int wire_read_hello(struct slice body, struct arena *a, struct wire_hello *ret);
 /* Memory for raft as the engine expects it: one raft_malloc batch of entries, an array by
  * mem_alloc; a decoded configuration. server_id and address are the caller's to fill. */
 int wire_read_raft(struct slice body, struct arena *a, struct raft_message *ret);
+int wire_read_vote(struct slice body, struct raft_message *ret); /* Refuses other Raft messages. */
 int wire_read_submit(struct slice body, struct arena *a, struct wire_submit *ret);
 int wire_read_result(struct slice body, struct arena *a, struct wire_result *ret);
 int wire_read_sync(struct slice body, struct arena *a, struct sync_req *ret);
@@ -204,6 +222,8 @@ int wire_read_permit(struct slice body, struct arena *a, struct permit_ask *ret)
 int wire_read_permit_answer(struct slice body, struct arena *a, struct permit_answer *ret);
 int wire_read_health(struct slice body, struct arena *a, struct health_report *ret);
 int wire_read_seen(struct slice body, struct arena *a, struct wire_seen *ret);
+int wire_read_links(struct slice body, struct arena *a, struct wire_links *ret);
+int wire_read_ballot(struct slice body, struct arena *a, struct wire_ballot *ret);
 int wire_read_ask(struct slice body, struct arena *a, struct wire_ask *ret);
 int wire_read_call(struct slice body, struct arena *a, struct wire_call *ret);
 

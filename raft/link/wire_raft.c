@@ -253,3 +253,15 @@ int wire_read_raft(struct slice body, struct arena *a, struct raft_message *ret)
     *ret = m;
     return 0;
 }
+
+int wire_read_vote(struct slice body, struct raft_message *ret)
+{
+    struct frame f;
+
+    memset(ret, 0, sizeof *ret);
+    frame_open(&f, body);
+    ret->type = (enum raft_message_type)read_u64(&f.r, RAFT_TIMEOUT_NOW);
+    f.r.bad |= ret->type != RAFT_REQUEST_VOTE && ret->type != RAFT_REQUEST_VOTE_RESULT;
+    wire_read_votes(&f.r, ret);
+    return frame_close(&f);
+}

@@ -77,6 +77,21 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorateServerUnreachable"}', value: 1}
           - {labels: '{alertname="QuorateQuorumAtRisk"}', value: 1}
+  - name: a link between two running nodes has failed
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x1600}
+      - {series: 'quorate_raft_leader{job="quorate",instance="a"}', values: 1x20}
+      - {series: 'quorate_cluster_link_failed{job="quorate",instance="a",node="b",peer="c"}', values: 1x20}
+      - {series: 'quorate_cluster_link_failed{job="quorate",instance="b",node="b",peer="c"}', values: 1x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="QuorateLinkFailed"}', value: 1}
   - name: a single node has no quorum to lose
     interval: 1m
     input_series:

@@ -60,6 +60,9 @@ static void fuzz_messages(struct slice body, struct arena *a, struct buf *out)
     ROUND_TRIP(wire_join, wire_read_join, wire_join);
     ROUND_TRIP(wire_join_reply, wire_read_join_reply, wire_join_reply);
     ROUND_TRIP(wire_relay, wire_read_relay, wire_relay);
+    ROUND_TRIP(wire_links, wire_read_links, wire_links);
+    ROUND_TRIP(wire_ballot, wire_read_ballot, wire_ballot);
+    (void)wire_read_vote(body, &(struct raft_message){0});
     ROUND_TRIP(wire_seen, wire_read_seen, wire_seen);
     ROUND_TRIP(wire_ask, wire_read_ask, wire_ask, WIRE_ASK);
     ROUND_TRIP(wire_call, wire_read_call, wire_call, WIRE_CALL);

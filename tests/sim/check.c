@@ -403,6 +403,7 @@ static bool check_is_healed(char *why, size_t cap)
         servers += !sim.nodes[i]->gone;
     }
     voters = sim.shape.fleet_usd > 0 || servers < 3 ? servers : 3;
+    voters = sim.shape.n_voters != 0 ? sim.shape.n_voters : voters;
     (void)snprintf(why, cap, "%u of %u servers, %u of %u voters, %u of %u gateways are healthy",
                    n.servers_healthy, n.servers, n.voters_healthy, n.voters, n.gateways_healthy,
                    n.gateways);

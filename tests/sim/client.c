@@ -17,6 +17,7 @@
 #include "tests/sim/credit.h"
 #include "tests/sim/each.h"
 #include "tests/sim/fleet/fleet.h"
+#include "tests/sim/links.h"
 #include "tests/sim/node.h"
 #include "tests/sim/partitions.h"
 #include "tests/sim/probes.h"
@@ -172,6 +173,7 @@ static enum client_ending client_ending(void)
 static void client_refused(struct client_request *q)
 {
     sim.n_refused++;
+    sim_links_ended(q->client->node, q->value, false);
     q->client->n_open--;
     view_unref(q->view);
     mem_free(q);
@@ -215,6 +217,7 @@ static void client_admitted(struct client_request *q, struct reservation *r)
         us = sim_between(&sim.rng_load, 10, 100) * SIM_S;
     }
     q->drawn_usd = partitions_admitted(c->node, r);
+    sim_links_ended(c->node, q->value, true);
     q->r = r;
     q->life = c->node->life;
     q->ending = client_ending();
@@ -372,6 +375,7 @@ static bool client_find(struct client_request *q, struct view *view)
 
 static void client_drop(struct client_request *q)
 {
+    sim_links_ended(q->client->node, q->value, false);
     q->client->n_open--;
     mem_free(q);
 }
@@ -431,10 +435,13 @@ static void client_ask(struct node_client *c, unsigned user)
 
     q->client = c;
     (void)snprintf(q->key_id, sizeof q->key_id, "k%010u",
-                   user > 0 ? CLIENT_CROWD_KEY
-                            : (unsigned)sim_between(&sim.rng_load, 1, CHECK_KEYS));
+                   user > 0 || sim.shape.links
+                       ? CLIENT_CROWD_KEY
+                       : (unsigned)sim_between(&sim.rng_load, 1, CHECK_KEYS));
     if (user > 0) {
         (void)snprintf(q->user, sizeof q->user, "u%u", user);
+    } else if (sim.shape.links) {
+        sim_links_new_user(c->node, q->value);
     } else {
         each_pick(q->value);
     }

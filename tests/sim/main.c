@@ -14,6 +14,7 @@
 #include "tests/sim/clocks.h"
 #include "tests/sim/fleet/fleet.h"
 #include "tests/sim/lending.h"
+#include "tests/sim/links.h"
 #include "tests/sim/partitions.h"
 #include "tests/sim/run.h"
 #include "tests/sim/shares.h"
@@ -39,7 +40,7 @@ static struct {
     uint64_t from, to, minutes, at_least, each, fleet, churn;
     unsigned jobs;
     const char *plant;
-    bool verbose, quiet, clocks, shares, lending, partitions, traces;
+    bool verbose, quiet, clocks, shares, lending, links, partitions, traces;
     uint64_t n_passed, n_failed, first_failed;
     struct main_result sum;
 } opt = {.from = 1, .to = 1, .jobs = 2};
@@ -54,9 +55,9 @@ static void main_child(uint64_t seed, int fd)
 
     if (opt.fleet > 0) {
         fleet_run(seed, (unsigned)opt.fleet, (unsigned)opt.churn, opt.verbose);
-    } else if (opt.partitions) {
+    } else if (opt.partitions || opt.links) {
         (void)setrlimit(RLIMIT_CPU, &cpu);
-        partitions_run(seed, opt.verbose);
+        (opt.links ? sim_links_run : partitions_run)(seed, opt.verbose);
     } else if (opt.shares || opt.lending) {
         (void)setrlimit(RLIMIT_CPU, &cpu);
         (opt.shares ? shares_run : lending_run)(seed, opt.verbose);
@@ -151,8 +152,10 @@ static void main_ended(struct main_job *j, int status)
                  (unsigned long long)j->seed, run_all_have_children ? " --children" : "",
                  run_has_admin ? " --admin" : "", opt.clocks ? " --clocks" : "",
                  opt.shares ? " --shares" : "", opt.lending ? " --lending" : "",
-                 opt.partitions ? " --partitions" : "", opt.plant != NULL ? " --plant " : "",
-                 opt.plant != NULL ? opt.plant : "");
+                 opt.links        ? " --links"
+                 : opt.partitions ? " --partitions"
+                                  : "",
+                 opt.plant != NULL ? " --plant " : "", opt.plant != NULL ? opt.plant : "");
     (void)fflush(stdout);
 }
 
@@ -240,6 +243,7 @@ static int main_usage(FILE *out, int code)
                   "  --clocks       runs whose faults are wrong wall clocks\n"
                   "  --shares       runs in which batch work floods a provider with shares\n"
                   "  --partitions   runs with long cuts, flapping links and overdrafts\n"
+                  "  --links        runs with arbitrary graphs of working links\n"
                   "  --lending      runs that measure how much of a limit can be used\n"
                   "  --fleet N      instead of faults, measure a run with N gateways\n"
                   "  --churn N      with --fleet: replace so many gateways meanwhile\n"
@@ -322,6 +326,9 @@ static bool main_option(int o)
     case 'x':
         opt.partitions = true;
         return true;
+    case 'i':
+        opt.links = true;
+        return true;
     case 'l':
         opt.verbose = true;
         return true;
@@ -338,17 +345,27 @@ static bool main_option(int o)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"seed", required_argument, NULL, 's'},     {"seeds", required_argument, NULL, 'r'},
-        {"minutes", required_argument, NULL, 'm'},  {"jobs", required_argument, NULL, 'j'},
-        {"plant", required_argument, NULL, 'p'},    {"log", no_argument, NULL, 'l'},
-        {"at-least", required_argument, NULL, 'a'}, {"each", required_argument, NULL, 'e'},
-        {"traces", no_argument, NULL, 't'},         {"quiet", no_argument, NULL, 'q'},
-        {"fleet", required_argument, NULL, 'f'},    {"churn", required_argument, NULL, 'c'},
-        {"children", no_argument, NULL, 'k'},       {"admin", no_argument, NULL, 'd'},
-        {"clocks", no_argument, NULL, 'w'},         {"shares", no_argument, NULL, 'g'},
-        {"lending", no_argument, NULL, 'n'},        {"partitions", no_argument, NULL, 'x'},
-        {"help", no_argument, NULL, 'h'},           {NULL, 0, NULL, 0}};
+    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
+                                            {"seeds", required_argument, NULL, 'r'},
+                                            {"minutes", required_argument, NULL, 'm'},
+                                            {"jobs", required_argument, NULL, 'j'},
+                                            {"plant", required_argument, NULL, 'p'},
+                                            {"log", no_argument, NULL, 'l'},
+                                            {"at-least", required_argument, NULL, 'a'},
+                                            {"each", required_argument, NULL, 'e'},
+                                            {"traces", no_argument, NULL, 't'},
+                                            {"quiet", no_argument, NULL, 'q'},
+                                            {"fleet", required_argument, NULL, 'f'},
+                                            {"churn", required_argument, NULL, 'c'},
+                                            {"children", no_argument, NULL, 'k'},
+                                            {"admin", no_argument, NULL, 'd'},
+                                            {"clocks", no_argument, NULL, 'w'},
+                                            {"shares", no_argument, NULL, 'g'},
+                                            {"lending", no_argument, NULL, 'n'},
+                                            {"links", no_argument, NULL, 'i'},
+                                            {"partitions", no_argument, NULL, 'x'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            {NULL, 0, NULL, 0}};
     uint64_t started_ms = clock_mono_ms(clock_system());
     int o;
 

@@ -147,7 +147,9 @@ static int node_start_consensus(struct sim_node *n, struct errmsg *err)
                                 .key_file = "",
                                 .bootstrap = n->bootstrap,
                                 .gateway = n->is_gateway,
-                                .voters = sim.shape.fleet_usd > 0 ? sim.shape.n_nodes : 0,
+                                .voters = sim.shape.fleet_usd > 0 ? sim.shape.n_nodes
+                                                                  : sim.shape.n_voters,
+                                .prefer_leader = sim.shape.has_preferred && n->no == 0,
                                 .join = join,
                                 .preset = (enum consensus_preset)sim.shape.preset,
                                 .hooks = &node_hooks,

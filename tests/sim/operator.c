@@ -12,6 +12,7 @@
 #include "tests/sim/children/children.h"
 #include "tests/sim/corrections.h"
 #include "tests/sim/each.h"
+#include "tests/sim/links.h"
 #include "tests/sim/node.h"
 #include "tests/sim/partitions.h"
 
@@ -186,7 +187,10 @@ static void operator_set_up(struct operator_op *op)
     op->is_set_up = true;
     memcpy(all, ops, sizeof ops);
     n = ARRAY_LEN(ops) + children_resources(all + ARRAY_LEN(ops));
-    operator_submit(op, all, sim.shape.partitions ? partitions_resources(all, n) : n);
+    if (sim.shape.partitions) {
+        n = (sim.shape.links ? sim_links_resources : partitions_resources)(all, n);
+    }
+    operator_submit(op, all, n);
 }
 
 static void operator_on_settle(struct sim_event *e)

@@ -122,6 +122,8 @@ struct sim_shape {
     enum sim_profile profile;
     unsigned n_nodes; /* Servers, at the beginning. They come first in sim.nodes. */
     unsigned n_gateways;
+    unsigned n_voters;   /* 0: three. */
+    bool has_preferred;  /* The first server prefers to lead. */
     unsigned n_regions;  /* 0: all are in one. */
     bool elastic;        /* Founded by cluster.expect; addresses change; silence is short. */
     unsigned fleet_usd;  /* The team's limit in a run of fleet.c; otherwise 0. */
@@ -137,6 +139,7 @@ struct sim_shape {
     bool admin;          /* The operator corrects a budget: --admin. */
     bool clocks;         /* A run of clocks.c. */
     bool partitions;     /* A run of partitions.c. */
+    bool links;          /* A run of links.c, which sets `partitions` too. */
     bool each_first;     /* They are there before the first fault. */
     uint64_t passing_us; /* Mean time between two values that come once. */
     bool calm;           /* Only clean stops: exact accounting is checked. */

@@ -327,6 +327,7 @@ void budgets_write_own(struct call *c, const struct self_budgets *own,
                        struct jsonw *w); /* Raft loop. */
 /* upgrade.c */
 void cluster_time_write(struct consensus *k, struct jsonw *w);
+void cluster_print_metrics(struct call *c);                    /* On the raft loop. */
 void upgrade_write_hold(const struct fsm *f, struct jsonw *w); /* `feature_level_hold` */
 /* members.c */
 const char *members_wish_text(enum member_wish w);

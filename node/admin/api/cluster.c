@@ -6,6 +6,7 @@
 #include "base/spec/convert/move.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/budgets.h"
+#include "node/admin/describe/link_metrics.h"
 #include "node/telemetry/replication/replication.h"
 #include "raft/state/levels/fsm_compatibility.h"
 
@@ -87,6 +88,7 @@ static void cluster_member(struct call *c, struct jsonw *w, const struct consens
     }
     jsonw_ki64(w, "heard_ms", p->heard_ms);
     jsonw_kbool(w, "connected", p->connected);
+    jsonw_kbool(w, "heard", consensus_is_heard(c->api->cfg.consensus, p->raft_id));
     if (consensus_skew_of(c->api->cfg.consensus, p->raft_id, &skew_ms)) {
         jsonw_ki64(w, "clock_skew_seconds", skew_ms / 1000);
     }
@@ -116,9 +118,44 @@ static void cluster_gateways(struct call *c, struct jsonw *w)
         budgets_time(w, "reported_at", m->heard_ms);
         jsonw_kbool(w, "healthy",
                     m->inc > 0 && !m->fenced && (is_self || consensus_can_call(k, m)));
+        jsonw_kbool(w, "heard", consensus_is_heard(k, m->raft_id));
         jsonw_obj_end(w);
     }
     jsonw_arr_end(w);
+}
+
+static size_t cluster_failed_links(struct call *c, struct consensus_link **ret)
+{
+    const size_t n = consensus_failed_links(c->api->cfg.consensus, NULL, 0);
+
+    *ret = arena_alloc(&c->arena, (n + 1) * sizeof **ret);
+    return consensus_failed_links(c->api->cfg.consensus, *ret, n);
+}
+
+static void cluster_links(struct call *c, struct jsonw *w)
+{
+    struct consensus_link *links;
+    const size_t n = cluster_failed_links(c, &links);
+
+    jsonw_karr(w, "failed_links");
+    for (size_t i = 0; i < n; i++) {
+        jsonw_obj(w);
+        jsonw_kslice(w, "node", links[i].a->name);
+        jsonw_kslice(w, "peer", links[i].b->name);
+        jsonw_ku64(w, "failed_seconds", links[i].failed_ms / 1000);
+        jsonw_obj_end(w);
+    }
+    jsonw_arr_end(w);
+}
+
+void cluster_print_metrics(struct call *c)
+{
+    struct consensus_link *links;
+    const size_t n = cluster_failed_links(c, &links);
+
+    for (size_t i = 0; i < n; i++) {
+        link_metrics_print(links[i].a->name, links[i].b->name, i == 0, &c->out);
+    }
 }
 
 void cluster_get(struct call *c)
@@ -160,6 +197,7 @@ void cluster_get(struct call *c)
     }
     jsonw_arr_end(&w);
     cluster_gateways(c, &w);
+    cluster_links(c, &w);
     cluster_time_write(c->api->cfg.consensus, &w);
     jsonw_ki64(&w, "failure_tolerance", consensus_census(c->api->cfg.consensus).failure_tolerance);
     jsonw_kobj(&w, "data");

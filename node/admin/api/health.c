@@ -225,6 +225,7 @@ static void health_run_metrics(struct call *c)
     struct share_report shares;
 
     budget_metrics_scrape(consensus_fsm(c->api->cfg.consensus), &c->out);
+    cluster_print_metrics(c);
     share_report_local(c->api->cfg.gov, &c->arena, &shares);
     share_report_print(&shares, &c->out);
     c->content_type = "text/plain; version=0.0.4";

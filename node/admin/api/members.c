@@ -7,8 +7,10 @@
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/replication/replication.h"
 #include "raft/command/spec.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 #define MEMBERS_SILENT_MS 3000
+#define MEMBERS_LOST_MS   5000 /* By then, the others have reported whether they reach a node. */
 
 struct members_action {
     const char *name;
@@ -97,6 +99,31 @@ static void members_run_wish(struct call *c)
     }
 }
 
+/* Removing it would shut down a node that runs. */
+static bool members_is_not_lost(struct call *c, const struct member *m)
+{
+    struct consensus *k = c->api->cfg.consensus;
+    struct consensus_peer peers[MEMBERS_MAX];
+    const size_t n = consensus_peers(k, peers, MEMBERS_MAX);
+    bool is_heard = consensus_is_heard(k, m->raft_id);
+
+    for (size_t i = 0; i < n; i++) {
+        is_heard |= peers[i].raft_id == m->raft_id && peers[i].heard_ms >= 0 &&
+                    peers[i].heard_ms < MEMBERS_LOST_MS;
+    }
+    if (!is_heard || !fsm_is_corrected(consensus_fsm(k), CORRECTION_LOST_NODES) ||
+        !slice_eq(call_member(c, "lost"), SLICE("true")) ||
+        slice_eq(call_member(c, "force"), SLICE("true"))) {
+        return false;
+    }
+    call_error(c, 409, "conflict",
+               "%.*s is not lost: a member still hears it. `quoratectl cluster status` names the "
+               "links that have failed. To remove it anyway, pass --force, or \"force\": true to "
+               "the API.",
+               SLICE_FMT(c->wanted));
+    return true;
+}
+
 /* The leader looks again and waits until the records are safe; here it is said at once. */
 static void members_run_remove(struct call *c)
 {
@@ -105,7 +132,7 @@ static void members_run_remove(struct call *c)
     uint64_t at_stake = m != NULL ? replication_rows_at_stake(n, m) : 0;
     bool allows_loss = slice_eq(call_member(c, "allow_data_loss"), SLICE("true"));
 
-    if (members_is_needed(c)) {
+    if ((m != NULL && members_is_not_lost(c, m)) || members_is_needed(c)) {
         return;
     }
     if (at_stake > 0 && !allows_loss) {
@@ -117,6 +144,8 @@ static void members_run_remove(struct call *c)
             replication_member(n, m->raft_id)->is_reachable
                 ? "no other node can take them: start or add one that has room and matches their "
                   "residency"
+            : consensus_is_heard(c->api->cfg.consensus, m->raft_id)
+                ? "its link to this node has failed: repair that link"
                 : "does not respond: start it, or the node that has the other copy");
         return;
     }
@@ -163,6 +192,9 @@ static void members_run_transfer(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct cmd cmd = {.type = CMD_NOTE, .note = {SLICE("transfer"), SLICE("member"), c->wanted}};
+    const struct member *to = fsm_member(f, c->wanted);
+    const struct member *stranded =
+        to != NULL ? consensus_transfer_strands(c->api->cfg.consensus, to->raft_id) : NULL;
 
     if (members_is_silent(c)) {
         call_error(c, 409, "conflict",
@@ -171,7 +203,14 @@ static void members_run_transfer(struct call *c)
                    SLICE_FMT(c->wanted));
         return;
     }
-    if (fsm_level(f) < CMD_LEVEL_AUDIT || (c->wanted.n > 0 && fsm_member(f, c->wanted) == NULL)) {
+    if (stranded != NULL) {
+        call_error(c, 409, "conflict",
+                   "The link between %.*s and %.*s has failed, so %.*s would be without a leader. "
+                   "Repair the link, or choose another voter.",
+                   SLICE_FMT(to->name), SLICE_FMT(stranded->name), SLICE_FMT(stranded->name));
+        return;
+    }
+    if (fsm_level(f) < CMD_LEVEL_AUDIT || (c->wanted.n > 0 && to == NULL)) {
         members_transfer(c);
     } else {
         call_commit(c, &cmd, members_transfer);
@@ -225,6 +264,6 @@ void members_post(struct call *c)
         }
     }
     call_ignore(c, a->invite ? "" : "role");
-    call_ignore(c, a->wish == WISH_LEAVE ? "" : "allow_data_loss");
+    call_ignore(c, a->wish == WISH_LEAVE ? "" : "allow_data_loss lost force");
     call_to_raft(c, a->run, false);
 }

@@ -1,1 +1,1 @@
-q_library(node_describe SOURCES budget_metrics.c forms.c openapi.c LINKS base base_spec raft_core node_admin_input)
+q_library(node_describe SOURCES budget_metrics.c forms.c link_metrics.c openapi.c LINKS base base_spec raft_core node_admin_input)

@@ -1,6 +1,18 @@
 // Relays before the peer ports of a cluster. A pipe holds what goes one way through any number of
 // connections, in the order of arrival, at so many bytes a second: a line between two places.
+import fs from 'node:fs/promises';
 import net from 'node:net';
+
+// Whether the process of @node owns the socket with the local @port. It must not block, or all relays would stall.
+async function dialsFrom(node, port) {
+  let sockets = [];
+  for (let i = 0; i < 3 && sockets.length === 0; i++) { // The kernel may skip a row while others change.
+    sockets = (await fs.readFile('/proc/net/tcp', 'utf8')).split('\n').map((line) => line.trim().split(/\s+/))
+      .filter(([, local, , state]) => state === '01' && parseInt(local.split(':')[1], 16) === port).map((row) => `socket:[${row[9]}]`);
+  }
+  const dir = `/proc/${node.process?.pid}/fd`, fds = await fs.readdir(dir).catch(() => []);
+  return (await Promise.all(fds.map((fd) => fs.readlink(`${dir}/${fd}`).catch(() => '')))).some((target) => sockets.includes(target));
+}
 
 class Pipe {
   constructor(rate) { this.rate = rate; this.queue = []; this.busy = false; this.bytes = 0; this.longest = 0; }
@@ -26,12 +38,17 @@ class Pipe {
 }
 
 export class Links {
-  constructor() { this.relays = new Map(); this.sockets = new Set(); this.delayMs = 0; }
+  constructor() { this.relays = new Map(); this.sockets = new Set(); this.delayMs = 0; this.severed = []; }
 
   // Gives the port at which @name is dialled instead of its own.
   async before(name, port) {
-    const relay = { into: null, out: null };
-    relay.server = net.createServer((a) => {
+    const relay = { into: null, out: null, accepted: new Set() };
+    relay.server = net.createServer(async (a) => {
+      relay.accepted.add(a);
+      a.on('close', () => relay.accepted.delete(a));
+      a.on('error', () => {});
+      for (const [from] of this.severed.filter(([, to]) => to.name === name)) if (await dialsFrom(from, a.remotePort)) a.destroy();
+      if (a.destroyed) return;
       const b = net.connect(port, '127.0.0.1');
       this.join(a, b, () => relay.into);
       this.join(b, a, () => relay.out);
@@ -64,6 +81,15 @@ export class Links {
   // From now on, every round trip between two nodes takes @ms longer. It may only grow, or data would be reordered.
   delay(ms) { this.delayMs = ms / 2; }
 
+  // Until mend(), the two nodes cannot connect to each other.
+  async sever(one, other) {
+    for (const [from, to] of [[one, other], [other, one]]) {
+      this.severed.push([from, to]);
+      for (const s of [...this.relays.get(to.name).accepted]) if (await dialsFrom(from, s.remotePort)) s.destroy();
+    }
+  }
+
+  mend() { this.severed = []; }
   cut() { for (const s of this.sockets) s.destroy(); }
   close() { this.cut(); for (const r of this.relays.values()) r.server.close(); }
 }

@@ -11,6 +11,7 @@
 
 #include "base/metrics.h"
 #include "node/admin/describe/budget_metrics.h"
+#include "node/admin/describe/link_metrics.h"
 #include "node/gov/share_report.h"
 #include "node/telemetry/store/request_metrics.h"
 #include "node/telemetry/store/row.h"
@@ -76,6 +77,7 @@ static void scrape(struct buf *out)
     request_metrics_print(tally, out);
     budget_metrics_print(&(struct account_view){.budget = SLICE("b")}, 1, false, out);
     budget_metrics_print_loss(&(struct credit_budget){.name = SLICE("b")}, true, out);
+    link_metrics_print(SLICE("a"), SLICE("b"), true, out);
     share_report_print(&(struct share_report){.rows = &share, .n = 1}, out);
     request_metrics_free(tally);
     buf_deinit(&rows);

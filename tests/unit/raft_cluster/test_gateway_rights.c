@@ -253,7 +253,7 @@ static void only_the_listed_frames_are_heard(void **state)
         [WIRE_SNAPSHOT_GET] = true, [WIRE_FOLLOW] = true, [WIRE_ASK] = true,
         [WIRE_SUBMIT] = true,       [WIRE_SYNC] = true,   [WIRE_PERMIT] = true,
         [WIRE_HEALTH] = true,       [WIRE_CALL] = true,   [WIRE_CALL_ANSWER] = true,
-        [WIRE_RELAY] = true};
+        [WIRE_RELAY] = true,        [WIRE_LINKS] = true};
 
     (void)state;
     for (size_t type = 0; type < ARRAY_LEN(heard); type++) {

@@ -145,6 +145,28 @@ static void what_the_leader_sees_arrives_and_no_more_than_a_cluster_has(void **s
     buf_deinit(&b);
 }
 
+static void only_votes_are_read_from_a_ballot(void **state)
+{
+    static const int types[] = {RAFT_REQUEST_VOTE, RAFT_REQUEST_VOTE_RESULT, RAFT_APPEND_ENTRIES,
+                                RAFT_APPEND_ENTRIES_RESULT, RAFT_TIMEOUT_NOW};
+    struct raft_message back;
+    struct wire_frame f;
+    struct buf b;
+    size_t took;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+        struct raft_message m;
+        memset(&m, 0, sizeof m);
+        m.type = (enum raft_message_type)types[i];
+        buf_init(&b, 4096);
+        wire_raft(&b, &m, NULL);
+        assert_int_equal(wire_next(buf_slice(&b), &f, &took), 1);
+        assert_int_equal(wire_read_vote(f.body, &back), i < 2 ? 0 : Q_EPROTO);
+        buf_deinit(&b);
+    }
+}
+
 /* Each cut is copied, so that the sanitizer sees a read past its end. */
 static void a_configuration_that_is_cut_short_is_refused(void **state)
 {
@@ -200,6 +222,7 @@ int main(void)
         cmocka_unit_test(frames_stay_small),
         cmocka_unit_test(a_part_commits_no_more_than_it_holds),
         cmocka_unit_test(what_the_leader_sees_arrives_and_no_more_than_a_cluster_has),
+        cmocka_unit_test(only_votes_are_read_from_a_ballot),
         cmocka_unit_test(a_configuration_that_is_cut_short_is_refused),
     };
 

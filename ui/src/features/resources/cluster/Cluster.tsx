@@ -60,6 +60,11 @@ function Overview({ cluster }: { cluster: Status }): JSX.Element {
       {!cluster.leader && (
         <Notice tone="bad">{cluster.node} has no contact with a leader. Amounts and circuit breakers are as it last knew them.</Notice>
       )}
+      {cluster.failed_links?.map(({ node, peer }) => (
+        <Notice key={`${node} ${peer}`} tone="warn">
+          The link between {node} and {peer} has failed, although both run. Check the network and the peer port in both directions.
+        </Notice>
+      ))}
       {cluster.warnings.map((warning) => <Notice key={warning} tone="warn">{warning}</Notice>)}
       <Stats>
         <Stat label="Leader" value={cluster.leader || 'none'} tone={cluster.leader ? undefined : 'bad'} />

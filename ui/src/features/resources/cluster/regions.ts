@@ -3,7 +3,7 @@ import { Group } from '../../../api';
 import { toMs } from '../../../lib';
 import { Health } from '../gateway/health';
 
-interface Place { name: string; region?: string; gateway?: string; version?: string }
+interface Place { name: string; region?: string; gateway?: string; version?: string; heard?: boolean }
 interface Member extends Place { role: string; fenced?: boolean; connected: boolean; heard_ms: number; match_index: number | null }
 interface Gateway extends Place { healthy: boolean; reported_at?: string | null }
 
@@ -19,6 +19,7 @@ export interface Status {
   failure_tolerance: number;
   members: Member[];
   gateways?: Gateway[];
+  failed_links?: { node: string; peer: string }[];
   data?: { records?: { rows: number; under_replicated: number; lost: number } };
   warnings: string[];
 }
@@ -29,7 +30,7 @@ export interface Leases { node: string; held_usd: string; presumed_usd?: string;
 export interface Node extends Place {
   role?: string;
   isServer?: boolean;
-  state: 'connected' | 'unreachable' | 'out of service' | 'gone';
+  state: 'connected' | 'link failed' | 'unreachable' | 'out of service' | 'gone';
   // These are undefined while they are not known.
   silentMs?: number;
   lag?: number;
@@ -50,15 +51,18 @@ export const responds = (m: Member): boolean => m.connected && m.heard_ms < SILE
 
 const ageOf = (at?: string | null): number | undefined => (at ? Math.max(0, Date.now() - toMs(at)) : undefined);
 
+// Another member may hear a node that this one does not.
+const absence = ({ heard }: Place): Node['state'] => (heard ? 'link failed' : 'unreachable');
+
 function gateway(g: Gateway): Node {
   const silentMs = g.healthy ? undefined : ageOf(g.reported_at);
-  return { ...g, role: 'gateway', state: g.healthy ? 'connected' : 'unreachable', silentMs };
+  return { ...g, role: 'gateway', state: g.healthy ? 'connected' : absence(g), silentMs };
 }
 
 function server(cluster: Status, m: Member): Node {
   const reached = m.fenced ? 'out of service' : 'connected';
   return {
-    ...m, isServer: true, state: responds(m) ? reached : 'unreachable', silentMs: m.heard_ms < 0 ? undefined : m.heard_ms,
+    ...m, isServer: true, state: responds(m) ? reached : absence(m), silentMs: m.heard_ms < 0 ? undefined : m.heard_ms,
     lag: m.name === cluster.leader || m.match_index === null ? undefined : Math.max(0, cluster.last_index - m.match_index),
   };
 }
