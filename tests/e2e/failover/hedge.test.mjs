@@ -243,6 +243,9 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       const row = await c.until('the probe is given up', async () => (await c.admin('POST', 'query', { from: 'requests', filter: 'provider=payer-a name=internal' })).items[0]);
       assert.ok(!row.team && !row.user && !row.key && Number(row.cost_usd) > 0, JSON.stringify(row));
       await c.until('the provider has paid', async () => Number((await c.admin('GET', 'budgets/vendor/status')).spent) > 4.5 * COST);
+      const usage = async () => (await c.admin('GET', 'usage?group_by=team,key,user&filter=provider=payer-a')).rows;
+      const nobodys = await c.until('usage has it', async () => (await usage()).find((u) => !u.team));
+      assert.ok(!nobodys.key && !nobodys.user && Number(nobodys.cost_usd) > 0, JSON.stringify(nobodys));
       await w.spent(w.warm + 2 * COST);
     }),
   ]);

@@ -15,6 +15,7 @@
 /* An idle call asks again after a pause that grows by the first, up to the second. */
 #define HEDGE_PAUSE_MS     250
 #define HEDGE_PAUSE_MS_MAX 3000
+#define HEDGE_LOAN_MS      2
 
 /* What the request says about its latest attempt, and the next one overwrites. */
 struct hedge_latest {
@@ -30,7 +31,8 @@ struct hedge_latest {
 struct standby {
     struct list link;
     struct call *call;
-    struct attempt *attempt;
+    struct attempt *attempt; /* NULL once it has ended, */
+    struct timer end_timer;  /* which the call learns when it is not on loan. */
     struct hedge_latest latest;
     /* Its error. The arena may be on loan to another thread when that becomes known. */
     int http;
@@ -78,7 +80,7 @@ bool hedge_may_use(const struct call *call, const struct candidate *c)
 {
     const struct route_plan *p = &call->plan;
 
-    return (c->health == NULL || !vitals_is_failing(&c->health->vitals)) &&
+    return (c->health == NULL || !vitals_is_silent(&c->health->vitals)) &&
            status_lists_allow(p->statuses, p->n_statuses, call->hedge->entry, c->entry,
                               FAILOVER_STATUS_TIMEOUT);
 }
@@ -125,6 +127,11 @@ static void hedge_on_timer(struct timer *t)
     hedge_try(CONTAINER_OF(t, struct hedge, timer));
 }
 
+static void hedge_on_end_timer(struct timer *t)
+{
+    hedge_on_standby_end(CONTAINER_OF(t, struct standby, end_timer));
+}
+
 static struct hedge *hedge_of(struct attempt *a)
 {
     struct call *call = a->call;
@@ -166,6 +173,7 @@ void hedge_begin(struct attempt *a)
                           .latest = {call->candidate_index, r->body.version, *r->record, r->log,
                                      r->budgets, r->limits, r->caller.attribution.listed}};
     hedge_note_error(s, 502, "upstream_bad_response", "its response has no content");
+    timer_init(&s->end_timer, a->worker->loop, hedge_on_end_timer);
     list_push_back(&hedge_of(a)->standbys, &s->link);
     call->attempt = NULL;
     call->retry = NULL;
@@ -259,7 +267,10 @@ void hedge_end(struct call *call)
         struct standby *s = LIST_FIRST(&h->standbys, struct standby, link);
 
         list_remove(&s->link);
-        attempt_stand_down(s->attempt);
+        timer_stop(&s->end_timer);
+        if (s->attempt != NULL) {
+            attempt_stand_down(s->attempt);
+        }
     }
 }
 
@@ -354,6 +365,11 @@ void hedge_on_standby_end(struct standby *s)
     const bool is_idle = timer_is_running(&h->timer);
     struct slice provider;
 
+    s->attempt = NULL;
+    if (borrow_is_pending(call->req)) {
+        timer_start(&s->end_timer, HEDGE_LOAN_MS);
+        return;
+    }
     list_remove(&s->link);
     if (!list_empty(&h->standbys)) {
         return;
