@@ -57,18 +57,6 @@ void outage_update(struct vitals *v, uint64_t now_us)
     }
 }
 
-bool outage_is_confirmed(const struct vitals_subject *of, uint64_t now_us)
-{
-    SUBJECT_EACH(v, of)
-    {
-        if (outage_is_open(v) && vitals_age(atomic_load(&v->outage.opened_us), now_us) >=
-                                     VITALS_TICK_US + OUTAGE_SKEW_US) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* --- evidence --- */
 
 void outage_on_probe_lost(const struct vitals_subject *of, bool is_breaker_open, uint64_t now_us)
@@ -123,6 +111,23 @@ bool outage_is_stuck(const struct vitals_watch *w, uint64_t now_us)
 bool outage_is_late(const struct vitals_watch *w, uint64_t waited_us)
 {
     return w->was_overdue || (w->of.is_silence_only && waited_us >= VITALS_WAIT_US_MIN);
+}
+
+/* An answer belongs to a call that began about the usual wait before it. */
+bool outage_is_hung(const struct vitals_watch *w, uint64_t now_us)
+{
+    SUBJECT_EACH(v, &w->of)
+    {
+        const uint64_t usual_us = vitals_min(vitals_usual_us(v), VITALS_WAIT_US_MIN);
+
+        if (outage_is_open(v) &&
+            vitals_age(atomic_load(&v->outage.opened_us), now_us) >=
+                VITALS_TICK_US + OUTAGE_SKEW_US &&
+            w->began_us + usual_us + OUTAGE_SKEW_US >= vitals_at(v, HEALTH_SIGN_ANSWERED)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool outage_releases(const struct vitals_watch *w, uint64_t now_us)

@@ -29,8 +29,6 @@ static inline bool outage_is_open(const struct vitals *v)
 {
     return atomic_load(&v->outage.opened_us) > atomic_load(&v->outage.closed_us);
 }
-/* Whether one has been open for so long that every call has had a tick to release its money. */
-bool outage_is_confirmed(const struct vitals_subject *of, uint64_t now_us);
 /* Opens or closes it after the signs of @v have changed, or time has passed. */
 void outage_update(struct vitals *v, uint64_t now_us);
 
@@ -47,6 +45,9 @@ void outage_on_late_usage(struct vitals *target, uint64_t now_us);
 
 /* Whether the call is overdue, or waits at a target that has answered nothing since. */
 bool outage_is_stuck(const struct vitals_watch *w, uint64_t now_us);
+/* Whether no call that began after this one has been answered, and an outage has been open for so
+ * long that every call has had a tick to release its money. */
+bool outage_is_hung(const struct vitals_watch *w, uint64_t now_us);
 /* Whether the call, which is still open, gives up its reservation now. */
 bool outage_releases(const struct vitals_watch *w, uint64_t now_us);
 

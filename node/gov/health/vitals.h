@@ -150,8 +150,6 @@ void vitals_watch_on_output(struct vitals_watch *w, uint64_t bytes, uint64_t now
 /* Once every VITALS_TICK_MS, with one of these two. A pause is not the provider's doing. */
 void vitals_watch_on_tick(struct vitals_watch *w, uint64_t bytes, uint64_t now_us);
 void vitals_watch_on_pause(struct vitals_watch *w, uint64_t now_us);
-/* Whether a failed probe has confirmed an incident, and nothing that began later was answered. */
-bool vitals_watch_is_hung(const struct vitals_watch *w);
 /* The client has given up. The attempt may go on. */
 void vitals_watch_on_left(struct vitals_watch *w, uint64_t now_us);
 void vitals_watch_on_useful(struct vitals_watch *w, uint64_t bytes, uint64_t now_us);

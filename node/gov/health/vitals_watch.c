@@ -5,8 +5,6 @@
 #define WATCH_PATIENT_US (20 * VITALS_SECOND_US)
 /* A wait that began this long ago says nothing about a target that answers now. */
 #define WATCH_STALE_US (120 * VITALS_SECOND_US)
-/* The time of an answer on another node is known only so closely. */
-#define WATCH_SKEW_US 100000
 
 /* Fills @ret with the vitals on which a fault of the attempt reflects, and returns their number. A
  * credential that is known to fail says nothing about the target while there is another. */
@@ -239,19 +237,6 @@ void vitals_watch_on_pause(struct vitals_watch *w, uint64_t now_us)
     watch_set_waiting(w, false);
     w->progress_us = now_us;
     w->is_overdue = false;
-}
-
-/* An answer belongs to an attempt that began about the usual wait before it. */
-static bool watch_is_hung_at(const struct vitals *v, const struct vitals_watch *w)
-{
-    return v != NULL && vitals_is_failing(v) && vitals_trouble(v).is_probed &&
-           w->began_us + vitals_min(vitals_usual_us(v), VITALS_WAIT_US_MIN) + WATCH_SKEW_US >=
-               vitals_at(v, HEALTH_SIGN_ANSWERED);
-}
-
-bool vitals_watch_is_hung(const struct vitals_watch *w)
-{
-    return watch_is_hung_at(w->of.target, w) || watch_is_hung_at(w->of.credential, w);
 }
 
 /* --- how it ends --- */

@@ -154,7 +154,7 @@ static void progress_on_tick(struct timer *t)
     } else if (w->first_us != now_us) {
         attempt_health_serves(a);
     }
-    if (w->first_us == 0 && vitals_watch_is_hung(w)) {
+    if (w->first_us == 0 && outage_is_hung(w, now_us)) {
         hedge_begin(a);
     }
 }
@@ -247,11 +247,6 @@ bool upstream_progress_is_failing(const struct attempt *a)
     return (w->is_waiting || w->is_overdue) &&
            (vitals_is_failing(w->of.target) ||
             (w->of.credential != NULL && vitals_is_failing(w->of.credential)));
-}
-
-bool upstream_progress_is_confirmed(const struct attempt *a)
-{
-    return outage_is_confirmed(&a->upstream.progress.watch.of, loop_now_us(a->worker->loop));
 }
 
 void upstream_progress_end(struct attempt *a)

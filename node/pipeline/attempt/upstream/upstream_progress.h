@@ -15,9 +15,6 @@ void upstream_progress_on_verdict(struct attempt *a);
 bool upstream_progress_on_failure(struct attempt *a);
 /* Whether the attempt is waiting at a target or a credential that is known to be failing. */
 bool upstream_progress_is_failing(const struct attempt *a);
-/* Whether a failed probe has confirmed an outage of the attempt's target or credential, which still
- * lasts. It turns true one tick later, when all overdue calls have released their reservations. */
-bool upstream_progress_is_confirmed(const struct attempt *a);
 void upstream_progress_end(struct attempt *a);
 /* Returns NULL if there is no room for the target's health record. */
 const struct vitals_watch *upstream_progress_watch(struct attempt *a);
