@@ -10,23 +10,24 @@ import { refusesList } from '../lib/provider.mjs';
 const USAGE = { prompt_tokens: 8, completion_tokens: 1, total_tokens: 9 }, COST = 0.00001;
 const event = (delta, more) => `data: ${JSON.stringify({ choices: [{ index: 0, delta, finish_reason: more ? 'stop' : null }], ...more })}\n\n`;
 const user = (content) => [{ role: 'user', content }];
+const everyCall = [];
 
 // While `holds` is set, it keeps its calls in `jobs`. A held stream has its headers and an empty event.
 async function mock(t, name) {
-  const p = { holds: false, jobs: [], probes: 0 };
+  const p = { holds: false, jobs: [] };
   const port = await listen(t, http.createServer(async (q, r) => {
     if (refusesList(q, r)) return;
     const body = await json(q), text = JSON.stringify(body), message = { role: 'assistant', content: `from ${name.at(-1)}` };
     const head = () => r.headersSent || r.writeHead(200, { 'content-type': body.stream ? 'text/event-stream' : 'application/json' });
     const whole = q.url.endsWith('/embeddings') ? { data: [{ index: 0, embedding: [1] }], model: message.content }
-      : { choices: [{ index: 0, finish_reason: 'stop', message, text: message.content }] };
+      : { choices: [{ index: 0, finish_reason: 'stop', ...body.prompt ? { text: message.content } : { message } }] };
     const job = { text, closed: new Promise((ok) => { r.on('close', ok); }),
       begin: () => r.write(event({ content: 'first ' })),
       answer: () => head() && r.end(body.stream ? `${event(message, { usage: USAGE })}data: [DONE]\n\n` : JSON.stringify({ ...whole, usage: USAGE })),
       fail: (status) => r.writeHead(status, { 'content-type': 'application/json' }).end('{"error": {"message": "It is down."}}'),
       cut: () => q.socket.resetAndDestroy() };
-    if (text.includes('"Hi"')) p.probes++;
-    else p.jobs.push(job);
+    everyCall.push(job);
+    if (!text.includes('"Hi"')) p.jobs.push(job);
     if (!p.holds) job.answer();
     else if (body.stream && head()) r.write(event({ role: 'assistant', content: '' }));
   }));
@@ -87,6 +88,10 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
     return w;
   }
 
+  const last = await world('stops');
+  last.b.holds = true;
+  const open = [await last.begin(n3), await last.begin(n3, { stream: true })];
+
   await Promise.all([
     t.test('the fallback serves every API, and late usage is charged to the same user', async () => {
       const w = await world('apis'), model = 'apis', contents = [{ role: 'user', parts: [{ text: 'private' }] }], jobs = [];
@@ -128,6 +133,27 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       assert.deepEqual([provider, row.provider, Number(row.cost_usd)], ['race-a', 'race-a', 2 * COST]);
       const attempts = await w.rows('attempts', 'model_asked=race', 6);
       assert.deepEqual([...new Set(attempts.map((a) => `${a.provider} ${a.id.at(-1)} ${a.status}`))].sort(), ['race-a 1 200', 'race-b 2 200']);
+    }),
+
+    t.test('if both answer at once, the client gets one response and pays for two', async () => {
+      const w = await world('tie'), jobs = [];
+      w.b.holds = true;
+      for (let i = 0; i < 12; i++) jobs.push(await w.begin(n1, { stream: i % 3 > 0, messages: user(`job ${i}.`) }));
+      await w.job('b', 11);
+      for (const [i, job] of jobs.entries()) {
+        const both = [job, w.b.jobs.find(({ text }) => text.includes(`job ${i}.`))];
+        for (const call of i % 2 ? both : both.reverse()) call.answer();
+      }
+      for (const job of jobs) assert.equal((await job.result).text.match(/from [ab]/g).length, 1);
+      await w.spent(w.warm + 24 * COST);
+    }),
+
+    t.test('requests that wait for the money of a call that hangs go straight to the fallback', async () => {
+      const w = await world('line', { more: [{ kind: 'budget', name: 'small',
+        spec: { match: { team: 'line' }, unit: 'usd', limit: 0.003, window: { every: 'once' }, clamp: true, lost_calls: 'estimate' } }] });
+      const first = await w.begin(n1, { max_tokens: undefined }), others = c.nodes.map((n) => w.ask(n, { max_tokens: undefined }));
+      for (const result of [first.result, ...others]) assert.equal((await result).from, 'b');
+      assert.equal(w.a.jobs.length, 1);
     }),
 
     t.test('a request goes on while either attempt does', async () => {
@@ -250,6 +276,15 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
     }),
   ]);
 
-  // Many attempts are still open here, so the nodes also stop with standbys and drains.
-  assert.ok(await metric(c, n1, 'upstream_hedges_total') > 0);
+  await t.test('a node that stops finishes its hedged requests', async () => {
+    await last.job('b', 1);
+    assert.ok(await metric(c, n3, 'upstream_hedges_total') >= 2);
+    const stopped = c.kill(n3, 'SIGTERM');
+    await c.until('it is stopping', async () => c.log('n3').includes('"draining"'));
+    open[0].answer();
+    last.b.jobs.find(({ text }) => text.includes('"stream":true')).answer();
+    assert.deepEqual([(await open[0].result).from, (await open[1].result).from], ['a', 'b']);
+    for (const job of everyCall) job.cut();
+    assert.equal((await stopped).code, 0);
+  });
 });
