@@ -44,12 +44,26 @@ static void fetch_detach(struct fetch *f)
     }
 }
 
+/* The last callback may close the client, so a fetch without a connection counts as one. */
+static void fetch_finish(struct fetch *f, const struct fetch_failure *why)
+{
+    struct upstream *u = f->upstream;
+
+    u->n_conns++;
+    if (why != NULL) {
+        f->ops->on_fail(f, why);
+    } else {
+        f->ops->on_end(f);
+    }
+    fetch_free(f);
+    upstream_conn_gone(u);
+}
+
 static void fetch_on_fail_task(struct loop_task *t)
 {
     struct fetch *f = CONTAINER_OF(t, struct fetch, fail_task);
 
-    f->ops->on_fail(f, &f->failure);
-    fetch_free(f);
+    fetch_finish(f, &f->failure);
 }
 
 /* Once more, with the same body. */
@@ -190,8 +204,7 @@ static void fetch_on_deliver(struct loop_task *t)
         }
     }
     if (f->after == FETCH_AFTER_END) {
-        f->ops->on_end(f);
-        fetch_free(f);
+        fetch_finish(f, NULL);
     } else if (f->after == FETCH_AFTER_FAIL) {
         timer_stop(&f->total_timer);
         loop_at_turn_end(f->upstream->loop, &f->fail_task);
