@@ -167,5 +167,6 @@
 #define BUDGET_LEVEL_LOST     12 /* A budget can count the calls lost in an outage by estimate. */
 #define ROUTE_LEVEL_HEDGE     12 /* A route hedges the requests whose target hangs. */
 #define PROBE_LIMIT_LEVEL     12 /* A provider limits the daily cost of health probes. */
+#define EACH_LEVEL_BOOK       12 /* Values of `each` have overdrafts, and are booked by name. */
 
 #endif /* BASE_LEVELS_H_ */

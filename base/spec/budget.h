@@ -52,7 +52,8 @@ struct spec_budget {
     enum budget_lost lost_calls;
     enum budget_quorum_loss on_loss;
     i128 overdraft; /* What a node without a leader may spend beyond its lease; 0 unless open. */
-    i128 step, steps_max; /* What its user may add at once, and in a window; 0 if nothing. */
+    i128 overdraft_per_value; /* The most of that for one value of `each`; 0 if not stated. */
+    i128 step, steps_max;     /* What its user may add at once, and in a window; 0 if nothing. */
     struct spec_window window;
     uint8_t n_alerts, alerts[SPEC_ALERTS_MAX]; /* Percent of the limit, rising. */
     struct spec_near {
@@ -76,6 +77,12 @@ static inline enum allowance budget_allows(const struct spec_budget *b)
         return ALLOWANCE_NONE;
     }
     return b->allows_all ? ALLOWANCE_ALL : ALLOWANCE_TOOLS;
+}
+
+/* Returns the most of a node's overdraft that one value of `each` may have, whatever its limit. */
+static inline i128 budget_overdraft_of(const struct spec_budget *b)
+{
+    return b->overdraft_per_value > 0 ? b->overdraft_per_value : b->overdraft;
 }
 
 /* The most that an attempt can use, per unit; and in the same form what it did use. */
@@ -143,8 +150,12 @@ static void budget_read_overdraft(struct field_reader *r, const struct field_at 
                                   const struct field *f, yyjson_val *v, void *to)
 {
     struct spec_budget *b = to;
+    const bool is_total = slice_ends(slice_str(f->name), SLICE("_node"));
 
-    budget_read_amount(r, at, f, v, b->unit, &b->overdraft);
+    budget_read_amount(r, at, f, v, b->unit, is_total ? &b->overdraft : &b->overdraft_per_value);
+    if (!is_total && b->overdraft_per_value == 0) {
+        field_fail(r, at, "expected an amount above 0");
+    }
 }
 
 static void budget_read_step(struct field_reader *r, const struct field_at *at,
@@ -279,13 +290,13 @@ static bool budget_is_for_targets(const struct spec_budget *b)
     return m->org.n + m->team.n + m->key.n + m->user.n + m->session.n + m->n_tags + b->each.n == 0;
 }
 
-/* A balance must never be negative. The account of an idle value can end while a node is cut off,
- * and an amount for each value would bound nothing. */
+/* A balance must never be negative. */
 static void budget_check_overdraft(struct field_reader *r, const struct field_at *at,
                                    const struct spec_budget *b)
 {
     const struct field_at choice = {at, "on_quorum_loss", 0},
-                          amount = {at, "overdraft_per_node", 0};
+                          amount = {at, "overdraft_per_node", 0},
+                          part = {at, "overdraft_per_value", 0};
 
     if (b->on_loss != BUDGET_LOSS_OPEN) {
         if (b->overdraft > 0) {
@@ -293,11 +304,13 @@ static void budget_check_overdraft(struct field_reader *r, const struct field_at
         }
     } else if (b->prepaid) {
         field_fail(r, &choice, "a prepaid budget cannot be open, because it cannot be overdrawn");
-    } else if (b->each.n + b->of.n > 0) {
-        field_fail(r, &choice,
-                   "a budget with each cannot be open, because its accounts need a quorum");
     } else if (b->overdraft == 0) {
         field_fail(r, &amount, "expected an amount above 0 with on_quorum_loss open");
+    }
+    if (b->overdraft_per_value > 0 && b->each.n + b->of.n == 0) {
+        field_fail(r, &part, "only for a budget with each");
+    } else if (b->overdraft_per_value > b->overdraft) {
+        field_fail(r, &part, "expected at most overdraft_per_node, with on_quorum_loss open");
     }
 }
 
@@ -443,12 +456,17 @@ static const struct field budget_rows[] = {
     {"on_quorum_loss", FIELD_WORD, FIELD_AT(spec_budget, on_loss), .values = "static open",
      .otherwise = "static", .level = BUDGET_LEVEL_OFFLINE, BUDGET_HARD,
      .doc = "What a node spends when it cannot reach the leader: only its lease (static), or also "
-            "`overdraft_per_node` (open). Only an admin can choose open, and not with `prepaid` or "
-            "`each`. Child keys never use an overdraft."},
+            "`overdraft_per_node` (open). Only an admin can choose open, and not with `prepaid`. "
+            "Child keys never use an overdraft."},
     {"overdraft_per_node", FIELD_DECIMAL, .read = budget_read_overdraft,
      .level = BUDGET_LEVEL_OFFLINE, BUDGET_HARD,
      .doc = "With `on_quorum_loss: open`: how much each node may spend beyond its lease until the "
-            "quorum returns. That is then booked as overrun, and can exceed the limit."},
+            "quorum returns. That is then booked, and can exceed the limit. With `each`, it is the "
+            "node's total for all values, and each gets at most what is left of its own limit."},
+    {"overdraft_per_value", FIELD_DECIMAL, .read = budget_read_overdraft, .level = EACH_LEVEL_BOOK,
+     BUDGET_HARD,
+     .doc = "With `each`: the most of `overdraft_per_node` that one value, such as one user, may "
+            "spend on each node."},
     {"self_approve", FIELD_DECIMAL, .read = budget_read_step, .level = BUDGET_LEVEL_STEPS,
      BUDGET_HARD,
      .doc = "The step by which the budget's user may raise it until the window ends. Each step "

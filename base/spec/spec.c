@@ -214,6 +214,14 @@ int spec_check_level(enum kind kind, struct slice name, struct slice json, int l
     if (kind == KIND_SETTING) {
         spec_require_known_compatibility(&r, &top, yyjson_doc_get_root(doc), level);
     }
+    if (kind == KIND_BUDGET && level < EACH_LEVEL_BOOK &&
+        yyjson_obj_get(yyjson_doc_get_root(doc), "each") != NULL &&
+        yyjson_equals_str(yyjson_obj_get(yyjson_doc_get_root(doc), "on_quorum_loss"), "open")) {
+        field_fail(&r, &(struct field_at){&top, "on_quorum_loss", 0},
+                   "open together with each needs feature level %d, and the cluster is at %d; "
+                   "finish the upgrade of all nodes first",
+                   EACH_LEVEL_BOOK, level);
+    }
     if (kind == KIND_MODEL && level < MODEL_LEVEL_UNITS) {
         spec_require_token_prices(&r, &top, yyjson_doc_get_root(doc));
     }

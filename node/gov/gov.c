@@ -10,6 +10,7 @@
 #include "node/gov/child_refusal.h"
 #include "node/gov/credential_report.h"
 #include "node/gov/key_labels.h"
+#include "node/gov/lease/each/unbooked.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_zone.h"
@@ -125,6 +126,7 @@ int gov_new(const struct gov_cfg *cfg, struct gov **ret, struct errmsg *err)
     lease_init(g);
     forget_init(g);
     overdraft_init(g);
+    unbooked_init(g);
     register_init(g);
     mcells_init(g);
     g->permits = (struct permit_manager){.ops = &gov_permit_ops,
@@ -241,6 +243,8 @@ void gov_forget_journal(struct gov *g, struct batch *b)
     batch_delete_range(b, DB_CF_JOURNAL, SLICE("\x01"), SLICE("\xff"));
     g->past = (struct journal_past){.found = false};
     g->meta = g->past.meta;
+    unbooked_deinit(g);
+    unbooked_init(g);
 }
 
 void gov_on_leader(struct gov *g, bool known)
@@ -250,6 +254,7 @@ void gov_on_leader(struct gov *g, bool known)
     overdraft_on_leader(g, known);
     if (known && g->sm.state == GOV_STATE_ACTIVE) {
         permit_manager_on_leader(&g->permits);
+        unbooked_book(g);
         lease_sync_all(g); /* A new leader knows nothing of our demand. */
     }
     register_look(g);
@@ -305,6 +310,7 @@ void gov_free(struct gov *g)
     timer_stop(&g->overdraft_due);
     strmap_deinit(&g->watches);
     lease_deinit(g);
+    unbooked_deinit(g);
     counts_deinit(&g->shared.counts);
     pthread_mutex_destroy(&g->shared.lines_lock);
     child_refusals_free(g->child_refusals);

@@ -48,7 +48,7 @@ INPUTS(view_facts,
        RECORDED(user), RECORDED(session), RECORDED(asked), UNKNOWN(listed, routing), RECORDED(tags),
        RECORDED(n_tags), UNKNOWN(guards, guardrail), UNKNOWN(n_guards, guardrail),
        UNKNOWN(aliases, attribution), UNKNOWN(n_aliases, attribution), RECORDED(card),
-       UNUSED(notes), RECORDED(counted))
+       UNUSED(notes), RECORDED(counted), NOTED(stand_ins, other_refusals))
 
 INPUTS(route_request,
        RECORDED(view), RECORDED(model), RECORDED(dialect), RECORDED(key), RECORDED(facts),

@@ -38,10 +38,12 @@ static const struct unjudged_kind {
                             "pin byok require_targets max_output_tokens",
                   .harmless = "see_amounts",
                   .ceilings = "can delegate_depth"},
-    [KIND_BUDGET] = {.judged = "match each unit counts limit window mode clamp max_request_share "
-                               "allowance hosted_tool_allowance near_end prepaid",
-                     .harmless = "alerts low_balance status on_quorum_loss overdraft_per_node "
-                                 "broken_streams lost_calls"},
+    [KIND_BUDGET] =
+        {.judged = "match each unit counts limit window mode clamp max_request_share "
+                   "allowance hosted_tool_allowance near_end prepaid",
+         .harmless =
+             "alerts low_balance status on_quorum_loss overdraft_per_node overdraft_per_value "
+             "broken_streams lost_calls"},
     [KIND_LIMIT] = {.judged = UNJUDGED_RATES "match each exempt_cache_reads",
                     .harmless = "on_quorum_loss"},
     [KIND_PRICELIST] = {.judged = "date prices", .harmless = "source"},

@@ -114,6 +114,8 @@ static bool rights_allow(const struct cmd *c, struct slice name, uint64_t raft_i
         return slice_eq(c->reg.node, name);
     case CMD_OPEN:
         return slice_eq(c->open.node, name);
+    case CMD_BOOK:
+        return slice_eq(c->origin, name);
     case CMD_MEMBER:
         return slice_eq(c->member.name, name) && c->member.raft_id == raft_id &&
                (c->member.remove || c->member.gateway);

@@ -86,7 +86,8 @@ static void cmd_head_who(char *head, const struct cmd *c)
         [CMD_CONDITION] = CMD_LEVEL_CONDITION, [CMD_MCP_LOGIN] = MCP_LEVEL,
         [CMD_LOGIN] = CMD_LEVEL_LOGIN,         [CMD_BUDGET_REQUEST] = SELF_SERVICE_LEVEL,
         [CMD_MONTH] = CMD_LEVEL_MONTH,         [CMD_SET_TIME] = CMD_LEVEL_SET_TIME,
-        [CMD_PRICES] = CMD_LEVEL_PRICES,       [CMD_INCIDENT] = INCIDENT_LEVEL};
+        [CMD_PRICES] = CMD_LEVEL_PRICES,       [CMD_INCIDENT] = INCIDENT_LEVEL,
+        [CMD_BOOK] = EACH_LEVEL_BOOK};
 
     if (c->who.n > 0 || c->type >= CMD_TOKEN) {
         head[CMD_LEVEL_AT] = c->type == CMD_EACH ? CMD_LEVEL_EACH : CMD_LEVEL_AUDIT;

@@ -68,9 +68,10 @@ enum cmd_type {
     CMD_CREDIT = 33,         /* Prepaid credit is added, refunded, released or first leased. */
     CMD_SCIM = 34,           /* An identity provider stores or deletes a user. */
     CMD_OPEN = 35,           /* CMD_EACH for several values, with the first leases and permits. */
-    CMD_INCIDENT = 36        /* A provider's incident opens, changes or closes. */
+    CMD_INCIDENT = 36,       /* A provider's incident opens, changes or closes. */
+    CMD_BOOK = 37            /* A node books what values of `each` have spent without a leader. */
 };
-#define CMD_TYPE_LAST CMD_INCIDENT
+#define CMD_TYPE_LAST CMD_BOOK
 
 /* What grows with use is sent in parts of so many. Each fits with the longest texts and numbers
  * (test_cmd_largest.c). */
@@ -87,6 +88,7 @@ enum cmd_type {
 #define CMD_CREDIT_BYTES_MAX    (512u << 10)
 #define CMD_LOGIN_BYTES_MAX     (32u << 10)
 #define CMD_INCIDENT_BYTES_MAX  1024
+#define CMD_BOOK_BYTES_MAX      (128u << 10)
 #define CMD_SCIM_BYTES_MAX      (80u << 10)
 #define CMD_PRICES_BYTES_MAX    (768u << 10)
 #define CMD_MCP_LOGIN_BYTES_MAX (256u << 10)
@@ -397,6 +399,7 @@ struct cmd {
         struct slice login;     /* raft/state/login/logins.h */
         struct slice mcp_login; /* raft/state/mcp/mcp_logins.h */
         struct slice incident;  /* raft/state/incidents/incident.h */
+        struct slice book;      /* raft/state/each/ledger_book.h */
         struct slice scim;      /* raft/state/people/fsm_scim.h */
         struct slice prices;    /* raft/state/conditions/fsm_prices.h */
     };

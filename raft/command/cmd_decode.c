@@ -642,6 +642,9 @@ static void cmd_read_body(struct cmd_cursor *c, struct cmd *ret)
     case CMD_MONTH:
         cmd_read_opaque(c, CMD_MONTH_BYTES_MAX, 1, &ret->month);
         break;
+    case CMD_BOOK:
+        cmd_read_opaque(c, CMD_BOOK_BYTES_MAX, 1, &ret->book);
+        break;
     case CMD_INCIDENT:
         cmd_read_opaque(c, CMD_INCIDENT_BYTES_MAX, 1, &ret->incident);
         break;

@@ -542,6 +542,9 @@ void cmd_pack_body(msgpack_packer *k, const struct cmd *c)
     case CMD_MONTH:
         cmd_pack_opaque(k, c->month);
         break;
+    case CMD_BOOK:
+        cmd_pack_opaque(k, c->book);
+        break;
     case CMD_INCIDENT:
         cmd_pack_opaque(k, c->incident);
         break;

@@ -16,6 +16,7 @@
 #include "raft/state/conditions/fsm_unknown.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/each/fsm_open.h"
+#include "raft/state/each/ledger_book.h"
 #include "raft/state/each/ledger_merge.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
@@ -339,6 +340,9 @@ static void fsm_apply_cmd(struct fsm *f, const struct cmd *c, struct fsm_result 
         break;
     case CMD_BREAKERS:
         breaker_apply(f, c);
+        break;
+    case CMD_BOOK:
+        ledger_book_apply(f, c, ret);
         break;
     case CMD_INCIDENT:
         incident_apply(f, c->incident);

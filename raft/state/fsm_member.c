@@ -3,6 +3,7 @@
  * forgotten may return, and its record is deleted in the end. */
 #include "base/check.h"
 #include "raft/state/credit/credit_i.h"
+#include "raft/state/each/ledger_book.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
 #include "raft/state/roster.h"
@@ -256,6 +257,7 @@ static void prune_record(struct fsm *f, const struct fsm_member *m)
     f->s.raft_id_next = unused > f->s.raft_id_next ? unused : f->s.raft_id_next;
     fsm_result_forget(f, m->pub.name);
     credit_claims_end(f, m->node, false);
+    ledger_book_forget(f, m->node);
     member_index(f, m, false);
     buf_add_slice(fsm_key(f), m->pub.name);
     (void)table_remove(&f->tables[FSM_T_MEMBER], buf_slice(&f->key));

@@ -102,15 +102,15 @@ static void sums_raise(const struct ledger_account *a, struct ledger_window *w,
     w->ceil = i128_max(w->ceil, sums_promised(w));
 }
 
-void sums_settle_ceiling(struct ledger_window *w)
+void sums_reopen(struct ledger_window *w)
 {
-    sums_assert_ceiling(w);
     w->ceil = i128_max(w->limit, sums_promised(w));
 }
 
-struct ledger_window sums_empty_window(uint32_t wid, int64_t end_ms, i128 limit)
+void sums_settle_ceiling(struct ledger_window *w)
 {
-    return (struct ledger_window){.wid = wid, .end_ms = end_ms, .limit = limit, .ceil = limit};
+    sums_assert_ceiling(w);
+    sums_reopen(w);
 }
 
 /* --- buckets: a rolling window has many, and any other window counts as a single one --- */

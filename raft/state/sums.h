@@ -5,7 +5,11 @@
 
 #include "raft/state/ledger.h"
 
-struct ledger_window sums_empty_window(uint32_t wid, int64_t end_ms, i128 limit);
+static inline struct ledger_window sums_empty_window(uint32_t wid, int64_t end_ms, i128 limit)
+{
+    return (struct ledger_window){.wid = wid, .end_ms = end_ms, .limit = limit, .ceil = limit};
+}
+
 /* Lets the ceiling fall to the limit, or as close to it as the sums allow. */
 void sums_settle_ceiling(struct ledger_window *w);
 /* Whether the parts of what is posted fit into each other, as they must after the repair. */
@@ -56,6 +60,8 @@ void sums_postpone(struct fsm *f, struct ledger_at *at, i128 amount, int64_t fro
 void sums_withdraw(struct fsm *f, struct ledger_at *at, i128 amount, int64_t from_ms);
 /* The same for a closed window, of which only a record remains. */
 void sums_amend(const struct fsm *f, struct ledger_window *w, i128 amount);
+/* Readies such a record, which has no ceiling, for a charge. */
+void sums_reopen(struct ledger_window *w);
 
 /* --- windows: these change the present window of @a, which the caller stores --- */
 

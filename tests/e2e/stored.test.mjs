@@ -21,6 +21,7 @@ import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
 import { checkIncidents } from '../fixtures/sample-incidents.mjs';
 import { checkLostCalls } from '../fixtures/sample-lost-calls.mjs';
+import { checkOverdrafts } from '../fixtures/sample-overdrafts.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
 import { checkManagedKey } from '../fixtures/sample-managed-key.mjs';
@@ -262,7 +263,7 @@ test('format 12 keeps what refunds have left of doubt and of child keys', { time
 });
 
 for (const format of formats.filter((f) => Number(f) >= 12)) {
-  test(`format ${format} keeps incidents and a limit on probes`, { timeout: 120000 }, async (t) => {
+  test(`format ${format} keeps incidents, a limit on probes and users' overdrafts`, { timeout: 120000 }, async (t) => {
     const { stored, said } = unpack(t, format), c = await Cluster.start({ nodes: 1, stored });
     t.after(() => c.stop());
     await c.caughtUp();
@@ -270,6 +271,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await checkProbeLimit(c);
     await checkHedge(c);
     await checkLostCalls(c, said.lostCalls);
+    await checkOverdrafts(c, said.overdrafts);
   });
 }
 

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "node/gov/lease/each/each.h"
 #include "node/gov/lease/each/join.h"
+#include "node/gov/lease/each/unopened.h"
 #include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/worker.h"
 #include "node/gov/view/view_child.h"
@@ -22,6 +23,7 @@
 #include "tests/sim/partitions.h"
 #include "tests/sim/probes.h"
 #include "tests/sim/rates.h"
+#include "tests/sim/users.h"
 
 #define CLIENT_PARK_MS   700
 #define CLIENT_PERMIT_MS 300
@@ -57,8 +59,12 @@ struct client_request {
     struct view *view;
     const struct view_key *key; /* Of the view. */
     struct view_path path;
-    uint64_t child; /* The number of its child key, or 0. */
-    bool is_held;   /* To the budget of its value. */
+    uint64_t child;                /* The number of its child key, or 0. */
+    bool is_held;                  /* To the budget of its value. */
+    struct view_stand_in stand_in; /* If it goes on without the budgets of its value. */
+    struct view_each lacking[VIEW_EACH_MAX];
+    size_t n_lacking;
+    struct users_use of_user;
     struct permit_hold hold;
     struct rates_use use;
     struct probes_use probe;
@@ -87,6 +93,7 @@ static void client_on_billed(struct sim_event *e)
     if (q->child != 0) {
         children_billed(q->child, q->bound_usd, q->cost_usd);
     }
+    users_billed(&q->of_user, q->cost_usd);
     if (q->is_held) {
         each_billed(q->value, q->bound_usd, q->cost_usd);
     }
@@ -124,6 +131,14 @@ static void client_estimate(const struct client_request *q, struct gov_actual *a
     a->is_estimate = true;
 }
 
+static void client_let_go(struct client_request *q)
+{
+    if (q->stand_in.budget != NULL) {
+        view_budget_unref(q->stand_in.budget);
+    }
+    view_unref(q->view);
+}
+
 static void client_on_answer(struct sim_event *e)
 {
     struct client_request *q = CONTAINER_OF(e, struct client_request, answer);
@@ -147,7 +162,7 @@ static void client_on_answer(struct sim_event *e)
         probes_answered(&q->probe, c->node, c->worker);
     }
     gov_settle(c->node->workers[c->worker], q->r, &a);
-    view_unref(q->view);
+    client_let_go(q);
     c->n_open--;
 }
 
@@ -175,7 +190,7 @@ static void client_refused(struct client_request *q)
     sim.n_refused++;
     sim_links_ended(q->client->node, q->value, false);
     q->client->n_open--;
-    view_unref(q->view);
+    client_let_go(q);
     mem_free(q);
 }
 
@@ -225,17 +240,25 @@ static void client_admitted(struct client_request *q, struct reservation *r)
         q->ending == CLIENT_FREE ? 0 : (i128)sim_between(&sim.rng_load, 1, (uint64_t)q->bound_usd);
     for (size_t i = 0; i < r->n_slots; i++) {
         const struct slot *s = r->slots[i];
-        if (r->path.budgets[i]->spec.mode == SPEC_MODE_HARD) {
+        if (r->path.budgets[i]->spec.mode == SPEC_MODE_HARD &&
+            !(sim.shape.users && r->path.budgets[i]->spec.of.n > 0)) {
             struct check_charge *charge = &q->charges[q->n_charges++];
             *charge = (struct check_charge){s->acct, s->wid, s->unit, r->amounts[i],
-                                            overdraft_drawn(r, s) > 0};
+                                            overdraft_drawn(r, i) > 0};
             check_admitted(charge);
         }
     }
     if (q->child != 0 && children_admitted(q->key, q->bound_usd, &q->charges[q->n_charges])) {
         check_admitted(&q->charges[q->n_charges++]);
     }
-    for (size_t i = 0; i < q->path.n; i++) { /* As the view had it that was looked at. */
+    for (size_t i = 0; i < q->n_lacking; i++) {
+        if (q->lacking[i].parent->spec.mode != SPEC_MODE_HARD) {
+            unopened_add(r, q->lacking[i].parent, slice_str(q->value));
+        }
+    }
+    users_admitted(&q->of_user, c->node, r, q->value);
+    for (size_t i = 0; i < q->path.n && !sim.shape.users;
+         i++) { /* As the view had it that was looked at. */
         if (q->path.budgets[i]->spec.of.n > 0) {
             q->is_held = true;
             each_admitted(q->value, q->path.budgets[i]->acct, q->bound_usd);
@@ -352,7 +375,8 @@ static void client_take(struct client_request *q, const struct permit_path *limi
 
 static bool client_find(struct client_request *q, struct view *view)
 {
-    const struct view_facts facts = {.user = slice_str(q->value)};
+    const struct view_facts facts = {.user = slice_str(q->value),
+                                     .stand_ins = q->stand_in.budget != NULL ? &q->stand_in : NULL};
     struct permit_path limits;
 
     q->key = q->user[0] == 0 ? children_pick(view) : NULL;
@@ -382,6 +406,28 @@ static void client_drop(struct client_request *q)
 
 static void client_look(struct client_request *q);
 
+/* The cluster does not create what the request lacks. Only the rules of users.c do without. */
+static void client_go_without(struct client_request *q)
+{
+    struct view *view = gov_view(q->client->node->workers[q->client->worker]);
+    const struct view_key *key = view_key_find(view, slice_str(q->key_id));
+    const struct view_facts facts = {.user = slice_str(q->value)};
+
+    if (!sim.shape.users || key == NULL) {
+        client_drop(q);
+        return;
+    }
+    q->n_lacking = view_each_lacking(view, key, &facts, q->lacking);
+    for (const struct view_each *e = q->lacking; e < q->lacking + q->n_lacking; e++) {
+        if (e->may_overdraw) {
+            q->stand_in.budget = view_stand_in_new(e->parent, e->value, e->team);
+        }
+    }
+    if (!client_find(q, view)) {
+        client_drop(q);
+    }
+}
+
 static void client_on_each(void *owner, const struct gov_each_result *result)
 {
     struct client_request *q = owner;
@@ -390,7 +436,7 @@ static void client_on_each(void *owner, const struct gov_each_result *result)
     q->each = NULL;
     timer_stop(&q->deadline);
     if (result->status != 0) {
-        client_drop(q);
+        client_go_without(q);
     } else {
         client_look(q);
     }
@@ -408,8 +454,8 @@ static void client_look(struct client_request *q)
 
     if (n > 0) {
         q->each_until_ms = q->each_until_ms > 0 ? q->each_until_ms : now_ms + PARK_MS;
-        if (now_ms >= q->each_until_ms) {
-            client_drop(q);
+        if (now_ms >= q->each_until_ms || (sim.shape.users && gov_is_cut_off(w))) {
+            client_go_without(q);
             return;
         }
         lacking[0].bound = PUSD_PER_USD / 100; /* An estimate, which may be too low or high. */
@@ -425,7 +471,7 @@ static void client_on_deadline(struct timer *t)
     struct client_request *q = CONTAINER_OF(t, struct client_request, deadline);
 
     gov_each_cancel(q->each);
-    client_drop(q);
+    client_go_without(q);
 }
 
 /* @user: of a crowd, or 0. */

@@ -11,6 +11,7 @@
 #include "tests/sim/check.h"
 #include "tests/sim/credit.h"
 #include "tests/sim/node.h"
+#include "tests/sim/users.h"
 
 /* Recurring users; each is active one turn in three. Long runs can afford fewer. */
 #define EACH_REGULARS   (sim.shape.partitions ? 9u : 90u)
@@ -78,6 +79,9 @@ size_t each_resources(struct cmd_resource_op *ops)
 
     if (!sim.shape.each || each.there || fsm_level(check_reference()) < level) {
         return 0;
+    }
+    if (sim.shape.users) {
+        return users_resources(ops);
     }
     ops[0] = (struct cmd_resource_op){
         .kind = KIND_BUDGET,

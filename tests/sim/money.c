@@ -139,7 +139,7 @@ static void money_carry(const struct fsm *f, bool may)
 {
     for (struct ledger_account a = {0}; ledger_account_next(f, &a);) {
         ASSERT(a.id < MONEY_ACCOUNTS);
-        if (a.cur.posted > 0 &&
+        if (a.cur.posted > 0 && !(sim.shape.users && spec_is_child(a.budget)) &&
             (money.wids[a.id] == 0 ? spec_is_child(a.budget)
                                    : may && a.cur.wid + 1 != money.wids[a.id])) {
             struct money_book *b = money_book(a.id, a.cur.wid);
@@ -231,14 +231,15 @@ static bool money_stands(const struct fsm *f, const struct ledger_account *a,
 }
 
 /* A calm run posts exactly the bill. One with overdrafts may post more, but never less. credit.c
- * compares balances that may have had a release, and partitions.c the soft budget. */
+ * compares balances that may have had a release, partitions.c the soft budget, and users.c its own. */
 static bool money_has_bill(const struct ledger_account *a, const struct ledger_window *w, char *why,
                            size_t cap)
 {
     const struct money_book *b = money_book(a->id, w->wid);
     const i128 excess = w->posted - b->billed - b->carried;
 
-    if (sim.shape.partitions && (a->prepaid || a->mode != SPEC_MODE_HARD)) {
+    if (sim.shape.partitions && (a->prepaid || a->mode != SPEC_MODE_HARD ||
+                                 (sim.shape.users && spec_is_child(a->budget)))) {
         return true;
     }
     if ((sim.shape.calm && (excess != 0 || w->doubt != 0)) ||

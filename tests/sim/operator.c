@@ -15,6 +15,7 @@
 #include "tests/sim/links.h"
 #include "tests/sim/node.h"
 #include "tests/sim/partitions.h"
+#include "tests/sim/users.h"
 
 #define OPERATOR_MODELS 40
 /* clang-format off */
@@ -321,7 +322,8 @@ static void operator_on_read(struct barrier *b, int status)
 static void operator_on_turn(struct sim_event *e)
 {
     struct operator_op *op = CONTAINER_OF(e, struct operator_op, event);
-    struct cmd_resource_op eaches[2];
+    struct cmd_resource_op eaches[USERS_RESOURCES];
+    size_t n_eaches;
     struct correction correction;
 
     if (op->node->fate != NODE_UP || op->node->consensus->engine == NULL) {
@@ -331,9 +333,9 @@ static void operator_on_turn(struct sim_event *e)
     op->seen = operators.acknowledged;
     if (!operators.set_up) {
         operator_set_up(op);
-    } else if (each_resources(eaches) > 0) {
+    } else if ((n_eaches = each_resources(eaches)) > 0) {
         op->is_each = true;
-        operator_submit(op, eaches, ARRAY_LEN(eaches));
+        operator_submit(op, eaches, n_eaches);
     } else if (check_is_quiet() || sim_chance(&sim.rng_load, 300)) {
         op->barrier.cb = operator_on_read;
         consensus_barrier(op->node->consensus, &op->barrier);

@@ -13,8 +13,10 @@
 #include "tests/sim/node.h"
 #include "tests/sim/operator.h"
 #include "tests/sim/run.h"
+#include "tests/sim/users.h"
 
 #define PARTITIONS_ROUNDS    2
+#define PARTITIONS_JUMP_MS   240000 /* After three of these, idle soft values would end. */
 #define PARTITIONS_AMPLE_USD 100000
 #define PARTITIONS_SMALL_USD 5
 #define PARTITIONS_OPEN_KEY  "k0000000002" /* All of its hard budgets have an overdraft. */
@@ -61,9 +63,9 @@ i128 partitions_admitted(const struct sim_node *n, const struct reservation *r)
 
     for (size_t i = 0; sim.shape.partitions && i < r->n_slots; i++) {
         const struct slot *s = r->slots[i];
-        const int64_t drawn = overdraft_drawn(r, s);
+        const int64_t drawn = overdraft_drawn(r, i);
         struct account_node lease = {.G = 0};
-        if (r->amounts[i] == 0) {
+        if (r->amounts[i] == 0 || s == NULL) {
             continue;
         }
         (void)fsm_lease(check_reference(), s->acct, s->wid, slice_str(n->name), s->inc, &lease);
@@ -132,11 +134,15 @@ static void partitions_pass(uint64_t least_ms, uint64_t most_ms)
     (void)sim_run(sim.now_us + sim_between(&sim.rng_fault, least_ms, most_ms) * SIM_MS);
 }
 
-/* One cut in three leaves one direction working. */
+/* One cut in three leaves one direction working. With users, half are arbitrary graphs. */
 static void partitions_cut(void)
 {
     const uint64_t way = rng_below(&sim.rng_fault, 6);
 
+    if (sim.shape.users && sim_chance(&sim.rng_fault, 500)) {
+        net_draw_graph(NULL);
+        return;
+    }
     sim_count(way < 2 ? SIM_cut_one_way : SIM_cut_halves);
     for (unsigned from = 0; from < sim.n_nodes; from++) {
         for (unsigned to = 0; to < sim.n_nodes; to++) {
@@ -173,6 +179,10 @@ static void partitions_round(void)
     }
     partitions_cut();
     partitions_pass(36000, sim.shape.each ? 90000 : 45000); /* Idle values end after a minute. */
+    for (unsigned i = 0; sim.shape.users && sim.seed % 18 == 6 && i < 3; i++) {
+        sim.ahead_ms += PARTITIONS_JUMP_MS;
+        partitions_pass(12000, 12000);
+    }
     if (partitions.settles) {
         operator_settle(victim);
         partitions_pass(1000, 3000);
@@ -200,11 +210,12 @@ void partitions_run(uint64_t seed, bool verbose)
     partitions.overdraft_usd = seed % 3 == 1 ? PARTITIONS_SMALL_USD : PARTITIONS_AMPLE_USD;
     sim.shape = (struct sim_shape){.partitions = true,
                                    .calm = !partitions.crashes && !partitions.settles,
-                                   .n_nodes = 3,
+                                   .n_nodes = seed % 36 == 12 ? 5 : 3,
                                    .n_gateways = seed % 2 == 0 ? 2 : 0,
                                    .elastic = is_elastic,
                                    .each = has_users,
-                                   .prepaid = has_users && seed % 9 != 0,
+                                   .users = seed % 6 == 0,
+                                   .prepaid = seed % 6 == 3 && seed % 9 != 0,
                                    .passing_us = 30 * SIM_S,
                                    .watermark = 500,
                                    .preset = CONSENSUS_LAN,
@@ -223,6 +234,7 @@ void partitions_run(uint64_t seed, bool verbose)
     }
     run_end();
     partitions_pass(10000, 10000); /* Usage whose SYNC was lost is sent again. */
+    users_check_bill();
     if (sim.shape.calm) {
         partitions_check_bill();
     }

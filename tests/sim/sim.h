@@ -67,6 +67,7 @@
     X(limit_change, "budget limit changed under load")         \
     X(upgrade, "node replaced by a newer program")             \
     X(value_back, "value comes back to a budget of its own")   \
+    X(user_overdraws, "user is served from an overdraft")      \
     X(child_ceiling, "child key created with a ceiling")       \
     X(child_set_aside, "child key created and set aside")      \
     X(child_repeat, "command about a child key repeated")      \
@@ -140,6 +141,7 @@ struct sim_shape {
     bool clocks;         /* A run of clocks.c. */
     bool partitions;     /* A run of partitions.c. */
     bool links;          /* A run of links.c, which sets `partitions` too. */
+    bool users;          /* Its budgets with `each` are those of users.h. */
     bool each_first;     /* They are there before the first fault. */
     uint64_t passing_us; /* Mean time between two values that come once. */
     bool calm;           /* Only clean stops: exact accounting is checked. */

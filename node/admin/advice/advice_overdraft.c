@@ -87,9 +87,7 @@ static const char *overdraft_budget_refusal(const struct spec_budget *b)
     if (b->prepaid) {
         return "requests beyond a node's lease; a balance cannot be overdrawn";
     }
-    return b->each.n > 0 ? "requests beyond a node's lease; a budget with each cannot have an "
-                           "overdraft, but it can have mode=soft"
-                         : "requests beyond a node's lease; give it an overdraft too";
+    return "requests beyond a node's lease; give it an overdraft too";
 }
 
 static const char *overdraft_refusal(const struct resource *r, const struct spec *s,

@@ -234,6 +234,35 @@ void journal_drop_hours(struct batch *b, uint32_t inc, unsigned worker, uint32_t
                        slice_of(last.key, last.key_n));
 }
 
+static void journal_charge_key(struct record *r, i128 id)
+{
+    r->key[0] = 'V';
+    r->key_n = 1;
+    journal_be(r, (uint64_t)(id >> 64), 8);
+    journal_be(r, (uint64_t)id, 8);
+}
+
+void journal_put_charge(struct batch *b, const struct book_charge *c)
+{
+    struct record r;
+    struct buf value;
+
+    journal_charge_key(&r, c->id);
+    buf_init(&value, BOOK_CHARGE_BYTES_MAX);
+    book_charge_write(&value, c);
+    ASSERT(!value.full);
+    batch_put(b, DB_CF_JOURNAL, slice_of(r.key, r.key_n), buf_slice(&value));
+    buf_deinit(&value);
+}
+
+void journal_del_charge(struct batch *b, i128 id)
+{
+    struct record r;
+
+    journal_charge_key(&r, id);
+    batch_delete(b, DB_CF_JOURNAL, slice_of(r.key, r.key_n));
+}
+
 void journal_drop_before(struct batch *b, uint32_t inc)
 {
     static const char types[] = {'O', 'R', 'S', 'T', 'U', 'W'};
@@ -492,6 +521,17 @@ static bool journal_read_meta(struct journal_reader *l, struct cursor *v)
     return !l->bad;
 }
 
+static bool journal_read_charge(struct journal_reader *l, struct slice value)
+{
+    struct record_reader r = {arena_slice(l->arena, value), false};
+    struct journal_past *p = l->past;
+
+    p->charges =
+        journal_grow(l->arena, p->charges, p->n_charges, &l->charges_alloc, sizeof *p->charges);
+    l->bad = l->bad || !book_charge_read(&r, &p->charges[p->n_charges++]);
+    return !l->bad;
+}
+
 void journal_read_begin(struct journal_reader *l, struct arena *arena, struct journal_past *ret)
 {
     *ret = (struct journal_past){0};
@@ -509,6 +549,9 @@ bool journal_read(struct journal_reader *l, struct slice key, struct slice value
     l->bad_type = type;
     if (type == 'I') { /* The first of them: its key is the smallest. */
         return journal_read_meta(l, &v);
+    }
+    if (type == 'V') {
+        return journal_read_charge(l, value);
     }
     inc = (uint32_t)journal_get(&k, 4, true);
     worker = (unsigned)journal_get(&k, 2, true);

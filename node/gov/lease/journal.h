@@ -17,6 +17,8 @@
  *   all workers together never use more
  *   U | inc u32 | worker u16 | hour u32 | 7 x (len u8 | text) -> 5 x u64 | cost i128
  *   usage cell, cumulative
+ *   V | id 16 bytes                          -> struct book_charge
+ *   spent for a value of `each`, in any incarnation, and not booked yet (each/unbooked.h)
  *
  * RES (put R) is durable before its request is forwarded; SET (delete R, put S and U) is one atomic
  * batch and never waited for. So at any crash: used <= sum of S + sum of open R. In watermark mode
@@ -31,6 +33,7 @@
 #include "base/arena.h"
 #include "base/money.h"
 #include "raft/command/cmd.h"
+#include "raft/state/each/ledger_book.h"
 #include "storage/db.h"
 
 struct journal_meta {
@@ -67,7 +70,9 @@ void journal_drop_marks(struct batch *b, uint32_t inc);
 void journal_put_cell(struct batch *b, uint32_t inc, const struct sync_cell *c);
 /* Deletes that worker's cells of hours @from to, not with, @to. */
 void journal_drop_hours(struct batch *b, uint32_t inc, unsigned worker, uint32_t from, uint32_t to);
-/* Deletes everything of incarnations below @inc. */
+void journal_put_charge(struct batch *b, const struct book_charge *c);
+void journal_del_charge(struct batch *b, i128 id);
+/* Deletes everything of incarnations below @inc, except for their charges. */
 void journal_drop_before(struct batch *b, uint32_t inc);
 
 /* What an earlier life left. finals and cells of incarnation meta.registered. */
@@ -79,13 +84,15 @@ struct journal_past {
     size_t n_open; /* Reservations that were open. */
     struct sync_cell *cells;
     size_t n_cells;
+    struct book_charge *charges; /* By id. */
+    size_t n_charges;
 };
 
 /* Record by record, in the order of keys: a pure reader of what a disk says. */
 struct journal_reader {
     struct arena *arena;
     struct journal_past *past;
-    size_t finals_alloc, cells_alloc;
+    size_t finals_alloc, cells_alloc, charges_alloc;
     i128 *settled;   /* For each final, the sum of its records T. */
     uint32_t *index; /* A hash table of 2 * finals_alloc places in the finals, counted from 1. */
     bool bad;

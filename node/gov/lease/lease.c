@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/plant.h"
+#include "node/gov/lease/each/unbooked.h"
 #include "node/gov/lease/manager.h"
 
 #define LEASE_ASK_AGAIN_MS 250   /* A refill is not asked for more often while nobody waits. */
@@ -349,6 +350,7 @@ static void lease_on_tick(struct timer *t)
         }
     }
     lost_look(g);
+    unbooked_look(g);
     forget_look(g);
     standing_look(g);
     sizes_look(g);

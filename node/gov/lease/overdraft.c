@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "node/gov/lease/each/unbooked.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/survey/survey.h"
 #include "node/gov/lease/worker.h"
@@ -26,13 +27,14 @@
 /* The same if a leader is known and does not answer. It may only be slow. */
 #define OVERDRAFT_UNANSWERED_PERCENT 75
 #define OVERDRAFT_SLACK_MS           20
-/* A ceiling is computed again after this time, because the lease is being spent too. */
-#define OVERDRAFT_CEILING_MS 1000
 
 struct overdraft_draws {
     size_t n;
     struct overdraft_draw {
-        struct slot *slot;
+        const struct view_budget *budget;
+        struct slot *slot;     /* It is drawn on this, */
+        struct charge *charge; /* or for a value of `each` on this. */
+        bool is_journaled;
         int64_t amount;    /* The part of the reservation that is drawn. */
         int64_t journaled; /* The part of that which the worker's totals have. */
     } of[PATH_BUDGETS_MAX];
@@ -45,11 +47,16 @@ struct overdraft_request { /* From a worker to the manager. */
     i128 amount;        /* The budget's `overdraft_per_node`. */
 };
 
-static bool overdraft_is_due(const struct gov_shared *shared)
+bool overdraft_is_due(const struct gov_shared *shared)
 {
     const uint64_t at_us = atomic_load(&shared->overdraft_us);
 
     return at_us != 0 && clock_mono_us(shared->clock) >= at_us;
+}
+
+bool gov_is_cut_off(const struct gov_worker *w)
+{
+    return overdraft_is_due(w->shared);
 }
 
 /* Whether @s has had a ceiling in this outage. */
@@ -140,13 +147,27 @@ static i128 overdraft_close_others(const struct gov *g, struct gacct *a, const s
     return unbooked;
 }
 
+static bool overdraft_lease_is_usable(const struct gov_shared *shared, const struct slot *s)
+{
+    return clock_mono_us(shared->clock) < atomic_load(&shared->fresh_until_us) &&
+           !atomic_load(&s->is_blocked);
+}
+
+/* This node knows better than its fence. */
+i128 overdraft_lease_use(const struct gov *g, const struct slot *s, bool may_use)
+{
+    const struct account_node lease = overdraft_lease(g, s);
+    const i128 unused = may_use && overdraft_lease_is_usable(&g->shared, s) ? 0 : mark_free(g, s);
+
+    return i128_max(0, s->G - s->R - unused - lease.S) - lease.presumed;
+}
+
 /* A budget that is known to be spent stays spent, so the ceiling is also within what is left. */
 static bool overdraft_open(struct gov *g, struct gacct *a, i128 amount)
 {
     struct overdraft_window window;
-    struct account_node lease;
     struct account_view v;
-    i128 unreported, room;
+    i128 room;
     struct slot *s;
 
     if (g->sm.state != GOV_STATE_ACTIVE ||
@@ -164,10 +185,8 @@ static bool overdraft_open(struct gov *g, struct gacct *a, i128 amount)
         LOG_WARN("no quorum: requests may use the budget's overdraft",
                  LOG_SLICE("budget", v.budget));
     }
-    lease = overdraft_lease(g, s);
-    window.left += lease.presumed; /* This node knows better than its fence. */
-    unreported = i128_max(0, s->G - s->R - mark_free(g, s) - lease.S);
-    room = i128_min(amount - overdraft_close_others(g, a, s), window.left - unreported);
+    room = i128_min(amount - overdraft_close_others(g, a, s),
+                    window.left - overdraft_lease_use(g, s, false));
     atomic_store(&s->overdraft.ceiling,
                  (int64_t)i128_min(overdraft_booked(g, s) + i128_max(0, room), SLOT_OUT_MAX));
     atomic_store(&s->overdraft.until_us,
@@ -252,56 +271,62 @@ void overdraft_on_answer(struct gov *g)
 
 /* --- sizing --- */
 
-/* A request takes all of its bound from the lease, or all from the overdraft. */
-static i128 overdraft_or_lease(const struct gov_shared *shared, const struct slot *s, i128 amount)
+static struct overdraft_state overdraft_state(const struct gov_shared *shared,
+                                              const struct view_budget *b)
 {
-    const bool is_usable = clock_mono_us(shared->clock) < atomic_load(&shared->fresh_until_us) &&
-                           !atomic_load(&s->is_blocked);
+    const struct slot *s = atomic_load(&view_budget_acct(b)->cur);
+    i128 ceiling;
 
-    return i128_max(amount, is_usable ? slot_soon(s) : 0);
+    if (b->spec.of.n > 0) {
+        return unbooked_state(shared, b);
+    }
+    if (s == NULL) {
+        return (struct overdraft_state){.unspent = b->spec.overdraft};
+    }
+    ceiling = atomic_load(&s->overdraft.ceiling);
+    return (struct overdraft_state){
+        .is_open = overdraft_was_opened(shared, s),
+        .is_current = clock_mono_us(shared->clock) < atomic_load(&s->overdraft.until_us),
+        .unspent = overdraft_was_opened(shared, s) ? ceiling - atomic_load(&s->overdraft.spent)
+                                                   : b->spec.overdraft,
+        .unused = ceiling - atomic_load(&s->overdraft.used)};
 }
 
-static i128 overdraft_unspent(const struct slot *s)
+/* A request takes all of its bound from the lease, or all from the overdraft. */
+static i128 overdraft_or_lease(const struct gov_shared *shared, const struct view_budget *b,
+                               i128 amount)
 {
-    return (i128)atomic_load(&s->overdraft.ceiling) - atomic_load(&s->overdraft.spent);
+    const struct slot *s = atomic_load(&view_budget_acct(b)->cur);
+
+    return i128_max(amount, s != NULL && overdraft_lease_is_usable(shared, s) ? slot_soon(s) : 0);
 }
 
 i128 overdraft_room(const struct gov_worker *w, const struct view_budget *b, i128 left)
 {
-    const struct slot *s;
-
     if (b->spec.overdraft == 0 || !overdraft_is_due(w->shared)) {
         return left;
     }
-    s = atomic_load(&view_budget_acct(b)->cur);
-    if (s == NULL) {
-        return i128_min(left, b->spec.overdraft);
-    }
-    return i128_min(left,
-                    overdraft_or_lease(w->shared, s,
-                                       overdraft_was_opened(w->shared, s) ? overdraft_unspent(s)
-                                                                          : b->spec.overdraft));
+    return i128_min(left, overdraft_or_lease(w->shared, b, overdraft_state(w->shared, b).unspent));
 }
 
-bool overdraft_survey(struct gov *g, uint64_t acct, i128 amount, struct survey_result *ret)
+bool overdraft_survey(struct gov *g, const struct view_budget *b, struct survey_result *ret)
 {
-    struct gacct *a = amount > 0 ? view_builder_acct(g->builder, acct) : NULL;
-    const struct slot *s;
-    i128 unused;
+    struct overdraft_state state;
 
-    if (a == NULL || !overdraft_refresh(g, a, amount)) {
+    if (b->spec.of.n > 0 && overdraft_is_due(&g->shared) && g->sm.state == GOV_STATE_ACTIVE) {
+        unbooked_refresh(g, b);
+    } else if (b->spec.of.n > 0 || !overdraft_refresh(g, view_budget_acct(b), b->spec.overdraft)) {
         return false;
     }
-    s = lease_cur(a);
-    unused = (i128)atomic_load(&s->overdraft.ceiling) - atomic_load(&s->overdraft.used);
-    ret->left = overdraft_or_lease(&g->shared, s, overdraft_unspent(s));
-    ret->busy = i128_max(0, ret->left - overdraft_or_lease(&g->shared, s, unused));
+    state = overdraft_state(&g->shared, b);
+    ret->left = overdraft_or_lease(&g->shared, b, state.unspent);
+    ret->busy = i128_max(0, ret->left - overdraft_or_lease(&g->shared, b, state.unused));
     return true;
 }
 
 /* --- drawing --- */
 
-static bool overdraft_applies(const struct reservation *r, const struct view_budget *b)
+bool overdraft_applies(const struct reservation *r, const struct view_budget *b)
 {
     const struct gov_worker *w = r->worker;
 
@@ -309,37 +334,28 @@ static bool overdraft_applies(const struct reservation *r, const struct view_bud
            atomic_load(&w->shared->inc) != GOV_NO_INC && !gov_disk_stalled(w);
 }
 
-/* Returns the slot of @b if its ceiling is up to date, or NULL. */
-static struct slot *overdraft_current(const struct gov_worker *w, const struct view_budget *b)
-{
-    struct slot *s = atomic_load_explicit(&view_budget_acct(b)->cur, memory_order_acquire);
-
-    return s != NULL && clock_mono_us(w->shared->clock) < atomic_load(&s->overdraft.until_us)
-               ? s
-               : NULL;
-}
-
 /* Asks the manager for a ceiling, unless there is one. */
-static void overdraft_ask(struct gov_worker *w, const struct view_budget *b)
+static void overdraft_ask(const struct reservation *r, const struct view_budget *b)
 {
     struct overdraft_request *q;
 
-    if (overdraft_current(w, b) != NULL) {
-        return;
+    if (b->spec.of.n > 0) {
+        unbooked_ask(r->worker, b);
+    } else if (!overdraft_state(r->worker->shared, b).is_current) {
+        q = mem_alloc(sizeof *q);
+        q->gov = r->worker->gov;
+        q->acct = gacct_ref(view_budget_acct(b));
+        q->amount = b->spec.overdraft;
+        q->letter.deliver = overdraft_deliver_request;
+        mailbox_send(r->worker->shared->mailbox, &q->letter);
     }
-    q = mem_alloc(sizeof *q);
-    q->gov = w->gov;
-    q->acct = gacct_ref(view_budget_acct(b));
-    q->amount = b->spec.overdraft;
-    q->letter.deliver = overdraft_deliver_request;
-    mailbox_send(w->shared->mailbox, &q->letter);
 }
 
-static struct overdraft_draw *overdraft_find(const struct reservation *r, const struct slot *s)
+static struct overdraft_draw *overdraft_find(const struct reservation *r, size_t i)
 {
-    for (size_t i = 0; r->draws != NULL && i < r->draws->n; i++) {
-        if (r->draws->of[i].slot == s) {
-            return &r->draws->of[i];
+    for (size_t k = 0; r->draws != NULL && k < r->draws->n; k++) {
+        if (r->draws->of[k].budget == r->path.budgets[i]) {
+            return &r->draws->of[k];
         }
     }
     return NULL;
@@ -352,10 +368,9 @@ static bool overdraft_fits(const struct slot *s, int64_t used, i128 amount)
 
 /* The manager lowers a ceiling before it reads what is used. So the ceiling is read again after the
  * draw, and one of the two sees the other. */
-static bool overdraft_draw(struct reservation *r, struct slot *s, int64_t amount)
+static bool overdraft_draw_slot(struct slot *s, int64_t amount)
 {
     int64_t used = atomic_load(&s->overdraft.used);
-    struct overdraft_draw *d = overdraft_find(r, s);
 
     do {
         if (!overdraft_fits(s, used, amount)) {
@@ -366,38 +381,64 @@ static bool overdraft_draw(struct reservation *r, struct slot *s, int64_t amount
         atomic_fetch_sub(&s->overdraft.used, amount);
         return false;
     }
-    if (d == NULL && amount > 0) {
+    return true;
+}
+
+/* A value draws even nothing, because it has no slot for a cost beyond that. */
+static bool overdraft_draw(struct reservation *r, size_t i, struct slot *s, int64_t amount)
+{
+    const struct view_budget *b = r->path.budgets[i];
+    struct overdraft_draw *d = overdraft_find(r, i);
+    struct charge *charge = d != NULL ? d->charge : NULL;
+
+    if (b->spec.of.n > 0 ? !unbooked_draw(r, b, amount, &charge)
+                         : !overdraft_draw_slot(s, amount)) {
+        return false;
+    }
+    if (d == NULL && (amount > 0 || charge != NULL)) {
         r->draws = r->draws != NULL ? r->draws : mem_zalloc(sizeof *r->draws);
         ASSERT(r->draws->n < ARRAY_LEN(r->draws->of));
-        r->draws->of[r->draws->n++] = (struct overdraft_draw){.slot = s, .amount = amount};
+        r->draws->of[r->draws->n++] =
+            (struct overdraft_draw){.budget = b, .slot = s, .charge = charge, .amount = amount};
     } else if (d != NULL) {
         d->amount += amount;
     }
     return true;
 }
 
-struct slot *overdraft_take(struct reservation *r, const struct view_budget *b, uint32_t inc,
-                            int64_t amount)
-{
-    struct slot *s = overdraft_applies(r, b) ? overdraft_current(r->worker, b) : NULL;
-
-    if (s == NULL || s->inc != inc || !overdraft_draw(r, s, amount)) {
-        return NULL;
-    }
-    slot_enter(s);
-    return s;
-}
-
-/* A stream cannot wait, so it goes by the last ceiling while the next is computed. */
-bool overdraft_take_more(struct reservation *r, size_t i, int64_t more)
+bool overdraft_take(struct reservation *r, size_t i, uint32_t inc, int64_t amount)
 {
     const struct view_budget *b = r->path.budgets[i];
+    struct slot *s = atomic_load_explicit(&view_budget_acct(b)->cur, memory_order_acquire);
 
     if (!overdraft_applies(r, b)) {
         return false;
     }
-    overdraft_ask(r->worker, b);
-    return r->inc == atomic_load(&r->worker->shared->inc) && overdraft_draw(r, r->slots[i], more);
+    if (b->spec.of.n > 0) {
+        return overdraft_draw(r, i, NULL, amount);
+    }
+    if (s == NULL || s->inc != inc ||
+        clock_mono_us(r->worker->shared->clock) >= atomic_load(&s->overdraft.until_us) ||
+        !overdraft_draw(r, i, s, amount)) {
+        return false;
+    }
+    slot_enter(s);
+    r->slots[i] = s;
+    return true;
+}
+
+/* A stream cannot wait, so it goes by the last ceiling while the next is computed. One without a
+ * slot keeps to the overdraft when the leader is back. */
+bool overdraft_take_more(struct reservation *r, size_t i, int64_t more)
+{
+    const struct view_budget *b = r->path.budgets[i];
+
+    if (r->slots[i] != NULL && !overdraft_applies(r, b)) {
+        return false;
+    }
+    overdraft_ask(r, b);
+    return r->inc == atomic_load(&r->worker->shared->inc) &&
+           overdraft_draw(r, i, r->slots[i], more);
 }
 
 static void overdraft_remove(struct reservation *r, struct overdraft_draw *d)
@@ -409,56 +450,74 @@ static void overdraft_remove(struct reservation *r, struct overdraft_draw *d)
     }
 }
 
-int64_t overdraft_undo(struct reservation *r, struct slot *s, int64_t most)
+int64_t overdraft_undo(struct reservation *r, size_t i, int64_t most)
 {
-    struct overdraft_draw *d = overdraft_find(r, s);
-    const int64_t back = d != NULL ? (int64_t)i128_min(most, d->amount - d->journaled) : 0;
+    struct overdraft_draw *d = overdraft_find(r, i);
+    int64_t back;
+    bool is_all;
 
-    if (back > 0) {
-        atomic_fetch_sub(&s->overdraft.used, back);
-        d->amount -= back;
-        if (d->amount == 0) {
-            overdraft_remove(r, d);
-        }
+    if (d == NULL) {
+        return 0;
+    }
+    back = (int64_t)i128_min(most, d->amount - d->journaled);
+    d->amount -= back;
+    is_all = d->amount == 0 && !d->is_journaled;
+    if (d->charge != NULL) {
+        unbooked_undo(d->charge, back, is_all);
+    } else {
+        atomic_fetch_sub(&d->slot->overdraft.used, back);
+    }
+    if (is_all) {
+        overdraft_remove(r, d);
     }
     return back;
 }
 
-int64_t overdraft_drawn(const struct reservation *r, const struct slot *s)
+int64_t overdraft_drawn(const struct reservation *r, size_t i)
 {
-    const struct overdraft_draw *d = overdraft_find(r, s);
+    const struct overdraft_draw *d = overdraft_find(r, i);
 
     return d != NULL ? d->amount : 0;
 }
 
+uint32_t overdraft_wid(const struct reservation *r, size_t i)
+{
+    return overdraft_find(r, i) != NULL ? overdraft_state(r->worker->shared, r->path.budgets[i]).wid
+                                        : 0;
+}
+
+/* Open requests of a value are on no slot, so only this knows that they may give some back. */
 bool overdraft_await(struct reservation *r)
 {
-    const struct slot *s;
+    struct overdraft_state state;
 
     if (!overdraft_applies(r, r->short_of)) {
         return false;
     }
-    s = overdraft_current(r->worker, r->short_of);
+    state = overdraft_state(r->worker->shared, r->short_of);
     for (size_t i = 0; i < r->path.n; i++) {
         if (overdraft_applies(r, r->path.budgets[i])) {
-            overdraft_ask(r->worker, r->path.budgets[i]);
+            overdraft_ask(r, r->path.budgets[i]);
         }
     }
-    return s == NULL || overdraft_fits(s, atomic_load(&s->overdraft.used), r->short_by);
+    return !state.is_current ||
+           r->short_by <= (r->short_of->spec.of.n > 0 ? state.unspent : state.unused);
 }
 
-bool overdraft_is_used_up(const struct gov_worker *w, const struct view_path *path,
-                          const struct gov_refusal *why)
+void overdraft_explain(const struct reservation *r, struct gov_refusal *why)
 {
-    for (size_t i = 0; overdraft_is_due(w->shared) && i < path->n; i++) {
-        const struct view_budget *b = path->budgets[i];
-        if (b->spec.overdraft > 0 && slice_eq(b->name, slice_str(why->budget))) {
-            const struct slot *s = atomic_load(&view_budget_acct(b)->cur);
-            return s != NULL && overdraft_was_opened(w->shared, s) &&
-                   !overdraft_fits(s, atomic_load(&s->overdraft.used), why->need);
+    struct overdraft_state state;
+
+    if (!overdraft_applies(r, r->short_of)) {
+        return;
+    }
+    state = overdraft_state(r->worker->shared, r->short_of);
+    if (state.is_open && why->need > state.unused) {
+        why->overdraft = "its overdraft is used up or too small for this request";
+        if (r->short_of->spec.of.n > 0) {
+            unbooked_explain(r->worker->shared, r->short_of, why);
         }
     }
-    return false;
 }
 
 /* --- the journal and the ledger --- */
@@ -468,11 +527,16 @@ void overdraft_journal(struct reservation *r, struct batch *b)
     bool is_first = true;
 
     for (struct overdraft_draw *d = r->draws->of; d < r->draws->of + r->draws->n; d++) {
-        struct slot_totals *t = slot_totals(d->slot, r->worker->no);
-        is_first = is_first && d->journaled == 0;
-        t->drawn += d->amount - d->journaled;
+        if (d->charge != NULL) {
+            unbooked_journal(d->charge, b);
+        } else {
+            struct slot_totals *t = slot_totals(d->slot, r->worker->no);
+            t->drawn += d->amount - d->journaled;
+            worker_journal_over(b, d->slot, t);
+        }
+        is_first = is_first && !d->is_journaled;
+        d->is_journaled = true;
         d->journaled = d->amount;
-        worker_journal_over(b, d->slot, t);
     }
     if (is_first) {
         metric_inc(METRIC_budget_overdraft_total);
@@ -481,9 +545,10 @@ void overdraft_journal(struct reservation *r, struct batch *b)
 
 /* The journal covers the draw until the write that has the usage, so the ledger may hear of the
  * cost at once. In a closed incarnation the cost stays open, which is how REGISTER books it. */
-void overdraft_settle(struct reservation *r, struct slot *s, int64_t cost)
+void overdraft_settle(struct reservation *r, size_t i, int64_t cost)
 {
-    struct overdraft_draw *d = overdraft_find(r, s);
+    struct overdraft_draw *d = overdraft_find(r, i);
+    struct slot *s = r->slots[i];
     struct slot_totals *t = slot_totals(s, r->worker->no);
 
     ASSERT(d != NULL && d->journaled == d->amount && t->drawn >= d->amount && cost >= 0);
@@ -497,5 +562,14 @@ void overdraft_settle(struct reservation *r, struct slot *s, int64_t cost)
         slot_add_over(s, cost);
         gacct_add_sat(&s->overdraft.spent, cost);
     }
+    overdraft_remove(r, d);
+}
+
+void overdraft_settle_value(struct reservation *r, size_t i, const struct journal_over *cost)
+{
+    struct overdraft_draw *d = overdraft_find(r, i);
+
+    ASSERT(d != NULL && d->charge != NULL && d->journaled == d->amount);
+    unbooked_settle(r->worker, d->charge, cost);
     overdraft_remove(r, d);
 }

@@ -19,8 +19,9 @@ bool gov_is_raised(const struct reservation *r)
 static void raise_undo(struct reservation *r, const int64_t *more, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        if (more[i] > 0) {
-            slot_add_back(r->slots[i], more[i] - overdraft_undo(r, r->slots[i], more[i]));
+        const int64_t leased = more[i] - overdraft_undo(r, i, more[i]);
+        if (leased > 0) {
+            slot_add_back(r->slots[i], leased);
         }
     }
 }
@@ -49,7 +50,7 @@ bool gov_raise(struct gov_worker *w, struct reservation *r, const struct bound *
             b->spec.mode == SPEC_MODE_HARD ? i128_to_i64_sat(bound_for_budget(to, &b->spec)) : 0;
         more[i] = want > r->amounts[i] ? want - r->amounts[i] : 0;
         /* Also when the window is over: its credit is still this request's to use. */
-        if (more[i] > 0 && !slot_take_more(r->slots[i], more[i]) &&
+        if (more[i] > 0 && (r->slots[i] == NULL || !slot_take_more(r->slots[i], more[i])) &&
             !overdraft_take_more(r, i, more[i])) {
             raise_undo(r, more, i);
             gacct_raise_add(view_budget_acct(b), more[i]);
@@ -60,7 +61,8 @@ bool gov_raise(struct gov_worker *w, struct reservation *r, const struct bound *
     for (size_t i = 0; i < r->n_slots; i++) {
         struct gacct *a = view_budget_acct(r->path.budgets[i]);
         r->amounts[i] += more[i];
-        if (more[i] > 0 && r->slots[i] == atomic_load_explicit(&a->cur, memory_order_relaxed)) {
+        if (more[i] > 0 && r->slots[i] != NULL &&
+            r->slots[i] == atomic_load_explicit(&a->cur, memory_order_relaxed)) {
             worker_look_low(w, a, r->slots[i]); /* Before a stream finds nothing and is cut. */
         }
     }

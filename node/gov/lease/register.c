@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/plant.h"
+#include "node/gov/lease/each/unbooked.h"
 #include "node/gov/lease/mail.h"
 #include "node/gov/lease/manager.h"
 #include "raft/state/ledger.h"
@@ -71,6 +72,7 @@ static void register_meta_durable(struct db_write *w)
         return;
     }
     sm_move(&g->sm, GOV_STATE_ACTIVE);
+    unbooked_start(g);
     permit_takeover_begin(&g->permits);
     atomic_store(&g->shared.fresh_until_us, loop_now_us(g->loop) + g->stale_ms * 1000);
     atomic_store(&g->shared.inc, g->meta.registered);

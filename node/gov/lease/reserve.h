@@ -43,6 +43,7 @@ bool gov_disk_stalled(const struct gov_worker *w); /* Then the node serves no re
 uint64_t gov_leader_wait_ms(const struct gov_worker *w);
 /* Whether no leader has been known for that long, so that a new request need not wait for one. */
 bool gov_leader_is_overdue(const struct gov_worker *w);
+bool gov_is_cut_off(const struct gov_worker *w); /* No leader answers, so overdrafts are open. */
 
 #define GOV_SCOPE_BYTES (NAME_BYTES_MAX + 16)
 enum gov_refusal_code {
@@ -78,7 +79,8 @@ struct gov_refusal {
     /* GOV_RESERVED: whole seconds until settlements on this node give back what is lacking, at the
      * rate of late; 0: they give back nothing. */
     int64_t back_s;
-    const char *no_room; /* GOV_NO_ROOM: the cluster's message, valid during the callback. */
+    const char *overdraft; /* GOV_UNAVAILABLE: why an open overdraft does not serve it, or NULL. */
+    const char *no_room;   /* GOV_NO_ROOM: the cluster's message, valid during the callback. */
 };
 
 /* Whether the request lacks only credit that is withheld. Its customer need not pay. */

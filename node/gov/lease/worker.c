@@ -48,6 +48,7 @@ static struct reservation *worker_new_reservation(struct gov_worker *w, const st
     (void)slice_copy_str(q->model, r->model, sizeof r->model);
     (void)slice_copy_str(q->user, r->user, sizeof r->user);
     r->tags_n = usage_dims_tags(q->tags, q->n_tags, r->tags).n;
+    r->at_ms = now_ms;
     r->hour = (uint32_t)(now_ms / 3600000);
     r->day_n = zone.n > 0 ? usage_dims_day(day, zone, r->day).n : 0;
     r->bound = q->bound;
@@ -56,6 +57,11 @@ static struct reservation *worker_new_reservation(struct gov_worker *w, const st
     r->surplus = q->surplus;
     r->surplus_below = q->surplus_below;
     r->path = q->path;
+    for (size_t i = 0; r->path.has_stand_in && i < r->path.n; i++) {
+        if (view_is_stand_in(r->path.budgets[i])) { /* Its request may end first. */
+            view_budget_ref(r->revived[r->n_revived++] = r->path.budgets[i]);
+        }
+    }
     worker_skip_gone(r);
     (void)worker_revive(r);
     r->cb = q->cb;
@@ -99,9 +105,9 @@ void worker_journal_res(struct gov_worker *w, struct reservation *r)
 
     worker_cells_dims(r, &open.dims);
     for (size_t i = 0; i < r->n_slots; i++) {
-        if (r->path.budgets[i]->spec.mode == SPEC_MODE_HARD) {
+        if (r->path.budgets[i]->spec.mode == SPEC_MODE_HARD && r->slots[i] != NULL) {
             const struct slot *s = r->slots[i];
-            const int64_t drawn = r->draws != NULL ? overdraft_drawn(r, s) : 0;
+            const int64_t drawn = r->draws != NULL ? overdraft_drawn(r, i) : 0;
             items[n++] = (struct journal_item){s->acct, s->wid, r->amounts[i] - drawn};
         }
     }
@@ -159,8 +165,9 @@ static void worker_undo(struct reservation *r)
     while (r->n_slots > 0) {
         struct slot *s = r->slots[--r->n_slots];
         const int64_t amount = r->amounts[r->n_slots];
+        const int64_t drawn = overdraft_undo(r, r->n_slots, amount);
         if (s != NULL) {
-            slot_untake(s, amount - overdraft_undo(r, s, amount));
+            slot_untake(s, amount - drawn);
         }
     }
 }
@@ -228,23 +235,22 @@ static bool worker_try(struct gov_worker *w, struct reservation *r)
         struct slot *s = NULL;
         if (!hard) {
             s = worker_enter_soft(w, a, inc);
-        } else if (!too_large) {
-            s = may ? worker_take(w, a, inc, amount) : NULL;
-            s = s != NULL ? s : overdraft_take(r, b, inc, amount);
+        } else if (may && !too_large) {
+            s = worker_take(w, a, inc, amount);
         }
-        if (hard && s == NULL) {
+        r->slots[i] = s;
+        if (hard && s == NULL && (too_large || !overdraft_take(r, i, inc, amount))) {
             r->short_of = b;
             r->short_by = amount;
             r->too_large = too_large;
             worker_undo(r);
             return false;
         }
-        r->slots[r->n_slots] = s;
         r->amounts[r->n_slots++] = amount;
     }
     /* Only now: the manager answers with a retry, and one that fails must not wake it again. */
     for (size_t i = 0; i < r->path.n; i++) {
-        if (r->path.budgets[i]->spec.mode == SPEC_MODE_HARD) {
+        if (r->path.budgets[i]->spec.mode == SPEC_MODE_HARD && r->slots[i] != NULL) {
             worker_look_low(w, view_budget_acct(r->path.budgets[i]), r->slots[i]);
         }
     }
@@ -316,11 +322,14 @@ static void worker_refuse(struct reservation *r, enum gov_refusal_code code, con
     void *owner = r->owner;
 
     worker_refusal(r, code, &why);
+    if (code == GOV_UNAVAILABLE) {
+        overdraft_explain(r, &why);
+    }
     if (code == GOV_EXCEEDED && !r->too_large && !gov_refusal_must_wait(&why)) {
         worker_tell_refused(r->worker, view_budget_acct(r->short_of));
     }
     why.no_room = no_room;
-    worker_count_refusal(code);
+    worker_count_refusal(why.code);
     worker_free_reservation(r);
     cb(owner, NULL, &why);
 }

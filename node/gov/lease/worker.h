@@ -31,6 +31,7 @@ struct gov_shared {
     _Atomic bool disk_stalled;
     struct permit_contact permits;
     struct health *health;
+    struct unbooked *unbooked;
     bool watermark; /* The journal's mode; fixed. */
     uint8_t pepper[32], seal_key[32];
     _Atomic uint32_t usage_open;     /* Cells in the state, all nodes', */
@@ -121,6 +122,7 @@ struct reservation {
     size_t tags_n;
     char day[USAGE_DAY_BYTES_MAX]; /* usage_dims_day() */
     size_t day_n;
+    int64_t at_ms; /* When it was asked for. */
     uint32_t hour;
     struct bound bound;
     const struct bound *surplus; /* As in struct gov_reserve. */
@@ -129,7 +131,7 @@ struct reservation {
     void *owner;
     struct view_path path;
     struct slot
-        *slots[PATH_BUDGETS_MAX];      /* Of each budget of the path; NULL: a soft one had none. */
+        *slots[PATH_BUDGETS_MAX]; /* NULL: a soft budget had none, or a value uses its overdraft. */
     int64_t amounts[PATH_BUDGETS_MAX]; /* Of soft ones 0. */
     size_t n_slots;
     int64_t *admitted;             /* The amounts before gov_lower(); usually NULL. */
@@ -145,8 +147,8 @@ struct reservation {
     uint64_t reprieve_ms; /* Its wait, should credit arrive just before a certain refusal. */
     struct list queue;    /* Parked: in one of its worker's queues, */
     uint64_t queue_no;    /* and its place in the order of arrival. */
-    /* References to the budgets in @path that are newer than @view. */
-    const struct view_budget *revived[VIEW_EACH_MAX];
+    /* References to the budgets in @path that @view lacks: newer ones, and stand-ins. */
+    const struct view_budget *revived[2 * VIEW_EACH_MAX];
     size_t n_revived;
     uint64_t awaited; /* The sum of the accounts whose children it has asked for, */
     const struct view_budget *missing; /* and one of those children, or NULL. */
@@ -198,6 +200,7 @@ struct gov_write { /* One journal write of a turn. */
     struct list spends;              /* struct gov_spend: their usage is in it. */
     struct list cells;               /* struct gov_cells: told to the manager when it is durable. */
     struct list margins;             /* struct learn: likewise, after the spends. */
+    struct list charges;             /* each/unbooked.c: likewise. */
     size_t n_ops;
 };
 

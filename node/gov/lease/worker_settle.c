@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/pool.h"
+#include "node/gov/lease/each/unbooked.h"
 #include "node/gov/lease/each/unopened.h"
 #include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/survey/release_watch.h"
@@ -155,7 +156,7 @@ void gov_lower(struct gov_worker *w, struct reservation *r, const struct gov_act
         const int64_t rest = r->amounts[i] - worker_worst(r, i, a);
 
         if (rest > 0 && (is_over || gov_budget_is_lenient(b, a->child_follows)) &&
-            (r->draws == NULL || overdraft_drawn(r, r->slots[i]) == 0)) {
+            (r->draws == NULL || overdraft_drawn(r, i) == 0)) {
             r->amounts[i] -= rest;
             slot_give_back(r->slots[i], rest);
             release_watch_notify(w->shared, b->acct);
@@ -188,24 +189,53 @@ static void worker_journal_settled(struct gov_worker *w, uint32_t inc, struct sl
     }
 }
 
+/* The account of a soft value may end while this node is cut off, so its cost is kept by name. */
+static bool worker_keeps_soft(struct reservation *r, size_t i, int64_t cost, bool is_estimate)
+{
+    const struct journal_over all = {cost, is_estimate ? cost : 0, 0};
+
+    if (!overdraft_is_due(r->worker->shared) ||
+        !unbooked_add(r->worker, r->path.budgets[i], r->key->spec.team, r->at_ms, &all)) {
+        return false;
+    }
+    if (r->slots[i] != NULL) {
+        slot_untake(r->slots[i], 0);
+    }
+    return true;
+}
+
 /* Settles one budget; gives whether the cost went beyond the bound. */
 static bool worker_settle_one(struct gov_worker *w, struct reservation *r, size_t i,
                               const struct gov_actual *a)
 {
     const struct view_budget *b = r->path.budgets[i];
-    const int64_t cost = worker_cost(a, &b->spec);
-    int64_t counted = cost, estimated = 0, doubt = 0, over = 0;
+    int64_t cost = worker_cost(a, &b->spec);
+    int64_t counted = budget_counts_doubt(&b->spec) ? worker_worst(r, i, a) : cost;
+    int64_t estimated = 0, doubt = 0, over = 0;
     struct slot *s = r->slots[i];
-    const int64_t drawn = r->draws != NULL ? overdraft_drawn(r, s) : 0;
+    int64_t drawn = r->draws != NULL ? overdraft_drawn(r, i) : 0;
     const int64_t leased = r->amounts[i] - drawn;
+    const bool is_hard = b->spec.mode == SPEC_MODE_HARD;
+    const bool is_beyond = is_hard && counted > worker_admitted(r, i);
 
-    if (s == NULL) {
-        gacct_stray_add(view_budget_acct(b), cost, a->is_estimate);
-        worker_wake_manager(w, view_budget_acct(b));
+    if (!is_hard && b->spec.of.n > 0 && worker_keeps_soft(r, i, cost, a->is_estimate)) {
         return false;
     }
-    if (budget_counts_doubt(&b->spec)) {
-        counted = worker_worst(r, i, a);
+    if (is_hard && b->spec.of.n > 0 && (drawn > 0 || s == NULL)) { /* The lease pays first. */
+        const int64_t rest = counted > leased ? counted - leased : 0;
+        const int64_t billed = cost > leased ? cost - leased : 0;
+        overdraft_settle_value(
+            r, i, &(struct journal_over){rest, a->is_estimate ? billed : 0, rest - billed});
+        counted -= rest;
+        cost -= billed;
+        drawn = 0;
+    }
+    if (s == NULL) {
+        if (!is_hard) {
+            gacct_stray_add(view_budget_acct(b), cost, a->is_estimate);
+            worker_wake_manager(w, view_budget_acct(b));
+        }
+        return is_beyond;
     }
     /* This comes first, so that the SYNC with the amount has its parts. For a closed incarnation,
      * REGISTER finds the request open. */
@@ -216,7 +246,7 @@ static bool worker_settle_one(struct gov_worker *w, struct reservation *r, size_
     }
     if (drawn > 0) { /* The lease pays first. */
         over = counted > leased ? counted - leased : 0;
-        overdraft_settle(r, s, over);
+        overdraft_settle(r, i, over);
     }
     over += worker_pay(w, view_budget_acct(b), s, leased, counted - over);
     /* Otherwise the mark is all that the journal needs. */
@@ -226,7 +256,7 @@ static bool worker_settle_one(struct gov_worker *w, struct reservation *r, size_
             .sum = counted - over, .over = over, .estimated = estimated, .doubt = doubt};
         worker_journal_settled(w, r->inc, s, &more, drawn > 0);
     }
-    return b->spec.mode == SPEC_MODE_HARD && counted > worker_admitted(r, i);
+    return is_beyond;
 }
 
 /* How often a budget that refuses nothing would have refused. */
@@ -357,8 +387,8 @@ void gov_settle_job(struct gov_worker *w, struct reservation *r, struct arena *a
         if (view_budget_acct(b)->policy->is_in_tree) {
             worker_add_child_holds(a, ret, r->key->child, r->amounts[i]);
         } else {
-            worker_add_hold(a, ret, budget_counted(&b->spec), b->acct, s != NULL ? s->wid : 0,
-                            r->amounts[i], b->name);
+            worker_add_hold(a, ret, budget_counted(&b->spec), b->acct,
+                            s != NULL ? s->wid : overdraft_wid(r, i), r->amounts[i], b->name);
         }
         if (b->spec.mode == SPEC_MODE_HARD) {
             r->path.budgets[n_hard] = b;

@@ -5,6 +5,7 @@
  * settled one instead of deleting it, which leaves about one operation per request. */
 #include "base/check.h"
 #include "base/mem.h"
+#include "node/gov/lease/each/unbooked.h"
 #include "node/gov/lease/mail.h"
 #include "node/gov/lease/worker.h"
 
@@ -35,6 +36,7 @@ static void worker_written(struct db_write *write)
     }
     worker_report(w, &gw->spends);
     worker_cells_written(w, &gw->cells);
+    unbooked_written(&gw->charges);
     learn_margins_written(w, &gw->margins);
     w->last_write = w->last_write == gw ? NULL : w->last_write;
     if (gw->newer != NULL) {
@@ -57,6 +59,7 @@ static struct gov_write *worker_write_open(struct gov_worker *w)
         list_init(&gw->spends);
         list_init(&gw->cells);
         list_init(&gw->margins);
+        list_init(&gw->charges);
         w->open_write = gw;
         gw->older = w->last_write;
         if (gw->older != NULL) {

@@ -46,6 +46,20 @@ struct view_budget {
     uint64_t revision; /* Of the resource. A value's is below its parent's until it has followed. */
     struct rule_coverage *coverage; /* It lives as long as the view. NULL for a value. */
 };
+/* Takes the place of a value's budget that the cluster cannot create now, so that a request can use
+ * the overdraft. Its account has a number that the ledger never reaches, and gets no credit. */
+struct view_stand_in {
+    const struct view_stand_in *next;
+    const struct view_budget *budget;
+};
+#define VIEW_STAND_IN ((uint64_t)1 << 62)
+static inline bool view_is_stand_in(const struct view_budget *b)
+{
+    return b->acct >= VIEW_STAND_IN;
+}
+/* Returns a reference to the stand-in for @value of @parent, which matches only @team. */
+const struct view_budget *view_stand_in_new(const struct view_budget *parent, struct slice value,
+                                            struct slice team);
 /* A child key has the id of its root, so that whatever matches the root also applies to it. */
 struct view_key {
     struct slice id; /* Public id: may be logged. */
@@ -78,6 +92,7 @@ struct view_facts {
     struct coverage_notes *notes;     /* Set while a search counts for the rules' coverage. */
     /* The user, aliases and tags that are counted (view_user.h), or NULL for the above. */
     const struct view_facts *counted;
+    const struct view_stand_in *stand_ins; /* For the values that it lacks; usually NULL. */
 };
 /* Returns the user, aliases and tags for budgets, limits, usage and the log. Whatever grants or
  * bills goes by @f itself. */
@@ -92,6 +107,7 @@ struct view_path {
     size_t n_hard;
     bool hard_usd;    /* A hard one counts dollars: a price is required. */
     bool hard_bounds; /* ... dollars or tokens: what is used must have a bound. */
+    bool has_stand_in;
 };
 /* False: more budgets match than PATH_BUDGETS_MAX; such a request cannot be admitted. */
 bool view_path_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
@@ -120,6 +136,7 @@ struct view_each {
     /* The request's bound in the budget's unit, or in tokens for a limit. It sizes the first lease
      * or permits. It is -1, for unknown, until the caller sets it. */
     i128 bound;
+    bool may_overdraw; /* The request may go on with a stand-in. */
 };
 #define VIEW_EACH_MAX 8 /* A request under more budgets, or limits, with `each` is refused. */
 /* Those of a request, whatever provider and model it will ask; at most VIEW_EACH_MAX. */

@@ -233,6 +233,50 @@ struct view_budget_entry *view_budget_pack(struct slice name, const struct spec_
     return e;
 }
 
+/* Tags are in the order of their names, as in a stored spec. */
+static void pack_match_value(struct spec_match *m, struct slice each, struct slice value,
+                             struct arena *a)
+{
+    if (slice_starts(each, SLICE("tag."))) {
+        const struct spec_kv tag = {slice_of(each.p + 4, each.n - 4), value};
+        struct spec_kv *tags = arena_alloc(a, (m->n_tags + 1) * sizeof *tags);
+        size_t at = 0;
+        for (size_t i = 0; i < m->n_tags; i++) {
+            at += slice_cmp(m->tags[i].key, tag.key) < 0;
+            tags[at > i ? i : i + 1] = m->tags[i];
+        }
+        tags[at] = tag;
+        m->tags = tags;
+        m->n_tags++;
+    }
+    m->user = slice_eq(each, SLICE("user")) ? value : m->user;
+    m->session = slice_eq(each, SLICE("session")) ? value : m->session;
+    m->key = slice_eq(each, SLICE("key")) ? value : m->key;
+}
+
+const struct view_budget *view_stand_in_new(const struct view_budget *parent, struct slice value,
+                                            struct slice team)
+{
+    struct spec_budget spec = parent->spec;
+    struct spec_match *m = &spec.match;
+    struct view_budget_entry *e;
+    struct arena arena;
+    struct gacct *acct;
+    struct slice name;
+
+    arena_init(&arena, NULL);
+    name = fsm_each_name(&arena, parent->name, value);
+    pack_match_value(m, spec.each, value, &arena);
+    m->team = team;
+    spec.each = SLICE("");
+    spec.of = parent->name;
+    acct = gacct_new(VIEW_STAND_IN | slice_hash(name, 0) >> 2, spec.unit);
+    acct->policy = account_policy_of(&(struct account_view){.budget = name});
+    e = view_budget_pack(name, &spec, acct);
+    arena_deinit(&arena);
+    return &e->pub;
+}
+
 struct view_limit_entry *view_limit_pack(const struct view_limit *l)
 {
     struct view_limit limit = *l;

@@ -425,6 +425,20 @@ static void view_drop_hard_child(struct view_path *p, struct slice parent)
     }
 }
 
+/* A stand-in also replaces a child that has yet to follow its parent. */
+static void view_add_stand_in(struct view_search *s, const struct view_budget *parent)
+{
+    const struct view_stand_in *it = s->facts->stand_ins;
+
+    while (it != NULL && !slice_eq(it->budget->spec.of, parent->name)) {
+        it = it->next;
+    }
+    if (it != NULL && view_lacks_child(s, s->path, parent)) {
+        view_drop_hard_child(s->path, parent->name);
+        view_found(s, it->budget);
+    }
+}
+
 bool view_path_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
                     struct slice provider, struct slice model, struct view_path *ret)
 {
@@ -435,14 +449,16 @@ bool view_path_find(const struct view *v, const struct view_key *k, const struct
                             .provider = provider,
                             .model = model,
                             .path = ret};
-    const bool is_whole = view_search_attempt(&s, v);
 
+    (void)view_search_attempt(&s, v);
     for (size_t i = 0; i < s.n_eaches; i++) {
         if (s.eaches[i]->spec.mode != SPEC_MODE_HARD) {
             view_drop_hard_child(ret, s.eaches[i]->name);
+        } else if (f->stand_ins != NULL) {
+            view_add_stand_in(&s, s.eaches[i]);
         }
     }
-    return is_whole;
+    return !s.full;
 }
 
 /* Whatever provider and model will be asked. */
@@ -608,7 +624,10 @@ size_t view_each_lacking(const struct view *v, const struct view_key *k, const s
                                               .team = k->spec.team,
                                               .prepaid = prepaid,
                                               .parent = s.eaches[e],
-                                              .bound = -1};
+                                              .bound = -1,
+                                              .may_overdraw = k->child == NULL &&
+                                                              kinds[i] == KIND_BUDGET &&
+                                                              s.eaches[e]->spec.overdraft > 0};
             }
         }
     }

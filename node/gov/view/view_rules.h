@@ -24,6 +24,7 @@ bool view_rules_find(const struct view *v, const struct view_key *k, const struc
 
 static inline void view_path_clear(struct view_path *p)
 {
+    p->has_stand_in = false;
     p->n = p->n_hard = 0;
     p->hard_usd = p->hard_bounds = false;
 }
@@ -31,6 +32,7 @@ static inline void view_path_clear(struct view_path *p)
 /* Notes what @b, which has joined @p, requires of a request. */
 static inline void view_path_count(struct view_path *p, const struct view_budget *b)
 {
+    p->has_stand_in = p->has_stand_in || view_is_stand_in(b);
     if (b->spec.mode == SPEC_MODE_HARD) {
         p->n_hard++;
         p->hard_usd = p->hard_usd || b->spec.unit == UNIT_USD;

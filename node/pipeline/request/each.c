@@ -1,7 +1,7 @@
 /* A budget or limit with `each` has a separate instance for every value, such as every user. The
  * first request with a new value waits until the cluster has created the instance, so that it is
  * limited like all later ones. Soft and shadow budgets never refuse, and `open` limits not for lack
- * of a quorum, so the request may go on without theirs. */
+ * of a quorum, so the request may go on without theirs. A budget with an overdraft gets a stand-in. */
 #include "node/gov/lease/each/each.h"
 #include "base/json.h"
 #include "base/limits.h"
@@ -19,7 +19,7 @@
 
 /* Instances are created in this order, until one fails. So a customer without credit gets no other,
  * and a soft budget's full quota holds up nothing else. */
-enum each_rank { EACH_PREPAID, EACH_STRICT, EACH_OPEN_LIMIT, EACH_SOFT };
+enum each_rank { EACH_PREPAID, EACH_STRICT, EACH_OPEN, EACH_SOFT };
 
 struct each_skip {
     struct each_skip *next;
@@ -42,8 +42,8 @@ static enum each_rank each_rank(const struct view_each *e)
     if (e->parent->spec.mode != SPEC_MODE_HARD) {
         return EACH_SOFT;
     }
-    if (e->kind == KIND_LIMIT && e->parent->spec.on_loss == BUDGET_LOSS_OPEN) {
-        return EACH_OPEN_LIMIT;
+    if (e->may_overdraw || (e->kind == KIND_LIMIT && e->parent->spec.on_loss == BUDGET_LOSS_OPEN)) {
+        return EACH_OPEN;
     }
     return e->prepaid != NULL ? EACH_PREPAID : EACH_STRICT;
 }
@@ -54,6 +54,13 @@ static void each_skip(struct req *r, const struct view_each *e, enum coverage_re
 
     *s = (struct each_skip){r->skipped, e->kind, arena_slice(r->arena, e->name), why};
     r->skipped = s;
+    if (e->may_overdraw) {
+        struct view_stand_in *in = arena_alloc(r->arena, sizeof *in);
+
+        *in = (struct view_stand_in){r->caller.attribution.stand_ins,
+                                     view_stand_in_new(e->parent, e->value, e->team)};
+        r->caller.attribution.stand_ins = in;
+    }
 }
 
 static const struct each_skip *each_skipped(const struct req *r, enum kind kind, struct slice name)
@@ -131,7 +138,7 @@ static enum step_result each_fail(struct req *r, const struct view_each *what, i
         each_skip(r, what, unopened_reason(status));
         return STEP_AGAIN;
     }
-    if (each_rank(what) <= EACH_STRICT) {
+    if (each_rank(what) <= EACH_STRICT || what->may_overdraw) {
         covered_note(r, what->kind, what->name, COVERAGE_APPLIED);
     }
     if (status == Q_ENOSPC && what->prepaid != NULL) {
@@ -229,6 +236,9 @@ static size_t each_lacking(const struct req *r, bool is_charged, struct view_eac
     const size_t n_all = view_each_lacking(r->view, r->caller.key, &r->caller.attribution, all);
     size_t n = 0;
 
+    for (size_t i = 0; i < n_all && !is_charged; i++) {
+        all[i].may_overdraw = false; /* It needs the account itself. */
+    }
     for (enum each_rank rank = is_charged ? EACH_PREPAID : EACH_STRICT;
          n_all > 0 && rank <= EACH_SOFT; rank++) {
         for (size_t i = 0; i < n_all; i++) {
@@ -298,7 +308,7 @@ static uint64_t each_wait_ms(const struct gov_worker *gov, enum each_rank rank)
     if (rank <= EACH_STRICT) {
         return gov_leader_is_overdue(gov) ? 0 : gov_leader_wait_ms(gov);
     }
-    if (!gov_has_leader(gov)) {
+    if (!gov_has_leader(gov) || gov_is_cut_off(gov)) {
         return 0;
     }
     return rank == EACH_SOFT ? EACH_SOFT_WAIT_MS : PARK_MS;

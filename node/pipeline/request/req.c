@@ -89,6 +89,10 @@ static void req_finish(struct req *r)
         req_output_deinit(&r->log.output);
     }
     req_body_release(r);
+    for (const struct view_stand_in *it = r->caller.attribution.stand_ins; it != NULL;
+         it = it->next) {
+        view_budget_unref(it->budget);
+    }
     view_unref(r->view);
     for (struct req_old_view *old = r->old_views; old != NULL; old = old->next) {
         view_unref(old->view);

@@ -17,19 +17,33 @@ static bool each_read_parent(const struct fsm *f, struct slice child, struct are
 
 /* An idle account follows its parent's limit and window only when it is opened, so this opens it in
  * a copy of the state. */
-int fsm_each_read_account(const struct fsm *f, struct slice child, struct account_view *ret)
+int fsm_each_read_at(const struct fsm *f, struct slice child, int64_t at_ms,
+                     struct account_view *ret)
 {
     struct fsm *copy = fsm_clone(f);
     int rv = Q_ENOTFOUND;
+    struct ledger_account a;
     struct spec parent;
+    int64_t end_ms;
+    uint32_t wid;
 
+    copy->s.now_ms = at_ms > f->s.now_ms ? at_ms : f->s.now_ms;
     if (child.n <= NAME_BYTES_MAX && each_read_parent(f, child, &copy->arena, &parent)) {
         ledger_budget_set(copy, child, &parent.budget);
         rv = fsm_account_by_budget(copy, child, ret);
         ret->budget = child;
     }
+    if (rv == 0 && at_ms < f->s.now_ms && ledger_account(copy, ret->acct, &a) &&
+        ledger_window_at(copy, &a, at_ms, &wid, &end_ms) && end_ms != INT64_MAX) {
+        ret->ends_at_ms = end_ms;
+    }
     fsm_free(copy);
     return rv;
+}
+
+int fsm_each_read_account(const struct fsm *f, struct slice child, struct account_view *ret)
+{
+    return fsm_each_read_at(f, child, f->s.now_ms, ret);
 }
 
 struct slice fsm_each_read_name(const struct fsm *f, struct slice name, struct arena *a)

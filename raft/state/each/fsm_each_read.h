@@ -8,6 +8,9 @@
 /* Describes the account @child, PARENT/VALUE, as the value's next request would find it. Returns
  * Q_ENOTFOUND unless the parent has `each` and is not prepaid. */
 int fsm_each_read_account(const struct fsm *f, struct slice child, struct account_view *ret);
+/* The same at another time. Of an earlier one, it gives only `ends_at_ms`. */
+int fsm_each_read_at(const struct fsm *f, struct slice child, int64_t at_ms,
+                     struct account_view *ret);
 /* Returns the account in which the user of PARENT/USER is counted, and any other @name as it is. */
 struct slice fsm_each_read_name(const struct fsm *f, struct slice name, struct arena *a);
 

@@ -14,8 +14,9 @@
 #define EACH_RETURNED_MS (60ll * 1000)        /* Instead, if the nodes have returned all of it. */
 #define EACH_URGENT_MS   2000                 /* The same, while a node is short of memory. */
 #define EACH_CUT_OFF_MS  (24ll * 3600 * 1000) /* Instead, while a node owes a report on it. */
-#define EACH_LOOKS_MAX   2048                 /* Children of one parent in one turn. */
-#define EACH_SWEEP_S     10 /* A round over a parent begins once in so many seconds. */
+#define EACH_UNHEARD_MS  10000 /* A node may learn of a value so long after its last report. */
+#define EACH_LOOKS_MAX   2048  /* Children of one parent in one turn. */
+#define EACH_SWEEP_S     10    /* A round over a parent begins once in so many seconds. */
 /* From EACH_LEVEL_SLICES on, the parents whose turn it is share the looks and changes of a TICK. */
 #define EACH_TICK_LOOKS 8192
 #define EACH_CHANGED_MS 3000 /* For so long after a change, it is always the parent's turn. */
@@ -32,6 +33,7 @@ struct each_turn {
     int64_t soft_ms; /* A soft budget grants nothing, so its open requests cannot be seen. */
     size_t changes;  /* How many children it may end or update; 0 for all that it visits. */
     bool awaits_reports; /* Room is not short, so a soft one waits for nodes that are cut off. */
+    int64_t unheard_ms;  /* Such a node may have used the values from before then, unreported. */
 };
 
 /* No node holds any of it: what was used within its windows has cooled. */
@@ -61,6 +63,22 @@ static bool each_awaits_report(const struct fsm *f, const struct ledger_account 
     return false;
 }
 
+/* A node uses a soft value for a few seconds before it notices that it is cut off. */
+static int64_t each_unheard_ms(const struct fsm *f)
+{
+    const struct table *t = &f->tables[FSM_T_MEMBER];
+    int64_t last_ms = 0;
+
+    for (const struct table_rec *rec = table_next(t, SLICE(""), true); rec != NULL;
+         rec = table_next(t, table_key(rec), false)) {
+        const struct fsm_member *m = table_head(rec);
+        if (m->pub.may_resume && f->s.now_ms - m->pub.heard_ms < EACH_CUT_OFF_MS) {
+            last_ms = (int64_t)i128_max(last_ms, m->pub.heard_ms + EACH_UNHEARD_MS);
+        }
+    }
+    return last_ms;
+}
+
 /* Of a budget credit may be out: its account stays, gets that back, and is there when the value
  * comes again. What was used of a limit is known to its nodes only. */
 static bool each_is_idle(const struct fsm *f, enum kind kind, struct slice child,
@@ -81,7 +99,9 @@ static bool each_is_idle(const struct fsm *f, enum kind kind, struct slice child
     }
     if (a.mode != SPEC_MODE_HARD) {
         most_ms =
-            turn->awaits_reports && each_awaits_report(f, &a) ? EACH_CUT_OFF_MS : turn->soft_ms;
+            r.changed_ms < turn->unheard_ms || (turn->awaits_reports && each_awaits_report(f, &a))
+                ? EACH_CUT_OFF_MS
+                : turn->soft_ms;
     } else if (a.cur.held == 0 && a.n_old == 0) {
         most_ms = turn->returned_ms;
     }
@@ -260,12 +280,13 @@ static size_t each_count_due(const struct fsm *f, enum kind kind)
 /* @n_due parents share the work of this TICK. With 0, each has a whole turn. */
 static void each_sweep(struct fsm *f, enum kind kind, size_t n_due)
 {
-    const struct each_turn usual = {.looks = EACH_LOOKS_MAX,
-                                    .idle_ms = EACH_IDLE_MS,
-                                    .returned_ms = f->s.level >= EACH_LEVEL_OPEN ? EACH_RETURNED_MS
-                                                                                 : EACH_IDLE_MS,
-                                    .soft_ms = EACH_IDLE_MS,
-                                    .awaits_reports = true};
+    const struct each_turn usual = {
+        .looks = EACH_LOOKS_MAX,
+        .idle_ms = EACH_IDLE_MS,
+        .returned_ms = f->s.level >= EACH_LEVEL_OPEN ? EACH_RETURNED_MS : EACH_IDLE_MS,
+        .soft_ms = EACH_IDLE_MS,
+        .awaits_reports = true,
+        .unheard_ms = n_due > 0 && f->s.level >= EACH_LEVEL_BOOK ? each_unheard_ms(f) : 0};
     char bytes[NAME_BYTES_MAX + 2];
 
     for (struct slice name = SLICE(""); each_parent_next(f, kind, bytes, &name);) {

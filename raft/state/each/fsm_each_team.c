@@ -159,6 +159,14 @@ bool fsm_quota_each_is_full(const struct fsm *f, enum kind kind, struct slice pa
             fsm_each_team_count(f, kind, parent, SLICE(""), EACH_LIVE) >= QUOTA_EACH_OLDER_MAX);
 }
 
+uint64_t fsm_quota_each_room(const struct fsm *f, struct slice budget, struct slice team)
+{
+    const uint64_t n =
+        fsm_each_team_count(f, KIND_BUDGET, budget, fsm_each_team_of(f, team), EACH_LIVE);
+
+    return (uint64_t)i128_max(0, (i128)each_team_limit(f, team) - n);
+}
+
 void fsm_each_team_check(const struct fsm *f, const struct cmd *c, bool is_new,
                          struct fsm_result *ret)
 {

@@ -7,6 +7,7 @@
  * FSM_T_QUOTA is stored, from QUOTA_LEVEL on. The first byte of a key says whose it is:
  *
  *   'm'                               -> whether quotas are enforced
+ *   'b'                               ledger_book.c
  *   'e', 'o'                          fsm_each_team.c
  *   'g'                               ledger_merge.c
  *   'w'                               fsm_each_sweep.c

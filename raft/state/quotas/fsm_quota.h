@@ -43,6 +43,8 @@ bool fsm_quota_job_next(const struct fsm *f, struct slice *name);
 /* Returns whether a CMD_EACH for @team would be refused for its quota each_values. */
 bool fsm_quota_each_is_full(const struct fsm *f, enum kind kind, struct slice parent,
                             struct slice team);
+/* Returns how many more values of @budget the team may have in use. */
+uint64_t fsm_quota_each_room(const struct fsm *f, struct slice budget, struct slice team);
 /* Returns the first audit log entry above @after that has left the chain but is within its team's
  * share of the log. */
 bool fsm_quota_note_next(const struct fsm *f, uint64_t after, struct chain_link *ret);

@@ -120,14 +120,14 @@ test('while the other servers are silent, and when they are gone', async (t) => 
     }
   });
 
-  await t.test('new users are served, and the coverage shows them', async () => {
+  await t.test('new users are served, and the coverage shows those that a limit has missed', async () => {
     assert.equal(await askAs(open, 'known'), 200);
     await Promise.all(others.map((n) => c.kill(n)));
     const statuses = await Promise.all([...times(30, () => askAs(open, 'known')), ...[soft, shadow, open, strict].map((key) => askAs(key, 'a'))]);
     assert.deepEqual(statuses, [...times(33, () => 200), 503]);
     assert.deepEqual(await Promise.all([soft, shadow, open].map((key) => askAs(key, 'b'))), [200, 200, 200]);
-    for (const name of ['soft', 'shadow', 'open']) await shows(c, 'no_quorum', name, 2);
-    assert.equal(await skipped(c, 'no_quorum', 'other-model'), 0);
+    await shows(c, 'no_quorum', 'open', 2);
+    for (const name of ['soft', 'shadow', 'other-model']) assert.equal(await skipped(c, 'no_quorum', name), 0);
   });
 });
 

@@ -27,11 +27,10 @@ async function served(node, secret, n) {
   return all.filter((o) => o === 200).length;
 }
 
-test('only an admin can choose it, with an amount, for a hard budget with one account', async () => {
+test('only an admin can choose it, with an amount, for a hard budget', async () => {
   await team('rules', {});
   for (const [spec, why] of [[{ on_quorum_loss: 'open' }, /overdraft_per_node: expected an amount/],
     [{ overdraft_per_node: 5 }, /only with on_quorum_loss open/], [{ ...OPEN, mode: 'soft' }, /only for mode hard/],
-    [{ ...OPEN, each: 'user' }, /with each cannot be open/],
     [{ ...OPEN, prepaid: true, unit: 'usd', limit: undefined, window: undefined }, /prepaid budget cannot be open/]]) {
     await assert.rejects(cluster.apply(budget('wrong', { match: { team: 'rules' }, ...spec })), why);
   }

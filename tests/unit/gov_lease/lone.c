@@ -92,6 +92,7 @@ void consensus_submit(struct consensus *c, struct submit *s)
     arena_init(&arena, NULL);
     assert_int_equal(cmd_decode(s->cmd, &arena, &cmd, &err), 0);
     lone_note(&cmd);
+    cmd.origin = cmd.type == CMD_BOOK ? SLICE("n1") : cmd.origin;
     if (lone->no_quorum) {
         s->result = (struct fsm_result){.status = Q_ENOQUORUM};
     } else {

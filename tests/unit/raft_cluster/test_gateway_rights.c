@@ -70,6 +70,9 @@ static void add_ledger(void)
     ACCEPTED(CMD_EACH, .each = {KIND_BUDGET, ANY, ANY});
     ACCEPTED(CMD_OPEN, .open = {.node = OWN});
     REFUSED(CMD_OPEN, .open = {.node = OTHER});
+    ACCEPTED(CMD_BOOK, .origin = OWN);
+    REFUSED(CMD_BOOK, .origin = OTHER);
+    REFUSED(CMD_BOOK);
     for (enum permit_what w = PERMIT_SHARE; w <= PERMIT_MOVE; w++) {
         struct permit_op op = {.what = w, .pool = ANY, .node = OWN};
         ACCEPTED_IF(w == PERMIT_LEARN || w == PERMIT_MOVE, CMD_PERMITS, .permits = {&op, 1});

@@ -283,6 +283,9 @@ static void largest(struct cmd *c, bool other)
     case CMD_MONTH:
         c->month = slice_of(arena_zalloc(&arena, CMD_MONTH_BYTES_MAX), CMD_MONTH_BYTES_MAX);
         break;
+    case CMD_BOOK:
+        c->book = text(CMD_BOOK_BYTES_MAX);
+        break;
     case CMD_INCIDENT:
         c->incident = text(CMD_INCIDENT_BYTES_MAX);
         break;

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/lease/each/each.h"
+#include "node/gov/lease/each/unbooked.h"
 #include "node/gov/lease/worker.h"
 
 struct unopened {
@@ -12,7 +13,7 @@ struct unopened {
     const struct view_key *key;
     const struct view_budget *parent; /* A reference. */
     struct slice value;               /* Its bytes follow this struct. */
-    int64_t cost;
+    int64_t at_ms, cost;
     bool is_estimate;
 };
 
@@ -33,6 +34,7 @@ void unopened_add(struct reservation *r, const struct view_budget *parent, struc
                            .view = view_ref(r->view),
                            .key = r->key,
                            .parent = parent,
+                           .at_ms = r->at_ms,
                            .value = slice_of(memcpy(u + 1, value.p, value.n), value.n)};
     r->unopened = u;
 }
@@ -69,8 +71,23 @@ static bool unopened_charge(const struct unopened *u)
     return false;
 }
 
+/* Keeps the cost until a leader is back. */
+static bool unopened_keep(const struct unopened *u)
+{
+    const struct view_budget *b = view_stand_in_new(u->parent, u->value, u->key->spec.team);
+    const bool is_kept =
+        unbooked_add(u->worker, b, u->key->spec.team, u->at_ms,
+                     &(struct journal_over){u->cost, u->is_estimate ? u->cost : 0, 0});
+
+    view_budget_unref(b);
+    return is_kept;
+}
+
 static void unopened_end(struct unopened *u, enum coverage_reason why)
 {
+    if (why == COVERAGE_NO_QUORUM && u->cost > 0 && unopened_keep(u)) {
+        why = COVERAGE_APPLIED;
+    }
     if (why != COVERAGE_APPLIED) {
         coverage_note_late(coverage_find(u->worker->view, KIND_BUDGET, u->parent->name), why,
                            loop_cluster_ms(u->worker->loop));
@@ -96,7 +113,8 @@ static void unopened_settle_one(struct unopened *u, const struct gov_actual *a)
 
     u->cost = worker_cost(a, &u->parent->spec);
     u->is_estimate = a->is_estimate;
-    if (u->cost == 0 || unopened_charge(u)) {
+    if (u->cost == 0 || (overdraft_is_due(u->worker->shared) && unopened_keep(u)) ||
+        unopened_charge(u)) {
         unopened_end(u, COVERAGE_APPLIED);
     } else if (u->worker->closing || gov_leader_is_overdue(u->worker)) {
         unopened_end(u, COVERAGE_NO_QUORUM);

@@ -1,5 +1,6 @@
 /* A request does not wait long for its account in a soft or shadow budget with `each`. Its cost is
- * charged when the account exists. If that cannot be opened, the budget's coverage shows it.
+ * charged when the account exists. Without a leader, it is kept until one is back (unbooked.h).
+ * What cannot be counted shows in the budget's coverage.
  * Thread: worker. */
 #ifndef NODE_GOV_LEASE_EACH_UNOPENED_H_
 #define NODE_GOV_LEASE_EACH_UNOPENED_H_

@@ -3,10 +3,12 @@
  * child made again and moves the reservation to the account that it has then. */
 #include "base/mem.h"
 #include "node/gov/lease/each/each.h"
+#include "node/gov/lease/each/unbooked.h"
 #include "node/gov/lease/each/unopened.h"
+#include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/worker.h"
 
-#define REVIVE_DEFER_MS 5000 /* After this, a deferred cost goes to the old account. */
+#define REVIVE_DEFER_MS 5000 /* After this, a deferred cost is kept by name. */
 
 /* What a finished request cost under a soft budget whose child has ended. */
 struct deferred_cost {
@@ -14,7 +16,7 @@ struct deferred_cost {
     struct gov_worker *worker;
     const struct view_budget *budget;
     struct slot *slot; /* Of the old account, and still entered. May be NULL. */
-    int64_t cost;
+    int64_t at_ms, cost;
     bool is_estimate;
     struct timer timer;
 };
@@ -64,7 +66,8 @@ static void revive_cancel_requests(struct reservation *r)
 }
 
 /* A child that cannot be made again stays on the path. It may have moved rather than ended, and a
- * refusal is safer than a request that no budget holds. */
+ * refusal is safer than a request that no budget holds. An overdraft is drawn by name, and needs
+ * none. A stand-in counts as a child that has ended. */
 bool worker_revive(struct reservation *r)
 {
     const struct view *newest = r->worker->view;
@@ -75,9 +78,11 @@ bool worker_revive(struct reservation *r)
     bool changed = false;
 
     r->missing = r->changed = NULL;
-    for (size_t i = 0; i < r->path.n && newest != r->view;) {
+    for (size_t i = 0; i < r->path.n && (newest != r->view || r->path.has_stand_in);) {
         const struct view_budget *was = r->path.budgets[i];
-        const struct view_budget *is = revive_applies(was) ? view_budget_again(newest, was) : was;
+        const struct view_budget *is = revive_applies(was) && !overdraft_applies(r, was)
+                                           ? view_budget_again(newest, was)
+                                           : was;
 
         if (is != NULL) {
             changed = revive_replace(r, i, is) || changed;
@@ -110,15 +115,19 @@ bool worker_revive(struct reservation *r)
     return true;
 }
 
-/* @is: the child as it is now, or NULL for the old account. */
+/* @is: the child as it is now, or NULL. Then only a cost that cannot be kept by name goes to the
+ * old account. */
 static void revive_charge(struct deferred_cost *d, const struct view_budget *is)
 {
     struct gacct *a = view_budget_acct(is != NULL ? is : d->budget);
+    const struct journal_over cost = {d->cost, d->is_estimate ? d->cost : 0, 0};
+    const bool is_kept = is == NULL && unbooked_add(d->worker, d->budget,
+                                                    d->budget->spec.match.team, d->at_ms, &cost);
 
-    if (d->slot != NULL && a == view_budget_acct(d->budget)) {
+    if (!is_kept && d->slot != NULL && a == view_budget_acct(d->budget)) {
         slot_add_unsure(d->slot, d->is_estimate ? d->cost : 0, 0);
         slot_add_over(d->slot, d->cost);
-    } else {
+    } else if (!is_kept) {
         gacct_stray_add(a, d->cost, d->is_estimate);
     }
     if (d->slot != NULL) {
@@ -157,6 +166,7 @@ static void revive_defer(struct reservation *r, size_t i, const struct gov_actua
     *d = (struct deferred_cost){.worker = r->worker,
                                 .budget = b,
                                 .slot = r->slots[i],
+                                .at_ms = r->at_ms,
                                 .cost = worker_cost(a, &b->spec),
                                 .is_estimate = a->is_estimate};
     view_budget_ref(b);

@@ -58,8 +58,8 @@ struct survey {
     size_t n_ids;
     struct sip_id ids[SURVEY_IDS_MAX];
     struct survey_result result;
-    i128 enough;    /* Of survey_check(); otherwise 0. */
-    i128 overdraft; /* Of the budget. */
+    i128 enough;                         /* Of survey_check(); otherwise 0. */
+    const struct view_budget *overdrawn; /* A reference to the budget, if it has an overdraft. */
     struct survey_spent spent;
     struct broadcast others;
     struct survey_peer {
@@ -483,8 +483,8 @@ static void survey_deliver_question(struct worker_call *call)
         release_watch_start(s->call.gov, s->acct, RELEASE_WATCH_HERE);
     }
     survey_here(s->call.gov, s->acct, s->ids, s->n_ids, &s->result, &s->spent);
-    if (overdraft_survey(s->call.gov, s->acct, s->overdraft,
-                         &s->result)) { /* No other node shares it. */
+    /* No other node shares an overdraft. */
+    if (s->overdrawn != NULL && overdraft_survey(s->call.gov, s->overdrawn, &s->result)) {
         survey_finish(s, s->result.left);
         return;
     }
@@ -510,13 +510,21 @@ static void survey_deliver_question(struct worker_call *call)
     buf_deinit(&question);
 }
 
+static void survey_deinit(struct worker_call *call)
+{
+    view_budget_unref(CONTAINER_OF(call, struct survey, call)->overdrawn);
+}
+
 static struct survey *survey_send(struct survey *s, const struct view_budget *b, survey_cb cb,
                                   void *owner)
 {
     s->cb = cb;
     s->owner = owner;
     s->acct = b != NULL ? b->acct : 0;
-    s->overdraft = b != NULL ? b->spec.overdraft : 0;
+    if (b != NULL && b->spec.overdraft > 0) {
+        view_budget_ref(s->overdrawn = b);
+        s->call.deinit = survey_deinit;
+    }
     worker_call_start(&s->call, survey_deliver_question, survey_reply);
     return s;
 }

@@ -7,7 +7,6 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/text/format.h"
-#include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/refused.h"
 #include "node/gov/view/gacct.h"
 #include "node/gov/view/models/view_rates.h"
@@ -309,11 +308,9 @@ static struct req_error refusal_unavailable(struct req *r, const struct gov_refu
     }
     return refusal_error(r, 503, "budget_unavailable",
                          "The budget %s (%s) cannot be checked: this node has no contact with a "
-                         "quorum%s. Retry, if possible on another node.",
-                         why->budget, why->scope,
-                         overdraft_is_used_up(r->worker->gov, &r->budgets, why)
-                             ? ", and its overdraft is used up or too small for this request"
-                             : "");
+                         "quorum%s%s. Retry, if possible on another node.",
+                         why->budget, why->scope, why->overdraft != NULL ? ", and " : "",
+                         why->overdraft != NULL ? why->overdraft : "");
 }
 
 static const char *refusal_doubt_remedy(struct req *r, const struct view_budget *b,

@@ -4,7 +4,6 @@
 #include "base/levels.h"
 #include "base/metrics.h"
 #include "base/net/wakeup.h"
-#include "node/gov/lease/overdraft.h"
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/money/cut_off.h"
@@ -481,8 +480,7 @@ static bool sizing_wants_survey(struct attempt *a, const struct view_budget *b,
                                 const struct gov_refusal *why)
 {
     if (why->code == GOV_UNAVAILABLE) {
-        return admission_can_shrink(&a->admission, b) &&
-               overdraft_is_used_up(a->worker->gov, &a->req->budgets, why);
+        return admission_can_shrink(&a->admission, b) && why->overdraft != NULL;
     }
     return gov_refusal_is_for_credit(why) &&
            (admission_can_shrink(&a->admission, b) || sizing_describes(a, why));

@@ -299,6 +299,7 @@ static bool health_probe_match(struct health_probe *p)
     while (health_probe_is_nobodys(a) && view_child_parent(key) != NULL) {
         key = view_child_parent(key);
     }
+    facts.stand_ins = NULL; /* They end with the request. */
     facts.listed = c->named.p != facts.asked.p ? c->named : SLICE("");
     if (!view_path_find(a->view, key, &facts, c->provider->name, c->model, &budgets) ||
         !view_permits_find(a->view, key, &facts, c->provider->name, c->model, &limits)) {
