@@ -66,12 +66,6 @@ static i128 sums_promised(const struct ledger_window *w)
     return w->posted - w->overrun + w->held + w->presumed;
 }
 
-bool sums_are_nested(const struct ledger_bucket *b)
-{
-    return b->doubt >= 0 && b->doubt <= b->unsure && b->unsure <= b->posted && b->over >= 0 &&
-           b->over <= b->posted;
-}
-
 static void sums_assert_ceiling(const struct ledger_window *w)
 {
     ASSERT(w->held >= 0 && w->presumed >= 0);
@@ -111,6 +105,11 @@ void sums_settle_ceiling(struct ledger_window *w)
 {
     sums_assert_ceiling(w);
     sums_reopen(w);
+}
+
+struct ledger_window sums_empty_window(uint32_t wid, int64_t end_ms, i128 limit)
+{
+    return (struct ledger_window){.wid = wid, .end_ms = end_ms, .limit = limit, .ceil = limit};
 }
 
 /* --- buckets: a rolling window has many, and any other window counts as a single one --- */

@@ -5,15 +5,15 @@
 
 #include "raft/state/ledger.h"
 
-static inline struct ledger_window sums_empty_window(uint32_t wid, int64_t end_ms, i128 limit)
-{
-    return (struct ledger_window){.wid = wid, .end_ms = end_ms, .limit = limit, .ceil = limit};
-}
-
+struct ledger_window sums_empty_window(uint32_t wid, int64_t end_ms, i128 limit);
 /* Lets the ceiling fall to the limit, or as close to it as the sums allow. */
 void sums_settle_ceiling(struct ledger_window *w);
 /* Whether the parts of what is posted fit into each other, as they must after the repair. */
-bool sums_are_nested(const struct ledger_bucket *b);
+static inline bool sums_are_nested(const struct ledger_bucket *b)
+{
+    return b->doubt >= 0 && b->doubt <= b->unsure && b->unsure <= b->posted && b->over >= 0 &&
+           b->over <= b->posted;
+}
 
 /* --- credit --- */
 

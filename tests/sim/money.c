@@ -231,7 +231,8 @@ static bool money_stands(const struct fsm *f, const struct ledger_account *a,
 }
 
 /* A calm run posts exactly the bill. One with overdrafts may post more, but never less. credit.c
- * compares balances that may have had a release, partitions.c the soft budget, and users.c its own. */
+ * compares balances that may have had a release, partitions.c the soft budget, and users.c its
+ * own. */
 static bool money_has_bill(const struct ledger_account *a, const struct ledger_window *w, char *why,
                            size_t cap)
 {

@@ -15,7 +15,9 @@
 #define USERS_LIMIT     (6 * PUSD_PER_USD)
 #define USERS_OVERDRAFT (8 * PUSD_PER_USD)
 #define USERS_PART      (sim.seed % 4 == 0 ? 2 * PUSD_PER_USD : USERS_LIMIT)
-#define USERS_ONCE      "{\"match\":{\"org\":\"o\"},\"each\":\"user\",\"window\":{\"every\":\"once\"},"
+#define USERS_ONCE                                  \
+    "{\"match\":{\"org\":\"o\"},\"each\":\"user\"," \
+    "\"window\":{\"every\":\"once\"},"
 #define USERS_HARD \
     USERS_ONCE "\"unit\":\"usd\",\"limit\":6,\"on_quorum_loss\":\"open\",\"overdraft_per_node\":8"
 

@@ -1,5 +1,5 @@
-/* Users' budgets in `script/sim --partitions`: a hard one with an overdraft, a soft one and a shadow
- * one. Their accounts come and go, so these books go by the user's name. */
+/* Users' budgets in `script/sim --partitions`: a hard one with an overdraft, a soft one and a
+ * shadow one. Their accounts come and go, so these books go by the user's name. */
 #ifndef TESTS_SIM_USERS_H_
 #define TESTS_SIM_USERS_H_
 

@@ -48,7 +48,8 @@ bool overdraft_applies(const struct reservation *r, const struct view_budget *b)
 bool overdraft_take(struct reservation *r, size_t i, uint32_t inc, int64_t amount);
 /* Like slot_take_more(), for the budget @i of an open reservation. */
 bool overdraft_take_more(struct reservation *r, size_t i, int64_t more);
-/* Undoes up to @most of the draws for the budget @i that the journal does not have. Returns how much. */
+/* Undoes up to @most of the draws for the budget @i that the journal does not have. Returns how
+ * much. */
 int64_t overdraft_undo(struct reservation *r, size_t i, int64_t most);
 /* Returns the part of what @r holds of the budget @i that no lease covers. */
 int64_t overdraft_drawn(const struct reservation *r, size_t i);
@@ -71,7 +72,8 @@ i128 overdraft_lease_use(const struct gov *g, const struct slot *s, bool may_use
 
 /* Puts the new draws of @r into @b, which must be durable before they are used. */
 void overdraft_journal(struct reservation *r, struct batch *b);
-/* Replaces the draw for the budget @i by @cost, which may be more. The caller journals the totals. */
+/* Replaces the draw for the budget @i by @cost, which may be more. The caller journals the
+ * totals. */
 void overdraft_settle(struct reservation *r, size_t i, int64_t cost);
 /* The same for a value of `each`, whose slot hears nothing of it. */
 void overdraft_settle_value(struct reservation *r, size_t i, const struct journal_over *cost);

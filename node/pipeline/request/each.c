@@ -1,7 +1,8 @@
 /* A budget or limit with `each` has a separate instance for every value, such as every user. The
  * first request with a new value waits until the cluster has created the instance, so that it is
  * limited like all later ones. Soft and shadow budgets never refuse, and `open` limits not for lack
- * of a quorum, so the request may go on without theirs. A budget with an overdraft gets a stand-in. */
+ * of a quorum, so the request may go on without theirs. A budget with an overdraft gets a
+ * stand-in. */
 #include "node/gov/lease/each/each.h"
 #include "base/json.h"
 #include "base/limits.h"

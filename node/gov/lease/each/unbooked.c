@@ -1,6 +1,6 @@
 /* A debt sums what the ledger lacks of one value, or of all values of one budget. A draw must fit
- * both: the budget's debt within `overdraft_per_node`, and the value's within its ceiling, which the
- * manager computes from its copy of the ledger:
+ * both: the budget's debt within `overdraft_per_node`, and the value's within its ceiling, which
+ * the manager computes from its copy of the ledger:
  *
  *   ceiling = min(overdraft_per_value, earlier + left)
  *
@@ -49,7 +49,7 @@ static struct debt *debt_of(struct unbooked *u, struct slice name)
     return d;
 }
 
-void debt_add(struct debt *d, i128 open, i128 spent)
+void unbooked_owe(struct debt *d, i128 open, i128 spent)
 {
     for (; d != NULL; d = d->total) {
         d->open += open;
@@ -106,7 +106,7 @@ static struct charge *charge_new(struct unbooked *u, const struct book_charge *p
     return memory_count_in(METRIC_memory_leases_bytes, c);
 }
 
-i128 charge_id(struct unbooked *u, uint64_t flag)
+i128 unbooked_new_id(struct unbooked *u, uint64_t flag)
 {
     ASSERT(u->inc != 0);
     return (i128)u->inc << 64 | flag | ++u->count;
@@ -115,7 +115,7 @@ i128 charge_id(struct unbooked *u, uint64_t flag)
 static struct charge *charge_open(struct unbooked *u, const struct view_budget *b,
                                   struct slice team, int64_t at_ms)
 {
-    return charge_new(u, &(struct book_charge){.id = charge_id(u, UNBOOKED_OPEN),
+    return charge_new(u, &(struct book_charge){.id = unbooked_new_id(u, UNBOOKED_OPEN),
                                                .budget = b->name,
                                                .user = b->spec.match.user,
                                                .team = team,
@@ -123,7 +123,7 @@ static struct charge *charge_open(struct unbooked *u, const struct view_budget *
                                                .at_ms = at_ms});
 }
 
-void charge_free(struct charge *c)
+void unbooked_free(struct charge *c)
 {
     c->debt->refs--;
     mem_free(memory_count_out(METRIC_memory_leases_bytes, c));
@@ -180,7 +180,7 @@ bool unbooked_draw(const struct reservation *r, const struct view_budget *b, int
             *charge = charge_open(u, b, r->key->spec.team, loop_cluster_ms(r->worker->loop));
         }
         (*charge)->pub.doubt = (*charge)->pub.spent += amount;
-        debt_add((*charge)->debt, amount, 0);
+        unbooked_owe((*charge)->debt, amount, 0);
     }
     pthread_mutex_unlock(&u->lock);
     return fits;
@@ -192,9 +192,9 @@ void unbooked_undo(struct charge *c, int64_t amount, bool is_all)
 
     pthread_mutex_lock(&u->lock);
     c->pub.doubt = c->pub.spent -= amount;
-    debt_add(c->debt, -amount, 0);
+    unbooked_owe(c->debt, -amount, 0);
     if (is_all) {
-        charge_free(c);
+        unbooked_free(c);
     }
     pthread_mutex_unlock(&u->lock);
 }
@@ -209,7 +209,7 @@ void unbooked_settle(struct gov_worker *w, struct charge *c, const struct journa
     struct gov_write *write = worker_write(w);
 
     pthread_mutex_lock(&w->shared->unbooked->lock);
-    debt_add(c->debt, -c->pub.spent, cost->over);
+    unbooked_owe(c->debt, -c->pub.spent, cost->over);
     pthread_mutex_unlock(&w->shared->unbooked->lock);
     ASSERT(cost->estimated >= 0 && cost->doubt >= 0 && cost->estimated + cost->doubt <= cost->over);
     c->pub.spent = cost->over;
@@ -395,7 +395,7 @@ void unbooked_init(struct gov *g)
     u->max = (size_t)memory_scaled(UNBOOKED_MAX);
     for (size_t i = 0; i < g->past.n_charges; i++) {
         struct charge *c = charge_new(u, &g->past.charges[i]);
-        debt_add(c->debt, 0, c->pub.spent);
+        unbooked_owe(c->debt, 0, c->pub.spent);
         unbooked_append(u, c);
         u->sent = c->pub.id;
     }

@@ -1,5 +1,6 @@
-/* What this node spends for values of `each` while no leader answers: overdrafts, and the cost under
- * soft budgets. The value may have no account, so this is kept by name until the ledger books it.
+/* What this node spends for values of `each` while no leader answers: overdrafts, and the cost
+ * under soft budgets. The value may have no account, so this is kept by name until the ledger books
+ * it.
  *
  *   a worker opens a charge -> its journal has the draw as doubt -> the request is sent
  *   -> the journal has the cost -> the manager adds it to the value's charge for that window
@@ -32,14 +33,16 @@ void unbooked_written(struct list *charges);
 
 struct overdraft_state unbooked_state(const struct gov_shared *shared, const struct view_budget *b);
 /* Says in @why which bound refuses. If it is the value's own limit, that becomes the refusal. */
-void unbooked_explain(const struct gov_shared *shared, const struct view_budget *b, struct gov_refusal *why);
+void unbooked_explain(const struct gov_shared *shared, const struct view_budget *b,
+                      struct gov_refusal *why);
 /* Asks the manager for the ceiling of @b, unless it is up to date. */
 void unbooked_ask(struct gov_worker *w, const struct view_budget *b);
 
 /* Thread: raft. */
 void unbooked_init(struct gov *g); /* Takes over the charges in the journal. */
 void unbooked_deinit(struct gov *g);
-void unbooked_start(struct gov *g); /* An incarnation is registered, and has admitted nothing yet. */
+void unbooked_start(
+    struct gov *g); /* An incarnation is registered, and has admitted nothing yet. */
 /* Computes the ceiling of @b, unless it is up to date. */
 void unbooked_refresh(struct gov *g, const struct view_budget *b);
 void unbooked_book(struct gov *g); /* Sends the next charges, if a leader is known. */

@@ -1,4 +1,5 @@
-/* Takes settled charges to the ledger. Those of one value and window are merged until they are sent.
+/* Takes settled charges to the ledger. Those of one value and window are merged until they are
+ * sent.
  *
  * An id is the first incarnation of the process, and a count. An open charge has a count above all
  * settled ones, so that what a crash leaves in the journal is still in the order of booking.
@@ -26,14 +27,14 @@ void unbooked_append(struct unbooked *u, struct charge *c)
 
 void unbooked_drop(struct unbooked *u, struct charge *c)
 {
-    debt_add(c->debt, 0, -c->pub.spent);
+    unbooked_owe(c->debt, 0, -c->pub.spent);
     c->debt->ceiling = i128_max(0, c->debt->ceiling - c->pub.spent); /* The ledger has it now. */
     c->debt->until_us = (uint64_t)i128_min(c->debt->until_us, loop_now_us(u->gov->loop));
     list_remove(&c->link);
     list_remove(&c->of_debt);
     u->n_charges--;
     metric_add(METRIC_budget_unbooked, -1);
-    charge_free(c);
+    unbooked_free(c);
 }
 
 /* Returns the unsent charge of the same value and window, or NULL. Reading a window is slow. */
@@ -68,7 +69,7 @@ static void unbooked_deliver_charge(struct letter *l)
     pthread_mutex_lock(&u->lock);
     has_drawn = c->debt->until_us != 0;
     if (into == NULL && c->pub.spent > 0) {
-        c->pub.id = charge_id(u, 0);
+        c->pub.id = unbooked_new_id(u, 0);
         unbooked_append(u, into = c);
     } else {
         if (into != NULL) {
@@ -76,7 +77,7 @@ static void unbooked_deliver_charge(struct letter *l)
             into->pub.estimated += c->pub.estimated;
             into->pub.doubt += c->pub.doubt;
         }
-        charge_free(c);
+        unbooked_free(c);
     }
     pthread_mutex_unlock(&u->lock);
     if (into != NULL) {

@@ -48,9 +48,9 @@ struct unbooked {
 };
 
 /* The caller holds the lock. */
-void debt_add(struct debt *d, i128 open, i128 spent);
-i128 charge_id(struct unbooked *u, uint64_t flag);
-void charge_free(struct charge *c);
+void unbooked_owe(struct debt *d, i128 open, i128 spent);
+i128 unbooked_new_id(struct unbooked *u, uint64_t flag);
+void unbooked_free(struct charge *c);
 void unbooked_append(struct unbooked *u, struct charge *c);
 void unbooked_drop(struct unbooked *u, struct charge *c);
 
