@@ -87,11 +87,11 @@ enum admission_verdict {
     /* Another target may serve the request. */
     ADMISSION_THINKS_TOO_LONG,
     ADMISSION_ENDLESS_MODEL,
+    ADMISSION_ZERO_OUTPUT,
     /* The client must change it. */
     ADMISSION_ENDLESS_WORK,
     ADMISSION_ENDLESS_COMPACTION,
     ADMISSION_NO_TIER_PRICE,
-    ADMISSION_ZERO_OUTPUT,
     ADMISSION_TOO_LARGE
 };
 

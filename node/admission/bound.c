@@ -131,8 +131,9 @@ static enum admission_verdict bound_tokens(struct admission *x)
     if (x->facts.prompt < 0) {
         return ADMISSION_NO_CONTEXT;
     }
-    if (x->in.chat->max_output == 0) { /* Some servers read 0 as unlimited. */
-        return ADMISSION_ZERO_OUTPUT;
+    /* In the Messages API, 0 only fills the prompt cache. Others may read it as unlimited. */
+    if (x->in.chat->max_output == 0) {
+        return x->in.to.dialect == DIALECT_ANTHROPIC ? ADMISSION_OK : ADMISSION_ZERO_OUTPUT;
     }
     if (is_free && x->in.chat->max_output < 0 && x->in.output_max == 0) {
         x->limit_rule = LIMIT_OMITTED;

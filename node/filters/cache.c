@@ -305,6 +305,13 @@ static enum step_result cache_lookup(struct attempt *a)
     struct req_worker *w = a->worker;
     struct cache_state *c;
 
+    /* A cheaper route's response does not belong under the key of the route that was asked. */
+    if (a->call->routing == CALL_NEAR_END && (c = cache_state_of(a)) != NULL &&
+        (route == NULL || c->spec != &route->spec.cache)) {
+        c->off = true;
+        c->status = "bypass";
+        cache_change_key(c, a);
+    }
     if (route == NULL || w->cache == NULL || !route->spec.cache.on) {
         return STEP_NEXT;
     }

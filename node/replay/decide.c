@@ -144,27 +144,56 @@ struct slice replay_served_name(const struct replay_attempt *a)
                                   SLICE_FMT(a->call->model)));
 }
 
+static bool decide_may_switch(const struct replay_attempt *a)
+{
+    return a->side->replay->has_near_end && !a->call->is_internal &&
+           replay_endpoint(a->call) <= FACTS_COMPLETION && !FACT(&a->call->recorded, is_byok);
+}
+
+static bool decide_plan_cheaper(struct replay_attempt *a, const struct spec_budget *b)
+{
+    if (!replay_plan(a, b->near_end.route, a->call->seed)) {
+        return false;
+    }
+    if (!view_key_allows_name(a->side->view, a->key, b->near_end.route)) {
+        route_keep_listed(&a->plan, a->side->view, a->key, a->arena);
+    }
+    return a->plan.n > 0;
+}
+
 /* Plans the cheaper route of a budget that is nearly exhausted. Returns false if there is none. */
 static bool decide_near_end(struct replay_attempt *a)
 {
-    const struct view *v = a->side->view;
     struct view_rules budgets;
 
-    if (!a->side->replay->has_near_end || a->call->is_internal ||
-        replay_endpoint(a->call) > FACTS_COMPLETION || FACT(&a->call->recorded, is_byok)) {
+    if (!decide_may_switch(a)) {
         return false;
     }
-    (void)view_rules_find(v, a->key, &a->facts, SLICE(""), SLICE(""), KIND_BUDGET, &budgets);
+    (void)view_rules_find(a->side->view, a->key, &a->facts, SLICE(""), SLICE(""), KIND_BUDGET,
+                          &budgets);
     for (const struct view_rule *it = budgets.v; it < budgets.v + budgets.n; it++) {
         const struct spec_budget *b = &it->of->spec;
 
         if (b->near_end.route.n > 0 && !b->prepaid &&
             view_rules_is_near_end(b, b->limit - replay_account(a->side, it)->spent)) {
-            if (replay_plan(a, b->near_end.route, a->call->seed) &&
-                !view_key_allows_name(v, a->key, b->near_end.route)) {
-                route_keep_listed(&a->plan, v, a->key, a->arena);
-            }
-            return a->plan.n > 0;
+            return decide_plan_cheaper(a, b);
+        }
+    }
+    return false;
+}
+
+/* The same for the budget that could not pay for the attempt with the outcome @o. */
+static bool decide_unpayable(struct replay_attempt *a, const struct replay_outcome *o)
+{
+    if (o->cause != CAUSE_BUDGET || strcmp(o->code, "budget_exceeded") != 0 ||
+        !decide_may_switch(a) || !view_is_corrected(a->side->view, CORRECTION_UNPAYABLE_REQUESTS)) {
+        return false;
+    }
+    for (size_t i = 0; i < a->budgets.n; i++) {
+        const struct view_budget *b = a->budgets.budgets[i];
+
+        if (b->spec.near_end.route.n > 0 && slice_eq(b->name, o->name)) {
+            return decide_plan_cheaper(a, &b->spec);
         }
     }
     return false;
@@ -286,6 +315,20 @@ static struct decide_chance decide_probe_others(struct replay_attempt *a)
     return most;
 }
 
+static void decide_try_plan(struct replay_attempt *a, struct replay_outcome *outcome)
+{
+    const struct route_plan *p = &a->plan;
+    enum decide_next next = DECIDE_SKIP;
+
+    for (struct candidate *to = p->candidates; to < p->candidates + p->n && next != DECIDE_STOP;
+         to++) {
+        if (route_is_within_limits(p, to, NULL)) {
+            next = decide_attempt(a, to, false, outcome);
+            to->standing = next == DECIDE_SKIP ? CANDIDATE_SKIPPED : CANDIDATE_TRIED;
+        }
+    }
+}
+
 static struct replay_outcome decide_route(struct replay_attempt *a)
 {
     const struct replay_call *c = a->call;
@@ -293,14 +336,15 @@ static struct replay_outcome decide_route(struct replay_attempt *a)
     const struct slice name = has_own_target ? replay_served_name(a) : c->facts.asked;
     const struct route_plan *p = &a->plan;
     struct replay_outcome outcome;
-    enum decide_next next = DECIDE_SKIP;
     struct decide_chance most = {0};
+    bool is_near_end;
 
     if (has_own_target && (!view_key_allows_name(a->side->view, a->key, name) ||
                            decide_is_changed(a, KIND_ROUTE, c->facts.asked))) {
         a->unknown |= REPLAY_UNKNOWN(routing);
     }
-    if (!decide_near_end(a) && !replay_plan(a, name, c->seed)) {
+    is_near_end = decide_near_end(a);
+    if (!is_near_end && !replay_plan(a, name, c->seed)) {
         return decide_deny(a, "model_not_found");
     }
     outcome = decide_deny(a, p->unmet.n > 0 ? "model_not_allowed" : "invalid_request");
@@ -310,12 +354,9 @@ static struct replay_outcome decide_route(struct replay_attempt *a)
     if (p->n > 1 && c->at_us >= a->side->replay->cfg.since_us && decide_has_changed_route(a)) {
         most = decide_probe_others(a);
     }
-    for (struct candidate *to = p->candidates; to < p->candidates + p->n && next != DECIDE_STOP;
-         to++) {
-        if (route_is_within_limits(p, to, NULL)) {
-            next = decide_attempt(a, to, false, &outcome);
-            to->standing = next == DECIDE_SKIP ? CANDIDATE_SKIPPED : CANDIDATE_TRIED;
-        }
+    decide_try_plan(a, &outcome);
+    if (!is_near_end && decide_unpayable(a, &outcome)) {
+        decide_try_plan(a, &outcome);
     }
     if (outcome.cause == CAUSE_SERVED) {
         outcome.more_pusd =

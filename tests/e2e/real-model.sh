@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tests the official SDKs through the gateway against a server that runs a real language model.
 #
-#   script/test --only real-model        downloads several GB, and runs SmolLM2-135M-Instruct with `transformers serve`
+#   script/test --only real-model        downloads several GB, and runs SmolLM2-135M-Instruct with llama.cpp and `transformers serve`
 #   QUORATE_REAL_MODEL=http://127.0.0.1:8000 QUORATE_REAL_MODEL_NAME=NAME tests/e2e/real-model.sh    uses a running server
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -29,5 +29,8 @@ start_server() {
     done
 }
 
-[ -n "${QUORATE_REAL_MODEL:-}" ] || start_server
+if [ -z "${QUORATE_REAL_MODEL:-}" ]; then
+    "$root/tests/e2e/run" real-choices.test.mjs
+    start_server
+fi
 "$root/tests/e2e/run" real-model.test.mjs

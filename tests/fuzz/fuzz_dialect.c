@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "node/admission/parameters.h"
 #include "node/llm/dialect/dialog.h"
+#include "node/llm/dialect/tally.h"
 #include "node/llm/fields/restriction.h"
 #include "node/llm/fields/tools.h"
 #include "node/pipeline/request/record/last_prompt.h"
@@ -160,13 +161,16 @@ static size_t fuzz_answer(enum dialect d, bool stream, struct block *b, size_t n
 {
     struct chat_observer observer = {.wants = CHAT_OUTPUT, .on_event = fuzz_on_event};
     struct chat_answer *a = chat_answer_new(d);
+    struct tally tally = {.limit = 2};
     struct chunkq out;
+    uint64_t least;
     size_t sent;
     int rv;
 
     chunkq_init(&out);
     chat_answer_begin(a, stream, true, 1);
     if (d == DIALECT_OPENAI) {
+        answer_tally(a, &tally);
         answer_cost_told(a, "cost", 12);
     }
     chat_answer_want_cost(a, fuzz_cost, NULL);
@@ -184,6 +188,7 @@ static size_t fuzz_answer(enum dialect d, bool stream, struct block *b, size_t n
         }
         rv = 0;
     }
+    ASSERT(!tally_is_partial(&tally, 2, &least) || least >= 2);
     sent = rv == 0 ? out.n_bytes : 0;
     chat_answer_over(a);
     chunkq_deinit(&out);

@@ -32,6 +32,8 @@ static void check_conversation(const struct prefix_request *q, struct slice text
 static void check(struct prefix_request q, struct slice body)
 {
     const struct count_target to = {q.dialect, SLICE("m"), body.n % 2 == 0};
+    const struct count_target other = {to.vertex ? DIALECT_GEMINI : DIALECT_RESPONSES, to.model,
+                                       false};
     struct prefixes p;
     yyjson_doc *doc;
     struct buf out;
@@ -45,7 +47,8 @@ static void check(struct prefix_request q, struct slice body)
         ASSERT(p.rest[i - 1] == -1 || (p.rest[i] > 0 && p.rest[i] <= p.rest[i - 1]));
     }
     buf_init(&out, 1u << 20);
-    if (count_request_write(&to, body, &out) >= 0) {
+    if ((q.dialect == DIALECT_OPENAI ? count_request_write_chat(&other, body, &out)
+                                     : count_request_write(&to, body, &out)) >= 0) {
         doc = yyjson_read(out.p, out.n, YYJSON_READ_NUMBER_AS_RAW);
         ASSERT(doc != NULL);
         yyjson_doc_free(doc);

@@ -8,8 +8,6 @@
 #include "node/llm/bound/members.h"
 
 #define COUNT_TOKENS_MAX (1ull << 32)
-/* An option that is left out, such as a schema for the response, may come with instructions. */
-#define COUNT_OPTION_TOKENS 512
 
 /* Returns how many objects it has opened. */
 static unsigned count_open(const struct count_target *to, struct jsonw *w)
@@ -42,21 +40,14 @@ static unsigned count_open(const struct count_target *to, struct jsonw *w)
     return 2;
 }
 
-int64_t count_request_write(const struct count_target *to, struct slice body, struct buf *out)
+static int64_t count_write_members(const struct count_target *to, yyjson_val *request,
+                                   struct jsonw *w)
 {
     int64_t omitted = 0;
     yyjson_val *key, *val;
-    yyjson_doc *doc;
-    struct jsonw w;
-    unsigned depth;
     size_t i, n;
 
-    if (json_parse_raw_numbers(body, &doc, NULL) != 0) {
-        return -1;
-    }
-    jsonw_init(&w, out);
-    depth = count_open(to, &w);
-    yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, val)
+    yyjson_obj_foreach(request, i, n, key, val)
     {
         struct slice name = json_slice(key);
         size_t len = 0;
@@ -67,18 +58,46 @@ int64_t count_request_write(const struct count_target *to, struct slice body, st
         text = yyjson_val_write(val, 0, &len);
         ASSERT(text != NULL); /* It has just been parsed strictly. */
         if (members_is_counted(to->dialect, to->vertex, name)) {
-            jsonw_key_slice(&w, name);
-            jsonw_raw(&w, slice_of(text, len));
+            jsonw_key_slice(w, name);
+            jsonw_raw(w, slice_of(text, len));
         } else {
             omitted += (int64_t)(name.n + len) + COUNT_OPTION_TOKENS;
         }
         free(text);
     }
+    return omitted;
+}
+
+static int64_t count_write(const struct count_target *to, bool is_chat, struct slice body,
+                           struct buf *out)
+{
+    int64_t omitted;
+    yyjson_doc *doc;
+    struct jsonw w;
+    unsigned depth;
+
+    if (json_parse_raw_numbers(body, &doc, NULL) != 0) {
+        return -1;
+    }
+    jsonw_init(&w, out);
+    depth = count_open(to, &w);
+    omitted = is_chat ? count_chat_write(to->dialect, yyjson_doc_get_root(doc), &w)
+                      : count_write_members(to, yyjson_doc_get_root(doc), &w);
     for (; depth > 0; depth--) {
         jsonw_obj_end(&w);
     }
     yyjson_doc_free(doc);
     return out->full ? -1 : omitted;
+}
+
+int64_t count_request_write(const struct count_target *to, struct slice body, struct buf *out)
+{
+    return count_write(to, false, body, out);
+}
+
+int64_t count_request_write_chat(const struct count_target *to, struct slice body, struct buf *out)
+{
+    return count_write(to, true, body, out);
 }
 
 int64_t count_response_parse(struct slice body)

@@ -32,6 +32,7 @@ q_library(node_dialect
     shape.c
     signature.c
     skim.c
+    tally.c
     usage.c
     usage_terms.c
     usage_unknown.c

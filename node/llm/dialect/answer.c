@@ -64,6 +64,8 @@ void chat_answer_begin(struct chat_answer *a, bool stream, bool hide_usage, int6
     a->observers = NULL;
     a->stop = NULL;
     a->skim.saw_error = false;
+    a->skim.refusals = (struct skim_refusals){0};
+    a->tally = NULL;
     a->cost_member = NULL;
     a->wanted = 0;
     a->dropped = a->after_cr = a->begun = a->odd = a->document = false;
@@ -116,6 +118,9 @@ bool answer_read_usage(struct chat_answer *a)
     answer_readers[a->dialect](&a->usage, yyjson_doc_get_root(doc));
     usage_find_counters(&a->usage, yyjson_doc_get_root(doc), a->usage.n_read);
     yyjson_doc_free(doc);
+    if (a->dialect == DIALECT_ANTHROPIC) {
+        answer_anthropic_refusals(a);
+    }
     if (a->cost_member != NULL) {
         usage_read_cost(&a->usage, buf_slice(text), a->cost_member, a->cost_decimals);
     }
@@ -514,6 +519,9 @@ int chat_answer_feed(struct chat_answer *a, struct block *block, const char *p, 
 {
     size_t mark;
 
+    if (a->tally != NULL) {
+        tally_feed(a->tally, slice_of(p, n));
+    }
     if (a->stream) {
         return answer_feed_stream(a, block, p, n, out);
     }

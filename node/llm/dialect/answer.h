@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "node/llm/dialect/dialect.h"
 #include "node/llm/dialect/hosted.h"
+#include "node/llm/dialect/tally.h"
 
 /* An event is held until it is whole; one that is longer goes on as it comes: it is content. */
 #define ANSWER_EVENT_BYTES (64u << 10)
@@ -28,6 +29,7 @@ struct chat_answer {
     struct shape shape; /* Of the last event, if that held only text. */
     unsigned n_parsed;  /* Events that did not have it. It wraps around. */
     struct hosted hosted;
+    struct tally *tally; /* Only if there are several choices. */
     struct chat_observer *observers, hide, cost;
     const struct response_error *stop;
     unsigned wanted; /* By any of them. */
@@ -65,6 +67,8 @@ void answer_anthropic_event(struct chat_answer *a, struct chat_event *e);
 void answer_responses_event(struct chat_answer *a, struct chat_event *e);
 void answer_gemini_event(struct chat_answer *a, struct chat_event *e);
 void answer_bedrock_event(struct chat_answer *a, struct chat_event *e);
+/* Marks the parts of the usage that are not billed. */
+void answer_anthropic_refusals(struct chat_answer *a);
 /* The text that was kept of `usage`, for the functions above; false: there is none to read. */
 bool answer_read_usage(struct chat_answer *a);
 /* answer_cost.c: the observer that puts the cost into a usage. */

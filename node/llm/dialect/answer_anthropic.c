@@ -1,6 +1,34 @@
 /* Anthropic Messages events. */
 #include "node/llm/dialect/answer.h"
 
+/* A refusal without content can report a few output tokens. More suggest omitted output. */
+#define REFUSAL_TOKENS_MAX 8
+
+/* Anthropic reports the tokens of every refusal, but bills one that comes before any output only in
+ * some categories. If the categories of a response differ, all count. */
+void answer_anthropic_refusals(struct chat_answer *a)
+{
+    const struct skim_refusals *r = &a->skim.refusals;
+    struct chat_usage *u = &a->usage;
+    unsigned n_declined = r->n_fallbacks;
+
+    u->unbilled = 0;
+    if (r->is_billed || (!r->is_final && n_declined == 0)) {
+        return;
+    }
+    for (size_t i = 0; i < u->n_parts; i++) {
+        const uint64_t *t = u->parts[i].tokens;
+        const uint64_t output = t[BUCKET_OUTPUT] + t[BUCKET_REASONING];
+        if (i + 1 == u->n_parts) {
+            const bool is_empty = r->n_blocks == r->n_fallbacks && output <= REFUSAL_TOKENS_MAX;
+            u->unbilled |= (uint8_t)((r->is_final && is_empty) << i);
+        } else if (output == 0 && n_declined > 0) {
+            n_declined--;
+            u->unbilled |= (uint8_t)(1u << i);
+        }
+    }
+}
+
 void answer_anthropic_event(struct chat_answer *a, struct chat_event *e)
 {
     /* Some relays leave the event's name out; then its data has the type. */
@@ -25,6 +53,7 @@ void answer_anthropic_event(struct chat_answer *a, struct chat_event *e)
             e->found |= CHAT_USAGE;
         }
     } else if (slice_eq(type, SLICE("content_block_start"))) {
+        a->skim.refusals.n_blocks++;
         a->hides = !a->skim.is_text;
     } else if (slice_eq(type, SLICE("content_block_stop"))) {
         a->hides = false; /* A thinking block ends with all of its reasoning, encrypted. */

@@ -19,6 +19,11 @@ void chat_answer_add_cost(const struct chat_answer *a, struct slice cost, struct
     answer_cost_doc(a, cost, doc);
 }
 
+void answer_tally(struct chat_answer *a, struct tally *t)
+{
+    a->tally = t;
+}
+
 const struct chat_usage *chat_answer_usage(const struct chat_answer *a)
 {
     static const struct chat_usage unknown;

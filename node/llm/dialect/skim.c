@@ -33,6 +33,12 @@ enum skim_place {
     SKIM_MAPS,
     SKIM_HOSTED,  /* Kept, for hosted_read_value(). */
     SKIM_MESSAGE, /* Anthropic's message_start, Groq's x_groq: has a usage. */
+    SKIM_BLOCKS,  /* The `content` of its documents. */
+    SKIM_BLOCK,
+    SKIM_REFUSAL, /* Its `stop_details`. */
+    SKIM_TRIGGER, /* The same in a block, for a model that has handed over to a fallback. */
+    SKIM_REFUSAL_TYPE,
+    SKIM_CATEGORY,
     SKIM_CHOICES,
     SKIM_CHOICE,
     SKIM_FEEDBACK,    /* Gemini, of the prompt: has a reason why there is no answer. */
@@ -107,6 +113,7 @@ static enum skim_place skim_root_member(struct slice key)
     case 7:
         return slice_eq(key, SLICE("choices"))   ? SKIM_CHOICES
                : slice_eq(key, SLICE("message")) ? SKIM_MESSAGE
+               : slice_eq(key, SLICE("content")) ? SKIM_BLOCKS
                                                  : SKIM_OTHER;
     case 8:
         return slice_eq(key, SLICE("response")) ? SKIM_RESPONSE : SKIM_OTHER;
@@ -122,6 +129,7 @@ static enum skim_place skim_root_member(struct slice key)
     case 12:
         return slice_eq(key, SLICE("service_tier"))   ? SKIM_TIER
                : slice_eq(key, SLICE("modelVersion")) ? SKIM_MODEL
+               : slice_eq(key, SLICE("stop_details")) ? SKIM_REFUSAL
                                                       : SKIM_OTHER;
     case 13:
         return slice_eq(key, SLICE("content_block"))   ? SKIM_OUTPUT
@@ -247,6 +255,15 @@ static enum skim_place skim_member(enum skim_place in, struct slice key)
         return slice_eq(key, SLICE("blockReason")) ? SKIM_FINISH : SKIM_OTHER;
     case SKIM_OUTPUT:
         return skim_output_member(key);
+    case SKIM_BLOCK:
+        return slice_eq(key, SLICE("trigger")) ? SKIM_TRIGGER : SKIM_OTHER;
+    case SKIM_REFUSAL:
+        return slice_eq(key, SLICE("type")) ? SKIM_REFUSAL_TYPE : skim_member(SKIM_TRIGGER, key);
+    case SKIM_TRIGGER:
+        return slice_eq(key, SLICE("category")) ? SKIM_CATEGORY : SKIM_OTHER;
+    case SKIM_BLOCKS:
+    case SKIM_REFUSAL_TYPE:
+    case SKIM_CATEGORY:
     case SKIM_OTHER:
     case SKIM_TYPE:
     case SKIM_TIER:
@@ -275,6 +292,7 @@ static enum skim_place skim_element(enum skim_place in)
 {
     return in == SKIM_CHOICES                                                  ? SKIM_CHOICE
            : in == SKIM_OUTPUT || in == SKIM_SOURCES || in == SKIM_PREDICTIONS ? in
+           : in == SKIM_BLOCKS                                                 ? SKIM_BLOCK
            : in == SKIM_ITEMS                                                  ? SKIM_ITEM
                                                                                : SKIM_OTHER;
 }
@@ -347,6 +365,9 @@ static void skim_open(struct skim *s, bool array, size_t i, size_t at)
         hosted_list_begin(s->hosted);
     } else if (place == SKIM_ITEM || place == SKIM_EVENT_ITEM) {
         hosted_item_begin(s->hosted);
+    } else {
+        s->refusals.n_blocks += place == SKIM_BLOCK;
+        s->refusals.n_fallbacks += place == SKIM_TRIGGER;
     }
     skim_item(s);
 }
@@ -392,6 +413,15 @@ static void skim_close(struct skim *s, const char *p, size_t end, size_t at)
 
 /* --- strings --- */
 
+/* These are from Anthropic's "Refusals and fallback pricing". A null category is free too. */
+static bool skim_category_is_free(struct slice category)
+{
+    static const struct slice names[] = {SLICE_INIT("cyber"), SLICE_INIT("cryptanalysis"),
+                                         SLICE_INIT("general_harms")};
+
+    return slice_is_among(category, names, ARRAY_LEN(names));
+}
+
 /* @text: its first bytes at least; @n: its length; @end: where it ends. */
 static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t end)
 {
@@ -402,6 +432,10 @@ static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t 
         if (s->next == SKIM_OUTPUT &&
             (slice_eq(text, SLICE("data")) || slice_eq(text, SLICE("url")))) {
             s->has_media = true;
+        } else if (s->next == SKIM_OUTPUT && s->depth == 2) { /* Deeper keys may be a tool's. */
+            s->next = slice_eq(text, SLICE("stop_details")) ? SKIM_REFUSAL
+                      : slice_eq(text, SLICE("trigger"))    ? SKIM_TRIGGER
+                                                            : SKIM_OUTPUT;
         }
         return;
     }
@@ -440,6 +474,10 @@ static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t 
         s->saw_error = s->saw_error || n > 0;
     } else if (s->next == SKIM_CHOICE_ERROR) {
         s->saw_error = s->saw_error || n > 0;
+    } else if (s->next == SKIM_REFUSAL_TYPE) {
+        s->refusals.is_final = slice_eq(text, SLICE("refusal"));
+    } else if (s->next == SKIM_CATEGORY) {
+        s->refusals.is_billed = s->refusals.is_billed || !skim_category_is_free(text);
     }
 }
 

@@ -25,6 +25,14 @@ struct skim_value {
     size_t at, end; /* Where it stands, as told to skim_feed(). */
 };
 
+/* Anthropic's refusals in the whole response. skim_begin() leaves them. */
+struct skim_refusals {
+    unsigned n_blocks;    /* All content blocks, */
+    unsigned n_fallbacks; /* and those that say why another model has taken over. */
+    bool is_final;        /* The last model has refused. */
+    bool is_billed;       /* One has a category that is not known to be free. */
+};
+
 struct hosted;
 
 struct skim {
@@ -45,7 +53,8 @@ struct skim {
     bool has_tools;             /* Something in it was passed to @hosted. */
     bool has_media;             /* Its output has an image, audio or encrypted data. */
     bool saw_error;             /* Here or in an earlier event: skim_begin() leaves it. */
-    struct shape_gaps gaps;     /* What may differ in another event that means the same. */
+    struct skim_refusals refusals;
+    struct shape_gaps gaps; /* What may differ in another event that means the same. */
 
     /* The machine. */
     unsigned depth;

@@ -130,11 +130,24 @@ void usage_reclassify(struct chat_usage *u, enum usage_bucket from, enum usage_b
     u->parts[0].tokens[from] = 0;
 }
 
+void usage_drop_unbilled(struct chat_usage *u)
+{
+    static_assert(USAGE_PARTS_MAX <= 8 * sizeof u->unbilled, "each part has a bit");
+    for (size_t i = 0; i < u->n_parts; i++) {
+        if ((u->unbilled >> i & 1) != 0) {
+            memset(u->parts[i].tokens, 0, sizeof u->parts[i].tokens);
+        }
+    }
+    u->unbilled = 0;
+    usage_sum_up(u);
+}
+
 void usage_supply(struct chat_usage *u, const uint64_t tokens[BUCKET_N_])
 {
     memcpy(u->parts[0].tokens, tokens, sizeof u->parts[0].tokens);
     u->n_parts = 1;
     u->known = true;
+    u->unbilled = 0;
     u->odd = u->total_only = false;
     usage_sum_up(u);
 }

@@ -98,8 +98,9 @@ struct chat_usage {
     char odd_tier[USAGE_TIER_NAME_BYTES]; /* A tier that this release does not know, or "". */
     int64_t odd_times; /* Its multiplier, from named_apply(); 0 if it has none. */
     unsigned n_counters;
-    unsigned n_read; /* How many numbers other than 0 the reader has taken from the last object. */
-    bool in_us;      /* Inference was kept in the US, which some charge for. */
+    unsigned n_read;  /* How many numbers other than 0 the reader has taken from the last object. */
+    bool in_us;       /* Inference was kept in the US, which some charge for. */
+    uint8_t unbilled; /* A bit for each part that is a refusal which the vendor does not bill. */
     bool cost_told;
     int64_t cost_pusd; /* What the provider says that it charges, when it does. */
     /* Sums over all parts. */
@@ -139,6 +140,8 @@ void usage_copy_name(struct slice name, char *out, size_t size);
 
 /* Counts the tokens of the bucket @from as those of @to, for an API that has only one kind. */
 void usage_reclassify(struct chat_usage *u, enum usage_bucket from, enum usage_bucket to);
+/* Removes the tokens of the parts that are not billed. */
+void usage_drop_unbilled(struct chat_usage *u);
 /* Supplies the counts for a response that has reported none. */
 void usage_supply(struct chat_usage *u, const uint64_t tokens[BUCKET_N_]);
 

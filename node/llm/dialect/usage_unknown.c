@@ -7,7 +7,6 @@
 #include "base/text/split.h"
 #include "node/llm/dialect/usage.h"
 
-#define UNKNOWN_DEPTH_MAX 4
 #define UNKNOWN_COUNT_MAX 1e12
 
 /* Each of these is billed already, repeats other counters, or is free. Frequent ones come first. */
@@ -24,7 +23,7 @@ static const char unknown_known[] =
     " rejected_prediction_tokens audio_prompt_tokens citation_tokens seconds prompt_audio_seconds"
     " num_search_queries web_search_requests web_fetch_requests tool_search_requests"
     " tool_calls_requested tool_calls_executed num_server_side_tools_used request_count"
-    " web_search image_gen context_details billed_units tokens ";
+    " web_search image_gen context_details billed_units tokens tokenCount ";
 
 /* Timings, speeds and amounts of money count nothing. */
 static const char unknown_measures[] = " time timing timings latency per cost price ";
@@ -66,48 +65,95 @@ static void unknown_path(const char *parent, struct slice name, char ret[USAGE_C
     usage_copy_name(name.n > 0 ? name : SLICE("_"), ret + n, USAGE_COUNTER_BYTES - n);
 }
 
-void usage_note_counter(struct chat_usage *u, const char *parent, struct slice name, uint64_t count)
+/* Returns the counter @name among the *@n of @all, or a new one, or NULL if there is no room. */
+static struct usage_counter *unknown_find(struct usage_counter *all, unsigned *n, const char *name)
 {
-    struct usage_counter c = {.count = count};
     unsigned i = 0;
 
-    unknown_path(parent, name, c.name);
-    while (i < u->n_counters && strcmp(u->counters[i].name, c.name) != 0) {
+    while (i < *n && strcmp(all[i].name, name) != 0) {
         i++;
     }
-    if (count > 0 && i < USAGE_COUNTERS_MAX) {
-        u->counters[i] = c;
-        u->n_counters += i == u->n_counters;
+    if (i == *n && i < USAGE_COUNTERS_MAX) {
+        all[(*n)++] = (struct usage_counter){.count = 0};
+        (void)slice_copy_str(slice_str(name), all[i].name, sizeof all[i].name);
+    }
+    return i < *n ? &all[i] : NULL;
+}
+
+static void unknown_set(struct chat_usage *u, const char *name, uint64_t count)
+{
+    struct usage_counter *c = count > 0 ? unknown_find(u->counters, &u->n_counters, name) : NULL;
+
+    if (c != NULL) {
+        c->count = count;
     }
 }
 
-/* Lists are passed over, because they only divide other counters by modality or by pass. Inside
- * an object that @is_new, even a familiar name counts something else. */
-static void unknown_walk(struct chat_usage *u, yyjson_val *obj, const char *parent, bool is_new,
-                         int depth)
+void usage_note_counter(struct chat_usage *u, const char *parent, struct slice name, uint64_t count)
 {
-    static const char groups[] = " cache_creation server_tool_use ";
     char path[USAGE_COUNTER_BYTES];
-    yyjson_val *key, *v;
+
+    unknown_path(parent, name, path);
+    unknown_set(u, path, count);
+}
+
+/* The counters of one usage object. */
+struct unknown_sums {
+    struct usage_counter of[USAGE_COUNTERS_MAX];
+    unsigned n;
+};
+
+static void unknown_walk(struct unknown_sums *sums, yyjson_val *v, const char *path, bool is_new);
+
+/* Inside a member that @is_new, even a familiar name counts something else. */
+static void unknown_walk_member(struct unknown_sums *sums, struct slice name, yyjson_val *v,
+                                const char *parent, bool is_new)
+{
+    static const char groups[] = " cache_creation server_tool_use iterations ";
+    char path[USAGE_COUNTER_BYTES];
+
+    if ((yyjson_get_num(v) <= 0 && !yyjson_is_ctn(v)) ||
+        (!is_new && unknown_is_listed(unknown_known, name)) || unknown_is_measure(name)) {
+        return;
+    }
+    unknown_path(parent, name, path);
+    unknown_walk(sums, v, path,
+                 is_new ||
+                     !(slice_ends(name, SLICE("_details")) || slice_ends(name, SLICE("Details")) ||
+                       unknown_is_listed(groups, name)));
+}
+
+/* The items of a list share its path, and add up. The parser limits the depth. */
+static void unknown_walk(struct unknown_sums *sums, yyjson_val *v, const char *path, bool is_new)
+{
+    const double count = yyjson_get_num(v);
+    struct usage_counter *c;
+    yyjson_val *key, *item;
     size_t i, n;
 
-    yyjson_obj_foreach(obj, i, n, key, v)
+    if (count > 0 && count <= UNKNOWN_COUNT_MAX &&
+        (c = unknown_find(sums->of, &sums->n, path)) != NULL) {
+        c->count += (uint64_t)(count + 0.999);
+    }
+    yyjson_arr_foreach(v, i, n, item)
     {
-        const struct slice name = json_slice(key);
-        const double count = yyjson_get_num(v);
+        unknown_walk(sums, item, path, is_new);
+    }
+    yyjson_obj_foreach(v, i, n, key, item)
+    {
+        unknown_walk_member(sums, json_slice(key), item, path, is_new);
+    }
+}
 
-        if ((count <= 0 && !yyjson_is_obj(v)) || count > UNKNOWN_COUNT_MAX ||
-            (!is_new && unknown_is_listed(unknown_known, name)) || unknown_is_measure(name)) {
-            continue;
-        }
-        if (count > 0) {
-            usage_note_counter(u, parent, name, (uint64_t)(count + 0.999));
-        } else if (depth < UNKNOWN_DEPTH_MAX) {
-            const bool is_group =
-                slice_ends(name, SLICE("_details")) || unknown_is_listed(groups, name);
-            unknown_path(parent, name, path);
-            unknown_walk(u, v, path, is_new || !is_group, depth + 1);
-        }
+/* A stream repeats its usage, so the sums replace earlier ones. */
+static void unknown_note_all(struct chat_usage *u, yyjson_val *usage)
+{
+    struct unknown_sums sums;
+
+    sums.n = 0;
+    unknown_walk(&sums, usage, "", false);
+    for (unsigned i = 0; i < sums.n; i++) {
+        unknown_set(u, sums.of[i].name, sums.of[i].count);
     }
 }
 
@@ -118,7 +164,7 @@ void usage_find_counters(struct chat_usage *u, yyjson_val *usage, unsigned n_rea
 
     for (yyjson_val *v = usage + 1; v < end; v++) {
         if (unsafe_yyjson_is_num(v) && unsafe_yyjson_get_uint(v) != 0 && n_read-- == 0) {
-            unknown_walk(u, usage, "", false, 1);
+            unknown_note_all(u, usage);
             return;
         }
     }

@@ -59,7 +59,10 @@ struct call {
 
     const struct spec_kv *route_tags; /* From classifiers. Only routing sees them. */
     size_t n_route_tags;
-    struct route_plan plan;  /* The candidates, in the order in which they are tried. */
+    struct route_plan plan; /* The candidates, in the order in which they are tried. */
+    /* The plan of a budget's cheaper route, until failover.c has moved to it; usually NULL. */
+    const struct route_plan *cheaper;
+    enum { CALL_PINNED, CALL_ROUTED, CALL_NEAR_END } routing;
     const char *route_trace; /* The x-quorate-route-trace header; NULL unless requested. */
     bool byok; /* The client's own key goes to the provider, which bills the client directly. */
     /* See restricted.h. */
@@ -191,6 +194,9 @@ void call_cancel_decompress(struct req *r);
 
 /* Fills call->plan from the model's name, unless a target is pinned. */
 extern const struct req_step call_route_step;
+/* The budget @b cannot pay for the current attempt. Returns whether its `near_end` takes the
+ * request, and then sets call->cheaper. */
+bool call_plan_cheaper(struct call *call, const struct view_budget *b);
 /* Completes call->plan.affinity, if routing has not needed it. */
 void call_identify(struct call *call);
 /* Makes @c the only candidate. */

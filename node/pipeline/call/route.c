@@ -197,18 +197,16 @@ static void route_keep_allowed(struct call *call, struct slice name)
     p->n_all = p->n;
 }
 
-/* When a budget is nearly exhausted, its cheaper route serves the request if it can. The gateway's
- * own calls keep their model, because a cheaper judge would give another verdict. */
-static bool route_near_end(struct req *r, const struct route_request *q)
+/* Plans the cheaper route of @b, and returns whether that can serve the request. The gateway's own
+ * calls keep their model, because a cheaper judge would give another verdict. */
+static bool route_plan_cheaper(struct req *r, const struct route_request *q,
+                               const struct view_budget *b)
 {
     struct call *call = call_of(r);
-    const struct view_budget *b = call_generates_text(call) && !route_is_own(r, q->model)
-                                      ? gov_near_end(r->worker->gov, &r->budgets)
-                                      : NULL;
     struct route_request cheaper = *q;
     int rv;
 
-    if (b == NULL || call_is_internal(call)) {
+    if (!call_generates_text(call) || route_is_own(r, q->model) || call_is_internal(call)) {
         return false;
     }
     cheaper.model = b->spec.near_end.route;
@@ -224,11 +222,19 @@ static bool route_near_end(struct req *r, const struct route_request *q)
     for (size_t i = 0; i < call->plan.n; i++) {
         call->plan.candidates[i].named = SLICE(""); /* The operator chose it, not the client. */
     }
-    if (restricted_prune(call, NULL) != NULL) {
+    return restricted_prune(call, NULL) == NULL;
+}
+
+static bool route_near_end(struct req *r, const struct route_request *q)
+{
+    const struct view_budget *b = gov_near_end(r->worker->gov, &r->budgets);
+
+    if (b == NULL || !route_plan_cheaper(r, q, b)) {
         return false;
     }
+    call_of(r)->routing = CALL_NEAR_END;
     record_why(r->record, "The budget %.*s is nearly exhausted, so the route %.*s is used.",
-               SLICE_FMT(b->name), SLICE_FMT(cheaper.model));
+               SLICE_FMT(b->name), SLICE_FMT(b->spec.near_end.route));
     return true;
 }
 
@@ -312,10 +318,11 @@ uint32_t call_caller_hash(const struct req *r)
     return (uint32_t)slice_hash(r->caller.subject.n > 0 ? r->caller.subject : key->id, 0) | 1;
 }
 
-static enum step_result call_route(struct req *r)
+static inline __attribute__((always_inline)) struct route_request route_request_of(struct req *r)
 {
     struct call *call = call_of(r);
-    struct route_request q = {
+
+    return (struct route_request){
         .view = r->view,
         .model = slice_str(call->facts->model),
         /* OpenAI counts tokens only in its Responses API. */
@@ -332,6 +339,57 @@ static enum step_result call_route(struct req *r)
         .wall_ms = loop_cluster_ms(r->worker->loop),
         .now_us = loop_now_us(r->worker->loop),
         .rng = &r->worker->rng};
+}
+
+/* Orders the candidates by their health, which may leave none. */
+static void route_order(struct call *call, const struct route_request *q)
+{
+    struct req *r = call->req;
+
+    /* An interaction is translated in any case, and the compatible API has no hosted tools. */
+    if (call->api->always_translates) {
+        route_prefer_gemini_api(&call->plan);
+    }
+    call->plan.caller = call_caller_hash(r);
+    if (call->byok) {
+        call->plan.n_all = call->plan.n; /* Cooldowns apply to the operator's account only. */
+    } else {
+        const size_t first =
+            route_by_health(&call->plan, gov_health(r->worker->gov), q->now_us, q->rng);
+
+        if (first > 0) {
+            route_record_avoided(r, &call->plan.candidates[first]);
+        }
+    }
+}
+
+/* The current attempt still needs the present plan. */
+bool call_plan_cheaper(struct call *call, const struct view_budget *b)
+{
+    struct req *r = call->req;
+    const struct route_request q = route_request_of(r);
+    const struct route_plan present = call->plan;
+    const struct req_error error = r->error;
+
+    if (call->routing != CALL_ROUTED || call->hedge != NULL) {
+        return false;
+    }
+    if (route_plan_cheaper(r, &q, b) && route_restrict(r, NULL)) {
+        route_order(call, &q);
+        call->routing = CALL_NEAR_END;
+        if (call->plan.n > 0 && call->plan.route != present.route) {
+            call->cheaper = arena_dup(r->arena, &call->plan, sizeof call->plan);
+        }
+    }
+    call->plan = present;
+    r->error = error; /* The budget's refusal says more than a restriction of the route. */
+    return call->cheaper != NULL;
+}
+
+static enum step_result call_route(struct req *r)
+{
+    struct call *call = call_of(r);
+    struct route_request q = route_request_of(r);
     bool found;
     int rv;
 
@@ -345,6 +403,7 @@ static enum step_result call_route(struct req *r)
         q.notes = arena_zalloc(r->arena, sizeof *q.notes);
         q.notes->arena = r->arena;
     }
+    call->routing = CALL_ROUTED;
     rv = route_near_end(r, &q) ? 0 : route_make_plan(r, &q, false);
     if (rv == Q_EPERM) {
         return STEP_REFUSED;
@@ -361,22 +420,8 @@ static enum step_result call_route(struct req *r)
     if (!route_restrict(r, q.notes)) {
         return STEP_REFUSED;
     }
-    /* An interaction is translated in any case, and the compatible API has no hosted tools. */
-    if (call->api->always_translates) {
-        route_prefer_gemini_api(&call->plan);
-    }
     found = call->plan.n > 0;
-    call->plan.caller = call_caller_hash(r);
-    if (call->byok) {
-        call->plan.n_all = call->plan.n; /* Cooldowns apply to the operator's account only. */
-    } else {
-        const size_t first =
-            route_by_health(&call->plan, gov_health(r->worker->gov), q.now_us, q.rng);
-
-        if (first > 0) {
-            route_record_avoided(r, &call->plan.candidates[first]);
-        }
-    }
+    route_order(call, &q);
     if (q.notes != NULL) {
         call->route_trace = route_trace_line(r, q.notes);
     }

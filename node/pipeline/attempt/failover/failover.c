@@ -268,6 +268,21 @@ static bool failover_move(struct call *call, const struct candidate *c)
     return c != NULL;
 }
 
+/* Moves to the cheaper route of the budget that has refused an attempt, if it has one. That refusal
+ * stays the best error, unless the route has a more useful one. */
+static bool failover_move_cheaper(struct call *call)
+{
+    if (call->cheaper == NULL) {
+        return false;
+    }
+    call->plan = *call->cheaper;
+    call->cheaper = NULL;
+    call->candidate_index = 0;
+    call->retry = NULL;
+    call->rejection = NULL;
+    return true;
+}
+
 static enum step_result failover_run(struct req *r)
 {
     struct call *call = call_of(r);
@@ -297,8 +312,8 @@ static enum step_result failover_run(struct req *r)
     if (call->hedge != NULL) {
         hedge_on_refused(call);
     }
-    if (failover_allows_next(&call->last_error) &&
-        failover_move(call, failover_pick(call, false))) {
+    if (failover_move_cheaper(call) || (failover_allows_next(&call->last_error) &&
+                                        failover_move(call, failover_pick(call, false)))) {
         return STEP_AGAIN;
     }
     if (failover_allows_next(&call->last_error) && retry_start(call)) {
@@ -392,6 +407,10 @@ void failover_on_attempt_end(struct call *call, enum attempt_end end)
     } else if (call->hedge != NULL &&
                call->plan.candidates[call->candidate_index].standing == CANDIDATE_SKIPPED) {
         hedge_on_refused(call);
+    }
+    if (failover_move_cheaper(call)) {
+        req_resume(call->req, STEP_AGAIN);
+        return;
     }
     switch (end) {
     case ATTEMPT_OK:

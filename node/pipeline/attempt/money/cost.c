@@ -81,7 +81,8 @@ static const struct spec_model *cost_part_model(const struct attempt *a, const s
     return own != NULL ? own : m;
 }
 
-void cost_of_usage(const struct attempt *a, const struct chat_usage *u, struct gov_actual *ret)
+static void cost_of_billed(const struct attempt *a, const struct chat_usage *u,
+                           struct gov_actual *ret)
 {
     const struct spec_model *m = cost_model(a, u);
     const struct quote_prices prices = {a->price, .tariff = a->tariff};
@@ -115,6 +116,27 @@ void cost_of_usage(const struct attempt *a, const struct chat_usage *u, struct g
     ret->cache_write_tokens = u->cache_write_tokens;
     ret->tier = price_tier_name(u->tier);
     ret->output_tokens = u->output_tokens;
+}
+
+/* The client sees the tokens that a refusal has reported, but they count nowhere. */
+static __attribute__((noinline)) void cost_of_refusal(const struct attempt *a,
+                                                      const struct chat_usage *u,
+                                                      struct gov_actual *ret)
+{
+    struct chat_usage billed = *u;
+
+    usage_drop_unbilled(&billed);
+    cost_of_billed(a, &billed, ret);
+    ret->priced_as = ret->priced_as.n > 0 ? slice_str(u->model) : SLICE("");
+}
+
+void cost_of_usage(const struct attempt *a, const struct chat_usage *u, struct gov_actual *ret)
+{
+    if (u->unbilled != 0) {
+        cost_of_refusal(a, u, ret);
+    } else {
+        cost_of_billed(a, u, ret);
+    }
 }
 
 bool cost_is_reported(const struct attempt *a, const struct chat_usage *u)
@@ -154,7 +176,9 @@ uint64_t cost_of_tokens(const struct attempt *a, const struct chat_usage *u, enu
     memset(ret, 0, BUCKET_N_ * sizeof *ret);
     for (const struct usage_part *p = u->parts; p < u->parts + u->n_parts; p++) {
         const struct spec_model *m = rating_model(a, cost_part_model(a, listed, p), what);
-        sum += m != NULL ? price_add_buckets(m, u, p, a->long_cache, ret) : 0;
+        sum += m != NULL && (u->unbilled >> (p - u->parts) & 1) == 0
+                   ? price_add_buckets(m, u, p, a->long_cache, ret)
+                   : 0;
     }
     /* The provider's own figure replaces our prices, which then give only the shares. */
     if (u->cost_told && listed != NULL && rating_model(a, listed, what) == listed) {

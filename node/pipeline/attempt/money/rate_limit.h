@@ -33,6 +33,7 @@ struct refusal_advice {
     int64_t output_tokens;   /* How many would fit; 0 or less if none would. */
     i128 reserved;           /* By requests in flight; -1 if that is not known. */
     struct budget_cure cure; /* Zero if only more money helps. */
+    bool is_rerouted; /* A cheaper route takes the request, so the budget is not refusing any. */
 };
 
 /* Returns the request's budget that @why is about, or NULL. */

@@ -8,10 +8,12 @@
 #include "base/json.h"
 #include "base/text/format.h"
 #include "node/gov/lease/refused.h"
+#include "node/gov/lease/survey/survey.h"
 #include "node/gov/view/gacct.h"
 #include "node/gov/view/models/view_rates.h"
 #include "node/gov/view/people/view_personal.h"
 #include "node/gov/view/view_child.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/money/headline.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
@@ -288,7 +290,7 @@ static struct req_error refusal_exceeded(struct req *r, const struct view_budget
         e = refusal_error(r, why->status, "budget_exceeded", "%s %s", refusal_headline(r, b, why),
                           refusal_details(r, b, why, advice));
     }
-    if (b != NULL && !is_child && !why->too_large) {
+    if (b != NULL && !is_child && !why->too_large && !advice.is_rerouted) {
         gov_budget_refused(r->worker->gov, b, why);
     }
     e.should_retry = 0;
@@ -417,21 +419,55 @@ static const char *refusal_explanation(struct req *r, const struct view_budget *
                                     refusal_amounts(r, why, advice.reserved, rest)));
 }
 
+/* Returns a budget whose cheaper route takes the request, or NULL. The ledger names only @b, but
+ * others may be just as short. A request that only has to wait keeps its model. */
+static const struct view_budget *refusal_reroute(struct attempt *a, const struct view_budget *b,
+                                                 const struct gov_refusal *why)
+{
+    const struct view_path *path = &a->req->budgets;
+
+    if (why->code != GOV_EXCEEDED || why->suspended || gov_refusal_must_wait(why) ||
+        (why->too_large && why->need <= why->unspent) ||
+        !view_is_corrected(a->view, CORRECTION_UNPAYABLE_REQUESTS)) {
+        return NULL;
+    }
+    for (size_t i = 0; i < path->n; i++) {
+        const struct view_budget *it = path->budgets[i];
+        if (it->spec.near_end.route.n > 0 &&
+            (it == b ||
+             (it->spec.mode == SPEC_MODE_HARD &&
+              admission_need(&a->admission, &it->spec) > survey_room(a->worker->gov, it))) &&
+            call_plan_cheaper(a->call, it)) {
+            return it;
+        }
+    }
+    return NULL;
+}
+
 void attempt_budget_refused(struct attempt *a, const struct gov_refusal *why, i128 reserved)
 {
     const struct view_budget *b = refusal_budget(a->req, why);
     struct refusal_advice advice = {"", "", .reserved = reserved};
     struct gov_refusal quoted = *why;
     const bool is_short = b != NULL && gov_refusal_is_for_credit(why);
+    const struct view_budget *near_end = is_short ? refusal_reroute(a, b, why) : NULL;
     const char *arithmetic = "";
     struct req_error e;
 
+    advice.is_rerouted = near_end != NULL;
     if (is_short && why->unit != UNIT_REQUESTS) {
         arithmetic = refusal_advise(a, b, &quoted, &advice);
     }
     e = refusal_of_budget(a->req, &quoted, advice);
-    if (is_short && arithmetic != NULL && !why->suspended && !gov_refusal_must_wait(why) &&
-        e.http != 401) {
+    if (near_end != NULL) {
+        refusal_record(a, &e,
+                       arena_printf(a->req->arena,
+                                    "The budget %.*s cannot pay for this request, so the route "
+                                    "%.*s is used.",
+                                    SLICE_FMT(near_end->name),
+                                    SLICE_FMT(near_end->spec.near_end.route)));
+    } else if (is_short && arithmetic != NULL && !why->suspended && !gov_refusal_must_wait(why) &&
+               e.http != 401) {
         refusal_record(a, &e, refusal_explanation(a->req, b, &quoted, advice, arithmetic));
     } else {
         refusal_set(a, &e);

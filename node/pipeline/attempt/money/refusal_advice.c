@@ -15,6 +15,13 @@
 /* Where a limit can be lowered, a cure pays for this much output. */
 #define ADVICE_AMPLE_OUTPUT 16384
 
+static bool advice_is_by_bytes(const struct attempt *a)
+{
+    const struct attempt_sizing *s = a->reservation.sizing;
+
+    return s != NULL && s->prompt.count_tried && s->prompt.counted == 0 && !s->prompt.is_tight;
+}
+
 static const char *advice_prompt(const struct attempt *a)
 {
     const struct admission *r = &a->admission;
@@ -29,9 +36,12 @@ static const char *advice_prompt(const struct attempt *a)
             tokens);
     }
     return arena_printf(a->req->arena,
-                        " The prompt is too expensive: it may have up to %lld tokens. Shorten or "
-                        "compact the conversation, or use a cheaper model.",
-                        (long long)r->facts.prompt);
+                        " The prompt is too expensive: it may have up to %lld tokens%s. Shorten or "
+                        "compact the conversation%s.",
+                        (long long)r->facts.prompt,
+                        advice_is_by_bytes(a) ? ", one for each byte, as no count is available"
+                                              : "",
+                        a->call->routing == CALL_NEAR_END ? "" : ", or use a cheaper model");
 }
 
 const char *refusal_allowance_step(struct req *r, const struct view_budget *b)
@@ -213,7 +223,7 @@ static const char *advice_cure(const struct attempt *a, const struct gov_refusal
         if ((allowance = advice_allowance(a, b, cure)) != NULL) {
             return allowance;
         }
-        return !clamp_is_allowed(&a->admission, b) && output > 0
+        return !clamp_is_allowed(&a->admission, b) && output > 0 && f->output > 1
                    ? " More requests fit at once with a lower "
                      "max_tokens, or with clamp on the budget."
                    : "";
@@ -307,6 +317,9 @@ const char *refusal_advise(struct attempt *a, const struct view_budget *b, struc
     const int64_t suggested = added > 0 && fits > 0 ? clamp_affordable(&a->admission, &b->spec,
                                                                        f->prompt + added, why->left)
                                                     : fits;
+    /* Clamping has chosen the limit, unless what fits is below its floor. */
+    const bool needs_limit = fits < f->output && (!clamp_is_allowed(&a->admission, b) ||
+                                                  fits < clamp_useful(&a->admission));
     const char *cure = advice_cure(a, why, b, fits, &ret->cure);
 
     ret->sentences = cure;
@@ -331,7 +344,7 @@ const char *refusal_advise(struct attempt *a, const struct view_budget *b, struc
     }
     why->need = admission_need(&a->admission, &b->spec);
     ret->output_tokens = suggested;
-    if (why->code == GOV_EXCEEDED && suggested > 0) {
+    if (why->code == GOV_EXCEEDED && suggested > 0 && needs_limit) {
         ret->clause = arena_printf(a->req->arena, "; max_tokens %lld would fit%s%s",
                                    (long long)suggested, advice_limit_field(a),
                                    suggested <= a->translation.facts->thinking

@@ -16,6 +16,7 @@ struct attempt_sizing;
 struct hosted_options;
 struct lost_call;
 struct prefixes;
+struct tally;
 
 enum attempt_charge {
     CHARGE_NOTHING,
@@ -34,6 +35,8 @@ struct attempt_reservation {
     const struct prefixes *measured; /* Set if another thread has bounded the media. */
     struct attempt_sizing *sizing;   /* NULL unless the bound is large for its budgets. */
     int64_t added_output; /* The limit that is sent although the client has set none; or 0. */
+
+    struct tally *tally; /* What a response with several choices shows; see partial_usage.h. */
 
     enum call_billing billing;
     uint64_t assumed_output; /* Output tokens of a passthrough response that reports no usage. */

@@ -11,6 +11,7 @@
 #include "node/pipeline/attempt/money/cost.h"
 #include "node/pipeline/attempt/money/lost_call.h"
 #include "node/pipeline/attempt/money/off_peak.h"
+#include "node/pipeline/attempt/money/partial_usage.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/money/sizing.h"
 #include "node/pipeline/attempt/money/unknown_usage.h"
@@ -94,6 +95,9 @@ static void settle_price(struct attempt *a, const struct chat_usage *u, struct g
 static void settle_reported(struct attempt *a, const struct chat_usage *u, struct gov_actual *ret)
 {
     settle_price(a, u, ret);
+    if (u->unbilled != 0 && a->req != NULL) {
+        record_why(a->req->record, "The provider does not bill a refusal of this kind.");
+    }
     attempt_meter_learn(a, u->output_tokens);
     a->permits.cache_reads = (int64_t)u->cache_read_tokens;
     a->permits.vendor_exempts = a->dialect == DIALECT_ANTHROPIC;
@@ -198,7 +202,7 @@ static uint64_t settle_usage_facts(const struct attempt *a, const struct chat_us
         return 0;
     }
     facts_set_usage(&f, u, a->long_cache);
-    if (actual->is_estimate || actual->priced_as.n > 0) {
+    if (actual->is_estimate || actual->priced_as.n > 0 || u->unbilled != 0) {
         FACT_SET(&f, is_irregular, true);
     }
     FACT_SET(&f, was_cut, limit > 0 && u->output_tokens >= (uint64_t)limit);
@@ -268,7 +272,8 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
             covered_note_budgets(a->req, UNIT_USD, COVERAGE_FLAT_COST);
         }
         if (cost.input_tokens + cost.output_tokens == 0 && !actual->error &&
-            a->upstream.status / 100 == 2 && !attempt_is_free(a) && !a->api->reserves_nothing) {
+            a->upstream.status / 100 == 2 && !attempt_is_free(a) && !a->api->reserves_nothing &&
+            (u == NULL || u->unbilled == 0)) {
             covered_note_budgets(a->req, UNIT_TOKENS, COVERAGE_UNMETERED);
             covered_note_token_limits(a->req, COVERAGE_UNMETERED);
         }
@@ -308,6 +313,10 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
         settle_probe(a, &actual);
     } else if (charge == CHARGE_NOTHING) {
         attempt_limits_end(a, charge, &actual.cost);
+    } else if (charge == CHARGE_USAGE && a->reservation.tally != NULL &&
+               partial_usage_complete(a, &u)) {
+        settle_price(a, u, &actual);
+        partial_usage_settle(a, u, &actual);
     } else if (charge == CHARGE_USAGE && a->estimate.supplied == NULL) {
         settle_reported(a, u, &actual);
     } else {

@@ -5,6 +5,7 @@
 #include "base/metrics.h"
 #include "base/net/wakeup.h"
 #include "node/gov/view/view_child.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/money/cut_off.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
@@ -381,11 +382,30 @@ static bool sizing_shrink(struct attempt_sizing *s, i128 left)
     return true;
 }
 
+/* The survey also knows what has been spent and not yet reported to the ledger. Without a
+ * quorum, it knows only the overdraft. */
+static void sizing_update_refusal(struct attempt_sizing *s)
+{
+    struct gov_refusal *why = &s->why;
+
+    if (!gov_refusal_is_for_credit(why) || why->unspent <= 0 ||
+        overdraft_room(s->attempt->worker->gov, s->budget, why->unspent) < why->unspent) {
+        return;
+    }
+    why->unspent = i128_min(why->unspent, s->demand.left);
+    why->left = i128_min(why->left, i128_max(0, why->unspent));
+    if (sizing_need(s) > why->unspent &&
+        view_is_corrected(s->attempt->view, CORRECTION_UNPAYABLE_REQUESTS)) {
+        why->code = GOV_EXCEEDED;
+    }
+}
+
 static enum step_result sizing_refuse(struct attempt_sizing *s)
 {
     /* Older nodes count what was spent a moment ago as busy; the refusal does not. */
     const i128 reserved = s->demand.busy - i128_max(0, s->demand.left - s->why.left);
 
+    sizing_update_refusal(s);
     attempt_budget_refused(s->attempt, &s->why,
                            s->budget->spec.share_millionth > 0
                                ? s->demand.busy

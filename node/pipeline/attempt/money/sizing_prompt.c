@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "node/gov/view/models/view_gemini.h"
 #include "node/gov/view/models/view_profile.h"
 #include "node/llm/bound/count_request.h"
 #include "node/llm/bound/pdf_helper.h"
@@ -12,7 +13,8 @@
 
 #define SIZING_COUNT_MS              10000
 #define SIZING_COUNT_RESPONSE_BYTES  (64u << 10)
-#define SIZING_REMEMBERED_TOKENS_MIN 32 /* A smaller usage is often a placeholder. */
+#define SIZING_COUNT_EDIT_BYTES      (1u << 20) /* The worker parses this, without long texts. */
+#define SIZING_REMEMBERED_TOKENS_MIN 32         /* A smaller usage is often a placeholder. */
 
 static struct counts *sizing_counts(const struct attempt *a)
 {
@@ -254,6 +256,8 @@ static void sizing_count_on_done(struct whole_fetch *f)
         /* Google does not say that its counter includes the reasoning within a signature. */
         p->counted = count_with_margin(tokens) + p->omitted + p->prefixes->signature_bytes;
         sizing_lower(s, p->counted);
+    } else {
+        record_why(s->attempt->req->record, "The provider's token counter gave no count.");
     }
     attempt_resume(s->attempt, STEP_AGAIN);
 }
@@ -276,18 +280,24 @@ static void sizing_count_send(struct attempt *a, struct fetch_request *q, struct
 }
 
 /* The attempt poses as a token count for a moment, to get the same path, headers and signature. */
-static void sizing_count_start(struct attempt *a)
+static void sizing_count_start(struct attempt *a, enum dialect counter)
 {
     static const struct call_api count_api = {.output = CALL_OUTPUT_TOKEN_COUNT,
                                               .write_body = sizing_count_write,
                                               .send = sizing_count_send};
     const struct call_api *api = a->api;
+    const struct provider *provider = a->provider;
+    const enum dialect dialect = a->dialect;
     bool stream = a->stream;
 
     a->api = &count_api;
+    a->provider = provider_by_dialect(counter);
+    a->dialect = counter;
     a->stream = false;
     attempt_send_now(a);
     a->api = api;
+    a->provider = provider;
+    a->dialect = dialect;
     a->stream = stream;
 }
 
@@ -305,34 +315,63 @@ static bool sizing_count_could_help(const struct attempt_sizing *s)
            a->admission.facts.prompt > count_with_margin(known);
 }
 
+/* Returns the API whose counter to ask. Chat Completions has none of its own. */
+static enum dialect sizing_counter_api(const struct attempt *a)
+{
+    const struct view_provider *p = a->candidate.provider;
+
+    if (a->dialect != DIALECT_OPENAI) {
+        return a->dialect;
+    }
+    return view_gemini_is_beside(p, a->candidate.model) ? DIALECT_GEMINI
+           : p->spec.responses                          ? DIALECT_RESPONSES
+                                                        : DIALECT_OPENAI;
+}
+
+/* Writes p->request and sets p->omitted. Returns false if a count would be no bound. */
+static bool sizing_count_prepare(struct attempt_sizing *s, const struct fitness_target *counter)
+{
+    struct attempt *a = s->attempt;
+    struct sizing_prompt *p = &s->prompt;
+    const struct count_target to = {counter->dialect, a->candidate.model,
+                                    fitness_is_vertex(counter) ||
+                                        a->candidate.provider->form == VIEW_FORM_VERTEX};
+    const bool is_chat = counter->dialect != a->dialect;
+    struct body_edit e;
+    const struct slice body =
+        body_edit_begin(&e, attempt_body(a), is_chat ? BODY_STRUCTURE : BODY_SETTINGS);
+
+    p->omitted = !is_chat                            ? count_request_write(&to, body, &e.out)
+                 : body.n <= SIZING_COUNT_EDIT_BYTES ? count_request_write_chat(&to, body, &e.out)
+                                                     : -1;
+    if (p->omitted >= 0) {
+        p->omitted += is_chat ? a->admission.hidden_tokens : 0;
+        body_edit_finish(&e, &p->request);
+    }
+    body_edit_deinit(&e);
+    return p->omitted >= 0;
+}
+
 bool sizing_prompt_count(struct attempt_sizing *s)
 {
     struct attempt *a = s->attempt;
     struct sizing_prompt *p = &s->prompt;
-    const struct count_target to = {a->dialect, a->candidate.model,
-                                    attempt_is_vertex(a) ||
-                                        a->candidate.provider->form == VIEW_FORM_VERTEX};
-    struct body_edit e;
-    struct slice body;
+    struct fitness_target counter = attempt_fitness_target(a);
 
     if (p->count_tried || !sizing_count_could_help(s)) {
         return false;
     }
     p->count_tried = true;
-    if (!attempt_can_count(a) || a->candidate.provider->trouble != NULL ||
+    counter.dialect = sizing_counter_api(a);
+    if (!fitness_can_count(&counter) || a->candidate.provider->trouble != NULL ||
         counts_get(sizing_counts(a), sizing_no_counter_id(s), loop_now_ms(a->worker->loop)) >= 0 ||
-        (a->credential.current != NULL && !attempt_credential_load(a))) {
+        (a->credential.current != NULL && !attempt_credential_load(a)) ||
+        !sizing_count_prepare(s, &counter)) {
         return false;
     }
-    body = body_edit_begin(&e, attempt_body(a), BODY_SETTINGS);
-    p->omitted = count_request_write(&to, body, &e.out);
-    if (p->omitted >= 0) {
-        body_edit_finish(&e, &p->request);
-        buf_init(&p->text, SIZING_COUNT_RESPONSE_BYTES);
-        sizing_count_start(a);
-    }
-    body_edit_deinit(&e);
-    return p->omitted >= 0;
+    buf_init(&p->text, SIZING_COUNT_RESPONSE_BYTES);
+    sizing_count_start(a, counter.dialect);
+    return true;
 }
 
 void sizing_prompt_stop(struct attempt_sizing *s)

@@ -140,6 +140,13 @@ static struct bound worst_of_broken(const struct attempt *a, const struct chat_u
                                      .ran_further = charge == CHARGE_BOUND || r->hosted != NULL});
 }
 
+/* The choices of a chat share their prompt, but a completion can have several. */
+struct bound worst_of_choices(const struct attempt *a, const struct chat_usage *u)
+{
+    return a->api->input == CALL_INPUT_PROMPT ? worst_reserved(a)
+                                              : worst_of_broken(a, u, CHARGE_BOUND);
+}
+
 struct bound worst_case(struct attempt *a, enum attempt_charge charge)
 {
     const struct chat_usage *partial = answer_partial_usage(a->relay.parser);

@@ -14,6 +14,8 @@ struct bound worst_case(struct attempt *a, enum attempt_charge charge);
 struct bound worst_until_break(const struct attempt *a);
 /* The worst case of the attempt's probe. */
 struct bound worst_of_probe(const struct attempt *a);
+/* Under a hard budget, for a response whose usage @u covers only some of its choices. */
+struct bound worst_of_choices(const struct attempt *a, const struct chat_usage *u);
 /* Returns a bound on the tokens that the model may have generated so far without showing them. It
  * does not depend on budgets. */
 uint64_t worst_output_unseen(const struct attempt *a);

@@ -3,6 +3,7 @@
 #include "node/http/client/fetch_memory.h"
 #include "node/llm/provider/cohere.h"
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/money/partial_usage.h"
 #include "node/pipeline/attempt/prepare/output_limit.h"
 
 /* The usage of a raw response is looked for in this many last bytes. */
@@ -17,6 +18,9 @@ void attempt_relay_begin(struct attempt *a)
         a->relay.parser = chat_answer_new(a->dialect);
     }
     chat_answer_begin(a->relay.parser, a->stream, a->relay.hide_usage, a->translation.facts->n);
+    if (a->translation.facts->n > 1) {
+        partial_usage_begin(a);
+    }
     if (biller != NULL && biller->cost_member != NULL) {
         answer_cost_told(a->relay.parser, biller->cost_member, biller->cost_decimals);
     }
