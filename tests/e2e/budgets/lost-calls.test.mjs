@@ -149,6 +149,19 @@ test('lost calls', { concurrency: true, timeout: 240_000 }, async (t) => {
   ]);
 });
 
+test('the rule does not wait for compatibility level 2', { timeout: 120_000 }, async (t) => {
+  const c = await Cluster.start({ nodes: 1, env: { QUORATE_COMPATIBILITY_LEVEL: '1' } });
+  t.after(() => c.stop());
+  await allFeatures(c);
+  await Promise.all(['timeout', 'reset'].map(async (fault) => {
+    const p = await losingVendor(t, c, fault, { new: ESTIMATE });
+    assert.equal(await p.ask(), 200);
+    p.fault = fault;
+    assert.equal(await p.ask(), 502);
+    assert.equal((await p.shows('new', (s) => s.uncounted_calls === 1 && s.unconfirmed > 0)).doubt, '0');
+  }));
+});
+
 test('a node that stops does not wait for a probe, and counts the call in full', { timeout: 120_000 }, async (t) => {
   const c = await Cluster.start({ nodes: 1 });
   t.after(() => c.stop());
