@@ -168,5 +168,6 @@
 #define ROUTE_LEVEL_HEDGE     12 /* A route hedges the requests whose target hangs. */
 #define PROBE_LIMIT_LEVEL     12 /* A provider limits the daily cost of health probes. */
 #define EACH_LEVEL_BOOK       12 /* Values of `each` have overdrafts, and are booked by name. */
+#define PRICED_CALL_LEVEL     12 /* A provider has calls with a fixed price. */
 
 #endif /* BASE_LEVELS_H_ */

@@ -10,6 +10,7 @@
 #include "base/spec/pairs.h"
 #include "base/spec/pricing/discount.h"
 #include "base/spec/pricing/named_prices.h"
+#include "base/spec/pricing/priced_call.h"
 #include "base/spec/rates.h"
 #include "base/spec/secret.h"
 #include "base/spec/share.h"
@@ -74,6 +75,7 @@ struct spec_provider {
     int64_t probe_pusd;  /* For a day. */
     struct slice *paths; /* Of its own, which clients may ask as they are; patterns. */
     size_t n_paths;
+    struct spec_priced_calls priced_calls;
     uint64_t queue_ms; /* For its turn a request waits so long; 0: not at all. */
     struct spec_shares shares;
     bool track_responses;
@@ -312,6 +314,7 @@ static void provider_check(struct field_reader *r, const struct field_at *at, yy
     } else if (p->dialect != SPEC_DIALECT_SIM && field_url_fault(p->base_url) != NULL) {
         field_fail(r, &url, "expected %s", field_url_fault(p->base_url));
     }
+    priced_calls_check(r, &(struct field_at){at, "priced_calls", 0}, p->base_url, &p->priced_calls);
     if (slice_eq(r->name, SLICE("sim")) && p->dialect != SPEC_DIALECT_SIM) {
         field_fail(
             r, &dialect,
@@ -508,6 +511,11 @@ static const struct field provider_rows[] = {
      PROVIDER_OUTSIDE, .values = "a list of at most 64 patterns",
      .doc = "The passthrough paths that clients may call unchanged under /NAME/ on the gateway, "
             "such as /v1/vector_stores*. By default there are none."},
+    {"priced_calls", FIELD_LIST, .read = priced_calls_read, FIELD_AT(spec_provider, priced_calls),
+     .item = &priced_call_item, .level = PRICED_CALL_LEVEL, PROVIDER_OUTSIDE,
+     .values = "a list of at most 32 calls",
+     .doc = "Passthrough calls with a fixed price, such as those of a search API. They count in "
+            "budgets, limits and usage, and need no entry in paths."},
     {"queue", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_provider, queue_ms), 600000,
      .level = LABELS_LEVEL,
      .doc = "How long a request may queue when the provider's rate limits are reached and no other "

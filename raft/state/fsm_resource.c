@@ -90,7 +90,7 @@ struct fsm_refs {
     struct {
         enum kind kind;
         struct slice name;
-    } of[2 * ROUTE_TARGETS_MAX + 4];
+    } of[2 * ROUTE_TARGETS_MAX + PRICED_CALLS_MAX * PRICED_CALL_TEAMS_MAX + 4];
     size_t n;
 };
 
@@ -144,6 +144,11 @@ static void fsm_refs_of(const struct spec *s, struct fsm_refs *r)
     }
     for (size_t i = 0; s->kind == KIND_GUARDRAIL && i < s->guardrail.n_checks; i++) {
         fsm_refs_add(r, KIND_PROVIDER, s->guardrail.checks[i].provider);
+    }
+    for (size_t i = 0; s->kind == KIND_PROVIDER && i < s->provider.priced_calls.n; i++) {
+        for (size_t k = 0; k < s->provider.priced_calls.of[i].n_teams; k++) {
+            fsm_refs_add(r, KIND_TEAM, s->provider.priced_calls.of[i].teams[k]);
+        }
     }
 }
 

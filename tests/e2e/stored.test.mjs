@@ -32,6 +32,7 @@ import { checkOrder } from '../fixtures/sample-order.mjs';
 import { checkRetries } from '../fixtures/sample-retries.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
 import { checkHedge } from '../fixtures/sample-hedge.mjs';
+import { checkPricedCalls } from '../fixtures/sample-priced-calls.mjs';
 import { checkProbeLimit, checkSilence } from '../fixtures/sample-silence.mjs';
 import { checkUnitPrice } from '../fixtures/sample-unit-prices.mjs';
 import { Cluster } from './lib/cluster.mjs';
@@ -270,6 +271,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await checkIncidents(c, said.incidents);
     await checkProbeLimit(c);
     await checkHedge(c);
+    await checkPricedCalls(c);
     await checkLostCalls(c, said.lostCalls);
     await checkOverdrafts(c, said.overdrafts);
   });

@@ -181,6 +181,21 @@ static void scope_residency(struct advice *a, const char *who, const struct spec
     }
 }
 
+static void scope_priced_call(struct advice *a, const char *who, const struct spec_priced_call *c)
+{
+    struct spec s;
+
+    for (size_t i = 0; i < c->n_teams; i++) {
+        if (advice_read(a, KIND_TEAM, c->teams[i], &s) &&
+            (s.team.models.given || s.team.max_output_tokens > 0)) {
+            advice_sayf(a,
+                        "%sthe team %.*s cannot make priced calls while it restricts models or "
+                        "max_output_tokens",
+                        who, SLICE_FMT(c->teams[i]));
+        }
+    }
+}
+
 static void scope_resource(struct advice *a, const struct advice_change *c,
                            const struct cmd_resource_op *op, const struct spec *s)
 {
@@ -211,6 +226,9 @@ static void scope_resource(struct advice *a, const struct advice_change *c,
     } else if (s->kind == KIND_PROVIDER) {
         for (size_t i = 0; i < s->provider.discounts.n; i++) {
             advice_pattern_of_field(a, who, s, op->name, s->provider.discounts.of[i].model);
+        }
+        for (size_t i = 0; i < s->provider.priced_calls.n; i++) {
+            scope_priced_call(a, who, &s->provider.priced_calls.of[i]);
         }
     } else if (s->kind == KIND_WEBHOOK && s->webhook.corrected_events != 0 &&
                !view_is_corrected(advice_names(a), CORRECTION_TEAM_BUDGET_EVENTS)) {

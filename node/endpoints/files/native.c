@@ -1,12 +1,19 @@
 /* Provider-native passthrough: /NAME/... goes unchanged to the provider NAME, if its `paths` allow
- * it.
+ * it or it has a price.
  *
  * The caller is authenticated and rate limited, but the request is not inspected. So it is refused
- * wherever inspection is needed: under a list of allowed models, a guardrail or a hard budget. */
+ * wherever inspection is needed: under a list of allowed models, a guardrail or a hard budget. A
+ * price makes that unnecessary for budgets in dollars or requests. */
 #include "base/text/split.h"
 #include "node/endpoints/files/files.h"
+#include "node/endpoints/files/native_price.h"
 #include "node/endpoints/llm/passthrough.h"
+#include "node/gov/view/view_compatibility.h"
+#include "node/pipeline/attempt/money/fixed_charge.h"
+#include "node/pipeline/request/own_token.h"
 #include "node/pipeline/request/record/covered.h"
+
+static const struct call_api native_priced_api;
 
 /* Rejects "..", its encodings, and anything else that could escape the allowed paths. */
 static bool native_path_is_safe(struct slice path)
@@ -25,6 +32,16 @@ static bool native_path_is_safe(struct slice path)
     return true;
 }
 
+static bool native_is_listed(const struct view_provider *p, struct slice path)
+{
+    for (size_t i = 0; i < p->spec.n_paths; i++) {
+        if (slice_glob(p->spec.paths[i], path)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool native_accepts(const struct req_worker *w, const struct exchange_request *q)
 {
     const struct view *view = gov_view(w->gov);
@@ -34,12 +51,8 @@ static bool native_accepts(const struct req_worker *w, const struct exchange_req
     name.n = slice_find(name, '/');
     rest = slice_of(name.p + name.n, q->path.n - 1 - name.n);
     p = view != NULL ? view_provider_find(view, name) : NULL;
-    for (size_t i = 0; p != NULL && i < p->spec.n_paths; i++) {
-        if (slice_glob(p->spec.paths[i], rest)) {
-            return native_path_is_safe(rest);
-        }
-    }
-    return false;
+    return p != NULL && native_path_is_safe(rest) &&
+           (native_is_listed(p, rest) || native_price_like(p, rest) != NULL);
 }
 
 /* Copies the query without the gateway's key. */
@@ -82,11 +95,37 @@ static enum step_result native_check_guardrail(struct call *call, const struct s
     return passthrough_refuse_guardrail(call, name, "provider-native passthrough requests");
 }
 
+/* Usage and records show the call in place of a model. */
+static void native_pin_priced(struct call *call, const struct view_provider *p,
+                              const struct spec_priced_call *c)
+{
+    struct req *r = call->req;
+
+    call->api = &native_priced_api;
+    call->api_state = arena_dup(r->arena, &c->pusd, sizeof c->pusd);
+    call->billing = BILLING_FIXED;
+    call->client_tries = 1; /* A retry might be billed too. */
+    r->coverage.lacks_model = false;
+    passthrough_set_facts(
+        call, arena_printf(r->arena, "%s %.*s", priced_call_method(c), SLICE_FMT(c->path)));
+    files_pin_provider(call, p, slice_str(call->facts->model));
+}
+
+static enum step_result native_refuse_unpriced(struct req *r, const struct view_provider *p,
+                                               struct slice path, const char *why)
+{
+    (void)req_fail(r, 400, "invalid_request", "%s", why);
+    r->error.cure = native_price_cure(r, p, path);
+    return STEP_REFUSED;
+}
+
 static enum step_result native_resolve(struct call *call)
 {
     struct req *r = call->req;
     const struct view_provider *p = view_provider_find(r->view, r->params[0]);
     const struct view_team *team = view_team_limits(r->view, r->caller.key);
+    const struct slice path = slice_str(arena_join(r->arena, SLICE("/"), r->params[1]));
+    const struct spec_priced_call *price;
 
     if (p == NULL) {
         return req_fail(r, 400, "invalid_request", "The provider %.*s has been removed.",
@@ -98,38 +137,56 @@ static enum step_result native_resolve(struct call *call)
                         "Passthrough requests cannot be used under a list of models or a team's "
                         "output limit: their content is not inspected.");
     }
-    if (files_has_hard_budget(r)) {
-        return req_fail(r, 400, "invalid_request",
-                        "Passthrough requests cannot be used under a hard budget: their cost "
-                        "has no upper bound.");
+    if (native_price_find(r, p, path, &price) != STEP_NEXT) {
+        return STEP_REFUSED;
+    }
+    if (price != NULL) {
+        native_pin_priced(call, p, price);
+        return STEP_NEXT;
+    }
+    if (!native_is_listed(p, path)) {
+        return native_refuse_unpriced(r, p, path, "This method has no price at this path.");
     }
     files_pin_provider(call, p, slice_str(call->facts->model));
+    if (own_token_is_for(r, p) && view_is_corrected(r->view, CORRECTION_OWN_TOKENS)) {
+        call->api = &native_priced_api; /* It costs the operator nothing. */
+        return call_use_own_key(call, p) ? STEP_NEXT : STEP_REFUSED;
+    }
+    if (files_has_hard_budget(r)) {
+        return native_refuse_unpriced(r, p, path,
+                                      "Passthrough requests cannot be used under a hard budget: "
+                                      "their cost has no upper bound.");
+    }
     return STEP_NEXT;
 }
 
-/* If the path already starts with that of the base URL, such as "/v1", it is not added twice. */
-static struct slice native_target(struct attempt *a)
+static bool native_bound(struct attempt *a)
 {
-    struct slice base = slice_str(a->candidate.provider->url.path);
-    struct slice path = slice_str(a->call->operation);
+    const int64_t *pusd = a->call->api_state;
 
-    covered_note_budgets(a->req, UNIT_USD, COVERAGE_UNMETERED);
-    covered_note_budgets(a->req, UNIT_TOKENS, COVERAGE_UNMETERED);
-    covered_note_token_limits(a->req, COVERAGE_UNMETERED);
-    return slice_starts(path, base) && path.n > base.n && path.p[base.n] == '/'
-               ? path
-               : slice_str(arena_join(&a->arena, base, path));
+    return attempt_bound(a) && fixed_charge_bound(a, pusd != NULL ? *pusd : 0);
 }
 
-static const struct call_api native_api = {.input = CALL_INPUT_PASSTHROUGH,
-                                           .output = CALL_OUTPUT_OTHER,
-                                           .reserves_nothing = true,
-                                           .forwards_method = true,
-                                           .parse = native_parse,
-                                           .check_guardrail = native_check_guardrail,
-                                           .resolve = native_resolve,
-                                           .write_body = passthrough_write_body,
-                                           .target = native_target};
+static struct slice native_target(struct attempt *a)
+{
+    const struct slice base = slice_str(a->candidate.provider->url.path);
+
+    if (a->call->billing != BILLING_FIXED) {
+        covered_note_budgets(a->req, UNIT_USD, COVERAGE_UNMETERED);
+    }
+    covered_note_budgets(a->req, UNIT_TOKENS, COVERAGE_UNMETERED);
+    covered_note_token_limits(a->req, COVERAGE_UNMETERED);
+    return slice_str(
+        arena_join(&a->arena, base, priced_call_below(base, slice_str(a->call->operation))));
+}
+
+#define NATIVE_API                                                                             \
+    .input = CALL_INPUT_PASSTHROUGH, .output = CALL_OUTPUT_OTHER, .reserves_nothing = true,    \
+    .forwards_method = true, .parse = native_parse, .check_guardrail = native_check_guardrail, \
+    .resolve = native_resolve, .write_body = passthrough_write_body, .target = native_target
+
+static const struct call_api native_api = {NATIVE_API};
+static const struct call_api native_priced_api = {NATIVE_API, .bound = native_bound};
 
 const struct handler native_handler = {.accepts = native_accepts,
                                        .shares_path = true,

@@ -394,7 +394,7 @@ static bool handler_accepts(const struct req_worker *w, const struct exchange_re
     const struct view *v = gov_view(w->gov);
     const struct view_provider *p = v != NULL ? view_provider_find(v, SLICE("mcp")) : NULL;
 
-    return p == NULL || p->spec.n_paths == 0 || q->path.n <= prefix ||
+    return p == NULL || p->spec.n_paths + p->spec.priced_calls.n == 0 || q->path.n <= prefix ||
            view_mcp_find(v, slice_of(q->path.p + prefix, q->path.n - prefix)) != NULL ||
            view_mcp_toolset(v, slice_of(q->path.p + prefix, q->path.n - prefix)) != NULL;
 }

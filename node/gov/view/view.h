@@ -188,6 +188,7 @@ struct view_provider {
  * @h, after all other headers: it may sign the request. */
 bool view_key_is_plain(const struct view_provider *p);
 void view_key_show(const struct view_provider *p, struct slice key, struct headers *h);
+void view_token_show(struct slice token, bool is_anthropic, struct headers *h);
 bool view_pass_is_plain(const struct view_provider *p, const struct credential *pass);
 void view_pass_show(const struct view_provider *p, const struct credential *pass,
                     const struct cred_grant *g, int64_t now_ms, struct slice target,

@@ -36,6 +36,14 @@ static void show_oauth_beta(struct headers *h)
     }
 }
 
+void view_token_show(struct slice token, bool is_anthropic, struct headers *h)
+{
+    show_bearer(token, h);
+    if (is_anthropic) {
+        show_oauth_beta(h);
+    }
+}
+
 void view_key_show(const struct view_provider *p, struct slice key, struct headers *h)
 {
     const struct vendor *v = p->vendor;
@@ -120,10 +128,8 @@ void view_pass_show_method(const struct view_provider *p, const struct credentia
         view_key_show(p, g->token, h);
         break;
     case CREDENTIAL_TOKEN:
-        show_bearer(g->token, h);
-        if (p->spec.federation.is_set && p->spec.dialect == SPEC_DIALECT_ANTHROPIC) {
-            show_oauth_beta(h);
-        }
+        view_token_show(g->token,
+                        p->spec.federation.is_set && p->spec.dialect == SPEC_DIALECT_ANTHROPIC, h);
         break;
     }
 }

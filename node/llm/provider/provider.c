@@ -45,7 +45,7 @@ static bool provider_withholds(struct slice name)
         SLICE_INIT("traceparent"),     SLICE_INIT("tracestate"),
         SLICE_INIT("content-type"),    SLICE_INIT("accept"),
         SLICE_INIT("x-real-ip"),       SLICE_INIT("origin"),
-        SLICE_INIT("referer")};
+        SLICE_INIT("referer"),         SLICE_INIT("apikey")};
 
     return slice_is_among(name, names, ARRAY_LEN(names)) || header_is_hop_by_hop(name) ||
            slice_starts(name, SLICE("x-quorate-")) || slice_starts(name, SLICE("x-forwarded-")) ||

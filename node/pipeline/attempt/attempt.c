@@ -20,6 +20,7 @@
 #include "node/pipeline/attempt/upstream/late_outcome.h"
 #include "node/pipeline/request/offload/borrow.h"
 #include "node/pipeline/request/offload/pure_job.h"
+#include "node/pipeline/request/own_token.h"
 #include "node/policy/routing/route_quality.h"
 
 /* Keep-alives defeat the idle timeout, so a drain also ends when its request is this old. A model
@@ -122,6 +123,7 @@ struct attempt *attempt_new(struct call *call, struct candidate c)
         c.provider->spec.dialect == SPEC_DIALECT_SIM ? NULL : provider_by_dialect(c.dialect);
     a->stream = call->facts->stream;
     a->byok = call->byok;
+    a->own_token = a->byok && own_token_is_bearer(r, c.provider);
     a->translation.plan = call->repairs;
     call->repairs = NULL;
     a->translation.scan = call->scan;

@@ -62,6 +62,7 @@ struct attempt {
     enum dialect dialect;            /* The dialect in which the provider is called. */
     bool stream;
     bool byok;         /* The client's own key is used, so the provider bills the client. */
+    bool own_token;    /* That key is an access token; see request/own_token.h. */
     bool names_others; /* The client lets the provider use other models too. */
     bool long_cache;   /* The request asks for prompt caching of an hour or more. */
 

@@ -38,6 +38,7 @@ enum call_billing {
     BILLING_IF_OUTPUT, /* An estimate from what was seen, or nothing if the response is empty. */
     BILLING_ESTIMATE,  /* An estimate, always. */
     BILLING_BOUND,     /* An estimate, and the rest of the reservation is in doubt. */
+    BILLING_FIXED,     /* A price for each call; see fixed_charge_bound(). */
     /* No model runs, so nothing is ever charged. An `error` member in the response describes a
      * stored object and is not a failure. */
     BILLING_FREE

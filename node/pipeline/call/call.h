@@ -201,6 +201,8 @@ bool call_plan_cheaper(struct call *call, const struct view_budget *b);
 void call_identify(struct call *call);
 /* Makes @c the only candidate. */
 void call_pin_target(struct call *call, struct candidate c);
+/* Has the client's own credential sent to @p, the only provider. Returns false after req_fail(). */
+bool call_use_own_key(struct call *call, const struct view_provider *p);
 
 /* --- the response (output.c) --- */
 

@@ -3,10 +3,12 @@
 #include "base/metrics.h"
 #include "node/gov/view/models/view_names.h"
 #include "node/gov/view/view_child.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/call/backoff.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/call/restricted.h"
 #include "node/pipeline/request/egress.h"
+#include "node/pipeline/request/own_token.h"
 #include "node/pipeline/request/record/origin.h"
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_terms.h"
@@ -123,6 +125,30 @@ static enum step_result route_paused(struct req *r, struct slice model)
 
 /* --- bring your own key --- */
 
+bool call_use_own_key(struct call *call, const struct view_provider *p)
+{
+    struct req *r = call->req;
+
+    if (r->caller.several_vendor_keys) {
+        (void)req_fail(r, 400, "invalid_request",
+                       "Several provider credentials were sent. Send only the one for %.*s.",
+                       SLICE_FMT(p->name));
+        return false;
+    }
+    if (own_token_is_foreign(r, p) && view_is_corrected(r->view, CORRECTION_OWN_TOKENS)) {
+        (void)req_fail(r, 400, "invalid_request",
+                       "Your Anthropic access token is not sent to %.*s. Leave it out, or name a "
+                       "route, to use the gateway's credential.",
+                       SLICE_FMT(p->name));
+        return false;
+    }
+    call->byok = true;
+    FACT_SET(&r->log.facts, is_byok, true);
+    record_why(r->record, "The client's own %s is sent to %.*s.",
+               own_token_is_bearer(r, p) ? "access token" : "provider key", SLICE_FMT(p->name));
+    return true;
+}
+
 /* With `byok: allow`, a client may send its own key for the provider that it names. The key goes
  * only to that provider's configured address and is never stored, so all other candidates are
  * removed. */
@@ -135,12 +161,6 @@ static bool route_apply_byok(struct call *call)
 
     if (p->n == 0 || first->route != NULL || first->provider->spec.dialect == SPEC_DIALECT_SIM) {
         return true; /* A route always uses the operator's credentials. */
-    }
-    if (r->caller.several_vendor_keys) {
-        (void)req_fail(r, 400, "invalid_request",
-                       "Several provider credentials were sent. Send only the one for %.*s.",
-                       SLICE_FMT(first->provider->name));
-        return false;
     }
     if (slice_eq(first->model, slice_str(call->facts->model)) &&
         !view_provider_makes(first->provider, first->model)) {
@@ -156,11 +176,7 @@ static bool route_apply_byok(struct call *call)
         }
     }
     p->n = n;
-    call->byok = true;
-    FACT_SET(&r->log.facts, is_byok, true);
-    record_why(r->record, "The client's own provider key is sent to %.*s.",
-               SLICE_FMT(first->provider->name));
-    return true;
+    return call_use_own_key(call, first->provider);
 }
 
 /* --- planning --- */

@@ -61,7 +61,10 @@ void agent_budget_headers(struct req *r, struct headers *h)
     struct gov_gauge g;
     const char *status;
 
-    if (r->error.http != 0 || !gov_gauge_read(r->worker->gov, req_visible_budgets(r, &space), &g)) {
+    /* The client's own plan reports its usage in the same headers. */
+    if (r->error.http != 0 ||
+        (FACT(&r->log.facts, is_byok) && headers_has(h, CLAUDE_HEADER("status"))) ||
+        !gov_gauge_read(r->worker->gov, req_visible_budgets(r, &space), &g)) {
         return;
     }
     status = g.percent >= 75 ? "allowed_warning" : "allowed";

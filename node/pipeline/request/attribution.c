@@ -10,6 +10,7 @@
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/egress.h"
 #include "node/pipeline/request/naming.h"
+#include "node/pipeline/request/own_token.h"
 #include "node/pipeline/request/record/origin.h"
 
 static bool facts_refuse(struct req *r, const char *what, const char *why)
@@ -131,10 +132,19 @@ struct slice req_owner(const struct req *r)
 void req_subrequest_headers(const struct req *r, struct arena *a, const char *tag,
                             struct slice value, struct headers *ret)
 {
-    static const char *const names[] = {
-        "authorization",     "x-api-key",         "x-goog-api-key",       "api-key",
-        "x-portkey-api-key", "helicone-auth",     "cf-aig-authorization", "x-litellm-api-key",
-        "x-quorate-user",    "x-quorate-session", "x-quorate-team",       "x-quorate-priority"};
+    static const char *const names[] = {"authorization",
+                                        "x-api-key",
+                                        "x-goog-api-key",
+                                        "api-key",
+                                        "x-portkey-api-key",
+                                        "helicone-auth",
+                                        "cf-aig-authorization",
+                                        "x-litellm-api-key",
+                                        "x-quorate-user",
+                                        "x-quorate-session",
+                                        "x-quorate-team",
+                                        "x-quorate-priority",
+                                        "apikey"};
     const struct headers *from = &exchange_request(r->exchange)->headers;
     struct jsonw w;
     struct buf tags;
@@ -142,7 +152,9 @@ void req_subrequest_headers(const struct req *r, struct arena *a, const char *ta
     headers_init(ret, a);
     for (size_t i = 0; i < from->n; i++) {
         for (size_t k = 0; k < ARRAY_LEN(names); k++) {
-            if (slice_eq(from->v[i].name, slice_str(names[k]))) {
+            /* The gateway's own calls must not carry a person's token to their providers. */
+            if (slice_eq(from->v[i].name, slice_str(names[k])) &&
+                !own_token_is_in(r, from->v[i].value)) {
                 headers_add(ret, from->v[i].name, from->v[i].value);
             }
         }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "node/pipeline/request/own_token.h"
 
 /* It lives in the request's arena. */
 struct best_error {
@@ -94,6 +95,9 @@ void best_error_offer(struct attempt *a, enum best_error_kind kind, const struct
         best->body = arena_slice(a->req->arena, body);
         headers_init(&h, &a->arena);
         provider_response_headers(&a->upstream.headers, attempt_secret(a), &h);
+        if (a->own_token) {
+            own_token_add_plan(a->req, &a->upstream.headers, &h);
+        }
         headers_init(&best->headers, a->req->arena);
         headers_copy(&best->headers, &h);
         a->upstream.status = status;

@@ -15,10 +15,11 @@
 #define PROBE_RESPONSE_BYTES (256u << 10)
 #define PROBE_BOUNDARY       "quorate-probe"
 
+/* A person's token serves only that person's requests, and a priced call is billed in full. */
 bool probe_is_possible(const struct attempt *a)
 {
-    return a->provider != NULL && a->reservation.open != NULL &&
-           attempt_error_charge(a) == CHARGE_NOTHING;
+    return a->provider != NULL && a->reservation.open != NULL && !a->own_token &&
+           a->reservation.billing != BILLING_FIXED && attempt_error_charge(a) == CHARGE_NOTHING;
 }
 
 bool probe_has_greeting(const struct attempt *a)

@@ -1,15 +1,16 @@
 #include "node/pipeline/attempt/money/fixed_charge.h"
 
 #include "base/check.h"
+#include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/money/reservation.h"
 #include "node/pipeline/request/naming.h"
 #include "node/pipeline/request/record/covered.h"
 #include "node/pricing/tariff.h"
 
-static void charge_amounts(const struct fixed_charge *c, i128 pusd, struct bound *ret)
+static void charge_amounts(const struct req *r, i128 pusd, struct bound *ret)
 {
-    const struct tariff t = {.terms = tariff_of_card(c->req->caller.attribution.card)};
+    const struct tariff t = {.terms = tariff_of_card(r->caller.attribution.card)};
 
     quote_set(ret, pusd, 0, 0);
     ret->to_charged = t.terms.is_rated ? tariff_charge(&t, pusd) - pusd : 0;
@@ -118,7 +119,7 @@ enum step_result fixed_charge_reserve(struct fixed_charge *c)
                             .cb = charge_on_reserved,
                             .owner = c};
 
-    charge_amounts(c, c->pusd, &q.bound);
+    charge_amounts(c->req, c->pusd, &q.bound);
     c->open = gov_reserve(r->worker->gov, &q, &c->pending);
     return c->open != NULL ? charge_on_granted(c) : STEP_WAIT;
 }
@@ -139,7 +140,7 @@ void fixed_charge_settle(struct fixed_charge *c, enum fixed_outcome outcome)
         permit_hold_cancel(&c->permits);
         attempt_limits_unpark(&c->permits);
     }
-    charge_amounts(c, actual.tool_fees_pusd, &actual.cost);
+    charge_amounts(c->req, actual.tool_fees_pusd, &actual.cost);
     permit_hold_end(&c->permits, &actual.cost);
     if (open == NULL) {
         return;
@@ -152,4 +153,42 @@ void fixed_charge_settle(struct fixed_charge *c, enum fixed_outcome outcome)
     c->req->record->cost_pusd += actual.tool_fees_pusd;
     c->req->record->markup_pusd += actual.cost.to_charged - actual.forgiven_pusd;
     gov_settle(c->req->worker->gov, open, &actual);
+}
+
+/* --- attempts --- */
+
+bool fixed_charge_bound(struct attempt *a, int64_t pusd)
+{
+    const struct view_path *path = &a->req->budgets;
+
+    for (size_t i = 0; i < path->n; i++) {
+        const struct spec_budget *b = &path->budgets[i]->spec;
+        if (b->mode == SPEC_MODE_HARD && b->unit != UNIT_USD && b->unit != UNIT_REQUESTS) {
+            attempt_error(a, 400, "invalid_request",
+                          "This call cannot be used under the hard token budget %.*s: its tokens "
+                          "are not known. Use a key to which that budget does not apply.",
+                          SLICE_FMT(path->budgets[i]->name));
+            return false;
+        }
+    }
+    a->price = NULL; /* The provider's price for all its models is no price of this call. */
+    charge_amounts(a->req, pusd, &a->admission.bound);
+    return true;
+}
+
+/* The vendor bills a success, even one that the client never gets, and may have billed a call that
+ * got no final status. */
+enum attempt_charge fixed_charge_cost(struct attempt *a, enum attempt_charge charge,
+                                      struct gov_actual *ret)
+{
+    const bool is_served = a->upstream.status / 100 == 2;
+
+    if (is_served || charge != CHARGE_NOTHING) {
+        ret->cost = a->admission.bound;
+        ret->tool_fees_pusd = ret->cost.amount[UNIT_USD];
+        ret->is_estimate = !is_served && ret->tool_fees_pusd > 0;
+        charge = CHARGE_OBSERVED;
+    }
+    attempt_limits_end(a, charge, &ret->cost);
+    return charge;
 }

@@ -8,6 +8,7 @@
 #ifndef NODE_PIPELINE_ATTEMPT_MONEY_FIXED_CHARGE_H_
 #define NODE_PIPELINE_ATTEMPT_MONEY_FIXED_CHARGE_H_
 
+#include "node/pipeline/attempt/money/reservation.h"
 #include "node/pipeline/request/req.h"
 
 /* The caller zeroes it and sets the first three lines. */
@@ -33,5 +34,13 @@ enum step_result fixed_charge_limit(struct fixed_charge *c);
 enum step_result fixed_charge_reserve(struct fixed_charge *c);
 /* Ends whatever is held or awaited. It does nothing the second time, so every path may call it. */
 void fixed_charge_settle(struct fixed_charge *c, enum fixed_outcome outcome);
+
+/* --- a call that is sent by an attempt, whose steps then limit, reserve and settle it --- */
+
+/* Makes @pusd the bound of @a. Returns false after attempt_error(). */
+bool fixed_charge_bound(struct attempt *a, int64_t pusd);
+/* Sets the cost of @a, for which a model would get @charge, and returns how it is charged. */
+enum attempt_charge fixed_charge_cost(struct attempt *a, enum attempt_charge charge,
+                                      struct gov_actual *ret);
 
 #endif /* NODE_PIPELINE_ATTEMPT_MONEY_FIXED_CHARGE_H_ */

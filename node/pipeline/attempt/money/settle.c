@@ -9,6 +9,7 @@
 #include "node/pipeline/attempt/failover/probe.h"
 #include "node/pipeline/attempt/money/closing.h"
 #include "node/pipeline/attempt/money/cost.h"
+#include "node/pipeline/attempt/money/fixed_charge.h"
 #include "node/pipeline/attempt/money/lost_call.h"
 #include "node/pipeline/attempt/money/off_peak.h"
 #include "node/pipeline/attempt/money/partial_usage.h"
@@ -311,6 +312,8 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     if (a->upstream.probe_bill != NULL) {
         ASSERT(charge == CHARGE_NOTHING);
         settle_probe(a, &actual);
+    } else if (a->reservation.billing == BILLING_FIXED) {
+        charge = fixed_charge_cost(a, charge, &actual);
     } else if (charge == CHARGE_NOTHING) {
         attempt_limits_end(a, charge, &actual.cost);
     } else if (charge == CHARGE_USAGE && a->reservation.tally != NULL &&

@@ -10,6 +10,7 @@
 #include "node/pipeline/attempt/money/cost.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/relay/response_id.h"
+#include "node/pipeline/request/own_token.h"
 #include "node/pipeline/request/record/exported.h"
 #include "node/pipeline/request/record/last_prompt.h"
 
@@ -81,6 +82,9 @@ void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
 
     ASSERT(!r->responded);
     provider_response_headers(&a->upstream.headers, attempt_secret(a), &h);
+    if (a->own_token) {
+        own_token_add_plan(r, &a->upstream.headers, &h);
+    }
     if (a->stream && a->upstream.status < 300) {
         attempt_stream_headers(a->call, &h);
     } else if (!headers_has(&h, "content-type")) {

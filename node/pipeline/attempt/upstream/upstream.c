@@ -16,6 +16,7 @@
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/prepare/output_limit.h"
 #include "node/pipeline/request/offload/pure_job.h"
+#include "node/pipeline/request/own_token.h"
 
 #define KEEPALIVE_BYTES_MAX 64 /* A larger piece of a stream is more than a keep-alive. */
 
@@ -404,7 +405,7 @@ static bool attempt_provider_headers(struct attempt *a, struct headers *h, struc
     const struct headers *client = &exchange_request(a->req->exchange)->headers;
     const struct view_provider *p = a->candidate.provider;
     bool as_is =
-        a->byok ? view_key_is_plain(p)
+        a->byok ? view_key_is_plain(p) && !a->own_token
                 : a->credential.current != NULL && view_pass_is_plain(p, a->credential.current);
 
     headers_init(h, &a->arena);
@@ -418,7 +419,9 @@ static bool attempt_provider_headers(struct attempt *a, struct headers *h, struc
         headers_add(h, p->spec.headers[i].key, p->spec.headers[i].value);
     }
     attempt_platform_headers(a, h);
-    if (a->byok && !as_is) {
+    if (a->own_token) {
+        own_token_show(a->req, h);
+    } else if (a->byok && !as_is) {
         view_key_show(p, attempt_secret(a), h);
         /* This comes last, because it may sign the other headers. */
     } else if (a->credential.current != NULL && !as_is) {
