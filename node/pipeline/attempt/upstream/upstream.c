@@ -547,6 +547,7 @@ void attempt_send_now(struct attempt *a)
     if (a->api->forwards_method) {
         q.method = exchange_request(a->req->exchange)->method;
     }
+    q.at_most_once = a->reservation.billing == BILLING_FIXED;
     q.headers = &headers;
     q.body = &body;
     if (attempt_provider_headers(a, &headers, q.target, &body)) {
