@@ -6,6 +6,7 @@
 #include "raft/state/levels/fsm_compatibility.h"
 
 #define SCOPE_RESOURCES_MAX 1000
+#define SCOPE_RULES_MAX     16 /* Of one kind, for each team of a priced call. */
 
 static void scope_literal(struct advice *a, const char *who, const char *field, struct slice value)
 {
@@ -181,17 +182,47 @@ static void scope_residency(struct advice *a, const char *who, const struct spec
     }
 }
 
-static void scope_priced_call(struct advice *a, const char *who, const struct spec_priced_call *c)
+/* Returns a rule on all of the team's requests that needs their content, or NULL. */
+static const char *scope_needs_content(struct advice *a, struct slice team)
 {
+    static const enum kind kinds[] = {KIND_BUDGET, KIND_GUARDRAIL};
     struct spec s;
 
-    for (size_t i = 0; i < c->n_teams; i++) {
-        if (advice_read(a, KIND_TEAM, c->teams[i], &s) &&
-            (s.team.models.given || s.team.max_output_tokens > 0)) {
-            advice_sayf(a,
-                        "%sthe team %.*s cannot make priced calls while it restricts models or "
-                        "max_output_tokens",
-                        who, SLICE_FMT(c->teams[i]));
+    if (advice_read(a, KIND_TEAM, team, &s) &&
+        (s.team.models.given || s.team.max_output_tokens > 0)) {
+        return "its list of models or its output limit";
+    }
+    for (const enum kind *k = kinds; k < kinds + ARRAY_LEN(kinds); k++) {
+        struct slice name = SLICE("");
+
+        for (size_t n = 0;
+             n < SCOPE_RULES_MAX && fsm_referrer_next(a->f, KIND_TEAM, team, *k, &name) &&
+             advice_read(a, *k, name, &s);
+             n++) {
+            const struct spec_match *m = *k == KIND_BUDGET ? &s.budget.match : &s.guardrail.match;
+            const bool needs = *k == KIND_BUDGET
+                                   ? s.budget.mode == SPEC_MODE_HARD && s.budget.unit != UNIT_USD &&
+                                         s.budget.unit != UNIT_REQUESTS
+                                   : (s.guardrail.applies_to & SPEC_APPLIES_MODELS) != 0;
+
+            if (needs &&
+                m->provider.n + m->model.n + m->key.n + m->user.n + m->session.n + m->n_tags == 0) {
+                return arena_printf(&a->arena, "the %s %.*s", kind_name(*k), SLICE_FMT(name));
+            }
+        }
+    }
+    return NULL;
+}
+
+static void scope_priced_call(struct advice *a, const char *who, const struct spec_priced_call *c)
+{
+    for (const struct slice *team = c->teams; team < c->teams + c->n_teams; team++) {
+        const char *what = arena_printf(&a->arena, "%sthe team %.*s cannot make priced calls", who,
+                                        SLICE_FMT(*team));
+        const char *rule = advice_is_new(a, what) ? scope_needs_content(a, *team) : NULL;
+
+        if (rule != NULL) {
+            advice_sayf(a, "%s, because %s cannot judge them", what, rule);
         }
     }
 }

@@ -308,7 +308,7 @@ void advice_provider(struct advice *a, struct slice provider)
     }
     v = vendor_of_provider(s.provider.behaves_as, slice_str(url.host));
     if (advice_can_ask(a, "", provider, &s.provider, v) && a->hard.n > 0 && v == NULL &&
-        !advice_has_price_list(a, s.provider.prices) &&
+        s.provider.priced_calls.n == 0 && !advice_has_price_list(a, s.provider.prices) &&
         !fsm_referrer_next(a->f, KIND_PROVIDER, provider, KIND_ROUTE, &route) &&
         !fsm_referrer_next(a->f, KIND_PROVIDER, provider, KIND_GUARDRAIL, &guardrail) &&
         !fsm_referrer_next(a->f, KIND_PROVIDER, provider, KIND_MODEL, &model)) {

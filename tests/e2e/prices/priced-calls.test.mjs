@@ -132,7 +132,7 @@ test('calls with a fixed price', { timeout: 180000 }, async (t) => {
       { method: 'PUT', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ spec: provider([SEARCH]).spec }) });
     assert.equal(byTeam.status, 403);
     const { warnings } = await c.apply(provider([{ ...SEARCH, price_usd: 0 }]), { kind: 'team', name: 'limited', spec: { models: ['m'] } });
-    assert.match(JSON.stringify(warnings), /team limited cannot make priced calls/);
+    assert.match(JSON.stringify(warnings), /team tokens cannot make priced calls, because the budget words.*team limited cannot/);
     await c.caughtUp();
     assert.equal((await ask('outcomes', '/search')).status, 200);
   });
