@@ -170,7 +170,7 @@ static size_t fuzz_answer(enum dialect d, bool stream, struct block *b, size_t n
     chunkq_init(&out);
     chat_answer_begin(a, stream, true, 1);
     if (d == DIALECT_OPENAI) {
-        answer_tally(a, &tally);
+        answer_tally(a, &tally); /* chat_answer_feed() then calls tally_feed(). */
         answer_cost_told(a, "cost", 12);
     }
     chat_answer_want_cost(a, fuzz_cost, NULL);
