@@ -163,6 +163,7 @@
 /* --- Level 12 --- */
 #define COMPATIBILITY_LEVEL_2 12 /* The setting `compatibility` can be 2. */
 #define LEDGER_LEVEL_SUMS     12 /* Money is given back once, and stale doubt is repaired. */
+#define UNKNOWN_ITEM_LEVEL    12 /* Unknown types of conversation items are reported. */
 #define INCIDENT_LEVEL        12 /* Incidents, and their events. */
 #define BUDGET_LEVEL_LOST     12 /* A budget can count the calls lost in an outage by estimate. */
 #define ROUTE_LEVEL_HEDGE     12 /* A route hedges the requests whose target hangs. */

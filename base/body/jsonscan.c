@@ -109,6 +109,8 @@ void jsonscan_reset(struct jsonscan *s)
     s->surrogate = 0;
     s->value = NULL;
     s->other_lengths = 0;
+    s->watch.has_unknown = false;
+    s->watch.unknown[0] = 0;
     s->error[0] = 0;
     s->index.n_bytes = 0;
     scan_list_reset(&s->captures);
@@ -598,6 +600,23 @@ const struct jsonscan_value *jsonscan_get(const struct jsonscan *s, size_t field
 uint64_t jsonscan_other_lengths(const struct jsonscan *s)
 {
     return s->other_lengths;
+}
+
+void jsonscan_watch_types(struct jsonscan *s, size_t field_no, unsigned depth,
+                          bool (*is_known)(struct slice type))
+{
+    s->watch.is_known = is_known;
+    s->watch.field = &s->values[field_no];
+    s->watch.depth = depth;
+}
+
+bool jsonscan_unknown_types(const struct jsonscan *s, char ret[JSONSCAN_UNKNOWN_BYTES])
+{
+    ret[0] = 0;
+    if (s->watch.has_unknown) {
+        memcpy(ret, s->watch.unknown, sizeof s->watch.unknown);
+    }
+    return s->watch.has_unknown;
 }
 
 unsigned jsonscan_deep(const struct jsonscan *s, size_t key_no)

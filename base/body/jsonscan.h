@@ -54,6 +54,13 @@ struct jsonscan *jsonscan_new(const char *const *fields, size_t n_fields,
 /* For the fields whose bits are set in @fields, white space does not count towards the size of a
  * captured value, and an escape counts as one byte. So their spelling does not matter. */
 void jsonscan_ignore_spelling(struct jsonscan *s, uint64_t fields);
+/* Collects the types that @is_known denies, of the objects that lie @depth containers deep in the
+ * field @field_no. The outermost object counts, so the elements of a list have the depth 3. */
+#define JSONSCAN_UNKNOWN_BYTES 128
+void jsonscan_watch_types(struct jsonscan *s, size_t field_no, unsigned depth,
+                          bool (*is_known)(struct slice type));
+/* Returns whether there are any. @ret gets the plain identifiers that fit, with spaces between. */
+bool jsonscan_unknown_types(const struct jsonscan *s, char ret[JSONSCAN_UNKNOWN_BYTES]);
 void jsonscan_free(struct jsonscan *s);
 void jsonscan_reset(struct jsonscan *s); /* For reuse from a free list. */
 /* 0, or Q_EPROTO with jsonscan_error() ("offset 17: expected a comma or }"). */

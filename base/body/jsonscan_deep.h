@@ -158,8 +158,8 @@ static JSONVEC_INLINE bool deep_value(struct jsonscan *s, struct deep *d, deep_b
     struct slice text;
 
     if (c == '"' && deep_string(d, bytes, &text)) {
-        if (d->type_value) {
-            scan_note_type(s, text);
+        if (d->type_value && !scan_passes_type(s, text)) {
+            jsonscan_note_type(s, text, 63 - (unsigned)__builtin_clzll(d->nest));
         }
         d->expect = SCAN_AFTER;
     } else if ((c == '{' || c == '[') && d->nest >> DEEP_DEPTH_MAX == 0) {

@@ -69,6 +69,18 @@ struct jsonscan_hit {
     bool is_type;
 };
 
+/* See jsonscan_watch_types(). */
+struct jsonscan_watch {
+    bool (*is_known)(struct slice type);
+    const struct jsonscan_value *field;
+    unsigned depth;
+    bool has_unknown;
+    char unknown[JSONSCAN_UNKNOWN_BYTES];
+};
+
+/* The types that need no further look have their scan_type_print() in one of these slots. */
+#define JSONSCAN_PASSED_SLOTS 64
+
 struct jsonscan {
     const struct jsonvec *vec;
     struct jsonscan_words fields, deep_keys, deep_types;
@@ -106,11 +118,14 @@ struct jsonscan {
     struct jsonscan_squeeze squeeze;
     struct buf hits;     /* It is `full` if there are too many. */
     struct buf captures; /* The text of the captured values. */
+    struct jsonscan_watch watch;
+    uint32_t passed[JSONSCAN_PASSED_SLOTS];
     struct jsonscan_value values[JSONSCAN_FIELDS_MAX];
 };
 
 /* Q_EPROTO: "offset 17: expected " and @expected. */
 int jsonscan_fail(struct jsonscan *s, const char *expected);
+void jsonscan_note_type(struct jsonscan *s, struct slice text, unsigned depth);
 void jsonscan_index_value(struct jsonscan *s, size_t end);
 /* An element of a top-level array has ended before @end, and the next one starts at @at. */
 void jsonscan_next_item(struct jsonscan *s, size_t end, size_t at);

@@ -87,14 +87,23 @@ static inline size_t scan_find(const struct jsonscan_words *w, struct slice text
     return i;
 }
 
-/* Counts the value of a key "type". */
-static inline void scan_note_type(struct jsonscan *s, struct slice text)
+/* Combines the length and both ends of @text, which has at least four bytes. */
+static inline uint32_t scan_type_print(struct slice text)
 {
-    const struct jsonscan_words *w = &s->deep_types;
+    uint32_t head, tail;
 
-    if (__builtin_expect(w->first[jsonscan_word_hash(text)] < w->n, 0)) {
-        jsonscan_count(s, text, true);
-    }
+    memcpy(&head, text.p, sizeof head);
+    memcpy(&tail, text.p + text.n - sizeof tail, sizeof tail);
+    return head + tail + 4 * (uint32_t)text.n;
+}
+
+/* Whether the value of a key "type" is a common one, which jsonscan_note_type() need not see. */
+static inline __attribute__((always_inline)) bool scan_passes_type(const struct jsonscan *s,
+                                                                   struct slice text)
+{
+    const uint32_t print = text.n >= 4 ? scan_type_print(text) : 1;
+
+    return __builtin_expect(s->passed[print % JSONSCAN_PASSED_SLOTS] == print, 1);
 }
 
 /* Counts a key. Returns whether body_data_of() may know it. */

@@ -18,7 +18,8 @@ static bool skip_is_possible(const struct jsonscan *s, const struct jsonscan *be
     list = &before->values[s->value - s->values];
     return s->fields.v == before->fields.v && s->deep_keys.v == before->deep_keys.v &&
            s->deep_types.v == before->deep_types.v && !before->hits.full &&
-           list->kind == JSONSCAN_ARRAY && list->at < at && end < list->end;
+           !before->watch.has_unknown && list->kind == JSONSCAN_ARRAY && list->at < at &&
+           end < list->end;
 }
 
 /* These two take over what lies in the bytes [@at, @end) of @before. */

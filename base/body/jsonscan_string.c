@@ -39,6 +39,51 @@ __attribute__((noinline)) void jsonscan_count(struct jsonscan *s, struct slice t
     }
 }
 
+#define SCAN_TYPE_BYTES_MAX 47
+
+static void scan_note_unknown(struct jsonscan_watch *w, struct slice type)
+{
+    const size_t n = strlen(w->unknown);
+    bool is_new =
+        type.n > 0 && type.n <= SCAN_TYPE_BYTES_MAX && n + type.n + 2 <= sizeof w->unknown;
+
+    w->has_unknown = true;
+    for (size_t i = 0; i < type.n && is_new; i++) {
+        const char c = type.p[i];
+        is_new = (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '.' ||
+                 c == ':' || c == '-';
+    }
+    for (struct slice rest = slice_of(w->unknown, n); rest.n > 0 && is_new;) {
+        is_new = !slice_eq(scan_word(&rest), type);
+    }
+    if (is_new) {
+        (void)snprintf(w->unknown + n, sizeof w->unknown - n, "%s%.*s", n > 0 ? " " : "",
+                       SLICE_FMT(type));
+    }
+}
+
+/* Only known types come to pass, so a client cannot make one pass that has the print of a counted
+ * type. */
+__attribute__((noinline)) void jsonscan_note_type(struct jsonscan *s, struct slice text,
+                                                  unsigned depth)
+{
+    const bool may_count = s->deep_types.first[jsonscan_word_hash(text)] < s->deep_types.n;
+
+    if (may_count) {
+        jsonscan_count(s, text, true);
+    }
+    if (s->watch.is_known == NULL) {
+        return;
+    }
+    if (s->watch.is_known(text)) {
+        if (!may_count && text.n >= 4) {
+            s->passed[scan_type_print(text) % JSONSCAN_PASSED_SLOTS] = scan_type_print(text);
+        }
+    } else if (depth == s->watch.depth && s->value == s->watch.field) {
+        scan_note_unknown(&s->watch, text);
+    }
+}
+
 static int scan_top_key(struct jsonscan *s, struct slice key)
 {
     size_t i = scan_find(&s->fields, key);
@@ -76,8 +121,8 @@ static inline __attribute__((always_inline)) int scan_string_end(struct jsonscan
         }
         return s->depth == 1 ? scan_top_key(s, text) : 0;
     }
-    if (s->type_value) {
-        scan_note_type(s, text);
+    if (s->type_value && !scan_passes_type(s, text)) {
+        jsonscan_note_type(s, text, s->depth);
     }
     if (s->at - s->string_at >= JSONINDEX_TEXT_BYTES_MIN) {
         struct jsonindex_text span = {(uint32_t)s->string_at, (uint32_t)s->at, s->depth & INT32_MAX,

@@ -131,6 +131,14 @@ void checks_budgets(struct checks *c, yyjson_val *cluster)
 
 static void checks_unknown_price(struct checks *c, yyjson_val *item)
 {
+    if (checks_is(item, "kind", "item")) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s/%s accepts the unknown conversation item %s. Budgets judge its tools, "
+                      "reasoning and tier, but nothing else that it may ask for. Upgrade Quorate.",
+                      cli_text(item, "provider", "?"), cli_text(item, "model", "?"),
+                      cli_text(item, "name", "?"));
+        return;
+    }
     checks_report(
         c, CHECKS_WARNING,
         "%s/%s reports the unknown %s %s, so its cost may be wrong. Upgrade, or run `%s` with %s.",

@@ -35,9 +35,9 @@ static_assert(DIALECT_GEMINI == 3 && USAGE_TIER_BALANCED == 6 && USAGE_TIER_WIND
     /* It is kept in steps. */ \
     NOT(hidden_tokens) \
     /* With one of these, the tools are unknown. */ \
-    NOT(search_results) NOT(other_models) \
+    NOT(search_results) NOT(other_models) NOT(tier) \
     /* Like the name, these only word a refusal or forbid a retry. */ \
-    NOT(acts) NOT(is_field) NOT(limit)
+    NOT(acts) NOT(is_field) NOT(limit) NOT(item) NOT(may_outlast)
 /* clang-format on */
 
 /* A member that is in neither list is a missing initializer. */
@@ -78,7 +78,8 @@ void facts_set_tools(struct facts *f, const struct chat_tools *tools)
 {
     const struct chat_tools *from = tools;
     struct facts to = *f;
-    bool fits = tools->search_results == 0 && !tools->other_models;
+    bool fits =
+        tools->search_results == 0 && !tools->other_models && tools->tier == USAGE_TIER_STANDARD;
 
     /* Most requests have none of this. What an earlier target was sent then stays. */
     if ((tools->hidden_tokens FACTS_OF_TOOLS(FACTS_OR, FACTS_SKIP)) != 0) {

@@ -15,6 +15,7 @@
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
 #include "node/gov/lease/owners.h"
+#include "node/llm/dialect/items.h"
 #include "node/pipeline/attempt/failover/issuer.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/customer.h"
@@ -74,10 +75,11 @@ static void item_refs_add_value(struct item_refs *f, struct item_ids *to, yyjson
 }
 
 /* Every member is visited, because a provider might use either value of a duplicate key. */
-static void item_refs_find_in_entry(struct item_refs *f, yyjson_val *entry)
+static void item_refs_find_in_entry(void *refs, yyjson_val *entry)
 {
     static const struct slice names[] = {SLICE_INIT("id"), SLICE_INIT("approval_request_id"),
                                          SLICE_INIT("container"), SLICE_INIT("container_id")};
+    struct item_refs *f = refs;
     yyjson_val *key, *value;
     size_t i, n;
 
@@ -113,6 +115,7 @@ static void item_refs_find(struct item_refs *f, yyjson_val *body)
         yyjson_arr_foreach(list, j, m, entry)
         {
             item_refs_find_in_entry(f, entry);
+            items_each_tool(entry, item_refs_find_in_entry, f);
         }
     }
 }
@@ -134,12 +137,19 @@ static void item_refs_continue(struct item_refs *f, yyjson_val *v)
     f->issuer.continues = item_refs_need(f, v) || f->issuer.continues;
 }
 
+static void item_refs_find_needed_by_tool(void *f, yyjson_val *tool)
+{
+    (void)item_refs_need(f, yyjson_arr_get_first(yyjson_obj_get(tool, "vector_store_ids")));
+    item_refs_continue(f, yyjson_obj_get(tool, "container"));
+    item_refs_continue(f, yyjson_obj_get(yyjson_obj_get(tool, "environment"), "container_id"));
+}
+
 static void item_refs_find_needed(struct item_refs *f, yyjson_val *body)
 {
     static const char *const members[] = {"prompt", "conversation", "cachedContent",
                                           "cached_content"};
     yyjson_val *container = yyjson_obj_get(body, "container"), *entry;
-    yyjson_val *input = yyjson_obj_get(body, "input"), *tools = yyjson_obj_get(body, "tools");
+    yyjson_val *input = yyjson_obj_get(body, "input");
     size_t i, n;
 
     for (i = 0; i < ARRAY_LEN(members); i++) {
@@ -149,12 +159,7 @@ static void item_refs_find_needed(struct item_refs *f, yyjson_val *body)
     {
         (void)item_refs_need(f, yyjson_obj_get(entry, "skill_id"));
     }
-    yyjson_arr_foreach(tools, i, n, entry)
-    {
-        (void)item_refs_need(f, yyjson_arr_get_first(yyjson_obj_get(entry, "vector_store_ids")));
-        item_refs_continue(f, yyjson_obj_get(entry, "container"));
-        item_refs_continue(f, yyjson_obj_get(yyjson_obj_get(entry, "environment"), "container_id"));
-    }
+    items_each_tool(body, item_refs_find_needed_by_tool, f);
     item_refs_continue(f, container);
     item_refs_continue(f, yyjson_obj_get(yyjson_obj_get(body, "thread"), "previous_message_id"));
     yyjson_arr_foreach(yyjson_obj_get(body, "messages"), i, n, entry)
@@ -164,6 +169,7 @@ static void item_refs_find_needed(struct item_refs *f, yyjson_val *body)
     yyjson_arr_foreach(input, i, n, entry)
     {
         item_refs_continue(f, responses_body_is_reference(entry) ? entry : NULL);
+        items_each_tool(entry, item_refs_find_needed_by_tool, f);
     }
 }
 

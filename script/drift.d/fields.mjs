@@ -22,7 +22,7 @@ const others = {
 const inPython = {
   xaiPython: ['xai_sdk', 'xai_sdk/chat.py', 'create'],
   zai: ['zai_sdk', 'zai/api_resource/chat/completions.py', 'create'],
-  dashscope: ['dashscope', 'dashscope/aigc/generation.py', 'call'],
+  dashscope: ['dashscope', 'dashscope/legacy_1x/aigc/generation.py', 'call'],
   venice: ['venice_py', 'venice_ai/types/api/requests/chat.py', 'ChatCompletionRequest'],
   veniceParameters: ['venice_py', 'venice_ai/core/models/common.py', 'VeniceParameters', 'venice_parameters'],
   fireworks: ['fireworks_ai', 'fireworks/types/chat/completion_create_params.py', 'CompletionCreateParamsBase'],

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import { parseReasons, unexplained } from './reasons.mjs';
 import { read, sdkHome } from './sources.mjs';
 
-const TOPICS = ['prices', 'flags', 'fields', 'routes', 'urls', 'errors'];
+const TOPICS = ['prices', 'flags', 'fields', 'items', 'routes', 'urls', 'errors'];
 const topics = process.argv.length > 2 ? process.argv.slice(2) : TOPICS;
 
 function refuse(message) {

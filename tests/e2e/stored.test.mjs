@@ -25,6 +25,7 @@ import { checkOverdrafts } from '../fixtures/sample-overdrafts.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
 import { checkManagedKey } from '../fixtures/sample-managed-key.mjs';
+import { checkUnknownItem } from '../fixtures/sample-unknown-item.mjs';
 import { checkUnknownUsage } from '../fixtures/sample-unknown-usage.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
 import { checkRefusal } from '../fixtures/sample-refusal.mjs';
@@ -272,6 +273,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await checkProbeLimit(c);
     await checkHedge(c);
     await checkPricedCalls(c);
+    await checkUnknownItem(c);
     await checkLostCalls(c, said.lostCalls);
     await checkOverdrafts(c, said.overdrafts);
   });

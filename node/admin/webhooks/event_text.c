@@ -95,7 +95,7 @@ void event_text(yyjson_val *event, struct buf *out)
         {"route.target_rejecting",
          "Route {route}: {fallback} keeps serving requests that {target} rejects ({reason})."},
         {"price.unknown", "{provider}/{model} reports the unknown {kind} {name}, so its cost may "
-                          "be wrong. `quoratectl doctor` shows how to price it."},
+                          "be wrong. `quoratectl doctor` shows what to do."},
         {"route.target_changed", "Route {route} now prefers {target} to {previous} ({reason})."},
         {"webhook.test", "This is a test of the webhook {webhook}."},
         {"mcp.tool_changed", "The tool {tool} of MCP server {server} is hidden until its new "

@@ -13,6 +13,7 @@
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/passthrough.h"
 #include "node/filters/guardrails.h"
+#include "node/pipeline/attempt/money/bound.h"
 #include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/key_cure.h"
 #include "node/pipeline/request/offload/pure_job.h"
@@ -98,7 +99,7 @@ static bool files_begin(struct call *call)
     struct buf operation;
 
     k->anthropic = r->dialect == DIALECT_ANTHROPIC;
-    k->input = &k->upload;
+    k->input = &k->count.upload;
     (void)files_path(q->path, k);
     k->call = call;
     k->deletes = slice_eq(q->method, SLICE("DELETE"));
@@ -121,25 +122,29 @@ static bool files_begin(struct call *call)
     return true;
 }
 
-static void files_count_form(void *upload, const struct pure_input *from)
+static void files_count_form(void *count, const struct pure_input *from)
 {
-    tracker_count_upload(from->text, from->argument, from->arena, upload);
+    struct files_count *c = count;
+
+    tracker_count_upload(from->text, from->argument, c->scope, from->arena, &c->upload);
 }
 
-static void files_count_messages(void *upload, const struct pure_input *from)
+static void files_count_messages(void *count, const struct pure_input *from)
 {
-    (void)batch_read_messages(from->text, from->arena, upload);
+    struct files_count *c = count;
+
+    (void)batch_read_messages(from->text, c->scope, from->arena, &c->upload);
 }
 
 static enum step_result files_end_count(struct files_call *k)
 {
     if (view_feature_level(k->call->req->view) < WORK_LEVEL_CHOICES) {
-        k->upload.work.choices = 0;
+        k->count.upload.work.choices = 0;
     }
     if (files_is_upload(k) && view_feature_level(k->call->req->view) < WORK_LEVEL_SURVEY) {
-        k->upload.work.survey = (struct spec_survey){0};
+        k->count.upload.work.survey = (struct spec_survey){0};
     }
-    k->call->is_batch_upload = k->upload.work.requests != 0;
+    k->call->is_batch_upload = k->count.upload.work.requests != 0;
     return k->call->is_batch_upload || !k->anthropic
                ? STEP_NEXT
                : req_fail(k->call->req, 400, "invalid_request",
@@ -158,8 +163,8 @@ static enum step_result files_count(struct files_call *k, struct slice boundary)
 {
     struct req *r = k->call->req;
     const struct pure_read q = {.run = k->anthropic ? files_count_messages : files_count_form,
-                                .state = &k->upload,
-                                .state_bytes = sizeof k->upload,
+                                .state = &k->count,
+                                .state_bytes = sizeof k->count,
                                 .body = body_of_chunks(&r->body.data),
                                 .argument = boundary,
                                 .flattens = true,
@@ -167,6 +172,7 @@ static enum step_result files_count(struct files_call *k, struct slice boundary)
                                 .done = files_on_counted,
                                 .owner = k};
 
+    k->count.scope = bound_tools_scope(r->view);
     return pure_job_read(r, &q) ? files_end_count(k) : STEP_WAIT;
 }
 
@@ -338,7 +344,7 @@ static void files_on_lookup(void *owner, int status, struct slice text)
         k->input = k->call->object;
         files_found(k);
     } else if (k->starts == JOB_BATCH) {
-        k->upload.provider = k->provider;
+        k->count.upload.provider = k->provider;
         files_found(k);
     } else {
         req_resume(r, files_route(k, k->provider));
@@ -383,7 +389,7 @@ static enum step_result files_resolve(struct call *call)
         return files_not_found(k);
     }
     k->attributes = customer_attributes(r);
-    k->upload.customer = customer_of(r);
+    k->count.upload.customer = customer_of(r);
     files_lookup(k);
     return STEP_WAIT;
 }
@@ -406,7 +412,7 @@ static enum step_result files_prepare(struct attempt *a)
     enum step_result next = k->anthropic ? STEP_NEXT : passthrough_prepare(a);
 
     if (next == STEP_NEXT && files_is_upload(k)) {
-        tracker_begin_upload(a, &k->upload);
+        tracker_begin_upload(a, &k->count.upload);
     } else if (next == STEP_NEXT && k->starts != JOB_NONE) {
         tracker_begin(a, k->starts, &k->input->work);
     }
@@ -426,7 +432,7 @@ static bool files_bound(struct attempt *a)
 static void files_record(const struct attempt *a, enum gov_kept_what what, struct slice id)
 {
     struct files_call *k = a->call->api_state;
-    struct spec_object *o = &k->upload;
+    struct spec_object *o = &k->count.upload;
     struct req *r = a->req;
     const struct gov_kept_ask q = {.what = what,
                                    .id = id,

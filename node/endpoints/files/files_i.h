@@ -3,7 +3,13 @@
 #define NODE_ENDPOINTS_FILES_FILES_I_H_
 
 #include "base/json.h"
+#include "node/llm/fields/tools.h"
 #include "node/pipeline/attempt/attempt.h"
+
+struct files_count {
+    enum tools_scope scope;
+    struct spec_object upload; /* What was counted in an uploaded file or a message batch. */
+};
 
 struct files_call {
     struct call *call;
@@ -13,9 +19,9 @@ struct files_call {
     bool lists, content, acts, creates, deletes;
     struct slice id; /* From the path, or the input file of a new batch; empty if none. */
     struct slice provider;
-    struct slice attributes;         /* The caller's; see customer.h. */
-    struct spec_object upload;       /* What was counted in an uploaded file or a message batch. */
-    const struct spec_object *input; /* The object that the request is about, or @upload. */
+    struct slice attributes; /* The caller's; see customer.h. */
+    struct files_count count;
+    const struct spec_object *input; /* The object that the request is about, or the upload. */
 
     struct gov_kept *lookup; /* The lookup of the owner, or NULL. */
     bool awaits_bill;        /* The lookup is the second one, for a job that is to be deleted. */

@@ -25,8 +25,8 @@ struct tracker {
     bool delays_response;     /* The response is waiting for that write. */
 };
 
-void tracker_count_upload(struct slice form, struct slice boundary, struct arena *arena,
-                          struct spec_object *ret)
+void tracker_count_upload(struct slice form, struct slice boundary, enum tools_scope scope,
+                          struct arena *arena, struct spec_object *ret)
 {
     struct slice file = SLICE("");
     struct form_part part;
@@ -43,7 +43,7 @@ void tracker_count_upload(struct slice form, struct slice boundary, struct arena
     }
     /* Providers differ in the purposes that they accept for a batch's input. */
     if (rv == Q_ENOTFOUND && files == 1 && (for_batch || batch_is_input(file))) {
-        batch_read(file, arena, ret);
+        batch_read(file, scope, arena, ret);
     } else {
         ret->work.survey.extent = SURVEY_NO_BATCH;
     }

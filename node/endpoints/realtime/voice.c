@@ -3,6 +3,7 @@
 #include "base/body/body.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
+#include "node/llm/dialect/items.h"
 
 /* A token is 100 ms of input audio, which is over 1,000 bytes of base64 in the smallest format. */
 #define VOICE_BYTES_PER_TOKEN 100
@@ -64,6 +65,29 @@ static bool voice_has_extras(yyjson_mut_val *settings)
     return any;
 }
 
+/* No item of this API declares tools today. One that does is judged like the session. */
+static bool voice_item_has_extras(yyjson_mut_val *item)
+{
+    const char *type = yyjson_mut_get_str(voice_get(item, "type"));
+    yyjson_mut_val *tools = voice_get(item, "tools");
+
+    return tools != NULL && items_kind_of(slice_str(type != NULL ? type : "")) != ITEMS_LISTING &&
+           (!yyjson_mut_is_arr(tools) || voice_has_extras(item));
+}
+
+static bool voice_items_have_extras(yyjson_mut_val *event, yyjson_mut_val *settings)
+{
+    bool any = voice_item_has_extras(voice_get(event, "item"));
+    yyjson_mut_val *item;
+    size_t i, n;
+
+    yyjson_mut_arr_foreach(voice_get(settings, "input"), i, n, item)
+    {
+        any = any || voice_item_has_extras(item);
+    }
+    return any;
+}
+
 static const char *voice_update(struct voice *v, yyjson_mut_doc *doc, yyjson_mut_val *session)
 {
     yyjson_mut_val *turns = voice_get(voice_input(session), "turn_detection");
@@ -108,7 +132,8 @@ void voice_read(struct voice *v, struct slice text, struct voice_event *ret, str
     yyjson_mut_val *settings = voice_get(root, creates ? "response" : "session");
     yyjson_mut_val *most = voice_get(settings, "max_output_tokens");
     const char *id = yyjson_mut_get_str(voice_get(root, "event_id"));
-    bool extras = voice_has_extras(settings);
+    bool extras =
+        voice_has_extras(settings) || (v->reads_items && voice_items_have_extras(root, settings));
 
     *ret = (struct voice_event){
         .creates = creates, .max_output = most != NULL ? yyjson_mut_get_uint(most) : v->max_output};

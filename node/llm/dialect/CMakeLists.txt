@@ -20,6 +20,7 @@ q_library(node_dialect
     error_read.c
     finish.c
     hosted.c
+    items.c
     media.c
     observe.c
     prompt.c

@@ -220,6 +220,18 @@ static void hosted_read_memory(yyjson_val *container, struct hosted_options *ret
     }
 }
 
+void hosted_add_options(void *options, yyjson_val *tool)
+{
+    struct hosted_options *o = options;
+
+    if (yyjson_equals_str(yyjson_obj_get(tool, "type"), "image_generation")) {
+        (void)slice_copy_str(json_slice(yyjson_obj_get(tool, "model")), o->image_model,
+                             sizeof o->image_model);
+    }
+    hosted_read_memory(yyjson_obj_get(tool, "container"), o);
+    hosted_read_memory(yyjson_obj_get(tool, "environment"), o);
+}
+
 void hosted_read_options(yyjson_val *tools, struct hosted_options *ret)
 {
     yyjson_val *tool;
@@ -228,11 +240,6 @@ void hosted_read_options(yyjson_val *tools, struct hosted_options *ret)
     *ret = (struct hosted_options){.container_gb = 0};
     yyjson_arr_foreach(tools, i, n, tool)
     {
-        if (yyjson_equals_str(yyjson_obj_get(tool, "type"), "image_generation")) {
-            (void)slice_copy_str(json_slice(yyjson_obj_get(tool, "model")), ret->image_model,
-                                 sizeof ret->image_model);
-        }
-        hosted_read_memory(yyjson_obj_get(tool, "container"), ret);
-        hosted_read_memory(yyjson_obj_get(tool, "environment"), ret);
+        hosted_add_options(ret, tool);
     }
 }

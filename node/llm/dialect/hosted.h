@@ -56,5 +56,7 @@ struct hosted_options {
 };
 /* Reads them from the `tools` of a request, or of a response that repeats them. */
 void hosted_read_options(struct yyjson_val *tools, struct hosted_options *ret);
+/* Adds those of one more tool. It is an items_tool_cb. */
+void hosted_add_options(void *options, struct yyjson_val *tool);
 
 #endif /* NODE_LLM_DIALECT_HOSTED_H_ */

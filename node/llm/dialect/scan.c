@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "node/llm/dialect/items.h"
 #include "node/llm/dialect/prompt.h"
 #include "node/llm/dialect/rescan.h"
 #include "node/llm/dialect/scan.h"
@@ -37,19 +38,23 @@ static const char *const chat_deep_keys[] = {"image_url",
                                              "encrypted_index",
                                              "extra_content",
                                              "previous_message_id",
-                                             "tools"};
+                                             "tools",
+                                             "service_tier",
+                                             "speed"};
 #define CHAT_DEEP_FILE  1 /* And the next. */
 #define CHAT_DEEP_AUDIO 5
 /* The last are no such parts. */
-#define CHAT_DEEP_TTL     (ARRAY_LEN(chat_deep_keys) - 8)
-#define CHAT_DEEP_SIGN    (ARRAY_LEN(chat_deep_keys) - 7)
-#define CHAT_DEEP_DETAILS (ARRAY_LEN(chat_deep_keys) - 6)
-#define CHAT_DEEP_SUMMARY (ARRAY_LEN(chat_deep_keys) - 5)
-#define CHAT_DEEP_INDEX   (ARRAY_LEN(chat_deep_keys) - 4)
-#define CHAT_DEEP_EXTRA   (ARRAY_LEN(chat_deep_keys) - 3)
-#define CHAT_DEEP_THREAD  (ARRAY_LEN(chat_deep_keys) - 2)
-#define CHAT_DEEP_TOOLS   (ARRAY_LEN(chat_deep_keys) - 1)
-/* The last type of each list is no such part. */
+#define CHAT_DEEP_TTL     (ARRAY_LEN(chat_deep_keys) - 10)
+#define CHAT_DEEP_SIGN    (ARRAY_LEN(chat_deep_keys) - 9)
+#define CHAT_DEEP_DETAILS (ARRAY_LEN(chat_deep_keys) - 8)
+#define CHAT_DEEP_SUMMARY (ARRAY_LEN(chat_deep_keys) - 7)
+#define CHAT_DEEP_INDEX   (ARRAY_LEN(chat_deep_keys) - 6)
+#define CHAT_DEEP_EXTRA   (ARRAY_LEN(chat_deep_keys) - 5)
+#define CHAT_DEEP_THREAD  (ARRAY_LEN(chat_deep_keys) - 4)
+#define CHAT_DEEP_TOOLS   (ARRAY_LEN(chat_deep_keys) - 3)
+#define CHAT_DEEP_TIER    (ARRAY_LEN(chat_deep_keys) - 2)
+#define CHAT_DEEP_SPEED   (ARRAY_LEN(chat_deep_keys) - 1)
+/* The last type of each list is no such part, nor is the one before it in the Responses API. */
 static const char *const chat_deep_types_openai[] = {
     "image_url",    "input_image", "input_audio", "file",  "input_file", "video_url",
     "document_url", "audio_url",   "audio",       "video", "mcp"};
@@ -57,7 +62,8 @@ static const char *const chat_deep_types_anthropic[] = {
     "image", "document", "container_upload", "search_result", "url", "file",
     "audio", "video",    "tool_definition"};
 static const char *const chat_deep_types_responses[] = {
-    "input_image", "input_audio", "input_file", "audio", "item_reference", "mcp"};
+    "input_image",    "input_audio", "input_file",          "audio",
+    "item_reference", "mcp",         "configuration_update"};
 
 static const struct chat_deep_types {
     const char *const *names;
@@ -87,6 +93,11 @@ const char *dialect_name(enum dialect d)
     UNREACHABLE();
 }
 
+static bool chat_knows_type(struct slice type)
+{
+    return items_kind_of(type) != ITEMS_UNKNOWN;
+}
+
 struct chat_scan *chat_scan_new(enum dialect d)
 {
     struct chat_scan *s = mem_zalloc(sizeof *s);
@@ -97,10 +108,12 @@ struct chat_scan *chat_scan_new(enum dialect d)
         scan_path_init(s);
         return s;
     }
-    s->n_deep_types = types->n - 1;
+    s->n_deep_types = types->n - (d == DIALECT_RESPONSES ? 2 : 1);
     s->json = jsonscan_new(chat_fields, FIELD_N_, chat_deep_keys, ARRAY_LEN(chat_deep_keys),
                            types->names, types->n);
     jsonscan_ignore_spelling(s->json, ~CHAT_BULKY_FIELDS);
+    jsonscan_watch_types(s->json, d == DIALECT_RESPONSES ? FIELD_INPUT : FIELD_MESSAGES,
+                         d == DIALECT_RESPONSES ? 3 : 5, chat_knows_type);
     return s;
 }
 
@@ -133,9 +146,9 @@ void chat_scan_reset(struct chat_scan *s)
         jsonscan_reset(s->config);
     }
     s->facts = (struct chat_facts){0};
-    s->error[0] = 0;
+    s->error[0] = s->unknown_items[0] = 0;
     s->param = NULL;
-    s->plain = s->legacy = false;
+    s->plain = s->legacy = s->items_declare = false;
 }
 
 int chat_scan_feed(struct chat_scan *s, const char *p, size_t n)
@@ -413,6 +426,24 @@ static bool chat_has_long_cache_ttl(const struct chat_scan *s)
            !body_is(jsonscan_captured(chat_get(s, FIELD_CACHE_TTL)), SLICE("5m"));
 }
 
+static bool chat_has_inner(const struct chat_scan *s, size_t key_no, enum chat_field f)
+{
+    const unsigned n = jsonscan_deep(s->json, key_no);
+
+    return n > 1 || (n == 1 && chat_get(s, f)->kind == JSONSCAN_ABSENT);
+}
+
+/* Any item that declares something has an unknown type, or one of these words. */
+static void chat_scan_items(struct chat_scan *s)
+{
+    s->items_declare =
+        jsonscan_unknown_types(s->json, s->unknown_items) ||
+        chat_has_inner(s, CHAT_DEEP_TOOLS, FIELD_TOOLS) ||
+        chat_has_inner(s, CHAT_DEEP_TIER, FIELD_SERVICE_TIER) ||
+        chat_has_inner(s, CHAT_DEEP_SPEED, FIELD_SPEED) ||
+        (s->dialect == DIALECT_RESPONSES && jsonscan_deep_type(s->json, s->n_deep_types + 1) > 0);
+}
+
 static void chat_scan_references(struct chat_scan *s)
 {
     const unsigned ttls = jsonscan_deep(s->json, CHAT_DEEP_TTL);
@@ -455,8 +486,7 @@ static void chat_scan_references(struct chat_scan *s)
         jsonscan_deep(s->json, CHAT_DEEP_INDEX) > 0 || jsonscan_deep(s->json, CHAT_DEEP_EXTRA) > 0;
     s->facts.inline_tools = s->dialect == DIALECT_ANTHROPIC
                                 ? jsonscan_deep_type(s->json, s->n_deep_types) > 0
-                                : jsonscan_deep(s->json, CHAT_DEEP_TOOLS) >
-                                      (chat_get(s, FIELD_TOOLS)->kind != JSONSCAN_ABSENT ? 1u : 0u);
+                                : chat_has_inner(s, CHAT_DEEP_TOOLS, FIELD_TOOLS);
     s->facts.hosted_tools = scan_given(s, FIELD_WEB_SEARCH_OPTIONS) || has_servers;
 }
 
@@ -529,6 +559,7 @@ int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret)
     chat_scan_thinking(s);
     scan_tier(s);
     chat_scan_passes(s);
+    chat_scan_items(s);
     chat_scan_references(s);
     *ret = f;
     return 0;

@@ -65,6 +65,8 @@ struct chat_scan {
     struct chat_facts facts;
     char error[160]; /* A validation error, as opposed to a JSON syntax error. */
     const char *param;
+    bool items_declare; /* Beyond facts.inline_tools, an item may declare tools or settings. */
+    char unknown_items[JSONSCAN_UNKNOWN_BYTES];
 };
 
 /* Checks a model name for control characters. The name goes into headers and logs, where a line
@@ -78,6 +80,7 @@ bool scan_given(const struct chat_scan *s, enum chat_field f);
 void scan_tier(struct chat_scan *s);
 /* Reads only the name of a service tier, in any vendor's spelling. */
 void scan_tier_name(struct chat_facts *f, const struct jsonscan_value *tier);
+void scan_tier_named(struct chat_facts *f, struct slice name);
 
 /* scan_path.c */
 void scan_path_init(struct chat_scan *s);

@@ -23,17 +23,10 @@ static struct slice scan_tier_word(const struct jsonscan_value *v, char text[TIE
     return jsonscan_string(v, text, TIER_NAME_BYTES, &n) == 0 ? slice_of(text, n) : SLICE("");
 }
 
-void scan_tier_name(struct chat_facts *f, const struct jsonscan_value *tier)
+void scan_tier_named(struct chat_facts *f, struct slice name)
 {
     const struct slice proto = SLICE("SERVICE_TIER_"); /* Google's enum names have this prefix. */
-    char text[TIER_NAME_BYTES];
-    struct slice name;
 
-    f->tier_open = tier->kind == JSONSCAN_ABSENT || tier->kind == JSONSCAN_NULL;
-    if (f->tier_open) {
-        return;
-    }
-    name = scan_tier_word(tier, text);
     if (slice_starts(name, proto)) {
         name = slice_of(name.p + proto.n, name.n - proto.n);
     }
@@ -49,6 +42,16 @@ void scan_tier_name(struct chat_facts *f, const struct jsonscan_value *tier)
     f->tier_open = slice_eq(name, SLICE("auto"));
     f->tier_odd = !f->tier_open;
     usage_copy_name(f->tier_odd ? name : SLICE(""), f->odd_tier, sizeof f->odd_tier);
+}
+
+void scan_tier_name(struct chat_facts *f, const struct jsonscan_value *tier)
+{
+    char text[TIER_NAME_BYTES];
+
+    f->tier_open = tier->kind == JSONSCAN_ABSENT || tier->kind == JSONSCAN_NULL;
+    if (!f->tier_open) {
+        scan_tier_named(f, scan_tier_word(tier, text));
+    }
 }
 
 void scan_tier(struct chat_scan *s)

@@ -9,6 +9,7 @@
 #include "base/thresholds.h"
 #include "node/llm/dialect/scan.h"
 #include "node/llm/fields/fields.h"
+#include "node/llm/fields/tools_i.h"
 
 #define TOOLS_USES_MAX         10000
 #define TOOLS_OTHERS_BYTES_MAX (64u << 10)
@@ -18,11 +19,6 @@
 /* Generous bounds on the definition of one of Anthropic's built-in tools, and of a set of them. */
 #define TOOLS_BUILT_IN_TOKENS 2048
 #define TOOLS_TOOLSET_TOKENS  16384
-
-struct tools_reader {
-    struct chat_tools *out;
-    int64_t calls_max; /* The Responses API's `max_tool_calls`; -1 if there is none. */
-};
 
 /* The name goes into messages and records, so it is reduced to harmless characters. */
 static void tools_name(struct chat_tools *t, struct slice name)
@@ -51,9 +47,7 @@ static bool tools_only_reads(struct slice name)
     return false;
 }
 
-/* Adds a tool that makes the model run up to @runs more times; -1 if nothing limits that. */
-static void tools_add_hosted(struct chat_tools *t, struct slice name, int64_t runs,
-                             const char *limit)
+void tools_add_hosted(struct chat_tools *t, struct slice name, int64_t runs, const char *limit)
 {
     if (!t->hosted || (runs < 0 && !t->unlimited)) {
         tools_name(t, name.n > 0 ? name : SLICE("unknown"));
@@ -147,51 +141,31 @@ static bool tools_responses_is_local(yyjson_val *tool, struct slice type)
 }
 
 /* JSON_DEPTH_MAX bounds the recursion. */
-static void tools_responses(struct tools_reader *r, yyjson_val *tools)
+static void tools_responses(struct tools_reader *r, yyjson_val *tool)
 {
     /* One more run follows a call that the provider has ignored for being over the limit. */
-    int64_t runs = r->calls_max < 0 ? -1 : r->calls_max + 1;
-    yyjson_val *tool;
+    const int64_t runs = r->calls_max < 0 ? -1 : r->calls_max + 1;
+    const struct slice type = json_slice(yyjson_obj_get(tool, "type"));
+    const enum fields_class class = tools_class(DIALECT_RESPONSES, type);
+    yyjson_val *member;
     size_t i, n;
 
-    yyjson_arr_foreach(tools, i, n, tool)
-    {
-        struct slice type = json_slice(yyjson_obj_get(tool, "type"));
-        enum fields_class class = tools_class(DIALECT_RESPONSES, type);
-        if (class == FIELDS_PARTS) {
-            tools_responses(r, yyjson_obj_get(tool, "tools"));
-        } else if (class == FIELDS_FREE || tools_responses_is_local(tool, type)) {
-            continue;
-        } else if (class == FIELDS_LIMITED && slice_starts(type, SLICE("web_search"))) {
-            const bool is_alone = !r->out->hosted || r->out->only_cached_search;
-            tools_add_hosted(r->out, type, runs, "max_tool_calls");
-            r->out->only_cached_search =
-                is_alone && yyjson_is_false(yyjson_obj_get(tool, "external_web_access"));
-            r->out->searches = runs < 0 ? 0 : r->calls_max;
-        } else if (slice_eq(type, SLICE("file_search"))) {
-            tools_add_hosted(r->out, type, runs, "max_tool_calls");
-            r->out->file_searches = runs < 0 ? 0 : r->calls_max;
-        } else {
-            tools_add_hosted(r->out, type, -1, NULL);
+    if (class == FIELDS_PARTS) {
+        yyjson_arr_foreach(yyjson_obj_get(tool, "tools"), i, n, member)
+        {
+            tools_responses(r, member);
         }
-    }
-}
-
-/* Input items can declare tools too. */
-static void tools_responses_body(struct chat_tools *t, yyjson_val *body)
-{
-    struct tools_reader r = {t, tools_limit(yyjson_obj_get(body, "max_tool_calls"))};
-    yyjson_val *item;
-    size_t i, n;
-
-    tools_responses(&r, yyjson_obj_get(body, "tools"));
-    yyjson_arr_foreach(yyjson_obj_get(body, "input"), i, n, item)
-    {
-        yyjson_val *type = yyjson_obj_get(item, "type");
-        if (yyjson_equals_str(type, "additional_tools") ||
-            yyjson_equals_str(type, "tool_search_output")) {
-            tools_responses(&r, yyjson_obj_get(item, "tools"));
-        }
+    } else if (class == FIELDS_LIMITED && slice_starts(type, SLICE("web_search"))) {
+        const bool is_alone = !r->out->hosted || r->out->only_cached_search;
+        tools_add_hosted(r->out, type, runs, "max_tool_calls");
+        r->out->only_cached_search =
+            is_alone && yyjson_is_false(yyjson_obj_get(tool, "external_web_access"));
+        r->out->searches = runs < 0 ? 0 : r->calls_max;
+    } else if (slice_eq(type, SLICE("file_search"))) {
+        tools_add_hosted(r->out, type, runs, "max_tool_calls");
+        r->out->file_searches = runs < 0 ? 0 : r->calls_max;
+    } else if (class != FIELDS_FREE && !tools_responses_is_local(tool, type)) {
+        tools_add_hosted(r->out, type, -1, NULL);
     }
 }
 
@@ -216,62 +190,31 @@ static void tools_gemini(struct chat_tools *t, yyjson_val *tool)
     }
 }
 
-static void tools_list(enum dialect d, yyjson_val *tools, struct chat_tools *t)
+void tools_judge(struct tools_reader *r, yyjson_val *tool)
+{
+    yyjson_val *type = yyjson_obj_get(tool, "type");
+
+    r->out->built_in = r->out->built_in || (type != NULL && !yyjson_equals_str(type, "function") &&
+                                            !yyjson_equals_str(type, "custom"));
+    if (r->dialect == DIALECT_RESPONSES) {
+        tools_responses(r, tool);
+    } else if (r->dialect == DIALECT_ANTHROPIC) {
+        tools_anthropic(r->out, tool);
+    } else if (r->dialect == DIALECT_GEMINI) {
+        tools_gemini(r->out, tool);
+    } else {
+        tools_chat(r->out, tool);
+    }
+}
+
+static void tools_list(struct tools_reader *r, yyjson_val *tools)
 {
     yyjson_val *tool;
     size_t i, n;
 
     yyjson_arr_foreach(tools, i, n, tool)
     {
-        yyjson_val *type = yyjson_obj_get(tool, "type");
-        t->built_in = t->built_in || (type != NULL && !yyjson_equals_str(type, "function") &&
-                                      !yyjson_equals_str(type, "custom"));
-    }
-    if (d == DIALECT_RESPONSES) {
-        tools_responses(&(struct tools_reader){t, -1}, tools);
-        return;
-    }
-    yyjson_arr_foreach(tools, i, n, tool)
-    {
-        if (d == DIALECT_ANTHROPIC) {
-            tools_anthropic(t, tool);
-        } else if (d == DIALECT_GEMINI) {
-            tools_gemini(t, tool);
-        } else {
-            tools_chat(t, tool);
-        }
-    }
-}
-
-/* Anthropic's messages add tools with blocks, which a compaction block repeats. */
-static void tools_anthropic_blocks(struct chat_tools *t, yyjson_val *blocks)
-{
-    yyjson_val *block;
-    size_t i, n;
-
-    yyjson_arr_foreach(blocks, i, n, block)
-    {
-        yyjson_val *definition = yyjson_obj_get(yyjson_obj_get(block, "tool"), "definition");
-        if (definition != NULL) {
-            tools_anthropic(t, definition);
-        }
-        tools_anthropic_blocks(t, yyjson_obj_get(block, "tool_changes"));
-    }
-}
-
-/* Moonshot's system messages have `tools` of their own. */
-static void tools_in_messages(enum dialect d, yyjson_val *body, struct chat_tools *t)
-{
-    yyjson_val *message;
-    size_t i, n;
-
-    yyjson_arr_foreach(yyjson_obj_get(body, "messages"), i, n, message)
-    {
-        if (d == DIALECT_ANTHROPIC) {
-            tools_anthropic_blocks(t, yyjson_obj_get(message, "content"));
-        } else {
-            tools_list(d, yyjson_obj_get(message, "tools"), t);
-        }
+        tools_judge(r, tool);
     }
 }
 
@@ -368,7 +311,7 @@ static bool tools_read_list(const struct chat_scan *s, const struct chunkq *body
     buf_deinit(&others);
     root = yyjson_doc_get_root(doc);
     if (yyjson_is_arr(root)) {
-        tools_list(s->dialect, root, ret);
+        tools_list(&(struct tools_reader){ret, s->dialect, .calls_max = -1}, root);
     } else if (s->dialect == DIALECT_GEMINI && yyjson_is_obj(root)) {
         tools_gemini(ret, root); /* Google takes one object for a list of one. */
     } else {
@@ -383,18 +326,36 @@ static bool tools_have_limit(const struct chat_scan *s, const struct chunkq *bod
     return body_type(body_get(chat_body(s, body), "max_tool_calls")) != BODY_ABSENT;
 }
 
-/* Returns false rather than parse more than @bytes_max. */
-static bool tools_read(const struct chat_scan *s, const struct chunkq *body, size_t bytes_max,
-                       struct chat_tools *ret)
+static void tools_read_whole(const struct chat_scan *s, yyjson_val *body, enum tools_scope scope,
+                             struct chat_tools *ret)
 {
     const bool responses = s->dialect == DIALECT_RESPONSES;
+    yyjson_val *store = yyjson_obj_get(body, "store");
+    struct tools_reader r = {ret, s->dialect,
+                             .calls_max = tools_limit(yyjson_obj_get(body, "max_tool_calls"))};
+
+    r.may_be_stored = responses && !yyjson_is_false(store);
+    r.is_stored = responses && ((store != NULL && !yyjson_is_false(store)) || s->facts.background ||
+                                scan_given(s, FIELD_CONVERSATION));
+    if (responses) { /* Now that the limit is known, the list is read again. */
+        *ret = (struct chat_tools){.hosted = false};
+        tools_list(&r, yyjson_obj_get(body, "tools"));
+    }
+    tools_items_read(&r, s, yyjson_obj_get(body, responses ? "input" : "messages"), scope);
+}
+
+/* Returns false rather than parse more than @bytes_max. */
+static bool tools_read(const struct chat_scan *s, const struct chunkq *body, size_t bytes_max,
+                       enum tools_scope scope, struct chat_tools *ret)
+{
     yyjson_doc *doc;
 
     *ret = (struct chat_tools){.hosted = false};
     if (!tools_read_list(s, body, bytes_max, ret)) {
         return false;
     }
-    if (!s->facts.inline_tools && !(responses && ret->hosted && tools_have_limit(s, body))) {
+    if (!s->facts.inline_tools && !(s->items_declare && scope == TOOLS_EVERYWHERE) &&
+        !(s->dialect == DIALECT_RESPONSES && ret->hosted && tools_have_limit(s, body))) {
         return true;
     }
     if (body->n_bytes > bytes_max) {
@@ -403,32 +364,35 @@ static bool tools_read(const struct chat_scan *s, const struct chunkq *body, siz
     doc = tools_parse(chat_body(s, body)); /* Only now is the whole body worth parsing. */
     if (doc == NULL) {
         tools_add_hosted(ret, SLICE(""), -1, NULL);
-    } else if (responses) {
-        *ret = (struct chat_tools){.hosted = false};
-        tools_responses_body(ret, yyjson_doc_get_root(doc));
     } else {
-        tools_in_messages(s->dialect, yyjson_doc_get_root(doc), ret);
+        tools_read_whole(s, yyjson_doc_get_root(doc), scope, ret);
     }
     yyjson_doc_free(doc);
-    ret->built_in = true;
+    ret->built_in = ret->built_in || s->facts.inline_tools;
     return true;
+}
+
+void chat_tools_read_in(const struct chat_scan *s, const struct chunkq *body,
+                        enum tools_scope scope, struct chat_tools *ret)
+{
+    (void)tools_read(s, body, SIZE_MAX, scope, ret);
+    tools_fields_read(s, body, scope, ret);
 }
 
 void chat_tools_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *ret)
 {
-    (void)tools_read(s, body, SIZE_MAX, ret);
-    tools_fields_read(s, body, ret);
+    chat_tools_read_in(s, body, TOOLS_EVERYWHERE, ret);
 }
 
 bool chat_tools_read_quickly(const struct chat_scan *s, const struct chunkq *body,
                              bool reads_fields, struct chat_tools *ret)
 {
     if (body->n_bytes > (reads_fields ? THRESHOLD_SCAN_BYTES : THRESHOLD_EDIT_BYTES) ||
-        !tools_read(s, body, THRESHOLD_PARSE_BYTES, ret)) {
+        !tools_read(s, body, THRESHOLD_PARSE_BYTES, TOOLS_EVERYWHERE, ret)) {
         return false;
     }
     if (reads_fields) {
-        tools_fields_read(s, body, ret);
+        tools_fields_read(s, body, TOOLS_EVERYWHERE, ret);
     }
     return true;
 }
@@ -437,6 +401,6 @@ bool chat_tools_hosted(const struct chat_scan *s, const struct chunkq *body)
 {
     struct chat_tools tools;
 
-    (void)tools_read(s, body, SIZE_MAX, &tools);
+    (void)tools_read(s, body, SIZE_MAX, TOOLS_EVERYWHERE, &tools);
     return tools.hosted || s->facts.hosted_tools;
 }

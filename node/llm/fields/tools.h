@@ -1,5 +1,6 @@
 /* Reads which work a request asks of the provider beyond one run of the model: the tools that the
- * provider runs (tools.c), and fields such as plugins (tools_fields.c). Pure. */
+ * provider runs (tools.c), fields such as plugins (tools_fields.c), and either of them inside the
+ * conversation (tools_items.c). Pure. */
 #ifndef NODE_LLM_FIELDS_TOOLS_H_
 #define NODE_LLM_FIELDS_TOOLS_H_
 
@@ -27,10 +28,21 @@ struct chat_tools {
     /* What these cost depends on the model, so they do not set @hosted. */
     bool search_options, pro_search; /* `web_search_options`, and its `search_type`. */
     bool other_models;               /* tools_fields_each_model() lists them. */
+
+    enum usage_tier tier; /* One that an item asks for. */
+    size_t item;          /* The position of the item that has the unlimited part, from 1; or 0. */
+    /* An item declares a limited tool, and the request leaves `store` open. A stored response would
+     * pass the tool on to later requests, which need not limit it. */
+    bool may_outlast;
 };
+
+/* Without the correction ITEM_DECLARATIONS, few items are read. */
+enum tools_scope { TOOLS_UNCORRECTED, TOOLS_EVERYWHERE };
 
 /* Call after chat_scan_end(). This parses the tools and the fields that may add to the cost. */
 void chat_tools_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *ret);
+void chat_tools_read_in(const struct chat_scan *s, const struct chunkq *body,
+                        enum tools_scope scope, struct chat_tools *ret);
 /* The same on a worker, without the fields unless @reads_fields. Returns false if there is too much
  * to parse. */
 bool chat_tools_read_quickly(const struct chat_scan *s, const struct chunkq *body,
@@ -59,7 +71,5 @@ bool tools_models_each(const struct chat_scan *s, const struct chunkq *body, cha
 
 /* Whether all members of the request are common ones that need not be read. */
 bool tools_fields_are_ordinary(const struct chat_scan *s, const struct chunkq *body);
-/* Internal: the part of chat_tools_read() that reads the fields. */
-void tools_fields_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *t);
 
 #endif /* NODE_LLM_FIELDS_TOOLS_H_ */

@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "node/llm/dialect/scan.h"
 #include "node/llm/fields/fields.h"
-#include "node/llm/fields/tools.h"
+#include "node/llm/fields/tools_i.h"
 
 /* Recorded responses show about 600 tokens for Claude's structured output. */
 #define PREAMBLE_TOKENS 1024
@@ -16,6 +16,7 @@ struct reader {
     struct chat_tools *out;
     chat_other_model_cb on_model; /* May be NULL. */
     void *arg;
+    enum tools_scope scope;
     bool legacy;
     bool nested; /* The scanner has not seen these members. */
     size_t n;
@@ -219,6 +220,11 @@ static void read_value(struct reader *r, const struct fields_row *row, yyjson_va
     case FIELDS_ALLOWANCE:
         read_work(r, -1);
         break;
+    case FIELDS_CORRECTED:
+        if (r->scope == TOOLS_EVERYWHERE) {
+            read_work(r, -1);
+        }
+        break;
     case FIELDS_VALUES:
         read_named(r, fields_find(row, json_slice(v)), SLICE(""), v);
         break;
@@ -288,11 +294,17 @@ static void read_body(struct reader *r, const struct chat_scan *s, const struct 
     }
 }
 
-void tools_fields_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *t)
+void tools_fields_read(const struct chat_scan *s, const struct chunkq *body, enum tools_scope scope,
+                       struct chat_tools *t)
 {
     if (!s->plain) {
-        read_body(&(struct reader){.out = t}, s, body);
+        read_body(&(struct reader){.out = t, .scope = scope}, s, body);
     }
+}
+
+void tools_fields_read_one(struct chat_tools *t, struct slice name, yyjson_val *v)
+{
+    read_named(&(struct reader){.out = t, .nested = true}, fields_find(NULL, name), name, v);
 }
 
 void tools_fields_each_model(const struct chat_scan *s, const struct chunkq *body,

@@ -11,7 +11,7 @@ q_library(node_translate
           repair/controls.c repair/messages.c repair/parts.c repair/patch.c repair/repair.c repair/sampling.c repair/settings.c repair/tools.c
           openai/decode.c openai/format.c openai/messages.c openai/messages_write.c openai/request.c openai/request_write.c openai/encode.c openai/tools.c
           anthropic/decode.c anthropic/blocks.c anthropic/blocks_write.c anthropic/client_tools.c anthropic/format.c anthropic/request.c anthropic/request_write.c anthropic/encode.c
-          responses/decode.c responses/echo.c responses/format.c responses/items.c responses/items_write.c responses/request.c responses/request_write.c responses/encode.c responses/encode_items.c responses/tools.c
+          responses/client_tools.c responses/decode.c responses/echo.c responses/format.c responses/items.c responses/items_write.c responses/request.c responses/request_write.c responses/encode.c responses/encode_items.c responses/tools.c
           gemini/decode.c gemini/contents.c gemini/contents_write.c gemini/format.c gemini/partial.c gemini/request.c gemini/request_write.c gemini/schema.c gemini/citations.c gemini/encode.c gemini/tools.c
           interactions/input.c interactions/request.c interactions/response.c
           bedrock/decode.c bedrock/blocks.c bedrock/request.c

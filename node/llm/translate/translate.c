@@ -72,6 +72,7 @@ struct translate *translate_new(const struct conv *c, enum dialect from, enum di
     t->logprobs = c->logprobs;
     t->functions = c->functions;
     t->client_searches_tools = c->client_searches_tools;
+    t->built_in_tools = c->built_in_tools;
     t->schema_as_tool = c->schema_as_tool;
     t->last_part = &t->parts;
     memcpy(t->ignored, c->ignored, sizeof t->ignored);

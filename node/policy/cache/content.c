@@ -4,6 +4,7 @@
 #include "base/http/sse.h"
 #include "node/llm/dialect/dialog.h"
 #include "node/llm/dialect/finish.h"
+#include "node/llm/dialect/items.h"
 
 #define CONTENT_WORD_BYTES  64
 #define CONTENT_PIECE_BYTES 1024
@@ -90,20 +91,11 @@ static bool content_has(struct body response, const char *key,
 
 static bool content_is_call_type(void *arg, struct body value)
 {
-    static const char *const types[] = {
-        "tool_use",         "function_call",    "server_tool_use",
-        "custom_tool_call", "local_shell_call", "computer_call",
-        "apply_patch_call", "shell_call",       "mcp_approval_request"};
     char space[CONTENT_WORD_BYTES];
-    const struct slice type = body_string_in(value, space, sizeof space);
+    const enum items_kind kind = items_kind_of(body_string_in(value, space, sizeof space));
 
     (void)arg;
-    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
-        if (slice_eq(type, slice_str(types[i]))) {
-            return true;
-        }
-    }
-    return false;
+    return items_is_call(kind) || kind == ITEMS_HOSTED;
 }
 
 /* Accepts an object, or a list of them. */

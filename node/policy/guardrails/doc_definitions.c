@@ -52,6 +52,9 @@ static const char *const definitions_settings[] = {
     "authorization",    "headers",       "server_url",      "url",         "mcpServers",
     "mcp_servers",      "retrieval",     "googleMaps",      "google_maps", "container",
     "vector_store_ids", "cache_control", "input_image_mask"};
+/* An update of the tools has them within these. */
+static const char *const definitions_updates[] = {"add", "replace", "remove", "definition",
+                                                  "reference"};
 static const char *const definitions_types[] = {"function",    "object",      "array",   "string",
                                                 "number",      "integer",     "boolean", "null",
                                                 "json_schema", "json_object", "text",    "custom"};
@@ -142,6 +145,9 @@ static bool definitions_member(const struct definitions_walk *w, yyjson_val *key
 {
     if (scope == SCOPE_TOOL && DEFINITIONS_IN(json_slice(key), definitions_settings)) {
         return true;
+    }
+    if (scope == SCOPE_TOOL && DEFINITIONS_IN(json_slice(key), definitions_updates)) {
+        return definitions_value(w, value, SCOPE_TOOL, depth);
     }
     if (scope == SCOPE_TOOL || scope == SCOPE_SCHEMA) {
         return definitions_keyword(w, key, value, depth);

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "node/llm/dialect/dialog.h"
+#include "node/llm/dialect/items.h"
 #include "node/policy/guardrails/doc.h"
 
 bool doc_in(struct slice s, const char *const *words, size_t n)
@@ -128,8 +129,7 @@ bool doc_holds_loose_data(const struct doc_labels *o, struct slice key)
         return dialog_role_named(o->role, SLICE("")) == DIALOG_TOOL;
     }
     if (slice_eq(key, SLICE("output"))) {
-        return slice_eq(o->type, SLICE("function_call_output")) ||
-               slice_eq(o->type, SLICE("custom_tool_call_output"));
+        return items_kind_of(o->type) == ITEMS_RESULT;
     }
     return slice_eq(key, SLICE("documents"));
 }

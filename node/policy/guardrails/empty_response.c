@@ -1,6 +1,7 @@
 #include "node/policy/guardrails/empty_response.h"
 
 #include "base/check.h"
+#include "node/llm/dialect/items.h"
 
 static bool empty_response_is_finished(yyjson_val *o)
 {
@@ -27,7 +28,7 @@ static bool empty_response_has_output(yyjson_val *o)
            yyjson_is_obj(yyjson_obj_get(o, "function_call")) ||
            yyjson_is_obj(yyjson_obj_get(o, "functionCall")) ||
            json_slice(yyjson_obj_get(o, "refusal")).n > 0 || slice_ends(type, SLICE("_call")) ||
-           slice_eq(type, SLICE("tool_use")) || slice_eq(type, SLICE("mcp_approval_request"));
+           items_is_call(items_kind_of(type));
 }
 
 void empty_response_observe(struct empty_response *s, yyjson_val *o)

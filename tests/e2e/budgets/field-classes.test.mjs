@@ -1,10 +1,12 @@
 // Tests that node/llm/fields/fields.def has a class for every request field that the vendors' SDKs declare. When one is missing,
 // find out what the vendor bills for it. provider-work.test.mjs tests what the gateway does with the classes.
+// The same goes for the types of conversation items and node/llm/dialect/items.def.
 // script/drift does the same for the newest SDKs, and for those of other vendors.
 import assert from 'node:assert';
 import test from 'node:test';
 import { fieldTable } from '../lib/field-table.mjs';
 import { mainRequests, unclassified, unclassifiedIn } from '../lib/sdk-fields.mjs';
+import { unclassifiedItems, unclassifiedItemsIn } from '../lib/sdk-items.mjs';
 
 test('a new field, part, plugin or tool is noticed', () => {
   const object = (fields) => ({ kind: 'object', fields: Object.entries(fields).map(([name, shape]) => ({ name, shape })) });
@@ -14,3 +16,11 @@ test('a new field, part, plugin or tool is noticed', () => {
 });
 
 test('the SDKs that the other tests use', () => assert.deepEqual(unclassifiedIn(mainRequests), []));
+
+test('a new type of item, and a new setting in a known one, is noticed', () => {
+  const item = (type, ...names) => ({ kind: 'object', fields: [{ name: 'type', shape: { kind: 'literal', value: type } }, ...names.map((name) => ({ name, shape: { kind: 'any' } }))] });
+  assert.deepEqual(unclassifiedItems({ kind: 'union', of: [item('swarm'), item('message', 'content', 'plugins'), item('configuration_update', 'tools', 'swarm')] }),
+    ['swarm has no kind', 'message.plugins is not judged', 'configuration_update.swarm is not judged']);
+});
+
+test('their items', () => assert.deepEqual(unclassifiedItemsIn(), []));

@@ -21,9 +21,9 @@ export const mainRequests = {
 // The SDK acts on these itself, or sends them as headers.
 const notInBody = /^(httpOptions|abortSignal|automatic\w+|\$unknown|CF-RAY|X-[\w-]+|strictJsonSchema|extra_headers|timeout|api_key|workspace|history|self|cls)$/;
 
-const alternatives = (shape) => (shape.kind === 'union' ? shape.of.flatMap(alternatives) : shape.kind === 'array' ? alternatives(shape.of) : [shape]);
-const membersOf = (shape) => alternatives(shape).flatMap((s) => s.fields ?? []).filter((f) => !notInBody.test(f.name));
-const literalsOf = (shape, name) => membersOf(shape).filter((f) => f.name === name).flatMap((f) => alternatives(f.shape)).filter((s) => s.kind === 'literal').map((s) => s.value);
+export const alternatives = (shape) => (shape.kind === 'union' ? shape.of.flatMap(alternatives) : shape.kind === 'array' ? alternatives(shape.of) : [shape]);
+export const membersOf = (shape) => alternatives(shape).flatMap((s) => s.fields ?? []).filter((f) => !notInBody.test(f.name));
+export const literalsOf = (shape, name) => membersOf(shape).filter((f) => f.name === name).flatMap((f) => alternatives(f.shape)).filter((s) => s.kind === 'literal').map((s) => s.value);
 
 // Returns the paths beneath @parent that have no class. The wildcard of a list of kinds does not count as one.
 export function unclassified(shape, parent, api, at = '') {

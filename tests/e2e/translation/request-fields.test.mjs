@@ -88,7 +88,7 @@ const apis = {
 
 // These fields and values may leave the provider's request as it is, for the reason given.
 const equivalent = [
-  ['it states the default', /(format\.\{text\}\.type=text|caller\.\{direct\}\.type=direct|\{custom\}\.type=custom|mode=(AUTO|MODE_UNSPECIFIED)|type=approximate|execution=client|responseModalities\[\])$/],
+  ['it states the default', /(format\.\{text\}\.type=text|caller\.\{direct\}\.type=direct|\{custom\}\.type=custom|mode=(AUTO|MODE_UNSPECIFIED)|type=approximate|execution=client|\{local\}\.type=local|responseModalities\[\])$/],
   ['it is the only kind of mark', />bedrock cache_control\.type/],
   ['it only decides which marks a long prompt gets', />(messages|bedrock|chat) prompt_cache_options\.mode/],
   ['the provider gets no tools instead', />bedrock tool_choice\.\{none\}/],

@@ -50,7 +50,7 @@ static void no_bill_is_above_its_bound(void **state)
                        prompt, used);
             list += ((prompt > 200 ? 5 * prompt + 11 * used : 3 * prompt + 7 * used) + 1) / 2;
         }
-        batch_read(buf_slice(&in), &arena, &o);
+        batch_read(buf_slice(&in), TOOLS_EVERYWHERE, &arena, &o);
         assert_null(batch_bound(&o.work, &m, &facts));
         bound = quote_batch(&facts, &(struct quote_prices){.listed = &m});
         bill_init(&b, &o, &m, NULL);
@@ -97,7 +97,7 @@ static void a_survey_has_every_model_and_limit(void **state)
             is_open = is_open || most == 0;
             largest = most > largest ? most : largest;
         }
-        batch_read(buf_slice(&in), &arena, &o);
+        batch_read(buf_slice(&in), TOOLS_EVERYWHERE, &arena, &o);
         assert_int_equal(o.work.survey.extent, SURVEY_COMPLETE);
         assert_true(slice_eq(o.work.survey.models, buf_slice(&models)));
         assert_int_equal(o.work.survey.largest_output, largest);
@@ -105,7 +105,7 @@ static void a_survey_has_every_model_and_limit(void **state)
 
         buf_add_str(&in, "{\n");
         o = (struct spec_object){.job.kind = JOB_BATCH};
-        batch_read(buf_slice(&in), &arena, &o);
+        batch_read(buf_slice(&in), TOOLS_EVERYWHERE, &arena, &o);
         assert_int_equal(o.work.survey.extent, SURVEY_PARTIAL);
         arena_deinit(&arena);
         buf_deinit(&in);

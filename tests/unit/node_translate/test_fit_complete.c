@@ -108,7 +108,7 @@ static const char *const others[] = {
     /* Readers use them to choose the tools; see test_tool_search.c. */
     " deferred client_searches_tools provider_searches_tools found withheld ",
     /* Readers apply them; see test_lenient.c. */
-    " tool_changes removed summary n_client_tools ",
+    " tool_changes removed summary n_client_tools built_in_tools late_effort late_format ",
     /* It only names a part in a refusal. */
     " video ",
     /* They identify something without instructing the model. */

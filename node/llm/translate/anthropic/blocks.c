@@ -1,4 +1,5 @@
 /* Reads `system` and `messages` from a Messages request. */
+#include "node/llm/dialect/items.h"
 #include "node/llm/translate/anthropic/anthropic.h"
 #include "node/llm/translate/core/take.h"
 
@@ -233,6 +234,7 @@ static int anthropic_read_block(struct conv *c, struct conv_turn *t, struct conv
 {
     struct slice type = take_str(c, b, "type");
     const struct anthropic_block *row = anthropic_block_of(type);
+    enum items_kind kind;
     struct conv_part *p;
 
     if (row != NULL && anthropic_is_translated(c, row, within != NULL)) {
@@ -245,8 +247,10 @@ static int anthropic_read_block(struct conv *c, struct conv_turn *t, struct conv
         return 0;
     }
     (void)take_value(c, b); /* It is reported or refused as a whole. */
+    kind = items_kind_of(type);
     if (t != NULL && t->role == CONV_ASSISTANT &&
-        (slice_ends(type, SLICE("_tool_use")) || slice_ends(type, SLICE("_tool_result")))) {
+        (kind == ITEMS_RECORD || kind == ITEMS_LISTING || slice_ends(type, SLICE("_tool_use")) ||
+         slice_ends(type, SLICE("_tool_result")))) {
         conv_ignore(c, "server_tool_use"); /* The following text contains its findings. */
         return 0;
     }
@@ -319,7 +323,36 @@ static void anthropic_apply_summary(struct conv *c)
     }
 }
 
-static int anthropic_read_message(struct conv *c, yyjson_val *m, size_t at)
+struct anthropic_expiring {
+    struct conv_turn *turn;
+    struct anthropic_expiring *next;
+};
+
+/* A system message may have only a setting. Its text may last only until the user's next message,
+ * and then its turn is added to *@expiring. */
+static int anthropic_read_instruction(struct conv *c, yyjson_val *m, size_t at,
+                                      struct anthropic_expiring **expiring)
+{
+    yyjson_val *content = take_peek(c, m, "content"), *config = take_peek(c, m, "output_config");
+    /* In a repair, a provider that has such messages applies them itself. */
+    const bool applies = c->origin == NULL ||
+                         (origin_repairs(c, FIT_HISTORY) && !c->origin->to->profile->late_system);
+    struct conv_turn *t = conv_add_turn(c, CONV_SYSTEM, at);
+    int rv = settings_late_effort(c, config, at, "output_config");
+
+    (void)take_word(c, m, "clear_at", "never");
+    if (rv == 0 && (content != NULL || config == NULL || !applies)) {
+        rv = anthropic_read_blocks(c, t, NULL, content);
+    }
+    if (take_word(c, m, "clear_at", "next_user_message") && applies && rv == 0) {
+        const struct anthropic_expiring entry = {t, *expiring};
+        *expiring = arena_dup(c->arena, &entry, sizeof entry);
+    }
+    return rv;
+}
+
+static int anthropic_read_message(struct conv *c, yyjson_val *m, size_t at,
+                                  struct anthropic_expiring **expiring)
 {
     const struct slice name = take_str(c, m, "role");
     enum conv_role role = CONV_USER;
@@ -327,15 +360,20 @@ static int anthropic_read_message(struct conv *c, yyjson_val *m, size_t at)
     if (slice_eq(name, SLICE("assistant"))) {
         role = CONV_ASSISTANT;
     } else if (slice_eq(name, SLICE("system"))) {
-        role = CONV_SYSTEM;
+        return anthropic_read_instruction(c, m, at, expiring);
     } else if (!slice_eq(name, SLICE("user"))) {
         return conv_invalid(c, "user or assistant", "messages[%zu].role", at);
+    }
+    for (; *expiring != NULL && role == CONV_USER; *expiring = (*expiring)->next) {
+        (*expiring)->turn->parts = NULL;
+        (*expiring)->turn->last = &(*expiring)->turn->parts;
     }
     return anthropic_read_blocks(c, conv_add_turn(c, role, at), NULL, take_peek(c, m, "content"));
 }
 
 int anthropic_read_messages(struct conv *c, yyjson_val *messages)
 {
+    struct anthropic_expiring *expiring = NULL;
     yyjson_val *m;
     size_t i, n;
     int rv = 0;
@@ -346,7 +384,7 @@ int anthropic_read_messages(struct conv *c, yyjson_val *messages)
     yyjson_arr_foreach(messages, i, n, m)
     {
         struct conv_turn **end = c->last;
-        rv = rv != 0 ? rv : origin_message(c, end, m, anthropic_read_message(c, m, i));
+        rv = rv != 0 ? rv : origin_message(c, end, m, anthropic_read_message(c, m, i, &expiring));
     }
     if (c->summary != NULL) {
         anthropic_apply_summary(c);

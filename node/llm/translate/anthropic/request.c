@@ -217,6 +217,9 @@ static int anthropic_read_request(struct conv *c, yyjson_val *request)
     settings_cache(c, request, &c->cache_breakpoint, &c->cache_long);
     settings_safety(c, request);
     rv = take_members(c, request, anthropic_members, ARRAY_LEN(anthropic_members));
+    if (c->effort != CONV_EFFORT_NONE) { /* No effort turns thinking back on. */
+        settings_apply_late_effort(c);
+    }
     conv_load_tools(c);
     return rv;
 }

@@ -214,6 +214,10 @@ struct conv {
     struct conv_tool *tool_changes;
     struct conv_part *summary; /* The latest text that replaces all messages before it. */
     unsigned n_client_tools;   /* How many of Claude's built-in tools have become functions. */
+    unsigned built_in_tools;   /* The set of GPT's that have; see responses/client_tools.c. */
+    /* The latest settings in the history. They replace those of the request. */
+    enum conv_effort late_effort;
+    yyjson_val *late_format;
 
     struct body_edit *edit; /* It omits the long texts (splice.h); may be NULL. */
 

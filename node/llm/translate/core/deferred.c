@@ -14,45 +14,79 @@ void conv_find_tool(struct conv *c, struct slice name)
     c->found = t;
 }
 
+void conv_change_tools(struct conv *c, struct conv_tool change)
+{
+    change.next = c->tool_changes;
+    c->tool_changes = arena_dup(c->arena, &change, sizeof change);
+    if (!change.removed && !change.deferred) {
+        conv_find_tool(c, change.name);
+    }
+}
+
 void conv_change_tool(struct conv *c, struct slice name, bool removed)
 {
-    struct conv_tool *t = arena_zalloc(c->arena, sizeof *t);
+    conv_change_tools(c, (struct conv_tool){.name = name, .removed = removed});
+}
 
-    *t = (struct conv_tool){.next = c->tool_changes, .name = name, .removed = removed};
-    c->tool_changes = t;
-    if (!removed) {
-        conv_find_tool(c, name);
+/* The latest change of each tool, of each group, and of all tools. */
+struct deferred_changes {
+    struct strmap tools, groups;
+    const struct conv_tool *all;
+};
+
+/* The changes are listed newest first, so a broader one hides those that follow it. */
+static void deferred_collect(struct deferred_changes *latest, struct conv_tool *changes)
+{
+    *latest = (struct deferred_changes){.all = NULL};
+    strmap_init(&latest->tools);
+    strmap_init(&latest->groups);
+    for (struct conv_tool *t = changes; t != NULL && latest->all == NULL; t = t->next) {
+        if (t->group.n > 0 && strmap_get(&latest->groups, t->group) != NULL) {
+            continue;
+        }
+        if (t->name.n == 0 && t->group.n == 0) {
+            latest->all = t;
+        } else if (t->name.n == 0) {
+            (void)strmap_put(&latest->groups, t->group, t);
+        } else if (strmap_get(&latest->tools, t->name) == NULL) {
+            (void)strmap_put(&latest->tools, t->name, t);
+        }
     }
+}
+
+static const struct conv_tool *deferred_change_of(const struct deferred_changes *latest,
+                                                  struct slice name, struct slice group)
+{
+    const struct conv_tool *change = strmap_get(&latest->tools, name);
+
+    change = change == NULL && group.n > 0 ? strmap_get(&latest->groups, group) : change;
+    return change != NULL ? change : latest->all;
 }
 
 /* The latest change decides, even for a tool that the model has called or a search has found. */
 static void deferred_withdraw(struct conv *c)
 {
     struct conv_tool **at = &c->tools;
+    struct deferred_changes latest;
     const struct conv_tool *change;
-    struct strmap latest;
 
-    strmap_init(&latest);
-    for (struct conv_tool *t = c->tool_changes; t != NULL; t = t->next) {
-        if (strmap_get(&latest, t->name) == NULL) {
-            (void)strmap_put(&latest, t->name, t);
-        }
-    }
+    deferred_collect(&latest, c->tool_changes);
     while (*at != NULL) {
-        change = strmap_get(&latest, (*at)->name);
+        change = deferred_change_of(&latest, (*at)->name, (*at)->group);
         if (change != NULL && change->removed) {
             conv_withhold_tool(c, at);
         } else {
-            (*at)->deferred = (*at)->deferred && change == NULL;
+            (*at)->deferred = (*at)->deferred && (change == NULL || change->deferred);
             at = &(*at)->next;
         }
     }
     c->last_tool = at;
-    change = strmap_get(&latest, SLICE("web_search"));
+    change = deferred_change_of(&latest, SLICE("web_search"), SLICE(""));
     if (change != NULL && change->removed) {
         c->search = (struct conv_search){0};
     }
-    strmap_deinit(&latest);
+    strmap_deinit(&latest.tools);
+    strmap_deinit(&latest.groups);
 }
 
 /* A tool that is chosen, or that the model has called, must be declared too. */

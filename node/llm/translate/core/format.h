@@ -118,6 +118,7 @@ struct translate {
     /* These fields come from the request. */
     struct slice model, echo;
     bool stream, include_usage, logprobs, functions;
+    unsigned built_in_tools;        /* See struct conv. */
     bool client_searches_tools;     /* A call of TOOL_SEARCH is the client's tool search. */
     bool is_relayed;                /* The response to this repair has nothing to undo. */
     bool is_unchanged;              /* The repair has found nothing to change. */
@@ -190,6 +191,9 @@ struct slice conv_unwrap(const struct translate *t, struct slice text);
 void conv_find_tool(struct conv *c, struct slice name); /* Records that a search has found it. */
 /* Records that a message adds or withdraws a tool. */
 void conv_change_tool(struct conv *c, struct slice name, bool removed);
+/* Records a @change that may also have a `group`. Without a name it concerns all of that group, and
+ * without either it removes all tools. If it is `deferred`, a deferred tool stays so. */
+void conv_change_tools(struct conv *c, struct conv_tool change);
 /* Removes withdrawn tools, the deferred ones that were not found, and earlier definitions of
  * those that were. */
 void conv_load_tools(struct conv *c);

@@ -212,3 +212,22 @@ int settings_refuse_file_id(struct conv *c, struct conv_part *p)
     return settings_refuse_part(
         c, p, "a file_id works only with the provider that stores the file; send the file inline");
 }
+
+int settings_late_effort(struct conv *c, yyjson_val *obj, size_t at, const char *member)
+{
+    yyjson_val *effort = c->origin == NULL ? take_any(c, obj, "effort") : NULL;
+
+    if (effort == NULL) {
+        return 0;
+    }
+    c->late_effort = conv_effort_of(json_slice(effort));
+    return c->late_effort != CONV_EFFORT_UNSET
+               ? 0
+               : conv_invalid(c, "an effort such as low, medium or high", "%s[%zu].%s.effort",
+                              c->turns_name, at, member);
+}
+
+void settings_apply_late_effort(struct conv *c)
+{
+    c->effort = c->late_effort != CONV_EFFORT_UNSET ? c->late_effort : c->effort;
+}

@@ -120,6 +120,10 @@ void settings_safety(struct conv *c, yyjson_val *request);
  * off. */
 bool settings_block_content(yyjson_val *list);
 void settings_location(struct conv *c, yyjson_val *location);
+/* Reads the `effort` of @obj, a setting within the history. A repair leaves it alone. */
+int settings_late_effort(struct conv *c, yyjson_val *obj, size_t at, const char *member);
+/* Call this after the request's own settings have been read. */
+void settings_apply_late_effort(struct conv *c);
 /* Reads "low" or "high". "medium" is the default, for which it returns an empty slice. */
 struct slice settings_level(struct conv *c, yyjson_val *obj, const char *key);
 /* Removes the tools that are not named, so that the provider never sees them. Sorts @names. */

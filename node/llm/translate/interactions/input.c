@@ -1,6 +1,7 @@
 /* Converts the `input` of an interaction to Responses items. It is a text, a piece of content, or a
  * list of content and steps. */
 #include "base/crypto.h"
+#include "node/llm/dialect/items.h"
 #include "node/llm/translate/interactions/interactions_i.h"
 
 static const char *input_field(struct conv *c, size_t at)
@@ -185,14 +186,55 @@ static int input_read_model(struct input_list *l, yyjson_val *step)
     return input_read_message(l, "assistant", step);
 }
 
+static int input_read_tool_changes(struct input_list *l, yyjson_val *added, yyjson_val *removed)
+{
+    const char *field = arena_printf(l->c->arena, "input[%zu].added_tools", l->at);
+    yyjson_val *tool;
+    size_t i, n;
+    int rv = 0;
+
+    jsonw_obj(l->w);
+    jsonw_kstr(l->w, "type", "configuration_update");
+    jsonw_kobj(l->w, "tools");
+    jsonw_karr(l->w, "remove");
+    CONV_FOREACH (removed, i, n, tool) {
+        const struct slice name = take_str(l->c, take_value(l->c, tool), "name");
+        if (take_word(l->c, tool, "type", "function") ||
+            take_word(l->c, tool, "type", "google_search")) {
+            jsonw_obj(l->w);
+            jsonw_kstr(l->w, "type", name.n > 0 ? "function" : "web_search");
+            if (name.n > 0) {
+                jsonw_kslice(l->w, "name", name);
+            }
+            jsonw_obj_end(l->w);
+        }
+    }
+    jsonw_arr_end(l->w);
+    jsonw_karr(l->w, "add");
+    CONV_FOREACH (added, i, n, tool) {
+        jsonw_obj(l->w);
+        jsonw_key(l->w, "definition");
+        rv = interactions_read_tool(l->c, tool, field, i);
+        if (rv != 0) {
+            return rv;
+        }
+        jsonw_obj_end(l->w);
+    }
+    jsonw_arr_end(l->w);
+    jsonw_obj_end(l->w);
+    jsonw_obj_end(l->w);
+    return 0;
+}
+
 static int input_read_system(struct input_list *l, yyjson_val *step)
 {
-    if (conv_list_size(take_peek(l->c, step, "added_tools")) > 0 ||
-        conv_list_size(take_peek(l->c, step, "removed_tools")) > 0) {
-        return interactions_refuse(l->c, input_field(l->c, l->at),
-                                   "a step cannot add or remove tools; change `tools` instead");
-    }
-    return input_read_message(l, "system", step);
+    yyjson_val *added = take_peek(l->c, step, "added_tools");
+    yyjson_val *removed = take_peek(l->c, step, "removed_tools");
+    const int rv = conv_list_size(added) + conv_list_size(removed) > 0
+                       ? input_read_tool_changes(l, added, removed)
+                       : 0;
+
+    return rv != 0 ? rv : input_read_message(l, "system", step);
 }
 
 /* --- other steps --- */
@@ -321,10 +363,9 @@ static const struct input_step {
     const char *type;
     int (*read)(struct input_list *l, yyjson_val *step);
 } input_steps[] = {
-    {"user_input", input_read_user},           {"model_output", input_read_model},
-    {"system_input", input_read_system},       {"thought", input_read_thought},
-    {"function_call", input_read_call},        {"function_result", input_read_result},
-    {"google_search_call", input_skip_search}, {"google_search_result", input_skip_search},
+    {"user_input", input_read_user},     {"model_output", input_read_model},
+    {"system_input", input_read_system}, {"thought", input_read_thought},
+    {"function_call", input_read_call},  {"function_result", input_read_result},
 };
 
 static int input_read_one(struct input_list *l, yyjson_val *v)
@@ -339,6 +380,9 @@ static int input_read_one(struct input_list *l, yyjson_val *v)
         if (take_word(c, v, "type", input_steps[i].type)) {
             return input_steps[i].read(l, v);
         }
+    }
+    if (items_kind_of(take_str(c, v, "type")) == ITEMS_RECORD) {
+        return input_skip_search(l, v);
     }
     if (take_str(c, v, "type").n == 0) {
         return conv_invalid(c, "a step or a piece of content, with a type", "input[%zu]", l->at);

@@ -25,6 +25,8 @@ static inline struct jsonw *interactions_writer(struct conv *c)
 
 /* request.c: refuses what no model can be given, and returns Q_EINVAL. */
 int interactions_refuse(struct conv *c, const char *field, const char *why);
+/* Writes the definition of @tool, which has the place @at in the field @list. */
+int interactions_read_tool(struct conv *c, yyjson_val *tool, const char *list, size_t at);
 /* input.c */
 int interactions_read_input(struct conv *c, yyjson_val *input);
 

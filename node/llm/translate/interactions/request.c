@@ -42,7 +42,7 @@ static void request_copy(struct conv *c, yyjson_val *from, const char *name, con
 
 /* --- tools --- */
 
-static int request_read_tool(struct conv *c, yyjson_val *tool, size_t at)
+int interactions_read_tool(struct conv *c, yyjson_val *tool, const char *list, size_t at)
 {
     struct jsonw *w = interactions_writer(c);
     yyjson_val *kind;
@@ -59,15 +59,16 @@ static int request_read_tool(struct conv *c, yyjson_val *tool, size_t at)
         yyjson_arr_foreach(take_list(c, tool, "search_types"), i, n, kind)
         {
             if (!yyjson_equals_str(kind, "web_search")) {
-                return interactions_refuse(c, arena_printf(c->arena, "tools[%zu].search_types", at),
+                return interactions_refuse(c,
+                                           arena_printf(c->arena, "%s[%zu].search_types", list, at),
                                            INTERACTIONS_HOSTED ", apart from web search");
             }
         }
     } else if (take_str(c, tool, "type").n > 0) {
-        return interactions_refuse(c, arena_printf(c->arena, "tools[%zu]", at),
+        return interactions_refuse(c, arena_printf(c->arena, "%s[%zu]", list, at),
                                    INTERACTIONS_HOSTED ", apart from web search");
     } else {
-        return conv_invalid(c, "function or google_search", "tools[%zu].type", at);
+        return conv_invalid(c, "function or google_search", "%s[%zu].type", list, at);
     }
     jsonw_obj_end(w);
     return 0;
@@ -85,7 +86,7 @@ static int request_read_tools(struct conv *c, yyjson_val *tools)
     jsonw_karr(interactions_writer(c), "tools");
     yyjson_arr_foreach(tools, i, n, tool)
     {
-        rv = rv != 0 ? rv : request_read_tool(c, tool, i);
+        rv = rv != 0 ? rv : interactions_read_tool(c, tool, "tools", i);
     }
     jsonw_arr_end(interactions_writer(c));
     return rv;

@@ -386,7 +386,10 @@ static int openai_read_message(struct conv *c, yyjson_val *m, size_t at)
         return openai_read_turn(c, CONV_USER, at, m);
     }
     if (slice_eq(role, SLICE("system")) || slice_eq(role, SLICE("developer"))) {
-        return openai_read_turn(c, CONV_SYSTEM, at, m);
+        yyjson_val *update = take_peek(c, m, "configuration_update"); /* It is OpenRouter's. */
+        const int rv = settings_late_effort(c, take_peek(c, update, "reasoning"), at,
+                                            "configuration_update.reasoning");
+        return rv != 0 ? rv : openai_read_turn(c, CONV_SYSTEM, at, m);
     }
     if (slice_eq(role, SLICE("assistant"))) {
         return openai_read_turn(c, CONV_ASSISTANT, at, m);

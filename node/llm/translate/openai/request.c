@@ -179,6 +179,8 @@ static const struct take_member openai_members[] = {
 
 static int openai_read_request(struct conv *c, yyjson_val *request)
 {
+    int rv;
+
     openai_read_common(c, request);
     c->include_usage = take_flag(c, take_peek(c, request, "stream_options"), "include_usage");
     c->billing.store = take_flag(c, request, "store");
@@ -186,7 +188,9 @@ static int openai_read_request(struct conv *c, yyjson_val *request)
     c->logprobs = take_flag(c, request, "logprobs");
     c->top_logprobs = c->logprobs ? take_count(c, request, "top_logprobs") : -1;
     c->verbosity = settings_level(c, request, "verbosity");
-    return take_members(c, request, openai_members, ARRAY_LEN(openai_members));
+    rv = take_members(c, request, openai_members, ARRAY_LEN(openai_members));
+    settings_apply_late_effort(c);
+    return rv;
 }
 
 int openai_read(struct conv *c, yyjson_val *request)

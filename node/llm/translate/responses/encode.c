@@ -244,7 +244,7 @@ static void responses_encode_delta(struct translate *t, const struct emit_event 
     unsigned at = t->n_parts - 1;
     struct jsonw w;
 
-    if (s->part == CONV_IMAGE || responses_is_tool_search(t, p)) {
+    if (s->part == CONV_IMAGE || responses_is_built_in(t, p)) {
         return; /* The content is sent with the finished item. */
     }
     if (s->part == CONV_THINKING && p->text.n == s->text.n) {
@@ -300,7 +300,7 @@ static void responses_encode_close(struct translate *t, const struct emit_event 
     unsigned at = t->n_parts - 1;
     struct jsonw w;
 
-    if (s->part != CONV_IMAGE && !responses_is_tool_search(t, p) &&
+    if (s->part != CONV_IMAGE && !responses_is_built_in(t, p) &&
         (s->part != CONV_THINKING || p->text.n > 0)) {
         responses_item_event(t, &w, names->done, at, names->index);
         jsonw_kslice(&w, names->whole, buf_slice(&p->text));

@@ -103,19 +103,33 @@ static bool responses_is_truncated(const struct translate *t, const struct outpu
     return p->next == NULL && t->choices[0].finished && t->choices[0].end == STOP_REASON_LENGTH;
 }
 
-bool responses_is_tool_search(const struct translate *t, const struct output_part *p)
+static bool responses_is_tool_search(const struct translate *t, const struct output_part *p)
 {
     return t->client_searches_tools && p->kind == CONV_CALL &&
            slice_eq(p->name, SLICE(TOOL_SEARCH));
 }
 
+static const struct responses_client_tool *responses_tool_of(const struct translate *t,
+                                                             const struct output_part *p)
+{
+    return t->built_in_tools != 0 && p->kind == CONV_CALL
+               ? responses_client_tool(t->built_in_tools, p->name)
+               : NULL;
+}
+
+bool responses_is_built_in(const struct translate *t, const struct output_part *p)
+{
+    return responses_is_tool_search(t, p) || responses_tool_of(t, p) != NULL;
+}
+
 static const char *responses_item_type(const struct translate *t, const struct output_part *p)
 {
-    return p->kind == CONV_IMAGE            ? "image_generation_call"
-           : p->kind != CONV_CALL           ? "message"
-           : responses_is_tool_search(t, p) ? "tool_search_call"
-           : p->custom                      ? "custom_tool_call"
-                                            : "function_call";
+    return p->kind == CONV_IMAGE             ? "image_generation_call"
+           : p->kind != CONV_CALL            ? "message"
+           : responses_is_tool_search(t, p)  ? "tool_search_call"
+           : responses_tool_of(t, p) != NULL ? responses_tool_of(t, p)->call_type
+           : p->custom                       ? "custom_tool_call"
+                                             : "function_call";
 }
 
 void responses_item(const struct translate *t, struct jsonw *w, const struct output_part *p,
@@ -138,6 +152,10 @@ void responses_item(const struct translate *t, struct jsonw *w, const struct out
         jsonw_kslice(w, "call_id", p->id);
         jsonw_kstr(w, "execution", "client");
         conv_write_args(w, "arguments", done ? buf_slice(&p->text) : SLICE("{}"));
+    } else if (responses_tool_of(t, p) != NULL) {
+        jsonw_kslice(w, "call_id", p->id);
+        responses_write_client_call(w, responses_tool_of(t, p),
+                                    done ? buf_slice(&p->text) : SLICE(""));
     } else if (p->kind == CONV_CALL) {
         jsonw_kslice(w, "call_id", p->id);
         responses_name(t, w, p->name);

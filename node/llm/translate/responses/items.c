@@ -1,5 +1,6 @@
 /* Reads `input` from a Responses request. Each item becomes a turn, and fitting merges
  * them. */
+#include "node/llm/dialect/items.h"
 #include "base/check.h"
 #include "node/llm/translate/core/take.h"
 #include "node/llm/translate/openai/openai.h"
@@ -219,9 +220,12 @@ static int responses_read_result(struct conv *c, yyjson_val *item, size_t at)
     struct conv_part *p = conv_add(c, t, CONV_RESULT);
 
     p->id = take_str(c, item, "call_id");
-    return p->id.n > 0
-               ? responses_read_content(c, t, p, take_peek(c, item, "output"))
-               : conv_invalid(c, "the ID of the corresponding tool call", "input[%zu].call_id", at);
+    if (p->id.n == 0) { /* It answers no call, so fitting makes it the user's content. */
+        p->id = SLICE("quorate_no_call");
+    }
+    (void)take_str(c, item, "name");
+    (void)take_str(c, item, "namespace");
+    return responses_read_content(c, t, p, take_peek(c, item, "output"));
 }
 
 /* Joins the texts of a reasoning item's `summary`, or of its `content` if there is no summary. */
@@ -303,7 +307,6 @@ static int responses_read_made_image(struct conv *c, yyjson_val *item, size_t at
     return conv_check_image(c, p);
 }
 
-/* Skips a provider-side search. The following message contains its findings. */
 static int responses_skip_item(struct conv *c, yyjson_val *item, size_t at)
 {
     (void)take_value(c, item);
@@ -311,76 +314,124 @@ static int responses_skip_item(struct conv *c, yyjson_val *item, size_t at)
     return 0;
 }
 
-static const struct responses_item {
-    const char *type;
-    int (*read)(struct conv *c, yyjson_val *item, size_t at);
-} responses_items[] = {
-    {"message", responses_read_message},
-    {"agent_message", responses_read_agent_message},
-    {"function_call", responses_read_call},
-    {"custom_tool_call", responses_read_call},
-    {"function_call_output", responses_read_result},
-    {"custom_tool_call_output", responses_read_result},
-    {"reasoning", responses_read_reasoning},
-    {"additional_tools", responses_read_additional_tools},
-    {"tool_search_call", responses_read_search_call},
-    {"tool_search_output", responses_read_search_output},
-    {"image_generation_call", responses_read_made_image},
-    {"item_reference", responses_read_reference},
-    {"web_search_call", responses_skip_item},
-    {"file_search_call", responses_skip_item},
-};
+static int responses_read_time(struct conv *c, yyjson_val *item, size_t at)
+{
+    struct slice time = take_str(c, item, "current_time");
+
+    time = time.n > 0 ? time : take_str(c, item, "output");
+    (void)take_str(c, item, "call_id");
+    if (time.n == 0) {
+        return conv_invalid(c, "an item with the time", "input[%zu]", at);
+    }
+    /* Few models take instructions within the history, and none between a call and its result. */
+    conv_add(c, conv_add_turn(c, CONV_USER, at), CONV_TEXT)->text =
+        slice_str(arena_printf(c->arena, "The current time is %.*s.", SLICE_FMT(time)));
+    return 0;
+}
+
+/* Other APIs have one set of settings, so the latest update becomes the request's. */
+static int responses_read_update(struct conv *c, yyjson_val *item, size_t at)
+{
+    yyjson_val *format = take_peek(c, take_peek(c, item, "text"), "format");
+    const int rv = settings_late_effort(c, take_peek(c, item, "reasoning"), at, "reasoning");
+
+    if (format != NULL) {
+        (void)take_value(c, c->late_format);
+        c->late_format = format;
+    }
+    return rv != 0 ? rv : responses_read_tool_update(c, take_peek(c, item, "tools"), at);
+}
+
+int responses_refuse_item(struct conv *c, yyjson_val *item, size_t at)
+{
+    char name[48];
+
+    (void)take_value(c, item);
+    (void)snprintf(name, sizeof name, "input[%zu]", at);
+    return conv_refuse(c, name, "only OpenAI models support this item type");
+}
+
+/* Messages and references need no type. */
+static enum items_kind responses_kind_of(struct conv *c, yyjson_val *item, struct slice type)
+{
+    return type.n > 0                                ? items_kind_of(type)
+           : take_peek(c, item, "role") != NULL      ? ITEMS_MESSAGE
+           : yyjson_is_str(take_peek(c, item, "id")) ? ITEMS_REFERENCE
+                                                     : ITEMS_UNKNOWN;
+}
 
 static int responses_read_item(struct conv *c, yyjson_val *item, size_t at)
 {
-    struct slice type = take_str(c, item, "type");
-    char name[48];
+    const struct slice type = take_str(c, item, "type");
+    const enum items_kind kind = responses_kind_of(c, item, type);
 
     /* These describe how the item was produced. The model does not read them. */
     (void)take_str(c, item, "id");
     (void)take_word(c, item, "status", "completed");
     (void)take_word(c, take_peek(c, item, "caller"), "type", "direct");
-    if (type.n == 0 && take_peek(c, item, "role") != NULL) {
-        return responses_read_message(c, item, at);
-    }
-    if (type.n == 0 && yyjson_is_str(take_peek(c, item, "id"))) {
+    switch (kind) {
+    case ITEMS_MESSAGE:
+        return slice_eq(type, SLICE("agent_message")) ? responses_read_agent_message(c, item, at)
+                                                      : responses_read_message(c, item, at);
+    case ITEMS_REASONING:
+        return slice_eq(type, SLICE("reasoning")) ? responses_read_reasoning(c, item, at)
+                                                  : responses_refuse_item(c, item, at);
+    case ITEMS_CALL:
+        return responses_read_call(c, item, at);
+    case ITEMS_RESULT:
+        return responses_read_result(c, item, at);
+    case ITEMS_BUILT_IN_CALL:
+    case ITEMS_BUILT_IN_RESULT:
+        return responses_read_client_item(c, item, at, kind == ITEMS_BUILT_IN_RESULT);
+    case ITEMS_TOOL_SEARCH:
+        return responses_read_search_call(c, item, at);
+    case ITEMS_FOUND_TOOLS:
+        return responses_read_search_output(c, item, at);
+    case ITEMS_TOOLS:
+        return responses_read_additional_tools(c, item, at);
+    case ITEMS_SETTINGS:
+        return responses_read_update(c, item, at);
+    case ITEMS_TIME:
+        return responses_read_time(c, item, at);
+    case ITEMS_RECORD:
+    case ITEMS_LISTING:
+        return responses_skip_item(c, item, at);
+    case ITEMS_IMAGE:
+        return responses_read_made_image(c, item, at);
+    case ITEMS_REFERENCE:
         return responses_read_reference(c, item, at);
+    case ITEMS_UNKNOWN:
+    case ITEMS_CONTENT:
+    case ITEMS_HOSTED:
+    case ITEMS_COMPACTION:
+        break;
     }
-    for (size_t i = 0; i < sizeof responses_items / sizeof responses_items[0]; i++) {
-        if (slice_eq(type, slice_str(responses_items[i].type))) {
-            return responses_items[i].read(c, item, at);
-        }
-    }
-    if (type.n == 0) {
-        return conv_invalid(c, "an item with a type, or a message with a role", "input[%zu]", at);
-    }
-    (void)take_value(c, item);
-    (void)snprintf(name, sizeof name, "input[%zu]", at);
-    return conv_refuse(c, name, "only OpenAI models support this item type");
+    return type.n > 0
+               ? responses_refuse_item(c, item, at)
+               : conv_invalid(c, "an item with a type, or a message with a role", "input[%zu]", at);
 }
 
 /* A repair reads only the items that a rule can change. */
 static void responses_read_own_item(struct conv *c, yyjson_val *item, size_t at)
 {
     const struct slice type = take_str(c, item, "type");
-    const bool is_message =
-        type.n == 0 ? take_peek(c, item, "role") != NULL : slice_eq(type, SLICE("message"));
+    const enum items_kind kind = responses_kind_of(c, item, type);
     const bool is_result =
         slice_ends(type, SLICE("_output")) || slice_ends(type, SLICE("_response"));
     const bool declares_tools =
         origin_repairs(c, FIT_TOOL_TYPES) &&
-        (slice_starts(type, SLICE("tool_search_")) || slice_eq(type, SLICE("additional_tools")));
+        (kind == ITEMS_TOOL_SEARCH || kind == ITEMS_FOUND_TOOLS || kind == ITEMS_TOOLS);
     struct conv_turn **end = c->last;
 
-    if (is_message || declares_tools || slice_starts(type, SLICE("function_call")) ||
-        slice_starts(type, SLICE("custom_tool_call")) || slice_eq(type, SLICE("reasoning"))) {
+    if ((kind == ITEMS_MESSAGE && !slice_eq(type, SLICE("agent_message"))) || declares_tools ||
+        kind == ITEMS_CALL || kind == ITEMS_RESULT || kind == ITEMS_REASONING) {
         const int rv = responses_read_item(c, item, at);
         if (rv != 0 || !declares_tools) { /* Otherwise it is written anew, for a function. */
             (void)origin_message(c, end, item, rv);
         }
         return;
     }
-    c->origin->has_references |= type.n == 0 || slice_eq(type, SLICE("item_reference"));
+    c->origin->has_references |= type.n == 0 || kind == ITEMS_REFERENCE;
     c->origin->has_own_calls |= take_peek(c, item, "tools") != NULL;
     if (take_str(c, item, "call_id").n > 0) {
         c->origin->open_calls += is_result ? -1 : 1;

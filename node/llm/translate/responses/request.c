@@ -140,6 +140,12 @@ static int responses_read_request(struct conv *c, yyjson_val *request)
     if (rv == 0 && yyjson_obj_get(request, "input") == NULL && c->origin == NULL) {
         return conv_invalid(c, "a string or a list of at least one item", "input");
     }
+    if (rv == 0 && c->late_format != NULL) {
+        c->output_format = CONV_OUTPUT_TEXT;
+        c->response_schema = NULL;
+        rv = openai_read_format(c, c->late_format, c->late_format, "input[].text.format");
+    }
+    settings_apply_late_effort(c);
     c->provider_searches_tools = !c->client_searches_tools;
     billing_end_reading(c);
     conv_load_tools(c);

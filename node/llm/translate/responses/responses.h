@@ -9,6 +9,21 @@ extern const struct format format_responses;
 /* items.c */
 int responses_read_input(struct conv *c, yyjson_val *input);
 int responses_read_instructions(struct conv *c, yyjson_val *instructions);
+int responses_refuse_item(struct conv *c, yyjson_val *item, size_t at);
+/* client_tools.c */
+struct responses_client_tool {
+    const char *name, *call_type, *arguments, *description, *schema;
+    const char *blank;    /* The arguments of a call that has only begun. */
+    const char *nullable; /* Those that an item must have, if only as null. */
+};
+/* Returns the tool @name if it is in @set, or NULL. */
+const struct responses_client_tool *responses_client_tool(unsigned set, struct slice name);
+/* Returns false if @tool is none of these. */
+bool responses_add_client_tool(struct conv *c, yyjson_val *tool, struct slice type);
+int responses_read_client_item(struct conv *c, yyjson_val *item, size_t at, bool is_result);
+/* Writes the members of a call's item. @args is empty until the call is complete. */
+void responses_write_client_call(struct jsonw *w, const struct responses_client_tool *tool,
+                                 struct slice args);
 /* items_write.c */
 int responses_write_input(struct conv *c, struct jsonw *w);
 /* tools.c */
@@ -17,6 +32,7 @@ struct slice responses_tool_name(struct conv *c, struct slice group, struct slic
 int responses_read_tools(struct conv *c, yyjson_val *tools);
 int responses_read_choice(struct conv *c, yyjson_val *choice);
 int responses_read_additional_tools(struct conv *c, yyjson_val *item, size_t at);
+int responses_read_tool_update(struct conv *c, yyjson_val *update, size_t at);
 int responses_read_search_call(struct conv *c, yyjson_val *item, size_t at);
 int responses_read_search_output(struct conv *c, yyjson_val *item, size_t at);
 /* request.c */
@@ -35,8 +51,8 @@ void responses_item(const struct translate *t, struct jsonw *w, const struct out
 /* Writes the reasoning item that follows a tool call and carries the call's signature. */
 void responses_call_signature(const struct translate *t, struct jsonw *w,
                               const struct output_part *p, unsigned at);
-/* Whether @p calls the client's tool search. Such an item has no deltas. */
-bool responses_is_tool_search(const struct translate *t, const struct output_part *p);
+/* Whether @p calls the client's tool search or another built-in tool. Its item has no deltas. */
+bool responses_is_built_in(const struct translate *t, const struct output_part *p);
 void responses_output(const struct translate *t, struct jsonw *w);
 void responses_item_id(const struct translate *t, struct jsonw *w, const char *key,
                        enum conv_kind kind, unsigned at);

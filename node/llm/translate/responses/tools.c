@@ -136,6 +136,9 @@ static int responses_read_tool(struct conv *c, yyjson_val *tool, const char *fie
     if (slice_eq(type, SLICE("tool_search"))) {
         return responses_read_tool_search(c, tool, field);
     }
+    if (responses_add_client_tool(c, tool, type)) {
+        return 0;
+    }
     if (take_bool(c, tool, "external_web_access", false)) {
         (void)take_value(c, tool);
         conv_ignore(c, field); /* This search may use only OpenAI's cached index. */
@@ -176,6 +179,77 @@ int responses_read_tools(struct conv *c, yyjson_val *tools)
 
 /* --- input items that declare tools --- */
 
+/* Undoes earlier removals of the tools from @first on. */
+static void responses_offer(struct conv *c, const struct conv_tool *first)
+{
+    for (const struct conv_tool *t = first; t != NULL; t = t->next) {
+        conv_change_tools(
+            c, (struct conv_tool){.name = t->name, .group = t->group, .deferred = t->deferred});
+    }
+}
+
+/* Removes or restores what the reference @tool names. A built-in tool has the name of its type. */
+static void responses_change(struct conv *c, yyjson_val *tool, bool removed)
+{
+    const struct slice type = json_slice(yyjson_obj_get(tool, "type"));
+    const struct slice name = json_slice(yyjson_obj_get(tool, "name"));
+    struct conv_tool change = {.name = type, .removed = removed, .deferred = true};
+
+    if (slice_eq(type, SLICE("function")) || slice_eq(type, SLICE("custom"))) {
+        change.group = json_slice(yyjson_obj_get(tool, "namespace"));
+        change.name = responses_tool_name(c, change.group, name);
+    } else if (slice_eq(type, SLICE("namespace"))) {
+        change.group = name;
+        change.name = SLICE("");
+    } else if (slice_starts(type, SLICE("web_search"))) {
+        change.name = SLICE("web_search");
+    }
+    if (change.name.n + change.group.n > 0) {
+        conv_change_tools(c, change);
+    }
+}
+
+static int responses_read_entries(struct conv *c, yyjson_val *entries, const char *name, size_t at)
+{
+    yyjson_val *entry;
+    char field[80];
+    size_t i, n;
+    int rv = 0;
+
+    yyjson_arr_foreach(entries, i, n, entry)
+    {
+        yyjson_val *tool = take_peek(c, entry, "definition");
+        struct conv_tool **first = c->last_tool;
+        (void)snprintf(field, sizeof field, "input[%zu].tools.%s[%zu].definition", at, name, i);
+        if (tool == NULL && take_peek(c, entry, "reference") != NULL) {
+            responses_change(c, take_any(c, entry, "reference"), false);
+        } else if (rv == 0) {
+            rv = responses_read_tool(c, tool, field);
+            if (*first == NULL) { /* It is a search, or a built-in tool that is known already. */
+                responses_change(c, tool, false);
+            }
+            responses_offer(c, *first);
+        }
+    }
+    return rv;
+}
+
+int responses_read_tool_update(struct conv *c, yyjson_val *update, size_t at)
+{
+    yyjson_val *replace = take_peek(c, update, "replace"), *tool;
+    size_t i, n;
+
+    if (yyjson_is_arr(replace)) {
+        conv_change_tools(c, (struct conv_tool){.removed = true});
+        return responses_read_entries(c, replace, "replace", at);
+    }
+    yyjson_arr_foreach(take_list(c, update, "remove"), i, n, tool)
+    {
+        responses_change(c, tool, true);
+    }
+    return responses_read_entries(c, take_peek(c, update, "add"), "add", at);
+}
+
 /* Sets @ret to the first tool that the item adds, or to NULL. */
 static int responses_read_item_tools(struct conv *c, yyjson_val *item, size_t at,
                                      struct conv_tool **ret)
@@ -185,6 +259,7 @@ static int responses_read_item_tools(struct conv *c, yyjson_val *item, size_t at
                                  arena_printf(c->arena, "input[%zu].tools", at));
 
     *ret = *first;
+    responses_offer(c, c->tool_changes != NULL ? *first : NULL);
     return rv;
 }
 
@@ -253,6 +328,12 @@ int responses_read_choice(struct conv *c, yyjson_val *choice)
 {
     struct slice type = take_str(c, choice, "type");
 
+    if (responses_client_tool(c->built_in_tools, type) != NULL) {
+        c->choice = CONV_CHOICE_ONE;
+        c->choice_set = true;
+        c->choice_name = type;
+        return 0;
+    }
     if (type.n > 0 && !slice_eq(type, SLICE("function")) && !slice_eq(type, SLICE("custom")) &&
         !slice_eq(type, SLICE("allowed_tools"))) {
         (void)take_value(c, choice);

@@ -1,9 +1,9 @@
 #include "node/pipeline/attempt/failover/rejection.h"
 
 #include "node/llm/dialect/error_feature.h"
-#include "node/llm/fields/tools.h"
 #include "node/pipeline/attempt/failover/failover.h"
 #include "node/pipeline/attempt/failover/probe.h"
+#include "node/pipeline/attempt/money/bound.h"
 
 /* --- evidence --- */
 
@@ -40,7 +40,8 @@ static struct chat_tools rejection_tools(const struct attempt *a)
     struct chat_tools tools = {.hosted = false};
 
     if (call_is_chat(a->call)) {
-        chat_tools_read(a->translation.scan, a->translation.body, &tools);
+        chat_tools_read_in(a->translation.scan, a->translation.body, bound_tools_scope(a->view),
+                           &tools);
     }
     return tools;
 }

@@ -266,6 +266,12 @@ static bool bound_complete(struct attempt *a)
     struct chat_tools tools;
 
     bound_read_tools(a, &tools);
+    if (x->hard && tools.may_outlast && !tools.unlimited) {
+        if (!attempt_forbid_storing(a)) {
+            return false;
+        }
+        bound_read_tools(a, &tools);
+    }
     facts_set_tools(&a->req->log.facts, &tools);
     verdict = admission_bound(x, &tools);
     if (verdict == ADMISSION_ENDLESS_WORK && attempt_drop_cached_search(a)) {

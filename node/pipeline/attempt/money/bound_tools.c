@@ -2,6 +2,8 @@
  * it allows. */
 #include "node/gov/view/models/view_output.h"
 #include "node/gov/view/models/view_profile.h"
+#include "node/gov/view/view_compatibility.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/pipeline/attempt/money/bound.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/request/budget_cure.h"
@@ -14,13 +16,17 @@ void bound_refuse_work(struct attempt *a, const struct chat_tools *tools)
     const bool settable = tools->unlimited && tools->limit != NULL;
     const char *step =
         refusal_allowance_step(a->req, admission_forbids(&a->admission, ALLOWANCE_TOOLS));
+    /* A translation has moved the items. */
+    const char *name = tools->item == 0 || a->translation.translator != NULL
+                           ? tools->name
+                           : arena_printf(&a->arena, "%s in %s[%zu]", tools->name,
+                                          dialog_apis[a->dialect].messages.p, tools->item - 1);
 
     if (!tools->is_field) {
         attempt_error(a, 400, "invalid_request",
                       "Tools that the provider hosts cannot be used under a hard budget: the cost "
                       "has no upper bound. Remove %s%s%s, or %s.",
-                      tools->name, settable ? ", limit it with " : "", settable ? tools->limit : "",
-                      step);
+                      name, settable ? ", limit it with " : "", settable ? tools->limit : "", step);
     } else if (strcmp(tools->name, ADMISSION_OWN_WORK) == 0) {
         attempt_error(a, 400, "invalid_request",
                       "The model %.*s cannot be used under a hard budget: it searches or runs "
@@ -31,7 +37,7 @@ void bound_refuse_work(struct attempt *a, const struct chat_tools *tools)
         attempt_error(a, 400, "invalid_request",
                       "The field %s cannot be used under a hard budget: the cost has no upper "
                       "bound. Remove it, or %s.",
-                      tools->name, step);
+                      name, step);
         a->call->last_error.param = arena_strdup(a->req->arena, slice_str(tools->name));
     }
     a->call->last_error.cure = budget_cure_unbounded(a->req, &a->req->budgets, ALLOWANCE_TOOLS);
@@ -72,6 +78,12 @@ static void bound_check_other(void *arg, const struct chat_other_model *other)
     }
 }
 
+enum tools_scope bound_tools_scope(const struct view *v)
+{
+    return view_is_corrected(v, CORRECTION_ITEM_DECLARATIONS) ? TOOLS_EVERYWHERE
+                                                              : TOOLS_UNCORRECTED;
+}
+
 void bound_read_tools(struct attempt *a, struct chat_tools *ret)
 {
     const struct chat_facts *f = a->translation.facts;
@@ -80,7 +92,12 @@ void bound_read_tools(struct attempt *a, struct chat_tools *ret)
         *ret = (struct chat_tools){"them", .hosted = f->hosted_tools, .unlimited = f->hosted_tools};
         return;
     }
-    chat_tools_read(a->translation.scan, a->translation.body, ret);
+    chat_tools_read_in(a->translation.scan, a->translation.body, bound_tools_scope(a->view), ret);
+    if (ret->tier != USAGE_TIER_STANDARD) {
+        struct chat_facts *tiered = arena_dup(&a->arena, a->admission.in.chat, sizeof *tiered);
+        tiered->tier = ret->tier;
+        a->admission.in.chat = tiered;
+    }
     if (ret->other_models) {
         tools_fields_each_model(a->translation.scan, a->translation.body, bound_check_other,
                                 &(struct bound_others){a, .tools = ret});

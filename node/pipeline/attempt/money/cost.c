@@ -2,11 +2,29 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "node/llm/dialect/items.h"
 #include "node/pipeline/attempt/money/fees.h"
 #include "node/pipeline/attempt/money/off_peak.h"
 #include "node/pipeline/attempt/money/rating.h"
 #include "node/pipeline/attempt/money/unknown_usage.h"
 #include "node/pricing/named.h"
+
+static void cost_add_item_options(const struct attempt *a, struct hosted_options *options)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *item;
+    struct arena text;
+    size_t i, n;
+
+    arena_init(&text, NULL);
+    (void)json_parse_loose(body_text(attempt_body(a), BODY_STRUCTURE, &text), &doc);
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "input"), i, n, item)
+    {
+        items_each_tool(item, hosted_add_options, options);
+    }
+    yyjson_doc_free(doc);
+    arena_deinit(&text);
+}
 
 static void cost_read_options(const struct attempt *a, struct hosted_options *ret)
 {
@@ -19,11 +37,15 @@ static void cost_read_options(const struct attempt *a, struct hosted_options *re
     hosted_read_options(yyjson_doc_get_root(doc), ret);
     yyjson_doc_free(doc);
     buf_deinit(&tools);
+    if (a->translation.facts->inline_tools) {
+        cost_add_item_options(a, ret);
+    }
 }
 
 void attempt_fees_late(struct attempt *a)
 {
-    if (a->req != NULL && a->dialect == DIALECT_RESPONSES && a->translation.facts->n_tools > 0) {
+    if (a->req != NULL && a->dialect == DIALECT_RESPONSES &&
+        (a->translation.facts->n_tools > 0 || a->translation.facts->inline_tools)) {
         struct hosted_options *options = arena_alloc(&a->arena, sizeof *options);
         cost_read_options(a, options);
         a->reservation.tools = options;

@@ -5,6 +5,7 @@
 #include "base/metrics.h"
 #include "base/plant.h"
 #include "node/gov/view/view_compatibility.h"
+#include "node/llm/dialect/items.h"
 #include "node/pipeline/attempt/cache_facts.h"
 #include "node/pipeline/attempt/failover/probe.h"
 #include "node/pipeline/attempt/money/closing.h"
@@ -338,6 +339,9 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
         attempt_margin_learn(a, &actual.cost);
     }
     if (charge == CHARGE_USAGE && !error) {
+        if (a->req != NULL && a->translation.scan != NULL) {
+            unknown_usage_report_items(a, items_unknown_in(a->translation.scan));
+        }
         if (a->req != NULL && a->req->log.watch != NULL) {
             cache_facts_on_usage(a, u);
         }

@@ -40,11 +40,10 @@ static bool unknown_is_due(const struct attempt *a, struct slice key)
     return is_due;
 }
 
-struct cmd_condition unknown_usage_condition(struct slice provider, struct slice model,
-                                             enum named_kind kind, const char *name,
-                                             struct arena *arena)
+static struct cmd_condition unknown_condition(struct slice provider, struct slice model,
+                                              const char *word, const char *name,
+                                              struct arena *arena)
 {
-    const char *word = kind == NAMED_TIER ? "tier" : "counter";
     struct cmd_condition c = {KIND_MODEL, provider, .active = true, .event = EVENT_PRICE_UNKNOWN};
     struct jsonw_object o;
     struct jsonw *w = jsonw_begin(&o);
@@ -55,6 +54,13 @@ struct cmd_condition unknown_usage_condition(struct slice provider, struct slice
     c.details = jsonw_finish(&o, arena);
     c.key = slice_str(arena_printf(arena, "%s %s", word, name));
     return c;
+}
+
+struct cmd_condition unknown_usage_condition(struct slice provider, struct slice model,
+                                             enum named_kind kind, const char *name,
+                                             struct arena *arena)
+{
+    return unknown_condition(provider, model, kind == NAMED_TIER ? "tier" : "counter", name, arena);
 }
 
 static void unknown_report(struct attempt *a, enum named_kind kind, const char *name)
@@ -79,5 +85,19 @@ void unknown_usage_report(struct attempt *a, const struct chat_usage *u)
     unknown_report(a, NAMED_TIER, u->odd_tier);
     for (unsigned i = 0; i < u->n_counters; i++) {
         unknown_report(a, NAMED_COUNTER, u->counters[i].name);
+    }
+}
+
+void unknown_usage_report_items(struct attempt *a, struct slice types)
+{
+    while (types.n > 0) {
+        const struct cmd_condition c =
+            unknown_condition(a->candidate.provider->name, a->candidate.model, "item",
+                              arena_strdup(&a->arena, scan_word(&types)), &a->arena);
+
+        record_why(a->req->record, "The %.*s is of an unknown type.", SLICE_FMT(c.key));
+        if (view_feature_level(a->view) >= UNKNOWN_ITEM_LEVEL && unknown_is_due(a, c.key)) {
+            learn_condition(a->worker->gov, &c);
+        }
     }
 }

@@ -9,6 +9,8 @@
 void unknown_usage_price(const struct attempt *a);
 /* Names what has no price in the record, and tells the cluster. */
 void unknown_usage_report(struct attempt *a, const struct chat_usage *u);
+/* The same for the @types of items_unknown_in(), once the provider has accepted them. */
+void unknown_usage_report_items(struct attempt *a, struct slice types);
 /* Returns what the cluster is told about one name. Thread: any. */
 struct cmd_condition unknown_usage_condition(struct slice provider, struct slice model,
                                              enum named_kind kind, const char *name,

@@ -58,6 +58,22 @@ bool attempt_drop_cached_search(struct attempt *a)
     return dropped;
 }
 
+bool attempt_forbid_storing(struct attempt *a)
+{
+    struct body_edit e;
+    const struct slice text = slice_trim(body_edit_begin(&e, attempt_body(a), BODY_SETTINGS));
+    struct jsonw w;
+
+    jsonw_init_obj(&w, &e.out);
+    jsonw_items(&w, slice_of(text.p + 1, text.n - 2));
+    jsonw_kbool(&w, "store", false);
+    jsonw_obj_end(&w);
+    attempt_report_fitted(a, "store");
+    record_why(a->req->record, "The provider was told not to store the response, because later "
+                               "requests could use its items' hosted tools without a limit.");
+    return attempt_edit_end(a, &e, true) == STEP_NEXT;
+}
+
 bool attempt_history_is_partial(const struct attempt *a)
 {
     const struct chat_facts *f = a->call->facts;

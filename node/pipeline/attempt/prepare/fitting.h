@@ -45,5 +45,7 @@ void attempt_report_fitted(struct attempt *a, const char *fields);
 /* Codex offers a search of OpenAI's cached index in every request, without a limit. Where a hard
  * budget cannot allow that, this removes and reports it. Returns false if there is none. */
 bool attempt_drop_cached_search(struct attempt *a);
+/* Adds `store: false` to a request that lacks the field. Returns false on failure. */
+bool attempt_forbid_storing(struct attempt *a);
 
 #endif /* NODE_PIPELINE_ATTEMPT_PREPARE_FITTING_H_ */

@@ -114,6 +114,9 @@ const rest = [
     { headers: { 'x-quorate-provider': 'a' }, team: 'unguarded' }),
   post('a batch of embeddings', '/v1beta/models/gemini/gemini-embedding-001:batchEmbedContents', { requests: [{ content }] }),
   post('a namespace', '/v1/responses', { model: 'messages', input: text, tools: [{ type: 'namespace', name: 'a', description: text, tools: [tool] }] }),
+  ...['messages', 'responses'].map((model) => post(`updates for ${model}`, '/v1/responses', { model, max_output_tokens: 16, input: [messages[0],
+    { type: 'configuration_update', tools: { add: [{ definition: tool }, { reference: { type: 'namespace', name: 'a' } }], remove: [{ type: 'function', name: 'g' }] } },
+    { type: 'configuration_update', reasoning: { effort: 'low' }, tools: { replace: [{ definition: tool }] } }] }, { mayBeRefused: true })),
   post('speech', '/v1/audio/speech', { model: 'o/tts-1', input: text, voice: 'alloy' }, { team: 'unguarded' }),
 ];
 
