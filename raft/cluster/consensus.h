@@ -227,7 +227,7 @@ struct consensus_link { /* In the order of their names. Valid until the next tur
     const struct member *a, *b;
     uint64_t failed_ms; /* For how long this node has known. */
 };
-/* The links that have failed between nodes that run. Returns their number, which may exceed @max. */
+/* The failed links between running nodes. Returns their number, which may exceed @max. */
 size_t consensus_failed_links(struct consensus *c, struct consensus_link *out, size_t max);
 /* Whether this node or another is known to be in contact with that member. */
 bool consensus_is_heard(struct consensus *c, uint64_t raft_id);

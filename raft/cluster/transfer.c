@@ -14,7 +14,7 @@
 #define TRANSFER_PREFER_MS 5000  /* We lead for so long before we give way to a preferred member, */
 #define TRANSFER_TIRED_MS  60000 /* and so long pass between two such attempts. */
 #define TRANSFER_UNFIT_MS  5000  /* The shortest pause between the attempts of an unfit leader. */
-#define TRANSFER_CALM_MS   30000 /* Without trouble for so long, a pause starts from its shortest. */
+#define TRANSFER_CALM_MS   30000 /* After so long without trouble, pauses start afresh. */
 #define TRANSFER_FLAPS_MS  600000 /* The longest wait for a preferred member whose links flap. */
 #define TRANSFER_LAG_MAX   1000   /* Entries that it may be behind. */
 

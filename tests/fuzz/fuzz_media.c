@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "node/llm/dialect/duration.h"
+#include "node/llm/bound/duration.h"
 #include "node/llm/dialect/media.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

@@ -4,7 +4,7 @@
 #ifndef NODE_ENDPOINTS_LLM_MEDIA_BILL_H_
 #define NODE_ENDPOINTS_LLM_MEDIA_BILL_H_
 
-#include "node/llm/dialect/duration.h"
+#include "node/llm/bound/duration.h"
 #include "node/pipeline/attempt/attempt.h"
 
 enum media_kind { MEDIA_OTHER, MEDIA_SPEECH, MEDIA_TRANSCRIPTION, MEDIA_IMAGE };

@@ -10,7 +10,6 @@ q_library(node_dialect
     chat_answer.c
     dialog.c
     dialog_write.c
-    duration.c
     empty.c
     error.c
     error_class.c

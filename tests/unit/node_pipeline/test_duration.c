@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "node/llm/dialect/duration.h"
+#include "node/llm/bound/duration.h"
 
 static char file[750000]; /* 1,000 seconds at the lowest bit rate. */
 

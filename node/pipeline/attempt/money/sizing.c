@@ -4,6 +4,7 @@
 #include "base/levels.h"
 #include "base/metrics.h"
 #include "base/net/wakeup.h"
+#include "node/gov/lease/overdraft.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/attempt/failover/hedge.h"

@@ -1,7 +1,7 @@
 /* Finds how long an audio file plays, without decoding it. It reads WAV, MP3, FLAC, Ogg, MP4 and
  * WebM. The module does no I/O and is fuzzed. */
-#ifndef NODE_LLM_DIALECT_DURATION_H_
-#define NODE_LLM_DIALECT_DURATION_H_
+#ifndef NODE_LLM_BOUND_DURATION_H_
+#define NODE_LLM_BOUND_DURATION_H_
 
 #include <stdint.h>
 
@@ -18,4 +18,4 @@ struct duration duration_of_file(struct slice file);
 /* Returns the duration of WAV or MP3 audio from its first bytes and its size, or 0. */
 uint64_t duration_of_stream(struct slice start, uint64_t n_bytes);
 
-#endif /* NODE_LLM_DIALECT_DURATION_H_ */
+#endif /* NODE_LLM_BOUND_DURATION_H_ */

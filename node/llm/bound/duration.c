@@ -1,4 +1,4 @@
-#include "node/llm/dialect/duration.h"
+#include "node/llm/bound/duration.h"
 
 #include <string.h>
 
