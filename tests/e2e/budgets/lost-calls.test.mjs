@@ -10,8 +10,8 @@ const times = (n, f) => Promise.all(Array.from({ length: n }, (_, i) => f(i)));
 const inDoubt = (calls) => (s) => s.doubt > calls * 0.99;
 
 // It takes 20 s to confirm a hang, so the cases run side by side.
-test('lost calls', { concurrency: true, timeout: 240_000 }, async (t) => {
-  const c = await Cluster.start({ nodes: 3, workers: 2 });
+async function runCases(t, level) {
+  const c = await Cluster.start({ nodes: 3, workers: 2, env: { QUORATE_COMPATIBILITY_LEVEL: `${level}` } });
   t.after(() => c.stop());
   await allFeatures(c);
   t.after(closeConnections);
@@ -147,20 +147,10 @@ test('lost calls', { concurrency: true, timeout: 240_000 }, async (t) => {
         assert.equal(spent > 0.99, name === 'some', spent);
       })),
   ]);
-});
+}
 
-test('the rule does not wait for compatibility level 2', { timeout: 120_000 }, async (t) => {
-  const c = await Cluster.start({ nodes: 1, env: { QUORATE_COMPATIBILITY_LEVEL: '1' } });
-  t.after(() => c.stop());
-  await allFeatures(c);
-  await Promise.all(['timeout', 'reset'].map(async (fault) => {
-    const p = await losingVendor(t, c, fault, { new: ESTIMATE });
-    assert.equal(await p.ask(), 200);
-    p.fault = fault;
-    assert.equal(await p.ask(), 502);
-    assert.equal((await p.shows('new', (s) => s.uncounted_calls === 1 && s.unconfirmed > 0)).doubt, '0');
-  }));
-});
+test('lost calls', { concurrency: true, timeout: 240_000 }, (t) =>
+  Promise.all([1, 2].map((level) => t.test(`at compatibility level ${level}`, { concurrency: true }, (it) => runCases(it, level)))));
 
 test('a node that stops does not wait for a probe, and counts the call in full', { timeout: 120_000 }, async (t) => {
   const c = await Cluster.start({ nodes: 1 });

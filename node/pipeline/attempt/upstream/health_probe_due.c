@@ -7,7 +7,8 @@
 #include "node/pipeline/attempt/upstream/upstream_progress.h"
 
 /* A probe that is due waits this long for a request in whose API it can be sent. */
-#define HEALTH_PROBE_SPONSOR_US 5000000
+#define HEALTH_PROBE_SPONSOR_US   5000000
+#define HEALTH_PROBE_UNWATCHED_US 30000000 /* Between probes for calls that vitals overlook. */
 
 /* Each node may spend an equal part of the provider's daily limit. Routine probes stop at half of
  * it, so that they leave enough for an outage. */
@@ -86,6 +87,21 @@ static struct vitals_asker health_probe_asker(const struct attempt *sponsor,
         .is_silence_only = !view_is_corrected(sponsor->view, CORRECTION_USEFUL_HEALTH)};
 }
 
+/* Below compatibility level 2, vitals ask for a probe only in total silence, and can overlook a
+ * call that stalls. So an overdue call gets one probe as if it were lost. */
+static enum vitals_need health_probe_need_of_stuck(const struct vitals *v,
+                                                   const struct vitals_watch *w, uint64_t now_us)
+{
+    const uint64_t probed_us = vitals_at(v, HEALTH_SIGN_PROBED);
+
+    return outage_probe_need(
+        v,
+        w->of.is_silence_only && probed_us < w->progress_us &&
+            now_us >= w->progress_us + vitals_probe_wait_us(v) + VITALS_STAGGER_US &&
+            (probed_us == 0 || now_us >= probed_us + HEALTH_PROBE_UNWATCHED_US),
+        now_us);
+}
+
 static bool health_probe_if_due(struct attempt *sponsor, const struct candidate *c,
                                 struct vitals *v, struct credential *credential,
                                 const struct vitals_watch *w)
@@ -97,7 +113,7 @@ static bool health_probe_if_due(struct attempt *sponsor, const struct candidate 
 
     if (need == VITALS_NO_PROBE && w != NULL && outage_is_stuck(w, now_us) &&
         lost_call_applies(sponsor)) {
-        need = outage_probe_need(v, false, now_us);
+        need = health_probe_need_of_stuck(v, w, now_us);
     }
     /* Below that level, no route could turn this off. */
     if (need == VITALS_NO_PROBE || view_feature_level(sponsor->view) < SILENCE_LEVEL ||
@@ -204,7 +220,7 @@ void health_probe_for_drain(struct attempt *a, struct probe_standby *s)
     enum vitals_need need = vitals_probe_need(v, asker, now_us);
 
     if (need == VITALS_NO_PROBE && outage_is_stuck(w, now_us)) {
-        need = outage_probe_need(v, false, now_us);
+        need = health_probe_need_of_stuck(v, w, now_us);
     }
     if (need != VITALS_NO_PROBE && health_probe_has_standby(s, need) &&
         vitals_probe_claim(v, now_us)) {
