@@ -25,6 +25,17 @@ static bool outage_is_suspected(const struct vitals *v, uint64_t now_us)
            vitals_age(outage_lost_us(v), now_us) < OUTAGE_UNDECIDED_US;
 }
 
+/* Returns when a probe first got a response after the latest lost one, or 0. The detail of
+ * HEALTH_SIGN_CLEARED says by how many milliseconds that was earlier than the sign. */
+static uint64_t outage_first_cleared_us(const struct vitals *v)
+{
+    const uint64_t at_us = vitals_at(v, HEALTH_SIGN_CLEARED), lost_us = outage_lost_us(v);
+    const uint64_t first_us =
+        vitals_age(atomic_load(&v->signs[HEALTH_SIGN_CLEARED].detail) * 1000ull, at_us);
+
+    return at_us <= lost_us ? 0 : first_us > lost_us ? first_us : at_us;
+}
+
 /* --- the state --- */
 
 static bool outage_begins(const struct vitals *v, uint64_t now_us)
@@ -32,7 +43,7 @@ static bool outage_begins(const struct vitals *v, uint64_t now_us)
     return outage_lost_us(v) > atomic_load(&v->outage.closed_us) &&
            vitals_age(outage_lost_us(v), now_us) < OUTAGE_REACH_US &&
            (atomic_load(&v->signs[HEALTH_SIGN_LOST].detail) == OUTAGE_CONFIRMS ||
-            vitals_is_failing(v));
+            (vitals_is_failing(v) && outage_lost_us(v) > vitals_at(v, HEALTH_SIGN_CLEARED)));
 }
 
 static bool outage_ends(const struct vitals *v, uint64_t now_us)
@@ -78,7 +89,11 @@ void outage_on_probe_cleared(const struct vitals_subject *of, uint64_t now_us)
 {
     SUBJECT_EACH(v, of)
     {
-        vitals_sign(v, HEALTH_SIGN_CLEARED, 0, now_us, now_us);
+        const uint64_t first_us = outage_first_cleared_us(v);
+        const uint64_t since_us = first_us != 0 ? vitals_age(first_us, now_us) : 0;
+
+        vitals_sign(v, HEALTH_SIGN_CLEARED, (uint32_t)vitals_min(since_us / 1000, UINT32_MAX),
+                    now_us, now_us);
     }
 }
 
@@ -94,9 +109,14 @@ static bool outage_is_disproved(const struct vitals *v, const struct vitals *tar
     return vitals_at(target, HEALTH_SIGN_LATE) >= atomic_load(&v->outage.incident_us);
 }
 
+/* An outage stays open until the vitals are well, but excuses no call that began after a probe had
+ * got a response, unless a later probe is lost again. */
 static bool outage_covers(const struct vitals *v, const struct vitals *target, uint64_t progress_us)
 {
+    const uint64_t cleared_us = outage_first_cleared_us(v);
+
     return (outage_is_open(v) || progress_us < atomic_load(&v->outage.closed_us)) &&
+           (cleared_us == 0 || progress_us < cleared_us) &&
            progress_us < outage_lost_us(v) + OUTAGE_REACH_US && !outage_is_disproved(v, target);
 }
 
@@ -155,22 +175,19 @@ static bool outage_is_fresh(const struct vitals *v, const struct outage_loss *l)
 
 enum outage_ruling outage_judge(const struct outage_loss *l, bool must_decide, uint64_t now_us)
 {
-    bool is_covered = false;
-
     SUBJECT_EACH(v, &l->of)
     {
-        if (outage_covers(v, l->of.target, l->progress_us)) {
-            is_covered = true;
-            must_decide = must_decide || !outage_is_open(v) || outage_is_fresh(v, l);
-        } else if (outage_is_open(v) && outage_is_disproved(v, l->of.target)) {
-            must_decide = true;
+        if (outage_covers(v, l->of.target, l->progress_us) &&
+            (!outage_is_open(v) || outage_is_fresh(v, l))) {
+            return OUTAGE_COVERED;
         }
+        must_decide = must_decide || (outage_is_open(v) && outage_is_disproved(v, l->of.target));
     }
     if (!must_decide && vitals_at(outage_arbiter(&l->of), HEALTH_SIGN_CLEARED) < l->ended_us &&
         vitals_age(l->ended_us, now_us) < OUTAGE_UNDECIDED_US) {
         return OUTAGE_UNDECIDED;
     }
-    return is_covered ? OUTAGE_COVERED : OUTAGE_NOT_COVERED;
+    return OUTAGE_NOT_COVERED;
 }
 
 /* --- probes --- */

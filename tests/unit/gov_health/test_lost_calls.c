@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "node/gov/health/vitals_i.h"
 #include "region.h"
 
 #ifndef SEEDS
@@ -244,6 +245,53 @@ static void test_a_call_waits_for_a_probe_at_most_30_seconds(void **state)
     region_free(r);
 }
 
+#define SECONDS(n) ((n)*1000000ull)
+
+static void test_no_outage_opens_after_a_probe_has_passed(void **state)
+{
+    struct region *r = world(0, true);
+    struct vitals *v = &r->vitals[0][0];
+    const struct vitals_subject of = {.target = v};
+
+    (void)state;
+    outage_on_probe_lost(&of, false, r->now_us);
+    outage_on_probe_cleared(&of, r->now_us + SECONDS(1));
+    vitals_degrade(v, (struct vitals_trouble){.is_partial = true}, r->now_us + SECONDS(2));
+    outage_update(v, r->now_us + SECONDS(2));
+    assert_true(vitals_is_failing(v) && !outage_is_open(v));
+    outage_on_probe_lost(&of, false, r->now_us + SECONDS(3));
+    assert_true(outage_is_open(v));
+    region_free(r);
+}
+
+static void test_a_probe_can_rule_against_a_call_in_an_open_outage(void **state)
+{
+    struct region *r = world(0, true);
+    struct vitals *v = &r->vitals[0][0];
+    const struct vitals_subject of = {.target = v};
+    const uint64_t t = r->now_us;
+    const struct outage_loss before = {of, t - SECONDS(1), t + SECONDS(9)},
+                             after = {of, t + SECONDS(5), t + SECONDS(9)};
+
+    (void)state;
+    vitals_degrade(v, (struct vitals_trouble){.is_partial = true}, t);
+    outage_on_probe_lost(&of, false, t);
+    assert_int_equal(outage_judge(&after, false, t + SECONDS(9)), OUTAGE_UNDECIDED);
+    assert_int_equal(outage_judge(&after, true, t + SECONDS(9)), OUTAGE_NOT_COVERED);
+    assert_int_equal(outage_judge(&after, false, t + SECONDS(39)), OUTAGE_NOT_COVERED);
+    outage_on_probe_cleared(&of, t + SECONDS(4));
+    outage_on_probe_cleared(&of, t + SECONDS(10));
+    assert_true(outage_is_open(v));
+    assert_int_equal(outage_judge(&after, false, t + SECONDS(10)), OUTAGE_NOT_COVERED);
+    assert_int_equal(outage_judge(&before, false, t + SECONDS(10)), OUTAGE_COVERED);
+    vitals_sign(v, HEALTH_SIGN_RECOVERED, 0, t + SECONDS(11), t + SECONDS(11));
+    vitals_on_answer(v, t + SECONDS(11));
+    assert_false(outage_is_open(v));
+    assert_int_equal(outage_judge(&after, false, t + SECONDS(11)), OUTAGE_NOT_COVERED);
+    assert_int_equal(outage_judge(&before, false, t + SECONDS(11)), OUTAGE_COVERED);
+    region_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -252,6 +300,8 @@ int main(void)
         cmocka_unit_test(test_a_budget_without_the_field_holds_if_every_lost_call_is_billed),
         cmocka_unit_test(test_late_answers_exceed_the_limit_by_a_bounded_amount),
         cmocka_unit_test(test_a_call_waits_for_a_probe_at_most_30_seconds),
+        cmocka_unit_test(test_no_outage_opens_after_a_probe_has_passed),
+        cmocka_unit_test(test_a_probe_can_rule_against_a_call_in_an_open_outage),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
