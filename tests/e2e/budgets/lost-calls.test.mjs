@@ -126,6 +126,30 @@ async function runCases(t, level) {
       assert.equal((await p.shows('new', (s) => s.unconfirmed !== before)).doubt, doubt);
     }),
 
+    ...['hang', 'stall'].map((fault) => t.test(`a released stream that goes on after a ${fault} counts in full if its client leaves`, async () => {
+      const p = await world(`after-${fault}`, { new: ESTIMATE }, { provider: { cancel: 'bounded' } });
+      assert.equal(await p.ask(0, { stream: true }), 200);
+      p.fault = fault;
+      let text = '';
+      const job = await p.begin(0, { stream: true, onText: (s) => { text += s; } });
+      await p.shows('new', (s) => s.uncounted_calls === 1);
+      job.write(`${'word '.repeat(40)}more`);
+      await c.until('the client has it', async () => text.includes('more'));
+      job.leave();
+      await p.shows('new', (s) => s.doubt > 0 && s.uncounted === undefined);
+    })),
+
+    t.test('a child key is not lenient with what a budget without the field has set aside', async () => {
+      const p = await world('aside', { a: ESTIMATE, b: {} }, { key: { can: ['delegate'] } });
+      const { body: child } = await keys(c.nodes[0], p.secret, 'POST', '', { amount: '5usd', set_aside: true });
+      await c.apply({ kind: 'budget', name: 'aside-b', spec: { match: { team: 'aside', model: 'other' }, unit: 'usd', limit: 100, window: { every: 'once' } } });
+      await c.caughtUp();
+      p.fault = 'timeout';
+      assert.equal(await p.ask(0, { secret: child.key }), 502);
+      const spent = await c.until('it is counted', async () => Number((await keys(c.nodes[0], p.secret, 'GET', `/${child.id}`)).body.spent));
+      assert.ok(spent > 0.99, `${spent}`);
+    }),
+
     t.test('without probes, and with a credential of the client, it counts as before', async () => {
       const off = await world('off', { new: ESTIMATE }, { provider: { probe_usd_per_day: 0 } });
       const own = await world('own', { new: { ...ESTIMATE, unit: 'tokens', limit: 100000 } }, { key: { byok: 'allow' } });
@@ -137,10 +161,10 @@ async function runCases(t, level) {
       assert.deepEqual([off.probes, own.probes, own.calls[0].authorization], [[], [], 'Bearer sk-own']);
     }),
 
-    ...[['all', { a: ESTIMATE, b: ESTIMATE }], ['some', { a: ESTIMATE, b: {} }]].map(([name, budgets]) =>
+    ...[['all', { a: ESTIMATE, b: ESTIMATE, c: { ...ESTIMATE, each: 'key' } }], ['some', { a: ESTIMATE, b: {} }]].map(([name, budgets]) =>
       t.test(`a child key whose root has the field on ${name} of its budgets`, async () => {
         const p = await world(name, budgets, { key: { can: ['delegate'] } });
-        const { body: child } = await keys(c.nodes[0], p.secret, 'POST', '', { amount: '5usd' });
+        const { body: child } = await keys(c.nodes[0], p.secret, 'POST', '', { amount: '5usd', set_aside: true });
         p.fault = 'timeout';
         assert.equal(await p.ask(0, { secret: child.key }), 502);
         const spent = await c.until('it is counted', async () => Number((await keys(c.nodes[0], p.secret, 'GET', `/${child.id}`)).body.spent));

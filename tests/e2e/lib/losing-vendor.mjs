@@ -24,6 +24,7 @@ function callOf(body, q, r) {
   const begin = () => r.headersSent || r.writeHead(200, { 'content-type': 'text/event-stream' }).write(event(message));
   return {
     isProbe: body.messages[0].content === 'Hi', begin, authorization: q.headers.authorization,
+    write: (content) => { begin(); r.write(event({ content })); },
     reset: () => q.socket.resetAndDestroy(),
     fail: (status) => r.writeHead(status, { 'content-type': 'text/html' }).end('<h1>No</h1>'),
     answer(output = 1) {
@@ -51,12 +52,12 @@ export async function losingVendor(t, c, name, budgets, { provider, key } = {}) 
   p.secret = (await c.key({ team: name, ...key })).secret;
   await c.caughtUp();
   // Resolves to the status, or to 0 if the client has left.
-  p.ask = async (node = 0, { secret = p.secret, signal, headers, ...more } = {}) => {
+  p.ask = async (node = 0, { secret = p.secret, signal, headers, onText, ...more } = {}) => {
     try {
       const r = await fetch(`${c.gatewayUrl(c.nodes[node % c.nodes.length])}/v1/chat/completions`, { method: 'POST', signal,
         headers: { authorization: `Bearer ${secret}`, 'x-quorate-user': 'ada', ...headers },
         body: JSON.stringify({ model: `${name}/m`, max_tokens: 1000, messages: [{ role: 'user', content: 'private' }], ...more }) });
-      await r.text();
+      for await (const text of r.body.pipeThrough(new TextDecoderStream())) onText?.(text);
       return r.status;
     } catch {
       return 0;

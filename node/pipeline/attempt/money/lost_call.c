@@ -9,8 +9,11 @@
 #include "node/pipeline/attempt/money/worst.h"
 #include "node/pipeline/attempt/upstream/health_probe.h"
 #include "node/pipeline/attempt/upstream/upstream_progress.h"
+#include "raft/state/child/child.h"
 
 #define LOST_POLL_MS 50
+/* A stream that has this much output within two ticks does not trickle. */
+#define LOST_FLOW_BYTES 64
 
 static const struct doubt lost_no_doubt;
 
@@ -22,6 +25,9 @@ struct lost_call {
     struct probe_standby probes;
     bool child_follows;
     bool is_released;
+    /* Of a released call: whether output has flowed since, and its size when that was checked. */
+    bool has_resumed;
+    uint64_t output_bytes;
     enum outage_ruling ruling; /* OUTAGE_NOT_COVERED unless it was lost or released. */
     /* What lenient budgets count beyond the estimate, unless an outage covers the call. */
     struct doubt at_stake;
@@ -36,7 +42,35 @@ struct lost_call {
 
 /* --- to which calls it applies --- */
 
-/* The root's budgets include those that the child's amount was set aside from. */
+/* Whether @b has the field, and is the budget @name or makes it with `each`. */
+static bool lost_is_lenient_payer(const struct view_budget *b, struct slice name)
+{
+    return b->spec.lost_calls == BUDGET_LOST_ESTIMATE &&
+           (slice_eq(b->name, name) ||
+            (b->spec.each.n > 0 && name.n > b->name.n && name.p[b->name.n] == '/' &&
+             slice_eq(slice_of(name.p, b->name.n), b->name)));
+}
+
+/* A budget that has paid may have been edited since. If it is not found, it counts as strict. */
+static bool lost_payers_follow(const struct attempt *a, const struct view_key *root,
+                               const struct view_facts *facts, const struct view_rules *rules)
+{
+    struct slice rest = a->req->caller.key->child->payments;
+    struct child_payment p;
+    struct view_path all; /* It adds those of other providers and models. */
+    bool follows = true;
+
+    (void)view_budgets_of(a->view, root, facts, &all);
+    while (follows && rest.n > 0 && child_payment_next(&rest, &p)) {
+        follows = false;
+        for (size_t i = 0; i < rules->n + all.n && !follows; i++) {
+            follows = lost_is_lenient_payer(
+                i < rules->n ? rules->v[i].of : all.budgets[i - rules->n], p.budget);
+        }
+    }
+    return follows;
+}
+
 static bool lost_child_follows(const struct attempt *a)
 {
     const struct view_key *root = a->req->caller.key;
@@ -60,7 +94,7 @@ static bool lost_child_follows(const struct attempt *a)
         }
         has_hard = has_hard || b->mode == SPEC_MODE_HARD;
     }
-    return has_hard;
+    return has_hard && lost_payers_follow(a, root, &facts, &rules);
 }
 
 static bool lost_has_lenient(const struct view_path *path, bool child_follows)
@@ -158,6 +192,18 @@ void lost_call_on_detach(struct attempt *a)
     }
 }
 
+/* Returns whether the output of a released call has flowed since it was last checked. */
+static bool lost_note_output(const struct attempt *a, struct lost_call *l)
+{
+    const uint64_t bytes = a->stream ? chat_answer_output_bytes(a->relay.parser) : 0;
+    const bool flows =
+        l->is_released && bytes >= l->output_bytes + (l->output_bytes > 0 ? LOST_FLOW_BYTES : 1);
+
+    l->has_resumed = l->has_resumed || flows;
+    l->output_bytes = bytes;
+    return flows;
+}
+
 static void lost_release(struct attempt *a, struct lost_call *l)
 {
     struct gov_actual now = {.error = true};
@@ -168,6 +214,7 @@ static void lost_release(struct attempt *a, struct lost_call *l)
     now.is_estimate = true;
     now.child_follows = l->child_follows;
     l->target = a->candidate.health;
+    (void)lost_note_output(a, l);
     l->is_released = true;
     l->ruling = OUTAGE_COVERED;
     l->at_stake = doubt_beyond(&now.cost, &a->admission.bound);
@@ -186,9 +233,10 @@ void lost_call_on_tick(struct attempt *a)
     if (a->call == NULL && l != NULL) {
         health_probe_for_drain(a, &l->probes);
     }
-    if ((l == NULL || !l->is_released) &&
-        outage_releases(&a->upstream.progress.watch, loop_now_us(a->worker->loop)) &&
-        lost_call_applies(a)) {
+    if (l != NULL && l->is_released) {
+        (void)lost_note_output(a, l);
+    } else if (outage_releases(&a->upstream.progress.watch, loop_now_us(a->worker->loop)) &&
+               lost_call_applies(a)) {
         lost_release(a, a->reservation.lost);
     }
 }
@@ -259,6 +307,18 @@ static void lost_judge(struct attempt *a, struct lost_call *l, const struct doub
     }
 }
 
+/* Whether a released call was not lost after all, although it has ended without usage. */
+static bool lost_was_answered(struct attempt *a, struct lost_call *l)
+{
+    const struct vitals_watch *w = &a->upstream.progress.watch;
+    const uint64_t now_us = loop_now_us(a->worker->loop);
+    const struct outage_loss again = {w->of, w->progress_us, now_us};
+
+    return a->upstream.verdict.outcome == VERDICT_SERVED || lost_note_output(a, l) ||
+           (l->has_resumed &&
+            (!lost_is_lost(a, w) || outage_judge(&again, true, now_us) != OUTAGE_COVERED));
+}
+
 void lost_call_assume(struct attempt *a, struct gov_actual *actual)
 {
     const struct doubt *doubt = &actual->doubt;
@@ -277,8 +337,8 @@ void lost_call_assume(struct attempt *a, struct gov_actual *actual)
     }
     if (!l->is_released) {
         lost_judge(a, l, doubt);
-    } else if (a->upstream.verdict.outcome == VERDICT_SERVED) {
-        l->ruling = OUTAGE_NOT_COVERED; /* It was answered after all, although without usage. */
+    } else if (lost_was_answered(a, l)) {
+        l->ruling = OUTAGE_NOT_COVERED;
     }
     actual->child_follows = l->child_follows;
     actual->is_in_outage = l->ruling != OUTAGE_NOT_COVERED;
