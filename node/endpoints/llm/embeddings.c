@@ -126,7 +126,15 @@ struct packing {
     size_t n;
     char head[EMBEDDINGS_HEAD_BYTES];
     bool decided, needed;
+    bool was_asked; /* Only a standby needs this, because it cannot read the request. */
 };
+
+static void packing_on_standby(void *state)
+{
+    struct packing *k = state;
+
+    k->was_asked = embed_asks_for_base64(attempt_body(k->a));
+}
 
 /* Only a response that needs converting is held back, because it can be very large. */
 static void packing_on_upstream(void *state, const char *p, size_t n)
@@ -134,7 +142,7 @@ static void packing_on_upstream(void *state, const char *p, size_t n)
     struct packing *k = state;
     enum embed_encoding encoding;
 
-    if (k->decided || k->a->req == NULL) {
+    if (k->decided || (k->a->req == NULL && k->a->standby == NULL)) {
         return;
     }
     n = n < sizeof k->head - k->n ? n : sizeof k->head - k->n;
@@ -142,7 +150,8 @@ static void packing_on_upstream(void *state, const char *p, size_t n)
     k->n += n;
     encoding = embed_encoding_of(slice_of(k->head, k->n));
     k->decided = encoding != EMBED_UNKNOWN || k->n == sizeof k->head;
-    k->needed = encoding == EMBED_FLOATS && embed_asks_for_base64(attempt_body(k->a));
+    k->needed = encoding == EMBED_FLOATS &&
+                (k->a->req != NULL ? embed_asks_for_base64(attempt_body(k->a)) : k->was_asked);
     k->a->relay.hold_document = k->a->relay.hold_document || k->needed;
 }
 
@@ -168,6 +177,7 @@ static const struct response_error *packing_on_document(void *state, struct body
 }
 
 static const struct response_filter packing_filter = {.on_upstream = packing_on_upstream,
+                                                      .on_standby = packing_on_standby,
                                                       .on_document = packing_on_document};
 
 /* Portkey's Python SDK asks for base64 on its own, but hands the response over undecoded. */

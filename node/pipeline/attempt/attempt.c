@@ -569,6 +569,7 @@ void attempt_take_over(struct attempt *a, struct call *call)
     a->late = (struct req_late_cost){.req = NULL};
     a->upstream.verdict = (struct verdict){.outcome = VERDICT_PENDING};
     a->upstream.has_rival = false;
+    a->must_drain = false;         /* Only its detaching can have set this; see hedge_is_safe(). */
     attempt_credential_on_head(a); /* The conversation stays with this target. */
     sm_move(&a->sm, ATTEMPT_PEEKING);
 }

@@ -52,11 +52,11 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       { kind: 'route', name, spec: { targets: targets.slice(0, 1), fallbacks: targets.slice(1), hedge: 'confirmed', ...route } },
       { kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', limit: 100, window: { every: 'once' } } }, ...more);
     const headers = { authorization: `Bearer ${(await c.key({ team: name })).secret}`, 'x-quorate-user': 'ann' };
-    w.ask = async (node, body, { path = 'v1/chat/completions', signal, deadline } = {}) => {
+    w.ask = async (node, body, { path = 'v1/chat/completions', signal, deadline, onText } = {}) => {
       const r = await fetch(`${c.gatewayUrl(node)}/${path}`, { method: 'POST', signal, headers: { ...headers, ...deadline && { 'x-quorate-timeout-ms': deadline } },
         body: JSON.stringify(path.includes('chat') ? { model: name, max_tokens: 5, messages: user('private'), ...body } : body) });
       let text = '';
-      await r.body.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write: (s) => { text += s; } })).catch(() => {}); // An error aborts a stream.
+      await r.body.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write: (s) => { text += s; onText?.(text); } })).catch(() => {}); // An error aborts a stream.
       return { status: r.status, text, id: r.headers.get('x-request-id'), provider: r.headers.get('x-quorate-provider'),
         from: [...new Set(text.match(/(?<=from )[abc]\b/g))].join() };
     };
@@ -116,6 +116,63 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
     t.test('embeddings are hedged', async () => {
       const w = await world('embed'), job = await w.begin(n1, { model: 'embed', input: 'private' }, { path: 'v1/embeddings' });
       assert.equal((await job.result).provider, 'embed-b');
+    }),
+
+    t.test('embeddings of a first target that wins keep their encoding', async () => {
+      const w = await world('packed');
+      w.b.holds = true;
+      const job = await w.begin(n1, { model: 'packed', input: 'private', encoding_format: 'base64' }, { path: 'v1/embeddings' });
+      await w.job('b');
+      job.answer();
+      assert.equal(JSON.parse((await job.result).text).data[0].embedding, 'AACAPw==');
+    }),
+
+    t.test('a prepaid customer pays only for the attempt that has served it', async () => {
+      const w = await world('paid'), jobs = [];
+      await c.apply({ kind: 'budget', name: 'wallet', spec: { match: { team: 'paid' }, prepaid: true } });
+      await c.ctl('credit', 'add', 'wallet', '1', '--id', 'pay');
+      await c.caughtUp();
+      w.b.holds = true;
+      for (let i = 0; i < 4; i++) jobs.push(await w.begin(n1, { stream: i > 1, messages: user(`job ${i}.`) }));
+      await w.job('b', 3);
+      for (const [i, job] of jobs.entries()) {
+        const both = [job, w.b.jobs.find(({ text }) => text.includes(`job ${i}.`))];
+        both[i % 2].answer();
+        assert.equal((await job.result).from, 'ab'[i % 2]);
+        both[1 - i % 2].answer();
+      }
+      await w.rows('attempts', 'model_asked=paid', 8);
+      const balance = async () => Number((await c.admin('GET', 'credit/accounts?budget=wallet')).items[0].balance);
+      await c.until('it has paid', async () => await balance() < 1 - 3.5 * COST);
+      assert.equal(Math.round((1 - await balance()) / COST), 4);
+    }),
+
+    t.test("a guardrail that blocks the hedge's output ends the request", async () => {
+      const w = await world('blocked', { n: 3 });
+      await c.apply({ kind: 'guardrail', name: 'output',
+        spec: { match: { team: 'blocked' }, on: 'output', checks: [{ type: 'regex', deny: ['from b'], action: 'block' }] } });
+      await c.caughtUp();
+      const jobs = [await w.begin(n1), await w.begin(n2, { stream: true })];
+      for (const job of jobs) assert.match((await job.result).text, /guardrail/);
+      assert.equal(w.c.jobs.length, 0);
+    }),
+
+    t.test('a first target that wins has its slot again', async () => {
+      const w = await world('again');
+      await c.apply({ kind: 'limit', name: 'again', spec: { match: { team: 'again' }, concurrency: 1 } });
+      await c.caughtUp();
+      w.b.holds = true;
+      let text = '';
+      const job = await w.begin(n1, { stream: true }, { onText: (s) => { text = s; } }), second = await w.job('b');
+      job.begin();
+      await c.until('it has won', async () => text.includes('first'));
+      second.answer();
+      await w.spent(w.warm + COST);
+      w.b.holds = false;
+      assert.equal((await w.ask(n1, { model: 'again-b/m' })).status, 429);
+      job.answer();
+      assert.equal((await job.result).from, 'a');
+      assert.equal((await w.ask(n1, { model: 'again-b/m' })).status, 200);
     }),
 
     t.test('the first target can still win', async () => {

@@ -402,11 +402,16 @@ void failover_on_attempt_end(struct call *call, enum attempt_end end)
         best_error_offer_last(call, call->plan.candidates[call->candidate_index].standing ==
                                         CANDIDATE_TRIED);
     }
-    if (call->hedge != NULL && (end == ATTEMPT_OK || end == ATTEMPT_CUT)) {
-        hedge_end(call);
-    } else if (call->hedge != NULL &&
-               call->plan.candidates[call->candidate_index].standing == CANDIDATE_SKIPPED) {
-        hedge_on_refused(call);
+    if (call->hedge != NULL) {
+        const struct candidate *c = &call->plan.candidates[call->candidate_index];
+
+        /* The refusal of a response is final, unlike that of sending the request there. */
+        if (end == ATTEMPT_OK || end == ATTEMPT_CUT ||
+            (end == ATTEMPT_REFUSED && c->standing == CANDIDATE_TRIED)) {
+            hedge_end(call);
+        } else if (c->standing == CANDIDATE_SKIPPED) {
+            hedge_on_refused(call);
+        }
     }
     if (failover_move_cheaper(call)) {
         req_resume(call->req, STEP_AGAIN);

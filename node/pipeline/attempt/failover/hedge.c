@@ -308,6 +308,30 @@ static bool hedge_is_busy(const struct call *call)
            (call->attempt != NULL && call->attempt->admission.in.budgets == NULL);
 }
 
+/* Takes again what permit_hold_free_slots() has given back of @limits. If another request has got
+ * a slot meanwhile, the response goes on without it. */
+static void hedge_retake_slots(struct permit_hold *h, const struct permit_path *limits)
+{
+    for (size_t i = 0; i < limits->n && h->step == HOLD_SENT; i++) {
+        const struct permit_path one = {{limits->permits[i]}, 1};
+        struct permit_hold slot = {.step = HOLD_NONE};
+        struct permit_refusal why;
+        struct slice name;
+
+        if (one.permits[0]->meter == METER_CONCURRENCY &&
+            permit_owner(one.permits[0], &name) == KIND_LIMIT &&
+            permit_hold_take(h->desk, &slot, &one, &(struct bound){.amount[UNIT_REQUESTS] = 1}, 0,
+                             &why) == PERMIT_TAKEN) {
+            ASSERT(h->path.n < PERMIT_PATH_MAX);
+            permit_hold_sent(&slot);
+            h->amounts[h->path.n] = slot.amounts[0];
+            h->buckets[h->path.n] = slot.buckets[0];
+            h->path.permits[h->path.n++] = one.permits[0];
+        }
+        ASSERT(slot.step != HOLD_PARKED);
+    }
+}
+
 static void hedge_take_over(struct standby *s)
 {
     struct call *call = s->call;
@@ -325,8 +349,10 @@ static void hedge_take_over(struct standby *s)
         call->plan.candidates[call->candidate_index].standing = CANDIDATE_OPEN;
     }
     if (loser != NULL) {
+        permit_hold_free_slots(&loser->permits);
         attempt_lose(loser);
     }
+    hedge_retake_slots(&a->permits, &s->latest.limits);
     hedge_restore(s, loser != NULL ? HELD_ROW_UNANSWERED : call->last_error.code);
     record_why(call->req->record, "%.*s had output first.", SLICE_FMT(a->candidate.provider->name));
     attempt_take_over(a, call);

@@ -60,6 +60,9 @@ static bool delivery_has_failed(const struct attempt *a, bool is_error)
     if (PLANTED(failure_is_billed)) {
         return false;
     }
+    if (a->upstream.has_rival) { /* The client pays for the attempt that has taken its place. */
+        return true;
+    }
     /* SDKs close the connection at the provider's error event, which is no hanging up. */
     return (is_error && !a->delivery.is_stopped) || (a->stream && attempt_stream_has_failed(a));
 }
