@@ -45,7 +45,8 @@ struct pool_memory {
     struct fetch *turn; /* The large response that is read even then, or NULL. */
     size_t turn_bytes;  /* Its size when it last made progress. */
     unsigned n_ticks;   /* For which others have waited since then, or since a turn ended. */
-    struct timer timer; /* It runs while anything is counted. */
+    unsigned n_turn_ticks; /* For which others have waited during this turn. */
+    struct timer timer;    /* It runs while anything is counted. */
 };
 
 struct pool { /* An origin's connections. */

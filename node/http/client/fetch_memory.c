@@ -3,7 +3,8 @@
  *
  *   short  With a copy of the sum, it would use over 3/4 of the budget. An origin's large responses
  *          are then read one at a time, oldest first, and TCP or the window holds the others back.
- *          The one that is read is ended if it stands still while others wait, so all waits end.
+ *          While others wait, the one that is read is ended if its provider stands still, and
+ *          goes to the back after five seconds, so all waits end.
  *   full   It uses over 7/8 of the budget. The origins that hold at least the average lose their
  *          largest responses.
  *
@@ -24,6 +25,7 @@
  * time also passes while the worker is busy. */
 #define FETCH_PROGRESS_BYTES (64u << 10)
 #define FETCH_STALL_TICKS    40
+#define FETCH_TURN_TICKS     100
 #define FETCH_SHARE_MIN      (UPSTREAM_JSON_BYTES_MAX + (8u << 20)) /* The largest one fits. */
 
 enum fetch_pressure { FETCH_AMPLE, FETCH_SHORT, FETCH_FULL };
@@ -68,11 +70,8 @@ bool fetch_memory_hold(size_t *counted, size_t bytes)
     if (bytes > FETCH_UNCOUNTED_BYTES || *counted > 0) {
         fetch_memory_add(&fetch_other_bytes, counted, bytes > FETCH_UNCOUNTED_BYTES ? bytes : 0);
     }
-    if (has_grown && fetch_memory_pressure() == FETCH_FULL) {
-        metric_inc(METRIC_memory_evicted_total);
-        return false;
-    }
-    return true;
+    return !has_grown || atomic_load(&fetch_other_bytes) < fetch_memory_share() / 2 ||
+           fetch_memory_pressure() != FETCH_FULL;
 }
 
 void fetch_memory_take(struct fetch *f, size_t *counted)
@@ -144,7 +143,7 @@ static bool fetch_memory_review(struct pool_memory *m)
         if (m->turn == NULL && may_begin && !m->is_shedding && fetch_memory_must_wait(f)) {
             m->turn = f;
             m->turn_bytes = f->memory.bytes;
-            m->n_ticks = 0;
+            m->n_ticks = m->n_turn_ticks = 0;
         }
         fetch_set_waiting(f, fetch_memory_must_wait(f));
         has_waiting = has_waiting || f->memory.is_waiting;
@@ -155,14 +154,22 @@ static bool fetch_memory_review(struct pool_memory *m)
 static void fetch_memory_on_tick(struct timer *t)
 {
     struct pool_memory *m = CONTAINER_OF(t, struct pool_memory, timer);
+    bool has_waiting;
 
     timer_start(t, FETCH_TICK_MS);
     m->is_shedding = false;
-    if (!fetch_memory_review(m) ||
-        (m->turn != NULL && m->turn->memory.bytes >= m->turn_bytes + FETCH_PROGRESS_BYTES)) {
+    has_waiting = fetch_memory_review(m);
+    if (has_waiting && m->turn != NULL && ++m->n_turn_ticks > FETCH_TURN_TICKS) {
+        list_remove(&m->turn->memory.link);
+        list_push_back(&m->fetches, &m->turn->memory.link);
+        m->turn = NULL;
+    } else if (!has_waiting ||
+               (m->turn != NULL && m->turn->memory.bytes >= m->turn_bytes + FETCH_PROGRESS_BYTES)) {
         m->turn_bytes = m->turn != NULL ? m->turn->memory.bytes : 0;
         m->n_ticks = 0;
-    } else if (++m->n_ticks > FETCH_STALL_TICKS && m->turn != NULL) {
+    } else if (m->turn == NULL) {
+        m->n_ticks++;
+    } else if (!m->turn->paused && ++m->n_ticks > FETCH_STALL_TICKS) { /* A pause is this node's. */
         fetch_memory_shed(m->turn);
     }
 }

@@ -8,6 +8,7 @@
 #include "base/http/h1.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/metrics.h"
 #include "node/http/client/fetch_i.h"
 #include "node/http/client/fetch_memory.h"
 #include "node/http/client/proxy.h"
@@ -197,8 +198,10 @@ static void websocket_on_read(struct stream *s, struct block *block, const char 
          wslay_event_get_close_sent(w->frames))) {
         stream_close_gently(s);
     }
-    if (w->n_pongs > WEBSOCKET_PONGS_MAX || w->n_frames > WEBSOCKET_FRAMES_MAX ||
-        !fetch_memory_hold(&w->counted_bytes, w->message_bytes)) {
+    if (w->n_pongs > WEBSOCKET_PONGS_MAX || w->n_frames > WEBSOCKET_FRAMES_MAX) {
+        stream_close(s);
+    } else if (!fetch_memory_hold(&w->counted_bytes, w->message_bytes)) {
+        metric_inc(METRIC_memory_evicted_total);
         stream_close(s);
     }
 }
