@@ -5,8 +5,8 @@ from litellm.integrations.custom_logger import CustomLogger
 
 
 class Costs(CustomLogger):
-    async def async_log_success_event(self, kwargs: dict[str, Any], response_obj: object, start_time: object,  # noqa: ARG002
-                                      end_time: object) -> None:  # noqa: ARG002
+    async def async_log_success_event(self, kwargs: dict[str, Any], response_obj: object, start_time: object,
+                                      end_time: object) -> None:
         write(kwargs["standard_logging_object"])
 
     async_log_failure_event = async_log_success_event

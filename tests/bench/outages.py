@@ -1,4 +1,4 @@
-"""Plays the incidents of ../chaos/provider_faults.py through Quorate and other gateways, for `script/bench peers --only outages`."""
+"""Plays the incidents of ../chaos/provider_faults.py through several gateways, for `script/bench peers --only outages`."""
 import asyncio
 import json
 import os
@@ -7,7 +7,7 @@ import shutil
 import ssl
 import sys
 import tempfile
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from functools import partial
 
 import gateways
@@ -27,8 +27,6 @@ LATE_SECONDS = 20.0  # Calls whose clients have left may end this much later.
 
 
 class PeerRun(Run):
-    counted = 0.0
-
     def targets(self) -> list[tuple[str, str]]:
         """The URL and key of each target that shares the traffic."""
         return [(self.first.url, key) for key in self.keys] + [(self.fallback.url, "key")] * (self.incident.part == "region")
@@ -134,7 +132,8 @@ async def through_quorate(folder: str, chosen: list[Incident]) -> list[incidents
         world.stop()
 
 
-GATEWAYS = {"quorate": through_quorate, "litellm": partial(through_peer, litellm), "tensorzero": partial(through_peer, tensorzero)}
+GATEWAYS: dict[str, Callable[[str, list[Incident]], Coroutine[None, None, Sequence[Run]]]] = {
+    "quorate": through_quorate, "litellm": partial(through_peer, litellm), "tensorzero": partial(through_peer, tensorzero)}
 
 
 def compare(names: list[str], incident_names: list[str]) -> None:

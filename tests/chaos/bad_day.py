@@ -81,6 +81,7 @@ class Run:
         self.fallback = Mock(self.vendor.handle_fallback)
         self.keys = ["first-key", "second-key"] if incident.part == "credential" else ["first-key"]
         self.requests: list[Request] = []
+        self.counted = 0.0  # The USD that the gateway has counted in the end.
 
     @property
     def recovered(self) -> float:

@@ -30,7 +30,6 @@ class BudgetRun(Run):
         self.world, self.budget, self.limit = world, budget, float(budget.partition("usd")[0])
         self.name, self.provider = incident.name, f"p-{incident.name}"
         self.events: list[str] = []
-        self.counted = 0.0
 
     def providers(self) -> list[dict[str, object]]:
         more = {"ca": self.world.ca_file} if self.first.tls else {}
@@ -135,16 +134,18 @@ async def measure(world: World, incidents: list[Incident], budget: str) -> list[
         return [run.configure() for run in runs]
 
     hook = Mock(on_event)
-    for each in (*runs, hook):
-        await each.listen()
+    await hook.listen()
+    for run in runs:
+        await run.listen()
     clients = await asyncio.to_thread(configure)
     await asyncio.gather(*(run.play(clients[i], i / len(runs) / RATE) for i, run in enumerate(runs)))
     await asyncio.sleep(QUIET_SECONDS)
     for run in runs:
         run.counted = counted(world, run.name)
         await asyncio.to_thread(Path(world.folder, f"{run.name}.txt").write_text, run.timeline(), "utf-8")
-    for each in (*runs, hook):
-        each.close()
+    hook.close()
+    for run in runs:
+        run.close()
     return runs
 
 

@@ -98,7 +98,8 @@ class Call:
         self.event(self.envelope([{"index": 0, "delta": {"role": "assistant", "content": text}}]))
 
     def envelope(self, choices: list[object]) -> dict[str, object]:
-        return {"id": "c", "object": "chat.completion" + ".chunk" * self.streams, "created": 1, "model": MODEL, "choices": choices}
+        kind = "chat.completion.chunk" if self.streams else "chat.completion"
+        return {"id": "c", "object": kind, "created": 1, "model": MODEL, "choices": choices}
 
     def finish(self, text: str | None, tokens: int) -> None:
         """Ends the response with `text`, or without any choice. A stream must have begun."""
@@ -353,7 +354,8 @@ class Mock:
         with contextlib.suppress(OSError, asyncio.IncompleteReadError, asyncio.CancelledError):
             while True:
                 (method, path, *_), headers = await read_head(reader)
-                call = Call(reader, writer, headers, json.loads(await read_body(reader, headers) or "{}"), path.endswith("_tokens"))
+                body = json.loads(await read_body(reader, headers) or "{}")
+                call = Call(reader, writer, headers, body, path.endswith("_tokens"))
                 if method == "POST":
                     await self.handle(call)
                 else:
