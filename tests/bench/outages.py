@@ -16,7 +16,7 @@ from servers import ROOT, Servers, fail
 sys.path.insert(0, os.path.join(ROOT, "tests", "chaos"))
 
 import incidents
-from bad_day import RATE, Clients, Run, seconds_text
+from bad_day import RATE, Clients, Request, Run, seconds_text
 from provider_faults import INCIDENTS, INPUT_USD, MODEL, OUTPUT_USD, Incident
 from world import World, _free_ports
 
@@ -60,7 +60,13 @@ async def litellm(s: Servers, runs: list[PeerRun]) -> None:
     # YAML reads a number such as 8e-06 as text.
     text = re.sub(r"(\d)e-", r"\1.0e-", "".join(f"{name}: {json.dumps(value)}\n" for name, value in settings.items()))
     _, port, key = await asyncio.to_thread(gateways.start_litellm, s, text, 1, SSL_CERT_FILE=s.path("ca.pem"))
-    await play(runs, lambda name: Clients([("127.0.0.1", port)], name, [key]), LITELLM_AT_ONCE)
+
+    def clients(name: str) -> Clients:
+        return Clients([("127.0.0.1", port)], name, [key])
+
+    for streams in (False, True):  # Its first requests import much of its code.
+        await clients(runs[0].incident.name).send(Request(0, 0), streams, 120)
+    await play(runs, clients, LITELLM_AT_ONCE)
     costs = recorded_costs(s)
     for run in runs:
         run.counted = sum(usd for name, usd in costs if name == run.incident.name)

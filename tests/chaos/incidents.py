@@ -5,8 +5,10 @@ import os
 import ssl
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from api import Client
 from bad_day import CALLERS, RATE, Clients, Run, seconds_text
 from provider_faults import MODEL, Call, Incident, Mock
 from world import Failed, World, _free_ports
@@ -15,9 +17,9 @@ MONTH, DAY = "500usd/month", "5usd/day"
 MOVE_SECONDS = 45.0
 RETURN_SECONDS = 60.0
 CLOSE_SECONDS = 150.0  # The longest wait for the closing event, from the recovery.
-QUIET_SECONDS = 35.0  # By then, lost calls have been settled, and idle leases returned.
+QUIET_SECONDS = 35.0  # By then, lost calls have been settled.
 EXCESS = 0.1  # The share of its limit that a budget may count beyond the bill.
-ROUNDING_USD = 1e-6
+ROUNDING_USD, CENT = 1e-6, 0.01
 
 
 class BudgetRun(Run):
@@ -45,7 +47,8 @@ class BudgetRun(Run):
         ctl(world, "route", "create", name, "--target", f"{self.provider}/{MODEL}", *region, *fallback)
         ctl(world, "team", "create", name, "--budget", self.budget)
         leader = world.leader()
-        secrets = [world.client.must(leader, "POST", "keys", {"team": name})["secret"] for _ in range(CALLERS)]
+        secrets = [world.client.must(leader, "POST", "keys", {"team": name, "can": ["delegate"]})["secret"]
+                   for _ in range(CALLERS)]
         world.until("all nodes know the keys", lambda: all(
             world.client.api(n, "GET", "/v1/models", secrets[-1])[0] == 200 for n in world.nodes))
         return Clients([n.gateway for n in world.nodes], name, secrets, world.client.tls)
@@ -110,10 +113,25 @@ def ctl(world: World, *args: str) -> None:
         raise Failed(f"quoratectl {' '.join(args)}: {done.stderr}")
 
 
-def counted(world: World, team: str) -> float:
-    """All that the team cannot spend, which includes the reservations of calls that are still open."""
-    status, = world.client.must(world.leader(), "GET", f"status/budgets?team={team}")["items"]
-    return sum(float(status[part]) for part in ("spent", "presumed", "held"))
+def counted(world: World, run: BudgetRun, secret: str) -> float:
+    """All that the team cannot spend, which includes the reservations of calls that are still open.
+
+    A status does not tell those from idle leases, so child keys take what is free, in ever smaller amounts."""
+    def take(usd: float) -> float:
+        if usd < CENT:
+            return 0
+        status, response = client.api(node, "POST", "/v1/quorate/keys", secret, {"amount": f"{usd:.6f}"}, seconds=30)
+        if status not in (201, 429):
+            raise Failed(f"no child key of {run.name}: {status} {response}")
+        return usd * (status == 201)
+
+    client, node = Client(world), world.nodes[0]
+    budget, = client.must(node, "GET", f"status/budgets?team={run.name}")["items"]
+    spent, held, left = float(budget["spent"]) + float(budget["presumed"]), float(budget["held"]), float(budget["left"])
+    if held >= CENT and not take(left - CENT):
+        spent += left - take(left - held) - sum(take(held / 2 ** i) for i in range(1, 7))
+    client.close()
+    return spent
 
 
 async def measure(world: World, incidents: list[Incident], budget: str) -> list[BudgetRun]:
@@ -140,8 +158,11 @@ async def measure(world: World, incidents: list[Incident], budget: str) -> list[
     clients = await asyncio.to_thread(configure)
     await asyncio.gather(*(run.play(clients[i], i / len(runs) / RATE) for i, run in enumerate(runs)))
     await asyncio.sleep(QUIET_SECONDS)
-    for run in runs:
-        run.counted = counted(world, run.name)
+    with ThreadPoolExecutor(len(runs)) as pool:
+        amounts = await asyncio.gather(*(asyncio.wrap_future(pool.submit(counted, world, run, each.secrets[0]))
+                                         for run, each in zip(runs, clients)))
+    for run, amount in zip(runs, amounts):
+        run.counted = amount
         await asyncio.to_thread(Path(world.folder, f"{run.name}.txt").write_text, run.timeline(), "utf-8")
     hook.close()
     for run in runs:

@@ -14,11 +14,12 @@ import { agentsMissing } from '../lib/agents/computer.mjs';
 import { programs, run } from '../lib/agents/programs.mjs';
 import { allFeatures } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
+import { post } from '../lib/vendors/client.mjs';
 import { listsMissing, Simulator } from '../lib/vendors/simulator.mjs';
 
 const LIMIT = 20, KEPT = 15;
 const OUTAGE_MS = 60000, RESTART_MS = 5000;
-const QUIET_MS = 35000; // By then, lost calls have been settled, and idle leases returned.
+const QUIET_MS = 35000; // By then, lost calls have been settled.
 const ANSWER = 'The job is finished.';
 const AGENTS = {
   'Claude Code': { program: programs['Claude Code'], vendor: 'anthropic', model: 'claude-opus-5-5' },
@@ -73,7 +74,7 @@ describe("a provider's outage under a coding agent", { skip: agentsMissing || li
     // An agent sets its usual output limit only for a model that it knows, so the route's name contains the model's.
     const requested = hasFallback ? `${model}-${name}` : `${name}/${model}`;
     if (hasFallback) await ctl(`route create ${requested} --target ${name}/${model} --fallback ${name}-spare/${model}`);
-    const { secret: key } = await cluster.key({ team: name });
+    const { secret: key } = await cluster.key({ team: name, can: ['delegate'] });
     await cluster.caughtUp();
     fs.mkdirSync(home);
     const work = async (timeout) => (await run(program, { home, cwd: home, url: cluster.gatewayUrl(node), key, model: requested, task: 'Do the job.', timeout })).printed;
@@ -92,12 +93,15 @@ describe("a provider's outage under a coding agent", { skip: agentsMissing || li
     await sleep(QUIET_MS);
 
     const { spent, held, doubt } = await cluster.admin('GET', `budgets/${name}-day/status`);
-    const left = LIMIT - spent - held, bill = simulator.bill((entry) => entry.account === name);
+    // Open calls may hold a part of what is left. A child key gets only money that is free.
+    const child = await post(node.gateway, '/v1/quorate/keys', { authorization: `Bearer ${key}` }, { amount: KEPT });
+    const left = LIMIT - spent, bill = simulator.bill((entry) => entry.account === name);
     const summary = `${left.toFixed(2)} USD left, ${Number(doubt).toFixed(2)} of doubt, ${Number(held).toFixed(2)} held, ${bill.toFixed(2)} billed; `
       + `${edge.lost} calls lost; ${results.filter(Boolean).length} of ${results.length} jobs finished`;
     t.diagnostic(summary);
     assert.ok(afterwards.includes(ANSWER), afterwards);
-    assert.ok(left >= KEPT && spent >= 0.99 * bill, summary);
+    assert.equal(child.status, 201, `${summary}; ${child.text}`);
+    assert.ok(spent >= 0.99 * bill, summary);
     assert.ok(!hasFallback || results.every(Boolean), summary);
   }
 
