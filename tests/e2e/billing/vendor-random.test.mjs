@@ -134,7 +134,12 @@ describe('random traffic under small hard budgets', { skip: listsMissing, concur
     if (seed % 5 !== 1) continue;
     test(`${title}: while probes pass, clients cannot exceed a budget with lost_calls`,
       (t) => check(t, seed, { id: `${seed}c`, traffic: { faults: CLIENT_FAULTS, suffix: '-up' }, spec: LENIENT }));
-    test(`${title}: a budget without lost_calls holds in an outage that is billed`,
-      (t) => check(t, seed, { id: `${seed}o`, traffic: { faults: OUTAGE_FAULTS, suffix: '-down' }, more: addLenientBudget }));
+    test(`${title}: a budget without lost_calls holds in an outage that is billed`, async (t) => {
+      await check(t, seed, { id: `${seed}o`, traffic: { faults: OUTAGE_FAULTS, suffix: '-down' }, more: addLenientBudget });
+      await cluster.until('an outage has been confirmed, and the lenient budget has left some of it out', async () => {
+        const { items } = await cluster.admin('GET', 'status/budgets');
+        return items.some(({ uncounted }) => uncounted > 0);
+      });
+    });
   }
 });
