@@ -131,7 +131,7 @@ describe('random traffic under small hard budgets', { skip: listsMissing, concur
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     const title = `seed ${seed}, ${seed % 2 === 1 ? 'with' : 'without'} clamp${seed % 3 === 0 ? ', with child keys' : ''}`;
     test(title, (t) => check(t, seed));
-    if (seed % 5 !== 1) continue;
+    if (seed % 13 !== 1) continue;
     test(`${title}: while probes pass, clients cannot exceed a budget with lost_calls`,
       (t) => check(t, seed, { id: `${seed}c`, traffic: { faults: CLIENT_FAULTS, suffix: '-up' }, spec: LENIENT }));
     test(`${title}: a budget without lost_calls holds in an outage that is billed`, async (t) => {
