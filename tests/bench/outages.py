@@ -150,7 +150,7 @@ def compare(names: list[str], incident_names: list[str]) -> None:
         print(f"\n{name:19}{'lost':>5}{'moved':>8}{'longest wait':>14}{'counted USD':>13}{'billed USD':>12}")
         for run in runs:
             # No mock sees a refused connection, and only Quorate tells how many attempts it has made.
-            moved = "unknown" if run.incident.listener and name != "quorate" else seconds_text(run.moved_after())
+            moved = "unknown" if run.incident.listener and name != "quorate" else seconds_text(run.first_moved_after())
             print(f"{run.incident.name:19}{run.lost():>5.0%}{moved:>8}{run.longest_wait():>12.1f} s{run.counted:>13.2f}"
                   f"{run.vendor.bill:>12.2f}", flush=True)
         if broken := [run for run in runs if not run.worked_before()]:

@@ -149,11 +149,18 @@ class Run:
         """The most seconds that a served request of the incident took."""
         return max((r.seconds for r in self.requests if r.is_served and self.vendor.began <= r.at < self.vendor.ended), default=0)
 
+    def moves(self) -> list[Request]:
+        """The incident's requests from which new ones went elsewhere, at least for a while."""
+        return [r for r in self.requests if self.vendor.began <= r.at < self.vendor.ended - WINDOW_SECONDS
+                and self.has_moved(r) and self.share(self.has_moved, r.at, r.at + WINDOW_SECONDS) >= MOVED]
+
+    def first_moved_after(self) -> float | None:
+        return next((r.at - self.vendor.began for r in self.moves()), None)
+
     def moved_after(self) -> float | None:
         """The seconds until new requests moved, and stayed away for the rest of the incident."""
-        began, ended = self.vendor.began, self.vendor.ended
-        return next((r.at - began for r in self.requests if began <= r.at < ended - WINDOW_SECONDS and self.has_moved(r)
-                     and min(self.share(self.has_moved, r.at, until) for until in (r.at + WINDOW_SECONDS, ended)) >= MOVED), None)
+        return next((r.at - self.vendor.began for r in self.moves()
+                     if self.share(self.has_moved, r.at, self.vendor.ended) >= MOVED), None)
 
     def returned_after(self) -> float | None:
         least = BACK_OF_HALF if self.incident.part else MOVED
