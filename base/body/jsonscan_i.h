@@ -10,7 +10,7 @@
 #include "base/body/jsonvec.h"
 #include "base/limits.h"
 
-#define JSONSCAN_WORDS_MAX  16
+#define JSONSCAN_WORDS_MAX  24
 #define JSONSCAN_DEEP_DEPTH 3   /* Values from here on are not indexed. */
 #define JSONSCAN_KEY_BYTES  128 /* Longer keys are none of those we look for. */
 

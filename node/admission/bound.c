@@ -1,5 +1,7 @@
 /* The most that an attempt can cost, assuming the most expensive choice wherever the request leaves
  * one open. A request whose cost has no bound is refused under a hard budget. */
+#include <string.h>
+
 #include "node/admission/admission.h"
 #include "node/gov/view/models/view_book.h"
 #include "node/gov/view/models/view_output.h"
@@ -121,6 +123,24 @@ enum admission_verdict admission_bound_reasoning(struct admission *x)
     return ADMISSION_OK;
 }
 
+/* In Anthropic's API, a limit of 0 only fills the prompt cache. Servers that imitate it may read 0
+ * as unlimited. An own server cannot run Claude, so one that offers it is a proxy. */
+static bool bound_zero_is_limit(const struct admission *x)
+{
+    const struct view_provider *p = x->in.to.provider;
+    struct model_profile profile;
+
+    if (x->in.to.dialect != DIALECT_ANTHROPIC) {
+        return false;
+    }
+    if (p->biller != NULL) {
+        return field_is_word("anthropic azure bedrock bedrock-mantle vertex",
+                             slice_str(p->biller->name));
+    }
+    fitness_profile(&x->in.to, &profile);
+    return !p->is_own_server || strcmp(profile.family, "claude") == 0;
+}
+
 static enum admission_verdict bound_tokens(struct admission *x)
 {
     const bool is_free = bound_is_free(x, UNIT_OUTPUT_TOKENS);
@@ -131,9 +151,8 @@ static enum admission_verdict bound_tokens(struct admission *x)
     if (x->facts.prompt < 0) {
         return ADMISSION_NO_CONTEXT;
     }
-    /* In the Messages API, 0 only fills the prompt cache. Others may read it as unlimited. */
     if (x->in.chat->max_output == 0) {
-        return x->in.to.dialect == DIALECT_ANTHROPIC ? ADMISSION_OK : ADMISSION_ZERO_OUTPUT;
+        return bound_zero_is_limit(x) ? ADMISSION_OK : ADMISSION_ZERO_OUTPUT;
     }
     if (is_free && x->in.chat->max_output < 0 && x->in.output_max == 0) {
         x->limit_rule = LIMIT_OMITTED;

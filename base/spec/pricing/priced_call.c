@@ -13,7 +13,8 @@ static const char priced_model_paths[] =
     "*/images/edits */images/variations */audio/speech */audio/transcriptions */audio/translations "
     "*/v1/videos */videos/*/remix */realtime */realtime/* */batches */interactions */v1/chat "
     "*/v2/chat */api/chat */api/generate */generate_stream */infill */threads/*runs "
-    "*/fine_tuning/jobs "
+    "*/fine_tuning/jobs /generate */v1/generate */invocations /pooling */v1/pooling /score "
+    "*/v1/score /classify */v1/classify */v1/conversations */v1/conversations/* */v1/ocr "
     "*generatecontent *embedcontent* *:*predict* */model/*/invoke* */model/*/converse*";
 
 const char *priced_call_method(const struct spec_priced_call *c)

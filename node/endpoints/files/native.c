@@ -144,7 +144,8 @@ static enum step_result native_resolve(struct call *call)
         native_pin_priced(call, p, price);
         return STEP_NEXT;
     }
-    if (!native_is_listed(p, path)) {
+    /* Many servers treat HEAD as GET, or take both GET and POST. */
+    if (!native_is_listed(p, path) || native_price_like(p, path) != NULL) {
         return native_refuse_unpriced(r, p, path, "This method has no price at this path.");
     }
     files_pin_provider(call, p, slice_str(call->facts->model));

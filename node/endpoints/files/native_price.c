@@ -141,7 +141,9 @@ const char *native_price_cure(struct req *r, const struct view_provider *p, stru
     const struct slice team = r->caller.key->spec.team;
     const char *at = arena_printf(r->arena, "priced_calls.%zu", p->spec.priced_calls.n);
 
-    if (team.n == 0 || p->spec.priced_calls.n == PRICED_CALLS_MAX ||
+    if (team.n == 0 ||
+        !field_is_word("GET POST PUT PATCH DELETE", exchange_request(r->exchange)->method) ||
+        p->spec.priced_calls.n == PRICED_CALLS_MAX ||
         priced_call_path_fault(r->arena, p->spec.base_url, path) != NULL) {
         return "";
     }

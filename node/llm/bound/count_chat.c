@@ -2,6 +2,7 @@
  * same models. A translation would repair and drop things, so it gives no bound. Instead, every
  * longer string of the request becomes a text of one user message, and all else, such as keys,
  * roles and numbers, is paid for by its bytes. */
+#include "base/body/data.h"
 #include "base/json.h"
 #include "node/llm/bound/count_request.h"
 #include "node/llm/bound/members.h"
@@ -27,8 +28,9 @@ static void chat_write_text(struct count_chat *c, struct slice text)
     jsonw_obj_end(c->w);
 }
 
-/* The parser limits the depth. The caller adds the bytes of thought signatures. */
-static void chat_write_value(struct count_chat *c, yyjson_val *v)
+/* The parser limits the depth. The caller adds the bytes of thought signatures, which are strings
+ * in a message outside users' data. @may_sign says that @v is in such a place. */
+static void chat_write_value(struct count_chat *c, yyjson_val *v, bool may_sign)
 {
     yyjson_val *key, *item;
     size_t i, n;
@@ -41,14 +43,14 @@ static void chat_write_value(struct count_chat *c, yyjson_val *v)
     }
     yyjson_arr_foreach(v, i, n, item)
     {
-        chat_write_value(c, item);
+        chat_write_value(c, item, may_sign);
     }
     yyjson_obj_foreach(v, i, n, key, item)
     {
         c->omitted += (int64_t)json_slice(key).n;
         c->is_lacking = c->is_lacking || yyjson_equals_str(key, "cached_content");
-        if (!yyjson_equals_str(key, "thought_signature")) {
-            chat_write_value(c, item);
+        if (!may_sign || !yyjson_is_str(item) || !yyjson_equals_str(key, "thought_signature")) {
+            chat_write_value(c, item, may_sign && !body_data_is_member(key, item, false));
         }
     }
 }
@@ -82,7 +84,7 @@ static void chat_write_part(struct count_chat *c, yyjson_val *part)
     } else if (yyjson_equals_str(type, "file")) {
         chat_write_media(c, "input_file", yyjson_obj_get(part, "file"));
     } else if (yyjson_equals_str(type, "text") || yyjson_equals_str(type, "refusal")) {
-        chat_write_value(c, part);
+        chat_write_value(c, part, false);
     } else {
         c->is_lacking = true;
     }
@@ -98,7 +100,7 @@ static void chat_write_message(struct count_chat *c, yyjson_val *message)
         c->omitted += (int64_t)json_slice(key).n;
         c->is_lacking = c->is_lacking || (yyjson_equals_str(key, "audio") && !yyjson_is_null(v));
         if (!yyjson_equals_str(key, "content") || !yyjson_is_arr(v)) {
-            chat_write_value(c, v);
+            chat_write_value(c, v, !body_data_is_member(key, v, false));
             continue;
         }
         yyjson_arr_foreach(v, j, m, part)
@@ -129,7 +131,7 @@ int64_t count_chat_write(enum dialect to, yyjson_val *request, struct jsonw *w)
             }
         } else if (!members_is_setting(json_slice(key)) && !yyjson_is_null(v)) {
             c.omitted += (int64_t)json_slice(key).n + COUNT_OPTION_TOKENS;
-            chat_write_value(&c, v);
+            chat_write_value(&c, v, false);
         }
     }
     jsonw_arr_end(w);

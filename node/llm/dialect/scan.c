@@ -40,20 +40,28 @@ static const char *const chat_deep_keys[] = {"image_url",
                                              "previous_message_id",
                                              "tools",
                                              "service_tier",
-                                             "speed"};
+                                             "speed",
+                                             "reasoning_mode",
+                                             "mcp_servers",
+                                             "multi_agent",
+                                             "web_search_options",
+                                             "reasoning"};
 #define CHAT_DEEP_FILE  1 /* And the next. */
 #define CHAT_DEEP_AUDIO 5
 /* The last are no such parts. */
-#define CHAT_DEEP_TTL     (ARRAY_LEN(chat_deep_keys) - 10)
-#define CHAT_DEEP_SIGN    (ARRAY_LEN(chat_deep_keys) - 9)
-#define CHAT_DEEP_DETAILS (ARRAY_LEN(chat_deep_keys) - 8)
-#define CHAT_DEEP_SUMMARY (ARRAY_LEN(chat_deep_keys) - 7)
-#define CHAT_DEEP_INDEX   (ARRAY_LEN(chat_deep_keys) - 6)
-#define CHAT_DEEP_EXTRA   (ARRAY_LEN(chat_deep_keys) - 5)
-#define CHAT_DEEP_THREAD  (ARRAY_LEN(chat_deep_keys) - 4)
-#define CHAT_DEEP_TOOLS   (ARRAY_LEN(chat_deep_keys) - 3)
-#define CHAT_DEEP_TIER    (ARRAY_LEN(chat_deep_keys) - 2)
-#define CHAT_DEEP_SPEED   (ARRAY_LEN(chat_deep_keys) - 1)
+#define CHAT_DEEP_TTL     (ARRAY_LEN(chat_deep_keys) - 15)
+#define CHAT_DEEP_SIGN    (ARRAY_LEN(chat_deep_keys) - 14)
+#define CHAT_DEEP_DETAILS (ARRAY_LEN(chat_deep_keys) - 13)
+#define CHAT_DEEP_SUMMARY (ARRAY_LEN(chat_deep_keys) - 12)
+#define CHAT_DEEP_INDEX   (ARRAY_LEN(chat_deep_keys) - 11)
+#define CHAT_DEEP_EXTRA   (ARRAY_LEN(chat_deep_keys) - 10)
+#define CHAT_DEEP_THREAD  (ARRAY_LEN(chat_deep_keys) - 9)
+#define CHAT_DEEP_TOOLS   (ARRAY_LEN(chat_deep_keys) - 8)
+#define CHAT_DEEP_TIER    (ARRAY_LEN(chat_deep_keys) - 7)
+#define CHAT_DEEP_SPEED   (ARRAY_LEN(chat_deep_keys) - 6)
+#define CHAT_DEEP_RARE    (ARRAY_LEN(chat_deep_keys) - 5) /* And the next three. */
+/* Only the Responses API counts it, because Chat messages often have a text of that name. */
+#define CHAT_DEEP_REASONING (ARRAY_LEN(chat_deep_keys) - 1)
 /* The last type of each list is no such part, nor is the one before it in the Responses API. */
 static const char *const chat_deep_types_openai[] = {
     "image_url",    "input_image", "input_audio", "file",  "input_file", "video_url",
@@ -109,8 +117,8 @@ struct chat_scan *chat_scan_new(enum dialect d)
         return s;
     }
     s->n_deep_types = types->n - (d == DIALECT_RESPONSES ? 2 : 1);
-    s->json = jsonscan_new(chat_fields, FIELD_N_, chat_deep_keys, ARRAY_LEN(chat_deep_keys),
-                           types->names, types->n);
+    s->json = jsonscan_new(chat_fields, FIELD_N_, chat_deep_keys,
+                           CHAT_DEEP_REASONING + (d == DIALECT_RESPONSES), types->names, types->n);
     jsonscan_ignore_spelling(s->json, ~CHAT_BULKY_FIELDS);
     jsonscan_watch_types(s->json, d == DIALECT_RESPONSES ? FIELD_INPUT : FIELD_MESSAGES,
                          d == DIALECT_RESPONSES ? 3 : 5, chat_knows_type);
@@ -436,12 +444,18 @@ static bool chat_has_inner(const struct chat_scan *s, size_t key_no, enum chat_f
 /* Any item that declares something has an unknown type, or one of these words. */
 static void chat_scan_items(struct chat_scan *s)
 {
-    s->items_declare =
-        jsonscan_unknown_types(s->json, s->unknown_items) ||
-        chat_has_inner(s, CHAT_DEEP_TOOLS, FIELD_TOOLS) ||
-        chat_has_inner(s, CHAT_DEEP_TIER, FIELD_SERVICE_TIER) ||
-        chat_has_inner(s, CHAT_DEEP_SPEED, FIELD_SPEED) ||
-        (s->dialect == DIALECT_RESPONSES && jsonscan_deep_type(s->json, s->n_deep_types + 1) > 0);
+    unsigned rare = 0;
+
+    for (size_t i = CHAT_DEEP_RARE; i < CHAT_DEEP_REASONING; i++) {
+        rare |= jsonscan_deep(s->json, i);
+    }
+    s->items_declare = jsonscan_unknown_types(s->json, s->unknown_items) || rare != 0 ||
+                       chat_has_inner(s, CHAT_DEEP_TOOLS, FIELD_TOOLS) ||
+                       chat_has_inner(s, CHAT_DEEP_TIER, FIELD_SERVICE_TIER) ||
+                       chat_has_inner(s, CHAT_DEEP_SPEED, FIELD_SPEED) ||
+                       (s->dialect == DIALECT_RESPONSES &&
+                        (jsonscan_deep_type(s->json, s->n_deep_types + 1) > 0 ||
+                         chat_has_inner(s, CHAT_DEEP_REASONING, FIELD_REASONING)));
 }
 
 static void chat_scan_references(struct chat_scan *s)

@@ -9,6 +9,7 @@
 #include "base/thresholds.h"
 #include "node/llm/dialect/scan.h"
 #include "node/llm/fields/fields.h"
+#include "node/llm/fields/tools_hosted.h"
 #include "node/llm/fields/tools_i.h"
 
 #define TOOLS_USES_MAX         10000
@@ -399,8 +400,14 @@ bool chat_tools_read_quickly(const struct chat_scan *s, const struct chunkq *bod
 
 bool chat_tools_hosted(const struct chat_scan *s, const struct chunkq *body)
 {
+    return chat_tools_hosted_in(s, body, TOOLS_EVERYWHERE);
+}
+
+bool chat_tools_hosted_in(const struct chat_scan *s, const struct chunkq *body,
+                          enum tools_scope scope)
+{
     struct chat_tools tools;
 
-    (void)tools_read(s, body, SIZE_MAX, TOOLS_EVERYWHERE, &tools);
+    (void)tools_read(s, body, SIZE_MAX, scope, &tools);
     return tools.hosted || s->facts.hosted_tools;
 }

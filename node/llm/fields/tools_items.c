@@ -34,9 +34,16 @@ static struct slice items_key(yyjson_val *tool, char space[ITEMS_KEY_BYTES])
     return slice_of(space, n < ITEMS_KEY_BYTES ? (size_t)n : 0);
 }
 
-static bool items_is_update(yyjson_val *item)
+/* A server tells entries of `messages` apart by their roles, and may ignore a stray `type`. */
+static struct slice items_entry_type(const struct items_reader *r)
 {
-    return items_kind_of(json_slice(yyjson_obj_get(item, "type"))) == ITEMS_SETTINGS;
+    return r->scan->dialect == DIALECT_RESPONSES ? json_slice(yyjson_obj_get(r->item, "type"))
+                                                 : SLICE("");
+}
+
+static bool items_is_update(const struct items_reader *r)
+{
+    return items_kind_of(items_entry_type(r)) == ITEMS_SETTINGS;
 }
 
 /* A reference may bring back any earlier definition, or one in a stored conversation. */
@@ -115,6 +122,15 @@ static void items_read_tool(void *reader, yyjson_val *tool)
     r->tools->out->may_outlast |= alone.hosted && one.may_be_stored;
 }
 
+/* A stored response may pass a costly setting on to later requests, which do not reserve it. */
+static void items_note_lasting(const struct items_reader *r, struct slice field)
+{
+    if (r->tools->is_stored) {
+        chat_tools_add_field(r->tools->out, field, -1);
+    }
+    r->tools->out->may_outlast |= r->tools->may_be_stored;
+}
+
 /* One tier can be priced. A second one, or an unknown one, has no bound. */
 static void items_read_tier(const struct items_reader *r, struct slice field, yyjson_val *v)
 {
@@ -130,6 +146,7 @@ static void items_read_tier(const struct items_reader *r, struct slice field, yy
         chat_tools_add_field(t, field, -1);
     } else if (f.tier != USAGE_TIER_STANDARD) {
         t->tier = f.tier;
+        items_note_lasting(r, field);
     }
 }
 
@@ -148,18 +165,23 @@ static bool items_read_setting(const struct items_reader *r, struct slice name, 
         return slice_eq(name, SLICE("tools"));
     } else if (!r->is_update || !items_is_after(r->sets_effort, r->item) ||
                !slice_eq(name, SLICE("reasoning")) || yyjson_obj_get(v, "mode") != NULL) {
+        struct chat_tools alone = {.hosted = false};
         tools_fields_read_one(r->tools->out, name, v); /* An effort ends persistent reasoning. */
+        tools_fields_read_one(&alone, name, v);
+        if (!alone.unlimited && (alone.hosted || alone.search_options)) {
+            items_note_lasting(r, name);
+        }
     }
     return true;
 }
 
-/* Reads an item or a list of them. Within an unknown item, it looks everywhere but in users' data.
- * JSON_DEPTH_MAX bounds the recursion. */
-static void items_read(struct items_reader *r, yyjson_val *item, bool is_in_unknown)
+/* Reads an item of @type, or a list of them. Within an unknown item, it looks everywhere but in
+ * users' data. JSON_DEPTH_MAX bounds the recursion. */
+static void items_read(struct items_reader *r, yyjson_val *item, struct slice type,
+                       bool is_in_unknown)
 {
     static const struct slice holders[] = {SLICE_INIT("content"), SLICE_INIT("tool_changes"),
                                            SLICE_INIT("configuration_update")};
-    const struct slice type = json_slice(yyjson_obj_get(item, "type"));
     const enum items_kind kind = items_kind_of(type);
     const bool is_unknown = is_in_unknown || (type.n > 0 && kind == ITEMS_UNKNOWN);
     yyjson_val *key, *v = yyjson_obj_get(item, "tool");
@@ -175,14 +197,15 @@ static void items_read(struct items_reader *r, yyjson_val *item, bool is_in_unkn
     }
     yyjson_arr_foreach(item, i, n, v)
     {
-        items_read(r, v, is_unknown);
+        items_read(r, v, json_slice(yyjson_obj_get(v, "type")), is_unknown);
     }
     yyjson_obj_foreach(item, i, n, key, v)
     {
         if (!items_read_setting(r, json_slice(key), v) && yyjson_is_ctn(v) &&
             (is_unknown ? !body_data_is_member(key, v, false) && !yyjson_equals_str(key, "tool")
                         : slice_is_among(json_slice(key), holders, ARRAY_LEN(holders)))) {
-            items_read(r, v, is_unknown);
+            const bool has_type = !yyjson_equals_str(key, "configuration_update");
+            items_read(r, v, json_slice(has_type ? yyjson_obj_get(v, "type") : NULL), is_unknown);
         }
     }
 }
@@ -221,16 +244,16 @@ void tools_items_read(struct tools_reader *tools, const struct chat_scan *s, yyj
     strmap_init(&r.removes);
     yyjson_arr_foreach(scope == TOOLS_EVERYWHERE ? items : NULL, i, n, r.item)
     {
-        if (items_is_update(r.item)) {
+        if (items_is_update(&r)) {
             items_note_update(&r, r.item);
         }
     }
     yyjson_arr_foreach(items, i, n, r.item)
     {
         const bool had_bound = !t->unlimited;
-        r.is_update = items_is_update(r.item);
+        r.is_update = items_is_update(&r);
         if (scope == TOOLS_EVERYWHERE) {
-            items_read(&r, r.item, false);
+            items_read(&r, r.item, items_entry_type(&r), false);
         } else {
             items_read_uncorrected(tools, r.item, s->dialect);
         }

@@ -45,7 +45,7 @@ static bool provider_withholds(struct slice name)
         SLICE_INIT("traceparent"),     SLICE_INIT("tracestate"),
         SLICE_INIT("content-type"),    SLICE_INIT("accept"),
         SLICE_INIT("x-real-ip"),       SLICE_INIT("origin"),
-        SLICE_INIT("referer"),         SLICE_INIT("apikey")};
+        SLICE_INIT("referer")};
 
     return slice_is_among(name, names, ARRAY_LEN(names)) || header_is_hop_by_hop(name) ||
            slice_starts(name, SLICE("x-quorate-")) || slice_starts(name, SLICE("x-forwarded-")) ||
@@ -53,6 +53,21 @@ static bool provider_withholds(struct slice name)
            /* What clients say to a gateway: our own key, too. */
            slice_starts(name, SLICE("x-portkey-")) || slice_starts(name, SLICE("helicone-")) ||
            slice_starts(name, SLICE("x-litellm-"));
+}
+
+/* `apikey` may be meant for a Kong in front of the provider, but only if the gateway's key has
+ * evidently come in another header. An imported key cannot be told by its form. */
+static bool provider_apikey_may_be_ours(const struct headers *client, struct slice value)
+{
+    static const char *const names[] = {"authorization", "x-api-key", "x-goog-api-key", "api-key"};
+    bool is_elsewhere = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        const struct slice other = headers_get(client, names[i]);
+        is_elsewhere = is_elsewhere || slice_starts(other, SLICE("qk-")) ||
+                       slice_starts(other, SLICE("Bearer qk-"));
+    }
+    return !is_elsewhere || slice_search(value, SLICE("qk-")) < value.n;
 }
 
 void provider_forward_headers(struct headers *out, const struct headers *client, bool stream)
@@ -65,6 +80,8 @@ void provider_forward_headers(struct headers *out, const struct headers *client,
     headers_add_static(out, SLICE("accept-encoding"), SLICE("identity"));
     for (size_t i = 0; i < client->n; i++) {
         if (!provider_withholds(client->v[i].name) &&
+            !(slice_eq(client->v[i].name, SLICE("apikey")) &&
+              provider_apikey_may_be_ours(client, client->v[i].value)) &&
             !(named && headers_connection_has(client, client->v[i].name))) {
             headers_add_static(out, client->v[i].name, client->v[i].value);
         }

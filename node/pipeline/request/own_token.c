@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/auth/jwt.h"
+#include "node/gov/view/view_compatibility.h"
 
 #define ANTHROPIC_TOKEN SLICE("sk-ant-oat")
 #define GOOGLE_TOKEN    SLICE("ya29.")
@@ -10,6 +11,12 @@
 static bool token_has_vendor(const struct view_provider *p, const char *name)
 {
     return p->vendor != NULL && strcmp(p->vendor->name, name) == 0;
+}
+
+/* A host that nothing identifies may be a proxy for the vendor. */
+static bool token_may_have_vendor(const struct view_provider *p, const char *name)
+{
+    return p->biller == NULL || strcmp(p->biller->name, name) == 0;
 }
 
 /* Some vendors' API keys are JWTs too, so the client must have sent this one as a bearer token. */
@@ -36,10 +43,11 @@ bool own_token_is_for(const struct req *r, const struct view_provider *p)
 {
     if (slice_starts(r->caller.vendor_key, ANTHROPIC_TOKEN)) {
         return p->spec.dialect == SPEC_DIALECT_ANTHROPIC && p->form == VIEW_FORM_OWN &&
-               (p->vendor == NULL || token_has_vendor(p, "anthropic"));
+               token_may_have_vendor(p, "anthropic");
     }
     if (slice_starts(r->caller.vendor_key, GOOGLE_TOKEN)) {
-        return p->spec.dialect == SPEC_DIALECT_GEMINI || p->form == VIEW_FORM_VERTEX;
+        return (p->spec.dialect == SPEC_DIALECT_GEMINI || p->form == VIEW_FORM_VERTEX) &&
+               (token_may_have_vendor(p, "gemini") || token_may_have_vendor(p, "vertex"));
     }
     return (p->form == VIEW_FORM_DEPLOYMENT || token_has_vendor(p, "azure")) && token_is_jwt(r);
 }
@@ -51,7 +59,9 @@ bool own_token_is_foreign(const struct req *r, const struct view_provider *p)
 
 bool own_token_is_bearer(const struct req *r, const struct view_provider *p)
 {
-    return token_has_prefix(r) || own_token_is_for(r, p) || (p->vendor == NULL && token_is_jwt(r));
+    return token_has_prefix(r) || own_token_is_for(r, p) ||
+           (p->vendor == NULL && token_is_jwt(r) &&
+            view_is_corrected(r->view, CORRECTION_OWN_TOKENS));
 }
 
 void own_token_show(const struct req *r, struct headers *h)

@@ -58,6 +58,22 @@ test('conversation items', { timeout: 60000 }, async (t) => {
     await refused(gpt([update({ tools: { add: [{ reference: search }] } })], { previous_response_id: 'resp_1' }), /web_search/);
   });
 
+  await t.test('a stray type does not hide what a message declares', async () => {
+    const tools = [{ type: 'builtin_function', function: { name: '$web_search' } }], system = (more) => ({ role: 'system', content: '', ...more });
+    for (const list of [[system({ type: 'tool_result', tools })], [system({ configuration_update: { type: 'tool_result', tools } })],
+      [system(update({ tools })), system(update({ tools: { replace: [] } }))]]) {
+      await refused(['/v1/chat/completions', { model: 'openai/gpt-5.6-sol', max_tokens: 100, messages: [...list, user] }], /hard budget/);
+    }
+  });
+
+  await t.test('a setting alone makes an item be judged', async () => {
+    const developer = (more) => gpt([{ type: 'message', role: 'developer', content: 'Hi', ...more }]);
+    await refused(developer({ reasoning: { mode: 'pro' } }), /reasoning.mode in input\[1\]/);
+    await refused(developer({ reasoning_mode: 'pro' }), /reasoning_mode in input\[1\]/);
+    await refused(developer({ mcp_servers: [{ type: 'sse', name: 's' }] }), /hard budget/);
+    await refused(gpt([{ type: 'reasoning_deadline' }, { type: 'reasoning_override', reasoning: { mode: 'pro' } }]), /reasoning.mode in input\[2\]/);
+  });
+
   await t.test('records, and what a later update has withdrawn, do not count', async () => {
     const remove = (tool) => update({ tools: { remove: [tool] } });
     for (const items of [
@@ -77,6 +93,13 @@ test('conversation items', { timeout: 60000 }, async (t) => {
     assert.deepEqual([sent.store, ignored, sent.input.length], [false, 'store', 3]);
     await refused(gpt([add(search)], { max_tool_calls: 1, store: true }), /max_tool_calls and store: false/);
     assert.equal((await served(gpt([], { max_tool_calls: 1, tools: [search] }), rich)).sent.store, undefined);
+  });
+
+  await t.test('nor does a tier', async () => {
+    const items = [update({ service_tier: 'priority' })];
+    assert.equal((await served(gpt(items), rich)).sent.store, false);
+    await refused(gpt(items, { store: true }), /service_tier in input\[1\]/);
+    assert.equal((await served(gpt([update({ service_tier: 'default' })]), rich)).sent.store, undefined);
   });
 
   await t.test('a tier in an item is reserved at its price', async () => {
@@ -126,6 +149,17 @@ test('conversation items', { timeout: 60000 }, async (t) => {
     assert.deepEqual(sent.tools.map((tool) => tool.name), ['b']);
   });
 
+  await t.test("one of OpenAI's hosted tools is refused for another model, unless it has expired", async () => {
+    const code = { type: 'code_interpreter', container: { type: 'auto' } }, mcp = (label) => ({ type: 'mcp', server_label: label });
+    const remove = (...tools) => update({ tools: { remove: tools } });
+    for (const items of [[add(code), update({ tools: { replace: [] } })], [add(code, mcp('a')), remove({ type: code.type }, mcp('a'))]]) {
+      assert.equal((await served(toClaude(items))).sent.tools, undefined);
+    }
+    for (const items of [[add(code)], [add(mcp('b'), mcp('a')), remove(mcp('a'))], [add(code), remove(code), update({ tools: { add: [{ reference: code }] } })]]) {
+      assert.match((await send(toClaude(items))).text, /input\[1\].tools.add\[0\].definition.*only OpenAI runs/);
+    }
+  });
+
   await t.test('a system message may have only a setting, and may expire', async () => {
     const note = (content) => ({ role: 'system', content, clear_at: 'next_user_message' }), answer = { role: 'assistant', content: 'Hello' };
     const { sent, ignored } = await served(messages('openai/gpt-5.6-sol', note('Stale'), answer, { role: 'system', output_config: { effort: 'high' } }, user, note('Fresh')));
@@ -167,10 +201,24 @@ test('conversation items', { timeout: 60000 }, async (t) => {
     assert.match((await guarded(gpt([add({ type: 'mcp', server_label: 's', authorization: 'forbidden' })]))).text, /hard budget/);
   });
 
+  await t.test("a request is not repeated if an item's tool may have acted", async () => {
+    await cluster.apply({ kind: 'route', name: 'again', spec: { targets: [{ provider: 'box', model: 'm' }], retries: { last_target: 1 } } });
+    await cluster.caughtUp();
+    for (const [tool, result] of [[{ type: 'mcp', server_label: 's' }, [false, 1]], [fn('f'), [true, 2]]]) {
+      instead = () => (mock.asked.length === 1 ? { status: 500, body: { error: { message: 'Oops.' } } } : undefined);
+      const { status, calls } = await send(responses('again')([add(tool)]));
+      instead = undefined;
+      assert.deepEqual([status === 200, calls], result, tool.type);
+    }
+  });
+
   await t.test('below compatibility level 2, nothing more is refused', async () => {
     await cluster.admin('PUT', 'settings/compatibility', { level: 1 });
     await cluster.caughtUp();
     await served(gpt([add(search), update({ reasoning: persistent })]), rich);
     await refused(gpt([{ type: 'additional_tools', role: 'developer', tools: [search] }]), /web_search/);
+    await cluster.apply({ kind: 'route', name: 'cached', spec: { targets: [{ provider: 'openai', model: 'gpt-5.6-sol' }], cache: { ttl: '1h' } } });
+    await cluster.caughtUp();
+    await cluster.until('the cache serves the same requests', async () => (await served(responses('cached')([add(search)], { store: false }))).calls === 0);
   });
 });

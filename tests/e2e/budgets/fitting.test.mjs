@@ -87,6 +87,16 @@ test("Chat Completions uses the counter of the vendor's other API", async (t) =>
     assert.equal(counts().length, 1);
   });
 
+  await t.test("only a real thought signature is hidden from the counter", async () => {
+    const member = await team({ limit: 3 }), [schema, example, data] = ['schema', 'example', 'data'].map(text), signature = 's'.repeat(64);
+    const parameters = { type: 'object', properties: { thought_signature: { type: 'string', description: schema } }, default: { thought_signature: example } };
+    const signed = { ...call, function: { name: 'write', arguments: { thought_signature: data } }, extra_content: { google: { thought_signature: signature } } };
+    await member.ask({ model: 'o/m', max_tokens: 10, messages: [messages[0], { role: 'assistant', tool_calls: [signed] }, messages[2]],
+      tools: [{ type: 'function', function: { name: 'write', parameters } }] });
+    const shown = counts()[0].body.input[0].content.map((part) => part.text);
+    assert.deepEqual([schema, example, data, signature].map((one) => shown.includes(one)), [true, true, true, false]);
+  });
+
   await t.test('without a count, the refusal says so', async () => {
     vendor.respond = () => 429;
     const r = await (await team({ limit: 3 })).ask({ model: 'o/m', max_tokens: 10, messages, tools });
@@ -154,6 +164,12 @@ test('max_tokens 0 reserves only the prompt, where it means no output', async ()
   for (const path of ['/v1/messages', '/v1/chat/completions']) assert.equal((await member.ask({ model: 'a/m', max_tokens: 0 }, { path })).status, 200);
   assert.match((await member.ask({ model: 'own/dear', max_tokens: 0 })).text, /must be at least 1\..*unlimited/);
   assert.deepEqual(vendor.asked.map(({ body }) => body.max_tokens), [0, 0]);
+
+  await cluster.apply(provider('near', '', { dialect: 'anthropic' }), provider('rival', '', { dialect: 'anthropic', behaves_as: 'deepseek' }),
+    ...['near/m', 'near/claude-sonnet-5-5', 'rival/m'].map((name) => model(name, 1, 1)));
+  await cluster.caughtUp();
+  for (const name of ['near/m', 'rival/m']) assert.match((await member.ask({ model: name, max_tokens: 0 }, { path: '/v1/messages' })).text, /at least 1/, name);
+  assert.equal((await member.ask({ model: 'near/claude-sonnet-5-5', max_tokens: 0 }, { path: '/v1/messages' })).status, 200);
 });
 
 test('a refusal costs what Anthropic bills for it', async () => {

@@ -113,6 +113,11 @@ test('errors name their event and cost nothing, and a client that disconnects pa
   assert.deepEqual((await c.next('error')).error, { message: 'Wrong.', event_id: 'mine' });
   c.send('session.update', { session: { type: 'realtime', audio: { input: { transcription: { model: 'whisper-1' } } } } });
   assert.match((await c.next('error')).error.message, /hard budget/);
+  const item = { type: 'novel', tools: [{ type: 'mcp', server_label: 's' }] };
+  for (const [type, event] of [['conversation.item.create', { item }], ['response.create', { response: { input: [item] } }]]) {
+    c.send(type, event);
+    assert.match((await c.next('error')).error.message, /hard budget/);
+  }
   c.ws.send('{"type":"a","type":"response.create"}');
   assert.match((await c.next('error')).error.message, /no duplicate members/);
   for (let i = 0; i < 8; i++) c.send('input_audio_buffer.append', { audio: 'A'.repeat(1 << 19) });

@@ -39,6 +39,7 @@ test("another team's response items are not found", { timeout: 120000 }, async (
       { input: [{ type: 'reasoning', id: 'rs_plain', summary: [] }] }, { input: [message('msg_plain')] }, { input: [...long, { id: 'rs_streamed' }] },
       { input: [{ type: 'mcp_approval_response', approval_request_id: 'msg_plain' }] },
       { input: [{ type: 'code_interpreter_call', container_id: 'cntr_code' }] }, { input: [{ type: 'shell_call', environment: 'cntr_code' }] },
+      { input: [{ type: 'additional_tools', role: 'developer', tools: [{ type: 'code_interpreter', container: 'cntr_code' }] }] },
       { input: [], thread: { previous_message_id: 'msg_plain' } },
       { input: [], tools: [{ type: 'code_interpreter', container: 'cntr_code' }] }]) {
       const asked = p.asked.length;

@@ -104,7 +104,11 @@ test('calls with a fixed price', { timeout: 180000 }, async (t) => {
         for (const method of ['GET', 'POST']) assert.equal((await ask(team, '/search', { method, [header]: 'POST' })).status, 400, header);
       }
     }
-    for (const [method, path] of [['GET', '/search'], ['POST', '/search/more']]) assert.match((await ask('plain', path, { method })).text, /hard budget.*priced_calls/);
+    assert.match((await ask('plain', '/search/more')).text, /hard budget.*priced_calls/);
+    for (const team of ['plain', 'free']) {
+      assert.match((await ask(team, '/search', { method: 'GET' })).text, /no price at this path.*priced_calls/);
+      assert.notEqual((await ask(team, '/search', { method: 'HEAD' })).status, 200);
+    }
     assert.doesNotMatch((await ask('plain', '/chat/completions')).text, /priced_calls/);
     for (const path of ['/search', '/search/', '/%73earch']) assert.equal((await ask('free', path)).status, 403);
     assert.match((await ask('tokens', '/search')).text, /token budget words/);
@@ -121,7 +125,8 @@ test('calls with a fixed price', { timeout: 180000 }, async (t) => {
   });
 
   await t.test('a bad price is rejected', async () => {
-    const models = ['/chat/completions', '/Chat/Completions', '/messages', '/responses', '/models/m:generateContent', '/model/m/invoke'];
+    const models = ['/chat/completions', '/Chat/Completions', '/messages', '/responses', '/models/m:generateContent', '/model/m/invoke',
+      '/generate', '/invocations', '/pooling', '/score', '/classify', '/conversations', '/ocr'];
     for (const [change, error] of [[{ price_usd: -1 }, /0\.price_usd/], [{ method: undefined }, /method/], [{ teams: [] }, /0\.teams/], [{ teams: ['nobody'] }, /team nobody/],
       ...['/search*', 'search', '/search/', '/a?b', '/a/../b', '/%61', ...models].map((path) => [{ path }, /0\.path/])]) {
       await assert.rejects(c.apply(provider([{ ...SEARCH, ...change }])), error);

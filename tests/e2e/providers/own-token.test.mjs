@@ -25,6 +25,7 @@ test("a client's own access token", { timeout: 120000 }, async (t) => {
   t.after(() => { server.close(); server.closeAllConnections(); });
   const spec = (name, dialect, more) => ({ dialect, base_url: `http://127.0.0.1:${server.address().port}/${name}`, api_key: { value: 'sk-ours' }, paths: ['/v1/*'], ...more });
   const { cluster, url } = await world(t, { claude: spec('claude', 'anthropic'), other: spec('other', 'openai'), google: spec('google', 'gemini'),
+    rival: spec('rival', 'anthropic', { prices: 'deepseek' }), relay: spec('relay', 'gemini', { behaves_as: 'openrouter' }),
     azure: spec('azure', 'openai', { api_version: '2024-10-21' }) });
   await allFeatures(cluster);
   await cluster.apply({ kind: 'route', name: 'shared', spec: { targets: [{ provider: 'claude', model: 'm' }] } });
@@ -52,11 +53,25 @@ test("a client's own access token", { timeout: 120000 }, async (t) => {
 
   // API keys keep their header, and nobody sees the plan of the operator's account.
   for (const [token, request, sent] of [['sk-ant-api03-own', {}, 'claude sk-ant-api03-own'], [ADA, { model: 'shared' }, 'claude sk-ours'],
-    [ADA, { at: '/other/v1/things' }, 'other Bearer sk-ours']]) {
+    [ADA, { at: '/other/v1/things' }, 'other Bearer sk-ours'], [ADA, { at: '/rival/v1/things' }, 'rival sk-ours'],
+    ['ya29.token', { at: '/relay/v1/things' }, 'relay sk-ours']]) {
     const r = await ask(token, request);
     assert.deepEqual([r.status, r.plan, r.sent], [200, null, [sent]]);
   }
-  assert.deepEqual(await ask(ADA, { model: 'other/m' }).then((r) => [r.status, r.sent]), [400, []]);
+  for (const model of ['other/m', 'rival/m']) assert.deepEqual(await ask(ADA, { model }).then((r) => [r.status, r.sent]), [400, []]);
+
+  // The header apikey is withheld only if it may hold the gateway's key.
+  for (const [apikey, sent] of [['for-kong', 'for-kong'], [key, undefined]]) {
+    await (await fetch(`${url}/other/v1/things`, { method: 'POST', headers: { authorization: `Bearer ${key}`, apikey }, body: '{}' })).text();
+    assert.deepEqual(seen.splice(0).map((q) => q.apikey), [sent]);
+  }
+
+  // Below compatibility level 2, an API key in the form of a JWT keeps its header.
+  for (const [level, sent] of [[1, `claude ${jwt}`], [2, `claude Bearer ${jwt}`]]) {
+    await cluster.admin('PUT', 'settings/compatibility', { level });
+    await cluster.caughtUp();
+    assert.deepEqual((await ask(jwt)).sent, [sent]);
+  }
 
   // One person's expired token or exhausted plan affects nobody else, and leads to no fallback.
   for (status of [401, 429, 429, 429]) {

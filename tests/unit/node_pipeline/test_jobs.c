@@ -69,6 +69,26 @@ static void no_bill_is_above_its_bound(void **state)
     }
 }
 
+static void a_hosted_tool_in_an_item_has_no_bound(void **state)
+{
+    const struct spec_model m = {.price = {.input_pusd = 3}, .max_output_tokens = 500};
+    const struct slice line =
+        SLICE("{\"url\":\"/v1/responses\",\"body\":{\"model\":\"m\",\"max_output_tokens\":9,"
+              "\"input\":[{\"type\":\"configuration_update\",\"tools\":"
+              "{\"add\":[{\"definition\":{\"type\":\"web_search\"}}]}}]}}\n");
+    struct spec_object corrected = {.job.kind = JOB_BATCH}, uncorrected = corrected;
+    struct quote_batch facts;
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, NULL);
+    batch_read(line, TOOLS_EVERYWHERE, &arena, &corrected);
+    assert_non_null(batch_bound(&corrected.work, &m, &facts));
+    batch_read(line, TOOLS_UNCORRECTED, &arena, &uncorrected);
+    assert_null(batch_bound(&uncorrected.work, &m, &facts));
+    arena_deinit(&arena);
+}
+
 /* A line that ends the count, such as one with another model, hides none of those after it. */
 static void a_survey_has_every_model_and_limit(void **state)
 {
@@ -224,6 +244,7 @@ static void a_rolling_window_keeps_later_spending(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_hosted_tool_in_an_item_has_no_bound),
         cmocka_unit_test(a_survey_has_every_model_and_limit),
         cmocka_unit_test(no_bill_is_above_its_bound),
         cmocka_unit_test(a_bill_waits_for_its_bound_and_counts_once),

@@ -81,6 +81,13 @@ static void deferred_withdraw(struct conv *c)
         }
     }
     c->last_tool = at;
+    /* A change that adds one of OpenAI's hosted tools has its field as the description. */
+    for (const struct conv_tool *t = c->tool_changes; t != NULL; t = t->next) {
+        if (t->description.n > 0 && !deferred_change_of(&latest, t->name, t->group)->removed) {
+            (void)conv_refuse(c, arena_strdup(c->arena, t->description),
+                              "only OpenAI runs tools of this type");
+        }
+    }
     change = deferred_change_of(&latest, SLICE("web_search"), SLICE(""));
     if (change != NULL && change->removed) {
         c->search = (struct conv_search){0};

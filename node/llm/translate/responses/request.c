@@ -149,6 +149,7 @@ static int responses_read_request(struct conv *c, yyjson_val *request)
     c->provider_searches_tools = !c->client_searches_tools;
     billing_end_reading(c);
     conv_load_tools(c);
+    rv = rv == 0 && c->error.text[0] != 0 ? Q_EINVAL : rv;
     if (c->origin == NULL || c->origin->to->repairs != FIT_SETTINGS) {
         responses_echo(c, request);
     }

@@ -119,7 +119,10 @@ static void responses_carry_tool(struct conv *c, yyjson_val *tool, struct slice 
     origin_carry_tool(c, tool);
 }
 
-static int responses_read_tool(struct conv *c, yyjson_val *tool, const char *field)
+static void responses_change(struct conv *c, yyjson_val *tool, bool removed);
+
+/* A tool that @may_expire is refused by conv_load_tools(), unless a later update withdraws it. */
+static int responses_read_tool(struct conv *c, yyjson_val *tool, const char *field, bool may_expire)
 {
     struct slice type = take_str(c, tool, "type");
 
@@ -149,6 +152,12 @@ static int responses_read_tool(struct conv *c, yyjson_val *tool, const char *fie
         openai_read_search(c, tool, arena_strdup(c->arena, slice_str(field)));
         return 0;
     }
+    if (may_expire && type.n > 0) {
+        responses_change(c, tool, false);
+        c->tool_changes->description = arena_slice(c->arena, slice_str(field));
+        (void)take_value(c, tool);
+        return 0;
+    }
     (void)take_value(c, tool);
     return type.n > 0 ? conv_refuse(c, field, "only OpenAI runs tools of this type")
                       : conv_invalid(c, "function, custom or namespace", "%s.type", field);
@@ -167,7 +176,7 @@ static int responses_read_list(struct conv *c, yyjson_val *tools, const char *na
     yyjson_arr_foreach(tools, i, n, tool)
     {
         (void)snprintf(field, sizeof field, "%s[%zu]", name, i);
-        rv = rv != 0 ? rv : responses_read_tool(c, tool, field);
+        rv = rv != 0 ? rv : responses_read_tool(c, tool, field, false);
     }
     return rv;
 }
@@ -203,6 +212,10 @@ static void responses_change(struct conv *c, yyjson_val *tool, bool removed)
         change.name = SLICE("");
     } else if (slice_starts(type, SLICE("web_search"))) {
         change.name = SLICE("web_search");
+    } else if (slice_eq(type, SLICE("mcp"))) {
+        change.name = slice_str(arena_printf(
+            c->arena, "mcp %.*s %.*s", SLICE_FMT(json_slice(yyjson_obj_get(tool, "server_label"))),
+            SLICE_FMT(name)));
     }
     if (change.name.n + change.group.n > 0) {
         conv_change_tools(c, change);
@@ -224,7 +237,7 @@ static int responses_read_entries(struct conv *c, yyjson_val *entries, const cha
         if (tool == NULL && take_peek(c, entry, "reference") != NULL) {
             responses_change(c, take_any(c, entry, "reference"), false);
         } else if (rv == 0) {
-            rv = responses_read_tool(c, tool, field);
+            rv = responses_read_tool(c, tool, field, true);
             if (*first == NULL) { /* It is a search, or a built-in tool that is known already. */
                 responses_change(c, tool, false);
             }

@@ -172,7 +172,7 @@ bool bound_accept(struct attempt *a, enum admission_verdict verdict, const struc
         attempt_error(
             a, 400, "invalid_request",
             "The output token limit must be at least 1. Under a hard budget, 0 is allowed only at "
-            "a provider with the Messages API, because others may read it as unlimited.");
+            "Anthropic's own Messages API, because other servers may read it as unlimited.");
         break;
     case ADMISSION_TOO_LARGE:
         attempt_error(a, 400, "invalid_request", "`n` or the output token limit is too large.");
