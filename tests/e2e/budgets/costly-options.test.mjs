@@ -60,8 +60,10 @@ test('costly options in every place', { timeout: 300000 }, async (t) => {
   await cluster.caughtUp();
   const headers = { authorization: `Bearer ${secret}`, 'anthropic-version': '2023-06-01' };
 
+  // Google's SDK lets a function have no name, and no model can call such a one.
+  const named = (key, value) => (value?.type === 'function' ? { name: 'f', ...value } : value);
   async function overHttp(api, body) {
-    const r = await fetch(url + apis[api].path, { method: 'POST', headers, body: JSON.stringify(body) });
+    const r = await fetch(url + apis[api].path, { method: 'POST', headers, body: JSON.stringify(body, named) });
     return { isServed: r.ok, text: await r.text() };
   }
   async function overSocket(api, body) {
