@@ -76,7 +76,7 @@ bool ledger_window_now(const struct fsm *f, const struct ledger_account *a, uint
 static void ledger_first_window(const struct fsm *f, struct ledger_account *a, uint32_t wid,
                                 i128 limit)
 {
-    uint32_t no = 0;
+    uint32_t no = 1; /* Of the first window of a new calendar. */
 
     a->cur = sums_empty_window(wid, LEDGER_PENDING, limit);
     if (a->cal == 0) {
@@ -85,6 +85,10 @@ static void ledger_first_window(const struct fsm *f, struct ledger_account *a, u
         (void)ledger_window_now(f, a, &a->cur.wid, &a->cur.end_ms);
     } else if (ledger_calendar_find(ledger_calendar(f, a->cal), f->s.now_ms, &no, &a->cur.end_ms)) {
         a->wid_base = (int64_t)wid - no;
+    }
+    if (a->cal != 0 && wid == 0 && f->s.level >= EACH_LEVEL_BOOK && spec_is_child(a->budget)) {
+        a->cur.wid = no; /* A node that is cut off may have spent in earlier windows. */
+        a->wid_base = 0;
     }
 }
 

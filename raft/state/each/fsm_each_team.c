@@ -3,6 +3,8 @@
  *
  *   'o' kind, "", child          -> its states, its team
  *   'e' state, team, kind, name  -> how many values of that parent the team has; team "": all */
+#include "raft/state/each/fsm_each_team.h"
+
 #include "raft/state/fsm_i.h"
 #include "raft/state/quotas/fsm_quota.h"
 
@@ -149,6 +151,12 @@ static uint64_t each_team_kept_max(uint64_t limit)
     return (uint64_t)i128_max(10 * (i128)limit, i128_min(100 * (i128)limit, EACH_TEAM_KEPT));
 }
 
+bool fsm_each_team_keeps_most(const struct fsm *f, struct slice budget, struct slice team)
+{
+    return fsm_each_team_count(f, KIND_BUDGET, budget, team, EACH_ACCOUNT) >=
+           each_team_kept_max(each_team_limit(f, team));
+}
+
 bool fsm_quota_each_is_full(const struct fsm *f, enum kind kind, struct slice parent,
                             struct slice team)
 {
@@ -185,8 +193,7 @@ void fsm_each_team_check(const struct fsm *f, const struct cmd *c, bool is_new,
                         "ask an admin to replace it with one for each team.",
                         kind_name(c->each.kind), SLICE_FMT(name), QUOTA_EACH_OLDER_MAX);
     } else if (c->each.kind == KIND_BUDGET && is_new &&
-               fsm_each_team_count(f, KIND_BUDGET, name, c->team, EACH_ACCOUNT) >=
-                   each_team_kept_max(limit)) {
+               fsm_each_team_keeps_most(f, name, c->team)) {
         fsm_result_fail(
             ret, Q_EQUOTA,
             "The budget %.*s remembers the spending of %d values of team %.*s, which is "

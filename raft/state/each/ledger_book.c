@@ -3,6 +3,8 @@
  *   'b' 0, "", node  -> the id of its last charge that was booked */
 #include "raft/state/each/ledger_book.h"
 
+#include "base/check.h"
+#include "raft/state/each/fsm_each_team.h"
 #include "raft/state/each/ledger_merge.h"
 #include "raft/state/sums.h"
 
@@ -23,6 +25,19 @@ void book_charge_write(struct buf *out, const struct book_charge *c)
     }
 }
 
+/* Whether fsm_each_name() can have made @name, and an account can have it. */
+static bool book_is_value(struct slice name)
+{
+    const size_t first = slice_find(name, '/') + 1;
+    bool is_value = name.n <= NAME_BYTES_MAX && first < name.n && spec_is_child(name) &&
+                    slice_find(name, 0) == name.n;
+
+    for (size_t i = first; i < name.n; i++) {
+        is_value = is_value && name.p[i] > ' ' && name.p[i] < 0x7f && name.p[i] != '/';
+    }
+    return is_value;
+}
+
 bool book_charge_read(struct record_reader *r, struct book_charge *ret)
 {
     uint8_t unit;
@@ -37,11 +52,10 @@ bool book_charge_read(struct record_reader *r, struct book_charge *ret)
     ret->spent = record_var_amount(r);
     ret->estimated = record_var_amount(r);
     ret->doubt = record_var_amount(r);
-    return !r->bad && unit < UNIT_N_ && ret->budget.n <= NAME_BYTES_MAX &&
-           slice_find(ret->budget, '/') + 1 < ret->budget.n && spec_is_child(ret->budget) &&
-           slice_find(ret->budget, 0) == ret->budget.n && ret->user.n <= NAME_BYTES_MAX &&
-           ret->team.n <= NAME_BYTES_MAX && ret->spent <= BOOK_AMOUNT_MAX &&
-           ret->doubt <= ret->spent && ret->estimated <= ret->spent - ret->doubt;
+    return !r->bad && unit < UNIT_N_ && book_is_value(ret->budget) &&
+           ret->user.n <= NAME_BYTES_MAX && ret->team.n <= NAME_BYTES_MAX &&
+           ret->spent <= BOOK_AMOUNT_MAX && ret->doubt <= ret->spent &&
+           ret->estimated <= ret->spent - ret->doubt;
 }
 
 static struct quota_key book_key(uint32_t node)
@@ -68,15 +82,31 @@ void ledger_book_forget(struct fsm *f, uint32_t node)
     (void)table_remove(&f->tables[FSM_T_QUOTA], quota_key_slice(&k));
 }
 
-/* Only what exceeds a hard limit is overrun, so that users within theirs raise no events. */
+/* Only what exceeds a hard limit is overrun, so that users within theirs raise no events. No lease
+ * bounds a charge, so this keeps a false one from making a record unreadable. */
 static void book_post(struct fsm *f, struct ledger_at *at, const struct book_charge *c)
 {
-    sums_charge(f, at, c->spent, at->a.mode == SPEC_MODE_HARD ? ledger_avail(&at->w) : 0);
-    sums_mark(f, at, c->estimated + c->doubt, c->doubt, f->s.now_ms);
+    const i128 spent = i128_min(c->spent, i128_max(0, BOOK_AMOUNT_MAX - at->w.posted));
+
+    sums_charge(f, at, spent, at->a.mode == SPEC_MODE_HARD ? ledger_avail(&at->w) : 0);
+    sums_mark(f, at, i128_min(c->estimated + c->doubt, spent), i128_min(c->doubt, spent),
+              f->s.now_ms);
+}
+
+static void book_forget_oldest(struct fsm *f, struct ledger_account *a)
+{
+    const struct table_rec *oldest;
+
+    record_key_u64(fsm_key(f), a->id);
+    oldest = table_next(&f->tables[FSM_T_HISTORY], buf_slice(&f->key), true);
+    ASSERT(oldest != NULL);
+    buf_add_slice(fsm_key(f), table_key(oldest));
+    (void)table_remove(&f->tables[FSM_T_HISTORY], buf_slice(&f->key));
+    a->n_history--;
 }
 
 /* Of a closed window only a record remains, and none if the account was not used in it. */
-static void book_closed(struct fsm *f, struct ledger_at *at, const struct book_charge *c,
+static bool book_closed(struct fsm *f, struct ledger_at *at, const struct book_charge *c,
                         struct ledger_window w)
 {
     const struct ledger_window *found;
@@ -84,8 +114,8 @@ static void book_closed(struct fsm *f, struct ledger_at *at, const struct book_c
     record_key_u64(fsm_key(f), at->a.id);
     record_key_u32(&f->key, w.wid);
     found = table_head(table_get(&f->tables[FSM_T_HISTORY], buf_slice(&f->key)));
-    if (found == NULL ? at->a.n_history >= LEDGER_HISTORY_MAX : found->end_ms != w.end_ms) {
-        return;
+    if (found != NULL && found->end_ms != w.end_ms) {
+        return false;
     }
     at->a.n_history += found == NULL;
     at->is_cur = false;
@@ -93,45 +123,82 @@ static void book_closed(struct fsm *f, struct ledger_at *at, const struct book_c
     sums_trim(&at->w);
     sums_reopen(&at->w);
     book_post(f, at, c);
-    ledger_account_put(f, &at->a);
     ledger_history_put(f, at->a.id, &at->w);
+    if (at->a.n_history > LEDGER_HISTORY_MAX) {
+        book_forget_oldest(f, &at->a);
+    }
+    ledger_account_put(f, &at->a);
+    return true;
+}
+
+/* A renewed calendar begins with the present window. All before it counts in the one before. */
+static bool book_window(const struct fsm *f, const struct ledger_account *a, int64_t at_ms,
+                        uint32_t *ret_wid, int64_t *ret_end_ms)
+{
+    const struct ledger_calendar *cal = a->cal != 0 ? ledger_calendar(f, a->cal) : NULL;
+
+    if (cal == NULL || cal->n == 0 || at_ms >= ledger_calendar_bound(cal, 0)) {
+        return ledger_window_at(f, a, at_ms, ret_wid, ret_end_ms);
+    }
+    *ret_wid = (uint32_t)(a->wid_base + cal->first - 1);
+    *ret_end_ms = ledger_calendar_bound(cal, 0);
+    return true;
+}
+
+/* Returns false if the charge's window has not ended, or if its number is that of a window under
+ * an earlier rule. */
+static bool book_ended(struct fsm *f, struct ledger_at *at, const struct book_charge *c)
+{
+    int64_t end_ms;
+    uint32_t wid;
+
+    if (!book_window(f, &at->a, c->at_ms, &wid, &end_ms) || end_ms > f->s.now_ms ||
+        wid >= at->a.cur.wid) {
+        return false;
+    }
+    if (!ledger_open(f, at->a.id, wid, at)) {
+        return book_closed(f, at, c, sums_empty_window(wid, end_ms, at->a.base));
+    }
+    if (at->w.end_ms != end_ms) {
+        return false;
+    }
+    book_post(f, at, c);
+    ledger_save(f, at);
+    return true;
 }
 
 static void book_account(struct fsm *f, uint64_t acct, const struct book_charge *c)
 {
     struct ledger_at at;
-    int64_t end_ms;
-    uint32_t wid;
 
     ledger_open_present(f, acct, &at);
-    if (!ledger_window_at(f, &at.a, c->at_ms, &wid, &end_ms) || end_ms > f->s.now_ms ||
-        wid == at.w.wid) {
+    if (!book_ended(f, &at, c)) {
+        ledger_open_present(f, acct, &at);
         book_post(f, &at, c);
-        ledger_burn_add(f, &at.a, c->spent);
+        ledger_burn_add(f, &at.a, i128_min(c->spent, INT64_MAX));
         ledger_save(f, &at);
-    } else if (ledger_open(f, acct, wid, &at)) {
-        book_post(f, &at, c);
-        ledger_save(f, &at);
-    } else if (wid < at.a.cur.wid) {
-        book_closed(f, &at, c, sums_empty_window(wid, end_ms, at.a.base));
     }
 }
 
-/* The money is spent, so no quota refuses it. A value without a budget of its own stays idle. */
+/* The money is spent, so only the bound on a team's accounts refuses it. Teams that do not exist
+ * share one. A value without a budget of its own stays idle. */
 static void book_charge(struct fsm *f, const struct book_charge *c, const struct spec_budget *b)
 {
     const struct slice parent = slice_of(c->budget.p, slice_find(c->budget, '/'));
     const bool is_new = ledger_budget_account(f, c->budget) == 0;
+    const struct slice team =
+        fsm_each_team_of(f, fsm_get(f, KIND_TEAM, c->team, NULL) ? c->team : SLICE(""));
     struct ledger_account a;
 
     fsm_each_refresh(f, KIND_BUDGET, c->budget);
     if (b->each.n > 0 && !b->prepaid && b->unit == c->unit &&
         !fsm_get(f, KIND_BUDGET, c->budget, NULL) &&
+        !(is_new && fsm_each_team_keeps_most(f, parent, team)) &&
         ledger_budget_check(f, c->budget, b, &(struct errmsg){0}) == 0) {
         ledger_budget_set(f, c->budget, b);
         ledger_budget_drop(f, c->budget);
         if (is_new) {
-            fsm_each_team_take(f, KIND_BUDGET, c->budget, fsm_each_team_of(f, c->team));
+            fsm_each_team_take(f, KIND_BUDGET, c->budget, team);
             fsm_each_team_release(f, KIND_BUDGET, c->budget, EACH_LIVE);
         }
     }

@@ -1,6 +1,7 @@
 q_test(raft_audit SOURCES test_audit.c kit.c LINKS raft_core)
 q_test(raft_authored SOURCES test_authored.c kit.c LINKS raft_core)
 q_test(raft_bill SOURCES test_bill.c kit.c LINKS raft_core node_statements)
+q_test(raft_book SOURCES test_book.c kit.c LINKS raft_core)
 q_test(raft_budget SOURCES test_budget.c kit.c LINKS raft_core)
 q_test(raft_budget_request SOURCES test_budget_request.c kit.c LINKS raft_core)
 q_test(raft_margin SOURCES test_margin.c kit.c LINKS raft_core)
