@@ -236,15 +236,15 @@ bool gov_view_is_current(const struct gov *g)
 }
 
 /* The new ledger may know an earlier state of the same incarnation, and would believe the journal.
- * Without one, it keeps all credit that this node held as presumed spent. */
+ * Without one, it keeps all credit that this node held as presumed spent. No lease covers the
+ * charges, records of type 'V', so they stay. */
 void gov_forget_journal(struct gov *g, struct batch *b)
 {
     ASSERT(g->sm.state == GOV_STATE_WAITING && !g->caught_up);
-    batch_delete_range(b, DB_CF_JOURNAL, SLICE("\x01"), SLICE("\xff"));
+    batch_delete_range(b, DB_CF_JOURNAL, SLICE("\x01"), SLICE("V"));
+    batch_delete_range(b, DB_CF_JOURNAL, SLICE("W"), SLICE("\xff"));
     g->past = (struct journal_past){.found = false};
     g->meta = g->past.meta;
-    unbooked_deinit(g);
-    unbooked_init(g);
 }
 
 void gov_on_leader(struct gov *g, bool known)

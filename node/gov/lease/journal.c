@@ -244,13 +244,16 @@ static void journal_charge_key(struct record *r, i128 id)
 
 void journal_put_charge(struct batch *b, const struct book_charge *c)
 {
+    struct book_charge back;
     struct record r;
     struct buf value;
+    bool is_readable;
 
     journal_charge_key(&r, c->id);
     buf_init(&value, BOOK_CHARGE_BYTES_MAX);
     book_charge_write(&value, c);
-    ASSERT(!value.full);
+    is_readable = book_charge_read(&(struct record_reader){buf_slice(&value), false}, &back);
+    ASSERT(!value.full && is_readable); /* Otherwise the node could neither book nor start. */
     batch_put(b, DB_CF_JOURNAL, slice_of(r.key, r.key_n), buf_slice(&value));
     buf_deinit(&value);
 }

@@ -120,6 +120,9 @@ static void register_done(struct submit *s)
     if (s->result.status == 0) {
         if ((s->result.revision & LEDGER_BELIEVED) == 0) {
             permit_store_distrust(g->permits.store);
+            if (g->past.found) {
+                unbooked_distrust(g);
+            }
         }
         register_inherit(g, (s->result.revision & LEDGER_BELIEVED) != 0);
         parts_forget(g);
@@ -450,35 +453,19 @@ static void register_release_parts(struct gov *g)
     }
 }
 
-void register_release(struct gov *g, uint64_t max_ms, void (*done)(void *arg), void *arg)
+static void register_release_leases(struct gov *g)
 {
-    bool active = g->sm.state == GOV_STATE_ACTIVE;
+    struct cmd c = register_release_cmd(g);
     struct sync_cell *cells;
     struct arena arena;
-    struct cmd c;
     size_t n;
     int rv;
 
-    g->release_cb = done;
-    g->release_arg = arg;
-    timer_init(&g->release_timer, g->loop, register_release_late);
-    timer_stop(&g->register_timer);
-    sm_move(&g->sm, active ? GOV_STATE_RELEASING : GOV_STATE_STOPPED);
-    if (active) {
-        lease_stop(g);
-    }
-    arena_init(&arena, NULL);
-    c = register_release_cmd(g);
-    if (active || g->past_used) {
-        lease_finals(g, &arena, &c);
-        register_close_journal(g, &c);
-    }
-    if (!active || g->submit_busy) {
-        timer_start(&g->release_timer, 1);
-        arena_deinit(&arena);
+    if (g->sm.state != GOV_STATE_RELEASING) {
         return;
     }
-    timer_start(&g->release_timer, max_ms);
+    arena_init(&arena, NULL);
+    lease_finals(g, &arena, &c);
     cells = mcells_all(g, &arena, &n);
     for (; n > CMD_PART_CELLS; n -= CMD_PART_CELLS, cells += CMD_PART_CELLS) {
         register_tell(g, cells, CMD_PART_CELLS, g->release_timer.at_ms);
@@ -497,4 +484,34 @@ void register_release(struct gov *g, uint64_t max_ms, void (*done)(void *arg), v
         register_release_submit(g);
     }
     arena_deinit(&arena);
+}
+
+/* Charges are booked first, because the node stops after its RELEASE, and may never return. */
+void register_release(struct gov *g, uint64_t max_ms, void (*done)(void *arg), void *arg)
+{
+    bool active = g->sm.state == GOV_STATE_ACTIVE;
+    struct arena arena;
+    struct cmd c;
+
+    g->release_cb = done;
+    g->release_arg = arg;
+    timer_init(&g->release_timer, g->loop, register_release_late);
+    timer_stop(&g->register_timer);
+    sm_move(&g->sm, active ? GOV_STATE_RELEASING : GOV_STATE_STOPPED);
+    if (active) {
+        lease_stop(g);
+    }
+    if (active || g->past_used) {
+        arena_init(&arena, NULL);
+        c = register_release_cmd(g);
+        lease_finals(g, &arena, &c);
+        register_close_journal(g, &c);
+        arena_deinit(&arena);
+    }
+    if (!active || g->submit_busy) {
+        timer_start(&g->release_timer, 1);
+        return;
+    }
+    timer_start(&g->release_timer, max_ms);
+    unbooked_drain(g, max_ms / 2, register_release_leases);
 }

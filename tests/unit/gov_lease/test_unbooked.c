@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/metrics.h"
+#include "node/gov/lease/each/unbooked.h"
 #include "node/gov/lease/manager.h"
 #include "raft/state/each/ledger_book.h"
 #include "raft/state/ledger.h"
@@ -300,6 +301,180 @@ static void test_a_malformed_command_books_nothing(void **state)
     lone_stop(&n, true);
 }
 
+static void test_a_name_that_no_account_can_have_blocks_nothing(void **state)
+{
+    const struct journal_over cost = {HALF, 0, 0};
+    char text[NAME_BYTES_MAX + 1];
+    struct view_budget parent = {.spec = {.each = SLICE("user"), .mode = SPEC_MODE_SOFT}};
+    const struct view_budget *b;
+
+    (void)state;
+    memset(text, 'x', sizeof text);
+    lone_start(&n);
+    lose_quorum();
+    parent.name = slice_of(text, 95);
+    b = view_stand_in_new(&parent, SLICE("Ann Lee"), SLICE("t"));
+    assert_false(unbooked_add(n.workers[0], b, SLICE("t"), KIT_T0, &cost));
+    view_budget_unref(b);
+    parent.name = SLICE("u"); /* A long user has a short digest. */
+    b = view_stand_in_new(&parent, slice_of(text, sizeof text), SLICE("t"));
+    assert_true(unbooked_add(n.workers[0], b, SLICE("t"), KIT_T0, &cost));
+    heal();
+    assert_int_not_equal(ledger_budget_account(n.kit.f, b->name), 0);
+    view_budget_unref(b);
+    lone_stop(&n, true);
+}
+
+static void test_tokens_are_drawn_and_booked_like_money(void **state)
+{
+    const struct gov_actual used = {.cost.amount[UNIT_TOKENS] = 70};
+    struct reservation *r;
+
+    (void)state;
+    assert_int_equal(kit_put(&n.kit, KIND_BUDGET, "u",
+                             "{\"match\":{\"team\":\"t\"},\"each\":\"user\",\"unit\":\"tokens\","
+                             "\"window\":{\"every\":\"hour\"},\"limit\":100,"
+                             "\"on_quorum_loss\":\"open\",\"overdraft_per_node\":150}"),
+                     0);
+    lone_start(&n);
+    lose_quorum();
+    r = ask("ann", HALF);
+    assert_true(gov_raise(n.workers[0], r, &(struct bound){.amount[UNIT_TOKENS] = 100}));
+    assert_false(gov_raise(n.workers[0], r, &(struct bound){.amount[UNIT_TOKENS] = 101}));
+    gov_settle(n.workers[0], r, &used);
+    r = ask("bob", HALF);
+    assert_true(gov_raise(n.workers[0], r, &(struct bound){.amount[UNIT_TOKENS] = 80}));
+    assert_false(gov_raise(n.workers[0], r, &(struct bound){.amount[UNIT_TOKENS] = 81}));
+    gov_settle(n.workers[0], r, &used);
+    heal();
+    assert_true(kit_view(&n.kit, "u/ann").posted == 70 && kit_view(&n.kit, "u/bob").posted == 70);
+    lone_stop(&n, true);
+}
+
+static void on_forgotten(struct db_write *w)
+{
+    (void)w;
+}
+
+static void test_charges_outlive_a_restore(void **state)
+{
+    struct db_write forget;
+    struct kit empty;
+    struct fsm *backup = kit_copy(n.kit.f);
+
+    (void)state;
+    for (unsigned i = 0; i < 3; i++) { /* The backup knows none of these incarnations. */
+        lone_start(&n);
+        lone_stop(&n, true);
+    }
+    lone_start(&n);
+    lose_quorum();
+    assert_int_equal(spend("ann", 2), 2);
+    lone_stop(&n, false);
+    fsm_free(n.kit.f);
+    n.kit.f = backup;
+    n.kit.index = fsm_applied(backup);
+    kit_init(&empty);
+    n.behind = empty.f; /* A gateway node hears of it before it has any state. */
+    lone_begin(&n);
+    forget = (struct db_write){.batch = batch_new(), .reply = n.gov->mailbox, .cb = on_forgotten};
+    gov_forget_journal(n.gov, forget.batch);
+    db_write(n.db, &forget);
+    lone_stop(&n, false);
+    n.behind = NULL;
+    kit_deinit(&empty);
+    n.deaf = n.no_quorum = false;
+    for (unsigned i = 2; i < 4; i++) { /* Later charges have higher ids, also after a restart. */
+        lone_start(&n);
+        lone_run(&n, is_booked);
+        assert_true(kit_view(&n.kit, "u/ann").posted == i * HALF);
+        lose_quorum();
+        assert_int_equal(spend("ann", 1), 1);
+        heal();
+        lone_stop(&n, true);
+    }
+    assert_true(kit_view(&n.kit, "u/ann").posted == 4 * HALF);
+}
+
+static void test_a_clean_stop_books_first(void **state)
+{
+    char name[32];
+
+    (void)state;
+    lone_start(&n);
+    lose_quorum();
+    for (unsigned i = 0; i <= 2 * BOOK_CHARGES_MAX; i++) {
+        (void)snprintf(name, sizeof name, "user%u", i);
+        lone_settle(&n, 0, ask(name, 1000), 7);
+    }
+    lone_run(&n, is_written);
+    n.fine_clock = true;
+    n.deaf = n.no_quorum = false;
+    atomic_store(&n.gov->shared.leaderless_us, 0);
+    lone_stop(&n, true);
+    assert_true(kit_view(&n.kit, "u/user512").posted == 7);
+    lone_begin(&n);
+    assert_int_equal(metric_read(METRIC_budget_unbooked), 0);
+    lone_stop(&n, false);
+}
+
+static void test_a_stop_without_a_leader_ends_and_keeps_its_charges(void **state)
+{
+    (void)state;
+    lone_start(&n);
+    lose_quorum();
+    assert_int_equal(spend("ann", 2), 2);
+    lone_stop(&n, true);
+    n.deaf = n.no_quorum = false;
+    lone_start(&n);
+    lone_run(&n, is_booked);
+    assert_true(kit_view(&n.kit, "u/ann").posted == 2 * HALF);
+    lone_stop(&n, true);
+}
+
+static void test_streams_share_what_is_left_of_the_window_that_they_began_in(void **state)
+{
+    struct reservation *r, *other;
+
+    (void)state;
+    lone_start(&n);
+    lose_quorum();
+    assert_int_equal(spend("ann", 3), 3);
+    r = ask("ann", HALF);
+    other = ask("ann", HALF);
+    lone_pass_hour(&n);
+    lone_skip(PARK_MS);
+    lone_settle(&n, 0, ask("ann", 1), 0); /* The new window has a ceiling now. */
+    assert_false(gov_raise(n.workers[0], r, &(struct bound){.amount = {3 * HALF}}));
+    assert_true(gov_raise(n.workers[0], r, &(struct bound){.amount = {2 * HALF}}));
+    assert_false(gov_raise(n.workers[0], other, &(struct bound){.amount = {2 * HALF}}));
+    lone_settle(&n, 0, r, 2 * HALF);
+    lone_settle(&n, 0, other, HALF);
+    lone_stop(&n, false);
+}
+
+static void test_an_old_copy_of_the_disk_books_nothing_twice(void **state)
+{
+    struct reservation *open;
+    size_t copy;
+
+    (void)state;
+    lone_start(&n);
+    lose_quorum();
+    open = ask("ann", LONE_USD);
+    copy = disk_n();
+    lone_settle(&n, 0, open, HALF);
+    heal();
+    lone_stop(&n, true);
+    lone_start(&n);
+    lone_stop(&n, true);
+    disk_truncate(copy);
+    lone_start(&n);
+    lone_run(&n, is_booked);
+    assert_true(kit_view(&n.kit, "u/ann").posted == HALF);
+    lone_stop(&n, true);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -312,7 +487,14 @@ int main(void)
         TEST(test_a_stand_in_gives_way_to_the_account_if_a_leader_answers),
         TEST(test_a_teams_quota_of_values_holds),
         TEST(test_many_users_are_booked_in_batches_even_if_their_budget_has_gone),
-        TEST(test_a_malformed_command_books_nothing)};
+        TEST(test_a_malformed_command_books_nothing),
+        TEST(test_a_name_that_no_account_can_have_blocks_nothing),
+        TEST(test_tokens_are_drawn_and_booked_like_money),
+        TEST(test_charges_outlive_a_restore),
+        TEST(test_a_clean_stop_books_first),
+        TEST(test_a_stop_without_a_leader_ends_and_keeps_its_charges),
+        TEST(test_streams_share_what_is_left_of_the_window_that_they_began_in),
+        TEST(test_an_old_copy_of_the_disk_books_nothing_twice)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,8 +20,7 @@
 #include "raft/state/each/fsm_each_read.h"
 #include "raft/state/quotas/fsm_quota.h"
 
-#define UNBOOKED_MAX     400000 /* Debts and settled charges, with a full memory budget. */
-#define UNBOOKED_OPEN    ((uint64_t)1 << 63)
+#define UNBOOKED_MAX     400000  /* Debts and settled charges, with a full memory budget. */
 #define UNBOOKED_KEEP_US 5000000 /* An unused debt stays so long, to explain a refusal. */
 #define UNBOOKED_LOOKS   8192    /* Debts that are visited each second. */
 
@@ -115,9 +114,11 @@ i128 unbooked_new_id(struct unbooked *u, uint64_t flag)
 static struct charge *charge_open(struct unbooked *u, const struct view_budget *b,
                                   struct slice team, int64_t at_ms)
 {
+    const struct slice user = b->spec.match.user; /* A longer one is never renamed. */
+
     return charge_new(u, &(struct book_charge){.id = unbooked_new_id(u, UNBOOKED_OPEN),
                                                .budget = b->name,
-                                               .user = b->spec.match.user,
+                                               .user = user.n <= NAME_BYTES_MAX ? user : SLICE(""),
                                                .team = team,
                                                .unit = b->spec.unit,
                                                .at_ms = at_ms});
@@ -163,6 +164,12 @@ void unbooked_explain(const struct gov_shared *shared, const struct view_budget 
     pthread_mutex_unlock(&u->lock);
 }
 
+/* A charge counts in the window in which it was opened, so it cannot draw on the next one. */
+static bool charge_is_late(const struct charge *c)
+{
+    return c != NULL && c->wid != c->debt->wid;
+}
+
 /* A stream cannot wait, so it goes by the last ceiling while the next is computed. */
 bool unbooked_draw(const struct reservation *r, const struct view_budget *b, int64_t amount,
                    struct charge **charge)
@@ -174,11 +181,14 @@ bool unbooked_draw(const struct reservation *r, const struct view_budget *b, int
 
     pthread_mutex_lock(&u->lock);
     state = debt_state(r->worker->shared, b);
-    fits = (is_stream ? state.is_open : state.is_current) && amount <= state.unused;
+    fits = (is_stream ? state.is_open : state.is_current) && amount <= state.unused &&
+           (!charge_is_late(*charge) || amount <= (*charge)->debt->ended_unused);
     if (fits) {
         if (*charge == NULL) {
             *charge = charge_open(u, b, r->key->spec.team, loop_cluster_ms(r->worker->loop));
+            (*charge)->wid = (*charge)->debt->wid;
         }
+        (*charge)->debt->ended_unused -= charge_is_late(*charge) ? amount : 0;
         (*charge)->pub.doubt = (*charge)->pub.spent += amount;
         unbooked_owe((*charge)->debt, amount, 0);
     }
@@ -192,6 +202,7 @@ void unbooked_undo(struct charge *c, int64_t amount, bool is_all)
 
     pthread_mutex_lock(&u->lock);
     c->pub.doubt = c->pub.spent -= amount;
+    c->debt->ended_unused += charge_is_late(c) ? amount : 0;
     unbooked_owe(c->debt, -amount, 0);
     if (is_all) {
         unbooked_free(c);
@@ -219,14 +230,16 @@ void unbooked_settle(struct gov_worker *w, struct charge *c, const struct journa
     list_push_back(&write->charges, &c->link);
 }
 
-/* Soft budgets leave a quarter of the room to overdrafts. */
+/* Soft budgets leave a quarter of the room to overdrafts. A long parent and a value's digest can
+ * make a name that no account can have. */
 bool unbooked_add(struct gov_worker *w, const struct view_budget *b, struct slice team,
                   int64_t at_ms, const struct journal_over *cost)
 {
     struct unbooked *u = w->shared->unbooked;
     struct charge *c;
 
-    if (view_feature_level(w->view) < EACH_LEVEL_BOOK || w->close_sent) {
+    if (view_feature_level(w->view) < EACH_LEVEL_BOOK || w->close_sent ||
+        b->name.n > NAME_BYTES_MAX) {
         return false;
     }
     pthread_mutex_lock(&u->lock);
@@ -302,6 +315,9 @@ void unbooked_refresh(struct gov *g, const struct view_budget *b)
     LIST_EACH (it, &d->settled) {
         const struct charge *c = LIST_ENTRY(it, struct charge, of_debt);
         earlier += c->end_ms <= now_ms ? c->pub.spent : 0;
+    }
+    if (d->wid != v.wid) {
+        d->ended_unused = i128_max(0, d->ceiling - d->spent - d->open);
     }
     d->left = earlier + left - (s != NULL ? overdraft_lease_use(g, s, false) : 0);
     left -= s != NULL ? overdraft_lease_use(g, s, true) : 0;
@@ -417,6 +433,9 @@ void unbooked_deinit(struct gov *g)
         debt_free(e->value);
     }
     strmap_deinit(&u->debts);
+    if (u->drained != NULL) {
+        timer_stop(&u->drain_timer);
+    }
     loop_task_cancel(&u->wake);
     batch_free(u->batch);
     pthread_mutex_destroy(&u->lock);

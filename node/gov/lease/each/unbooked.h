@@ -41,8 +41,12 @@ void unbooked_ask(struct gov_worker *w, const struct view_budget *b);
 /* Thread: raft. */
 void unbooked_init(struct gov *g); /* Takes over the charges in the journal. */
 void unbooked_deinit(struct gov *g);
-void unbooked_start(
-    struct gov *g); /* An incarnation is registered, and has admitted nothing yet. */
+/* The ledger has not believed the journal, which may be an old copy. */
+void unbooked_distrust(struct gov *g);
+/* An incarnation is registered, and has admitted nothing yet. */
+void unbooked_start(struct gov *g);
+/* The node stops. Calls @done, perhaps at once, when all is booked or @max_ms have passed. */
+void unbooked_drain(struct gov *g, uint64_t max_ms, void (*done)(struct gov *g));
 /* Computes the ceiling of @b, unless it is up to date. */
 void unbooked_refresh(struct gov *g, const struct view_budget *b);
 void unbooked_book(struct gov *g); /* Sends the next charges, if a leader is known. */

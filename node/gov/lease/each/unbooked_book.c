@@ -2,13 +2,16 @@
  * sent.
  *
  * An id is the first incarnation of the process, and a count. An open charge has a count above all
- * settled ones, so that what a crash leaves in the journal is still in the order of booking.
+ * settled ones, so that what a crash leaves in the journal is still in the order of booking. After
+ * a restore, incarnations repeat, so the first part is at least one more than in any earlier id.
  *
  * Thread: raft. */
 #include "base/metrics.h"
 #include "node/gov/lease/each/unbooked_i.h"
 #include "raft/cluster/propose.h"
 #include "raft/state/each/fsm_each_read.h"
+
+#define UNBOOKED_DRAIN_LOOK_MS 100
 
 /* --- settled charges --- */
 
@@ -120,12 +123,18 @@ static void unbooked_drop_booked(struct unbooked *u)
     pthread_mutex_unlock(&u->lock);
 }
 
+static bool unbooked_may_book(const struct unbooked *u)
+{
+    return u->gov->sm.state == GOV_STATE_ACTIVE ||
+           (u->gov->sm.state == GOV_STATE_RELEASING && u->drained != NULL);
+}
+
 static void unbooked_on_submitted(struct submit *s)
 {
     struct unbooked *u = CONTAINER_OF(s, struct unbooked, submit);
 
     u->is_submitting = false;
-    if (s->result.status == 0 && u->gov->sm.state == GOV_STATE_ACTIVE) {
+    if (s->result.status == 0 && unbooked_may_book(u)) {
         unbooked_drop_booked(u);
         unbooked_book(u->gov);
     }
@@ -147,7 +156,7 @@ static void unbooked_on_durable(struct db_write *w)
         }
         book_charge_write(&charges, &c->pub);
     }
-    if (n > 0 && !u->is_submitting && u->gov->sm.state == GOV_STATE_ACTIVE) {
+    if (n > 0 && !u->is_submitting && unbooked_may_book(u)) {
         u->is_submitting = true;
         u->submit = (struct submit){.needs_leader = true, .cb = unbooked_on_submitted};
         propose(u->gov->consensus, &u->submit,
@@ -181,10 +190,35 @@ void unbooked_book(struct gov *g)
     unbooked_write(u);
 }
 
+/* A charge that was open in an old copy has been settled under a higher count since. If the ledger
+ * has no such count, the charge cannot have been booked, and stays. */
+void unbooked_distrust(struct gov *g)
+{
+    const i128 last = ledger_book_last(consensus_fsm(g->consensus), slice_str(g->name));
+    struct unbooked *u = g->shared.unbooked;
+
+    if (u->inc != 0) {
+        return; /* The charges are this process's own. */
+    }
+    pthread_mutex_lock(&u->lock);
+    LIST_EACH_SAFE (it, &u->charges) {
+        struct charge *c = LIST_ENTRY(it, struct charge, link);
+        if ((c->pub.id & UNBOOKED_OPEN) != 0 && c->pub.id - UNBOOKED_OPEN < last) {
+            journal_del_charge(unbooked_batch(u), c->pub.id);
+            unbooked_drop(u, c);
+        }
+    }
+    pthread_mutex_unlock(&u->lock);
+}
+
 void unbooked_start(struct gov *g)
 {
-    if (g->shared.unbooked->inc == 0) {
-        g->shared.unbooked->inc = g->meta.registered;
+    const i128 last = ledger_book_last(consensus_fsm(g->consensus), slice_str(g->name));
+    struct unbooked *u = g->shared.unbooked;
+
+    if (u->inc == 0) {
+        const i128 next = (i128_max(last, u->sent) >> 64) + 1;
+        u->inc = (uint32_t)i128_min(i128_max(g->meta.registered, next), UINT32_MAX);
     }
     unbooked_book(g);
 }
@@ -199,4 +233,29 @@ void unbooked_look(struct gov *g)
         unbooked_write(u);
     }
     unbooked_sweep(u);
+}
+
+static void unbooked_on_drain(struct timer *t)
+{
+    struct unbooked *u = CONTAINER_OF(t, struct unbooked, drain_timer);
+    const uint64_t now_ms = loop_now_ms(u->gov->loop);
+    void (*done)(struct gov * g) = u->drained;
+
+    unbooked_look(u->gov);
+    if ((!list_empty(&u->charges) || u->batch != NULL) && now_ms < u->drain_until_ms) {
+        timer_start(t, UNBOOKED_DRAIN_LOOK_MS);
+    } else {
+        u->drained = NULL;
+        done(u->gov);
+    }
+}
+
+void unbooked_drain(struct gov *g, uint64_t max_ms, void (*done)(struct gov *g))
+{
+    struct unbooked *u = g->shared.unbooked;
+
+    u->drained = done;
+    u->drain_until_ms = loop_now_ms(g->loop) + max_ms;
+    timer_init(&u->drain_timer, g->loop, unbooked_on_drain);
+    unbooked_on_drain(&u->drain_timer);
 }

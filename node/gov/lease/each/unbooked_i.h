@@ -5,6 +5,8 @@
 #include "node/gov/lease/each/unbooked.h"
 #include "node/gov/lease/manager.h"
 
+#define UNBOOKED_OPEN ((uint64_t)1 << 63) /* In the id of a charge that the manager has not had. */
+
 struct debt {
     i128 open, spent;
     i128 ceiling;     /* -1 if there is no room for the value. */
@@ -12,6 +14,7 @@ struct debt {
     int64_t resets_at_ms;
     uint64_t until_us; /* The ceiling admits requests until then; 0 if it has none. */
     uint32_t wid;      /* The window of the ceiling. */
+    i128 ended_unused; /* What was left of the ceiling when the window before that ended. */
     bool is_asked;
     size_t refs;         /* Its charges, and the debts that point at it. */
     struct debt *total;  /* Of its budget, or NULL if it is that. */
@@ -25,6 +28,7 @@ struct charge {
     struct gov *gov;
     struct debt *debt;
     int64_t end_ms; /* Of its window, once the manager has it. */
+    uint32_t wid;   /* The window of the ceiling that admitted it. */
     struct book_charge pub;
     char texts[];
 };
@@ -45,6 +49,9 @@ struct unbooked {
     bool is_writing, is_submitting;
     struct loop_task wake;
     size_t sweep_at;
+    void (*drained)(struct gov *g); /* Set while a node that stops is booking. */
+    struct timer drain_timer;
+    uint64_t drain_until_ms;
 };
 
 /* The caller holds the lock. */
