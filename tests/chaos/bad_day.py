@@ -15,7 +15,7 @@ from provider_faults import LAST_WORD, Incident, Mock, Vendor, read_body, read_h
 
 CALLERS = 4
 RATE = 2.0  # Requests per second.
-WARM_SECONDS = 10.0
+WARM_SECONDS = 10.25  # The incident begins between two requests.
 INCIDENT_SECONDS = 60.0
 MOVED = 0.9
 WINDOW_SECONDS = 10.0  # Shares of requests are measured over this time.
