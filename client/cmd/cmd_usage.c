@@ -610,7 +610,9 @@ static int explain_ask_all(struct cli *cli, const char *path, const char *id)
                       cli->http.n_endpoints);
     } else {
         rc = cli_fail(CLI_REFUSED,
-                      "request %s was not found; check the ID, and pass every node with --endpoint",
+                      "request %s was not found; check the ID, and pass every node with "
+                      "--endpoint. Except on the node that served it, a request appears only when "
+                      "all its calls have ended",
                       id);
     }
     http_call_deinit(&c);
