@@ -71,6 +71,8 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       const { items } = await c.admin('POST', 'query', { from, filter: `team=${name} ${filter}` });
       return items.length >= count && items;
     });
+    w.diverted = (count) => c.until(`the incident of ${name} shows ${count} diverted requests`, async () =>
+      (await c.admin('GET', `incidents?all=true&provider=${name}-a`)).items[0]?.diverted.some((d) => d.target === `${name}-b/m` && d.requests === count));
     w.spent = (usd) => c.until(`${name} has spent ${usd}`, async () => Math.abs(Number((await c.admin('GET', `budgets/${name}/status`)).spent) - usd) < 1e-9);
     await c.caughtUp();
     for (const x of letters) {
@@ -105,6 +107,9 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       jobs.push(await w.begin(n1, { messages: user('long '.repeat(200_000)), stream: true }));
       for (const job of jobs) assert.equal((await job.result).from, 'b');
       assert.equal(w.b.jobs.length, jobs.length);
+      const { err } = await Object.assign(Object.create(c), { nodes: [n2] }).ctl('explain', (await jobs[0].result).id);
+      assert.match(err, /was not found.* only when all its calls have ended/);
+      await w.diverted(jobs.length);
       for (const job of jobs) job.answer();
       await w.spent(w.warm + 2 * COST * jobs.length);
       const { id, provider } = await jobs[0].result, [row] = await w.rows('requests', `id=${id}`, 1);
@@ -211,6 +216,7 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       const first = await w.begin(n1, { max_tokens: undefined }), others = c.nodes.map((n) => w.ask(n, { max_tokens: undefined }));
       for (const result of [first.result, ...others]) assert.equal((await result).from, 'b');
       assert.equal(w.a.jobs.length, 1);
+      await w.diverted(4);
     }),
 
     t.test('a request goes on while either attempt does', async () => {

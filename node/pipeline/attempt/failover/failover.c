@@ -88,6 +88,23 @@ bool failover_has_next(const struct call *call)
     return false;
 }
 
+void failover_note_diversion(const struct attempt *a)
+{
+    const struct candidate *to = failover_pick(a->call, false);
+    struct health *h = gov_health(a->worker->gov);
+    struct health_record *r;
+
+    if (to == NULL || a->candidate.health == NULL) {
+        return;
+    }
+    r = to->health != NULL ? to->health
+                           : health_find_variant(h, to->provider->name, to->model,
+                                                 route_variant_of(to), health_has_room(h));
+    if (r != NULL && r != a->candidate.health) {
+        trouble_divert(a->candidate.health, r);
+    }
+}
+
 bool failover_may_retry(const struct call *call)
 {
     return failover_pick(call, true) != NULL;

@@ -109,6 +109,7 @@ bool hedge_skips(struct attempt *a)
     attempt_upstream_error(a, 502, "no_healthy_upstream",
                            "its outage was confirmed while the request waited for a budget");
     a->call->last_error.try_next = true;
+    failover_note_diversion(a);
     return true;
 }
 
@@ -175,6 +176,7 @@ void hedge_begin(struct attempt *a)
     hedge_note_error(s, 502, "upstream_bad_response", "its response has no content");
     timer_init(&s->end_timer, a->worker->loop, hedge_on_end_timer);
     list_push_back(&hedge_of(a)->standbys, &s->link);
+    failover_note_diversion(a);
     call->attempt = NULL;
     call->retry = NULL;
     permit_hold_free_slots(&a->permits); /* The client still has only one request open. */
