@@ -50,7 +50,7 @@ test('calls with a fixed price', { timeout: 180000 }, async (t) => {
   async function ask(...args) {
     const [r] = await once(send(...args), 'response');
     const text = Buffer.concat(await r.toArray()).toString();
-    return { status: r.statusCode, text, id: r.headers['x-request-id'], cost: r.headers['x-quorate-cost-usd'] ?? r.trailers['x-quorate-cost-usd'] };
+    return { status: r.statusCode, text, id: r.headers['x-request-id'], cost: r.headers['x-quorate-cost-usd'] };
   }
   const spent = (name, usd) => c.until(`${name} has spent ${usd}`, async () => Number((await c.admin('GET', `budgets/${name}/status`)).spent) === usd);
 
@@ -58,6 +58,7 @@ test('calls with a fixed price', { timeout: 180000 }, async (t) => {
     let last;
     for (const path of ['/search', '/%73earch/?q=1', '//v1/search']) assert.equal((last = await ask('plain', path)).status, 200, last.text);
     assert.deepEqual(seen.splice(0), ['POST /v1/search', 'POST /v1/search?q=1', 'POST /v1/search']);
+    assert.equal(last.cost, '0.01');
     await spent('plain', 0.03);
     const row = await c.until('usage has the calls', async () => (await c.admin('GET', 'usage?by=team,model')).rows.find((i) => i.team === 'plain' && i.requests === 3));
     assert.deepEqual([row.model, Number(row.cost_usd), row.input_tokens, row.output_tokens], ['POST /search', 0.03, 0, 0]);
@@ -87,9 +88,10 @@ test('calls with a fixed price', { timeout: 180000 }, async (t) => {
   });
 
   await t.test('a customer pays the markup, and nothing for a failure', async () => {
-    const statuses = [];
-    for (const outcome of ['504', '200', '200', '200']) statuses.push((await ask('shop', '/search', { 'x-outcome': outcome })).status);
-    assert.deepEqual(statuses, [504, 200, 200, 402]);
+    const results = [];
+    for (const outcome of ['504', '200', '200', '200']) results.push(await ask('shop', '/search', { 'x-outcome': outcome }));
+    assert.deepEqual(results.map((r) => r.status), [504, 200, 200, 402]);
+    assert.equal(results[1].cost, '0.015');
     await spent('balance', 0.03);
     seen.length = 0;
   });

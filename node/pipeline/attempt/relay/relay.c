@@ -73,6 +73,19 @@ void attempt_record_left_out(struct attempt *a)
     }
 }
 
+/* A priced call is settled when its response ends, but its status already decides the charge. */
+static void attempt_fixed_cost_headers(struct attempt *a, struct headers *h)
+{
+    const struct bound *price = &a->admission.bound;
+    struct record *rec = a->req->record;
+
+    rec->cost_pusd += price->amount[UNIT_USD];
+    rec->markup_pusd += price->to_charged;
+    req_cost_headers(a->req, h);
+    rec->cost_pusd -= price->amount[UNIT_USD];
+    rec->markup_pusd -= price->to_charged;
+}
+
 void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
 {
     struct req *r = a->req;
@@ -103,6 +116,8 @@ void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
     }
     if (with_cost) {
         req_cost_headers(r, &h);
+    } else if (a->reservation.billing == BILLING_FIXED && a->upstream.status / 100 == 2) {
+        attempt_fixed_cost_headers(a, &h);
     }
     if (a->upstream.status < 300) {
         response_id_note(a);
