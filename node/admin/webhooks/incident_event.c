@@ -1,6 +1,7 @@
 #include "node/admin/webhooks/incident_event.h"
 
 #include "base/check.h"
+#include "base/money.h"
 #include "base/spec/field.h"
 #include "node/admin/webhooks/condition.h"
 #include "raft/state/levels/fsm_compatibility.h"
@@ -92,14 +93,19 @@ static void incident_words_uncounted(yyjson_val *incident, struct buf *out)
 {
     const struct slice calls = field_text(yyjson_obj_get(incident, "uncounted_calls"));
     const struct slice usd = incident_member(incident, "uncounted_usd");
-    const size_t cents_end = slice_find(usd, '.') + 3;
+    i128 pusd;
 
-    if (usd.n > 0) {
-        buf_printf(out,
-                   " Budgets counted %.*s lost call%s by estimate, and left out about %.*s USD "
-                   "that the provider might bill.",
-                   SLICE_FMT(calls), slice_eq(calls, SLICE("1")) ? "" : "s",
-                   (int)(cents_end < usd.n ? cents_end : usd.n), usd.p);
+    if (usd.n > 0 && amount_parse(usd, 12, &pusd) == 0) {
+        const long long cents = (long long)((pusd + PUSD_PER_USD / 200) / (PUSD_PER_USD / 100));
+
+        buf_printf(out, " Budgets counted %.*s lost call%s by estimate, and left out ",
+                   SLICE_FMT(calls), slice_eq(calls, SLICE("1")) ? "" : "s");
+        if (cents == 0) {
+            buf_add_str(out, "less than 0.01");
+        } else {
+            buf_printf(out, "about %lld.%02lld", cents / 100, cents % 100);
+        }
+        buf_add_str(out, " USD that the provider might bill.");
     }
     if (yyjson_obj_get(incident, "late_usage_at") != NULL) {
         incident_words_time(incident, "late_usage_at", " Usage arrived late at ", out);

@@ -37,6 +37,16 @@ async function runCases(t, level) {
       assert.match((await c.ctl('budget', 'status', 'mixed-new')).out, /up to 3\.\d+ is not counted/);
     }),
 
+    t.test('an incident rounds what is left out, but not to zero', async () => {
+      const p = await world('cents', { new: ESTIMATE });
+      assert.equal(await p.ask(), 200);
+      p.fault = 'timeout';
+      await times(3, (i) => p.ask(i, { max_tokens: 1 }));
+      assert.match((await p.incident((i) => i.uncounted_calls === 3)).summary, /left out less than 0\.01 USD/);
+      await p.ask(0, { max_tokens: 835 });
+      assert.match((await p.incident((i) => i.uncounted_calls === 4)).summary, /left out about 0\.84 USD/);
+    }),
+
     t.test('a long job that a proxy cuts off counts in full, and concurrent ones share a probe', async () => {
       const p = await world('proxy', { new: ESTIMATE });
       Object.assign(p, { fault: 'hang', probeFault: 'answer' });
@@ -88,6 +98,9 @@ async function runCases(t, level) {
       for (const job of first) job.leave();
       await p.shows('new', (s) => s.uncounted_calls === 3);
       for (let i = 0; i < 3; i++) (await p.begin(i, { stream: true })).leave();
+      let refusal = '';
+      assert.equal(await p.ask(0, { onText: (text) => { refusal += text; } }), 429);
+      assert.match(refusal, /Calls that hang at [\w-]+\/m, which has an outage, may hold the money; a route with a fallback avoids this/);
       p.fault = 'answer';
       await p.shows('new', (s) => s.uncounted_calls === 6);
       assert.deepEqual([await p.ask(0), await p.ask(1)], [200, 200]);

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/text/format.h"
+#include "node/gov/health/outage.h"
 #include "node/gov/lease/refused.h"
 #include "node/gov/lease/survey/survey.h"
 #include "node/gov/view/gacct.h"
@@ -351,6 +352,37 @@ static const char *refusal_doubt(struct req *r, const struct view_budget *b,
         refusal_doubt_remedy(r, b, why), rest);
 }
 
+/* Returns @rest and, during an outage, its likely part in the refusal: calls that were sent after
+ * the confirmation keep their reservations. A caller is told only of a target that it may use. */
+static const char *refusal_outage(struct req *r, const char *rest)
+{
+    struct health *h = gov_health(r->worker->gov);
+    const struct health_record *it;
+    struct slice where = SLICE("");
+
+    if (key_cure_is_customer(r)) {
+        return rest;
+    }
+    for (size_t i = 0; (it = health_next(h, &i)) != NULL;) {
+        if (outage_is_open(&it->vitals)) {
+            const struct slice target = health_target_of(slice_of(it->name, it->name_n));
+
+            if (r->caller.attribution.card == NULL &&
+                view_key_allows_target(r->view, r->caller.key, breaker_provider(target),
+                                       breaker_model(target))) {
+                where = target;
+                break;
+            }
+            where = SLICE("a provider");
+        }
+    }
+    return where.n == 0 ? rest
+                        : arena_printf(r->arena,
+                                       "%s Calls that hang at %.*s, which has an outage, may hold "
+                                       "the money; a route with a fallback avoids this.",
+                                       rest, SLICE_FMT(where));
+}
+
 struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
                                    struct refusal_advice advice)
 {
@@ -380,6 +412,7 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
         e = refusal_exceeded(r, b, why, advice);
         break;
     case GOV_RESERVED:
+        advice.sentences = refusal_outage(r, advice.sentences);
         e = refusal_error(r, 429, "budget_reserved", "%s %s", refusal_headline(r, b, why),
                           refusal_details(r, b, why, advice));
         e.should_retry = 1;
