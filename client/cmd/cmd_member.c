@@ -60,6 +60,7 @@ struct member_look { /* What `cluster` says. */
     bool responds;     /* The member is in contact with the cluster. */
     bool is_heard;     /* It is in contact with some member, if not with the leader. */
     bool spares_heard; /* The compatibility level refuses to remove such a member as lost. */
+    char link[340];    /* "A and B", the ends of one of its failed links, or "". */
 };
 
 static uint64_t member_number(yyjson_val *obj, const char *key)
@@ -98,6 +99,14 @@ static int member_look(struct cli *cli, const char *name, struct member_look *re
             ret->is_heard = yyjson_is_true(yyjson_obj_get(m, "heard"));
             ret->pending = member_number(yyjson_obj_get(m, "records"), "to_hand_over");
             ret->at_stake = member_number(yyjson_obj_get(m, "records"), "at_stake");
+        }
+    }
+    yyjson_arr_foreach(yyjson_obj_get(root, "failed_links"), i, max, m)
+    {
+        const char *node = cli_text(m, "node", ""), *peer = cli_text(m, "peer", "");
+
+        if (strcmp(node, name) == 0 || strcmp(peer, name) == 0) {
+            (void)snprintf(ret->link, sizeof ret->link, "%s and %s", node, peer);
         }
     }
     owned_release(cli, mark);
@@ -245,6 +254,25 @@ static int member_remove(struct cli *cli, const char *name)
     return rc;
 }
 
+static int member_refuse_running(const char *name, const struct member_look *now)
+{
+    if (now->link[0] != 0) {
+        return cli_fail(CLI_REFUSED,
+                        "%s is still running, but the link between %s has failed; repair the link",
+                        name, now->link);
+    }
+    if (!now->responds) {
+        return cli_fail(CLI_REFUSED,
+                        "%s is still running, but a link to it has failed, which 'cluster status' "
+                        "names; repair the link",
+                        name);
+    }
+    return cli_fail(CLI_REFUSED,
+                    "%s is still running; omit --lost to remove it, or run 'cluster settle %s' for "
+                    "what its earlier runs have left",
+                    name, name);
+}
+
 /* The node may have failed just now, so it gets time to fall silent. */
 static int member_await_silence(struct cli *cli, const char *name, struct member_look *now)
 {
@@ -253,15 +281,7 @@ static int member_await_silence(struct cli *cli, const char *name, struct member
     for (unsigned i = 0; rc == CLI_OK && (now->responds || (now->is_heard && now->spares_heard));
          i++) {
         if (i > MEMBER_SILENT_MS / MEMBER_LOOK_MS + MEMBER_SAY) {
-            return cli_fail(
-                CLI_REFUSED,
-                now->responds
-                    ? "%s is still running; omit --lost to remove it, or run 'cluster settle "
-                      "%s' for what its earlier runs have left"
-                    : "%s is still running, but a link to it has failed, which 'cluster status' "
-                      "names; "
-                      "repair the link, or add --force to remove %s anyway",
-                name, name);
+            return member_refuse_running(name, now);
         }
         (void)poll(NULL, 0, MEMBER_LOOK_MS);
         rc = member_look(cli, name, now);

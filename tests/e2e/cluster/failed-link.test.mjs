@@ -44,6 +44,9 @@ test('links that fail', { timeout: 300_000 }, async (t) => {
       assert.match(out, new RegExp(`The link between ${a} .* and ${b} .* has failed.* keep the leader ${hub.name} running`));
       assert.doesNotMatch(out, /--lost|Start it|Check that it runs/);
     }
+    assert.match((await ctlAt(hub, 'cluster', 'remove', far.name, '--lost')).err,
+      new RegExp(`is still running, but the link between ${a} and ${b} has failed; repair the link\n`));
+    assert.match((await ctlAt(hub, 'cluster', 'status', '--help')).out, /link_failed/);
     const metrics = await (await fetch(`http://127.0.0.1:${hub.admin}/admin/v1/metrics`, { headers: { authorization: `Bearer ${c.token}` } })).text();
     assert.ok(metrics.includes(`\nquorate_cluster_link_failed{node="${a}",peer="${b}"} 1\n`));
     assert.ok(metrics.includes('\nquorate_cluster_links_failed 1\n'));
@@ -86,7 +89,7 @@ test('links that fail', { timeout: 300_000 }, async (t) => {
     await assert.rejects(c.admin('POST', 'cluster/remove', { name: other.name, lost: true }, leader), /409 .*is not lost/);
     const refused = await remove();
     assert.notEqual(refused.code, 0);
-    assert.match(refused.err, /is still running, but a link to it has failed/);
+    assert.match(refused.err, /is still running, but (a link to it|the link between .*) has failed/);
     assert.equal((await remove('--force')).code, 0);
 
     await c.kill(other);
