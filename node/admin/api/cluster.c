@@ -153,8 +153,9 @@ void cluster_print_metrics(struct call *c)
     struct consensus_link *links;
     const size_t n = cluster_failed_links(c, &links);
 
+    link_metrics_print_head(&c->out);
     for (size_t i = 0; i < n; i++) {
-        link_metrics_print(links[i].a->name, links[i].b->name, i == 0, &c->out);
+        link_metrics_print(links[i].a->name, links[i].b->name, &c->out);
     }
 }
 

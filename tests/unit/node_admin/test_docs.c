@@ -77,7 +77,8 @@ static void scrape(struct buf *out)
     request_metrics_print(tally, out);
     budget_metrics_print(&(struct account_view){.budget = SLICE("b")}, 1, false, out);
     budget_metrics_print_loss(&(struct credit_budget){.name = SLICE("b")}, true, out);
-    link_metrics_print(SLICE("a"), SLICE("b"), true, out);
+    link_metrics_print_head(out);
+    link_metrics_print(SLICE("a"), SLICE("b"), out);
     share_report_print(&(struct share_report){.rows = &share, .n = 1}, out);
     request_metrics_free(tally);
     buf_deinit(&rows);
