@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import http from 'node:http';
 import http2 from 'node:http2';
 import path from 'node:path';
-import test from 'node:test';
+import test, { after } from 'node:test';
 import { WebSocket, WebSocketServer } from 'ws';
 import { binary, Cluster } from '../lib/cluster.mjs';
 import { bearer, memoryOf, MIB, times } from '../lib/floods.mjs';
@@ -18,6 +18,9 @@ const skip = /[at]san/.test(binary) && 'a sanitizer multiplies the memory';
 // The gateway translates these messages, so it holds them whole.
 const OPENING = '{"id":"m","type":"message","role":"assistant","model":"m","content":[{"type":"text","text":"';
 const CLOSING = '"}],"stop_reason":"end_turn","usage":{"input_tokens":10,"output_tokens":20}}';
+
+// After these floods, Node can loop for ever while it frees its own objects. That follows the report, and process.exit() skips it.
+after(() => process.once('exit', () => process.exit()));
 
 async function start(t) {
   const c = await Cluster.start({ nodes: 1, workers: 2, limits: `lame_duck: 0s, memory: ${LIMIT_MIB}MiB` }), [n] = c.nodes;
