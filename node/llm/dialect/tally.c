@@ -3,6 +3,8 @@
 
 #include <ctype.h>
 
+#include "base/check.h"
+
 /* A vendor's own maximum is at least this. Two choices that end there can add up to the limit. */
 #define TALLY_MAXIMUM_MIN 1024
 

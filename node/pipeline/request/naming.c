@@ -64,6 +64,10 @@ struct slice naming_mask_counted(const struct req *r, struct slice name)
                : name;
 }
 
+struct naming_masked {
+    struct slice sent, masked;
+};
+
 struct slice naming_own_user(struct req *r)
 {
     const struct slice sent = req_own_header(r, "x-quorate-user");
@@ -72,11 +76,13 @@ struct slice naming_own_user(struct req *r)
     if (sent.n < MASK_BYTES_MIN) {
         return sent;
     }
-    if (sent.p != c->own_user.p || sent.n != c->own_user.n) { /* A filter may set the header. */
-        c->own_user = sent;
-        c->own_user_masked = naming_mask_counted(r, sent);
+    /* A filter may set the header. */
+    if (c->own_user == NULL || sent.p != c->own_user->sent.p || sent.n != c->own_user->sent.n) {
+        const struct naming_masked own = {sent, naming_mask_counted(r, sent)};
+
+        c->own_user = arena_dup(r->arena, &own, sizeof own);
     }
-    return c->own_user_masked;
+    return c->own_user->masked;
 }
 
 /* --- offers --- */

@@ -367,6 +367,8 @@ static struct slice req_find_unversioned(struct exchange *e, const struct req_wo
     return SLICE("");
 }
 
+static_assert(sizeof(struct req) <= 2048, "glibc zeroes more with a slower instruction");
+
 static struct req *req_new(struct exchange *e, struct req_worker *w, const struct endpoint_match *m)
 {
     struct req *r = arena_zalloc(exchange_arena(e), sizeof *r);

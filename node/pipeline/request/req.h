@@ -51,7 +51,7 @@ struct req_caller {
     struct slice secret;                /* The key or personal key as it was sent; empty if none. */
     const struct person_claims *claims; /* Of a JWT or login token; otherwise NULL. */
     struct view_facts attribution;      /* User, session and tags; set by req_attribute(). */
-    struct slice own_user, own_user_masked; /* Private to naming_own_user(). */
+    struct naming_masked *own_user;     /* Private to naming_own_user(). */
     struct naming_offers *offers; /* Further users and tags that it names, or NULL; see naming.h. */
     const struct agent *agent;    /* The coding agent that it comes from, or NULL; see agent.h. */
     struct slice vendor_key;  /* The client's own provider key (`byok: allow`); empty if none. */
@@ -169,12 +169,12 @@ struct req {
     struct slice params[ENDPOINT_PARAMS_MAX]; /* Captures of the path, still percent-encoded. */
     struct slice alias;   /* The path as the client sent it if a filter replaced it; else empty. */
     enum dialect dialect; /* The client's API format, in which errors are written. */
+    bool running;         /* The driver is on the stack. */
     void *ctx;            /* The state of the endpoint's handler. */
     struct filter_link *filters; /* The attached filters with their state. */
 
     const struct req_step *step; /* The current step. */
     void *step_state;            /* Belongs to that step; reset when the next one starts. */
-    bool running;                /* The driver is on the stack. */
     struct pure_job *read;       /* What the step waits for after pure_job_read(). */
     struct loan *loan;           /* Set while the request is borrowed (borrow.h). */
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import http from 'node:http';
 import { json } from 'node:stream/consumers';
+import { WritableStream } from 'node:stream/web';
 import test from 'node:test';
 import { listen, metric, teamKey } from '../lib/chat.mjs';
 import { Cluster } from '../lib/cluster.mjs';
