@@ -63,8 +63,9 @@ static void pass(int64_t ms)
 
 static int book_for(const char *team, const char *budget, int64_t at_ms, i128 spent)
 {
-    const struct book_charge c = {++last_id,   slice_str(budget), SLICE(""),     slice_str(team),
-                                  UNIT_TOKENS, at_ms,             .spent = spent};
+    const struct book_charge c = {++last_id,       slice_str(budget), SLICE(""),
+                                  slice_str(team), UNIT_TOKENS,       at_ms,
+                                  .spent = spent};
     struct buf bytes;
     int rv;
 
@@ -103,8 +104,8 @@ static void test_an_overdraft_with_each_needs_its_level(void **state)
 
     (void)state;
     assert_int_equal(spec_check_level(KIND_BUDGET, SLICE("u"), spec, EACH_LEVEL_BOOK, &err), 0);
-    assert_int_not_equal(
-        spec_check_level(KIND_BUDGET, SLICE("u"), spec, EACH_LEVEL_BOOK - 1, &err), 0);
+    assert_int_not_equal(spec_check_level(KIND_BUDGET, SLICE("u"), spec, EACH_LEVEL_BOOK - 1, &err),
+                         0);
     assert_non_null(strstr(err.text, "together with each needs feature level 12"));
 }
 
