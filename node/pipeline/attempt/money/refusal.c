@@ -11,6 +11,7 @@
 #include "node/gov/lease/refused.h"
 #include "node/gov/lease/survey/survey.h"
 #include "node/gov/view/gacct.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/gov/view/models/view_rates.h"
 #include "node/gov/view/people/view_personal.h"
 #include "node/gov/view/view_child.h"
