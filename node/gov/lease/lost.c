@@ -41,15 +41,18 @@ static void lost_lease(struct gov *g, uint64_t acct, uint32_t wid, const struct 
     struct account_view v;
     struct slot *cur;
 
-    if (a == NULL || l->G == l->S + l->R || l->presumed != 0 || lease_find(a, wid) != NULL ||
+    if (l->G == l->S + l->R || l->presumed != 0 || (a != NULL && lease_find(a, wid) != NULL) ||
         fsm_account_by_id(consensus_fsm(g->consensus), acct, &v) != 0) {
         return;
     }
+    /* A value can end before any view has had it, if the reply to its OPEN was lost. */
+    a = view_builder_acct_ref(g->builder, &v);
     cur = atomic_load_explicit(&a->cur, memory_order_relaxed);
     if (wid < (cur != NULL ? cur->wid : v.wid)) {
         lost_reopen(g, a, wid, l);
     }
     lease_activate(g, a);
+    gacct_unref(a);
 }
 
 /* Without a report, the customer's released credit would stay unproved until the next REGISTER. */
