@@ -67,7 +67,6 @@
     X(limit_change, "budget limit changed under load")         \
     X(upgrade, "node replaced by a newer program")             \
     X(value_back, "value comes back to a budget of its own")   \
-    X(user_overdraws, "user is served from an overdraft")      \
     X(child_ceiling, "child key created with a ceiling")       \
     X(child_set_aside, "child key created and set aside")      \
     X(child_repeat, "command about a child key repeated")      \

@@ -94,7 +94,6 @@ void users_admitted(struct users_use *use, const struct sim_node *n, const struc
         *use = (struct users_use){.user = users_entry(&users.books, user, sizeof *use->user),
                                   .bound = r->amounts[i]};
         if (overdraft_drawn(r, i) > 0) {
-            sim_count(SIM_user_overdraws);
             use->draws = users_draws_of(n);
             use->drawn_by_user = users_entry(&use->draws->by_user, user, sizeof(i128));
         }

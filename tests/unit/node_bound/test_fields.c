@@ -54,8 +54,8 @@ static void add_members(struct buf *text, const char *members)
 }
 
 /* Reads a request whose chunks have @step bytes. */
-static struct chat_facts read_request(enum dialect d, const char *members, size_t step,
-                                      struct chat_tools *ret)
+static struct chat_facts read_in(enum tools_scope scope, enum dialect d, const char *members,
+                                 size_t step, struct chat_tools *ret)
 {
     struct chat_scan *s = chat_scan_new(d);
     const struct chat_facts *facts;
@@ -78,7 +78,7 @@ static struct chat_facts read_request(enum dialect d, const char *members, size_
         block_unref(b);
     }
     assert_int_equal(chat_scan_end(s, &facts), 0);
-    chat_tools_read(s, &body, ret);
+    chat_tools_read_in(s, &body, scope, ret);
     copy = *facts;
     chunkq_deinit(&body);
     buf_deinit(&text);
@@ -86,15 +86,40 @@ static struct chat_facts read_request(enum dialect d, const char *members, size_
     return copy;
 }
 
+static struct chat_facts read_request(enum dialect d, const char *members, size_t step,
+                                      struct chat_tools *ret)
+{
+    return read_in(TOOLS_EVERYWHERE, d, members, step, ret);
+}
+
+static void assert_unbounded(enum tools_scope scope, const char *members, size_t step,
+                             const char *name)
+{
+    struct chat_tools t;
+
+    (void)read_in(scope, DIALECT_OPENAI, members, step, &t);
+    if (strcmp(t.name, name) != 0 || t.unlimited != (name[0] != 0)) {
+        fail_msg("%s: \"%s\"", members, t.name);
+    }
+}
+
+/* An item could declare multi_agent too. To find out, the whole body is parsed strictly. */
+static bool is_parsed_with_duplicates(const char *members)
+{
+    return strstr(members, "'multi_agent'") != NULL &&
+           (members[0] == '#' || strstr(members, ",'") != NULL);
+}
+
 static void spelling_does_not_hide_a_field(void **state)
 {
     (void)state;
     for (size_t i = 0; i < 2 * ARRAY_LEN(cases); i++) {
-        struct chat_tools t;
-        (void)read_request(DIALECT_OPENAI, cases[i / 2].members, i % 2 ? 3 : SIZE_MAX, &t);
-        if (strcmp(t.name, cases[i / 2].unbounded) != 0 || t.unlimited != (t.name[0] != 0)) {
-            fail_msg("%s: \"%s\"", cases[i / 2].members, t.name);
-        }
+        const char *members = cases[i / 2].members, *name = cases[i / 2].unbounded;
+        const size_t step = i % 2 ? 3 : SIZE_MAX;
+
+        assert_unbounded(TOOLS_UNCORRECTED, members, step, name);
+        assert_unbounded(TOOLS_EVERYWHERE, members, step,
+                         is_parsed_with_duplicates(members) ? "unknown" : name);
     }
 }
 

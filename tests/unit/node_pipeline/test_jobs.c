@@ -71,21 +71,19 @@ static void no_bill_is_above_its_bound(void **state)
 
 static void a_hosted_tool_in_an_item_has_no_bound(void **state)
 {
-    const struct spec_model m = {.price = {.input_pusd = 3}, .max_output_tokens = 500};
     const struct slice line =
         SLICE("{\"url\":\"/v1/responses\",\"body\":{\"model\":\"m\",\"max_output_tokens\":9,"
               "\"input\":[{\"type\":\"configuration_update\",\"tools\":"
               "{\"add\":[{\"definition\":{\"type\":\"web_search\"}}]}}]}}\n");
     struct spec_object corrected = {.job.kind = JOB_BATCH}, uncorrected = corrected;
-    struct quote_batch facts;
     struct arena arena;
 
     (void)state;
     arena_init(&arena, NULL);
     batch_read(line, TOOLS_EVERYWHERE, &arena, &corrected);
-    assert_non_null(batch_bound(&corrected.work, &m, &facts));
+    assert_true(corrected.work.unbounded.n > 0);
     batch_read(line, TOOLS_UNCORRECTED, &arena, &uncorrected);
-    assert_null(batch_bound(&uncorrected.work, &m, &facts));
+    assert_true(uncorrected.work.unbounded.n == 0 && uncorrected.work.requests == 1);
     arena_deinit(&arena);
 }
 
