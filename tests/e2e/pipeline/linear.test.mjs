@@ -7,7 +7,7 @@
 import assert from 'node:assert';
 import test from 'node:test';
 import { dialects } from '../lib/dialects.mjs';
-import { Counter, isRecursive } from '../lib/linear/counter.mjs';
+import { Counter } from '../lib/linear/counter.mjs';
 import { describe, ownRepetitions, repeated } from '../lib/linear/repeat.mjs';
 import { SUBJECTS } from '../lib/linear/subjects.mjs';
 import { TEAMS, World } from '../lib/linear/world.mjs';
@@ -81,7 +81,6 @@ class Sweep {
       suspects = grown;
       small = large;
     }
-    suspects = suspects.filter((place) => !isRecursive(place, small.costs));
     if (suspects.length === 0) return;
     const fault = [`${one.subject.name}, team ${one.team}, ${one.isEqual ? 'equal' : 'different'} values, status ${small.status}`,
       `  repeated: ${one.group?.map(describe).join(', ').slice(0, 400) ?? 'its own'}`,
@@ -91,11 +90,15 @@ class Sweep {
   }
 }
 
+// Every span's record has a copy of its resource and scope, up to a limit that repeats.test.mjs checks. So the two do not grow together.
+const isShared = ({ at }) => /\/resource(Spans|Logs|Metrics)\/.*\/(resource|scope)(\/|$)/.test(at);
+
 // The teams take turns, and so do equal and different values among the names from the code.
 function casesOf(subject, no) {
   const teamOf = (i) => subject.team ?? TEAMS[(no + i) % TEAMS.length];
   if (subject.make) return [{ subject, team: teamOf(0) }];
-  const own = grouped(ownRepetitions(subject.request)).flatMap((group) => [{ group, isEqual: false }, { group, isEqual: true }]);
+  const own = Object.values(Object.groupBy(ownRepetitions(subject.request), isShared)).flatMap(grouped)
+    .flatMap((group) => [{ group, isEqual: false }, { group, isEqual: true }]);
   const added = (subject.added ?? []).flatMap(grouped).map((group, i) => ({ group, isEqual: (no + i) % 4 === 0 }));
   return [...own, ...added].map((one, i) => ({ subject, team: teamOf(i), ...one }));
 }

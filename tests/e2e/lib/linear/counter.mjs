@@ -21,14 +21,6 @@ function readProfile(text) {
   return costs;
 }
 
-// A call within a recursion includes its own deeper calls, so their sum is quadratic in the depth even if the work is linear.
-export function isRecursive(place, costs) {
-  const [caller, callee] = place.split(' > '), calls = Map.groupBy([...costs.keys()].map((name) => name.split(' > ')), ([from]) => from);
-  const reached = new Set(callee ? [callee] : []);
-  for (const from of reached) for (const [, to] of calls.get(from) ?? []) reached.add(to);
-  return reached.has(caller);
-}
-
 export class Counter {
   #dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-linear-'));
   #dumps = 0;
