@@ -42,7 +42,7 @@ set(Q_FOLDERS
     base
     base/spec
     base/prices
-    base/litellm
+    interop/litellm
     base/net
     base/body
     base/http

@@ -26,6 +26,7 @@ COPY CMakeLists.txt ./
 COPY cmake cmake
 COPY packaging/man packaging/man
 COPY base base
+COPY interop interop
 COPY storage storage
 COPY raft raft
 COPY node node

@@ -36,6 +36,6 @@ q_library(client
         rules/rules.c
         run/agent.c run/aider.c run/bill.c run/claude.c run/codex.c run/config.c run/environment.c run/gemini.c
         run/opencode.c run/plan.c run/process.c run/rerun.c run/served.c run/shim.c
-    LINKS base base_spec base_litellm client_reconcile client_settings client_update base_prices raft_backup q::curl q::zlib)
+    LINKS base base_spec interop_litellm client_reconcile client_settings client_update base_prices raft_backup q::curl q::zlib)
 
 q_executable(quoratectl SOURCES main/main.c LINKS client)

@@ -3,9 +3,9 @@
 #ifndef CLIENT_IMPORT_CARRY_H_
 #define CLIENT_IMPORT_CARRY_H_
 
-#include "base/litellm/litellm.h"
 #include "base/strmap.h"
 #include "client/cli.h"
+#include "interop/litellm/litellm.h"
 
 #define CARRY_OWNER         "litellm/proxy" /* The annotation that tells several proxies apart. */
 #define CARRY_DEFAULT_OWNER "litellm"

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
-#include "base/litellm/litellm.h"
+#include "interop/litellm/litellm.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -3,7 +3,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "base/litellm/dump.h"
+#include "interop/litellm/dump.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

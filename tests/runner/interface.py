@@ -64,7 +64,7 @@ def names_in(root: Path) -> Iterator[Name]:
     for page in ("cli", "*configuration", "http-api", "admin-api", "metrics"):
         for file in root.glob(f"docs/reference/{page}.md"):
             yield from names_in_page(file.read_text())
-    product = source(root, "base", "client", "node", "raft", "storage")
+    product = source(root, "base", "client", "interop", "node", "raft", "storage")
     for group, pattern, text in (
         ("command", r"(?m)^### (.+)", (root / "docs/reference/cli.md").read_text()),
         ("flag of quorated", r'\{"([\w-]+)", \w+_argument,', source(root, "node/daemon")),

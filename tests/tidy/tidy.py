@@ -33,7 +33,7 @@ import sums
 from problem import Allow
 from source import Source
 
-TOPS = ["base", "storage", "raft", "node", "client", "tests"]
+TOPS = ["base", "interop", "storage", "raft", "node", "client", "tests"]
 SKIPPED = {"build", "node_modules", "corpus", "__pycache__"}
 RULES = [
     "layer-table", "layer", "declaration", "include", "third-party", "self-contained", "file-size", "folder-size",

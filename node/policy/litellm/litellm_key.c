@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/litellm/litellm.h"
+#include "interop/litellm/litellm.h"
 #include "node/gov/view/view_permits.h"
 
 static void key_text(struct jsonw *w, const char *name, struct slice text, struct slice otherwise)

@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "base/litellm/dump.h"
 #include "base/rng.h"
+#include "interop/litellm/dump.h"
 
 #define OUT_BYTES_MAX (1u << 20)
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "base/litellm/object.h"
+#include "interop/litellm/object.h"
 
 /* Converts the key in @json, whose team is known as "shop". */
 static void convert_key(const char *json, int level, struct litellm_result *ret)

@@ -1,5 +1,5 @@
-/* What the routes of LiteLLM's and OpenRouter's management APIs share. base/litellm/object.h says
- * which resources stand for their objects.
+/* What the routes of LiteLLM's and OpenRouter's management APIs share. interop/litellm/object.h
+ * says which resources stand for their objects.
  *
  * A handler that writes only queues changes, and ends with adapter_commit(). It is a plan
  * (../plan.h) and runs again after a conflict, so it must have no other effects. Its loops end once
@@ -10,7 +10,7 @@
 #define NODE_ADMIN_API_ADAPTER_ADAPTER_H_
 
 #include "base/check.h"
-#include "base/litellm/object.h"
+#include "interop/litellm/object.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/api/plan.h"
 #include "node/policy/litellm/litellm_key.h"

@@ -1,8 +1,8 @@
 /* Converts mcp_servers, and their access groups to toolsets. */
 #include "base/crypto.h"
 #include "base/jsonw.h"
-#include "base/litellm/litellm_i.h"
 #include "base/money.h"
+#include "interop/litellm/litellm_i.h"
 
 #define MCP_SPEC_BYTES_MAX (64u << 10)
 

@@ -1,12 +1,12 @@
 /* Internal declarations of the LiteLLM converter. */
-#ifndef BASE_LITELLM_LITELLM_I_H_
-#define BASE_LITELLM_LITELLM_I_H_
+#ifndef INTEROP_LITELLM_LITELLM_I_H_
+#define INTEROP_LITELLM_LITELLM_I_H_
 
 #include "base/arena.h"
 #include "base/json.h"
-#include "base/litellm/object.h"
 #include "base/spec/spec.h"
 #include "base/strmap.h"
+#include "interop/litellm/object.h"
 
 #define LITELLM_BYTES_MAX (1024u << 20) /* The largest tables, resources and report. */
 /* Returns formatted text in the converter's arena. */
@@ -214,4 +214,4 @@ void litellm_budgets(struct litellm *l);
 /* Returns the name of the route for a model_name of model_list. */
 struct slice litellm_route_name(struct litellm *l, struct slice model);
 
-#endif /* BASE_LITELLM_LITELLM_I_H_ */
+#endif /* INTEROP_LITELLM_LITELLM_I_H_ */

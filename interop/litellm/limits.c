@@ -1,5 +1,5 @@
 /* Converts the budget and the rate limits of any object, and records what it has spent. */
-#include "base/litellm/database_i.h"
+#include "interop/litellm/database_i.h"
 
 /* --- reading --- */
 

@@ -1,8 +1,8 @@
 /* Converts cost_discount_config into providers' discounts, and cost_margin_config into rate cards.
  * What this file does not take is reported by unused.c. */
 #include "base/jsonw.h"
-#include "base/litellm/litellm_i.h"
 #include "base/money.h"
+#include "interop/litellm/litellm_i.h"
 
 #define FRACTION_DECIMALS 6
 #define PERCENT_DECIMALS  4

@@ -1,7 +1,7 @@
 /* Converts model_list. The deployments that share a model_name become one route. */
 #include "base/crypto.h"
-#include "base/litellm/database_i.h"
 #include "base/money.h"
+#include "interop/litellm/database_i.h"
 
 yyjson_val *litellm_param(struct litellm *l, const struct deployment *d, const char *key)
 {

@@ -1,7 +1,7 @@
 /* Converts end users, whom requests name. Their default budget becomes rules with `each: user`.
  * Without a default, so does the smallest budget that very many of them share. A user with a larger
  * budget gets an override, and one with other limits gets rules of their own. */
-#include "base/litellm/database_i.h"
+#include "interop/litellm/database_i.h"
 
 /* Up to this many users of one budget get their own rules, which affect nobody else. */
 #define END_USERS_OWN_MAX 1000

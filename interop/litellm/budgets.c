@@ -1,6 +1,6 @@
 /* Converts the budgets of the whole proxy and of its vendors. */
-#include "base/litellm/database_i.h"
 #include "base/money.h"
+#include "interop/litellm/database_i.h"
 
 /* Converts the budget of the whole proxy. */
 static void budgets_global(struct litellm *l)

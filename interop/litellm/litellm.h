@@ -21,8 +21,8 @@
  *   report.c      groups and orders the findings
  *
  * It does no I/O. A setting without an equivalent produces a note, never an error. */
-#ifndef BASE_LITELLM_LITELLM_H_
-#define BASE_LITELLM_LITELLM_H_
+#ifndef INTEROP_LITELLM_LITELLM_H_
+#define INTEROP_LITELLM_LITELLM_H_
 
 #include <stdint.h>
 
@@ -84,4 +84,4 @@ int litellm_convert(const struct litellm_source *from, struct litellm_result *re
                     struct errmsg *err);
 void litellm_result_deinit(struct litellm_result *r);
 
-#endif /* BASE_LITELLM_LITELLM_H_ */
+#endif /* INTEROP_LITELLM_LITELLM_H_ */

@@ -3,7 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/litellm/litellm_i.h"
+#include "interop/litellm/litellm_i.h"
 
 #define REPORT_NAMES_MAX 20 /* Further objects are only counted, unless they became wider. */
 

@@ -1,7 +1,7 @@
 /* Parses the tables in a plain-text pg_dump ("COPY public.x (a, b) FROM stdin;"). It does no I/O
  * and is fuzzed. */
-#ifndef BASE_LITELLM_DUMP_H_
-#define BASE_LITELLM_DUMP_H_
+#ifndef INTEROP_LITELLM_DUMP_H_
+#define INTEROP_LITELLM_DUMP_H_
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -16,4 +16,4 @@ int dump_parse(struct slice text, struct slice prefix, struct buf *out, struct e
  * end. */
 bool dump_next_element(struct slice *array, struct buf *out);
 
-#endif /* BASE_LITELLM_DUMP_H_ */
+#endif /* INTEROP_LITELLM_DUMP_H_ */

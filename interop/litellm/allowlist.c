@@ -1,6 +1,6 @@
 /* Converts lists of models. A team gets those of its list that the proxy served, so that none of
  * its keys can reach a vendor's other models. A key gets its own list, within its owner's. */
-#include "base/litellm/database_i.h"
+#include "interop/litellm/database_i.h"
 
 #define ALLOWLIST_MAX  256                 /* The longest `models` of a key or team. */
 #define ALLOWLIST_NONE "no-default-models" /* A key's empty list would allow all. */

@@ -1,8 +1,8 @@
 /* Indexes the rows of LiteLLM's database, and reads their columns. */
 #include <stdio.h>
 
-#include "base/litellm/database_i.h"
-#include "base/litellm/dump.h"
+#include "interop/litellm/database_i.h"
+#include "interop/litellm/dump.h"
 
 #define TABLES_COMMAND "the pg_dump command in docs/guides/migrating.md"
 

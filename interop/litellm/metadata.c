@@ -1,7 +1,7 @@
 /* Keeps what describes a row as annotations, and reports what loses its effect. Everybody who can
  * read a resource sees its annotations, so whatever looks like a credential is dropped. */
-#include "base/litellm/database_i.h"
 #include "base/text/split.h"
+#include "interop/litellm/database_i.h"
 
 #define METADATA_BYTES_MAX      (8u << 10)
 #define METADATA_TEXT_BYTES_MAX 512 /* The longest of the other annotations. */

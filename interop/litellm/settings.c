@@ -1,5 +1,5 @@
 /* Converts the settings of the whole proxy that become fields of every team or key. */
-#include "base/litellm/litellm_i.h"
+#include "interop/litellm/litellm_i.h"
 
 static yyjson_val *settings_general(struct litellm *l, const char *key)
 {

@@ -1,6 +1,6 @@
 /* Converts organizations, teams, users, memberships and keys, with their budgets and limits. */
 #include "base/crypto.h"
-#include "base/litellm/database_i.h"
+#include "interop/litellm/database_i.h"
 
 /* Begins the resource for the row with @id, which is named after its alias if it has one. */
 static struct slice people_open(struct litellm *l, enum kind kind, struct slice id,

@@ -1,10 +1,10 @@
-#include "base/litellm/litellm.h"
+#include "interop/litellm/litellm.h"
 
 #include "base/crypto.h"
-#include "base/litellm/database_i.h"
 #include "base/spec/convert/mend.h"
 #include "base/spec/convert/recommended.h"
 #include "base/text/split.h"
+#include "interop/litellm/database_i.h"
 
 #define LITELLM_NAME_BYTES_MAX  48 /* The longest name of a budget or limit. */
 #define LITELLM_SHORT_BYTES_MAX 40 /* That of another resource. */

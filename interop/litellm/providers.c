@@ -2,8 +2,8 @@
  * one provider. */
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/litellm/litellm_i.h"
 #include "base/text/split.h"
+#include "interop/litellm/litellm_i.h"
 
 #define PROVIDER_HEADERS_BYTES_MAX (1u << 20)
 

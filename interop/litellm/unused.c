@@ -2,8 +2,8 @@
  * file adds a note for everything else. A note names the setting but never shows its value, which
  * may be a secret. */
 #include "base/check.h"
-#include "base/litellm/database_i.h"
 #include "base/money.h"
+#include "interop/litellm/database_i.h"
 
 #define UNUSED_OWNERS_MAX 5 /* A note names this many deployments. */
 

@@ -1,10 +1,10 @@
 /* Internal declarations for converting LiteLLM's database. */
-#ifndef BASE_LITELLM_DATABASE_I_H_
-#define BASE_LITELLM_DATABASE_I_H_
+#ifndef INTEROP_LITELLM_DATABASE_I_H_
+#define INTEROP_LITELLM_DATABASE_I_H_
 
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/litellm/litellm_i.h"
+#include "interop/litellm/litellm_i.h"
 
 #define LITELLM_PROXY_USER "litellm-proxy-budget" /* Its row has the whole proxy's spending. */
 
@@ -74,4 +74,4 @@ bool litellm_end_users(struct litellm *l, bool has_pinned_owners);
 /* Reports how the rights of each key and end user in @resources differ from those in LiteLLM. */
 void litellm_compare(struct litellm *l, yyjson_val *resources);
 
-#endif /* BASE_LITELLM_DATABASE_I_H_ */
+#endif /* INTEROP_LITELLM_DATABASE_I_H_ */

@@ -1,8 +1,8 @@
 /* Converts priority_reservation into the shares of providers. A key's priority becomes a pinned
  * tag, and the rpm and tpm of deployments become the limits that the shares divide. */
 #include "base/jsonw.h"
-#include "base/litellm/litellm_i.h"
 #include "base/money.h"
+#include "interop/litellm/litellm_i.h"
 
 #define RESERVATION      "litellm_settings.priority_reservation"
 #define SETTINGS         RESERVATION "_settings"

@@ -1,7 +1,7 @@
 /* A COPY line names a table and its columns, the rows follow, and "\." ends them. Text between
  * tables is ignored. A row with the wrong number of fields, or a table without an end, means that
  * the dump is corrupt or truncated. */
-#include "base/litellm/dump.h"
+#include "interop/litellm/dump.h"
 
 #define DUMP_COLUMNS_MAX 200
 

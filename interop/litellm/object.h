@@ -12,11 +12,11 @@
  *
  * A new resource is named litellm_stable_name() of that id. An import does so only for users, and
  * names the others after their aliases: pass those names in the source's `known`. */
-#ifndef BASE_LITELLM_OBJECT_H_
-#define BASE_LITELLM_OBJECT_H_
+#ifndef INTEROP_LITELLM_OBJECT_H_
+#define INTEROP_LITELLM_OBJECT_H_
 
 #include "base/json.h"
-#include "base/litellm/litellm.h"
+#include "interop/litellm/litellm.h"
 
 /* The name and the id of the team for keys that have none. */
 #define LITELLM_DEFAULT_TEAM    "litellm"
@@ -79,4 +79,4 @@ struct slice litellm_sanitize_model(struct arena *a, struct slice model);
 /* Converts a budget_duration to a window, or returns NULL. */
 const char *litellm_window(struct arena *a, struct slice duration);
 
-#endif /* BASE_LITELLM_OBJECT_H_ */
+#endif /* INTEROP_LITELLM_OBJECT_H_ */

@@ -1,8 +1,8 @@
 /* Keeps the secrets of the environment out of the result. A credential refers to its variable, and
  * a secret in a field that nodes store in the clear is left out. */
 #include "base/jsonw.h"
-#include "base/litellm/litellm_i.h"
 #include "base/text/split.h"
+#include "interop/litellm/litellm_i.h"
 
 #define SECRETS_OPAQUE_BYTES 20 /* A value of this length is taken for a token. */
 

@@ -1,8 +1,8 @@
 /* Converts the prices and token limits of deployments to `model` resources. */
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/litellm/litellm_i.h"
 #include "base/money.h"
+#include "interop/litellm/litellm_i.h"
 
 /* The default for max_output_tokens, because hard budgets need an upper bound. */
 #define PRICES_OUTPUT_TOKENS 32768

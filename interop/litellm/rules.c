@@ -1,8 +1,8 @@
 /* Converts the settings of a route other than its targets. LiteLLM has many of them for each
  * deployment, so they are imported only if all deployments of the route agree. */
 #include "base/check.h"
-#include "base/litellm/database_i.h"
 #include "base/mem.h"
+#include "interop/litellm/database_i.h"
 
 #define RULES_RETRIES_DEFAULT 2 /* LiteLLM's, and that of a route with recommended settings. */
 

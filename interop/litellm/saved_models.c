@@ -1,7 +1,7 @@
 /* Adds the deployments of a saved /model/info to the configuration's model_list. LiteLLM's database
  * has them only in encrypted form. */
 #include "base/jsonw.h"
-#include "base/litellm/database_i.h"
+#include "interop/litellm/database_i.h"
 
 /* Whether @list has an item with @text at @path. */
 static bool saved_lists(yyjson_val *list, const char *path, struct slice text)

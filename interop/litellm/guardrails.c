@@ -1,7 +1,7 @@
 /* Converts the guardrails that Quorate has checks for. */
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/litellm/litellm_i.h"
+#include "interop/litellm/litellm_i.h"
 
 /* The default time limit of a check suits only a service nearby, and LiteLLM has none. */
 #define GUARDRAILS_TIMEOUT "10s"

@@ -3,7 +3,7 @@
  * "Before" applies LiteLLM's rules (proxy/auth/auth_checks.py) to the rows, and "after" applies
  * Quorate's to the resources that were written. Neither asks the converters what they meant to do,
  * so a budget that they drop or misplace shows as a difference. */
-#include "base/litellm/database_i.h"
+#include "interop/litellm/database_i.h"
 
 #define COMPARE_UNLISTED "models outside model_list" /* A name that only a star matches. */
 
