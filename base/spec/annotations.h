@@ -1,4 +1,5 @@
-/* Names and texts that people and tools attach to a resource. They have no effect on requests. */
+/* Names and texts that people and tools attach to a resource. Only LiteLLM's ids have an effect on
+ * requests: they say whose a key, budget or limit is. */
 #ifndef BASE_SPEC_ANNOTATIONS_H_
 #define BASE_SPEC_ANNOTATIONS_H_
 
@@ -8,6 +9,11 @@
 #define ANNOTATIONS           "annotations"
 #define ANNOTATIONS_MAX       32
 #define ANNOTATIONS_BYTES_MAX (16u << 10) /* All names and texts of one resource together. */
+
+#define ANNOTATION_ID    "litellm/id"
+#define ANNOTATION_RULE  "litellm/owner"
+#define ANNOTATION_USER  "litellm/user_id"
+#define ANNOTATION_EMAIL "litellm/user_email"
 
 struct spec_annotations {
     struct spec_kv *of;
@@ -25,8 +31,8 @@ void annotations_read_field(struct field_reader *r, const struct field_at *at,
         ANNOTATIONS, FIELD_MAP,                                                                 \
             .read = annotations_read_field, .level = ANNOTATIONS_LEVEL,                         \
             .values = "at most 32 names with texts, 16 KiB in all",                             \
-            .doc = "Notes for people and tools, such as an id in another system. They have no " \
-                   "effect on requests, and are not secret.",                                   \
+            .doc = "Notes for people and tools, such as an id in another system. They are not " \
+                   "secret, and only LiteLLM's ids have any effect.",                           \
             __VA_ARGS__                                                                         \
     }
 

@@ -370,6 +370,7 @@ static void budget_check(struct field_reader *r, const struct field_at *at, yyjs
     budget_check_lost(obj, b);
     budget_check_overdraft(r, at, b);
     budget_check_steps(r, at, b);
+    b->match.whose = match_whose(obj);
     match_check_each(r, at, b->each, b->of, &b->match);
     if (yyjson_obj_get(obj, "counts") == NULL && budget_is_for_targets(b)) {
         b->counts = SPEC_COUNTS_COST;

@@ -2,6 +2,7 @@
 #define BASE_SPEC_KEY_H_
 
 #include "base/ip/ip.h"
+#include "base/limits.h"
 #include "base/spec/admin_set.h"
 #include "base/spec/annotations.h"
 #include "base/spec/labels.h"
@@ -21,14 +22,17 @@ struct spec_personal {
  * only the API's own `keys` paths write; "old_until" and "expires" are times
  * ("2026-12-31T00:00:00Z"). */
 struct spec_key {
-    struct slice team, user;
+    struct slice team;
+    /* `user` is read into one of these. The first is also the user of every request. With
+     * `end_users` it is the second, which earlier portals' keys have only as an annotation. */
+    struct slice user, owner;
     struct slice oidc_group; /* JWTs that name it stand for this key; "" none. */
     struct slice *models;    /* Globs; none: all. */
     size_t n_models;
     struct spec_patterns tools;
     struct ip_ranges allowed_ips; /* If there are none, all clients are allowed. */
     int64_t expires_ms;           /* Unix; 0 never. */
-    bool disabled, see_amounts, revoked;
+    bool disabled, see_amounts, revoked, has_end_users;
     bool can_read, can_prompts; /* Of its team: records and prompts, changing prompts. */
     bool can_delete, can_delegate;
     int64_t delegate_depth;             /* Levels of child keys that it may have. */
@@ -50,6 +54,20 @@ struct spec_key {
     int64_t old_until_ms; /* valid until then; 0 none. */
 };
 
+static inline bool spec_is_owner_id(struct slice id)
+{
+    return id.n > 0 && id.n <= NAME_BYTES_MAX && slice_find(id, 0) == id.n;
+}
+
+/* Returns the person to whom @k belongs, or "". A key may also pin another user than its owner. */
+static inline struct slice spec_key_owner(const struct spec_key *k)
+{
+    return k->user.n > 0            ? k->user
+           : k->owner.n > 0         ? k->owner
+           : k->personal.user.n > 0 ? k->personal.user
+                                    : k->pin_user;
+}
+
 static inline bool spec_key_pins_tags(const struct spec_key *k, const struct spec_kv *tags,
                                       size_t n)
 {
@@ -67,6 +85,28 @@ static inline bool spec_key_pins_tags(const struct spec_key *k, const struct spe
 
 #ifdef SPEC_TABLES
 #define KEY_GLOBS_MAX 256
+
+/* Another gateway's id may be any text, and needs no resource. */
+static void key_read_user(struct field_reader *r, const struct field_at *at, const struct field *f,
+                          yyjson_val *v, void *to)
+{
+    static const struct field id = {"", FIELD_TEXT, FIELD_FILLED, .max = NAME_BYTES_MAX};
+    struct spec_key *k = to;
+
+    field_value(r, at, k->has_end_users ? &id : f, v, k->has_end_users ? &k->owner : &k->user);
+}
+
+static void key_check_owner(struct field_reader *r, const struct field_at *at, struct spec_key *k)
+{
+    const struct slice noted = annotations_get(&k->annotations, ANNOTATION_USER);
+
+    if (k->has_end_users && (k->owner.n == 0 || k->oidc_group.n > 0)) {
+        field_fail(r, &(struct field_at){at, "end_users", 0},
+                   "it is only for a key with a user and without oidc_group; remove it");
+    } else if (k->user.n + k->owner.n + k->oidc_group.n == 0 && spec_is_owner_id(noted)) {
+        k->owner = noted;
+    }
+}
 
 static void key_read_models(struct field_reader *r, const struct field_at *at,
                             const struct field *f, yyjson_val *v, void *to)
@@ -191,8 +231,9 @@ static void key_check(struct field_reader *r, const struct field_at *at, yyjson_
 {
     struct field_at pin = {at, "pin", 0}, user = {&pin, "user", 0};
     static const uint8_t none[32];
-    const struct spec_key *k = to;
+    struct spec_key *k = to;
 
+    key_check_owner(r, at, k);
     if (k->personal.key.n > 0) {
         key_check_personal(r, at, obj);
     }
@@ -254,7 +295,11 @@ static const struct field_table key_personal_table = {
 static const struct field key_rows[] = {
     {"team", FIELD_NAME, FIELD_AT(spec_key, team), .of = KIND_TEAM,
      .doc = "The team that owns the key and is charged for its requests."},
-    {"user", FIELD_NAME, FIELD_AT(spec_key, user), .of = KIND_USER,
+    {"end_users", FIELD_BOOL, FIELD_AT(spec_key, has_end_users), .otherwise = "false",
+     .level = KEY_LEVEL_OWNER,
+     .doc = "Lets requests name their end users although the key has a user. That user may then be "
+            "any text, such as a portal's id, and needs no resource."},
+    {"user", FIELD_NAME, FIELD_AT(spec_key, user), .of = KIND_USER, .read = key_read_user,
      .doc = "The user who owns the key."},
     {"hash", FIELD_TEXT, .read = key_read_hash, .values = "64 hexadecimal digits",
      .doc = "Imports a key from another gateway by its SHA-256, so that clients can keep using it. "

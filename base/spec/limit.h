@@ -21,7 +21,7 @@ static void limit_check(struct field_reader *r, const struct field_at *at, yyjso
 {
     struct spec_limit *l = to;
 
-    (void)obj;
+    l->match.whose = match_whose(obj);
     rates_count(&l->rates);
     match_check_each(r, at, l->each, l->of, &l->match);
     if (l->rates.n == 0) {

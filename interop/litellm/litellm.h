@@ -31,6 +31,7 @@
 #include "base/err.h"
 #include "base/money.h"
 #include "base/slice.h"
+#include "base/spec/annotations.h"
 #include "base/strmap.h"
 
 struct litellm_source {
@@ -41,18 +42,19 @@ struct litellm_source {
     struct slice model_info;             /* A saved response of /model/info, or "". */
     bool stores_credentials;    /* The result goes to a node, so it may hold variables' values. */
     int level;                  /* The cluster's feature level, or 0 for the newest. */
+    bool pins_owners;           /* The cluster is below the level of CORRECTION_KEY_OWNERS. */
     const struct strmap *known; /* Maps "KIND/ID" to the name that it must keep. It may be NULL. */
     const struct strmap *taken; /* Each "KIND/NAME" in use, also the known ones. It may be NULL. */
 };
 
 /* The annotations of converted resources. */
-#define LITELLM_ID       "litellm/id" /* The object's id. That of a key is its SHA-256. */
+#define LITELLM_ID       ANNOTATION_ID /* The object's id. That of a key is its SHA-256. */
 #define LITELLM_ALIAS    "litellm/alias"
-#define LITELLM_USER     "litellm/user_id" /* The owner of a key. */
+#define LITELLM_USER     ANNOTATION_USER /* The owner of a key. */
 #define LITELLM_TEAM     "litellm/team_id"
-#define LITELLM_OWNER    "litellm/owner"    /* The main rule of a rule for one model or window. */
+#define LITELLM_OWNER    ANNOTATION_RULE    /* The main rule of a rule for one model or window. */
 #define LITELLM_KEY_NAME "litellm/key_name" /* Such as "sk-...a1b2". */
-#define LITELLM_EMAIL    "litellm/user_email"
+#define LITELLM_EMAIL    ANNOTATION_EMAIL
 #define LITELLM_ROLE     "litellm/user_role"
 #define LITELLM_CREATED  "litellm/created_at" /* Only on what the management API has created. */
 #define LITELLM_METADATA "litellm/metadata"   /* A JSON object, without credentials. */

@@ -152,7 +152,7 @@ static bool guard_read_names(struct req *r)
         }
     }
     r->caller.attribution.guards = names;
-    r->caller.attribution.n_guards = n;
+    r->caller.attribution.n_guards = (uint32_t)n;
     return list.n == 0;
 }
 

@@ -47,6 +47,7 @@ INPUTS(translate_target,
 INPUTS(view_facts,
        RECORDED(user), RECORDED(session), RECORDED(asked), UNKNOWN(listed, routing), RECORDED(tags),
        RECORDED(n_tags), UNKNOWN(guards, guardrail), UNKNOWN(n_guards, guardrail),
+       RECORDED(source),
        UNKNOWN(aliases, attribution), UNKNOWN(n_aliases, attribution), RECORDED(card),
        UNUSED(notes), RECORDED(counted), NOTED(stand_ins, other_refusals))
 

@@ -77,6 +77,11 @@ struct coverage_notes {
     bool lacks_model; /* The gateway does not know which model the request is for. */
     bool is_supposed; /* The current search is for those facts. */
 };
+enum view_user_source {
+    VIEW_USER_BOUND, /* The credential names the user. */
+    VIEW_USER_SENT,  /* The client does. */
+    VIEW_USER_OWNER  /* The key's owner stands in for an end user, or is pinned. */
+};
 /* What a request says of itself beside its key: headers, or what the key pins. */
 struct view_facts {
     struct slice user, session; /* "" absent. */
@@ -85,8 +90,9 @@ struct view_facts {
     const struct spec_kv *tags;
     size_t n_tags;
     const struct slice *guards; /* Guardrails that it names itself. */
-    size_t n_guards;
-    const struct slice *aliases; /* The other names of a user who has a JWT. */
+    uint32_t n_guards;
+    enum view_user_source source; /* Of `user`. It is set only in counted facts. */
+    const struct slice *aliases;  /* The other names of a user who has a JWT. */
     size_t n_aliases;
     const struct spec_ratecard *card; /* The rate card that follows from these; NULL if none. */
     struct coverage_notes *notes;     /* Set while a search counts for the rules' coverage. */

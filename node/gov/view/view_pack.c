@@ -73,6 +73,7 @@ static void pack_key(struct view_pack *p, struct view_key *k)
     pack_text(p, &k->id);
     pack_text(p, &s->team);
     pack_text(p, &s->user);
+    pack_text(p, &s->owner);
     pack_text(p, &s->oidc_group);
     pack_text(p, &s->pin_user);
     pack_text(p, &s->pin_session);

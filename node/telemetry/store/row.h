@@ -92,11 +92,12 @@ bool row_kind_parse(struct slice name, enum row_kind *ret);
 #define ROW_FAILED 65536u /* That call failed through no fault of the client or the gateway. */
 /* Only the request's body or an application's header names its `user`, often by a hash, so in a
  * trace, a span's user takes precedence. */
-#define ROW_USER_OF_BODY 131072u
-#define ROW_USER_COUNTED 524288u    /* Budgets and usage have counted that user. */
-#define ROW_OWN_LIST     262144u    /* It lists only the caller's objects; see foreign_lists.h. */
-#define ROW_UNCHARGED    (1u << 27) /* Of a trace: row_is_uncharged() holds for a call in it. */
-#define ROW_SHARED       (ROW_INPUT_SHARED | ROW_OUTPUT_SHARED | ROW_EVENTS_SHARED)
+#define ROW_USER_OF_BODY  131072u
+#define ROW_USER_COUNTED  524288u    /* Budgets and usage have counted that user. */
+#define ROW_USER_IS_OWNER (1u << 20) /* That user owns the key, and no end user was named. */
+#define ROW_OWN_LIST      262144u    /* It lists only the caller's objects; see foreign_lists.h. */
+#define ROW_UNCHARGED     (1u << 27) /* Of a trace: row_is_uncharged() holds for a call in it. */
+#define ROW_SHARED        (ROW_INPUT_SHARED | ROW_OUTPUT_SHARED | ROW_EVENTS_SHARED)
 /* A span has joined a request that may be somebody else's. With the next two, only that request
  * names the row's user or session. */
 #define ROW_GUESSED         (1u << 24)
