@@ -3,6 +3,7 @@
 
 #include "base/levels.h"
 #include "base/spec/labels.h"
+#include "base/spec/mcp/mcp_grant.h"
 #include "base/spec/routing/cache.h"
 #include "base/spec/routing/failover_on.h"
 #include "base/spec/routing/route_quality.h"
@@ -17,6 +18,7 @@ struct spec_target {
     struct spec_labels labels;
     struct spec_when when;
     struct spec_members set;
+    struct spec_patterns aliases;
     /* What follows the model in the name of its health record: "" without `set`. */
     struct slice variant;
 };
@@ -54,6 +56,7 @@ struct spec_route {
     struct spec_prompt_cache prompt_cache;
     struct spec_transform transform;
     struct spec_quality quality;
+    struct spec_patterns aliases, listed_as;
 };
 
 /* A route whose name has a `*` serves every model name that matches it. */
@@ -62,8 +65,48 @@ static inline bool spec_is_pattern(struct slice name)
     return slice_find(name, '*') < name.n;
 }
 
+#define ROUTE_ALIAS_BYTES_MAX 256 /* The longest model name in a request. */
+
+/* Whether a route can have @name as an alias. */
+static inline bool spec_is_alias(struct slice name)
+{
+    for (size_t i = 0; i < name.n; i++) {
+        if ((unsigned char)name.p[i] < ' ' || name.p[i] == 0x7f || name.p[i] == '*') {
+            return false;
+        }
+    }
+    return name.n > 0 && name.n <= ROUTE_ALIAS_BYTES_MAX;
+}
+
 #ifdef SPEC_TABLES
 #define ROUTE_VARIANT_TIER_BYTES 16
+
+static const struct field route_alias = {"", FIELD_TEXT, FIELD_FILLED,
+                                         .max = ROUTE_ALIAS_BYTES_MAX};
+
+#define ROUTE_ALIASES_ROW(type, member, text)                                                  \
+    {                                                                                          \
+#member, FIELD_LIST, FIELD_AT(type, member),                                           \
+            .read = route_read_aliases, .item = &route_alias,                                  \
+            .values = "a list of at most 256 names", .level = ROUTE_LEVEL_ALIASES, .doc = text \
+    }
+
+static void route_read_aliases(struct field_reader *r, const struct field_at *at,
+                               const struct field *f, yyjson_val *v, void *to)
+{
+    const struct spec_patterns *names = (void *)((char *)to + f->at);
+
+    mcp_read_patterns(r, at, f, v, to);
+    if (names->n > 0 && spec_is_pattern(r->name)) {
+        field_fail(r, at, "a route that is named by a pattern can have no other names");
+    }
+    for (size_t i = 0; i < names->n && r->rv == 0; i++) {
+        if (!spec_is_alias(names->of[i])) {
+            field_fail(r, &(struct field_at){at, NULL, i},
+                       "expected a name without * and control characters");
+        }
+    }
+}
 
 static const struct field route_target_rows[] = {
     {"provider", FIELD_NAME, FIELD_AT(spec_target, provider), .of = KIND_PROVIDER,
@@ -87,6 +130,9 @@ static const struct field route_target_rows[] = {
      .doc = "Request fields to set for this target, such as service_tier: flex. They are named as "
             "in the provider's API, and override the client's values. The target gets its own "
             "circuit breaker."},
+    ROUTE_ALIASES_ROW(spec_target, aliases,
+                      "Aliases of the route that select this target. A request for one goes only "
+                      "to the targets that have it."),
     LABELS_ROW(spec_target, "Labels of the target, in addition to those of its provider."),
 };
 
@@ -150,6 +196,10 @@ static void route_check_target(struct field_reader *r, const struct field_at *at
     if (t->set.n > 0) {
         route_check_set(r, at, t);
         t->variant = route_variant(r->arena, &t->set, obj);
+    }
+    if (t->route.n > 0 && t->aliases.n > 0) {
+        field_fail(r, &(struct field_at){at, "aliases", 0},
+                   "cannot be combined with route; set it on that route");
     }
     if (t->route.n == 0 && t->provider.n == 0) {
         field_refuse(r, &provider, route_row("provider"), NULL);
@@ -285,6 +335,13 @@ static const struct field route_rows[] = {
     {"targets", FIELD_LIST, FIELD_REQUIRED, FIELD_AT(spec_route, targets),
      .read = route_read_targets, .item = &route_target, .values = "a list of 1 to 64 targets",
      .doc = "The models or routes that serve requests, load-balanced according to strategy."},
+    ROUTE_ALIASES_ROW(
+        spec_route, aliases,
+        "Other names that clients may request, in free text. Allowlists, budgets, guardrails and "
+        "usage see the route's own name. A name that is already served keeps its meaning."),
+    ROUTE_ALIASES_ROW(spec_route, listed_as,
+                      "Aliases that GET /v1/models lists instead of the route's own name. An empty "
+                      "list hides the route."),
     {"strategy", FIELD_WORD, FIELD_AT(spec_route, strategy),
      .values = "weighted priority latency cost least_busy headroom quality",
      .newer = "latency cost least_busy headroom", .newer_level = ROUTE_LEVEL,

@@ -1,6 +1,7 @@
 /* Recognizes a client of another gateway by its key, its path, its headers or its body. */
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/naming.h"
 
@@ -98,11 +99,11 @@ static bool detect_controls_cache(yyjson_val *body)
 /* LiteLLM's cache controls are meant for the gateway if the route has a cache. */
 static bool detect_may_control_cache(struct req *r)
 {
-    const struct view_route *route = view_route_find(r->view, slice_str(call_of(r)->facts->model));
     struct body_iter it;
     bool may = false;
 
-    if (route == NULL || !route->spec.cache.on || call_is_passthrough(call_of(r))) {
+    if (!view_name_is_cached(r->view, r->caller.key, slice_str(call_of(r)->facts->model)) ||
+        call_is_passthrough(call_of(r))) {
         return false;
     }
     for (body_iter_init(&it, req_body(r)); !may && body_next(&it);) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "node/filters/compat.h"
+#include "node/gov/view/models/view_names.h"
 #include "node/gov/view/models/view_rates.h"
 
 static bool routing_lists(const struct compat_names *names, const struct view_provider *p)
@@ -103,12 +104,17 @@ static void routing_add(struct req *r, struct compat_options *h, const struct ro
     struct route_request query = *q;
     struct route_plan one;
 
-    query.model = e.model;
+    if (!slice_eq(e.model, q->model)) {
+        const struct view_alias *a = view_alias_find(r->view, r->caller.key, e.model);
+
+        query.model = a != NULL ? a->route->name : e.model;
+        query.alias = a != NULL ? a->of_targets : SLICE("");
+    }
     query.sort = h->sort == COMPAT_UNSORTED   ? ROUTE_AS_CONFIGURED
                  : h->sort == COMPAT_BY_PRICE ? ROUTE_BY_COST
                                               : ROUTE_BY_LATENCY;
     query.wants = &wants;
-    if (!call_allows_model(call_of(r), e.model) || route_plan(&query, r->arena, &one) != 0) {
+    if (!call_allows_model(call_of(r), query.model) || route_plan(&query, r->arena, &one) != 0) {
         return;
     }
     if (h->retries < 0) { /* A client that chooses providers expects each of them to be tried. */

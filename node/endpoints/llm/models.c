@@ -103,7 +103,8 @@ static void models_write_json(struct listing *l, struct slice id, struct slice o
         return;
     }
     if (l->litellm != NULL) {
-        (void)view_name_resolve(l->r->view, l->r->caller.key, id, &offers);
+        (void)view_name_resolve(l->r->view, l->r->caller.key,
+                                view_name_unalias(l->r->view, l->r->caller.key, id), &offers);
         litellm_model_write(&l->w, l->litellm, id, &offers);
         return;
     }
@@ -245,9 +246,18 @@ static bool models_add_known(void *arg, struct slice id, struct slice owner)
 {
     struct listing *l = arg;
     const struct view_route *route = view_route_find(l->r->view, id);
+    const bool is_route = route != NULL && slice_eq(route->name, id);
 
-    if (l->only.n > 0 || (route != NULL && slice_eq(route->name, id)) ||
-        models_is_current(l, id, owner)) {
+    if (is_route && route->spec.listed_as.given && l->only.n == 0) {
+        for (size_t i = 0; i < route->spec.listed_as.n; i++) {
+            const struct slice name = route->spec.listed_as.of[i];
+
+            if (slice_eq(view_name_unalias(l->r->view, l->r->caller.key, name), id) &&
+                view_key_allows_name(l->r->view, l->r->caller.key, id)) {
+                models_add(l, name, owner);
+            }
+        }
+    } else if (l->only.n > 0 || is_route || models_is_current(l, id, owner)) {
         models_add(l, view_name_for_key(l->r->view, l->r->caller.key, id), owner);
     }
     return true;
@@ -261,7 +271,7 @@ static void models_add_granted(struct listing *l)
     struct slice name;
 
     for (size_t at = 0; (name = view_name_next_granted(r->view, r->caller.key, &at, &o)).n > 0;) {
-        if (o.route != NULL) {
+        if (o.route != NULL && !o.route->spec.listed_as.given) {
             models_add(l, name, SLICE("quorate"));
         }
         for (size_t i = 0; i < o.n; i++) {
@@ -297,15 +307,15 @@ static void models_add_all(struct listing *l)
     strmap_deinit(&l->written);
 }
 
-/* Every bare name and every name that matches a pattern can be looked up. */
+/* Every bare name, alias and name that matches a pattern can be looked up. */
 static void models_write_unlisted(struct listing *l)
 {
     const struct req *r = l->r;
+    const struct slice name = view_name_unalias(r->view, r->caller.key, l->only);
     struct view_offers offers;
 
-    if (view_key_allows_name(r->view, r->caller.key, l->only) &&
-        view_name_resolve(r->view, r->caller.key, l->only, &offers) &&
-        offers.model.n == l->only.n) {
+    if (view_key_allows_name(r->view, r->caller.key, name) &&
+        view_name_resolve(r->view, r->caller.key, name, &offers) && offers.model.n == name.n) {
         models_write_json(l, l->only, offers.n > 0 ? offers.providers[0]->name : SLICE("quorate"));
         l->n++;
     }

@@ -23,6 +23,7 @@ struct view_table *view_table_new(uint64_t stamp)
     strmap_init(&t->map);
     strmap_init(&t->profiles);
     strmap_init(&t->families);
+    strmap_init(&t->aliases);
     strmap_init(&t->provider_prices);
     view_lists_init(&t->lists, NULL, view_list_free);
     return t;
@@ -51,6 +52,7 @@ void view_table_unref(struct view_table *t)
     strmap_deinit(&t->map);
     strmap_deinit(&t->profiles);
     strmap_deinit(&t->families);
+    strmap_deinit(&t->aliases);
     strmap_deinit(&t->provider_prices);
     pmap_deinit(&t->lists.map);
     arena_deinit(&t->arena);

@@ -192,8 +192,10 @@ struct view_table {
     struct view_table *held;            /* and the table with them; otherwise NULL. */
     const struct view_route **patterns; /* Routes only: those named by one, the longest first. */
     size_t n_patterns;
+    struct strmap aliases;       /* Routes only: view_aliases.c. */
     uint64_t serial;             /* Unique in the process; never 0. */
     size_t n_changing;           /* Routes that change requests. */
+    size_t n_caching;            /* Routes with a response cache. */
     struct view_member *members; /* One after the other. */
     size_t n_members;
     struct table people, provisioned, mcp_logins; /* Logouts only: clones, for view_people.c. */
@@ -257,6 +259,8 @@ const struct spec_model *view_table_model(const struct view_table *models, struc
                                           struct slice model);
 /* view_names.c */
 void view_patterns_index(struct view_table *routes);
+/* view_aliases.c */
+void view_aliases_index(struct view_table *routes);
 /* view_family.c */
 void view_add_families(struct view_table *t, const struct view_table *providers);
 const struct spec_model *view_family_price(const struct view_table *t, struct slice provider,

@@ -92,6 +92,7 @@ struct view_table *view_build_routes(const struct fsm *f, const struct view_tabl
             route->revision = r.revision;
             route->spec = s.route;
             b.table->n_changing += s.route.transform.on;
+            b.table->n_caching += s.route.cache.on;
             strmap_put(&b.table->map, route->name, route);
         }
     }
@@ -112,5 +113,6 @@ struct view_table *view_build_routes(const struct fsm *f, const struct view_tabl
         r->n_most = view_count(r, 1);
     }
     view_patterns_index(b.table);
+    view_aliases_index(b.table);
     return b.table;
 }

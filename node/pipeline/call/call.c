@@ -239,13 +239,36 @@ bool call_rescan(struct call *call, const struct body_edit *e, const struct slic
     return chat_scan_end(call->scan, &call->facts) == 0;
 }
 
+/* The facts belong to the call's scanner or to its API, and neither is shared yet. */
+static void call_write_name(struct call *call)
+{
+    struct chat_facts *f = (struct chat_facts *)(uintptr_t)call->facts;
+
+    f->named = slice_copy_str(call->name->model, f->model, sizeof f->model);
+    ASSERT(f->named);
+}
+
+void call_rename(struct call *call, struct call_name name)
+{
+    struct arena *a = call->req->arena;
+
+    name = (struct call_name){arena_slice(a, name.model), arena_slice(a, name.alias)};
+    call->name = arena_dup(a, &name, sizeof name);
+    call_write_name(call);
+}
+
 static bool call_scan_again(struct call *call, const struct body_edit *e)
 {
     struct req *r = call->req;
     struct slice model = SLICE("");
 
     if (call_is_passthrough(call)) {
-        return call->api->parse(call) == STEP_NEXT;
+        const bool ok = call->api->parse(call) == STEP_NEXT;
+
+        if (ok && call->name != NULL) {
+            call_write_name(call);
+        }
+        return ok;
     }
     if (call->facts != NULL && call->facts->named) {
         model = arena_slice(r->arena, slice_str(call->facts->model));

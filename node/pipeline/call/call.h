@@ -22,6 +22,12 @@ struct call_keepalive {
     struct timer timer;
 };
 
+/* What a client's own name for a model stands for. */
+struct call_name {
+    struct slice model;
+    struct slice alias; /* If set, only the targets with this alias serve the call. */
+};
+
 struct call {
     struct req *req;
     const struct call_api *api;
@@ -29,6 +35,7 @@ struct call {
 
     struct chat_scan *scan;         /* Parses the body as it arrives. */
     const struct chat_facts *facts; /* What is known about the body; NULL until it is parsed. */
+    const struct call_name *name;   /* Replaces the model that the body names; usually NULL. */
     bool compressed;                /* The body is scanned only after it has been decompressed. */
     bool include_cost;              /* The client wants the cost in the response's usage. */
     i128 included_pusd;             /* The amount that was last put there. */
@@ -137,6 +144,8 @@ static inline bool call_is_chat(const struct call *call)
 
 /* Waits for the body and sets call->facts. */
 extern const struct req_step call_parse_step;
+/* Makes the call one for @name, which is copied. Its body keeps the client's name. */
+void call_rename(struct call *call, struct call_name name);
 /* Reads the attribution, checks that the key may use the model, and applies the route's
  * transform. */
 extern const struct req_step call_authorize_step;

@@ -226,6 +226,7 @@ static bool route_plan_cheaper(struct req *r, const struct route_request *q,
         return false;
     }
     cheaper.model = b->spec.near_end.route;
+    cheaper.alias = SLICE("");
     cheaper.notes = NULL;
     rv = route_make_plan(r, &cheaper, true);
     if (rv != 0 || call->plan.n == 0) {
@@ -341,6 +342,7 @@ static inline __attribute__((always_inline)) struct route_request route_request_
     return (struct route_request){
         .view = r->view,
         .model = slice_str(call->facts->model),
+        .alias = call->name != NULL ? call->name->alias : SLICE(""),
         /* OpenAI counts tokens only in its Responses API. */
         .dialect = call->api->output == CALL_OUTPUT_TOKEN_COUNT ? DIALECT_RESPONSES : r->dialect,
         .key = r->caller.key,

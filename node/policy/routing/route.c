@@ -191,6 +191,24 @@ static void route_require(struct route_walk *w)
     }
 }
 
+static void route_keep_aliased(struct route_plan *p, struct slice alias)
+{
+    size_t n = 0;
+
+    for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+        const struct spec_patterns *names = &c->target->spec->aliases;
+        bool has = false;
+
+        for (size_t i = 0; i < names->n && !has; i++) {
+            has = slice_eq(names->of[i], alias);
+        }
+        if (has) {
+            p->candidates[n++] = *c;
+        }
+    }
+    p->n = n;
+}
+
 int route_plan(const struct route_request *q, struct arena *a, struct route_plan *ret)
 {
     struct route_walk w = {.q = q, .plan = ret, .arena = a};
@@ -208,6 +226,9 @@ int route_plan(const struct route_request *q, struct arena *a, struct route_plan
         ret->timeouts =
             (struct fetch_timeouts){s->connect_ms, s->first_byte_ms, s->idle_ms, s->total_ms};
         route_walk_root(&w, route);
+        if (q->alias.n > 0) {
+            route_keep_aliased(ret, q->alias);
+        }
         if (q->chat->body_bytes > ROUTE_SHORT_BYTES) {
             route_demote_too_small(ret);
         }

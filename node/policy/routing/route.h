@@ -118,6 +118,7 @@ struct route_notes;
 struct route_request {
     const struct view *view;
     struct slice model;   /* As the client named it. */
+    struct slice alias;   /* If set, only the targets with this alias are planned. */
     enum dialect dialect; /* The client's dialect. */
     const struct view_key *key;
     const struct view_facts *facts;

@@ -6,6 +6,11 @@
  *   3. the route with the longest matching pattern
  *   4. a bare name, at a provider whose vendor offers it
  *
+ * A route's alias applies only where the request would otherwise be refused: nothing above serves
+ * the name, or the key may not use what does. It is replaced by the route's name before any rule is
+ * matched (node/filters/model_names.c). Of several routes that have it, the first in alphabetical
+ * order that the key may use wins.
+ *
  * Calls, lists of models and warnings all ask view_name_resolve(). Thread: any. */
 #ifndef NODE_GOV_VIEW_NAMES_H_
 #define NODE_GOV_VIEW_NAMES_H_
@@ -35,6 +40,23 @@ struct view_offers {
  * it, if there are any. This does not authorize the name: view_key_allows_name() does. */
 bool view_name_resolve(const struct view *v, const struct view_key *key, struct slice name,
                        struct view_offers *ret);
+
+struct view_alias {
+    struct view_alias *next; /* The next route that has it. */
+    const struct view_route *route;
+    struct slice of_targets; /* The alias if it selects targets, or else "". */
+};
+/* Returns what the alias @name means to @key, which may be NULL. Returns NULL if none applies. */
+const struct view_alias *view_alias_find(const struct view *v, const struct view_key *key,
+                                         struct slice name);
+/* Returns the name of the route that the alias @name leads to, or else @name. */
+struct slice view_name_unalias(const struct view *v, const struct view_key *key, struct slice name);
+/* Whether @name has a meaning without aliases. */
+bool view_name_is_served(const struct view *v, struct slice name);
+bool view_has_aliases(const struct view *v);
+/* Whether @name, or an alias, leads to a route with a response cache. */
+bool view_name_is_cached(const struct view *v, const struct view_key *key, struct slice name);
+
 /* Returns the name by which @key can call @id, a route or `provider/model`: @id itself, the bare
  * name if only that is allowed, or "". */
 struct slice view_name_for_key(const struct view *v, const struct view_key *key, struct slice id);
