@@ -36,7 +36,8 @@ static bool transfer_lags(struct consensus *c, raft_index match)
 enum transfer_goal { TRANSFER_ANY, TRANSFER_PREFERRED, TRANSFER_LINKS };
 
 /* The higher the better; 0 if the voter @id does not serve @goal. What it reaches counts first,
- * then whether it should lead. */
+ * then whether it should lead. Among equals, a failed link sends the lead to the same voter as last
+ * time, because only that voter remembers how often the link has failed. */
 static uint64_t transfer_rank(struct consensus *c, raft_id id, raft_index match,
                               enum transfer_goal goal)
 {
@@ -55,7 +56,8 @@ static uint64_t transfer_rank(struct consensus *c, raft_id id, raft_index match,
          m->wish == WISH_LEAVE || m->wish == WISH_STANDBY)) {
         return 0;
     }
-    return (uint64_t)(UINT32_MAX - at_risk) << 32 | (uint64_t)gained << 1 | prefers;
+    return (uint64_t)(UINT32_MAX - at_risk) << 32 | (uint64_t)gained << 2 | (uint64_t)prefers << 1 |
+           (goal == TRANSFER_LINKS && id == c->reroute.to);
 }
 
 /* Of the best voters that can lead, the one that has most of the log. */
@@ -227,6 +229,7 @@ static bool transfer_reroute(struct consensus *c, uint64_t now)
         LOG_WARN("a link has failed: the leadership goes to a voter that reaches more nodes",
                  LOG_STR("name", peers_find(&c->peers, to)->name));
         h->pause_ms = now < h->at_ms + h->pause_ms + TRANSFER_CALM_MS ? h->pause_ms : 0;
+        h->to = to;
         transfer_back_off(h, now, TRANSFER_UNFIT_MS, TRANSFER_TIRED_MS);
         transfer_to(c, to);
     }
