@@ -4,6 +4,7 @@ import { EventEmitter, once } from 'node:events';
 import http from 'node:http';
 import test from 'node:test';
 import { deflateSync } from 'node:zlib';
+import { metric } from '../lib/chat.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { provider as mock } from '../lib/provider.mjs';
 
@@ -133,9 +134,15 @@ test('large requests under a hard budget of 5 USD', { timeout: 300000 }, async (
     });
 
     await t.test(`three parallel subagents on three nodes use 80 % of it (${provider})`, async (subtest) => {
-      vendor.reset({ output: 4000 });
       const member = await team({ clamp: true });
-      await assertWellUsed(subtest, member, await Promise.all([0, 1, 2].map((i) => agent(member, provider, `subagent ${i}`, i))));
+      const waits = () => Promise.all(cluster.nodes.map((n) => metric(cluster, n, 'budget_waits_total'))), before = await waits();
+      // A real turn takes a minute, so none ends before every subagent's first request is at the provider or waits in line.
+      const together = Promise.withResolvers();
+      vendor.reset({ output: 4000, hold: () => together.promise });
+      const agents = Promise.all([0, 1, 2].map((i) => agent(member, provider, `subagent ${i}`, i)));
+      await cluster.until('all subagents have begun', async () => (await waits()).every((n, i) => n > before[i] || vendor.cached.has(context(`subagent ${i}`))));
+      together.resolve();
+      await assertWellUsed(subtest, member, await agents);
     });
   }
 

@@ -453,6 +453,10 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
          (s->why.code == GOV_RESERVED ||
           (s->why.code == GOV_UNAVAILABLE && sizing_need(s) <= left)) &&
          s->races++ < SIZING_RACES_MAX)) {
+        /* Nodes that hold leases need not ask the leader, so their requests would keep passing. */
+        if (can_wait && sizing_need(s) <= left) {
+            survey_wait(a->worker->gov, &s->waiter, s->budget->acct, sizing_need(s));
+        }
         return STEP_NEXT;
     }
     return sizing_refuse(s);
