@@ -2,6 +2,7 @@
 #define BASE_SPEC_ROUTE_H_
 
 #include "base/levels.h"
+#include "base/spec/annotations.h"
 #include "base/spec/labels.h"
 #include "base/spec/mcp/mcp_grant.h"
 #include "base/spec/routing/cache.h"
@@ -57,6 +58,7 @@ struct spec_route {
     struct spec_transform transform;
     struct spec_quality quality;
     struct spec_patterns aliases, listed_as;
+    struct spec_annotations annotations;
 };
 
 /* A route whose name has a `*` serves every model name that matches it. */
@@ -413,7 +415,7 @@ static const struct field route_rows[] = {
          "Rewrites requests that name this route: adds messages, and sets or removes parameters."},
     FIELD_NOT_YET("guardrails"),
     FIELD_INSTEAD("regions", "set `region` on each target instead"),
-    ANNOTATIONS_ROW(),
+    ANNOTATIONS_ROW(FIELD_AT(spec_route, annotations)),
     MANAGED_BY_ROW,
 };
 static const struct field_table route_table = {
