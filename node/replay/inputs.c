@@ -52,7 +52,8 @@ INPUTS(view_facts,
        UNUSED(notes), RECORDED(counted), NOTED(stand_ins, other_refusals))
 
 INPUTS(route_request,
-       RECORDED(view), RECORDED(model), RECORDED(dialect), RECORDED(key), RECORDED(facts),
+       RECORDED(view), RECORDED(model), UNKNOWN(alias, routing), RECORDED(dialect), RECORDED(key),
+       RECORDED(facts),
        RECORDED(chat), NOTED(conversation, moved_usage), NOTED(trace, live_routing),
        UNUSED(conversation_arg), UNKNOWN(wants, routing), UNKNOWN(quoted, routing),
        UNKNOWN(sort, routing),

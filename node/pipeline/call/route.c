@@ -413,7 +413,7 @@ static enum step_result call_route(struct req *r)
 
     FACT_SET(&r->log.facts, is_steered,
              call->plan.n > 0 || call->object != NULL || call->issuer != NULL ||
-                 call->n_route_tags > 0);
+                 call->n_route_tags > 0 || q.alias.n > 0);
     if (call->plan.n > 0) {
         return STEP_NEXT; /* The target is pinned. */
     }
