@@ -313,10 +313,18 @@ static void checks_versions(struct checks *c, yyjson_val *cluster)
 static void checks_compatibility(struct checks *c, yyjson_val *cluster)
 {
     yyjson_val *pending = yyjson_obj_get(cluster, "pending_corrections"), *change;
+    yyjson_val *progress = yyjson_obj_get(cluster, "compatibility_change");
     const bool is_ready = checks_number(cluster, "feature_level", 0) >=
                           compatibility_feature_level(COMPATIBILITY_NEWEST);
     size_t i, n;
 
+    if (progress != NULL) {
+        checks_report(c, CHECKS_OK,
+                      "Users' accounts are being merged: %lld of about %lld are done. Budgets hold "
+                      "meanwhile.",
+                      checks_number(progress, "accounts_done", 0),
+                      checks_number(progress, "accounts", 0));
+    }
     if (yyjson_arr_size(pending) > 0) {
         checks_report(c, CHECKS_OK,
                       "The compatibility level is %lld. %s'set setting compatibility level=%d' "
@@ -327,6 +335,9 @@ static void checks_compatibility(struct checks *c, yyjson_val *cluster)
     yyjson_arr_foreach(pending, i, n, change)
     {
         checks_write(c, CHECKS_OK, yyjson_is_str(change) ? yyjson_get_str(change) : "?");
+    }
+    if (yyjson_arr_size(pending) > 0 && is_ready) {
+        checks_write(c, CHECKS_OK, "Add '--replay 7d' to preview that on last week's requests.");
     }
 }
 

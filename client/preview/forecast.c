@@ -375,13 +375,39 @@ static void forecast_add_message(struct forecast *f, yyjson_val *v)
     buf_add_u8(&f->out, '\n');
 }
 
-static void forecast_add_caveats(struct forecast *f, yyjson_val *report)
+/* Lists the corrections of a change of the compatibility level that have @status. */
+static void forecast_add_corrections(struct forecast *f, yyjson_val *all, const char *status,
+                                     const char *title)
 {
     yyjson_val *v;
     size_t i, n;
 
+    yyjson_arr_foreach(all, i, n, v)
+    {
+        if (strcmp(cli_text(v, "status", ""), status) != 0) {
+            continue;
+        }
+        if (title != NULL) {
+            buf_printf(&f->out, "\nCorrections that would be turned %s, and %s:\n",
+                       yyjson_is_true(yyjson_obj_get(v, "on")) ? "on" : "off", title);
+            title = NULL;
+        }
+        buf_add_str(&f->out, "* ");
+        forecast_add_message(f, v);
+    }
+}
+
+static void forecast_add_caveats(struct forecast *f, yyjson_val *report)
+{
+    yyjson_val *corrections = yyjson_obj_get(report, "corrections"), *v;
+    size_t i, n;
+
     yyjson_arr_foreach(yyjson_obj_get(report, "not_judged"), i, n, v)
     {
+        if (corrections != NULL && strcmp(cli_text(v, "kind", ""), "setting") == 0 &&
+            strcmp(cli_text(v, "name", ""), "compatibility") == 0) {
+            continue; /* Its corrections are listed one by one. */
+        }
         buf_printf(&f->out, "%sNot judged: %s", f->item, cli_text(v, "kind", ""));
         forecast_add_name(f, " ", yyjson_obj_get(v, "name"));
         forecast_add_names(f, yyjson_obj_get(v, "fields"), 0);
@@ -396,6 +422,10 @@ static void forecast_add_caveats(struct forecast *f, yyjson_val *report)
         forecast_add_message(f, v);
         forecast_add_affected(f, v, true);
     }
+    forecast_add_corrections(f, corrections, "replayed", "were replayed");
+    forecast_add_corrections(f, corrections, "not_replayed", "cannot be judged from the records");
+    forecast_add_corrections(f, corrections, "outside_requests", "change no model request");
+    forecast_add_corrections(f, corrections, "unused", "concern settings that you do not use");
     yyjson_arr_foreach(yyjson_obj_get(report, "notes"), i, n, v)
     {
         buf_add_str(&f->out, i == 0 ? "\nAssumptions and limits:\n* " : "* ");

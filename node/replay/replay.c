@@ -188,6 +188,7 @@ int replay_run(struct replay *r, struct errmsg *err)
         return Q_EBUSY;
     }
     replay_find_changes(r);
+    replay_find_corrections(r);
     replay_find_guardrails(r);
     rv = replay_pass(r, since_us, r->cfg.is_until_now);
     if (rv == 0 && r->openings.n_live > 0) {

@@ -268,6 +268,7 @@ struct consensus {
     struct timer policy_timer;
     struct loop_task policy_task; /* Instead of the timer, when a request waits for the batch. */
     uint64_t next_tick_ms, next_duty_ms;
+    uint64_t next_slice_ms, slice_index; /* Of a change of the compatibility level. */
     bool change_busy;
     unsigned n_leaving;
     uint64_t leave_ms;        /* When the last of them began to leave. */

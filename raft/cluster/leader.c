@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "raft/cluster/consensus_i.h"
+#include "raft/state/levels/fsm_transition.h"
 
 #define LEADER_TICK_MS  1000
 #define LEADER_HASH_MS  10000
@@ -58,6 +59,16 @@ static void leader_tick(struct consensus *c, uint64_t now)
     consensus_status_tell(c);
 }
 
+/* Slices do not pile up while nothing is applied. */
+static void leader_slice(struct consensus *c, uint64_t now)
+{
+    c->next_slice_ms = now + LOOP_BEAT_MS - LEADER_SLACK_MS;
+    if (c->slice_index != fsm_applied(c->fsm) && fsm_transition_is_pending(c->fsm)) {
+        c->slice_index = fsm_applied(c->fsm);
+        submit_own(c, &(struct cmd){.type = CMD_NOOP});
+    }
+}
+
 void leader_sweep(struct consensus *c)
 {
     uint64_t now = loop_now_ms(c->loop);
@@ -74,6 +85,9 @@ void leader_sweep(struct consensus *c)
     }
     if (now >= c->next_tick_ms) {
         leader_tick(c, now);
+    }
+    if (now >= c->next_slice_ms) {
+        leader_slice(c, now);
     }
 }
 

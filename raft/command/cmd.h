@@ -251,6 +251,7 @@ struct cmd_open { /* raft/state/each/fsm_open.h */
     bool is_short_of_memory; /* Idle values should end sooner than usual. */
     struct cmd_open_item *items;
     size_t n;
+    struct slice spelling; /* From EACH_LEVEL_MERGE on: the request's name for the user, or "". */
 };
 
 struct cmd {

@@ -393,7 +393,8 @@ static void cmd_read_open(struct cmd_cursor *c, struct cmd_open *ret)
         item->amount = cmd_amount(c);
         cmd_rest(c, item_fields, 5);
     }
-    cmd_rest(c, fields, 4);
+    ret->spelling = fields > 4 ? cmd_text(c, NAME_BYTES_MAX) : SLICE("");
+    cmd_rest(c, fields, fields > 4 ? 5 : 4);
 }
 
 static void cmd_read_each(struct cmd_cursor *c, struct cmd *ret)

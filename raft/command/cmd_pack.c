@@ -396,7 +396,7 @@ static void cmd_pack_each(msgpack_packer *k, const struct cmd *c)
 
 static void cmd_pack_open(msgpack_packer *k, const struct cmd_open *open)
 {
-    msgpack_pack_array(k, 4);
+    msgpack_pack_array(k, open->spelling.n > 0 ? 5 : 4);
     cmd_pack_slice(k, open->node);
     msgpack_pack_uint32(k, open->inc);
     cmd_pack_bool(k, open->is_short_of_memory);
@@ -409,6 +409,9 @@ static void cmd_pack_open(msgpack_packer *k, const struct cmd_open *open)
         cmd_pack_slice(k, item->value);
         cmd_pack_bool(k, item->is_customer);
         cmd_pack_i128(k, item->amount);
+    }
+    if (open->spelling.n > 0) {
+        cmd_pack_slice(k, open->spelling);
     }
 }
 

@@ -21,6 +21,7 @@
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
 #include "raft/state/ledger_import.h"
+#include "raft/state/levels/fsm_transition.h"
 #include "raft/state/login/logins.h"
 #include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/mcp/mcp_sessions.h"
@@ -292,6 +293,7 @@ static void fsm_apply_cmd(struct fsm *f, const struct cmd *c, struct fsm_result 
 {
     switch (c->type) {
     case CMD_NOOP:
+        fsm_transition_run(f, TRANSITION_PEOPLE, TRANSITION_N_ - 1);
         break;
     case CMD_RESOURCES:
         fsm_resource_apply(f, c, ret);

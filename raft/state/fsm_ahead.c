@@ -1,11 +1,16 @@
 #include "raft/state/fsm_ahead.h"
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "base/mem.h"
+#include "base/spec/compatibility.h"
 #include "raft/command/cmd_peek.h"
 #include "raft/state/fsm_i.h"
+#include "raft/state/people/fsm_scim.h"
 
-#define FSM_AHEAD_OP_WORK 1024 /* For the indexes, the ledger and the audit entry. */
+#define FSM_AHEAD_OP_WORK     1024 /* For the indexes, the ledger and the audit entry. */
+#define FSM_AHEAD_RECORD_WORK 256
+#define FSM_AHEAD_KEYS        50000 /* Offboarding reads all keys, and so many take too long. */
 
 struct fsm_ahead_change {
     struct fsm_ahead_change *next;
@@ -21,6 +26,13 @@ struct fsm_ahead {
     struct fsm_ahead_change *changes, **last; /* For the watcher, in order. */
 };
 
+/* Of a command that visits every account, resource and person. */
+static size_t fsm_ahead_work_of_all(const struct fsm *f)
+{
+    return FSM_AHEAD_RECORD_WORK *
+           (f->tables[FSM_T_ACCOUNT].n + f->tables[FSM_T_RESOURCE].n + f->tables[FSM_T_PERSON].n);
+}
+
 size_t fsm_ahead_work(const struct fsm *f, const struct cmd_resource_op *ops, size_t n)
 {
     size_t work = n * FSM_AHEAD_OP_WORK;
@@ -28,23 +40,31 @@ size_t fsm_ahead_work(const struct fsm *f, const struct cmd_resource_op *ops, si
 
     for (size_t i = 0; i < n && work <= FSM_WORK_SMALL; i++) {
         work += ops[i].spec.n + (fsm_get(f, ops[i].kind, ops[i].name, &old) ? old.spec.n : 0);
+        if (f->s.level < EACH_LEVEL_MERGE && compatibility_is_setting(ops[i].kind, ops[i].name)) {
+            work += fsm_ahead_work_of_all(f);
+        }
     }
     return work;
 }
 
 static bool fsm_ahead_is_large(const struct fsm *f, struct slice entry)
 {
+    const bool may_have_many_keys = f->tables[FSM_T_RESOURCE].n > FSM_AHEAD_KEYS;
     struct arena arena;
     struct cmd c;
     bool is_large;
 
-    if (!cmd_has_type(entry, CMD_RESOURCES)) {
-        return false;
-    }
     arena_init(&arena, NULL);
-    is_large = entry.n > FSM_WORK_SMALL ||
-               (cmd_decode(entry, &arena, &c, NULL) == 0 &&
-                fsm_ahead_work(f, c.resources.ops, c.resources.n) > FSM_WORK_SMALL);
+    if (cmd_has_type(entry, CMD_RESOURCES)) {
+        is_large = entry.n > FSM_WORK_SMALL ||
+                   (cmd_decode(entry, &arena, &c, NULL) == 0 &&
+                    fsm_ahead_work(f, c.resources.ops, c.resources.n) > FSM_WORK_SMALL);
+    } else if (may_have_many_keys && cmd_has_type(entry, CMD_SCIM)) {
+        is_large = cmd_decode(entry, &arena, &c, NULL) == 0 && fsm_scim_is_departure(c.scim);
+    } else {
+        is_large = (may_have_many_keys && cmd_has_type(entry, CMD_TOKEN)) ||
+                   (cmd_has_type(entry, CMD_SET_TIME) && fsm_ahead_work_of_all(f) > FSM_WORK_SMALL);
+    }
     arena_deinit(&arena);
     return is_large;
 }

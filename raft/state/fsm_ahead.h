@@ -1,4 +1,4 @@
-/* Applies a large change of resources to a copy of the state, so that another thread can do it. The
+/* Applies a command that takes long to a copy of the state, so that another thread can do it. The
  * state machine is a pure function of its log, so taking over the copy equals applying the entry.
  * Thread: raft, except for fsm_ahead_run(). */
 #ifndef RAFT_STATE_FSM_AHEAD_H_

@@ -10,6 +10,7 @@
 #include "base/plant.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/ledger.h"
+#include "raft/state/levels/fsm_transition.h"
 #include "raft/state/quotas/fsm_quota.h"
 #include "raft/state/sums.h"
 #include "raft/state/time/fsm_time.h"
@@ -56,14 +57,30 @@ static void child_update(struct fsm *f, const struct child *c)
 
 /* --- accounts --- */
 
-void fsm_child_follow_mergers(struct fsm *f)
+bool fsm_child_follow_some(struct fsm *f, struct transition_walk *w)
 {
-    for (struct child c = {.n_path = 0}; child_next(&f->tables[FSM_T_CHILD], NULL, &c);) {
+    const struct table_rec *rec;
+    struct child c;
+
+    for (; w->work > 0; w->work--) {
+        rec = table_next(&f->tables[FSM_T_CHILD], w->place.n > 0 ? w->place : SLICE("\0"), false);
+        if (!child_of_rec(rec, &c)) {
+            return true;
+        }
+        w->place = arena_slice(&f->arena, table_key(rec));
         if (fsm_child_move_payments(f, &c)) {
             child_keep(f, &c);
             child_update(f, &c);
+            w->work -= MERGE_WORK;
         }
     }
+    return false;
+}
+
+void fsm_child_follow_mergers(struct fsm *f)
+{
+    fsm_transition_add(f, TRANSITION_CHILDREN);
+    fsm_transition_run(f, TRANSITION_CHILDREN, TRANSITION_CHILDREN);
 }
 
 void fsm_child_books(struct fsm *f, const struct ledger_account *a, const struct ledger_window *w)

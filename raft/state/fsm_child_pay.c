@@ -168,11 +168,15 @@ static struct slice child_keep_list(struct fsm *f, struct buf *list)
 
 void fsm_child_pay(struct fsm *f, struct child *c, i128 more)
 {
-    struct slice rest = c->payments;
     struct buf payments, charges;
     struct child_payment p;
     struct account_view v;
+    struct slice rest;
 
+    if (f->s.level >= EACH_LEVEL_MERGE) { /* The pass over child keys may not have come here yet. */
+        (void)fsm_child_move_payments(f, c);
+    }
+    rest = c->payments;
     if (more == 0 || rest.n == 0) {
         return;
     }

@@ -21,6 +21,7 @@ import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
 import { checkIncidents } from '../fixtures/sample-incidents.mjs';
 import { checkLostCalls } from '../fixtures/sample-lost-calls.mjs';
+import { checkLevelChange } from '../fixtures/sample-level-change.mjs';
 import { checkOverdrafts } from '../fixtures/sample-overdrafts.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
@@ -276,6 +277,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await checkUnknownItem(c);
     await checkLostCalls(c, said.lostCalls);
     await checkOverdrafts(c, said.overdrafts);
+    await checkLevelChange(c, said.levelChange);
   });
 }
 

@@ -122,8 +122,8 @@ const char **advice_spending(const struct fsm *before, const struct advice_chang
 
         if (spending_splits_users(before, op, a) && n++ < SPENDING_WARNINGS_MAX) {
             texts[n - 1] = "setting compatibility: in budgets with `each: user`, spend stays under "
-                           "a user's current name, so their other names and spellings start from "
-                           "zero and can spend the limit again";
+                           "a user's current name, and their other names and spellings start from "
+                           "zero when the budget's window ends, or at once below feature level 12";
         }
         for (enum ledger_fate fate = 0; fate < LEDGER_FATE_N_; fate++) {
             if (spending_is_lost(&loss, fate) && n++ < SPENDING_WARNINGS_MAX) {

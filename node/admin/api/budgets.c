@@ -10,6 +10,7 @@
 #include "raft/state/child/child.h"
 #include "raft/state/credit/credit.h"
 #include "raft/state/each/fsm_each_read.h"
+#include "raft/state/each/ledger_merge.h"
 #include "raft/state/forecast/ledger_forecast.h"
 #include "raft/state/incidents/incident.h"
 #include "raft/state/ledger.h"
@@ -377,7 +378,7 @@ static void budget_summary_rank(struct budget_summary *s)
 
 static void budget_summary_add(const struct budget_report *r, struct budget_summary *s)
 {
-    struct account_view a = s->at;
+    struct account_view a = s->at, own = a;
 
     budgets_follow(&a, &s->spec.budget);
     if (s->n_top == 2 * s->limit) {
@@ -387,10 +388,11 @@ static void budget_summary_add(const struct budget_report *r, struct budget_summ
         (struct budget_value){a.acct, budgets_percent(&a), a.posted, budgets_is_refusing(r, &a)};
     s->n_refusing += s->top[s->n_top++].is_refusing;
     s->n++;
-    s->spent += a.posted;
+    (void)fsm_account_alone(r->fsm, a.acct, &own); /* A user's linked accounts show each other's. */
+    s->spent += own.posted;
     s->doubt += a.doubt;
     incident_uncounted_add(&s->uncounted, budget_uncounted(r->fsm, &a));
-    s->presumed += a.presumed;
+    s->presumed += own.presumed;
 }
 
 static void budget_summary_totals(const struct budget_report *r, const struct budget_summary *s,

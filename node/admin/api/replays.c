@@ -14,6 +14,7 @@
 #include "node/replay/reader.h"
 #include "node/telemetry/model/calendar.h"
 #include "node/telemetry/query/cluster_query.h"
+#include "raft/state/levels/fsm_transition.h"
 
 #define REPLAYS_MAX         4
 #define REPLAYS_TEAMS_MAX   3 /* Teams always leave room for an operator. */
@@ -146,6 +147,7 @@ static void replays_work(void *arg)
 {
     struct replay_job *j = arg;
 
+    fsm_transition_preview(j->proposed);
     j->replay = replay_new(&j->cfg);
     j->status = replay_run(j->replay, &j->reader.err);
     fsm_free(j->present);

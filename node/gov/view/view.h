@@ -135,8 +135,9 @@ bool view_is_prepaid(const struct view *v, const struct view_key *k, const struc
 /* A value that a budget or limit with `each` has none of its own for yet. */
 struct view_each {
     enum kind kind;
-    struct slice name, value;          /* Of the view, of the key or of the facts. */
-    struct slice team;                 /* Whose quota it counts toward. */
+    struct slice name, value; /* Of the view, of the key or of the facts. */
+    struct slice team;        /* Whose quota it counts toward. */
+    struct slice spelling; /* The request's own name for the user, if another is counted; or "". */
     const struct view_budget *prepaid; /* The budget, if it is prepaid. Then @value may be "". */
     const struct view_budget *parent;  /* The budget or limit that has `each`. */
     /* The request's bound in the budget's unit, or in tokens for a limit. It sizes the first lease

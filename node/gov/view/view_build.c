@@ -361,6 +361,7 @@ struct view *view_build_names(const struct fsm *f, const struct view *last)
 
     atomic_store(&v->refs, 1);
     v->compatibility = fsm_compatibility(f);
+    v->compatibility_revision = fsm_compatibility_revision(f);
     v->limits = view_table_new(0);
     if (last != NULL && last->names_revision == view_names_revision(f)) {
         v->providers = view_table_ref(last->providers);
@@ -457,6 +458,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
                         ? old->management
                         : view_read_setting(f, SETTING_MANAGEMENT, &v->settings->arena);
     v->compatibility = SHARED(settings, settings) ? old->compatibility : fsm_compatibility(f);
+    v->compatibility_revision = fsm_compatibility_revision(f);
     v->toolsets = SHARED(toolsets, toolsets) ? view_table_ref(old->toolsets)
                                              : view_build_toolsets(f, toolsets);
     v->cards = SHARED(cards, cards) ? view_table_ref(old->cards) : view_build_cards(f, cards);

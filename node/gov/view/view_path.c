@@ -7,6 +7,7 @@
 #include "base/text/split.h"
 #include "node/gov/view/coverage.h"
 #include "node/gov/view/models/view_identity.h"
+#include "node/gov/view/people/view_user.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/gov/view/view_guards.h"
@@ -265,6 +266,31 @@ static bool view_is_second_balance(const struct view_search *s, const struct vie
     return false;
 }
 
+static bool view_share_list(struct slice a, struct slice b)
+{
+    char room_a[NAME_BYTES_MAX], room_b[NAME_BYTES_MAX];
+
+    return a.n == b.n && (slice_eq(a, b) ||
+                          slice_eq(people_fold_address(a, room_a), people_fold_address(b, room_b)));
+}
+
+/* Permits that are in use cannot move. So a limit's child for another name of the user stands for
+ * their own until it is idle. At level 0, that holds for those from before the level was lowered. */
+static bool view_is_limit_of_user(const struct view_search *s, const struct view_budget *b,
+                                  const struct view_facts *who)
+{
+    const struct view *v = s->view;
+    struct spec_match others = b->spec.match;
+
+    others.user = SLICE("");
+    return s->lists == &v->scope.limits && view_is_child_of_other(b, who->user) &&
+           view_matches_facts(&others, s->facts, who) &&
+           (view_is_corrected(v, CORRECTION_ONE_USER)
+                ? view_user_is_same(v, b->spec.match.user, who->user)
+                : b->revision < v->compatibility_revision &&
+                      view_share_list(b->spec.match.user, who->user));
+}
+
 __attribute__((noinline)) static void view_search_named(struct view_search *s,
                                                         enum view_list_kind kind, struct slice a,
                                                         struct slice b)
@@ -279,8 +305,10 @@ __attribute__((noinline)) static void view_search_named(struct view_search *s,
     for (size_t i = 0; l != NULL && i < l->n; i++) {
         const struct spec_match *m = &l->budgets[i]->spec.match;
         const struct view_facts *who = view_facts_for(l->budgets[i], s->facts);
-        if (view_matches_key(m, s) && view_matches_facts(m, s->facts, who) &&
-            !view_is_child_of_other(l->budgets[i], who->user) &&
+        if (view_matches_key(m, s) &&
+            ((view_matches_facts(m, s->facts, who) &&
+              !view_is_child_of_other(l->budgets[i], who->user)) ||
+             view_is_limit_of_user(s, l->budgets[i], who)) &&
             !view_is_second_balance(s, l->budgets[i]) &&
             (s->any_model || view_matches_target(l->budgets[i], s))) {
             view_met(s, l->budgets[i]);
@@ -318,14 +346,6 @@ static struct slice view_nth_name(const struct view_facts *f, size_t i)
         return view_facts_counted(f)->aliases[i - 2];
     }
     return i == 0 ? view_facts_counted(f)->user : f->user;
-}
-
-static bool view_share_list(struct slice a, struct slice b)
-{
-    char room_a[NAME_BYTES_MAX], room_b[NAME_BYTES_MAX];
-
-    return a.n == b.n && (slice_eq(a, b) ||
-                          slice_eq(people_fold_address(a, room_a), people_fold_address(b, room_b)));
 }
 
 /* A list that was searched twice would charge its budgets twice. */
@@ -590,6 +610,12 @@ static bool view_each_make_room(struct view_each all[VIEW_EACH_MAX], size_t *n)
     return *n < VIEW_EACH_MAX;
 }
 
+static struct slice view_spelling(const struct view_facts *f)
+{
+    return f->user.n > NAME_BYTES_MAX || slice_eq(f->user, view_facts_counted(f)->user) ? SLICE("")
+                                                                                        : f->user;
+}
+
 size_t view_each_lacking(const struct view *v, const struct view_key *k, const struct view_facts *f,
                          struct view_each ret[VIEW_EACH_MAX])
 {
@@ -622,6 +648,7 @@ size_t view_each_lacking(const struct view *v, const struct view_key *k, const s
                                               .name = s.eaches[e]->name,
                                               .value = view_each_value(s.eaches[e], &s),
                                               .team = k->spec.team,
+                                              .spelling = view_spelling(f),
                                               .prepaid = prepaid,
                                               .parent = s.eaches[e],
                                               .bound = -1,

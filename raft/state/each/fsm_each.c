@@ -151,6 +151,7 @@ void fsm_each_count(struct fsm *f, struct slice budget, bool more)
     n = more ? n + 1 : n - 1;
     if (n == 0) {
         (void)table_remove(&f->tables[FSM_X_EACH], name);
+        ledger_merge_forget(f, name);
         return;
     }
     buf_add_slice(fsm_key(f), name);

@@ -1,5 +1,6 @@
 #include "raft/state/each/fsm_each_read.h"
 
+#include "raft/state/each/ledger_merge.h"
 #include "raft/state/ledger.h"
 #include "raft/state/levels/fsm_compatibility.h"
 #include "raft/state/people/people.h"
@@ -29,6 +30,10 @@ int fsm_each_read_at(const struct fsm *f, struct slice child, int64_t at_ms,
 
     copy->s.now_ms = at_ms > f->s.now_ms ? at_ms : f->s.now_ms;
     if (child.n <= NAME_BYTES_MAX && each_read_parent(f, child, &copy->arena, &parent)) {
+        const size_t slash = slice_find(child, '/');
+
+        ledger_merge_on_demand(copy, slice_of(child.p, slash),
+                               slice_of(child.p + slash + 1, child.n - slash - 1), SLICE(""));
         ledger_budget_set(copy, child, &parent.budget);
         rv = fsm_account_by_budget(copy, child, ret);
         ret->budget = child;
@@ -51,7 +56,7 @@ struct slice fsm_each_read_name(const struct fsm *f, struct slice name, struct a
     const struct people people = people_of(f);
     const size_t slash = slice_find(name, '/');
     char room[NAME_BYTES_MAX];
-    struct slice user, current;
+    struct slice user, current, own, unmerged;
     struct spec parent;
 
     if (!each_read_parent(f, name, a, &parent) || !slice_eq(parent.budget.each, SLICE("user")) ||
@@ -60,5 +65,9 @@ struct slice fsm_each_read_name(const struct fsm *f, struct slice name, struct a
     }
     user = slice_of(name.p + slash + 1, name.n - slash - 1);
     current = people_current_name(&people, user, room);
-    return slice_eq(current, user) ? name : fsm_each_name(a, slice_of(name.p, slash), current);
+    own = slice_eq(current, user) ? name : fsm_each_name(a, slice_of(name.p, slash), current);
+    unmerged = ledger_budget_account(f, own) == 0
+                   ? ledger_merge_pending(f, slice_of(name.p, slash), current, user, a)
+                   : SLICE("");
+    return unmerged.n > 0 ? unmerged : own;
 }

@@ -1,6 +1,7 @@
 #include "raft/state/each/fsm_open.h"
 
 #include "raft/state/credit/credit.h"
+#include "raft/state/each/ledger_merge.h"
 #include "raft/state/ledger.h"
 
 int fsm_open_check_customer(const struct fsm *f, struct slice name, struct errmsg *err)
@@ -51,6 +52,9 @@ static void open_create(struct fsm *f, const struct cmd *c, const struct cmd_ope
     if (item->is_customer) {
         ret->status = fsm_open_check_customer(f, fsm_each_name(&f->arena, item->name, item->value),
                                               &ret->err);
+    }
+    if (ret->status == 0 && item->kind == KIND_BUDGET) {
+        ledger_merge_on_demand(f, item->name, item->value, c->open.spelling);
     }
     if (ret->status == 0) {
         fsm_each_apply(f, &each, ret);

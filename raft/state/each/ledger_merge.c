@@ -2,15 +2,19 @@
  *
  *   'g' 0, former budget, successor  -> until when they stay linked
  *   'g' 0, successor, former budget  -> MERGE_BACKWARD
+ *   'G' 0, budget with `each`        -> when the compatibility level was lowered
  *
  * A successor never has a successor itself. */
 #include "raft/state/each/ledger_merge.h"
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "raft/state/ledger.h"
+#include "raft/state/levels/fsm_transition.h"
 #include "raft/state/people/people.h"
 
-#define MERGE_BACKWARD 1
+#define MERGE_BACKWARD      1
+#define MERGE_SPELLINGS_MAX 8 /* That one request merges. Slices do the rest. */
 
 /* --- links --- */
 
@@ -51,12 +55,48 @@ static bool merge_is_value(struct slice budget)
     return budget.n <= NAME_BYTES_MAX && spec_is_child(budget);
 }
 
-struct slice ledger_merge_successor(const struct fsm *f, struct slice budget)
+static struct slice merge_successor(const struct fsm *f, struct slice budget)
 {
     struct slice to = SLICE("");
 
     return merge_is_value(budget) && merge_link_next(f, budget, &to) > MERGE_BACKWARD ? to
                                                                                       : SLICE("");
+}
+
+/* Whether links only count. */
+static bool merge_is_lowered(const struct fsm *f)
+{
+    const struct people people = people_of(f);
+
+    return f->s.level >= EACH_LEVEL_MERGE && !people_have_one_name(&people);
+}
+
+struct slice ledger_merge_successor(const struct fsm *f, struct slice budget)
+{
+    const struct slice to = merge_successor(f, budget);
+
+    return to.n > 0 && merge_is_lowered(f) ? SLICE("") : to;
+}
+
+/* Whether the window of @budget may hold spend from before the level was lowered. */
+static bool merge_is_shared(const struct fsm *f, struct slice budget)
+{
+    const struct quota_key k = fsm_quota_key('G', 0, slice_of(budget.p, slice_find(budget, '/')));
+    const int64_t lowered_ms = (int64_t)fsm_quota_get(f, FSM_T_QUOTA, &k);
+    const struct ledger_calendar *cal;
+    struct ledger_account a;
+    int64_t end_ms;
+    uint32_t wid;
+
+    if (lowered_ms == 0 || !ledger_account(f, ledger_budget_account(f, budget), &a)) {
+        return false;
+    }
+    if (a.every == WINDOW_ROLLING) {
+        return f->s.now_ms - a.rolling_ms - LEDGER_BUCKET_MS(a.rolling_ms) < lowered_ms;
+    }
+    cal = a.cal != 0 ? ledger_calendar(f, a.cal) : NULL; /* A renewed one lacks past windows. */
+    return (cal == NULL || (cal->n > 0 && lowered_ms >= ledger_calendar_bound(cal, 0))) &&
+           ledger_window_at(f, &a, lowered_ms, &wid, &end_ms) && end_ms > f->s.now_ms;
 }
 
 /* A job names its window by number, so the two accounts must number theirs alike. */
@@ -95,7 +135,7 @@ void ledger_merge_add_linked(const struct fsm *f, struct account_view *v)
 
     for (struct slice at = SLICE(""); ledger_merge_next(f, v->budget, &at);) {
         /* Reports must not show the spend twice, and a frozen account admits nothing anyway. */
-        if ((v->live || ledger_merge_successor(f, v->budget).n == 0) &&
+        if ((v->live || merge_successor(f, v->budget).n == 0) &&
             fsm_account_alone(f, ledger_budget_account(f, at), &other) == 0) {
             v->posted += other.posted;
             v->held += other.held;
@@ -139,7 +179,9 @@ static void merge_forward(struct fsm *f, const struct spec_budget *parent, struc
     struct account_view v;
 
     merge_open(f, parent, to, &v);
-    ledger_move_spent(f, ledger_budget_account(f, from), v.acct);
+    if (!merge_is_lowered(f)) {
+        ledger_move_spent(f, ledger_budget_account(f, from), v.acct);
+    }
     if (v.every != WINDOW_ONCE) {
         end_ms = (int64_t)i128_max(v.ends_at_ms, f->s.now_ms + v.rolling_ms);
     }
@@ -160,13 +202,13 @@ static void merge_unlink(struct fsm *f, struct slice from, struct slice to)
 static void merge_link(struct fsm *f, const struct spec_budget *parent, struct slice from,
                        struct slice to)
 {
-    const struct slice later = ledger_merge_successor(f, to);
+    const struct slice later = merge_successor(f, to);
 
     if (later.n > 0) { /* The user has returned to a former name. */
         merge_link_put(f, to, later, 0);
     }
     for (struct slice at = SLICE(""); merge_link_next(f, from, &at) != 0;) {
-        const bool is_former = ledger_merge_successor(f, from).n == 0;
+        const bool is_former = merge_successor(f, from).n == 0;
 
         at = arena_slice(&f->arena, at);
         merge_link_put(f, from, at, 0);
@@ -244,8 +286,7 @@ bool ledger_merge_user(struct fsm *f, struct slice from, struct slice to)
         const struct slice successor = fsm_each_name(&f->arena, parent, to);
 
         if (ledger_budget_account(f, budget) != 0 &&
-            !slice_eq(ledger_merge_successor(f, budget), successor) &&
-            merge_read_parent(f, parent, &s)) {
+            !slice_eq(merge_successor(f, budget), successor) && merge_read_parent(f, parent, &s)) {
             merge_accounts(f, &s.budget, budget, successor);
             has_merged = true;
         }
@@ -266,42 +307,171 @@ static struct slice merge_user_of(struct fsm *f, struct slice budget, size_t n_p
     return slice_of(budget.p + n_prefix, budget.n - n_prefix);
 }
 
-void ledger_merge_all(struct fsm *f)
+/* Whether the account of @from has something that @to would miss. */
+static bool merge_is_due(const struct fsm *f, struct slice from, struct slice to)
 {
-    struct table names = table_clone(&f->tables[FSM_X_BUDGET]);
+    struct account_view v;
+
+    return fsm_account_alone(f, ledger_budget_account(f, from), &v) == 0 &&
+           (v.live || v.posted > 0 || v.override_until_ms > 0 ||
+            (v.held + v.presumed > 0 && !slice_eq(merge_successor(f, from), to)));
+}
+
+/* Returns whether the walk has passed the last account of @parent. */
+static bool merge_values(struct fsm *f, const struct table *names, struct slice parent,
+                         struct transition_walk *w)
+{
+    const struct slice prefix = slice_str(arena_join(&f->arena, parent, SLICE("/")));
     const struct people people = people_of(f);
     char room[NAME_BYTES_MAX];
     struct spec s;
 
-    for (struct slice parent = SLICE(""); merge_parent_next(f, &parent);) {
-        const struct slice prefix = slice_str(arena_join(&f->arena, parent, SLICE("/")));
-        const struct table_rec *rec =
-            merge_read_parent(f, parent, &s) ? table_next(&names, prefix, false) : NULL;
+    w->place = slice_starts(w->place, prefix) ? w->place : prefix;
+    if (w->work <= 0) {
+        return false;
+    }
+    w->work -= MERGE_WORK;
+    for (bool has_users = merge_read_parent(f, parent, &s); has_users; w->work--, w->visited++) {
+        const struct table_rec *rec = table_next(names, w->place, false);
+        struct slice user, name;
 
-        for (; rec != NULL && slice_starts(table_key(rec), prefix);
-             rec = table_next(&names, table_key(rec), false)) {
-            const struct slice user = merge_user_of(f, table_key(rec), prefix.n);
-            const struct slice name = people_current_name(&people, user, room);
-
-            if (!slice_eq(name, user)) {
-                merge_accounts(f, &s.budget, table_key(rec),
-                               fsm_each_name(&f->arena, parent, name));
-            }
+        if (rec == NULL || !slice_starts(table_key(rec), prefix)) {
+            break;
+        }
+        if (w->work <= 0) {
+            w->place = arena_slice(&f->arena, w->place);
+            return false;
+        }
+        w->place = table_key(rec);
+        w->work -= w->place.p[prefix.n] == '~' ? MERGE_WORK / 4 : 0;
+        user = merge_user_of(f, w->place, prefix.n);
+        name = people_current_name(&people, user, room);
+        if (slice_eq(name, user)) {
+            continue;
+        }
+        name = fsm_each_name(&f->arena, parent, name);
+        if (f->s.level < EACH_LEVEL_MERGE || merge_is_due(f, w->place, name)) {
+            merge_accounts(f, &s.budget, w->place, name);
+            w->work -= MERGE_WORK;
         }
     }
+    return true;
+}
+
+bool ledger_merge_some(struct fsm *f, struct transition_walk *w)
+{
+    struct table names = table_clone(&f->tables[FSM_X_BUDGET]);
+    struct slice parent = slice_of(w->place.p, slice_find(w->place, '/'));
+    bool is_done = parent.n == 0 || merge_values(f, &names, parent, w);
+
+    while (is_done && merge_parent_next(f, &parent)) {
+        is_done = merge_values(f, &names, parent, w);
+    }
     table_deinit(&names);
+    fsm_transition_add(f, TRANSITION_CHILDREN);
+    return is_done;
+}
+
+/* Searches the names of accounts like a trie, for those that differ from @name only in the case of
+ * letters from @at on. Changes @name to the first that is due for @to, if there is one. */
+static bool merge_find_spelling(const struct fsm *f, char *name, size_t at, struct slice to)
+{
+    const struct table_rec *rec = table_next(&f->tables[FSM_X_BUDGET], slice_of(name, at), true);
+    const struct people people = people_of(f);
+    const size_t n_prefix = slice_find(to, '/') + 1;
+    char room[NAME_BYTES_MAX];
+
+    if (rec == NULL || !slice_starts(table_key(rec), slice_of(name, at))) {
+        return false;
+    }
+    while (at < to.n && ((to.p[at] | 0x20) < 'a' || (to.p[at] | 0x20) > 'z')) {
+        at++;
+    }
+    if (at == to.n) {
+        return !slice_eq(slice_of(name, to.n), to) && merge_is_due(f, slice_of(name, to.n), to) &&
+               slice_eq(
+                   people_current_name(&people, slice_of(name + n_prefix, to.n - n_prefix), room),
+                   slice_of(to.p + n_prefix, to.n - n_prefix));
+    }
+    name[at] = (char)(to.p[at] & ~0x20);
+    if (merge_find_spelling(f, name, at + 1, to)) {
+        return true;
+    }
+    name[at] = (char)(to.p[at] | 0x20);
+    return merge_find_spelling(f, name, at + 1, to);
+}
+
+struct slice ledger_merge_pending(const struct fsm *f, struct slice parent, struct slice user,
+                                  struct slice spelling, struct arena *a)
+{
+    const bool is_changing = fsm_transition_has(f, TRANSITION_ACCOUNTS);
+    const struct people people = people_of(f);
+    char room[NAME_BYTES_MAX];
+    struct slice from, to;
+
+    if ((!is_changing && spelling.n == 0) || f->s.level < EACH_LEVEL_MERGE ||
+        !people_have_one_name(&people)) {
+        return SLICE("");
+    }
+    to = fsm_each_name(a, parent, user);
+    if (spelling.n > 0 && !slice_eq(spelling, user) &&
+        slice_eq(people_current_name(&people, spelling, room), user)) {
+        from = fsm_each_name(a, parent, spelling);
+        if (merge_is_due(f, from, to)) {
+            return from;
+        }
+    }
+    if (is_changing && to.n <= sizeof room && slice_find(user, '@') < user.n) {
+        memcpy(room, to.p, to.n);
+        if (merge_find_spelling(f, room, parent.n + 1, to)) {
+            return arena_slice(a, slice_of(room, to.n));
+        }
+    }
+    return SLICE("");
+}
+
+void ledger_merge_on_demand(struct fsm *f, struct slice parent, struct slice user,
+                            struct slice spelling)
+{
+    struct spec s;
+
+    for (size_t i = 0; i < MERGE_SPELLINGS_MAX; i++, spelling = SLICE("")) {
+        const struct slice from = ledger_merge_pending(f, parent, user, spelling, &f->arena);
+
+        if (from.n == 0 || !merge_read_parent(f, parent, &s)) {
+            return;
+        }
+        merge_accounts(f, &s.budget, from, fsm_each_name(&f->arena, parent, user));
+        fsm_transition_add(f, TRANSITION_CHILDREN);
+    }
 }
 
 void ledger_merge_opened(struct fsm *f, struct slice parent, struct slice value)
 {
     const struct people people = people_of(f);
-    const struct slice name = people_user_of(people.records, value);
+    char room[NAME_BYTES_MAX];
+    struct slice name = people_current_name(&people, value, room), from, to;
+    struct account_view was, is;
     struct spec s;
 
-    if (!slice_eq(name, value) && people_have_one_name(&people) &&
-        merge_read_parent(f, parent, &s)) {
-        merge_link(f, &s.budget, fsm_each_name(&f->arena, parent, value),
-                   fsm_each_name(&f->arena, parent, name));
+    if (slice_eq(name, value)) {
+        return;
+    }
+    /* Otherwise the case of a name that nobody holds may matter: see view_user_of_caller(). */
+    if (!merge_is_lowered(f) && !fsm_transition_has(f, TRANSITION_ACCOUNTS)) {
+        name = people_user_of(people.records, value);
+    }
+    from = fsm_each_name(&f->arena, parent, value);
+    to = fsm_each_name(&f->arena, parent, name);
+    if (slice_eq(from, to) || !(people_have_one_name(&people) || merge_is_shared(f, from)) ||
+        !merge_read_parent(f, parent, &s)) {
+        return;
+    }
+    merge_link(f, &s.budget, from, to);
+    if (merge_is_lowered(f) && fsm_account_alone(f, ledger_budget_account(f, from), &was) == 0 &&
+        fsm_account_alone(f, ledger_budget_account(f, to), &is) == 0 &&
+        was.override_until_ms == 0 && is.override_until_ms > 0) {
+        merge_set_override(f, &was, is.limit, is.override_until_ms);
     }
 }
 
@@ -317,17 +487,34 @@ static void merge_unlink_all(struct fsm *f, struct slice budget)
 
 void ledger_merge_end(struct fsm *f, struct slice user)
 {
+    for (struct slice parent = SLICE(""); merge_parent_next(f, &parent);) {
+        merge_unlink_all(f, fsm_each_name(&f->arena, parent, user));
+    }
+}
+
+void ledger_merge_lower(struct fsm *f)
+{
     const struct quota_key first = merge_key(SLICE(""), SLICE(""));
     const struct table_rec *rec;
 
-    for (struct slice parent = SLICE(""); user.n > 0 && merge_parent_next(f, &parent);) {
-        merge_unlink_all(f, fsm_each_name(&f->arena, parent, user));
+    for (struct slice parent = SLICE(""); merge_is_lowered(f) && merge_parent_next(f, &parent);) {
+        const struct quota_key k = fsm_quota_key('G', 0, parent);
+
+        fsm_quota_set(f, FSM_T_QUOTA, &k, (uint64_t)f->s.now_ms);
     }
-    while (user.n == 0 && (rec = fsm_quota_next(f, FSM_T_QUOTA, &first, 1)) != NULL) {
+    /* Older logs end all links at once. */
+    while (!merge_is_lowered(f) && (rec = fsm_quota_next(f, FSM_T_QUOTA, &first, 1)) != NULL) {
         const char *budget = table_key(rec).p + first.n; /* Its length precedes it. */
 
         merge_unlink_all(f, arena_slice(&f->arena, slice_of(budget, (uint8_t)budget[-1])));
     }
+}
+
+void ledger_merge_forget(struct fsm *f, struct slice parent)
+{
+    const struct quota_key k = fsm_quota_key('G', 0, parent);
+
+    fsm_quota_set(f, FSM_T_QUOTA, &k, 0);
 }
 
 bool ledger_merge_sweep(struct fsm *f, struct slice budget)
@@ -341,8 +528,16 @@ bool ledger_merge_sweep(struct fsm *f, struct slice budget)
         fsm_account_alone(f, ledger_budget_account(f, budget), &v) != 0) {
         return false;
     }
-    if (!merge_read_parent(f, budget, &s) ||
-        (!v.live && v.posted + v.held + v.presumed == 0 && (uint64_t)f->s.now_ms > until_ms)) {
+    if (merge_is_lowered(f)) {
+        if (!merge_is_shared(f, budget)) {
+            merge_link_put(f, budget, to, 0);
+        }
+    } else if (f->s.level >= EACH_LEVEL_MERGE && v.posted == 0 &&
+               (uint64_t)f->s.now_ms <= until_ms && fsm_budget_rests(f, budget)) {
+        return true; /* Most links are like this, and reading the parent is slow. */
+    } else if (!merge_read_parent(f, budget, &s) ||
+               (!v.live && v.posted + v.held + v.presumed == 0 &&
+                (uint64_t)f->s.now_ms > until_ms)) {
         merge_link_put(f, budget, to, 0);
     } else if (v.posted > 0) {
         merge_forward(f, &s.budget, arena_slice(&f->arena, budget), arena_slice(&f->arena, to));

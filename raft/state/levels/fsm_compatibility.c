@@ -18,6 +18,13 @@ int64_t fsm_compatibility(const struct fsm *f)
     return level;
 }
 
+uint64_t fsm_compatibility_revision(const struct fsm *f)
+{
+    struct resource r;
+
+    return fsm_get(f, KIND_SETTING, SLICE(SETTING_COMPATIBILITY), &r) ? r.revision : 0;
+}
+
 bool fsm_is_corrected(const struct fsm *f, enum compatibility_correction c)
 {
     return compatibility_has(fsm_compatibility(f), c);

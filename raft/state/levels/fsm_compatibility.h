@@ -9,6 +9,7 @@
 #include "raft/state/fsm.h"
 
 int64_t fsm_compatibility(const struct fsm *f);
+uint64_t fsm_compatibility_revision(const struct fsm *f);
 bool fsm_is_corrected(const struct fsm *f, enum compatibility_correction c);
 /* Creates the setting if the feature level has just risen far enough from @level_before. */
 void fsm_compatibility_on_gate(struct fsm *f, uint32_t level_before);

@@ -511,6 +511,13 @@ static void scim_change_person(struct fsm *f, const struct cmd *c, const struct 
     }
 }
 
+bool fsm_scim_is_departure(struct slice encoded)
+{
+    struct scim_record r;
+
+    return scim_decode(encoded, &r) == 0 && (!r.is_active || r.json.n == 0);
+}
+
 void fsm_scim_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 {
     const struct people people = people_of(f);

@@ -38,6 +38,7 @@ struct scim_record {
     size_t n_names;
 };
 struct slice fsm_scim_encode(const struct scim_record *r, struct arena *a);
+bool fsm_scim_is_departure(struct slice encoded); /* The user is inactive or deleted. */
 
 bool fsm_scim_get(const struct fsm *f, struct slice id, struct scim_record *ret);
 /* Walks the users who have or had @name in any letter case, or all users if it is empty:

@@ -9,9 +9,10 @@
 
 #define PEOPLE_UNPROVEN_MAX 64    /* The hints and chosen names of one person. */
 #define LOGOUT_AHEAD_MS     60000 /* An issuer's clock may be ahead of ours. */
+#define PEOPLE_RENAMING     "r"   /* A change of the level has not reached everyone yet. */
 
 enum people_sort {
-    PEOPLE_ONE_NAME = 'A', /* -> nothing; see people_have_one_name() */
+    PEOPLE_ONE_NAME = 'A', /* -> nothing, or PEOPLE_RENAMING; see people_have_one_name() */
     PEOPLE_COUNTER = 'B',  /* -> the last id */
     PEOPLE_HINT = 'H',     /* length, folded hint, id -> nothing */
     PEOPLE_KEY = 'K',      /* key -> struct provenance */
@@ -141,6 +142,9 @@ struct slice people_choose_name(const struct people *p, const struct people_plan
 void people_rename(struct people_edit *e, const struct people_plan *plan, struct slice current);
 /* Does both for the person @id, who may be 0, if people have one name. */
 void people_update_name(struct people_edit *e, uint64_t id);
+struct transition_walk;
+bool people_rename_some(struct fsm *f, struct transition_walk *w);
+bool people_are_renaming(const struct people *p);
 
 /* people_learn.c */
 void people_learn(struct fsm *f, struct slice token);

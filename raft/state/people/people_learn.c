@@ -435,7 +435,9 @@ void people_identify(const struct people *p, const struct people_token *t, struc
 
     people_plan(p, t, &plan);
     *ret = plan.match;
-    ret->name = ret->known_as = has_one_name ? learn_known_name(p, &plan, a) : plan.match.name;
+    /* Until a person is renamed, only the token's own name leads to what they have spent. */
+    ret->name = ret->known_as =
+        has_one_name && !people_are_renaming(p) ? learn_known_name(p, &plan, a) : plan.match.name;
     if (!learn_is_possible(p, t, &plan)) {
         return;
     }

@@ -191,6 +191,7 @@ int people_bind(struct slice key, struct slice value)
     case PEOPLE_DELETED:
         return value.n == 8 && (uint8_t)value.p[7] < 0x40 ? 0 : Q_EPROTO;
     case PEOPLE_ONE_NAME:
+        return value.n == 0 || slice_eq(value, SLICE(PEOPLE_RENAMING)) ? 0 : Q_EPROTO;
     case PEOPLE_HINT:
     case PEOPLE_MEMBER:
         return value.n == 0 ? 0 : Q_EPROTO;

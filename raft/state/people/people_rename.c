@@ -1,7 +1,10 @@
 /* Chooses a person's current name, and makes all their other names and accounts count under it. */
 #include "raft/state/each/ledger_merge.h"
 #include "raft/state/levels/fsm_compatibility.h"
+#include "raft/state/levels/fsm_transition.h"
 #include "raft/state/people/people_i.h"
+
+#define RENAME_WORK 32 /* Of one person, apart from the budgets in which they may have accounts. */
 
 /* The name with the highest sum becomes the current one. */
 enum rename_rank {
@@ -230,33 +233,57 @@ void people_update_name(struct people_edit *e, uint64_t id)
 
 /* --- the compatibility level --- */
 
-/* Subjects go first, because they show which of a person's names is their address. */
-static void rename_everyone(struct people_edit *e)
+/* Renames the person of the subject or provisioned user @id. */
+static void rename_one(struct people_edit *e, enum people_sort sort, struct slice id)
 {
-    static const enum people_sort sorts[] = {PEOPLE_SUBJECT, PEOPLE_USER};
     const struct people *p = &e->people;
-    struct people_key prefix;
+    struct people_plan plan = {.match.name = SLICE("")};
     struct people_link link;
     struct people_name n;
-    struct slice rest;
 
-    for (size_t i = 0; i < ARRAY_LEN(sorts); i++) {
-        for (struct people_key at = {.n = 0};
-             people_next(p, people_key(&prefix, sorts[i], SLICE("")), &at, &rest);) {
-            struct people_plan plan = {.match.name = SLICE("")};
+    if (sort == PEOPLE_USER) {
+        (void)people_of_user(p, id, &plan.person);
+    } else if (people_link_get(p, id, &link) && people_get(p, link.person, &plan.person) &&
+               people_name_get(p, link.address, &n) && n.former_ms == 0 &&
+               people_id_of(p, link.address) == plan.person.id) {
+        plan.match.name = arena_slice(e->arena, link.address);
+        plan.match.is_address = true;
+    }
+    (void)rename_apply(e, &plan, people_choose_name(p, &plan, true, e->arena));
+}
 
-            if (sorts[i] == PEOPLE_USER) {
-                (void)people_of_user(p, rest, &plan.person);
-            } else if (people_link_get(p, rest, &link) &&
-                       people_get(p, link.person, &plan.person) &&
-                       people_name_get(p, link.address, &n) && n.former_ms == 0 &&
-                       people_id_of(p, link.address) == plan.person.id) {
-                plan.match.name = arena_slice(e->arena, link.address);
-                plan.match.is_address = true;
-            }
-            (void)rename_apply(e, &plan, people_choose_name(p, &plan, true, e->arena));
+/* Subjects go first, because they show which of a person's names is their address. */
+bool people_rename_some(struct fsm *f, struct transition_walk *w)
+{
+    struct people_edit e = people_edit_of(f, NULL);
+    struct people_key prefix, at = {.n = w->place.n < sizeof at.bytes ? w->place.n : 0};
+    enum people_sort sort = at.n > 0 && w->place.p[0] == PEOPLE_USER ? PEOPLE_USER : PEOPLE_SUBJECT;
+    struct slice id;
+
+    memcpy(at.bytes, w->place.p, at.n);
+    while (w->work > 0) {
+        if (people_next(&e.people, people_key(&prefix, sort, SLICE("")), &at, &id)) {
+            rename_one(&e, sort, id);
+            w->place = arena_slice(e.arena, slice_of(at.bytes, at.n));
+            w->work -= RENAME_WORK + 4 * (int64_t)f->tables[FSM_X_EACH].n;
+        } else if (sort == PEOPLE_SUBJECT) {
+            sort = PEOPLE_USER;
+            at.n = 0;
+        } else {
+            people_put(&e, people_key(&prefix, PEOPLE_ONE_NAME, SLICE("")), SLICE(""));
+            fsm_transition_add(f, TRANSITION_CHILDREN);
+            return true;
         }
     }
+    return false;
+}
+
+bool people_are_renaming(const struct people *p)
+{
+    struct people_key k;
+    const struct table_rec *rec = table_get(p->records, people_key(&k, PEOPLE_ONE_NAME, SLICE("")));
+
+    return rec != NULL && table_value(rec).n > 0;
 }
 
 void people_follow_compatibility(struct fsm *f)
@@ -269,12 +296,14 @@ void people_follow_compatibility(struct fsm *f)
         return;
     }
     if (is_on) {
-        people_put(&e, people_key(&k, PEOPLE_ONE_NAME, SLICE("")), SLICE(""));
-        rename_everyone(&e);
-        ledger_merge_all(f);
-        fsm_child_follow_mergers(f);
+        people_put(&e, people_key(&k, PEOPLE_ONE_NAME, SLICE("")), SLICE(PEOPLE_RENAMING));
+        fsm_transition_add(f, TRANSITION_PEOPLE);
+        fsm_transition_add(f, TRANSITION_ACCOUNTS);
+        fsm_transition_run(f, TRANSITION_PEOPLE, TRANSITION_N_ - 1);
     } else {
         people_remove(&e, people_key(&k, PEOPLE_ONE_NAME, SLICE("")));
-        ledger_merge_end(f, SLICE(""));
+        fsm_transition_cancel(f, TRANSITION_PEOPLE);
+        fsm_transition_cancel(f, TRANSITION_ACCOUNTS);
+        ledger_merge_lower(f);
     }
 }

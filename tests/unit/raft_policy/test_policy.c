@@ -98,7 +98,7 @@ static void test_a_change_reaches_a_node_that_opened_an_account_without_credit(v
 {
     struct bench *b = *state;
     struct cmd_open_item item = {KIND_BUDGET, SLICE("day"), SLICE("ada"), false, 0};
-    struct cmd open = {.type = CMD_OPEN, .open = {SLICE("n1"), 1, false, &item, 1}};
+    struct cmd open = {.type = CMD_OPEN, .open = {SLICE("n1"), 1, false, &item, 1, SLICE("")}};
     struct cmd raise = {.type = CMD_ADJUST,
                         .adjust = {.what = CMD_ADJUST_OVERRIDE,
                                    .budget = SLICE("day/ada"),

@@ -73,7 +73,7 @@ static void each(struct cmd *c)
 static void open_values(struct cmd *c)
 {
     c->team = NAME;
-    c->open = (struct cmd_open){NAME, UINT32_MAX, true, NULL, CMD_OPEN_MAX};
+    c->open = (struct cmd_open){NAME, UINT32_MAX, true, NULL, CMD_OPEN_MAX, NAME};
     c->open.items = arena_alloc(&arena, CMD_OPEN_MAX * sizeof *c->open.items);
     for (size_t i = 0; i < CMD_OPEN_MAX; i++) {
         c->open.items[i] = (struct cmd_open_item){KIND_LIMIT, NAME, NAME, true, WIDE};

@@ -43,7 +43,7 @@ static int open_all(struct cmd_open_item *items, size_t n, bool is_short_of_memo
 {
     struct cmd c = {.type = CMD_OPEN,
                     .team = SLICE("t"),
-                    .open = {SLICE("n1"), 1, is_short_of_memory, items, n}};
+                    .open = {SLICE("n1"), 1, is_short_of_memory, items, n, SLICE("")}};
 
     return kit_apply(&kit, &c);
 }

@@ -33,7 +33,7 @@ struct each_item {
 
 struct gov_each {
     struct worker_call call;
-    struct slice team;
+    struct slice team, spelling;
     struct submit submit;
     struct barrier barrier;
     uint64_t deadline_ms;
@@ -207,6 +207,9 @@ static void each_submit(struct gov_each *e)
             permit_manager_expect(&g->permits);
         }
     }
+    if (fsm_level(consensus_fsm(g->consensus)) >= EACH_LEVEL_MERGE) {
+        c.open.spelling = e->spelling;
+    }
     if (fsm_level(consensus_fsm(g->consensus)) < EACH_LEVEL_OPEN) {
         c = each_older_cmd(e);
     }
@@ -304,6 +307,7 @@ struct gov_each *gov_each(struct gov_worker *w, const struct view_each *what, si
     static_assert(VIEW_EACH_MAX <= CMD_OPEN_MAX, "one command has all that a request lacks");
     ASSERT(n > 0 && n <= VIEW_EACH_MAX);
     e->team = arena_slice(&e->call.arena, what->team);
+    e->spelling = what->spelling.n > 0 ? arena_slice(&e->call.arena, what->spelling) : SLICE("");
     for (; e->n < n; e->n++) {
         e->items[e->n] = each_item_of(&e->call.arena, &what[e->n]);
     }

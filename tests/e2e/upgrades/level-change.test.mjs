@@ -1,0 +1,148 @@
+// A change of the compatibility level proceeds in slices, refills nobody, and can be previewed. USERS sets the number of idle users.
+// With TIMED, the test also fails if any admin command keeps the Raft thread, or another team, waiting.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { after, before, test } from 'node:test';
+import { succeeded } from '../lib/backup.mjs';
+import { Cluster } from '../lib/cluster.mjs';
+
+const USERS = Number(process.env.USERS ?? 2000);
+const { TIMED } = process.env;
+const PATIENCE_MS = 60000 + 2 * USERS;
+let c;
+
+before(async () => {
+  c = await Cluster.start({ nodes: TIMED ? 1 : 3, ...TIMED && { preset: 'wan' } });
+  await c.until('the setting exists', () => c.admin('GET', 'settings/compatibility'));
+  await setLevel(0);
+});
+after(() => c?.stop());
+
+async function setLevel(level) {
+  await c.admin('PUT', 'settings/compatibility', { level });
+  await c.caughtUp();
+}
+
+// Creates a team with one rule for each user, and returns a key.
+async function teamWith(team, kind, spec) {
+  await c.apply({ kind: 'team', name: team, spec: {} }, { kind, name: team, spec: { match: { team }, each: 'user', ...spec } });
+  const { secret } = await c.key({ team });
+  await c.caughtUp();
+  return secret;
+}
+
+async function ask(secret, user, model = 'sim/echo') {
+  const r = await fetch(`${c.gatewayUrl(c.nodes[0])}/v1/chat/completions`, { method: 'POST',
+    headers: { authorization: `Bearer ${secret}`, 'x-quorate-user': Buffer.from(user).toString('latin1') },
+    body: JSON.stringify({ model, max_tokens: 5, messages: [{ role: 'user', content: 'Hi' }] }) });
+  await r.text();
+  return r.status !== 503 && r.status;
+}
+
+// Returns how many requests are served before the first 429.
+async function served(secret, user, most = 4) {
+  let n = 0;
+  while (n < most) {
+    const status = await c.until('the request is decided', () => ask(secret, user));
+    if (status === 429) break;
+    assert.equal(status, 200);
+    n++;
+  }
+  return n;
+}
+
+const spend = (budget, users, spent) => c.admin('POST', 'spending/import', { accounts: users.map((value) => ({ budget, value, spent })) });
+const isMerging = async () => (await c.admin('GET', 'cluster')).compatibility_change !== undefined;
+
+test('the preview names the rules that would refuse, and each correction, and changes nothing', async () => {
+  const key = await teamWith('preview', 'budget', { unit: 'requests', limit: 1, window: 'year' });
+  await c.apply({ kind: 'model', name: 'sim/lorem', spec: { same_as: 'openai/gpt-4o' } }, { kind: 'guardrail', name: 'words',
+    spec: { match: { team: 'preview', model: 'gpt-4o' }, checks: [{ type: 'regex', deny: ['unlucky'] }] } });
+  await c.caughtUp();
+  assert.deepEqual([await served(key, 'Pat@example.com', 1), await served(key, 'pat@example.com', 1)], [1, 1]);
+  assert.equal(await c.until('sam is served', () => ask(key, 'sam', 'sim/lorem')), 200);
+  const preview = async (...more) => succeeded(await c.ctl('set', 'setting', 'compatibility', 'level=2', '--replay', '7d', ...more));
+  const { replay } = await c.until('the records are stored', async () => {
+    const result = JSON.parse(await preview('-o', 'json'));
+    return result.replay.coverage.requests === 3 && result;
+  });
+  assert.deepEqual(replay.differences.map((d) => [d.effect, d.name, d.requests]), [['refused', 'preview', 1]]);
+  assert.deepEqual(replay.unknown_requests.map((r) => [r.code, r.requests]), [['guardrail', 1]]);
+  const statusOf = (words) => replay.corrections.find(({ message }) => message.includes(words)).status;
+  assert.deepEqual(['differ only in case', '408, 504', 'busiest hour', 'token ids'].map(statusOf), ['replayed', 'not_replayed', 'outside_requests', 'unused']);
+  assert.deepEqual(replay.corrections.map(({ message }) => message), (await c.admin('GET', 'cluster')).pending_corrections);
+  assert.match(await preview(), /partly unknown[^]*budget preview +would have refused[^]*turned on, and were replayed:\n\* [^]*cannot be judged from the records:\n\* /);
+});
+
+test('nobody is refilled by raising or lowering the level, whatever their name', async () => {
+  const budget = await teamWith('money', 'budget', { unit: 'usd', limit: 1, window: 'once' });
+  const limit = await teamWith('rate', 'limit', { requests_per_day: 2 });
+  const users = ['Ann.Lee@example.com', 'Jürgen.Müller@example.com', 'Sam Roe <sam@example.com>', `${'Long'.repeat(28)}@example.com`];
+  await spend('money', users, '2');
+  for (const user of users) assert.deepEqual([await served(budget, user), await served(limit, user)], [0, 2], user);
+  await spend('money', ['Éva@example.com'], '2'); // She stays idle, so only the hash of her name is known.
+
+  await setLevel(1);
+  assert.equal(await served(budget, 'Éva@example.com'), 0);
+  for (const user of [...users, 'ANN.LEE@example.com']) assert.deepEqual([await served(budget, user), await served(limit, user)], [0, 0], user);
+  await spend('money', ['new@example.com'], '2');
+  assert.equal(await served(limit, 'New@example.com'), 2);
+
+  await setLevel(0);
+  for (const user of [...users, 'New@example.com']) assert.deepEqual([await served(budget, user), await served(limit, user)], [0, 0], user);
+  assert.equal((await c.admin('GET', 'budgets/money/values')).spent, '12');
+  assert.deepEqual([await served(budget, 'Other@example.com', 1), await served(limit, 'Other@example.com'), await served(limit, 'other@example.com')], [1, 2, 2]);
+});
+
+// Returns a function that runs a step, and fails if a turn of the Raft thread took 0.1 s, or another team's request a second.
+async function stopwatch(t) {
+  if (!TIMED) return (what, run) => run();
+  const other = await teamWith('other', 'budget', { unit: 'usd', limit: 1, window: 'day' }), slow = [];
+  const turns = async () => [...(await (await fetch(`http://127.0.0.1:${c.nodes[0].admin}/metrics`)).text())
+    .matchAll(/^quorate_raft_turn_cpu_seconds_bucket\{le="(.+)"\} (\d+)/gm)].map(([, le, n], i, all) => ({ seconds: Number(le), n: all.at(-1)[2] - n }));
+  t.after(() => assert.deepEqual(slow, []));
+  return async (what, run) => {
+    const earlier = await turns();
+    let isRunning = true, waitMs = 0;
+    const asking = (async () => {
+      for (; isRunning; await new Promise((resolve) => { setTimeout(resolve, 200); })) {
+        const start = performance.now();
+        await served(other, randomUUID(), 1);
+        waitMs = Math.max(waitMs, performance.now() - start);
+      }
+    })();
+    await run().finally(() => { isRunning = false; });
+    await asking;
+    const seconds = (await turns()).findLast(({ n }, i) => n > earlier[i].n)?.seconds ?? 0;
+    const line = `${what}: the longest turn took over ${seconds} s, and another team waited ${Math.round(waitMs)} ms`;
+    t.diagnostic(line);
+    if (seconds >= 0.1 || waitMs >= 1000) slow.push(line);
+  };
+}
+
+test(`the accounts of ${USERS} users are merged in slices, also by another leader`, { timeout: 3 * PATIENCE_MS }, async (t) => {
+  const key = await teamWith('crowd', 'budget', { unit: 'usd', limit: 1, window: 'once' }), timed = await stopwatch(t);
+  const name = (i) => `User${String(i).padStart(7, '0')}@Example.com`;
+  const values = (prefix) => c.admin('GET', `budgets/crowd/values?prefix=${prefix}`);
+  for (let first = 0; first < USERS; first += 500) await spend('crowd', Array.from({ length: 500 }, (_, i) => name(first + i)), '2');
+
+  await timed('preview', async () => succeeded(await c.ctl('set', 'setting', 'compatibility', 'level=2', '--replay', '1d')));
+  await timed('raise', () => setLevel(2));
+  assert.equal((await c.admin('GET', `budgets/crowd%2F${name(USERS - 2).toLowerCase()}/status`)).spent, '2');
+  assert.equal(await served(key, name(USERS - 1).toLowerCase()), 0);
+  if (!TIMED) {
+    const leader = await c.leader();
+    await c.kill(leader, 'SIGKILL');
+    c.run(leader);
+    await c.ready();
+  }
+  await timed('slices', () => c.until('all are merged', async () => !await isMerging(), PATIENCE_MS));
+  await timed('sum', async () => assert.deepEqual([(await values('user')).spent, (await values('User')).spent], [`${2 * USERS}`, '0']));
+  await timed('lower', () => setLevel(0));
+  assert.equal(await served(key, name(0)), 0);
+
+  for (const command of TIMED ? ['doctor', 'cluster status', 'export', 'get budgets', `budget status crowd/${name(5).toLowerCase()}`, 'set budget crowd limit=3',
+    'set budget crowd window.every=day', 'usage --by user', `snapshot save ${c.dir}/backup`, 'delete budget crowd'] : []) {
+    await timed(command, async () => assert.doesNotMatch((await c.ctl(...command.split(' '))).err, /unknown|usage:/i));
+  }
+});

@@ -1,0 +1,339 @@
+/* Tests that a change of the compatibility level proceeds in slices, and refills nobody. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "base/levels.h"
+#include "base/rng.h"
+#include "raft/state/each/ledger_merge.h"
+#include "raft/state/ledger.h"
+#include "raft/state/levels/fsm_transition.h"
+#include "raft/state/people/people_i.h"
+#include "tests/unit/raft_state/kit.h"
+
+#define USERS  600 /* Three slices in each budget. */
+#define DAY_MS (24ll * 3600 * 1000)
+#define USD    ((i128)PUSD_PER_USD)
+
+static struct kit kit;
+static struct arena arena;
+
+static void set_level(int level)
+{
+    assert_int_equal(
+        kit_put(&kit, KIND_SETTING, "compatibility", arena_printf(&arena, "{\"level\":%d}", level)),
+        0);
+}
+
+static void put_budget(const char *name, const char *window)
+{
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, name,
+                             arena_printf(&arena,
+                                          "{\"each\":\"user\",\"limit\":10,\"match\":{\"team\":"
+                                          "\"t\"},\"unit\":\"usd\",\"window\":%s}",
+                                          window)),
+                     0);
+}
+
+static void start(uint32_t feature_level)
+{
+    arena_init(&arena, NULL);
+    kit_start(&kit);
+    kit_raise_level_to(&kit, feature_level);
+    set_level(0);
+    put_budget("day", "{\"every\":\"day\"}");
+    put_budget("once", "{\"every\":\"once\"}");
+}
+
+/* This compares the state with its snapshot and its replay. */
+static int teardown(void **state)
+{
+    (void)state;
+    kit_finish(&kit);
+    arena_deinit(&arena);
+    return 0;
+}
+
+static void import(struct cmd_import *items, size_t n)
+{
+    struct cmd c = {.type = CMD_ADJUST,
+                    .adjust = {.what = CMD_ADJUST_IMPORT, .imports = items, .n_imports = n}};
+
+    assert_int_equal(kit_apply(&kit, &c), 0);
+}
+
+static void spend(const char *budget, const char *user, int usd)
+{
+    import(&(struct cmd_import){.budget = slice_str(budget),
+                                .value = slice_str(user),
+                                .spent = usd * USD},
+           1);
+}
+
+static void spend_for_many(const char *budget)
+{
+    struct cmd_import items[200];
+
+    for (size_t i = 0; i < USERS; i++) {
+        items[i % ARRAY_LEN(items)] =
+            (struct cmd_import){.budget = slice_str(budget),
+                                .value = slice_str(arena_printf(&arena, "User%zu@X", i)),
+                                .spent = 3 * USD};
+        if ((i + 1) % ARRAY_LEN(items) == 0) {
+            import(items, ARRAY_LEN(items));
+        }
+    }
+}
+
+/* Opens an account as a request does. Returns what counts against it, in dollars. */
+static int used(const char *budget, const char *user, const char *spelling)
+{
+    struct cmd_open_item item = {KIND_BUDGET, slice_str(budget), slice_str(user), false, 0};
+    struct cmd c = {.type = CMD_OPEN,
+                    .team = SLICE("t"),
+                    .open = {SLICE("n1"), 1, false, &item, 1, slice_str(spelling)}};
+    struct account_view v;
+
+    assert_int_equal(kit_apply(&kit, &c), 0);
+    assert_int_equal(fsm_account_by_budget(kit.f, fsm_each_name(&arena, item.name, item.value), &v),
+                     0);
+    return (int)(v.posted / USD);
+}
+
+static i128 total(void)
+{
+    i128 sum = 0;
+
+    for (struct ledger_account a = {0}; ledger_account_next(kit.f, &a);) {
+        sum += a.cur.posted;
+    }
+    return sum;
+}
+
+/* Each slice runs on a state that has been restored from a snapshot. Returns their number. */
+static int finish_slices(void)
+{
+    int n = 0;
+
+    for (; fsm_transition_is_pending(kit.f); n++) {
+        const size_t before = kit.f->tables[FSM_T_ACCOUNT].n;
+        const i128 sum = total();
+        struct fsm *copy = kit_copy(kit.f);
+
+        fsm_free(kit.f);
+        kit.f = copy;
+        assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_NOOP}), 0);
+        assert_true(n < 100 && kit.f->tables[FSM_T_ACCOUNT].n - before <= 256 && total() == sum);
+    }
+    return n;
+}
+
+static void check_all_merged(const char *budget)
+{
+    for (size_t i = 0; i < USERS; i++) {
+        const char *name = arena_printf(&arena, "%s/user%zu@x", budget, i);
+        struct account_view v;
+
+        assert_int_equal(
+            fsm_account_alone(kit.f, ledger_budget_account(kit.f, slice_str(name)), &v), 0);
+        assert_true(v.posted == 3 * USD);
+    }
+}
+
+static void test_slices_survive_snapshots_and_merge_everyone_once(void **state)
+{
+    (void)state;
+    start(CMD_LEVEL);
+    spend_for_many("day");
+    spend_for_many("once");
+    set_level(1);
+    set_level(2);
+    assert_int_equal(used("once", "user99@x", ""), 3);
+    assert_true(finish_slices() >= 4);
+    check_all_merged("day");
+    check_all_merged("once");
+}
+
+static void test_an_older_log_does_all_in_one_command(void **state)
+{
+    (void)state;
+    start(EACH_LEVEL_MERGE - 1);
+    spend_for_many("day");
+    set_level(1);
+    assert_false(fsm_transition_is_pending(kit.f));
+    check_all_merged("day");
+    set_level(0);
+    assert_int_equal(used("day", "User1@X", ""), 0);
+}
+
+static void test_a_request_merges_every_spelling_before_the_slices_do(void **state)
+{
+    (void)state;
+    start(CMD_LEVEL);
+    spend_for_many("day");
+    spend("once", "Zoe.Lee@X", 1);
+    spend("once", "ZOE.LEE@x", 2);
+    spend("once", "zoe.lee@x", 4);
+    spend("once", "Zoe.Lee@Xy", 8);
+    spend("once", "Plain", 5);
+    set_level(1);
+    assert_int_equal(used("once", "zoe.lee@x", ""), 7);
+    assert_int_equal(used("once", "plain", "Plain"), 0); /* It is no address. */
+    assert_int_equal(used("once", "other@x", "Zoe.Lee@Xy"), 0);
+    (void)finish_slices();
+    assert_int_equal(used("once", "zoe.lee@x", "Zoe.Lee@X"), 7);
+}
+
+static void test_a_hashed_name_is_merged_by_its_next_request(void **state)
+{
+    (void)state;
+    start(CMD_LEVEL);
+    spend("once", "Jürgen@X", 6);
+    set_level(1);
+    assert_int_equal(finish_slices(), 0);
+    kit.t_ms += 1000;
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(used("once", "jürgen@x", "Jürgen@X"), 6);
+    }
+}
+
+static void pass_ms(int64_t ms)
+{
+    kit.t_ms += ms;
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_TICK, .jump_ok = true}), 0);
+    }
+}
+
+static void test_after_lowering_names_share_until_the_window_ends(void **state)
+{
+    static const char *const budgets[] = {"day", "rolling", "once"};
+
+    (void)state;
+    start(CMD_LEVEL);
+    put_budget("rolling", "{\"every\":\"rolling 12h\"}");
+    set_level(1);
+    for (size_t i = 0; i < ARRAY_LEN(budgets); i++) {
+        spend(budgets[i], "émile@x", 6);
+    }
+    set_level(0);
+    put_budget("later", "{\"every\":\"once\"}");
+    spend("later", "émile@x", 6);
+    assert_int_equal(used("later", "Émile@X", ""), 0);
+    for (size_t i = 0; i < ARRAY_LEN(budgets); i++) {
+        assert_int_equal(used(budgets[i], "Émile@X", ""), 6);
+        spend(budgets[i], "Émile@X", 1);
+        pass_ms(1000);
+        assert_int_equal(used(budgets[i], "émile@x", ""), 7);
+    }
+    assert_true(total() == (3 * 7 + 6) * USD);
+    pass_ms(DAY_MS);
+    for (size_t i = 0; i < ARRAY_LEN(budgets); i++) {
+        spend(budgets[i], "émile@x", 8); /* An import charges what exceeds the last one. */
+    }
+    assert_int_equal(used("day", "Émile@X", ""), 0);
+    assert_int_equal(used("rolling", "Émile@X", ""), 0);
+    assert_int_equal(used("once", "Émile@X", ""), 9);
+}
+
+/* However the changes and slices interleave, a user's own spelling sees all that they have spent. */
+static void test_no_order_of_changes_refills_anybody(void **state)
+{
+    int level = 0;
+    struct rng rng;
+
+    (void)state;
+    start(CMD_LEVEL);
+    rng_init_seed(&rng, 1);
+    spend_for_many("once");
+    for (int i = 0; i < 200; i++) {
+        const unsigned no = (unsigned)rng_below(&rng, USERS);
+        const char *own = arena_printf(&arena, "User%u@X", no);
+
+        if (rng_below(&rng, 10) == 0) {
+            set_level(level = (int)rng_below(&rng, 3));
+        } else if (rng_below(&rng, 20) == 0) {
+            assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_NOOP}), 0);
+            pass_ms(61000);
+        }
+        assert_int_equal(level == 0 ? used("once", own, "")
+                                    : used("once", arena_printf(&arena, "user%u@x", no), own),
+                         3);
+    }
+    set_level(2);
+    (void)finish_slices();
+    check_all_merged("once");
+}
+
+static struct people_token token_of(int no, const char *prefix)
+{
+    const struct slice address = slice_str(arena_printf(&arena, "%s%d@x", prefix, no));
+
+    return (struct people_token){.name = address,
+                                 .address = address,
+                                 .subject = slice_str(arena_printf(&arena, "s%d", no)),
+                                 .subject_name = slice_str(arena_printf(&arena, "s%d@idp", no)),
+                                 .verified = true,
+                                 .is_home = true,
+                                 .issued_ms = kit.t_ms};
+}
+
+static void log_in(int no, const char *prefix)
+{
+    const struct people_token t = token_of(no, prefix);
+    const struct slice none = SLICE("");
+    struct cmd c = {.type = CMD_PERSON,
+                    .person = {SLICE("x@x"), none, .aliases = {none, none, none},
+                               .token = people_token_encode(&t, &arena)}};
+
+    assert_int_equal(kit_apply(&kit, &c), 0);
+}
+
+static void test_people_are_renamed_in_slices(void **state)
+{
+    struct people people;
+    struct fsm *preview;
+
+    (void)state;
+    start(CMD_LEVEL);
+    for (int i = 0; i < 300; i++) {
+        log_in(i, "old");
+        kit.t_ms += 1000;
+        log_in(i, "new");
+    }
+    spend("once", "old99@x", 4);
+    set_level(1);
+    people = people_of(kit.f);
+    assert_true(people_are_renaming(&people));
+    assert_int_equal(used("once", "old99@x", ""), 4);
+
+    preview = fsm_clone(kit.f);
+    fsm_transition_preview(preview);
+    people = people_of(preview);
+    assert_true(slice_eq(people_user_of(people.records, SLICE("old99@x")), SLICE("new99@x")));
+    fsm_free(preview);
+
+    assert_true(finish_slices() >= 2);
+    people = people_of(kit.f);
+    assert_false(people_are_renaming(&people));
+    assert_int_equal(used("once", "new99@x", ""), 4);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_slices_survive_snapshots_and_merge_everyone_once),
+        TEST(test_an_older_log_does_all_in_one_command),
+        TEST(test_a_request_merges_every_spelling_before_the_slices_do),
+        TEST(test_a_hashed_name_is_merged_by_its_next_request),
+        TEST(test_after_lowering_names_share_until_the_window_ends),
+        TEST(test_no_order_of_changes_refills_anybody),
+        TEST(test_people_are_renamed_in_slices),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
