@@ -239,16 +239,25 @@ static bool yaml_is_number(struct slice s)
            yaml_all_digits(fraction) && yaml_all_digits(exponent);
 }
 
+static bool yaml_is_one_of(struct slice v, const char *words)
+{
+    for (struct slice rest = slice_str(words); rest.n > 0;) {
+        if (slice_eq(v, scan_word(&rest))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void yaml_plain(struct yaml_state *s, struct slice v)
 {
-    if (v.n == 0 || slice_eq(v, SLICE("~")) || slice_eq(v, SLICE("null")) ||
-        slice_eq(v, SLICE("Null")) || slice_eq(v, SLICE("NULL"))) {
+    if (v.n == 0 || yaml_is_one_of(v, "~ null Null NULL")) {
         jsonw_null(&s->w);
-    } else if (slice_eq(v, SLICE("true")) || slice_eq(v, SLICE("True")) ||
-               slice_eq(v, SLICE("TRUE"))) {
+    } else if (yaml_is_one_of(v, s->expands ? "true True TRUE yes Yes YES on On ON"
+                                            : "true True TRUE")) {
         jsonw_bool(&s->w, true);
-    } else if (slice_eq(v, SLICE("false")) || slice_eq(v, SLICE("False")) ||
-               slice_eq(v, SLICE("FALSE"))) {
+    } else if (yaml_is_one_of(v, s->expands ? "false False FALSE no No NO off Off OFF"
+                                            : "false False FALSE")) {
         jsonw_bool(&s->w, false);
     } else if (yaml_is_number(v)) {
         jsonw_raw(&s->w, v);

@@ -13,8 +13,9 @@ typedef int (*yaml_doc_cb)(void *arg, struct slice json, unsigned line, struct e
 
 /* Errors: Q_EPROTO with "line N, column M: what was expected". */
 int yaml_to_json(struct slice text, yaml_doc_cb cb, void *arg, struct errmsg *err);
-/* The same for files of other programs: takes anchors, aliases and `<<`. Q_ETOOBIG as soon as the
- * JSON that these stand for comes to more than YAML_COPIED_BYTES_MAX, all together. */
+/* The same for files of other programs: takes anchors, aliases and `<<`, and reads yes, no, on and
+ * off as booleans, as PyYAML does. Q_ETOOBIG as soon as the JSON that aliases stand for comes to
+ * more than YAML_COPIED_BYTES_MAX, all together. */
 #define YAML_COPIED_BYTES_MAX (4u << 20)
 int yaml_to_json_expanded(struct slice text, yaml_doc_cb cb, void *arg, struct errmsg *err);
 /* The line (1-based) of the value at @path ("listen.gateway", "spec.targets.0.model") in document

@@ -14,6 +14,7 @@
 #include "base/spec/convert/mend.h"
 #include "client/import/merge.h"
 #include "client/terminal.h"
+#include "interop/litellm/object.h"
 #include "raft/command/cmd.h"
 
 #define CARRY_LOST           "litellm/lost" /* The annotation of a key that step 1 has disabled. */
@@ -45,6 +46,11 @@ struct slice carry_key(struct carry *c, yyjson_val *item)
 {
     return slice_str(
         arena_printf(c->arena, "%s/%s", cli_text(item, "kind", ""), cli_text(item, "name", "")));
+}
+
+static struct slice carry_id(struct carry *c, yyjson_val *item, const char *id)
+{
+    return slice_str(arena_printf(c->arena, "%s/%s", cli_text(item, "kind", ""), id));
 }
 
 static const char *carry_annotation(yyjson_val *item, const char *name, const char *otherwise)
@@ -84,8 +90,7 @@ int carry_read(struct carry *c)
                 (void)strmap_put(&c->taken, key, item);
             }
             if (carry_owns(c, item)) {
-                (void)strmap_put(&c->known,
-                                 slice_str(arena_printf(c->arena, "%s/%s", kind_name(kind), id)),
+                (void)strmap_put(&c->known, carry_id(c, item, id),
                                  arena_strdup(c->arena, json_slice(yyjson_obj_get(item, "name"))));
             }
         }
@@ -93,7 +98,7 @@ int carry_read(struct carry *c)
     return rc;
 }
 
-/* Only the audit log remembers a deleted key. */
+/* Only the audit log remembers a deleted resource. */
 static int carry_read_deleted(struct carry *c)
 {
     const size_t mark = owned_mark(c->cli);
@@ -109,9 +114,8 @@ static int carry_read_deleted(struct carry *c)
         {
             const char *id = cli_text(table_at(change, "before." ANNOTATIONS), LITELLM_ID, NULL);
 
-            if (id != NULL && carry_kind(change) == KIND_KEY &&
-                strcmp(cli_text(change, "what", ""), "delete") == 0) {
-                (void)strmap_put(&c->deleted, slice_str(id), c);
+            if (id != NULL && strcmp(cli_text(change, "what", ""), "delete") == 0) {
+                (void)strmap_put(&c->deleted, carry_id(c, change, id), c);
             }
         }
         after = arena_strdup(c->arena, slice_str(cli_text(page, "next", "")));
@@ -232,6 +236,25 @@ static yyjson_mut_val *carry_wanted(struct carry *c, yyjson_val *item, yyjson_mu
     return spec;
 }
 
+/* Reports @item, which was deleted here, and returns whether it must be created again. A user or
+ * member stays deleted unless a key needs it. Other resources restrict, or others name them. */
+static bool carry_restores(struct carry *c, yyjson_val *item, bool is_quiet)
+{
+    const bool restores = carry_kind(item) != KIND_USER ||
+                          strmap_get(&c->owners, json_slice(yyjson_obj_get(item, "name"))) != NULL;
+    const char *user = carry_annotation(item, LITELLM_USER, NULL);
+
+    if (!is_quiet) {
+        (void)cli_fail(CLI_OK, "warning: %s%s was deleted here, but LiteLLM still has it; it %s",
+                       carry_key(c, item).p,
+                       user != NULL ? arena_printf(c->arena, " (of %s)", user) : "",
+                       !restores                      ? "stays deleted"
+                       : carry_kind(item) == KIND_KEY ? "returns, but its secret stays refused"
+                                                      : "returns");
+    }
+    return restores;
+}
+
 static void carry_merge(struct carry *c, struct carry_batch *b, yyjson_val *item, yyjson_val *live,
                         bool is_last)
 {
@@ -242,12 +265,15 @@ static void carry_merge(struct carry *c, struct carry_batch *b, yyjson_val *item
     const bool is_disabled = yyjson_is_true(table_at(live, "spec.disabled"));
     const enum kind kind = carry_kind(item);
     const bool is_new_key = kind == KIND_KEY && live == NULL;
+    const bool was_deleted =
+        live == NULL &&
+        strmap_get(&c->deleted, carry_id(c, item, merge_annotation(wanted, LITELLM_ID))) != NULL;
 
-    if (kind == KIND_KEY && is_disabled && !is_last) {
+    if ((kind == KIND_KEY && is_disabled && !is_last) ||
+        (was_deleted && !carry_restores(c, item, is_last))) {
         return;
     }
-    if (is_new_key &&
-        strmap_get(&c->deleted, slice_str(merge_annotation(wanted, LITELLM_ID))) == NULL) {
+    if (is_new_key && !was_deleted) {
         merge_put(doc, wanted, "disabled", yyjson_mut_true(doc));
     } else if (is_disabled && carry_annotation(live, CARRY_LOST, NULL) != NULL) {
         if (cli_opt(c->cli, OPT_ALLOW_WIDER) == NULL) {
@@ -406,11 +432,13 @@ static int carry_plan(struct carry *c, yyjson_val *resources, struct strmap *los
     yyjson_arr_foreach(resources, i, n, item)
     {
         has_master = has_master || carry_is_master(item);
+        (void)strmap_put(&c->owners, json_slice(table_at(item, "spec.user")), item);
     }
     for (i = 0; (e = strmap_next(&c->live, &i)) != NULL;) {
         if (!carry_has_imported(c, e->value)) {
             has_other_keys = has_other_keys || carry_kind(e->value) == KIND_KEY;
-        } else if (c->result.has_keys && (has_master || !carry_is_master(e->value))) {
+        } else if ((c->result.has_keys || carry_kind(e->value) == KIND_ROUTE) &&
+                   (has_master || !carry_is_master(e->value))) {
             (void)strmap_put(lost, slice_of(e->key, e->key_n), e->value);
             n_stored += carry_kind(e->value) == KIND_KEY && !carry_is_master(e->value);
         }
@@ -493,6 +521,15 @@ static int carry_spending(struct carry *c)
         jsonw_obj_end(&w);
         rc = cli_call(c->cli, "POST", "/admin/v1/spending/import", body, &reply);
         n_charged += strtoul(cli_text(reply, "charged", "0"), NULL, 10);
+        LITELLM_EACH (lower, yyjson_obj_get(reply, "lower")) {
+            const char *user = cli_text(lower, "value", "");
+
+            (void)cli_fail(CLI_OK,
+                           "warning: budget %s%s%s: LiteLLM's spend has fallen by %s USD, which an "
+                           "import does not give back; `quoratectl budget adjust` does",
+                           cli_text(lower, "budget", ""), user[0] != 0 ? ", user " : "", user,
+                           cli_text(lower, "by", ""));
+        }
         if (rc == CLI_OK && (a == NULL || n_sent % CARRY_PROGRESS_EVERY == 0)) {
             terminal_eprintf("Accounts imported: %zu of %zu, %zu with new spending\n", n_sent,
                              c->result.n_accounts, n_charged);
@@ -530,9 +567,11 @@ int carry_out(struct carry *c, yyjson_val *resources)
 
     strmap_init(&lost);
     strmap_init(&c->deleted);
+    strmap_init(&c->owners);
     rc = carry_plan(c, resources, &lost);
     rc = rc ? rc : carry_write(c, resources, &lost);
     strmap_deinit(&lost);
     strmap_deinit(&c->deleted);
+    strmap_deinit(&c->owners);
     return rc;
 }

@@ -16,7 +16,8 @@ struct carry {
     struct arena *arena;
     struct strmap live;         /* Maps "KIND/NAME" to the resource as the cluster has listed it. */
     struct strmap known, taken; /* As in struct litellm_source. */
-    struct strmap deleted;      /* The ids of imported keys that were deleted here. */
+    struct strmap deleted;      /* "KIND/ID" of each resource that was deleted here. */
+    struct strmap owners;       /* The users whom the converted keys name. */
     struct litellm_result result;
 };
 

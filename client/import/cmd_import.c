@@ -7,9 +7,9 @@
 #include "base/spec/convert/move.h"
 #include "base/spec/spec.h"
 #include "base/text/split.h"
-#include "base/yaml.h"
 #include "client/import/carry.h"
 #include "client/import/cmd_import.h"
+#include "client/import/config_file.h"
 #include "client/import/merge.h"
 #include "client/local.h"
 #include "client/output.h"
@@ -19,35 +19,6 @@
 #define IMPORT_DUMP_BYTES_MAX (256u << 20)
 #define IMPORT_FILE_MIB_MAX   4u /* The largest file that a node applies. */
 #define IMPORT_PROBE_MS       5000
-
-/* A yaml_doc_cb that keeps the first document. */
-static int import_on_doc(void *arg, struct slice json, unsigned line, struct errmsg *err)
-{
-    struct buf *config = arg;
-
-    (void)line;
-    (void)err;
-    if (config->n == 0) {
-        buf_add_slice(config, json);
-    }
-    return 0;
-}
-
-static int import_read_config(struct cli *cli, const char *name, struct buf *ret_json)
-{
-    struct errmsg err = {{0}};
-    struct buf *text = owned_buf(cli, CLI_FILE_BYTES_MAX);
-    int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, text);
-
-    if (rc == CLI_OK &&
-        yaml_to_json_expanded(buf_slice(text), import_on_doc, ret_json, &err) != 0) {
-        rc = cli_fail(CLI_REFUSED, "%s: %s", name, err.text);
-    }
-    if (rc == CLI_OK && ret_json->n == 0) {
-        rc = cli_fail(CLI_REFUSED, "%s is empty; name LiteLLM's config.yaml", name);
-    }
-    return rc;
-}
 
 static int import_read_option(struct cli *cli, enum args_option option, const char *maker,
                               struct slice *ret)
@@ -246,7 +217,7 @@ int cmd_import_litellm(struct cli *cli)
     strmap_init(&c.live);
     strmap_init(&c.known);
     strmap_init(&c.taken);
-    rc = import_read_config(cli, cli->args.words[0], config);
+    rc = config_file_read(cli, cli->args.words[0], config);
     from.config = buf_slice(config);
     rc = rc ? rc : import_read_option(cli, OPT_DB, "pg_dump", &from.dump);
     rc = rc ? rc : import_read_option(cli, OPT_MODEL_INFO, "the request", &from.model_info);

@@ -10,8 +10,14 @@
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "base/money.h"
+#include "interop/litellm/object.h"
 
-#define MERGE_UNSEALED 1 /* The digest of every credential that the cluster has yet to encrypt. */
+#define MERGE_VERSION "v2" /* The first that has digests of annotations. */
+#define MERGE_PREFIX  "litellm/"
+/* The import's own annotations, which always follow it. */
+#define MERGE_MARKS        LITELLM_ID " " LITELLM_OWNER " " MERGE_APPLIED " litellm/proxy litellm/lost"
+#define MERGE_DESCRIPTIONS LITELLM_ALIAS " " LITELLM_METADATA " " LITELLM_EMAIL " " LITELLM_ROLE
+#define MERGE_UNSEALED     1 /* The digest of every credential that the cluster has yet to encrypt. */
 
 struct merge {
     yyjson_mut_doc *doc;
@@ -164,14 +170,44 @@ static yyjson_mut_val *merge_field(struct merge *m, const char *name, yyjson_mut
         buf_printf(m->kept, " %s", name);
     }
     if (is != 0) {
-        const bool is_shared =
-            is_ours && !is_secret && m->before[0] != 0 && merge_digest(result) == is;
+        const bool is_shared = is_ours && !is_secret && m->before[0] != 0 &&
+                               !slice_starts(slice_str(name), SLICE(MERGE_PREFIX)) &&
+                               merge_digest(result) == is;
 
         buf_printf(&m->after, "%s%" PRIx32 "%s", head,
                    has_value && is != merge_digest(live) ? MERGE_UNSEALED : is,
                    is_shared ? "!" : "");
     }
     return result;
+}
+
+/* Portals change annotations too, such as a key's metadata. An earlier version has left no digests
+ * of them, so only descriptions are then taken for changes. */
+static void merge_annotations(struct merge *m, yyjson_mut_val *live, yyjson_mut_val *wanted,
+                              yyjson_mut_val *result)
+{
+    const bool has_digests = slice_starts(slice_str(m->before), SLICE(MERGE_VERSION));
+    yyjson_mut_val *sides[] = {wanted, live}, *key, *v;
+    size_t i, n;
+
+    for (size_t side = 0; side < ARRAY_LEN(sides); side++) {
+        yyjson_mut_obj_foreach(sides[side], i, n, key, v)
+        {
+            const char *name = merge_text(key);
+            yyjson_mut_val *theirs = yyjson_mut_obj_get(wanted, name);
+            const bool may_be_ours =
+                has_digests || litellm_matches(MERGE_DESCRIPTIONS, slice_str(name));
+
+            if (!slice_starts(slice_str(name), SLICE(MERGE_PREFIX))) {
+                merge_put(m->doc, result, name, v);
+            } else if (!litellm_matches(MERGE_MARKS, slice_str(name)) &&
+                       (side == 0 || theirs == NULL)) {
+                merge_put(m->doc, result, name,
+                          merge_field(m, name, may_be_ours ? yyjson_mut_obj_get(live, name) : NULL,
+                                      theirs));
+            }
+        }
+    }
 }
 
 yyjson_mut_val *merge_spec(yyjson_mut_doc *doc, enum kind kind, yyjson_mut_val *live,
@@ -183,7 +219,7 @@ yyjson_mut_val *merge_spec(yyjson_mut_doc *doc, enum kind kind, yyjson_mut_val *
     size_t i, n;
 
     buf_init(&m.after, ANNOTATIONS_BYTES_MAX);
-    buf_add_str(&m.after, "v1");
+    buf_add_str(&m.after, MERGE_VERSION);
     yyjson_mut_obj_foreach(wanted, i, n, key, v)
     {
         const char *name = merge_text(key);
@@ -200,12 +236,9 @@ yyjson_mut_val *merge_spec(yyjson_mut_doc *doc, enum kind kind, yyjson_mut_val *
             merge_put(doc, result, merge_text(key), merge_field(&m, merge_text(key), v, NULL));
         }
     }
-    yyjson_mut_obj_foreach(yyjson_mut_obj_get(live, ANNOTATIONS), i, n, key, v)
-    {
-        if (!slice_starts(slice_str(merge_text(key)), SLICE("litellm/"))) {
-            merge_annotate(doc, result, merge_text(key), merge_text(v));
-        }
-    }
+    merge_annotations(&m, yyjson_mut_obj_get(live, ANNOTATIONS),
+                      yyjson_mut_obj_get(wanted, ANNOTATIONS),
+                      yyjson_mut_obj_get(result, ANNOTATIONS));
     buf_add_u8(&m.after, 0);
     merge_annotate(doc, result, MERGE_APPLIED, m.after.p);
     buf_deinit(&m.after);

@@ -22,6 +22,7 @@ struct compare {
     struct litellm *l;
     struct strmap keys, teams; /* Resources, by hash and by name. */
     struct strmap served;      /* The names in model_list, and their aliases. */
+    struct strmap sets;        /* Maps the address of a list of models to its litellm_set. */
     struct strmap rules;       /* Lists of budgets and limits, by compare_match(). */
     bool limits_end_users;
     struct arena arena; /* The rest belongs to the key or end user that is being compared. */
@@ -281,34 +282,56 @@ struct compare_models {
     struct buf changed[LITELLM_NOTE];
 };
 
-/* Whether LiteLLM's @list has @name, which @s serves. */
-static bool compare_lists(yyjson_val *list, struct slice name, const struct litellm_served *s)
+static const struct litellm_set *compare_set(struct compare *c, yyjson_val *list)
 {
-    LITELLM_EACH (item, list) {
-        const struct slice entry = json_slice(item);
-        if (slice_glob(entry, name) || slice_glob(entry, s->target) ||
-            (slice_find(entry, '*') < entry.n && slice_glob(entry, s->qualified)) ||
-            slice_eq(entry, SLICE("all-proxy-models")) ||
-            slice_eq(entry, SLICE("all-team-models")) ||
-            litellm_has(yyjson_obj_get(s->info, "access_groups"), entry)) {
-            return true;
+    const uintptr_t address = (uintptr_t)list;
+    const struct slice id = slice_of((const char *)&address, sizeof address);
+    struct litellm_set *set = strmap_get(&c->sets, id);
+
+    if (set == NULL) {
+        set = arena_zalloc(&c->arena, sizeof *set);
+        (void)strmap_put(&c->sets, id, set);
+        LITELLM_EACH (item, list) {
+            litellm_set_add(set, json_slice(item));
         }
     }
-    return false;
+    return set;
+}
+
+/* Whether LiteLLM's @list has @name, which @s serves. */
+static bool compare_lists(struct compare *c, yyjson_val *list, struct slice name,
+                          const struct litellm_served *s)
+{
+    const struct litellm_set *set = compare_set(c, list);
+    const struct strmap_entry *e;
+    bool found = litellm_set_matches(set, name) || litellm_set_matches(set, s->target) ||
+                 strmap_get(&set->all, SLICE("all-proxy-models")) != NULL ||
+                 strmap_get(&set->all, SLICE("all-team-models")) != NULL;
+
+    for (size_t i = 0; !found && (e = strmap_next(&set->patterns, &i)) != NULL;) {
+        const struct slice entry = slice_of(e->key, e->key_n);
+        found = slice_find(entry, '*') < entry.n && slice_glob(entry, s->qualified);
+    }
+    LITELLM_EACH (group, yyjson_obj_get(s->info, "access_groups")) {
+        found = found || strmap_get(&set->all, json_slice(group)) != NULL;
+    }
+    return found;
 }
 
 /* Returns a bit for each of the key's lists that lets @s serve @name. */
-static unsigned compare_grants(struct litellm *l, const struct compare_models *m, struct slice name,
+static unsigned compare_grants(struct compare *c, const struct compare_models *m, struct slice name,
                                const struct litellm_served *s)
 {
+    struct litellm *l = c->l;
     unsigned bits = 0;
 
     for (unsigned k = 0; k < COMPARE_LISTS_N_; k++) {
-        bits |= yyjson_arr_size(m->theirs[k]) == 0 || compare_lists(m->theirs[k], name, s) ? 1u << k
-                                                                                           : 0;
+        bits |= yyjson_arr_size(m->theirs[k]) == 0 || compare_lists(c, m->theirs[k], name, s)
+                    ? 1u << k
+                    : 0;
         LITELLM_EACH (id, k < COMPARE_OWNER ? m->groups[k] : NULL) {
             yyjson_val *group = strmap_get(&l->rows[LITELLM_GROUPS], json_slice(id));
-            if (!compare_lists(litellm_list(l, group, "access_model_names"), name, s)) {
+            if (!compare_lists(c, litellm_list(l, group, "access_model_names"), name, s)) {
                 continue;
             }
             bits |= 1u << k;
@@ -338,25 +361,29 @@ static void compare_model(struct compare *c, struct compare_models *m, struct sl
         strmap_put(&m->seen, name, c) != NULL) {
         return;
     }
-    for (const struct litellm_served *s = c->l->served; s != NULL; s = s->next) {
-        if (!is_listed && litellm_has(yyjson_obj_get(s->info, "access_groups"), name)) {
+    for (const struct litellm_candidate *at = litellm_served_by(c->l, name);
+         !is_listed && at != NULL; at = at->next) {
+        if (litellm_has(yyjson_obj_get(at->served->info, "access_groups"), name)) {
             return; /* It is the name of a group. */
         }
+    }
+    for (const struct litellm_candidate *at = litellm_served_by(c->l, is_listed ? name : SLICE(""));
+         at != NULL; at = at->next) {
+        const struct litellm_served *s = at->served;
+
         if (is_listed ? slice_eq(s->name, name) : slice_glob(s->name, name)) {
             const struct slice owner = litellm_text(s->info, "team_id");
-            bits |= owner.n == 0 || slice_eq(owner, team) ? compare_grants(c->l, m, name, s) : 0;
+            bits |= owner.n == 0 || slice_eq(owner, team) ? compare_grants(c, m, name, s) : 0;
             route = is_listed && s->route.n > 0 ? s->route : route;
             is_served = true;
             is_imported = is_imported || s->route.n > 0;
         }
     }
     was = bits == (1u << COMPARE_LISTS_N_) - 1 &&
-          (team.n > 0 || !litellm_has(m->theirs[COMPARE_OWNER], SLICE("no-default-models")));
+          (team.n > 0 || strmap_get(&compare_set(c, m->theirs[COMPARE_OWNER])->all,
+                                    SLICE("no-default-models")) == NULL);
     for (size_t k = 0; k < ARRAY_LEN(m->ours) && is; k++) {
-        is = m->ours[k] == NULL;
-        LITELLM_EACH (pattern, m->ours[k]) {
-            is = is || slice_glob(json_slice(pattern), route);
-        }
+        is = m->ours[k] == NULL || litellm_set_matches(compare_set(c, m->ours[k]), route);
     }
     if (was != (is && is_served == is_imported)) {
         struct buf *list = &m->changed[was ? LITELLM_NARROWER : LITELLM_WIDER];
@@ -384,6 +411,7 @@ static void compare_models(struct compare *c, yyjson_val *key, yyjson_val *spec,
         .groups = {litellm_list(l, key, "access_group_ids"),
                    litellm_list(l, team, "access_group_ids")},
         .ours = {litellm_at(spec, "models"), litellm_at(team_spec, "models")}};
+    const struct strmap_entry *e;
 
     strmap_init(&m.seen);
     buf_init(&m.changed[LITELLM_WIDER], LITELLM_BYTES_MAX);
@@ -403,6 +431,11 @@ static void compare_models(struct compare *c, yyjson_val *key, yyjson_val *spec,
         }
         buf_deinit(&m.changed[section]);
     }
+    for (size_t i = 0; (e = strmap_next(&c->sets, &i)) != NULL;) {
+        litellm_set_deinit(e->value);
+    }
+    strmap_deinit(&c->sets);
+    strmap_init(&c->sets);
     strmap_deinit(&m.seen);
 }
 

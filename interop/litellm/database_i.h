@@ -35,6 +35,21 @@ struct litellm_served {
     struct slice qualified;   /* That name with the vendor that LiteLLM infers from it. */
     yyjson_val *info;
 };
+struct litellm_candidate {
+    struct litellm_candidate *next, *last;
+    const struct litellm_served *served;
+};
+/* Returns those whose name, target or access group is @text. For "", returns the patterns. */
+const struct litellm_candidate *litellm_served_by(const struct litellm *l, struct slice text);
+
+/* Names and patterns. A lookup takes constant time, and one step for each pattern. */
+struct litellm_set {
+    struct strmap all, patterns;
+};
+void litellm_set_add(struct litellm_set *s, struct slice entry);
+bool litellm_set_matches(const struct litellm_set *s, struct slice name);
+void litellm_set_deinit(struct litellm_set *s);
+
 /* Like litellm_route_name(), but a pattern stays as it is. */
 struct slice litellm_route_pattern(struct litellm *l, struct slice name);
 void litellm_list_served(struct litellm *l);

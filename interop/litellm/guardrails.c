@@ -565,8 +565,9 @@ void litellm_guardrails(struct litellm *l)
             (void)litellm_take(l, item);
             litellm_wider(l,
                           "guardrails: %.*s (%.*s) was not imported, so nothing checks these "
-                          "requests; write a `guardrail` resource (docs/guides/guardrails.md)",
-                          SLICE_FMT(g.name), SLICE_FMT(theirs));
+                          "requests; write a `guardrail` resource (docs/guides/guardrails.md)%s",
+                          SLICE_FMT(g.name), SLICE_FMT(theirs),
+                          litellm_matches("*.* custom_code", theirs) ? ", and " LITELLM_HOOKS : "");
         }
     }
 }

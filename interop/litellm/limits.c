@@ -119,6 +119,9 @@ void litellm_add_account(struct litellm *l, struct slice budget, struct slice us
     const struct slice id = litellm_account_id(&l->arena, budget, &user);
     const int64_t resets_ms = b->duration.n > 0 && b->resets_ms > 0 ? b->resets_ms : 0;
     const bool has_ended = resets_ms > 0 && resets_ms <= l->from->now_ms;
+    /* On a repeat, a total of 0 may be a reset, which the cluster reports. */
+    const bool is_repeat =
+        !l->is_one_object && l->from->known != NULL && l->from->known->n_live > 0;
     struct litellm_account *a = strmap_get(&l->accounts, id);
     i128 spent = 0;
 
@@ -129,7 +132,7 @@ void litellm_add_account(struct litellm *l, struct slice budget, struct slice us
     if (a != NULL) { /* Two spellings of one address share an account. */
         a->spent += spent;
         a->limit = i128_min(a->limit, limit);
-    } else if (spent > 0 || user.n > 0) {
+    } else if (spent > 0 || user.n > 0 || (is_repeat && b->spent.n > 0 && !has_ended)) {
         a = arena_alloc(&l->arena, sizeof *a);
         *a = (struct litellm_account){NULL, budget, user, spent, has_ended ? 0 : resets_ms, limit};
         (void)strmap_put(&l->accounts, id, a);

@@ -289,8 +289,9 @@ static void litellm_begin(struct litellm *l, const struct litellm_source *from,
 /* Completes the result unless @rv is an error, and frees @l. */
 static int litellm_finish(struct litellm *l, int rv, struct errmsg *err)
 {
-    struct strmap *maps[] = {&l->names,  &l->id_counts, &l->name_counts, &l->noted,
-                             &l->parsed, &l->lists,     &l->accounts};
+    struct strmap *maps[] = {&l->names,       &l->id_counts,    &l->name_counts, &l->noted,
+                             &l->parsed,      &l->lists,        &l->accounts,    &l->groups,
+                             &l->plain_names, &l->target_names, &l->served_index};
     const struct strmap_entry *e;
     yyjson_doc *written = NULL;
 
@@ -352,6 +353,7 @@ int litellm_convert(const struct litellm_source *from, struct litellm_result *re
         litellm_mcp_servers(&l);
         litellm_people(&l);
         litellm_budgets(&l);
+        litellm_hooks(&l);
         litellm_note_unused(&l);
     }
     rv = litellm_finish(&l, rv, err);

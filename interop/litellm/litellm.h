@@ -1,25 +1,7 @@
 /* Converts a LiteLLM proxy's config.yaml, and the teams and keys in its database, to Quorate
  * resources. Existing keys keep working, because the database holds their SHA-256 hashes.
  *
- *   providers.c   creates one provider for each URL and credential
- *   models.c      converts model_list to routes, with their targets and fallbacks
- *   saved_models.c adds the deployments of a saved /model/info to it
- *   secrets.c     writes credentials, and keeps those of the environment out of the result
- *   settings.c    converts logging, retention and user headers
- *   rules.c       converts the other settings of a route, such as retries and default parameters
- *   prices.c      converts the prices of deployments
- *   guardrails.c  converts guardrails
- *   people.c      converts organizations, teams, users and keys, with their budgets and limits
- *   allowlist.c   converts their lists of models
- *   metadata.c    keeps their ids and metadata as annotations
- *   end_users.c   converts the budgets and limits of end users
- *   limits.c      writes any object's budget and rate limits, and records its spending
- *   budgets.c     converts the global budgets
- *   unused.c      reports every value that none of the above has imported
- *   dump.c        parses the output of pg_dump, and tables.c indexes it
- *   compare.c     compares each key's rights before and after
- *   report.c      groups and orders the findings
- *
+ * README.md lists the files, and the other parts of LiteLLM support.
  * It does no I/O. A setting without an equivalent produces a note, never an error. */
 #ifndef INTEROP_LITELLM_LITELLM_H_
 #define INTEROP_LITELLM_LITELLM_H_

@@ -13,6 +13,7 @@
 #define LITELLM_FORMAT(l, ...) slice_str(arena_printf(&(l)->arena, __VA_ARGS__))
 #define LITELLM_SAVED          "from_model_info" /* Marks the litellm_params of a saved model. */
 #define LITELLM_SAVE_MODELS    "save the response of GET /model/info, and pass it with --model-info"
+#define LITELLM_HOOKS          "see docs/guides/migrating.md#replace-python-hooks"
 
 enum litellm_section { LITELLM_WIDER, LITELLM_NARROWER, LITELLM_NOTE, LITELLM_SECTIONS_N_ };
 
@@ -25,10 +26,13 @@ struct litellm_provider {
     struct slice theirs; /* LiteLLM's name for the vendor. */
     const struct provider_params *unwritten; /* Its settings, until its resource is written. */
     bool has_own_url;                        /* Its URL is not that of a known vendor. */
+    bool is_private;                         /* That URL is not on the public internet. */
     bool has_responses;                      /* One of its deployments uses the Responses API. */
 };
 
 struct deployment {
+    struct deployment *next; /* The next one with this name. */
+    struct deployment *next_wildcard;
     struct slice name;                 /* The model_name, which clients request. */
     struct litellm_provider *provider; /* NULL if the deployment was skipped. */
     struct slice model;                /* The model's name at the provider. */
@@ -51,7 +55,7 @@ struct litellm {
     struct arena arena;
     yyjson_val *config;
     uint8_t *marks; /* Records for each value of `config` whether it was imported. */
-    struct deployment *deployments;
+    struct deployment *deployments, *wildcards;
     size_t n_deployments;
     yyjson_val *tables; /* Maps table names to rows of strings. NULL without a dump. */
     struct strmap rows[LITELLM_TABLES_N_]; /* Each table's rows by their ids. */
@@ -60,6 +64,10 @@ struct litellm {
     struct strmap names;                   /* Maps "KIND/ID" to the name that it has got. */
     struct strmap id_counts, name_counts;  /* How often each has been asked for. */
     struct strmap noted;
+    struct strmap groups;      /* Maps a model_name to its first deployment. */
+    struct strmap plain_names; /* Maps a sanitized model_name to its original, or "" for several. */
+    struct strmap target_names; /* The aliases of targets. */
+    struct strmap served_index; /* See litellm_served_by(). */
     struct litellm_provider *providers;
     struct slice *public_tools; /* The MCP servers that all keys may use. */
     size_t n_public_tools;
@@ -177,10 +185,10 @@ struct slice litellm_combined_key(struct litellm *l, struct slice key, struct sl
 struct slice litellm_public(struct litellm *l, struct slice field, struct slice text);
 
 /* Iterates over the imported deployments of a model_name. */
-#define LITELLM_EACH_DEPLOYMENT(d, l, model_name)                                                  \
-    for (const struct deployment *d = (l)->deployments; d < (l)->deployments + (l)->n_deployments; \
-         d++)                                                                                      \
-        if (d->provider != NULL && slice_eq(d->name, model_name))
+#define LITELLM_EACH_DEPLOYMENT(d, l, model_name)                                      \
+    for (const struct deployment *d = strmap_get(&(l)->groups, model_name); d != NULL; \
+         d = d->next)                                                                  \
+        if (d->provider != NULL)
 /* Looks at a member of a deployment's litellm_params, or else of its model_info. */
 yyjson_val *litellm_param(struct litellm *l, const struct deployment *d, const char *key);
 /* Looks at a member of router_settings, or else of litellm_settings. */
@@ -194,6 +202,17 @@ void litellm_put_records(struct litellm *l, struct jsonw *w);
 void litellm_put_user_header(struct litellm *l, struct jsonw *w);
 void litellm_models(struct litellm *l);
 void litellm_prices(struct litellm *l);
+void litellm_hooks(struct litellm *l);
+bool litellm_is_private(struct slice url);
+/* Whether @d, whose `model` resource would be @name, is on a server that charges nothing. */
+bool litellm_is_own_model(struct litellm *l, const struct deployment *d, struct slice name);
+/* Must follow the reading of the deployments. */
+void litellm_index_names(struct litellm *l);
+/* These write the other names of the open route, and of its open target. */
+void litellm_put_listed_name(struct litellm *l, struct slice name, bool is_hidden);
+void litellm_put_target_names(struct litellm *l, const struct deployment *d);
+/* Returns the longest wildcard model_name that matches @name, or "". */
+struct slice litellm_pattern_for(struct litellm *l, struct slice name);
 /* Reads priority_reservation, after the deployments and before any provider is written. */
 void litellm_priorities(struct litellm *l);
 bool litellm_is_priority(const struct litellm *l, struct slice name);

@@ -1,5 +1,4 @@
 /* Converts model_list. The deployments that share a model_name become one route. */
-#include "base/crypto.h"
 #include "base/money.h"
 #include "interop/litellm/database_i.h"
 
@@ -63,6 +62,7 @@ static void models_read(struct litellm *l)
                              models_fault(l, item));
         }
     }
+    litellm_index_names(l);
     litellm_priorities(l);
     /* Wildcards go first: their clients use the provider's name, so it must not become openai-2. */
     for (int round = 0; round < 2; round++) {
@@ -98,43 +98,6 @@ static void models_read(struct litellm *l)
 }
 
 /* --- routes --- */
-
-struct slice litellm_sanitize_model(struct arena *a, struct slice model)
-{
-    char *text = arena_strdup(a, model);
-
-    for (char *c = text; *c != 0; c++) {
-        bool plain = (*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z') ||
-                     (*c >= '0' && *c <= '9') || strchr("._-/:@+*", *c) != NULL;
-        *c = plain ? *c : '-';
-    }
-    return slice_of(text, model.n < NAME_BYTES_MAX ? model.n : NAME_BYTES_MAX);
-}
-
-struct slice litellm_route_name(struct litellm *l, struct slice model)
-{
-    struct slice name = litellm_sanitize_model(&l->arena, model);
-    uint8_t hash[SHA256_BYTES];
-    char hex[2 * SHA256_BYTES + 1];
-    yyjson_val *item;
-    size_t i, n;
-
-    if (slice_eq(name, model)) {
-        return name;
-    }
-    yyjson_arr_foreach(litellm_at(l->config, "model_list"), i, n, item)
-    /* Names such as "GPT 4" and "GPT-4" collide once they are sanitized, so a hash is appended. */
-    {
-        struct slice other = litellm_text(item, "model_name");
-        if (!slice_eq(other, model) && slice_eq(litellm_sanitize_model(&l->arena, other), name)) {
-            crypto_sha256(model, hash);
-            hex_encode(hash, sizeof hash, hex);
-            name.n = name.n < NAME_BYTES_MAX - 7 ? name.n : NAME_BYTES_MAX - 7;
-            return slice_str(arena_printf(&l->arena, "%.*s-%.6s", SLICE_FMT(name), hex));
-        }
-    }
-    return name;
-}
 
 /* Returns the parameter @key in thousandths, or @otherwise. */
 static uint64_t models_thousandths(struct litellm *l, const struct deployment *d, const char *key,
@@ -193,6 +156,7 @@ static void models_add_target(struct litellm *l, const struct deployment *d, str
     }
     weight = (models_thousandths(l, d, key, 1000) + unit - 1) / unit;
     jsonw_obj(w);
+    litellm_put_target_names(l, d);
     jsonw_kslice(w, "provider", d->provider->name);
     jsonw_kslice(w, "model", model);
     if (weight != 1) {
@@ -219,22 +183,23 @@ static size_t models_count_stars(struct slice name)
     return n;
 }
 
-/* Returns the model_name that serves @name: the name itself, or the longest pattern that matches
- * it. It is empty if there is none. */
-static struct slice models_group(struct litellm *l, struct slice name)
+struct slice litellm_pattern_for(struct litellm *l, struct slice name)
 {
     struct slice best = SLICE("");
 
-    if (name.n == 0 || models_has(l, name)) {
-        return name;
-    }
-    for (const struct deployment *d = l->deployments; d < l->deployments + l->n_deployments; d++) {
+    for (const struct deployment *d = l->wildcards; d != NULL; d = d->next_wildcard) {
         if (d->provider != NULL && models_count_stars(d->name) == 1 && d->name.n > best.n &&
             name.n >= d->name.n && slice_glob(d->name, name)) {
             best = d->name;
         }
     }
     return best;
+}
+
+/* Returns the model_name that serves @name: the name itself, or a pattern. It may be empty. */
+static struct slice models_group(struct litellm *l, struct slice name)
+{
+    return name.n == 0 || models_has(l, name) ? name : litellm_pattern_for(l, name);
 }
 
 /* Returns the provider's model for @name. Its star stands for what the model_name's has matched. */
@@ -361,22 +326,19 @@ static bool models_add_special(struct litellm *l, struct models_plan *plan, cons
 }
 
 /* Writes the route for the model_name or alias @name, which leads to the deployments of @of. */
-static void models_write_route(struct litellm *l, struct slice name, struct slice of)
+static void models_write_route(struct litellm *l, struct slice name, struct slice of,
+                               bool is_hidden)
 {
     struct slice route = litellm_route_name(l, name);
     yyjson_val *list = models_fallbacks(l, "fallbacks", name);
     struct models_plan plan;
     bool filtered;
 
-    if (!slice_eq(route, name)) {
-        litellm_narrower(l,
-                         "model_name %.*s: the route is named %.*s; clients must request that name",
-                         SLICE_FMT(name), SLICE_FMT(route));
-    }
     strmap_init(&plan.listed);
     (void)strmap_put(&plan.listed, of, l);
-    jsonw_key(litellm_open(l, KIND_ROUTE, route), "targets");
-    jsonw_arr(&l->out);
+    (void)litellm_open(l, KIND_ROUTE, route);
+    litellm_put_listed_name(l, name, is_hidden);
+    jsonw_karr(&l->out, "targets");
     plan.n = plan.n_targets = models_add_targets(l, of, ROUTE_TARGETS_MAX);
     jsonw_arr_end(&l->out);
     list = list != NULL ? list : models_fallbacks(l, "fallbacks", of);
@@ -439,7 +401,8 @@ static void models_aliases(struct litellm *l)
         if (models_count_stars(of) == 0 && models_group(l, of).n > 0 &&
             models_is_new(l, json_slice(key))) {
             (void)litellm_take(l, models_named(value));
-            models_write_route(l, json_slice(key), of);
+            models_write_route(l, json_slice(key), of,
+                               litellm_take_flag(l, litellm_at(value, "hidden")));
         }
     }
 }
@@ -482,7 +445,7 @@ void litellm_models(struct litellm *l)
     end = l->deployments + l->n_deployments;
     for (d = l->deployments; d < end; d++) {
         if (d->provider != NULL && models_is_new(l, d->name) && models_can_route(l, d)) {
-            models_write_route(l, d->name, d->name);
+            models_write_route(l, d->name, d->name, false);
         }
     }
     models_aliases(l);

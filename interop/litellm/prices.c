@@ -256,7 +256,8 @@ static void prices_convert(struct litellm *l, const struct deployment *d)
         }
         return;
     }
-    if (first == NULL && !priced && d->provider->vendor[0] != 0) {
+    if (first == NULL && !priced && d->provider->vendor[0] != 0 &&
+        !litellm_is_own_model(l, d, name)) {
         prices_same_as(l, d, name); /* Without a base_model, the built-in price applies. */
         return;
     }
@@ -264,8 +265,12 @@ static void prices_convert(struct litellm *l, const struct deployment *d)
         if (!priced) {
             litellm_note(l,
                          "model %.*s: imported with a price of 0, as in LiteLLM, and at most %d "
-                         "output tokens; edit its `model` resource to change that",
-                         SLICE_FMT(name), PRICES_OUTPUT_TOKENS);
+                         "output tokens; edit its `model` resource to change that%s",
+                         SLICE_FMT(name), PRICES_OUTPUT_TOKENS,
+                         d->provider->vendor[0] != 0
+                             ? ". It is free because its address is private; if that is a proxy of "
+                               "a paid API, set its price"
+                             : "");
         }
         (void)strmap_put(&l->noted, name, (void *)(uintptr_t)d);
         prices_write(l, d, name);

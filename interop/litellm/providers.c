@@ -634,14 +634,15 @@ struct litellm_provider *litellm_provider_of(struct litellm *l, yyjson_val *para
         }
     }
     p = arena_zalloc(&l->arena, sizeof *p);
-    *p = (struct litellm_provider){.next = l->providers,
-                                   .id = id,
-                                   .name = provider_name(l, &a),
-                                   .vendor = a.ours,
-                                   .theirs = a.theirs,
-                                   .unwritten = arena_dup(&l->arena, &a, sizeof a),
-                                   .has_own_url =
-                                       a.base.n > 0 && provider_vendor_at(a.base) == NULL};
+    *p =
+        (struct litellm_provider){.next = l->providers,
+                                  .id = id,
+                                  .name = provider_name(l, &a),
+                                  .vendor = a.ours,
+                                  .theirs = a.theirs,
+                                  .unwritten = arena_dup(&l->arena, &a, sizeof a),
+                                  .has_own_url = a.base.n > 0 && provider_vendor_at(a.base) == NULL,
+                                  .is_private = litellm_is_private(a.base)};
     l->providers = p;
     return p->name.n > 0 ? p : NULL;
 }

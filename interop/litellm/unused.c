@@ -112,7 +112,9 @@ static const char unused_restrictions[] =
 static const struct {
     const char *path, *advice;
 } unused_known[] = {
-    {"include", "import each included file separately"},
+    {"general_settings.*jwt*", "not imported; " LITELLM_HOOKS},
+    {"general_settings.*oauth2*", "not imported; " LITELLM_HOOKS},
+    {"general_settings.custom_*", "not imported; " LITELLM_HOOKS},
     {"mcp_servers.*.allowed_params*", "NOT enforced; restrict the tools with `argument_rules`"},
     {"mcp_servers.*.description", NULL},
     {"mcp_servers.*.spec_version", NULL},
@@ -158,8 +160,8 @@ static const struct {
      "imported team (docs/guides/negotiated-prices.md)"},
     {"*.saturation_check_cache_ttl", NULL},
     {"litellm_settings.callbacks*", CALLBACKS},
-    {"litellm_settings.success_callback", CALLBACKS},
-    {"litellm_settings.failure_callback", CALLBACKS},
+    {"litellm_settings.success_callback*", CALLBACKS},
+    {"litellm_settings.failure_callback*", CALLBACKS},
     {"router_settings.redis_*", NULL},
     {"router_settings.enable_pre_call_checks", NULL},
     {"*_settings.allowed_fails",

@@ -55,6 +55,15 @@ void ledger_import_forget(struct fsm *f, struct slice budget)
     (void)table_remove(&f->tables[FSM_T_QUOTA], quota_key_slice(&k));
 }
 
+i128 ledger_import_highest(const struct fsm *f, const struct cmd_import *it, struct arena *a)
+{
+    struct import_mark m;
+
+    (void)import_mark_get(f, it->value.n > 0 ? fsm_each_name(a, it->budget, it->value) : it->budget,
+                          &m);
+    return m.resets_ms == 0 || m.resets_ms > f->s.now_ms ? m.spent : 0;
+}
+
 bool ledger_import_keeps(const struct fsm *f, struct slice budget)
 {
     struct import_mark m;

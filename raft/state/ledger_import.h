@@ -12,6 +12,8 @@
 void ledger_import_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 /* Remembers a charge with the reason "import", which the importer's notes ask operators to make. */
 void ledger_import_by_hand(struct fsm *f, const struct cmd *c, uint32_t wid);
+/* Returns the highest total that was imported for the account of @it, if its period still runs. */
+i128 ledger_import_highest(const struct fsm *f, const struct cmd_import *it, struct arena *a);
 /* Whether the account of an idle value must outlast its window for the sake of an import. */
 bool ledger_import_keeps(const struct fsm *f, struct slice budget);
 void ledger_import_forget(struct fsm *f, struct slice budget);

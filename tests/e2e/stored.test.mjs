@@ -34,6 +34,7 @@ import { checkOrder } from '../fixtures/sample-order.mjs';
 import { checkRetries } from '../fixtures/sample-retries.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
 import { checkHedge } from '../fixtures/sample-hedge.mjs';
+import { checkAliases } from '../fixtures/sample-aliases.mjs';
 import { checkPricedCalls } from '../fixtures/sample-priced-calls.mjs';
 import { checkProbeLimit, checkSilence } from '../fixtures/sample-silence.mjs';
 import { checkUnitPrice } from '../fixtures/sample-unit-prices.mjs';
@@ -273,6 +274,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await checkIncidents(c, said.incidents);
     await checkProbeLimit(c);
     await checkHedge(c);
+    await checkAliases(c);
     await checkPricedCalls(c);
     await checkUnknownItem(c);
     await checkLostCalls(c, said.lostCalls);

@@ -92,7 +92,9 @@ static void advice_asks(struct advice *a, const char *who, struct slice model)
 {
     struct view_offers offers;
 
-    if (model.n > 0 && !view_name_resolve(advice_names(a), NULL, model, &offers)) {
+    if (model.n > 0 &&
+        !view_name_resolve(advice_names(a), NULL, view_name_unalias(advice_names(a), NULL, model),
+                           &offers)) {
         advice_say(a, slice_str(arena_printf(
                           &a->arena, "%smodel %.*s not found; use a route name or provider/model",
                           who, SLICE_FMT(model))));
@@ -322,6 +324,22 @@ static struct slice advice_full_name(struct advice *a, struct slice provider, st
     return slice_str(arena_printf(&a->arena, "%.*s/%.*s", SLICE_FMT(provider), SLICE_FMT(model)));
 }
 
+/* Targets of several routes often share an alias, and it may well be a provider/model. */
+static void advice_aliases(struct advice *a, const char *who, struct slice route,
+                           const struct spec_patterns *names, bool are_of_target)
+{
+    for (size_t i = 0; i < names->n; i++) {
+        const struct slice name = names->of[i];
+
+        if (are_of_target ? view_route_find(advice_names(a), name) != NULL
+                          : !slice_eq(view_name_unalias(advice_names(a), NULL, name), route)) {
+            advice_sayf(a,
+                        "%sthe alias %.*s already names something else, which keeps its requests",
+                        who, SLICE_FMT(name));
+        }
+    }
+}
+
 static void advice_route(struct advice *a, struct slice route)
 {
     const char *who = arena_printf(&a->arena, "route %.*s: ", SLICE_FMT(route));
@@ -333,6 +351,8 @@ static void advice_route(struct advice *a, struct slice route)
     advice_asks(a, who, s.route.cache.embeddings);
     advice_asks(a, who, s.route.cache.verify);
     advice_honors(a, who, &s.route);
+    advice_aliases(a, who, route, &s.route.aliases, false);
+    advice_aliases(a, who, route, &s.route.listed_as, false);
     if (s.route.strategy == SPEC_ROUTE_QUALITY) {
         advice_quality(a, who, &s.route.quality);
     }
@@ -340,6 +360,7 @@ static void advice_route(struct advice *a, struct slice route)
         const struct spec_target *t = i < s.route.targets.n
                                           ? &s.route.targets.of[i]
                                           : &s.route.fallbacks.of[i - s.route.targets.n];
+        advice_aliases(a, who, route, &t->aliases, true);
         if (t->route.n == 0) { /* A route in it has its own advice. */
             advice_target(a, who, advice_full_name(a, t->provider, t->model));
         }

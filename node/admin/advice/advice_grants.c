@@ -66,7 +66,9 @@ const char *advice_grants_fault(const struct fsm *f, const struct view *v, struc
         return is_served || grants_may_match(f, v, entry) ? NULL : "matches no route or model";
     }
     if (!is_served) {
-        return "not found; use a route name or provider/model";
+        return view_alias_find(v, NULL, entry) != NULL
+                   ? "is an alias, which allows nothing; use the name of its route"
+                   : "not found; use a route name or provider/model";
     }
     if (team != NULL && team->given && !grants_team_allows(v, team, entry)) {
         return "is not among the models of the key's team";

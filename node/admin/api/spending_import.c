@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "node/admin/api/api_i.h"
 #include "node/gov/quota/account_memory.h"
+#include "raft/state/ledger_import.h"
 
 #define SPENDING_PUSD_MAX ((i128)PUSD_PER_USD * PUSD_PER_USD * 1000)
 
@@ -12,10 +13,26 @@ struct spending {
 
 static void spending_done(struct call *c)
 {
+    const struct spending *s = CALL_STATE(c, spending);
+    char text[AMOUNT_TEXT_BYTES];
     struct jsonw w;
 
     jsonw_init_obj(&w, &c->out);
     jsonw_ku64(&w, "charged", c->submit.result.revision);
+    jsonw_karr(&w, "lower");
+    for (const struct cmd_import *it = s->items; it < s->items + s->n; it++) {
+        const i128 highest =
+            ledger_import_highest(consensus_fsm(c->api->cfg.consensus), it, &c->arena);
+
+        if (it->spent < highest) {
+            jsonw_obj(&w);
+            jsonw_kslice(&w, "budget", it->budget);
+            jsonw_kslice(&w, "value", it->value);
+            jsonw_kstr(&w, "by", amount_text(highest - it->spent, unit_decimals(UNIT_USD), text));
+            jsonw_obj_end(&w);
+        }
+    }
+    jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }

@@ -150,7 +150,7 @@ test('imported keys and end users have the rights that they had', async (t) => {
   await c.until('the keys are known', async () => await ask('master', 'a') === 'served');
   for (const [expected, calls] of Object.entries({
     served: ['app a', 'few b', 'few c', 'both b', 'work a'],
-    model_not_allowed: ['master openai/gpt-4o', 'app gpt-4o', 'few a', 'both a', 'both c'],
+    model_not_allowed: ['master openai/o1', 'app gpt-4o', 'few a', 'both a', 'both c'],
     budget_exceeded: ['own a', 'member a', 'app a newcomer', 'master a newcomer'],
     refused: ['left a', 'admin a'],
   })) {

@@ -51,7 +51,7 @@ test('routes get the weights, cache and patterns of their deployments', (t) => {
   assert.match(spec('route', 'e'), /cache: ttl: 60s/);
   assert.match(spec('route', 'lab-*'), /model: org\/\*-chat retries: last_target: 2 hedge: confirmed$/);
   assert.match(spec('provider', 'openai'), /responses: true/);
-  assert.equal(spec('model', 'openai/r'), 'profile: api: responses');
+  assert.match(spec('model', 'openai/r'), /profile: api: responses$/);
 });
 
 test('half a price is reported', (t) => {

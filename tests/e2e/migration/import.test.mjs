@@ -88,7 +88,7 @@ test('resources that apply would refuse are skipped', (t) => {
   const at = { api_base: 'http://127.0.0.1:1/v1', api_key: 'k' };
   const { out, err } = runImport(t, [['a', { ...at, model: 'openai/a', max_budget: 1e20 }], ['b', { ...at, model: 'openai/b', max_budget: 1, budget_duration: '400d' }],
     ['c', { ...at, model: 'openai/c', input_cost_per_token: 1e6, max_budget: 2 }]]);
-  assert.deepEqual(out.match(/(?<=kind: (budget|model)\nname: ).*/g), ['openai-c-once']);
+  assert.deepEqual(out.match(/(?<=kind: (budget|model)\nname: ).*/g), ['openai/a', 'openai/b', 'openai-c-once']);
   for (const note of [/budget openai-a-once: spec.limit: .*skipped/, /budget openai-b-rolling: spec.window.*skipped/, /model openai\/c: .*skipped/]) assert.match(err, note);
 });
 

@@ -179,7 +179,8 @@ test('Budibase keeps apart the credentials of workspaces that use one name', asy
   const params = (i) => ({ api_key: `secret-${i}`, custom_llm_provider: 'openai', use_in_pass_through: false,
     use_litellm_proxy: false, merge_reasoning_content_in_choices: true, drop_params: true, guardrails: [] });
   const trial = await ask('/model/new', item('tmp model', { ...params(0), model: 'openai/text-embedding-3-small' }));
-  assert.match(trial.ignored, /merge_reasoning_content_in_choices.*model_name/);
+  assert.match(trial.ignored, /merge_reasoning_content_in_choices/);
+  await ok('/v1/embeddings', { model: 'tmp model', input: 'validation' });
   await ok('/v1/embeddings', { model: JSON.parse(trial.text).model_id, input: 'validation' });
   await ok('/model/delete', { id: JSON.parse(trial.text).model_id });
   const ids = await Promise.all([0, 1, 2].map((i) => add('gpt-4o', params(i), { created_by: 'ada' })));

@@ -195,6 +195,8 @@ static void aliases_and_merges_are_written_out(void **state)
     (void)state;
     expands("[0, &a 1.50, *a, &a [x, &b ''], *a, *b]", 0,
             "[0,1.50,1.50,[\"x\",\"\"],[\"x\",\"\"],\"\"]\n");
+    expands("[yes, No, ON, off, y, n, 'yes', oN, {on: 1}]", 0,
+            "[true,false,true,false,\"y\",\"n\",\"yes\",\"oN\",{\"on\":1}]\n");
     expands("[&a {x: 1, y: 1}, {x: 2, <<: *a}, {<<: *a, y: 2}]", 0,
             "[{\"x\":1,\"y\":1},{\"x\":2,\"y\":1},{\"y\":2,\"x\":1}]\n");
     expands("[&a {<<: [{x: 1}, &b {x: 2, y: 2}]}, {<<: *a}, *b]", 0,

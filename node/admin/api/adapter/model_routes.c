@@ -21,7 +21,7 @@ static bool model_is_callable(struct call *c, struct slice name)
 
 /* A tenant's route must not capture the requests for an admin's models. As in LiteLLM, it does win
  * over an imported pattern or provider. */
-static void model_claim(struct call *c, struct slice name)
+static bool model_is_taken(struct call *c, struct slice name)
 {
     struct view *names = view_build_names(listing_fsm(c), plan_view(c));
     bool is_taken = fsm_get(listing_fsm(c), KIND_ROUTE, name, NULL);
@@ -32,7 +32,8 @@ static void model_claim(struct call *c, struct slice name)
     (void)fsm_next(listing_fsm(c), KIND_PROVIDER, &(struct resource){0});
     (void)fsm_next(listing_fsm(c), KIND_MODEL, &(struct resource){0});
     (void)fsm_next(listing_fsm(c), KIND_ROUTE, &(struct resource){0});
-    if (view_name_resolve(names, NULL, name, &o) && o.route != NULL) {
+    if (view_name_resolve(names, NULL, view_name_unalias(names, NULL, name), &o) &&
+        o.route != NULL) {
         is_taken =
             is_taken || (adapter_get(c, KIND_ROUTE, o.route->name, &other) && other.id.n == 0);
     }
@@ -40,26 +41,33 @@ static void model_claim(struct call *c, struct slice name)
         is_taken = !adapter_get(c, KIND_PROVIDER, o.providers[i]->name, &other) || other.id.n == 0;
     }
     view_unref(names);
-    if (is_taken) {
+    return is_taken;
+}
+
+static void model_claim(struct call *c, struct slice name)
+{
+    if (model_is_taken(c, name)) {
         adapter_fail(c, 400, "The model %.*s already exists. Choose another name.",
                      SLICE_FMT(name));
     }
 }
 
-/* Puts the deployment with these route @settings into the group @name, or removes it for NULL. */
-static void model_regroup(struct call *c, struct model_change *m, struct slice name,
+/* Puts the deployment with these route @settings into the group @asked, or removes it for NULL. */
+static void model_regroup(struct call *c, struct model_change *m, struct slice asked,
                           yyjson_val *settings)
 {
+    const struct slice name = litellm_sanitize_model(&c->arena, asked);
+    const bool is_alias = !slice_eq(name, asked);
     yyjson_val *weight = litellm_at(m->item, "litellm_params.weight");
     struct adapter_object group;
-    const bool exists =
-        adapter_get(c, KIND_ROUTE, name, &group) && adapter_note(&group, MODEL_GROUP).n > 0;
+    const bool exists = adapter_get(c, KIND_ROUTE, name, &group) && asked.n > 0 &&
+                        slice_eq(adapter_note(&group, MODEL_GROUP), asked);
     yyjson_val *ours = litellm_at(settings, "transform"),
                *theirs = litellm_at(group.spec, "transform");
     struct jsonw_object patch;
     size_t n_others = 0;
 
-    if (slice_eq(name, m->route.name) || (!exists && settings == NULL)) {
+    if (slice_eq(asked, m->route.name) || (!exists && settings == NULL)) {
         return;
     }
     jsonw_karr(jsonw_begin(&patch), "targets");
@@ -69,7 +77,11 @@ static void model_regroup(struct call *c, struct model_change *m, struct slice n
             n_others++;
         }
     }
-    if (settings != NULL && (n_others == ROUTE_TARGETS_MAX || !model_is_callable(c, name))) {
+    if (settings != NULL &&
+        (n_others == ROUTE_TARGETS_MAX ||
+         (is_alias && !exists &&
+          (fsm_level(listing_fsm(c)) < ROUTE_LEVEL_ALIASES || !spec_is_alias(asked) ||
+           slice_eq(name, m->route.name) || model_is_taken(c, name))))) {
         deployment_ignore(c, SLICE("model_name"));
         buf_deinit(&patch.text);
         return;
@@ -81,10 +93,15 @@ static void model_regroup(struct call *c, struct model_change *m, struct slice n
         jsonw_obj_end(&patch.w);
     }
     jsonw_arr_end(&patch.w);
+    if (is_alias) {
+        jsonw_karr(&patch.w, "listed_as");
+        jsonw_slice(&patch.w, asked);
+        jsonw_arr_end(&patch.w);
+    }
     adapter_put(c, KIND_ROUTE, name, jsonw_finish(&patch, &c->arena));
     if (!exists) {
         model_claim(c, name);
-        adapter_set_text(c, &group, ANNOTATIONS, MODEL_GROUP, name);
+        adapter_set_text(c, &group, ANNOTATIONS, MODEL_GROUP, asked);
         m->added[1] = name;
     }
     if (n_others == 0 && settings == NULL) {
@@ -236,11 +253,13 @@ static void model_list_one(struct call *c, const struct adapter_object *route)
                                           .id = call_param(c, "litellm_model_id"),
                                           .arena = &c->arena};
     const struct slice item = adapter_note(route, LITELLM_METADATA);
+    const struct slice listed =
+        json_slice(yyjson_arr_get_first(litellm_at(route->spec, "listed_as")));
     struct jsonw_object known;
     struct slice entries;
 
     litellm_model_write(
-        jsonw_begin(&known), &q, route->name,
+        jsonw_begin(&known), &q, listed.n > 0 ? listed : route->name,
         &(struct view_offers){.route = view_route_find(q.view, route->name), .model = route->name});
     entries = jsonw_finish_members(&known, &c->arena);
     if (item.n == 0) {

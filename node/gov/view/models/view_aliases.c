@@ -53,7 +53,8 @@ bool view_name_is_served(const struct view *v, struct slice name)
 const struct view_alias *view_alias_find(const struct view *v, const struct view_key *key,
                                          struct slice name)
 {
-    const struct view_alias *first = view_has_aliases(v) ? strmap_get(&v->routes->aliases, name) : NULL;
+    const struct view_alias *first =
+        view_has_aliases(v) ? strmap_get(&v->routes->aliases, name) : NULL;
     const bool is_served = first != NULL && view_name_is_served(v, name);
 
     if (is_served && (key == NULL || view_key_allows_name(v, key, name) ||
