@@ -12,12 +12,14 @@
 #include "base/money.h"
 #include "interop/litellm/object.h"
 
-#define MERGE_VERSION "v2" /* The first that has digests of annotations. */
-#define MERGE_PREFIX  "litellm/"
+/* The digest of every credential that the cluster has yet to encrypt. */
+#define MERGE_UNSEALED 1
+#define MERGE_VERSION  "v2" /* The first that has digests of annotations. */
+#define MERGE_PREFIX   "litellm/"
 /* The import's own annotations, which always follow it. */
-#define MERGE_MARKS        LITELLM_ID " " LITELLM_OWNER " " MERGE_APPLIED " litellm/proxy litellm/lost"
+#define MERGE_MARKS LITELLM_ID " " LITELLM_OWNER " " MERGE_APPLIED " litellm/proxy litellm/lost"
+/* Those that only describe their resource. */
 #define MERGE_DESCRIPTIONS LITELLM_ALIAS " " LITELLM_METADATA " " LITELLM_EMAIL " " LITELLM_ROLE
-#define MERGE_UNSEALED     1 /* The digest of every credential that the cluster has yet to encrypt. */
 
 struct merge {
     yyjson_mut_doc *doc;

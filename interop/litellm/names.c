@@ -39,22 +39,31 @@ void litellm_index_names(struct litellm *l)
     }
 }
 
-struct slice litellm_route_name(struct litellm *l, struct slice model)
+struct slice litellm_unique_model(struct arena *a, struct slice model)
 {
-    struct slice name = litellm_sanitize_model(&l->arena, model);
-    const char *other = strmap_get(&l->plain_names, name);
+    struct slice name = litellm_sanitize_model(a, model);
     const size_t room = NAME_BYTES_MAX - 1 - NAMES_DIGEST_DIGITS;
     uint8_t hash[SHA256_BYTES];
     char hex[2 * SHA256_BYTES + 1];
 
-    if (slice_eq(name, model) || other == NULL || slice_eq(slice_str(other), model)) {
+    if (slice_eq(name, model)) {
         return name;
     }
-    /* Names such as "GPT 4" and "GPT-4" collide once they are sanitized, so a hash is appended. */
     crypto_sha256(model, hash);
     hex_encode(hash, sizeof hash, hex);
     name.n = name.n < room ? name.n : room;
-    return LITELLM_FORMAT(l, "%.*s-%.*s", SLICE_FMT(name), NAMES_DIGEST_DIGITS, hex);
+    return slice_str(arena_printf(a, "%.*s-%.*s", SLICE_FMT(name), NAMES_DIGEST_DIGITS, hex));
+}
+
+/* Names such as "GPT 4" and "GPT-4" collide once they are sanitized. */
+struct slice litellm_route_name(struct litellm *l, struct slice model)
+{
+    const struct slice name = litellm_sanitize_model(&l->arena, model);
+    const char *other = strmap_get(&l->plain_names, name);
+
+    return other == NULL || slice_eq(slice_str(other), model)
+               ? name
+               : litellm_unique_model(&l->arena, model);
 }
 
 /* Whether the open route can have the alias @name. */

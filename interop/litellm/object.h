@@ -76,6 +76,8 @@ bool litellm_matches(const char *patterns, struct slice text);
 void litellm_put(struct jsonw *w, const char *key, struct slice value);
 /* Replaces what the name of a route cannot contain. */
 struct slice litellm_sanitize_model(struct arena *a, struct slice model);
+/* The same, with a digest if anything was replaced, so that different names stay apart. */
+struct slice litellm_unique_model(struct arena *a, struct slice model);
 /* Converts a budget_duration to a window, or returns NULL. */
 const char *litellm_window(struct arena *a, struct slice duration);
 

@@ -88,6 +88,9 @@ static void body_sort(struct compat_options *h, yyjson_val *v)
 {
     yyjson_val *by = yyjson_is_obj(v) ? yyjson_obj_get(v, "by") : v;
 
+    if (h->sort != COMPAT_UNSORTED) {
+        return; /* The suffix of the model's name wins. */
+    }
     h->sort = yyjson_equals_str(by, "price") ? COMPAT_BY_PRICE
               : yyjson_equals_str(by, "latency") || yyjson_equals_str(by, "throughput")
                   ? COMPAT_BY_LATENCY

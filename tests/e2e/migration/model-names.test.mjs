@@ -124,6 +124,17 @@ test('model names', async (t) => {
     assert.deepEqual((await (await send('/team/info?team_id=t', undefined, token)).json()).team_info.members_with_roles, []);
   });
 
+  await t.test("a portal's models keep their names, and keys get only the one that they name", async () => {
+    const token = fs.readFileSync(at('admin.token'), 'utf8').trim();
+    const generate = async (models) => (await (await send('/key/generate', { models }, token)).json()).key;
+    await apply({ kind: 'setting', name: 'management', spec: { serve: true, allow_private_models: true } });
+    for (const [name, model] of [['模型', 'openai/first'], ['助手', 'openai/second']]) assert.equal((await send('/model/new', deployment(name, model), token)).status, 200);
+    const [some, other] = [await generate(['助手', 'GPT 4']), await generate(['GPT?4', '其他'])];
+    await cluster.caughtUp();
+    assert.deepEqual([await ask('助手', some), await ask('GPT 4', some), await ask('模型', some)], ['second', 'granite', 'model_not_allowed']);
+    assert.deepEqual([await listed(some), await listed(other)], [['GPT 4', '助手'], []]);
+  });
+
   await t.test('only an unlisted model at a private address is free', async () => {
     const free = ['10.1.2.3:8000', '[fd00::1]', 'localhost', 'vllm:8000', 'm.ai.svc.cluster.local'], paid = ['203.0.113.7', '172.32.0.1', 'vllm.example', 'localhost.example'];
     write('config.yaml', { model_list: [deployment('listed', 'openai/gpt-4o'), ...[...free, ...paid].map((host, i) => deployment(`m${i}`, `openai/m${i}`, {}, `https://${host}/v1`))] });

@@ -136,6 +136,11 @@ void adapter_delete_caps(struct call *c, struct slice owner);
 struct litellm_key_budget adapter_budget(struct call *c, struct slice owner);
 void adapter_write_caps(struct call *c, struct jsonw *w, struct slice owner);
 
+/* --- model_routes.c --- */
+
+/* Returns the name that rules use for the model_name @model. */
+struct slice adapter_route_name(struct call *c, struct slice model);
+
 /* --- keys.c --- */
 
 /* Returns the hash that a key's name encodes, or "". */

@@ -91,7 +91,7 @@ static void caps_create(struct call *c, const struct adapter_owner *o, struct sl
                      is_main && o->budget_team.n > 0 ? o->budget_team : o->team);
     adapter_set_text(c, rule, "match", "key", o->key);
     adapter_set_text(c, rule, "match", "user", o->user);
-    adapter_set_text(c, rule, "match", "model", litellm_sanitize_model(&c->arena, model));
+    adapter_set_text(c, rule, "match", "model", adapter_route_name(c, model));
 }
 
 static void caps_put_limit(struct call *c, const struct adapter_object *budget, yyjson_val *v)

@@ -19,6 +19,22 @@ static bool model_is_callable(struct call *c, struct slice name)
            slice_eq(name, litellm_sanitize_model(&c->arena, name));
 }
 
+struct slice adapter_route_name(struct call *c, struct slice model)
+{
+    const struct slice plain = litellm_sanitize_model(&c->arena, model),
+                       unique = litellm_unique_model(&c->arena, model);
+    struct adapter_object route;
+    yyjson_val *listed;
+
+    if (slice_eq(plain, model) || fsm_get(listing_fsm(c), KIND_ROUTE, unique, NULL)) {
+        return unique;
+    }
+    /* An import has given the plain name either to this model or to another. */
+    (void)adapter_get(c, KIND_ROUTE, plain, &route);
+    listed = litellm_at(route.spec, "listed_as");
+    return yyjson_arr_size(listed) > 0 && !litellm_has(listed, model) ? unique : plain;
+}
+
 /* A tenant's route must not capture the requests for an admin's models. As in LiteLLM, it does win
  * over an imported pattern or provider. */
 static bool model_is_taken(struct call *c, struct slice name)
@@ -56,7 +72,7 @@ static void model_claim(struct call *c, struct slice name)
 static void model_regroup(struct call *c, struct model_change *m, struct slice asked,
                           yyjson_val *settings)
 {
-    const struct slice name = litellm_sanitize_model(&c->arena, asked);
+    const struct slice name = litellm_unique_model(&c->arena, asked);
     const bool is_alias = !slice_eq(name, asked);
     yyjson_val *weight = litellm_at(m->item, "litellm_params.weight");
     struct adapter_object group;
@@ -78,10 +94,9 @@ static void model_regroup(struct call *c, struct model_change *m, struct slice a
         }
     }
     if (settings != NULL &&
-        (n_others == ROUTE_TARGETS_MAX ||
-         (is_alias && !exists &&
-          (fsm_level(listing_fsm(c)) < ROUTE_LEVEL_ALIASES || !spec_is_alias(asked) ||
-           slice_eq(name, m->route.name) || model_is_taken(c, name))))) {
+        (n_others == ROUTE_TARGETS_MAX || (is_alias && !exists &&
+                                           (fsm_level(listing_fsm(c)) < ROUTE_LEVEL_ALIASES ||
+                                            !spec_is_alias(asked) || model_is_taken(c, name))))) {
         deployment_ignore(c, SLICE("model_name"));
         buf_deinit(&patch.text);
         return;

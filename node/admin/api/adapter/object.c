@@ -171,7 +171,9 @@ static yyjson_val *object_row(struct call *c, const struct adapter_object *o, yy
             jsonw_slice(w, route.name);
         }
         if (route.spec == NULL) {
-            jsonw_slice(w, json_slice(model));
+            jsonw_slice(w, spec_is_pattern(json_slice(model))
+                               ? json_slice(model)
+                               : adapter_route_name(c, json_slice(model)));
         }
     }
     jsonw_arr_end(w);
