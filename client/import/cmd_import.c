@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/spec/compatibility.h"
 #include "base/spec/convert/move.h"
 #include "base/spec/spec.h"
 #include "base/text/split.h"
@@ -173,6 +174,10 @@ static int import_run(struct carry *c, struct litellm_source *from)
     int rc = import_connect(c->cli, &cluster);
 
     from->level = (int)strtol(cli_text(cluster, "feature_level", "0"), NULL, 10);
+    from->pins_owners =
+        cluster != NULL &&
+        !compatibility_has(strtol(cli_text(cluster, "compatibility_level", "0"), NULL, 10),
+                           CORRECTION_KEY_OWNERS);
     if (rc == CLI_OK && applies && from->level < LEDGER_LEVEL_IMPORT) {
         return cli_fail(CLI_REFUSED,
                         "--apply needs feature level %d; finish the upgrade of all nodes first",

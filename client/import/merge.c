@@ -212,14 +212,43 @@ static void merge_annotations(struct merge *m, yyjson_mut_val *live, yyjson_mut_
     }
 }
 
+/* An owner stays pinned once they are, although new keys no longer need that. */
+static void merge_keep_pin(yyjson_mut_doc *doc, yyjson_mut_val *live, yyjson_mut_val *wanted)
+{
+    yyjson_mut_val *pinned = yyjson_mut_obj_get(yyjson_mut_obj_get(live, "pin"), "user");
+
+    if (yyjson_mut_equals(pinned, yyjson_mut_obj_get(wanted, "user"))) {
+        if (yyjson_mut_obj_get(wanted, "pin") == NULL) {
+            merge_put(doc, wanted, "pin", yyjson_mut_obj(doc));
+        }
+        merge_put(doc, yyjson_mut_obj_get(wanted, "pin"), "user", pinned);
+    }
+}
+
+/* A key's owner follows its annotation, unless an admin has set another. */
+static void merge_follow_owner(yyjson_mut_doc *doc, yyjson_mut_val *live, yyjson_mut_val *result)
+{
+    const char *was = merge_annotation(live, ANNOTATION_USER);
+    const char *is = merge_annotation(result, ANNOTATION_USER);
+    const bool has_owner = spec_is_owner_id(slice_str(is));
+
+    if (yyjson_mut_is_true(yyjson_mut_obj_get(live, "end_users")) && strcmp(was, is) != 0 &&
+        yyjson_mut_equals_str(yyjson_mut_obj_get(live, "user"), was)) {
+        merge_put(doc, result, "user", has_owner ? yyjson_mut_strcpy(doc, is) : NULL);
+        merge_put(doc, result, "end_users", has_owner ? yyjson_mut_true(doc) : NULL);
+    }
+}
+
 yyjson_mut_val *merge_spec(yyjson_mut_doc *doc, enum kind kind, yyjson_mut_val *live,
                            yyjson_mut_val *wanted, struct buf *kept)
 {
     struct merge m = {
         .doc = doc, .kind = kind, .before = merge_annotation(live, MERGE_APPLIED), .kept = kept};
-    yyjson_mut_val *result = yyjson_mut_val_mut_copy(doc, wanted), *key, *v;
+    yyjson_mut_val *result, *key, *v;
     size_t i, n;
 
+    merge_keep_pin(doc, live, wanted);
+    result = yyjson_mut_val_mut_copy(doc, wanted);
     buf_init(&m.after, ANNOTATIONS_BYTES_MAX);
     buf_add_str(&m.after, MERGE_VERSION);
     yyjson_mut_obj_foreach(wanted, i, n, key, v)
@@ -241,6 +270,7 @@ yyjson_mut_val *merge_spec(yyjson_mut_doc *doc, enum kind kind, yyjson_mut_val *
     merge_annotations(&m, yyjson_mut_obj_get(live, ANNOTATIONS),
                       yyjson_mut_obj_get(wanted, ANNOTATIONS),
                       yyjson_mut_obj_get(result, ANNOTATIONS));
+    merge_follow_owner(doc, live, result);
     buf_add_u8(&m.after, 0);
     merge_annotate(doc, result, MERGE_APPLIED, m.after.p);
     buf_deinit(&m.after);

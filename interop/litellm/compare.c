@@ -172,6 +172,11 @@ static void compare_index_rule(struct compare *c, yyjson_val *resource)
     for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
         field = yyjson_obj_get(match, fields[i]) != NULL ? fields[i] : field;
     }
+    if (field[0] == 0 && !litellm_pins_owners(c->l) &&
+        litellm_matches("user/* model/*/user/*",
+                        litellm_text(resource, "spec." ANNOTATIONS "." LITELLM_ID))) {
+        field = "owner"; /* It does not count an end user of that name. */
+    }
     rule->resource = resource;
     rule->next = strmap_put(&c->rules,
                             compare_match(c, field, json_slice(yyjson_obj_get(match, field)),
@@ -462,7 +467,7 @@ static void compare_key(struct compare *c, yyjson_val *key, yyjson_val *resource
     yyjson_val *team_spec = litellm_at(strmap_get(&c->teams, team), "spec");
     const bool is_usable = spec != NULL && !yyjson_is_true(litellm_at(spec, "disabled")) &&
                            !litellm_is_blocked(team_spec);
-    const struct slice none = SLICE("");
+    const struct slice owner = litellm_text(spec, "user"), none = SLICE("");
 
     c->what = "key";
     c->name = resource != NULL ? litellm_text(resource, "name") : litellm_text(key, "key_alias");
@@ -487,6 +492,9 @@ static void compare_key(struct compare *c, yyjson_val *key, yyjson_val *resource
         compare_report(c, c->limits_end_users ? LITELLM_WIDER : LITELLM_NOTE,
                        "end users are not counted, because the owner has limits and is pinned as "
                        "the user");
+    } else if (owner.n > 0 && !litellm_pins_owners(c->l)) {
+        compare_ours(c, "user", compare_match(c, "team", team, owner), none);
+        compare_ours(c, "user", compare_match(c, "owner", none, owner), none);
     }
     compare_finish(c);
 }

@@ -179,8 +179,13 @@ static void people_member(struct litellm *l, yyjson_val *row)
 
 /* --- keys --- */
 
-/* Returns the key's owner if they have limits that apply to it, or "". A request has one user, so a
- * pinned owner hides the end user. */
+bool litellm_pins_owners(const struct litellm *l)
+{
+    return l->from->pins_owners || l->level < KEY_LEVEL_OWNER;
+}
+
+/* Returns the key's owner if their limits apply to it only with a pin, or "". A request has one
+ * user, so a pinned owner hides the end user. */
 static struct slice people_pinned_owner(struct litellm *l, yyjson_val *key)
 {
     const struct slice id = litellm_text(key, "user_id");
@@ -190,7 +195,8 @@ static struct slice people_pinned_owner(struct litellm *l, yyjson_val *key)
     if (litellm_text(key, "team_id").n > 0 && !l->user_budgets_cover_teams) {
         user.max_budget = SLICE("");
     }
-    return id.n <= NAME_BYTES_MAX && (litellm_has_limits(&user) || litellm_has_limits(&member))
+    return litellm_pins_owners(l) && id.n <= NAME_BYTES_MAX &&
+                   (litellm_has_limits(&user) || litellm_has_limits(&member))
                ? id
                : SLICE("");
 }
@@ -221,6 +227,10 @@ static void people_close_key(struct litellm *l, yyjson_val *row, struct slice id
     if (l->level >= KEY_LEVEL_CLIENT) {
         jsonw_kstr(&l->out, "client", "litellm");
         litellm_put_user_header(l, &l->out);
+    }
+    if (l->level >= KEY_LEVEL_OWNER && spec_is_owner_id(litellm_text(row, "user_id"))) {
+        jsonw_kslice(&l->out, "user", litellm_text(row, "user_id"));
+        jsonw_kbool(&l->out, "end_users", true);
     }
     litellm_annotate(l, id, row);
     if (litellm_take_flag(l, litellm_look(l, l->config, "general_settings.enforce_user_param"))) {

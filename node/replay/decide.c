@@ -432,9 +432,10 @@ static void decide_pin(struct replay_attempt *a)
     f->user = user.n > 0 ? user : f->user;
     f->session = k->pin_session.n > 0 ? k->pin_session : f->session;
     if (view_is_corrected(a->side->view, CORRECTION_ONE_USER) &&
-        a->call->user.n + user.n + n_inferred > 0) {
-        struct view_facts *counted = view_user_counted(a->side->view, user.n > 0 ? a->key : NULL, f,
-                                                       user.n > 0 ? user : a->call->user, a->arena);
+        a->call->user.n + user.n + k->owner.n + n_inferred > 0) {
+        const bool is_owner = slice_eq(a->call->user, view_user_owner(a->side->view, a->key));
+        struct view_facts *counted = view_user_counted(
+            a->side->view, a->key, f, user, is_owner ? SLICE("") : a->call->user, a->arena);
 
         decide_pin_tags(k, counted, a->arena);
         f->counted = counted;

@@ -41,7 +41,8 @@ static bool unreplayed_may_match(const struct spec_match *m, const struct unrepl
 
 static bool unreplayed_has_same_pins(const struct view_key *a, const struct view_key *b)
 {
-    return slice_eq(a->user, b->user) && slice_eq(a->spec.pin_user, b->spec.pin_user) &&
+    return slice_eq(a->user, b->user) && slice_eq(a->spec.owner, b->spec.owner) &&
+           slice_eq(a->spec.pin_user, b->spec.pin_user) &&
            slice_eq(a->spec.pin_session, b->spec.pin_session) &&
            spec_key_pins_tags(&a->spec, b->spec.pin_tags, b->spec.n_pin_tags);
 }

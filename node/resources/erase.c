@@ -31,12 +31,18 @@ void erase_init(struct erase *e)
     buf_init(&e->tries.requests, 1u << 30);
     buf_init(&e->tries.spans, 1u << 30);
     strmap_init(&e->tries.ids);
+    strmap_init(&e->owners.names);
+    buf_init(&e->owners.linked, 1u << 30);
+    buf_init(&e->owners.keys, 1u << 30);
 }
 
 void erase_end(struct erase *e)
 {
     keyset_clear(&e->added);
     keyset_clear(&e->found);
+    strmap_deinit(&e->owners.names);
+    buf_deinit(&e->owners.linked);
+    buf_deinit(&e->owners.keys);
     strmap_deinit(&e->tries.ids);
     buf_deinit(&e->tries.calls);
     buf_deinit(&e->tries.skewed);
@@ -244,6 +250,7 @@ static void erase_on_turn(struct team_pace *p, bool late)
     if (late) {
         erase_finish(e, Q_EAGAIN, TEAM_PACE_BUSY);
     } else {
+        erase_find_owners(e, consensus_fsm(e->by->consensus));
         erase_search(e);
     }
 }

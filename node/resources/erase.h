@@ -32,6 +32,11 @@ struct erase_tries {            /* The state of erase_tries.c. */
     bool is_incomplete;
 };
 
+struct erase_owners {        /* What erase_owners.c has found. */
+    struct strmap names;     /* The erased users and their linked ids, as records spell them. */
+    struct buf linked, keys; /* Arrays of slices. */
+};
+
 struct erase {
     /* The caller sets these. What they point to is in the arena. */
     enum erase_what what;
@@ -63,8 +68,9 @@ struct erase {
     struct buf datasets; /* An array of pointers to struct erase_dataset. */
     struct buf unsure;   /* An array of struct erase_unsure. */
     struct erase_tries tries;
+    struct erase_owners owners;
     bool has_unchecked; /* A search for copies has failed. */
-    size_t n_searched, n_listed, n_sent;
+    size_t n_searched, n_asked, n_listed, n_sent;
     uint64_t until_us;
 };
 void erase_init(struct erase *e);

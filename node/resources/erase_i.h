@@ -14,6 +14,9 @@ void erase_finish(struct erase *e, int status, const char *why);
 
 #define ERASE_PAGE 5000
 
+void erase_find_owners(struct erase *e, const struct fsm *f); /* Fills e->owners. */
+bool erase_is_owner(const struct erase *e, struct slice name);
+
 void erase_add(struct erase *e, struct buf *things, enum erase_what what, struct slice id);
 /* Erases a request apart from its span. @trace is the one that it has joined, or "". */
 void erase_add_request(struct erase *e, struct slice team, struct slice id, struct slice trace);

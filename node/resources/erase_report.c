@@ -6,6 +6,7 @@
 #include "base/jsonw.h"
 #include "node/resources/erase_i.h"
 #include "raft/state/credit/credit.h"
+#include "raft/state/levels/fsm_compatibility.h"
 #include "raft/state/people/fsm_scim.h"
 #include "raft/state/people/people.h"
 
@@ -93,14 +94,12 @@ static void report_unsure(struct erase *e, struct jsonw *w)
 
 static const struct report_reference {
     enum kind kind;
-    const char *user, *team; /* Paths in the spec. Without the first, it is the resource's name. */
+    const char *team, *users[4]; /* Paths in the spec. "" is the resource's name. */
 } report_references[] = {
-    {KIND_USER, NULL, "team"},
-    {KIND_KEY, "user", "team"},
-    {KIND_KEY, "pin.user", "team"},
-    {KIND_KEY, "personal.user", "team"},
-    {KIND_BUDGET, "match.user", "match.team"},
-    {KIND_LIMIT, "match.user", "match.team"},
+    {KIND_USER, "team", {"", ANNOTATIONS "." ANNOTATION_ID, ANNOTATIONS "." ANNOTATION_USER}},
+    {KIND_KEY, "team", {"user", "pin.user", "personal.user", ANNOTATIONS "." ANNOTATION_USER}},
+    {KIND_BUDGET, "match.team", {"match.user"}},
+    {KIND_LIMIT, "match.team", {"match.user"}},
 };
 
 /* A team's admins learn only of their team's resources. */
@@ -109,13 +108,16 @@ static bool report_concerns(const struct erase *e, const struct report_reference
 {
     const struct body spec = body_of_text(r->spec), team = body_get(spec, ref->team);
     char space[NAME_BYTES_MAX + 1];
-    const struct slice user = ref->user != NULL
-                                  ? body_string_in(body_get(spec, ref->user), space, sizeof space)
-                                  : r->name;
+    bool is_named = false;
 
-    return erase_is_noted(e, e->team, ERASE_USER, user) &&
-           (slice_eq(e->team, SLICE(ERASURE_ALL_TEAMS)) || body_is(team, e->team) ||
-            (e->who_team.n == 0 && !body_is_given(team)));
+    for (size_t i = 0; i < ARRAY_LEN(ref->users) && ref->users[i] != NULL && !is_named; i++) {
+        is_named =
+            erase_is_owner(e, ref->users[i][0] != 0 ? body_string_in(body_get(spec, ref->users[i]),
+                                                                     space, sizeof space)
+                                                    : r->name);
+    }
+    return is_named && (slice_eq(e->team, SLICE(ERASURE_ALL_TEAMS)) || body_is(team, e->team) ||
+                        (e->who_team.n == 0 && !body_is_given(team)));
 }
 
 struct report { /* Of an erasure, in its arena. */
@@ -218,6 +220,12 @@ static void report_user_turn(struct letter *l)
     if (has_more) {
         mailbox_send(r->erase->reply, l);
         return;
+    }
+    if (r->erase->owners.keys.n > 0 && r->erase->who_team.n == 0 &&
+        !fsm_is_corrected(r->clone, CORRECTION_KEY_OWNERS)) {
+        report_plain(&r->w, "owned_keys",
+                     "Requests of the user's keys that do not name the user. Raise the "
+                     "compatibility level to 2, and erase the user again");
     }
     report_credit(r->erase, r->clone, &r->w);
     report_provisioned(r->erase, r->clone, &r->w);

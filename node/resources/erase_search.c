@@ -5,11 +5,14 @@
 #include "node/telemetry/authored/authored.h"
 #include "node/telemetry/model/joined.h"
 #include "node/telemetry/model/tangle.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 enum search_finds {
     FINDS_NAMED,
-    FINDS_OWNED,    /* The field is a list of owners. */
-    FINDS_ANONYMOUS /* Only records without a user count. */
+    FINDS_OWNED,     /* The field is a list of owners. */
+    FINDS_ANONYMOUS, /* Only records without a user count. */
+    FINDS_KEYS,      /* Of the keys that the user owns, those that name nobody else. */
+    FINDS_LINKED     /* Those of a linked id as an owner, whoever has the key now. */
 };
 
 static const struct erase_search {
@@ -25,6 +28,8 @@ static const struct erase_search {
     {ERASE_USER, "owner", .as_span = true, .reads_joined = true, .finds = FINDS_OWNED,
      .of_request = ROW_GUESSED},
     {ERASE_USER, "trace.user", .as_span = true, .reads_joined = true, .finds = FINDS_ANONYMOUS},
+    {ERASE_USER, "key", .as_span = true, .finds = FINDS_KEYS, .of_request = ROW_GUESSED},
+    {ERASE_USER, "user", .as_span = true, .finds = FINDS_LINKED, .of_request = ROW_GUESSED},
     {ERASE_SESSION, "session", .as_span = true, .of_request = ROW_GUESSED_SESSION},
     {ERASE_SESSION, "trace.session", .as_span = true, .reads_joined = true},
     {ERASE_PROJECT, "project", .as_span = true},
@@ -124,6 +129,10 @@ static void search_add_record(struct erase *e, const struct erase_search *s, con
     if (s->what == ERASE_TRACE && !s->as_span && r->kind != ROW_REQUEST) {
         return; /* Only a request's id can name a trace. */
     }
+    if ((s->finds == FINDS_KEYS && r->user.n > 0 && !erase_is_owner(e, r->user)) ||
+        (s->finds == FINDS_LINKED && (r->flags & ROW_USER_IS_OWNER) == 0)) {
+        return;
+    }
     if ((r->flags & ROW_GUESSED) != 0) { /* The report leaves it out if it is erased after all. */
         erase_add_unsure(e, r->team, r->request_id, SLICE(""));
     }
@@ -146,7 +155,8 @@ static void search_add_record(struct erase *e, const struct erase_search *s, con
     }
     /* The stored row, its span or its scores may name another user than the one that is erased. */
     if (s->what == ERASE_USER && is_new &&
-        (s->finds == FINDS_OWNED || ((r->flags & ROW_USER_OF_BODY) != 0 && r->trace.n > 0))) {
+        (s->finds == FINDS_OWNED || s->finds == FINDS_KEYS || s->finds == FINDS_LINKED ||
+         ((r->flags & ROW_USER_OF_BODY) != 0 && r->trace.n > 0))) {
         erase_add(e, &e->later, ERASE_SPAN, r->id);
     }
     if (s->what == ERASE_SESSION || s->what == ERASE_USER) {
@@ -171,6 +181,28 @@ void erase_query(struct erase *e, struct slice json, bool as_span,
     trace_query_begin(&e->find, json);
 }
 
+/* Returns what the search @s has yet to look for. One query takes ERASE_IDS_MAX of them. */
+static size_t search_values(const struct erase *e, const struct erase_search *s,
+                            const struct slice **ret)
+{
+    size_t n = e->n;
+
+    *ret = e->ids;
+    if (s->finds == FINDS_KEYS || s->finds == FINDS_LINKED) {
+        const struct buf *owned = s->finds == FINDS_KEYS ? &e->owners.keys : &e->owners.linked;
+
+        *ret = (const void *)owned->p;
+        n = fsm_is_corrected(consensus_fsm(e->by->consensus), CORRECTION_KEY_OWNERS)
+                ? owned->n / sizeof **ret
+                : 0;
+    }
+    if (n <= e->n_asked) {
+        return 0;
+    }
+    *ret += e->n_asked;
+    return n - e->n_asked;
+}
+
 static void search_ask(struct erase *e, struct slice cursor);
 
 static void search_on_page(struct trace_query *q)
@@ -193,7 +225,7 @@ static void search_on_page(struct trace_query *q)
     } else if (next.n > 0) {
         search_ask(e, next);
     } else {
-        e->n_searched++;
+        e->n_asked += ERASE_IDS_MAX;
         erase_search(e);
     }
 }
@@ -201,6 +233,8 @@ static void search_on_page(struct trace_query *q)
 static void search_ask(struct erase *e, struct slice cursor)
 {
     const struct erase_search *s = &erase_searches[e->n_searched];
+    const struct slice *values;
+    const size_t n = search_values(e, s, &values);
     struct buf json;
     struct jsonw w;
 
@@ -215,10 +249,10 @@ static void search_ask(struct erase *e, struct slice cursor)
     jsonw_kstr(&w, "op", "in");
     jsonw_key(&w, "value");
     jsonw_arr(&w);
-    for (size_t i = 0; i < e->n; i++) {
+    for (size_t i = 0; i < n && i < ERASE_IDS_MAX; i++) {
         jsonw_slice(&w, s->finds == FINDS_OWNED
-                            ? slice_str(arena_join(&e->arena, SLICE("user:"), e->ids[i]))
-                            : e->ids[i]);
+                            ? slice_str(arena_join(&e->arena, SLICE("user:"), values[i]))
+                            : values[i]);
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
@@ -231,11 +265,14 @@ void erase_search(struct erase *e)
 {
     for (; e->by->records != NULL && e->n_searched < ARRAY_LEN(erase_searches); e->n_searched++) {
         const struct erase_search *s = &erase_searches[e->n_searched];
+        const struct slice *values;
 
-        if (s->what == e->what && (!s->reads_joined || search_has_joined_rows(e))) {
+        if (s->what == e->what && (!s->reads_joined || search_has_joined_rows(e)) &&
+            search_values(e, s, &values) > 0) {
             search_ask(e, SLICE(""));
             return;
         }
+        e->n_asked = 0;
     }
     for (size_t i = 0; i < e->n; i++) { /* Their copies may have outlasted their records. */
         char room[NAME_BYTES_MAX];

@@ -6,6 +6,7 @@
 
 #include "base/spec/annotations.h"
 #include "raft/state/fsm_i.h"
+#include "raft/state/people/owner.h"
 
 #define FSM_ANNOTATION_PART_MAX 255
 
@@ -83,7 +84,9 @@ void fsm_annotation_index(struct fsm *f, const struct resource *r, const struct 
 {
     const struct slice sign = SLICE("\"litellm/");
     yyjson_val *all, *name, *text;
-    yyjson_doc *doc;
+    struct fsm_annotation owner;
+    char room[NAME_BYTES_MAX];
+    yyjson_doc *doc = NULL;
     size_t i, n;
 
     for (i = 0; i < 3 && r->kind == KIND_DATASET; i++) {
@@ -94,12 +97,16 @@ void fsm_annotation_index(struct fsm *f, const struct resource *r, const struct 
 
         fsm_annotation_set(f, &a, add);
     }
-    if (((r->kind == KIND_BUDGET || r->kind == KIND_LIMIT) && spec_is_child(r->name)) ||
-        memmem(r->spec.p, r->spec.n, sign.p, sign.n) == NULL ||
-        json_parse_loose_raw(r->spec, &doc) != 0) {
+    if ((r->kind == KIND_BUDGET || r->kind == KIND_LIMIT) && spec_is_child(r->name)) {
         return;
     }
+    if (memmem(r->spec.p, r->spec.n, sign.p, sign.n) != NULL) {
+        (void)json_parse_loose_raw(r->spec, &doc);
+    }
     all = yyjson_obj_get(yyjson_doc_get_root(doc), ANNOTATIONS);
+    if (owner_index_entry(r, s, all, room, &owner)) {
+        fsm_annotation_set(f, &owner, add);
+    }
     yyjson_obj_foreach(all, i, n, name, text)
     {
         const struct fsm_annotation a = {r->kind, json_slice(name), json_slice(text), r->name};

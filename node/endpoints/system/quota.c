@@ -112,8 +112,8 @@ static void quota_key(struct jsonw *w, const struct view *v, const struct view_k
     if (team != NULL && team->org.n > 0) {
         jsonw_kslice(w, "org", team->org);
     }
-    if (k->user.n > 0) {
-        jsonw_kslice(w, "user", k->user);
+    if (k->user.n > 0 || k->spec.has_end_users) {
+        jsonw_kslice(w, "user", spec_key_owner(&k->spec));
     }
     if (k->spec.n_models > 0) {
         quota_models(w, "models", k->spec.models, k->spec.n_models);

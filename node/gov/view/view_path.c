@@ -94,11 +94,19 @@ static bool view_matches_user(struct slice name, const struct view_facts *f, boo
            (ignores_case && view_is_user(f, people_fold_address(name, folded)));
 }
 
+static bool view_share_list(struct slice a, struct slice b)
+{
+    char room_a[NAME_BYTES_MAX], room_b[NAME_BYTES_MAX];
+
+    return a.n == b.n && (slice_eq(a, b) ||
+                          slice_eq(people_fold_address(a, room_a), people_fold_address(b, room_b)));
+}
+
 /* @who has the user and the tags. It is @f or f->counted. */
 static bool view_matches_facts(const struct spec_match *m, const struct view_facts *f,
-                               const struct view_facts *who)
+                               const struct view_facts *who, bool is_for_owner)
 {
-    if ((m->user.n > 0 && !view_matches_user(m->user, who, who != f)) ||
+    if ((m->user.n > 0 && !is_for_owner && !view_matches_user(m->user, who, who != f)) ||
         (m->session.n > 0 && !slice_eq(m->session, f->session))) {
         return false;
     }
@@ -108,6 +116,39 @@ static bool view_matches_facts(const struct spec_match *m, const struct view_fac
         }
     }
     return true;
+}
+
+/* Whether @m names the owner of the key, and so covers it whichever end user a request names. A key
+ * without a pin stays under its owner's own rules if the compatibility level is lowered. */
+static bool view_matches_owner(const struct view_search *s, const struct spec_match *m)
+{
+    const struct spec_key *k = &s->key->spec;
+
+    return k->owner.n > 0 && m->whose != SPEC_END_USER_ONLY && view_share_list(m->user, k->owner) &&
+           ((m->whose == SPEC_OWNER_ONLY && k->has_end_users) ||
+            view_user_owner(s->view, s->key).n > 0);
+}
+
+/* An owner and an end user may have the same id. */
+static bool view_is_for_namesake(const struct view_search *s, const struct spec_match *m,
+                                 const struct view_facts *who)
+{
+    return m->whose != SPEC_ANY_USER &&
+           who->source == (m->whose == SPEC_OWNER_ONLY ? VIEW_USER_SENT : VIEW_USER_OWNER) &&
+           view_is_corrected(s->view, CORRECTION_KEY_OWNERS);
+}
+
+/* A request has only one value of `each`, and only one user's balance pays for it. */
+static bool view_matches_caller(const struct view_search *s, const struct view_budget *b,
+                                const struct view_facts *who)
+{
+    const struct spec_match *m = &b->spec.match;
+
+    if (m->user.n > 0 && b->spec.of.n == 0 && view_matches_owner(s, m) &&
+        (!b->spec.prepaid || (who->user.n == 0 && slice_eq(m->user, s->key->spec.owner)))) {
+        return view_matches_facts(m, s->facts, who, true);
+    }
+    return !view_is_for_namesake(s, m, who) && view_matches_facts(m, s->facts, who, false);
 }
 
 /* Returns whether the coverage must show that @m has not matched: because of the compatibility
@@ -284,7 +325,7 @@ static bool view_is_limit_of_user(const struct view_search *s, const struct view
 
     others.user = SLICE("");
     return s->lists == &v->scope.limits && view_is_child_of_other(b, who->user) &&
-           view_matches_facts(&others, s->facts, who) &&
+           !view_is_for_namesake(s, &others, who) && view_matches_facts(&others, s->facts, who, false) &&
            (view_is_corrected(v, CORRECTION_ONE_USER)
                 ? view_user_is_same(v, b->spec.match.user, who->user)
                 : b->revision < v->compatibility_revision &&
@@ -306,7 +347,7 @@ __attribute__((noinline)) static void view_search_named(struct view_search *s,
         const struct spec_match *m = &l->budgets[i]->spec.match;
         const struct view_facts *who = view_facts_for(l->budgets[i], s->facts);
         if (view_matches_key(m, s) &&
-            ((view_matches_facts(m, s->facts, who) &&
+            ((view_matches_caller(s, l->budgets[i], who) &&
               !view_is_child_of_other(l->budgets[i], who->user)) ||
              view_is_limit_of_user(s, l->budgets[i], who)) &&
             !view_is_second_balance(s, l->budgets[i]) &&
@@ -339,24 +380,26 @@ static void view_search_key(struct view_search *s)
     view_search_list(s, VIEW_LIST_KEY, s->key->id, none);
 }
 
-/* The counted user, the attributed one, and then the aliases. */
-static struct slice view_nth_name(const struct view_facts *f, size_t i)
+/* The counted user, the attributed one, the key's owner, and then the aliases. */
+static struct slice view_nth_name(const struct view_search *s, size_t i)
 {
-    if (i >= 2) {
-        return view_facts_counted(f)->aliases[i - 2];
+    const struct view_facts *counted = view_facts_counted(s->facts);
+
+    if (i >= 3) {
+        return counted->aliases[i - 3];
     }
-    return i == 0 ? view_facts_counted(f)->user : f->user;
+    return i == 0 ? counted->user : i == 1 ? s->facts->user : s->key->spec.owner;
 }
 
 /* A list that was searched twice would charge its budgets twice. */
 static void view_search_users(struct view_search *s)
 {
-    for (size_t i = 0; i < 2 + view_facts_counted(s->facts)->n_aliases; i++) {
-        const struct slice name = view_nth_name(s->facts, i);
+    for (size_t i = 0; i < 3 + view_facts_counted(s->facts)->n_aliases; i++) {
+        const struct slice name = view_nth_name(s, i);
         bool is_new = name.n > 0;
 
         for (size_t k = 0; k < i && is_new; k++) {
-            is_new = !view_share_list(name, view_nth_name(s->facts, k));
+            is_new = !view_share_list(name, view_nth_name(s, k));
         }
         if (is_new) {
             view_search_named(s, VIEW_LIST_USER, name, SLICE(""));
@@ -816,8 +859,9 @@ static bool view_guards_caller(const struct spec_guardrail *g, const struct view
                                const struct view_facts *f)
 {
     return !g->asked && view_matches_key(&g->match, s) &&
-           (view_matches_facts(&g->match, f, f) ||
-            (f->counted != NULL && view_matches_facts(&g->match, f, f->counted)));
+           (view_matches_facts(&g->match, f, f, false) ||
+            (f->counted != NULL &&
+             view_matches_facts(&g->match, f, f->counted, view_matches_owner(s, &g->match))));
 }
 
 static bool view_guards_way(const struct view *v, const struct spec_match *m,
@@ -840,7 +884,7 @@ bool view_guards_on_way(const struct view *v, const struct view_key *k, const st
                         const struct view_way *way, struct guard_rules **ret, size_t max,
                         size_t *ret_n)
 {
-    const struct view_search s = {.key = k, .team = view_team_find(v, k)};
+    const struct view_search s = {.view = v, .key = k, .team = view_team_find(v, k)};
     struct strmap_entry *e;
 
     *ret_n = 0;
@@ -869,7 +913,7 @@ bool view_guards_on_way(const struct view *v, const struct view_key *k, const st
 bool view_guards_of_tool(const struct view *v, const struct view_key *k, const struct view_facts *f,
                          struct guard_rules **ret, size_t max, size_t *ret_n)
 {
-    struct view_search s = {.key = k};
+    struct view_search s = {.view = v, .key = k};
     struct slice tool = f->asked, provider;
     struct strmap_entry *e;
 
@@ -903,7 +947,7 @@ bool view_guard_exists(const struct view *v, struct slice name)
 bool view_guards_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
                       struct guard_rules **ret, size_t max, size_t *ret_n)
 {
-    struct view_search s = {.key = k};
+    struct view_search s = {.view = v, .key = k};
     struct strmap_entry *e;
 
     *ret_n = 0;
@@ -955,7 +999,7 @@ uint32_t view_tags_in_rules(const struct view *v, const struct view_key *k,
                             const struct view_facts *f)
 {
     const struct view_lists *lists[] = {&v->scope.budgets, &v->limits->lists};
-    const struct view_search caller = {.key = k, .team = view_team_find(v, k)};
+    const struct view_search caller = {.view = v, .key = k, .team = view_team_find(v, k)};
     const struct view_facts *who = view_facts_counted(f);
     struct strmap_entry *e;
     uint32_t bits = 0;

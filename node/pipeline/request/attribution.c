@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "node/admission/access.h"
 #include "node/gov/view/models/view_rates.h"
+#include "node/gov/view/view_compatibility.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/egress.h"
@@ -85,6 +86,12 @@ static bool facts_required(struct req *r)
 {
     const char *what = access_missing(&r->caller.key->spec, &r->caller.attribution, r->arena);
 
+    /* An agent's id of a session counts for nobody, and an owner is no end user. */
+    if (what == NULL && r->caller.key->spec.require_user &&
+        (req_counted(r)->user.n == 0 || naming_is_owner_alone(r)) &&
+        view_is_corrected(r->view, CORRECTION_COUNTED_USERS)) {
+        what = "The name of a user in x-quorate-user, not an id of a session,";
+    }
     return what == NULL || facts_refuse(r, what, "is required by this key");
 }
 

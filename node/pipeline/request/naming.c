@@ -261,20 +261,18 @@ void naming_resolve(struct req *r)
     struct view_facts *f = &r->caller.attribution, *counted;
 
     f->counted = NULL;
-    if (o == NULL && f->user.n == 0) {
+    if (o == NULL && f->user.n + r->caller.key->spec.owner.n == 0) {
         return;
     }
-    if (req_bound_user(r).n > 0) {
-        counted = view_user_counted(r->view, r->caller.key, f, f->user, r->arena);
-    } else {
-        counted = view_user_counted(r->view, NULL, f, o != NULL ? o->best.name : f->user, r->arena);
-    }
+    counted = view_user_counted(r->view, r->caller.key, f, req_bound_user(r),
+                                o != NULL ? o->best.name : f->user, r->arena);
     if (o != NULL && o->n_tags > 0) {
         naming_merge_tags(r, counted);
     }
     if (view_is_corrected(r->view, CORRECTION_ONE_USER)) {
         f->counted = counted;
-        origin_add_user(r, f->user); /* An erasure may use either name. */
+        /* An erasure may use either name. */
+        origin_add_user(r, naming_is_owner_alone(r) ? r->caller.key->spec.owner : f->user);
     } else if (!slice_eq(counted->user, f->user) || counted->n_tags > f->n_tags) {
         covered_suppose(r, counted);
     }
@@ -303,6 +301,9 @@ void naming_fill(const struct req *r, struct row *row)
     const struct naming_offers *o = r->caller.offers;
 
     row->user = view_facts_counted(f)->user;
+    if (naming_is_owner_alone(r)) {
+        row->flags |= ROW_USER_OF_BODY | ROW_USER_COUNTED | ROW_USER_IS_OWNER;
+    }
     if (o == NULL || f->user.n > 0) {
         return;
     }
@@ -326,7 +327,7 @@ void naming_pass_on(const struct req *r, struct arena *a, struct headers *h)
         return;
     }
     w = jsonw_begin(&names);
-    jsonw_kslice(w, "user", counted->user);
+    jsonw_kslice(w, "user", naming_is_owner_alone(r) ? SLICE("") : counted->user);
     jsonw_key(w, "tags");
     jsonw_obj(w);
     for (size_t i = r->caller.attribution.n_tags; i < counted->n_tags; i++) {

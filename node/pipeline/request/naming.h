@@ -38,10 +38,15 @@ void naming_read_body(struct req *r);
 void naming_resolve(struct req *r);
 /* Returns the user for the usage of an attempt under r->budgets. */
 struct slice naming_usage_user(const struct req *r);
-/* Whether the request counts under a user although its attribution has none. */
+/* Whether the request counts under its key's owner, because it names no end user. */
+static inline bool naming_is_owner_alone(const struct req *r)
+{
+    return req_counted(r)->source == VIEW_USER_OWNER && req_bound_user(r).n == 0;
+}
+/* Whether the request counts under a user that the client has sent, but not as its attribution. */
 static inline bool naming_is_user_inferred(const struct req *r)
 {
-    return req_counted(r)->user.n > 0 && r->caller.attribution.user.n == 0;
+    return req_counted(r)->source == VIEW_USER_SENT && r->caller.attribution.user.n == 0;
 }
 /* Sets the user of a request's @row, and the flags that say where it comes from. */
 void naming_fill(const struct req *r, struct row *row);

@@ -4,6 +4,7 @@
 #include "raft/state/levels/fsm_compatibility.h"
 #include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/people/fsm_person.h"
+#include "raft/state/people/owner.h"
 #include "raft/state/people/people_i.h"
 #include "raft/state/people/provenance.h"
 
@@ -34,6 +35,8 @@ struct offboard {
     struct people people;
     struct arena *arena;
     struct offboard_item *persons, *names;
+    struct offboard_item *linked; /* The owners' ids that are linked to their addresses. */
+    bool ends_owned;
     bool is_by_name;    /* Whoever holds the names. */
     struct slice token; /* What this admin token has created is listed too. */
     int64_t now_ms;
@@ -57,8 +60,12 @@ struct spec_setting offboard_setting(const struct fsm *f, struct arena *a)
 
 struct offboard *offboard_new(const struct fsm *f, struct arena *a)
 {
-    const struct offboard o = {
-        .fsm = f, .people = people_of(f), .arena = a, .token = SLICE(""), .now_ms = f->s.now_ms};
+    const struct offboard o = {.fsm = f,
+                               .people = people_of(f),
+                               .arena = a,
+                               .ends_owned = fsm_is_corrected(f, CORRECTION_KEY_OWNERS),
+                               .token = SLICE(""),
+                               .now_ms = f->s.now_ms};
 
     return arena_dup(a, &o, sizeof o);
 }
@@ -233,7 +240,39 @@ static bool offboard_has_party(const struct offboard *o, const struct provenance
 
 /* --- keys and tokens --- */
 
-enum offboard_tie { OFFBOARD_NONE, OFFBOARD_OWN, OFFBOARD_ISSUED, OFFBOARD_CREATED };
+enum offboard_tie {
+    OFFBOARD_NONE,
+    OFFBOARD_OWN,
+    OFFBOARD_ISSUED,
+    OFFBOARD_CREATED,
+    OFFBOARD_LISTED /* It would be issued from the compatibility level of owners on. */
+};
+
+static void offboard_search_links(struct offboard *o)
+{
+    for (struct fsm_annotation at = {0}; owner_next_link(o->fsm, SLICE(""), &at);) {
+        if (offboard_has_name(o, at.text)) {
+            const struct offboard_item item = {o->linked,
+                                               .name = owner_id_of_link(o->fsm, &at, o->arena)};
+
+            o->linked = arena_dup(o->arena, &item, sizeof item);
+        }
+    }
+}
+
+static bool offboard_has_owner(const struct offboard *o, const struct provenance *origin,
+                               struct slice id)
+{
+    const struct offboard_item *link = o->linked;
+
+    if (id.n == 0 || origin->owner.is_detached || o->fsm->s.level < KEY_LEVEL_OWNER) {
+        return false;
+    }
+    while (link != NULL && !slice_eq(link->name, id)) {
+        link = link->next;
+    }
+    return link != NULL || offboard_has_name(o, id);
+}
 
 static bool offboard_has_creator(const struct offboard *o, const struct provenance *origin)
 {
@@ -248,24 +287,25 @@ static enum offboard_tie offboard_tie_of_key(const struct offboard *o, const str
     enum offboard_tie tie = OFFBOARD_NONE;
     struct provenance_party owner;
     yyjson_doc *doc = NULL;
-    yyjson_val *spec, *user;
+    struct owner_names names;
+    bool is_owned;
 
     (void)provenance_get(&o->people, PROVENANCE_KEY, key->name, ret);
     if (slice_search(key->spec, SLICE("user")) < key->spec.n) {
         (void)json_parse(key->spec, &doc, NULL);
     }
-    spec = yyjson_doc_get_root(doc);
-    user = yyjson_obj_get(spec, "user");
+    names = owner_names_of(yyjson_doc_get_root(doc));
     owner = ret->owner;
-    owner.name =
-        json_slice(user != NULL ? user : yyjson_obj_get(yyjson_obj_get(spec, "pin"), "user"));
-    user = yyjson_obj_get(yyjson_obj_get(spec, "personal"), "user");
-    if (user != NULL) {
-        tie = offboard_has_name(o, json_slice(user)) ? OFFBOARD_OWN : OFFBOARD_NONE;
-    } else if (offboard_has_party(o, &owner)) {
+    owner.name = names.bound;
+    is_owned = offboard_has_owner(o, ret, names.owner);
+    if (names.personal.n > 0) {
+        tie = offboard_has_name(o, names.personal) ? OFFBOARD_OWN : OFFBOARD_NONE;
+    } else if (offboard_has_party(o, &owner) || (is_owned && o->ends_owned)) {
         tie = OFFBOARD_ISSUED;
     } else if (offboard_has_creator(o, ret)) {
         tie = OFFBOARD_CREATED;
+    } else if (is_owned) {
+        tie = OFFBOARD_LISTED;
     }
     yyjson_doc_free(doc);
     return tie;
@@ -277,6 +317,7 @@ static void offboard_search_keys(struct offboard *o)
     struct offboard_item **last = &o->keys;
     struct provenance origin;
 
+    offboard_search_links(o);
     for (struct resource r = {0}; fsm_next(o->fsm, KIND_KEY, &r);) {
         if (offboard_tie_of_key(o, &r, &origin) != OFFBOARD_NONE) {
             const struct offboard_item item = {.name = arena_slice(o->arena, r.name)};
@@ -334,7 +375,10 @@ static bool offboard_change_key(struct fsm *f, const struct cmd *c, struct cmd_r
 static bool offboard_is_for_colleague(const struct offboard *o, const struct spec_key *key,
                                       const struct provenance_party *owner)
 {
-    const struct slice user = key->user.n > 0 ? key->user : key->pin_user;
+    const struct slice user = o->ends_owned && key->owner.n > 0
+                                  ? owner_address(o->fsm, key->owner, o->arena)
+                              : key->user.n > 0 ? key->user
+                                                : key->pin_user;
     struct person who;
     const bool is_known = owner->is_detached ? people_get(&o->people, owner->person, &who)
                                              : people_holder(&o->people, user, &who) ||
@@ -357,7 +401,7 @@ static void offboard_end_keys(struct fsm *f, const struct cmd *c, struct offboar
         const enum offboard_tie tie = offboard_tie_of_key(o, &r, &origin);
         bool is_valid;
 
-        if (tie == OFFBOARD_NONE || (tie != OFFBOARD_OWN && !all)) {
+        if (tie == OFFBOARD_NONE || tie == OFFBOARD_LISTED || (tie != OFFBOARD_OWN && !all)) {
             continue;
         }
         r.name = arena_slice(o->arena, r.name);

@@ -144,7 +144,8 @@ void provenance_follow_key(struct fsm *f, const struct cmd *c, struct slice name
     is_new =
         was->revision == 0 || spec_parse(KIND_KEY, name, was->spec, &f->arena, &old, NULL) != 0;
     is_rotated = is_new || memcmp(old.key.mac, is->mac, sizeof is->mac) != 0;
-    has_moved = is_new || !slice_eq(provenance_user_of(&old.key), provenance_user_of(is));
+    has_moved = is_new || !slice_eq(provenance_user_of(&old.key), provenance_user_of(is)) ||
+                (f->s.level >= KEY_LEVEL_OWNER && !slice_eq(old.key.owner, is->owner));
     if (!is_rotated && !has_moved) {
         return;
     }

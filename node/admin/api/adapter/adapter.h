@@ -152,7 +152,7 @@ bool adapter_next_key(struct call *c, const char *annotation, struct slice value
  * the key has, had or will have. */
 bool adapter_find_key(struct call *c, struct slice text, struct adapter_object *ret);
 /* Queues a key with the fields of /key/generate. Its secret, in call.key_text, begins with @prefix.
- * Its owner is pinned if they have a budget or limit, stored or queued. */
+ * It gets its owner as in pins_put_key(). */
 void adapter_new_key(struct call *c, const char *prefix, yyjson_val *fields);
 void adapter_update_key(struct call *c, const struct adapter_object *key, yyjson_val *fields);
 /* Also deletes its caps. It is only revoked if its records still need it, for its hash or owner. */
@@ -169,7 +169,8 @@ void deployment_ignore(struct call *c, struct slice field); /* Names it in x-quo
 
 /* --- pins.c --- */
 
-/* Queues the pin of a key whose team or owner changes. */
+bool pins_are_used(struct call *c); /* If not, the following add no pins. */
+/* Queues the owner and pin of a key whose team or owner changes. */
 void pins_put_key(struct call *c, const struct adapter_object *key, struct slice team_id,
                   struct slice user);
 /* Pins the keys that @user has in the team with the name @team, or in any team for "". */

@@ -1,6 +1,20 @@
-/* A user's or member's budget covers a key only if the key pins that user. A request has one user,
- * so a pin hides the end users. As in an import, it therefore needs a budget or limit. */
+/* Gives keys their owners. Below compatibility level 2, an owner's budget covers a key only if the
+ * key also pins them. That hides the end users, so it is done only for a budget or limit. */
 #include "node/admin/api/adapter/adapter.h"
+#include "raft/state/credit/credit.h"
+#include "raft/state/levels/fsm_compatibility.h"
+
+/* Where users have prepaid credit, a key without a pin could spend anybody's. */
+bool pins_are_used(struct call *c)
+{
+    const struct fsm *f = listing_fsm(c);
+    bool are = !fsm_is_corrected(f, CORRECTION_KEY_OWNERS);
+
+    for (struct credit_budget b = {0}; !are && credit_budget_next(f, &b);) {
+        are = slice_eq(b.each, SLICE("user")) && fsm_get(f, KIND_BUDGET, b.name, NULL);
+    }
+    return are;
+}
 
 /* Returns a stored or queued budget or limit with the id @owner, whoever may see it, or NULL. */
 static yyjson_val *pins_rule_of(struct call *c, struct slice owner)
@@ -24,7 +38,7 @@ static bool pins_is_needed(struct call *c, struct slice team_id, struct slice us
 {
     const struct slice member = litellm_pair(&c->arena, team_id, user);
 
-    return user.n > 0 &&
+    return user.n > 0 && pins_are_used(c) &&
            (pins_rule_of(c, ADAPTER_FORMAT(c, "user/%.*s", SLICE_FMT(user))) != NULL ||
             pins_rule_of(c, ADAPTER_FORMAT(c, "member/%s", member.p)) != NULL);
 }
@@ -36,6 +50,21 @@ static void pins_set(struct call *c, const struct adapter_object *key, struct sl
     adapter_set_text(c, key, "pin", LITELLM_END_USER_TAG, tag);
 }
 
+/* A key that an admin has bound to a user or a group stays so. */
+static void pins_put_owner(struct call *c, const struct adapter_object *key, struct slice user)
+{
+    const bool has_owner = spec_is_owner_id(user);
+    struct jsonw_object patch;
+
+    if (fsm_level(listing_fsm(c)) >= KEY_LEVEL_OWNER &&
+        (yyjson_is_true(litellm_at(key->spec, "end_users")) ||
+         litellm_text(key->spec, "user").n + litellm_text(key->spec, "oidc_group").n == 0)) {
+        adapter_write_text(jsonw_begin(&patch), "user", has_owner ? user : SLICE(""));
+        jsonw_kraw(&patch.w, "end_users", has_owner ? SLICE("true") : SLICE("null"));
+        adapter_put(c, KIND_KEY, key->name, jsonw_finish(&patch, &c->arena));
+    }
+}
+
 void pins_put_key(struct call *c, const struct adapter_object *key, struct slice team_id,
                   struct slice user)
 {
@@ -43,7 +72,9 @@ void pins_put_key(struct call *c, const struct adapter_object *key, struct slice
     yyjson_val *tag = yyjson_obj_get(litellm_at(pins_rule_of(c, SLICE("end-users")), "match"),
                                      LITELLM_END_USER_TAG);
 
-    if (pins_is_needed(c, team_id, user)) {
+    pins_put_owner(c, key, user);
+    if (pins_is_needed(c, team_id, user) ||
+        (was.n > 0 && slice_eq(was, user) && !pins_are_used(c))) {
         pins_set(c, key, user, SLICE(""));
     } else if (was.n > 0 ? slice_eq(was, adapter_note(key, LITELLM_USER)) : tag != NULL) {
         pins_set(c, key, SLICE(""), json_slice(tag)); /* Any other pin is an admin's, and stays. */
@@ -52,6 +83,9 @@ void pins_put_key(struct call *c, const struct adapter_object *key, struct slice
 
 void pins_put_user(struct call *c, struct slice user, struct slice team)
 {
+    if (!pins_are_used(c)) {
+        return;
+    }
     for (struct adapter_object key = {0};
          adapter_goes_on(c) && adapter_next_key(c, LITELLM_USER, user, &key);) {
         if ((team.n == 0 || slice_eq(team, litellm_text(key.spec, "team"))) &&

@@ -147,7 +147,7 @@ void tenants_put_caps(struct call *c, const struct adapter_owner *o, yyjson_val 
     if (!has_others && !tenants_sets(fields, "max_budget budget_duration spend") &&
         !adapter_find(c, KIND_BUDGET, o->id, &rule) && !adapter_find(c, KIND_LIMIT, o->id, &rule) &&
         !adapter_next(c, KIND_BUDGET, LITELLM_OWNER, o->id, &(struct adapter_object){0}) &&
-        (!is_new || tenants_limits_end_users(c))) {
+        (!is_new || (tenants_limits_end_users(c) && pins_are_used(c)))) {
         return;
     }
     (void)adapter_put_caps(c, o, fields);

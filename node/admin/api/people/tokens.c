@@ -23,6 +23,7 @@
 #include "raft/state/login/walk.h"
 #include "raft/state/people/fsm_person.h"
 #include "raft/state/people/offboard.h"
+#include "raft/state/people/owner.h"
 
 #define AGENT_ID_CHARS 10
 
@@ -114,17 +115,15 @@ static void token_answer_ended(struct call *c)
 static bool token_key_is_of(const struct fsm *f, const struct resource *key, struct slice person)
 {
     yyjson_doc *doc = NULL;
-    yyjson_val *spec, *user;
+    struct slice user;
     bool is;
 
     if (!body_may_have(body_of_text(key->spec), "user")) {
         return false;
     }
     (void)json_parse(key->spec, &doc, NULL);
-    spec = yyjson_doc_get_root(doc);
-    user = yyjson_obj_get(spec, "user");
-    user = user != NULL ? user : yyjson_obj_get(yyjson_obj_get(spec, "pin"), "user");
-    is = user != NULL && slice_ieq(fsm_person_of(f, json_slice(user)), person);
+    user = owner_names_of(yyjson_doc_get_root(doc)).bound;
+    is = user.n > 0 && slice_ieq(fsm_person_of(f, user), person);
     yyjson_doc_free(doc);
     return is;
 }
@@ -404,6 +403,7 @@ static void tokens_run_end_user(struct call *c)
     struct cmd_resource_op *personal;
 
     if (fsm_get(world.fsm, KIND_USER, name, NULL) || offboard_is_user_name(world.fsm, name) ||
+        owner_next_key(world.fsm, name, &(struct fsm_annotation){0}) ||
         personal_keys_deletions(&world, name, &personal) > 0) {
         token_run(c);
     } else {

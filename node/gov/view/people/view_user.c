@@ -28,9 +28,18 @@ static struct slice view_user_of_caller(const struct people *p, const struct vie
                : people_current_name(p, user, room);
 }
 
-struct view_facts *view_user_counted(const struct view *v, const struct view_key *k,
-                                     const struct view_facts *f, struct slice user, struct arena *a)
+struct slice view_user_owner(const struct view *v, const struct view_key *k)
 {
+    return k->spec.owner.n > 0 && view_is_corrected(v, CORRECTION_KEY_OWNERS) ? k->spec.owner
+                                                                              : SLICE("");
+}
+
+struct view_facts *view_user_counted(const struct view *v, const struct view_key *k,
+                                     const struct view_facts *f, struct slice bound,
+                                     struct slice sent, struct arena *a)
+{
+    const struct slice owner = view_user_owner(v, k);
+    struct slice user = bound.n > 0 ? bound : sent.n > 0 ? sent : owner;
     const struct people p = view_user_people(v);
     struct view_facts *c = arena_alloc(a, sizeof *c);
     struct slice others[PEOPLE_OTHERS_MAX], *aliases;
@@ -40,6 +49,12 @@ struct view_facts *view_user_counted(const struct view *v, const struct view_key
     *c = (struct view_facts){.user = SLICE(""), .tags = f->tags, .n_tags = f->n_tags};
     if (user.n == 0) {
         return c;
+    }
+    if (bound.n == 0 && sent.n > 0) {
+        c->source = VIEW_USER_SENT;
+        k = NULL;
+    } else if (slice_eq(user, owner)) {
+        c->source = VIEW_USER_OWNER;
     }
     if (k != NULL && slice_eq(user, view_personal_user(k))) {
         user = provenance_counted_user(&p, k->id, user);
@@ -65,8 +80,9 @@ struct view_facts *view_user_counted(const struct view *v, const struct view_key
 void view_user_count(const struct view *v, const struct view_key *k, struct view_facts *f,
                      struct arena *a)
 {
-    f->counted =
-        view_is_corrected(v, CORRECTION_ONE_USER) ? view_user_counted(v, k, f, f->user, a) : NULL;
+    f->counted = view_is_corrected(v, CORRECTION_ONE_USER)
+                     ? view_user_counted(v, k, f, f->user, SLICE(""), a)
+                     : NULL;
 }
 
 bool view_user_is_same(const struct view *v, struct slice a, struct slice b)

@@ -7,11 +7,14 @@
 
 /* Returns the current name of @user, which may be in @room. */
 struct slice view_user_name(const struct view *v, struct slice user, char room[NAME_BYTES_MAX]);
+/* Returns k->spec.owner from the compatibility level on, and "" below it. */
+struct slice view_user_owner(const struct view *v, const struct view_key *k);
 /* Returns what f->counted is from the compatibility level on: the tags of @f, and the current and
- * other names of @user. @k is the credential that names them, or NULL if the client does. */
+ * other names of a user. That is the one to whom the credential @k is @bound, or else the one that
+ * the client has @sent, or else the key's owner. */
 struct view_facts *view_user_counted(const struct view *v, const struct view_key *k,
-                                     const struct view_facts *f, struct slice user,
-                                     struct arena *a);
+                                     const struct view_facts *f, struct slice bound,
+                                     struct slice sent, struct arena *a);
 /* Sets f->counted for f->user, as the view's level has it. */
 void view_user_count(const struct view *v, const struct view_key *k, struct view_facts *f,
                      struct arena *a);

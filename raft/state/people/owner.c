@@ -1,0 +1,86 @@
+#include "raft/state/people/owner.h"
+
+#include "base/body/body.h"
+#include "raft/state/people/people.h"
+
+#define OWNER_INDEX SLICE("owner") /* No indexed annotation can have this name. */
+
+struct owner_names owner_names_of(yyjson_val *spec)
+{
+    const struct slice user = json_slice(yyjson_obj_get(spec, "user"));
+    struct owner_names n = {
+        .bound = json_slice(yyjson_obj_get(yyjson_obj_get(spec, "pin"), "user")),
+        .owner = SLICE(""),
+        .personal = json_slice(yyjson_obj_get(yyjson_obj_get(spec, "personal"), "user"))};
+
+    if (user.n > 0) {
+        *(yyjson_is_true(yyjson_obj_get(spec, "end_users")) ? &n.owner : &n.bound) = user;
+    } else if (yyjson_obj_get(spec, "oidc_group") == NULL) {
+        n.owner = json_slice(yyjson_obj_get(yyjson_obj_get(spec, ANNOTATIONS), ANNOTATION_USER));
+    }
+    return n;
+}
+
+static bool owner_next(const struct fsm *f, enum kind kind, struct slice text,
+                       struct fsm_annotation *at)
+{
+    if (at->name.n == 0) {
+        *at = (struct fsm_annotation){kind, OWNER_INDEX, text, SLICE("")};
+    }
+    return fsm_annotation_next(f, at, text.n > 0);
+}
+
+bool owner_next_key(const struct fsm *f, struct slice id, struct fsm_annotation *at)
+{
+    return spec_is_owner_id(id) && owner_next(f, KIND_KEY, id, at);
+}
+
+bool owner_next_link(const struct fsm *f, struct slice address, struct fsm_annotation *at)
+{
+    char room[NAME_BYTES_MAX];
+
+    return (address.n == 0 || spec_is_owner_id(address)) &&
+           owner_next(f, KIND_USER, people_fold_address(address, room), at);
+}
+
+/* Returns the text at @path in the user @name, or "" if that user has a team. */
+static struct slice owner_read(const struct fsm *f, struct slice name, const char *path,
+                               struct arena *a)
+{
+    struct resource user;
+
+    return fsm_get(f, KIND_USER, name, &user) &&
+                   !body_is_given(body_get(body_of_text(user.spec), "team"))
+               ? arena_slice(a, body_string(body_get(body_of_text(user.spec), path), a))
+               : SLICE("");
+}
+
+struct slice owner_id_of_link(const struct fsm *f, const struct fsm_annotation *link,
+                              struct arena *a)
+{
+    return owner_read(f, link->name, ANNOTATIONS "." ANNOTATION_ID, a);
+}
+
+struct slice owner_address(const struct fsm *f, struct slice id, struct arena *a)
+{
+    struct fsm_annotation at = {KIND_USER, SLICE(ANNOTATION_ID), id, SLICE("")};
+    struct slice address = SLICE("");
+
+    while (address.n == 0 && fsm_annotation_next(f, &at, true)) {
+        address = owner_read(f, at.name, ANNOTATIONS "." ANNOTATION_EMAIL, a);
+    }
+    return address.n > 0 ? address : id;
+}
+
+bool owner_index_entry(const struct resource *r, const struct spec *s, yyjson_val *annotations,
+                       char room[NAME_BYTES_MAX], struct fsm_annotation *ret)
+{
+    *ret = (struct fsm_annotation){r->kind, OWNER_INDEX, SLICE(""), r->name};
+    if (r->kind == KIND_KEY) {
+        ret->text = s->key.owner;
+    } else if (r->kind == KIND_USER && s->user.team.n == 0) {
+        ret->text =
+            people_fold_address(json_slice(yyjson_obj_get(annotations, ANNOTATION_EMAIL)), room);
+    }
+    return spec_is_owner_id(ret->text);
+}
