@@ -1,7 +1,10 @@
 // Draws hirings, logins at two issuers, renames, departures, returns, reused addresses and spending. After each step, it compares
-// every credential, audit entry and budget with a model. PEOPLE_SEED and PEOPLE_STEPS choose another history.
+// every credential, audit entry and budget with a model. In the end, it erases one address after another.
+// PEOPLE_SEED and PEOPLE_STEPS choose another history.
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { key } from '../lib/litellm-import.mjs';
+import { eraseUser, gateway, importTables, isReadable, portal, recordPrompt, storedKey } from '../lib/owners.mjs';
 import { People } from '../lib/people.mjs';
 
 const SEED = Number(process.env.PEOPLE_SEED ?? 1), STEPS = Number(process.env.PEOPLE_STEPS ?? 20);
@@ -15,12 +18,13 @@ const DIRECTORIES = [
 const ENDING = ['logins', 'personal_keys', 'child_keys', 'mcp_logins', 'tokens']; // These end with their person.
 const LIMIT = 9; // Requests of each user.
 
-let w, shared, state = SEED, serial = 0;
+let w, context, shared, state = SEED, serial = 0;
 const below = (n) => Math.floor((state = Math.imul(state, 1664525) + 1013904223 >>> 0) / 2 ** 32 * n);
 const pick = (list) => list[below(list.length)];
 
 // A human has an `account` while they are provisioned, and the same one when they are rehired. A credential belongs to an account.
 const humans = [], owners = new Map(), spent = Object.fromEntries(ADDRESSES.map((a) => [a, 0]));
+const prompts = []; // Each is erased with its `address`.
 let credentials = [];
 const claimsOf = (h) => DIRECTORIES[h.id % DIRECTORIES.length](h.id, h.address);
 const active = () => humans.filter((h) => h.account?.isActive);
@@ -65,7 +69,7 @@ function forget(h) {
 // Sends parallel requests, each in one of the ways in which @h can be named. It does not wait for the nodes to report them.
 async function spend(h, n) {
   const addresses = ADDRESSES.filter((a) => owners.get(a) === h.account), spelled = () => pick([(a) => a, (a) => a.toUpperCase()])(pick(addresses));
-  const own = credentials.filter((c) => c.account === h.account && c.isValid && c.isBound && /jwt|^logins|(personal|child|issued)_keys/.test(c.kind));
+  const own = credentials.filter((c) => c.account === h.account && c.isValid && c.isBound && !c.hasEndUsers && /jwt|^logins|(personal|child|issued)_keys/.test(c.kind));
   const ways = [() => w.chat(shared, { user: spelled() }), () => w.chat(shared, {}, { 'x-quorate-user': spelled() }),
     () => w.chat(shared, {}, { 'x-openwebui-user-id': spelled() }), ...own.map((c) => () => w.chat(c.secret, { user: pick(ADDRESSES) }))];
   const codes = (await Promise.all(Array.from({ length: n }, () => pick(ways)()))).map((r) => r.code).sort();
@@ -89,6 +93,29 @@ async function depart(h, what, change) {
   return [entry];
 }
 
+// A portal and an import give @h keys: under the address itself, and under ids that are linked to it.
+async function addOwnedKeys(h, id) {
+  const { cluster } = w, { address } = h, user_id = `portal-${address[0]}`, imported = key(`${id}-imported`, { user_id: `auth0|${id}` });
+  assert.ok([200, 409].includes((await gateway(cluster, cluster.token, 'user/new', { user_id, user_email: address, auto_create_key: false })).code));
+  await importTables(context, cluster, { UserTable: [{ user_id: imported.user_id, user_email: address.toUpperCase() }], VerificationToken: [imported] });
+  const keys = [await portal(cluster, 'key/generate', { user_id }), await portal(cluster, 'key/generate', { user_id: address }),
+    { key: `sk-${imported.key_alias}`, token_id: imported.token }];
+  await Promise.all(keys.map(async ({ key: secret, token_id: hash }) => {
+    credentials.push({ account: h.account, kind: 'issued_keys', secret, name: address, id: (await storedKey(cluster, hash)).name, hasEndUsers: true, isValid: true });
+    prompts.push({ address, id: await recordPrompt(cluster, secret) }, { address: 'guest', id: await recordPrompt(cluster, secret, { user: 'guest' }) });
+  }));
+}
+
+async function checkErasures() {
+  for (const address of ADDRESSES) {
+    await eraseUser(w.cluster, address);
+    for (const p of prompts) {
+      p.isErased ||= p.address === address;
+      assert.equal(await isReadable(w.cluster, p.id), !p.isErased, `a prompt of ${p.address} after the erasure of ${address}`);
+    }
+  }
+}
+
 async function logIn(h, issuer) {
   const claims = { ...claimsOf(h)[issuer], groups: ['staff', 'platform'] }, token = await w[issuer].sign(claims), id = `c${serial++}`;
   assert.ok(await w.accepts(token), 'an active person gets in');
@@ -107,6 +134,7 @@ async function logIn(h, issuer) {
   };
   for (const [kind, create] of Object.entries(kinds)) if (below(2)) add(kind, await create());
   if (issuer === 'second') return [];
+  await addOwnedKeys(h, id);
   if (below(2)) add('logins', (await w.agentLogin(claims)).access_token);
   if (below(2)) add('issued_keys', await w.created(w.cluster.key({ name: `${id}-issued`, team: 'a', pin: { user: pick([name, name.toUpperCase()]) } }), 'secret'), { id: `${id}-issued` });
   // It is for the person, and so it survives the loss of their address.
@@ -168,8 +196,10 @@ async function checkCredentials() {
 }
 
 test(`credentials and audit entries follow the model (seed ${SEED})`, { timeout: 60000 + 20000 * STEPS }, async (t) => {
+  context = t;
   w = await People.start(t, { nodes: Number(process.env.PEOPLE_NODES ?? 1) });
   await w.cluster.apply({ kind: 'budget', name: 'each', spec: { match: { team: 'a', model: 'sim/echo' }, each: 'user', unit: 'requests', limit: LIMIT, window: 'once' } });
+  await w.cluster.admin('PUT', 'settings/management', { serve: true });
   shared = await w.created(w.cluster.key({ team: 'a' }), 'secret');
   const history = [];
   let read = (await w.audit()).at(-1).no;
@@ -186,4 +216,5 @@ test(`credentials and audit entries follow the model (seed ${SEED})`, { timeout:
     }
   }
   for (const h of active()) await spend(h, LIMIT + 1);
+  await checkErasures();
 });

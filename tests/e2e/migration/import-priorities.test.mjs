@@ -23,7 +23,7 @@ test("priorities become shares, and a team's priority takes precedence over its 
   assert.equal(sharesOf(r), `${share('prod', 70, 20)} ${share('dev', 10, 20)} - name: default guaranteed: 15 unlent: 20`);
   assert.equal(r.spec('limit', 'openai-m0-rate'), 'match: provider: openai model: m0 requests_per_minute: 10');
   assert.match(r.spec('key', 'a'), /pin: tag.priority: prod$/);
-  assert.match(r.spec('key', 'b'), /pin: user: ann tag.priority: dev$/);
+  assert.match(r.spec('key', 'b'), /user: ann end_users: true .*pin: tag.priority: dev$/);
   assert.doesNotMatch(r.spec('key', 'c'), /pin/);
   assert.deepEqual(r.err.match(/\w+ \w+: priority: not imported/g), ['key c: priority: not imported']);
   assert.doesNotMatch(r.err, /callbacks|no equivalent|could not be imported/);

@@ -50,8 +50,7 @@ test('the report starts with what became wider, and groups keys', (t) => {
       key('credit', { max_budget: 1, spend: -2, metadata: json({ project_id: 'ours' }) })],
   });
   assert.match(r.err, /^Wider[^]*\nNarrower[^]*\nNotes/);
-  assert.deepEqual(r.wider, ["keys x, y: the org's budget in USD: was 9/once, is now unlimited",
-    'key owned: end users are not counted, because the owner has limits and is pinned as the user']);
+  assert.deepEqual(r.wider, ["keys x, y: the org's budget in USD: was 9/once, is now unlimited"]);
   assert.deepEqual(r.narrower, ['key orphan: disabled, because LiteLLM_TeamTable lacks the team', 'key guest: can no longer call c',
     "key credit: the key's budget in USD: was 1/once with -2 spent, is now 1/once with 0 spent"]);
 });
