@@ -1,6 +1,5 @@
 #include "raft/state/people/owner.h"
 
-#include "base/body/body.h"
 #include "raft/state/people/people.h"
 
 #define OWNER_INDEX SLICE("owner") /* No indexed annotation can have this name. */
@@ -43,22 +42,29 @@ bool owner_next_link(const struct fsm *f, struct slice address, struct fsm_annot
            owner_next(f, KIND_USER, people_fold_address(address, room), at);
 }
 
-/* Returns the text at @path in the user @name, or "" if that user has a team. */
-static struct slice owner_read(const struct fsm *f, struct slice name, const char *path,
+/* Returns an annotation of the user @name, or "" if that user has a team. */
+static struct slice owner_read(const struct fsm *f, struct slice name, const char *annotation,
                                struct arena *a)
 {
+    struct slice text = SLICE("");
+    yyjson_doc *doc = NULL;
     struct resource user;
 
-    return fsm_get(f, KIND_USER, name, &user) &&
-                   !body_is_given(body_get(body_of_text(user.spec), "team"))
-               ? arena_slice(a, body_string(body_get(body_of_text(user.spec), path), a))
-               : SLICE("");
+    if (fsm_get(f, KIND_USER, name, &user) && json_parse(user.spec, &doc, NULL) == 0) {
+        yyjson_val *spec = yyjson_doc_get_root(doc), *notes = yyjson_obj_get(spec, ANNOTATIONS);
+
+        if (yyjson_obj_get(spec, "team") == NULL) {
+            text = arena_slice(a, json_slice(yyjson_obj_get(notes, annotation)));
+        }
+    }
+    yyjson_doc_free(doc);
+    return text;
 }
 
 struct slice owner_id_of_link(const struct fsm *f, const struct fsm_annotation *link,
                               struct arena *a)
 {
-    return owner_read(f, link->name, ANNOTATIONS "." ANNOTATION_ID, a);
+    return owner_read(f, link->name, ANNOTATION_ID, a);
 }
 
 struct slice owner_address(const struct fsm *f, struct slice id, struct arena *a)
@@ -67,7 +73,7 @@ struct slice owner_address(const struct fsm *f, struct slice id, struct arena *a
     struct slice address = SLICE("");
 
     while (address.n == 0 && fsm_annotation_next(f, &at, true)) {
-        address = owner_read(f, at.name, ANNOTATIONS "." ANNOTATION_EMAIL, a);
+        address = owner_read(f, at.name, ANNOTATION_EMAIL, a);
     }
     return address.n > 0 ? address : id;
 }

@@ -6,7 +6,7 @@ import { applyImport, runImport } from './litellm-import.mjs';
 export async function gateway(cluster, secret, route, body, headers) {
   const r = await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/${route}`,
     { method: body ? 'POST' : 'GET', headers: { authorization: `Bearer ${secret}`, ...headers }, body: JSON.stringify(body) });
-  return Object.assign(await r.json(), { code: r.status, id: r.headers.get('x-quorate-request-id') });
+  return Object.assign(await r.json(), { code: r.status, id: r.headers.get('x-request-id') });
 }
 
 export async function portal(cluster, route, body) {

@@ -112,7 +112,7 @@ test('below compatibility level 2, keys are pinned and listed as before, and own
   const unpinned = await newUser({ user_id: 'una', rpm_limit: 1 });
   await setLevel(1);
   assert.deepEqual(await statuses([unpinned.key], [unpinned.key]), [200, 429]);
-  const pinned = await newUser({ user_id: 'pia', user_email: 'pia@corp.example' }), plain = await newKey('dan@corp.example');
+  const pinned = await newUser({ user_id: 'pia', user_email: 'pia@corp.example', rpm_limit: 100 }), plain = await newKey('dan@corp.example');
   const prompts = [await recordPrompt(c, pinned.key), await recordPrompt(c, plain.key)];
   for (const [address, made] of [['pia@corp.example', pinned], ['dan@corp.example', plain]]) {
     assert.deepEqual((await leave(address)).after.issued_keys, [await nameOf(made)]);
