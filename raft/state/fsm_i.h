@@ -160,6 +160,9 @@ int fsm_resource_index(struct fsm *f, const struct resource *r, struct errmsg *e
 void fsm_resource_preset(struct fsm *f, enum kind kind, struct slice name, struct slice spec);
 /* Changes only the time of its last change. @r must not point into the table. */
 void fsm_resource_redate(struct fsm *f, const struct resource *r, int64_t changed_ms);
+/* Gives @r, whose name must not point into the table, a @spec that means the same. It has no effect
+ * but a new revision. An invalid @spec is ignored. */
+void fsm_resource_restate(struct fsm *f, const struct resource *r, struct slice spec);
 bool fsm_resource_of(const struct table_rec *rec, struct resource *ret); /* False: @rec is NULL. */
 /* Reads it into the arena of this command; false: there is none. */
 bool fsm_spec_of(struct fsm *f, enum kind kind, struct slice name, struct spec *ret);

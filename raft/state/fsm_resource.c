@@ -12,6 +12,7 @@
 #include "raft/state/ledger_loss.h"
 #include "raft/state/months/month_account.h"
 #include "raft/state/months/month_setting.h"
+#include "raft/state/people/owner.h"
 #include "raft/state/people/provenance.h"
 #include "raft/state/usage_flat.h"
 
@@ -309,6 +310,23 @@ void fsm_resource_redate(struct fsm *f, const struct resource *r, int64_t change
     fsm_put(f, FSM_T_RESOURCE);
 }
 
+void fsm_resource_restate(struct fsm *f, const struct resource *r, struct slice spec)
+{
+    const struct resource now = {r->kind, r->name, spec, f->s.revision + 1, f->s.now_ms};
+    struct spec s;
+    int rv;
+
+    if (spec_parse(r->kind, r->name, spec, &f->arena, &s, NULL) != 0) {
+        return;
+    }
+    fsm_resource_unindex(f, r);
+    rv = fsm_resource_index(f, &now, NULL);
+    ASSERT(rv == 0);
+    fsm_resource_put(f, &(struct cmd_resource_op){.kind = r->kind, .name = r->name, .spec = spec},
+                     now.revision);
+    f->s.kind_revision[r->kind] = ++f->s.revision;
+}
+
 static void fsm_resource_delete(struct fsm *f, const struct cmd_resource_op *op)
 {
     char key[NAME_BYTES_MAX + 1];
@@ -591,6 +609,7 @@ void fsm_resource_apply(struct fsm *f, const struct cmd *asked, struct fsm_resul
         table_deinit(&use);
         if (f->s.kind_revision[KIND_SETTING] == f->s.revision) {
             people_follow_compatibility(f);
+            owner_follow_compatibility(f);
         }
     } else {
         table_deinit(&f->tables[FSM_T_RESOURCE]);

@@ -296,7 +296,8 @@ static bool worker_cell_keeps_user(struct gov_worker *w, struct worker_period p,
     char bytes[1 + sizeof r->user] = {0}; /* No model's name begins with a zero byte. */
     const struct slice name = slice_of(bytes, 1 + user.n);
 
-    if (user.n > 0 && r->key->user.n + r->key->spec.pin_user.n > 0) {
+    if (user.n > 0 &&
+        (r->key->user.n + r->key->spec.pin_user.n > 0 || slice_ieq(user, r->key->spec.owner))) {
         return true;
     }
     if (user.n == 0 || (!r->is_rated && d->at[USAGE_PAYERS].n == 0)) {

@@ -325,7 +325,8 @@ static bool view_is_limit_of_user(const struct view_search *s, const struct view
 
     others.user = SLICE("");
     return s->lists == &v->scope.limits && view_is_child_of_other(b, who->user) &&
-           !view_is_for_namesake(s, &others, who) && view_matches_facts(&others, s->facts, who, false) &&
+           !view_is_for_namesake(s, &others, who) &&
+           view_matches_facts(&others, s->facts, who, false) &&
            (view_is_corrected(v, CORRECTION_ONE_USER)
                 ? view_user_is_same(v, b->spec.match.user, who->user)
                 : b->revision < v->compatibility_revision &&

@@ -5,6 +5,7 @@
 
 #include "base/levels.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/people/owner.h"
 #include "raft/state/people/people_i.h"
 
 /* About ten milliseconds. This is a rule of the log, as are the costs of each pass. */
@@ -14,6 +15,7 @@ static bool (*const transition_steps[TRANSITION_N_])(struct fsm *, struct transi
     [TRANSITION_PEOPLE] = people_rename_some,
     [TRANSITION_ACCOUNTS] = ledger_merge_some,
     [TRANSITION_CHILDREN] = fsm_child_follow_some,
+    [TRANSITION_OWNERS] = owner_write_some,
 };
 
 static struct quota_key transition_key(enum transition_pass pass)

@@ -13,6 +13,7 @@ enum transition_pass { /* In the order in which they run. The numbers are stored
                        TRANSITION_PEOPLE,   /* Gives each person one current name. */
                        TRANSITION_ACCOUNTS, /* Merges the accounts of a user's names. */
                        TRANSITION_CHILDREN, /* Moves the payments for child keys to the merged accounts. */
+                       TRANSITION_OWNERS, /* Writes the owners of earlier keys into their `user`. */
                        TRANSITION_N_
 };
 

@@ -1,8 +1,14 @@
 #include "raft/state/people/owner.h"
 
+#include "base/check.h"
+#include "base/jsonw.h"
+#include "raft/state/fsm_i.h"
+#include "raft/state/levels/fsm_compatibility.h"
+#include "raft/state/levels/fsm_transition.h"
 #include "raft/state/people/people.h"
 
 #define OWNER_INDEX SLICE("owner") /* No indexed annotation can have this name. */
+#define OWNER_WORK  32             /* Of one key in a transition. */
 
 struct owner_names owner_names_of(yyjson_val *spec)
 {
@@ -89,4 +95,60 @@ bool owner_index_entry(const struct resource *r, const struct spec *s, yyjson_va
             people_fold_address(json_slice(yyjson_obj_get(annotations, ANNOTATION_EMAIL)), room);
     }
     return spec_is_owner_id(ret->text);
+}
+
+/* --- keys that have their owner only as an annotation --- */
+
+void owner_follow_compatibility(struct fsm *f)
+{
+    struct resource r;
+
+    if (fsm_get(f, KIND_SETTING, SLICE(SETTING_COMPATIBILITY), &r) && r.revision == f->s.revision &&
+        fsm_is_corrected(f, CORRECTION_KEY_OWNERS) &&
+        owner_next(f, KIND_KEY, SLICE(""), &(struct fsm_annotation){0})) {
+        fsm_transition_add(f, TRANSITION_OWNERS);
+    }
+}
+
+/* Returns the canonical form of @spec with its @owner, or "" if that is too large. */
+static struct slice owner_added(struct slice spec, struct slice owner, struct arena *a)
+{
+    struct jsonw_object text;
+    struct jsonw w;
+    struct buf out;
+    yyjson_doc *doc = NULL;
+    int rv;
+
+    jsonw_kslice(jsonw_begin(&text), "user", owner);
+    jsonw_kbool(&text.w, "end_users", true);
+    jsonw_items(&text.w, slice_of(spec.p + 1, spec.n - 2));
+    rv = json_parse_raw_numbers(jsonw_finish(&text, a), &doc, NULL);
+    ASSERT(rv == 0);
+    buf_init(&out, SPEC_BYTES_MAX);
+    jsonw_init(&w, &out);
+    spec_write(&w, yyjson_doc_get_root(doc));
+    spec = out.full ? SLICE("") : arena_slice(a, buf_slice(&out));
+    buf_deinit(&out);
+    yyjson_doc_free(doc);
+    return spec;
+}
+
+/* Such a key counts under its owner already, so this moves nothing, and is not audited. */
+bool owner_write_some(struct fsm *f, struct transition_walk *w)
+{
+    struct resource r = {.kind = KIND_KEY, .name = w->place};
+    const bool is_on = fsm_is_corrected(f, CORRECTION_KEY_OWNERS);
+    struct spec s;
+
+    for (; w->work > 0; w->work -= OWNER_WORK) {
+        if (!is_on || !fsm_next(f, KIND_KEY, &r)) {
+            return true;
+        }
+        w->place = r.name = arena_slice(&f->arena, r.name);
+        if (fsm_spec_of(f, KIND_KEY, r.name, &s) && s.key.owner.n > 0 && !s.key.has_end_users &&
+            !s.key.revoked) {
+            fsm_resource_restate(f, &r, owner_added(r.spec, s.key.owner, &f->arena));
+        }
+    }
+    return false;
 }

@@ -27,6 +27,13 @@ struct slice owner_id_of_link(const struct fsm *f, const struct fsm_annotation *
 /* Returns the address that is linked to @id, or else @id. */
 struct slice owner_address(const struct fsm *f, struct slice id, struct arena *a);
 
+/* --- for the state machine --- */
+
+/* A command has changed a setting. At level 2, this starts the pass of the next function. */
+void owner_follow_compatibility(struct fsm *f);
+struct transition_walk;
+bool owner_write_some(struct fsm *f, struct transition_walk *w);
+
 /* Returns whether the index has an entry for @r, which is @s. Its text may be in @room. */
 bool owner_index_entry(const struct resource *r, const struct spec *s, yyjson_val *annotations,
                        char room[NAME_BYTES_MAX], struct fsm_annotation *ret);

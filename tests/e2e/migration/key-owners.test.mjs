@@ -121,7 +121,14 @@ test('below compatibility level 2, keys are pinned and listed as before, and own
   }
   assert.deepEqual(await readable(...prompts), [true, true]);
 
+  // More keys than one slice of the change takes, in the form of version 0.6.0.
+  const old = Array.from({ length: 300 }, (_, i) => ({ kind: 'key', name: `old-${i}`, spec: { team: 'shop', hash: key(`old-${i}`).token, annotations: { 'litellm/user_id': 'una' } } }));
+  await c.apply(...old);
+  assert.equal(await status('sk-old-0'), 200);
   await setLevel(2);
+  await c.until('they name their owner', async () => (await c.admin('GET', 'keys?limit=1000')).items.filter((k) => k.spec.user === 'una').length === old.length + 1);
+  await c.caughtUp();
+  assert.equal((await c.admin('GET', 'keys/old-99')).spec.end_users, true);
   await portal(c, 'key/update', { key: pinned.key, team_id: 'shop' });
   assert.deepEqual((await storedKey(c, pinned.token_id)).spec.pin, { user: 'pia' });
   for (const address of ['pia@corp.example', 'dan@corp.example']) await eraseUser(c, address);
