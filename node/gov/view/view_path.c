@@ -307,14 +307,6 @@ static bool view_is_second_balance(const struct view_search *s, const struct vie
     return false;
 }
 
-static bool view_share_list(struct slice a, struct slice b)
-{
-    char room_a[NAME_BYTES_MAX], room_b[NAME_BYTES_MAX];
-
-    return a.n == b.n && (slice_eq(a, b) ||
-                          slice_eq(people_fold_address(a, room_a), people_fold_address(b, room_b)));
-}
-
 /* Permits that are in use cannot move. So a limit's child for another name of the user stands for
  * their own until it is idle. At level 0, that holds for those from before the level was lowered. */
 static bool view_is_limit_of_user(const struct view_search *s, const struct view_budget *b,

@@ -1,6 +1,5 @@
 #include "raft/state/people/owner.h"
 
-#include "base/check.h"
 #include "base/jsonw.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/levels/fsm_compatibility.h"
@@ -110,23 +109,22 @@ void owner_follow_compatibility(struct fsm *f)
     }
 }
 
-/* Returns the canonical form of @spec with its @owner, or "" if that is too large. */
+/* Returns the canonical form of @spec with its @owner, or "" if there is none. */
 static struct slice owner_added(struct slice spec, struct slice owner, struct arena *a)
 {
     struct jsonw_object text;
+    yyjson_doc *doc = NULL;
     struct jsonw w;
     struct buf out;
-    yyjson_doc *doc = NULL;
-    int rv;
 
     jsonw_kslice(jsonw_begin(&text), "user", owner);
     jsonw_kbool(&text.w, "end_users", true);
     jsonw_items(&text.w, slice_of(spec.p + 1, spec.n - 2));
-    rv = json_parse_raw_numbers(jsonw_finish(&text, a), &doc, NULL);
-    ASSERT(rv == 0);
     buf_init(&out, SPEC_BYTES_MAX);
     jsonw_init(&w, &out);
-    spec_write(&w, yyjson_doc_get_root(doc));
+    if (json_parse_raw_numbers(jsonw_finish(&text, a), &doc, NULL) == 0) {
+        spec_write(&w, yyjson_doc_get_root(doc));
+    }
     spec = out.full ? SLICE("") : arena_slice(a, buf_slice(&out));
     buf_deinit(&out);
     yyjson_doc_free(doc);
@@ -145,8 +143,8 @@ bool owner_write_some(struct fsm *f, struct transition_walk *w)
             return true;
         }
         w->place = r.name = arena_slice(&f->arena, r.name);
-        if (fsm_spec_of(f, KIND_KEY, r.name, &s) && s.key.owner.n > 0 && !s.key.has_end_users &&
-            !s.key.revoked) {
+        if (fsm_spec_of(f, KIND_KEY, r.name, &s) && s.key.owner.n > 0 && !s.key.revoked &&
+            slice_search(r.spec, SLICE("\"end_users\":")) == r.spec.n) {
             fsm_resource_restate(f, &r, owner_added(r.spec, s.key.owner, &f->arena));
         }
     }
