@@ -25,7 +25,7 @@ test("a portal's objects survive an upgrade and changes of the level", { skip, t
   t.after(() => c.stop());
   await allFeatures(c);
   await c.apply({ kind: 'provider', name: 'vendor', spec: { dialect: 'openai', base_url: `${vendor.url}/v1` } },
-    { kind: 'model', name: 'vendor/small', spec: { input_per_mtok: 0, output_per_mtok: 1000000 } }, { kind: 'team', name: 'shop', spec: {} },
+    { kind: 'model', name: 'vendor/small', spec: { input_usd_per_mtok: 0, output_usd_per_mtok: 1000000 } }, { kind: 'team', name: 'shop', spec: {} },
     { kind: 'setting', name: 'management', spec: { serve: true } }, { kind: 'setting', name: 'offboarding', spec: { revoke_all: true } });
   await c.caughtUp();
   const scim = await scimClient(c), shop = (await c.key({ team: 'shop' })).secret;
