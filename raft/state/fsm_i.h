@@ -56,6 +56,8 @@ enum fsm_table {
     FSM_T_CREDIT,         /* see credit_record.c */
     FSM_T_SCIM,           /* see fsm_scim.c */
     FSM_T_INCIDENT,       /* see incidents/incident_record.c */
+    FSM_T_TOTAL,          /* see totals/totals_i.h */
+    FSM_T_TOTAL_META,
     FSM_T_N_,
     FSM_X_REF = FSM_T_N_, /* kind u8, name 0, by-kind u8, by-name -> (a resource refers to it) */
     FSM_X_BUDGET,         /* budget name -> account id */

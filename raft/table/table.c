@@ -414,7 +414,7 @@ const struct table_rec *table_get(const struct table *t, struct slice key)
     return table_find(t, key, &place);
 }
 
-const struct table_rec *table_next(const struct table *t, struct slice key, bool at_or_above)
+static struct table_cursor table_above(const struct table *t, struct slice key, bool at_or_above)
 {
     struct table_seek s = table_seek(t, key);
     const struct table_page *right = NULL; /* What is next to the way down. */
@@ -422,7 +422,7 @@ const struct table_rec *table_next(const struct table *t, struct slice key, bool
     uint32_t at;
 
     if (s.page == NULL) {
-        return NULL;
+        return (struct table_cursor){NULL, 0};
     }
     while (!s.page->is_leaf) {
         const struct table_page *p = s.page;
@@ -435,10 +435,37 @@ const struct table_rec *table_next(const struct table *t, struct slice key, bool
         at++;
     }
     if (at < s.page->n) {
-        return table_page_rec(s.page, at);
+        return (struct table_cursor){s.page, at};
     }
     while (right != NULL && !right->is_leaf) {
         right = table_page_child(right, 0);
     }
-    return right == NULL ? NULL : table_page_rec(right, 0);
+    return (struct table_cursor){right, 0};
+}
+
+static const struct table_rec *table_at(struct table_cursor c)
+{
+    return c.page != NULL ? table_page_rec(c.page, c.at) : NULL;
+}
+
+const struct table_rec *table_next(const struct table *t, struct slice key, bool at_or_above)
+{
+    return table_at(table_above(t, key, at_or_above));
+}
+
+const struct table_rec *table_first(const struct table *t, struct slice key,
+                                    struct table_cursor *ret)
+{
+    *ret = table_above(t, key, true);
+    return table_at(*ret);
+}
+
+const struct table_rec *table_step(const struct table *t, struct table_cursor *c)
+{
+    if (c->at + 1 < c->page->n) {
+        c->at++;
+    } else {
+        *c = table_above(t, table_key(table_at(*c)), false);
+    }
+    return table_at(*c);
 }

@@ -95,6 +95,14 @@ void table_put_at(struct table *t, const struct table_place *place, struct slice
                   struct slice value);
 /* The first record above @key (@at_or_above: or equal). */
 const struct table_rec *table_next(const struct table *t, struct slice key, bool at_or_above);
+/* Reads a table that does not change, without a search for each record. */
+struct table_cursor {
+    const struct table_page *page; /* NULL at the end. */
+    uint32_t at;
+};
+const struct table_rec *table_first(const struct table *t, struct slice key,
+                                    struct table_cursor *ret); /* At or above @key. */
+const struct table_rec *table_step(const struct table *t, struct table_cursor *c);
 
 /* Tells of each record that is not the same in both, in the order of the keys: @was NULL: it is
  * new; @is NULL: it has gone. Costs what differs, not what is there, when one began as a clone of

@@ -198,15 +198,28 @@ static void journal_text(struct record *r, struct slice s)
     r->key_n += n;
 }
 
+static void journal_begin_cell(struct record *r, uint32_t inc, const struct sync_cell *c)
+{
+    journal_begin(r, 'U', inc, c->worker);
+    journal_be(r, c->hour, 4);
+    for (int i = 0, n = journal_n_dims(&c->dims); i < n; i++) {
+        journal_text(r, c->dims.at[i]);
+    }
+}
+
+void journal_del_cell(struct batch *b, uint32_t inc, const struct sync_cell *c)
+{
+    struct record r;
+
+    journal_begin_cell(&r, inc, c);
+    batch_delete(b, DB_CF_JOURNAL, slice_of(r.key, r.key_n));
+}
+
 void journal_put_cell(struct batch *b, uint32_t inc, const struct sync_cell *c)
 {
     struct record r;
 
-    journal_begin(&r, 'U', inc, c->worker);
-    journal_be(&r, c->hour, 4);
-    for (int i = 0, n = journal_n_dims(&c->dims); i < n; i++) {
-        journal_text(&r, c->dims.at[i]);
-    }
+    journal_begin_cell(&r, inc, c);
     journal_le(&r, c->sums.requests, 8);
     journal_le(&r, c->sums.errors, 8);
     journal_le(&r, c->sums.input_tokens, 8);

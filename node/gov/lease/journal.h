@@ -68,6 +68,7 @@ void journal_del_total(struct batch *b, char type, uint32_t inc, unsigned worker
 void journal_put_mark(struct batch *b, uint32_t inc, uint64_t acct, uint32_t wid, i128 mark);
 void journal_drop_marks(struct batch *b, uint32_t inc);
 void journal_put_cell(struct batch *b, uint32_t inc, const struct sync_cell *c);
+void journal_del_cell(struct batch *b, uint32_t inc, const struct sync_cell *c);
 /* Deletes that worker's cells of hours @from to, not with, @to. */
 void journal_drop_hours(struct batch *b, uint32_t inc, unsigned worker, uint32_t from, uint32_t to);
 void journal_put_charge(struct batch *b, const struct book_charge *c);

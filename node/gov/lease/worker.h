@@ -36,6 +36,7 @@ struct gov_shared {
     uint8_t pepper[32], seal_key[32];
     _Atomic uint32_t usage_open;     /* Cells in the state, all nodes', */
     _Atomic uint32_t usage_open_max; /* and their cap. */
+    _Atomic uint32_t usage_backlog;  /* Cells and notes that the manager has yet to report. */
     _Atomic uint32_t usage_untold;   /* The first hour of which the ledger has yet to hear here. */
     _Atomic uint32_t sizes_x8[GOV_SIZES]; /* Output tokens, by key and model; 0: not known. */
     _Atomic uint32_t
@@ -253,6 +254,8 @@ struct gov_worker {
     uint64_t rid_next;
     struct strmap cells;         /* inc|hour|dims -> struct worker_cell */
     struct strmap tallies;       /* inc|hour|team -> how many of them */
+    struct strmap notes;         /* Those that have not been sent (usage_note.h). */
+    uint64_t n_notes;            /* The number of the last one. */
     uint32_t cells_hour;         /* When it began, old cells were dropped. */
     uint32_t told_inc;           /* Of that incarnation, */
     uint32_t told_before;        /* the cells before this hour are dropped, */
