@@ -14,6 +14,7 @@
 #include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/people/fsm_scim.h"
 #include "raft/state/people/people.h"
+#include "raft/state/totals/totals.h"
 
 #define ERASE_PART_BYTES (32u << 10)
 #define ERASE_NAME_BYTES 1024 /* The audit log lists this much of the ids. */
@@ -92,7 +93,9 @@ static void erase_commit(struct erase *e, struct cmd *cmd)
     propose(e->by->consensus, &e->submit, cmd, PROPOSE_NUMBERED);
 }
 
-static void erase_submit(struct erase *e, struct slice name, struct slice things)
+/* @users are those whose names usage gives up. They follow the erasure in its command. */
+static void erase_submit(struct erase *e, struct slice name, struct slice things,
+                         struct slice users)
 {
     struct cmd cmd = {.type = CMD_AUTHORED, .who = e->who, .team = e->who_team};
     struct buf sealed, text;
@@ -101,6 +104,7 @@ static void erase_submit(struct erase *e, struct slice name, struct slice things
     erased_seal(e->by->authored, things, &sealed);
     buf_init(&text, CMD_PART_ROWS_BYTES);
     fsm_erasure_write(name.n > 0 ? erase_what_text(e->what) : "", name, buf_slice(&sealed), &text);
+    buf_add_slice(&text, users);
     cmd.authored.what = AUTHORED_ERASE;
     cmd.authored.name = e->team;
     cmd.authored.rows = buf_slice(&text);
@@ -122,8 +126,9 @@ struct slice erase_counted_id(const struct erase *e, struct slice id, char room[
 static void erase_send_ids(struct erase *e)
 {
     char room[NAME_BYTES_MAX];
-    struct buf name, things;
+    struct buf name, things, users;
 
+    buf_init(&users, ERASE_PART_BYTES);
     buf_init(&name, 4 * ERASE_NAME_BYTES);
     buf_init(&things, ERASE_PART_BYTES);
     for (; e->n_sent < e->n && name.n < ERASE_NAME_BYTES && things.n < ERASE_PART_BYTES / 2;
@@ -133,11 +138,16 @@ static void erase_send_ids(struct erase *e)
         buf_add_str(&name, name.n > 0 ? ", " : "");
         buf_add_slice(&name, e->audit_names[e->n_sent]);
         erasure_add_thing(&things, e->what, id);
+        if (e->what == ERASE_USER &&
+            fsm_level(consensus_fsm(e->by->consensus)) >= USAGE_LEVEL_USERS) {
+            totals_add_erased(&users, id);
+        }
         if (!slice_eq(counted, id)) {
             erasure_add_thing(&things, e->what, counted);
         }
     }
-    erase_submit(e, buf_slice(&name), buf_slice(&things));
+    erase_submit(e, buf_slice(&name), buf_slice(&things), buf_slice(&users));
+    buf_deinit(&users);
     buf_deinit(&name);
     buf_deinit(&things);
 }
@@ -232,7 +242,7 @@ void erase_send(struct erase *e)
     if (rest.n > 0) {
         while (e->things.n - rest.n < ERASE_PART_BYTES && row_next(&rest, &one) == 1) {
         }
-        erase_submit(e, SLICE(""), slice_of(e->things.p, e->things.n - rest.n));
+        erase_submit(e, SLICE(""), slice_of(e->things.p, e->things.n - rest.n), SLICE(""));
         buf_consume(&e->things, e->things.n - rest.n);
     } else if (e->n_sent < e->n) {
         erase_send_ids(e);

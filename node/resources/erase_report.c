@@ -10,6 +10,7 @@
 #include "raft/state/people/fsm_scim.h"
 #include "raft/state/people/people.h"
 
+#define REPORT_ALWAYS_KEPT "events and audit entries that name the user, their lines in monthly statements, their spend " "under budgets for each user, and requests that name nobody and have no span in their team"
 #define REPORT_RESOURCES_A_TURN 1024
 
 /* Opens an entry. */
@@ -230,9 +231,9 @@ static void report_user_turn(struct letter *l)
     report_credit(r->erase, r->clone, &r->w);
     report_provisioned(r->erase, r->clone, &r->w);
     report_plain(&r->w, "usage",
-                 "Any usage totals, events and audit entries that name the user, their lines in "
-                 "monthly statements, their spend under budgets for each user, and "
-                 "requests that name nobody and have no span in their team");
+                 fsm_level(r->clone) >= USAGE_LEVEL_USERS
+                     ? "The amounts in usage, under the user (erased). Any " REPORT_ALWAYS_KEPT
+                     : "Any usage totals, " REPORT_ALWAYS_KEPT);
     fsm_free(r->clone);
     report_finish(r);
 }

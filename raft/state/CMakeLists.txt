@@ -1,5 +1,5 @@
 q_library(raft_state
-  PARTS approvals conditions credit each forecast incidents levels months people quotas time
+  PARTS approvals conditions credit each forecast incidents levels months people quotas time totals
   SOURCES
     account_policy.c breaker.c fsm.c fsm_audit.c fsm_audit_backlog.c fsm_authored.c fsm_changes.c fsm_child.c
     fsm_child_pay.c fsm_item.c fsm_member.c fsm_resource.c fsm_result.c fsm_route.c fsm_snapshot.c ledger.c
@@ -28,5 +28,6 @@ q_library(raft_state
     people/people_rename.c people/people_scim.c people/owner.c people/provenance.c
     quotas/fsm_memory.c quotas/fsm_quota.c
     time/fsm_resource_rewind.c time/fsm_time.c time/ledger_rewind.c
-    ../usage/budget_history.c ../usage/usage_booked.c ../usage/usage_scan.c
+    totals/totals.c totals/totals_record.c totals/totals_sweep.c
+    ../usage/budget_history.c ../usage/usage_booked.c ../usage/usage_names.c ../usage/usage_scan.c
   LINKS base base_spec raft_command raft_table q::msgpack)

@@ -27,6 +27,7 @@
 #include "raft/state/mcp/mcp_sessions.h"
 #include "raft/state/months/month.h"
 #include "raft/state/time/fsm_time.h"
+#include "raft/state/totals/totals.h"
 #include "raft/state/usage.h"
 
 #define FSM_RECORD_BYTES_MAX (SPEC_BYTES_MAX + 4096)
@@ -215,6 +216,7 @@ static void fsm_apply_tick(struct fsm *f, const struct cmd *c, struct fsm_result
     month_sweep(f);
     credit_pending_sweep(f);
     usage_sweep(f);
+    totals_sweep(f);
     f->s.tick_index = f->s.applied;
     f->s.tick_hash = fsm_hash(f);
 }

@@ -1,6 +1,7 @@
 #include "raft/state/fsm_authored.h"
 
 #include "raft/state/fsm_i.h"
+#include "raft/state/totals/totals.h"
 
 /* The first byte of a key in FSM_T_AUTHORED. Every value is a number, except an erasure. */
 enum fsm_authored_key {
@@ -216,6 +217,9 @@ static void fsm_authored_erase(struct fsm *f, const struct cmd *c, struct author
     if (kind.n > 0 && fsm_note_begin(f, &note, c, "erase", kind_text, name)) {
         jsonw_kslice(&note.w, "team", change.name);
         fsm_note_end(f, &note);
+    }
+    if (r.rest.n > 0 && f->s.level >= USAGE_LEVEL_USERS) {
+        totals_erase(f, change.name, r.rest);
     }
     fsm_erasure_keep(f, &change);
     fsm_authored_change(f, change);

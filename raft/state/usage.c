@@ -5,10 +5,12 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/plant.h"
+#include "raft/command/usage_note.h"
 #include "raft/state/levels/fsm_compatibility.h"
 #include "raft/state/months/month.h"
 #include "raft/state/quotas/fsm_memory.h"
 #include "raft/state/time/fsm_time.h"
+#include "raft/state/totals/totals.h"
 #include "raft/state/usage_flat.h"
 
 #define USAGE_REPORTS_MS (10 * 60 * 1000)
@@ -222,8 +224,13 @@ i128 usage_merge(struct fsm *f, uint32_t node, uint32_t inc, const struct sync_c
                                .dims = cells[i].dims,
                                .sums = cells[i].sums};
         usage_redate_report(f, &c);
-        if (usage_hour_ok(f, c.hour)) {
+        if (!usage_hour_ok(f, c.hour)) {
+            continue;
+        }
+        if (!usage_is_note(&cells[i]) || fsm_level(f) < USAGE_LEVEL_USERS) {
             grown += usage_merge_cell(f, &c);
+        } else if (totals_take_note(f, node, inc, &cells[i])) {
+            totals_book(f, &c);
         }
     }
     return grown;
@@ -376,6 +383,14 @@ static size_t usage_rows_max(const struct fsm *f)
     return PLANTED(usage_few) ? 200 : usage_caps_of(f).at_rest; /* A test need not make 400,000. */
 }
 
+static bool usage_is_erased(const struct fsm *f, const struct usage_cell *c)
+{
+    const struct totals totals = totals_of(f);
+
+    return totals_have_erasures(&totals) &&
+           totals_is_erased(&totals, &c->dims, usage_day(c->hour, &c->dims));
+}
+
 static void usage_rest_at(struct fsm *f, enum fsm_table t, const struct usage_cell *c,
                           const struct usage_dims *dims)
 {
@@ -385,6 +400,12 @@ static void usage_rest_at(struct fsm *f, enum fsm_table t, const struct usage_ce
     const struct usage_cell *old;
 
     row.dims.at[USAGE_PAYERS] = SLICE("");
+    if (fsm_level(f) >= USAGE_LEVEL_USERS &&
+        !slice_eq(dims->at[USAGE_USER], c->dims.at[USAGE_USER])) {
+        totals_book(f, c);
+    } else if (usage_is_erased(f, c)) {
+        row.dims.at[USAGE_USER] = SLICE(TOTALS_ERASED);
+    }
     *folded = c->hour < *folded ? c->hour : *folded;
     old = usage_find(f, t, &row, &stored);
     if (old != NULL) {
@@ -439,14 +460,12 @@ static void usage_rest_old(struct fsm *f, enum fsm_table t, const struct usage_c
     usage_put(f, t, &row);
 }
 
-/* A day is stored under the first hour that its date has in UTC, whatever its zone is. */
-static uint32_t usage_day_hour(const struct usage_cell *c)
+uint32_t usage_day(uint32_t hour, const struct usage_dims *d)
 {
     struct slice zone;
     uint32_t day;
 
-    return usage_dims_day_read(c->dims.at[USAGE_DAY], &day, &zone) ? day * 24
-                                                                   : c->hour - c->hour % 24;
+    return usage_dims_day_read(d->at[USAGE_DAY], &day, &zone) ? day : hour / 24;
 }
 
 /* Gateways come and go under ever new names, so those that have left share their rows. */
@@ -517,13 +536,36 @@ static bool usage_move(struct fsm *f, enum fsm_table t, int64_t before, enum fsm
         usage_count_add(f, t, c, -1);
     }
     if (to != FSM_T_N_) {
-        row.hour = day ? usage_day_hour(&row) : row.hour;
+        row.hour = day ? usage_day(row.hour, &row.dims) * 24 : row.hour;
         row.node = usage_rest_node(f, row.node);
         (fsm_level(f) >= CMD_LEVEL_DETAIL ? usage_rest : usage_rest_old)(f, to, &row);
     }
     usage_key(fsm_key(f), c);
     (void)table_remove(&f->tables[t], buf_slice(&f->key));
     return true;
+}
+
+/* Stores the row @c of @t again, with its user and tags folded by @fold. */
+static void usage_replace(struct fsm *f, enum fsm_table t, struct usage_cell c,
+                          enum usage_fold fold)
+{
+    struct usage_dims dims;
+
+    usage_dims_keep(&c.dims, &f->arena); /* They are the record's, which goes. */
+    dims = usage_dims_folded(&c.dims, fold);
+    usage_count_add(f, t, &c, -1);
+    usage_key(fsm_key(f), &c);
+    (void)table_remove(&f->tables[t], buf_slice(&f->key));
+    usage_rest_at(f, t, &c, &dims);
+}
+
+void usage_erase_row(struct fsm *f, enum fsm_table t, const struct table_rec *rec)
+{
+    struct usage_cell c;
+
+    if (usage_is_erased(f, usage_read(rec, &c))) {
+        usage_replace(f, t, c, USAGE_FOLD_NONE);
+    }
 }
 
 /* The oldest row of @t that names a user or tags gives them up; false: there are not too many. */
@@ -545,12 +587,7 @@ static bool usage_fold(struct fsm *f, enum fsm_table t)
         struct usage_dims dims = usage_dims_folded(&row.dims, USAGE_FOLD_BOTH);
         *since = row.hour;
         if (!usage_dims_equal(&dims, &row.dims)) {
-            usage_dims_keep(&row.dims, &f->arena); /* They are the record's, which goes. */
-            dims = usage_dims_folded(&row.dims, USAGE_FOLD_BOTH);
-            usage_count_add(f, t, &row, -1);
-            usage_key(fsm_key(f), &row);
-            (void)table_remove(&f->tables[t], buf_slice(&f->key));
-            usage_rest_at(f, t, &row, &dims);
+            usage_replace(f, t, row, USAGE_FOLD_BOTH);
             return true;
         }
     }

@@ -7,7 +7,7 @@
  *
  * A row moves as a whole, a few by each command, so that sums never change by it. Where there are
  * more at rest than their cap, the oldest give up their users and tags: these become "other".
- * A team that has many is the first, when it comes to rest. */
+ * A team that has many is the first, when it comes to rest. Users' amounts stay in totals/. */
 #ifndef RAFT_USAGE_H_
 #define RAFT_USAGE_H_
 
@@ -38,6 +38,9 @@ const struct usage_cell *usage_read(const struct table_rec *rec, struct usage_ce
 /* The same for the row of @t that has the key of @c. */
 const struct usage_cell *usage_find(struct fsm *f, enum fsm_table t, const struct usage_cell *c,
                                     struct usage_cell *ret);
+/* Returns the day of a row, in its zone. A day is stored under the first hour that its date has in
+ * UTC. */
+uint32_t usage_day(uint32_t hour, const struct usage_dims *d);
 void usage_key(struct buf *k, const struct usage_cell *c);
 void usage_put(struct fsm *f, enum fsm_table t, const struct usage_cell *c);
 /* Merges the cells of a node's incarnation; gives by how much usage_sums_spent() has grown. */
@@ -63,6 +66,8 @@ void usage_job(struct fsm *f, uint32_t node, const struct spec_object *o, const 
                struct slice payers);
 /* Moves what has come to rest, forgets what is too old; a few rows at a time. */
 void usage_sweep(struct fsm *f);
+/* Takes the name from @rec, a row at rest in @t, if its user has been erased. */
+void usage_erase_row(struct fsm *f, enum fsm_table t, const struct table_rec *rec);
 /* Counts the rows of teams: after a restore. */
 void usage_rebuild(struct fsm *f);
 

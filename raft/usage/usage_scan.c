@@ -5,6 +5,7 @@
 #include "raft/state/levels/fsm_compatibility.h"
 #include "raft/state/people/people.h"
 #include "raft/state/roster.h"
+#include "raft/state/totals/totals.h"
 #include "raft/state/usage_flat.h"
 
 /* In order of time, but for what is moving from one to the next just then. */
@@ -15,7 +16,10 @@ struct usage_scan {
     struct table tables[USAGE_SCAN_TABLES];
     struct table people, provisioned;
     bool has_one_user; /* All spellings of an address are one user. */
+    struct table totals_meta;
+    bool has_erasures;
     size_t at;
+    struct table_cursor cursor;
     const struct table_rec *last; /* The last row of tables[at]; NULL: none yet. */
     uint32_t from, to;
     struct table members; /* Their index. */
@@ -37,6 +41,7 @@ static struct slice usage_scan_node(const struct usage_scan *s, uint32_t node)
 
 struct usage_scan *usage_scan_new(const struct fsm *f, uint32_t from, uint32_t to)
 {
+    const struct totals totals = totals_of(f);
     struct usage_scan *s = mem_zalloc(sizeof *s);
 
     for (size_t i = 0; i < USAGE_SCAN_TABLES; i++) {
@@ -45,6 +50,8 @@ struct usage_scan *usage_scan_new(const struct fsm *f, uint32_t from, uint32_t t
     s->people = table_clone(&f->tables[FSM_T_PERSON]);
     s->provisioned = table_clone(people_of(f).provisioned);
     s->has_one_user = fsm_is_corrected(f, CORRECTION_ONE_USER);
+    s->totals_meta = table_clone(totals.meta);
+    s->has_erasures = totals_have_erasures(&totals);
     arena_init(&s->arena, NULL);
     s->from = from;
     s->to = to;
@@ -63,6 +70,7 @@ void usage_scan_free(struct usage_scan *s)
     table_deinit(&s->people);
     table_deinit(&s->provisioned);
     table_deinit(&s->members);
+    table_deinit(&s->totals_meta);
     usage_flat_end(&s->flat);
     arena_deinit(&s->arena);
     mem_free(s);
@@ -73,12 +81,12 @@ static const struct table_rec *usage_scan_step(struct usage_scan *s)
     char from[4];
 
     if (s->last != NULL) {
-        return table_next(&s->tables[s->at], table_key(s->last), false);
+        return table_step(&s->tables[s->at], &s->cursor);
     }
     for (size_t i = 0; i < sizeof from; i++) {
         from[i] = (char)(s->from >> (24 - 8 * i));
     }
-    return table_next(&s->tables[s->at], slice_of(from, sizeof from), true);
+    return table_first(&s->tables[s->at], slice_of(from, sizeof from), &s->cursor);
 }
 
 struct slice usage_scan_user(struct usage_scan *s, struct slice name)
@@ -96,6 +104,13 @@ struct slice usage_scan_user(struct usage_scan *s, struct slice name)
     return slice_eq(user, name) ? name : arena_slice(&s->arena, user);
 }
 
+struct slice usage_scan_stored_user(struct usage_scan *s, const struct usage_dims *d, uint32_t day)
+{
+    return s->has_erasures && totals_is_erased(&(struct totals){.meta = &s->totals_meta}, d, day)
+               ? SLICE(TOTALS_ERASED)
+               : usage_scan_user(s, d->at[USAGE_USER]);
+}
+
 static void usage_scan_row(struct usage_scan *s, const struct usage_cell *c, struct usage_row *ret)
 {
     *ret = (struct usage_row){.hour = c->hour,
@@ -104,7 +119,7 @@ static void usage_scan_row(struct usage_scan *s, const struct usage_cell *c, str
                               .dims = c->dims,
                               .sums = c->sums};
     ret->dims.at[USAGE_PAYERS] = SLICE("");
-    ret->dims.at[USAGE_USER] = usage_scan_user(s, c->dims.at[USAGE_USER]);
+    ret->dims.at[USAGE_USER] = usage_scan_stored_user(s, &c->dims, usage_day(c->hour, &c->dims));
 }
 
 /* Notes the share of a flat cost that follows the open cell @c. Returns whether @c is a row. */

@@ -141,8 +141,9 @@ static void usage_slice(struct letter *l)
         if (any) {
             usage_sum_row(q, &r);
         } else {
-            const size_t work = usage_corrections_step(&q->corrections);
+            size_t work = q->names != NULL ? usage_names_step(q->names, q->scan) : 0;
 
+            work = work > 0 ? work : usage_corrections_step(&q->corrections);
             i += work;
             any = work > 0 || usage_sum_traced(q);
         }
@@ -150,6 +151,9 @@ static void usage_slice(struct letter *l)
     if (any) {
         mailbox_send(c->api->mailbox, &c->letter);
         return;
+    }
+    if (q->names != NULL && usage_names_has_cut(q->names)) {
+        q->found->notes |= PERIOD_CUTS_TOTALS;
     }
     usage_booked_free(q->booked);
     usage_corrections_end(&q->corrections);
@@ -194,7 +198,6 @@ static void usage_run(struct call *c)
     (void)fsm_cluster(fsm, uuid, check);
     hex_encode(uuid, sizeof uuid, q->found->cluster);
     period_hours(&q->period, &first, &last);
-    q->scan = usage_scan_new(fsm, first, last);
     if (q->is_focus) {
         q->booked = usage_booked_new(fsm, first, last, q->period.zone, call_sees_cost(c));
     } else if (q->reads_corrections) {
@@ -204,6 +207,8 @@ static void usage_run(struct call *c)
             q->found->notes |= PERIOD_OTHER_MONTHS;
         }
     }
+    usage_sum_begin(q, fsm, &first, &last);
+    q->scan = usage_scan_new(fsm, first, last);
     q->found->lacks_model = usage_lists(q->filtered, q->filter.n_names, FIELD_DIM, USAGE_MODEL);
     for (struct resource r = {0}; q->found->lacks_model && q->n_routes < USAGE_ROUTES_MAX &&
                                   fsm_next(fsm, KIND_ROUTE, &r);) {
@@ -227,6 +232,7 @@ static void usage_run(struct call *c)
 
 static void usage_deinit(struct call *c)
 {
+    usage_names_free(usage_query(c)->names);
     usage_scan_free(usage_query(c)->scan);
 }
 

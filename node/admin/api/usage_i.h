@@ -11,6 +11,7 @@
 #include "node/admin/usage/usage_order.h"
 #include "node/admin/usage/usage_spans.h"
 #include "node/telemetry/query/trace_query.h"
+#include "raft/usage/usage_names.h"
 
 #define USAGE_ROUTES_MAX   16
 #define USAGE_KEY_BYTES    (FOCUS_VALUES * (USAGE_TEXT_BYTES_MAX + 2))
@@ -55,6 +56,7 @@ struct usage_query {
     size_t n_routes;
     struct call *call;
     struct usage_scan *scan;
+    struct usage_names *names; /* NULL unless it reads users, and some have been merged. */
     struct slice zone, from, to; /* As asked for. */
     int64_t now_ms;
     struct period period;
@@ -89,6 +91,8 @@ bool usage_question(struct usage_query *q, struct arena *a);
 
 /* --- usage_sum.c --- */
 
+/* Sets q->names, which may widen the hours to scan. Thread: raft. */
+void usage_sum_begin(struct usage_query *q, const struct fsm *f, uint32_t *first, uint32_t *last);
 void usage_sum_row(struct usage_query *q, struct usage_row *r);
 void usage_sum_correction(struct usage_corrections *c, struct usage_row *r, struct slice value);
 /* Adds the next group of calls that only spans report. Returns false if there is none. */

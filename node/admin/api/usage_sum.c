@@ -38,22 +38,68 @@ static bool usage_has(struct slice text, struct slice part)
     return false;
 }
 
+/* --- merged rows --- */
+
+/* Whether the value of @by in @r stands for others that the row has given up. */
+static bool usage_is_merged(const struct usage_row *r, const struct usage_by *by)
+{
+    const struct slice other = SLICE(USAGE_OTHER), tags = r->dims.at[USAGE_TAGS];
+
+    if (by->dim == USAGE_TAGS && (by->field == FIELD_DIM || by->field == FIELD_TAG)) {
+        /* A name that no tag has yields what follows the last one. */
+        const struct slice value = usage_dims_tag(tags, by->field == FIELD_TAG ? by->tag : SLICE(""));
+
+        return slice_eq(value, other) && value.p + value.n == tags.p + tags.n;
+    }
+    return by->field == FIELD_DIM &&
+           (by->dim == USAGE_MODEL || (by->dim == USAGE_USER && !r->is_named)) &&
+           slice_eq(r->dims.at[by->dim], other);
+}
+
+static unsigned usage_merged_in(const struct usage_row *r, const struct usage_by *list, size_t n)
+{
+    unsigned dims = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        dims |= usage_is_merged(r, &list[i]) ? 1u << list[i].dim : 0;
+    }
+    return dims;
+}
+
+/* With @if_unmerged, returns whether any of the rows that were merged into @r could match. */
 static bool usage_matches(const struct usage_query *q, const struct usage_row *r,
-                          const struct period_place *at)
+                          const struct period_place *at, bool if_unmerged)
 {
     char spaces[USAGE_FILTER_NAMES][CIVIL_TEXT_BYTES];
     struct slice values[USAGE_FILTER_NAMES];
+    unsigned unknown = 0;
 
-    for (size_t i = 0; i < q->n_scope; i++) {
-        if (!slice_eq(usage_value(q, r, at, &q->scope[i], spaces[0]), q->scope[i].wanted)) {
+    for (const struct usage_by *by = q->scope; by < q->scope + q->n_scope; by++) {
+        if (!slice_eq(usage_value(q, r, at, by, spaces[0]), by->wanted) &&
+            !(if_unmerged && usage_is_merged(r, by))) {
             return false;
         }
     }
     for (size_t i = 0; i < q->filter.n_names; i++) {
         values[i] = usage_value(q, r, at, &q->filtered[i], spaces[i]);
+        unknown |= (unsigned)(if_unmerged && usage_is_merged(r, &q->filtered[i])) << i;
     }
-    return usage_filter_matches(&q->filter, values);
+    return usage_filter_may_match(&q->filter, values, unknown);
 }
+
+static void usage_note_merged(struct usage_query *q, const struct usage_row *r,
+                              const struct period_place *at)
+{
+    const unsigned dims = usage_merged_in(r, q->by, q->n_by) |
+                          usage_merged_in(r, q->filtered, q->filter.n_names) |
+                          usage_merged_in(r, q->scope, q->n_scope);
+
+    if ((dims & ~q->found->merged) != 0 && usage_matches(q, r, at, true)) {
+        q->found->merged |= dims;
+    }
+}
+
+/* --- groups --- */
 
 enum usage_amount { USAGE_OF_USE, USAGE_OF_TRACES, USAGE_OF_CORRECTION };
 
@@ -64,7 +110,13 @@ static void usage_add(struct usage_query *q, const struct usage_row *r, enum usa
     bool is_found = q->search.n == 0;
     struct buf key;
 
-    if (!period_place(&q->period, r, &at) || !usage_matches(q, r, &at)) {
+    if (!period_place(&q->period, r, &at)) {
+        return;
+    }
+    if (what != USAGE_OF_CORRECTION || !q->only_warns) {
+        usage_note_merged(q, r, &at);
+    }
+    if (!usage_matches(q, r, &at, false)) {
         return;
     }
     q->found->lacks_model = false;
@@ -90,12 +142,6 @@ static void usage_add(struct usage_query *q, const struct usage_row *r, enum usa
     buf_deinit(&key);
 }
 
-static bool usage_is_empty(const struct usage_sums *s)
-{
-    return (s->requests | s->errors | s->input_tokens | s->cached_tokens | s->output_tokens) == 0 &&
-           s->cost_pusd == 0 && s->discount_pusd == 0 && s->markup_pusd == 0;
-}
-
 /* A rate card may have the price that a model lacks. */
 static void usage_row_as_charged(struct usage_row *r)
 {
@@ -109,8 +155,9 @@ static void usage_row_as_charged(struct usage_row *r)
     usage_sums_as_charged(&r->sums);
 }
 
-void usage_sum_row(struct usage_query *q, struct usage_row *r)
+static void usage_sum_placed(void *arg, struct usage_row *r)
 {
+    struct usage_query *q = arg;
     struct period_place at;
     struct usage_row part;
     bool is_split = false;
@@ -122,21 +169,97 @@ void usage_sum_row(struct usage_query *q, struct usage_row *r)
     if (is_flat && r->sums.cost_pusd == 0) {
         return;
     }
-    for (size_t i = 0; i < q->n_routes; i++) {
-        if (slice_eq(q->routes[i], r->dims.at[USAGE_MODEL])) {
-            q->routes[i] = q->routes[--q->n_routes];
-        }
-    }
-    while (q->reads_spans && !is_flat && !usage_is_empty(&r->sums) &&
+    while (q->reads_spans && !is_flat && !usage_sums_are_empty(&r->sums) &&
            period_place(&q->period, r, &at) && usage_spans_split(&q->spans, r, &part)) {
         part.dims.at[USAGE_USER] = usage_scan_user(q->scan, part.dims.at[USAGE_USER]);
         usage_add(q, &part, USAGE_OF_USE);
         is_split = true;
     }
-    if (!is_split || !usage_is_empty(&r->sums)) {
+    if (!is_split || !usage_sums_are_empty(&r->sums)) {
         usage_add(q, r, USAGE_OF_USE);
     }
 }
+
+/* --- users who have no rows of their own --- */
+
+static bool usage_is_user(const struct usage_by *by)
+{
+    return by->field == FIELD_DIM && by->dim == USAGE_USER;
+}
+
+static bool usage_wants_user(void *arg, struct slice user)
+{
+    const struct usage_query *q = arg;
+    struct slice values[USAGE_FILTER_NAMES];
+    unsigned unknown = 0;
+
+    for (size_t i = 0; i < q->n_scope; i++) {
+        if (usage_is_user(&q->scope[i]) && !slice_eq(q->scope[i].wanted, user)) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < q->filter.n_names; i++) {
+        values[i] = user;
+        unknown |= (unsigned)!usage_is_user(&q->filtered[i]) << i;
+    }
+    return usage_filter_may_match(&q->filter, values, unknown);
+}
+
+void usage_sum_begin(struct usage_query *q, const struct fsm *f, uint32_t *first, uint32_t *last)
+{
+    if (usage_reads(q, FIELD_DIM, USAGE_USER) ||
+        usage_lists(q->scope, q->n_scope, FIELD_DIM, USAGE_USER)) {
+        q->names = usage_names_new(f, first, last,
+                                   (struct usage_names_reader){usage_wants_user, usage_sum_placed, q});
+    }
+}
+
+static void usage_add_place(const struct usage_query *q, const struct usage_row *r,
+                            const struct period_place *at, const struct usage_by *list, size_t n,
+                            struct buf *out)
+{
+    char space[CIVIL_TEXT_BYTES];
+
+    for (size_t i = 0; i < n; i++) {
+        buf_add_slice(out, usage_value(q, r, at, &list[i], space));
+        buf_add_u8(out, 0);
+        buf_add_u8(out, usage_is_merged(r, &list[i]));
+    }
+}
+
+/* Returns whether @r, of the user "other", waits to be divided among users. */
+static bool usage_hold(struct usage_query *q, const struct usage_row *r)
+{
+    struct period_place at;
+    struct buf place;
+    bool is_held;
+
+    buf_init(&place, USAGE_NAMES_PLACE_BYTES);
+    if (period_place(&q->period, r, &at) && usage_matches(q, r, &at, true)) {
+        usage_add_place(q, r, &at, q->by, q->n_by, &place);
+        usage_add_place(q, r, &at, q->filtered, q->filter.n_names, &place);
+        usage_add_place(q, r, &at, q->scope, q->n_scope, &place);
+        q->found->notes |= at.notes;
+    }
+    is_held = usage_names_hold(q->names, r, buf_slice(&place));
+    buf_deinit(&place);
+    return is_held;
+}
+
+void usage_sum_row(struct usage_query *q, struct usage_row *r)
+{
+    for (size_t i = 0; i < q->n_routes; i++) {
+        if (slice_eq(q->routes[i], r->dims.at[USAGE_MODEL])) {
+            q->routes[i] = q->routes[--q->n_routes];
+        }
+    }
+    if (q->names == NULL || !slice_eq(r->dims.at[USAGE_USER], SLICE(USAGE_OTHER)) ||
+        !usage_hold(q, r)) {
+        usage_sum_placed(q, r);
+    }
+}
+
+/* --- other sources --- */
 
 void usage_sum_correction(struct usage_corrections *c, struct usage_row *r, struct slice value)
 {
@@ -147,7 +270,7 @@ void usage_sum_correction(struct usage_corrections *c, struct usage_row *r, stru
     if (!call_sees_cost(q->call)) {
         usage_sums_as_charged(&r->sums);
     }
-    if (usage_is_empty(&r->sums) ||
+    if (usage_sums_are_empty(&r->sums) ||
         (q->call->within.n > 0 && !slice_eq(q->call->within, r->dims.at[USAGE_TEAM]))) {
         return;
     }
@@ -158,7 +281,8 @@ void usage_sum_correction(struct usage_corrections *c, struct usage_row *r, stru
     if (slice_eq(c->by, SLICE("key"))) {
         r->dims.at[USAGE_KEY] = value;
     } else if (slice_eq(c->by, SLICE("user"))) {
-        r->dims.at[USAGE_USER] = usage_scan_user(q->scan, value);
+        r->dims.at[USAGE_USER] = value;
+        r->dims.at[USAGE_USER] = usage_scan_stored_user(q->scan, &r->dims, 0);
     } else if (value.n > 0) {
         const struct spec_kv tag = {slice_of(c->by.p + prefix.n, c->by.n - prefix.n), value};
 

@@ -1,4 +1,5 @@
 /* Writes the groups of a usage report as JSON or CSV. */
+#include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "base/text/csv.h"
@@ -7,6 +8,7 @@
 
 #define USAGE_LINES_A_TURN 512
 #define USAGE_LINE_BYTES   (64u << 10)
+#define USAGE_WARNING_BYTES 4096
 #define USAGE_NO_MODEL                                                                            \
     "Usage is stored by the model that was served. For a name that clients asked for, such as a " \
     "route, query the requests."
@@ -67,6 +69,40 @@ static void usage_write_group(struct jsonw *w, struct usage_query *q, struct sli
     jsonw_obj_end(w);
 }
 
+static const struct usage_merging {
+    enum usage_dim dim;
+    const char *name, *warning;
+} usage_mergings[] = {
+    {USAGE_USER, "user",
+     "Some usage is merged under the user `other`, so users may be missing or show too little. "
+     "Check the team's quota each_values."},
+    {USAGE_TAGS, "tags",
+     "Some tags are merged as `other`, so their values may be missing or show too little."},
+    {USAGE_MODEL, "model",
+     "Some usage is merged under the model `other`, so models may be missing or show too little."},
+};
+
+/* Appends why the result is not quite what was asked for. With @w, it also lists what is merged. */
+static void usage_explain(const struct usage_found *found, struct jsonw *w, struct buf *out)
+{
+    if (w != NULL && found->merged != 0) {
+        jsonw_karr(w, "merged");
+    }
+    for (const struct usage_merging *m = usage_mergings;
+         m < usage_mergings + ARRAY_LEN(usage_mergings); m++) {
+        if ((found->merged >> m->dim & 1) != 0) {
+            buf_printf(out, "%s%s", out->n > 0 ? " " : "", m->warning);
+            if (w != NULL) {
+                jsonw_slice(w, slice_str(m->name));
+            }
+        }
+    }
+    if (w != NULL && found->merged != 0) {
+        jsonw_arr_end(w);
+    }
+    period_explain(found->notes, out);
+}
+
 static void usage_write_notes(const struct usage_query *q, const struct usage_found *found,
                               struct jsonw *w)
 {
@@ -84,8 +120,8 @@ static void usage_write_notes(const struct usage_query *q, const struct usage_fo
     if (found->amounts_differ) {
         jsonw_kbool(w, "amounts_differ", true);
     }
-    buf_init(&text, 2048);
-    period_explain(found->notes, &text);
+    buf_init(&text, USAGE_WARNING_BYTES);
+    usage_explain(found, w, &text);
     if (found->lacks_model) {
         buf_printf(&text, "%s" USAGE_NO_MODEL, text.n > 0 ? " " : "");
         jsonw_kbool(w, "needs_records", true);
@@ -176,6 +212,19 @@ static void usage_write_lines(struct letter *l)
     }
 }
 
+/* A line of text would break the programs that read the file. */
+static void usage_warn_in_header(struct call *c, const struct usage_found *found)
+{
+    struct buf text;
+
+    buf_init(&text, USAGE_WARNING_BYTES);
+    usage_explain(found, NULL, &text);
+    if (text.n > 0) {
+        headers_add(&c->headers, SLICE("quorate-warning"), arena_slice(&c->arena, buf_slice(&text)));
+    }
+    buf_deinit(&text);
+}
+
 void usage_write_sorted(struct call *c)
 {
     static const char blank[FOCUS_VALUES];
@@ -191,6 +240,7 @@ void usage_write_sorted(struct call *c)
     q->has_corrections = q->found->has_corrections;
     q->sorted = usage_order_sort(q->found, &q->order, &q->n_sorted);
     if (q->is_csv) {
+        usage_warn_in_header(c, q->found);
         buf_add_str(&c->out, q->is_focus ? "" : CSV_BOM);
         usage_write_line(c, &(struct usage_sorted){.key = slice_of(blank, sizeof blank)}, true);
         c->letter.deliver = usage_write_lines;

@@ -28,6 +28,7 @@ enum period_note { /* Why a report differs from what was asked for. */
                    PERIOD_UNDIVIDED = 32,
                    PERIOD_UNCORRECTED = 64,
                    PERIOD_HAS_CORRECTIONS = 128,
+                   PERIOD_CUTS_TOTALS = 256,
 };
 
 struct period_place {

@@ -20,7 +20,7 @@ static size_t filter_index(const struct usage_filter *f, struct slice name)
     return i;
 }
 
-/* Every dimension is read as the id of a row, which usage_filter_matches() sets for each term. */
+/* Every dimension is read as the id of a row, which filter_test() sets for each term. */
 static bool filter_find(struct predicate_reader *terms, struct slice name, struct operand *ret)
 {
     struct usage_filter *f = CONTAINER_OF(terms, struct filter_reader, terms)->filter;
@@ -98,25 +98,30 @@ bool usage_filter_names_model(const struct usage_filter *f, struct slice name)
     return filter_names_model(f->root, &(struct entity){.item.row.id = name});
 }
 
+/* A term on an @unknown dimension is whatever helps the row to match: @hope, which `not` flips. */
 static bool filter_test(const struct usage_filter *f, const struct predicate *p,
-                        const struct slice *values, struct entity *e)
+                        const struct slice *values, unsigned unknown, bool hope, struct entity *e)
 {
     const struct predicate *c = p->first;
 
     if (p->op > PREDICATE_ANY) {
-        e->item.row.id = values[filter_index(f, p->operand.name)];
-        return predicate_matches(p, e);
+        const size_t i = filter_index(f, p->operand.name);
+
+        e->item.row.id = values[i];
+        return (unknown >> i & 1) != 0 ? hope : predicate_matches(p, e);
     }
     if (p->op == PREDICATE_NOT) {
-        return !filter_test(f, c, values, e);
+        return !filter_test(f, c, values, unknown, !hope, e);
     }
-    while (c != NULL && filter_test(f, c, values, e) == (p->op == PREDICATE_AND)) {
+    while (c != NULL && filter_test(f, c, values, unknown, hope, e) == (p->op == PREDICATE_AND)) {
         c = c->next;
     }
     return (c == NULL) == (p->op == PREDICATE_AND);
 }
 
-bool usage_filter_matches(const struct usage_filter *f, const struct slice *values)
+bool usage_filter_may_match(const struct usage_filter *f, const struct slice *values,
+                            unsigned unknown)
 {
-    return f->n_names == 0 || filter_test(f, f->root, values, &(struct entity){.any = 0});
+    return f->n_names == 0 ||
+           filter_test(f, f->root, values, unknown, true, &(struct entity){.any = 0});
 }

@@ -23,7 +23,8 @@ int usage_filter_read(struct slice list, struct arena *a, struct usage_filter *r
 void usage_filter_resolve(struct usage_filter *f, struct usage_scan *scan);
 /* Returns whether a term compares `model` with exactly @name. */
 bool usage_filter_names_model(const struct usage_filter *f, struct slice name);
-/* @values are those of f->names. */
-bool usage_filter_matches(const struct usage_filter *f, const struct slice *values);
+/* @values are those of f->names. @unknown has a bit for each that could really be any other. */
+bool usage_filter_may_match(const struct usage_filter *f, const struct slice *values,
+                            unsigned unknown);
 
 #endif /* NODE_ADMIN_USAGE_USAGE_FILTER_H_ */

@@ -36,6 +36,7 @@ struct usage_found {
     struct table groups;
     size_t n;                 /* The number of groups below @until. */
     unsigned notes;           /* Of enum period_note. */
+    unsigned merged;          /* A bit for each enum usage_dim in which "other" hides values. */
     struct usage_group total; /* Of all rows, also those outside @after and @until. */
     bool has_traced;          /* Some group has such calls, although perhaps without a price. */
     bool has_corrections;

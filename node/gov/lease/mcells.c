@@ -1,10 +1,14 @@
 /* Usage cells of all workers on their way to the leader: the newest cumulative value of each, until
- * a SYNC that carried it is answered. */
+ * a SYNC that carried it is answered. Notes (usage_note.h) are among them, in the order of their
+ * numbers, and leave the journal with that answer. */
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/gov/lease/manager.h"
-#include "raft/state/usage.h"
+#include "raft/command/usage_note.h"
+#include "raft/state/totals/totals.h"
+
+#define MCELLS_MANY 1024 /* So many do not wait for the next regular SYNC. */
 
 struct mcell {
     struct sync_cell cell;
@@ -119,15 +123,27 @@ void mcells_write(const struct gov *g, struct batch *b, uint32_t inc)
     }
 }
 
+static void mcells_drop_note(struct gov *g, const struct sync_cell *note)
+{
+    g->dropped = g->dropped != NULL ? g->dropped : batch_new();
+    journal_del_cell(g->dropped, g->meta.registered, note);
+}
+
+/* Names beyond a team's quota end here, so that they take no room in the log. */
 void gov_deliver_cells(struct letter *l)
 {
     struct gov_cells *c = CONTAINER_OF(l, struct gov_cells, letter);
     struct gov *g = c->gov;
 
     if (c->inc == g->meta.registered) {
-        for (size_t i = 0; i < c->n; i++) {
-            mcells_at(g, &c->cells[i])->cell.sums = c->cells[i].sums;
+        for (const struct sync_cell *s = c->cells; s < c->cells + c->n; s++) {
+            if (usage_is_note(s) && !totals_may_admit(consensus_fsm(g->consensus), s)) {
+                mcells_drop_note(g, s);
+            } else {
+                mcells_at(g, s)->cell.sums = s->sums;
+            }
         }
+        atomic_store(&g->shared.usage_backlog, (uint32_t)g->cells.n_live);
     }
     if (c->is_last && --g->usage_awaited == 0) {
         register_look(g);
@@ -138,6 +154,7 @@ void gov_deliver_cells(struct letter *l)
 
 size_t mcells_take(struct gov *g, uint64_t seq, struct sync_cell *out, size_t max)
 {
+    bool awaits_note = false; /* Later ones would make the ledger ignore it. */
     uint32_t untold = UINT32_MAX;
     struct strmap_entry *e;
     size_t n = 0;
@@ -146,9 +163,12 @@ size_t mcells_take(struct gov *g, uint64_t seq, struct sync_cell *out, size_t ma
         struct mcell *m = e->value;
         untold = m->cell.hour < untold ? m->cell.hour : untold;
         /* Sent but not answered yet: again only when the answer is overdue. */
-        if (n < max && (m->sent_seq == 0 || m->sent_seq + 8 < seq)) {
+        if (n < max && (m->sent_seq == 0 || m->sent_seq + 8 < seq) &&
+            !(awaits_note && usage_is_note(&m->cell))) {
             out[n++] = m->cell;
             m->sent_seq = seq;
+        } else if (usage_is_note(&m->cell)) {
+            awaits_note = true;
         }
     }
     atomic_store(&g->shared.usage_untold, untold);
@@ -177,7 +197,7 @@ struct usage_sums mcells_unreported(const struct gov *g)
         struct usage_sums known = {0}, more;
         (void)usage_known(consensus_fsm(g->consensus), slice_str(g->name), g->meta.registered, c,
                           &known);
-        if (usage_sums_beyond(&c->sums, &known, &more)) {
+        if (!usage_is_note(c) && usage_sums_beyond(&c->sums, &known, &more)) {
             usage_sums_add(&sum, &more);
         }
     }
@@ -186,13 +206,22 @@ struct usage_sums mcells_unreported(const struct gov *g)
 
 void mcells_acked(struct gov *g, uint64_t seq)
 {
+    bool has_notes = false;
     struct strmap_entry *e;
 
     for (size_t i = 0; (e = strmap_next(&g->cells, &i)) != NULL;) {
         struct mcell *m = e->value;
         if (m->sent_seq == seq) {
+            if (usage_is_note(&m->cell)) {
+                mcells_drop_note(g, &m->cell);
+                has_notes = true;
+            }
             strmap_remove(&g->cells, slice_of(e->key, e->key_n));
             mcell_free(m);
         }
+    }
+    atomic_store(&g->shared.usage_backlog, (uint32_t)g->cells.n_live);
+    if (has_notes && g->cells.n_live >= MCELLS_MANY) {
+        lease_sync_soon(g, 1);
     }
 }

@@ -1,6 +1,7 @@
 /* Usage of settled attempts: a worker's cumulative cells per (incarnation, hour, dimensions); how
  * many is bounded per team, so that who holds a key cannot fill memory or log with names. Bills are
- * made from cells, so what decides who pays is kept beyond that bound.
+ * made from cells, so what decides who pays is kept beyond that bound. A user who gets no cell is
+ * named in a note (usage_note.h), which is dropped here as soon as the manager has it.
  *
  * A cell is in the next write of the journal, once however many settlements it counts. Where a
  * settlement writes nothing else (watermark mode), that write comes CELLS_WRITE_MS later: nobody
@@ -18,6 +19,7 @@
 #include "node/gov/lease/mail.h"
 #include "node/gov/lease/worker.h"
 #include "node/gov/view/view_zone.h"
+#include "raft/command/usage_note.h"
 #include "raft/command/usage_priced_as.h"
 #include "raft/state/months/month_account.h"
 
@@ -36,6 +38,7 @@ struct worker_cell {
     struct list dirty; /* Without an incarnation: in waiting_cells. */
     struct list unwritten;
     uint32_t inc;
+    bool has_notes;        /* Its user is "other". */
     struct sync_cell cell; /* Texts are owned. */
     char *texts;
 };
@@ -76,6 +79,7 @@ void worker_cells_init(struct gov_worker *w)
 {
     strmap_init(&w->cells);
     strmap_init(&w->tallies);
+    strmap_init(&w->notes);
     list_init(&w->dirty_cells);
     list_init(&w->unwritten_cells);
     list_init(&w->waiting_cells);
@@ -103,16 +107,24 @@ static void worker_cell_free(struct worker_cell *c)
     mem_free(c);
 }
 
+static void worker_cells_free(struct strmap *cells)
+{
+    struct strmap_entry *e;
+
+    for (size_t i = 0; (e = strmap_next(cells, &i)) != NULL;) {
+        worker_cell_free(e->value);
+    }
+    strmap_deinit(cells);
+}
+
 void worker_cells_deinit(struct gov_worker *w)
 {
     struct strmap_entry *e;
 
     timer_stop(&w->cells_timer);
     timer_stop(&w->cells_due);
-    for (size_t i = 0; (e = strmap_next(&w->cells, &i)) != NULL;) {
-        worker_cell_free(e->value);
-    }
-    strmap_deinit(&w->cells);
+    worker_cells_free(&w->cells);
+    worker_cells_free(&w->notes);
     for (size_t i = 0; (e = strmap_next(&w->tallies, &i)) != NULL;) {
         worker_tally_free(e->value);
     }
@@ -137,6 +149,7 @@ static struct worker_cell *worker_cell_new(unsigned worker, struct worker_period
     c->texts = mem_alloc(usage_dims_bytes(d) + 1);
     at = c->texts;
     c->inc = p.inc;
+    c->has_notes = slice_eq(d->at[USAGE_USER], SLICE(USAGE_OTHER));
     c->cell.worker = worker;
     c->cell.hour = p.hour;
     for (int i = 0; i < USAGE_DIMS; i++) {
@@ -316,7 +329,7 @@ static bool worker_cell_keeps_user(struct gov_worker *w, struct worker_period p,
 
 /* --- cells --- */
 
-static struct worker_cell *worker_cell_find(struct gov_worker *w, struct worker_period p,
+static struct worker_cell *worker_cell_find(const struct strmap *cells, struct worker_period p,
                                             unsigned worker, const struct usage_dims *d,
                                             struct buf *key)
 {
@@ -328,7 +341,7 @@ static struct worker_cell *worker_cell_find(struct gov_worker *w, struct worker_
         buf_add_u16le(key, (uint16_t)d->at[i].n);
         buf_add_slice(key, d->at[i]);
     }
-    return strmap_get(&w->cells, buf_slice(key));
+    return strmap_get(cells, buf_slice(key));
 }
 
 static struct slice worker_cells_pins(const struct reservation *r, struct slice tags,
@@ -367,7 +380,7 @@ static void worker_cell_other(struct gov_worker *w, struct worker_period p, unsi
         if (usage_dims_equal(d, &clear)) {
             continue;
         }
-        if (worker_cell_find(w, p, worker, d, key) != NULL) {
+        if (worker_cell_find(&w->cells, p, worker, d, key) != NULL) {
             return;
         }
         if (team->n_other[fold] < USAGE_CELLS_OTHER_MAX && !worker_cells_are_full(w)) {
@@ -409,7 +422,7 @@ static struct worker_cell *worker_cell(struct gov_worker *w, struct worker_perio
     struct buf key;
 
     buf_init(&key, 4096);
-    c = worker_cell_find(w, p, worker, &d, &key);
+    c = worker_cell_find(&w->cells, p, worker, &d, &key);
     if (c == NULL) {
         all = worker_tally(w, p, NULL, NULL, true);
         team = worker_tally(w, p, &dims->at[USAGE_TEAM], NULL, true);
@@ -420,7 +433,7 @@ static struct worker_cell *worker_cell(struct gov_worker *w, struct worker_perio
         if (r != NULL && !worker_cells_have_room(w, team, all)) {
             worker_cell_other(w, p, worker, team, r, &d, tags, &key);
         }
-        c = worker_cell_find(w, p, worker, &d, &key);
+        c = worker_cell_find(&w->cells, p, worker, &d, &key);
         if (c == NULL) {
             all->n++;
             team->n++;
@@ -533,6 +546,78 @@ static void worker_cell_changed(struct gov_worker *w, struct worker_cell *c)
     }
 }
 
+static inline void worker_cells_add(struct usage_sums *to, const struct reservation *r,
+                                    const struct gov_actual *a, bool detailed)
+{
+    if (detailed) {
+        const i128 cost = bound_counted(&a->cost, COUNTED_COST),
+                   fees = i128_min(a->tool_fees_pusd, cost);
+        to->cache_write_tokens += a->cache_write_tokens;
+        to->cache_write_pusd += i128_min(a->cache_write_pusd, cost - fees);
+        to->tool_fees_pusd += fees;
+    }
+    to->requests++;
+    to->errors += a->error;
+    to->input_tokens += a->input_tokens;
+    to->cached_tokens += a->cached_tokens;
+    to->output_tokens += a->output_tokens;
+    to->rated_requests += r->is_rated;
+    worker_cells_add_amounts(to, &a->cost);
+    to->markup_pusd -= a->forgiven_pusd;
+}
+
+/* --- notes --- */
+
+static bool worker_takes_notes(const struct gov_worker *w, const struct reservation *r,
+                               const struct worker_cell *c)
+{
+    return view_has_usage_notes(r->view) && c->inc > w->closed_inc &&
+           atomic_load(&w->shared->usage_backlog) < USAGE_NOTES_BACKLOG_MAX;
+}
+
+/* Returns the sums of the unsent note that @user has about the cell @c. */
+static struct usage_sums *worker_note(struct gov_worker *w, const struct worker_cell *c,
+                                      struct slice user)
+{
+    const struct worker_period p = {c->inc, c->cell.hour};
+    const unsigned worker = USAGE_NOTE_WORKER | w->no;
+    char tags[USAGE_TEXT_BYTES_MAX];
+    struct usage_dims d = c->cell.dims;
+    struct worker_cell *note;
+    struct buf key;
+
+    d.at[USAGE_USER] = user;
+    d.at[USAGE_TAGS] = usage_dims_kept_mark(&d);
+    d.at[USAGE_PAYERS] = SLICE("");
+    buf_init(&key, 4096);
+    note = worker_cell_find(&w->notes, p, worker, &d, &key);
+    if (note == NULL) {
+        d.at[USAGE_TAGS] = usage_note_tags(&c->cell.dims, ++w->n_notes, tags);
+        note = worker_cell_new(worker, p, &d);
+        strmap_put(&w->notes, buf_slice(&key), note);
+    }
+    buf_deinit(&key);
+    worker_cell_changed(w, note);
+    return &note->cell.sums;
+}
+
+/* A note that has been sent must not change. Its letter waits for the open write. */
+static void worker_notes_end(struct gov_worker *w)
+{
+    struct strmap_entry *e;
+
+    for (size_t i = 0; (e = strmap_next(&w->notes, &i)) != NULL;) {
+        const struct worker_cell *note = e->value;
+        if (!list_empty(&note->unwritten)) {
+            journal_put_cell(worker_write(w)->write.batch, note->inc, &note->cell);
+        }
+    }
+    worker_cells_free(&w->notes);
+    strmap_init(&w->notes);
+}
+
+/* --- counting --- */
+
 void worker_cells_count(struct gov_worker *w, const struct reservation *r,
                         const struct gov_actual *a)
 {
@@ -563,22 +648,11 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     w->has_urgent_cells = w->has_urgent_cells || dims.at[USAGE_PAYERS].n > 0 ||
                           loop_now_ms(w->loop) - w->cells_last_ms > CELLS_SEND_MS;
     c = worker_cell(w, p, &dims, r);
-    if (detailed) {
-        const i128 cost = bound_counted(&a->cost, COUNTED_COST),
-                   fees = i128_min(a->tool_fees_pusd, cost);
-        c->cell.sums.cache_write_tokens += a->cache_write_tokens;
-        c->cell.sums.cache_write_pusd += i128_min(a->cache_write_pusd, cost - fees);
-        c->cell.sums.tool_fees_pusd += fees;
-    }
-    c->cell.sums.requests++;
-    c->cell.sums.errors += a->error;
-    c->cell.sums.input_tokens += a->input_tokens;
-    c->cell.sums.cached_tokens += a->cached_tokens;
-    c->cell.sums.output_tokens += a->output_tokens;
-    c->cell.sums.rated_requests += r->is_rated;
-    worker_cells_add_amounts(&c->cell.sums, &a->cost);
-    c->cell.sums.markup_pusd -= a->forgiven_pusd;
+    worker_cells_add(&c->cell.sums, r, a, detailed);
     worker_cell_changed(w, c);
+    if (c->has_notes && worker_takes_notes(w, r, c)) {
+        worker_cells_add(worker_note(w, c, dims.at[USAGE_USER]), r, a, detailed);
+    }
     w->cells_quiet_ms = worker_cells_quiet_ms(loop_now_ms(w->loop) - w->cells_last_ms);
     w->cells_last_ms = loop_now_ms(w->loop);
     if ((p.inc != GOV_NO_INC || !list_empty(&w->spends)) && w->open_write == NULL &&
@@ -684,6 +758,9 @@ void worker_cells_send(struct gov_worker *w)
             l->n++;
         }
         worker_cells_post(w, l);
+    }
+    if (w->notes.n_live > 0) {
+        worker_notes_end(w);
     }
 }
 

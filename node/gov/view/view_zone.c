@@ -65,3 +65,8 @@ bool view_has_payers(const struct view *v)
 {
     return v->level >= USAGE_PAYERS_LEVEL;
 }
+
+bool view_has_usage_notes(const struct view *v)
+{
+    return v->level >= USAGE_LEVEL_USERS;
+}

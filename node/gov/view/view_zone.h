@@ -20,5 +20,6 @@ struct slice view_zone_day(const struct view *v, int64_t unix_ms, uint32_t *ret_
 bool view_has_usage_detail(const struct view *v);
 /* Whether usage names the prepaid accounts that pay for it. */
 bool view_has_payers(const struct view *v);
+bool view_has_usage_notes(const struct view *v);
 
 #endif /* NODE_GOV_VIEW_VIEW_ZONE_H_ */
