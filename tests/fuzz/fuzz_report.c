@@ -101,7 +101,7 @@ static void fuzz_filter(struct slice text)
         values[i] = SLICE("a");
     }
     if (usage_filter_read(text, &a, &f, &err) == 0) {
-        (void)usage_filter_matches(&f, values);
+        (void)usage_filter_may_match(&f, values, (unsigned)text.n & 3);
         (void)usage_filter_names_model(&f, values[0]);
     } else {
         ASSERT(err.text[0] != 0);

@@ -10,6 +10,7 @@
 
 #include "base/plant.h"
 #include "node/gov/lease/manager.h"
+#include "raft/state/totals/totals.h"
 #include "raft/usage/usage_scan.h"
 #include "tests/unit/gov_lease/lone.h"
 
@@ -308,6 +309,88 @@ static unsigned count_requests(const char *key, const char *user, const char *jo
     return (unsigned)sum;
 }
 
+#define NOTED 3000 /* More than one SYNC holds. */
+
+/* Counts the users whose totals have exactly @requests. */
+static unsigned count_totals(uint64_t requests)
+{
+    const struct table *users = totals_of(n.kit.f).users;
+    struct table_cursor at;
+    unsigned count = 0;
+
+    for (const struct table_rec *rec = table_first(users, SLICE(""), &at); rec != NULL;
+         rec = table_step(users, &at)) {
+        struct usage_sums sums = {0};
+        for (struct totals_user u = totals_user_of(rec); totals_entry_next(&u);) {
+            usage_sums_add(&sums, &u.last.sums);
+        }
+        count += sums.requests == requests && sums.cost_pusd == (i128)requests * COST;
+    }
+    return count;
+}
+
+static uint64_t noted_requests; /* Of each user so far. */
+
+static bool all_are_noted(struct lone *l)
+{
+    return gov_ready(l->workers[0]) && count_totals(noted_requests) == NOTED;
+}
+
+/* Gives out all of the team's cells, and then sends one more request of each user without one. */
+static void serve_noted_users(void)
+{
+    char name[16];
+
+    n.key = "k0000000100";
+    lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD * 20), 0);
+    for (unsigned i = 0; i < USAGE_CELLS_TEAM_MAX - 1 + USAGE_CELLS_OTHER_MAX + NOTED; i++) {
+        (void)snprintf(name, sizeof name, "x%u", i);
+        send_request("k0000000100", name, "job");
+    }
+    noted_requests++;
+}
+
+static bool has_resent(struct lone *l)
+{
+    return l->n_syncs >= 20;
+}
+
+static void test_users_without_a_cell_are_noted_once(void **state)
+{
+    (void)state;
+    noted_requests = 0;
+    lone_start(&n);
+    serve_noted_users();
+    n.silent = true; /* Notes are applied, but sent again. */
+    n.n_syncs = 0;
+    lone_run(&n, has_resent);
+    lone_stop(&n, false);
+    n.silent = false;
+    lone_start(&n);
+    lone_run(&n, all_are_noted);
+
+    serve_noted_users();
+    n.deaf = true;
+    lone_stop(&n, false);
+    lone_start(&n);
+    lone_stop(&n, false);
+    n.deaf = false;
+    lone_start(&n);
+    lone_run(&n, all_are_noted);
+
+    serve_noted_users();
+    lone_fence(&n);
+    lone_run(&n, all_are_noted);
+
+    serve_noted_users();
+    lone_stop(&n, true);
+    assert_int_equal(count_totals(4), NOTED);
+    lone_start(&n);
+    lone_stop(&n, true);
+    assert_int_equal(count_totals(4), NOTED);
+    assert_true(scan_usage() == kit_view(&n.kit, "all").posted);
+}
+
 /* One team uses a new job tag per request and another a new user. Only the high-cardinality
  * dimension is folded into "other", and a third team is unaffected. */
 static void test_high_cardinality_folds_into_other(void **state)
@@ -403,6 +486,7 @@ int main(void)
         T(test_killed_while_it_registers),
         T(test_stopped),
         T(test_fenced_while_alive),
+        T(test_users_without_a_cell_are_noted_once),
         T(test_high_cardinality_folds_into_other),
         T(test_journal_stays_small),
         T(test_many_accounts_released),

@@ -36,6 +36,7 @@ q_test(raft_sums SOURCES test_sums.c bill_model.c storm.c books.c kit.c LINKS ra
 q_test(raft_sums_seeds LONG SOURCES test_sums_seeds.c bill_model.c storm.c books.c kit.c LINKS raft_core)
 q_test(raft_time SOURCES test_time.c kit.c LINKS raft_core)
 q_test(raft_transition SOURCES test_transition.c kit.c LINKS raft_core)
+q_test(raft_totals LONG ALONE SOURCES test_totals.c kit.c LINKS raft_core node_usage)
 q_test(raft_usage_prices SOURCES test_usage_prices.c kit.c LINKS raft_core)
 q_test(raft_usage SOURCES test_usage.c kit.c LINKS raft_core)
 q_test(raft_windows SOURCES test_windows.c kit.c LINKS raft_core)
