@@ -10,7 +10,9 @@
 #include "raft/state/people/fsm_scim.h"
 #include "raft/state/people/people.h"
 
-#define REPORT_ALWAYS_KEPT "events and audit entries that name the user, their lines in monthly statements, their spend " "under budgets for each user, and requests that name nobody and have no span in their team"
+#define REPORT_ALWAYS_KEPT                                                                         \
+    "events and audit entries that name the user, their lines in monthly statements, their spend " \
+    "under budgets for each user, and requests that name nobody and have no span in their team"
 #define REPORT_RESOURCES_A_TURN 1024
 
 /* Opens an entry. */

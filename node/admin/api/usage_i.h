@@ -56,7 +56,7 @@ struct usage_query {
     size_t n_routes;
     struct call *call;
     struct usage_scan *scan;
-    struct usage_names *names; /* NULL unless it reads users, and some have been merged. */
+    struct usage_names *names;   /* NULL unless it reads users, and some have been merged. */
     struct slice zone, from, to; /* As asked for. */
     int64_t now_ms;
     struct period period;

@@ -47,7 +47,8 @@ static bool usage_is_merged(const struct usage_row *r, const struct usage_by *by
 
     if (by->dim == USAGE_TAGS && (by->field == FIELD_DIM || by->field == FIELD_TAG)) {
         /* A name that no tag has yields what follows the last one. */
-        const struct slice value = usage_dims_tag(tags, by->field == FIELD_TAG ? by->tag : SLICE(""));
+        const struct slice value =
+            usage_dims_tag(tags, by->field == FIELD_TAG ? by->tag : SLICE(""));
 
         return slice_eq(value, other) && value.p + value.n == tags.p + tags.n;
     }
@@ -209,8 +210,8 @@ void usage_sum_begin(struct usage_query *q, const struct fsm *f, uint32_t *first
 {
     if (usage_reads(q, FIELD_DIM, USAGE_USER) ||
         usage_lists(q->scope, q->n_scope, FIELD_DIM, USAGE_USER)) {
-        q->names = usage_names_new(f, first, last,
-                                   (struct usage_names_reader){usage_wants_user, usage_sum_placed, q});
+        q->names = usage_names_new(
+            f, first, last, (struct usage_names_reader){usage_wants_user, usage_sum_placed, q});
     }
 }
 

@@ -6,8 +6,8 @@
 #include "node/admin/api/usage_i.h"
 #include "node/admin/usage/usage_csv.h"
 
-#define USAGE_LINES_A_TURN 512
-#define USAGE_LINE_BYTES   (64u << 10)
+#define USAGE_LINES_A_TURN  512
+#define USAGE_LINE_BYTES    (64u << 10)
 #define USAGE_WARNING_BYTES 4096
 #define USAGE_NO_MODEL                                                                            \
     "Usage is stored by the model that was served. For a name that clients asked for, such as a " \
@@ -220,7 +220,8 @@ static void usage_warn_in_header(struct call *c, const struct usage_found *found
     buf_init(&text, USAGE_WARNING_BYTES);
     usage_explain(found, NULL, &text);
     if (text.n > 0) {
-        headers_add(&c->headers, SLICE("quorate-warning"), arena_slice(&c->arena, buf_slice(&text)));
+        headers_add(&c->headers, SLICE("quorate-warning"),
+                    arena_slice(&c->arena, buf_slice(&text)));
     }
     buf_deinit(&text);
 }

@@ -17,8 +17,8 @@
 #include "base/mem.h"
 #include "base/plant.h"
 #include "node/gov/lease/manager.h"
-#include "raft/command/usage_note.h"
 #include "raft/cluster/propose.h"
+#include "raft/command/usage_note.h"
 
 static int parts_order(const void *pa, const void *pb)
 {
@@ -104,7 +104,8 @@ i128 parts_open(const struct gov *g)
     }
     for (size_t i = 0; i < g->past.n_cells; i++) {
         const struct sync_cell *s = &g->past.cells[i];
-        largest -= s->worker != JOURNAL_CARRIED && !usage_is_note(s) ? usage_sums_spent(&s->sums) : 0;
+        largest -=
+            s->worker != JOURNAL_CARRIED && !usage_is_note(s) ? usage_sums_spent(&s->sums) : 0;
     }
     return i128_max(0, largest);
 }

@@ -186,6 +186,7 @@ bool totals_has_note(const struct fsm *f, struct slice node, uint32_t inc,
     const struct fsm_member *m = fsm_member_find(f, node);
     struct totals_key k;
 
-    return m != NULL && usage_note_number(note) <=
-                            totals_get(totals_of(f).meta, totals_key_of_note(&k, m->node, inc, note));
+    return m != NULL &&
+           usage_note_number(note) <=
+               totals_get(totals_of(f).meta, totals_key_of_note(&k, m->node, inc, note));
 }

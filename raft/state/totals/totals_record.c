@@ -158,10 +158,12 @@ static i128 totals_unpack_cost(i128 packed)
 /* A mask tells which fields follow. The others are 0, or one request. */
 static void totals_sums_write(struct buf *out, const struct usage_sums *s)
 {
-    const i128 fields[TOTALS_FIELDS] = {
-        (i128)s->requests - 1, s->input_tokens,  s->output_tokens, totals_pack_cost(s->cost_pusd),
-        s->cached_tokens,      s->errors,        s->discount_pusd, s->markup_pusd,
-        s->rated_requests,     s->cache_write_tokens, s->cache_write_pusd, s->tool_fees_pusd};
+    const i128 fields[TOTALS_FIELDS] = {(i128)s->requests - 1, s->input_tokens,
+                                        s->output_tokens,      totals_pack_cost(s->cost_pusd),
+                                        s->cached_tokens,      s->errors,
+                                        s->discount_pusd,      s->markup_pusd,
+                                        s->rated_requests,     s->cache_write_tokens,
+                                        s->cache_write_pusd,   s->tool_fees_pusd};
     char bytes[TOTALS_SUMS_BYTES], *at = bytes;
     unsigned mask = 0;
 

@@ -97,10 +97,11 @@ static struct sync_cell cell(const char *team, const char *user, struct usage_su
 {
     const struct slice none = SLICE("");
 
-    return (struct sync_cell){.hour = hour_now(),
-                              .dims = {{none, slice_str(team), SLICE("k0000000001"), slice_str(user),
-                                        SLICE("gpt-5-mini"), SLICE("openai"), none, none, none, none}},
-                              .sums = sums};
+    return (struct sync_cell){
+        .hour = hour_now(),
+        .dims = {{none, slice_str(team), SLICE("k0000000001"), slice_str(user), SLICE("gpt-5-mini"),
+                  SLICE("openai"), none, none, none, none}},
+        .sums = sums};
 }
 
 static struct sync_cell note_of(struct sync_cell c, char tags[USAGE_TEXT_BYTES_MAX])
@@ -268,7 +269,8 @@ static void test_days_become_months_and_expire(void **state)
 
 static void test_what_the_totals_lack_stays_other(void **state)
 {
-    struct sync_cell unnamed = cell("t", "other", (struct usage_sums){.requests = 1, .cost_pusd = 8});
+    struct sync_cell unnamed =
+        cell("t", "other", (struct usage_sums){.requests = 1, .cost_pusd = 8});
 
     (void)state;
     unnamed.worker = 1u << 15;
@@ -479,8 +481,8 @@ static void time_reports(uint32_t from)
     mem_free(usage_order_sort(
         found, &(struct usage_order){.sum = SLICE("cost_usd"), .descending = true}, &n));
     top_s = cpu_s() - start_s - one_s;
-    print_message("CPU seconds: one user %.2f, top users %.2f, longest command %.3f\n", one_s, top_s,
-                  longest_s);
+    print_message("CPU seconds: one user %.2f, top users %.2f, longest command %.3f\n", one_s,
+                  top_s, longest_s);
     assert_true(one_s < 1 && top_s < 5 && longest_s < 0.1);
 }
 
@@ -565,8 +567,8 @@ int main(int argc, char **argv)
     int n_failed;
 
     is_full = argc > 1 && strcmp(argv[1], "full") == 0;
-    n_failed =
-        is_full ? cmocka_run_group_tests(full, NULL, NULL) : cmocka_run_group_tests(quick, NULL, NULL);
+    n_failed = is_full ? cmocka_run_group_tests(full, NULL, NULL)
+                       : cmocka_run_group_tests(quick, NULL, NULL);
     usage_found_free(found);
     return n_failed;
 }
