@@ -177,6 +177,7 @@ void erase_query(struct erase *e, struct slice json, bool as_span,
                                    .done = done,
                                    .all_teams = slice_eq(e->team, SLICE(ERASURE_ALL_TEAMS)),
                                    .team = e->team,
+                                   .with_earlier_teams = true,
                                    .as_span = as_span};
     trace_query_begin(&e->find, json);
 }

@@ -14,6 +14,7 @@
 #include "raft/state/months/month_setting.h"
 #include "raft/state/people/owner.h"
 #include "raft/state/people/provenance.h"
+#include "raft/state/quotas/team_since.h"
 #include "raft/state/usage_flat.h"
 
 static int fsm_resource_read(struct slice key, struct slice value, struct resource *r)
@@ -502,6 +503,7 @@ static void fsm_resource_effect(struct fsm *f, const struct cmd_resource_op *op,
         fsm_backup_drop(f, op->name);
     } else if (op->kind == KIND_TEAM && op->is_delete) {
         fsm_note_drop_team(f, op->name);
+        team_since_note_deletion(f, op->name);
     } else if (op->kind == KIND_KEY) {
         fsm_child_follow_root(f, op->name, op->is_delete ? NULL : &s->key);
     }

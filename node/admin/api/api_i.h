@@ -235,6 +235,8 @@ bool subtree_has_team(enum kind k);
  * response has been sent. */
 bool subtree_may_touch(struct call *c, enum kind k, struct slice name);
 bool subtree_may_change(struct call *c);
+/* Returns whether subtree_may_change() would let a team's admin delete it. Sends nothing. */
+bool subtree_may_delete(struct call *c, enum kind k, struct slice name);
 /* Returns whether the caller acts for a team, and can neither replace nor delete @r. */
 bool subtree_is_read_only(struct call *c, const struct resource *r);
 /* Returns whether the caller may change the budget @name or, for a value of `each`, its parent. */

@@ -11,6 +11,7 @@
 #include "node/admin/advice/advice.h"
 #include "node/admin/api/listing.h"
 #include "node/gov/child_json.h"
+#include "raft/state/quotas/team_since.h"
 
 #define KEY_OVERLAP_MS 86400000 /* A rotated secret works on for a day. */
 
@@ -495,7 +496,8 @@ void keys_list_children(struct call *c)
 static bool keys_find_child(struct call *c, struct child *ret)
 {
     if (child_tree_find(keys_children(c), c->wanted, ret) &&
-        subtree_shows(c, KIND_KEY, ret->root)) {
+        subtree_shows(c, KIND_KEY, ret->root) &&
+        ret->created_ms >= team_since_ms(listing_fsm(c), c->within)) {
         return true;
     }
     call_error(c, 404, "not_found", "There is no such child key. It may have ended.");

@@ -10,6 +10,7 @@
 #include "node/admin/api/records/queries.h"
 #include "node/admin/api/usage_i.h"
 #include "node/gov/view/view_zone.h"
+#include "raft/state/quotas/team_since.h"
 
 #define USAGE_ROWS_A_TURN 4096
 
@@ -181,14 +182,15 @@ static void usage_run(struct call *c)
                                      &c->arena, &q->period);
     uint8_t uuid[16] = {0}, check[32];
     uint32_t first, last;
+    int64_t since_ms;
 
     if (wrong != NULL) {
         call_error(c, 400, "invalid_request", "%s", wrong);
         return;
     }
-    if (c->is_self && c->self->since_ms > q->period.from_ms) { /* A row cannot be divided. */
-        q->period.from_ms =
-            c->self->since_ms < q->period.to_ms ? c->self->since_ms : q->period.to_ms;
+    since_ms = c->is_self ? c->self->since_ms : team_since_ms(fsm, c->within);
+    if (since_ms > q->period.from_ms) { /* A row cannot be divided. */
+        q->period.from_ms = since_ms < q->period.to_ms ? since_ms : q->period.to_ms;
     }
     q->found = usage_found_new(q->question, q->after);
     q->found->notes = q->period.notes;

@@ -7,6 +7,7 @@
 #include "node/admin/api/usage_i.h"
 #include "node/gov/view/view_zone.h"
 #include "raft/state/forecast/forecast.h"
+#include "raft/state/quotas/team_since.h"
 
 #define OUTLOOK_DAYS        32 /* They cover the month in any zone. */
 #define OUTLOOK_HOURS       (OUTLOOK_DAYS * 24)
@@ -172,7 +173,9 @@ static void outlook_run(struct call *c)
         o->month_name = arena_slice(
             &c->arena, named_period_month(SLICE("this-month"), o->now_ms, &o->month.tz, text));
         strmap_init(&o->teams);
-        o->scan = usage_scan_new(f, hour > OUTLOOK_HOURS ? hour - OUTLOOK_HOURS : 0, hour + 1);
+        o->scan = usage_scan_new(
+            f, team_since_hour(f, c->within, hour > OUTLOOK_HOURS ? hour - OUTLOOK_HOURS : 0),
+            hour + 1);
         c->letter.deliver = outlook_read_usage;
         mailbox_send(c->api->mailbox, &c->letter);
     }

@@ -6,6 +6,7 @@
 #include "node/gov/view/view_compatibility.h"
 #include "raft/state/people/fsm_person.h"
 #include "raft/state/people/provenance.h"
+#include "raft/state/quotas/team_since.h"
 
 bool self_is_enabled(const struct fsm *f, struct arena *a, struct spec_setting *ret)
 {
@@ -27,9 +28,9 @@ void self_caller_date(const struct fsm *f, struct self_caller *who)
 {
     const struct people people = people_of(f);
 
-    who->since_ms = people_since_ms(&people, who->user);
-    for (size_t i = 0; i < who->n_aliases; i++) {
-        const int64_t ms = people_since_ms(&people, who->aliases[i]);
+    who->since_ms = team_since_ms(f, who->team);
+    for (size_t i = 0; i <= who->n_aliases; i++) {
+        const int64_t ms = people_since_ms(&people, i > 0 ? who->aliases[i - 1] : who->user);
         who->since_ms = ms > who->since_ms ? ms : who->since_ms;
     }
 }

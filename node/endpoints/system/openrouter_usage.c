@@ -56,10 +56,12 @@ static void own_key_sum(struct letter *l)
     struct own_key *k = CONTAINER_OF(l, struct own_key, letter);
     const int64_t now_ms = clock_cluster_ms(clock_system());
     struct req *r = k->report.req;
+    const struct view_team *team = r != NULL ? view_team_find(r->view, r->caller.key) : NULL;
     struct usage_row row;
 
     for (size_t n = 1; r != NULL && usage_scan_next(k->scan, &row); n++) {
-        if (slice_eq(row.dims.at[USAGE_KEY], r->caller.key->id) &&
+        if ((team == NULL || row.hour * 3600000ull >= team->since_ms) &&
+            slice_eq(row.dims.at[USAGE_KEY], r->caller.key->id) &&
             slice_eq(row.dims.at[USAGE_TEAM], r->caller.key->spec.team)) {
             openrouter_key_count(&k->usage, &row, now_ms);
         }

@@ -32,6 +32,7 @@ struct view_team {
     uint64_t ingest_size_per_second, spans_per_second, body_memory;
     uint64_t responses_keep_ms;
     uint64_t content_keep_ms; /* The shorter of its two retentions, or UINT64_MAX. */
+    uint64_t since_ms;        /* See team_since_ms(). */
     enum spec_object_owner object_owner;
 };
 uint32_t view_feature_level(const struct view *v); /* The cluster's feature level. */

@@ -175,7 +175,7 @@ bool view_team_same(const struct view_team_entry *a, const struct view_team_entr
                 a->pub.responses_keep_ms == b->pub.responses_keep_ms &&
                 a->pub.sets_responses_keep == b->pub.sets_responses_keep &&
                 a->pub.content_keep_ms == b->pub.content_keep_ms &&
-                a->pub.object_owner == b->pub.object_owner &&
+                a->pub.since_ms == b->pub.since_ms && a->pub.object_owner == b->pub.object_owner &&
                 a->pub.ingest_size_per_second == b->pub.ingest_size_per_second &&
                 a->pub.spans_per_second == b->pub.spans_per_second &&
                 a->pub.body_memory == b->pub.body_memory && a->pub.require.n == b->pub.require.n &&

@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "node/gov/view/coverage.h"
 #include "node/gov/view/view_i.h"
+#include "raft/state/quotas/team_since.h"
 
 #define SCOPE_STEPS      32 /* What a change costs, beside one step for a record passed over. */
 #define SCOPE_STEPS_IDLE 4  /* A team without keys. */
@@ -416,6 +417,7 @@ static struct view_team_entry *scope_team_new(struct view_follow *s, const struc
     arena_init(&arena, &s->pool);
     if (view_parse(&arena, r, &spec)) {
         e = view_team_pack(r->name, &spec.team);
+        e->pub.since_ms = (uint64_t)team_since_ms(s->f, r->name);
     }
     arena_deinit(&arena);
     return e;

@@ -5,6 +5,7 @@
 #include "node/telemetry/store/coverage.h"
 #include "node/telemetry/store/erasures.h"
 #include "node/telemetry/store/peer_calls.h"
+#include "raft/state/quotas/team_since.h"
 
 #define PEER_RESULT_BYTES (64u << 20)
 
@@ -215,6 +216,20 @@ static void cluster_query_ask_here(struct cluster_query *f)
     }
 }
 
+/* The last `since` of a query counts. */
+static void cluster_query_skip_earlier_team(struct cluster_query *f, const struct query *q)
+{
+    for (const struct query_term *t = q->terms; t < q->terms + q->n_terms; t++) {
+        const int64_t ms =
+            t->tag == QUERY_TAG_team ? team_since_ms(consensus_fsm(f->by->consensus), t->value) : 0;
+
+        if ((uint64_t)ms * 1000 > q->since_us) {
+            f->query = slice_str(
+                arena_printf(&f->arena, "%.*s&since=%lld", SLICE_FMT(f->query), (long long)ms));
+        }
+    }
+}
+
 static void cluster_query_on_raft(struct letter *l)
 {
     struct cluster_query *f = CONTAINER_OF(l, struct cluster_query, letter);
@@ -225,6 +240,7 @@ static void cluster_query_on_raft(struct letter *l)
     if (query_read(f->query, &f->arena, &q, NULL) == 0) {
         f->scope = authored_scope_of(f->by->authored, &q);
         f->authored_only = q.has_kind || q.lasting;
+        cluster_query_skip_earlier_team(f, &q);
     }
     n = f->scope == AUTHORED_ALL ? 0 : consensus_others(f->by->consensus, others, MEMBERS_MAX);
     for (size_t i = 0; i < n; i++) {

@@ -1,13 +1,52 @@
 #include "node/telemetry/query/trace_query.h"
 
 #include "base/clock.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/telemetry/model/output.h"
 #include "node/telemetry/query/run_i.h"
+#include "raft/state/quotas/team_since.h"
 
 static uint64_t trace_query_now_us(void)
 {
     return (uint64_t)clock_cluster_ms(clock_system()) * 1000;
+}
+
+/* Moves the period of the query to @since_us or later, in the text that other nodes get too. */
+static void trace_query_begin_at(struct query_run *r, uint64_t since_us)
+{
+    struct statement s;
+    struct jsonw_object moved;
+    yyjson_val *name, *v;
+    size_t i, n;
+
+    if (statement_read_as(&s, r->json, r->now_us, r->reading, &r->err) == 0 &&
+        s.since_us < since_us) {
+        jsonw_ku64(jsonw_begin(&moved), "since", since_us / 1000);
+        if (s.until_us < UINT64_MAX) {
+            jsonw_ku64(&moved.w, "until", (s.until_us > since_us ? s.until_us : since_us) / 1000);
+        }
+        yyjson_obj_foreach(yyjson_doc_get_root(s.doc), i, n, name, v)
+        {
+            if (!yyjson_equals_str(name, "since") && !yyjson_equals_str(name, "until")) {
+                jsonw_key_slice(&moved.w, json_slice(name));
+                jsonw_val(&moved.w, v);
+            }
+        }
+        r->json = jsonw_finish(&moved, &r->arena);
+    }
+    statement_end(&s);
+}
+
+static void trace_query_on_raft(struct letter *l)
+{
+    struct query_run *r = CONTAINER_OF(l, struct query_run, letter);
+    const int64_t since_ms = team_since_ms(consensus_fsm(r->by->consensus), r->team);
+
+    if (since_ms > 0) {
+        trace_query_begin_at(r, (uint64_t)since_ms * 1000);
+    }
+    coordinator_submit(r);
 }
 
 void trace_query_begin(struct trace_query *q, struct slice json)
@@ -25,7 +64,12 @@ void trace_query_begin(struct trace_query *q, struct slice json)
     arena_init(&r->arena, NULL);
     r->json = json.n > 0 ? arena_slice(&r->arena, json) : SLICE("{}");
     r->team = q->team.n > 0 ? arena_slice(&r->arena, q->team) : SLICE("");
-    coordinator_submit(r);
+    if (q->all_teams || q->with_earlier_teams) {
+        coordinator_submit(r);
+    } else {
+        r->letter.deliver = trace_query_on_raft;
+        mailbox_send(r->by->raft_mailbox, &r->letter);
+    }
 }
 
 void trace_query_cancel(struct trace_query *q)

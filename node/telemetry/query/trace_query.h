@@ -21,6 +21,7 @@ struct trace_query {
     void (*done)(struct trace_query *q); /* Called on the loop of `reply`. */
     bool all_teams;                      /* Otherwise, only the rows of `team` are visible. */
     struct slice team;
+    bool with_earlier_teams; /* Also the rows of deleted teams that had this name. */
     bool sees_cost; /* Otherwise, the amount charged stands for our cost and the list price. */
     bool as_span;   /* A request that is joined with its span has the span's id and kind. */
     /* Optional. Setting the flag, on any thread, has the effect of trace_query_cancel(). */

@@ -11,6 +11,7 @@
 #include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/mcp/mcp_sessions.h"
 #include "raft/state/people/people_i.h"
+#include "raft/state/quotas/team_since.h"
 
 #define PERSON_LINK  's'
 #define PERSON_ALIAS 'a'
@@ -146,7 +147,7 @@ bool fsm_person_manages(const struct fsm *f, const struct child *c,
         slice_eq(fsm_person_of(f, as.person), fsm_person_of(f, c->person))) {
         as.person = c->person;
     }
-    return child_is_below(c, &as, or_self);
+    return child_is_below(c, &as, or_self) && c->created_ms >= team_since_ms(f, c->team);
 }
 
 /* The children of a budget or limit with `each` are deleted with their key. */

@@ -10,6 +10,7 @@
  *   'b'                               ledger_book.c
  *   'e', 'o'                          fsm_each_team.c
  *   'g'                               ledger_merge.c
+ *   'T'                               team_since.c
  *   'w'                               fsm_each_sweep.c
  *   'f', 'k', 'n', 's'                fsm_audit.c */
 #include "raft/state/quotas/fsm_quota.h"

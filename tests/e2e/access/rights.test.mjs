@@ -152,8 +152,8 @@ test('nothing that one team has done is in anything that another can read, inclu
   await cluster.apply(...account.providers, ...teams.map((name) => ({ kind: 'team', name, spec: { record_content: true } })),
     { kind: 'route', name: 'cached', spec: { targets: [{ provider: 'account', model: 'm' }], cache: { scope: 'team' } } });
   t.after(async () => { for (const where of ['routes/cached', ...teams.map((name) => `keys/${name}`)]) await cluster.admin('DELETE', where); });
-  for (const team of teams) secrets[team] = (await cluster.key({ team, name: team, can: ['read', 'prompts', 'delegate'] })).secret;
-  const tokens = [await cluster.developer('reader'), (await cluster.admin('POST', 'tokens', { name: 'reader', team: 'reader' })).secret];
+  const addKey = async (team) => { secrets[team] = (await cluster.key({ team, name: team, can: ['read', 'prompts', 'delegate'] })).secret; };
+  for (const team of teams) await addKey(team);
   const url = cluster.gatewayUrl(cluster.nodes[0]);
   const isLogged = async (team) => {
     const { id } = await chat(secrets[team], 'The last one');
@@ -161,6 +161,16 @@ test('nothing that one team has done is in anything that another can read, inclu
   };
   const ids = await account.act(url, secrets.maker, 'maker');
   await isLogged('maker');
+  // An earlier team had the reader's name.
+  ids.push(...await account.act(url, secrets.reader, 'earlier'));
+  await isLogged('reader');
+  for (const kind of ['objects', 'prompts', 'datasets', 'keys']) {
+    for (const { name } of (await cluster.admin('GET', `${kind}?team=reader`)).items) await cluster.admin('DELETE', `${kind}/${encodeURIComponent(name)}`);
+  }
+  await cluster.admin('DELETE', 'teams/reader');
+  await cluster.apply({ kind: 'team', name: 'reader', spec: { record_content: true } });
+  await addKey('reader');
+  const tokens = [await cluster.developer('reader'), (await cluster.admin('POST', 'tokens', { name: 'reader', team: 'reader' })).secret];
   await account.act(url, secrets.reader, 'reader');
 
   // Returns the markers that these calls show, each with the first call that showed it.

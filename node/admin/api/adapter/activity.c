@@ -5,6 +5,7 @@
 #include "base/text/split.h"
 #include "node/admin/api/adapter/spending.h"
 #include "node/admin/usage/period.h"
+#include "raft/state/quotas/team_since.h"
 
 #define ACTIVITY_HOUR_MS    3600000
 #define ACTIVITY_DAY_MAX    9999999u
@@ -273,8 +274,11 @@ static void activity_begin(struct call *c, enum activity_form form)
     }
     jsonw_arr(&a->listing.w);
     if (call_number(c, "page", 1) == 1) {
-        a->scan = usage_scan_new(listing_fsm(c), (uint32_t)(a->spending.from_ms / ACTIVITY_HOUR_MS),
-                                 a->end_hour);
+        a->scan =
+            usage_scan_new(listing_fsm(c),
+                           team_since_hour(listing_fsm(c), c->within,
+                                           (uint32_t)(a->spending.from_ms / ACTIVITY_HOUR_MS)),
+                           a->end_hour);
     }
     listing_search(c, &a->listing, activity_step, activity_respond);
 }

@@ -120,6 +120,8 @@ struct slice adapter_merge(struct call *c, yyjson_val *target, struct slice patc
  * with the recommended settings. A concurrent change of the resource is a conflict. */
 void adapter_put(struct call *c, enum kind k, struct slice name, struct slice patch);
 void adapter_delete(struct call *c, enum kind k, struct slice name);
+/* Ending access must not fail, so it leaves behind what its caller may not delete. */
+bool adapter_delete_if_allowed(struct call *c, enum kind k, struct slice name);
 /* Queues a correction of what a budget has spent. A call can have one. */
 void adapter_put_spend(struct call *c, struct slice budget, i128 spent);
 /* Applies the queue, which may be empty, and waits for all nodes. @respond then writes the body to
@@ -155,7 +157,8 @@ bool adapter_find_key(struct call *c, struct slice text, struct adapter_object *
  * It gets its owner as in pins_put_key(). */
 void adapter_new_key(struct call *c, const char *prefix, yyjson_val *fields);
 void adapter_update_key(struct call *c, const struct adapter_object *key, yyjson_val *fields);
-/* Also deletes its caps. It is only revoked if its records still need it, for its hash or owner. */
+/* Also deletes its caps. It is only revoked if its records still need it, for its hash or owner,
+ * or if it cannot be deleted. */
 void adapter_delete_key(struct call *c, const struct adapter_object *key);
 /* Writes the members of LiteLLM_VerificationToken. */
 void adapter_write_key(struct call *c, struct jsonw *w, const struct adapter_object *key);

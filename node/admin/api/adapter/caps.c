@@ -288,7 +288,7 @@ void adapter_delete_caps(struct call *c, struct slice owner)
 
         for (struct adapter_object at = {0};
              adapter_next(c, k, i % 2 == 0 ? LITELLM_ID : LITELLM_OWNER, owner, &at);) {
-            adapter_delete(c, k, at.name);
+            (void)adapter_delete_if_allowed(c, k, at.name);
         }
     }
 }

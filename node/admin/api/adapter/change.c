@@ -143,6 +143,16 @@ void adapter_delete(struct call *c, enum kind k, struct slice name)
     }
 }
 
+bool adapter_delete_if_allowed(struct call *c, enum kind k, struct slice name)
+{
+    const bool may = subtree_may_delete(c, k, name);
+
+    if (may) {
+        adapter_delete(c, k, name);
+    }
+    return may;
+}
+
 void adapter_put_spend(struct call *c, struct slice budget, i128 spent)
 {
     const struct adapter_spend s = {arena_slice(&c->arena, budget), spent};

@@ -159,7 +159,6 @@ void adapter_update_key(struct call *c, const struct adapter_object *key, yyjson
         keys_put_team(c, key, team);
     }
     if (keys_changes(key, LITELLM_USER, litellm_at(fields, "user_id"), &user) || moves) {
-        tenants_check_stranger(c, team, user);
         pins_put_key(c, key, team, user);
     }
     c->within = SLICE(""); /* An alias is unique in the whole cluster. */
@@ -222,12 +221,16 @@ void adapter_new_key(struct call *c, const char *prefix, yyjson_val *fields)
 
 void adapter_delete_key(struct call *c, const struct adapter_object *key)
 {
+    bool stays = adapter_hash_in_name(c, key->name).n == 0 || adapter_note(key, LITELLM_USER).n > 0;
+
     for (struct adapter_object rule = {0}; keys_next_rule(c, key->name, &rule);) {
-        adapter_delete(c, rule.kind, rule.name);
+        stays = !adapter_delete_if_allowed(c, rule.kind, rule.name) || stays;
     }
-    if (adapter_hash_in_name(c, key->name).n > 0 && adapter_note(key, LITELLM_USER).n == 0) {
-        adapter_delete(c, KIND_KEY, key->name);
-    } else {
+    for (enum kind k = 0; k < KIND_N_ && !stays; k++) {
+        stays = k != KIND_BUDGET && k != KIND_LIMIT &&
+                fsm_referrer_next(listing_fsm(c), KIND_KEY, key->name, k, &(struct slice){"", 0});
+    }
+    if (stays || !adapter_delete_if_allowed(c, KIND_KEY, key->name)) {
         adapter_put(c, KIND_KEY, key->name, SLICE("{\"revoked\":true}"));
     }
 }

@@ -26,7 +26,6 @@ bool members_join(struct call *c, const struct adapter_object *team, struct slic
     if (tenants_find_member(c, team->id, user, &member)) {
         return false;
     }
-    tenants_check_stranger(c, team->id, user);
     if (usual != NULL && litellm_text(caps, "max_budget").n == 0) {
         caps = adapter_parse(c, adapter_merge(c, caps, adapter_json(c, usual)));
     }

@@ -244,7 +244,7 @@ void adapter_model_change(struct call *c)
     m.item = adapter_parse(c, adapter_note(&m.route, LITELLM_METADATA));
     if (m.item == NULL) {
         call_error(c, c->wanted.n > 0 ? 404 : 400, "not_found",
-                   "Model not found in db. Change other models with `quoratectl set route`.");
+                   "id: model not found in db. Change others with `quoratectl set route`.");
     } else if (slice_ends(c->path, SLICE("/update"))) {
         model_write(c, &m);
     } else {
@@ -309,9 +309,26 @@ static void model_list_end(struct call *c)
     jsonw_obj_end(&c->adapter->w);
 }
 
+/* Terraform's providers learn from these words that a model has been deleted. */
+static void model_list_end_one(struct call *c)
+{
+    if (slice_ends(buf_slice(&c->out), SLICE("["))) {
+        call_error(c, 400, "not_found", "litellm_model_id: model not found on litellm proxy.");
+    } else {
+        model_list_end(c);
+        call_answer(c, 200);
+    }
+}
+
 void adapter_model_info(struct call *c)
 {
+    struct listing *l = &CALL_STATE_NEW(c, model_list)->listing;
+
     jsonw_obj(&c->adapter->w);
     jsonw_karr(&c->adapter->w, "data");
-    listing_start(c, &CALL_STATE_NEW(c, model_list)->listing, model_list_step, model_list_end);
+    if (call_param(c, "litellm_model_id").n > 0) {
+        listing_search(c, l, model_list_step, model_list_end_one);
+    } else {
+        listing_start(c, l, model_list_step, model_list_end);
+    }
 }

@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "node/admin/api/adapter/adapter.h"
 #include "node/policy/litellm/openrouter_key.h"
+#include "raft/state/quotas/team_since.h"
 
 #define OPENROUTER_PAGE 100
 #define OPENROUTER_NAME "openrouter/name" /* Unlike LiteLLM's alias, it need not be unique. */
@@ -146,7 +147,8 @@ void openrouter_get(struct call *c)
         return;
     }
     s->now_ms = clock_cluster_ms(clock_system());
-    s->scan = usage_scan_new(listing_fsm(c), 0, UINT32_MAX);
+    s->scan =
+        usage_scan_new(listing_fsm(c), team_since_hour(listing_fsm(c), c->within, 0), UINT32_MAX);
     strmap_init(&s->items);
     arena_init(&s->arena, NULL);
     jsonw_init_obj(&s->listing.w, &c->out);

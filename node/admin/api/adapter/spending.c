@@ -1,6 +1,7 @@
 #include "node/admin/api/adapter/spending.h"
 
 #include "base/clock.h"
+#include "node/admin/api/adapter/tenants.h"
 #include "node/telemetry/formats/url_params.h"
 
 struct slice spending_param(struct call *c, const char *name)
@@ -80,9 +81,10 @@ struct slice spending_team(struct call *c, struct spending_scope *s, struct slic
 {
     struct adapter_object team, native;
 
-    if (!adapter_find(c, KIND_TEAM, id, &team) && adapter_get(c, KIND_TEAM, id, &native) &&
-        adapter_note(&native, LITELLM_ID).n == 0) {
-        team.name = id;
+    if (!adapter_find(c, KIND_TEAM, id, &team)) {
+        team.name = adapter_get(c, KIND_TEAM, id, &native) && native.id.n == 0
+                        ? id
+                        : tenants_team_name(c, id, false);
     }
     spending_entry(c, &s->teams, KIND_TEAM, team.name)->id = id;
     return team.name;

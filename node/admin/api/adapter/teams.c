@@ -44,6 +44,7 @@ void adapter_team_new(struct call *c)
         adapter_fail(c, 400, "Team id = %.*s already exists. Please use a different team id.",
                      SLICE_FMT(team.id));
     }
+    team.name = tenants_team_name(c, team.id, true);
     teams_put(c, &team);
     teams_copy_margin(c, &team);
     (void)members_join_all(c, &team, tenants_list(c, "members_with_roles"), NULL);

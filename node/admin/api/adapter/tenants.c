@@ -2,6 +2,7 @@
 
 #include "base/crypto.h"
 #include "raft/state/fsm_annotation.h"
+#include "raft/state/quotas/team_since.h"
 
 bool tenants_is_internal(struct slice id)
 {
@@ -15,6 +16,18 @@ bool tenants_need(struct call *c, enum kind k, struct slice id, struct adapter_o
                      kind_name(k), SLICE_FMT(id));
     }
     return adapter_goes_on(c);
+}
+
+struct slice tenants_team_name(struct call *c, struct slice id, bool is_new)
+{
+    const struct slice first = litellm_stable_name(&c->arena, id);
+    struct slice last = first, next = first;
+
+    for (unsigned n = 2; team_since_ms(listing_fsm(c), next) > 0; n++) {
+        last = next;
+        next = ADAPTER_FORMAT(c, "%.*s-%u", SLICE_FMT(first), n);
+    }
+    return is_new ? next : last;
 }
 
 bool tenants_find(struct call *c, enum kind k, struct slice id, struct adapter_object *ret)
@@ -39,19 +52,6 @@ bool tenants_find_member(struct call *c, struct slice team, struct slice user,
     return adapter_find(
         c, KIND_USER, ADAPTER_FORMAT(c, TENANTS_MEMBER "%s", litellm_pair(&c->arena, team, user).p),
         ret);
-}
-
-void tenants_check_stranger(struct call *c, struct slice team, struct slice user)
-{
-    const struct slice within = c->within;
-    struct adapter_object o;
-
-    c->within = SLICE("");
-    if (within.n > 0 && adapter_find(c, KIND_USER, user, &o) &&
-        !tenants_find_member(c, team, user, &o)) {
-        adapter_fail(c, 403, "user_id: only an admin can bring an existing user into the team.");
-    }
-    c->within = within;
 }
 
 struct slice tenants_user_id(struct call *c, yyjson_val *fields)

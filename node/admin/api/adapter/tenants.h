@@ -14,12 +14,13 @@
 bool tenants_is_internal(struct slice id);
 /* Finds the team or user @id, or fails the call with 404. */
 bool tenants_need(struct call *c, enum kind k, struct slice id, struct adapter_object *ret);
+/* A portal reads with an admin's rights, so a team that is created again under an id gets a new
+ * name, and shares nothing with the deleted one. Returns that name, or else the last deleted. */
+struct slice tenants_team_name(struct call *c, struct slice id, bool is_new);
 /* Like adapter_find(), for a team or user that may be created. For "", it makes up an id. */
 bool tenants_find(struct call *c, enum kind k, struct slice id, struct adapter_object *ret);
 bool tenants_find_member(struct call *c, struct slice team, struct slice user,
                          struct adapter_object *ret);
-/* Fails the call of a team's admin if @user exists and is no member: they would be billed. */
-void tenants_check_stranger(struct call *c, struct slice team, struct slice user);
 /* Returns the id that `user_id` or `user_email` stands for. An unknown address is its own id. */
 struct slice tenants_user_id(struct call *c, yyjson_val *fields);
 struct slice tenants_owner_id(struct call *c, const struct adapter_object *o);

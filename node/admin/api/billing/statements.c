@@ -9,7 +9,9 @@
 #include "node/admin/statements/monthly_subject.h"
 #include "raft/state/credit/credit.h"
 #include "raft/state/months/month_account.h"
+#include "raft/state/quotas/team_since.h"
 
+#define STATEMENTS_EAST_MS      (14 * 3600000) /* No time zone begins a month earlier. */
 #define STATEMENTS_LINES_A_TURN 1024
 #define STATEMENTS_PAGE         1000
 #define STATEMENTS_BYTES_MAX    (256u << 20) /* A month of 100,000 customers is about 60 MB. */
@@ -257,6 +259,11 @@ static bool statements_select_in_team(struct call *c, struct statements *s, cons
         call_error(c, 404, "not_found", "There is no team %.*s.", SLICE_FMT(s->team));
         return false;
     }
+    if (team_since_ms(f, c->within) > month_start_ms(s->statement.month) - STATEMENTS_EAST_MS) {
+        call_error(c, 403, "forbidden",
+                   "An earlier team had this name in or after that month. Ask an admin.");
+        return false;
+    }
     if (s->of == STATEMENTS_OF_USER &&
         (s->customer.n > USAGE_TEXT_BYTES_MAX ||
          !month_account_has_lines(f, s->statement.month,
@@ -298,6 +305,7 @@ static bool statements_select(struct call *c, struct statements *s, const struct
     } else if (c->within.n > 0) {
         s->of = STATEMENTS_OF_TEAM;
         s->team = c->within;
+        return statements_select_in_team(c, s, f);
     }
     if (s->customer.n > 0 && s->n_accounts == 0) {
         call_error(c, 404, "not_found",

@@ -252,8 +252,10 @@ static bool admin_set_by_team(struct call *c, struct cmd_resource_op *op,
     const struct spec_key key = key_limits_parse(&is, &c->arena);
 
     for (enum key_limit i = 0; i < KEY_LIMIT_N_; i++) {
-        if (set.of[i].n == 0 || slice_eq(was.of[i], is.of[i]) ||
-            key_limits_within(&key, &bound, i)) {
+        const bool unbinds = i == KEY_LIMIT_USER && is.has_end_users && !was.has_end_users;
+
+        if (set.of[i].n == 0 ||
+            (!unbinds && (slice_eq(was.of[i], is.of[i]) || key_limits_within(&key, &bound, i)))) {
             continue;
         }
         if (!set.is_team_made || c->change.is_patch || is.of[i].n > 0) {

@@ -35,6 +35,7 @@ struct key_limits key_limits_read(struct slice text, struct arena *a)
 
     (void)json_parse_raw_numbers(text, &doc, NULL);
     l.is_team_made = yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "team_made"));
+    l.has_end_users = yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "end_users"));
     buf_init(&b, SPEC_BYTES_MAX);
     for (size_t i = 0; i < KEY_LIMIT_N_; i++) {
         yyjson_val *v = yyjson_obj_get(yyjson_doc_get_root(doc), key_limits_names[i]);
@@ -67,6 +68,7 @@ static struct slice key_limits_write(const struct key_limits *l, bool as_spec, s
     }
     if (as_spec) {
         jsonw_kstr(&w, "mac", KEY_LIMITS_ANY_MAC);
+        jsonw_kbool(&w, "end_users", l->of[KEY_LIMIT_USER].n > 0); /* An owner is any text. */
     } else if (l->is_team_made) {
         jsonw_kbool(&w, "team_made", true);
     }
@@ -209,7 +211,7 @@ bool key_limits_within(const struct spec_key *key, const struct spec_key *bound,
     case KEY_LIMIT_TOOLS:
         return key_limits_tools_within(&key->tools, &bound->tools);
     case KEY_LIMIT_USER:
-        return key_limits_keeps(key->user, bound->user);
+        return key_limits_keeps(key->owner, bound->owner);
     case KEY_LIMIT_N_:
         break;
     }

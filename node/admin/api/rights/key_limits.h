@@ -23,6 +23,7 @@ enum key_limit {
 
 struct key_limits {
     struct slice of[KEY_LIMIT_N_]; /* Each field's value as JSON; "" if it is absent. */
+    bool has_end_users;            /* As in the spec that was read. It is never written. */
     bool is_team_made; /* The team created the key, and any limits are only inherited. */
 };
 
@@ -32,7 +33,8 @@ struct key_limits key_limits_read(struct slice text, struct arena *a);
 struct slice key_limits_text(const struct key_limits *l, struct arena *a);
 /* Returns the value of @field for a message, shortened if it is long. */
 const char *key_limits_show(const struct key_limits *l, enum key_limit field, struct arena *a);
-/* Returns a key that has only these limits. If they are not valid together, it is disabled. */
+/* Returns a key that has only these limits, with `user` as its owner. If they are not valid
+ * together, it is disabled. */
 struct spec_key key_limits_parse(const struct key_limits *l, struct arena *a);
 /* Whether the @field of @key allows nothing that the same field of @bound forbids. */
 bool key_limits_within(const struct spec_key *key, const struct spec_key *bound,

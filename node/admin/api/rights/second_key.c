@@ -266,7 +266,8 @@ bool second_key_may_rebind(struct second_key *s, const struct cmd_resource_op *o
     const struct key_limits is = key_limits_read(op->spec, &s->call->arena);
 
     if ((slice_eq(was.of[KEY_LIMIT_USER], is.of[KEY_LIMIT_USER]) &&
-         slice_eq(was.of[KEY_LIMIT_PIN], is.of[KEY_LIMIT_PIN])) ||
+         slice_eq(was.of[KEY_LIMIT_PIN], is.of[KEY_LIMIT_PIN]) &&
+         was.has_end_users == is.has_end_users) ||
         !second_key_team_pays(s) || !prepaid_key_pays(&s->credit, op->name, old->spec) ||
         prepaid_key_pays(&s->credit, op->name, op->spec)) {
         return true;
@@ -275,21 +276,24 @@ bool second_key_may_rebind(struct second_key *s, const struct cmd_resource_op *o
 }
 
 /* Other keys that remain make no difference, because another change may be deleting them. */
-bool second_key_may_delete(struct second_key *s, struct slice id)
+bool second_key_binds_others(struct second_key *s, struct slice id)
 {
     struct key_limits l;
     struct resource r;
 
     if (!fsm_get(second_key_fsm(s), KIND_KEY, id, &r) || second_key_is_personal(r.spec) ||
         !second_key_team_pays(s)) {
-        return true;
+        return false;
     }
     l = second_key_heritable(s, &r, &s->call->arena);
-    if (l.is_team_made || (!second_key_is_limited(&l) &&
-                           (s->credit.is_whole || !prepaid_key_pays(&s->credit, id, r.spec)))) {
-        return true;
-    }
-    return second_key_refuse(s->call, id,
+    return !l.is_team_made && (second_key_is_limited(&l) ||
+                               (!s->credit.is_whole && prepaid_key_pays(&s->credit, id, r.spec)));
+}
+
+bool second_key_may_delete(struct second_key *s, struct slice id)
+{
+    return !second_key_binds_others(s, id) ||
+           second_key_refuse(s->call, id,
                              "what an admin has set on this key also binds new keys, so you can "
                              "revoke it but not delete it");
 }

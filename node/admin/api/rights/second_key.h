@@ -16,6 +16,9 @@ struct second_key {
     struct second_key_source *sources;
 };
 
+/* Whether later keys could be free of an admin's limits once the key @id is gone. */
+bool second_key_binds_others(struct second_key *s, struct slice id);
+
 /* On false, each of these has sent the error response. */
 
 /* Adds to the new key @op the limits that it inherits, and returns in @ret those that bind it. */
@@ -23,7 +26,7 @@ bool second_key_create(struct second_key *s, struct cmd_resource_op *op, struct 
 /* A key that pays cannot get a user or pins with which it does not. */
 bool second_key_may_rebind(struct second_key *s, const struct cmd_resource_op *op,
                            const struct resource *old);
-/* An admin's key cannot be deleted if later keys could then be free of its limits. */
+/* A key that binds others cannot be deleted. */
 bool second_key_may_delete(struct second_key *s, struct slice id);
 
 #endif /* NODE_ADMIN_API_RIGHTS_SECOND_KEY_H_ */

@@ -9,12 +9,15 @@
  *   admins change:  users, keys and alerts; budgets and limits that cover a part of the team
  *
  * Only an admin of the cluster changes the team itself, team-wide budgets and limits, and what
- * teams share. admin_set.c protects what such an admin has set on a key. Thread: Raft loop or
+ * teams share. The management adapter's changes are checked here too, as the resources that they
+ * become. admin_set.c protects what such an admin has set on a key. Thread: Raft loop or
  * that of a plan, or for reads the worker of a listing. */
 #include "base/body/body.h"
-#include "node/admin/api/adapter/adapter.h"
+#include "node/admin/api/adapter/tenants.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/api/rights/admin_set.h"
+#include "node/admin/api/rights/second_key.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 /* No quota counts evaluators and alerts. */
 static size_t subtree_max(enum kind k)
@@ -210,8 +213,8 @@ static bool subtree_may_edit(struct call *c, const struct resource *r)
 }
 
 /* Some key permissions reach beyond the team: shared prompts, the organization's amounts, a group's
- * logins, provider keys outside any budget, and acting as a person. A team admin can only revoke or
- * delete such a key. */
+ * logins, provider keys outside any budget, and acting as a person. A team admin can only disable,
+ * revoke or delete such a key. */
 static bool subtree_may_write(const struct call *c, const struct spec *s)
 {
     const struct spec_key *k = &s->key;
@@ -223,20 +226,82 @@ static bool subtree_may_write(const struct call *c, const struct spec *s)
              subtree_may_name(c, KIND_USER, k->pin_user)));
 }
 
-/* Returns whether @op revokes a key without changing its owner. A changed user could block that
- * user's deletion, and a changed group would tell its members that their key is revoked. */
-static bool subtree_revokes(struct call *c, const struct cmd_resource_op *op)
+/* Returns what must stay as it is in a key that is only being disabled. */
+static struct slice subtree_rest(struct call *c, struct slice spec)
 {
-    struct errmsg err = {{0}};
+    spec = admin_set_member(c, resources_mend(c, KIND_KEY, spec), "disabled", SLICE(""));
+    return admin_set_member(c, spec, ADMIN_SET, SLICE(""));
+}
+
+/* Returns whether @op only disables a key, or revokes it without changing its owner. A changed user
+ * could block that user's deletion, and a changed group would tell its members that their key is
+ * revoked. */
+static bool subtree_ends_key(struct call *c, const struct cmd_resource_op *op)
+{
     struct spec was, is;
     struct resource old;
 
-    return op->kind == KIND_KEY && subtree_find(c, KIND_KEY, op->name, &old) &&
-           spec_parse(KIND_KEY, op->name, old.spec, &c->arena, &was, &err) == 0 &&
-           spec_parse(KIND_KEY, op->name, op->spec, &c->arena, &is, &err) == 0 && is.key.revoked &&
-           slice_eq(is.key.team, was.key.team) && slice_eq(is.key.user, was.key.user) &&
-           slice_eq(is.key.pin_user, was.key.pin_user) &&
+    if (op->kind != KIND_KEY || !subtree_find(c, KIND_KEY, op->name, &old) ||
+        spec_parse(KIND_KEY, op->name, old.spec, &c->arena, &was, NULL) != 0 ||
+        spec_parse(KIND_KEY, op->name, op->spec, &c->arena, &is, NULL) != 0) {
+        return false;
+    }
+    if (!is.key.revoked) {
+        return is.key.disabled && slice_eq(subtree_rest(c, op->spec), subtree_rest(c, old.spec));
+    }
+    return slice_eq(is.key.team, was.key.team) && slice_eq(is.key.user, was.key.user) &&
+           slice_eq(is.key.owner, was.key.owner) && slice_eq(is.key.pin_user, was.key.pin_user) &&
            slice_eq(is.key.oidc_group, was.key.oidc_group);
+}
+
+/* A stranger exists, but not in the team. A portal's users are known by their ids instead of their
+ * resources' names, and are in a team through a membership. */
+static bool subtree_is_stranger(struct call *c, struct slice user, bool is_corrected)
+{
+    const struct slice within = c->within;
+    struct adapter_object o;
+    bool is;
+
+    if (user.n == 0 || tenants_find_member(c, adapter_id_of(c, KIND_TEAM, within), user, &o)) {
+        return false;
+    }
+    is = is_corrected && !subtree_may_name(c, KIND_USER, user);
+    c->within = SLICE("");
+    is = is || adapter_find(c, KIND_USER, user, &o);
+    c->within = within;
+    return is;
+}
+
+/* A stranger would be billed for the team's requests, and the key could read their budgets. So no
+ * membership or key may come to name one, and a key that does gets no new secret. */
+static bool subtree_names_stranger(struct call *c, const struct cmd_resource_op *op,
+                                   struct slice old, bool is_corrected)
+{
+    struct spec was = {.kind = KIND_KEY}, is;
+
+    if (op->kind == KIND_USER && old.n == 0) {
+        const struct adapter_object member = {.spec = adapter_parse(c, op->spec)};
+
+        return subtree_is_stranger(c, adapter_note(&member, LITELLM_USER), is_corrected);
+    }
+    if (op->kind != KIND_KEY ||
+        spec_parse(KIND_KEY, op->name, op->spec, &c->arena, &is, NULL) != 0) {
+        return false;
+    }
+    if (old.n == 0 || spec_parse(KIND_KEY, op->name, old, &c->arena, &was, NULL) != 0 ||
+        (is_corrected && !is.key.revoked &&
+         memcmp(was.key.mac, is.key.mac, sizeof is.key.mac) != 0)) {
+        was.key = (struct spec_key){0};
+    }
+    for (size_t i = 0; i < (is_corrected ? 3 : 1); i++) {
+        const struct slice user = i == 0 ? is.key.owner : i == 1 ? is.key.user : is.key.pin_user;
+
+        if (!slice_eq(user, spec_key_owner(&was.key)) && !slice_eq(user, was.key.pin_user) &&
+            subtree_is_stranger(c, user, is_corrected)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static const char *subtree_key_reason(const struct spec_key *k)
@@ -273,6 +338,11 @@ static const char *subtree_reason(const struct call *c, const struct spec *s)
     return s->kind == KIND_KEY ? subtree_key_reason(&s->key) : "Its key must belong to this team.";
 }
 
+static bool subtree_is_plain_cap(const struct call *c, const struct spec *s)
+{
+    return subtree_is_own(c, s) && (s->kind == KIND_LIMIT || !s->budget.prepaid);
+}
+
 /* @spec is the new spec that is refused, or "" if the stored resource may not be changed. */
 static const char *subtree_hint(struct call *c, enum kind k, struct slice name, struct slice spec)
 {
@@ -287,7 +357,8 @@ static const char *subtree_hint(struct call *c, enum kind k, struct slice name, 
         return "Its name cannot contain a slash.";
     }
     if (spec.n == 0 && subtree_find(c, k, name, &old)) {
-        if (subtree_test(c, &old, subtree_may_replace)) {
+        if (subtree_test(c, &old, subtree_may_replace) ||
+            (admin_set_is_cap(c, &old) && subtree_test(c, &old, subtree_is_plain_cap))) {
             return "An admin has set this one on its key. Add another one to tighten it.";
         }
         /* The reason must reveal nothing of a resource that the caller cannot read. */
@@ -330,6 +401,15 @@ bool subtree_may_touch(struct call *c, enum kind k, struct slice name)
         return subtree_refuse(c, k, name, SLICE(""));
     }
     return true;
+}
+
+bool subtree_may_delete(struct call *c, enum kind k, struct slice name)
+{
+    struct resource r;
+
+    return c->within.n == 0 || !subtree_find(c, k, name, &r) ||
+           (subtree_may_edit(c, &r) &&
+            (k != KIND_KEY || !second_key_binds_others(&(struct second_key){.call = c}, name)));
 }
 
 bool subtree_is_read_only(struct call *c, const struct resource *r)
@@ -465,6 +545,8 @@ static bool subtree_check_pins(struct call *c)
 bool subtree_may_change(struct call *c)
 {
     static const enum kind capped[] = {KIND_EVALUATOR, KIND_ALERT};
+    const bool is_corrected =
+        c->within.n > 0 && fsm_is_corrected(listing_fsm(c), CORRECTION_TEAM_RIGHTS);
 
     for (size_t i = 0; i < ARRAY_LEN(capped) && c->within.n > 0; i++) {
         if (subtree_has_too_many(c, capped[i])) {
@@ -482,8 +564,15 @@ bool subtree_may_change(struct call *c)
             return false;
         }
         if (!op->is_delete && !subtree_test(c, &next, subtree_may_write) &&
-            !subtree_revokes(c, op)) {
+            !subtree_ends_key(c, op)) {
             return subtree_refuse(c, op->kind, op->name, op->spec);
+        }
+        if (!op->is_delete &&
+            subtree_names_stranger(c, op, checked > 0 ? old.spec : SLICE(""), is_corrected)) {
+            call_error(c, 403, "forbidden",
+                       "%s %.*s: Only an admin can bring an existing user into the team.",
+                       kind_name(op->kind), SLICE_FMT(op->name));
+            return false;
         }
         /* With another object's id, it would get the changes that are meant for that one. */
         if (!op->is_delete && c->adapter == NULL &&

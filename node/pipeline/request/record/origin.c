@@ -170,6 +170,13 @@ static struct erasures *origin_erasures(const struct req *r)
     return env != NULL && env->authored != NULL ? authored_erasures(env->authored) : NULL;
 }
 
+static uint64_t origin_team_since_ms(const struct req *r)
+{
+    const struct view_team *team = view_team_find(r->view, r->caller.key);
+
+    return team != NULL ? team->since_ms : 0;
+}
+
 struct slice origin_unless_erased(const struct req *r, struct slice stored, uint64_t keep_ms,
                                   struct slice *ret_customer)
 {
@@ -180,7 +187,7 @@ struct slice origin_unless_erased(const struct req *r, struct slice stored, uint
     *ret_customer = SLICE("");
     if (row_next(&stored, &bytes) != 1 || row_read(bytes, &row) != 0 ||
         (now_ms > keep_ms && row.seen_us / 1000 < now_ms - keep_ms) ||
-        erasures_cover(origin_erasures(r), &row)) {
+        row.seen_us / 1000 < origin_team_since_ms(r) || erasures_cover(origin_erasures(r), &row)) {
         return SLICE("");
     }
     *ret_customer = row.name;
@@ -190,5 +197,6 @@ struct slice origin_unless_erased(const struct req *r, struct slice stored, uint
 uint64_t origin_epoch(const struct req *r, bool of_any_team)
 {
     return erasures_last_of(origin_erasures(r),
-                            of_any_team ? SLICE(ERASURE_ALL_TEAMS) : r->caller.key->spec.team);
+                            of_any_team ? SLICE(ERASURE_ALL_TEAMS) : r->caller.key->spec.team) +
+           (of_any_team ? 0 : origin_team_since_ms(r));
 }

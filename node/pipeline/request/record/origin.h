@@ -22,12 +22,12 @@ const char *origin_without_users(const struct req *r, const char *text);
 void origin_fill(const struct req *r, struct row *row);
 /* Appends those fields and the request's customer, to go before a stored value. */
 void origin_write(const struct req *r, struct buf *out);
-/* Returns what follows them in @stored, or "" if it has been erased or is older than @keep_ms. The
- * caller must check @ret_customer, a part of @stored, with spec_object_is_for(). */
+/* Returns what follows them in @stored, or "" if it has been erased, or is older than @keep_ms or
+ * the team. The caller must check @ret_customer, a part of @stored, with spec_object_is_for(). */
 struct slice origin_unless_erased(const struct req *r, struct slice stored, uint64_t keep_ms,
                                   struct slice *ret_customer);
-/* Returns a number that changes with each erasure in the request's team, or in any team. It is 0
- * if there was none. */
+/* Returns a number that changes with each erasure in the request's team, or in any team, and when
+ * its team is created again. It is 0 if neither has happened. */
 uint64_t origin_epoch(const struct req *r, bool of_any_team);
 
 #endif /* NODE_PIPELINE_REQUEST_RECORD_ORIGIN_H_ */
