@@ -299,6 +299,15 @@ static void carry_merge(struct carry *c, struct carry_batch *b, yyjson_val *item
     }
 }
 
+/* Whether the hard budget @live has become one that only counts. LiteLLM no longer has its limit,
+ * so it is lost like any other rule. */
+static bool carry_is_lifted(yyjson_val *item, yyjson_val *live)
+{
+    return live != NULL && carry_kind(item) == KIND_BUDGET &&
+           yyjson_equals_str(table_at(item, "spec.mode"), "soft") &&
+           !yyjson_equals_str(table_at(live, "spec.mode"), "soft");
+}
+
 static int carry_resources(struct carry *c, yyjson_val *resources, bool is_last)
 {
     struct carry_batch b =
@@ -314,7 +323,7 @@ static int carry_resources(struct carry *c, yyjson_val *resources, bool is_last)
             yyjson_val *live = strmap_get(&c->live, carry_key(c, item));
 
             if (b.rc == CLI_OK && (carry_kind(item) == KIND_LIMIT) == (round == 1) &&
-                (live == NULL || carry_owns(c, live))) {
+                (live == NULL || carry_owns(c, live)) && !carry_is_lifted(item, live)) {
                 carry_merge(c, &b, item, live, is_last);
             }
             owned_release(c->cli, mark);
@@ -361,7 +370,9 @@ static int carry_prune(struct carry *c, const struct strmap *lost, yyjson_val *i
     (void)merge_spec(doc, kind, yyjson_val_mut_copy(doc, yyjson_obj_get(item, "spec")), nothing,
                      kept);
     is_removable = (kind == KIND_BUDGET || kind == KIND_LIMIT) && kept->n == 0;
-    if (!is_removable || cli_opt(c->cli, OPT_ALLOW_WIDER) == NULL) {
+    if ((!is_removable || cli_opt(c->cli, OPT_ALLOW_WIDER) == NULL) &&
+        !slice_starts(slice_str(carry_annotation(item, LITELLM_ID, "")),
+                      SLICE(LITELLM_BUDGET_ROW))) {
         return cli_fail(CLI_OK, "warning: %s stays, although LiteLLM no longer has it%s",
                         carry_key(c, item).p, is_removable ? "; --allow-wider deletes it" : "");
     }
@@ -448,7 +459,9 @@ static int carry_plan(struct carry *c, yyjson_val *resources, struct strmap *los
         const struct slice key = carry_key(c, item);
         yyjson_val *live = strmap_get(&c->live, key);
 
-        (void)strmap_remove(lost, key);
+        if (!carry_is_lifted(item, live)) {
+            (void)strmap_remove(lost, key);
+        }
         if (carry_kind(item) == KIND_KEY && !carry_is_master(item)) {
             n_new += live == NULL;
             n_common += live != NULL;

@@ -62,6 +62,16 @@ void litellm_put_key_models(struct litellm *l, yyjson_val *key);
 void litellm_annotate(struct litellm *l, struct slice id, yyjson_val *row);
 /* Reports the columns and metadata of @row that have an effect in LiteLLM but none here. */
 void litellm_note_columns(struct litellm *l, yyjson_val *row, const char *what, struct slice name);
+/* Does so for the members of one @object, which is either a row or its metadata. */
+void litellm_note_members(struct litellm *l, yyjson_val *object, bool is_metadata, const char *what,
+                          struct slice name);
+/* Writes @v without what may be a credential, and reports that under @path. */
+void litellm_copy_public(struct litellm *l, struct jsonw *w, const char *path, yyjson_val *v);
+
+/* --- defaults.c --- */
+
+bool litellm_has_defaults(struct litellm *l);
+void litellm_put_defaults(struct litellm *l); /* Writes annotations of the default team. */
 
 /* --- limits.c --- */
 
@@ -73,6 +83,9 @@ i128 litellm_amount(struct slice text);
 /* Like litellm_add_limits(), for `max_budget` alone. */
 struct slice litellm_add_budget(struct litellm *l, struct slice owner,
                                 const struct litellm_match *m, const struct litellm_limits *b);
+/* Writes a soft budget that only counts, if @b has spending but no `max_budget`. */
+void litellm_add_counter(struct litellm *l, struct slice owner, const struct litellm_match *m,
+                         const struct litellm_limits *b);
 /* Returns an account's key, and sets @user to the name that counts: an address in lower case. */
 struct slice litellm_account_id(struct arena *a, struct slice budget, struct slice *user);
 /* Records the spending in @b, and an override to @limit unless that is 0. */

@@ -1,4 +1,5 @@
 /* Converts the budget and the rate limits of any object, and records what it has spent. */
+#include "base/levels.h"
 #include "interop/litellm/database_i.h"
 
 /* --- reading --- */
@@ -218,6 +219,35 @@ struct slice litellm_add_budget(struct litellm *l, struct slice owner,
     }
     litellm_add_account(l, l->open.name, SLICE(""), b, 0);
     return l->open.name;
+}
+
+void litellm_add_counter(struct litellm *l, struct slice owner, const struct litellm_match *m,
+                         const struct litellm_limits *b)
+{
+    const char *every = litellm_window(&l->arena, b->duration);
+    char text[AMOUNT_TEXT_BYTES];
+    struct jsonw *w;
+
+    if (b->max_budget.n > 0 || b->spent.n == 0 || l->level < PORTAL_LEVEL_DEFAULTS ||
+        m->of[0].value.n > NAME_BYTES_MAX || m->of[1].value.n > NAME_BYTES_MAX) {
+        return;
+    }
+    every = every != NULL ? every : "once";
+    w = limits_open(l, KIND_BUDGET, LITELLM_FORMAT(l, "%.*s-%.7s", SLICE_FMT(owner), every), m, b);
+    jsonw_kstr(w, "unit", "usd");
+    jsonw_kstr(w, "mode", "soft");
+    jsonw_kraw(w, "limit", slice_str(amount_text(LITELLM_UNLIMITED, 12, text)));
+    jsonw_kobj(w, "window");
+    jsonw_kstr(w, "every", every);
+    litellm_put(w, "tz", litellm_matches("once rolling*", slice_str(every)) ? SLICE("") : l->zone);
+    jsonw_obj_end(w);
+    litellm_annotate(l, b->id, NULL);
+    jsonw_reopen(w);
+    jsonw_kstr(w, LITELLM_COUNTER, "true");
+    jsonw_obj_end(w);
+    if (litellm_close(l)) {
+        litellm_add_account(l, l->open.name, SLICE(""), b, 0);
+    }
 }
 
 static void limits_add_rates(struct litellm *l, struct slice owner, const struct litellm_match *m,

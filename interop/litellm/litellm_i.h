@@ -200,6 +200,8 @@ void litellm_report_unsaved_models(struct litellm *l);
 /* These write a team's logging and retention, and a key's `user_header`. */
 void litellm_put_records(struct litellm *l, struct jsonw *w);
 void litellm_put_user_header(struct litellm *l, struct jsonw *w);
+/* Writes a route's annotation with the model_info of the deployments of @name. */
+void litellm_put_model_info(struct litellm *l, struct slice name);
 void litellm_models(struct litellm *l);
 void litellm_prices(struct litellm *l);
 void litellm_hooks(struct litellm *l);

@@ -1,10 +1,13 @@
 /* Keeps what describes a row as annotations, and reports what loses its effect. Everybody who can
  * read a resource sees its annotations, so whatever looks like a credential is dropped. */
+#include "base/clock.h"
+#include "base/levels.h"
 #include "base/text/split.h"
 #include "interop/litellm/database_i.h"
 
 #define METADATA_BYTES_MAX      (8u << 10)
-#define METADATA_TEXT_BYTES_MAX 512 /* The longest of the other annotations. */
+#define METADATA_TEXT_BYTES_MAX 512        /* The longest of the other annotations. */
+#define METADATA_LIST_BYTES_MAX (4u << 10) /* Of a list of models, and of the columns. */
 #define METADATA_DEPTH_MAX      16
 
 /* These patterns are matched in lower case. The names add to those of pairs_is_credential(). */
@@ -106,6 +109,11 @@ static void metadata_copy(struct litellm *l, struct jsonw *w, const char *path, 
     }
 }
 
+void litellm_copy_public(struct litellm *l, struct jsonw *w, const char *path, yyjson_val *v)
+{
+    metadata_copy(l, w, path, NULL, v, 0);
+}
+
 static void metadata_put(struct litellm *l, const char *name, struct slice text)
 {
     if (text.n > METADATA_TEXT_BYTES_MAX) {
@@ -139,10 +147,133 @@ static void metadata_put_defaults(struct litellm *l, yyjson_val *team)
     if (team == NULL && l->user_budgets_cover_teams) {
         jsonw_kstr(&l->out, LITELLM_COVERS_TEAMS, "true");
     }
+    if (team == NULL) {
+        litellm_put_defaults(l);
+    }
     if (usual.max_budget.n > 0 && litellm_amount(usual.max_budget) > 0) {
         litellm_put(jsonw_begin(&budget), "max_budget", usual.max_budget);
         litellm_put(&budget.w, "budget_duration", usual.duration);
         metadata_put(l, LITELLM_MEMBER_BUDGET, jsonw_finish(&budget, &l->arena));
+    }
+}
+
+/* Keeps the columns of @row that match @patterns, with the types of LiteLLM's API. */
+static void metadata_put_columns(struct litellm *l, yyjson_val *row, const char *patterns)
+{
+    char text[CIVIL_TEXT_BYTES + AMOUNT_TEXT_BYTES];
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
+    yyjson_val *name, *v;
+    struct slice json;
+    size_t i, n;
+    i128 amount;
+
+    yyjson_obj_foreach(row, i, n, name, v)
+    {
+        const struct slice column = json_slice(name), value = field_text(v);
+
+        if (value.n == 0 || !litellm_matches(patterns, column)) {
+            continue;
+        }
+        jsonw_key_slice(w, column);
+        if (slice_ends(column, SLICE("_at")) && litellm_time(row, column.p) > 0) {
+            civil_text(litellm_time(row, column.p), text);
+            jsonw_str(w, text);
+        } else if (litellm_matches("*_id *_by *_duration", column)) {
+            jsonw_slice(w, value);
+        } else if (amount_parse_number(value, 12, &amount) == 0) {
+            jsonw_raw(w, slice_str(amount_text(amount, 12, text)));
+        } else {
+            jsonw_val(w, slice_ends(column, SLICE("_models")) ? litellm_list(l, row, column.p)
+                                                              : litellm_json(l, row, column.p));
+        }
+    }
+    json = jsonw_finish(&o, &l->arena);
+    if (json.n > METADATA_LIST_BYTES_MAX / 2) {
+        metadata_drop(l, LITELLM_COLUMNS, "is too large");
+    } else if (json.n > 2) {
+        jsonw_kslice(&l->out, LITELLM_COLUMNS, json);
+    }
+}
+
+/* Whether the `models` of the open key or team will differ from the @list of its @row. */
+static bool metadata_is_translated(struct litellm *l, yyjson_val *row, yyjson_val *list)
+{
+    bool is_translated =
+        l->open.kind == KIND_KEY &&
+        (litellm_has(list, SLICE("all-team-models")) ||
+         litellm_has(list, SLICE("all-proxy-models")) ||
+         (litellm_text(row, "team_id").n == 0 &&
+          yyjson_arr_size(litellm_list(l, litellm_parent(l, LITELLM_USERS, row), "models")) > 0));
+
+    for (const struct litellm_served *s = l->served; s != NULL && list != NULL; s = s->next) {
+        LITELLM_EACH (group, litellm_at(s->info, "access_groups")) {
+            is_translated = is_translated || litellm_has(list, json_slice(group));
+        }
+    }
+    return is_translated &&
+           !(l->open.kind == KIND_TEAM && litellm_has(list, SLICE("all-proxy-models")));
+}
+
+/* A user's list also restricts the keys that a portal creates later. */
+static void metadata_put_models(struct litellm *l, yyjson_val *row)
+{
+    yyjson_val *list = litellm_list(l, row, "models");
+    struct jsonw_object o;
+    struct slice json;
+
+    if (l->open.kind == KIND_KEY || l->open.kind == KIND_TEAM
+            ? !metadata_is_translated(l, row, list)
+            : yyjson_arr_size(list) == 0) {
+        return;
+    }
+    jsonw_val(jsonw_begin(&o), list);
+    json = jsonw_finish_members(&o, &l->arena);
+    if (json.n <= METADATA_LIST_BYTES_MAX) {
+        jsonw_kslice(&l->out, LITELLM_MODELS, list != NULL ? json : SLICE("[]"));
+    } else if (l->open.kind == KIND_USER) {
+        litellm_report(l, LITELLM_WIDER, "user", litellm_text(row, "user_id"),
+                       "models: too long to restrict the keys that are created later");
+    }
+}
+
+/* Prices and limits are left out, because /model/info shows those that apply here. */
+void litellm_put_model_info(struct litellm *l, struct slice name)
+{
+    struct jsonw_object all, info;
+    struct jsonw *w = jsonw_begin(&all);
+    yyjson_val *key, *v;
+    struct slice json;
+    size_t i, n;
+
+    LITELLM_EACH_DEPLOYMENT (d, l, name) {
+        const struct slice target =
+            LITELLM_FORMAT(l, "%.*s/%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model));
+
+        (void)jsonw_begin(&info);
+        yyjson_obj_foreach(d->info, i, n, key, v)
+        {
+            if (yyjson_equals_str(key, "id")) { /* It may name a variable. */
+                litellm_put(&info.w, "id", litellm_value(l, v));
+            } else if (!yyjson_is_null(v) &&
+                       !litellm_matches("*cost* *pricing max_*tokens key litellm_provider db_model "
+                                        "access_via_team_ids direct_access",
+                                        json_slice(key))) {
+                metadata_copy(l, &info.w, "model_info", key, v, 1);
+            }
+        }
+        json = jsonw_finish(&info, &l->arena);
+        if (all.text.n + target.n + json.n > METADATA_BYTES_MAX) {
+            metadata_drop(l, "model_info", "is too large");
+        } else if (json.n > 2 &&
+                   litellm_first_time(
+                       l, LITELLM_FORMAT(l, "info/%.*s %s", SLICE_FMT(l->open.name), target.p))) {
+            jsonw_kraw(w, target.p, json);
+        }
+    }
+    json = jsonw_finish(&all, &l->arena);
+    if (json.n > 2 && l->level >= PORTAL_LEVEL_DEFAULTS && !l->is_one_object) {
+        jsonw_kslice(&l->out, LITELLM_MODEL_INFO, json);
     }
 }
 
@@ -178,6 +309,14 @@ void litellm_annotate(struct litellm *l, struct slice id, yyjson_val *row)
     if (l->open.kind == KIND_TEAM) {
         metadata_put_defaults(l, row);
     }
+    if (row != NULL && l->level >= PORTAL_LEVEL_DEFAULTS) {
+        metadata_put_models(l, row);
+        /* Every request changes `updated_at` of the others, so each import would rewrite them. */
+        metadata_put_columns(l, row,
+                             slice_starts(id, SLICE(LITELLM_BUDGET_ROW)) ? "*"
+                             : l->open.kind == KIND_ORG ? "*ated_at *ated_by budget_id"
+                                                        : "created_?? budget_id sso_user_id");
+    }
     if (yyjson_obj_size(metadata) > 0) {
         buf_init(&json, LITELLM_BYTES_MAX);
         jsonw_init(&w, &json);
@@ -201,28 +340,33 @@ static bool metadata_is_lost(struct litellm *l, yyjson_val *row, struct slice fi
            !(slice_eq(field, SLICE("priority")) && litellm_is_priority(l, field_text(v)));
 }
 
-void litellm_note_columns(struct litellm *l, yyjson_val *row, const char *what, struct slice name)
+void litellm_note_members(struct litellm *l, yyjson_val *object, bool is_metadata, const char *what,
+                          struct slice name)
 {
-    yyjson_val *objects[] = {row, litellm_json(l, row, "metadata")}, *key, *v;
+    yyjson_val *key, *v;
     size_t i, n;
 
-    for (size_t k = 0; k < ARRAY_LEN(objects); k++) {
-        yyjson_obj_foreach(objects[k], i, n, key, v)
-        {
-            const struct slice field = json_slice(key);
-            enum litellm_section section;
+    yyjson_obj_foreach(object, i, n, key, v)
+    {
+        const struct slice field = json_slice(key);
+        enum litellm_section section;
 
-            if (litellm_matches(k == 0 ? metadata_accounted : metadata_only_columns, field) ||
-                !metadata_is_lost(l, objects[k], field, v)) {
-                continue;
-            }
-            section = litellm_matches(metadata_restrictions, field) ? LITELLM_WIDER
-                      : litellm_matches(metadata_grants, field)     ? LITELLM_NARROWER
-                                                                    : LITELLM_NOTE;
-            if (k == 0 || section != LITELLM_NOTE || litellm_matches(metadata_effects, field)) {
-                litellm_report(l, section, what, name,
-                               arena_join(&l->arena, field, SLICE(": not imported")));
-            }
+        if (litellm_matches(is_metadata ? metadata_only_columns : metadata_accounted, field) ||
+            !metadata_is_lost(l, object, field, v)) {
+            continue;
+        }
+        section = litellm_matches(metadata_restrictions, field) ? LITELLM_WIDER
+                  : litellm_matches(metadata_grants, field)     ? LITELLM_NARROWER
+                                                                : LITELLM_NOTE;
+        if (!is_metadata || section != LITELLM_NOTE || litellm_matches(metadata_effects, field)) {
+            litellm_report(l, section, what, name,
+                           arena_join(&l->arena, field, SLICE(": not imported")));
         }
     }
+}
+
+void litellm_note_columns(struct litellm *l, yyjson_val *row, const char *what, struct slice name)
+{
+    litellm_note_members(l, row, false, what, name);
+    litellm_note_members(l, litellm_json(l, row, "metadata"), true, what, name);
 }

@@ -28,6 +28,14 @@
 /* The list as LiteLLM has it, if `models` differs. A team with "[]" gets new deployments too. */
 #define LITELLM_MODELS "litellm/models"
 #define LITELLM_GROUP  "litellm/access_group/%.*s" /* Marks the routes of that group. */
+/* A JSON object with the columns that only describe an imported row, such as `created_by`. */
+#define LITELLM_COLUMNS "litellm/columns"
+#define LITELLM_COUNTER "litellm/counter" /* Marks a budget that an import adds only for `spend`. */
+/* On a route, a JSON object that maps "PROVIDER/MODEL" to that deployment's model_info. */
+#define LITELLM_MODEL_INFO "litellm/model_info"
+/* A row of LiteLLM_BudgetTable is a template, whose limits are converted for each object that uses
+ * it. To be listed, it is also copied to a `user` resource whose id has this prefix. */
+#define LITELLM_BUDGET_ROW "budget-row/"
 
 enum litellm_table {
     LITELLM_ORGS,

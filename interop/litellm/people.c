@@ -41,6 +41,7 @@ static void people_add_limits(struct litellm *l, yyjson_val *row, const char *wh
     struct litellm_limits b = litellm_limits_of(l, row, litellm_parent(l, LITELLM_BUDGETS, row));
 
     b.id = LITELLM_FORMAT(l, "%s/%.*s", what, SLICE_FMT(id));
+    litellm_add_counter(l, name, &m, &b);
     litellm_add_limits(l, name, &m, &b);
     people_windows(l, row, id, &m, b.id);
     litellm_note_columns(l, row, what, name);
@@ -132,9 +133,15 @@ static void people_user(struct litellm *l, yyjson_val *row)
         litellm_close(l);
     }
     b.id = LITELLM_FORMAT(l, "user/%.*s", SLICE_FMT(id));
-    if (b.max_budget.n > 0 && !l->user_budgets_cover_teams) {
+    if (l->user_budgets_cover_teams) {
+        litellm_add_counter(l, id, &m, &b);
+    } else if (b.max_budget.n + b.spent.n > 0) {
         const struct litellm_match personal = {{{"team", people_default_team(l)}, {"user", id}}};
-        (void)litellm_add_budget(l, id, &personal, &b);
+
+        litellm_add_counter(l, id, &personal, &b);
+        if (b.max_budget.n > 0) {
+            (void)litellm_add_budget(l, id, &personal, &b);
+        }
         b.max_budget = SLICE("");
     }
     litellm_add_limits(l, id, &m, &b);
@@ -169,11 +176,13 @@ static void people_member(struct litellm *l, yyjson_val *row)
 
     b.id = LITELLM_FORMAT(l, "member/%s", litellm_pair(&l->arena, team_id, user).p);
     if (team.n > 0 && user.n > 0 && litellm_first_time(l, b.id)) {
+        const struct slice name = LITELLM_FORMAT(l, "%.*s-%.*s", SLICE_FMT(team), SLICE_FMT(user));
+
         if (litellm_parent(l, LITELLM_MEMBERS, row) != NULL || litellm_has_limits(&b)) {
             people_membership(l, team_id, row);
         }
-        litellm_add_limits(l, LITELLM_FORMAT(l, "%.*s-%.*s", SLICE_FMT(team), SLICE_FMT(user)), &m,
-                           &b);
+        litellm_add_counter(l, name, &m, &b);
+        litellm_add_limits(l, name, &m, &b);
     }
 }
 
@@ -333,6 +342,19 @@ static void people_master_key(struct litellm *l)
                  SLICE_FMT(name));
 }
 
+static void people_budget_row(struct litellm *l, yyjson_val *row)
+{
+    const struct slice id = litellm_text(row, "budget_id");
+    const struct slice ours = LITELLM_FORMAT(l, LITELLM_BUDGET_ROW "%.*s", SLICE_FMT(id));
+
+    if (l->level >= PORTAL_LEVEL_DEFAULTS && id.n > 0) {
+        (void)people_open(l, KIND_USER, ours, litellm_stable_name(&l->arena, ours));
+        litellm_annotate(l, ours, row);
+        litellm_close(l);
+    }
+    litellm_note_columns(l, row, "budget", id);
+}
+
 void litellm_convert_row(struct litellm *l, enum litellm_table table, yyjson_val *row)
 {
     static void (*const convert[])(struct litellm *, yyjson_val *) = {
@@ -371,6 +393,9 @@ void litellm_people(struct litellm *l)
         }
     }
     LITELLM_EACH (row, litellm_rows(l, LITELLM_BUDGETS)) {
-        litellm_note_columns(l, row, "budget", litellm_text(row, "budget_id"));
+        people_budget_row(l, row);
+    }
+    if (litellm_has_defaults(l)) {
+        (void)people_default_team(l);
     }
 }

@@ -287,6 +287,7 @@ void litellm_rules(struct litellm *l, struct slice name, size_t retries_needed)
             }
         }
     }
+    litellm_put_model_info(l, name);
     rules_end(&l->out, &notes);
     rules_strategy(l, name);
     rules_retries(l, name, retries_needed);

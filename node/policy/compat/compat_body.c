@@ -186,6 +186,13 @@ static bool body_metadata(struct compat_options *h, yyjson_val *v)
         }
     }
     body_tags(h, yyjson_obj_get(v, "tags"));
+    yyjson_obj_foreach(all_strings ? NULL : yyjson_obj_get(v, "spend_logs_metadata"), i, n, key,
+                       value)
+    {
+        if (body_number(value).n > 0) {
+            compat_add_tag(h, json_slice(key), body_number(value));
+        }
+    }
     compat_set_once(h, json_slice(yyjson_obj_get(v, "session_id")), &h->session);
     return !all_strings;
 }

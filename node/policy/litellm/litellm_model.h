@@ -14,11 +14,16 @@ struct litellm_model_query {
     int64_t now_ms;
     struct slice id; /* The only entry to write, or "". */
     struct arena *arena;
+    bool is_admin; /* Others get only an imported model_info's id, mode and capabilities. */
 };
 
 /* Adds the entries for @name, which has resolved to @o, to an open array. */
 void litellm_model_write(struct jsonw *w, const struct litellm_model_query *q, struct slice name,
                          const struct view_offers *o);
+
+/* Returns the id of the entry for the target that has served a request for @name, or "". */
+struct slice litellm_model_id(const struct view *v, struct slice name, struct slice provider,
+                              struct slice model, struct arena *a);
 
 struct litellm_model_mode {
     const char *word; /* The part of a model's name that shows it. */

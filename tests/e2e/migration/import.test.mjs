@@ -58,7 +58,7 @@ test('imported keys gain no permissions', (t) => {
     VerificationToken: [key('wider', { team_id: 't', user_id: 'ann', models: '{a,b,groq/x}' }), key('all', { team_id: 't', models: '{all-proxy-models}' }), key('apart', { team_id: 't', models: '{b}' }),
       key('personal', { user_id: 'ann', models: '{}', allowed_routes: '{/key/info}' })],
   } });
-  const models = (name) => spec('key', name).split('models: ')[1];
+  const models = (name) => spec('key', name).split(' models: ')[1];
   assert.deepEqual(['wider', 'all', 'apart', 'personal'].map(models), ['- a - b - groq/x', undefined, '- b', '- b']);
   for (const team of ['team', 'litellm']) assert.match(spec('team', team), /models: - a - groq\/\* protect_records/);
   assert.match(spec('budget', 'team-ann-once'), /^match: team: team user: ann unit: usd limit: 3 /);
@@ -293,7 +293,7 @@ test('clients keep working after a LiteLLM proxy is imported', async (t) => {
 
   await t.test('budgets are imported and rate limits apply', async () => {
     const { items } = await cluster.admin('GET', 'budgets');
-    const limits = Object.fromEntries(items.map((b) => [b.name, `${b.spec.limit} ${b.spec.window.every} ${Object.entries(b.spec.match).join(' ')}`]));
+    const limits = Object.fromEntries(items.filter((b) => b.spec.mode !== 'soft').map((b) => [b.name, `${b.spec.limit} ${b.spec.window.every} ${Object.entries(b.spec.match).join(' ')}`]));
     assert.deepEqual(limits, { 'Example-Ltd-month': '250 month org,Example-Ltd', 'Research-Development-day': '20 day team,Research-Development', 'all-month': '5000 month model,*',
       'ann-example.com-month': '100 month team,litellm user,ann@example.com', 'ci-runner-gpt-4o-day': '1.5 day key,ci-runner model,gpt-4o', 'ci-runner-week': '5 week key,ci-runner' });
     const limited = await cluster.until('two in a minute are enough', async () => (await ask('sk-support-0002', 'claude-sonnet')) === 429);

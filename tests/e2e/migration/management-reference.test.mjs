@@ -6,7 +6,7 @@ import test from 'node:test';
 import { ADAPTER_ROUTES } from '../lib/adapter-routes.mjs';
 import { here } from '../lib/here.mjs';
 
-const ROLES = { MAY_READ: 'readers', MAY_CONTENT: 'viewers, operators', MAY_RUN: 'operators', MAY_TEAM: 'team admins', MAY_DEV: 'team admins, developers' };
+const ROLES = { MAY_READ: 'readers', MAY_CONTENT: 'viewers, operators', MAY_RUN: 'operators', MAY_TEAM: 'team admins', MAY_SELF: "the user's keys", MAY_DEV: 'team admins, developers' };
 
 test('the table of routes is up to date', () => {
   const file = path.resolve(here, '../../docs/reference/management.md'), text = fs.readFileSync(file, 'utf8');

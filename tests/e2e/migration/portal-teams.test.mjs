@@ -238,7 +238,7 @@ test('a refused call changes nothing', async () => {
   for (const [route, body, cause] of [
     ['team/new', { team_member_budget: 5 }, /team_member_budget/], ['team/new', { organization_id: 'none' }, /Organization/],
     ['team/new', { max_budget: -1 }, /max_budget/], ['team/new', { team_id: '(no team)' }, /reserved/], ['team/new', { members_with_roles: [7] }, /user_id/],
-    ['user/new', { models: ['small'] }, /models/], ['user/new', { blocked: true }, /blocked/], ['user/update', {}, /user_id/],
+    ['user/new', { models: [''] }, /models/], ['user/new', { blocked: true }, /blocked/], ['user/update', {}, /user_id/],
     ['team/member_add', { team_id, member: 'x' }, /member/], ['team/member_add', { team_id, member: { user_id: 'x', role: 'owner' } }, /role/],
     ['team/member_add', { team_id, member: { user_id: 'x', max_budget_in_team: 1 } }, /beside/], ['team/member_update', { team_id, user_id: 'x' }, /not found in team/],
     ['user/delete', { user_ids: Array(101).fill('bob') }, /at most 100/], ['user/new', { teams: [{ team_id, max_budget: 1 }] }, /teams: expected/],

@@ -10,6 +10,7 @@
 #define NODE_ADMIN_API_ADAPTER_ADAPTER_H_
 
 #include "base/check.h"
+#include "interop/litellm/defaults.h"
 #include "interop/litellm/object.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/api/plan.h"
@@ -37,6 +38,7 @@ struct adapter_call {
     void (*respond)(struct call *c);
     struct adapter_spend *spend;
     bool has_set_spend;
+    struct slice allowed_key, allowed_user; /* What allowed_put_missed() checks again. */
     struct strmap *queued; /* While a plan runs: each operation's number, by kind and name. */
 };
 
@@ -75,6 +77,8 @@ void adapter_write_error(struct buf *out, struct slice path, int status, const c
 /* Finds the resource whose LITELLM_ID is @id. On false, @ret describes a new one: it has the kind,
  * the id, litellm_stable_name() of the id, and no spec. */
 bool adapter_find(struct call *c, enum kind k, struct slice id, struct adapter_object *ret);
+/* The same, whether or not the caller may see it. */
+bool adapter_find_any(struct call *c, enum kind k, struct slice id, struct adapter_object *ret);
 /* Iterates over the resources whose @annotation is @value, or is anything if @value is "". Start
  * with a zeroed @at. */
 bool adapter_next(struct call *c, enum kind k, const char *annotation, struct slice value,
@@ -96,14 +100,39 @@ bool adapter_keeps_ids(struct call *c, struct slice was, struct slice is);
 void adapter_set(struct call *c, const struct adapter_object *o, const char *field, yyjson_val *v);
 void adapter_set_text(struct call *c, const struct adapter_object *o, const char *field,
                       const char *member, struct slice text);
-/* Queues the key, team or user @o, with what @fields say about its annotations, `models` and
- * `blocked`. Imported access groups are expanded. */
+/* Returns the spec that an import would write for @row. @owner is the row of a key's user. */
+yyjson_val *adapter_convert(struct call *c, enum kind k, yyjson_val *row, yyjson_val *owner);
+/* Queues the key, team or user @o, with what @fields say about its annotations and `blocked`, and
+ * about the `models` of a team or user. */
 void adapter_put_object(struct call *c, const struct adapter_object *o, yyjson_val *fields);
 /* Returns the name of the team for keys that have none, and queues it if it is missing. */
 struct slice adapter_default_team(struct call *c);
 void adapter_write_text(struct jsonw *w, const char *name, struct slice text); /* "" is null. */
+void adapter_write_members(struct jsonw *w, yyjson_val *object);
 /* Writes the members that adapter_put_object() stores, such as `team_alias` and `metadata`. */
 void adapter_write_object(struct call *c, struct jsonw *w, const struct adapter_object *o);
+
+/* --- allowed.c: these queue a list of models, and expand imported access groups --- */
+
+/* @served is the list for a team that may call all of the proxy's models. */
+void allowed_put_team(struct call *c, const struct adapter_object *team, yyjson_val *asked,
+                      yyjson_val *served);
+/* Without @asked, the key keeps its own list. @team_id and @user are those that it will have. */
+void allowed_put_key(struct call *c, const struct adapter_object *key, yyjson_val *asked,
+                     struct slice team_id, struct slice user);
+void allowed_put_user(struct call *c, const struct adapter_object *user, yyjson_val *asked);
+/* A new key and its owner's new list do not conflict, so the later call narrows the key here. */
+void allowed_put_missed(struct call *c);
+
+/* --- defaults.c --- */
+
+/* Returns @fields with the values of @group for those that are missing, null or empty. A null stays
+ * for the patterns @keeps_null, which are the group's own if that is NULL. */
+yyjson_val *defaults_fill(struct call *c, enum litellm_defaults group, yyjson_val *fields,
+                          const char *keeps_null);
+/* Fails the call if @fields exceed an upper bound, or remove a bounded limit from @key. */
+void defaults_check_key(struct call *c, const struct adapter_object *key, yyjson_val *fields);
+yyjson_val *defaults_for_key(struct call *c, yyjson_val *fields); /* Does both for a new key. */
 
 /* --- change.c --- */
 
@@ -176,6 +205,8 @@ bool pins_are_used(struct call *c); /* If not, the following add no pins. */
 /* Queues the owner and pin of a key whose team or owner changes. */
 void pins_put_key(struct call *c, const struct adapter_object *key, struct slice team_id,
                   struct slice user);
+/* Whether an import has added @budget only to count, which is no reason to hide end users. */
+bool pins_is_counter(const struct adapter_object *budget);
 /* Pins the keys that @user has in the team with the name @team, or in any team for "". */
 void pins_put_user(struct call *c, struct slice user, struct slice team);
 /* A key and its owner's first budget do not conflict if two calls create them at once. The later

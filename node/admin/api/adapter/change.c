@@ -199,6 +199,7 @@ static void change_pin_missed(struct call *c)
     for (size_t i = 0; i < c->adapter->n_applied && adapter_goes_on(c); i++) {
         pins_put_missed(c, &c->adapter->applied[i]);
     }
+    allowed_put_missed(c);
     if (c->change.n_ops > 0) {
         change_write(c);
     } else {

@@ -35,7 +35,7 @@ void adapter_key_info(struct call *c)
 
 void adapter_key_generate(struct call *c)
 {
-    adapter_new_key(c, "sk-", c->input.body);
+    adapter_new_key(c, "sk-", defaults_for_key(c, c->input.body));
     c->adapter->id = slice_str(c->key_text);
     adapter_commit(c, key_routes_respond);
 }

@@ -119,17 +119,13 @@ static void keys_put_team(struct call *c, const struct adapter_object *key, stru
 
 static void keys_put_expiry(struct call *c, const struct adapter_object *key, struct slice duration)
 {
-    const size_t unit = slice_ends(duration, SLICE("mo")) ? 2 : slice_ends(duration, SLICE("w"));
     uint64_t n;
 
-    if (unit > 0 && scan_u64(slice_of(duration.p, duration.n - unit), 10000, &n) == 0) {
-        duration = ADAPTER_FORMAT(c, "%ud", (unsigned)n * (unit == 2 ? 30 : 7));
-    }
-    if (duration.n == 0 || slice_eq(duration, SLICE("-1"))) {
-        adapter_set(c, key, "expires", NULL);
-    } else if (scan_duration_ms(duration, &n) != 0 || n > 365000 * 86400000ull) {
+    if (!litellm_duration_ms(duration, &n)) {
         adapter_fail(c, 400,
                      "duration: expected null, or a duration such as 30s, 12h, 30d or 1mo.");
+    } else if (n == UINT64_MAX) {
+        adapter_set(c, key, "expires", NULL);
     } else {
         adapter_put(c, KIND_KEY, key->name,
                     jsonw_single(&c->arena, "expires",
@@ -153,6 +149,9 @@ void adapter_update_key(struct call *c, const struct adapter_object *key, yyjson
     struct slice team, user;
     const bool moves = keys_changes(key, LITELLM_TEAM, litellm_at(fields, "team_id"), &team);
 
+    if (key->spec != NULL) {
+        defaults_check_key(c, key, fields);
+    }
     adapter_put_object(c, key, fields);
     team = team.n == 0 && c->within.n > 0 ? adapter_id_of(c, KIND_TEAM, c->within) : team;
     if (moves) {
@@ -161,6 +160,7 @@ void adapter_update_key(struct call *c, const struct adapter_object *key, yyjson
     if (keys_changes(key, LITELLM_USER, litellm_at(fields, "user_id"), &user) || moves) {
         pins_put_key(c, key, team, user);
     }
+    allowed_put_key(c, key, litellm_at(fields, "models"), team, user);
     c->within = SLICE(""); /* An alias is unique in the whole cluster. */
     if (keys_changes(key, LITELLM_ALIAS, litellm_at(fields, "key_alias"), &owner.alias) &&
         adapter_next_key(c, LITELLM_ALIAS, owner.alias, &(struct adapter_object){0})) {
@@ -170,10 +170,10 @@ void adapter_update_key(struct call *c, const struct adapter_object *key, yyjson
                      SLICE_FMT(owner.alias));
     }
     c->within = owner.team;
-    if (litellm_at(fields, "duration") != NULL) {
-        keys_put_expiry(c, key, litellm_text(fields, "duration"));
-    } else if (litellm_text(fields, "expires").n > 0) {
+    if (litellm_text(fields, "duration").n == 0 && litellm_text(fields, "expires").n > 0) {
         adapter_set(c, key, "expires", litellm_at(fields, "expires"));
+    } else if (litellm_at(fields, "duration") != NULL) {
+        keys_put_expiry(c, key, litellm_text(fields, "duration"));
     }
     (void)adapter_put_caps(c, &owner, fields);
 }

@@ -35,3 +35,14 @@ bool adapter_find(struct call *c, enum kind k, struct slice id, struct adapter_o
     *ret = (struct adapter_object){k, name, id, NULL};
     return false;
 }
+
+bool adapter_find_any(struct call *c, enum kind k, struct slice id, struct adapter_object *ret)
+{
+    const struct slice within = c->within;
+    bool exists;
+
+    c->within = SLICE("");
+    exists = adapter_find(c, k, id, ret);
+    c->within = within;
+    return exists;
+}

@@ -79,7 +79,7 @@ size_t members_join_all(struct call *c, const struct adapter_object *team, yyjso
         }
         /* Users belong to the whole cluster, so a team's admin creates only the membership. */
         if (!tenants_find(c, KIND_USER, tenants_user_id(c, item), &user) && c->within.n == 0) {
-            adapter_put_object(c, &user, tenants_pick(c, item, "user_email"));
+            users_put_joining(c, &user, item);
         }
         if (yyjson_obj_size(tenants_pick(c, item, "*budget* *_limit *models")) > 0) {
             adapter_fail(c, 400,

@@ -266,7 +266,8 @@ static void model_list_one(struct call *c, const struct adapter_object *route)
     const struct litellm_model_query q = {.view = gov_view(c->api->cfg.gov_worker),
                                           .now_ms = clock_cluster_ms(clock_system()),
                                           .id = call_param(c, "litellm_model_id"),
-                                          .arena = &c->arena};
+                                          .arena = &c->arena,
+                                          .is_admin = true};
     const struct slice item = adapter_note(route, LITELLM_METADATA);
     const struct slice listed =
         json_slice(yyjson_arr_get_first(litellm_at(route->spec, "listed_as")));

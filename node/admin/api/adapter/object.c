@@ -3,7 +3,6 @@
 #include "base/text/split.h"
 #include "node/admin/api/adapter/adapter.h"
 
-#define OBJECT_MODELS_MAX 256
 #define OBJECT_PARSE_WORK \
     128 /* Every step of a plan parses something, so its work is counted there. */
 
@@ -11,11 +10,12 @@ static const struct object_column {
     enum kind kind;
     const char *name, *annotation;
 } object_columns[] = {
-    {KIND_TEAM, "team_id", LITELLM_ID},       {KIND_TEAM, "team_alias", LITELLM_ALIAS},
-    {KIND_USER, "user_id", LITELLM_ID},       {KIND_USER, "user_alias", LITELLM_ALIAS},
-    {KIND_USER, "user_email", LITELLM_EMAIL}, {KIND_USER, "user_role", LITELLM_ROLE},
-    {KIND_KEY, "token", LITELLM_ID},          {KIND_KEY, "key_alias", LITELLM_ALIAS},
-    {KIND_KEY, "user_id", LITELLM_USER},      {KIND_KEY, "team_id", LITELLM_TEAM}};
+    {KIND_TEAM, "team_id", LITELLM_ID},        {KIND_TEAM, "team_alias", LITELLM_ALIAS},
+    {KIND_USER, "user_id", LITELLM_ID},        {KIND_USER, "user_alias", LITELLM_ALIAS},
+    {KIND_USER, "user_email", LITELLM_EMAIL},  {KIND_USER, "user_role", LITELLM_ROLE},
+    {KIND_KEY, "token", LITELLM_ID},           {KIND_KEY, "key_alias", LITELLM_ALIAS},
+    {KIND_KEY, "user_id", LITELLM_USER},       {KIND_KEY, "team_id", LITELLM_TEAM},
+    {KIND_ORG, "organization_id", LITELLM_ID}, {KIND_ORG, "organization_alias", LITELLM_ALIAS}};
 #define OBJECT_EACH_COLUMN(col, o)                                \
     for (const struct object_column *col = object_columns;        \
          col < object_columns + ARRAY_LEN(object_columns); col++) \
@@ -94,6 +94,18 @@ void adapter_write_text(struct jsonw *w, const char *name, struct slice text)
     }
 }
 
+void adapter_write_members(struct jsonw *w, yyjson_val *object)
+{
+    yyjson_val *name, *v;
+    size_t i, n;
+
+    yyjson_obj_foreach(object, i, n, name, v)
+    {
+        jsonw_key_slice(w, json_slice(name));
+        jsonw_val(w, v);
+    }
+}
+
 struct slice adapter_time(struct call *c, int64_t ms)
 {
     char *text = arena_zalloc(&c->arena, CIVIL_TEXT_BYTES);
@@ -108,12 +120,16 @@ void adapter_write_object(struct call *c, struct jsonw *w, const struct adapter_
 {
     const struct slice metadata = adapter_note(o, LITELLM_METADATA);
     yyjson_val *asked = adapter_parse(c, adapter_note(o, ADAPTER_MODELS));
+    yyjson_val *columns = adapter_parse(c, adapter_note(o, LITELLM_COLUMNS));
 
     OBJECT_EACH_COLUMN(col, o)
     {
         adapter_write_text(w, col->name, adapter_note(o, col->annotation));
     }
-    adapter_write_text(w, "created_at", adapter_note(o, ADAPTER_CREATED));
+    adapter_write_members(w, columns);
+    if (litellm_at(columns, "created_at") == NULL) {
+        adapter_write_text(w, "created_at", adapter_note(o, ADAPTER_CREATED));
+    }
     jsonw_kraw(w, "metadata", yyjson_is_obj(adapter_parse(c, metadata)) ? metadata : SLICE("{}"));
     jsonw_kbool(w, "blocked",
                 yyjson_is_true(litellm_at(o->spec, o->kind == KIND_KEY ? "disabled" : "blocked")));
@@ -158,29 +174,10 @@ static yyjson_val *object_row(struct call *c, const struct adapter_object *o, yy
     }
     jsonw_key(w, "metadata");
     jsonw_val(w, litellm_at(fields, "metadata"));
-    jsonw_karr(w, "models");
-    LITELLM_EACH (model, litellm_at(fields, "models")) {
-        const char *group = arena_printf(&c->arena, LITELLM_GROUP, SLICE_FMT(json_slice(model)));
-        struct adapter_object route = {0};
-
-        if (json_slice(model).n == 0 || model_at.idx > OBJECT_MODELS_MAX) {
-            adapter_fail(c, 400, "models: expected at most %d names.", OBJECT_MODELS_MAX);
-            break;
-        }
-        while (adapter_next(c, KIND_ROUTE, group, SLICE("true"), &route)) {
-            jsonw_slice(w, route.name);
-        }
-        if (route.spec == NULL) {
-            jsonw_slice(w, spec_is_pattern(json_slice(model))
-                               ? json_slice(model)
-                               : adapter_route_name(c, json_slice(model)));
-        }
-    }
-    jsonw_arr_end(w);
     return adapter_parse(c, jsonw_finish(&row, &c->arena));
 }
 
-static yyjson_val *object_convert(struct call *c, enum kind k, yyjson_val *row)
+yyjson_val *adapter_convert(struct call *c, enum kind k, yyjson_val *row, yyjson_val *owner)
 {
     const enum litellm_table table = k == KIND_KEY    ? LITELLM_KEYS
                                      : k == KIND_TEAM ? LITELLM_TEAMS
@@ -190,6 +187,7 @@ static yyjson_val *object_convert(struct call *c, enum kind k, yyjson_val *row)
     struct errmsg err = {{0}};
     struct slice report;
 
+    rows[LITELLM_USERS] = owner;
     rows[table] = row;
     if (litellm_convert_object(&(struct litellm_source){.level = MANAGEMENT_LEVEL}, table, rows,
                                &result, &err) != 0) {
@@ -227,24 +225,11 @@ static yyjson_val *object_inherit(struct call *c, const struct adapter_object *t
     return litellm_at(usual.spec, "models");
 }
 
-/* Callers compare what they read with what they wrote, so a list that was translated is kept. */
-static void object_put_models(struct call *c, const struct adapter_object *o, yyjson_val *asked,
-                              yyjson_val *stored)
-{
-    const struct slice text = yyjson_is_arr(asked) ? adapter_json(c, asked) : SLICE("[]");
-    const bool is_same =
-        stored != NULL ? yyjson_equals(asked, stored) : yyjson_arr_size(asked) == 0;
-
-    adapter_set(c, o, "models", stored);
-    adapter_set_text(c, o, ANNOTATIONS, ADAPTER_MODELS, is_same ? SLICE("") : text);
-}
-
 void adapter_put_object(struct call *c, const struct adapter_object *o, yyjson_val *fields)
 {
     yyjson_val *row = object_row(c, o, fields), *asked = litellm_at(fields, "models");
     yyjson_val *served = o->kind == KIND_TEAM ? object_inherit(c, o) : NULL;
-    const struct adapter_object made = {.spec = object_convert(c, o->kind, row)};
-    yyjson_val *models = litellm_at(made.spec, "models");
+    const struct adapter_object made = {.spec = adapter_convert(c, o->kind, row, NULL)};
     const struct slice blocked = input_boolean(input_text(litellm_at(fields, "blocked")));
 
     adapter_set_text(c, o, ANNOTATIONS, LITELLM_ID, o->id);
@@ -267,15 +252,9 @@ void adapter_put_object(struct call *c, const struct adapter_object *o, yyjson_v
                          adapter_time(c, clock_cluster_ms(clock_system())));
     }
     if (o->kind == KIND_USER) {
-        if (slice_eq(blocked, SLICE("true")) ||
-            (yyjson_arr_size(asked) > 0 && !litellm_has(asked, SLICE("all-proxy-models")))) {
-            adapter_fail(c, 400,
-                         "A user's models and blocked cannot be enforced. Set them on the keys.");
-        }
-        return;
-    }
-    if (asked != NULL || o->spec == NULL) {
-        object_put_models(c, o, asked, models != NULL ? models : served);
+        allowed_put_user(c, o, asked);
+    } else if (o->kind == KIND_TEAM && (asked != NULL || o->spec == NULL)) {
+        allowed_put_team(c, o, asked, served);
     }
     if (blocked.n > 0) {
         adapter_set(c, o, o->kind == KIND_KEY ? "disabled" : "blocked", adapter_parse(c, blocked));

@@ -183,6 +183,9 @@ static yyjson_val *openrouter_fields(struct call *c)
     openrouter_copy(c, w, "limit", "max_budget");
     openrouter_copy(c, w, "disabled", "blocked");
     openrouter_copy(c, w, "workspace_id", "team_id");
+    if (c->wanted.n == 0) { /* Only a new key takes it. */
+        openrouter_copy(c, w, "expires_at", "expires");
+    }
     if (slice_eq(reset, SLICE("daily")) || slice_eq(reset, SLICE("weekly"))) {
         jsonw_kstr(w, "budget_duration", reset.p[0] == 'd' ? "1d" : "7d");
     } else if (yyjson_obj_get(c->input.body, "limit_reset") != NULL) {
@@ -216,7 +219,7 @@ void openrouter_create(struct call *c)
     if (expires != NULL && (civil_parse_any(expires, &ms) != 0 || ms <= 0)) {
         adapter_fail(c, 400, "expires_at: expected a time such as 2026-11-24T10:15:00Z.");
     }
-    adapter_new_key(c, "sk-or-v1-", openrouter_fields(c));
+    adapter_new_key(c, "sk-or-v1-", defaults_for_key(c, openrouter_fields(c)));
     (void)adapter_find_key(c, c->adapter->new_key, &key);
     adapter_set(c, &key, "client", NULL); /* Its clients are not LiteLLM's. */
     adapter_set_text(c, &key, ANNOTATIONS, OPENROUTER_NAME, call_member(c, "name"));

@@ -45,6 +45,18 @@ static bool outline_next_part(struct call *c, struct outline *o, struct outline_
     return true;
 }
 
+static bool outline_advance(struct call *c, struct outline_level *l)
+{
+    const struct outline_part *list = l->part;
+    struct slice name = l->item.name.n > 0 ? l->item.name : SLICE("");
+
+    if (list->by[0] != 0) {
+        return adapter_next(c, list->kind, list->by, l->of->id, &l->item);
+    }
+    return fsm_referrer_next(listing_fsm(c), l->of->kind, l->of->name, list->kind, &name) &&
+           adapter_get(c, list->kind, name, &l->item);
+}
+
 static bool outline_next_item(struct call *c, struct outline *o, struct outline_level *l)
 {
     const struct outline_part *list = l->part;
@@ -54,7 +66,7 @@ static bool outline_next_item(struct call *c, struct outline *o, struct outline_
         o->page = (struct adapter_page){call_number(c, "page", 1),
                                         call_number(c, "page_size", list->page_size), 0};
     }
-    if (!adapter_next(c, list->kind, list->by, l->of->id, &l->item)) {
+    if (!outline_advance(c, l)) {
         jsonw_arr_end(w);
         if (list->page_size > 0) {
             jsonw_ku64(w, "total", o->page.total);

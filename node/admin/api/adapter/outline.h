@@ -11,7 +11,8 @@ struct outline_part {
     void (*write)(struct call *c, struct jsonw *w, const struct adapter_object *o);
     const char *name;                 /* Of a nested object or a list. */
     const struct outline_part *parts; /* Of that object, or of each element. */
-    /* A list has the resources of `kind` whose annotation `by` is the id of the enclosing one. */
+    /* A list has the resources of `kind` whose annotation `by` is the id of the enclosing one.
+     * With "", it has those that refer to that one. */
     enum kind kind;
     const char *by;
     bool (*filter)(struct call *c, const struct adapter_object *o);

@@ -16,21 +16,26 @@ bool pins_are_used(struct call *c)
     return are;
 }
 
+bool pins_is_counter(const struct adapter_object *budget)
+{
+    return adapter_note(budget, LITELLM_COUNTER).n > 0 &&
+           yyjson_equals_str(litellm_at(budget->spec, "mode"), "soft");
+}
+
 /* Returns a stored or queued budget or limit with the id @owner, whoever may see it, or NULL. */
 static yyjson_val *pins_rule_of(struct call *c, struct slice owner)
 {
-    const struct slice within = c->within;
     struct adapter_object o = {0};
 
     for (size_t i = 0; i < c->change.n_ops; i++) {
         o.spec = adapter_parse(c, c->change.ops[i].spec);
-        if (slice_eq(adapter_note(&o, LITELLM_ID), owner)) {
+        if (slice_eq(adapter_note(&o, LITELLM_ID), owner) && !pins_is_counter(&o)) {
             return o.spec;
         }
     }
-    c->within = SLICE("");
-    (void)(adapter_find(c, KIND_BUDGET, owner, &o) || adapter_find(c, KIND_LIMIT, owner, &o));
-    c->within = within;
+    if (!adapter_find_any(c, KIND_BUDGET, owner, &o) || pins_is_counter(&o)) {
+        (void)adapter_find_any(c, KIND_LIMIT, owner, &o);
+    }
     return o.spec;
 }
 

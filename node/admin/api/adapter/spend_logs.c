@@ -5,6 +5,8 @@
 #include "base/clock.h"
 #include "node/admin/api/adapter/spending.h"
 #include "node/admin/api/records/queries.h"
+#include "node/admission/facts.h"
+#include "node/policy/litellm/litellm_model.h"
 #include "node/telemetry/query/trace_query.h"
 #include "raft/state/fsm_annotation.h"
 
@@ -19,6 +21,7 @@ struct spend_logs {
     struct slice statement, cursor; /* The first has the query's members, without the second. */
     size_t n_written;               /* Of this batch. */
     bool has_gap;
+    struct strmap model_ids; /* By the name, the provider and the model of a request. */
 };
 
 /* Those with an operator are parameters that filter. The others are values of sort_by. */
@@ -49,23 +52,118 @@ static void spend_logs_time(struct jsonw *w, const char *name, uint64_t us)
     jsonw_kstr(w, name, text);
 }
 
+static const char *spend_logs_call_type(const struct row *r)
+{
+    const struct facts f = {{r->request_facts}};
+    const uint64_t dialect = FACT(&f, dialect);
+
+    if (r->rpc_method.n > 0 || (r->flags & ROW_EMBEDS) != 0) {
+        return r->rpc_method.n > 0 ? "call_mcp_tool" : "aembedding";
+    }
+    if (FACT(&f, endpoint) == FACTS_COMPLETION || FACT(&f, endpoint) == FACTS_PASSTHROUGH) {
+        return FACT(&f, endpoint) == FACTS_COMPLETION ? "atext_completion"
+                                                      : "pass_through_endpoint";
+    }
+    if (dialect == DIALECT_GEMINI) {
+        return (r->flags & ROW_STREAM) != 0 ? "agenerate_content_stream" : "agenerate_content";
+    }
+    return dialect == DIALECT_ANTHROPIC   ? "anthropic_messages"
+           : dialect == DIALECT_RESPONSES ? "aresponses"
+                                          : "acompletion";
+}
+
+static const char *spend_logs_model_id(struct call *c, struct spend_logs *s, const struct row *r)
+{
+    char key[3 * CHAT_MODEL_BYTES_MAX];
+    char *id;
+
+    if (r->provider.n == 0) { /* The name may be any text then, and must not fill the map. */
+        return "";
+    }
+    (void)snprintf(key, sizeof key, "%.*s %.*s %.*s", SLICE_FMT(r->provider), SLICE_FMT(r->model),
+                   SLICE_FMT(r->model_asked));
+    if ((id = strmap_get(&s->model_ids, slice_str(key))) == NULL) {
+        id = arena_strdup(&c->arena,
+                          litellm_model_id(gov_view(c->api->cfg.gov_worker), r->model_asked,
+                                           r->provider, r->model, &c->arena));
+        (void)strmap_put(&s->model_ids, slice_str(key), id);
+    }
+    return id;
+}
+
+/* Each of LiteLLM's tags has become one with the value "true". The others are its metadata. */
+static void spend_logs_write_tags(struct jsonw *w, yyjson_val *meta, bool are_plain)
+{
+    yyjson_val *name, *v;
+    size_t i, n;
+
+    yyjson_obj_foreach(meta, i, n, name, v)
+    {
+        if (are_plain && yyjson_equals_str(v, "true")) {
+            jsonw_val(w, name);
+        } else if (!are_plain && yyjson_is_str(v) && !yyjson_equals_str(v, "true") &&
+                   !yyjson_equals_str(name, &LITELLM_END_USER_TAG[sizeof "tag"])) {
+            jsonw_key_slice(w, json_slice(name));
+            jsonw_val(w, v);
+        }
+    }
+}
+
+static void spend_logs_write_meta(struct call *c, struct jsonw *w, const struct row *r,
+                                  const struct spender *key, const struct spender *team)
+{
+    const bool sees_content = queries_may_see_content(c, r->team);
+    const struct slice text = sees_content ? r->meta : queries_public_meta(r);
+    yyjson_doc *doc = NULL;
+    yyjson_val *meta = text.n > 0 && json_parse_raw_numbers(text, &doc, NULL) == 0
+                           ? yyjson_doc_get_root(doc)
+                           : NULL;
+
+    jsonw_karr(w, "request_tags");
+    spend_logs_write_tags(w, meta, true);
+    for (int i = 0; i < 2; i++) {
+        LITELLM_EACH (tag, i == 0 ? key->tags : team->tags) {
+            if (yyjson_is_str(tag) && (i == 0 || !litellm_has(key->tags, json_slice(tag))) &&
+                !yyjson_equals_str(yyjson_obj_get(meta, yyjson_get_str(tag)), "true")) {
+                jsonw_val(w, tag);
+            }
+        }
+    }
+    jsonw_arr_end(w);
+    if (sees_content) {
+        jsonw_kobj(w, "metadata");
+        jsonw_kslice(w, "user_api_key", key->id);
+        adapter_write_text(w, "user_api_key_alias", key->alias);
+        adapter_write_text(w, "user_api_key_user_id", key->user);
+        adapter_write_text(w, "user_api_key_team_id", team->id);
+        adapter_write_text(w, "user_api_key_team_alias", team->alias);
+        adapter_write_text(w, "requester_ip_address", r->client_ip);
+        jsonw_kobj(w, "spend_logs_metadata");
+        spend_logs_write_tags(w, meta, false);
+        jsonw_obj_end(w);
+        jsonw_obj_end(w);
+    }
+    yyjson_doc_free(doc);
+}
+
 static void spend_logs_write(struct call *c, struct spend_logs *s, const struct row *r)
 {
     const struct spender *key = spending_by(c, &s->spending, KIND_KEY, r->key);
-    const char *type = (r->flags & ROW_EMBEDS) != 0 ? "aembedding" : "acompletion";
+    const struct spender *team = spending_by(c, &s->spending, KIND_TEAM, r->team);
     struct jsonw *w = &s->listing.w;
 
     jsonw_obj(w);
     jsonw_kslice(w, "request_id", r->id);
-    jsonw_kstr(w, "call_type", r->rpc_method.n > 0 ? "call_mcp_tool" : type);
+    jsonw_kstr(w, "call_type", spend_logs_call_type(r));
     jsonw_kstr(w, "status", r->code.n > 0 || r->status >= 400 ? "failure" : "success");
     jsonw_kslice(w, "api_key", key->id);
     jsonw_kslice(w, "user", key->user);
-    jsonw_kslice(w, "team_id", spending_by(c, &s->spending, KIND_TEAM, r->team)->id);
-    jsonw_kslice(w, "end_user", r->user);
+    jsonw_kslice(w, "team_id", team->id);
+    jsonw_kslice(w, "end_user", (r->flags & ROW_USER_IS_OWNER) != 0 ? SLICE("") : r->user);
     adapter_write_text(w, "session_id", r->session);
     jsonw_kslice(w, "model", r->model.n > 0 ? r->model : r->model_asked);
     jsonw_kslice(w, "model_group", r->model_asked);
+    jsonw_kstr(w, "model_id", spend_logs_model_id(c, s, r));
     jsonw_kslice(w, "custom_llm_provider", r->provider);
     litellm_key_write_usd(w, "spend", row_charged(r));
     jsonw_ku64(w, "prompt_tokens", r->input_tokens);
@@ -75,6 +173,7 @@ static void spend_logs_write(struct call *c, struct spend_logs *s, const struct 
     spend_logs_time(w, "endTime", r->at_us + r->total_us);
     jsonw_ku64(w, "request_duration_ms", r->total_us / 1000);
     jsonw_kstr(w, "cache_hit", (r->flags & ROW_CACHE_HIT) != 0 ? "True" : "False");
+    spend_logs_write_meta(c, w, r, key, team);
     jsonw_kraw(w, "messages", SLICE("{}"));
     jsonw_kraw(w, "response", SLICE("{}"));
     jsonw_obj_end(w);
@@ -253,6 +352,7 @@ static void spend_logs_deinit(struct call *c)
 
     trace_query_end(&s->query);
     spending_deinit(&s->spending);
+    strmap_deinit(&s->model_ids);
 }
 
 static void spend_logs_begin(struct call *c, uint64_t page, uint64_t size)
@@ -260,6 +360,7 @@ static void spend_logs_begin(struct call *c, uint64_t page, uint64_t size)
     struct spend_logs *s = CALL_STATE_NEW(c, spend_logs);
 
     *s = (struct spend_logs){.call = c, .page = {page, size, 0}, .cursor = SLICE("")};
+    strmap_init(&s->model_ids);
     c->state.deinit = spend_logs_deinit;
     if (!spending_init(c, &s->spending)) {
         return;

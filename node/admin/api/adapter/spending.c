@@ -54,7 +54,8 @@ static struct spender *spending_entry(struct call *c, struct strmap *known, enum
     }
     p = arena_alloc(&c->arena, sizeof *p);
     *p = (struct spender){adapter_id_of(c, k, name), adapter_note(&o, LITELLM_ALIAS),
-                          adapter_note(&o, LITELLM_USER), adapter_note(&o, LITELLM_TEAM)};
+                          adapter_note(&o, LITELLM_USER), adapter_note(&o, LITELLM_TEAM),
+                          litellm_at(adapter_parse(c, adapter_note(&o, LITELLM_METADATA)), "tags")};
     p->id = slice_eq(p->id, SLICE(LITELLM_DEFAULT_TEAM_ID)) ? SLICE("") : p->id;
     (void)strmap_put(known, name, p);
     return p;

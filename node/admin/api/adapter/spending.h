@@ -9,6 +9,7 @@
 
 struct spender { /* A key or a team. */
     struct slice id, alias, user, team;
+    yyjson_val *tags; /* Those in its metadata. */
 };
 
 struct spending_scope {

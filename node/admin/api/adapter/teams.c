@@ -1,13 +1,13 @@
 /* LiteLLM's routes that create, change and delete teams. */
 #include "node/admin/api/adapter/tenants.h"
 
-static void teams_put(struct call *c, const struct adapter_object *team)
+static void teams_put(struct call *c, const struct adapter_object *team, yyjson_val *fields)
 {
-    yyjson_val *org_id = litellm_at(c->input.body, "organization_id");
+    yyjson_val *org_id = litellm_at(fields, "organization_id");
     struct adapter_object org;
 
     c->adapter->id = team->id;
-    adapter_put_object(c, team, c->input.body);
+    adapter_put_object(c, team, fields);
     if (adapter_find(c, KIND_ORG, json_slice(org_id), &org)) {
         adapter_put(c, KIND_TEAM, team->name, jsonw_single(&c->arena, "org", org.name));
     } else if (org.id.n > 0) {
@@ -16,8 +16,7 @@ static void teams_put(struct call *c, const struct adapter_object *team)
         adapter_set(c, team, "org", NULL);
     }
     (void)adapter_put_caps(
-        c, &(struct adapter_owner){.id = tenants_owner_id(c, team), .team = team->name},
-        c->input.body);
+        c, &(struct adapter_owner){.id = tenants_owner_id(c, team), .team = team->name}, fields);
 }
 
 /* An import turns LiteLLM's global margin into a rate card for each team, under the team's name. */
@@ -45,7 +44,7 @@ void adapter_team_new(struct call *c)
                      SLICE_FMT(team.id));
     }
     team.name = tenants_team_name(c, team.id, true);
-    teams_put(c, &team);
+    teams_put(c, &team, defaults_fill(c, LITELLM_TEAM_DEFAULTS, c->input.body, NULL));
     teams_copy_margin(c, &team);
     (void)members_join_all(c, &team, tenants_list(c, "members_with_roles"), NULL);
     adapter_commit(c, tenants_respond);
@@ -56,7 +55,7 @@ void adapter_team_update(struct call *c)
     struct adapter_object team;
 
     if (tenants_need(c, KIND_TEAM, call_member(c, "team_id"), &team)) {
-        teams_put(c, &team);
+        teams_put(c, &team, c->input.body);
     }
     adapter_commit(c, tenants_respond);
 }

@@ -6,7 +6,8 @@
 
 bool tenants_is_internal(struct slice id)
 {
-    return slice_eq(id, SLICE(LITELLM_DEFAULT_TEAM_ID)) || slice_starts(id, SLICE(TENANTS_MEMBER));
+    return slice_eq(id, SLICE(LITELLM_DEFAULT_TEAM_ID)) ||
+           slice_starts(id, SLICE(TENANTS_MEMBER)) || slice_starts(id, SLICE(LITELLM_BUDGET_ROW));
 }
 
 bool tenants_need(struct call *c, enum kind k, struct slice id, struct adapter_object *ret)
@@ -142,14 +143,19 @@ void tenants_put_caps(struct call *c, const struct adapter_owner *o, yyjson_val 
         tenants_sets(fields, "*_limit max_parallel_requests model_max_budget") ||
         tenants_sets(litellm_at(fields, "metadata"), "model_?pm_limit");
     const struct slice team = o->team.n > 0 || has_others ? o->team : o->budget_team;
-    struct adapter_object rule;
+    struct adapter_object budget, rule = {0};
+    const bool has_budget = adapter_find(c, KIND_BUDGET, o->id, &budget);
+    const bool is_counted = has_others ||
+                            tenants_sets(fields, "max_budget budget_duration spend") ||
+                            (has_budget && !pins_is_counter(&budget)) ||
+                            adapter_next(c, KIND_BUDGET, LITELLM_OWNER, o->id, &rule) ||
+                            adapter_find(c, KIND_LIMIT, o->id, &rule) ||
+                            (is_new && !(tenants_limits_end_users(c) && pins_are_used(c)));
 
-    if (!has_others && !tenants_sets(fields, "max_budget budget_duration spend") &&
-        !adapter_find(c, KIND_BUDGET, o->id, &rule) && !adapter_find(c, KIND_LIMIT, o->id, &rule) &&
-        !adapter_next(c, KIND_BUDGET, LITELLM_OWNER, o->id, &(struct adapter_object){0}) &&
-        (!is_new || (tenants_limits_end_users(c) && pins_are_used(c)))) {
-        return;
+    if (is_counted || has_budget) {
+        (void)adapter_put_caps(c, o, fields);
     }
-    (void)adapter_put_caps(c, o, fields);
-    pins_put_user(c, o->user, team);
+    if (is_counted) {
+        pins_put_user(c, o->user, team);
+    }
 }

@@ -10,7 +10,7 @@
 
 /* --- tenants.c --- */
 
-/* Whether @id is that of the default team or of a membership, which are no teams or users here. */
+/* Whether @id is that of the default team, a membership or a budget's row. */
 bool tenants_is_internal(struct slice id);
 /* Finds the team or user @id, or fails the call with 404. */
 bool tenants_need(struct call *c, enum kind k, struct slice id, struct adapter_object *ret);
@@ -31,6 +31,11 @@ yyjson_val *tenants_pick(struct call *c, yyjson_val *from, const char *patterns)
 /* Queues the caps of a user or member, and pins the keys that they must cover. */
 void tenants_put_caps(struct call *c, const struct adapter_owner *o, yyjson_val *fields,
                       bool is_new);
+
+/* --- users.c --- */
+
+/* Queues a user who is created by joining a team as @member, with LiteLLM's defaults for that. */
+void users_put_joining(struct call *c, const struct adapter_object *user, yyjson_val *member);
 
 /* --- members.c --- */
 

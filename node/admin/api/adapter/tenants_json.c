@@ -13,7 +13,9 @@ static struct slice tenants_org_id(struct call *c, const struct adapter_object *
 static void tenants_write(struct call *c, struct jsonw *w, const struct adapter_object *o)
 {
     adapter_write_object(c, w, o);
-    adapter_write_caps(c, w, tenants_owner_id(c, o));
+    if (!c->is_self || o->kind == KIND_USER) { /* A key may not read its team's budget. */
+        adapter_write_caps(c, w, tenants_owner_id(c, o));
+    }
     adapter_write_text(w, "organization_id", tenants_org_id(c, o));
 }
 
@@ -117,6 +119,31 @@ static void tenants_write_added(struct call *c, struct jsonw *w, const struct ad
     }
 }
 
+static void tenants_write_org(struct call *c, struct jsonw *w, const struct adapter_object *org)
+{
+    yyjson_val *columns = adapter_parse(c, adapter_note(org, LITELLM_COLUMNS));
+
+    adapter_write_object(c, w, org);
+    litellm_key_write_usd(w, "spend",
+                          i128_max(adapter_budget(c, tenants_owner_id(c, org)).spent, 0));
+    jsonw_kraw(w, "members", SLICE("[]"));
+    jsonw_kobj(w, "litellm_budget_table");
+    adapter_write_text(w, "budget_id", litellm_text(columns, "budget_id"));
+    adapter_write_caps(c, w, tenants_owner_id(c, org));
+    jsonw_obj_end(w);
+}
+
+static void tenants_write_budget(struct call *c, struct jsonw *w, const struct adapter_object *row)
+{
+    yyjson_val *nulls =
+        adapter_parse(c, SLICE("{\"max_budget\":null,\"soft_budget\":null,\"budget_duration\":null,"
+                               "\"budget_reset_at\":null,\"rpm_limit\":null,\"tpm_limit\":null,"
+                               "\"max_parallel_requests\":null,\"model_max_budget\":null}"));
+    const struct slice columns = adapter_note(row, LITELLM_COLUMNS);
+
+    jsonw_raw(w, adapter_merge(c, nulls, columns));
+}
+
 /* --- filters --- */
 
 static bool tenants_equals(struct call *c, const char *param, struct slice text)
@@ -155,10 +182,34 @@ static bool tenants_lists_user(struct call *c, const struct adapter_object *user
            (team.n == 0 || tenants_find_member(c, team, user->id, &(struct adapter_object){0}));
 }
 
-static bool tenants_lists_key(struct call *c, const struct adapter_object *key)
+static bool tenants_lists_org(struct call *c, const struct adapter_object *org)
+{
+    return tenants_equals(c, "org_id", org->id) &&
+           tenants_contains(c, "org_alias", adapter_note(org, LITELLM_ALIAS));
+}
+
+static bool tenants_has_id(struct call *c, const struct adapter_object *team)
 {
     (void)c;
-    return !yyjson_is_true(litellm_at(key->spec, "revoked"));
+    return team->id.n > 0 && !tenants_is_internal(team->id);
+}
+
+static bool tenants_lists_budget(struct call *c, const struct adapter_object *row)
+{
+    return slice_starts(row->id, SLICE(LITELLM_BUDGET_ROW)) &&
+           yyjson_is_obj(adapter_parse(c, adapter_note(row, LITELLM_COLUMNS)));
+}
+
+/* A team's admin can create a key for any member, so a team's key shows nothing of other teams. */
+static bool tenants_shows(struct call *c, const struct adapter_object *o)
+{
+    return !c->is_self || slice_eq(c->self->team, litellm_text(o->spec, "team")) ||
+           tenants_is_internal(adapter_id_of(c, KIND_TEAM, c->self->team));
+}
+
+static bool tenants_lists_key(struct call *c, const struct adapter_object *key)
+{
+    return !yyjson_is_true(litellm_at(key->spec, "revoked")) && tenants_shows(c, key);
 }
 
 /* --- responses --- */
@@ -176,7 +227,8 @@ static bool tenants_lists_key(struct call *c, const struct adapter_object *key)
 #define TEAM    FIELDS(tenants_write), \
     LIST("members_with_roles", KIND_USER, .by = LITELLM_TEAM, .write = tenants_write_role)
 #define USER    FIELDS(tenants_write), \
-    LIST("teams", KIND_USER, .by = LITELLM_USER, .write = tenants_write_team_id)
+    LIST("teams", KIND_USER, .by = LITELLM_USER, .filter = tenants_shows, \
+         .write = tenants_write_team_id)
 
 static const struct tenants_response {
     const char *paths;
@@ -198,7 +250,13 @@ static const struct tenants_response {
     {"*/v2/user/info", KIND_USER, OBJECT(NULL, USER)},
     {"*/user/info", KIND_USER, OBJECT(NULL,
         FIELDS(tenants_write_id), OBJECT("user_info", USER), KEYS(LITELLM_USER),
-        LIST("teams", KIND_USER, .by = LITELLM_USER, .write = tenants_write_own_team))},
+        LIST("teams", KIND_USER, .by = LITELLM_USER, .filter = tenants_shows,
+             .write = tenants_write_own_team))},
+    {"*/organization/list", KIND_ORG, LIST(NULL, KIND_ORG, .by = LITELLM_ID,
+        .filter = tenants_lists_org, .parts = PARTS(FIELDS(tenants_write_org),
+        LIST("teams", KIND_TEAM, .by = "", .filter = tenants_has_id, .parts = PARTS(TEAM))))},
+    {"*/budget/list", KIND_USER, LIST(NULL, KIND_USER, .by = LITELLM_ID,
+        .filter = tenants_lists_budget, .write = tenants_write_budget)},
     {"*/user/list", KIND_USER, OBJECT(NULL, LIST("users", KIND_USER, .by = LITELLM_ID,
         .filter = tenants_lists_user, .parts = PARTS(USER), .page_size = 25))}};
 /* clang-format on */
@@ -225,6 +283,15 @@ void tenants_respond(struct call *c)
     }
     if (slice_ends(path, SLICE("/info"))) {
         id = call_param(c, r->kind == KIND_TEAM ? "team_id" : "user_id");
+        id = id.n == 0 && c->is_self ? c->self->user : id;
+        if (id.n == 0) {
+            call_error(c, 400, "invalid_request", "The parameter user_id is required.");
+            return;
+        }
+        if (c->is_self && !slice_eq(id, c->self->user)) {
+            call_error(c, 403, "forbidden", "A key may read only its own user.");
+            return;
+        }
     }
     if (slice_ends(path, SLICE("/list")) ||
         (c->adapter->id.n > 0 && adapter_find(c, r->kind, id, &o)) ||
@@ -237,14 +304,8 @@ void tenants_respond(struct call *c)
 
 void adapter_list_none(struct call *c)
 {
-    const char *name = c->input.row->returns;
-
-    if (name != NULL) {
-        jsonw_obj(&c->adapter->w);
-        jsonw_kraw(&c->adapter->w, name, SLICE("[]"));
-        jsonw_obj_end(&c->adapter->w);
-    } else {
-        jsonw_raw(&c->adapter->w, SLICE("[]"));
-    }
+    jsonw_obj(&c->adapter->w);
+    jsonw_kraw(&c->adapter->w, c->input.row->returns, SLICE("[]"));
+    jsonw_obj_end(&c->adapter->w);
     call_reply(c, 200);
 }

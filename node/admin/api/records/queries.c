@@ -24,7 +24,7 @@ struct asking { /* In the call's arena. */
 
 /* --- what an analyst may not see --- */
 
-static bool queries_may_see_content(const struct call *c, struct slice team)
+bool queries_may_see_content(const struct call *c, struct slice team)
 {
     bool may = c->role != TOKEN_ANALYST;
 
@@ -32,6 +32,13 @@ static bool queries_may_see_content(const struct call *c, struct slice team)
         may = slice_eq(c->teams[i], team);
     }
     return may;
+}
+
+struct slice queries_public_meta(const struct row *r)
+{
+    return r->kind == ROW_REQUEST && r->source.n == 0 && (r->flags & PAIRING_JOINED) == 0
+               ? r->meta
+               : SLICE("");
 }
 
 /* An analyst gets no free text: errors and a span's attributes can quote a prompt too. */
@@ -49,9 +56,7 @@ void queries_write_row(const struct call *c, struct jsonw *w, const struct row *
     r.input_preview = r.output_preview = SLICE("");
     r.client_ip = c->is_self ? SLICE("") : r.client_ip; /* Others may hold the same key. */
     r.output = is_figure ? r.output : SLICE("");
-    r.meta = r.kind == ROW_REQUEST && r.source.n == 0 && (r.flags & PAIRING_JOINED) == 0
-                 ? r.meta
-                 : SLICE("");
+    r.meta = queries_public_meta(row);
     row_json(w, &r, content);
     jsonw_reopen(w);
     jsonw_kbool(w, "content_hidden", true);

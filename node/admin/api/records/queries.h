@@ -12,6 +12,9 @@ bool queries_read_content(const struct statement *s);
 void queries_refuse(struct call *c, int status, const struct errmsg *err);
 /* Writes one comparison of a filter. */
 void queries_write_term(struct jsonw *w, struct slice field, const char *op, struct slice value);
+bool queries_may_see_content(const struct call *c, struct slice team);
+/* Returns the `meta` of @r if it has only a request's tags, which are not content, or else "". */
+struct slice queries_public_meta(const struct row *r);
 /* Writes @row as the caller may see it. */
 void queries_write_row(const struct call *c, struct jsonw *w, const struct row *row, bool content);
 /* Returns a query of the records that the caller may see. It stops if the client leaves. */

@@ -334,6 +334,9 @@ static void auth_run_key(struct call *c)
     const struct view_key *key;
     const enum key_verdict v =
         w.view != NULL ? self_caller_of_key(&w, slice_str(sent->secret), &self, &key) : KEY_UNKNOWN;
+    /* As in LiteLLM, a key may read its owner, whether or not self-service is on. */
+    const bool reads_owner =
+        v == KEY_OK && key->spec.owner.n > 0 && litellm_matches(ADAPTER_PATH "*user/info", c->path);
 
     if ((v == KEY_MALFORMED || v == KEY_UNKNOWN) && c->api->cfg.token_file == NULL) {
         auth_wipe_if_busy(c, sent->secret);
@@ -343,15 +346,18 @@ static void auth_run_key(struct call *c)
         return;
     }
     mem_wipe(sent->secret, strlen(sent->secret));
+    if (reads_owner) {
+        self.user = arena_slice(&c->arena, key->spec.owner);
+    }
     if (v == KEY_MALFORMED || v == KEY_UNKNOWN) {
         call_error(
             c, 401, "unauthorized",
             "This token is not valid. Check that it is complete, and belongs to this cluster.");
-    } else if (slice_starts(c->path, SLICE(ADAPTER_PATH))) {
+    } else if (slice_starts(c->path, SLICE(ADAPTER_PATH)) && !reads_owner) {
         call_error(c, 401, "unauthorized",
                    "This is an API key, and management needs an admin token. An admin gives a "
                    "master key that right with `quoratectl token create NAME --hash SHA256`.");
-    } else if (!self_is_enabled(w.fsm, w.arena, NULL)) {
+    } else if (!reads_owner && !self_is_enabled(w.fsm, w.arena, NULL)) {
         call_error(c, 401, "unauthorized",
                    "This is an API key, and self-service is turned off. Use an admin token.");
     } else if (v != KEY_OK) {
