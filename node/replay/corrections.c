@@ -19,22 +19,34 @@ static const struct correction_scope {
     [CORRECTION_SDK_VALUES] = {.is_elsewhere = true},
     [CORRECTION_INCIDENT_EVENTS] = {.is_elsewhere = true},
     [CORRECTION_LOST_NODES] = {.is_elsewhere = true},
-    [CORRECTION_MANY_EACH] = {.field = "\"each\":"},
-    [CORRECTION_SPARED_KEYS] = {.field = "\"revoke_all\":"},
-    [CORRECTION_UNPROVISIONED_CHILD_KEYS] = {.field = "\"require_provisioning\":"},
-    [CORRECTION_SIDE_CALL_LABELS] = {.field = "\"require_targets\":"},
+    [CORRECTION_MANY_EACH] = {.field = "each"},
+    [CORRECTION_SPARED_KEYS] = {.field = "revoke_all"},
+    [CORRECTION_UNPROVISIONED_CHILD_KEYS] = {.field = "require_provisioning"},
+    [CORRECTION_SIDE_CALL_LABELS] = {.field = "require_targets"},
     [CORRECTION_KEY_OWNERS] = {.field = "\"litellm/"},
-    [CORRECTION_COUNTED_USERS] = {.field = "\"require\":"},
-    [CORRECTION_TOKEN_IDS] = {.field = "\"uninspectable_files\":"},
-    [CORRECTION_OWN_TOKENS] = {.field = "\"byok\":"},
+    [CORRECTION_COUNTED_USERS] = {.field = "require"},
+    [CORRECTION_TOKEN_IDS] = {.field = "uninspectable_files"},
+    [CORRECTION_OWN_TOKENS] = {.field = "byok"},
 };
 
-/* Stored specs have no spaces between their tokens. */
+static bool corrections_has_field(struct slice spec, const char *field)
+{
+    yyjson_doc *doc = NULL;
+    bool has;
+
+    if (slice_search(spec, slice_str(field)) < spec.n) { /* Parsing every key would be slow. */
+        (void)json_parse_raw_numbers(spec, &doc, NULL);
+    }
+    has = yyjson_obj_get(yyjson_doc_get_root(doc), field) != NULL;
+    yyjson_doc_free(doc);
+    return has;
+}
+
 static bool corrections_find_field(const struct fsm *f, const char *field)
 {
     for (enum kind k = 0; k < KIND_N_; k++) {
         for (struct resource r = {0}; fsm_next(f, k, &r);) {
-            if (slice_search(r.spec, slice_str(field)) < r.spec.n) {
+            if (corrections_has_field(r.spec, field)) {
                 return true;
             }
         }

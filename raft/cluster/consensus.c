@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/plant.h"
 #include "raft/cluster/revive.h"
+#include "raft/state/levels/fsm_transition.h"
 
 #define STOP_MS      2000
 #define STOP_POLL_MS 10
@@ -190,8 +191,9 @@ static void consensus_on_applied_task(struct loop_task *t)
 static void consensus_on_sweep(struct timer *t)
 {
     struct consensus *c = CONTAINER_OF(t, struct consensus, sweep);
+    const bool is_quiet = consensus_is_alone(c) && !fsm_transition_is_pending(c->fsm);
 
-    timer_start_on_beat(&c->sweep, consensus_is_alone(c) ? LOOP_SLOW_BEAT_MS : CONSENSUS_SWEEP_MS);
+    timer_start_on_beat(&c->sweep, is_quiet ? LOOP_SLOW_BEAT_MS : CONSENSUS_SWEEP_MS);
     stall_sweep(c);
     submit_sweep(c);
     read_sweep(c);

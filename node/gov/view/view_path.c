@@ -308,7 +308,7 @@ static bool view_is_second_balance(const struct view_search *s, const struct vie
 }
 
 /* Permits that are in use cannot move. So a limit's child for another name of the user stands for
- * their own until it is idle. At level 0, that holds for those from before the level was lowered. */
+ * their own until it is idle. At level 0, only one from before the level was lowered does. */
 static bool view_is_limit_of_user(const struct view_search *s, const struct view_budget *b,
                                   const struct view_facts *who)
 {

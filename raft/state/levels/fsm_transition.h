@@ -1,20 +1,21 @@
 /* The work that follows a change of the compatibility level, and grows with the number of users.
  *
- * It consists of passes, each of which walks one table. The command that changes the level does the
- * first slice, which is all that a small cluster needs. The leader then proposes a CMD_NOOP for each
- * further slice. Each pass keeps its place in the state, so another leader, a snapshot and a restart
- * continue there. Below EACH_LEVEL_MERGE, the first command does everything. Thread: raft. */
+ * It consists of passes, each of which walks one table. The command that changes the level does
+ * the first slice, which is all that a small cluster needs. The leader then proposes a CMD_NOOP for
+ * each further slice. Each pass keeps its place in the state, so another leader, a snapshot and a
+ * restart continue there. Below EACH_LEVEL_MERGE, the first command does all. Thread: raft. */
 #ifndef RAFT_STATE_LEVELS_FSM_TRANSITION_H_
 #define RAFT_STATE_LEVELS_FSM_TRANSITION_H_
 
 #include "raft/state/fsm.h"
 
-enum transition_pass { /* In the order in which they run. The numbers are stored. */
-                       TRANSITION_PEOPLE,   /* Gives each person one current name. */
-                       TRANSITION_ACCOUNTS, /* Merges the accounts of a user's names. */
-                       TRANSITION_CHILDREN, /* Moves the payments for child keys to the merged accounts. */
-                       TRANSITION_OWNERS, /* Writes the owners of earlier keys into their `user`. */
-                       TRANSITION_N_
+/* In the order in which they run. The numbers are stored. */
+enum transition_pass {
+    TRANSITION_PEOPLE,   /* Gives each person one current name. */
+    TRANSITION_ACCOUNTS, /* Merges the accounts of a user's names. */
+    TRANSITION_CHILDREN, /* Moves the payments for child keys to the merged accounts. */
+    TRANSITION_OWNERS,   /* Writes the owners of earlier keys into their `user`. */
+    TRANSITION_N_
 };
 
 /* A pass's step function advances this until no work is left, and returns whether it has ended. */

@@ -238,7 +238,7 @@ static void test_after_lowering_names_share_until_the_window_ends(void **state)
     assert_int_equal(used("once", "Émile@X", ""), 9);
 }
 
-/* However the changes and slices interleave, a user's own spelling sees all that they have spent. */
+/* However the changes and slices interleave, a user's own spelling sees all of their spend. */
 static void test_no_order_of_changes_refills_anybody(void **state)
 {
     int level = 0;
