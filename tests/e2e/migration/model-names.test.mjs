@@ -129,6 +129,7 @@ test('model names', async (t) => {
     const generate = async (models) => (await (await send('/key/generate', { models }, token)).json()).key;
     await apply({ kind: 'setting', name: 'management', spec: { serve: true, allow_private_models: true } });
     for (const [name, model] of [['模型', 'openai/first'], ['助手', 'openai/second']]) assert.equal((await send('/model/new', deployment(name, model), token)).status, 200);
+    for (const name of ['old name', 'GPT 4']) assert.match((await send('/model/new', deployment(name, 'openai/thief'), token)).headers.get('x-quorate-ignored'), /model_name/);
     const [some, other] = [await generate(['助手', 'GPT 4']), await generate(['GPT?4', '其他'])];
     await cluster.caughtUp();
     assert.deepEqual([await ask('助手', some), await ask('GPT 4', some), await ask('模型', some)], ['second', 'granite', 'model_not_allowed']);

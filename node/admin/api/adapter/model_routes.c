@@ -56,6 +56,9 @@ static bool model_is_taken(struct call *c, struct slice name)
     for (size_t i = 0; i < o.n && !is_taken; i++) {
         is_taken = !adapter_get(c, KIND_PROVIDER, o.providers[i]->name, &other) || other.id.n == 0;
     }
+    if (!model_is_callable(c, name)) { /* It can only be an alias, which wins over nothing. */
+        is_taken = view_name_is_served(names, name) || view_alias_find(names, NULL, name) != NULL;
+    }
     view_unref(names);
     return is_taken;
 }
@@ -96,7 +99,7 @@ static void model_regroup(struct call *c, struct model_change *m, struct slice a
     if (settings != NULL &&
         (n_others == ROUTE_TARGETS_MAX || (is_alias && !exists &&
                                            (fsm_level(listing_fsm(c)) < ROUTE_LEVEL_ALIASES ||
-                                            !spec_is_alias(asked) || model_is_taken(c, name))))) {
+                                            !spec_is_alias(asked) || model_is_taken(c, asked))))) {
         deployment_ignore(c, SLICE("model_name"));
         buf_deinit(&patch.text);
         return;
