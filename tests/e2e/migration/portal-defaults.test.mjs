@@ -178,6 +178,13 @@ for model, rows in zip([LiteLLM_OrganizationTableWithMembers, LiteLLM_BudgetTabl
     assert.equal((await info('sk-open')).max_budget, 42.25);
   });
 
+  await t.test("a team's admin can give an imported key its first budget", async () => {
+    const { secret: token } = await cluster.admin('POST', 'tokens', { name: 'lead', team: 't' });
+    await hasSpent('sk-ada-t', 0.5);
+    for (const most of [5, 9]) assert.deepEqual(pick(await ok('/key/update', { key: 'sk-ada-t', max_budget: most }, { token }), 'max_budget spend'), [most, 0.5]);
+    await refused(400, /over max limit/, '/key/generate', { max_budget: 51 }, { token });
+  });
+
   await t.test('an admin sets defaults by hand, and a mistake there creates no unlimited key', async () => {
     async function set(name, text) {
       const r = await cluster.ctl('set', 'team', 'litellm', `annotations.litellm/${name}_key_generate_params='${text}'`);

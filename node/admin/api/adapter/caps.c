@@ -156,6 +156,10 @@ static struct slice caps_put_budget(struct call *c, const struct adapter_owner *
 
     if (is_new) {
         caps_create(c, o, model, &budget);
+    } else if ((limit != NULL || duration != NULL) && o->key.n > 0 && o->team.n > 0 &&
+               pins_is_counter(&budget)) {
+        /* A team's admin may write only a budget that matches the team. */
+        adapter_set_text(c, &budget, "match", "team", o->team);
     }
     if (is_new || limit != NULL) {
         caps_put_limit(c, &budget, limit);

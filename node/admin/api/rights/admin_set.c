@@ -12,6 +12,7 @@
 #include "base/body/body.h"
 #include "base/jsonw.h"
 #include "base/strmap.h"
+#include "interop/litellm/object.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/api/rights/second_key.h"
 #include "raft/state/quotas/fsm_quota.h"
@@ -209,11 +210,30 @@ static bool admin_set_names_key(enum kind kind, struct slice spec)
            body_type(body_get(body_get(body_of_text(spec), "match"), "key")) == BODY_STRING;
 }
 
+bool admin_set_is_counter(const struct resource *r)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *root;
+    bool is_counter;
+    i128 limit;
+
+    if (admin_set_names_key(r->kind, r->spec)) {
+        (void)json_parse_raw_numbers(r->spec, &doc, NULL);
+    }
+    root = yyjson_doc_get_root(doc);
+    is_counter = yyjson_obj_get(litellm_at(root, ANNOTATIONS), LITELLM_COUNTER) != NULL &&
+                 yyjson_equals_str(litellm_at(root, "mode"), "soft") &&
+                 amount_parse_number(litellm_text(root, "limit"), 12, &limit) == 0 &&
+                 limit == LITELLM_UNLIMITED;
+    yyjson_doc_free(doc);
+    return is_counter;
+}
+
 bool admin_set_is_cap(struct call *c, const struct resource *r)
 {
     return admin_set_names_key(r->kind, r->spec) && !spec_is_child(r->name) &&
            body_type(body_get(body_of_text(r->spec), ADMIN_SET)) == BODY_ABSENT &&
-           (admin_set_logged(c, r) & ADMIN_SET_TEAM_MADE) == 0;
+           !admin_set_is_counter(r) && (admin_set_logged(c, r) & ADMIN_SET_TEAM_MADE) == 0;
 }
 
 /* --- changes --- */

@@ -13,6 +13,8 @@ bool admin_set_change(struct call *c);
  * The second returns whether @r is an admin's budget or rate limit for one key. */
 struct key_limits admin_set_limits(struct call *c, const struct resource *key, struct arena *a);
 bool admin_set_is_cap(struct call *c, const struct resource *r);
+/* Whether @r is a key's imported budget that still only counts, and so restricts nothing. */
+bool admin_set_is_counter(const struct resource *r);
 /* Returns @spec with @name set to the JSON @value, or without @name if that is "". */
 struct slice admin_set_member(struct call *c, struct slice spec, const char *name,
                               struct slice value);

@@ -207,9 +207,16 @@ static bool subtree_may_replace(const struct call *c, const struct spec *s)
     return s->kind != KIND_EVALUATOR || subtree_may_charge(c, s->evaluator.key);
 }
 
+static bool subtree_is_plain_cap(const struct call *c, const struct spec *s)
+{
+    return subtree_is_own(c, s) && (s->kind == KIND_LIMIT || !s->budget.prepaid);
+}
+
 static bool subtree_may_edit(struct call *c, const struct resource *r)
 {
-    return subtree_test(c, r, subtree_may_replace) && !admin_set_is_cap(c, r);
+    return subtree_test(c, r,
+                        admin_set_is_counter(r) ? subtree_is_plain_cap : subtree_may_replace) &&
+           !admin_set_is_cap(c, r);
 }
 
 /* Some key permissions reach beyond the team: shared prompts, the organization's amounts, a group's
@@ -336,11 +343,6 @@ static const char *subtree_reason(const struct call *c, const struct spec *s)
         return "Only an admin can limit the whole team. Match a key or user, or set each.";
     }
     return s->kind == KIND_KEY ? subtree_key_reason(&s->key) : "Its key must belong to this team.";
-}
-
-static bool subtree_is_plain_cap(const struct call *c, const struct spec *s)
-{
-    return subtree_is_own(c, s) && (s->kind == KIND_LIMIT || !s->budget.prepaid);
 }
 
 /* @spec is the new spec that is refused, or "" if the stored resource may not be changed. */
