@@ -27,6 +27,7 @@ import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
 import { checkManagedKey } from '../fixtures/sample-managed-key.mjs';
 import { checkUnknownItem } from '../fixtures/sample-unknown-item.mjs';
+import { checkUserTotals } from '../fixtures/sample-user-totals.mjs';
 import { checkUnknownUsage } from '../fixtures/sample-unknown-usage.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
 import { checkRefusal } from '../fixtures/sample-refusal.mjs';
@@ -276,6 +277,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await checkHedge(c);
     await checkAliases(c);
     await checkPricedCalls(c);
+    await checkUserTotals(c);
     await checkUnknownItem(c);
     await checkLostCalls(c, said.lostCalls);
     await checkOverdrafts(c, said.overdrafts);

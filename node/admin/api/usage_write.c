@@ -75,7 +75,7 @@ static const struct usage_merging {
 } usage_mergings[] = {
     {USAGE_USER, "user",
      "Some usage is merged under the user `other`, so users may be missing or show too little. "
-     "Check the team's quota each_values."},
+     "A team's quota each_values bounds its users in a month."},
     {USAGE_TAGS, "tags",
      "Some tags are merged as `other`, so their values may be missing or show too little."},
     {USAGE_MODEL, "model",

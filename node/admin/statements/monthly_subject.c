@@ -25,6 +25,14 @@ void monthly_subjects_begin(struct monthly_subjects *s, const struct fsm *f, uin
     }
 }
 
+bool monthly_subjects_are_merged(const struct monthly_subjects *s)
+{
+    const struct month_subject other = {s->by, SLICE(USAGE_OTHER), s->team};
+
+    return slice_eq(s->by, SLICE("user")) &&
+           month_subject_lines(s->fsm, s->months[0], &other).rest.n > 0;
+}
+
 bool monthly_subjects_next(const struct monthly_subjects *s, struct slice *value)
 {
     struct slice next = SLICE("");

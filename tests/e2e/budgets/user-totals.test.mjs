@@ -63,6 +63,12 @@ test('usage of more users than rows', async (t) => {
     const { code, err } = await c.ctl('usage', '--user', 'nobody', '-o', 'csv');
     assert.equal(code, 0);
     assert.match(err, /warning: Some usage is merged/);
+    const [{ month }] = (await usage('by=month&filter=user=other')).rows;
+    const [known] = (await usage(`by=user&sort=user&filter=team=crowd,month=${month},user=u*`)).rows;
+    for (const user of [known.user, 'nobody']) {
+      const statement = await c.ctl('statement', '--month', month, '--team', 'crowd', '--user', user);
+      assert.match(statement.out + statement.err, /merged under the user `other`/);
+    }
     const file = await fetch(`http://127.0.0.1:${node.admin}/admin/v1/usage?by=user&format=csv`, { headers: { authorization: `Bearer ${c.token}` } });
     assert.match(file.headers.get('quorate-warning'), /^Some usage is merged/);
     await file.arrayBuffer();

@@ -32,8 +32,10 @@ export async function call<T>(method: string, path: string, body?: unknown, opti
   return readJson<T>(await send(method, path, body, options));
 }
 
-export async function download(path: string, fileName: string): Promise<void> {
-  const file = await (await send('GET', path)).blob();
+export async function download(path: string, fileName: string, onWarning?: (text: string) => void): Promise<void> {
+  const response = await send('GET', path);
+  const [file, warning] = [await response.blob(), response.headers.get('quorate-warning')];
+  if (warning) onWarning?.(warning);
   // Only a file for spreadsheets has a byte order mark, which text() removes.
   const hasMark = new Uint8Array(await file.slice(0, 3).arrayBuffer()).join() === '239,187,191';
   saveFile(fileName, hasMark ? new Blob([forSpreadsheet(await file.text())], { type: file.type }) : file);

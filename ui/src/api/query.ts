@@ -25,7 +25,8 @@ export interface Query {
 }
 
 export type Group = Record<string, string | number | boolean | null | undefined>;
-export interface Completeness { partial?: boolean; warning?: string; missing?: string[] }
+// `merged` lists the dimensions of a usage report in which `other` hides values.
+export interface Completeness { partial?: boolean; warning?: string; missing?: string[]; merged?: string[] }
 export interface Groups extends Completeness { groups: Group[]; total?: number }
 export interface Items<T> extends Completeness { items: T[]; next?: string; total?: number }
 

@@ -44,7 +44,7 @@ export function Loading(): JSX.Element {
 
 // Reports whatever makes the data less than the whole, current truth.
 export function Caveats({ of }: { of: Remote<unknown> }): JSX.Element | null {
-  const { partial, warning, missing = [] } = (of.data ?? {}) as Completeness;
+  const { partial, merged, warning, missing = [] } = (of.data ?? {}) as Completeness;
   if (of.error?.status === 404 && of.data === undefined) {
     return <Empty icon={search} title="Not found">{of.error.message}</Empty>;
   }
@@ -66,6 +66,7 @@ export function Caveats({ of }: { of: Remote<unknown> }): JSX.Element | null {
   if (missing.length > 1) {
     return <Notice tone="warn">{missing.join(', ')} did not respond. Records may be missing. {warning}</Notice>;
   }
+  if (merged && !partial) return <Notice tone="warn">{warning}</Notice>;
   return partial ? <Notice tone="warn">This result is incomplete. {warning}</Notice> : null;
 }
 

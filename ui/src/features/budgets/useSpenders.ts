@@ -38,7 +38,7 @@ export function useSpenders(scope: Scope, by?: string, isWanted = true): Remote<
     ?? records.data?.groups.map((group) => (
       { name: nameOf(group), spent: Number(group[measure]), isUnpriced: Number(group['sum(unpriced)']) > 0 }));
   const total = usage.data ? amountOf(usage.data.total, unit, countsCost) : rows?.[0]?.spent ?? 0;
-  const data = rows && { ...records.data, rows: rows.sort((a, b) => b.spent - a.spent), total };
+  const data = rows && { ...(usage.data ?? records.data), rows: rows.sort((a, b) => b.spent - a.spent), total };
   return { data, error: usage.error ?? records.error };
 }
 

@@ -19,14 +19,16 @@ interface RankingProps extends Blank {
   title: string;
   ranks?: Rank[];
   all: string;
+  note?: string;
   tone?: Tone;
 }
 
-function Ranking({ title, ranks = [], all, tone = 'accent', ...rest }: RankingProps): JSX.Element {
+function Ranking({ title, ranks = [], all, note, tone = 'accent', ...rest }: RankingProps): JSX.Element {
   const most = Math.max(...ranks.map(({ value }) => value));
   return (
     <Card
       title={title}
+      description={note}
       actions={
         <Button variant="ghost" small href={all} label={`View all: ${title}`}>
           View all
@@ -79,6 +81,7 @@ export function TopSpenders({ period, by }: { period: Period; by: 'team' | 'mode
       <Ranking
         title={`Top ${by}s`}
         ranks={ranks}
+        note={usage.data?.merged && `Incomplete: some ${by}s are merged as “other”`}
         all={userFilter() ? compareLink(period, 'sum(cost)', by) : link(['usage'], { ...period.params, by })}
         {...blank(source, none)}
       />

@@ -34,7 +34,7 @@ function Totals({ self, period }: { self: Self; period: Period }): JSX.Element {
         <h2>Usage in this period</h2>
         <p className="muted small">{whoseRequests(self)}</p>
       </div>
-      <Caveats of={usage.error ? usage : records} />
+      <Caveats of={usage.error || usage.data?.merged ? usage : records} />
       <Stats>
         <Stat label="Cost"
           value={total ? <Money value={total.cost_usd} isUnpriced={total.unpriced_requests > 0} /> : usage.error && NONE}

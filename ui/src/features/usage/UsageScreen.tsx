@@ -1,7 +1,7 @@
 import downloadIcon from 'icons/download.svg';
 import { download } from '../../api';
 import {
-  Button, Card, Caveats, InvalidPeriod, Notice, Page, SavedViews, Series, TimeChart, TimePicker,
+  Button, Card, Caveats, InvalidPeriod, Notice, Page, SavedViews, Series, TimeChart, TimePicker, toast,
 } from '../../design';
 import { linkHere, money, navigate, Params, Period, time, toLocalInput, useParam, usePeriod } from '../../lib';
 import { Grouping, isTime, narrowed, titleOf, useGrouping } from './grouping';
@@ -63,9 +63,9 @@ function UsageReport({ period }: { period: Period }): JSX.Element {
 
   const start = reportStart(period);
   const days = [start, period.to - 1].map((at) => toLocalInput(at).slice(0, 10)).join('-to-');
-  const exportCsv = (): Promise<void> => download(reportPath(period, question, 'csv'), `usage-${days}.csv`);
-  const exportFocus = (): Promise<void> =>
-    download(reportPath(period, { by: [], only: grouping.only }, 'focus_csv'), `focus-${days}.csv`);
+  const save = (path: string, name: string): Promise<void> => download(path, `${name}-${days}.csv`, (text) => toast(text, 'warn'));
+  const exportCsv = (): Promise<void> => save(reportPath(period, question, 'csv'), 'usage');
+  const exportFocus = (): Promise<void> => save(reportPath(period, { by: [], only: grouping.only }, 'focus_csv'), 'focus');
   const actions = (
     <>
       <SavedViews table="Usage" />
@@ -82,7 +82,7 @@ function UsageReport({ period }: { period: Period }): JSX.Element {
   return (
     <Page title="Usage" description={description} actions={actions}>
       <GroupingBar {...grouping} />
-      <Caveats of={report} />
+      <Caveats of={{ ...report, data: report.data && { ...report.data, merged: undefined } }} />
       {warning && (
         <Notice tone="warn" action={tz && <Button small href={linkHere({ tz })}>Show in {tz}</Button>}>{warning}</Notice>
       )}

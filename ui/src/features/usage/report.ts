@@ -31,6 +31,8 @@ export interface Report {
   amounts_differ?: boolean;
   // The zone of statements, if the report has a closed month and is in another zone.
   reporting_time_zone?: string;
+  // The dimensions in which `other` hides values.
+  merged?: string[];
   warning?: string;
 }
 

@@ -27,8 +27,11 @@ export function useSpendSeries(
   const unit = timeDimension(period);
   const by = dimension ? [unit, dimension] : [unit];
   const parts = useReport(period, dimension === null ? null : { by, only, limit: MOST_ROWS });
-  const isCut = parts.data !== undefined && parts.data.row_count > parts.data.rows.length;
+  // The node refuses to sort very many rows, such as each day of each user. Then only the totals are charted.
+  const isRefused = dimension === 'user' && parts.error?.status === 400;
+  const isCut = isRefused || (parts.data !== undefined && parts.data.row_count > parts.data.rows.length);
   const totals = useReport(period, isCut ? { by: [unit], only, limit: MOST_ROWS } : null);
+  if (isRefused && totals.data) return { data: [seriesOf(groupsOf(totals.data, period), 'cost_usd', 'All users')] };
   if (!parts.data || (isCut && !totals.data)) return { error: parts.error ?? totals.error };
   const groups = groupsOf(parts.data, period);
   const series = dimension ? seriesBy(groups, dimension, 'cost_usd') : [seriesOf(groups, 'cost_usd', 'Cost')];

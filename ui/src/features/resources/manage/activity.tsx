@@ -11,6 +11,7 @@ const REFRESH = { every: 60_000 };
 interface Usage {
   rows: { team?: string; key?: string; user?: string; cost_usd: string; unpriced_requests: number }[];
   next?: string;
+  merged?: string[];
 }
 
 export function useActivityColumns(by: 'team' | 'key' | 'user', team?: string): Column<{ name: string }>[] {
@@ -25,7 +26,7 @@ export function useActivityColumns(by: 'team' | 'key' | 'user', team?: string): 
     const unpriced = new Set(usage?.rows.filter((row) => row.unpriced_requests > 0).map((row) => row[by]));
     const times = new Map(latest?.groups.map((group) => [group[by], iso(Number(group['max(start)']) / 1000)]));
     // Only a complete report shows that nothing was spent.
-    const spend = (name: string): string | undefined => costs.get(name) ?? (usage && !usage.next ? '0' : undefined);
+    const spend = (name: string): string | undefined => costs.get(name) ?? (usage && !usage.next && !usage.merged ? '0' : undefined);
     const lastUse = (name: string): JSX.Element | string => (times.has(name) ? (
       <a href={link(['requests'], { filter: term(by, name), since: SINCE })}>
         <Time at={times.get(name)} style="relative" />
@@ -33,7 +34,8 @@ export function useActivityColumns(by: 'team' | 'key' | 'user', team?: string): 
     ) : NONE);
     return [
       {
-        id: 'spend', title: 'Cost, 30 days', numeric: true, width: 124, value: ({ name }) => spend(name),
+        id: 'spend', title: usage?.merged ? 'Cost, at least' : 'Cost, 30 days', numeric: true, width: 124,
+        value: ({ name }) => spend(name),
         cell: ({ name }) => <Money value={spend(name)} isUnpriced={unpriced.has(name)} />,
       },
       {
