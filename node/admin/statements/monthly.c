@@ -75,7 +75,8 @@ const char *monthly_warning(const struct monthly *s)
     return arena_printf(s->arena, "%s leaves out %s.%s",
                         monthly_unpriced(s, total) > total->source.sums.uncharged ? "The cost"
                                                                                   : "The total",
-                        month_unpriced_text(monthly_unpriced(s, total), s->arena), s->is_merged ? " " MONTHLY_MERGED : "");
+                        month_unpriced_text(monthly_unpriced(s, total), s->arena),
+                        s->is_merged ? " " MONTHLY_MERGED : "");
 }
 
 /* --- lines --- */

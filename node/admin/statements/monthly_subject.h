@@ -17,7 +17,9 @@ struct monthly_subjects {
 };
 
 void monthly_subjects_begin(struct monthly_subjects *s, const struct fsm *f, uint32_t month);
-#define MONTHLY_MERGED "Some of the team's use is merged under the user `other`. A usage report by user can divide it."
+#define MONTHLY_MERGED                                                                            \
+    "Some of the team's use is merged under the user `other`. A usage report by user can divide " \
+    "it."
 /* Whether they are users, some of whose use in the statement's month is under "other". */
 bool monthly_subjects_are_merged(const struct monthly_subjects *s);
 /* Moves *@value to the next one of any team. Begin with "". */

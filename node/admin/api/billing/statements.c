@@ -276,9 +276,9 @@ static bool statements_select_in_team(struct call *c, struct statements *s, cons
     if (s->of == STATEMENTS_OF_SUBJECT && !statements_has_lines(c, s, f)) {
         call_error(c, 404, "not_found", "Nothing was charged to the %.*s %.*s in this month.%s",
                    SLICE_FMT(s->subjects.by), SLICE_FMT(s->value),
-                   monthly_subjects_are_merged(&s->subjects) ? " " MONTHLY_MERGED :
-                   s->customer.n > 0 ? " For a balance of prepaid credit, leave out the team."
-                                     : "");
+                   monthly_subjects_are_merged(&s->subjects) ? " " MONTHLY_MERGED
+                   : s->customer.n > 0 ? " For a balance of prepaid credit, leave out the team."
+                                       : "");
         return false;
     }
     return true;
