@@ -256,13 +256,14 @@ test('at compatibility level 0, only the log and the coverage show the user of t
 
 test('a random user in each request opens no account, and its usage is bounded', async () => {
   const key = await teamWith('crowd', budget('crowd', { limit: 1e6 })), total = Number(process.env.CROWD ?? 4800);
-  const tagged = { 'x-quorate-metadata': '{"app": "mail"}' };
+  const tagged = { 'x-quorate-metadata': '{"app": "mail"}' }, quota = 100;
+  await c.apply({ kind: 'team', name: 'crowd', spec: { quotas: { each_values: quota } } });
   await Promise.all(Array.from({ length: 16 }, async () => {
     for (let i = 0; i < total / 16; i++) assert.equal((await chat(key, { user: randomUUID() }, tagged)).status, 200);
   }));
   await becomes(() => usage('crowd', 'team'), { crowd: total });
   const { rows } = await c.admin('GET', 'usage?by=hour,user&filter=team=crowd&limit=10000');
-  for (const hour of new Set(rows.map((row) => row.hour))) assert.ok(rows.filter((row) => row.hour === hour).length <= 4096 + 1);
+  for (const hour of new Set(rows.map((row) => row.hour))) assert.ok(rows.filter((row) => row.hour === hour).length <= 4096 + quota + 1);
   assert.equal(rows.reduce((sum, row) => sum + row.requests, 0), total);
 
   await chat(key, {}, { ...tagged, 'x-quorate-user': 'kim' });
