@@ -26,7 +26,7 @@ q_library(client
         doctor/checks.c doctor/checks_coverage.c doctor/checks_node.c doctor/checks_resources.c doctor/facts.c
         doctor/redact.c
         import/carry.c import/cmd_helicone.c import/cmd_import.c import/cmd_langfuse.c import/import.c
-        import/config_file.c import/langfuse_prompts.c import/merge.c
+        import/config_file.c import/differences.c import/langfuse_prompts.c import/merge.c
         login/gateway.c login/login.c
         main/cmd_help.c main/command.c main/complete.c main/grammar.c main/help.c main/manual.c
         preview/conditions.c preview/forecast.c preview/preview.c

@@ -85,7 +85,7 @@ static int args_set_output(struct args *a, const char *text, struct errmsg *err)
 
 static int args_set(struct args *a, enum args_option o, const char *value, struct errmsg *err)
 {
-    if (o != OPT_ENDPOINT && o != OPT_FAIL_ON && a->value[o]) {
+    if (o != OPT_ENDPOINT && o != OPT_FAIL_ON && o != OPT_ACCEPT && a->value[o]) {
         errmsg_set(err, "%s was given more than once", args_options[o].name);
         return Q_EINVAL;
     }
@@ -103,6 +103,13 @@ static int args_set(struct args *a, enum args_option o, const char *value, struc
             return Q_EINVAL;
         }
         a->conditions[a->n_conditions++] = value;
+    }
+    if (o == OPT_ACCEPT) {
+        if (a->n_accepted == ARGS_ACCEPTED_MAX) {
+            errmsg_set(err, "--accept was given more than %d times", ARGS_ACCEPTED_MAX);
+            return Q_EINVAL;
+        }
+        a->accepted[a->n_accepted++] = value;
     }
     return o == OPT_OUTPUT ? args_set_output(a, value, err) : 0;
 }

@@ -13,6 +13,7 @@
 #define ARGS_FIELDS_MAX     64
 #define ARGS_ENDPOINTS_MAX  16
 #define ARGS_CONDITIONS_MAX 3
+#define ARGS_ACCEPTED_MAX   256
 
 /* id, name on the command line, takes a value */
 #define ARGS_OPTIONS(X)                          \
@@ -115,6 +116,7 @@
     X(FAIL_ON, "--fail-on", true)                \
     X(APPLY, "--apply", false)                   \
     X(ALLOW_WIDER, "--allow-wider", false)       \
+    X(ACCEPT, "--accept", true)                  \
     X(MODEL_INFO, "--model-info", true)          \
     X(DB, "--db", true)
 
@@ -151,6 +153,8 @@ struct args {
     unsigned n_endpoints;
     const char *conditions[ARGS_CONDITIONS_MAX]; /* Each --fail-on. */
     unsigned n_conditions;
+    const char *accepted[ARGS_ACCEPTED_MAX]; /* Each --accept. */
+    unsigned n_accepted;
     enum output output;
     bool is_markdown;         /* A variant of OUTPUT_TABLE. */
     const char *unknown_flag; /* Set when args_init() fails because of it. */

@@ -328,7 +328,16 @@ int cli_post(struct cli *cli, const char *path, const char *json, yyjson_val **r
 
 long cli_peek(struct cli *cli, const char *path, yyjson_val **ret)
 {
-    struct http_call c = {.method = "GET", .path = path};
+    return cli_try(cli, "GET", path, NULL, ret);
+}
+
+long cli_try(struct cli *cli, const char *method, const char *path, const struct buf *body,
+             yyjson_val **ret)
+{
+    struct http_call c = {.method = method,
+                          .path = path,
+                          .body = body != NULL ? buf_slice(body) : SLICE(""),
+                          .content_type = body != NULL ? "application/json" : NULL};
     struct errmsg ignored = {0};
     const long status = path != NULL && http_call(&cli->http, &c, &ignored) == 0 ? c.status : 0;
 

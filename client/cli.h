@@ -67,6 +67,9 @@ int cli_pages(struct cli *cli, const char *path, yyjson_val **ret, yyjson_val **
 /* Gets @path and reports no failure. Returns the HTTP status, or 0 without one. Only 200 sets *ret,
  * and @ret may be NULL. */
 long cli_peek(struct cli *cli, const char *path, yyjson_val **ret);
+/* The same for any call. */
+long cli_try(struct cli *cli, const char *method, const char *path, const struct buf *body,
+             yyjson_val **ret);
 /* Gets @path and prints the response as it is. The exit code. */
 int cli_download(struct cli *cli, const char *path);
 /* Says the "warnings" of an answer on stderr, a line each. */

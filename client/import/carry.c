@@ -434,7 +434,8 @@ static int carry_try_new_keys(struct carry *c, yyjson_val *resources)
 /* Finds the resources that are @lost, and refuses an import that is not safe. */
 static int carry_plan(struct carry *c, yyjson_val *resources, struct strmap *lost)
 {
-    size_t i, n, n_wider = c->result.n_wider, n_new = 0, n_common = 0, n_stored = 0;
+    size_t i, n, n_new = 0, n_common = 0, n_stored = 0;
+    size_t n_wider = c->result.n_wider - c->result.n_wider_settings;
     const struct strmap_entry *e;
     bool has_master = false, has_other_keys = false;
     yyjson_val *item;
@@ -487,6 +488,11 @@ static int carry_plan(struct carry *c, yyjson_val *resources, struct strmap *los
         return cli_fail(CLI_REFUSED,
                         "nothing was changed, because rights would become wider than in LiteLLM; "
                         "review the report above, and pass --allow-wider to go on");
+    }
+    if (c->n_unaccepted > 0 && cli_opt(c->cli, OPT_ALLOW_WIDER) == NULL) {
+        return cli_fail(CLI_REFUSED,
+                        "nothing was changed, because of the differences above; pass their "
+                        "--accept flags to go on, or --allow-wider for all");
     }
     return c->known.n_live > 0 ? carry_read_deleted(c) : CLI_OK;
 }

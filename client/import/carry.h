@@ -18,6 +18,7 @@ struct carry {
     struct strmap known, taken; /* As in struct litellm_source. */
     struct strmap deleted;      /* "KIND/ID" of each resource that was deleted here. */
     struct strmap owners;       /* The users whom the converted keys name. */
+    size_t n_unaccepted;        /* The differences that stop the import. */
     struct litellm_result result;
 };
 

@@ -11,6 +11,7 @@
 #include "client/import/carry.h"
 #include "client/import/cmd_import.h"
 #include "client/import/config_file.h"
+#include "client/import/differences.h"
 #include "client/import/merge.h"
 #include "client/local.h"
 #include "client/output.h"
@@ -183,6 +184,12 @@ static int import_run(struct carry *c, struct litellm_source *from)
                         "--apply needs feature level %d; finish the upgrade of all nodes first",
                         LEDGER_LEVEL_IMPORT);
     }
+    from->is_lenient =
+        cluster != NULL &&
+        !compatibility_has(strtol(cli_text(cluster, "compatibility_level", "0"), NULL, 10),
+                           CORRECTION_IMPORT_DIFFERENCES);
+    from->lacks = cluster != NULL ? differences_lacks : NULL;
+    from->arg = c;
     rc = rc || cluster == NULL ? rc : carry_read(c);
     if (rc != CLI_OK) {
         return rc;
@@ -194,6 +201,7 @@ static int import_run(struct carry *c, struct litellm_source *from)
     } else {
         resources = owned_doc(c->cli, doc);
         import_print_lines(&c->result.report);
+        c->n_unaccepted = differences_review(c, from);
         if (applies) {
             rc = carry_out(c, resources);
         } else {

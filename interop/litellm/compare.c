@@ -500,8 +500,7 @@ static void compare_key(struct compare *c, yyjson_val *key, yyjson_val *resource
 }
 
 /* @row is NULL for a user whom LiteLLM has not seen yet. */
-static void compare_end_user(struct compare *c, yyjson_val *row, yyjson_val *usual,
-                             struct slice usual_limit)
+static void compare_end_user(struct compare *c, yyjson_val *row, yyjson_val *usual)
 {
     yyjson_val *budget = litellm_parent(c->l, LITELLM_BUDGETS, row);
 
@@ -511,9 +510,6 @@ static void compare_end_user(struct compare *c, yyjson_val *row, yyjson_val *usu
         return;
     }
     compare_theirs(c, "user", row, budget != NULL ? budget : usual, true);
-    if (budget == NULL && usual == NULL) {
-        compare_their_budget(c, "user", SLICE(""), usual_limit, NULL, row);
-    }
     if (litellm_is_blocked(row)) {
         compare_add(c, &c->before,
                     (struct cap){NULL, "user", "requests", SLICE(""), SLICE("once"), 0, 0});
@@ -529,7 +525,6 @@ void litellm_compare(struct litellm *l, yyjson_val *resources)
     yyjson_val *usual =
         strmap_get(&l->rows[LITELLM_BUDGETS],
                    litellm_value(l, litellm_at(settings, "max_end_user_budget_id")));
-    const struct slice usual_limit = litellm_value(l, litellm_at(settings, "max_end_user_budget"));
     struct compare c = {.l = l};
     struct strmap *maps[] = {&c.keys, &c.teams, &c.served, &c.rules};
     const struct strmap_entry *e;
@@ -548,9 +543,9 @@ void litellm_compare(struct litellm *l, yyjson_val *resources)
             compare_index_rule(&c, resource);
         }
     }
-    compare_end_user(&c, NULL, usual, usual_limit);
+    compare_end_user(&c, NULL, usual);
     LITELLM_EACH (row, litellm_rows(l, LITELLM_END_USERS)) {
-        compare_end_user(&c, row, usual, usual_limit);
+        compare_end_user(&c, row, usual);
     }
     LITELLM_EACH (key, litellm_rows(l, LITELLM_KEYS)) {
         compare_key(&c, key, strmap_remove(&c.keys, litellm_text(key, "token")));

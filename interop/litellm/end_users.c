@@ -20,18 +20,15 @@ static struct litellm_limits end_users_default(struct litellm *l)
     struct slice unset;
     const struct slice id = litellm_resolve(
         l, litellm_take_text(l, l->config, "litellm_settings.max_end_user_budget_id"), &unset);
-    const struct slice amount = litellm_resolve(
-        l, litellm_take_text(l, l->config, "litellm_settings.max_end_user_budget"), &unset);
     yyjson_val *row = strmap_get(&l->rows[LITELLM_BUDGETS], id);
-    struct litellm_limits b = litellm_limits_of(l, NULL, row);
 
-    if ((row == NULL && litellm_text(l->config, "litellm_settings.max_end_user_budget_id").n > 0) ||
-        (amount.n == 0 && unset.n > 0)) {
-        litellm_wider(l, "litellm_settings.max_end_user_budget or max_end_user_budget_id: not "
-                         "imported, because its variable is not set or no dump has that budget");
+    if (row == NULL && litellm_text(l->config, "litellm_settings.max_end_user_budget_id").n > 0) {
+        litellm_report_setting(l, LITELLM_WIDER, "litellm_settings.max_end_user_budget_id",
+                               SLICE(""),
+                               "not imported, because its variable is not set or no dump has that "
+                               "budget");
     }
-    b.max_budget = row != NULL ? b.max_budget : amount;
-    return b;
+    return litellm_limits_of(l, NULL, row);
 }
 
 /* The budget of an earlier import holds what was spent here, so no other may replace it. */

@@ -256,12 +256,12 @@ static void guardrails_generic(struct guardrail *g)
 /* Uses the provider that a deployment of @model with the same settings would have. */
 static bool guardrails_share_provider(struct guardrail *g, const char *model)
 {
-    struct slice name;
-    struct litellm_provider *p = litellm_provider_of(g->l, g->params, slice_str(model), &name);
+    struct deployment d = {.name = g->name, .params = g->params};
 
-    litellm_provider_write(g->l, p);
-    g->provider = p != NULL ? p->name : SLICE("");
-    return p != NULL;
+    litellm_find_provider(g->l, slice_str(model), &d);
+    litellm_provider_write(g->l, d.provider);
+    g->provider = d.provider != NULL ? d.provider->name : SLICE("");
+    return d.provider != NULL;
 }
 
 /* Writes a provider for this guardrail alone. Without @key, Google's default credentials apply. */

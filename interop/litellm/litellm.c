@@ -251,6 +251,9 @@ bool litellm_close(struct litellm *l)
                        LITELLM_FORMAT(l, "%s: %s", err.text,
                                       can_drop ? "skipped" : "fix it before you apply the file")
                            .p);
+        if (kind == KIND_MODEL) {
+            litellm_differs(l, "price", l->open.name, "skipped, because it is not valid");
+        }
         if (can_drop) {
             litellm_discard(l);
             return false;
@@ -280,6 +283,7 @@ static void litellm_begin(struct litellm *l, const struct litellm_source *from,
     *l = (struct litellm){.from = from,
                           .result = ret,
                           .last_account = &ret->accounts,
+                          .last_difference = &ret->differences,
                           .level = from->level > 0 ? from->level : CMD_LEVEL};
     arena_init(&l->arena, NULL);
     jsonw_init(&l->out, &ret->resources);
@@ -298,6 +302,7 @@ static int litellm_finish(struct litellm *l, int rv, struct errmsg *err)
     jsonw_arr_end(&l->out);
     if (rv == 0 && json_parse_loose_raw(buf_slice(l->out.out), &written) == 0) {
         if (!l->is_one_object) {
+            litellm_report_refused(l, yyjson_doc_get_root(written));
             litellm_compare(l, yyjson_doc_get_root(written));
         }
         litellm_write_report(l);

@@ -2,7 +2,7 @@
  * resources. Existing keys keep working, because the database holds their SHA-256 hashes.
  *
  * README.md lists the files, and the other parts of LiteLLM support.
- * It does no I/O. A setting without an equivalent produces a note, never an error. */
+ * It does no I/O. A setting without an equivalent produces a finding, never an error. */
 #ifndef INTEROP_LITELLM_LITELLM_H_
 #define INTEROP_LITELLM_LITELLM_H_
 
@@ -27,7 +27,14 @@ struct litellm_source {
     bool pins_owners;           /* The cluster is below the level of CORRECTION_KEY_OWNERS. */
     const struct strmap *known; /* Maps "KIND/ID" to the name that it must keep. It may be NULL. */
     const struct strmap *taken; /* Each "KIND/NAME" in use, also the known ones. It may be NULL. */
+    bool is_lenient; /* The cluster's compatibility level lacks CORRECTION_IMPORT_DIFFERENCES. */
+    /* Returns what @model lacks for a hard budget, or "". @price, which may be NULL, and @provider
+     * are specs. Only a cluster can tell, so the function is NULL without one. */
+    struct slice (*lacks)(void *arg, yyjson_val *provider, struct slice model, yyjson_val *price);
+    void *arg;
 };
+
+#define LITELLM_WIDER_TITLE "Wider than in LiteLLM:" /* A line of the report. */
 
 /* The annotations of converted resources. */
 #define LITELLM_ID       ANNOTATION_ID /* The object's id. That of a key is its SHA-256. */
@@ -51,12 +58,23 @@ struct litellm_account {
     i128 limit;        /* If positive, the user needs a lasting override to this higher limit. */
 };
 
+/* A finding about one setting that stops an import, unless it is accepted by name. */
+struct litellm_difference {
+    struct litellm_difference *next;
+    const char *path;   /* Such as "litellm_params.aws_role_name". */
+    struct slice owner; /* The model_name or guardrail that has it, or "". */
+    const char *text;
+    bool is_wider; /* Otherwise a request's destination, data policy or cost may change. */
+};
+
 struct litellm_result {
     struct buf resources; /* A JSON array, in which a resource follows those that it names. */
     struct litellm_account *accounts; /* Those with spending, and every user of `each`. */
     size_t n_accounts;
-    struct buf report; /* Lines to print: what became wider, what became narrower, other notes. */
-    size_t n_wider;    /* The number of findings in the first of these sections. */
+    struct buf report; /* Lines to print: differences, what became wider or narrower, notes. */
+    size_t n_wider;    /* The number of findings about what became wider. */
+    size_t n_wider_settings; /* Those of them that are among the differences. */
+    struct litellm_difference *differences;
     bool has_keys;     /* The dump has the table of keys, so a key that it lacks is gone. */
     struct strmap ids; /* Maps "KIND/NAME" to its id, for each name that was chosen. */
     struct arena arena;

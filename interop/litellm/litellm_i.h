@@ -15,12 +15,17 @@
 #define LITELLM_SAVE_MODELS    "save the response of GET /model/info, and pass it with --model-info"
 #define LITELLM_HOOKS          "see docs/guides/migrating.md#replace-python-hooks"
 
-enum litellm_section { LITELLM_WIDER, LITELLM_NARROWER, LITELLM_NOTE, LITELLM_SECTIONS_N_ };
+enum litellm_section {
+    LITELLM_WIDER,
+    LITELLM_NARROWER,
+    LITELLM_NOTE,
+    LITELLM_DIFFERENT, /* A request's destination, data policy or cost may change. */
+    LITELLM_SECTIONS_N_
+};
 
 /* A provider that was created for one combination of URL and credential. */
 struct litellm_provider {
     struct litellm_provider *next;
-    struct slice id;     /* The settings that distinguish it from other providers. */
     struct slice name;   /* Empty if it could not be created. */
     const char *vendor;  /* A name in vendor.def, or "" for a self-hosted server. */
     struct slice theirs; /* LiteLLM's name for the vendor. */
@@ -28,6 +33,8 @@ struct litellm_provider {
     bool has_own_url;                        /* Its URL is not that of a known vendor. */
     bool is_private;                         /* That URL is not on the public internet. */
     bool has_responses;                      /* One of its deployments uses the Responses API. */
+    bool has_pattern, has_terms; /* Those of its deployments. A provider never has both. */
+    bool takes_extra_body;       /* LiteLLM merges extra_body into requests of the same form. */
 };
 
 struct deployment {
@@ -38,6 +45,14 @@ struct deployment {
     struct slice model;                /* The model's name at the provider. */
     yyjson_val *item, *params, *info;
     bool uses_responses; /* LiteLLM calls it through the Responses API. */
+    uint64_t terms;      /* A digest of its own prices and limits, or 0. Each limit has another. */
+};
+
+/* The route that is being written. */
+struct litellm_plan {
+    bool has_fallbacks;
+    const struct deployment *of[ROUTE_PLAN_MAX]; /* Its targets and fallbacks so far. */
+    size_t n;
 };
 
 /* What priority_reservation and its settings have become. */
@@ -57,6 +72,8 @@ struct litellm {
     uint8_t *marks; /* Records for each value of `config` whether it was imported. */
     struct deployment *deployments, *wildcards;
     size_t n_deployments;
+    struct slice model_name; /* That of the deployment whose provider is being read. */
+    struct litellm_plan plan;
     yyjson_val *tables; /* Maps table names to rows of strings. NULL without a dump. */
     struct strmap rows[LITELLM_TABLES_N_]; /* Each table's rows by their ids. */
     struct strmap parsed;                  /* Maps the text of a column to its document. */
@@ -83,6 +100,7 @@ struct litellm {
     struct strmap findings[LITELLM_SECTIONS_N_];
     struct strmap accounts; /* Those of the result, by litellm_account_id(). */
     struct litellm_account **last_account;
+    struct litellm_difference **last_difference;
     struct litellm_served *served;
     struct slice zone; /* The time zone of budgets, or "". */
     int level;
@@ -117,6 +135,13 @@ void litellm_narrower(struct litellm *l, const char *fmt, ...)
 /* Adds a finding about the object @name, which is a @what such as "key". It borrows both. */
 void litellm_report(struct litellm *l, enum litellm_section section, const char *what,
                     struct slice name, const char *text);
+/* Adds a finding about the setting at @path. @owner is the model_name or guardrail that has it, or
+ * "". One that stops an import also becomes a difference of the result. */
+void litellm_report_setting(struct litellm *l, enum litellm_section section, const char *path,
+                            struct slice owner, const char *text);
+#define litellm_differs(l, path, owner, ...)                  \
+    litellm_report_setting(l, LITELLM_DIFFERENT, path, owner, \
+                           arena_printf(&(l)->arena, __VA_ARGS__))
 void litellm_write_report(struct litellm *l);
 /* Counts one more @what, and returns the total. */
 size_t litellm_count(struct litellm *l, struct strmap *counts, struct slice what);
@@ -165,10 +190,9 @@ bool litellm_rate(struct litellm *l, struct slice text, uint64_t *ret);
 struct slice litellm_add_limits(struct litellm *l, struct slice owner,
                                 const struct litellm_match *m, const struct litellm_limits *b);
 
-/* Returns the provider of @model ("openai/gpt-4o") with the settings in @params, creating it if
- * needed, and the model's name at that provider. Returns NULL, with a note, if that fails. */
-struct litellm_provider *litellm_provider_of(struct litellm *l, yyjson_val *params,
-                                             struct slice model, struct slice *ret_model);
+/* Sets the provider of @d, creating it if needed, and the name that @model ("openai/gpt-4o") has
+ * there. If that fails, the provider stays NULL, and a note says why. */
+void litellm_find_provider(struct litellm *l, struct slice model, struct deployment *d);
 /* Writes the resource of @p, unless it is NULL or has been written. */
 void litellm_provider_write(struct litellm *l, struct litellm_provider *p);
 /* Returns the vendor of a model that LiteLLM recognizes without a vendor prefix, or "". */
@@ -215,6 +239,10 @@ void litellm_put_listed_name(struct litellm *l, struct slice name, bool is_hidde
 void litellm_put_target_names(struct litellm *l, const struct deployment *d);
 /* Returns the longest wildcard model_name that matches @name, or "". */
 struct slice litellm_pattern_for(struct litellm *l, struct slice name);
+/* Reports the deployments that a hard budget would refuse, given the converted @resources. */
+void litellm_report_refused(struct litellm *l, yyjson_val *resources);
+/* Writes the `set` of the target for @d. */
+void litellm_put_extra_body(struct litellm *l, const struct deployment *d);
 /* Reads priority_reservation, after the deployments and before any provider is written. */
 void litellm_priorities(struct litellm *l);
 bool litellm_is_priority(const struct litellm *l, struct slice name);

@@ -1,4 +1,5 @@
 /* Converts model_list. The deployments that share a model_name become one route. */
+#include "base/check.h"
 #include "base/money.h"
 #include "interop/litellm/database_i.h"
 
@@ -40,6 +41,29 @@ static const char *models_fault(struct litellm *l, yyjson_val *item)
     return yyjson_is_true(litellm_at(item, "model_info.blocked")) ? "it is blocked" : NULL;
 }
 
+/* Deployments with equal terms may share a model of one provider. LiteLLM counts limits for each
+ * deployment, so @nth makes those unique. */
+static uint64_t models_terms(struct litellm *l, const struct deployment *d, size_t nth)
+{
+    yyjson_val *const objects[] = {d->params, d->info, d->item}, *key, *v;
+    uint64_t terms = d->uses_responses;
+    size_t i, n;
+
+    for (size_t k = 0; k < ARRAY_LEN(objects); k++) {
+        yyjson_obj_foreach(objects[k], i, n, key, v)
+        {
+            const struct slice name = json_slice(key), value = litellm_value(l, v);
+
+            if (value.n > 0 && litellm_matches("rpm tpm max_budget max_parallel_requests", name)) {
+                terms += slice_hash(name, nth);
+            } else if (value.n > 0 && litellm_matches("*cost* base_model", name)) {
+                terms += slice_hash(value, slice_hash(name, 0));
+            }
+        }
+    }
+    return terms;
+}
+
 static void models_read(struct litellm *l)
 {
     yyjson_val *list = litellm_look(l, l->config, "model_list"), *item;
@@ -55,6 +79,7 @@ static void models_read(struct litellm *l)
         if (models_fault(l, item) == NULL) {
             d.uses_responses = slice_eq(litellm_text(d.info, "mode"), SLICE("responses")) ||
                                slice_glob(SLICE("*responses/*"), litellm_text(d.params, "model"));
+            d.terms = models_terms(l, &d, i);
             l->deployments[l->n_deployments++] = d;
         } else {
             (void)litellm_take(l, item);
@@ -70,13 +95,11 @@ static void models_read(struct litellm *l)
             if (slice_ends(d->name, SLICE("/*")) != (round == 0)) {
                 continue;
             }
-            d->provider = litellm_provider_of(l, d->params,
-                                              litellm_take_text(l, d->params, "model"), &d->model);
+            litellm_find_provider(l, litellm_take_text(l, d->params, "model"), d);
             if (d->provider == NULL) {
                 (void)litellm_take(l, d->item);
-                litellm_narrower(l,
-                                 "model_name %.*s: a deployment was skipped with all its settings",
-                                 SLICE_FMT(d->name));
+                litellm_differs(l, "model_list", d->name,
+                                "a deployment was skipped with all its settings; a note says why");
             } else if (d->uses_responses) {
                 d->provider->has_responses = true;
             }
@@ -162,6 +185,9 @@ static void models_add_target(struct litellm *l, const struct deployment *d, str
     if (weight != 1) {
         jsonw_ku64(w, "weight", weight);
     }
+    litellm_put_extra_body(l, d);
+    ASSERT(l->plan.n < ROUTE_PLAN_MAX);
+    l->plan.of[l->plan.n++] = d;
     jsonw_obj_end(w);
 }
 
@@ -238,8 +264,9 @@ static size_t models_add_targets(struct litellm *l, struct slice name, size_t ro
         }
     }
     if (all > n) {
-        litellm_note(l, "route %.*s: it is full, so %zu deployments of %.*s were left out",
-                     SLICE_FMT(l->open.name), all - n, SLICE_FMT(name));
+        litellm_differs(l, "model_list", l->open.name,
+                        "the route is full, so %zu deployments of %.*s were left out", all - n,
+                        SLICE_FMT(name));
     }
     return n;
 }
@@ -334,6 +361,12 @@ static void models_write_route(struct litellm *l, struct slice name, struct slic
     struct models_plan plan;
     bool filtered;
 
+    list = list != NULL ? list : models_fallbacks(l, "fallbacks", of);
+    list = list != NULL ? list : litellm_setting(l, "default_fallbacks");
+    l->plan.n = 0;
+    l->plan.has_fallbacks = list != NULL ||
+                            models_fallbacks(l, "context_window_fallbacks", of) != NULL ||
+                            models_fallbacks(l, "content_policy_fallbacks", of) != NULL;
     strmap_init(&plan.listed);
     (void)strmap_put(&plan.listed, of, l);
     (void)litellm_open(l, KIND_ROUTE, route);
@@ -341,9 +374,7 @@ static void models_write_route(struct litellm *l, struct slice name, struct slic
     jsonw_karr(&l->out, "targets");
     plan.n = plan.n_targets = models_add_targets(l, of, ROUTE_TARGETS_MAX);
     jsonw_arr_end(&l->out);
-    list = list != NULL ? list : models_fallbacks(l, "fallbacks", of);
-    (void)models_add_fallbacks(l, &plan,
-                               list != NULL ? list : litellm_setting(l, "default_fallbacks"));
+    (void)models_add_fallbacks(l, &plan, list);
     (void)models_add_special(l, &plan, "context_window_fallbacks", of);
     filtered = models_add_special(l, &plan, "content_policy_fallbacks", of);
     if (plan.n > plan.n_targets) {
@@ -418,7 +449,11 @@ static struct slice models_limit(struct litellm *l, const struct deployment *d, 
 /* Converts the budget and rate limits of a deployment. */
 static void models_limits(struct litellm *l, const struct deployment *d)
 {
-    const struct litellm_match m = {{{"provider", d->provider->name}, {"model", d->model}}};
+    /* A plain name would also match a route of that name, and so its other targets. */
+    const struct litellm_match m = {
+        {{"provider", d->provider->name},
+         {"model",
+          LITELLM_FORMAT(l, "%.*s/%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model))}}};
     const struct litellm_limits b = {
         .max_budget = models_limit(l, d, "max_budget"),
         .duration = models_limit(l, d, "budget_duration"),
@@ -430,8 +465,9 @@ static void models_limits(struct litellm *l, const struct deployment *d)
         arena_printf(&l->arena, "%.*s-%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model));
 
     if (b.rpm.n + b.tpm.n > 0) {
-        litellm_narrower(l, "the rpm and tpm of deployments are enforced; by default, LiteLLM only "
-                            "divides traffic by them");
+        litellm_report(l, LITELLM_NARROWER, "model_name", d->name,
+                       "the rpm and tpm of deployments are enforced; by default, LiteLLM only "
+                       "divides traffic by them");
     }
     litellm_add_limits(l, slice_str(owner), &m, &b);
 }

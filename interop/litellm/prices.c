@@ -138,20 +138,9 @@ static bool prices_are_set(struct litellm *l, const struct deployment *d)
            units.request != NULL || units.image != NULL;
 }
 
-/* Whether a deployment of this model is served only by the Responses API. */
-static bool prices_needs_responses(const struct litellm *l, const struct deployment *of)
-{
-    for (const struct deployment *d = l->deployments; d < l->deployments + l->n_deployments; d++) {
-        if (d->uses_responses && d->provider == of->provider && slice_eq(d->model, of->model)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool prices_close(struct litellm *l, const struct deployment *d)
 {
-    if (prices_needs_responses(l, d)) {
+    if (d->uses_responses) {
         jsonw_kraw(&l->out, "profile", jsonw_single(&l->arena, "api", SLICE("responses")));
     }
     return litellm_close(l);
@@ -202,7 +191,8 @@ static void prices_same_as(struct litellm *l, const struct deployment *d, struct
 {
     struct slice base = litellm_take_text(l, litellm_param(l, d, "base_model"), "");
 
-    if (base.n == 0 && d->provider->has_own_url && strcmp(d->provider->vendor, "openai") == 0 &&
+    if (l->from->lacks == NULL && base.n == 0 && d->provider->has_own_url &&
+        strcmp(d->provider->vendor, "openai") == 0 &&
         !slice_eq(litellm_guess_vendor(d->model), SLICE("openai"))) {
         litellm_narrower(l,
                          "model %.*s: budgets refuse it unless OpenAI lists its price; set its "
@@ -248,7 +238,11 @@ static void prices_convert(struct litellm *l, const struct deployment *d)
     bool priced = prices_are_set(l, d);
 
     if (slice_find(d->model, '*') < d->model.n) {
-        if (priced || d->provider->vendor[0] == 0) {
+        if (!priced && d->provider->vendor[0] != 0) {
+            litellm_report(l, LITELLM_NARROWER, "model_name", d->name,
+                           "hard budgets refuse the models of a pattern that have no listed price; "
+                           "see the provider's `unpriced`");
+        } else {
             litellm_narrower(l,
                              "model %.*s: a pattern has no price, which budgets need; set "
                              "input_usd_per_mtok and output_usd_per_mtok on its provider",
@@ -282,12 +276,43 @@ static void prices_convert(struct litellm *l, const struct deployment *d)
 
 void litellm_prices(struct litellm *l)
 {
-    for (int round = 0; round < 2; round++) { /* A deployment with prices wins over one without. */
-        for (size_t i = 0; i < l->n_deployments; i++) {
-            const struct deployment *d = &l->deployments[i];
-            if (d->provider != NULL && prices_are_set(l, d) == (round == 0)) {
-                prices_convert(l, d);
-            }
+    for (size_t i = 0; i < l->n_deployments; i++) {
+        if (l->deployments[i].provider != NULL) {
+            prices_convert(l, &l->deployments[i]);
         }
     }
+}
+
+void litellm_report_refused(struct litellm *l, yyjson_val *resources)
+{
+    struct strmap specs; /* Only a model's name has a slash. */
+
+    if (l->from->lacks == NULL) {
+        return;
+    }
+    strmap_init(&specs);
+    LITELLM_EACH (r, resources) {
+        if (litellm_matches("provider model", litellm_text(r, "kind"))) {
+            (void)strmap_put(&specs, litellm_text(r, "name"), litellm_at(r, "spec"));
+        }
+    }
+    for (const struct deployment *d = l->deployments; d < l->deployments + l->n_deployments; d++) {
+        struct slice name, lacks;
+
+        if (d->provider == NULL || spec_is_pattern(d->model)) {
+            continue;
+        }
+        name = LITELLM_FORMAT(l, "%.*s/%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model));
+        lacks = l->from->lacks(l->from->arg, strmap_get(&specs, d->provider->name), d->model,
+                               strmap_get(&specs, name));
+        if (lacks.n > 0) {
+            litellm_report(
+                l, LITELLM_NARROWER, "model_name",
+                LITELLM_FORMAT(l, "%.*s (%s)", SLICE_FMT(d->name), name.p),
+                LITELLM_FORMAT(l, "hard budgets refuse it until its `model` resource has %.*s",
+                               SLICE_FMT(lacks))
+                    .p);
+        }
+    }
+    strmap_deinit(&specs);
 }

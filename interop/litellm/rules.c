@@ -1,5 +1,6 @@
 /* Converts the settings of a route other than its targets. LiteLLM has many of them for each
- * deployment, so they are imported only if all deployments of the route agree. */
+ * deployment. extra_body stays with its target, and the others are imported only if all deployments
+ * of the route agree. */
 #include "base/check.h"
 #include "base/mem.h"
 #include "interop/litellm/database_i.h"
@@ -13,26 +14,37 @@ static const char rules_defaults[] =
     "output_config verbosity response_format tool_choice parallel_tool_calls service_tier store "
     "user dimensions encoding_format modalities web_search_options prompt_cache_key "
     "chat_template_kwargs safety_settings guardrailConfig";
-/* The members of extra_body that a transform cannot set, or that the gateway would act on. */
+/* The members of extra_body that a target cannot set. */
 static const char rules_reserved[] =
-    "model messages input contents prompt system instructions stream stream_options provider "
-    "models fallbacks plugins transforms route usage cache metadata guardrails timeout";
+    "model messages input contents system stream stream_options models fallbacks background "
+    "previous_response_id";
+/* Those that are no default: they win over the client's in LiteLLM, or the gateway would act on
+ * them and not pass them on. */
+static const char rules_fixed[] =
+    "temperature top_p max_*tokens n seed stop logit_bias *ce_penalty frequency_penalty "
+    "reasoning_effort verbosity response_format tool* parallel_tool_calls service_tier store user "
+    "dimensions encoding_format modalities web_search_options prompt* instructions provider* "
+    "plugins transforms route usage cache* metadata guardrails timeout";
 
 static yyjson_val *rules_member(const struct deployment *d, const char *within, struct slice key)
 {
     return yyjson_obj_getn(litellm_at(d->params, within), key.p, key.n);
 }
 
+static const char *rules_path(struct litellm *l, struct slice key)
+{
+    return LITELLM_FORMAT(l, "litellm_params.%.*s", SLICE_FMT(key)).p;
+}
+
 /* Returns the value that all deployments of @name have for a member of litellm_params, or NULL. The
  * caller accounts for the returned one, and this function for the others. */
-static yyjson_val *rules_shared(struct litellm *l, struct slice name, const char *within,
-                                struct slice key)
+static yyjson_val *rules_shared(struct litellm *l, struct slice name, struct slice key)
 {
     yyjson_val *first = NULL;
     size_t n = 0, n_set = 0, n_equal = 0;
 
     LITELLM_EACH_DEPLOYMENT (d, l, name) {
-        yyjson_val *v = rules_member(d, within, key);
+        yyjson_val *v = rules_member(d, "", key);
         n++;
         if (v != NULL && !yyjson_is_null(v)) {
             first = first != NULL ? first : v;
@@ -41,16 +53,16 @@ static yyjson_val *rules_shared(struct litellm *l, struct slice name, const char
         }
     }
     if (n_set > 0 && n_equal < n) {
-        const char *what = arena_printf(&l->arena, "litellm_params.%.*s (of %.*s)", SLICE_FMT(key),
-                                        SLICE_FMT(name));
-        if (litellm_first_time(l, slice_str(what))) {
-            litellm_note(l, "%s: not imported, because the deployments differ in it", what);
-        }
+        litellm_report_setting(
+            l,
+            litellm_matches("*timeout *_retries drop_params", key) ? LITELLM_NOTE
+                                                                   : LITELLM_DIFFERENT,
+            rules_path(l, key), name, "not imported, because the deployments differ in it");
         first = NULL;
     }
     LITELLM_EACH_DEPLOYMENT (d, l, name) {
-        if (rules_member(d, within, key) != first) {
-            (void)litellm_take(l, rules_member(d, within, key));
+        if (rules_member(d, "", key) != first) {
+            (void)litellm_take(l, rules_member(d, "", key));
         }
     }
     return first;
@@ -59,7 +71,7 @@ static yyjson_val *rules_shared(struct litellm *l, struct slice name, const char
 /* Returns the deployments' value of @key, or else the global one. */
 static yyjson_val *rules_setting(struct litellm *l, struct slice name, const char *key)
 {
-    yyjson_val *v = litellm_look(l, rules_shared(l, name, "", slice_str(key)), "");
+    yyjson_val *v = litellm_look(l, rules_shared(l, name, slice_str(key)), "");
 
     return v != NULL ? v : litellm_setting(l, key);
 }
@@ -190,34 +202,6 @@ static void rules_cache(struct litellm *l, struct slice name)
                     "you widen `cache.scope` (docs/guides/cache.md)");
 }
 
-/* Writes the defaults among the members of @within that no deployment disagrees with. */
-static void rules_add_defaults(struct litellm *l, struct slice name, const char *within,
-                               struct strmap *written)
-{
-    yyjson_val *key, *v;
-    size_t i, n, len = 0;
-
-    LITELLM_EACH_DEPLOYMENT (d, l, name) {
-        yyjson_obj_foreach(litellm_at(d->params, within), i, n, key, v)
-        {
-            bool fits = *within == 0 ? litellm_matches(rules_defaults, json_slice(key))
-                                     : !litellm_matches(rules_reserved, json_slice(key));
-            char *json;
-            if (!fits || strmap_get(written, json_slice(key)) != NULL ||
-                rules_shared(l, name, within, json_slice(key)) != v) {
-                continue;
-            }
-            json = yyjson_val_write(v, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &len);
-            if (json != NULL && strstr(json, "os.environ/") == NULL) {
-                (void)strmap_put(written, json_slice(key), litellm_take(l, v));
-                jsonw_key_slice(&l->out, json_slice(key));
-                jsonw_raw(&l->out, slice_of(json, len));
-            }
-            mem_free(json);
-        }
-    }
-}
-
 /* An open object is withdrawn if it stays empty, which a resource does not allow. */
 struct rules_object {
     struct jsonw before;
@@ -244,6 +228,135 @@ static void rules_end(struct jsonw *w, const struct rules_object *o)
     }
 }
 
+/* Writes and takes a member, unless it refers to a variable, whose value may be a secret. */
+static bool rules_put(struct litellm *l, struct slice key, yyjson_val *v)
+{
+    size_t len = 0;
+    char *json = yyjson_val_write(v, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &len);
+    const bool is_plain = json != NULL && strstr(json, "os.environ/") == NULL;
+
+    if (is_plain) {
+        (void)litellm_take(l, v);
+        jsonw_key_slice(&l->out, key);
+        jsonw_raw(&l->out, slice_of(json, len));
+    }
+    mem_free(json);
+    return is_plain;
+}
+
+/* Whether LiteLLM lets a client override the member @key of the extra_body of @d. */
+static bool rules_yields(const struct deployment *d, struct slice key)
+{
+    return d->provider->takes_extra_body && !litellm_matches(rules_fixed, key) &&
+           !litellm_matches(rules_reserved, key) &&
+           !litellm_matches("openrouter mistral", d->provider->theirs);
+}
+
+/* Whether that member can be a default of the whole route. */
+static bool rules_is_route_default(struct litellm *l, const struct deployment *of, struct slice key)
+{
+    bool is = !l->plan.has_fallbacks;
+
+    LITELLM_EACH_DEPLOYMENT (d, l, of->name) {
+        is = is && rules_yields(d, key) &&
+             yyjson_equals(rules_member(d, "extra_body", key), rules_member(of, "extra_body", key));
+    }
+    return is;
+}
+
+void litellm_put_extra_body(struct litellm *l, const struct deployment *d)
+{
+    const struct rules_object set = rules_begin(&l->out, "set");
+    yyjson_val *key, *v;
+    size_t i, n, n_set = 0;
+
+    yyjson_obj_foreach(d->provider->takes_extra_body ? litellm_at(d->params, "extra_body") : NULL,
+                       i, n, key, v)
+    {
+        const struct slice name = json_slice(key);
+
+        if (rules_is_route_default(l, d, name)) {
+            (void)litellm_take(l, l->plan.n > 0 ? v : NULL); /* It repeats the first target's. */
+        } else if (!litellm_matches(rules_reserved, name) && n_set++ < TRANSFORM_MAX &&
+                   rules_put(l, name, v) && rules_yields(d, name)) {
+            litellm_report_setting(
+                l, LITELLM_NARROWER,
+                rules_path(l, LITELLM_FORMAT(l, "extra_body.%.*s", SLICE_FMT(name))), d->name,
+                "set for its target, so clients cannot override it");
+        }
+    }
+    rules_end(&l->out, &set);
+}
+
+/* Writes the defaults among the members of @within that no deployment disagrees with. */
+static void rules_add_defaults(struct litellm *l, struct slice name, const char *within,
+                               struct strmap *written)
+{
+    yyjson_val *key, *v;
+    size_t i, n;
+
+    LITELLM_EACH_DEPLOYMENT (d, l, name) {
+        yyjson_obj_foreach(litellm_at(d->params, within), i, n, key, v)
+        {
+            const struct slice k = json_slice(key);
+
+            if (strmap_get(written, k) == NULL &&
+                (*within != 0
+                     ? rules_is_route_default(l, d, k)
+                     : litellm_matches(rules_defaults, k) && rules_shared(l, name, k) == v) &&
+                rules_put(l, k, v)) {
+                (void)strmap_put(written, k, v);
+            }
+        }
+    }
+}
+
+/* A route's transform applies to its fallbacks too, and theirs do not. Reports each parameter of
+ * @d that @other lacks. */
+static void rules_compare(struct litellm *l, struct slice name, const struct deployment *d,
+                          const struct deployment *other)
+{
+    yyjson_val *key, *v;
+    size_t i, n;
+
+    yyjson_obj_foreach(d->params, i, n, key, v)
+    {
+        if ((litellm_matches(rules_defaults, json_slice(key)) ||
+             yyjson_equals_str(key, "additional_drop_params")) &&
+            !yyjson_is_null(v) && !yyjson_equals(v, rules_member(other, "", json_slice(key)))) {
+            litellm_differs(l, rules_path(l, json_slice(key)), name,
+                            "its fallbacks have another value, but get the route's");
+        }
+    }
+}
+
+/* LiteLLM marks a prompt for Claude's cache only if it is told to. A route does so by default. */
+static void rules_prompt_cache(struct litellm *l)
+{
+    bool has_claude = false;
+    bool marks = litellm_take_flag(l, litellm_setting(l, "enable_anthropic_prompt_caching"));
+
+    for (size_t i = 0; i < l->plan.n; i++) {
+        const struct deployment *d = l->plan.of[i];
+
+        marks =
+            marks || yyjson_arr_size(litellm_at(d->params, "cache_control_injection_points")) > 0;
+        has_claude = has_claude || slice_glob(SLICE("*claude*"), d->model) ||
+                     litellm_matches("anthropic bedrock", slice_str(d->provider->vendor));
+    }
+    if (marks || (has_claude && !l->from->is_lenient)) {
+        jsonw_kraw(&l->out, "prompt_cache",
+                   jsonw_single(&l->arena, "marks", slice_str(marks ? "always" : "never")));
+    }
+    if (!marks && has_claude) {
+        litellm_report(l, LITELLM_NOTE, "route", l->open.name,
+                       l->from->is_lenient
+                           ? "long prompts get cache marks, unless `prompt_cache.marks` is never"
+                           : "as in LiteLLM, prompts get no cache marks; `prompt_cache.marks: "
+                             "always` may lower their cost");
+    }
+}
+
 static void rules_transform(struct litellm *l, struct slice name)
 {
     yyjson_val *drop = rules_setting(l, name, "additional_drop_params"), *one;
@@ -257,8 +370,8 @@ static void rules_transform(struct litellm *l, struct slice name)
     rules_add_defaults(l, name, "", &written);
     rules_end(&l->out, &defaults);
     if (written.n_live > 0 && litellm_first_time(l, SLICE("route defaults"))) {
-        litellm_note(l, "default parameters became `transform.default`; they apply to a route's "
-                        "fallbacks too, and keep their Chat Completions names for every client");
+        litellm_note(l, "default parameters became `transform.default`; they keep "
+                        "their Chat Completions names for every client");
     }
     strmap_deinit(&written);
     if (yyjson_arr_size(drop) > 0) {
@@ -296,5 +409,12 @@ void litellm_rules(struct litellm *l, struct slice name, size_t retries_needed)
         jsonw_kstr(&l->out, "unsupported", "drop");
     }
     rules_cache(l, name);
+    rules_prompt_cache(l);
     rules_transform(l, name);
+    for (size_t i = 1; i < l->plan.n; i++) {
+        if (!slice_eq(l->plan.of[i]->name, name)) {
+            rules_compare(l, name, l->plan.of[0], l->plan.of[i]);
+            rules_compare(l, name, l->plan.of[i], l->plan.of[0]);
+        }
+    }
 }

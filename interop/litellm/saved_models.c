@@ -53,9 +53,8 @@ static void saved_write(struct litellm *l, struct jsonw *w, yyjson_val *item)
     yyjson_obj_foreach(litellm_at(item, "litellm_params"), i, n, key, v)
     {
         if (saved_is_masked(v)) {
-            litellm_narrower(
-                l, "litellm_params.%s (of %.*s): not imported, because /model/info masks it",
-                yyjson_get_str(key), SLICE_FMT(name));
+            litellm_differs(l, arena_printf(&l->arena, "litellm_params.%s", yyjson_get_str(key)),
+                            name, "not imported, because /model/info masks it");
         } else if (!yyjson_equals_str(key, LITELLM_SAVED)) {
             jsonw_key_slice(w, json_slice(key));
             jsonw_val(w, v);

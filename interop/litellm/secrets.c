@@ -77,10 +77,9 @@ struct slice litellm_public(struct litellm *l, struct slice field, struct slice 
     if (name.n == 0 || value.n == 0 || !is_secret) {
         return value;
     }
-    litellm_narrower(
-        l,
-        "%.*s: left out, because the variable %.*s may hold a secret, which would be stored "
-        "in the clear; to accept that, write its value into the configuration",
-        SLICE_FMT(field), SLICE_FMT(name));
+    litellm_differs(l, arena_strdup(&l->arena, field), SLICE(""),
+                    "left out, because the variable %.*s may hold a secret, which would be stored "
+                    "in the clear; to accept that, write its value into the configuration",
+                    SLICE_FMT(name));
     return SLICE("");
 }

@@ -1,11 +1,9 @@
 /* Accounts for every value of the configuration. The converters mark what they import, and this
- * file adds a note for everything else. A note names the setting but never shows its value, which
- * may be a secret. */
+ * file reports everything else: as a difference, unless harmless.def lists it. A finding names the
+ * setting but never shows its value, which may be a secret. */
 #include "base/check.h"
 #include "base/money.h"
 #include "interop/litellm/database_i.h"
-
-#define UNUSED_OWNERS_MAX 5 /* A note names this many deployments. */
 
 enum unused_mark { UNUSED_UNREAD, UNUSED_SEEN, UNUSED_TAKEN };
 
@@ -98,6 +96,13 @@ const char *litellm_take_seconds(struct litellm *l, yyjson_val *v)
 #define NO_ROUTE  "no imported route uses it"
 #define HAS_KEY   "used only for Azure deployments without an api_key"
 
+/* LiteLLM acts on these members of model_info. Any other only describes the model. */
+#define UNUSED_ENFORCED_INFO                                                                 \
+    "model_info.*cost* model_info.base_model model_info.guardrails model_info.policies "     \
+    "model_info.access_windows model_info.ptu_* model_info.tags model_info.allow_fail_open " \
+    "model_info.supported_environments model_info.team_public_model_name model_info.*pm "    \
+    "model_info.max_parallel_requests model_info.*budget*"
+
 /* Without these settings, requests are served that LiteLLM refused. */
 static const char unused_restrictions[] =
     "*.allowed_params* general_settings.custom_auth general_settings.allowed_ips "
@@ -108,7 +113,15 @@ static const char unused_restrictions[] =
     "*.enable_tag_filtering "
     "*.max_budget litellm_params.default_api_key_?pm_limit";
 
-/* Paths may be patterns. The advice is NULL for a setting that Quorate does not need. */
+static const struct {
+    const char *paths, *reason;
+} unused_harmless[] = {
+#define X(paths, reason) {paths, reason},
+#include "interop/litellm/harmless.def"
+#undef X
+};
+
+/* Paths may be patterns. */
 static const struct {
     const char *path, *advice;
 } unused_known[] = {
@@ -116,28 +129,20 @@ static const struct {
     {"general_settings.*oauth2*", "not imported; " LITELLM_HOOKS},
     {"general_settings.custom_*", "not imported; " LITELLM_HOOKS},
     {"mcp_servers.*.allowed_params*", "NOT enforced; restrict the tools with `argument_rules`"},
-    {"mcp_servers.*.description", NULL},
-    {"mcp_servers.*.spec_version", NULL},
-    {"mcp_servers.*.mcp_info.description", NULL},
     {"mcp_servers.*.client_*", "give `user_oauth` the issuer and client, unless it may register"},
     {"mcp_servers.*.aws_*", "the server uses each node's AWS identity; or set its `api_key`"},
     {"search_tools", "search tools are not supported"},
     {"vector_store_registry", "vector stores are not supported"},
     {"environment_variables.*", "no imported setting uses it"},
-    {"*.credential_info", NULL},
     {"credential_list*", "no imported deployment uses it"},
     {"*fallbacks*", "not imported, because it names no imported model or the route is full"},
     {"*.model_group_alias.*", "not imported, because its model is missing or its name is taken"},
-    {"general_settings.database_*", NULL},
     {"general_settings.store_model_in_db", "for the models in the database, " LITELLM_SAVE_MODELS},
     {"general_settings.store_prompts_in_spend_logs",
      "not imported; set the teams' `record_content`"},
     {"*.maximum_spend_logs_retention_period", "not imported; set the teams' `record_keep`"},
-    {"*.maximum_spend_logs_*", NULL},
-    {"*.turn_off_message_logging", NULL},
     {"general_settings.user_header_*", "not imported; a key has one `user_header`"},
     {"general_settings.allowed_ips", "not imported; set `allowed_ips` on the keys"},
-    {"general_settings.proxy_batch_write_at", NULL},
     {"*.enable_tag_filtering", "not imported; give targets a `when` (docs/guides/routing.md)"},
     {"*retry_policy", "a route's `retries` apply to all kinds of errors alike"},
     {"*.ssl_verify", "certificates are always verified; give the provider a `ca`"},
@@ -146,24 +151,14 @@ static const struct {
     {"general_settings.*max_parallel_requests", "use `concurrency` in a `limit` resource"},
     {"general_settings.pass_through_endpoints", "passthrough is only available for providers"},
     {"litellm_settings.guardrails", "use `guardrail` resources (docs/guides/guardrails.md)"},
-    {"litellm_settings.cache_params.host", NULL},
-    {"litellm_settings.cache_params.port", NULL},
-    {"litellm_settings.cache_params.password", NULL},
-    {"litellm_settings.enable_azure_ad_token_refresh", NULL},
-    {"litellm_settings.set_verbose", NULL},
-    {"litellm_settings.json_logs", NULL},
-    {"litellm_settings.telemetry", NULL},
     {"*.cost_discount_config*",
      "not imported; expected a fraction up to 1, for an imported vendor"},
     {"*.cost_margin_config*",
      "not imported; only a global percentage becomes a rate card, for each "
      "imported team (docs/guides/negotiated-prices.md)"},
-    {"*.saturation_check_cache_ttl", NULL},
     {"litellm_settings.callbacks*", CALLBACKS},
     {"litellm_settings.success_callback*", CALLBACKS},
     {"litellm_settings.failure_callback*", CALLBACKS},
-    {"router_settings.redis_*", NULL},
-    {"router_settings.enable_pre_call_checks", NULL},
     {"*_settings.allowed_fails",
      "circuit breakers need no configuration (docs/guides/failover.md)"},
     {"*_settings.cooldown_time",
@@ -177,50 +172,49 @@ static const struct {
     {"litellm_params.tenant_id", HAS_KEY},
     {"litellm_params.client_id", HAS_KEY},
     {"litellm_params.client_secret", HAS_KEY},
-    {"litellm_params.api_version", NULL},
-    {"litellm_params.use_in_pass_through", NULL},
     {"litellm_params.stream_timeout", "the route's `timeouts` apply to streams too"},
     {"litellm_params.*cost*", "this price was not imported; edit the `model` resource"},
+    {"litellm_params.cache_control_injection_points",
+     "became `prompt_cache.marks: always`, which places the marks itself"},
     {"model_info.*cost*", "this price was not imported; edit the `model` resource"},
     {"model_info.access_groups", "used only to expand the models of imported keys"},
-    {"model_info.id", NULL},
-    {"model_info.mode", NULL},
-    {"model_info.description", NULL},
 };
 
-/* One setting that was not imported, with the deployments or guardrails that have it. */
-struct unused_note {
-    struct unused_note *next;
-    const char *path, *owners;
-    struct slice last_owner;
-    unsigned n_owners;
-    bool seen;
-};
-struct unused {
-    struct litellm *l;
-    struct strmap by_path;
-    struct unused_note *notes, **last;
-    struct slice owner;
-};
-
-static void unused_add(struct unused *u, const char *path, bool seen)
+/* Returns the section for the setting at @path, and replaces *@advice if a table has any. That
+ * becomes NULL for a setting that needs no mention. */
+static enum litellm_section unused_judge(struct slice path, const char **advice)
 {
-    struct unused_note *note = strmap_get(&u->by_path, slice_str(path));
+    enum litellm_section section =
+        litellm_matches(unused_restrictions, path) ? LITELLM_WIDER : LITELLM_DIFFERENT;
+    const bool is_enforced = litellm_matches(UNUSED_ENFORCED_INFO, path);
 
-    if (note == NULL) {
-        note = arena_zalloc(&u->l->arena, sizeof *note);
-        *note = (struct unused_note){.path = path, .owners = ""};
-        (void)strmap_put(&u->by_path, slice_str(path), note);
-        *u->last = note;
-        u->last = &note->next;
+    for (size_t i = 0; i < ARRAY_LEN(unused_harmless) && section == LITELLM_DIFFERENT; i++) {
+        if (!is_enforced && litellm_matches(unused_harmless[i].paths, path)) {
+            section = LITELLM_NOTE;
+            *advice = unused_harmless[i].reason == NULL || unused_harmless[i].reason[0] != 0
+                          ? unused_harmless[i].reason
+                          : *advice;
+        }
     }
-    note->seen = note->seen || seen;
-    if (u->owner.n > 0 && !slice_eq(u->owner, note->last_owner) &&
-        note->n_owners++ < UNUSED_OWNERS_MAX) {
-        note->owners = arena_printf(&u->l->arena, "%s%s%.*s", note->owners,
-                                    note->n_owners > 1 ? ", " : "", SLICE_FMT(u->owner));
+    for (size_t i = 0; i < ARRAY_LEN(unused_known) && *advice != NULL; i++) {
+        if (slice_glob(slice_str(unused_known[i].path), path)) {
+            *advice = unused_known[i].advice;
+            break;
+        }
     }
-    note->last_owner = u->owner;
+    return section;
+}
+
+static void unused_tell(struct litellm *l, const char *path, struct slice owner, yyjson_val *v)
+{
+    const char *advice = *unused_mark(l, v) == UNUSED_SEEN ? "its value could not be imported"
+                                                           : "no equivalent was imported";
+    const enum litellm_section section = unused_judge(slice_str(path), &advice);
+    const bool is_empty = (yyjson_is_ctn(v) || yyjson_is_str(v)) && yyjson_get_len(v) == 0;
+
+    if (advice != NULL && (!is_empty || section == LITELLM_WIDER)) {
+        litellm_report_setting(l, section, path, owner, advice);
+    }
 }
 
 /* Whether the members of @v are reported one by one, instead of @v as a whole. */
@@ -238,13 +232,13 @@ static bool unused_is_opened(struct litellm *l, yyjson_val *v)
 }
 
 /* JSON_DEPTH_MAX bounds the recursion. */
-static void unused_walk(struct unused *u, const char *path, yyjson_val *v)
+static void unused_walk(struct litellm *l, const char *path, struct slice owner, yyjson_val *v)
 {
-    struct arena *a = &u->l->arena;
+    struct arena *a = &l->arena;
     yyjson_val *key, *child;
     size_t i, n;
 
-    if (litellm_is_taken(u->l, v) || yyjson_is_null(v)) {
+    if (litellm_is_taken(l, v) || yyjson_is_null(v)) {
         return;
     }
     /* These switches are off by default, and /model/info lists several for each deployment. */
@@ -253,50 +247,25 @@ static void unused_walk(struct unused *u, const char *path, yyjson_val *v)
                                               slice_str(path))) {
         return;
     }
-    if (!unused_is_opened(u->l, v)) {
-        unused_add(u, path, *unused_mark(u->l, v) == UNUSED_SEEN);
+    if (!unused_is_opened(l, v)) {
+        unused_tell(l, path, owner, v);
         return;
     }
     yyjson_obj_foreach(v, i, n, key, child)
     {
         const char *name = yyjson_get_str(key);
-        unused_walk(u, arena_printf(a, "%.400s%s%.200s", path, *path != 0 ? "." : "", name), child);
+        unused_walk(l, arena_printf(a, "%.400s%s%.200s", path, *path != 0 ? "." : "", name), owner,
+                    child);
     }
     yyjson_arr_foreach(v, i, n, child)
     {
-        struct slice outer = u->owner, name = litellm_text(child, "model_name");
+        struct slice name = litellm_text(child, "model_name");
         name = name.n > 0 ? name : litellm_text(child, "guardrail_name");
-        u->owner = name.n > 0 ? name : outer;
-        unused_walk(u,
+        unused_walk(l,
                     name.n > 0 && strcmp(path, "model_list") == 0 ? ""
                     : name.n > 0                                  ? path
                                  : arena_printf(a, "%.400s[%zu]", path, i),
-                    child);
-        u->owner = outer;
-    }
-}
-
-static void unused_tell(struct litellm *l, const struct unused_note *note)
-{
-    const char *advice =
-        note->seen ? "its value could not be imported" : "no equivalent was imported";
-    const char *owners = "";
-    unsigned more = note->n_owners > UNUSED_OWNERS_MAX ? note->n_owners - UNUSED_OWNERS_MAX : 0;
-
-    for (size_t i = 0; i < ARRAY_LEN(unused_known); i++) {
-        if (slice_glob(slice_str(unused_known[i].path), slice_str(note->path))) {
-            advice = unused_known[i].advice;
-            break;
-        }
-    }
-    if (note->n_owners > 0) {
-        owners = arena_printf(&l->arena, " (of %s%s)", note->owners,
-                              more > 0 ? arena_printf(&l->arena, " and %u more", more) : "");
-    }
-    if (advice != NULL && litellm_matches(unused_restrictions, slice_str(note->path))) {
-        litellm_wider(l, "%s%s: %s", note->path, owners, advice);
-    } else if (advice != NULL) {
-        litellm_note(l, "%s%s: %s", note->path, owners, advice);
+                    name.n > 0 ? name : owner, child);
     }
 }
 
@@ -306,25 +275,49 @@ static void unused_stored_settings(struct litellm *l)
     /* These restrictions are converted only if the configuration has them. */
     static const char converted[] =
         "*.max_end_user_budget* *.enforce_user_param *.user_header_* "
-        "*.apply_user_budget_to_team_keys *.provider_budget_config *.turn_off_message_logging";
+        "*.apply_user_budget_to_team_keys *.provider_budget_config *.turn_off_message_logging "
+        "*.default_*_params *.upperbound_* *internal_user_budget*";
 
     LITELLM_EACH (row, litellm_at(l->tables, "LiteLLM_Config")) {
         const char *section = arena_strdup(&l->arena, litellm_text(row, "param_name"));
         yyjson_val *stored = litellm_json(l, row, "param_value"), *key, *v;
         size_t i, n;
 
-        yyjson_obj_foreach(slice_ends(slice_str(section), SLICE("_settings")) ? stored : NULL, i, n,
-                           key, v)
+        yyjson_obj_foreach(
+            litellm_matches("*_settings environment_variables", slice_str(section)) ? stored : NULL,
+            i, n, key, v)
         {
             const struct slice path = LITELLM_FORMAT(l, "%s.%s", section, yyjson_get_str(key));
-            const bool restricts =
-                !yyjson_is_false(v) &&
-                (litellm_matches(unused_restrictions, path) || litellm_matches(converted, path));
+            const char *advice = "";
+            const enum litellm_section judged = unused_judge(path, &advice);
+            const bool restricts = judged == LITELLM_WIDER || litellm_matches(converted, path);
+
             if ((yyjson_get_len(v) > 0 || yyjson_is_bool(v)) &&
                 !yyjson_equals(v, litellm_at(l->config, path.p))) {
-                litellm_report(
-                    l, restricts ? LITELLM_WIDER : LITELLM_NOTE, "setting", path,
+                litellm_report_setting(
+                    l,
+                    !restricts           ? judged
+                    : yyjson_is_false(v) ? LITELLM_NOTE
+                                         : LITELLM_WIDER,
+                    path.p, SLICE(""),
                     "not imported from the database; copy its value into the configuration");
+            }
+        }
+    }
+}
+
+/* Every node serves /metrics. */
+static void unused_take_metrics(struct litellm *l)
+{
+    yyjson_val *key, *list;
+    size_t i, n;
+
+    yyjson_obj_foreach(litellm_at(l->config, "litellm_settings"), i, n, key, list)
+    {
+        LITELLM_EACH (v, slice_glob(SLICE("*callback*"), json_slice(key)) ? list : NULL) {
+            if (litellm_matches("prometheus prometheus_system", json_slice(v))) {
+                (void)litellm_take(l, v);
+                litellm_note(l, "the callback prometheus: /metrics has other metric names");
             }
         }
     }
@@ -334,16 +327,11 @@ void litellm_note_unused(struct litellm *l)
 {
     static const char *const sections[] = {"", "general_settings", "litellm_settings",
                                            "router_settings", "environment_variables"};
-    struct unused u = {.l = l, .last = &u.notes};
 
     for (size_t i = 0; i < ARRAY_LEN(sections); i++) {
         (void)litellm_look(l, l->config, sections[i]);
     }
-    strmap_init(&u.by_path);
-    unused_walk(&u, "", l->config);
-    for (const struct unused_note *note = u.notes; note != NULL; note = note->next) {
-        unused_tell(l, note);
-    }
-    strmap_deinit(&u.by_path);
+    unused_take_metrics(l);
+    unused_walk(l, "", SLICE(""), l->config);
     unused_stored_settings(l);
 }

@@ -5,12 +5,17 @@
 #include "base/text/split.h"
 #include "node/admin/api/adapter/adapter.h"
 #include "node/gov/view/models/view_names.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 /* These are refused if the conversion has not used them. */
 static const char deployment_required[] =
     "*.guardrails *.policies *.tags *.tag_regex *.allowed_model_region *_limit *.max_* *.?pm "
     "*.?tpm *.*put_cost_per_token *.aws_role_name *.aws_profile_name *.aws_web_identity_token "
     "*.azure_ad_token *.azure_password *_file";
+
+/* A portal cannot accept a difference. These are converted in part, so they are only reported. */
+static const char deployment_approximate[] =
+    "*.model *.api_base *.vertex_location *.cache_control_injection_points";
 
 void deployment_ignore(struct call *c, struct slice field)
 {
@@ -63,17 +68,28 @@ static void deployment_check_credential(struct call *c, yyjson_val *provider)
 /* Each finding of the import is either refused or reported. The last ones state the causes. */
 static void deployment_judge(struct call *c, yyjson_val *item, const struct litellm_result *r)
 {
-    struct slice rest = buf_slice(&r->report), fault = SLICE("");
+    const bool is_strict = fsm_is_corrected(listing_fsm(c), CORRECTION_IMPORT_DIFFERENCES);
+    struct slice rest = buf_slice(&r->report), fault = SLICE(""), section = SLICE("");
 
-    for (size_t i = 0; rest.n > 0; i++) {
+    for (const struct litellm_difference *d = r->differences; d != NULL && is_strict; d = d->next) {
+        if (litellm_at(item, d->path) != NULL &&
+            !litellm_matches(deployment_approximate, slice_str(d->path))) {
+            fault = ADAPTER_FORMAT(c, "%s: %s", d->path, d->text);
+        }
+    }
+    while (rest.n > 0) {
+        const bool is_title = rest.p[0] != ' ';
         const struct slice line = slice_trim(split_next(&rest, '\n'));
         const struct slice field = slice_of(line.p, slice_find(line, ' '));
         const bool is_lost =
             litellm_matches("litellm_params.* model_info.*cost* model_info.guardrails", field);
 
-        if ((i > 0 && i <= r->n_wider) || litellm_matches("*skipped*", line) ||
-            (is_lost && litellm_matches(deployment_required, field) &&
-             adapter_is_set(litellm_at(item, arena_strdup(&c->arena, field))))) {
+        if (is_title) {
+            section = line;
+        } else if (slice_eq(section, SLICE(LITELLM_WIDER_TITLE)) ||
+                   litellm_matches("*skipped*", line) ||
+                   (is_lost && litellm_matches(deployment_required, field) &&
+                    adapter_is_set(litellm_at(item, arena_strdup(&c->arena, field))))) {
             fault = line;
         } else if (is_lost) {
             deployment_ignore(c, field);
@@ -115,8 +131,10 @@ static struct slice deployment_config(struct call *c, yyjson_val *item, bool has
 static void deployment_convert(struct call *c, yyjson_val *item, bool has_key,
                                yyjson_val *ret[KIND_N_])
 {
-    const struct litellm_source source = {.config = deployment_config(c, item, has_key),
-                                          .stores_credentials = true};
+    const struct litellm_source source = {
+        .config = deployment_config(c, item, has_key),
+        .stores_credentials = true,
+        .is_lenient = !fsm_is_corrected(listing_fsm(c), CORRECTION_IMPORT_DIFFERENCES)};
     struct litellm_result result;
     struct errmsg err = {{0}};
     enum kind k;
@@ -231,7 +249,8 @@ static void deployment_put_provider(struct call *c, struct slice name, yyjson_va
     if (has_key) {
         adapter_set(c, &p, "api_key", NULL);
     }
-    adapter_put(c, KIND_PROVIDER, name, SLICE("{\"prices\":null,\"responses\":null}"));
+    adapter_put(c, KIND_PROVIDER, name,
+                SLICE("{\"prices\":null,\"responses\":null,\"api_version\":null}"));
     adapter_put(c, KIND_PROVIDER, name,
                 adapter_merge(c, spec, slice_str(has_key ? "{}" : "{\"api_key\":null}")));
     adapter_set(c, &p, "allow_private", litellm_at(setting.spec, "allow_private_models"));
@@ -258,15 +277,17 @@ yyjson_val *deployment_put(struct call *c, const struct adapter_object *route, y
     }
     deployment_put_provider(c, provider, made[KIND_PROVIDER], has_key);
     deployment_put_terms(c, route, made);
-    adapter_put(
-        c, KIND_ROUTE, route->name,
-        SLICE("{\"retries\":null,\"timeouts\":null,\"unsupported\":null,\"transform\":null}"));
+    adapter_put(c, KIND_ROUTE, route->name,
+                SLICE("{\"retries\":null,\"timeouts\":null,\"unsupported\":null,\"transform\":null,"
+                      "\"prompt_cache\":null}"));
     adapter_put(c, KIND_ROUTE, route->name,
                 adapter_merge(c, made[KIND_ROUTE], SLICE("{\"annotations\":null}")));
     jsonw_kslice(jsonw_begin(&text), "provider", provider);
-    jsonw_kslice(&text.w, "model", deployment_model(made[KIND_ROUTE]));
     adapter_put(c, KIND_ROUTE, route->name,
-                deployment_list(c, "targets", jsonw_finish(&text, &c->arena)));
+                deployment_list(
+                    c, "targets",
+                    adapter_merge(c, yyjson_arr_get_first(litellm_at(made[KIND_ROUTE], "targets")),
+                                  jsonw_finish(&text, &c->arena))));
     deployment_write_public(jsonw_begin(&text), item);
     adapter_set_text(c, route, ANNOTATIONS, LITELLM_METADATA, jsonw_finish(&text, &c->arena));
     return made[KIND_ROUTE];

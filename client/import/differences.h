@@ -1,0 +1,14 @@
+/* The part of an import's report that needs the command line or the cluster. */
+#ifndef CLIENT_IMPORT_DIFFERENCES_H_
+#define CLIENT_IMPORT_DIFFERENCES_H_
+
+#include "client/import/carry.h"
+
+/* Prints an --accept flag for each difference that has none yet. Returns how many of them stop the
+ * import. */
+size_t differences_review(struct carry *c, const struct litellm_source *from);
+/* The `lacks` of a struct litellm_source. It changes nothing in the cluster. */
+struct slice differences_lacks(void *carry, yyjson_val *provider, struct slice model,
+                               yyjson_val *price);
+
+#endif /* CLIENT_IMPORT_DIFFERENCES_H_ */
