@@ -1,5 +1,6 @@
 // Sends the same requests through a real LiteLLM proxy and through the cluster that was imported from its configuration.
 // The status, the model that responds and the use of the cache must agree, unless the import's report names the difference.
+// So must the path, fields and cost of random deployments. LITELLM_SEED draws others.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import http from 'node:http';
@@ -7,10 +8,13 @@ import os from 'node:os';
 import path from 'node:path';
 import { json } from 'node:stream/consumers';
 import test from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { Cluster, freePorts } from '../lib/cluster.mjs';
 import { here } from '../lib/here.mjs';
+import { drawDeployments, observe, startAnyVendor } from '../lib/litellm-deployments.mjs';
 import { applyImport, runImport } from '../lib/litellm-import.mjs';
 import { serve } from '../lib/local-servers.mjs';
+import { Random } from '../lib/mutator/mutations.mjs';
 
 const python = path.resolve(here, '../../build/python-litellm/bin/python');
 const skip = !fs.existsSync(python) && 'LiteLLM is not installed: script/test --only pip-litellm';
@@ -173,25 +177,63 @@ async function outcomeOf(base, vendor, question, { model, path: where = '/v1/cha
   return sent.temperature === undefined ? sent.model : `${sent.model} at ${sent.temperature}`;
 }
 
+function drawnConfigs(url) {
+  const random = new Random(Number(process.env.LITELLM_SEED ?? 1));
+  const defaulted = drawDeployments(random, url, 4).filter((d) => /^(openai|azure|anthropic|vertex_ai|openrouter)-/.test(d.model_name));
+  for (const { litellm_params: params } of defaulted) for (const key of ['api_base', 'vertex_project', 'organization']) delete params[key];
+  return {
+    'random deployments': { isDrawn: true, model_list: drawDeployments(random, url, 16) },
+    'random deployments with global settings': { isDrawn: true, model_list: defaulted,
+      litellm_settings: { api_base: url, api_version: '2024-06-01', organization: 'org-all', vertex_project: 'all', vertex_location: 'europe-west1' } },
+  };
+}
+
+async function compareDrawn(t, cluster, vendor, { config, url, file }) {
+  await cluster.until('its features are known', async () => (await cluster.admin('GET', 'cluster')).feature_level >= 11);
+  const first = await cluster.ctl('import', 'litellm', file, '--apply'), accepted = first.err.match(/(?<= --accept )\S+@\S+/g) ?? [];
+  assert.equal(first.code !== 0, accepted.length > 0, first.err);
+  const second = await cluster.ctl('import', 'litellm', file, '--apply', ...accepted.flatMap((name) => ['--accept', name]));
+  assert.equal(second.code, 0, second.err);
+  await cluster.caughtUp();
+  const long = `Question ${'about a long text '.repeat(1500)}`, unnamed = [];
+  let agreed = 0;
+  for (const { model_name: model, litellm_params: params } of config.model_list) {
+    const named = accepted.filter((name) => name.endsWith(`@${model}`));
+    for (const [content, more] of [[long, {}], ['Question, cached', { temperature: 0.75, top_k: 'extra_body' in params ? 3 : undefined }]]) {
+      const body = { model, messages: [{ role: 'user', content }], ...more };
+      const theirs = await observe(url, MASTER, vendor, body), ours = await observe(cluster.gatewayUrl(cluster.nodes[0]), MASTER, vendor, body);
+      const differing = Object.keys({ ...theirs, ...ours }).filter((k) => !isDeepStrictEqual(theirs[k], ours[k]));
+      const shown = (o) => JSON.stringify(Object.fromEntries(differing.map((k) => [k, o[k]])));
+      agreed += differing.length === 0;
+      if (differing.length > 0 && named.length === 0) unnamed.push(`${model} ${JSON.stringify({ ...params, vertex_credentials: undefined, api_key: undefined })}\n  ${shown(theirs)}\n  ${shown(ours)}`);
+    }
+  }
+  t.diagnostic(`${agreed} of ${2 * config.model_list.length} requests agree; ${accepted.length} differences were named`);
+  assert.ok(unnamed.length === 0, unnamed.join('\n'));
+  assert.ok(agreed > 1.2 * config.model_list.length, 'naming every deployment would prove nothing');
+}
+
 test('an imported cluster serves what LiteLLM serves', { skip }, async (t) => {
-  const vendor = await startVendor(t), all = Object.entries(deployments(vendor.url)), ports = await freePorts(all.length);
+  const vendor = await startVendor(t), anyVendor = await startAnyVendor(t);
+  const all = Object.entries({ ...deployments(vendor.url), ...drawnConfigs(anyVendor.url) }), ports = await freePorts(all.length);
   const env = { LITELLM_MASTER_KEY: MASTER, VENDOR_API_KEY: CREDENTIAL, [`HOST_127_0_0_1_${new URL(vendor.url).port}_API_KEY`]: CREDENTIAL };
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'litellm-'));
   t.after(() => fs.rmSync(dir, { recursive: true }));
-  const proxies = all.map(([name, { requests, isSaved, ...config }], i) => {
+  const proxies = all.map(([name, { requests, isSaved, isDrawn, ...config }], i) => {
     const file = path.join(dir, `${i}.yaml`);
-    fs.writeFileSync(file, JSON.stringify(config));
-    return { name, requests, isSaved, config, url: `http://127.0.0.1:${ports[i]}`, argument: `${ports[i]}=${file}` };
+    fs.writeFileSync(file, JSON.stringify(isDrawn ? { ...config, general_settings: { master_key: MASTER } } : config));
+    return { name, requests, isSaved, isDrawn, config, file, url: `http://127.0.0.1:${ports[i]}`, argument: `${ports[i]}=${file}` };
   });
   await serve(t, python, ['-P', path.join(here, 'lib/litellm_proxies.py'), ...proxies.map((p) => p.argument)], { ...OFFLINE, ...env },
     `${proxies[0].url}/health/liveliness`);
 
-  for (const { name, requests, isSaved, config, url } of proxies) {
+  for (const { name, requests, isSaved, isDrawn, config, file, url } of proxies) {
     await t.test(name, async (each) => {
       const cluster = await Cluster.start({ nodes: 1, env });
       each.after(() => cluster.stop());
       const modelInfo = await cluster.until('LiteLLM has started', () => fetch(`${url}/model/info`, { headers: { authorization: `Bearer ${MASTER}` } })
         .then((r) => r.text(), () => false), 300_000);
+      if (isDrawn) return compareDrawn(each, cluster, anyVendor, { config, url, file });
       const imported = runImport(each, JSON.stringify(isSaved ? { model_list: [] } : config), { env, modelInfo });
       if (!isSaved) assert.equal(imported.out, runImport(each, JSON.stringify(config), { env }).out, '/model/info adds nothing');
       const gateway = await applyImport(cluster, imported), actual = [], expected = [];
