@@ -49,8 +49,8 @@ size_t differences_review(struct carry *c, const struct litellm_source *from)
         }
     }
     if (from->lacks == NULL) {
-        terminal_eprintf("Only with a cluster does the report list every model that budgets would "
-                         "refuse.\n");
+        terminal_eprintf("No cluster was reached, so the report assumes the built-in prices and "
+                         "compatibility level 2.\n");
     }
     strmap_deinit(&shown);
     return n_stopping;

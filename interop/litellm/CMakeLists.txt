@@ -3,4 +3,4 @@ q_library(interop_litellm
           providers.c rules.c saved_models.c secrets.c settings.c unused.c vendors.c
           allowlist.c compare.c defaults.c end_users.c limits.c metadata.c report.c tables.c
           hooks.c names.c own_servers.c
-  LINKS base base_spec)
+  LINKS base base_catalogue base_spec)

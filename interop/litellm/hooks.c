@@ -25,15 +25,11 @@ static void hooks_report(struct litellm *l, const char *path, bool admits, yyjso
     const struct slice name = json_slice(yyjson_is_obj(v) ? litellm_at(v, "custom_handler") : v);
 
     if (slice_find(name, '.') < name.n && !slice_starts(name, SLICE("os.environ/"))) {
-        const struct slice text = LITELLM_FORMAT(
-            l, "%s: the Python hook %.*s is not run; " LITELLM_HOOKS, path, SLICE_FMT(name));
-
         (void)litellm_take(l, v);
-        if (admits) {
-            litellm_wider(l, "%s", text.p);
-        } else {
-            litellm_note(l, "%s", text.p);
-        }
+        litellm_report_setting(
+            l, admits ? LITELLM_WIDER : LITELLM_DIFFERENT, path, SLICE(""),
+            LITELLM_FORMAT(l, "the Python hook %.*s is not run; " LITELLM_HOOKS, SLICE_FMT(name))
+                .p);
     }
 }
 

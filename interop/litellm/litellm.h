@@ -29,7 +29,7 @@ struct litellm_source {
     const struct strmap *taken; /* Each "KIND/NAME" in use, also the known ones. It may be NULL. */
     bool is_lenient; /* The cluster's compatibility level lacks CORRECTION_IMPORT_DIFFERENCES. */
     /* Returns what @model lacks for a hard budget, or "". @price, which may be NULL, and @provider
-     * are specs. Only a cluster can tell, so the function is NULL without one. */
+     * are specs. If it is NULL, the built-in price list decides. */
     struct slice (*lacks)(void *arg, yyjson_val *provider, struct slice model, yyjson_val *price);
     void *arg;
 };

@@ -28,10 +28,10 @@ struct litellm_provider {
     struct litellm_provider *next;
     struct slice name;   /* Empty if it could not be created. */
     const char *vendor;  /* A name in vendor.def, or "" for a self-hosted server. */
+    const char *biller;  /* The vendor whose listed prices apply at its URL, or "". */
     struct slice theirs; /* LiteLLM's name for the vendor. */
     const struct provider_params *unwritten; /* Its settings, until its resource is written. */
-    bool has_own_url;                        /* Its URL is not that of a known vendor. */
-    bool is_private;                         /* That URL is not on the public internet. */
+    bool is_private;                         /* Its URL is not on the public internet. */
     bool has_responses;                      /* One of its deployments uses the Responses API. */
     bool has_pattern, has_terms; /* Those of its deployments. A provider never has both. */
     bool takes_extra_body;       /* LiteLLM merges extra_body into requests of the same form. */
@@ -228,6 +228,8 @@ void litellm_put_user_header(struct litellm *l, struct jsonw *w);
 void litellm_put_model_info(struct litellm *l, struct slice name);
 void litellm_models(struct litellm *l);
 void litellm_prices(struct litellm *l);
+/* Finds the built-in price of the model or base_model of @d. */
+bool litellm_listed_price(struct litellm *l, const struct deployment *d, struct spec_model *ret);
 void litellm_hooks(struct litellm *l);
 bool litellm_is_private(struct slice url);
 /* Whether @d, whose `model` resource would be @name, is on a server that charges nothing. */

@@ -36,8 +36,10 @@ bool litellm_is_private(struct slice url)
 bool litellm_is_own_model(struct litellm *l, const struct deployment *d, struct slice name)
 {
     const struct slice key = LITELLM_FORMAT(l, "model/%.*s", SLICE_FMT(name));
-    const bool is_listed = slice_eq(litellm_guess_vendor(d->model), SLICE("openai")) &&
-                           !slice_starts(d->model, SLICE("gpt-oss"));
+    struct spec_model listed;
+    const bool is_listed = !slice_starts(d->model, SLICE("gpt-oss")) &&
+                           (slice_eq(litellm_guess_vendor(d->model), SLICE("openai")) ||
+                            litellm_listed_price(l, d, &listed));
     const bool is_priced_here = l->from->taken != NULL && strmap_get(l->from->taken, key) != NULL &&
                                 strmap_get(l->from->known, key) == NULL;
 

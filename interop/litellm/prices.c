@@ -2,12 +2,15 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/money.h"
+#include "base/prices/catalogue.h"
+#include "base/text/split.h"
 #include "interop/litellm/litellm_i.h"
 
 /* The default for max_output_tokens, because hard budgets need an upper bound. */
 #define PRICES_OUTPUT_TOKENS 32768
 
-/* The first two are required. */
+/* The first two are required, and those of the prompt cache follow them. */
+#define PRICES_CACHE_ROWS_END 5
 static const char *const prices_per_token[][2] = {
     {"input_cost_per_token", "input_usd_per_mtok"},
     {"output_cost_per_token", "output_usd_per_mtok"},
@@ -41,14 +44,60 @@ static bool prices_put(struct litellm *l, const char *key, yyjson_val *v, int de
     return true;
 }
 
+/* Returns the vendor whose list has the base_model *@model, and removes that prefix from it. */
+static struct slice prices_base_vendor(const struct deployment *d, struct slice *model)
+{
+    const size_t slash = slice_find(*model, '/');
+    const struct vendor *v = slash < model->n ? vendor_find(slice_of(model->p, slash)) : NULL;
+
+    if (v != NULL) {
+        (void)split_next(model, '/');
+    }
+    return slice_str(v != NULL ? v->name : d->provider->biller);
+}
+
+bool litellm_listed_price(struct litellm *l, const struct deployment *d, struct spec_model *ret)
+{
+    struct slice base = litellm_value(l, litellm_param(l, d, "base_model"));
+    const struct slice vendor = prices_base_vendor(d, &base);
+
+    return catalogue_find(vendor, base.n > 0 ? base : d->model, &l->arena, ret);
+}
+
+/* Beside an own input price, LiteLLM keeps the listed prices of the prompt cache. */
+static void prices_put_listed(struct litellm *l, const struct deployment *d, size_t row,
+                              bool is_long)
+{
+    char text[AMOUNT_TEXT_BYTES];
+    struct spec_model m;
+    i128 input;
+
+    if (row < PRICES_CACHE_ROWS_END &&
+        prices_parse(l, litellm_param(l, d, "input_cost_per_token"), &input) &&
+        litellm_listed_price(l, d, &m)) {
+        const struct spec_price *p = is_long && m.long_above > 0 ? &m.long_price : &m.price;
+        const int64_t listed[] = {p->cache_read_pusd, p->cache_write_pusd,
+                                  p->cache_write_long_pusd};
+
+        if (listed[row - 2] > 0) {
+            jsonw_kraw(&l->out, prices_per_token[row][1],
+                       slice_str(amount_text(listed[row - 2], 6, text)));
+        }
+    }
+}
+
 /* Writes the prices whose names end in @tier. A required one falls back to the base price. */
 static void prices_put_tokens(struct litellm *l, const struct deployment *d, struct slice tier)
 {
     for (size_t i = 0; i < ARRAY_LEN(prices_per_token); i++) {
         const char *theirs = prices_per_token[i][0], *ours = prices_per_token[i][1];
         const char *key = arena_join(&l->arena, slice_str(theirs), tier);
-        if (!prices_put(l, ours, litellm_param(l, d, key), 6) && i < 2 &&
-            !prices_put(l, ours, litellm_param(l, d, theirs), 6)) {
+        if (prices_put(l, ours, litellm_param(l, d, key), 6)) {
+            continue;
+        }
+        if (i >= 2) {
+            prices_put_listed(l, d, i, tier.n > 0);
+        } else if (!prices_put(l, ours, litellm_param(l, d, theirs), 6)) {
             jsonw_ki64(&l->out, ours, 0);
         }
     }
@@ -162,6 +211,8 @@ static void prices_write(struct litellm *l, const struct deployment *d, struct s
     }
     prices_put_tokens(l, d, SLICE(""));
     prices_put_long_context(l, d);
+    (void)litellm_take_text(l, litellm_param(l, d, "base_model"),
+                            ""); /* Own prices win over its. */
     (void)prices_put(l, "request_usd", units.request, 12);
     (void)prices_put(l, "image_usd", units.image, 12);
     (void)prices_put(l, "video_second_usd", litellm_param(l, d, "output_cost_per_video_per_second"),
@@ -191,20 +242,14 @@ static void prices_same_as(struct litellm *l, const struct deployment *d, struct
 {
     struct slice base = litellm_take_text(l, litellm_param(l, d, "base_model"), "");
 
-    if (l->from->lacks == NULL && base.n == 0 && d->provider->has_own_url &&
-        strcmp(d->provider->vendor, "openai") == 0 &&
-        !slice_eq(litellm_guess_vendor(d->model), SLICE("openai"))) {
-        litellm_narrower(l,
-                         "model %.*s: budgets refuse it unless OpenAI lists its price; set its "
-                         "input_cost_per_token, which may be 0",
-                         SLICE_FMT(name));
-    }
     base = slice_eq(base, d->model) ? SLICE("") : base;
     if (base.n == 0 && !d->uses_responses) {
         return;
     }
-    if (base.n > 0 && slice_find(base, '/') == base.n) {
-        base = slice_str(arena_printf(&l->arena, "%s/%.*s", d->provider->vendor, SLICE_FMT(base)));
+    if (base.n > 0) {
+        const struct slice vendor = prices_base_vendor(d, &base);
+
+        base = LITELLM_FORMAT(l, "%.*s/%.*s", SLICE_FMT(vendor), SLICE_FMT(base));
     }
     (void)strmap_put(&l->noted, name, (void *)(uintptr_t)d);
     (void)litellm_open(l, KIND_MODEL, name);
@@ -287,9 +332,6 @@ void litellm_report_refused(struct litellm *l, yyjson_val *resources)
 {
     struct strmap specs; /* Only a model's name has a slash. */
 
-    if (l->from->lacks == NULL) {
-        return;
-    }
     strmap_init(&specs);
     LITELLM_EACH (r, resources) {
         if (litellm_matches("provider model", litellm_text(r, "kind"))) {
@@ -297,14 +339,20 @@ void litellm_report_refused(struct litellm *l, yyjson_val *resources)
         }
     }
     for (const struct deployment *d = l->deployments; d < l->deployments + l->n_deployments; d++) {
-        struct slice name, lacks;
+        struct slice name, lacks = SLICE("");
+        struct spec_model listed;
 
         if (d->provider == NULL || spec_is_pattern(d->model)) {
             continue;
         }
         name = LITELLM_FORMAT(l, "%.*s/%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model));
-        lacks = l->from->lacks(l->from->arg, strmap_get(&specs, d->provider->name), d->model,
-                               strmap_get(&specs, name));
+        if (l->from->lacks != NULL) {
+            lacks = l->from->lacks(l->from->arg, strmap_get(&specs, d->provider->name), d->model,
+                                   strmap_get(&specs, name));
+        } else if (litellm_at(strmap_get(&specs, name), "input_usd_per_mtok") == NULL &&
+                   !litellm_listed_price(l, d, &listed)) {
+            lacks = SLICE("input_usd_per_mtok, output_usd_per_mtok");
+        }
         if (lacks.n > 0) {
             litellm_report(
                 l, LITELLM_NARROWER, "model_name",

@@ -456,6 +456,8 @@ void litellm_find_provider(struct litellm *l, struct slice model, struct deploym
 
         p = strmap_get(&l->noted, id);
         if (p == NULL) {
+            const struct vendor *at = litellm_vendor_at(a.url);
+
             p = arena_alloc(&l->arena, sizeof *p);
             *p = (struct litellm_provider){
                 .next = l->providers,
@@ -463,8 +465,8 @@ void litellm_find_provider(struct litellm *l, struct slice model, struct deploym
                 .vendor = a.ours,
                 .theirs = a.theirs,
                 .unwritten = arena_dup(&l->arena, &a, sizeof a),
-                .has_own_url = a.url.n > 0 && litellm_vendor_at(a.url) == NULL,
-.is_private = litellm_is_private(a.url),
+                .biller = at != NULL ? at->name : a.ours,
+                .is_private = litellm_is_private(a.url),
                 .takes_extra_body = strcmp(a.dialect, "openai") == 0 &&
                                     !litellm_matches("ollama* cohere* vertex*", a.theirs)};
             l->providers = p;

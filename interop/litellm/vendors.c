@@ -147,6 +147,11 @@ bool litellm_vendor_read(struct litellm *l, struct slice model, struct slice cus
     if (prefix.n < model.n &&
         (a->theirs.n > 0 ? slice_eq(prefix, a->theirs) : vendors_row(prefix, a))) {
         a->theirs = split_next(&a->model, '/');
+        /* Beside custom_llm_provider, the prefix of OpenRouter's own models is part of the name. */
+        if (slice_eq(custom_llm_provider, SLICE("openrouter")) &&
+            !litellm_matches("*/*", a->model) && !spec_is_pattern(model)) {
+            a->model = model;
+        }
     } else if (a->theirs.n == 0) {
         a->theirs = at != NULL && !litellm_matches("openai azure anthropic gemini vertex bedrock*",
                                                    slice_str(at->name))
@@ -370,9 +375,6 @@ void litellm_vendor_address(struct litellm *l, yyjson_val *params, struct provid
         a->url = vendors_join(l, vendors_cut(a->base, "/v1"), "/v1");
     } else if (provider_is(a, "fireworks")) {
         a->model = vendors_fireworks_model(l, a->model);
-    } else if (provider_is(a, "openrouter") && slice_find(a->model, '/') == a->model.n &&
-               !spec_is_pattern(a->model)) {
-        a->model = LITELLM_FORMAT(l, "openrouter/%.*s", SLICE_FMT(a->model));
     } else if (provider_is(a, "gemini") && a->base.n > 0 && !slice_glob(SLICE("*/v1*"), a->base)) {
         litellm_differs(l, VENDORS_BASE, l->model_name, "/v1beta is added to it");
     }

@@ -9,7 +9,7 @@ const rowsOf = (catalogue) => new Set(findAll(catalogue, /^X\("(.+)",$([^]*?)^\)
   .flatMap(([vendor, rows]) => [...rows.matchAll(/^"(.+)\\n"$/gm)].map(([, row]) => `${vendor} ${row}`)));
 
 export function prices() {
-  const builtIn = read('node/gov/view/catalogue.def');
+  const builtIn = read('base/prices/catalogue.def');
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'drift-')), out = path.join(dir, 'catalogue.def');
   // With today's date, a scheduled price that has begun would look like a change.
   const [[date]] = findAll(builtIn, /CATALOGUE_DATE "(.*)"/g), lists = ['genai-prices', 'litellm', 'pi-ai'].map(listPath);

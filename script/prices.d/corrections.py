@@ -1,4 +1,4 @@
-"""Applies node/gov/view/catalogue.own."""
+"""Applies base/prices/catalogue.own."""
 
 import copy
 import re
@@ -7,7 +7,7 @@ from decimal import Decimal
 
 from rows import KINDS, MORE, PRICES, ROOT, UNITS, Model, Money, Table, price_of, prices_above
 
-OWN = ROOT / "node/gov/view/catalogue.own"
+OWN = ROOT / "base/prices/catalogue.own"
 INPUTS = [k for k in PRICES if k != "out" and KINDS.get(k) != "out"]
 
 

@@ -3,7 +3,7 @@
  *
  *   gpt-4o ctx=128000 in=2.5 out=10 >272000 in=5 out=20 @2027-01-01 in=2 out=8
  *
- * Its words are explained in node/gov/view/catalogue.def. Pure; fuzzed. */
+ * Its words are explained in base/prices/catalogue.def. Pure; fuzzed. */
 #ifndef BASE_SPEC_PRICING_PRICELIST_H_
 #define BASE_SPEC_PRICING_PRICELIST_H_
 

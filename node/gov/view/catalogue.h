@@ -1,7 +1,8 @@
-/* The built-in price list: models of vendors, by the names of base/spec/vendor/vendor.def. */
+/* The price lists of a cluster: models of vendors, by the names of base/spec/vendor/vendor.def. */
 #ifndef NODE_GOV_CATALOGUE_H_
 #define NODE_GOV_CATALOGUE_H_
 
+#include "base/prices/catalogue.h"
 #include "raft/command/spec.h"
 
 struct arena;
@@ -16,15 +17,6 @@ enum catalogue_variant {
     CATALOGUE_LEVEL7    /* With the built-in list of catalogue_level7.def. */
 };
 
-const char *catalogue_date(void); /* Of its prices: "2026-12-18". */
-/* The built-in price of that name, or else of its family; false when unknown. What @ret has beside
- * itself (further lengths, later prices) is in @arena. */
-bool catalogue_find(struct slice vendor, struct slice model, struct arena *arena,
-                    struct spec_model *ret);
-/* Returns the name without a last part that selects an edition: a date, "-latest", the owner of a
- * fine-tune, or a routing variant such as ":nitro". For a Bedrock ARN, it returns the id within.
- * Other names are returned unchanged. */
-struct slice catalogue_family(struct slice model);
 /* What a `model` resource leaves open is as its vendor has it, or who made the dialect. */
 void catalogue_complete(struct spec_model *m, const struct vendor *vendor,
                         enum spec_dialect dialect, struct arena *arena);
@@ -46,8 +38,6 @@ size_t catalogue_lists_as(const struct fsm *f, struct slice vendor, enum catalog
 /* The built-in list of @vendor and @imported, in that same order. */
 void catalogue_lists_with(struct slice vendor, const struct spec_pricelist *imported,
                           struct spec_pricelist ret[2]);
-/* Returns the words of exactly this name in @rows, or "". */
-struct slice catalogue_text(struct slice rows, struct slice model);
 /* As catalogue_find(), by all lists. */
 bool catalogue_price(const struct fsm *f, struct slice vendor, struct slice model,
                      struct arena *arena, struct spec_model *ret);
@@ -61,8 +51,6 @@ bool catalogue_price_at(const struct fsm *f, struct slice vendor, struct slice m
 void catalogue_row_read(struct slice vendor, struct slice model, struct slice text, bool imported,
                         enum catalogue_place place, enum catalogue_variant variant,
                         struct arena *arena, struct spec_model *ret);
-/* What a text says. @in_region: the provider is asked at the address of a region. */
-void catalogue_read(struct slice text, bool in_region, struct arena *arena, struct spec_model *ret);
 
 /* --- catalogue_level7.c --- */
 

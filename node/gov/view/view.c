@@ -215,24 +215,6 @@ void view_mark_key(const struct view *v, const struct view_key *k, uint8_t ret[3
     memcpy(ret, m->key, sizeof m->key);
 }
 
-struct slice view_undated(struct slice model)
-{
-    static const char *const forms[] = {"-dddd-dd-dd", "-dddddddd"};
-
-    for (size_t f = 0; f < ARRAY_LEN(forms); f++) {
-        size_t n = strlen(forms[f]);
-        bool fits = model.n > n;
-        for (size_t i = 0; fits && i < n; i++) {
-            char c = model.p[model.n - n + i];
-            fits = forms[f][i] == 'd' ? c >= '0' && c <= '9' : c == forms[f][i];
-        }
-        if (fits) {
-            return slice_of(model.p, model.n - n);
-        }
-    }
-    return model;
-}
-
 struct slice view_model_name(char out[VIEW_MODEL_NAME_BYTES], struct slice provider,
                              struct slice model)
 {

@@ -355,7 +355,5 @@ void view_add_prices(const struct fsm *f, struct view_table *t, const struct vie
 #define VIEW_MODEL_NAME_BYTES (NAME_BYTES_MAX * 3)
 struct slice view_model_name(char out[VIEW_MODEL_NAME_BYTES], struct slice provider,
                              struct slice model);
-/* "claude-haiku-4-5-20251001" -> "claude-haiku-4-5", "gpt-4o-mini-2024-07-18" -> "gpt-4o-mini". */
-struct slice view_undated(struct slice model);
 
 #endif /* NODE_GOV_VIEW_I_H_ */

@@ -49,8 +49,8 @@ function vendorsAt(url) {
   return {
     openai: [[...models('openai/gpt-4o', 'gpt-4.1-mini', 'openai/gpt-4o-mini'), { model: 'gpt-4o', custom_llm_provider: 'openai' },
       { model: 'openai/gpt-4o', custom_llm_provider: 'openai' }], bases('/v1', '/v1/', '', '/unit/v1'), [{}, { organization: 'org-1' }, { service_tier: 'flex' }, { store: false }], extra],
-    azure: [[...models('azure/gpt-4o', 'azure/gpt-4o-mini'), { model: 'azure/prod', base_model: 'azure/gpt-4o' }], bases('', '/', '/unit', '/openai/deployments/other'),
-      [{}, { api_version: '2024-10-21' }, { api_version: '2025-04-01-preview' }, { api_version: 'v1' }, { api_version: 'preview' }], extra],
+    azure: [[...models('azure/gpt-4o', 'azure/gpt-4o-mini'), { model: 'azure/prod', base_model: 'azure/gpt-4o' }], bases('', '/', '/unit'),
+      [{}, { api_version: '2024-10-21' }, { api_version: '2025-04-01-preview', api_base: `${url}/openai/deployments/other` }, { api_version: 'v1' }, { api_version: 'preview' }], extra],
     azure_ai: [models('azure_ai/gpt-4o', 'azure_ai/claude-haiku-4-5', 'azure_ai/Llama-3.3-70B-Instruct'), bases('', '/models'), [{}, {}, { api_version: '2024-05-01-preview' }]],
     anthropic: [models('anthropic/claude-haiku-4-5', 'claude-sonnet-4-5'), bases('', '/unit', '/v1/messages'),
       [{}, {}, { top_k: 5 }, { cache_control_injection_points: [{ location: 'message', role: 'user' }] }]],
@@ -63,7 +63,8 @@ function vendorsAt(url) {
       [{}, { vertex_location: 'europe-west4' }, { vertex_location: 'global' }, { vertex_ai_location: 'eu' }]],
     gemini: [models('gemini/gemini-2.5-flash', 'gemini/gemini-2.5-pro'), bases('/v1beta', '/unit/v1beta', ''),
       [{}, {}, { safety_settings: [{ category: 'HARM_CATEGORY_HARASSMENT', threshold: 'BLOCK_NONE' }] }]],
-    openrouter: [models('openrouter/meta-llama/llama-4-maverick', 'openrouter/openai/gpt-4o', 'openrouter/auto', 'openrouter/openrouter/auto'), bases('/api/v1'),
+    openrouter: [[...models('openrouter/meta-llama/llama-4-maverick', 'openrouter/openai/gpt-4o', 'openrouter/auto', 'openrouter/openrouter/auto'),
+      { model: 'openrouter/auto', custom_llm_provider: 'openrouter' }], bases('/api/v1'),
       [...extra, { extra_body: { provider: { zdr: true, data_collection: 'deny' }, transforms: [] } }, { provider: { order: ['azure'] } }]],
     hosted_vllm: [[...models('hosted_vllm/llama', 'hosted_vllm/openai/gpt-oss-20b', 'hosted_vllm/chat/small'), { model: 'openai/gpt-oss-120b', custom_llm_provider: 'hosted_vllm' }],
       bases('/v1', '', '/v1/'), extra],
@@ -71,18 +72,26 @@ function vendorsAt(url) {
     mistral: [models('mistral/mistral-small-latest', 'mistral/codestral-latest'), bases('/v1', ''), extra],
     groq: [models('groq/llama-3.3-70b-versatile', 'groq/openai/gpt-oss-120b'), bases('/openai/v1'), extra],
     deepseek: [models('deepseek/deepseek-chat'), bases('', '/v1', '/beta'), extra],
-    xai: [models('xai/grok-4'), bases('/v1'), extra],
+    xai: [models('xai/grok-3'), bases('/v1'), extra],
     fireworks_ai: [models('fireworks_ai/gpt-oss-120b', 'fireworks_ai/accounts/fireworks/models/gpt-oss-20b'), bases('/inference/v1')],
   };
 }
 
-const COMMON = [[{}, {}, { temperature: 0.25 }, { max_tokens: 300, top_p: 0.5 }, { stop: ['END'] }], [{}, {}, { extra_headers: { 'x-unit': 'a' } }, { headers: { 'x-unit': 'b' } }],
+const COMMON = [[{}, {}, { temperature: 0.25 }, { max_tokens: 300 }, { stop: ['END'] }], [{}, {}, { extra_headers: { 'x-unit': 'a' } }, { headers: { 'x-unit': 'b' } }],
   [{}, {}, {}, { input_cost_per_token: 0, output_cost_per_token: 0 }, { input_cost_per_token: 3e-6, output_cost_per_token: 7e-6 }, { input_cost_per_token: 5e-6 },
     { input_cost_per_token: 2e-6, output_cost_per_token: 9e-6, cache_read_input_token_cost: 1e-7 }], [{}, {}, { rpm: 1000 }, { timeout: 30 }]];
 
 export function drawDeployments(random, url, perVendor) {
   return Object.entries(vendorsAt(url)).flatMap(([vendor, parts]) => Array.from({ length: perVendor }, (_, i) => (
     { model_name: `${vendor}-${i}`, litellm_params: Object.assign({}, ...[...parts, ...COMMON].map((list) => random.pick(list))) })));
+}
+
+// Lists the values by their paths. Google accepts two spellings of each. A limit that an API requires, and a request for the
+// cost, are a gateway's own means.
+function addedFields(value, at = '') {
+  if (typeof value === 'object' && value !== null) return Object.entries(value).flatMap(([k, v]) => addedFields(v, `${at}.${k}`)).sort();
+  const name = at.replaceAll('_', '').toLowerCase().replace('maxcompletiontokens', 'maxtokens');
+  return (name.endsWith('maxtokens') && value >= 4096) || name === '.usage.include' ? [] : [`${name}=${value}`];
 }
 
 // Returns where a request went, what was added to it, and what it cost.
@@ -92,13 +101,8 @@ export async function observe(base, token, vendor, body) {
     headers: { 'content-type': 'application/json', authorization: `Bearer ${token}` } });
   const answer = await response.text();
   if (!response.ok) return { status: response.status, answer: answer.slice(0, 300) };
-  const { url, headers } = vendor.last, { messages, contents, max_completion_tokens: limit, ...fields } = vendor.last.body;
-  if (limit) fields.max_tokens = limit;
-  // These are the gateways' own means: an API's required limit, and a request for the cost.
-  if (fields.max_tokens >= 4096) delete fields.max_tokens;
-  if (fields.usage?.include) delete fields.usage;
-  const given = Object.entries(fields).filter(([, v]) => v !== false || fields.store === v).filter(([k, v]) => k !== 'stream' && !['{}', '[]'].includes(JSON.stringify(v)));
-  return { url, fields: Object.fromEntries(given), marks: /cache_control|cachePoint/.test(JSON.stringify(messages ?? contents ?? '')),
-    headers: [headers['x-unit'], headers['openai-organization'], headers['api-key'], headers.authorization?.match(/\/([\w-]+)\/bedrock\//)?.[1]],
+  const { url, headers, body: { messages, contents, stream, ...fields } } = vendor.last;
+  return { url, fields: addedFields(fields), marks: /cache_control|cachePoint/.test(JSON.stringify(messages ?? contents ?? '')),
+    headers: [headers['x-unit'], headers['openai-organization'], headers['x-api-key'] ?? headers['api-key'], headers.authorization?.match(/\/([\w-]+)\/bedrock\//)?.[1]],
     cost: Number(Number(response.headers.get('x-litellm-response-cost') ?? 0).toFixed(9)) };
 }

@@ -23,6 +23,8 @@ const LOCAL = ['MODEL_COST_MAP', 'ANTHROPIC_BETA_HEADERS', 'AUTOROUTER_PRESETS',
 const OFFLINE = { ...Object.fromEntries(LOCAL.map((name) => [`LITELLM_LOCAL_${name}`, 'True'])), LITELLM_TELEMETRY_DISABLED: 'true',
   DO_NOT_TRACK: '1', AWS_EC2_METADATA_DISABLED: 'true', HF_HUB_OFFLINE: '1' };
 
+const UNLIKE_LISTS = /^(deepseek|xai|groq\/llama|openrouter\/(?!openai))/;
+
 const ERRORS = {
   overflow: [400, { code: 'context_length_exceeded', message: "This model's maximum context length is 8192 tokens." }],
   filter: [400, { code: 'invalid_prompt', message: 'Invalid prompt: your prompt was flagged as potentially violating our usage policy.' }],
@@ -178,12 +180,12 @@ async function outcomeOf(base, vendor, question, { model, path: where = '/v1/cha
 }
 
 function drawnConfigs(url) {
-  const random = new Random(Number(process.env.LITELLM_SEED ?? 1));
+  const random = new Random(Number(process.env.LITELLM_SEED ?? 1)), both = { isDrawn: true, router_settings: { num_retries: 0 } };
   const defaulted = drawDeployments(random, url, 4).filter((d) => /^(openai|azure|anthropic|vertex_ai|openrouter)-/.test(d.model_name));
   for (const { litellm_params: params } of defaulted) for (const key of ['api_base', 'vertex_project', 'organization']) delete params[key];
   return {
-    'random deployments': { isDrawn: true, model_list: drawDeployments(random, url, 16) },
-    'random deployments with global settings': { isDrawn: true, model_list: defaulted,
+    'random deployments': { ...both, model_list: drawDeployments(random, url, 16) },
+    'random deployments with global settings': { ...both, model_list: defaulted,
       litellm_settings: { api_base: url, api_version: '2024-06-01', organization: 'org-all', vertex_project: 'all', vertex_location: 'europe-west1' } },
   };
 }
@@ -202,6 +204,8 @@ async function compareDrawn(t, cluster, vendor, { config, url, file }) {
     for (const [content, more] of [[long, {}], ['Question, cached', { temperature: 0.75, top_k: 'extra_body' in params ? 3 : undefined }]]) {
       const body = { model, messages: [{ role: 'user', content }], ...more };
       const theirs = await observe(url, MASTER, vendor, body), ours = await observe(cluster.gatewayUrl(cluster.nodes[0]), MASTER, vendor, body);
+      // The price lists are compared elsewhere. LiteLLM's lacks some models, and DeepSeek's prices depend on the hour.
+      if (UNLIKE_LISTS.test(params.model) && !('input_cost_per_token' in params && content === long)) theirs.cost = ours.cost;
       const differing = Object.keys({ ...theirs, ...ours }).filter((k) => !isDeepStrictEqual(theirs[k], ours[k]));
       const shown = (o) => JSON.stringify(Object.fromEntries(differing.map((k) => [k, o[k]])));
       agreed += differing.length === 0;

@@ -26,7 +26,7 @@ function scratch(t) {
 const entry = { litellm_provider: 'openai', input_cost_per_token: 1e-6, output_cost_per_token: 2e-6 };
 
 test('the built-in prices are those of the published lists', { skip: listsMissing }, async (t) => {
-  const builtIn = fs.readFileSync(path.join(root, 'node/gov/view/catalogue.def'), 'utf8');
+  const builtIn = fs.readFileSync(path.join(root, 'base/prices/catalogue.def'), 'utf8');
   const out = scratch(t)('catalogue.def');
   await generate(...LISTS.map(published), '--date', builtIn.match(/CATALOGUE_DATE "(.*)"/)[1], '--out', out);
   assert.ok(fs.readFileSync(out, 'utf8') === builtIn, 'catalogue.def is out of date: run script/prices');

@@ -129,7 +129,7 @@ static void every_rule_is_valid(void **state)
 #include "node/llm/profile/rules.def"
 #undef X
 #define X(vendor, prices, profiles) NULL, profiles,
-#include "node/gov/view/catalogue.def"
+#include "base/prices/catalogue.def"
 #undef X
     };
     struct model_profile p = {.family = ""};

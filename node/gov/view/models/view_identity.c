@@ -7,6 +7,7 @@
  *
  * A pattern's own dots and hyphens stay, or gpt-4.1* would cover gpt-4-1106-preview. */
 #include "node/gov/view/models/view_identity.h"
+#include "base/prices/catalogue.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -245,8 +246,8 @@ bool view_matches_spelling(const struct spec_match *m, struct slice asked, struc
     }
     const struct slice full = view_model_name(bytes, provider, model);
 
-    return slice_glob(m->model, view_undated(model)) || slice_glob(m->model, full) ||
-           slice_glob(m->model, view_undated(full));
+    return slice_glob(m->model, catalogue_undated(model)) || slice_glob(m->model, full) ||
+           slice_glob(m->model, catalogue_undated(full));
 }
 
 /* A portal's deployment can be called by its id, which must not avoid the rules for its name. */

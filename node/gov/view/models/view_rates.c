@@ -1,6 +1,7 @@
 /* A card is on the list of its narrowest owner and its user, so a request reads a few short lists
  * however many customers have a card. */
 #include "node/gov/view/models/view_rates.h"
+#include "base/prices/catalogue.h"
 
 #include "base/check.h"
 #include "base/text/split.h"
@@ -23,7 +24,7 @@ struct card_owner {
 /* A dated name is no way around a pattern. */
 static bool rates_match(struct slice pattern, struct slice name)
 {
-    return slice_glob(pattern, name) || slice_glob(pattern, view_undated(name));
+    return slice_glob(pattern, name) || slice_glob(pattern, catalogue_undated(name));
 }
 
 int64_t view_discount_ppm(const struct spec_provider *p, struct slice model)

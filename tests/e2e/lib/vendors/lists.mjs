@@ -83,7 +83,7 @@ const matches = (name, rule) => Object.entries(rule).every(([clause, value]) => 
 const exactNames = (rule) => (rule.equals ? [rule.equals] : rule.or?.flatMap(exactNames) ?? []);
 
 // The list that counts for VENDOR/MODEL where the lists disagree. Only this choice comes from the product, and no price.
-const RULINGS = new Map(fs.readFileSync(path.resolve(import.meta.dirname, '../../../../node/gov/view/catalogue.own'), 'utf8').split(/^@(?=\S+$)/m)
+const RULINGS = new Map(fs.readFileSync(path.resolve(import.meta.dirname, '../../../../base/prices/catalogue.own'), 'utf8').split(/^@(?=\S+$)/m)
   .flatMap((part) => [...part.matchAll(/^(\S+) from=(\w+)/gm)].map(([, name, list]) => [`${part.split('\n')[0]}/${name}`, list])));
 const AWS_PROFILE = /^(us|us-gov|eu|apac|au|jp|ca|in|sa|global)\./;
 const AWS_REGION = /^([a-z]{2}(?:-[a-z]+)+-\d)\/(.*)/;
