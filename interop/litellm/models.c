@@ -188,6 +188,9 @@ static void models_add_target(struct litellm *l, const struct deployment *d, str
     litellm_put_extra_body(l, d);
     ASSERT(l->plan.n < ROUTE_PLAN_MAX);
     l->plan.of[l->plan.n++] = d;
+    if (!slice_eq(model, l->open.name)) {
+        (void)litellm_first_time(l, LITELLM_FORMAT(l, "mixed %.*s", SLICE_FMT(l->open.name)));
+    }
     jsonw_obj_end(w);
 }
 
@@ -449,11 +452,13 @@ static struct slice models_limit(struct litellm *l, const struct deployment *d, 
 /* Converts the budget and rate limits of a deployment. */
 static void models_limits(struct litellm *l, const struct deployment *d)
 {
-    /* A plain name would also match a route of that name, and so its other targets. */
+    /* A plain name also matches a route of that name, and so the other models that it has. */
+    const bool is_ambiguous =
+        strmap_get(&l->noted, LITELLM_FORMAT(l, "mixed %.*s", SLICE_FMT(d->model))) != NULL;
+    const struct slice full =
+        LITELLM_FORMAT(l, "%.*s/%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model));
     const struct litellm_match m = {
-        {{"provider", d->provider->name},
-         {"model",
-          LITELLM_FORMAT(l, "%.*s/%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model))}}};
+        {{"provider", d->provider->name}, {"model", is_ambiguous ? full : d->model}}};
     const struct litellm_limits b = {
         .max_budget = models_limit(l, d, "max_budget"),
         .duration = models_limit(l, d, "budget_duration"),

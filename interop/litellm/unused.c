@@ -93,6 +93,7 @@ const char *litellm_take_seconds(struct litellm *l, yyjson_val *v)
 /* --- reporting --- */
 
 #define CALLBACKS "not imported; see /metrics, docs/guides/usage.md and docs/guides/alerts.md"
+#define STORED    "not imported from the database; copy its value into the configuration"
 #define NO_ROUTE  "no imported route uses it"
 #define HAS_KEY   "used only for Azure deployments without an api_key"
 
@@ -135,7 +136,8 @@ static const struct {
     {"vector_store_registry", "vector stores are not supported"},
     {"environment_variables.*", "no imported setting uses it"},
     {"credential_list*", "no imported deployment uses it"},
-    {"*fallbacks*", "not imported, because it names no imported model or the route is full"},
+    {"*_settings.*fallbacks*",
+     "not imported, because it names no imported model or the route is full"},
     {"*.model_group_alias.*", "not imported, because its model is missing or its name is taken"},
     {"general_settings.store_model_in_db", "for the models in the database, " LITELLM_SAVE_MODELS},
     {"general_settings.store_prompts_in_spend_logs",
@@ -292,15 +294,15 @@ static void unused_stored_settings(struct litellm *l)
             const enum litellm_section judged = unused_judge(path, &advice);
             const bool restricts = judged == LITELLM_WIDER || litellm_matches(converted, path);
 
-            if ((yyjson_get_len(v) > 0 || yyjson_is_bool(v)) &&
-                !yyjson_equals(v, litellm_at(l->config, path.p))) {
-                litellm_report_setting(
-                    l,
-                    !restricts           ? judged
-                    : yyjson_is_false(v) ? LITELLM_NOTE
-                                         : LITELLM_WIDER,
-                    path.p, SLICE(""),
-                    "not imported from the database; copy its value into the configuration");
+            if ((yyjson_get_len(v) == 0 && !yyjson_is_bool(v)) ||
+                yyjson_equals(v, litellm_at(l->config, path.p))) {
+                continue;
+            }
+            if (judged == LITELLM_DIFFERENT && !restricts) {
+                litellm_differs(l, path.p, SLICE(""), STORED);
+            } else {
+                litellm_report(l, restricts && !yyjson_is_false(v) ? LITELLM_WIDER : LITELLM_NOTE,
+                               "setting", path, STORED);
             }
         }
     }

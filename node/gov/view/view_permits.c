@@ -55,6 +55,24 @@ bool view_permits_find(const struct view *v, const struct view_key *k, const str
     return whole;
 }
 
+bool view_limit_is_of_target(const struct view *v, const struct view_key *k,
+                             const struct view_facts *f, struct slice provider, struct slice model,
+                             struct slice name)
+{
+    struct view_path found;
+
+    (void)view_path_limits(v, k, f, provider, model, &found);
+    for (size_t i = 0; i < found.n; i++) {
+        const struct spec_match *m = &found.budgets[i]->spec.match;
+
+        if (slice_eq(found.budgets[i]->name, name) && m->provider.n > 0 &&
+            m->org.n + m->team.n + m->key.n + m->user.n + m->session.n + m->n_tags == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int64_t view_key_rate(const struct view *v, const struct view_key *k, enum meter meter)
 {
     struct view_path found;

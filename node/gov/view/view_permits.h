@@ -9,5 +9,10 @@
 const struct spec_share *view_share_find(const struct view_provider *p, const struct view_key *k);
 /* Returns the lowest limit of @meter among those that name @k and no model, or -1. */
 int64_t view_key_rate(const struct view *v, const struct view_key *k, enum meter meter);
+/* Whether the limit @name covers all callers of @provider or of one of its models, so that it says
+ * nothing about other targets. */
+bool view_limit_is_of_target(const struct view *v, const struct view_key *k,
+                             const struct view_facts *f, struct slice provider, struct slice model,
+                             struct slice name);
 
 #endif /* NODE_GOV_VIEW_PERMITS_H_ */

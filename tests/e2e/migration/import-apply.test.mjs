@@ -20,7 +20,7 @@ async function proxy(t, nodes = 1) {
   await cluster.until('the level has risen', async () => (await cluster.admin('GET', 'cluster')).feature_level >= 11);
   process.env.VENDOR_API_KEY = 'first-credential';
   const at = (name) => path.join(cluster.dir, name);
-  const config = { litellm_settings: { max_end_user_budget: 5 }, model_list: ['a', 'b', 'c'].map((name) => ({ model_name: name, litellm_params: { model: `openai/${name}`, api_base: `${vendor.url}/v1`,
+  const config = { litellm_settings: { max_end_user_budget_id: 'free' }, model_list: ['a', 'b', 'c'].map((name) => ({ model_name: name, litellm_params: { model: `openai/${name}`, api_base: `${vendor.url}/v1`,
     api_key: 'os.environ/VENDOR_API_KEY', input_cost_per_token: 0.001, output_cost_per_token: 0.001 } })) };
   const tables = {
     TeamTable: [{ team_id: 't1', team_alias: 'shop', max_budget: 100, spend: 10 }],
@@ -104,7 +104,7 @@ test('a repeat follows LiteLLM, and keeps what was spent and restricted here', a
 
   await t.test('only its own lost keys are disabled', async () => {
     await cluster.key({ team: 'shop', name: 'native' });
-    assert.equal((await cluster.ctl('import', 'litellm', at('config.yaml'), '--apply')).code, 0);
+    assert.equal((await cluster.ctl('import', 'litellm', at('config.yaml'), '--apply', '--accept', 'litellm_settings.max_end_user_budget_id')).code, 0);
     assert.equal(await ask('old'), 'own-credential');
     tables.VerificationToken = [key('other', { team_id: 't1' })];
     assert.match((await attempt('--apply')).err, /nothing was changed.*--owner NAME/);

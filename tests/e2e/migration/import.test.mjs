@@ -37,8 +37,8 @@ test("imported providers keep LiteLLM's URLs and credentials", (t) => {
   assert.equal(spec('provider', 'openai'), `dialect: openai base_url: ${at}/v1 prices: openai api_key: value: for-all`);
   assert.match(spec('provider', 'openai-2'), /headers: x-unit: a$/);
   assert.match(spec('provider', 'openai-3'), /headers: x-unit: b$/);
-  assert.match(spec('provider', 'azure'), /:1\/unit-a\/openai\/v1 /);
-  assert.match(spec('provider', 'azure-2'), /:1\/openai\/v1 /);
+  assert.match(spec('provider', 'azure'), /:1\/unit-a\/openai api_version: 2025-02-01-preview /);
+  assert.match(spec('provider', 'azure-2'), /:1\/openai\/deployments\/y /);
   assert.match(err, /provider azure: its URL is not in the configuration/);
   assert.match(spec('provider', 'gemini'), /^dialect: gemini /);
   assert.equal(spec('provider', 'ollama'), 'dialect: openai base_url: http://localhost:11434/v1');
@@ -140,7 +140,7 @@ test('fallbacks, defaults, prices and guardrails are imported', (t) => {
   assert.match(spec('route', 'openai/big'), /^targets: - provider: openai model: big - provider: openai-2 model: big fallbacks: - provider: openai model: small retries: max: 2 /);
   assert.doesNotMatch(spec('route', 'spare'), /fallbacks/);
   assert.match(spec('route', 'draw'), /fallbacks: - provider: groq model: other - provider: openai model: small retries: max: 2 last_target: 0 /);
-  assert.match(spec('route', 'thorough'), /model: small - provider: openai model: long retries: max: 9 last_target: 9 timeouts: first_byte: 45s .* default: top_k: 7 reasoning_effort: high max_tokens: 8000 drop: - seed hedge: confirmed$/);
+  assert.match(spec('route', 'thorough'), /model: small - provider: openai model: long retries: max: 9 last_target: 9 timeouts: first_byte: 45s .* default: reasoning_effort: high max_tokens: 8000 drop: - seed hedge: confirmed$/);
   assert.match(spec('route', 'mixed'), /filtered: next .* default: seed: 1 hedge: confirmed$/);
   assert.doesNotMatch(spec('route', 'thorough'), /filtered/);
   assert.match(spec('model', 'openai/long'), /long_context: above_tokens: 200000 input_usd_per_mtok: 3 output_usd_per_mtok: 2 /);
@@ -279,7 +279,7 @@ test('clients keep working after a LiteLLM proxy is imported', async (t) => {
     const expected = { 'gpt-4o-mini': 'gpt-4o-mini for Bearer of-openai', 'gpt-5-mini': 'gpt-5-mini for Bearer of-second', 'gpt-4': 'gpt-4o-mini for Bearer of-openai', 'team/assistant': 'gpt-4o-mini for Bearer of-openai',
       'claude-haiku': 'claude-haiku-4-5', fast: 'llama3.2 for undefined', 'openai/gpt-4.1-nano': 'gpt-4.1-nano for Bearer of-openai', broken: 'gpt-4o-mini for Bearer of-openai' };
     for (const [model, text] of Object.entries(expected)) assert.equal(await ask('sk-alone-0003', model), text, model);
-    assert.match(await ask('sk-1234', 'gpt-4o'), /^gpt-4o(-eu for Bearer of-azure| for Bearer of-openai)$/, 'the master key');
+    assert.match(await ask('sk-1234', 'gpt-4o'), /^gpt-4o(-eu for of-azure| for Bearer of-openai)$/, 'the master key');
     const claude = await new Anthropic({ apiKey: 'sk-support-0002', baseURL: url }).messages.create({ model: 'claude-sonnet', max_tokens: 10, messages: [{ role: 'user', content: 'hi' }] });
     assert.equal(claude.content[0].text, 'claude-sonnet-4-5');
   });

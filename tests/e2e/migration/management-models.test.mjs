@@ -120,7 +120,7 @@ test('references to what the node has, lost restrictions and taken names change 
 });
 
 test('a credential stays with its address, and only routes lead there', async () => {
-  const id = await add('moved', { extra_headers: { 'x-tenant': 'a' }, fallbacks: [{ model: 'm', api_key: 'secret-nested' }] });
+  const id = await add('moved', { extra_headers: { 'x-tenant': 'a' }, retry_policy: [{ api_key: 'secret-nested' }] });
   const { secret: key } = await cluster.key({ team: 'native' });
   const { provider } = (await cluster.admin('GET', `routes/${id}`)).spec.targets[0];
   for (const model of ['gpt-4o', `${provider}/gpt-4o`]) assert.equal((await chat(model, key)).status, 404, model);
@@ -131,6 +131,18 @@ test('a credential stays with its address, and only routes lead there', async ()
   const got = await served('moved');
   assert.deepEqual([got.url, got.key, got.headers['x-tenant']], ['/b/chat/completions', 'secret-b', undefined]);
   assert.equal((await served(await add('keyless', { api_key: null }))).key, undefined);
+});
+
+test('a deployment keeps its path and fields, and one with an unknown setting is refused', async () => {
+  const policy = { provider: { zdr: true } }, id = await add('private', { model: 'openrouter/openai/gpt-4o', extra_body: policy });
+  assert.deepEqual((await served('private')).sent.provider, policy.provider);
+  await ok(`/model/${id}/update`, { litellm_params: { model: 'azure/prod', api_key: 'secret-a', api_version: 'v1', extra_body: {} } });
+  assert.equal((await served(id)).url, '/openai/v1/chat/completions');
+  await ok(`/model/${id}/update`, { litellm_params: { api_version: '2024-10-21' } });
+  const got = await served(id);
+  assert.deepEqual([got.url, got.headers['api-key']], ['/openai/deployments/prod/chat/completions?api-version=2024-10-21', 'secret-a']);
+  await ok('/model/delete', { id });
+  await refused('/model/new', item('novel', { inference_geo: 'us' }), /litellm_params.inference_geo/);
 });
 
 test('only teams that may call all models get a new one', async () => {

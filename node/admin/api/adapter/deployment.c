@@ -221,6 +221,14 @@ static void deployment_put_terms(struct call *c, const struct adapter_object *ro
     }
 }
 
+/* Azure's dated API and its v1 API are one service. */
+static bool deployment_is_same_address(struct slice a, struct slice b)
+{
+    a.n -= slice_ends(a, SLICE("/openai/v1")) ? strlen("/v1") : 0;
+    b.n -= slice_ends(b, SLICE("/openai/v1")) ? strlen("/v1") : 0;
+    return slice_eq(a, b);
+}
+
 /* Nothing that was stored for one address is ever sent to another. */
 static void deployment_put_provider(struct call *c, struct slice name, yyjson_val *spec,
                                     bool has_key)
@@ -240,7 +248,7 @@ static void deployment_put_provider(struct call *c, struct slice name, yyjson_va
     }
     deployment_check_credential(c, spec);
     if (adapter_get(c, KIND_PROVIDER, name, &p) &&
-        !slice_eq(address, litellm_text(p.spec, "base_url"))) {
+        !deployment_is_same_address(address, litellm_text(p.spec, "base_url"))) {
         if (!has_key && litellm_at(p.spec, "api_key") != NULL) {
             adapter_fail(c, 400, "The address changes, so send the credential again.");
         }

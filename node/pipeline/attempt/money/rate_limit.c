@@ -355,6 +355,11 @@ void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why)
             refusal_set(a, &e);
             return;
         }
+        if (!e.try_next && view_is_corrected(a->req->view, CORRECTION_IMPORT_DIFFERENCES)) {
+            e.try_next = view_limit_is_of_target(
+                a->req->view, a->req->caller.key, &a->req->caller.attribution,
+                a->candidate.provider->name, a->candidate.model, slice_str(why->name));
+        }
         /* A request that queued before the provider had shares has a class, but no share. */
         if (why->of_class != NULL && a->candidate.provider->spec.shares.n > 0) {
             e.message = attempt_share_message(a, why);
