@@ -64,7 +64,8 @@ bool litellm_listed_price(struct litellm *l, const struct deployment *d, struct 
     return catalogue_find(vendor, base.n > 0 ? base : d->model, &l->arena, ret);
 }
 
-/* Beside an own input price, LiteLLM keeps the listed prices of the prompt cache. */
+/* Beside an own input price, LiteLLM keeps the listed prices of the prompt cache. A free model
+ * stays free, because LiteLLM serves it whatever a budget has left. */
 static void prices_put_listed(struct litellm *l, const struct deployment *d, size_t row,
                               bool is_long)
 {
@@ -73,7 +74,7 @@ static void prices_put_listed(struct litellm *l, const struct deployment *d, siz
     i128 input;
 
     if (row < PRICES_CACHE_ROWS_END &&
-        prices_parse(l, litellm_param(l, d, "input_cost_per_token"), &input) &&
+        prices_parse(l, litellm_param(l, d, "input_cost_per_token"), &input) && input > 0 &&
         litellm_listed_price(l, d, &m)) {
         const struct spec_price *p = is_long && m.long_above > 0 ? &m.long_price : &m.price;
         const int64_t listed[] = {p->cache_read_pusd, p->cache_write_pusd,
@@ -346,6 +347,10 @@ void litellm_report_refused(struct litellm *l, yyjson_val *resources)
             continue;
         }
         name = LITELLM_FORMAT(l, "%.*s/%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model));
+        if (litellm_listed_price(l, d, &listed)) {
+            litellm_note(
+                l, "listed prices are those of Quorate's list, which may differ from LiteLLM's");
+        }
         if (l->from->lacks != NULL) {
             lacks = l->from->lacks(l->from->arg, strmap_get(&specs, d->provider->name), d->model,
                                    strmap_get(&specs, name));

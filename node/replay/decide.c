@@ -8,6 +8,7 @@
 #include "node/gov/view/models/view_rates.h"
 #include "node/gov/view/people/view_user.h"
 #include "node/gov/view/view_compatibility.h"
+#include "node/gov/view/view_permits.h"
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_terms.h"
 #include "node/replay/attempt.h"
@@ -96,7 +97,12 @@ static enum decide_next decide_attempt(struct replay_attempt *a, const struct ca
     }
     code = replay_failure(a);
     if (!replay_reserve(a, &budgets, &limits, code == NULL && !is_probe, ret)) {
-        return ret->cause == CAUSE_LIMIT && ret->kind != KIND_LIMIT ? DECIDE_SKIP : DECIDE_STOP;
+        const bool is_of_target =
+            ret->cause == CAUSE_LIMIT &&
+            (ret->kind != KIND_LIMIT || view_limit_is_of_target(a->side->view, a->key, &a->facts,
+                                                                provider, to->model, ret->name));
+
+        return is_of_target ? DECIDE_SKIP : DECIDE_STOP;
     }
     if (code != NULL) {
         *ret = (struct replay_outcome){CAUSE_ACCESS, code, KIND_PROVIDER, .name = provider};

@@ -59,7 +59,7 @@ function vendorsAt(url) {
     [{ aws_region_name: 'eu-west-1' }, { aws_region_name: 'us-east-1' }, {}], [{}, {}, { guardrailConfig: { guardrailIdentifier: 'g', guardrailVersion: '1' } },
       { model_id: 'arn:aws:bedrock:eu-west-1:1:application-inference-profile/x' }]],
     vertex_ai: [models('vertex_ai/gemini-2.5-flash', 'gemini-2.5-pro', 'vertex_ai/claude-haiku-4-5@20251001'),
-      ['', '/v1'].map((p) => ({ api_base: url + p, vertex_credentials: account, vertex_project: 'p' })),
+      [{ api_base: url }, { api_base: url }, { api_base: `${url}/v1`, model: 'vertex_ai/gemini-2.5-flash' }], [{ vertex_credentials: account, vertex_project: 'p' }],
       [{}, { vertex_location: 'europe-west4' }, { vertex_location: 'global' }, { vertex_ai_location: 'eu' }]],
     gemini: [models('gemini/gemini-2.5-flash', 'gemini/gemini-2.5-pro'), bases('/v1beta', '/unit/v1beta', ''),
       [{}, {}, { safety_settings: [{ category: 'HARM_CATEGORY_HARASSMENT', threshold: 'BLOCK_NONE' }] }]],
@@ -103,6 +103,7 @@ export async function observe(base, token, vendor, body) {
   if (!response.ok) return { status: response.status, answer: answer.slice(0, 300) };
   const { url, headers, body: { messages, contents, stream, ...fields } } = vendor.last;
   return { url, fields: addedFields(fields), marks: /cache_control|cachePoint/.test(JSON.stringify(messages ?? contents ?? '')),
-    headers: [headers['x-unit'], headers['openai-organization'], headers['x-api-key'] ?? headers['api-key'], headers.authorization?.match(/\/([\w-]+)\/bedrock\//)?.[1]],
+    headers: [headers['x-unit'], headers['openai-organization'], url.includes(':rawPredict') || (headers['x-api-key'] ?? headers['api-key']),
+      headers.authorization?.match(/\/([\w-]+)\/bedrock\//)?.[1]],
     cost: Number(Number(response.headers.get('x-litellm-response-cost') ?? 0).toFixed(9)) };
 }

@@ -355,7 +355,7 @@ void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why)
             refusal_set(a, &e);
             return;
         }
-        if (!e.try_next && view_is_corrected(a->req->view, CORRECTION_IMPORT_DIFFERENCES)) {
+        if (!e.try_next) {
             e.try_next = view_limit_is_of_target(
                 a->req->view, a->req->caller.key, &a->req->caller.attribution,
                 a->candidate.provider->name, a->candidate.model, slice_str(why->name));
