@@ -23,7 +23,8 @@ const LOCAL = ['MODEL_COST_MAP', 'ANTHROPIC_BETA_HEADERS', 'AUTOROUTER_PRESETS',
 const OFFLINE = { ...Object.fromEntries(LOCAL.map((name) => [`LITELLM_LOCAL_${name}`, 'True'])), LITELLM_TELEMETRY_DISABLED: 'true',
   DO_NOT_TRACK: '1', AWS_EC2_METADATA_DISABLED: 'true', HF_HUB_OFFLINE: '1' };
 
-const UNLIKE_LISTS = /^(deepseek|xai|groq\/llama|openrouter\/(?!openai))/;
+// The gateways' price lists agree on these vendors' drawn models. For the others, only a deployment's own prices are compared.
+const ALIKE_LISTS = /^(openai|azure|azure_ai|anthropic|bedrock|hosted_vllm|ollama)-/;
 
 const ERRORS = {
   overflow: [400, { code: 'context_length_exceeded', message: "This model's maximum context length is 8192 tokens." }],
@@ -204,8 +205,9 @@ async function compareDrawn(t, cluster, vendor, { config, url, file }) {
     for (const [content, more] of [[long, {}], ['Question, cached', { temperature: 0.75, top_k: 'extra_body' in params ? 3 : undefined }]]) {
       const body = { model, messages: [{ role: 'user', content }], ...more };
       const theirs = await observe(url, MASTER, vendor, body), ours = await observe(cluster.gatewayUrl(cluster.nodes[0]), MASTER, vendor, body);
-      // The price lists are compared elsewhere. LiteLLM's lacks some models, and DeepSeek's prices depend on the hour.
-      if (UNLIKE_LISTS.test(params.model) && !('input_cost_per_token' in params && content === long)) theirs.cost = ours.cost;
+      const isOwn = 'input_cost_per_token' in params && (content === long || 'cache_read_input_token_cost' in params);
+      // LiteLLM charges a free model's cached tokens at their listed price. Here it stays free.
+      if (!isOwn && (!ALIKE_LISTS.test(model) || params.input_cost_per_token === 0)) theirs.cost = ours.cost;
       const differing = Object.keys({ ...theirs, ...ours }).filter((k) => !isDeepStrictEqual(theirs[k], ours[k]));
       const shown = (o) => JSON.stringify(Object.fromEntries(differing.map((k) => [k, o[k]])));
       agreed += differing.length === 0;
