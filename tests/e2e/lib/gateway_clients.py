@@ -67,7 +67,9 @@ def by_litellm_reports() -> dict[str, object]:
     from litellm.types.proxy.management_endpoints.common_daily_activity import SpendAnalyticsPaginatedResponse
 
     http = Client(base_url=URL, api_key=KEY).http
-    spent = {"logs": sum(LiteLLM_SpendLogs(**row).spend for row in http.request("GET", "/spend/logs"))}
+    # LiteLLM returns these two columns parsed, although its type takes them as JSON text.
+    rows = [row | {name: json.dumps(row[name]) for name in ("metadata", "request_tags")} for row in http.request("GET", "/spend/logs")]
+    spent = {"logs": sum(LiteLLM_SpendLogs(**row).spend for row in rows)}
     for kind in ("user", "team"):
         body = http.request("GET", f"/{kind}/daily/activity?start_date=2020-01-01&end_date=2999-01-01")
         report = SpendAnalyticsPaginatedResponse.model_validate(body, extra="forbid")
