@@ -38,7 +38,7 @@ struct worker_cell {
     struct list dirty; /* Without an incarnation: in waiting_cells. */
     struct list unwritten;
     uint32_t inc;
-    bool has_notes;        /* Its user is "other". */
+    bool has_notes;        /* It is usage of the user "other". */
     struct sync_cell cell; /* Texts are owned. */
     char *texts;
 };
@@ -149,7 +149,8 @@ static struct worker_cell *worker_cell_new(unsigned worker, struct worker_period
     c->texts = mem_alloc(usage_dims_bytes(d) + 1);
     at = c->texts;
     c->inc = p.inc;
-    c->has_notes = slice_eq(d->at[USAGE_USER], SLICE(USAGE_OTHER));
+    c->has_notes = slice_eq(d->at[USAGE_USER], SLICE(USAGE_OTHER)) &&
+                   !slice_starts(d->at[USAGE_TAGS], SLICE(USAGE_TAGS_HELD));
     c->cell.worker = worker;
     c->cell.hour = p.hour;
     for (int i = 0; i < USAGE_DIMS; i++) {

@@ -391,6 +391,23 @@ static void test_users_without_a_cell_are_noted_once(void **state)
     assert_true(scan_usage() == kit_view(&n.kit, "all").posted);
 }
 
+/* A job's bound is no usage, so a note about it would claim more than the rows of "other" have. */
+static void test_the_bound_of_a_job_is_not_noted(void **state)
+{
+    struct spec_job job = {.at_ms = 0};
+    struct arena a;
+
+    (void)state;
+    arena_init(&a, NULL);
+    lone_start(&n);
+    serve_noted_users();
+    n.facts.user = SLICE("starts-a-job");
+    gov_settle_job(n.workers[0], lone_admit(&n, 0, COST), &a, &job);
+    lone_stop(&n, true);
+    assert_int_equal(totals_of(n.kit.f).users->n, NOTED);
+    arena_deinit(&a);
+}
+
 /* One team uses a new job tag per request and another a new user. Only the high-cardinality
  * dimension is folded into "other", and a third team is unaffected. */
 static void test_high_cardinality_folds_into_other(void **state)
@@ -487,6 +504,7 @@ int main(void)
         T(test_stopped),
         T(test_fenced_while_alive),
         T(test_users_without_a_cell_are_noted_once),
+        T(test_the_bound_of_a_job_is_not_noted),
         T(test_high_cardinality_folds_into_other),
         T(test_journal_stays_small),
         T(test_many_accounts_released),
