@@ -10,6 +10,8 @@ static const struct {
     {"general_settings.litellm_jwtauth.custom_validate", true},
     {"general_settings.custom_key_generate", false},
     {"general_settings.custom_key_update", false},
+    {"general_settings.custom_key_policy", false},
+    {"general_settings.custom_team_metadata_validate", false},
     {"general_settings.custom_sso", false},
     {"general_settings.custom_ui_sso_sign_in_handler", false},
     {"litellm_settings.callbacks", false},
@@ -17,6 +19,8 @@ static const struct {
     {"litellm_settings.failure_callback", false},
     {"litellm_settings.post_call_rules", false},
     {"litellm_settings.custom_provider_map", false},
+    {"litellm_settings.audit_log_callbacks", false},
+    {"router_settings.plugins", false},
 };
 
 /* A hook is named "module.object", and a built-in callback has no dot. */

@@ -72,18 +72,6 @@ static bool names_can_alias(struct litellm *l, struct slice name)
     return l->level >= ROUTE_LEVEL_ALIASES && spec_is_alias(name) && !spec_is_pattern(l->open.name);
 }
 
-/* In LiteLLM a model_name or an id wins over a wildcard, but an alias does not. */
-static bool names_is_captured(struct litellm *l, struct slice name)
-{
-    const struct slice pattern = litellm_pattern_for(l, name);
-
-    if (pattern.n > 0) {
-        litellm_wider(l, "the name %.*s now goes to the wildcard %.*s; clients must request %.*s",
-                      SLICE_FMT(name), SLICE_FMT(pattern), SLICE_FMT(l->open.name));
-    }
-    return pattern.n > 0;
-}
-
 void litellm_put_listed_name(struct litellm *l, struct slice name, bool is_hidden)
 {
     const bool is_renamed = !slice_eq(name, l->open.name);
@@ -92,7 +80,7 @@ void litellm_put_listed_name(struct litellm *l, struct slice name, bool is_hidde
         litellm_narrower(l,
                          "model_name %.*s: the route is named %.*s; clients must request that name",
                          SLICE_FMT(name), SLICE_FMT(l->open.name));
-    } else if (is_renamed && !names_is_captured(l, name)) {
+    } else if (is_renamed) {
         jsonw_karr(&l->out, is_hidden ? "aliases" : "listed_as");
         jsonw_slice(&l->out, name);
         jsonw_arr_end(&l->out);
@@ -112,10 +100,10 @@ void litellm_put_target_names(struct litellm *l, const struct deployment *d)
     if (!slice_eq(litellm_route_name(l, d->name), l->open.name)) {
         return;
     }
+    /* In LiteLLM an id wins over a wildcard, but the provider's name for the model does not. */
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (!names_can_alias(l, names[i]) || strmap_get(&l->groups, names[i]) != NULL ||
-            (i == 0 ? names_is_captured(l, names[i])
-                    : litellm_pattern_for(l, names[i]).n > 0 || slice_eq(names[0], names[1]))) {
+            (i > 0 && (litellm_pattern_for(l, names[i]).n > 0 || slice_eq(names[0], names[1])))) {
             continue;
         }
         if (n++ == 0) {

@@ -4,6 +4,7 @@
 
 #include "base/body/document.h"
 #include "node/filters/filters.h"
+#include "node/filters/model_names.h"
 #include "node/gov/view/models/view_names.h"
 #include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/request/naming.h"
@@ -164,12 +165,14 @@ static enum step_result compat_edit(struct req *r)
 {
     const struct compat_state *s = filter_state(r, &compat_filter);
     struct compat_options *h = s->options;
+    const struct slice model = arena_slice(r->arena, slice_str(call_of(r)->facts->model));
     struct body_edit e;
     bool ok, changed;
 
-    h->model = arena_slice(r->arena, slice_str(call_of(r)->facts->model));
+    h->model = call_of(r)->name != NULL ? h->model : model; /* Fallbacks are keyed by an alias. */
     h->native_body = r->dialect != DIALECT_OPENAI && r->dialect != DIALECT_RESPONSES;
     changed = compat_read_body(h, body_edit_begin(&e, req_body(r), BODY_SETTINGS), &e.out);
+    h->model = model;
     if (!h->native_body) {
         ok = compat_end_edit(r, &e, changed, arena_slice(r->arena, compat_full_model(r, h)));
     } else {
@@ -191,8 +194,10 @@ static enum step_result compat_edit(struct req *r)
 
 static enum step_result compat_rewrite(struct req *r)
 {
-    struct compat_state *s = filter_state(r, &compat_filter);
+    struct compat_state *s;
 
+    model_names_rewrite(r);
+    s = filter_state(r, &compat_filter);
     if (s == NULL) {
         return STEP_NEXT;
     }

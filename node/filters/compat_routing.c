@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "node/filters/compat.h"
-#include "node/gov/view/models/view_names.h"
+#include "node/filters/model_names.h"
 #include "node/gov/view/models/view_rates.h"
 
 static bool routing_lists(const struct compat_names *names, const struct view_provider *p)
@@ -66,7 +66,7 @@ static bool routing_allows(const struct compat_options *h, const struct route_re
 
 /* One model of the client's list. */
 struct routing_entry {
-    struct slice model;
+    struct call_name name;
     enum candidate_standing standing;
     uint32_t timeout_ms; /* Its own limit, or 0. */
     size_t position;     /* In the client's list, including the models that cannot be used. */
@@ -104,12 +104,8 @@ static void routing_add(struct req *r, struct compat_options *h, const struct ro
     struct route_request query = *q;
     struct route_plan one;
 
-    if (!slice_eq(e.model, q->model)) {
-        const struct view_alias *a = view_alias_find(r->view, r->caller.key, e.model);
-
-        query.model = a != NULL ? a->route->name : e.model;
-        query.alias = a != NULL ? a->of_targets : SLICE("");
-    }
+    query.model = e.name.model;
+    query.alias = e.name.alias;
     query.sort = h->sort == COMPAT_UNSORTED   ? ROUTE_AS_CONFIGURED
                  : h->sort == COMPAT_BY_PRICE ? ROUTE_BY_COST
                                               : ROUTE_BY_LATENCY;
@@ -146,10 +142,13 @@ static void routing_add_fallbacks(struct req *r, struct compat_options *h,
                                   enum candidate_standing standing, struct route_plan *all)
 {
     for (size_t i = 0; i < models->n && !h->no_fallbacks; i++) {
-        struct slice other = compat_model_name(h, models->v[i]);
+        struct call_name other = {compat_model_name(h, models->v[i]), SLICE("")};
         size_t next = all->n > 0 ? all->candidates[all->n - 1].entry + 1u : 0;
+
+        (void)model_names_find(r, models->v[i], &other, &h->sort);
         /* A fallback for one kind of error needs a model that can have the error. */
-        if (!slice_eq(other, q->model) && (all->n > 0 || standing == CANDIDATE_OPEN)) {
+        if (!(slice_eq(other.model, q->model) && slice_eq(other.alias, q->alias)) &&
+            (all->n > 0 || standing == CANDIDATE_OPEN)) {
             routing_add(r, h, q,
                         (struct routing_entry){other, standing, 0,
                                                next > h->targets.n ? next : h->targets.n},
@@ -198,10 +197,11 @@ static void routing_add_targets(struct req *r, struct compat_options *h,
 
     for (size_t i = 0; i < h->targets.n; i++) {
         size_t at = (first + i) % h->targets.n;
-        struct slice target = h->targets.v[at];
-        if (slice_ends(target, SLICE("/"))) {
-            target = slice_str(arena_join(r->arena, target, model));
+        struct call_name target = {h->targets.v[at], SLICE("")};
+        if (slice_ends(target.model, SLICE("/"))) {
+            target.model = slice_str(arena_join(r->arena, target.model, model));
         }
+        (void)model_names_find(r, target.model, &target, &h->sort);
         routing_add(r, h, q, (struct routing_entry){target, CANDIDATE_OPEN, h->timeouts_ms[at], at},
                     all);
     }
@@ -237,7 +237,8 @@ static int routing_plan(struct req *r, struct compat_options *h, const struct ro
                                 : q->model,
                             &all);
     } else {
-        routing_add(r, h, q, (struct routing_entry){q->model, CANDIDATE_OPEN, 0, 0}, &all);
+        routing_add(r, h, q, (struct routing_entry){{q->model, q->alias}, CANDIDATE_OPEN, 0, 0},
+                    &all);
     }
     routing_add_fallbacks(r, h, q, &h->too_long_models, CANDIDATE_IF_TOO_LONG, &all);
     routing_add_fallbacks(r, h, q, &h->filtered_models, CANDIDATE_IF_FILTERED, &all);

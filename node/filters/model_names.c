@@ -1,21 +1,19 @@
-/* Replaces a model name that the cluster does not serve with the one that it stands for: a route's
- * alias, or another gateway's spelling. Every later step sees only the result, so no rule can be
- * bypassed with another name. */
+#include "node/filters/model_names.h"
+
 #include <string.h>
 
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
 #include "node/gov/view/models/view_names.h"
 
-static bool names_follow_alias(struct call *call, struct slice name)
+static bool names_find_alias(struct req *r, struct slice name, struct call_name *ret)
 {
-    const struct req *r = call->req;
     /* The key's allowlist does not apply to the gateway's own calls. */
     const struct view_alias *a =
-        view_alias_find(r->view, call_is_internal(call) ? NULL : r->caller.key, name);
+        view_alias_find(r->view, call_is_internal(call_of(r)) ? NULL : r->caller.key, name);
 
     if (a != NULL) {
-        call_rename(call, (struct call_name){a->route->name, a->of_targets});
+        *ret = (struct call_name){a->route->name, a->of_targets};
     }
     return a != NULL;
 }
@@ -38,53 +36,72 @@ static struct slice names_respell(struct req *r, struct slice name)
                                   SLICE_FMT(is_reversed ? head : rest)));
 }
 
-static void names_follow_spelling(struct req *r, struct slice asked)
+static bool names_find_spelling(struct req *r, struct slice asked, struct call_name *ret,
+                                enum compat_sort *sort)
 {
-    struct compat_options options = {.sort = COMPAT_UNSORTED};
-    struct slice name = arena_slice(r->arena, compat_model_name(&options, asked));
+    const struct compat_options *h = compat_filter_options(r);
+    struct compat_options options = {.sort = *sort};
+    struct slice name = compat_model_name(&options, asked);
 
+    /* The compat filter reads Helicone's lists of models itself. */
+    if ((h != NULL && h->gateway == COMPAT_HELICONE) || view_name_is_served(r->view, asked)) {
+        return false;
+    }
     if (slice_find(name, '/') < name.n && !view_name_is_served(r->view, name) &&
         view_alias_find(r->view, NULL, name) == NULL) {
         name = names_respell(r, name);
     }
-    if (!names_follow_alias(call_of(r), name)) {
+    if (!names_find_alias(r, name, ret)) {
         if (name.n > CHAT_MODEL_BYTES_MAX || !view_name_is_served(r->view, name)) {
-            return;
+            return false;
         }
-        call_rename(call_of(r), (struct call_name){name, SLICE("")});
+        *ret = (struct call_name){name, SLICE("")};
     }
-    if (options.sort != COMPAT_UNSORTED) {
-        const struct compat_state *s = filter_state(r, &compat_filter);
-
-        (s != NULL ? s->options : compat_filter_attach(r, COMPAT_NONE))->sort = options.sort;
-    }
+    *sort = options.sort;
+    return true;
 }
 
-static enum step_result names_rewrite(struct req *r)
+/* Most names are a word, or begin with a provider. */
+static bool names_may_be_spelling(const struct view *v, struct slice name)
+{
+    const size_t slash = slice_find(name, '/');
+
+    return slash < name.n ? view_provider_find(v, slice_of(name.p, slash)) == NULL
+                          : name.n > 0 && (name.p[0] == '@' || slice_find(name, ':') < name.n);
+}
+
+bool model_names_find(struct req *r, struct slice name, struct call_name *ret,
+                      enum compat_sort *sort)
+{
+    return (view_has_aliases(r->view) && names_find_alias(r, name, ret)) ||
+           (names_may_be_spelling(r->view, name) && names_find_spelling(r, name, ret, sort));
+}
+
+void model_names_rewrite(struct req *r)
 {
     struct call *call = call_of(r);
-    const char *model = call->facts->model;
-    const bool may_be_spelling = model[strcspn(model, "/@:")] != 0;
-    const struct compat_options *h;
+    const struct slice asked = slice_str(call->facts->model);
+    enum compat_sort sort = COMPAT_UNSORTED;
+    const struct compat_state *s;
+    struct compat_options *h;
+    struct call_name name;
 
-    if (!may_be_spelling && !view_has_aliases(r->view)) {
-        return STEP_NEXT;
+    if (!model_names_find(r, asked, &name, &sort)) {
+        return;
     }
+    s = filter_state(r, &compat_filter);
+    h = s != NULL ? s->options : NULL;
     /* These requests name their provider or route elsewhere. */
-    h = compat_filter_options(r);
     if (call->plan.n > 0 || call->api->resolve != NULL ||
         (h != NULL && h->provider.n + h->route.n > 0)) {
-        return STEP_NEXT;
+        return;
     }
-    const struct slice name = slice_str(model);
-    /* The compat filter reads Helicone's lists of models itself. */
-    if (!names_follow_alias(call, name) && may_be_spelling &&
-        (h == NULL || h->gateway != COMPAT_HELICONE) &&
-        view_provider_find(r->view, slice_of(model, slice_find(name, '/'))) == NULL &&
-        !view_name_is_served(r->view, name)) {
-        names_follow_spelling(r, name);
+    if (sort != COMPAT_UNSORTED) {
+        h = h != NULL ? h : compat_filter_attach(r, COMPAT_NONE);
+        h->sort = sort;
     }
-    return STEP_NEXT;
+    if (h != NULL) {
+        h->model = arena_slice(r->arena, asked);
+    }
+    call_rename(call, name);
 }
-
-const struct filter model_names_filter = {"model_names", .rewrite.run = names_rewrite};

@@ -329,10 +329,11 @@ static void advice_aliases(struct advice *a, const char *who, struct slice route
                            const struct spec_patterns *names, bool are_of_target)
 {
     for (size_t i = 0; i < names->n; i++) {
-        const struct slice name = names->of[i];
+        const struct slice name = names->of[i],
+                           meant = view_name_unalias(advice_names(a), NULL, name);
 
-        if (are_of_target ? view_route_find(advice_names(a), name) != NULL
-                          : !slice_eq(view_name_unalias(advice_names(a), NULL, name), route)) {
+        if (are_of_target ? slice_eq(meant, name) && view_route_find(advice_names(a), name) != NULL
+                          : !slice_eq(meant, route)) {
             advice_sayf(a,
                         "%sthe alias %.*s already names something else, which keeps its requests",
                         who, SLICE_FMT(name));

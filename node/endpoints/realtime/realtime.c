@@ -175,6 +175,7 @@ static void realtime_on_head(void *owner, int status, const struct headers *h)
     s->phase = REALTIME_SETTING_UP;
     s->provider_name = arena_slice(&s->arena, a->candidate.provider->name);
     s->model = arena_slice(&s->arena, a->candidate.model);
+    s->asked = arena_slice(&s->arena, slice_str(a->call->facts->model));
     s->own_key = a->byok;
     s->screen = attempt_error_screen(a);
     s->screen.secret = arena_slice(&s->arena, s->screen.secret);

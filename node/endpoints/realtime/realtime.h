@@ -24,6 +24,7 @@ struct realtime {
     struct arena arena;
     struct slice body;                 /* The body of every turn's request: {"model": ...} */
     struct slice provider_name, model; /* The target that the opening turn chose. */
+    struct slice asked;                /* The name that it was admitted for, not an alias. */
     bool own_key;
     struct error_screen screen; /* Its secret is a copy. */
     int64_t context;            /* The model's context window; 0 if unknown. */

@@ -49,6 +49,7 @@ static enum step_result realtime_parse(struct call *call)
     if (t->opens) {
         return STEP_NEXT;
     }
+    call_rename(call, (struct call_name){s->asked, SLICE("")});
     f->media = true;
     f->hosted_tools = s->voice.extras;
     f->body_bytes = s->voice.tokens;

@@ -98,6 +98,21 @@ test('spoken turns get responses until the budget cannot cover another', async (
   await last.closed;
 });
 
+test("each turn of a session that was opened by an alias is charged to its route's budget", async () => {
+  await cluster.until('the level has risen', async () => (await cluster.admin('GET', 'cluster')).feature_level >= 12);
+  await cluster.apply({ kind: 'route', name: 'talk', spec: { aliases: ['Small talk'], targets: [{ provider: 'openai', model: 'gpt-realtime-mini' }] } },
+    { kind: 'budget', name: 'talk', spec: { match: { model: 'talk' }, unit: 'usd', limit: 50, window: { every: 'once' } } });
+  for (const [i, key] of [{}, { models: ['talk'] }].entries()) {
+    const c = await call(`alias-${i}`, 5, { model: 'Small talk', key });
+    c.send('response.create');
+    await c.next('response.done');
+    await c.spent((n) => n === MICRO_USD);
+    await cluster.until('the route has paid', async () => Math.round((await cluster.admin('GET', 'budgets/talk/status')).spent * 1e6) === (i + 1) * MICRO_USD);
+    c.ws.close();
+    await last.closed;
+  }
+});
+
 test("an error that shows the provider's credential is replaced", async () => {
   const c = await call('leak', 5);
   c.send('input_audio_buffer.append', { event_id: 'mine', audio: 'leak' });

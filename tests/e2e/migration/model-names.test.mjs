@@ -12,7 +12,8 @@ const messages = [{ role: 'user', content: 'hi' }];
 
 test('model names', async (t) => {
   const vendor = await provider(t, {
-    '/chat/completions': ({ body }) => ({ id: 'c', model: body.model, choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }], usage }),
+    '/chat/completions': ({ body }) => (body.model === 'down' ? { status: 404, body: { error: { message: 'gone' } } } : { id: 'c', model: body.model, choices: [{ index: 0, message: { role: 'assistant', content: 'ok' }, finish_reason: 'stop' }], usage }),
+    '/embeddings': () => ({ object: 'list', data: [{ index: 0, embedding: [1] }], usage }),
     '/images/generations': () => ({ created: 1, data: [{ b64_json: 'AA==' }] }),
   });
   const own = { dialect: 'openai', base_url: `${vendor.url}/v1`, input_usd_per_mtok: 0, output_usd_per_mtok: 0 };
@@ -48,12 +49,23 @@ test('model names', async (t) => {
     assert.equal(await reach('/v1/responses', { model: 'old name', input: 'hi', store: false }), 'chat');
     assert.equal(await reach(`/v1beta/models/${encodeURIComponent(friendly)}:generateContent`, { contents: [{ parts: [{ text: 'hi' }] }] }), 'chat');
     assert.equal(await reach('/v1/images/generations', { model: friendly, prompt: 'a cat' }), 'chat');
+    assert.equal(await reach('/v1/embeddings', { model: friendly, input: 'hi' }), 'chat');
     assert.equal((await send(`/v1/models/${encodeURIComponent('old name')}`)).status, 200);
   });
 
   await t.test("a target's alias reaches only that target, also as a client's fallback", async () => {
     assert.deepEqual([await ask('both'), await ask('in Europe')], ['us', 'eu']);
     assert.equal(await reach('/api/v1/chat/completions', { model: 'unknown', models: ['in Europe'], messages }), 'eu');
+  });
+
+  await t.test("a client's fallbacks are read like its model, and may be keyed by an alias", async () => {
+    await apply({ kind: 'route', name: 'pair', spec: { targets: [{ provider: 'own', model: 'down', aliases: ['one of two'] }, { provider: 'own', model: 'up' }] } });
+    for (const [fallback, model] of [['pair', 'up'], [{ 'one of two': ['chat'] }, 'chat'], ['x-ai/grok-4', 'grok-4'], ['litellm_proxy/old name', 'chat']]) {
+      assert.equal(await reach('/chat/completions', { model: 'one of two', fallbacks: [fallback], messages }), model, JSON.stringify(fallback));
+    }
+    const narrow = await keyFor(['pair', 'x-ai/*', 'old*']);
+    assert.equal((await send('/chat/completions', { model: 'one of two', fallbacks: ['x-ai/grok-4', 'old name'], messages }, narrow)).ok, false);
+    assert.equal(vendor.asked.at(-1).body.model, 'down');
   });
 
   await t.test("other gateways' spellings need none of their headers", async () => {
@@ -136,6 +148,14 @@ test('model names', async (t) => {
     assert.deepEqual([await listed(some), await listed(other)], [['GPT 4', '助手'], []]);
   });
 
+  await t.test("a proxy's names win over its own wildcard, but not over another's", async () => {
+    write('config.yaml', { model_list: [deployment('Lab*', 'openai/any'), deployment('Lab one', 'openai/named', { id: 'Lab-id' }), deployment('lab-x y', 'openai/thief')] });
+    assert.deepEqual((await run()).match(/(?<=the alias ).*(?= already names)/g), ['lab-x y']);
+    await apply(route('late', 'late', { aliases: ['Lab two'] }));
+    for (const [name, model] of Object.entries({ 'Lab one': 'named', 'Lab-id': 'named', 'Lab two': 'any', 'lab-x y': 'lab' })) assert.equal(await ask(name), model, name);
+    assert.equal(await ask('Lab one', await keyFor(['Lab?two'])), 'model_not_allowed');
+  });
+
   await t.test('only an unlisted model at a private address is free', async () => {
     const free = ['10.1.2.3:8000', '[fd00::1]', 'localhost', 'vllm:8000', 'm.ai.svc.cluster.local'], paid = ['203.0.113.7', '172.32.0.1', 'vllm.example', 'localhost.example'];
     write('config.yaml', { model_list: [deployment('listed', 'openai/gpt-4o'), ...[...free, ...paid].map((host, i) => deployment(`m${i}`, `openai/m${i}`, {}, `https://${host}/v1`))] });
@@ -149,9 +169,9 @@ test('model names', async (t) => {
       assert.equal(r.out, '');
       assert.match(r.err, error);
     }
-    write('config.yaml', { model_list: [], general_settings: { custom_auth: 'auth.check' }, guardrails: [{ guardrail_name: 'g', litellm_params: { guardrail: 'mine.Guard' } }],
+    write('config.yaml', { model_list: [], general_settings: { custom_auth: 'auth.check', custom_key_policy: 'auth.keys' }, router_settings: { plugins: ['mine.router'] }, guardrails: [{ guardrail_name: 'g', litellm_params: { guardrail: 'mine.Guard' } }],
       litellm_settings: { callbacks: ['langfuse', 'hooks.before'], success_callback: 'hooks.after', custom_provider_map: [{ provider: 'p', custom_handler: 'mine.llm' }] } });
     const linked = (await preview()).err.split('\n').filter((line) => line.includes('migrating.md#replace-python-hooks'));
-    assert.deepEqual(linked.map((line) => /(auth|hooks|mine)\.\w+/.exec(line)[0]).sort(), ['auth.check', 'hooks.after', 'hooks.before', 'mine.Guard', 'mine.llm']);
+    assert.deepEqual(linked.map((line) => /(auth|hooks|mine)\.\w+/.exec(line)[0]).sort(), ['auth.check', 'auth.keys', 'hooks.after', 'hooks.before', 'mine.Guard', 'mine.llm', 'mine.router']);
   });
 });

@@ -50,23 +50,38 @@ bool view_name_is_served(const struct view *v, struct slice name)
             view_table_listed(v->models, o.providers[0]->name, name) != NULL);
 }
 
+/* In LiteLLM a model's name wins over a wildcard, so it does among the routes of one import. */
+static bool view_alias_wins(const struct view_alias *a, const struct view_route *other)
+{
+    const struct slice proxy = annotations_get(&a->route->spec.annotations, "litellm/proxy");
+
+    return other != NULL && proxy.n > 0 &&
+           slice_eq(proxy, annotations_get(&other->spec.annotations, "litellm/proxy"));
+}
+
 const struct view_alias *view_alias_find(const struct view *v, const struct view_key *key,
                                          struct slice name)
 {
-    const struct view_alias *first =
-        view_has_aliases(v) ? strmap_get(&v->routes->aliases, name) : NULL;
-    const bool is_served = first != NULL && view_name_is_served(v, name);
+    const struct view_alias *first = strmap_get(&v->routes->aliases, name), *winner = NULL;
+    const struct view_route *pattern;
+    bool is_served, is_usable;
 
-    if (is_served && (key == NULL || view_key_allows_name(v, key, name) ||
-                      strmap_get(&v->routes->map, name) != NULL)) {
+    if (first == NULL || strmap_get(&v->routes->map, name) != NULL) {
         return NULL;
     }
-    for (const struct view_alias *a = first; a != NULL && key != NULL; a = a->next) {
-        if (view_key_allows_model(v, key, a->route->name)) {
+    pattern = view_route_find(v, name);
+    is_served = view_name_is_served(v, name);
+    is_usable = is_served && (key == NULL || view_key_allows_name(v, key, name));
+    for (const struct view_alias *a = first; a != NULL; a = a->next) {
+        const bool wins = !is_served || view_alias_wins(a, pattern);
+
+        if ((wins || !is_usable) &&
+            (key == NULL || view_key_allows_model(v, key, a->route->name))) {
             return a;
         }
+        winner = winner == NULL && wins ? a : winner;
     }
-    return is_served ? NULL : first;
+    return winner;
 }
 
 struct slice view_name_unalias(const struct view *v, const struct view_key *key, struct slice name)

@@ -9,7 +9,7 @@
  * A route's alias applies only where the request would otherwise be refused: nothing above serves
  * the name, or the key may not use what does. It is replaced by the route's name before any rule is
  * matched (node/filters/model_names.c). Of several routes that have it, the first in alphabetical
- * order that the key may use wins.
+ * order that the key may use wins. Only a pattern from the same LiteLLM import yields to an alias.
  *
  * Calls, lists of models and warnings all ask view_name_resolve(). Thread: any. */
 #ifndef NODE_GOV_VIEW_NAMES_H_
