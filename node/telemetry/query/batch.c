@@ -28,6 +28,21 @@ static void batch_fetch(struct query_run *r, struct scan_request request, const 
     round_begin(r, &request, batch_on_rows, then);
 }
 
+/* A client chooses the ids and times of its spans, so the period does not keep these rows out. */
+static void batch_drop_earlier_team(struct query_run *r)
+{
+    struct slice rest = buf_slice(&r->rows), bytes;
+    struct row row;
+
+    r->rows.n = 0;
+    for (const char *at = rest.p; row_next(&rest, &bytes) == 1; at = rest.p) {
+        if (row_read(bytes, &row) == 0 && row.seen_us >= r->team_since_us) {
+            memmove(r->rows.p + r->rows.n, at, (size_t)(rest.p - at));
+            r->rows.n += (size_t)(rest.p - at);
+        }
+    }
+}
+
 static void batch_assemble(struct query_run *r)
 {
     if (r->rows.full) {
@@ -38,6 +53,9 @@ static void batch_assemble(struct query_run *r)
     }
     /* The archive, or a node that lags behind the log, may not have applied an erasure yet. */
     erasures_filter(authored_erasures(r->by->authored), &r->rows, 0);
+    if (r->team_since_us > 0) {
+        batch_drop_earlier_team(r);
+    }
     r->assembly.traces = &r->batch;
     if (r->assembly.output != NULL) {
         joiner_note_rows(r);

@@ -207,13 +207,15 @@ void loader_make_column(struct query_run *r)
 
 void loader_scores(struct query_run *r, uint64_t since_us, bool only_values, run_step then)
 {
-    r->loader.column = (struct rowdb_column){
-        .team = r->team,
-        .all_teams = r->all_teams,
-        .statement = only_values ? &r->statement : NULL,
-        .since_us = since_us > STATEMENT_EARLY_US ? since_us - STATEMENT_EARLY_US : 0,
-        .erasures = authored_erasures(r->by->authored),
-        .out = &r->score_rows};
+    const uint64_t first_us = since_us > STATEMENT_EARLY_US ? since_us - STATEMENT_EARLY_US : 0;
+
+    r->loader.column =
+        (struct rowdb_column){.team = r->team,
+                              .all_teams = r->all_teams,
+                              .statement = only_values ? &r->statement : NULL,
+                              .since_us = first_us > r->team_since_us ? first_us : r->team_since_us,
+                              .erasures = authored_erasures(r->by->authored),
+                              .out = &r->score_rows};
     score_index_deinit(&r->scores);
     score_index_init(&r->scores);
     buf_clear(&r->score_rows);

@@ -101,7 +101,8 @@ static void plan_on_census(struct census *c)
         r->warning = RUN_GAPS; /* The archive lacks the rows that wait there for their batch. */
     }
     r->sends_scores = fsm_level(f) >= SCAN_SCORES_LEVEL;
-    r->has_joined_rows = fsm_level(f) >= JOINED_LEVEL && !r->has_loose;
+    /* A revision may hold the rows of an earlier team that used the same trace id. */
+    r->has_joined_rows = fsm_level(f) >= JOINED_LEVEL && !r->has_loose && r->team_since_us == 0;
     plan_send(r);
 }
 

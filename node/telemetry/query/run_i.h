@@ -126,6 +126,7 @@ struct query_run {
     bool all_teams, as_span;
     unsigned reading; /* The flags for statement_read_as(). */
     uint64_t now_us, until_ms;
+    uint64_t team_since_us; /* The rows that arrived before it are those of an earlier team. */
     struct statement statement, counting;
     struct collector collector, counter;
     bool has_collector, has_counter;

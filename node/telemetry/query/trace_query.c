@@ -41,10 +41,10 @@ static void trace_query_begin_at(struct query_run *r, uint64_t since_us)
 static void trace_query_on_raft(struct letter *l)
 {
     struct query_run *r = CONTAINER_OF(l, struct query_run, letter);
-    const int64_t since_ms = team_since_ms(consensus_fsm(r->by->consensus), r->team);
 
-    if (since_ms > 0) {
-        trace_query_begin_at(r, (uint64_t)since_ms * 1000);
+    r->team_since_us = (uint64_t)team_since_ms(consensus_fsm(r->by->consensus), r->team) * 1000;
+    if (r->team_since_us > 0) {
+        trace_query_begin_at(r, r->team_since_us);
     }
     coordinator_submit(r);
 }

@@ -144,6 +144,34 @@ test("a team's admin gets no key or new secret in a stranger's name, and cannot 
   assert.equal((await native(tokens.lead, 'POST', `keys/${k.name}/rotate`, {})).status, 403);
   await cluster.key({ name: 'bound', team: teams.ours, user: 'insider' });
   assert.equal((await patch({ end_users: true })(tokens.lead, { name: 'bound' })).status, 403);
+  const own = await issue({}, tokens.lead);
+  assert.equal((await patch({ user: 'insider' })(tokens.lead, own)).status, 200);
+  assert.equal((await update({ user_id: 'stranger' })(tokens.lead, own)).status, 403);
+});
+
+test("a team's admin ends keys in a blocked team that is over its quota, and an admin's budget stays", async () => {
+  await made('team/new', { team_id: 'full' });
+  const team = await nameOf('teams', 'full'), lead = await token('full', { team });
+  const [a, b] = [await issue({ team_id: 'full', max_budget: 1 }), await issue({ team_id: 'full', user_id: 'auth0|ann', max_budget: 1 })];
+  await made('user/update', { user_id: 'auth0|ann', models: ['sim/echo'] });
+  await cluster.admin('PATCH', `teams/${team}`, { blocked: true, quotas: { keys: 1 } });
+  await made('key/block', { key: b.hash }, lead);
+  await made('key/delete', { keys: [a.hash, b.hash] }, lead);
+  for (const k of [a, b]) {
+    assert.equal((await cluster.admin('GET', `keys/${k.name}`)).spec.revoked, true);
+    assert.equal((await native(lead, 'DELETE', `budgets/${await nameOf('budgets', `key/${k.hash}`)}`)).status, 403);
+    assert.equal((await native(lead, 'DELETE', `keys/${k.name}`)).status, 400);
+  }
+});
+
+test("below compatibility level 2, a team's admin changes the owner of an admin's key, and an unknown model is no error", async (t) => {
+  t.after(() => cluster.admin('PUT', 'settings/compatibility', { level: 2 }));
+  const k = await issue({ user_id: 'first' });
+  assert.equal((await update({ user_id: 'second' })(tokens.lead, k)).status, 403);
+  await cluster.admin('PUT', 'settings/compatibility', { level: 1 });
+  await made('key/update', { key: k.hash, user_id: 'second' }, tokens.lead);
+  assert.equal((await update({ user_id: 'stranger' })(tokens.lead, k)).status, 403);
+  assert.deepEqual(await made('model/info?litellm_model_id=unknown'), { data: [] });
 });
 
 test('a team that is created again has none of the logs and usage of the deleted one', async () => {

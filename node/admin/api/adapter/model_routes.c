@@ -3,6 +3,7 @@
 #include "base/crypto.h"
 #include "node/admin/api/adapter/adapter.h"
 #include "node/policy/litellm/litellm_model.h"
+#include "raft/state/levels/fsm_compatibility.h"
 
 #define MODEL_GROUP     "litellm/model_name" /* The annotation of a group. */
 #define MODEL_ID_PREFIX "litellm.id-"        /* One pattern in a team's list covers all such ids. */
@@ -316,7 +317,8 @@ static void model_list_end(struct call *c)
 /* Terraform's providers learn from these words that a model has been deleted. */
 static void model_list_end_one(struct call *c)
 {
-    if (slice_ends(buf_slice(&c->out), SLICE("["))) {
+    if (slice_ends(buf_slice(&c->out), SLICE("[")) &&
+        fsm_is_corrected(listing_fsm(c), CORRECTION_TEAM_RIGHTS)) {
         call_error(c, 400, "not_found", "litellm_model_id: model not found on litellm proxy.");
     } else {
         model_list_end(c);

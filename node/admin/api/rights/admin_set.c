@@ -15,6 +15,7 @@
 #include "interop/litellm/object.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/api/rights/second_key.h"
+#include "raft/state/levels/fsm_compatibility.h"
 #include "raft/state/quotas/fsm_quota.h"
 
 #define ADMIN_SET_NOTHING     SLICE("{}")
@@ -270,11 +271,14 @@ static bool admin_set_by_team(struct call *c, struct cmd_resource_op *op,
     const struct key_limits is = key_limits_read(op->spec, &c->arena);
     const struct spec_key bound = key_limits_parse(&set, &c->arena);
     const struct spec_key key = key_limits_parse(&is, &c->arena);
+    /* Version 0.6.0 lets a team admin change the owner of a key that does not pin them. */
+    const bool frees_owner =
+        was.has_end_users && !fsm_is_corrected(admin_set_fsm(c), CORRECTION_TEAM_RIGHTS);
 
     for (enum key_limit i = 0; i < KEY_LIMIT_N_; i++) {
         const bool unbinds = i == KEY_LIMIT_USER && is.has_end_users && !was.has_end_users;
 
-        if (set.of[i].n == 0 ||
+        if (set.of[i].n == 0 || (i == KEY_LIMIT_USER && frees_owner) ||
             (!unbinds && (slice_eq(was.of[i], is.of[i]) || key_limits_within(&key, &bound, i)))) {
             continue;
         }

@@ -284,12 +284,14 @@ static bool subtree_is_stranger(struct call *c, struct slice user, bool is_corre
 static bool subtree_names_stranger(struct call *c, const struct cmd_resource_op *op,
                                    struct slice old, bool is_corrected)
 {
+    const struct adapter_object before = {.spec = adapter_parse(c, old)},
+                                after = {.spec = adapter_parse(c, op->spec)};
+    const struct slice noted = adapter_note(&after, LITELLM_USER);
     struct spec was = {.kind = KIND_KEY}, is;
 
-    if (op->kind == KIND_USER && old.n == 0) {
-        const struct adapter_object member = {.spec = adapter_parse(c, op->spec)};
-
-        return subtree_is_stranger(c, adapter_note(&member, LITELLM_USER), is_corrected);
+    if (!slice_eq(noted, adapter_note(&before, LITELLM_USER)) &&
+        subtree_is_stranger(c, noted, is_corrected)) {
+        return true;
     }
     if (op->kind != KIND_KEY ||
         spec_parse(KIND_KEY, op->name, op->spec, &c->arena, &is, NULL) != 0) {
