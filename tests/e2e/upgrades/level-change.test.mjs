@@ -141,8 +141,16 @@ test(`the accounts of ${USERS} users are merged in slices, also by another leade
   await timed('lower', () => setLevel(0));
   assert.equal(await served(key, name(0)), 0);
 
-  for (const command of TIMED ? ['doctor', 'cluster status', 'export', 'get budgets', `budget status crowd/${name(5).toLowerCase()}`, 'set budget crowd limit=3',
-    'set budget crowd window.every=day', 'usage --by user', `snapshot save ${c.dir}/backup`, 'delete budget crowd'] : []) {
+  if (!TIMED) return;
+  const user = name(5).toLowerCase();
+  await timed('erase', () => c.admin('DELETE', `requests?user=${user}&team=crowd`));
+  await timed('metrics', async () => assert.ok((await fetch(`http://127.0.0.1:${c.nodes[0].admin}/metrics`)).ok));
+  for (const command of ['doctor', 'cluster status', 'export', 'get budgets', `budget status crowd/${user}`, 'set budget crowd limit=3',
+    'set budget crowd window.every=day', 'usage --by user', `snapshot save ${c.dir}/backup`]) {
     await timed(command, async () => assert.doesNotMatch((await c.ctl(...command.split(' '))).err, /unknown|usage:/i));
   }
+  await timed('delete the budget and the team', async () => {
+    const { items } = await c.admin('GET', 'keys');
+    for (const where of ['budgets/crowd', `keys/${items.find(({ spec }) => spec.team === 'crowd').name}`, 'teams/crowd']) await c.admin('DELETE', where);
+  });
 });
