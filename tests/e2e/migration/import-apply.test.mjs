@@ -278,3 +278,22 @@ test('a table whose COPY line is damaged is not skipped', (t) => {
   const dump = copyOf(['TeamTable', [{ team_id: 't' }]]) + copyOf(['VerificationToken', [key('a')]]).replace(' ', '\u00a0');
   assert.match(runImport(t, [], { dump }).err, /line 6: this table's COPY line was altered/);
 });
+
+test("a repeat at compatibility level 2 keeps an owner's pin and spending, and follows a new owner", async (t) => {
+  const { cluster, tables, run, ask, spec, spent } = await proxy(t), [, job] = tables.VerificationToken;
+  const owner = async (name) => { const s = await spec(`keys/${name}`); return [s.user, s.pin?.user]; };
+  tables.UserTable = [{ user_id: 'bob / é', max_budget: 9, spend: 1 }];
+  tables.VerificationToken.push(key('pinned', { user_id: 'bob / é' }));
+  job.user_id = 'cy';
+  await cluster.admin('PUT', 'settings/compatibility', { level: 1 });
+  await run('--allow-wider');
+  await cluster.admin('PUT', 'settings/compatibility', { level: 2 });
+  tables.VerificationToken.push(key('later', { user_id: 'bob / é' }));
+  job.user_id = 'di';
+  await run();
+  assert.deepEqual(await Promise.all(['pinned', 'later', 'job'].map(owner)), [['bob / é', 'bob / é'], ['bob / é', undefined], ['di', undefined]]);
+  // The end user of that name has spent everything.
+  assert.deepEqual([await ask('pinned'), await ask('later'), await ask('later', { user: 'bob / é' })], ['first-credential', 'first-credential', 429]);
+  const { name } = (await cluster.admin('GET', 'budgets')).items.find((b) => b.spec.annotations?.['litellm/id'] === 'user/bob / é');
+  await cluster.until('both requests are booked', async () => await spent(name) === '1.02');
+});
