@@ -1,6 +1,7 @@
 // The owner of a portal's or an imported key is not its end user: in budgets, limits, reports, offboarding and erasure.
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { addOwners, checkOwners } from '../../fixtures/sample-owners.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { key } from '../lib/litellm-import.mjs';
 import { chat, eraseUser, importTables, isReadable, portal, recordPrompt, storedKey } from '../lib/owners.mjs';
@@ -55,6 +56,8 @@ test('a key names its owner, who may be any text, and follows a change', async (
   assert.deepEqual(await owner(made.token_id), ['other', true, undefined]);
   await portal(c, 'key/update', { key: made.key, user_id: null });
   assert.deepEqual(await owner(made.token_id), [undefined, undefined, undefined]);
+  await addOwners(c);
+  await checkOwners(c);
   await assert.rejects(c.key({ team: 'shop', end_users: true }), /400.*end_users: it is only for a key with a user/);
   await assert.rejects(c.key({ team: 'shop', user: 'auth0|42' }), /400.*spec\.user/);
 });
@@ -133,4 +136,15 @@ test('below compatibility level 2, keys are pinned and listed as before, and own
   assert.deepEqual((await storedKey(c, pinned.token_id)).spec.pin, { user: 'pia' });
   for (const address of ['pia@corp.example', 'dan@corp.example']) await eraseUser(c, address);
   assert.deepEqual(await readable(...prompts), [false, false]);
+});
+
+// This goes last, because the credit makes every new key with a budget pin its owner.
+test("an owner's guardrail applies, and with prepaid users, a new key cannot name another", async () => {
+  const made = await newUser({ user_id: 'gil' });
+  await c.apply({ kind: 'guardrail', name: 'gil', spec: { match: { user: 'gil' }, checks: [{ type: 'regex', deny: ['private'], action: 'block' }] } });
+  assert.deepEqual(await statuses([made.key], [made.key, { user: 'guest' }], ['sk-seven']), [400, 400, 200]);
+  await c.apply({ kind: 'team', name: 'paying', spec: {} },
+    { kind: 'budget', name: 'credit', spec: { match: { team: 'paying' }, each: 'user', unit: 'usd', prepaid: true } });
+  assert.equal((await c.ctl('credit', 'add', 'credit', '5usd', '--customer', 'gil', '--id', 'first')).code, 0);
+  assert.deepEqual((await storedKey(c, (await newKey('gil', { team_id: 'paying' })).token_id)).spec.pin, { user: 'gil' });
 });
