@@ -142,7 +142,7 @@ test('below compatibility level 2, keys are pinned and listed as before, and own
 test("an owner's guardrail applies, and with prepaid users, a new key cannot name another", async () => {
   const made = await newUser({ user_id: 'gil' });
   await c.apply({ kind: 'guardrail', name: 'gil', spec: { match: { user: 'gil' }, checks: [{ type: 'regex', deny: ['private'], action: 'block' }] } });
-  assert.deepEqual(await statuses([made.key], [made.key, { user: 'guest' }], ['sk-seven']), [400, 400, 200]);
+  assert.deepEqual(await statuses([made.key], [made.key, { user: 'guest' }], ['sk-seven']), [403, 403, 200]);
   await c.apply({ kind: 'team', name: 'paying', spec: {} },
     { kind: 'budget', name: 'credit', spec: { match: { team: 'paying' }, each: 'user', unit: 'usd', prepaid: true } });
   assert.equal((await c.ctl('credit', 'add', 'credit', '5usd', '--customer', 'gil', '--id', 'first')).code, 0);
