@@ -109,7 +109,8 @@ void owner_follow_compatibility(struct fsm *f)
     }
 }
 
-/* Returns the canonical form of @spec with its @owner, or "" if there is none. */
+/* Returns the canonical form of @spec with its @owner, or "" if that is too large or @spec has
+ * `end_users: false`. */
 static struct slice owner_added(struct slice spec, struct slice owner, struct arena *a)
 {
     struct jsonw_object text;
@@ -144,7 +145,7 @@ bool owner_write_some(struct fsm *f, struct transition_walk *w)
         }
         w->place = r.name = arena_slice(&f->arena, r.name);
         if (fsm_spec_of(f, KIND_KEY, r.name, &s) && s.key.owner.n > 0 && !s.key.revoked &&
-            slice_search(r.spec, SLICE("\"end_users\":")) == r.spec.n) {
+            !s.key.has_end_users) {
             fsm_resource_restate(f, &r, owner_added(r.spec, s.key.owner, &f->arena));
         }
     }

@@ -112,9 +112,9 @@ test("an erasure takes the owner's requests, and spares end users, namesakes and
 });
 
 test('below compatibility level 2, keys are pinned and listed as before, and owners keep their limits', async () => {
-  const unpinned = await newUser({ user_id: 'una', rpm_limit: 1 });
+  const unpinned = await newUser({ user_id: 'una', rpm_limit: 0 });
   await setLevel(1);
-  assert.deepEqual(await statuses([unpinned.key], [unpinned.key]), [200, 429]);
+  assert.equal(await status(unpinned.key), 429);
   const pinned = await newUser({ user_id: 'pia', user_email: 'pia@corp.example', rpm_limit: 100 }), plain = await newKey('dan@corp.example');
   const prompts = [await recordPrompt(c, pinned.key), await recordPrompt(c, plain.key)];
   for (const [address, made] of [['pia@corp.example', pinned], ['dan@corp.example', plain]]) {
@@ -126,12 +126,13 @@ test('below compatibility level 2, keys are pinned and listed as before, and own
 
   // More keys than one slice of the change takes, in the form of version 0.6.0.
   const old = Array.from({ length: 300 }, (_, i) => ({ kind: 'key', name: `old-${i}`, spec: { team: 'shop', hash: key(`old-${i}`).token, annotations: { 'litellm/user_id': 'una' } } }));
-  await c.apply(...old);
+  await c.apply(...old, { kind: 'key', name: 'declined', spec: { ...old[0].spec, hash: key('declined').token, end_users: false } });
   assert.equal(await status('sk-old-0'), 200);
   await setLevel(2);
   await c.until('they name their owner', async () => (await c.admin('GET', 'keys?limit=1000')).items.filter((k) => k.spec.user === 'una').length === old.length + 1);
   await c.caughtUp();
   assert.equal((await c.admin('GET', 'keys/old-99')).spec.end_users, true);
+  assert.equal(await status('sk-declined', { user: 'guest' }), 429);
   await portal(c, 'key/update', { key: pinned.key, team_id: 'shop' });
   assert.deepEqual((await storedKey(c, pinned.token_id)).spec.pin, { user: 'pia' });
   for (const address of ['pia@corp.example', 'dan@corp.example']) await eraseUser(c, address);
