@@ -83,9 +83,10 @@ static struct slice provider_default_base(struct litellm *l, const struct provid
                                 : provider_is(a, "mistral")              ? SLICE("mistral_azure")
                                 : provider_is(a, "vertex")               ? SLICE("vertexai")
                                                                          : a->theirs;
-    const char *names[] = {provider_is(a, "openai") ? "OPENAI_BASE_URL" : NULL,
+    const char *other = provider_variable(l, slice_str(a->ours), "_BASE_URL");
+    const char *names[] = {provider_is(a, "openai") ? other : NULL,
                            provider_variable(l, theirs, "_API_BASE"),
-                           provider_is(a, "anthropic") ? "ANTHROPIC_BASE_URL" : NULL};
+                           provider_is(a, "anthropic") ? other : NULL};
     struct slice base = litellm_matches(PROVIDER_GLOBAL_BASE, a->theirs)
                             ? litellm_take_text(l, l->config, "litellm_settings.api_base")
                             : SLICE("");

@@ -135,7 +135,6 @@ static const struct {
     {"search_tools", "search tools are not supported"},
     {"vector_store_registry", "vector stores are not supported"},
     {"environment_variables.*", "no imported setting uses it"},
-    {"credential_list*", "no imported deployment uses it"},
     {"*_settings.*fallbacks*",
      "not imported, because it names no imported model or the route is full"},
     {"*.model_group_alias.*", "not imported, because its model is missing or its name is taken"},

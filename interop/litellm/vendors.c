@@ -363,6 +363,9 @@ void litellm_vendor_address(struct litellm *l, yyjson_val *params, struct provid
     }
     a->url = a->base;
     (void)vendors_strip(a, "responses");
+    if (!provider_is(a, "azure")) { /* LiteLLM ignores it for the others. */
+        (void)litellm_take_text(l, params, "api_version");
+    }
     if (provider_is(a, "azure") && a->base.n > 0) {
         (slice_eq(a->theirs, SLICE("azure_ai")) ? vendors_azure_ai : vendors_azure)(l, params, a);
     } else if (provider_is(a, "bedrock")) {

@@ -42,6 +42,14 @@ test('a place that is not known never becomes the default one silently', (t) => 
   assert.deepEqual(differences(err), ['model_list@eu', 'litellm_params.aws_region_name@aws']);
 });
 
+test('a shared credential and the dashboard hide no difference', (t) => {
+  const credential = (name) => ({ credential_name: name, credential_values: { aws_region_name: 'eu-west-1', aws_role_name: 'r' } });
+  const { err } = runImport(t, JSON.stringify({ credential_list: [credential('used'), credential('unused')],
+    model_list: [{ model_name: 'm', litellm_params: { model: 'bedrock/amazon.nova-lite-v1:0', litellm_credential_name: 'used' } }] }),
+  { tables: { Config: [{ param_name: 'router_settings', param_value: '{"num_retries": 5, "routing_strategy": "least-busy"}' }] } });
+  assert.deepEqual(differences(err), ['credential_list%5B0%5D.credential_values.aws_role_name', 'router_settings.routing_strategy']);
+});
+
 test('descriptions, and settings that LiteLLM does not enforce, become neither differences nor budgets', (t) => {
   const { out, err } = runImport(t, JSON.stringify({
     model_list: [{ model_name: 'm', litellm_params: { model: 'gpt-4o', guardrails: [] }, model_info: { description: 'd', supports_vision: true, owner: 'o' } }],
