@@ -91,7 +91,7 @@ export function drawDeployments(random, url, perVendor) {
 function addedFields(value, at = '') {
   if (typeof value === 'object' && value !== null) return Object.entries(value).flatMap(([k, v]) => addedFields(v, `${at}.${k}`)).sort();
   const name = at.replaceAll('_', '').toLowerCase().replace('maxcompletiontokens', 'maxtokens');
-  return (name.endsWith('maxtokens') && value >= 4096) || name === '.usage.include' ? [] : [`${name}=${value}`];
+  return (name.endsWith('maxtokens') && value >= 4096) || ['.usage.include', '.stream'].includes(name) ? [] : [`${name}=${value}`];
 }
 
 // Returns where a request went, what was added to it, and what it cost.
@@ -101,7 +101,7 @@ export async function observe(base, token, vendor, body) {
     headers: { 'content-type': 'application/json', authorization: `Bearer ${token}` } });
   const answer = await response.text();
   if (!response.ok) return { status: response.status, answer: answer.slice(0, 300) };
-  const { url, headers, body: { messages, contents, stream, ...fields } } = vendor.last;
+  const { url, headers, body: { messages, contents, ...fields } } = vendor.last;
   return { url, fields: addedFields(fields), marks: /cache_control|cachePoint/.test(JSON.stringify(messages ?? contents ?? '')),
     headers: [headers['x-unit'], headers['openai-organization'], url.includes(':rawPredict') || (headers['x-api-key'] ?? headers['api-key']),
       headers.authorization?.match(/\/([\w-]+)\/bedrock\//)?.[1]],
