@@ -14,6 +14,7 @@
 #include "base/spec/order.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/quotas/fsm_quota.h"
+#include "raft/state/quotas/quota_keys.h"
 
 /* --- shares of the log ---
  *
@@ -34,7 +35,7 @@
 #define NOTE_ACCESS_END      ",\"access\":true}"
 #define NOTE_SHARE_BYTES_MIN (4 * (uint64_t)FSM_NOTE_SIDE_MAX)
 
-static const struct quota_key note_first_key = {1, {'f'}};
+static const struct quota_key note_first_key = {1, {QUOTA_KEY_NOTE_FIRST}};
 
 static struct quota_key note_key(char what, struct slice team, uint64_t no)
 {
@@ -55,21 +56,21 @@ static uint64_t note_no(const struct table_rec *rec, struct slice team)
 
 uint64_t fsm_note_used(const struct fsm *f, struct slice team)
 {
-    const struct quota_key k = fsm_quota_key('s', 0, team);
+    const struct quota_key k = fsm_quota_key(QUOTA_KEY_NOTE_SUMS, 0, team);
 
     return fsm_quota_get(f, FSM_T_QUOTA, &k);
 }
 
 bool fsm_quota_note_is_of(const struct fsm *f, uint64_t no, struct slice team)
 {
-    const struct quota_key k = note_key('n', team, no);
+    const struct quota_key k = note_key(QUOTA_KEY_NOTE, team, no);
 
     return fsm_quota_get(f, FSM_T_QUOTA, &k) > 0;
 }
 
 uint64_t fsm_quota_note_after(const struct fsm *f, uint64_t after, struct slice team)
 {
-    const struct quota_key k = note_key('n', team, after);
+    const struct quota_key k = note_key(QUOTA_KEY_NOTE, team, after);
     const struct table_rec *rec = fsm_quota_next(f, FSM_T_QUOTA, &k, 3 + team.n);
 
     return rec != NULL ? note_no(rec, team) : 0;
@@ -78,8 +79,9 @@ uint64_t fsm_quota_note_after(const struct fsm *f, uint64_t after, struct slice 
 /* Puts an entry of @bytes into the share of @team, or takes it out if @bytes is negative. */
 static void note_share_count(struct fsm *f, struct slice team, uint64_t no, int64_t bytes)
 {
-    const struct quota_key entry = note_key('n', team, no);
-    const struct quota_key n = fsm_quota_key('s', 0, team), size = fsm_quota_key('s', 1, team);
+    const struct quota_key entry = note_key(QUOTA_KEY_NOTE, team, no);
+    const struct quota_key n = fsm_quota_key(QUOTA_KEY_NOTE_SUMS, 0, team),
+                           size = fsm_quota_key(QUOTA_KEY_NOTE_SUMS, 1, team);
 
     fsm_quota_set(f, FSM_T_QUOTA, &entry, bytes > 0 ? (uint64_t)bytes : 0);
     fsm_quota_add(f, FSM_T_QUOTA, &n, bytes > 0 ? 1 : -1);
@@ -89,7 +91,7 @@ static void note_share_count(struct fsm *f, struct slice team, uint64_t no, int6
 /* Takes the oldest entry out of the share. Returns its size, or 0 if there is none. */
 static int64_t note_share_pop(struct fsm *f, struct slice team, uint64_t *ret_no)
 {
-    struct quota_key k = note_key('n', team, 0);
+    struct quota_key k = note_key(QUOTA_KEY_NOTE, team, 0);
     const struct table_rec *rec = fsm_quota_next(f, FSM_T_QUOTA, &k, 3 + team.n);
     int64_t bytes;
 
@@ -97,7 +99,7 @@ static int64_t note_share_pop(struct fsm *f, struct slice team, uint64_t *ret_no
         return 0;
     }
     *ret_no = note_no(rec, team);
-    k = note_key('n', team, *ret_no);
+    k = note_key(QUOTA_KEY_NOTE, team, *ret_no);
     bytes = (int64_t)(fsm_quota_get(f, FSM_T_QUOTA, &k) & INT32_MAX);
     note_share_count(f, team, *ret_no, -bytes);
     return bytes;
@@ -106,7 +108,7 @@ static int64_t note_share_pop(struct fsm *f, struct slice team, uint64_t *ret_no
 /* A share has as many bytes per entry as the chain. */
 static bool note_share_exceeds(const struct fsm *f, struct slice team, uint64_t n_max)
 {
-    const struct quota_key size = fsm_quota_key('s', 1, team);
+    const struct quota_key size = fsm_quota_key(QUOTA_KEY_NOTE_SUMS, 1, team);
     uint64_t bytes_max = n_max * FSM_NOTES_BYTES_MAX / FSM_NOTES_MAX;
 
     bytes_max = bytes_max > NOTE_SHARE_BYTES_MIN ? bytes_max : NOTE_SHARE_BYTES_MIN;
@@ -134,14 +136,14 @@ static void note_share_trim(struct fsm *f, struct slice team)
 
     while (note_share_exceeds(f, team, n_max) && !note_share_is_awaited(f, team, n_max) &&
            note_share_pop(f, team, &no) > 0) {
-        const struct quota_key kept = note_key('k', SLICE(""), no);
+        const struct quota_key kept = note_key(QUOTA_KEY_NOTE_KEPT, SLICE(""), no);
         (void)table_remove(&f->tables[FSM_T_QUOTA], quota_key_slice(&kept));
     }
 }
 
 static void note_share_add(struct fsm *f, struct slice team, uint64_t no, size_t bytes)
 {
-    const struct quota_key kept = note_key('k', SLICE(""), no);
+    const struct quota_key kept = note_key(QUOTA_KEY_NOTE_KEPT, SLICE(""), no);
 
     table_put(&f->tables[FSM_T_QUOTA], quota_key_slice(&kept), SLICE(""));
     note_share_count(f, team, no, (int64_t)bytes);
@@ -150,7 +152,7 @@ static void note_share_add(struct fsm *f, struct slice team, uint64_t no, size_t
 
 static void note_leaves_chain(void *arg, const struct chain_link *l)
 {
-    const struct quota_key kept = note_key('k', SLICE(""), l->no);
+    const struct quota_key kept = note_key(QUOTA_KEY_NOTE_KEPT, SLICE(""), l->no);
     struct fsm *f = arg;
 
     if (l->no < fsm_quota_get(f, FSM_T_QUOTA, &note_first_key)) {
@@ -179,7 +181,7 @@ void fsm_note_drop_team(struct fsm *f, struct slice team)
 
 bool fsm_quota_note_next(const struct fsm *f, uint64_t after, struct chain_link *ret)
 {
-    const struct quota_key k = note_key('k', SLICE(""), after);
+    const struct quota_key k = note_key(QUOTA_KEY_NOTE_KEPT, SLICE(""), after);
     const struct table_rec *rec = fsm_quota_next(f, FSM_T_QUOTA, &k, 3);
     struct slice value = rec != NULL ? table_value(rec) : SLICE("");
 

@@ -9,6 +9,7 @@
 #include "raft/state/ledger_import.h"
 
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/quotas/quota_keys.h"
 #include "raft/state/sums.h"
 
 struct import_mark {
@@ -20,7 +21,7 @@ struct import_mark {
 
 static bool import_mark_get(const struct fsm *f, struct slice budget, struct import_mark *ret)
 {
-    const struct quota_key k = fsm_quota_key('I', 0, budget);
+    const struct quota_key k = fsm_quota_key(QUOTA_KEY_IMPORT, 0, budget);
     const struct table_rec *rec = table_get(&f->tables[FSM_T_QUOTA], quota_key_slice(&k));
 
     *ret = (struct import_mark){.spent = 0};
@@ -38,7 +39,7 @@ static bool import_mark_get(const struct fsm *f, struct slice budget, struct imp
 
 static void import_mark_put(struct fsm *f, struct slice budget, const struct import_mark *m)
 {
-    const struct quota_key k = fsm_quota_key('I', 0, budget);
+    const struct quota_key k = fsm_quota_key(QUOTA_KEY_IMPORT, 0, budget);
     const i128 fields[] = {m->spent, m->limit, m->resets_ms, m->closed_ms, m->wid};
     char value[ARRAY_LEN(fields) * RECORD_VAR_BYTES], *at = value;
 
@@ -50,7 +51,7 @@ static void import_mark_put(struct fsm *f, struct slice budget, const struct imp
 
 void ledger_import_forget(struct fsm *f, struct slice budget)
 {
-    const struct quota_key k = fsm_quota_key('I', 0, budget);
+    const struct quota_key k = fsm_quota_key(QUOTA_KEY_IMPORT, 0, budget);
 
     (void)table_remove(&f->tables[FSM_T_QUOTA], quota_key_slice(&k));
 }

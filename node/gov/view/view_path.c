@@ -322,7 +322,8 @@ static bool view_is_limit_of_user(const struct view_search *s, const struct view
            (view_is_corrected(v, CORRECTION_ONE_USER)
                 ? view_user_is_same(v, b->spec.match.user, who->user)
                 : b->revision < v->compatibility_revision &&
-                      view_share_list(b->spec.match.user, who->user));
+                      (view_share_list(b->spec.match.user, who->user) ||
+                       view_user_was_same(v, b->spec.match.user, who->user)));
 }
 
 __attribute__((noinline)) static void view_search_named(struct view_search *s,
@@ -373,13 +374,14 @@ static void view_search_key(struct view_search *s)
     view_search_list(s, VIEW_LIST_KEY, s->key->id, none);
 }
 
-/* The counted user, the attributed one, the key's owner, and then the aliases. */
-static struct slice view_nth_name(const struct view_search *s, size_t i)
+/* The counted user, the attributed one, the key's owner, the aliases, and then @more. */
+static struct slice view_nth_name(const struct view_search *s, const struct slice *more, size_t i)
 {
     const struct view_facts *counted = view_facts_counted(s->facts);
 
     if (i >= 3) {
-        return counted->aliases[i - 3];
+        return i - 3 < counted->n_aliases ? counted->aliases[i - 3]
+                                          : more[i - 3 - counted->n_aliases];
     }
     return i == 0 ? counted->user : i == 1 ? s->facts->user : s->key->spec.owner;
 }
@@ -387,12 +389,18 @@ static struct slice view_nth_name(const struct view_search *s, size_t i)
 /* A list that was searched twice would charge its budgets twice. */
 static void view_search_users(struct view_search *s)
 {
-    for (size_t i = 0; i < 3 + view_facts_counted(s->facts)->n_aliases; i++) {
-        const struct slice name = view_nth_name(s, i);
+    struct slice joined[1 + PEOPLE_OTHERS_MAX];
+    size_t n = 3 + view_facts_counted(s->facts)->n_aliases;
+
+    if (s->facts->counted == NULL && s->lists == &s->view->scope.limits) {
+        n += view_user_joined(s->view, s->facts->user, joined); /* See view_is_limit_of_user(). */
+    }
+    for (size_t i = 0; i < n; i++) {
+        const struct slice name = view_nth_name(s, joined, i);
         bool is_new = name.n > 0;
 
         for (size_t k = 0; k < i && is_new; k++) {
-            is_new = !view_share_list(name, view_nth_name(s, k));
+            is_new = !view_share_list(name, view_nth_name(s, joined, k));
         }
         if (is_new) {
             view_search_named(s, VIEW_LIST_USER, name, SLICE(""));

@@ -144,6 +144,7 @@ void fsm_each_count(struct fsm *f, struct slice budget, bool more)
     }
     if (!more) {
         fsm_each_team_release(f, KIND_BUDGET, budget, EACH_ACCOUNT);
+        ledger_merge_forget(f, budget);
     }
     memcpy(bytes, budget.p, name.n);
     n = each_kept(f, name);

@@ -8,6 +8,7 @@
 #include "raft/state/ledger.h"
 #include "raft/state/permit.h"
 #include "raft/state/quotas/fsm_quota.h"
+#include "raft/state/quotas/quota_keys.h"
 
 #define EACH_IDLE_MS     (10ll * 60 * 1000)
 #define EACH_PRESSED_MS  (60ll * 1000)        /* Instead, while another value has no room. */
@@ -111,7 +112,7 @@ static bool each_is_idle(const struct fsm *f, enum kind kind, struct slice child
 
 static struct quota_key each_place_key(enum kind kind, struct slice parent)
 {
-    struct quota_key k = fsm_quota_key('w', (int)kind, SLICE(""));
+    struct quota_key k = fsm_quota_key(QUOTA_KEY_EACH_SWEEP, (int)kind, SLICE(""));
 
     fsm_quota_key_add(&k, parent);
     return k;

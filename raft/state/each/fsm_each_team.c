@@ -7,6 +7,7 @@
 
 #include "raft/state/fsm_i.h"
 #include "raft/state/quotas/fsm_quota.h"
+#include "raft/state/quotas/quota_keys.h"
 
 /* Below QUOTA_EACH_LEVEL, a change of a parent goes over all its children in one command. Once it
  * has QUOTA_EACH_OLDER_MAX of them, each team is only sure of this many. */
@@ -18,7 +19,7 @@
 static struct quota_key each_count_key(enum kind kind, struct slice parent, struct slice team,
                                        enum each_state state)
 {
-    struct quota_key k = fsm_quota_key('e', (int)state, team);
+    struct quota_key k = fsm_quota_key(QUOTA_KEY_EACH_COUNT, (int)state, team);
 
     k.bytes[k.n++] = (char)kind;
     fsm_quota_key_add(&k, parent);
@@ -50,7 +51,7 @@ bool fsm_each_team_next(const struct fsm *f, struct slice team, struct each_tall
 
 uint64_t fsm_each_used(const struct fsm *f, struct slice team)
 {
-    struct quota_key k = fsm_quota_key('e', EACH_LIVE, team);
+    struct quota_key k = fsm_quota_key(QUOTA_KEY_EACH_COUNT, EACH_LIVE, team);
     const struct table_rec *rec;
     uint64_t most = 0;
 
@@ -83,7 +84,7 @@ static void each_team_add(struct fsm *f, enum kind kind, struct slice child, str
 
 static struct quota_key each_owner_key(enum kind kind, struct slice child)
 {
-    struct quota_key k = fsm_quota_key('o', (int)kind, SLICE(""));
+    struct quota_key k = fsm_quota_key(QUOTA_KEY_EACH_TEAM, (int)kind, SLICE(""));
 
     fsm_quota_key_add(&k, child);
     return k;

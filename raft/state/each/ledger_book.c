@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "raft/state/each/fsm_each_team.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/quotas/quota_keys.h"
 #include "raft/state/sums.h"
 
 #define BOOK_AMOUNT_MAX ((i128)1 << 100)
@@ -60,7 +61,7 @@ bool book_charge_read(struct record_reader *r, struct book_charge *ret)
 
 static struct quota_key book_key(uint32_t node)
 {
-    struct quota_key k = fsm_quota_key('b', 0, SLICE(""));
+    struct quota_key k = fsm_quota_key(QUOTA_KEY_BOOK, 0, SLICE(""));
 
     fsm_quota_key_u64(&k, node);
     return k;

@@ -3,6 +3,7 @@
  *   'g' 0, former budget, successor  -> until when they stay linked
  *   'g' 0, successor, former budget  -> MERGE_BACKWARD
  *   'G' 0, budget with `each`        -> when the compatibility level was lowered
+ *   'G' 0, budget named by a hash    -> its user, if raising that level would rename them
  *
  * A successor never has a successor itself. */
 #include "raft/state/each/ledger_merge.h"
@@ -12,6 +13,7 @@
 #include "raft/state/ledger.h"
 #include "raft/state/levels/fsm_transition.h"
 #include "raft/state/people/people.h"
+#include "raft/state/quotas/quota_keys.h"
 
 #define MERGE_BACKWARD      1
 #define MERGE_SPELLINGS_MAX 8 /* That one request merges. Slices do the rest. */
@@ -20,10 +22,15 @@
 
 static struct quota_key merge_key(struct slice budget, struct slice other)
 {
-    struct quota_key k = fsm_quota_key('g', 0, budget);
+    struct quota_key k = fsm_quota_key(QUOTA_KEY_MERGE_LINK, 0, budget);
 
     fsm_quota_key_add(&k, other);
     return k;
+}
+
+static struct quota_key merge_note_key(struct slice budget)
+{
+    return fsm_quota_key(QUOTA_KEY_MERGE_NOTE, 0, budget);
 }
 
 /* Advances @at to the next link of @budget, and returns its value, or 0. */
@@ -81,7 +88,7 @@ struct slice ledger_merge_successor(const struct fsm *f, struct slice budget)
 /* Whether the window of @budget may hold spend from before the level was lowered. */
 static bool merge_is_shared(const struct fsm *f, struct slice budget)
 {
-    const struct quota_key k = fsm_quota_key('G', 0, slice_of(budget.p, slice_find(budget, '/')));
+    const struct quota_key k = merge_note_key(slice_of(budget.p, slice_find(budget, '/')));
     const int64_t lowered_ms = (int64_t)fsm_quota_get(f, FSM_T_QUOTA, &k);
     const struct ledger_calendar *cal;
     struct ledger_account a;
@@ -294,13 +301,19 @@ bool ledger_merge_user(struct fsm *f, struct slice from, struct slice to)
     return has_merged;
 }
 
-/* A value that does not fit into a name is known only while its budget exists. */
+/* A value that does not fit into a name is known from a note, or while its budget exists. */
 static struct slice merge_user_of(struct fsm *f, struct slice budget, size_t n_prefix)
 {
+    const struct quota_key k = merge_note_key(budget);
+    const bool is_hashed = budget.p[n_prefix] == '~';
+    const struct table_rec *note;
     struct resource r;
     struct spec s;
 
-    if (budget.p[n_prefix] == '~' && fsm_get(f, KIND_BUDGET, budget, &r) &&
+    if (is_hashed && (note = table_get(&f->tables[FSM_T_QUOTA], quota_key_slice(&k))) != NULL) {
+        return arena_slice(&f->arena, table_value(note));
+    }
+    if (is_hashed && fsm_get(f, KIND_BUDGET, budget, &r) &&
         spec_parse(KIND_BUDGET, budget, r.spec, &f->arena, &s, NULL) == 0) {
         return s.budget.match.user;
     }
@@ -463,6 +476,11 @@ void ledger_merge_opened(struct fsm *f, struct slice parent, struct slice value)
     }
     from = fsm_each_name(&f->arena, parent, value);
     to = fsm_each_name(&f->arena, parent, name);
+    if (merge_is_lowered(f) && from.p[parent.n + 1] == '~') {
+        const struct quota_key k = merge_note_key(from);
+
+        table_put(&f->tables[FSM_T_QUOTA], quota_key_slice(&k), value);
+    }
     if (slice_eq(from, to) || !(people_have_one_name(&people) || merge_is_shared(f, from)) ||
         !merge_read_parent(f, parent, &s)) {
         return;
@@ -498,7 +516,7 @@ void ledger_merge_lower(struct fsm *f)
     const struct table_rec *rec;
 
     for (struct slice parent = SLICE(""); merge_is_lowered(f) && merge_parent_next(f, &parent);) {
-        const struct quota_key k = fsm_quota_key('G', 0, parent);
+        const struct quota_key k = merge_note_key(parent);
 
         fsm_quota_set(f, FSM_T_QUOTA, &k, (uint64_t)f->s.now_ms);
     }
@@ -510,9 +528,9 @@ void ledger_merge_lower(struct fsm *f)
     }
 }
 
-void ledger_merge_forget(struct fsm *f, struct slice parent)
+void ledger_merge_forget(struct fsm *f, struct slice budget)
 {
-    const struct quota_key k = fsm_quota_key('G', 0, parent);
+    const struct quota_key k = merge_note_key(budget);
 
     fsm_quota_set(f, FSM_T_QUOTA, &k, 0);
 }

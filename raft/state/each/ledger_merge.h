@@ -27,7 +27,7 @@ void ledger_merge_on_demand(struct fsm *f, struct slice parent, struct slice use
 struct slice ledger_merge_pending(const struct fsm *f, struct slice parent, struct slice user,
                                   struct slice spelling, struct arena *a);
 void ledger_merge_lower(struct fsm *f);                       /* People no longer have one name. */
-void ledger_merge_forget(struct fsm *f, struct slice parent); /* Its last account has gone. */
+void ledger_merge_forget(struct fsm *f, struct slice budget); /* It has no account any more. */
 /* The account of @value under @parent has been opened, perhaps by a request older than a rename. */
 void ledger_merge_opened(struct fsm *f, struct slice parent, struct slice value);
 /* Unlinks the accounts of @user. */

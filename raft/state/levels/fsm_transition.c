@@ -1,12 +1,13 @@
 /* In FSM_T_QUOTA:
  *
- *   'T' pass, ""  -> whether another round follows, the records visited, the place */
+ *   't' pass, ""  -> whether another round follows, the records visited, the place */
 #include "raft/state/levels/fsm_transition.h"
 
 #include "base/levels.h"
 #include "raft/state/each/ledger_merge.h"
 #include "raft/state/people/owner.h"
 #include "raft/state/people/people_i.h"
+#include "raft/state/quotas/quota_keys.h"
 
 /* About ten milliseconds. This is a rule of the log, as are the costs of each pass. */
 #define TRANSITION_WORK 4096
@@ -20,7 +21,7 @@ static bool (*const transition_steps[TRANSITION_N_])(struct fsm *, struct transi
 
 static struct quota_key transition_key(enum transition_pass pass)
 {
-    return fsm_quota_key('T', (int)pass, SLICE(""));
+    return fsm_quota_key(QUOTA_KEY_TRANSITION, (int)pass, SLICE(""));
 }
 
 /* Leaves the walk's `work` alone. Its place points into the table. */
@@ -56,7 +57,7 @@ bool fsm_transition_has(const struct fsm *f, enum transition_pass pass)
 
 bool fsm_transition_is_pending(const struct fsm *f)
 {
-    const struct quota_key any = {1, {'T'}};
+    const struct quota_key any = {1, {QUOTA_KEY_TRANSITION}};
 
     return fsm_quota_next(f, FSM_T_QUOTA, &any, any.n) != NULL;
 }

@@ -4,15 +4,9 @@
  *   'i' quota, team, changed, name    -> whether it is a running job
  *   'j' name                          -> (a running job)
  *
- * FSM_T_QUOTA is stored, from QUOTA_LEVEL on. The first byte of a key says whose it is:
+ * FSM_T_QUOTA is stored, from QUOTA_LEVEL on. quota_keys.h says whose its records are. Here:
  *
- *   'm'                               -> whether quotas are enforced
- *   'b'                               ledger_book.c
- *   'e', 'o'                          fsm_each_team.c
- *   'g'                               ledger_merge.c
- *   'T'                               team_since.c
- *   'w'                               fsm_each_sweep.c
- *   'f', 'k', 'n', 's'                fsm_audit.c */
+ *   'm'                               -> whether quotas are enforced */
 #include "raft/state/quotas/fsm_quota.h"
 
 #include "base/check.h"
@@ -29,6 +23,7 @@ static const struct {
 } quota_table[QUOTA_N_] = {
 #define X(name, type, otherwise, max, flags, doc) {#name, FIELD_##type},
 #include "base/spec/quotas.def"
+#include "raft/state/quotas/quota_keys.h"
 #undef X
 };
 
@@ -106,7 +101,7 @@ const struct table_rec *fsm_quota_next(const struct fsm *f, enum fsm_table t,
 
 enum quota_mode { QUOTA_UNDECIDED, QUOTA_WARN, QUOTA_ENFORCE };
 
-static const struct quota_key quota_mode_key = {1, {'m'}};
+static const struct quota_key quota_mode_key = {1, {QUOTA_KEY_MODE}};
 
 bool fsm_quota_enforced(const struct fsm *f)
 {

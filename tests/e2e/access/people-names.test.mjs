@@ -107,6 +107,22 @@ const cases = {
     assert.deepEqual([await served(secrets[1]), await served(strangers[0]), await w.nameOf(secrets[1])], [1, 2, at('di.new')]);
   },
 
+  async 'lowering the compatibility level gives no address a fresh rate limit'(t) {
+    await apply('limit', 'daily', { match: { team: 'a' }, each: 'user', requests_per_day: 2 });
+    t.after(async () => { await w.cluster.admin('DELETE', 'limits/daily'); await apply('setting', 'compatibility', { level: 1 }); });
+    const keys = [];
+    for (const [name, spender] of [['lo', 0], ['lu', 1]]) {
+      const user = await create(at(name)), former = await keyOf(at(name));
+      if (spender === 0) assert.equal(await served(former), 2);
+      await change(user, { userName: at(`${name}.new`) });
+      keys.push(former, await keyOf(at(`${name}.new`)));
+      assert.equal(await served(keys.at(-1)), 2 * spender);
+    }
+    await apply('setting', 'compatibility', { level: 0 });
+    for (const key of keys) assert.equal(await served(key), 0);
+    assert.equal(await served(await keyOf(at('lo.other'))), 2);
+  },
+
   async 'tokens keep their balances when the compatibility level rises'(t) {
     await apply('setting', 'compatibility', { level: 0 });
     await apply('budget', 'wallet', { match: { team: 'a' }, each: 'user', prepaid: true });

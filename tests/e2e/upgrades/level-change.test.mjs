@@ -80,10 +80,10 @@ test('nobody is refilled by raising or lowering the level, whatever their name',
   const users = ['Ann.Lee@example.com', 'Jürgen.Müller@example.com', 'Sam Roe <sam@example.com>', `${'Long'.repeat(28)}@example.com`];
   await spend('money', users, '2');
   for (const user of users) assert.deepEqual([await served(budget, user), await served(limit, user)], [0, 2], user);
-  await spend('money', ['Éva@example.com'], '2'); // She stays idle, so only the hash of her name is known.
+  await spend('money', ['Éva@example.com'], '2'); // She stays idle, and her account's name is a hash.
 
   await setLevel(1);
-  assert.equal(await served(budget, 'Éva@example.com'), 0);
+  assert.deepEqual([await served(budget, 'éva@example.com'), await served(budget, 'Éva@example.com')], [0, 0]);
   for (const user of [...users, 'ANN.LEE@example.com']) assert.deepEqual([await served(budget, user), await served(limit, user)], [0, 0], user);
   await spend('money', ['new@example.com'], '2');
   assert.equal(await served(limit, 'New@example.com'), 2);

@@ -7,10 +7,15 @@
 
 #include "base/levels.h"
 #include "base/rng.h"
+#include "raft/command/cmd_peek.h"
+#include "raft/state/child/child.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/fsm_ahead.h"
 #include "raft/state/ledger.h"
 #include "raft/state/levels/fsm_transition.h"
 #include "raft/state/people/people_i.h"
+#include "raft/state/quotas/quota_keys.h"
+#include "raft/state/quotas/team_since.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define USERS  600 /* Three slices in each budget. */
@@ -186,11 +191,12 @@ static void test_a_request_merges_every_spelling_before_the_slices_do(void **sta
     assert_int_equal(used("once", "zoe.lee@x", "Zoe.Lee@X"), 7);
 }
 
-static void test_a_hashed_name_is_merged_by_its_next_request(void **state)
+static void test_an_older_hashed_name_is_merged_by_its_next_request(void **state)
 {
     (void)state;
-    start(CMD_LEVEL);
+    start(EACH_LEVEL_MERGE - 1);
     spend("once", "Jürgen@X", 6);
+    kit_raise_level(&kit);
     set_level(1);
     assert_int_equal(finish_slices(), 0);
     kit.t_ms += 1000;
@@ -205,6 +211,24 @@ static void pass_ms(int64_t ms)
     for (int i = 0; i < 4; i++) {
         assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_TICK, .jump_ok = true}), 0);
     }
+}
+
+static void test_an_idle_hashed_name_is_merged_under_any_spelling(void **state)
+{
+    const struct quota_key notes = {1, {QUOTA_KEY_MERGE_NOTE}};
+
+    (void)state;
+    start(CMD_LEVEL);
+    spend("day", "Jürgen@X", 6);
+    spend("day", "JÜRGEN@X", 1);
+    assert_true(fsm_budget_rests(kit.f, fsm_each_name(&arena, SLICE("day"), SLICE("Jürgen@X"))));
+    set_level(1);
+    assert_int_equal(used("day", "jürgen@x", ""), 7);
+    assert_int_equal(kit_delete(&kit, KIND_BUDGET, "day"), 0);
+    for (int i = 0; i < 5; i++) {
+        pass_ms(100 * DAY_MS);
+    }
+    assert_null(fsm_quota_next(kit.f, FSM_T_QUOTA, &notes, notes.n));
 }
 
 static void test_after_lowering_names_share_until_the_window_ends(void **state)
@@ -321,6 +345,145 @@ static void test_people_are_renamed_in_slices(void **state)
     assert_int_equal(used("once", "new99@x", ""), 4);
 }
 
+static void test_a_deleted_team_is_not_a_pass(void **state)
+{
+    (void)state;
+    start(CMD_LEVEL);
+    set_level(2);
+    assert_int_equal(kit_put(&kit, KIND_TEAM, "gone", "{}"), 0);
+    assert_int_equal(kit_delete(&kit, KIND_TEAM, "gone"), 0);
+    assert_true(team_since_ms(kit.f, SLICE("gone")) > 0);
+    assert_false(fsm_transition_is_pending(kit.f));
+}
+
+/* Applies @c as a node does, without the kit's slow checks. Returns whether that took a copy. */
+static bool apply_as_node(struct cmd *c)
+{
+    struct fsm_ahead *a;
+    struct buf b;
+    bool is_large;
+
+    buf_init(&b, CMD_BYTES_MAX);
+    assert_int_equal(cmd_encode(c, &b), 0);
+    cmd_stamp(b.p, b.n, kit.t_ms, c->jump_ok);
+    buf_add_u32le(&kit.log, (uint32_t)b.n);
+    buf_add_slice(&kit.log, buf_slice(&b));
+    a = fsm_ahead_new(kit.f, ++kit.index, buf_slice(&b));
+    is_large = a != NULL;
+    if (is_large) {
+        fsm_ahead_run(a);
+        fsm_ahead_finish(a, kit.f, &kit.res);
+    } else {
+        fsm_apply(kit.f, kit.index, buf_slice(&b), &kit.res);
+    }
+    fsm_ahead_free(a);
+    buf_deinit(&b);
+    if (kit.res.status != 0) {
+        fail_msg("%s", kit.res.err.text);
+    }
+    return is_large;
+}
+
+static void test_child_keys_follow_in_slices(void **state)
+{
+    const uint64_t n_children = 4200;
+    struct child_payment p;
+    uint64_t n = 0;
+
+    (void)state;
+    start(CMD_LEVEL);
+    assert_int_equal(
+        kit_put(&kit, KIND_KEY, "root", "{\"can\":[\"delegate\"],\"team\":\"t\"," KIT_MAC "}"), 0);
+    assert_int_equal(used("once", "Ann@X", ""), 0);
+    for (uint64_t i = 1; i <= n_children; i++) {
+        struct child_cmd cmd = {.op = CHILD_CREATE,
+                                .caller.root = SLICE("root"),
+                                .amount = USD / 1000,
+                                .terms = {.can = CHILD_CAN_ALL, .depth = 1, .set_aside = true},
+                                .budgets = SLICE("\12\0once/Ann@X")};
+        struct buf body;
+
+        memcpy(cmd.marks.request, &i, sizeof i);
+        memcpy(cmd.marks.root_mac, "\x00\x11\x22\x33\x44\x55\x66\x77", 8);
+        buf_init(&body, CMD_CHILD_BYTES_MAX);
+        child_cmd_add(&body, &cmd);
+        (void)apply_as_node(&(struct cmd){.type = CMD_CHILD, .child = buf_slice(&body)});
+        buf_deinit(&body);
+    }
+    set_level(1);
+    assert_true(finish_slices() > 1);
+    for (struct child c = {.n_path = 0}; child_next(&kit.f->tables[FSM_T_CHILD], NULL, &c); n++) {
+        struct slice rest = c.payments;
+
+        assert_true(child_payment_next(&rest, &p) && slice_eq(p.budget, SLICE("once/ann@x")));
+    }
+    assert_int_equal(n, n_children);
+    assert_true(kit_view(&kit, "once/ann@x").posted == (i128)n_children * USD / 1000);
+}
+
+static void test_owners_are_written_in_slices(void **state)
+{
+    size_t n = 0;
+
+    (void)state;
+    start(CMD_LEVEL);
+    for (int i = 0; i < 300; i++) {
+        assert_int_equal(
+            kit_put(&kit, KIND_KEY, arena_printf(&arena, "k%d", i),
+                    "{\"annotations\":{\"litellm/user_id\":\"ann\"},\"team\":\"t\"," KIT_MAC "}"),
+            0);
+    }
+    set_level(2);
+    assert_true(finish_slices() > 1);
+    for (struct resource r = {0}; fsm_next(kit.f, KIND_KEY, &r);) {
+        n += slice_search(r.spec, SLICE("\"user\":\"ann\"")) < r.spec.n;
+    }
+    assert_int_equal(n, 300);
+}
+
+/* The teardown's replay applies them in the ordinary way, and must come to the same state. */
+static void test_commands_that_visit_everyone_are_applied_to_a_copy(void **state)
+{
+    struct cmd set_time = {.type = CMD_SET_TIME, .jump_ok = true};
+    struct cmd_resource_op raise = {.kind = KIND_SETTING,
+                                    .name = SLICE("compatibility"),
+                                    .spec = SLICE("{\"level\":1}"),
+                                    .expect_revision = -1};
+
+    (void)state;
+    start(EACH_LEVEL_MERGE - 1);
+    assert_false(apply_as_node(&set_time));
+    spend_for_many("day");
+    spend_for_many("once");
+    assert_true(apply_as_node(&(struct cmd){.type = CMD_RESOURCES, .resources = {&raise, 1}}));
+    kit.t_ms -= 60000;
+    assert_true(apply_as_node(&set_time));
+    check_all_merged("day");
+    check_all_merged("once");
+}
+
+static void test_offboarding_among_many_keys_is_applied_to_a_copy(void **state)
+{
+    struct cmd logout = {
+        .type = CMD_TOKEN,
+        .token = {.name = SLICE("ann@x"), .role = TOKEN_LOGOUT, .expires_ms = KIT_T0 + DAY_MS}};
+    struct cmd_resource_op ops[1000];
+
+    (void)state;
+    start(CMD_LEVEL);
+    assert_false(apply_as_node(&logout));
+    for (size_t i = 0; i < 50 * ARRAY_LEN(ops); i++) { /* Any resources count. */
+        ops[i % ARRAY_LEN(ops)] = (struct cmd_resource_op){
+            .kind = KIND_USER, .name = arena_u64_slice(&arena, i), .spec = SLICE("{}")};
+        if ((i + 1) % ARRAY_LEN(ops) == 0) {
+            (void)apply_as_node(
+                &(struct cmd){.type = CMD_RESOURCES, .resources = {ops, ARRAY_LEN(ops)}});
+        }
+    }
+    kit.t_ms += 1000;
+    assert_true(apply_as_node(&logout));
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -329,10 +492,16 @@ int main(void)
         TEST(test_slices_survive_snapshots_and_merge_everyone_once),
         TEST(test_an_older_log_does_all_in_one_command),
         TEST(test_a_request_merges_every_spelling_before_the_slices_do),
-        TEST(test_a_hashed_name_is_merged_by_its_next_request),
+        TEST(test_an_older_hashed_name_is_merged_by_its_next_request),
+        TEST(test_an_idle_hashed_name_is_merged_under_any_spelling),
         TEST(test_after_lowering_names_share_until_the_window_ends),
         TEST(test_no_order_of_changes_refills_anybody),
         TEST(test_people_are_renamed_in_slices),
+        TEST(test_a_deleted_team_is_not_a_pass),
+        TEST(test_child_keys_follow_in_slices),
+        TEST(test_owners_are_written_in_slices),
+        TEST(test_commands_that_visit_everyone_are_applied_to_a_copy),
+        TEST(test_offboarding_among_many_keys_is_applied_to_a_copy),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -91,3 +91,25 @@ bool view_user_is_same(const struct view *v, struct slice a, struct slice b)
 
     return slice_eq(a, b) || slice_eq(view_user_name(v, a, room_a), view_user_name(v, b, room_b));
 }
+
+bool view_user_was_same(const struct view *v, struct slice a, struct slice b)
+{
+    const struct people p = view_user_people(v);
+    char room_a[NAME_BYTES_MAX], room_b[NAME_BYTES_MAX];
+
+    return slice_eq(people_current_name(&p, a, room_a), people_current_name(&p, b, room_b));
+}
+
+size_t view_user_joined(const struct view *v, struct slice user, struct slice *ret)
+{
+    const struct people p = view_user_people(v);
+    char room[NAME_BYTES_MAX];
+    struct slice current;
+
+    if (user.n == 0 || user.n > NAME_BYTES_MAX || p.records->n == 0) {
+        return 0;
+    }
+    current = people_current_name(&p, user, room);
+    ret[0] = current.p == room ? user : current; /* The spellings of an address share a list. */
+    return 1 + people_others_of(&p, current, ret + 1);
+}

@@ -20,5 +20,9 @@ void view_user_count(const struct view *v, const struct view_key *k, struct view
                      struct arena *a);
 /* Whether @a and @b are names of one user. */
 bool view_user_is_same(const struct view *v, struct slice a, struct slice b);
+/* Whether they were, before the compatibility level was lowered. */
+bool view_user_was_same(const struct view *v, struct slice a, struct slice b);
+/* Lists the names that a higher level has joined with @user. @ret holds 1 + PEOPLE_OTHERS_MAX. */
+size_t view_user_joined(const struct view *v, struct slice user, struct slice *ret);
 
 #endif /* NODE_GOV_VIEW_PEOPLE_VIEW_USER_H_ */
