@@ -23,7 +23,6 @@ static const struct correction_scope {
     [CORRECTION_SPARED_KEYS] = {.field = "revoke_all"},
     [CORRECTION_UNPROVISIONED_CHILD_KEYS] = {.field = "require_provisioning"},
     [CORRECTION_SIDE_CALL_LABELS] = {.field = "require_targets"},
-    [CORRECTION_KEY_OWNERS] = {.field = "\"litellm/"},
     [CORRECTION_COUNTED_USERS] = {.field = "require"},
     [CORRECTION_TOKEN_IDS] = {.field = "uninspectable_files"},
     [CORRECTION_OWN_TOKENS] = {.field = "byok"},

@@ -70,6 +70,7 @@ test('the preview names the rules that would refuse, and each correction, and ch
   assert.deepEqual(replay.unknown_requests.map((r) => [r.code, r.requests]), [['guardrail', 1]]);
   const statusOf = (words) => replay.corrections.find(({ message }) => message.includes(words)).status;
   assert.deepEqual(['differ only in case', '408, 504', 'busiest hour', 'token ids'].map(statusOf), ['replayed', 'not_replayed', 'outside_requests', 'unused']);
+  assert.equal(statusOf('a portal or an import'), 'not_replayed'); // No single field shows whether keys have owners.
   assert.deepEqual(replay.corrections.map(({ message }) => message), (await c.admin('GET', 'cluster')).pending_corrections);
   assert.match(await preview(), /partly unknown[^]*budget preview +would have refused[^]*turned on, and were replayed:\n\* [^]*cannot be judged from the records:\n\* /);
 });
