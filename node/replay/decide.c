@@ -439,7 +439,7 @@ static void decide_pin(struct replay_attempt *a)
     f->session = k->pin_session.n > 0 ? k->pin_session : f->session;
     if (view_is_corrected(a->side->view, CORRECTION_ONE_USER) &&
         a->call->user.n + user.n + k->owner.n + n_inferred > 0) {
-        const bool is_owner = slice_eq(a->call->user, view_user_owner(a->side->view, a->key));
+        const bool is_owner = (a->call->flags & ROW_USER_IS_OWNER) != 0;
         struct view_facts *counted = view_user_counted(
             a->side->view, a->key, f, user, is_owner ? SLICE("") : a->call->user, a->arena);
 

@@ -16,6 +16,8 @@ void erase_finish(struct erase *e, int status, const char *why);
 
 void erase_find_owners(struct erase *e, const struct fsm *f); /* Fills e->owners. */
 bool erase_is_owner(const struct erase *e, struct slice name);
+/* The same, but also for the id of a deleted user who had @key. */
+bool erase_is_owner_of(const struct erase *e, struct slice key, struct slice name);
 
 void erase_add(struct erase *e, struct buf *things, enum erase_what what, struct slice id);
 /* Erases a request apart from its span. @trace is the one that it has joined, or "". */

@@ -97,10 +97,13 @@ static void report_unsure(struct erase *e, struct jsonw *w)
 
 static const struct report_reference {
     enum kind kind;
-    const char *team, *users[4]; /* Paths in the spec. "" is the resource's name. */
+    const char *team, *users[5]; /* Paths in the spec. "" is the resource's name. */
 } report_references[] = {
     {KIND_USER, "team", {"", ANNOTATIONS "." ANNOTATION_ID, ANNOTATIONS "." ANNOTATION_USER}},
-    {KIND_KEY, "team", {"user", "pin.user", "personal.user", ANNOTATIONS "." ANNOTATION_USER}},
+    {KIND_KEY,
+     "team",
+     {"user", "pin.user", "personal.user", ANNOTATIONS "." ANNOTATION_USER,
+      ANNOTATIONS "." ANNOTATION_EMAIL}},
     {KIND_BUDGET, "match.team", {"match.user"}},
     {KIND_LIMIT, "match.team", {"match.user"}},
 };
@@ -110,7 +113,7 @@ static bool report_concerns(const struct erase *e, const struct report_reference
                             const struct resource *r)
 {
     const struct body spec = body_of_text(r->spec), team = body_get(spec, ref->team);
-    char space[NAME_BYTES_MAX + 1];
+    char space[ERASE_ID_BYTES_MAX + 1];
     bool is_named = false;
 
     for (size_t i = 0; i < ARRAY_LEN(ref->users) && ref->users[i] != NULL && !is_named; i++) {

@@ -129,7 +129,7 @@ static void search_add_record(struct erase *e, const struct erase_search *s, con
     if (s->what == ERASE_TRACE && !s->as_span && r->kind != ROW_REQUEST) {
         return; /* Only a request's id can name a trace. */
     }
-    if ((s->finds == FINDS_KEYS && r->user.n > 0 && !erase_is_owner(e, r->user)) ||
+    if ((s->finds == FINDS_KEYS && r->user.n > 0 && !erase_is_owner_of(e, r->key, r->user)) ||
         (s->finds == FINDS_LINKED && (r->flags & ROW_USER_IS_OWNER) == 0)) {
         return;
     }

@@ -4,11 +4,12 @@ import test from 'node:test';
 import { addOwners, checkOwners } from '../../fixtures/sample-owners.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { key } from '../lib/litellm-import.mjs';
-import { chat, eraseUser, importTables, isReadable, portal, recordPrompt, storedKey } from '../lib/owners.mjs';
+import { chat, eraseUser, gateway, importTables, isReadable, portal, recordPrompt, storedKey } from '../lib/owners.mjs';
 import { scimClient } from '../lib/scim.mjs';
 
+const LONG = 'x'.repeat(300);
 const TABLES = {
-  UserTable: [{ user_id: 'ada', user_email: 'Ada@corp.example', rpm_limit: 2 }, { user_id: '7' }],
+  UserTable: [{ user_id: 'ada', user_email: 'Ada@corp.example', rpm_limit: 2 }, { user_id: '7' }, { user_id: `${LONG}b`, user_email: 'long@corp.example', spend: 1 }],
   EndUserTable: [{ user_id: '7', blocked: 't' }],
   VerificationToken: [key('ada', { user_id: 'ada' }), key('seven', { user_id: '7' })],
 };
@@ -25,6 +26,8 @@ const newUser = (fields) => portal(c, 'user/new', fields);
 const newKey = (user_id, more) => portal(c, 'key/generate', { user_id, ...more });
 const nameOf = async ({ token_id }) => (await storedKey(c, token_id)).name;
 const readable = (...ids) => Promise.all(ids.map((id) => isReadable(c, id)));
+const admin = (secret, route, body) => fetch(`http://127.0.0.1:${c.nodes[0].admin}/admin/v1/${route}`,
+  { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify(body) });
 const setLevel = (level) => c.admin('PUT', 'settings/compatibility', { level });
 const requests = (name, limit, match, more) => c.apply({ kind: 'budget', name, spec: { match, unit: 'requests', limit, window: 'once', ...more } });
 
@@ -109,6 +112,63 @@ test("an erasure takes the owner's requests, and spares end users, namesakes and
   const others = [await recordPrompt(c, kept.key, { user: 'guest' }), await recordPrompt(c, shop, { user: '99' }), await recordPrompt(c, moved.key)];
   assert.match(await eraseUser(c, 'CY@corp.example'), new RegExp(`Requests and spans: 3\\b[^]*The key ${await nameOf(kept)}`));
   assert.deepEqual(await readable(...own, ...others), [false, false, false, true, true, true]);
+});
+
+test("an erasure by address finds a deleted user's requests, and not those of the id's next holder", async () => {
+  const first = await newUser({ user_id: 'reused', user_email: 'Del@corp.example' }), revoked = await newKey('reused');
+  const own = [await recordPrompt(c, first.key), await recordPrompt(c, revoked.key)], guest = await recordPrompt(c, first.key, { user: 'guest' });
+  await portal(c, 'key/delete', { keys: [revoked.key] });
+  await portal(c, 'user/delete', { user_ids: ['reused'] });
+  const next = await recordPrompt(c, (await newUser({ user_id: 'reused', user_email: 'next@corp.example' })).key);
+  await portal(c, 'user/delete', { user_ids: ['reused'] });
+  assert.match(await eraseUser(c, 'del@Corp.example'), new RegExp(`The key ${await nameOf(first)}`));
+  assert.deepEqual(await readable(...own, guest, next), [false, false, true, true]);
+});
+
+test('an erasure finds an owner whose id is too long for a name', async () => {
+  const prompts = [];
+  for (const end of 'abc') prompts.push(await recordPrompt(c, (await newKey(LONG + end)).key));
+  await eraseUser(c, `${LONG}a`);
+  await eraseUser(c, 'long@corp.example');
+  assert.deepEqual(await readable(...prompts), [false, false, true]);
+});
+
+test('a key does not act for its owner unless it pins them', async () => {
+  await c.admin('PUT', 'settings/self_service', { enabled: true });
+  const made = await newKey('olga@corp.example');
+  const newPersonalKey = async () => (await admin(made.key, 'self/keys', {})).ok;
+  assert.equal(await newPersonalKey(), false);
+  await c.admin('PATCH', `keys/${await nameOf(made)}`, { pin: { user: 'olga@corp.example' } });
+  assert.equal(await newPersonalKey(), true);
+});
+
+test('child keys and rotated keys keep their owner', async () => {
+  const made = await newKey('kim'), name = await nameOf(made);
+  await c.admin('PATCH', `keys/${name}`, { can: ['delegate'] });
+  await requests('kim', 2, { user: 'kim' });
+  const child = await gateway(c, made.key, 'v1/quorate/keys', { amount: '1' }), prompts = [await recordPrompt(c, child.key)];
+  const { secret } = await c.admin('POST', `keys/${name}/rotate`, {});
+  prompts.push(await recordPrompt(c, secret));
+  assert.equal(await status(secret), 429);
+  await eraseUser(c, 'kim');
+  assert.deepEqual(await readable(...prompts), [false, false]);
+});
+
+test("a replay tells an owner's requests from those of an end user with that name", async () => {
+  const made = await newKey('Rae@corp.example');
+  for (const more of [{}, {}, {}, { user: 'Rae@corp.example' }, { user: 'Rae@corp.example' }]) await recordPrompt(c, made.key, more);
+  const spec = { match: { user: 'rae@corp.example' }, unit: 'requests', limit: 1, window: 'once', annotations: { 'litellm/id': 'end-user/rae' } };
+  const lines = await (await admin(c.token, 'replay?since=1h', { resources: [{ kind: 'budget', name: 'rae', spec }] })).text();
+  const { report } = JSON.parse(lines.trim().split('\n').at(-1));
+  assert.deepEqual(report.differences.map((d) => [d.effect, d.requests]), [['refused', 1]]);
+});
+
+test("an owner's rate card prices their keys, and no end user of that name", async () => {
+  const made = await newKey('cara'), cost = async (...args) => Number((await c.admin('GET', `requests/${await recordPrompt(c, ...args)}`)).charged_usd);
+  await c.apply({ kind: 'ratecard', name: 'cara', spec: { match: { team: 'litellm', user: 'cara' }, markup_percent: 100 } });
+  const usual = await cost((await newKey('carl')).key, { user: 'cara' });
+  assert.ok(usual > 0);
+  assert.deepEqual([await cost(made.key), await cost(made.key, { user: 'guest' })], [2 * usual, 2 * usual]);
 });
 
 test('below compatibility level 2, keys are pinned and listed as before, and owners keep their limits', async () => {

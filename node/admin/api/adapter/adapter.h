@@ -207,6 +207,8 @@ void pins_put_key(struct call *c, const struct adapter_object *key, struct slice
                   struct slice user);
 /* Whether an import has added @budget only to count, which is no reason to hide end users. */
 bool pins_is_counter(const struct adapter_object *budget);
+/* Leaves the address of a @user who is being deleted on their keys, for a later erasure. */
+void pins_note_address(struct call *c, const struct adapter_object *user);
 /* Pins the keys that @user has in the team with the name @team, or in any team for "". */
 void pins_put_user(struct call *c, struct slice user, struct slice team);
 /* A key and its owner's first budget do not conflict if two calls create them at once. The later

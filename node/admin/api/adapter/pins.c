@@ -3,6 +3,9 @@
 #include "node/admin/api/adapter/adapter.h"
 #include "raft/state/credit/credit.h"
 #include "raft/state/levels/fsm_compatibility.h"
+#include "raft/state/people/people.h"
+
+#define PINS_CHANGES_MAX 1024 /* Well below the changes that one call can make. */
 
 /* Where users have prepaid credit, a key without a pin could spend anybody's. */
 bool pins_are_used(struct call *c)
@@ -115,5 +118,30 @@ void pins_put_missed(struct call *c, const struct cmd_resource_op *op)
     } else if (litellm_text(o.spec, "pin.user").n == 0 &&
                pins_is_needed(c, adapter_note(&o, LITELLM_TEAM), adapter_note(&o, LITELLM_USER))) {
         pins_set(c, &o, adapter_note(&o, LITELLM_USER), SLICE(""));
+    }
+}
+
+/* Deleting must not fail because of this, so it leaves out what might not fit. */
+void pins_note_address(struct call *c, const struct adapter_object *user)
+{
+    char room[NAME_BYTES_MAX];
+    const struct slice address = people_fold_address(adapter_note(user, LITELLM_EMAIL), room);
+
+    for (struct adapter_object key = {0};
+         address.n > 0 && adapter_goes_on(c) &&
+         adapter_next(c, KIND_KEY, LITELLM_USER, user->id, &key);) {
+        yyjson_val *notes = litellm_at(key.spec, ANNOTATIONS), *name, *text;
+        size_t i, n, bytes = sizeof LITELLM_EMAIL + address.n;
+
+        yyjson_obj_foreach(notes, i, n, name, text)
+        {
+            bytes += yyjson_get_len(name) + yyjson_get_len(text);
+        }
+        if (adapter_note(&key, LITELLM_EMAIL).n == 0 && n < ANNOTATIONS_MAX &&
+            bytes <= ANNOTATIONS_BYTES_MAX &&
+            (!yyjson_is_true(litellm_at(key.spec, "revoked")) ||
+             c->adapter->queued->n_live < PINS_CHANGES_MAX)) {
+            adapter_set_text(c, &key, ANNOTATIONS, LITELLM_EMAIL, address);
+        }
     }
 }

@@ -104,6 +104,7 @@ static void users_delete(struct call *c, const struct adapter_object *user)
 {
     struct adapter_object key = {0}, member = {0};
 
+    pins_note_address(c, user);
     while (adapter_goes_on(c) && adapter_next_key(c, LITELLM_USER, user->id, &key)) {
         adapter_delete_key(c, &key);
     }

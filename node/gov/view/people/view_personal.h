@@ -7,12 +7,11 @@
 #include "node/gov/view/view.h"
 #include "node/gov/view/view_child.h"
 
-/* Returns the user for whom the holder of @k acts, or "". */
+/* Returns the user for whom the holder of @k acts, or "". That is not an owner without a pin: the
+ * key may run an application for others, and must not reach its owner's logins or keys. */
 static inline struct slice view_personal_user(const struct view_key *k)
 {
-    return k->user.n > 0                                      ? k->user
-           : k->spec.pin_user.n > 0 || !k->spec.has_end_users ? k->spec.pin_user
-                                                              : k->spec.owner;
+    return k->user.n > 0 ? k->user : k->spec.pin_user;
 }
 
 /* A personal key that was created with an API key has that key's user as its person. The person who
@@ -49,7 +48,8 @@ static inline bool view_personal_sees(const struct view *v, const struct view_ke
     return !view_hides_amounts(v, k, budget_counted(b)) &&
            (k->spec.see_amounts || m->key.n > 0 || m->team.n > 0 ||
             (m->user.n > 0 && (view_user_is_same(v, m->user, user) ||
-                               view_user_is_same(v, m->user, view_user_owner(v, k)))));
+                               (m->whose != SPEC_END_USER_ONLY &&
+                                view_user_is_same(v, m->user, view_user_owner(v, k))))));
 }
 
 #endif /* NODE_GOV_VIEW_PEOPLE_VIEW_PERSONAL_H_ */

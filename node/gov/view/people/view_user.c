@@ -56,7 +56,7 @@ struct view_facts *view_user_counted(const struct view *v, const struct view_key
     } else if (slice_eq(user, owner)) {
         c->source = VIEW_USER_OWNER;
     }
-    if (k != NULL && slice_eq(user, view_personal_user(k))) {
+    if (k != NULL && (bound.n == 0 || slice_eq(user, view_personal_user(k)))) {
         user = provenance_counted_user(&p, k->id, user);
     }
     c->user = arena_slice(a, view_user_of_caller(&p, k, user, room));
