@@ -197,10 +197,12 @@ static size_t http_on_header(char *p, size_t size, size_t n, void *arg)
 {
     struct http_call *c = arg;
     struct slice value = slice_of(p, n);
+    const struct slice name = split_next(&value, ':');
+    const bool is_ignored = slice_ieq(name, SLICE("x-quorate-ignored"));
 
-    if (slice_ieq(split_next(&value, ':'), SLICE("x-quorate-ignored")) &&
+    if ((is_ignored || slice_ieq(name, SLICE("quorate-warning"))) &&
         slice_starts(slice_str(c->path), SLICE("/admin/"))) {
-        terminal_eprintf("quoratectl: warning: the node ignored: %.*s\n",
+        terminal_eprintf("quoratectl: warning: %s%.*s\n", is_ignored ? "the node ignored: " : "",
                          SLICE_FMT(slice_trim(value)));
     } else if (slice_ieq(slice_of(p, n < 10 ? n : 10), SLICE("x-quorate-"))) {
         c->is_gateway = true;

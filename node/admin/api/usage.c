@@ -5,7 +5,10 @@
  *
  * A page holds the first @limit groups above the cursor. The others are kept for the pages that
  * follow (usage_found.h); when they are gone, or another node is asked, all is read again.
- * A sorted report has pages by offset instead, and CSV has all groups in one response. */
+ * A sorted report has pages by offset instead, and CSV has all groups in one response.
+ *
+ * If a sorted report by user has more groups than fit, it is read again in USAGE_PARTS parts, each
+ * with some of the users. After each part, only the groups that could be on the page are kept. */
 #include "base/crypto.h"
 #include "node/admin/api/records/queries.h"
 #include "node/admin/api/usage_i.h"
@@ -75,7 +78,6 @@ static void usage_on_records(struct trace_query *t)
         usage_ask_records(q, q->source);
     } else if (why.text[0] != 0 && q->is_csv) {
         usage_corrections_end(&q->corrections);
-        usage_found_free(q->found);
         call_refuse(c, 503, "unavailable", "%s With spans=false, the report leaves them out.",
                     why.text);
     } else {
@@ -96,6 +98,7 @@ static void usage_begin_spans(struct usage_query *q, const struct fsm *fsm)
     const bool has_orgs = usage_reads(q, FIELD_DIM, USAGE_ORG);
     struct spec s;
 
+    q->had_spans = true;
     q->spans =
         (struct usage_spans){.uses = {[SPANS_KEY] = usage_reads(q, FIELD_DIM, USAGE_KEY),
                                       [SPANS_MODEL] = usage_reads(q, FIELD_DIM, USAGE_MODEL),
@@ -130,12 +133,41 @@ static bool usage_next_row(struct usage_query *q, struct usage_row *ret)
     return true;
 }
 
+static void usage_run(struct call *c);
+
+/* Returns false if no part is left to read, or if reading in parts does not help. */
+static bool usage_read_next_part(struct call *c)
+{
+    struct usage_query *q = usage_query(c);
+    const bool is_full = q->found->until.n > 0;
+
+    if (is_full && q->part == 0 && !q->is_csv &&
+        usage_lists(q->by, q->n_by, FIELD_DIM, USAGE_USER)) {
+        usage_found_free(q->found);
+        q->found = NULL;
+        q->first_scan = q->scan;
+    } else if (!is_full && q->part > 0 && q->part < USAGE_PARTS) {
+        usage_order_keep(q->found, &q->order, q->offset + q->limit);
+        usage_scan_free(q->scan);
+    } else {
+        return false;
+    }
+    usage_names_free(q->names);
+    q->names = NULL;
+    q->scan = NULL;
+    q->reads_spans = q->had_spans;
+    q->part++;
+    call_to_raft(c, usage_run, false);
+    return true;
+}
+
 static void usage_slice(struct letter *l)
 {
     struct call *c = CONTAINER_OF(l, struct call, letter);
     struct usage_query *q = usage_query(c);
+    const bool needs_all = q->is_sorted || q->is_csv;
+    bool any = c->exchange != NULL && !(needs_all && q->found->until.n > 0);
     struct usage_row r;
-    bool any = c->exchange != NULL;
 
     for (size_t i = 0; any && i < USAGE_ROWS_A_TURN; i++) {
         any = usage_next_row(q, &r);
@@ -157,20 +189,53 @@ static void usage_slice(struct letter *l)
         q->found->notes |= PERIOD_CUTS_TOTALS;
     }
     usage_booked_free(q->booked);
+    q->booked = NULL;
     usage_corrections_end(&q->corrections);
     usage_end_spans(q);
     q->found->lacks_model = q->found->lacks_model || q->n_routes > 0;
-    if (c->exchange != NULL && (q->is_sorted || q->is_csv)) {
-        usage_write_sorted(c);
+    if (c->exchange != NULL && needs_all) {
+        if (!usage_read_next_part(c)) {
+            usage_write_sorted(c);
+        }
         return;
     }
-    if (c->exchange != NULL) {
+    if (c->exchange != NULL) { /* Otherwise not all has been read. */
         usage_write(c, q->found);
         usage_cache_put(&c->api->usage, q->found);
-    } else { /* Nobody waits: not all has been read. */
-        usage_found_free(q->found);
+        q->found = NULL;
     }
     call_reply(c, 200);
+}
+
+static void usage_begin_found(struct usage_query *q, const struct fsm *fsm, struct slice zone)
+{
+    uint8_t uuid[16] = {0}, check[32];
+
+    q->found = usage_found_new(q->question, q->after);
+    q->found->notes = q->period.notes;
+    (void)slice_copy_str(q->period.zone, q->found->zone, sizeof q->found->zone);
+    (void)slice_copy_str(zone.n > 0 ? zone : SLICE("UTC"), q->found->reporting_zone,
+                         sizeof q->found->reporting_zone);
+    (void)fsm_cluster(fsm, uuid, check);
+    hex_encode(uuid, sizeof uuid, q->found->cluster);
+    q->found->lacks_model = usage_lists(q->filtered, q->filter.n_names, FIELD_DIM, USAGE_MODEL);
+    q->n_routes = 0;
+    for (struct resource r = {0}; q->found->lacks_model && q->n_routes < USAGE_ROUTES_MAX &&
+                                  fsm_next(fsm, KIND_ROUTE, &r);) {
+        if (usage_filter_names_model(&q->filter, r.name)) {
+            q->routes[q->n_routes++] = arena_slice(&q->call->arena, r.name);
+        }
+    }
+}
+
+static void usage_resolve_users(struct usage_query *q)
+{
+    usage_filter_resolve(&q->filter, q->scan);
+    for (struct usage_by *f = q->scope; f < q->scope + q->n_scope; f++) {
+        if (f->field == FIELD_DIM && f->dim == USAGE_USER) {
+            f->wanted = usage_scan_user(q->scan, f->wanted);
+        }
+    }
 }
 
 static void usage_run(struct call *c)
@@ -180,7 +245,6 @@ static void usage_run(struct call *c)
     const struct slice zone = view_zone_name(fsm, &c->arena);
     const char *wrong = period_parse(q->zone.n > 0 ? q->zone : zone, q->from, q->to, q->now_ms,
                                      &c->arena, &q->period);
-    uint8_t uuid[16] = {0}, check[32];
     uint32_t first, last;
     int64_t since_ms;
 
@@ -192,13 +256,9 @@ static void usage_run(struct call *c)
     if (since_ms > q->period.from_ms) { /* A row cannot be divided. */
         q->period.from_ms = since_ms < q->period.to_ms ? since_ms : q->period.to_ms;
     }
-    q->found = usage_found_new(q->question, q->after);
-    q->found->notes = q->period.notes;
-    (void)slice_copy_str(q->period.zone, q->found->zone, sizeof q->found->zone);
-    (void)slice_copy_str(zone.n > 0 ? zone : SLICE("UTC"), q->found->reporting_zone,
-                         sizeof q->found->reporting_zone);
-    (void)fsm_cluster(fsm, uuid, check);
-    hex_encode(uuid, sizeof uuid, q->found->cluster);
+    if (q->found == NULL) {
+        usage_begin_found(q, fsm, zone);
+    }
     period_hours(&q->period, &first, &last);
     if (q->is_focus) {
         q->booked = usage_booked_new(fsm, first, last, q->period.zone, call_sees_cost(c));
@@ -211,18 +271,8 @@ static void usage_run(struct call *c)
     }
     usage_sum_begin(q, fsm, &first, &last);
     q->scan = usage_scan_new(fsm, first, last);
-    q->found->lacks_model = usage_lists(q->filtered, q->filter.n_names, FIELD_DIM, USAGE_MODEL);
-    for (struct resource r = {0}; q->found->lacks_model && q->n_routes < USAGE_ROUTES_MAX &&
-                                  fsm_next(fsm, KIND_ROUTE, &r);) {
-        if (usage_filter_names_model(&q->filter, r.name)) {
-            q->routes[q->n_routes++] = arena_slice(&c->arena, r.name);
-        }
-    }
-    usage_filter_resolve(&q->filter, q->scan);
-    for (struct usage_by *f = q->scope; f < q->scope + q->n_scope; f++) {
-        if (f->field == FIELD_DIM && f->dim == USAGE_USER) {
-            f->wanted = usage_scan_user(q->scan, f->wanted);
-        }
+    if (q->part == 0) {
+        usage_resolve_users(q);
     }
     c->letter.deliver = usage_slice;
     if (q->reads_spans) {
@@ -236,6 +286,8 @@ static void usage_deinit(struct call *c)
 {
     usage_names_free(usage_query(c)->names);
     usage_scan_free(usage_query(c)->scan);
+    usage_scan_free(usage_query(c)->first_scan);
+    usage_found_free(usage_query(c)->found);
 }
 
 void usage_get(struct call *c)

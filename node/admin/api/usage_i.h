@@ -14,6 +14,7 @@
 #include "raft/usage/usage_names.h"
 
 #define USAGE_ROUTES_MAX   16
+#define USAGE_PARTS        8
 #define USAGE_KEY_BYTES    (FOCUS_VALUES * (USAGE_TEXT_BYTES_MAX + 2))
 #define USAGE_CURSOR_BYTES ((size_t)2 * USAGE_KEY_BYTES)
 
@@ -42,7 +43,7 @@ struct usage_query {
     struct usage_filter filter;
     struct usage_by filtered[USAGE_FILTER_NAMES]; /* The dimensions of filter.names. */
     bool needs_records; /* It was refused for a field that only the records of requests have. */
-    bool reads_spans, has_traced;
+    bool reads_spans, had_spans, has_traced;
     bool reads_corrections, has_corrections;
     bool only_warns;    /* It leaves the corrections out, and says if there are any. */
     bool is_undivided;  /* The report has a dimension by which corrections cannot be divided. */
@@ -56,8 +57,10 @@ struct usage_query {
     size_t n_routes;
     struct call *call;
     struct usage_scan *scan;
-    struct usage_names *names;   /* NULL unless it reads users, and some have been merged. */
-    struct slice zone, from, to; /* As asked for. */
+    unsigned part;                 /* Which users are read, from 1 to USAGE_PARTS. 0 means all. */
+    struct usage_scan *first_scan; /* Owns the users' names in the filter, if there are parts. */
+    struct usage_names *names;     /* NULL unless it reads users, and some have been merged. */
+    struct slice zone, from, to;   /* As asked for. */
     int64_t now_ms;
     struct period period;
     bool is_focus, is_csv, is_sorted, wants_total;
@@ -101,6 +104,6 @@ bool usage_sum_traced(struct usage_query *q);
 /* --- usage_write.c --- */
 
 void usage_write(struct call *c, const struct usage_found *found); /* One page. */
-void usage_write_sorted(struct call *c); /* Also sends the response, and frees the groups. */
+void usage_write_sorted(struct call *c);                           /* Also sends the response. */
 
 #endif /* NODE_ADMIN_API_USAGE_I_H_ */

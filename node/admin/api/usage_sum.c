@@ -102,6 +102,11 @@ static void usage_note_merged(struct usage_query *q, const struct usage_row *r,
 
 /* --- groups --- */
 
+static bool usage_is_in_part(const struct usage_query *q, struct slice user)
+{
+    return q->part == 0 || slice_hash(user, 0) % USAGE_PARTS == q->part - 1;
+}
+
 enum usage_amount { USAGE_OF_USE, USAGE_OF_TRACES, USAGE_OF_CORRECTION };
 
 static void usage_add(struct usage_query *q, const struct usage_row *r, enum usage_amount what)
@@ -111,7 +116,7 @@ static void usage_add(struct usage_query *q, const struct usage_row *r, enum usa
     bool is_found = q->search.n == 0;
     struct buf key;
 
-    if (!period_place(&q->period, r, &at)) {
+    if (!usage_is_in_part(q, r->dims.at[USAGE_USER]) || !period_place(&q->period, r, &at)) {
         return;
     }
     if (what != USAGE_OF_CORRECTION || !q->only_warns) {
@@ -203,7 +208,7 @@ static bool usage_wants_user(void *arg, struct slice user)
         values[i] = user;
         unknown |= (unsigned)!usage_is_user(&q->filtered[i]) << i;
     }
-    return usage_filter_may_match(&q->filter, values, unknown);
+    return usage_is_in_part(q, user) && usage_filter_may_match(&q->filter, values, unknown);
 }
 
 void usage_sum_begin(struct usage_query *q, const struct fsm *f, uint32_t *first, uint32_t *last)

@@ -82,23 +82,13 @@ static const struct usage_merging {
      "Some usage is merged under the model `other`, so models may be missing or show too little."},
 };
 
-/* Appends why the result is not quite what was asked for. With @w, it also lists what is merged. */
-static void usage_explain(const struct usage_found *found, struct jsonw *w, struct buf *out)
+/* Appends why the result is not quite what was asked for. */
+static void usage_explain(const struct usage_found *found, struct buf *out)
 {
-    if (w != NULL && found->merged != 0) {
-        jsonw_karr(w, "merged");
-    }
-    for (const struct usage_merging *m = usage_mergings;
-         m < usage_mergings + ARRAY_LEN(usage_mergings); m++) {
-        if ((found->merged >> m->dim & 1) != 0) {
-            buf_printf(out, "%s%s", out->n > 0 ? " " : "", m->warning);
-            if (w != NULL) {
-                jsonw_slice(w, slice_str(m->name));
-            }
+    for (size_t i = 0; i < ARRAY_LEN(usage_mergings); i++) {
+        if ((found->merged >> usage_mergings[i].dim & 1) != 0) {
+            buf_printf(out, "%s%s", out->n > 0 ? " " : "", usage_mergings[i].warning);
         }
-    }
-    if (w != NULL && found->merged != 0) {
-        jsonw_arr_end(w);
     }
     period_explain(found->notes, out);
 }
@@ -120,8 +110,17 @@ static void usage_write_notes(const struct usage_query *q, const struct usage_fo
     if (found->amounts_differ) {
         jsonw_kbool(w, "amounts_differ", true);
     }
+    if (found->merged != 0) {
+        jsonw_karr(w, "merged");
+        for (size_t i = 0; i < ARRAY_LEN(usage_mergings); i++) {
+            if ((found->merged >> usage_mergings[i].dim & 1) != 0) {
+                jsonw_slice(w, slice_str(usage_mergings[i].name));
+            }
+        }
+        jsonw_arr_end(w);
+    }
     buf_init(&text, USAGE_WARNING_BYTES);
-    usage_explain(found, w, &text);
+    usage_explain(found, &text);
     if (found->lacks_model) {
         buf_printf(&text, "%s" USAGE_NO_MODEL, text.n > 0 ? " " : "");
         jsonw_kbool(w, "needs_records", true);
@@ -171,7 +170,6 @@ static void usage_end_sorted(struct call *c, bool fits)
     struct usage_query *q = usage_query(c);
 
     mem_free(q->sorted);
-    usage_found_free(q->found);
     if (fits) {
         c->content_type = q->is_csv ? "text/csv; charset=utf-8" : NULL;
         call_reply(c, 200);
@@ -218,7 +216,7 @@ static void usage_warn_in_header(struct call *c, const struct usage_found *found
     struct buf text;
 
     buf_init(&text, USAGE_WARNING_BYTES);
-    usage_explain(found, NULL, &text);
+    usage_explain(found, &text);
     if (text.n > 0) {
         headers_add(&c->headers, SLICE("quorate-warning"),
                     arena_slice(&c->arena, buf_slice(&text)));
@@ -254,7 +252,7 @@ void usage_write_sorted(struct call *c)
         usage_write_group(&w, q, q->sorted[i].key, &q->sorted[i].group);
     }
     jsonw_arr_end(&w);
-    jsonw_ku64(&w, "row_count", q->n_sorted);
+    jsonw_ku64(&w, "row_count", q->n_sorted + q->found->n_dropped);
     usage_write_notes(q, q->found, &w);
     jsonw_obj_end(&w);
     usage_end_sorted(c, true);

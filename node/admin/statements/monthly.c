@@ -70,13 +70,13 @@ const char *monthly_warning(const struct monthly *s)
         total++;
     }
     if (monthly_unpriced(s, total) <= 0) {
-        return s->is_merged ? MONTHLY_MERGED : NULL;
+        return s->merging;
     }
-    return arena_printf(s->arena, "%s leaves out %s.%s",
+    return arena_printf(s->arena, "%s leaves out %s.%s%s",
                         monthly_unpriced(s, total) > total->source.sums.uncharged ? "The cost"
                                                                                   : "The total",
                         month_unpriced_text(monthly_unpriced(s, total), s->arena),
-                        s->is_merged ? " " MONTHLY_MERGED : "");
+                        s->merging != NULL ? " " : "", s->merging != NULL ? s->merging : "");
 }
 
 /* --- lines --- */
@@ -419,7 +419,7 @@ bool monthly_of_subject(struct monthly *s, const struct monthly_subjects *of, st
 
     s->status = monthly_status_of(s->fsm, s->month);
     s->is_team = s->may_lack_use = false;
-    s->is_merged = monthly_subjects_are_merged(of);
+    s->merging = of->warning;
     s->team = of->team;
     s->budget = s->customer = SLICE("");
     monthly_tally_init(&lines);

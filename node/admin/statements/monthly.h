@@ -63,7 +63,7 @@ struct monthly {
     bool is_team;
     bool is_of_all_teams; /* Of a subject. */
     bool may_lack_use;    /* Of a user: some of the team's use was booked under "other". */
-    bool is_merged;       /* The same of a subject that is a user. */
+    const char *merging;  /* Of a subject: the warning of struct monthly_subjects. */
     struct slice team, budget, customer; /* A team's budget is its prepaid one, or "". */
     struct slice by, value;              /* Of a subject (month_subject.h); otherwise "". */
     struct monthly_line *lines;
@@ -86,7 +86,7 @@ static inline bool monthly_is_charge(const struct monthly_line *l)
 const char *monthly_cents(i128 pusd, char out[AMOUNT_TEXT_BYTES]); /* "-12.50" */
 /* Counts the requests of @l for which an amount that @s shows is unknown. */
 i128 monthly_unpriced(const struct monthly *s, const struct monthly_line *l);
-/* Returns sentences about the unpriced requests and merged users of @s, or NULL. */
+/* Returns sentences about the unpriced requests and merging of @s, or NULL. */
 const char *monthly_warning(const struct monthly *s);
 
 /* monthly_payments.c: finds the entries behind the rounded lines of credit and refunds. */

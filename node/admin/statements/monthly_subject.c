@@ -7,15 +7,22 @@
 
 void monthly_subjects_begin(struct monthly_subjects *s, const struct fsm *f, uint32_t month)
 {
+    struct slice team = SLICE("/"); /* The last one. No team has this name. */
     struct month_line l;
 
     s->fsm = f;
+    s->warning = NULL;
     s->months[0] = month;
     s->n_months = 1;
     for (struct slice at = SLICE("");
          month_line_next(f, month, s->has_team ? &s->team : NULL, &at, &l);) {
         size_t i = 0;
 
+        if (!slice_eq(team, l.team) && month_subjects_are_merged(f, month, s->by, l.team)) {
+            s->warning =
+                slice_eq(s->by, SLICE("user")) ? MONTHLY_MERGED_USERS : MONTHLY_MERGED_TAGS;
+        }
+        team = l.team;
         while (i < s->n_months && s->months[i] != l.used_in) {
             i++;
         }
@@ -23,14 +30,6 @@ void monthly_subjects_begin(struct monthly_subjects *s, const struct fsm *f, uin
             s->months[s->n_months++] = l.used_in;
         }
     }
-}
-
-bool monthly_subjects_are_merged(const struct monthly_subjects *s)
-{
-    const struct month_subject other = {s->by, SLICE(USAGE_OTHER), s->team};
-
-    return slice_eq(s->by, SLICE("user")) &&
-           month_subject_lines(s->fsm, s->months[0], &other).rest.n > 0;
 }
 
 bool monthly_subjects_next(const struct monthly_subjects *s, struct slice *value)

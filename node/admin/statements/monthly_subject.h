@@ -5,6 +5,12 @@
 #include "raft/state/months/month_subject.h"
 #include "raft/table/table.h"
 
+#define MONTHLY_MERGED_USERS                                                                      \
+    "Some of the team's use is merged under the user `other`. A usage report by user can divide " \
+    "it."
+#define MONTHLY_MERGED_TAGS \
+    "Some tags are merged as `other`, so use may be missing here unless its key pins the tag."
+
 struct monthly_subjects {
     /* The caller sets these. */
     struct slice by;   /* As in struct month_subject. */
@@ -14,14 +20,10 @@ struct monthly_subjects {
     const struct fsm *fsm;
     uint32_t months[MONTH_KEPT + 2]; /* The statement's, and those that its corrections are for. */
     size_t n_months;
+    const char *warning; /* NULL unless merging may have taken use from them. */
 };
 
 void monthly_subjects_begin(struct monthly_subjects *s, const struct fsm *f, uint32_t month);
-#define MONTHLY_MERGED                                                                            \
-    "Some of the team's use is merged under the user `other`. A usage report by user can divide " \
-    "it."
-/* Whether they are users, some of whose use in the statement's month is under "other". */
-bool monthly_subjects_are_merged(const struct monthly_subjects *s);
 /* Moves *@value to the next one of any team. Begin with "". */
 bool monthly_subjects_next(const struct monthly_subjects *s, struct slice *value);
 /* Adds the lines of @value to a tally (monthly_tally.h). "" stands for what has no value. */

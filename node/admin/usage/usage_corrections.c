@@ -19,6 +19,7 @@ void usage_corrections_begin(struct usage_corrections *c, const struct fsm *f, i
         }
     }
     c->month = c->first;
+    c->is_sharing = c->has_any = false;
     c->at = SLICE("");
     c->fsm = c->first > 0 ? fsm_clone(f) : NULL;
 }

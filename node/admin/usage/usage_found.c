@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/plant.h"
 
 #define USAGE_FOUND_TEXT_MAX 16384
 
@@ -52,8 +53,9 @@ static bool usage_found_in_range(const struct usage_found *f, struct slice key)
 static void usage_found_halve(struct usage_found *f)
 {
     const struct table_rec *rec = table_next(&f->groups, SLICE(""), true);
+    const size_t n_kept = f->n / 2;
 
-    for (f->n = 0; f->n < USAGE_FOUND_MAX / 2; f->n++) {
+    for (f->n = 0; f->n < n_kept; f->n++) {
         rec = table_next(&f->groups, table_key(rec), false);
     }
     buf_clear(&f->until);
@@ -95,7 +97,7 @@ static void usage_found_enter(struct usage_found *f, struct slice key,
     }
     table_put_at(&f->groups, &place, key, slice_of((const char *)&g, sizeof g));
     f->n += rec == NULL;
-    if (f->n == USAGE_FOUND_MAX) {
+    if (f->n == (PLANTED(groups_few) ? 1024 : USAGE_FOUND_MAX)) {
         usage_found_halve(f);
     }
 }

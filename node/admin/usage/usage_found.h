@@ -35,6 +35,7 @@ struct usage_found {
     struct buf until; /* It holds only groups below this key; "" is unbounded. */
     struct table groups;
     size_t n;                 /* The number of groups below @until. */
+    size_t n_dropped;         /* By usage_order_keep(). */
     unsigned notes;           /* Of enum period_note. */
     unsigned merged;          /* A bit for each enum usage_dim in which "other" hides values. */
     struct usage_group total; /* Of all rows, also those outside @after and @until. */

@@ -85,3 +85,19 @@ struct usage_sorted *usage_order_sort(const struct usage_found *f, const struct 
     *ret_n = n;
     return list;
 }
+
+void usage_order_keep(struct usage_found *f, const struct usage_order *order, size_t n)
+{
+    size_t n_all;
+    struct usage_sorted *list = usage_order_sort(f, order, &n_all);
+    struct table all = f->groups;
+
+    table_init(&f->groups, all.type);
+    for (f->n = 0; f->n < n && f->n < n_all; f->n++) {
+        table_put(&f->groups, list[f->n].key,
+                  slice_of((const char *)&list[f->n].group, sizeof list->group));
+    }
+    f->n_dropped += n_all - f->n;
+    table_deinit(&all);
+    mem_free(list);
+}

@@ -22,5 +22,7 @@ bool usage_order_knows(struct slice name);
 /* Returns all groups of @f in order. Ties go by their keys. Free the array with mem_free(). */
 struct usage_sorted *usage_order_sort(const struct usage_found *f, const struct usage_order *order,
                                       size_t *ret_n);
+/* Drops all groups but the first @n in that order. The total stays. */
+void usage_order_keep(struct usage_found *f, const struct usage_order *order, size_t n);
 
 #endif /* NODE_ADMIN_USAGE_USAGE_ORDER_H_ */

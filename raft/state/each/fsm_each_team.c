@@ -138,7 +138,7 @@ struct slice fsm_each_team_of(const struct fsm *f, struct slice team)
 }
 
 /* Values are bounded even where quotas only warn, but never more tightly than by default. */
-static uint64_t each_team_limit(const struct fsm *f, struct slice team)
+uint64_t fsm_each_team_limit(const struct fsm *f, struct slice team)
 {
     const uint64_t limit = fsm_quota_limits(f, team).of[QUOTA_each_values];
     const uint64_t least =
@@ -155,7 +155,7 @@ static uint64_t each_team_kept_max(uint64_t limit)
 bool fsm_each_team_keeps_most(const struct fsm *f, struct slice budget, struct slice team)
 {
     return fsm_each_team_count(f, KIND_BUDGET, budget, team, EACH_ACCOUNT) >=
-           each_team_kept_max(each_team_limit(f, team));
+           each_team_kept_max(fsm_each_team_limit(f, team));
 }
 
 bool fsm_quota_each_is_full(const struct fsm *f, enum kind kind, struct slice parent,
@@ -163,7 +163,7 @@ bool fsm_quota_each_is_full(const struct fsm *f, enum kind kind, struct slice pa
 {
     uint64_t n = fsm_each_team_count(f, kind, parent, fsm_each_team_of(f, team), EACH_LIVE);
 
-    return n >= each_team_limit(f, team) ||
+    return n >= fsm_each_team_limit(f, team) ||
            (f->s.level < QUOTA_EACH_LEVEL && n >= EACH_TEAM_MIN &&
             fsm_each_team_count(f, kind, parent, SLICE(""), EACH_LIVE) >= QUOTA_EACH_OLDER_MAX);
 }
@@ -173,14 +173,14 @@ uint64_t fsm_quota_each_room(const struct fsm *f, struct slice budget, struct sl
     const uint64_t n =
         fsm_each_team_count(f, KIND_BUDGET, budget, fsm_each_team_of(f, team), EACH_LIVE);
 
-    return (uint64_t)i128_max(0, (i128)each_team_limit(f, team) - n);
+    return (uint64_t)i128_max(0, (i128)fsm_each_team_limit(f, team) - n);
 }
 
 void fsm_each_team_check(const struct fsm *f, const struct cmd *c, bool is_new,
                          struct fsm_result *ret)
 {
     const struct slice name = c->each.name;
-    const uint64_t limit = each_team_limit(f, c->team);
+    const uint64_t limit = fsm_each_team_limit(f, c->team);
 
     if (fsm_each_team_count(f, c->each.kind, name, c->team, EACH_LIVE) >= limit) {
         fsm_result_fail(ret, Q_EQUOTA,

@@ -1,7 +1,8 @@
 /* The records, in FSM_T_MONTH:
  *
  *   's' month, by, the team of a user, value, team -> its lines, packed
- *   'w' month, team, by                            -> how many values; without `by`, tags */
+ *   'w' month, team, by                            -> how many values; without `by`, tags
+ *   'w' month, team, "other"                       -> 1 if usage has come with merged tags */
 #include "raft/state/months/month_subject.h"
 
 #include "base/check.h"
@@ -110,24 +111,46 @@ bool month_subject_line_next(struct month_subject_lines *at, struct month_line *
 
 /* --- how many --- */
 
-/* Counts one more value of @by in a team's month, unless there are @max. */
-static bool subject_count(struct fsm *f, const struct month_line *use, struct slice by,
-                          uint32_t max, uint32_t *ret_n)
+static uint32_t subject_counted(const struct fsm *f, uint32_t month, struct slice team,
+                                struct slice by, struct month_key *ret_key)
 {
     const struct table_rec *rec;
-    struct month_key k;
 
-    month_key_begin(&k, 'w', use->month);
-    month_key_name(&k, use->team);
-    month_key_add(&k, by);
-    rec = month_get(f, &k);
-    *ret_n = rec != NULL ? record_u32(&(struct record_reader){table_value(rec), false}) : 0;
-    if (*ret_n >= max) {
-        return false;
+    month_key_begin(ret_key, 'w', month);
+    month_key_name(ret_key, team);
+    month_key_add(ret_key, by);
+    rec = month_get(f, ret_key);
+    return rec != NULL ? record_u32(&(struct record_reader){table_value(rec), false}) : 0;
+}
+
+/* Counts one more value of @by in a team's month, unless there are @max. */
+static bool subject_count(struct fsm *f, const struct month_line *use, struct slice by,
+                          uint32_t max)
+{
+    struct month_key k;
+    const uint32_t n = subject_counted(f, use->month, use->team, by, &k);
+
+    if (n < max) {
+        buf_add_u32le(fsm_value(f), n + 1);
+        month_put(f, &k);
     }
-    buf_add_u32le(fsm_value(f), *ret_n + 1);
-    month_put(f, &k);
-    return true;
+    return n < max;
+}
+
+bool month_subjects_are_merged(const struct fsm *f, uint32_t month, struct slice by,
+                               struct slice team)
+{
+    const struct month_subject other = {by, SLICE(USAGE_OTHER), team};
+    struct month_key k;
+    uint32_t n;
+
+    if (!slice_starts(by, SLICE(SUBJECT_TAG)) || !subject_fits(&other)) {
+        return subject_is_user(&other) && month_subject_lines(f, month, &other).rest.n > 0;
+    }
+    n = subject_counted(f, month, team, by, &k);
+    return (n >= MONTH_SUBJECT_VALUES_MAX && month_subject_lines(f, month, &other).rest.n > 0) ||
+           (n == 0 && subject_counted(f, month, team, SLICE(""), &k) >= MONTH_SUBJECT_TAGS_MAX) ||
+           subject_counted(f, month, team, other.value, &k) > 0;
 }
 
 static bool subject_is_pinned(struct fsm *f, const struct usage_dims *d,
@@ -146,18 +169,17 @@ static bool subject_admit(struct fsm *f, const struct usage_dims *d, const struc
                           struct month_subject *s)
 {
     const bool is_user = subject_is_user(s);
-    uint32_t n, n_tags;
+    struct month_key k;
 
     if (slice_eq(s->by, SLICE("key")) ||
         (is_user ? fsm_get(f, KIND_USER, s->value, NULL) : subject_is_pinned(f, d, s))) {
         return true;
     }
-    (void)subject_count(f, use, s->by, 0, &n);
-    if (!is_user && n == 0 && !subject_count(f, use, SLICE(""), MONTH_SUBJECT_TAGS_MAX, &n_tags)) {
+    if (!is_user && subject_counted(f, use->month, use->team, s->by, &k) == 0 &&
+        !subject_count(f, use, SLICE(""), MONTH_SUBJECT_TAGS_MAX)) {
         return false;
     }
-    if (!subject_count(f, use, s->by, is_user ? MONTH_CUSTOMERS_MAX : MONTH_SUBJECT_VALUES_MAX,
-                       &n)) {
+    if (!subject_count(f, use, s->by, is_user ? MONTH_CUSTOMERS_MAX : MONTH_SUBJECT_VALUES_MAX)) {
         s->value = SLICE(USAGE_OTHER);
     }
     return true;
@@ -223,9 +245,12 @@ void month_subject_book(struct fsm *f, const struct usage_dims *d, const struct 
     }
     subject_book(f, d, use, SLICE("key"), d->at[USAGE_KEY]);
     subject_book(f, d, use, SLICE("user"), d->at[USAGE_USER]);
-    while (tags.n > 0) {
+    while (tags.n > 0 && !slice_eq(tags, SLICE(USAGE_OTHER))) {
         const char *end = slice_put(by + sizeof SUBJECT_TAG - 1, split_next(&tags, '\x1f'));
 
         subject_book(f, d, use, slice_of(by, (size_t)(end - by)), split_next(&tags, '\x1f'));
+    }
+    if (tags.n > 0 && fsm_level(f) >= USAGE_LEVEL_USERS && subject_name_fits(use->team)) {
+        (void)subject_count(f, use, tags, 1);
     }
 }

@@ -19,6 +19,9 @@ struct month_subject {
 };
 
 void month_subject_book(struct fsm *f, const struct usage_dims *d, const struct month_line *use);
+/* Whether some of the use of @team may be missing from its subjects of @by, because of a limit. */
+bool month_subjects_are_merged(const struct fsm *f, uint32_t month, struct slice by,
+                               struct slice team);
 
 /* Moves @at to the next subject with its `by` that has use in @month, in the order of values and
  * teams. Users stay within their team. Begin with an empty value. */

@@ -1,6 +1,7 @@
 #include "raft/state/totals/totals.h"
 
 #include "raft/command/usage_note.h"
+#include "raft/state/each/fsm_each_team.h"
 #include "raft/state/months/month.h"
 #include "raft/state/quotas/fsm_memory.h"
 #include "raft/state/quotas/fsm_quota.h"
@@ -11,8 +12,13 @@
 struct totals_quota { /* Of a team and month. */
     struct totals_key key;
     uint64_t n_users, limit;
-    bool is_stale; /* Some team has changed since `limit` was read, which takes a parse. */
+    bool is_stale; /* `limit` may have changed since it was read, which takes a parse. */
 };
+
+static uint64_t totals_quota_revision(const struct fsm *f)
+{
+    return 2 * f->s.kind_revision[KIND_TEAM] + fsm_quota_enforced(f);
+}
 
 static void totals_quota_read(const struct fsm *f, struct slice team, uint32_t day,
                               struct totals_quota *ret)
@@ -26,7 +32,7 @@ static void totals_quota_read(const struct fsm *f, struct slice team, uint32_t d
     r = (struct record_reader){rec != NULL ? table_value(rec) : SLICE(""), false};
     ret->n_users = record_var(&r);
     ret->limit = record_var(&r);
-    ret->is_stale = record_var(&r) != f->s.kind_revision[KIND_TEAM] || r.bad;
+    ret->is_stale = record_var(&r) != totals_quota_revision(f) || r.bad;
 }
 
 /* Clients can invent users, but not `user` resources. */
@@ -67,12 +73,12 @@ static bool totals_admit(struct fsm *f, const struct usage_dims *d, uint32_t day
     if (totals_has_month(entries, day)) {
         return true;
     }
-    q.limit = q.is_stale ? fsm_quota_limits(f, d->at[USAGE_TEAM]).of[QUOTA_each_values] : q.limit;
+    q.limit = q.is_stale ? fsm_each_team_limit(f, d->at[USAGE_TEAM]) : q.limit;
     has_room = totals_quota_has_room(f, &q, d->at[USAGE_USER]);
     v = fsm_value(f);
     record_add_var(v, q.n_users + has_room);
     record_add_var(v, q.limit);
-    record_add_var(v, f->s.kind_revision[KIND_TEAM]);
+    record_add_var(v, totals_quota_revision(f));
     table_put(meta, totals_key_slice(&q.key), buf_slice(v));
     return has_room;
 }

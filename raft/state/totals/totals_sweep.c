@@ -59,43 +59,35 @@ struct sweep {
     struct buf kept, spare;
 };
 
-/* Entries that stay as they are come first. The few that move into their month are added then. */
+/* Days move into their month in order, so what follows them can still be appended. */
 static void sweep_user(struct sweep *s, struct slice key, const struct table_rec *rec)
 {
     const struct totals_user user = totals_user_of(rec);
     const uint32_t erased_until = totals_erased_until(&s->totals, &user);
     uint32_t previous_day = 0;
-    size_t n_moved = 0;
 
     buf_clear(&s->kept);
     for (struct totals_user u = user; totals_entry_next(&u);) {
-        const struct totals_entry *e = &u.last;
-
-        if (e->day < s->oldest_day) {
-            continue;
-        }
-        if (e->day <= erased_until) {
-            totals_sums_add(s->f, e->day, e->shape, &(struct totals_sums){.erased = e->sums});
-        } else if (totals_span_start(e->day, s->first_day) == e->day) {
-            totals_entry_write(&s->kept, previous_day, e);
-            previous_day = e->day;
-        } else {
-            n_moved++;
-        }
-    }
-    for (struct totals_user u = user; n_moved > 0 && totals_entry_next(&u);) {
+        const struct buf was = s->kept;
         struct totals_entry e = u.last;
 
+        if (e.day < s->oldest_day) {
+            continue;
+        }
+        if (e.day <= erased_until) {
+            totals_sums_add(s->f, e.day, e.shape, &(struct totals_sums){.erased = e.sums});
+            continue;
+        }
         e.day = totals_span_start(e.day, s->first_day);
-        if (e.day != u.last.day && u.last.day >= s->oldest_day && u.last.day > erased_until) {
-            const struct buf was = s->kept;
-
+        if (e.day == u.last.day) {
+            totals_entry_write(&s->kept, previous_day, &e);
+        } else {
             buf_clear(&s->spare);
             totals_entry_add(buf_slice(&was), e, &s->spare);
             s->kept = s->spare;
             s->spare = was;
-            n_moved--;
         }
+        previous_day = e.day;
     }
     if (!slice_eq(buf_slice(&s->kept), user.rest)) {
         totals_user_put(s->f, key, user.rest.n, buf_slice(&s->kept));

@@ -1,6 +1,8 @@
 // Users beyond the rows of usage keep their exact totals, and a report that merging has touched says so.
 import assert from 'node:assert/strict';
+import path from 'node:path';
 import test from 'node:test';
+import { restore, succeeded } from '../lib/backup.mjs';
 import { ask, closeConnections } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 
@@ -10,7 +12,8 @@ const ROWS = 4096, CROWD = ROWS + 100;
 test('usage of more users than rows', async (t) => {
   const c = await Cluster.start({ nodes: 1, workers: 1 }), [node] = c.nodes;
   t.after(() => { closeConnections(); return c.stop(); });
-  await c.apply({ kind: 'team', name: 'crowd', spec: {} }, { kind: 'team', name: 'calm', spec: {} });
+  await c.apply({ kind: 'team', name: 'crowd', spec: {} }, { kind: 'team', name: 'calm', spec: {} },
+    { kind: 'setting', name: 'reporting', spec: { time_zone: 'Asia/Kolkata' } });
   const [crowd, calm] = [await c.key({ team: 'crowd' }), await c.key({ team: 'calm' })];
   const usage = (query) => c.admin('GET', `usage?spans=false&limit=10000&total=true&${query}`);
   let sent = 0;
@@ -36,6 +39,23 @@ test('usage of more users than rows', async (t) => {
     const { out, err } = await c.ctl('usage', '--user', `u${CROWD - 1}`, '-o', 'csv');
     assert.match(out, /^crowd,echo,1,/m);
     assert.equal(err, '');
+  });
+
+  await t.test('a restored cluster has them, and sorts more users than fit in memory', async () => {
+    for (const user of ['u7', 'u7', `u${CROWD - 2}`]) await ask(node, calm.secret, 'sim/echo', {}, { 'x-quorate-user': user });
+    await c.until('they are counted', async () => (await usage('by=team')).total.requests === CROWD + 4);
+    const questions = ['by=user&sort=-cost_usd&limit=100', 'by=team,user&sort=-user&offset=30&limit=5&filter=not user=u5'];
+    const sorted = () => Promise.all(questions.map((question) => c.admin('GET', `usage?total=true&${question}`)));
+    const before = await sorted(), backup = path.join(c.dir, 'backup');
+    assert.deepEqual([before[0].rows[0].user, before[0].rows[1].user, before[0].row_count], ['u7', `u${CROWD - 2}`, CROWD + 1]);
+    succeeded(await c.ctl('snapshot', 'save', backup));
+    node.env = { QUORATE_PLANT: 'groups_few' };
+    await restore(c, backup);
+    assert.deepEqual(await sorted(), before);
+    await c.kill(node, 'SIGINT');
+    node.env = {};
+    c.run(node);
+    await c.ready();
   });
 
   await t.test('erasure takes the name and keeps the amounts', async () => {
@@ -69,6 +89,8 @@ test('usage of more users than rows', async (t) => {
       const statement = await c.ctl('statement', '--month', month, '--team', 'crowd', '--user', user);
       assert.match(statement.out + statement.err, /merged under the user `other`/);
     }
+    const csv = await c.ctl('statement', '--month', month, '--team', 'crowd', '--by', 'user', '-o', 'csv');
+    assert.match(csv.err, /warning: .*merged under the user `other`/);
     const file = await fetch(`http://127.0.0.1:${node.admin}/admin/v1/usage?by=user&format=csv`, { headers: { authorization: `Bearer ${c.token}` } });
     assert.match(file.headers.get('quorate-warning'), /^Some usage is merged/);
     await file.arrayBuffer();

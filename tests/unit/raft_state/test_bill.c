@@ -515,6 +515,31 @@ static void invented_tags_do_not_displace_a_pinned_one(void **state)
     assert_string_equal(listed(SEPTEMBER, "tag.n400", ""), " 503, ");
 }
 
+static bool warns(const char *by, const char *team)
+{
+    struct monthly_subjects all = {.by = slice_str(by), .has_team = *team, .team = slice_str(team)};
+
+    monthly_subjects_begin(&all, kit.f, SEPTEMBER);
+    return all.warning != NULL;
+}
+
+static void statements_by_tag_say_when_tags_are_merged(void **state)
+{
+    (void)state;
+    use("calm", "k", "cc\037other\037other\037x\037", USD);
+    for (int i = 0; i <= MONTH_SUBJECT_VALUES_MAX; i++) {
+        assert_false(warns("tag.job", ""));
+        use("t", "k", arena_printf(&arena, "cc\037x\037job\037%d\037", i), USD);
+    }
+    assert_true(warns("tag.job", "") && warns("tag.job", "t") && !warns("tag.cc", ""));
+    for (int i = 0; i < MONTH_SUBJECT_TAGS_MAX; i++) {
+        use("t", "k", arena_printf(&arena, "n%d\0371\037", i), USD);
+    }
+    assert_true(warns("tag.n31", "t") && !warns("tag.n0", "t"));
+    use("t", "k", USAGE_OTHER, USD);
+    assert_true(warns("tag.cc", "") && !warns("tag.cc", "calm") && !warns("key", ""));
+}
+
 static void the_bound_of_a_job_is_not_billed_when_its_tags_are_folded(void **state)
 {
     const struct spec_kv pinned = {SLICE("cc"), SLICE("x")};
@@ -568,6 +593,7 @@ int main(void)
         T(lines_equal_totals_in_any_order_of_reports),
         T(corrections_are_shared_by_use_and_add_up_to_the_invoice),
         T(invented_tags_do_not_displace_a_pinned_one),
+        T(statements_by_tag_say_when_tags_are_merged),
         T(the_bound_of_a_job_is_not_billed_when_its_tags_are_folded),
         T(an_overrun_before_the_first_top_up_is_our_cost),
     };

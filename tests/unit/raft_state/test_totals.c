@@ -245,8 +245,12 @@ static void test_days_become_months_and_expire(void **state)
 
     (void)state;
     for (int i = 0; i < 3; i++) {
+        struct sync_cell c = cell("t", "bob", (struct usage_sums){.requests = 1, .cost_pusd = 60});
+
+        c.dims.at[USAGE_MODEL] = SLICE("gpt-5");
+        merge(c);
         spend("t", "ann", 1 << i);
-        spend("t", "bob", 100);
+        spend("t", "bob", 40);
         pass(24);
     }
     pass(28 * 24);
@@ -297,6 +301,7 @@ static void test_totals_that_claim_too_much_are_ignored(void **state)
 static void test_a_quota_bounds_only_its_team(void **state)
 {
     (void)state;
+    apply(&(struct cmd){.type = CMD_QUOTAS, .quotas.enforce = true});
     assert_int_equal(kit_put(&k, KIND_TEAM, "t", "{\"quotas\":{\"each_values\":2}}"), 0);
     assert_int_equal(kit_put(&k, KIND_USER, "staff", "{\"team\":\"t\"}"), 0);
     for (int round = 0; round < 2; round++) {
@@ -319,6 +324,12 @@ static void test_a_quota_bounds_only_its_team(void **state)
     ask((struct question){0});
     assert_cost("t", "c", 10);
     assert_cost("t", "d", 100);
+    apply(&(struct cmd){.type = CMD_QUOTAS}); /* They only warn, so budgets get the default too. */
+    for (char user[] = "e"; user[0] < 'k'; user[0]++) {
+        spend("t", user, 1);
+    }
+    ask((struct question){0});
+    assert_cost("t", "j", 1);
 }
 
 static void test_memory_bounds_large_teams_and_records(void **state)

@@ -146,6 +146,10 @@ static void statements_end(struct call *c, struct statements *s)
         jsonw_arr_end(&s->w);
         page_end(&s->page, &s->w);
         jsonw_obj_end(&s->w);
+    } else if (s->subjects.warning != NULL || s->statement.may_lack_use) {
+        headers_add(
+            &c->headers, SLICE("quorate-warning"),
+            slice_str(s->subjects.warning != NULL ? s->subjects.warning : MONTHLY_MERGED_USERS));
     }
     fsm_free(s->clone);
     if (c->out.full) {
@@ -274,11 +278,13 @@ static bool statements_select_in_team(struct call *c, struct statements *s, cons
     }
     s->subjects.team = s->team;
     if (s->of == STATEMENTS_OF_SUBJECT && !statements_has_lines(c, s, f)) {
-        call_error(c, 404, "not_found", "Nothing was charged to the %.*s %.*s in this month.%s",
-                   SLICE_FMT(s->subjects.by), SLICE_FMT(s->value),
-                   monthly_subjects_are_merged(&s->subjects) ? " " MONTHLY_MERGED
-                   : s->customer.n > 0 ? " For a balance of prepaid credit, leave out the team."
-                                       : "");
+        const char *hint = s->subjects.warning != NULL ? s->subjects.warning
+                           : s->customer.n > 0
+                               ? "For a balance of prepaid credit, leave out the team."
+                               : "";
+
+        call_error(c, 404, "not_found", "Nothing was charged to the %.*s %.*s in this month.%s%s",
+                   SLICE_FMT(s->subjects.by), SLICE_FMT(s->value), *hint != 0 ? " " : "", hint);
         return false;
     }
     return true;

@@ -1,6 +1,6 @@
 // One statement, with the cents that its files have.
 import { apiPath, download, mayChange } from '../../../api';
-import { Badge, Button, Card, Column, Notice, Table } from '../../../design';
+import { Badge, Button, Card, Column, Notice, Table, toast } from '../../../design';
 import { count, exactMoney, link, Params } from '../../../lib';
 import { ENTRY_TYPES } from '../credit/model';
 import { Line, monthName, Payment, Statement, STATES } from './model';
@@ -76,7 +76,7 @@ export function subjectOf({ team, budget, customer }: Statement): Params {
 export function Downloads({ month, subject }: { month: string; subject: Params }): JSX.Element {
   const name = ['statement', month, subject.customer ?? subject.team ?? subject.budget].filter(Boolean).join('-');
   const save = (format: string) => () =>
-    download(apiPath(['statements'], { month, ...subject, format }), `${name}.${format}`);
+    download(apiPath(['statements'], { month, ...subject, format }), `${name}.${format}`, (text) => toast(text, 'warn'));
   return <><Button onClick={save('csv')}>CSV</Button><Button onClick={save('html')}>Printable page</Button></>;
 }
 
