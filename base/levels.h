@@ -170,13 +170,11 @@
 #define PROBE_LIMIT_LEVEL     12 /* A provider limits the daily cost of health probes. */
 #define EACH_LEVEL_BOOK       12 /* Values of `each` have overdrafts, and are booked by name. */
 #define PRICED_CALL_LEVEL     12 /* A provider has calls with a fixed price. */
-#define USAGE_LEVEL_USERS     12 /* Each user has totals by day and by month. */
+#define USAGE_LEVEL_USERS     12 /* Merged users keep their totals, and erasure reaches usage. */
 #define EACH_LEVEL_MERGE      12 /* A change of compatibility merges accounts in slices. */
-#define LEASE_LEVEL_COLD      12 /* Leases of occasional users need fewer messages. */
 #define KEY_LEVEL_OWNER       12 /* A key's owner is distinct from its end users. */
-#define TEAM_LEVEL_CREATED    12 /* A team reads no records from before its creation. */
 #define PORTAL_LEVEL_DEFAULTS 12 /* Defaults and upper bounds apply to the management APIs. */
-#define ROUTE_LEVEL_ALIASES   12 /* A route has aliases of free text. */
-#define DEPLOYMENT_LEVEL      12 /* Settings that LiteLLM keeps for each deployment. */
+#define ROUTE_LEVEL_ALIASES   12 /* Routes have aliases. */
+#define LOSS_LEVEL            12 /* Nodes tell each other of the records that they have lost. */
 
 #endif /* BASE_LEVELS_H_ */

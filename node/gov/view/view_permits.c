@@ -62,7 +62,7 @@ bool view_limit_is_of_target(const struct view *v, const struct view_key *k,
 {
     struct view_path found;
 
-    if (!view_is_corrected(v, CORRECTION_IMPORT_DIFFERENCES)) {
+    if (!view_is_corrected(v, CORRECTION_TARGET_LIMITS)) {
         return false;
     }
     (void)view_path_limits(v, k, f, provider, model, &found);

@@ -318,7 +318,7 @@ static void model_list_end(struct call *c)
 static void model_list_end_one(struct call *c)
 {
     if (slice_ends(buf_slice(&c->out), SLICE("[")) &&
-        fsm_is_corrected(listing_fsm(c), CORRECTION_TEAM_RIGHTS)) {
+        fsm_is_corrected(listing_fsm(c), CORRECTION_UNKNOWN_MODEL_IDS)) {
         call_error(c, 400, "not_found", "litellm_model_id: model not found on litellm proxy.");
     } else {
         model_list_end(c);
