@@ -35,6 +35,7 @@ import { checkOrder } from '../fixtures/sample-order.mjs';
 import { checkRetries } from '../fixtures/sample-retries.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
 import { checkHedge } from '../fixtures/sample-hedge.mjs';
+import { checkEarlierTeam } from '../fixtures/sample-earlier-team.mjs';
 import { checkOwners } from '../fixtures/sample-owners.mjs';
 import { checkAliases } from '../fixtures/sample-aliases.mjs';
 import { checkPricedCalls } from '../fixtures/sample-priced-calls.mjs';
@@ -278,6 +279,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await checkHedge(c);
     await checkAliases(c);
     await checkOwners(c);
+    await checkEarlierTeam(c, said.earlierTeam);
     await checkPricedCalls(c);
     await checkUserTotals(c);
     await checkUnknownItem(c);
