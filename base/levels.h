@@ -170,7 +170,7 @@
 #define PROBE_LIMIT_LEVEL     12 /* A provider limits the daily cost of health probes. */
 #define EACH_LEVEL_BOOK       12 /* Values of `each` have overdrafts, and are booked by name. */
 #define PRICED_CALL_LEVEL     12 /* A provider has calls with a fixed price. */
-#define USAGE_LEVEL_USERS     12 /* Merged users keep their totals, and erasure reaches usage. */
+#define USAGE_LEVEL_USERS     12 /* Merged users keep totals, and months note merged tags. */
 #define EACH_LEVEL_MERGE      12 /* A change of compatibility merges accounts in slices. */
 #define KEY_LEVEL_OWNER       12 /* A key's owner is distinct from its end users. */
 #define PORTAL_LEVEL_DEFAULTS 12 /* Defaults and upper bounds apply to the management APIs. */
