@@ -62,6 +62,8 @@ quorate_balancer_bind: ":::443 v4v6"
 quorate_balancer_names: []
 quorate_balancer_cert_file: ""
 quorate_balancer_key_file: ""
+# Requests with the same value in the first of these headers that is set go to the same node. [] turns that off.
+quorate_balancer_user_headers: [x-quorate-user, x-litellm-end-user-id, helicone-user-id, x-openwebui-user-id]
 # The addresses from which nodes accept X-Forwarded-For. By default, each balancer's quorate_host that is an IP address.
 quorate_trusted_proxies: >-
   {{ (quorate_balancer_hosts | select('match', '^[0-9.]+$') | map('regex_replace', '$', '/32') | list)
