@@ -96,10 +96,12 @@ struct remote_submit { /* Received from another node: in c->remotes, then of a p
 
 struct pace {
     struct timer timer;
-    /* The rest describes the last round that had commands of child keys. */
-    uint64_t next_ms; /* Nothing is held back behind it after this time. */
-    raft_index index; /* Its first entry. */
-    size_t n;         /* The number of those commands in it. */
+    size_t n_syncs; /* SYNCs that requests wait for, and that are in no round yet. */
+    /* The rest describes the last round that had child keys or leases. */
+    uint64_t next_ms;    /* Nothing is held back behind it after this time. */
+    raft_index index;    /* Its first entry. */
+    size_t n_children;   /* Its commands of child keys. */
+    bool leases_overlap; /* It had several requests for leases, or one has waited behind it. */
 };
 
 struct stall {
@@ -365,7 +367,9 @@ void submit_own_encoded(struct consensus *c, struct slice cmd);
 void pace_init(struct consensus *c);
 /* Whether the waiting commands stay for a later round. If not, the caller proposes them. */
 bool pace_holds(struct consensus *c);
-/* Whether commands of child keys come so fast that rounds are spaced out. */
+/* The lease policy has taken a SYNC that a request waits for, under a user's budget. */
+void pace_on_sync(struct consensus *c);
+/* Whether child keys or leases are requested so often that rounds are spaced out. */
 bool pace_is_flooded(const struct consensus *c);
 /* call.c */
 void call_on_frame(struct consensus *c, raft_id from, enum wire_type type,

@@ -232,8 +232,8 @@ void leader_applied(struct consensus *c, raft_index index, const struct cmd *cmd
 
 void leader_on_sync(struct consensus *c, const struct sync_req *r)
 {
-    if (c->policy != NULL) {
-        policy_sync(c->policy, r, loop_now_ms(c->loop));
+    if (c->policy != NULL && policy_sync(c->policy, r, loop_now_ms(c->loop))) {
+        pace_on_sync(c);
     }
 }
 
@@ -289,6 +289,7 @@ void leader_changed(struct consensus *c)
         timer_stop(&c->policy_timer);
         policy_free(c->policy);
         c->policy = NULL;
+        c->pace.n_syncs = 0;
         submit_lost_leadership(c);
     }
     /* Not left to leader_tell(): a state machine that is behind does not know the members yet, and

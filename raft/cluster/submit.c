@@ -232,7 +232,7 @@ static void submit_on_pump(struct loop_task *t)
 
 void submit_pump_soon(struct consensus *c)
 {
-    if (!list_empty(&c->remotes) || !list_empty(&c->submits)) {
+    if (!list_empty(&c->remotes) || !list_empty(&c->submits) || c->pace.n_syncs > 0) {
         loop_at_turn_end(c->loop, &c->pump);
     }
 }

@@ -205,18 +205,18 @@ static void policy_copy(struct policy_pending *s, const struct sync_req *r)
     }
 }
 
-void policy_sync(struct policy *p, const struct sync_req *r, uint64_t now_ms)
+bool policy_sync(struct policy *p, const struct sync_req *r, uint64_t now_ms)
 {
     struct policy_pending *s;
     struct policy_node *n;
 
     if (r->n_items > SYNC_ITEMS_MAX || r->n_cells > SYNC_CELLS_MAX ||
         r->n_tickets > SYNC_TICKETS_MAX || p->n_pending >= POLICY_PENDING_MAX) {
-        return;
+        return false;
     }
     if (p->is_ready && policy_closed(p, r->node, r->inc)) {
         policy_refuse(p, r->node, r->seq);
-        return;
+        return false;
     }
     n = policy_node_heard(p, r->node, now_ms);
     s = mem_zalloc(sizeof *s);
@@ -228,7 +228,7 @@ void policy_sync(struct policy *p, const struct sync_req *r, uint64_t now_ms)
     list_push_back(&p->pending, &s->link);
     p->n_pending++;
     policy_be_ready(p, now_ms);
-    policy_schedule_sync(p, r, now_ms);
+    return policy_schedule_sync(p, r, now_ms);
 }
 
 /* --- batches out --- */

@@ -40,8 +40,9 @@ struct policy_ops {
 /* @f is borrowed and may be replaced only together with the policy. */
 struct policy *policy_new(const struct fsm *f, const struct policy_ops *ops, void *arg);
 void policy_free(struct policy *p);
-/* A SYNC has arrived (copied). Duplicates and old ones are fine. */
-void policy_sync(struct policy *p, const struct sync_req *r, uint64_t now_ms);
+/* A SYNC has arrived (copied). Duplicates and old ones are fine. Returns whether a request has
+ * begun to wait for it, for a lease of a user's or customer's budget. */
+bool policy_sync(struct policy *p, const struct sync_req *r, uint64_t now_ms);
 /* The armed timer: submits one BATCH with all that waits; serves waiters; fences; recalls. */
 void policy_flush(struct policy *p, uint64_t now_ms);
 /* An entry has been applied (any entry): answers the SYNCs it carried and looks after waiters. */

@@ -46,7 +46,7 @@ struct policy_acct *policy_acct(struct policy *p, uint64_t id)
 
     if (a == NULL) {
         struct account_view v;
-        if (fsm_account_by_id(p->f, id, &v) != 0) {
+        if (fsm_account_alone(p->f, id, &v) != 0) {
             v = (struct account_view){.budget = SLICE("")}; /* It is gone, and grants nothing. */
         }
         a = policy_entry_new(sizeof *a);
@@ -166,7 +166,7 @@ struct policy_demand *policy_demand(struct policy *p, struct policy_acct *a, str
         list_push_back(&a->demands, &d->link);
         (void)strmap_put(&p->demands, policy_demand_key(key, a->id, node), d);
     }
-    if (fsm_account_by_id(p->f, a->id, &v) == 0 && (d->inc != inc || d->wid != v.wid)) {
+    if (fsm_account_alone(p->f, a->id, &v) == 0 && (d->inc != inc || d->wid != v.wid)) {
         d->inc = inc;
         d->wid = v.wid;
         d->free = 0;

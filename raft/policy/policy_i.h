@@ -142,7 +142,7 @@ void policy_tell_budget(struct policy *p, struct slice budget, uint64_t now_ms);
 /* policy_schedule.c */
 void policy_arm(struct policy *p, uint64_t ms, uint64_t now_ms); /* A flush is due within @ms. */
 void policy_hurry(struct policy *p, uint64_t now_ms); /* A request waits for the next batch. */
-void policy_schedule_sync(struct policy *p, const struct sync_req *r, uint64_t now_ms);
+bool policy_schedule_sync(struct policy *p, const struct sync_req *r, uint64_t now_ms);
 void policy_schedule_applied(struct policy *p, const struct cmd *c, uint64_t now_ms);
 bool policy_item_returns(const struct policy *p, const struct sync_req *r,
                          const struct sync_item *it, struct account_view *ret_account,

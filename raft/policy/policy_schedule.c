@@ -37,7 +37,7 @@ bool policy_item_returns(const struct policy *p, const struct sync_req *r,
 {
     struct account_node lease;
 
-    if (it->R <= 0 || fsm_account_by_id(p->f, it->acct, ret_account) != 0 ||
+    if (it->R <= 0 || fsm_account_alone(p->f, it->acct, ret_account) != 0 ||
         ret_account->wid != it->wid ||
         !fsm_lease(p->f, it->acct, it->wid, r->node, r->inc, &lease)) {
         return false;
@@ -62,9 +62,26 @@ static bool policy_return_is_awaited(struct policy *p, const struct sync_req *r,
            policy_is_pressed(p, a, now_ms) || (a->policy->is_in_tree && !v.live);
 }
 
+/* Whether requests wait for the budgets of users or customers, and for no other. */
+static bool policy_is_for_values(struct policy *p, const struct sync_req *r)
+{
+    size_t n = 0;
+
+    for (const struct sync_item *it = r->items; it < r->items + r->n_items; it++) {
+        if (it->need > 0 && !policy_acct(p, it->acct)->policy->has_first_lease) {
+            return false;
+        }
+        n += it->need > 0;
+    }
+    for (const struct sync_ticket *t = r->tickets; t < r->tickets + r->n_tickets; t++) {
+        n += policy_acct(p, t->acct)->policy->has_first_lease;
+    }
+    return n > 0;
+}
+
 /* A node that is known to wait gains little by asking again, so a flood of refused requests causes
  * no more commits than reports do. */
-void policy_schedule_sync(struct policy *p, const struct sync_req *r, uint64_t now_ms)
+bool policy_schedule_sync(struct policy *p, const struct sync_req *r, uint64_t now_ms)
 {
     bool has_new_need = false, has_known_need = false;
 
@@ -77,11 +94,14 @@ void policy_schedule_sync(struct policy *p, const struct sync_req *r, uint64_t n
     }
     if (has_new_need || (r->n_tickets > 0 && !has_known_need)) {
         policy_hurry(p, now_ms);
-    } else if (has_known_need) {
+        return policy_is_for_values(p, r);
+    }
+    if (has_known_need) {
         policy_arm_paced(p, now_ms);
     } else {
         policy_arm(p, POLICY_BATCH_MS, now_ms);
     }
+    return false;
 }
 
 /* After @c, credit may have come back, or a limit may have been raised. */

@@ -113,6 +113,7 @@ struct gov {
 
     /* standing.c */
     i128 typical[UNIT_N_]; /* Bounds of late. */
+    bool serves_values;    /* A request here has used the account of a value of `each`. */
     char *standing_at;     /* The budget looked at last; NULL: none. */
 
     /* lost.c: the lease and the claim that were looked at last. */

@@ -9,7 +9,8 @@
  *               after use so much stays where the rest goes back
  *   not         while the budget is exhausted, and for a minute after it was recalled: a request
  *               that waits somewhere is worth more than one that may come here; and never for the
- *               customers of a prepaid budget, who are many and mostly idle
+ *               customers of a prepaid budget, who are many and mostly idle; nor for users on a
+ *               server that has left them all to gateway nodes
  *
  * It is a lease like any other: deducted before it is here, returned by recall, charged by the
  * journal. So nothing of it can be spent twice, and a budget that runs out gathers it first. */
@@ -88,12 +89,13 @@ bool standing_is_home(const struct fsm *f, uint64_t acct, struct slice node)
 static i128 standing_of(struct gov *g, uint64_t acct, i128 left, i128 typical)
 {
     const struct fsm *f = consensus_fsm(g->consensus);
-    i128 most = i128_max(0, left) * STANDING_PERCENT / 100 / (i128)standing_homes(f);
+    i128 most;
 
-    if (most < typical || !standing_is_home(f, acct, slice_str(g->name))) {
+    if (!standing_is_home(f, acct, slice_str(g->name))) {
         return 0;
     }
-    return i128_min(STANDING_BOUNDS * typical, most);
+    most = i128_max(0, left) * STANDING_PERCENT / 100 / (i128)standing_homes(f);
+    return most < typical ? 0 : i128_min(STANDING_BOUNDS * typical, most);
 }
 
 i128 standing_typical(const struct gov *g, const struct slot *s)
@@ -130,6 +132,7 @@ void standing_learn(struct gov *g, struct slot *s)
 
     if (wmax > 0 && s->used_ms == loop_now_ms(g->loop)) { /* Used since the last item. */
         s->typical = wmax;
+        g->serves_values = g->serves_values || (s->policy->is_numerous && s->policy->has_standing);
         g->typical[s->unit] += (wmax - g->typical[s->unit]) / 16;
     }
 }
@@ -141,6 +144,16 @@ bool standing_is_idle(const struct gov *g, const struct slot *s)
     return loop_now_ms(g->loop) - s->used_ms > STANDING_IDLE_MS && slot_inflight(s) == 0;
 }
 
+/* Whether lease_trim() may return something once the demand has ebbed away. A value that is used
+ * now and then holds only its first lease or its standing credit. */
+static bool standing_may_shrink(const struct slot *s)
+{
+    const i128 held = s->G - s->R - s->S;
+
+    return !s->policy->has_first_lease ||
+           (s->typical > 0 && held > (i128)2 * s->policy->bounds_ahead * s->typical);
+}
+
 /* How long after its last use it is told of next although nothing has happened: when its demand has
  * ebbed away, when it is idle, and then now and again. */
 static uint64_t standing_next_ms(const struct slot *s)
@@ -148,7 +161,8 @@ static uint64_t standing_next_ms(const struct slot *s)
     uint64_t told_ms = s->item_ms > s->used_ms ? s->item_ms - s->used_ms : 0;
 
     if (told_ms <= STANDING_IDLE_MS) {
-        return told_ms < STANDING_EBB_MS ? STANDING_EBB_MS : STANDING_IDLE_MS + 1;
+        return told_ms < STANDING_EBB_MS && standing_may_shrink(s) ? STANDING_EBB_MS
+                                                                   : STANDING_IDLE_MS + 1;
     }
     return told_ms + STANDING_REPORT_MS + s->acct % 16 * (STANDING_REPORT_MS / 32);
 }
@@ -176,6 +190,13 @@ static bool standing_has_room(const struct gov *g, const struct account_policy *
     return p->has_standing && g->n_standing[p->is_numerous] < STANDING_ACCTS;
 }
 
+static bool standing_expects_values(const struct gov *g)
+{
+    const struct member *first = fsm_node_next(consensus_fsm(g->consensus), NULL);
+
+    return g->serves_values || first == NULL || !first->gateway; /* Gateway nodes come first. */
+}
+
 static bool standing_wanted(struct gov *g, const struct account_view *v)
 {
     struct gacct *a = view_builder_acct(g->builder, v->acct);
@@ -192,6 +213,7 @@ void standing_look(struct gov *g)
 {
     const struct fsm *f = consensus_fsm(g->consensus);
     struct resource r = {.name = slice_str(g->standing_at != NULL ? g->standing_at : "")};
+    const bool expects_values = standing_expects_values(g);
     char past[NAME_BYTES_MAX + 1];
     struct account_view v;
     size_t asks = 0;
@@ -202,7 +224,8 @@ void standing_look(struct gov *g)
         if (!more || fsm_account_by_budget(f, r.name, &v) != 0) {
             continue;
         }
-        if (standing_has_room(g, account_policy_of(&v))) {
+        if (standing_has_room(g, account_policy_of(&v)) &&
+            (expects_values || !spec_is_child(r.name))) {
             asks += standing_wanted(g, &v);
         } else if (spec_is_child(r.name)) {
             r.name = fsm_each_past(r.name, past);

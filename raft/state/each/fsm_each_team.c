@@ -158,14 +158,20 @@ bool fsm_each_team_keeps_most(const struct fsm *f, struct slice budget, struct s
            each_team_kept_max(fsm_each_team_limit(f, team));
 }
 
-bool fsm_quota_each_is_full(const struct fsm *f, enum kind kind, struct slice parent,
-                            struct slice team)
+static bool each_team_is_full(const struct fsm *f, enum kind kind, struct slice parent,
+                              struct slice team, uint64_t limit)
 {
     uint64_t n = fsm_each_team_count(f, kind, parent, fsm_each_team_of(f, team), EACH_LIVE);
 
-    return n >= fsm_each_team_limit(f, team) ||
+    return n >= limit ||
            (f->s.level < QUOTA_EACH_LEVEL && n >= EACH_TEAM_MIN &&
             fsm_each_team_count(f, kind, parent, SLICE(""), EACH_LIVE) >= QUOTA_EACH_OLDER_MAX);
+}
+
+bool fsm_quota_each_is_full(const struct fsm *f, enum kind kind, struct slice parent,
+                            struct slice team)
+{
+    return each_team_is_full(f, kind, parent, team, fsm_each_team_limit(f, team));
 }
 
 uint64_t fsm_quota_each_room(const struct fsm *f, struct slice budget, struct slice team)
@@ -188,13 +194,14 @@ void fsm_each_team_check(const struct fsm *f, const struct cmd *c, bool is_new,
                         "each_values. Retry later, or ask an admin to raise quotas.each_values in "
                         "the team's spec.",
                         SLICE_FMT(c->team), (int)limit, kind_name(c->each.kind), SLICE_FMT(name));
-    } else if (fsm_quota_each_is_full(f, c->each.kind, name, c->team)) {
+    } else if (each_team_is_full(f, c->each.kind, name, c->team, limit)) {
         fsm_result_fail(ret, Q_EQUOTA,
                         "The %s %.*s has %d values in use, which is the maximum. Retry later, or "
                         "ask an admin to replace it with one for each team.",
                         kind_name(c->each.kind), SLICE_FMT(name), QUOTA_EACH_OLDER_MAX);
     } else if (c->each.kind == KIND_BUDGET && is_new &&
-               fsm_each_team_keeps_most(f, name, c->team)) {
+               fsm_each_team_count(f, KIND_BUDGET, name, c->team, EACH_ACCOUNT) >=
+                   each_team_kept_max(limit)) {
         fsm_result_fail(
             ret, Q_EQUOTA,
             "The budget %.*s remembers the spending of %d values of team %.*s, which is "

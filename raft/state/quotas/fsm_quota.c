@@ -378,10 +378,12 @@ static bool quota_change_fits(const struct fsm *f, struct slice team,
     return true;
 }
 
-static bool quota_is_checked(enum kind k)
+static bool quota_is_checked(const struct cmd_resource_op *op)
 {
+    const enum kind k = op->kind;
+
     return k == KIND_PROMPT || k == KIND_DATASET || k == KIND_KEY || k == KIND_USER ||
-           k == KIND_BUDGET || k == KIND_LIMIT;
+           ((k == KIND_BUDGET || k == KIND_LIMIT) && !spec_is_child(op->name));
 }
 
 bool fsm_quota_fits(const struct fsm *f, const struct cmd_resource_op *ops, size_t n,
@@ -399,10 +401,10 @@ bool fsm_quota_fits(const struct fsm *f, const struct cmd_resource_op *ops, size
         if (op->kind == KIND_TEAM && !op->is_delete && op->name.n > 0) {
             quota_change_of(&teams, &arena, op->name)->spec = op->spec;
         }
-        if (quota_is_checked(op->kind) && fsm_get(f, op->kind, op->name, &old)) {
+        if (quota_is_checked(op) && fsm_get(f, op->kind, op->name, &old)) {
             quota_change_add(&teams, &arena, op, old.spec, -1);
         }
-        if (quota_is_checked(op->kind) && !op->is_delete) {
+        if (quota_is_checked(op) && !op->is_delete) {
             quota_change_add(&teams, &arena, op, op->spec, 1);
         }
     }

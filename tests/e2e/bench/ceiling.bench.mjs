@@ -18,7 +18,7 @@ const rate = Number(values.rate), users = Number(values.users), total = rate * N
 const fromCaller = (file) => path.resolve(process.env.CALLER_DIR ?? '.', file);
 const BODY = JSON.stringify({ model: 'sim/echo', max_tokens: 200, messages: [{ role: 'user', content: 'Hi' }] });
 const REPORT_MS = 1200; // Nodes report their spending every second, which is a part of a request's cost.
-const ANY_NODE = 2 ** 30;
+const APART_MS = 50, ANY_NODE = 2 ** 30;
 
 // Each row chooses the user and the node of request number @i.
 const ROWS = {
@@ -80,21 +80,24 @@ class Subject {
     const texts = await Promise.all(this.servers.map(async (n) => (await fetch(`http://127.0.0.1:${n.admin}/metrics`)).text()));
     const metric = (name) => texts.map((text) => Number(new RegExp(`^quorate_${name} (\\S+)`, 'm').exec(text)[1]));
     const sent = metric('peer_sent_bytes_total'), at = this.servers.indexOf(leader);
-    return { ...isStart ? cpu() : atEnd, entries: metric('raft_applied_index')[at], leaderBytes: sent[at], followerBytes: (sum(sent) - sent[at]) / 2 };
+    return { ...isStart ? cpu() : atEnd, entries: metric('raft_applied_index')[at],
+      syncs: metric('thread_latency_seconds_count{thread="storage"}')[at], leaderBytes: sent[at], followerBytes: (sum(sent) - sent[at]) / 2 };
   }
 }
 
+// Requests arrive independently of each other. All subjects get the same ones, a moment apart, so they share the machine's noise.
 async function load(subjects, count, pick) {
-  const began = performance.now(), all = [];
-  for (let i = 0; i < count; i++) {
-    const request = pick(i);
-    for (const [turn, subject] of subjects.entries()) {
-      const due = began + (i + turn / subjects.length) * 1000 / rate;
+  const plan = Array.from({ length: count }, (_, i) => ({ request: pick(i), gapMs: -Math.log(1 - Math.random()) * 1000 / rate }));
+  await Promise.all(subjects.map(async (subject, place) => {
+    const all = [];
+    let due = performance.now() + place * APART_MS;
+    for (const { request, gapMs } of plan) {
+      due += gapMs;
       while (performance.now() < due) await sleep(due - performance.now());
       all.push(subject.send(...request));
     }
-  }
-  await Promise.all(all);
+    await Promise.all(all);
+  }));
   await sleep(REPORT_MS);
 }
 
@@ -106,7 +109,7 @@ function profile(leader, row) {
 }
 
 const COLUMNS = [['leader', 'Leader (µs)'], ['follower', 'Follower (µs)'], ['gateway', 'Gateway node (µs)'], ['all', 'All threads (µs)'],
-  ['entries', 'Log entries', 2], ['leaderBytes', 'Leader sends (B)'], ['followerBytes', 'Follower sends (B)']];
+  ['entries', 'Log entries', 2], ['syncs', "Leader's disk syncs", 2], ['leaderBytes', 'Leader sends (B)'], ['followerBytes', 'Follower sends (B)']];
 const printRow = (cells) => console.log(`| ${cells.join(' | ')} |`);
 
 async function measure(subjects, size, row) {
