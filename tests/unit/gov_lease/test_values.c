@@ -169,6 +169,67 @@ static void it_is_reported_in_its_turn(void **state)
     lone_stop(&n, true);
 }
 
+static uint64_t until_ms;
+
+static bool is_time(struct lone *l)
+{
+    return loop_now_ms(l->loop) >= until_ms;
+}
+
+static void pass(uint64_t ms)
+{
+    until_ms = loop_now_ms(n.loop) + ms;
+    lone_run(&n, is_time);
+}
+
+static void an_occasional_user_is_not_reported_between_use_and_idleness(void **state)
+{
+    const struct slot *s;
+
+    (void)state;
+    use(DEVS(20, "hard"));
+    pass(10000);
+    s = lease_cur(ada());
+    assert_in_range(s->item_ms - s->used_ms, 0, 3000);
+    lone_stop(&n, true);
+}
+
+static void credit_for_a_burst_goes_back_before_the_user_is_idle(void **state)
+{
+    i128 held;
+
+    (void)state;
+    use(DEVS(200, "hard"));
+    for (int i = 0; i < 100; i++) {
+        lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD / 100), LONE_USD / 100);
+    }
+    pass(1500);
+    held = kit_view(&n.kit, "devs/ada").held;
+    pass(8000);
+    assert_true(kit_view(&n.kit, "devs/ada").held < held);
+    lone_stop(&n, true);
+}
+
+static void a_server_behind_gateway_nodes_leases_for_users_once_it_serves_one(void **state)
+{
+    struct cmd join = {
+        .type = CMD_MEMBER,
+        .member = {.name = SLICE("g1"), .raft_id = 77, .level = CMD_LEVEL, .gateway = true}};
+
+    (void)state;
+    assert_int_equal(kit_apply(&n.kit, &join), 0);
+    assert_int_equal(kit_put(&n.kit, KIND_BUDGET, "devs", DEVS(20, "hard")), 0);
+    make_child(KIND_BUDGET, "ada");
+    make_child(KIND_BUDGET, "bob");
+    lone_start(&n);
+    pass(5000);
+    assert_true(kit_view(&n.kit, "b").held > 0 && kit_view(&n.kit, "devs/bob").held == 0);
+    lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD / 100), LONE_USD / 200);
+    pass(5000);
+    assert_true(kit_view(&n.kit, "devs/bob").held > 0);
+    lone_stop(&n, true);
+}
+
 /* --- limits --- */
 
 static size_t count_lacking(void)
@@ -267,6 +328,9 @@ int main(void)
         TEST(a_lower_limit_takes_that_credit_back),
         TEST(a_lower_limit_reaches_a_quiet_value_at_once),
         TEST(it_is_reported_in_its_turn),
+        TEST(an_occasional_user_is_not_reported_between_use_and_idleness),
+        TEST(credit_for_a_burst_goes_back_before_the_user_is_idle),
+        TEST(a_server_behind_gateway_nodes_leases_for_users_once_it_serves_one),
         TEST(a_portals_limit_does_not_rebuild_the_table_and_applies_once),
         TEST(a_new_value_does_not_rebuild_the_table_of_limits),
         TEST(a_value_that_is_behind_its_parent_is_asked_for_again),

@@ -4,6 +4,8 @@
 
 #include "base/check.h"
 #include "node/gov/lease/manager.h"
+#include "raft/cluster/consensus_i.h"
+#include "raft/cluster/propose.h"
 #include "tests/sim/check.h"
 #include "tests/sim/loop.h"
 #include "tests/sim/node.h"
@@ -18,6 +20,9 @@ struct caller {
     struct sim_event event;
     struct gov_worker *worker;
     const char *key;
+    char user[16];
+    struct submit submit;
+    bool is_created; /* The user has an account. */
     i128 bound, cost;
     struct reservation *open;
 };
@@ -62,7 +67,7 @@ static void caller_on_reserve(struct sim_event *e)
                             .park_ms = 1500,
                             .cb = caller_on_reserved,
                             .owner = c};
-    const struct view_facts facts = {0};
+    const struct view_facts facts = {.user = slice_str(c->user)};
     struct reservation *pending;
 
     q.key = view_key_find(q.view, slice_str(c->key));
@@ -196,4 +201,89 @@ void small_idle_node_is_quiet(void)
     caller_settle(&c, CENT);
     pass(1200 * SIM_MS);
     ASSERT(account("t0").posted == CENT);
+}
+
+/* --- users --- */
+
+#define USERS 120
+
+static void user_on_created(struct submit *s)
+{
+    ASSERT(s->result.status == 0);
+    CONTAINER_OF(s, struct caller, submit)->is_created = true;
+}
+
+static void user_on_create(struct sim_event *e)
+{
+    struct caller *c = CONTAINER_OF(e, struct caller, event);
+    struct cmd_open_item item = {
+        .kind = KIND_BUDGET, .name = SLICE("users"), .value = slice_str(c->user)};
+    struct cmd open = {
+        .type = CMD_OPEN,
+        .team = SLICE("t0"),
+        .open = {.node = slice_str(e->node->name), .inc = 1, .items = &item, .n = 1}};
+
+    c->submit = (struct submit){.cb = user_on_created};
+    ASSERT(propose_try(e->node->consensus, &c->submit, &open, PROPOSE_NUMBERED) == 0);
+}
+
+static void user_create(struct caller *c, unsigned i)
+{
+    struct sim_node *n = sim.nodes[i % CLUSTER_NODES];
+
+    *c = (struct caller){.event = {.run = user_on_create, .node = n, .loop = n->loop}};
+    (void)snprintf(c->user, sizeof c->user, "u%u", i);
+    sim_at(&c->event, sim.now_us);
+}
+
+/* It is larger than any standing credit. */
+static void user_request(struct caller *c, unsigned i)
+{
+    caller_start(c, i % CLUSTER_NODES, KEY_T0, 500 * CENT);
+    (void)snprintf(c->user, sizeof c->user, "u%u", i);
+}
+
+static bool user_is_served(const struct caller *c)
+{
+    return c->is_created || c->open != NULL;
+}
+
+static void users_share_rounds(void (*start)(struct caller *c, unsigned i))
+{
+    static struct caller callers[USERS];
+    const struct consensus *leader = node_leader()->consensus;
+    unsigned i = 0, rounds = 0;
+
+    for (; i < USERS / 6; i++) { /* A single client is never held back. */
+        for (start(&callers[i], i); !user_is_served(&callers[i]); pass(100)) {
+            ASSERT(!timer_is_running(&leader->pace.timer));
+        }
+    }
+    for (; i < USERS; i++) { /* They come every 2 ms. */
+        start(&callers[i], i);
+        for (unsigned step = 0; step < 20; step++) {
+            const raft_index before = engine_last(leader->engine);
+            pass(100);
+            rounds += engine_last(leader->engine) != before;
+        }
+    }
+    pass(100 * SIM_MS); /* The last ones do not wait for more to come. */
+    for (i = 0; i < USERS; i++) {
+        ASSERT(user_is_served(&callers[i]));
+    }
+    if (rounds > USERS / 4) {
+        sim_fail("%d users took %u rounds", USERS, rounds);
+    }
+}
+
+void small_users_share_rounds(void)
+{
+    ASSERT(
+        cluster_put(KIND_BUDGET, "users",
+                    "{\"each\":\"user\",\"match\":{\"team\":\"t0\"},\"unit\":\"usd\",\"limit\":100,"
+                    "\"window\":{\"every\":\"once\"}}") == 0);
+    pass(2 * SIM_S);
+    users_share_rounds(user_create);
+    pass(3 * SIM_S);
+    users_share_rounds(user_request);
 }

@@ -6,5 +6,6 @@
 void small_requests_need_no_timer(void);
 void small_spare_is_a_share(void);
 void small_idle_node_is_quiet(void);
+void small_users_share_rounds(void);
 
 #endif /* TESTS_UNIT_LEASES_SMALL_H_ */

@@ -381,6 +381,12 @@ static void test_an_idle_node_only_shows_that_it_is_alive(void **state)
     run_seeds(small_idle_node_is_quiet, 3);
 }
 
+static void test_overlapping_users_share_rounds(void **state)
+{
+    (void)state;
+    run_seeds(small_users_share_rounds, 3);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -396,6 +402,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_no_parked_request_depends_on_a_timer),
         cmocka_unit_test(test_a_spare_lease_is_a_small_share),
         cmocka_unit_test(test_an_idle_node_only_shows_that_it_is_alive),
+        cmocka_unit_test(test_overlapping_users_share_rounds),
     };
 
     if (argc > 1) {
