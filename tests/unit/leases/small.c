@@ -255,7 +255,8 @@ static void users_share_rounds(void (*start)(struct caller *c, unsigned i))
     unsigned i = 0, rounds = 0;
 
     for (; i < USERS / 6; i++) { /* A single client is never held back. */
-        for (start(&callers[i], i); !user_is_served(&callers[i]); pass(100)) {
+        start(&callers[i], i);
+        while (!user_is_served(&callers[i]) && sim_run(sim.now_us + 100)) {
             ASSERT(!timer_is_running(&leader->pace.timer));
         }
     }
@@ -269,7 +270,9 @@ static void users_share_rounds(void (*start)(struct caller *c, unsigned i))
     }
     pass(100 * SIM_MS); /* The last ones do not wait for more to come. */
     for (i = 0; i < USERS; i++) {
-        ASSERT(user_is_served(&callers[i]));
+        if (!user_is_served(&callers[i])) {
+            sim_fail("user %u still waits", i);
+        }
     }
     if (rounds > USERS / 4) {
         sim_fail("%d users took %u rounds", USERS, rounds);
