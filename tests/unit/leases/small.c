@@ -274,7 +274,7 @@ static void users_share_rounds(void (*start)(struct caller *c, unsigned i))
             sim_fail("user %u still waits", i);
         }
     }
-    if (rounds > USERS / 4) {
+    if (rounds > USERS / 2) { /* It is about 25, and 100 without pacing. */
         sim_fail("%d users took %u rounds", USERS, rounds);
     }
 }
