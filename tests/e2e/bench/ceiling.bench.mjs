@@ -47,12 +47,11 @@ class Subject {
     this.servers = [...cluster.nodes];
   }
 
-  async grow(size) {
+  async addGateways(size) {
     while (this.gateways.length < size) {
       this.gateways.push(await this.c.addGateway(`g${this.gateways.length + 1}`));
       await this.c.ready(this.gateways.slice(-1));
     }
-    for (const client of this.clients) client.close();
     this.clients = (size > 0 ? this.gateways : this.servers).map((n) => new LeanClient(n.gateway));
   }
 
@@ -114,7 +113,7 @@ const printRow = (cells) => console.log(`| ${cells.join(' | ')} |`);
 
 async function measure(subjects, size, row) {
   const { each, pick } = ROWS[row];
-  for (const s of subjects) await s.createTeam(`${row}-${size}`, each);
+  for (const s of subjects) await s.createTeam(row, each);
   await load(subjects, users, (i) => [i, i]);
   const leaders = await Promise.all(subjects.map((s) => s.c.leader()));
   const read = (isStart) => Promise.all(subjects.map((s, i) => s.counters(leaders[i], isStart)));
@@ -129,22 +128,25 @@ async function measure(subjects, size, row) {
   }
 }
 
-const subjects = [];
-try {
-  for (const [label, program] of [['', binary], ...values.against ? [[', other', fromCaller(values.against)]] : []]) {
-    subjects.push(new Subject(label, await Cluster.start({ preset: 'wan', program })));
-    await allFeatures(subjects.at(-1).c);
-  }
-  console.log(`For each of ${rate} requests a second. The first three times are those of one node's Raft thread.\n`);
-  printRow(['Gateway nodes', 'Requests', ...COLUMNS.map(([, title]) => title)]);
-  printRow(Array(2 + COLUMNS.length).fill('---'));
-  for (const size of values.gateways.split(',').map(Number)) {
-    for (const s of subjects) await s.grow(size);
+// Each size has new clusters, because nodes report on a user's lease for a minute after its last use.
+async function measureSize(size) {
+  const subjects = [];
+  try {
+    for (const [label, program] of [['', binary], ...values.against ? [[', other', fromCaller(values.against)]] : []]) {
+      subjects.push(new Subject(label, await Cluster.start({ preset: 'wan', program })));
+      await allFeatures(subjects.at(-1).c);
+      await subjects.at(-1).addGateways(size);
+    }
     for (const row of rows) await measure(subjects, size, row);
-  }
-} finally {
-  for (const s of subjects) {
-    for (const client of s.clients) client.close();
-    await s.c.stop();
+  } finally {
+    for (const s of subjects) {
+      for (const client of s.clients) client.close();
+      await s.c.stop();
+    }
   }
 }
+
+console.log(`For each of ${rate} requests a second. The first three times are those of one node's Raft thread.\n`);
+printRow(['Gateway nodes', 'Requests', ...COLUMNS.map(([, title]) => title)]);
+printRow(Array(2 + COLUMNS.length).fill('---'));
+for (const size of values.gateways.split(',')) await measureSize(Number(size));
