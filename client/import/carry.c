@@ -402,6 +402,15 @@ static bool carry_has_imported(const struct carry *c, yyjson_val *item)
                   c->owner) == 0;
 }
 
+/* Whether @item comes from the configuration, so that an import without a dump can miss it. */
+static bool carry_is_configured(yyjson_val *item)
+{
+    const enum kind kind = carry_kind(item);
+
+    return kind == KIND_ROUTE || kind == KIND_PROVIDER || kind == KIND_MODEL ||
+           table_at(item, "spec.match.provider") != NULL;
+}
+
 /* Only the cluster can tell whether another key has the secret of a new one. */
 static int carry_try_new_keys(struct carry *c, yyjson_val *resources)
 {
@@ -449,7 +458,7 @@ static int carry_plan(struct carry *c, yyjson_val *resources, struct strmap *los
     for (i = 0; (e = strmap_next(&c->live, &i)) != NULL;) {
         if (!carry_has_imported(c, e->value)) {
             has_other_keys = has_other_keys || carry_kind(e->value) == KIND_KEY;
-        } else if ((c->result.has_keys || carry_kind(e->value) == KIND_ROUTE) &&
+        } else if ((c->result.has_keys || carry_is_configured(e->value)) &&
                    (has_master || !carry_is_master(e->value))) {
             (void)strmap_put(lost, slice_of(e->key, e->key_n), e->value);
             n_stored += carry_kind(e->value) == KIND_KEY && !carry_is_master(e->value);

@@ -1,10 +1,14 @@
 #include "client/import/differences.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 #include "base/text/percent.h"
 #include "client/terminal.h"
 #include "interop/litellm/object.h"
 
-#define DIFFERENCES_TRIAL "import-trial" /* The name of what a dry run pretends to create. */
+#define DIFFERENCES_TRIAL        "import-trial" /* The name of what a dry run pretends to create. */
+#define DIFFERENCES_WARNINGS_MAX 20             /* A change gets no more warnings than these. */
 
 /* A name has only characters that a shell leaves alone. */
 static const char *differences_escape(struct carry *c, struct slice text, const char *keep)
@@ -82,49 +86,82 @@ static void differences_end(struct jsonw *w, yyjson_val *spec)
     jsonw_obj_end(w);
 }
 
-/* The cluster knows the price lists and the rules of budgets, and warns of what they lack. A change
- * gets only a few warnings, so each model has a dry run of its own. */
-struct slice differences_lacks(void *carry, yyjson_val *provider, struct slice model,
-                               yyjson_val *price)
+static void differences_add(struct carry *c, struct jsonw *w, const struct litellm_trial *t,
+                            size_t i)
 {
-    static const char budget[] = "{\"match\":{\"provider\":\"" DIFFERENCES_TRIAL "\"},"
+    const char *provider = arena_printf(c->arena, DIFFERENCES_TRIAL "-%zu", i);
+    const char *model = arena_printf(c->arena, "%s/%.*s", provider, SLICE_FMT(t->model));
+
+    /* A vendor without a credential gets no advice on its models. */
+    jsonw_kraw(differences_begin(w, "provider", provider), "api_key",
+               SLICE("{\"value\":\"unused\"}"));
+    differences_end(w, t->provider);
+    if (t->price != NULL) {
+        differences_end(differences_begin(w, "model", model), t->price);
+    }
+    jsonw_karr(differences_begin(w, "route", provider), "targets");
+    jsonw_str(w, model);
+    jsonw_arr_end(w);
+    differences_end(w, NULL);
+}
+
+/* Returns false if the answer may be incomplete. */
+static bool differences_try(struct carry *c, struct litellm_trial *trials, size_t n)
+{
+    static const char budget[] = "{\"match\":{\"provider\":\"" DIFFERENCES_TRIAL "-0\"},"
                                  "\"unit\":\"usd\",\"limit\":1000000,\"window\":\"day\"}";
-    struct carry *c = carry;
     const size_t mark = owned_mark(c->cli);
-    const char *name = arena_printf(c->arena, DIFFERENCES_TRIAL "/%.*s", SLICE_FMT(model));
     struct buf *body = owned_buf(c->cli, CLI_FILE_BYTES_MAX);
-    struct slice lacks = SLICE("");
-    yyjson_val *reply = NULL;
+    yyjson_val *reply = NULL, *last;
     struct jsonw w;
+    bool is_whole;
 
     jsonw_init_obj(&w, body);
     jsonw_karr(&w, "resources");
-    differences_end(differences_begin(&w, "provider", DIFFERENCES_TRIAL), provider);
-    if (price != NULL) {
-        differences_end(differences_begin(&w, "model", name), price);
+    for (size_t i = 0; i < n; i++) {
+        differences_add(c, &w, &trials[i], i);
     }
-    jsonw_karr(differences_begin(&w, "route", DIFFERENCES_TRIAL), "targets");
-    jsonw_str(&w, name);
-    jsonw_arr_end(&w);
-    differences_end(&w, NULL);
     differences_end(differences_begin(&w, "budget", DIFFERENCES_TRIAL),
                     owned_parse(c->cli, SLICE(budget)));
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    if (cli_try(c->cli, "POST", "/admin/v1/apply?dry_run=true", body, &reply) != 200) {
-        lacks = SLICE("a price, unless one is listed; the cluster did not say");
-    }
-    LITELLM_EACH (warning, yyjson_obj_get(reply, "warnings")) {
+    is_whole = cli_try(c->cli, "POST", "/admin/v1/apply?dry_run=true", body, &reply) == 200;
+    /* Warnings about the cluster's own models follow those about the trials. */
+    last = yyjson_arr_get(yyjson_obj_get(reply, "warnings"), DIFFERENCES_WARNINGS_MAX - 1);
+    is_whole = is_whole && !slice_glob(SLICE("*" DIFFERENCES_TRIAL "-*"), json_slice(last));
+    LITELLM_EACH (warning, is_whole ? yyjson_obj_get(reply, "warnings") : NULL) {
         const struct slice text = json_slice(warning), verb = SLICE(": set ");
         const size_t from = slice_search(text, verb) + verb.n;
 
-        if (slice_glob(SLICE("*" DIFFERENCES_TRIAL "/* cannot be used under *: set *"), text)) {
-            lacks = slice_of(text.p + from, text.n - from);
+        /* Among very many budgets, the cluster may overlook the hard one. */
+        if (slice_glob(SLICE("*" DIFFERENCES_TRIAL "-*/* cannot be used under *: set *"), text) ||
+            slice_glob(SLICE("*" DIFFERENCES_TRIAL "-*/* counts as 0 USD: set *"), text)) {
+            const size_t i =
+                strtoul(strstr(text.p, DIFFERENCES_TRIAL "-") + sizeof DIFFERENCES_TRIAL, NULL, 10);
+            struct slice lacks = slice_of(text.p + from, text.n - from);
+
             lacks.n = slice_search(lacks, SLICE(" in a resource"));
             lacks.n = slice_search(lacks, SLICE(" on the provider"));
-            lacks = arena_slice(c->arena, lacks);
+            if (i < n) {
+                trials[i].lacks = arena_slice(c->arena, lacks);
+            }
         }
     }
     owned_release(c->cli, mark);
-    return lacks;
+    return is_whole;
+}
+
+/* The cluster knows the price lists and the rules of budgets, and warns of what they lack. A change
+ * gets only a few warnings, so the models are tried in parts. */
+void differences_lacks(void *carry, struct litellm_trial *trials, size_t n)
+{
+    if (n < DIFFERENCES_WARNINGS_MAX && differences_try(carry, trials, n)) {
+        return;
+    }
+    if (n == 1) {
+        trials->lacks = SLICE("a price, unless one is listed; the cluster did not say");
+        return;
+    }
+    differences_lacks(carry, trials, n / 2);
+    differences_lacks(carry, trials + n / 2, n - n / 2);
 }

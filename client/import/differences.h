@@ -8,7 +8,6 @@
  * import. */
 size_t differences_review(struct carry *c, const struct litellm_source *from);
 /* The `lacks` of a struct litellm_source. It changes nothing in the cluster. */
-struct slice differences_lacks(void *carry, yyjson_val *provider, struct slice model,
-                               yyjson_val *price);
+void differences_lacks(void *carry, struct litellm_trial *trials, size_t n);
 
 #endif /* CLIENT_IMPORT_DIFFERENCES_H_ */

@@ -16,6 +16,13 @@
 #include "base/spec/annotations.h"
 #include "base/strmap.h"
 
+/* Asks whether a hard budget admits a model. */
+struct litellm_trial {
+    yyjson_val *provider, *price; /* Their specs. The price may be NULL. */
+    struct slice model;
+    struct slice lacks; /* The answer: the fields that the model needs, or "". */
+};
+
 struct litellm_source {
     struct slice config;                 /* The contents of config.yaml as JSON. */
     struct slice dump;                   /* The database dump, or "". */
@@ -28,9 +35,8 @@ struct litellm_source {
     const struct strmap *known; /* Maps "KIND/ID" to the name that it must keep. It may be NULL. */
     const struct strmap *taken; /* Each "KIND/NAME" in use, also the known ones. It may be NULL. */
     bool is_lenient; /* The cluster's compatibility level lacks CORRECTION_IMPORT_DIFFERENCES. */
-    /* Returns what @model lacks for a hard budget, or "". @price, which may be NULL, and @provider
-     * are specs. If it is NULL, the built-in price list decides. */
-    struct slice (*lacks)(void *arg, yyjson_val *provider, struct slice model, yyjson_val *price);
+    /* Sets `lacks` in @n trials. If it is NULL, the built-in price list decides. */
+    void (*lacks)(void *arg, struct litellm_trial *trials, size_t n);
     void *arg;
 };
 

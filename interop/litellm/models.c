@@ -409,8 +409,8 @@ static bool models_can_route(struct litellm *l, const struct deployment *d)
     bool is_foreign =
         stars > 0 && l->from->taken != NULL && strmap_get(l->from->taken, slice_str(named)) != NULL;
 
-    for (const struct litellm_provider *p = l->providers; p != NULL; p = p->next) {
-        is_foreign = is_foreign && !slice_eq(p->name, slice_str(named + strlen("provider/")));
+    for (const struct litellm_provider *p = l->providers; is_foreign && p != NULL; p = p->next) {
+        is_foreign = !slice_eq(p->name, slice_str(named + strlen("provider/")));
     }
     if (stars > 1 || is_foreign) {
         litellm_narrower(l,

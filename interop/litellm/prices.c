@@ -331,7 +331,10 @@ void litellm_prices(struct litellm *l)
 
 void litellm_report_refused(struct litellm *l, yyjson_val *resources)
 {
+    struct litellm_trial *trials = arena_zalloc(&l->arena, (l->n_deployments + 1) * sizeof *trials);
+    const char **titles = arena_zalloc(&l->arena, (l->n_deployments + 1) * sizeof *titles);
     struct strmap specs; /* Only a model's name has a slash. */
+    size_t n = 0;
 
     strmap_init(&specs);
     LITELLM_EACH (r, resources) {
@@ -340,30 +343,33 @@ void litellm_report_refused(struct litellm *l, yyjson_val *resources)
         }
     }
     for (const struct deployment *d = l->deployments; d < l->deployments + l->n_deployments; d++) {
-        struct slice name, lacks = SLICE("");
+        struct litellm_trial *t = &trials[n];
         struct spec_model listed;
+        struct slice name;
 
         if (d->provider == NULL || spec_is_pattern(d->model)) {
             continue;
         }
         name = LITELLM_FORMAT(l, "%.*s/%.*s", SLICE_FMT(d->provider->name), SLICE_FMT(d->model));
+        titles[n++] = LITELLM_FORMAT(l, "%.*s (%s)", SLICE_FMT(d->name), name.p).p;
+        *t = (struct litellm_trial){strmap_get(&specs, d->provider->name), strmap_get(&specs, name),
+                                    d->model, SLICE("")};
         if (litellm_listed_price(l, d, &listed)) {
             litellm_note(
                 l, "listed prices are those of Quorate's list, which may differ from LiteLLM's");
+        } else if (l->from->lacks == NULL && litellm_at(t->price, "input_usd_per_mtok") == NULL) {
+            t->lacks = SLICE("input_usd_per_mtok, output_usd_per_mtok");
         }
-        if (l->from->lacks != NULL) {
-            lacks = l->from->lacks(l->from->arg, strmap_get(&specs, d->provider->name), d->model,
-                                   strmap_get(&specs, name));
-        } else if (litellm_at(strmap_get(&specs, name), "input_usd_per_mtok") == NULL &&
-                   !litellm_listed_price(l, d, &listed)) {
-            lacks = SLICE("input_usd_per_mtok, output_usd_per_mtok");
-        }
-        if (lacks.n > 0) {
+    }
+    if (l->from->lacks != NULL && n > 0) {
+        l->from->lacks(l->from->arg, trials, n);
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (trials[i].lacks.n > 0) {
             litellm_report(
-                l, LITELLM_NARROWER, "model_name",
-                LITELLM_FORMAT(l, "%.*s (%s)", SLICE_FMT(d->name), name.p),
+                l, LITELLM_NARROWER, "model_name", slice_str(titles[i]),
                 LITELLM_FORMAT(l, "hard budgets refuse it until its `model` resource has %.*s",
-                               SLICE_FMT(lacks))
+                               SLICE_FMT(trials[i].lacks))
                     .p);
         }
     }

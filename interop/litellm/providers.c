@@ -443,17 +443,26 @@ void litellm_find_provider(struct litellm *l, struct slice model, struct deploym
 {
     struct provider_params a = {.ours = "", .identity = "", .uses_responses = d->uses_responses};
     struct litellm_provider *p = NULL;
+    struct slice service, model_at;
+    size_t copy = 0;
 
     l->model_name = d->name;
     if (!provider_read(l, d->params, model, &a)) {
         return;
     }
     d->model = a.model;
-    for (size_t copy = 0; p == NULL || !provider_admit(l, p, d); copy++) {
-        const struct slice id =
-            LITELLM_FORMAT(l, "provider %zu %.*s %.*s %.*s %.*s %.*s %.*s", copy,
-                           SLICE_FMT(a.theirs), SLICE_FMT(a.url), SLICE_FMT(a.version),
-                           SLICE_FMT(a.key), SLICE_FMT(a.headers), SLICE_FMT(a.region));
+    service = LITELLM_FORMAT(l, "%.*s %.*s %.*s %.*s %.*s %.*s", SLICE_FMT(a.theirs),
+                             SLICE_FMT(a.url), SLICE_FMT(a.version), SLICE_FMT(a.key),
+                             SLICE_FMT(a.headers), SLICE_FMT(a.region));
+    model_at = litellm_pair(&l->arena, d->model, service);
+    /* Each of the model's earlier terms has taken a copy, so new terms need not try those. */
+    if (d->terms != 0 && !spec_is_pattern(d->model) &&
+        litellm_first_time(
+            l, LITELLM_FORMAT(l, "%llu %s", (unsigned long long)d->terms, model_at.p))) {
+        copy = litellm_count(l, &l->id_counts, model_at) - 1;
+    }
+    for (; p == NULL || !provider_admit(l, p, d); copy++) {
+        const struct slice id = LITELLM_FORMAT(l, "provider %zu %s", copy, service.p);
 
         p = strmap_get(&l->noted, id);
         if (p == NULL) {

@@ -25,8 +25,10 @@ static bool saved_keeps_info(yyjson_val *item, struct slice key)
     if (slice_glob(SLICE("*cost*"), key)) {
         return own != NULL ? saved_lists(own, "", key) : is_priced;
     }
-    return litellm_matches("id mode base_model access_groups team_id blocked", key) ||
-           (is_priced && slice_glob(SLICE("max_*put_tokens"), key));
+    return litellm_matches("id mode base_model access_groups team_id blocked guardrails policies "
+                           "access_windows ptu_*",
+                           key) ||
+           saved_lists(own, "", key) || (is_priced && slice_glob(SLICE("max_*put_tokens"), key));
 }
 
 /* The response shows secrets as stars. yyjson stores all that is in @v directly after it. */

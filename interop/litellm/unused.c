@@ -102,7 +102,10 @@ const char *litellm_take_seconds(struct litellm *l, yyjson_val *v)
     "model_info.*cost* model_info.base_model model_info.guardrails model_info.policies "     \
     "model_info.access_windows model_info.ptu_* model_info.tags model_info.allow_fail_open " \
     "model_info.supported_environments model_info.team_public_model_name model_info.*pm "    \
-    "model_info.max_parallel_requests model_info.*budget*"
+    "model_info.max_parallel_requests model_info.*budget* model_info.*_pricing "             \
+    "model_info.*_multiplier* model_info.*billing* model_info.search_free_requests "         \
+    "model_info.provider_specific_entry model_info.*routing* model_info.*auto_router "       \
+    "model_info.use_* model_info.uses_*"
 
 /* Without these settings, requests are served that LiteLLM refused. */
 static const char unused_restrictions[] =
@@ -244,7 +247,8 @@ static void unused_walk(struct litellm *l, const char *path, struct slice owner,
     }
     /* These switches are off by default, and /model/info lists several for each deployment. */
     if (yyjson_is_false(v) && litellm_matches("*_params.use_* *_params.allow_* *_params.merge_* "
-                                              "*.enable_tag_filtering *.store_* *.blocked",
+                                              "*.enable_tag_filtering *.store_* *.blocked "
+                                              "model_info.*auto_router",
                                               slice_str(path))) {
         return;
     }

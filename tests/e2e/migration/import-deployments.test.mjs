@@ -50,6 +50,19 @@ test('a shared credential and the dashboard hide no difference', (t) => {
   assert.deepEqual(differences(err), ['credential_list%5B0%5D.credential_values.aws_role_name', 'router_settings.routing_strategy']);
 });
 
+test('what LiteLLM enforces in model_info is no description', (t) => {
+  const info = { tiered_pricing: [{ range: [0, 9] }], off_peak_pricing: { hours_utc: '1-2' }, regional_processing_uplift_multiplier_eu: 1.1, use_openai_responses_path: true };
+  const { err } = runImport(t, JSON.stringify({ model_list: [{ model_name: 'm', litellm_params: { model: 'gpt-4o' }, model_info: { ...info, member_auto_router: false } }] }));
+  assert.deepEqual(differences(err), Object.keys(info).map((name) => `model_info.${name}@m`));
+});
+
+test("a deployment's or a team's ban on logging is a difference", (t) => {
+  const off = { turn_off_message_logging: true };
+  const { err } = runImport(t, JSON.stringify({ model_list: [{ model_name: 'm', litellm_params: { model: 'gpt-4o', ...off } }],
+    litellm_settings: { default_team_settings: [{ team_id: 't', ...off }] }, general_settings: { store_prompts_in_spend_logs: true } }));
+  assert.equal(differences(err).filter((name) => name.includes('turn_off_message_logging')).length, 2, err);
+});
+
 test('descriptions, and settings that LiteLLM does not enforce, become neither differences nor budgets', (t) => {
   const { out, err } = runImport(t, JSON.stringify({
     model_list: [{ model_name: 'm', litellm_params: { model: 'gpt-4o', guardrails: [] }, model_info: { description: 'd', supports_vision: true, owner: 'o' } }],
@@ -77,6 +90,11 @@ test('a cluster serves each deployment on its own terms, once the differences ar
     const { code, err } = await run(novel('early'), '--apply');
     assert.equal(code, 0, err);
     assert.match(err, /^May change a request's destination.*\n {2}litellm_params.novel \(of early\)[^]*warning: from compatibility level 2 on/);
+  });
+
+  await t.test('below that level, Azure without an api_version keeps its v1 API', async () => {
+    const { out, err } = await run({ model_list: [at('az', 'azure/gpt-4o', { api_base: vendor.url })] });
+    assert.deepEqual([out.includes('/openai/v1'), out.includes('responses'), differences(err)], [true, false, ['litellm_params.api_version@az']]);
   });
 
   await t.test('from that level on, it stops the import until it is accepted by name', async () => {
@@ -110,9 +128,21 @@ test('a cluster serves each deployment on its own terms, once the differences ar
     assert.deepEqual([(await ask('thinker')).fields[0], (await ask('thinker', { min_p: 0.25 })).fields[0]], ['.minp=0.5', '.minp=0.25']);
   });
 
+  await t.test('a repeated import names the limit and the price that a deployment has left behind', async () => {
+    const capped = at('capped', 'openai/o3', { rpm: 0, input_cost_per_token: 1, output_cost_per_token: 1 });
+    const again = async (list, ...flags) => (await run({ model_list: list, general_settings: {} }, '--apply', '--owner', 'second', ...flags)).err;
+    await again([capped]);
+    const err = await again([at('plain', 'openai/o3'), capped]);
+    assert.match(err, /limit\/\S+ stays, although LiteLLM no longer has it; --allow-wider deletes it/);
+    assert.match(err, /model\/\S+o3 stays/);
+  });
+
   await t.test('the report lists every model that a budget would refuse, also without a cluster', async () => {
     const unlisted = Array.from({ length: 25 }, (_, i) => `new-${i}`);
-    const config = { model_list: [...unlisted.map((name) => at(name, `groq/${name}`)), at('listed', 'openai/gpt-4o'), at('own', 'hosted_vllm/own')] };
+    // A preview creates no provider, so nothing calls the vendor's own address.
+    const config = { model_list: [...unlisted.map((name, i) => at(name, `groq/${name}`, i % 2 ? { api_base: undefined } : {})), at('listed', 'openai/gpt-4o'), at('own', 'hosted_vllm/own')] };
+    await cluster.apply({ kind: 'provider', name: 'here', spec: { dialect: 'openai', base_url: `${vendor.url}/v1` } },
+      ...unlisted.map((name) => ({ kind: 'route', name: `here-${name}`, spec: { targets: [`here/${name}`] } }))); // They fill the warnings.
     for (const { err } of [await run(config), runImport(t, JSON.stringify(config))]) {
       const lines = err.split('Narrower')[1].split('\n').filter((line) => line.includes('hard budgets refuse'));
       assert.deepEqual(lines.join().match(/[\w-]+(?= \()/g), unlisted, err);
