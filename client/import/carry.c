@@ -469,7 +469,8 @@ static int carry_plan(struct carry *c, yyjson_val *resources, struct strmap *los
         const struct slice key = carry_key(c, item);
         yyjson_val *live = strmap_get(&c->live, key);
 
-        if (!carry_is_lifted(item, live)) {
+        /* A counter's limit was set here, so LiteLLM has not lost it. */
+        if (!carry_is_lifted(item, live) || carry_annotation(live, LITELLM_COUNTER, NULL) != NULL) {
             (void)strmap_remove(lost, key);
         }
         if (carry_kind(item) == KIND_KEY && !carry_is_master(item)) {

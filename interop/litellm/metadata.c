@@ -9,6 +9,8 @@
 #define METADATA_TEXT_BYTES_MAX 512        /* The longest of the other annotations. */
 #define METADATA_LIST_BYTES_MAX (4u << 10) /* Of a list of models, and of the columns. */
 #define METADATA_DEPTH_MAX      16
+#define METADATA_BUDGETS_USUAL  20000 /* These two are the defaults of a team's quotas. */
+#define METADATA_CONFIG_USUAL   (32u << 20)
 
 /* These patterns are matched in lower case. The names add to those of pairs_is_credential(). */
 static const char metadata_secret_names[] =
@@ -157,6 +159,20 @@ static void metadata_put_defaults(struct litellm *l, yyjson_val *team)
     }
 }
 
+/* Every user gets a budget of the default team, whose quotas must have room for them. */
+static void metadata_put_room(struct litellm *l)
+{
+    const uint64_t times =
+        1 + 2 * yyjson_arr_size(litellm_rows(l, LITELLM_USERS)) / METADATA_BUDGETS_USUAL;
+
+    if (times > 1 && l->level >= PORTAL_LEVEL_DEFAULTS) {
+        jsonw_kobj(&l->out, "quotas");
+        jsonw_ku64(&l->out, "budgets", times * METADATA_BUDGETS_USUAL);
+        jsonw_ku64(&l->out, "config_size", times * METADATA_CONFIG_USUAL);
+        jsonw_obj_end(&l->out);
+    }
+}
+
 /* Keeps the columns of @row that match @patterns, with the types of LiteLLM's API. */
 static void metadata_put_columns(struct litellm *l, yyjson_val *row, const char *patterns)
 {
@@ -297,6 +313,9 @@ void litellm_annotate(struct litellm *l, struct slice id, yyjson_val *row)
 
     if (l->level < ANNOTATIONS_LEVEL || id.n == 0) {
         return;
+    }
+    if (l->open.kind == KIND_TEAM && row == NULL) {
+        metadata_put_room(l);
     }
     jsonw_kobj(&l->out, ANNOTATIONS);
     metadata_put(l, LITELLM_ID, id);

@@ -9,6 +9,7 @@
 #include "raft/state/people/owner.h"
 
 #define FSM_ANNOTATION_PART_MAX 255
+#define FSM_ANNOTATION_NO_LIMIT ((i128)1000000000 * PUSD_PER_USD)
 
 struct fsm_annotation_key {
     size_t ends[3]; /* Of the annotation, the text and the name, each with its NUL. */
@@ -67,6 +68,23 @@ bool fsm_annotation_next_dataset(const struct fsm *f, struct slice team, struct 
 
     *name = at.name;
     return is_found;
+}
+
+bool fsm_annotation_is_counter(const struct resource *r)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *root;
+    bool is_counter;
+    i128 limit;
+
+    (void)json_parse_raw_numbers(r->spec, &doc, NULL);
+    root = yyjson_doc_get_root(doc);
+    is_counter = yyjson_obj_get(yyjson_obj_get(root, ANNOTATIONS), "litellm/counter") != NULL &&
+                 yyjson_equals_str(yyjson_obj_get(root, "mode"), "soft") &&
+                 amount_parse_number(field_text(yyjson_obj_get(root, "limit")), 12, &limit) == 0 &&
+                 limit == FSM_ANNOTATION_NO_LIMIT;
+    yyjson_doc_free(doc);
+    return is_counter;
 }
 
 static void fsm_annotation_set(struct fsm *f, const struct fsm_annotation *a, bool add)

@@ -20,6 +20,8 @@ bool fsm_annotation_next(const struct fsm *f, struct fsm_annotation *at, bool ke
  * does not parse the spec, and the caller compares long texts. */
 bool fsm_annotation_next_dataset(const struct fsm *f, struct slice team, struct slice title,
                                  struct slice *name);
+/* Whether an import has added the budget @r only to count, and it has no limit yet. */
+bool fsm_annotation_is_counter(const struct resource *r);
 /* For fsm_resource.c: adds @r to the index, or removes it. */
 void fsm_annotation_index(struct fsm *f, const struct resource *r, const struct spec *s, bool add);
 

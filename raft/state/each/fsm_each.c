@@ -20,6 +20,7 @@
 #include "base/strmap.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/fsm_annotation.h"
 #include "raft/state/ledger.h"
 #include "raft/state/quotas/fsm_quota.h"
 
@@ -433,6 +434,37 @@ static void each_leave(struct fsm *f, struct slice key, enum kind kind, struct e
     }
 }
 
+/* Nobody has asked for an import's counters, so they end with what they count. */
+static void each_end_counters(struct fsm *f, const struct cmd *c, struct each_ops *all)
+{
+    const struct cmd_resource_op *op, *end = c->resources.ops + c->resources.n;
+    char past[NAME_BYTES_MAX + 1];
+    struct strmap named;
+    struct resource r;
+
+    strmap_init(&named);
+    for (op = c->resources.ops; op < end; op++) {
+        if (op->kind == KIND_BUDGET) {
+            (void)strmap_put(&named, op->name, f);
+        }
+    }
+    for (op = c->resources.ops; op < end; op++) {
+        struct slice name = SLICE("");
+
+        while (op->is_delete && op->kind != KIND_BUDGET && op->name.n <= NAME_BYTES_MAX &&
+               fsm_referrer_next(f, op->kind, op->name, KIND_BUDGET, &name)) {
+            if (spec_is_child(name)) {
+                name = fsm_each_past(name, past);
+            } else if (strmap_get(&named, name) == NULL && fsm_get(f, KIND_BUDGET, name, &r) &&
+                       fsm_annotation_is_counter(&r)) {
+                (void)strmap_put(&named, name, f);
+                fsm_each_add_end(f, all, KIND_BUDGET, name);
+            }
+        }
+    }
+    strmap_deinit(&named);
+}
+
 struct cmd fsm_each_expand(struct fsm *f, const struct cmd *c)
 {
     struct each_ops all = {.n = 0};
@@ -462,6 +494,9 @@ struct cmd fsm_each_expand(struct fsm *f, const struct cmd *c)
             each_leave(f, op->name, KIND_BUDGET, &all);
             each_leave(f, op->name, KIND_LIMIT, &all);
         }
+    }
+    if (f->s.level >= PORTAL_LEVEL_DEFAULTS && c->resources.n > 0) {
+        each_end_counters(f, c, &all);
     }
     strmap_deinit(&deleted_keys);
     ret.resources.ops = all.ops;

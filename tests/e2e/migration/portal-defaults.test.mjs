@@ -183,6 +183,18 @@ for model, rows in zip([LiteLLM_OrganizationTableWithMembers, LiteLLM_BudgetTabl
     await hasSpent('sk-ada-t', 0.5);
     for (const most of [5, 9]) assert.deepEqual(pick(await ok('/key/update', { key: 'sk-ada-t', max_budget: most }, { token }), 'max_budget spend'), [most, 0.5]);
     await refused(400, /over max limit/, '/key/generate', { max_budget: 51 }, { token });
+    assert.doesNotMatch(await migrate('--allow-wider'), /ada-t-once stays/);
+    assert.equal((await info('sk-ada-t')).max_budget, 9);
+  });
+
+  await t.test("a key that a team's admin has made tells nothing about its user", async () => {
+    const { secret: token } = await cluster.admin('POST', 'tokens', { name: 'curious', team: 't' });
+    await ok('/user/new', { user_id: 'eve', user_email: 'eve@example.com', metadata: { grade: 'secret' }, max_budget: 7, teams: ['t'] });
+    const [leads, admins] = [await ok('/key/generate', { user_id: 'eve' }, { token }), await ok('/key/generate', { user_id: 'eve', team_id: 't' })];
+    const seen = await ok('/user/info', undefined, { token: leads.key });
+    assert.deepEqual(seen.user_info, { user_id: 'eve', teams: ['t'] });
+    assert.doesNotMatch(JSON.stringify(seen), /example\.com|secret/);
+    assert.deepEqual(pick((await ok('/user/info', undefined, { token: admins.key })).user_info, 'user_email max_budget'), ['eve@example.com', 7]);
   });
 
   await t.test('an admin sets defaults by hand, and a mistake there creates no unlimited key', async () => {
@@ -216,4 +228,38 @@ test("below compatibility level 2, counting a user's spending hides no end user"
   assert.deepEqual(await pins(), [undefined, undefined]);
   await ok('/user/update', { user_id: 'ada', max_budget: 5 });
   assert.deepEqual(await pins(), ['ada', 'ada']);
+});
+
+test('a budget that only counts ends with its key, team or organization', async (t) => {
+  const { cluster, ok } = await managedCluster(t, { nodes: 1 });
+  await cluster.until('the level has risen', async () => (await cluster.admin('GET', 'cluster')).feature_level >= 12);
+  await importTables(t, cluster, {
+    OrganizationTable: [{ organization_id: 'o', organization_alias: 'acme', spend: 1 }],
+    TeamTable: ['t', 'busy', 'portal'].map((id) => ({ team_id: id, team_alias: id, spend: 2 })),
+    VerificationToken: [key('a', { team_id: 't', spend: 3 }), key('b', { team_id: 'busy', spend: 4 }), key('c', { spend: 5 })] });
+  const budgets = async () => (await cluster.admin('GET', 'budgets')).items.map((b) => b.name);
+  await cluster.admin('PATCH', 'budgets/b-once', { limit: 10 });
+  for (const [kind, name, code] of [['key', 'a', 0], ['team', 't', 0], ['org', 'acme', 0], ['key', 'b', 1], ['team', 'busy', 1]]) {
+    const r = await cluster.ctl('delete', kind, name);
+    assert.equal(r.code, code, r.err);
+  }
+  assert.deepEqual(await budgets(), ['b-once', 'busy-once', 'c-once', 'portal-once'], 'a limit and a refused deletion keep theirs');
+  await cluster.admin('POST', 'apply', { resources: [], delete: [{ kind: 'key', name: 'c' }, { kind: 'budget', name: 'c-once' }] });
+  await ok('/team/delete', { team_ids: ['portal'] });
+  assert.deepEqual(await budgets(), ['b-once', 'busy-once']);
+});
+
+test('bounds apply from the first key of a cluster without an import', async (t) => {
+  const { cluster, ask } = await managedCluster(t, { nodes: 1 });
+  for (const args of [['team', 'create', 'litellm'], ['set', 'team', 'litellm', `annotations.litellm/upperbound_key_generate_params='{"max_budget": 50}'`]]) {
+    const r = await cluster.ctl(...args);
+    assert.equal(r.code, 0, r.err);
+  }
+  assert.deepEqual([(await ask('/key/generate', { max_budget: 51 })).status, (await ask('/key/generate', {})).json.max_budget], [400, 50]);
+});
+
+test("the default team's quotas have room for the budgets of many users", (t) => {
+  const quotas = (n) => runImport(t, 'model_list: []\n', { tables: { UserTable: Array.from({ length: n }, (_, i) => ({ user_id: `u${i}`, spend: i < 1 ? 1 : null })) } }).spec('team', 'litellm');
+  assert.doesNotMatch(quotas(3), /quotas/);
+  assert.match(quotas(10000), /budgets: 40000/);
 });

@@ -12,7 +12,9 @@ static yyjson_val *defaults_read(struct call *c, enum litellm_defaults group)
     bool is_valid;
     size_t i, n;
 
-    (void)adapter_find_any(c, KIND_TEAM, SLICE(LITELLM_DEFAULT_TEAM_ID), &team);
+    if (!adapter_find_any(c, KIND_TEAM, SLICE(LITELLM_DEFAULT_TEAM_ID), &team)) {
+        (void)adapter_get(c, KIND_TEAM, team.name, &team); /* An admin has created it. */
+    }
     all = adapter_parse(c, adapter_note(&team, g->annotation));
     is_valid = yyjson_is_obj(all) || adapter_note(&team, g->annotation).n == 0;
     yyjson_obj_foreach(all, i, n, name, v)

@@ -2,6 +2,7 @@
 #include "base/text/split.h"
 #include "node/admin/api/adapter/outline.h"
 #include "node/admin/api/adapter/tenants.h"
+#include "node/admin/api/rights/admin_set.h"
 
 /* --- fields --- */
 
@@ -10,8 +11,21 @@ static struct slice tenants_org_id(struct call *c, const struct adapter_object *
     return adapter_id_of(c, KIND_ORG, litellm_text(team->spec, "org"));
 }
 
+/* A team's admin can create a key in a user's name, but may not read users. */
+static bool tenants_hides_user(struct call *c)
+{
+    struct resource key;
+
+    return c->is_self && (!fsm_get(listing_fsm(c), KIND_KEY, c->self->key, &key) ||
+                          admin_set_is_team_made(&key, &c->arena));
+}
+
 static void tenants_write(struct call *c, struct jsonw *w, const struct adapter_object *o)
 {
+    if (o->kind == KIND_USER && tenants_hides_user(c)) {
+        jsonw_kslice(w, "user_id", o->id);
+        return;
+    }
     adapter_write_object(c, w, o);
     if (!c->is_self || o->kind == KIND_USER) { /* A key may not read its team's budget. */
         adapter_write_caps(c, w, tenants_owner_id(c, o));
@@ -66,7 +80,8 @@ static void tenants_write_role(struct call *c, struct jsonw *w, const struct ada
     (void)adapter_find(c, KIND_USER, adapter_note(member, LITELLM_USER), &user);
     jsonw_obj(w);
     jsonw_kslice(w, "user_id", user.id);
-    adapter_write_text(w, "user_email", adapter_note(&user, LITELLM_EMAIL));
+    adapter_write_text(w, "user_email",
+                       tenants_hides_user(c) ? SLICE("") : adapter_note(&user, LITELLM_EMAIL));
     jsonw_kstr(w, "role",
                slice_eq(adapter_note(member, LITELLM_ROLE), SLICE("admin")) ? "admin" : "user");
     jsonw_obj_end(w);
@@ -204,7 +219,8 @@ static bool tenants_lists_budget(struct call *c, const struct adapter_object *ro
 static bool tenants_shows(struct call *c, const struct adapter_object *o)
 {
     return !c->is_self || slice_eq(c->self->team, litellm_text(o->spec, "team")) ||
-           tenants_is_internal(adapter_id_of(c, KIND_TEAM, c->self->team));
+           (tenants_is_internal(adapter_id_of(c, KIND_TEAM, c->self->team)) &&
+            !tenants_hides_user(c));
 }
 
 static bool tenants_lists_key(struct call *c, const struct adapter_object *key)

@@ -12,9 +12,9 @@
 #include "base/body/body.h"
 #include "base/jsonw.h"
 #include "base/strmap.h"
-#include "interop/litellm/object.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/api/rights/second_key.h"
+#include "raft/state/fsm_annotation.h"
 #include "raft/state/levels/fsm_compatibility.h"
 #include "raft/state/quotas/fsm_quota.h"
 
@@ -205,6 +205,11 @@ struct key_limits admin_set_limits(struct call *c, const struct resource *key, s
     return l;
 }
 
+bool admin_set_is_team_made(const struct resource *key, struct arena *a)
+{
+    return key_limits_read(admin_set_read(key->spec, a), a).is_team_made;
+}
+
 static bool admin_set_names_key(enum kind kind, struct slice spec)
 {
     return (kind == KIND_BUDGET || kind == KIND_LIMIT) &&
@@ -213,21 +218,7 @@ static bool admin_set_names_key(enum kind kind, struct slice spec)
 
 bool admin_set_is_counter(const struct resource *r)
 {
-    yyjson_doc *doc = NULL;
-    yyjson_val *root;
-    bool is_counter;
-    i128 limit;
-
-    if (admin_set_names_key(r->kind, r->spec)) {
-        (void)json_parse_raw_numbers(r->spec, &doc, NULL);
-    }
-    root = yyjson_doc_get_root(doc);
-    is_counter = yyjson_obj_get(litellm_at(root, ANNOTATIONS), LITELLM_COUNTER) != NULL &&
-                 yyjson_equals_str(litellm_at(root, "mode"), "soft") &&
-                 amount_parse_number(litellm_text(root, "limit"), 12, &limit) == 0 &&
-                 limit == LITELLM_UNLIMITED;
-    yyjson_doc_free(doc);
-    return is_counter;
+    return admin_set_names_key(r->kind, r->spec) && fsm_annotation_is_counter(r);
 }
 
 bool admin_set_is_cap(struct call *c, const struct resource *r)
