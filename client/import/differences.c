@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/jsonw.h"
 #include "base/text/percent.h"
 #include "client/terminal.h"
 #include "interop/litellm/object.h"

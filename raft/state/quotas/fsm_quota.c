@@ -13,6 +13,7 @@
 #include "base/strmap.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_i.h"
+#include "raft/state/quotas/quota_keys.h"
 
 /* A key is charged this much besides its lists, so that revoking or rotating it takes no room. */
 #define QUOTA_KEY_BYTES 256
@@ -23,7 +24,6 @@ static const struct {
 } quota_table[QUOTA_N_] = {
 #define X(name, type, otherwise, max, flags, doc) {#name, FIELD_##type},
 #include "base/spec/quotas.def"
-#include "raft/state/quotas/quota_keys.h"
 #undef X
 };
 
