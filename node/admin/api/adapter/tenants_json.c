@@ -2,7 +2,6 @@
 #include "base/text/split.h"
 #include "node/admin/api/adapter/outline.h"
 #include "node/admin/api/adapter/tenants.h"
-#include "node/admin/api/rights/admin_set.h"
 
 /* --- fields --- */
 
@@ -14,10 +13,11 @@ static struct slice tenants_org_id(struct call *c, const struct adapter_object *
 /* A team's admin can create a key in a user's name, but may not read users. */
 static bool tenants_hides_user(struct call *c)
 {
-    struct resource key;
+    struct adapter_object key;
 
-    return c->is_self && (!fsm_get(listing_fsm(c), KIND_KEY, c->self->key, &key) ||
-                          admin_set_is_team_made(&key, &c->arena));
+    return c->is_self && (!adapter_get(c, KIND_KEY, c->self->key, &key) ||
+                          yyjson_is_true(litellm_at(
+                              adapter_parse(c, litellm_text(key.spec, "admin_set")), "team_made")));
 }
 
 static void tenants_write(struct call *c, struct jsonw *w, const struct adapter_object *o)

@@ -205,11 +205,6 @@ struct key_limits admin_set_limits(struct call *c, const struct resource *key, s
     return l;
 }
 
-bool admin_set_is_team_made(const struct resource *key, struct arena *a)
-{
-    return key_limits_read(admin_set_read(key->spec, a), a).is_team_made;
-}
-
 static bool admin_set_names_key(enum kind kind, struct slice spec)
 {
     return (kind == KIND_BUDGET || kind == KIND_LIMIT) &&

@@ -13,8 +13,6 @@ bool admin_set_change(struct call *c);
  * The second returns whether @r is an admin's budget or rate limit for one key. */
 struct key_limits admin_set_limits(struct call *c, const struct resource *key, struct arena *a);
 bool admin_set_is_cap(struct call *c, const struct resource *r);
-/* Whether a team's admin has created @key, and so knows its secret. */
-bool admin_set_is_team_made(const struct resource *key, struct arena *a);
 /* Whether @r is a key's imported budget that still only counts, and so restricts nothing. */
 bool admin_set_is_counter(const struct resource *r);
 /* Returns @spec with @name set to the JSON @value, or without @name if that is "". */
