@@ -68,7 +68,8 @@ def by_litellm_reports() -> dict[str, object]:
 
     http = Client(base_url=URL, api_key=KEY).http
     # LiteLLM returns these two columns parsed, although its type takes them as JSON text.
-    rows = [row | {name: json.dumps(row[name]) for name in ("metadata", "request_tags")} for row in http.request("GET", "/spend/logs")]
+    logs = http.request("GET", "/spend/logs")
+    rows = [row | {name: json.dumps(row[name]) for name in ("metadata", "request_tags")} for row in logs]
     spent = {"logs": sum(LiteLLM_SpendLogs(**row).spend for row in rows)}
     for kind in ("user", "team"):
         body = http.request("GET", f"/{kind}/daily/activity?start_date=2020-01-01&end_date=2999-01-01")
