@@ -173,7 +173,7 @@
 #define USAGE_LEVEL_USERS     12 /* Merged users keep totals, and months note merged tags. */
 #define EACH_LEVEL_MERGE      12 /* A change of compatibility merges accounts in slices. */
 #define KEY_LEVEL_OWNER       12 /* A key's owner is distinct from its end users. */
-#define PORTAL_LEVEL_DEFAULTS 12 /* Defaults and upper bounds apply to the management APIs. */
+#define PORTAL_LEVEL_DEFAULTS 12 /* Portals have defaults, and counters end with their subject. */
 #define ROUTE_LEVEL_ALIASES   12 /* Routes have aliases. */
 #define LOSS_LEVEL            12 /* Nodes tell each other of the records that they have lost. */
 

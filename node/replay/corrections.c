@@ -19,6 +19,7 @@ static const struct correction_scope {
     [CORRECTION_SDK_VALUES] = {.is_elsewhere = true},
     [CORRECTION_INCIDENT_EVENTS] = {.is_elsewhere = true},
     [CORRECTION_LOST_NODES] = {.is_elsewhere = true},
+    [CORRECTION_ERASED_USAGE] = {.is_elsewhere = true},
     [CORRECTION_TEAM_RIGHTS] = {.is_elsewhere = true},
     [CORRECTION_UNKNOWN_MODEL_IDS] = {.is_elsewhere = true},
     [CORRECTION_IMPORT_DIFFERENCES] = {.is_elsewhere = true},

@@ -139,7 +139,7 @@ static void erase_send_ids(struct erase *e)
         buf_add_slice(&name, e->audit_names[e->n_sent]);
         erasure_add_thing(&things, e->what, id);
         if (e->what == ERASE_USER &&
-            fsm_level(consensus_fsm(e->by->consensus)) >= USAGE_LEVEL_USERS) {
+            fsm_is_corrected(consensus_fsm(e->by->consensus), CORRECTION_ERASED_USAGE)) {
             totals_add_erased(&users, id);
         }
         if (!slice_eq(counted, id)) {

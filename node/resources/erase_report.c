@@ -236,7 +236,7 @@ static void report_user_turn(struct letter *l)
     report_credit(r->erase, r->clone, &r->w);
     report_provisioned(r->erase, r->clone, &r->w);
     report_plain(&r->w, "usage",
-                 fsm_level(r->clone) >= USAGE_LEVEL_USERS
+                 fsm_is_corrected(r->clone, CORRECTION_ERASED_USAGE)
                      ? "The amounts in usage, under the user (erased). Any " REPORT_ALWAYS_KEPT
                      : "Any usage totals, " REPORT_ALWAYS_KEPT);
     fsm_free(r->clone);

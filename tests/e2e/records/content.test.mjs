@@ -201,7 +201,7 @@ test('recorded content', { timeout: 300000 }, async (t) => {
       span({ 'user.id': 'ann' }, { traceId: shared }), span({ 'user.id': 'bob' }, { traceId: shared })], keys.dev, n3);
     await send([span({ 'user.id': 'ann' })], keys.other);
     await post(c, n1, keys.dev, '/api/public/scores', { traceId, name: 'tone', value: 1 });
-    const billed = async () => (await c.admin('GET', 'usage?by=user')).rows.find((x) => x.user === 'ann')?.requests;
+    const billed = async (user = 'ann') => (await c.admin('GET', 'usage?by=user')).rows.find((x) => x.user === user)?.requests;
     await c.until('the requests are recorded', async () => (await list('user=ann&kind=request')).length === 3 && await billed() >= 2);
     assert.equal((await list(`trace=${traceId}`)).length, 3);
     const before = await c.until('they are counted', async () => { const n = await metric(n3, 'records_bytes'); return n > base + 1.4e6 && n; });
@@ -220,7 +220,7 @@ test('recorded content', { timeout: 300000 }, async (t) => {
     await c.until('the disk is freed', async () => { const n = await metric(n3, 'records_bytes'); return n > 0 && n < before - 1e6; });
     assert.notEqual(await answer(), cached);
     assert.equal(await continued(), 400);
-    assert.ok(await billed() >= 2);
+    assert.ok(await billed('(erased)') >= 2);
     assert.ok((await c.admin('GET', 'audit?limit=1000')).changes.some((x) => x.what === 'erase' && x.kind === 'user' && /^hmac:[0-9a-f]{24}$/.test(x.name) && x.team === 'dev'));
     await c.until('later requests are recorded', async () => (await list('user=ann&team=dev')).length === 1);
   });
