@@ -6,6 +6,8 @@
 #include "base/metrics.h"
 #include "base/net/certs.h"
 #include "base/threads/fileread.h"
+#include "node/gov/view/view.h"
+#include "node/llm/credentials/credential.h"
 #include "node/secrets/file_watch.h"
 #include "node/secrets/kms_probe.h"
 #include "node/secrets/master_key.h"
@@ -111,8 +113,22 @@ static void rotation_reload_master_key(struct rotation *r)
     }
 }
 
+static int64_t rotation_count_unusable(const struct view *v)
+{
+    const struct view_provider *p;
+    int64_t n = 0;
+
+    for (size_t at = 0; v != NULL && (p = view_provider_next(v, &at)) != NULL;) {
+        for (size_t i = 0; i < p->n_passes; i++) {
+            n += p->passes[i]->broken != NULL;
+        }
+    }
+    return n;
+}
+
 static void rotation_publish_gauges(const struct rotation *r)
 {
+    metric_set(METRIC_credentials_unusable, rotation_count_unusable(gov_newest(r->node->gov)));
     metric_set(METRIC_master_key_active, (int64_t)r->master_key.active);
     metric_set(METRIC_master_key_pending, r->master_key.n > r->master_key.active);
     metric_set(METRIC_vault_failing, r->vault != NULL ? (int64_t)vault_count_failing(r->vault) : 0);

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/metrics.h"
 #include "raft/cluster/consensus_i.h"
+#include "raft/state/credit/credit.h"
 #include "raft/state/quotas/fsm_memory.h"
 #include "raft/state/usage.h"
 
@@ -353,6 +354,7 @@ void consensus_status_metrics(struct consensus *c)
         {METRIC_account_memory_used_bytes, (int64_t)memory_accounts_used_bytes()},
         {METRIC_account_memory_limit_bytes,
          (int64_t)memory_accounts_limit(fsm_memory_smallest(c->fsm))},
+        {METRIC_credit_suspended, credit_suspended_ms(c->fsm) > 0},
         {METRIC_usage_rows, (int64_t)usage_n_rows(c->fsm)},
     };
     static _Thread_local int64_t told[ARRAY_LEN(now)];

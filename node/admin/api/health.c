@@ -236,8 +236,6 @@ static void health_run_metrics(struct call *c)
 void health_metrics(struct call *c)
 {
     metrics_print(&c->out);
-    if (c->api->cfg.tally != NULL) {
-        request_metrics_print(c->api->cfg.tally, &c->out);
-    }
+    request_metrics_print(c->api->cfg.tally, &c->out);
     call_to_raft(c, health_run_metrics, false);
 }

@@ -46,6 +46,8 @@ static enum step_result req_close(struct req *r)
     if (r->error.http != 0 && !r->responded) {
         r->responded = true;
         r->body.discard = r->body.discard || !r->body.done;
+        metric_add(METRIC_overload_refused_total,
+                   r->error.http == 503 && strcmp(r->error.code, "overloaded") == 0);
         req_report_no_credit(r);
         req_send_error(r);
     }

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/metrics.h"
 #include "base/money.h"
 #include "base/strmap.h"
 #include "node/telemetry/store/row.h"
@@ -169,6 +170,12 @@ static bool series_matches(const struct series_ref *at, const struct row *r)
 
 static void series_row(const struct row *r, const struct series_ref *at)
 {
+    /* A labelled series begins with its first request, which rate() cannot see. These two exist
+     * from the start. */
+    metric_inc(METRIC_calls_total);
+    if (r->status >= 500 || slice_eq(r->code, SLICE("upstream_rate_limited"))) {
+        metric_inc(METRIC_calls_failed_total);
+    }
     at->sum->requests++;
     at->sum->input += r->input_tokens;
     at->sum->output += r->output_tokens;
@@ -278,6 +285,9 @@ static void series_print_times(struct request_metrics *t, struct buf *out, unsig
 
 void request_metrics_print(struct request_metrics *t, struct buf *out)
 {
+    static struct request_metrics none = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+    t = t != NULL ? t : &none;
     (void)pthread_mutex_lock(&t->lock);
     for (unsigned i = 0; i < 4; i++) {
         series_print_sums(t, out, i);

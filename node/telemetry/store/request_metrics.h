@@ -14,6 +14,7 @@ struct request_metrics *request_metrics_new(void);
 void request_metrics_free(struct request_metrics *t); /* NULL is fine. */
 /* Returns whether any of the requests has content. */
 bool request_metrics_add(struct request_metrics *t, struct slice rows);
+/* If @t is NULL, it only declares the metrics. */
 void request_metrics_print(struct request_metrics *t, struct buf *out);
 
 #endif /* NODE_TELEMETRY_STORE_REQUEST_METRICS_H_ */
