@@ -1,5 +1,7 @@
 # Prometheus alert rules for Quorate. Load them with `rule_files: [rules.yml]`.
-# The scrape job's name must contain "quorate". The rules assume one cluster per Prometheus server.
+# The scrape job's name must contain "quorate". The labels namespace, cluster and gateway_cluster tell clusters apart, and each
+# may be absent. Never group by job, because one cluster may have two. The Helm chart replaces the text that selects the job.
+# increase() misses what a counter had at its first scrape, so rules about losses also match a series that is new and not 0.
 # Each description tells the person on call what to do. Its links are relative to the source tree, or to /usr/share/doc/quorate.
 # docs/reference/runbook.md is generated from this file: UPDATE=1 tests/e2e/run runbook-page.test.mjs
 groups:
@@ -7,16 +9,18 @@ groups:
     rules:
       # Section: Nodes and quorum
       - alert: QuorateDown
-        expr: absent(up{job=~".*quorate.*"} == 1)
+        expr: (count by (namespace, cluster, gateway_cluster) (up{job=~".*quorate.*"} or (last_over_time(up{job=~".*quorate.*"}[1d]) unless on (namespace, cluster, instance) up{job=~".*quorate.*"})) unless on (namespace, cluster, gateway_cluster) up{job=~".*quorate.*"} == 1) or absent_over_time(up{job=~".*quorate.*"}[1d])
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No node can be scraped. All are down, or Prometheus cannot reach them.
+          summary: No node of the cluster can be scraped. All are down, or Prometheus cannot reach them.
           runbook: docs/reference/runbook.md#quoratedown
           description: |
             Prometheus can scrape no node. Send `GET /readyz` to a node's gateway port. If it responds, the problem is the
             scrape: look at Prometheus's target page for a refused token, an untrusted certificate or a firewall, and check
             that the job's name contains `quorate`. Otherwise start the nodes, and read their logs if they exit.
+
+            A cluster whose targets have vanished is reported for a day. If you have retired it, silence the alert for that long.
       - alert: QuorateNodeDown
         expr: up{job=~".*quorate.*"} == 0
         for: 5m
@@ -29,8 +33,17 @@ groups:
             hangs at startup opens no port, and logs that it has not started yet. If its disk is damaged, see
             [Repair one server](docs/guides/recovery.md#repair-one-server). If it is gone for good,
             [remove it](docs/guides/membership.md#replace-or-remove-a-server) from the cluster and from Prometheus.
+      - alert: QuorateNodeRestarting
+        expr: changes(up{job=~".*quorate.*"}[15m]) >= 8 or resets(quorate_requests_total[15m]) >= 4
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting."
+          runbook: docs/reference/runbook.md#quoratenoderestarting
+          description: |
+            The node has restarted, or dropped out of the scrape, four times in 15 minutes. Read the last lines of its log before
+            each start. If they show no cause, look in the kernel log for a lack of memory, and check the liveness probe.
       - alert: QuorateServerUnreachable
-        expr: max((quorate_cluster_servers - quorate_cluster_servers_healthy) and quorate_raft_leader == 1) > 0
+        expr: max by (namespace, cluster, gateway_cluster) ((quorate_cluster_servers - quorate_cluster_servers_healthy) and quorate_raft_leader == 1) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -40,7 +53,7 @@ groups:
             A server is not healthy, and `quoratectl doctor` names it. If it is running but unreachable, check the peer port
             in both directions, and its peer certificate. If it is behind or copying, wait, and check its disk.
       - alert: QuorateLinkFailed
-        expr: max by (node, peer) (quorate_cluster_link_failed) > 0 or on () max(quorate_cluster_links_failed) > 0
+        expr: max by (namespace, cluster, gateway_cluster, node, peer) (quorate_cluster_link_failed) > 0 or on (namespace, cluster, gateway_cluster) max by (namespace, cluster, gateway_cluster) (quorate_cluster_links_failed) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -51,7 +64,7 @@ groups:
             Both run, so remove neither. Check routes, firewalls and the peer port in both directions. All nodes keep serving
             [while some voter reaches everyone](docs/guides/regions.md#one-link-fails), so keep the leader running.
       - alert: QuorateQuorumAtRisk
-        expr: min(quorate_cluster_failure_tolerance and quorate_raft_leader == 1 and quorate_cluster_voters > 1) < 1
+        expr: min by (namespace, cluster, gateway_cluster) (quorate_cluster_failure_tolerance and quorate_raft_leader == 1 and quorate_cluster_voters > 1) < 1
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -61,7 +74,7 @@ groups:
             One more failed voter would stop configuration changes and new budget leases. Do not restart any node. Bring the
             missing voter back, or add a server. A cluster with two voters always has this alert, so add a third.
       - alert: QuorateNodeCutOff
-        expr: quorate_raft_has_leader == 0 and on () sum(quorate_raft_leader) > 0
+        expr: quorate_raft_has_leader == 0 and on (namespace, cluster, gateway_cluster) sum by (namespace, cluster, gateway_cluster) (quorate_raft_leader) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -73,17 +86,37 @@ groups:
             all nodes may lose the leader at once. A load balancer that can fall back to another region should prefer nodes
             that pass `/readyz?quorum=1`.
       - alert: QuorateNoLeader
-        expr: sum(quorate_raft_leader) < 1
+        expr: sum by (namespace, cluster, gateway_cluster) (quorate_raft_leader) < 1 unless min by (namespace, cluster, gateway_cluster) (quorate_raft_has_leader) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: The cluster has no leader. Changes are blocked, and nodes can spend only what they have leased.
           runbook: docs/reference/runbook.md#quoratenoleader
           description: |
-            A majority of the voters is down or partitioned, or Prometheus does not scrape the leader. Changes fail, and
-            hard budgets refuse once the nodes' leases and overdrafts are used. Start the voters; `quoratectl doctor` names
-            them. Members cannot be removed without a quorum. Only if the voters' disks are lost, follow
+            A majority of the voters is down or partitioned. Changes fail, and hard budgets refuse once the nodes' leases and
+            overdrafts are used. Start the voters; `quoratectl doctor` names them. Members cannot be removed without a quorum.
+            Only if the voters' disks are lost, follow
             [disaster recovery](docs/guides/recovery.md#recover-from-a-lost-quorum).
+      - alert: QuorateLeaderUnstable
+        expr: max by (namespace, cluster, gateway_cluster) (changes(quorate_raft_term[15m])) > 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster keeps electing new leaders.
+          runbook: docs/reference/runbook.md#quorateleaderunstable
+          description: |
+            There were more than ten elections in 15 minutes, and each delays changes and budget leases. Check the peer network for
+            lost packets, and the servers for a lack of CPU time. Across regions, use the `wan` value of `raft.preset`.
+      - alert: QuorateNoNodeReady
+        expr: count by (namespace, cluster, gateway_cluster) (quorate_ready == 0) > 1 unless max by (namespace, cluster, gateway_cluster) (quorate_ready) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The nodes run, but none can serve. Their /readyz says why.
+          runbook: docs/reference/runbook.md#quoratenonodeready
+          description: |
+            No node is ready, so a load balancer has nowhere to send requests. See
+            [QuorateNodeNotReady](docs/reference/runbook.md#quoratenodenotready) for the reasons.
       - alert: QuorateNodeNotReady
         expr: quorate_ready == 0
         for: 15m
@@ -155,7 +188,7 @@ groups:
             and look in the kernel log for the cause.
       # Section: Requests
       - alert: QuorateErrors
-        expr: sum(rate(quorate_responses_5xx_total[5m])) > 0.05 * sum(rate(quorate_requests_total[5m]))
+        expr: sum by (namespace, cluster, gateway_cluster) (rate(quorate_responses_5xx_total[5m]) unless min_over_time(quorate_ready[5m]) == 0) > 0.05 * sum by (namespace, cluster, gateway_cluster) (rate(quorate_requests_total[5m]))
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -164,9 +197,30 @@ groups:
           description: |
             More than 5 % of responses have a 5xx status. `quoratectl health` shows failing providers, and
             `quoratectl explain REQUEST-ID` shows why one request failed. The [HTTP API reference](docs/reference/http-api.md)
-            lists the error codes.
+            lists the error codes. Nodes that were not ready are left out, because their health checks return 503.
+      - alert: QuorateCallsFailing
+        expr: sum by (namespace, cluster, gateway_cluster) (rate(quorate_calls_failed_total[2m])) > 0.25 * sum by (namespace, cluster, gateway_cluster) (rate(quorate_calls_total[2m])) and sum by (namespace, cluster, gateway_cluster) (increase(quorate_calls_failed_total[5m])) >= 5
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: More than a quarter of all calls fail. Run `quoratectl health`.
+          runbook: docs/reference/runbook.md#quoratecallsfailing
+          description: |
+            Callers get a 5xx status or a provider's 429, and no retry or fallback helps. Refusals by keys, budgets and the callers'
+            own rate limits do not count. `quoratectl requests --since 10m --filter errors=1` shows the codes, and `quoratectl health`
+            the failing providers. Replace a rejected credential, or add a [fallback](docs/guides/failover.md).
+      - alert: QuorateOverloaded
+        expr: sum by (namespace, cluster, gateway_cluster) (rate(quorate_overload_refused_total[2m])) > 0 or sum by (namespace, cluster, gateway_cluster) (rate(quorate_sessions_refused_total[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Nodes keep rejecting requests or connections for lack of capacity.
+          runbook: docs/reference/runbook.md#quorateoverloaded
+          description: |
+            For five minutes, nodes have rejected calls or telemetry with 503 `overloaded`, or refused connections. The response and
+            the node's log name what is short, such as `limits.bodies`, `limits.memory` or file descriptors. Raise it, or add nodes.
       - alert: QuorateProviderIncident
-        expr: max(quorate_incidents_open) > 0
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_incidents_open) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -178,7 +232,7 @@ groups:
             Replace a rejected credential, and add a [fallback](docs/guides/failover.md) if nothing is diverted. The incident
             closes by itself, about a minute after the provider has recovered.
       - alert: QuorateProviderDown
-        expr: max(quorate_breakers_open) > 0
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_breakers_open) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -188,8 +242,18 @@ groups:
             A circuit breaker has been open for five minutes. `quoratectl health` names the provider, and
             `quoratectl provider test` checks its connection and credentials. The breaker closes by itself. Until then, routes
             use their [fallbacks](docs/guides/failover.md).
+      - alert: QuorateCredentialUnusable
+        expr: quorate_credentials_unusable > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot load a credential of a provider. Run `quoratectl provider status`."
+          runbook: docs/reference/runbook.md#quoratecredentialunusable
+          description: |
+            A provider's credential names a variable, file or secret that this node lacks or cannot read. `quoratectl provider status`
+            at this node gives the reason. Provide the secret there, or correct the provider.
       - alert: QuorateSlow
-        expr: histogram_quantile(0.99, sum by (le) (rate(quorate_overhead_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (namespace, cluster, gateway_cluster, le) (rate(quorate_overhead_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -200,7 +264,7 @@ groups:
             Guardrails that call a service, and waiting for a nearly exhausted budget (`quorate_budget_parked_total`), also
             take time.
       - alert: QuorateBudgetLow
-        expr: min by (budget) (quorate_budget_remaining{mode="hard"} / quorate_budget_limit) < 0.1
+        expr: min by (namespace, cluster, gateway_cluster, budget) (quorate_budget_remaining{mode="hard"} / quorate_budget_limit) < 0.1
         for: 5m
         labels: {severity: info}
         annotations:
@@ -210,8 +274,18 @@ groups:
             Less than a tenth of a hard budget remains. `quoratectl budget status NAME` shows when it will run out and when it
             resets. Tell its owner, raise it with `quoratectl budget override`, or
             [resolve presumed spending](docs/guides/budgets.md#resolve-presumed-and-unconfirmed-spending).
+      - alert: QuorateCreditSuspended
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_credit_suspended) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Prepaid credit is suspended after a restore. Run `quoratectl credit status`.
+          runbook: docs/reference/runbook.md#quoratecreditsuspended
+          description: |
+            A restore has lost the payments and charges since its backup, so requests that need prepaid credit are refused.
+            `quoratectl credit status` shows the time of the backup. Enter the later payments again, and run `quoratectl credit resume`.
       - alert: QuorateMoneyWithheld
-        expr: max(quorate_cluster_nodes_presumed and quorate_raft_leader == 1) > 0
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_cluster_nodes_presumed and quorate_raft_leader == 1) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -292,7 +366,7 @@ groups:
             error. Restore the node's [permission](docs/guides/keyless.md#wrap-the-master-key), or enable the KMS key again.
       # Section: Audit log
       - alert: QuorateAuditLagging
-        expr: max(quorate_audit_lag_seconds) > 300
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_audit_lag_seconds) > 300
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -303,7 +377,7 @@ groups:
             than admin are [refused further changes](docs/guides/access.md#audit-log) once theirs pile up. Repair the receiver,
             or delete a webhook that is no longer needed.
       - alert: QuorateAuditEntriesLost
-        expr: max(quorate_audit_lost) > 0
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_audit_lost) > 0
         labels: {severity: warning}
         annotations:
           summary: A webhook has missed audit entries.
@@ -312,7 +386,7 @@ groups:
             A receiver has refused entries for good, or was so far behind that they were no longer kept. The leader's log has
             their numbers. Export what is left with `quoratectl audit -o json`. The alert ends a day after the last loss.
       - alert: QuorateAdminTokensRefused
-        expr: sum(increase(quorate_admin_auth_refused_total[10m])) > 100
+        expr: sum by (namespace, cluster, gateway_cluster) (increase(quorate_admin_auth_refused_total[10m])) > 100
         labels: {severity: warning}
         annotations:
           summary: The admin API is rejecting many tokens.
@@ -368,7 +442,7 @@ groups:
             right, the majority is wrong: correct those clocks, and run `doctor` again. Never run `set-time` with clocks that
             are behind, because credentials then expire that much earlier.
       - alert: QuorateDiskLow
-        expr: max(quorate_disk_low) > 0
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_disk_low) > 0
         labels: {severity: critical}
         annotations:
           summary: A node's disk is nearly full, so the node rejects new requests.
@@ -410,7 +484,7 @@ groups:
             disk errors, and replace the disk if this recurs. `quoratectl doctor` shows `records ok` when the repair is
             complete.
       - alert: QuorateRecordsLost
-        expr: max(quorate_records_lost) > (max(quorate_records_lost offset 1h) or vector(0))
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_records_lost) > 0 unless max by (namespace, cluster, gateway_cluster) (quorate_records_lost) <= max by (namespace, cluster, gateway_cluster) (quorate_records_lost offset 1h)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -444,7 +518,7 @@ groups:
             could read. Restore a backup, or accept the loss. Then delete `authored.lost` and `authored.damaged` in its data
             directory.
       - alert: QuorateDatasetsRefused
-        expr: max(quorate_authored_refusing) > 0
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_authored_refusing) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -478,8 +552,7 @@ groups:
             requests under hard budgets may get 503 `budget_unavailable` while they wait for a lease. Move other I/O off the
             volume, or give it more IOPS. If only the leader is slow, run `quoratectl cluster transfer`.
       - alert: QuorateRecordsDropped
-        expr: sum(rate(quorate_records_dropped_total[10m])) > 0
-        for: 10m
+        expr: sum by (namespace, cluster, gateway_cluster) (increase(quorate_records_dropped_total[10m]) > 0 or (quorate_records_dropped_total > 0 unless last_over_time(quorate_records_dropped_total[1d] offset 10m)))
         labels: {severity: warning}
         annotations:
           summary: Request records are being dropped because a disk is full or too slow.
@@ -488,7 +561,7 @@ groups:
             Requests are served but not recorded, because a disk is full or too slow. Budgets are not affected. Check the
             disk, or record less content.
       - alert: QuorateRecordsUnderReplicated
-        expr: max(quorate_records_under_replicated) > 0
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_records_under_replicated) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -498,7 +571,7 @@ groups:
             Some records have had too few copies for 30 minutes. Start the nodes that are down, and check that a team's
             `residency` covers two nodes. To speed up [repair](docs/guides/records.md#repair), raise `records.repair_rate`.
       - alert: QuorateRecordsUncopied
-        expr: sum(rate(quorate_records_uncopied_total[10m])) > 0
+        expr: sum by (namespace, cluster, gateway_cluster) (rate(quorate_records_uncopied_total[3m])) > 0 unless max by (namespace, cluster, gateway_cluster) (quorate_records_under_replicated) == 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -506,9 +579,58 @@ groups:
           runbook: docs/reference/runbook.md#quoraterecordsuncopied
           description: |
             New records are stored on one node only, because no other node accepted a copy in time. Check the other nodes'
-            disks and the peer network. Repair copies them later.
+            disks and the peer network. Repair copies them later, so the few of a restart do not fire this alert.
+      - alert: QuorateArchiveDown
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_clickhouse_down) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Nodes cannot write to ClickHouse.
+          runbook: docs/reference/runbook.md#quoratearchivedown
+          description: |
+            A node has not been able to write to ClickHouse for ten minutes, and its log has the cause. Records wait on the nodes'
+            disks, and are sent when ClickHouse returns. `quoratectl doctor` says how long the disks will last.
+      - alert: QuorateArchiveBacklog
+        expr: min by (namespace, cluster, gateway_cluster) (quorate_clickhouse_backlog_seconds_left >= 0) < 3600
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Within an hour, nodes will delete records that have not reached ClickHouse.
+          runbook: docs/reference/runbook.md#quoratearchivebacklog
+          description: |
+            ClickHouse is down or too slow, and the records that wait for it are about to fill `records.size`. Repair ClickHouse. To
+            gain time, raise `records.size` and restart the nodes one at a time, or record less content.
+      - alert: QuorateArchiveRecordsLost
+        expr: sum by (namespace, cluster, gateway_cluster) (increase(quorate_clickhouse_dropped_total[10m]) > 0 or (quorate_clickhouse_dropped_total > 0 unless last_over_time(quorate_clickhouse_dropped_total[1d] offset 10m)))
+        labels: {severity: critical}
+        annotations:
+          summary: Nodes have deleted records that had not reached ClickHouse.
+          runbook: docs/reference/runbook.md#quoratearchiverecordslost
+          description: |
+            The backlog has outgrown a node's disk. Stop the loss as for
+            [QuorateArchiveBacklog](docs/reference/runbook.md#quoratearchivebacklog). Budgets are not affected.
+      - alert: QuorateArchiveIncomplete
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_clickhouse_lacking) > 0 unless max by (namespace, cluster, gateway_cluster) (quorate_clickhouse_lacking offset 1h) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: ClickHouse lacks records that the nodes cannot send again.
+          runbook: docs/reference/runbook.md#quoratearchiveincomplete
+          description: |
+            Results for the period of the missing records are partial. If ClickHouse has lost them, restore its tables from a
+            backup. The alert ends after an hour, but `quoratectl doctor` goes on warning.
+      - alert: QuorateErasureStuck
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_clickhouse_deleting_seconds) >= 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Erased records have not been deleted in ClickHouse.
+          runbook: docs/reference/runbook.md#quorateerasurestuck
+          description: |
+            Erased records have waited more than ten minutes for their deletion. Check `system.mutations` in ClickHouse, and that
+            the user has the grant `ALTER DELETE`.
       - alert: QuorateBackupFailing
-        expr: max(quorate_backup_failing) > 0 or max(quorate_backup_overdue) > 0
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_backup_failing) > 0 or max by (namespace, cluster, gateway_cluster) (quorate_backup_overdue) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -518,7 +640,7 @@ groups:
             A scheduled backup failed or is overdue. `quoratectl snapshot status` has the last error. Until it is fixed, take
             backups with `quoratectl snapshot save`.
       - alert: QuorateNoBackup
-        expr: max(quorate_backup_last_success_seconds) == 0
+        expr: max by (namespace, cluster, gateway_cluster) (quorate_backup_last_success_seconds) == 0
         for: 1d
         labels: {severity: info}
         annotations:

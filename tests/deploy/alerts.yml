@@ -402,3 +402,217 @@ tests:
         eval_time: 16m
         exp_samples:
           - {labels: '{alertname="QuorateAccountMemoryLow"}', value: 1}
+  - name: a healthy cluster with another namespace hides neither a lost leader nor a dead cluster
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",namespace="staging",instance="a"}', values: 1x30}
+      - {series: 'quorate_raft_leader{job="quorate",namespace="staging",instance="a"}', values: 1x30}
+      - {series: 'quorate_raft_has_leader{job="quorate",namespace="staging",instance="a"}', values: 1x30}
+      - {series: 'up{job="quorate",namespace="prod",instance="a"}', values: 1x9 0x20}
+      - {series: 'quorate_raft_leader{job="quorate",namespace="prod",instance="a"}', values: 0x9 stale}
+      - {series: 'quorate_raft_has_leader{job="quorate",namespace="prod",instance="a"}', values: 0x9 stale}
+    promql_expr_test:
+      - expr: &named count by (alertname, namespace, cluster, gateway_cluster) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="QuorateNoLeader",namespace="prod"}', value: 1}
+      - expr: *named
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="QuorateDown",namespace="prod"}', value: 1}
+  - name: a healthy cluster with another cluster hides neither a lost leader nor a dead cluster
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",cluster="staging",instance="a"}', values: 1x30}
+      - {series: 'quorate_raft_leader{job="quorate",cluster="staging",instance="a"}', values: 1x30}
+      - {series: 'quorate_raft_has_leader{job="quorate",cluster="staging",instance="a"}', values: 1x30}
+      - {series: 'up{job="quorate",cluster="prod",instance="a"}', values: 1x9 0x20}
+      - {series: 'quorate_raft_leader{job="quorate",cluster="prod",instance="a"}', values: 0x9 stale}
+      - {series: 'quorate_raft_has_leader{job="quorate",cluster="prod",instance="a"}', values: 0x9 stale}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="QuorateNoLeader",cluster="prod"}', value: 1}
+      - expr: *named
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="QuorateDown",cluster="prod"}', value: 1}
+  - name: a healthy cluster with another gateway_cluster hides neither a lost leader nor a dead cluster
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",gateway_cluster="staging",instance="a"}', values: 1x30}
+      - {series: 'quorate_raft_leader{job="quorate",gateway_cluster="staging",instance="a"}', values: 1x30}
+      - {series: 'quorate_raft_has_leader{job="quorate",gateway_cluster="staging",instance="a"}', values: 1x30}
+      - {series: 'up{job="quorate",gateway_cluster="prod",instance="a"}', values: 1x9 0x20}
+      - {series: 'quorate_raft_leader{job="quorate",gateway_cluster="prod",instance="a"}', values: 0x9 stale}
+      - {series: 'quorate_raft_has_leader{job="quorate",gateway_cluster="prod",instance="a"}', values: 0x9 stale}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="QuorateNoLeader",gateway_cluster="prod"}', value: 1}
+      - expr: *named
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="QuorateDown",gateway_cluster="prod"}', value: 1}
+  - name: one cluster's targets vanish
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",namespace="staging",instance="a"}', values: 1x200}
+      - {series: 'up{job="quorate",namespace="prod",instance="a"}', values: 1 1 stale}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="QuorateDown",namespace="prod"}', value: 1}
+      - expr: *named
+        eval_time: 3h
+        exp_samples:
+          - {labels: '{alertname="QuorateDown",namespace="prod"}', value: 1}
+  - name: a cluster gets its label, and its pod is replaced
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1 1 stale}
+      - {series: 'up{job="quorate",gateway_cluster="prod",instance="a"}', values: _ _ 1x30}
+      - {series: 'up{job="quorate",namespace="x",instance="old"}', values: 1 1 stale}
+      - {series: 'up{job="quorate",namespace="x",instance="new"}', values: _ _ 1x30}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 20m
+        exp_samples: []
+  - name: nodes whose leader is in another namespace have a leader
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x200}
+      - {series: 'quorate_raft_leader{job="quorate",instance="a"}', values: 0x20}
+      - {series: 'quorate_raft_has_leader{job="quorate",instance="a"}', values: 1x20}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 10m
+        exp_samples: []
+  - name: a long drain fails its health checks, and restarts leave a few records to repair
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x200}
+      - {series: 'quorate_ready{job="quorate",instance="a"}', values: 1 0x10 1x30}
+      - {series: 'quorate_requests_total{job="quorate",instance="a"}', values: 0+30x40}
+      - {series: 'quorate_responses_5xx_total{job="quorate",instance="a"}', values: 0+30x11 330x28}
+      - {series: 'quorate_records_uncopied_total{job="quorate",instance="a"}', values: 0+1x20 20x20}
+      - {series: 'quorate_records_under_replicated{job="quorate",instance="a"}', values: 0x40}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 10m
+        exp_samples: []
+      - expr: *named
+        eval_time: 14m
+        exp_samples: []
+      - expr: *named
+        eval_time: 20m
+        exp_samples: []
+  - name: a node crashes again and again, and so do leaders
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="b"}', values: 1x30}
+      - {series: 'up{job="quorate",instance="a"}', values: 1 0 1 0 1 0 1 0 1 0 1 0 1 0}
+      - {series: 'quorate_raft_term{job="quorate",instance="b"}', values: 1+2x20}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 4m
+        exp_samples: []
+      - expr: *named
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="QuorateNodeRestarting"}', value: 1}
+          - {labels: '{alertname="QuorateLeaderUnstable"}', value: 1}
+  - name: no node is ready
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x200}
+      - {series: 'quorate_ready{job="quorate",instance="a"}', values: 0x10}
+      - {series: 'quorate_ready{job="quorate",instance="b"}', values: 0x10}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="QuorateNoNodeReady"}', value: 1}
+  - name: calls fail for a minute, and later for good, under overload
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x200}
+      - {series: 'quorate_calls_total{job="quorate",instance="a"}', values: 0+100x40}
+      - {series: 'quorate_calls_failed_total{job="quorate",instance="a"}', values: 0 0 100x17 100+50x20}
+      - {series: 'quorate_overload_refused_total{job="quorate",instance="a"}', values: 0 0 100x17 100+50x20}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 5m
+        exp_samples: []
+      - expr: *named
+        eval_time: 6m
+        exp_samples: []
+      - expr: *named
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="QuorateCallsFailing"}', value: 1}
+      - expr: *named
+        eval_time: 28m
+        exp_samples:
+          - {labels: '{alertname="QuorateCallsFailing"}', value: 1}
+          - {labels: '{alertname="QuorateOverloaded"}', value: 1}
+  - name: a credential is missing, and credit is suspended after a restore
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x200}
+      - {series: 'quorate_credentials_unusable{job="quorate",instance="a"}', values: 1x10}
+      - {series: 'quorate_credit_suspended{job="quorate",instance="a"}', values: 1x10}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="QuorateCredentialUnusable"}', value: 1}
+          - {labels: '{alertname="QuorateCreditSuspended"}', value: 1}
+  - name: ClickHouse restarts, and later stays down until records are lost
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x200}
+      - {series: 'quorate_clickhouse_down{job="quorate",instance="a"}', values: 0 1 1 0x6 1x60}
+      - {series: 'quorate_clickhouse_backlog_seconds_left{job="quorate",instance="a"}', values: -1+0x9 9000x19 600x9 0x30}
+      - {series: 'quorate_clickhouse_dropped_total{job="quorate",instance="a"}', values: 0x39 0+5x30}
+      - {series: 'quorate_clickhouse_lacking{job="quorate",instance="a"}', values: 0x39 1x30}
+      - {series: 'quorate_clickhouse_deleting_seconds{job="quorate",instance="a"}', values: 0x39 0+60x30}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 9m
+        exp_samples: []
+      - expr: *named
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="QuorateArchiveDown"}', value: 1}
+      - expr: *named
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="QuorateArchiveDown"}', value: 1}
+          - {labels: '{alertname="QuorateArchiveBacklog"}', value: 1}
+      - expr: *named
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="QuorateArchiveDown"}', value: 1}
+          - {labels: '{alertname="QuorateArchiveBacklog"}', value: 1}
+          - {labels: '{alertname="QuorateArchiveRecordsLost"}', value: 1}
+          - {labels: '{alertname="QuorateArchiveIncomplete"}', value: 1}
+          - {labels: '{alertname="QuorateErasureStuck"}', value: 1}
+  - name: a new node has lost records before its first scrape
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x200}
+      - {series: 'quorate_records_dropped_total{job="quorate",instance="b"}', values: _x5 3x30}
+      - {series: 'quorate_clickhouse_dropped_total{job="quorate",instance="b"}', values: _x5 3x30}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="QuorateRecordsDropped"}', value: 1}
+          - {labels: '{alertname="QuorateArchiveRecordsLost"}', value: 1}
+      - expr: *named
+        eval_time: 20m
+        exp_samples: []

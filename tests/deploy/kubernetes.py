@@ -166,10 +166,20 @@ def check_options():
         check(f"with a CPU limit for gateways{setting}, workers are {workers}", re.findall(r"workers: (\d+)", text) == workers)
 
 
+def check_monitoring(objects: dict[tuple[str, str], dict[str, Any]]) -> None:
+    specs = {kind: item.get("spec") for (kind, _), item in objects.items()}
+    relabeling = specs["ServiceMonitor"]["endpoints"][0]["relabelings"][0]
+    check("the series name their cluster", (relabeling["targetLabel"], relabeling["replacement"]) == ("gateway_cluster", "eu"))
+    text = "\n".join(rule["expr"] for group in specs["PrometheusRule"]["groups"] for rule in group["rules"])
+    selectors = re.findall(r"\b(?:up|quorate_\w+)\b(\{[^}]*\})?", text)
+    check("the rules watch only their release", bool(selectors) and all('gateway_cluster="eu"' in s for s in selectors), text)
+
+
 def check_variants() -> None:
     check("helm lint finds nothing", run("helm", "lint", "--strict", CHART))
     production = ("--values", EXAMPLES / "production.yaml", "--set-file", f"metrics.rules={ROOT}/packaging/observe/rules.yml")
     helm_install("production", *production)
+    check_monitoring(render(*production, "--set", "metrics.serviceMonitor.cluster=eu"))
     helm_install("quorate-eu", "--values", EXAMPLES / "multi-region.yaml", "--set", "region=eu,servers.advertise={127.0.1.1}")
     helm_install("edge", "--set", "servers.replicas=0,cluster.join={127.0.1.1:8082},gateways.autoscaling.enabled=false")
     helm_install("csi", "--set", "peerTLS.source=cert-manager-csi,peerTLS.issuerRef.name=ca,gateways.enabled=false,holdLevel=8")

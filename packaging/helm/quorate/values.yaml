@@ -155,8 +155,10 @@ ingress:
   annotations: {}
 
 metrics:
-  serviceMonitor: {enabled: false, interval: 30s, labels: {}}
-  # Creates a PrometheusRule: --set-file metrics.rules=packaging/observe/rules.yml
+  # `cluster` is the value of the series' label gateway_cluster. The default is the release's full name.
+  serviceMonitor: {enabled: false, interval: 30s, labels: {}, cluster: ""}
+  # Creates a PrometheusRule, which with serviceMonitor watches only this release.
+  # Use --set-file metrics.rules=packaging/observe/rules.yml
   rules: ""
 
 # Restricts incoming connections. Each list holds NetworkPolicy peers.

@@ -142,6 +142,7 @@ test('selling credit', { timeout: 240000 }, async (t) => {
     await c.ready();
     for (const customer of ['ada', 'bob']) assert.match((await chat(customer)).text, /suspended until the operator/, customer);
     assert.match((await c.ctl('doctor')).out, /wallet is suspended after a restore/);
+    await c.until('the suspension has a metric', async () => /^quorate_credit_suspended 1$/m.test(await (await fetch(`http://127.0.0.1:${node.admin}/metrics`)).text()));
     did(await c.ctl('credit', 'release', '--node', 'n1', '--reason', 'restore'));
     const { out, code } = await c.ctl('credit', 'import', entries);
     assert.deepEqual([code, out], [0, 'entries booked: 2; already booked: 5\n']);

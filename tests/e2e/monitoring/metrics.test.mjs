@@ -76,4 +76,22 @@ test('metrics cover the Grafana dashboard and alert rules, and traces are export
   assert.deepEqual([good.traceId, good.parentSpanId, good.name], ['0af7651916cd43dd8448eb211c80319c', 'b7ad6b7169203331', 'chat sim/echo']);
   assert.deepEqual([attrs['gen_ai.provider.name'], attrs['gen_ai.response.model'], attrs['quorate.team'], attrs['openinference.span.kind']], ['sim', 'echo', 'dev', 'LLM']);
   assert.ok(spans.some((s) => s.status.code === 2));
+
+  await t.test('the first failed call and an unusable credential change series that already exist', async () => {
+    const value = async (name) => parse(await all()).series.get(`quorate_${name}`);
+    const failed = await value('calls_failed_total');
+    assert.equal(await value('credentials_unusable'), 0);
+    await c.apply({ kind: 'provider', name: 'broken', spec: { dialect: 'openai', base_url: `http://127.0.0.1:${backend.address().port}`, allow_private: true, api_key: { env: 'QUORATE_SECRET_UNSET' } } });
+    assert.ok((await ask('broken/m')).status >= 500);
+    await c.until('both are counted', async () => await value('calls_failed_total') === failed + 1 && await value('credentials_unusable') === 1);
+  });
+
+  await t.test("a node without records declares the rules' metrics too", async () => {
+    await c.kill(c.nodes[0]);
+    c.edit(c.nodes[0], (text) => `${text.replace(/^traces: .*/m, '')}records: {size: 0}\n`);
+    c.run(c.nodes[0]);
+    await c.ready();
+    const { types } = parse(await all());
+    for (const [name] of exprs.join(' ').matchAll(/quorate_\w+/g)) assert.ok(types.has(name.replace(/_(bucket|sum|count)$/, '')), name);
+  });
 });
