@@ -3,7 +3,8 @@
  *
  *   miss -> embed the question -> find the nearest one -> optionally verify it with a model -> hit
  *
- * After any failure or timeout the request continues as a miss. */
+ * If the two differ in words beyond ASCII, a second call first tests whether the embedding model
+ * reads their scripts. After any failure or timeout the request continues as a miss. */
 #include <stdio.h>
 #include <string.h>
 
@@ -15,16 +16,23 @@
 #include "node/filters/cache_i.h"
 #include "node/http/server/subrequest.h"
 #include "node/llm/dialect/dialog.h"
+#include "node/policy/cache/scripts.h"
 #include "node/policy/guardrails/texts.h"
 
 #define SEMANTIC_BODY_BYTES (64u << 10)
 #define SEMANTIC_LOG_BYTES  500 /* How much of a response the shadow log shows. */
+#define SEMANTIC_NOISE      2   /* Embeddings that are no further apart are the same. */
+/* A model reads a script if it puts unrelated sentences in it at least this far apart, in percent
+ * of their distance in English. all-MiniLM-L6-v2 reaches 0 to 65, and its multilingual version
+ * over 90, except in Tamil, where it also confuses questions. */
+#define SEMANTIC_READS_PERCENT 75
 
 struct cache_semantic {
     struct attempt *attempt;
     const struct spec_cache *spec;
     struct semantic_question question, found;
     int64_t similarity; /* Of @found, in ten-thousandths; 0 if nothing was found. */
+    uint32_t scripts;   /* In which @found differs from @question. */
     struct subrequest *inner;
     struct timer timer;
     void (*done)(struct attempt *a, bool found);
@@ -206,20 +214,15 @@ static void semantic_verify(struct cache_semantic *s)
     buf_deinit(&body);
 }
 
-static bool semantic_read(struct slice response, struct semantic_vector *ret)
+/* Reads the embedding @at of a @response, which may be NULL. */
+static bool semantic_read(yyjson_doc *response, size_t at, struct semantic_vector *ret)
 {
+    yyjson_val *data = yyjson_obj_get(yyjson_doc_get_root(response), "data");
+    yyjson_val *list = yyjson_obj_get(yyjson_arr_get(data, at), "embedding"), *one;
+    size_t i, n = yyjson_arr_size(list);
     double *v = NULL;
-    yyjson_val *list, *one;
-    yyjson_doc *doc;
-    size_t i, n;
     bool good;
 
-    if (json_parse_loose(response, &doc) != 0) {
-        return false;
-    }
-    list = yyjson_obj_get(yyjson_arr_get_first(yyjson_obj_get(yyjson_doc_get_root(doc), "data")),
-                          "embedding");
-    n = yyjson_arr_size(list);
     if (n > 0 && n <= SEMANTIC_DIMS_MAX) {
         v = mem_zalloc(n * sizeof *v);
         yyjson_arr_foreach(list, i, n, one)
@@ -229,17 +232,92 @@ static bool semantic_read(struct slice response, struct semantic_vector *ret)
     }
     good = v != NULL && semantic_vector_of(v, n, ret);
     mem_free(v);
-    yyjson_doc_free(doc);
     return good;
+}
+
+/* Returns NULL after a failure. */
+static yyjson_doc *semantic_parse(int status, struct slice response)
+{
+    yyjson_doc *doc = NULL;
+
+    return status == 200 && json_parse_loose(response, &doc) == 0 ? doc : NULL;
+}
+
+/* Embeds the question, or the pairs of sentences once `scripts` is set. */
+static void semantic_embed(struct cache_semantic *s, subrequest_cb cb)
+{
+    const char *const *pair;
+    struct jsonw w;
+    struct buf b;
+
+    buf_init(&b, SEMANTIC_BODY_BYTES);
+    jsonw_init(&w, &b);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "model", s->spec->embeddings);
+    if (s->scripts == 0) {
+        jsonw_kstr(&w, "input", s->question.text);
+    } else {
+        jsonw_karr(&w, "input");
+        for (size_t i = 0; (pair = scripts_pair(s->scripts, i)) != NULL; i++) {
+            jsonw_str(&w, pair[0]);
+            jsonw_str(&w, pair[1]);
+        }
+        jsonw_arr_end(&w);
+    }
+    jsonw_kstr(&w, "encoding_format", "float");
+    jsonw_obj_end(&w);
+    semantic_call(s, "/v1/embeddings", &b, cb);
+    buf_deinit(&b);
+}
+
+/* Goes on with the match if the model @is_able to tell its questions apart. */
+static void semantic_judge(struct cache_semantic *s, bool is_able)
+{
+    if (!is_able) {
+        LOG_INFO("semantic cache match not served; the embedding model has not shown that it "
+                 "reads the words that differ",
+                 LOG_SLICE("model", s->spec->embeddings));
+        s->similarity = 0;
+    }
+    if (s->similarity > 0 && s->spec->verify.n > 0) {
+        semantic_verify(s);
+    } else {
+        semantic_end(s, s->similarity > 0);
+    }
+}
+
+/* Models differ in how far apart they put unrelated texts, so the English pair is the measure. */
+static void semantic_on_pairs(void *owner, int status, struct slice response)
+{
+    struct cache_semantic *s = owner;
+    yyjson_doc *doc = semantic_parse(status, response);
+    struct semantic_vector a, b;
+    int64_t english = 0;
+    bool is_able = true;
+
+    s->inner = NULL;
+    for (size_t i = 0; is_able && scripts_pair(s->scripts, i) != NULL; i++) {
+        const int64_t distance = semantic_read(doc, 2 * i, &a) && semantic_read(doc, 2 * i + 1, &b)
+                                     ? SEMANTIC_SCALE - semantic_vector_similarity(&a, &b)
+                                     : 0;
+
+        english = i == 0 ? distance : english;
+        is_able = distance > SEMANTIC_NOISE && 100 * distance >= SEMANTIC_READS_PERCENT * english;
+    }
+    yyjson_doc_free(doc);
+    semantic_judge(s, is_able);
 }
 
 static void semantic_on_embedding(void *owner, int status, struct slice response)
 {
     struct cache_semantic *s = owner;
     struct attempt *a = s->attempt;
+    yyjson_doc *doc = semantic_parse(status, response);
+    const bool is_read = semantic_read(doc, 0, &s->question.vector);
 
     s->inner = NULL;
-    if (status != 200 || !semantic_read(response, &s->question.vector)) {
+    yyjson_doc_free(doc);
+    if (!is_read) {
         s->question.vector.n = 0;
         semantic_end(s, false);
         return;
@@ -247,10 +325,16 @@ static void semantic_on_embedding(void *owner, int status, struct slice response
     s->similarity =
         semantic_index_find(a->worker->nearby, &s->question, loop_cluster_ms(a->worker->loop),
                             s->spec->min_similarity, &s->found);
-    if (s->similarity > 0 && s->spec->verify.n > 0) {
-        semantic_verify(s);
+    if (s->similarity > 0) {
+        s->scripts = scripts_that_differ(slice_str(s->question.text), slice_str(s->found.text));
+    }
+    if (s->scripts == 0) {
+        semantic_judge(s, true);
+    } else if ((s->scripts & SCRIPTS_UNTESTABLE) != 0 ||
+               s->similarity >= SEMANTIC_SCALE - SEMANTIC_NOISE) {
+        semantic_judge(s, false); /* Even a model that reads a script lacks some characters. */
     } else {
-        semantic_end(s, s->similarity > 0);
+        semantic_embed(s, semantic_on_pairs);
     }
 }
 
@@ -260,8 +344,6 @@ struct cache_semantic *cache_semantic_start(struct attempt *a, const struct spec
 {
     struct cache_semantic *s;
     struct slice rest;
-    struct jsonw w;
-    struct buf b;
 
     /* The embedding model is not known to honor a request's restrictions. */
     if (spec->embeddings.n == 0 || a->call->restrictions != 0 || a->worker->nearby == NULL ||
@@ -279,15 +361,7 @@ struct cache_semantic *cache_semantic_start(struct attempt *a, const struct spec
     }
     timer_init(&s->timer, a->worker->loop, semantic_on_timer);
     timer_start(&s->timer, spec->similar_ms);
-    buf_init(&b, SEMANTIC_BODY_BYTES);
-    jsonw_init(&w, &b);
-    jsonw_obj(&w);
-    jsonw_kslice(&w, "model", spec->embeddings);
-    jsonw_kstr(&w, "input", s->question.text);
-    jsonw_kstr(&w, "encoding_format", "float");
-    jsonw_obj_end(&w);
-    semantic_call(s, "/v1/embeddings", &b, semantic_on_embedding);
-    buf_deinit(&b);
+    semantic_embed(s, semantic_on_embedding);
     return s;
 }
 

@@ -170,6 +170,12 @@ static bool equivalence_is_symbol(struct slice s, size_t at)
            (at == 0 || !isalpha((unsigned char)s.p[at - 1]));
 }
 
+/* Chinese, Japanese and Thai put no spaces around a number. */
+static bool equivalence_is_number_edge(unsigned char a, unsigned char b)
+{
+    return (isdigit(a) && b >= 0x80) || (a >= 0x80 && isdigit(b));
+}
+
 /* Returns the end of the word at @at. "2,000", "2.5", "$" and "%" are one word each. */
 static size_t equivalence_word_end(struct slice s, size_t at)
 {
@@ -179,6 +185,8 @@ static size_t equivalence_word_end(struct slice s, size_t at)
         return at + 1;
     }
     while (end < s.n && !equivalence_is_apostrophe(s, end) &&
+           (end == at ||
+            !equivalence_is_number_edge((unsigned char)s.p[end - 1], (unsigned char)s.p[end])) &&
            (equivalence_is_word((unsigned char)s.p[end]) ||
             (end > at && end + 1 < s.n && strchr(".,:/", s.p[end]) != NULL &&
              isdigit((unsigned char)s.p[end - 1]) && isdigit((unsigned char)s.p[end + 1])))) {

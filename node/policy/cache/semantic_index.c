@@ -62,6 +62,14 @@ static double semantic_norm(const int8_t *v, size_t n)
     return sqrt((double)semantic_dot(v, v, n));
 }
 
+int64_t semantic_vector_similarity(const struct semantic_vector *a, const struct semantic_vector *b)
+{
+    const double norms = semantic_norm(a->v, a->n) * semantic_norm(b->v, b->n);
+
+    return a->n == b->n ? (int64_t)((double)semantic_dot(a->v, b->v, a->n) / norms * SEMANTIC_SCALE)
+                        : SEMANTIC_SCALE;
+}
+
 struct semantic_index *semantic_index_new(uint64_t bytes_max)
 {
     struct semantic_index *n = mem_zalloc(sizeof *n);

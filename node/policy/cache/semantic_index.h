@@ -17,6 +17,9 @@ struct semantic_vector {
 };
 /* Returns false if the embedding is empty, zero, infinite or has too many dimensions. */
 bool semantic_vector_of(const double *from, size_t n, struct semantic_vector *ret);
+/* Returns their cosine similarity, or SEMANTIC_SCALE if their dimensions differ. */
+int64_t semantic_vector_similarity(const struct semantic_vector *a,
+                                   const struct semantic_vector *b);
 
 struct semantic_index;
 struct semantic_index *semantic_index_new(uint64_t bytes_max);

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "node/policy/cache/scripts.h"
 #include "node/policy/cache/semantic_index.h"
 
 static bool equivalent(const char *a, const char *b)
@@ -108,6 +109,56 @@ static void test_the_oldest_entries_are_evicted(void **state)
     semantic_index_free(n);
 }
 
+static void test_a_number_is_found_without_spaces(void **state)
+{
+    (void)state;
+    assert_false(equivalent("请问我上个星期下的订单123在哪里", "请问我上个星期下的订单456在哪里"));
+}
+
+static uint32_t differ(const char *a, const char *b)
+{
+    return scripts_that_differ(slice_str(a), slice_str(b));
+}
+
+static void test_only_the_scripts_of_differing_words_count(void **state)
+{
+    const char *const *pair;
+    size_t i;
+
+    (void)state;
+    assert_int_equal(differ("Where’s a “café” — now?", "Find a Café"), 0);
+    assert_int_equal(differ("如何重置密码？", "如何重置密码"), 0);
+    assert_int_equal(differ("I like 🐶", "I like it"), SCRIPTS_UNTESTABLE);
+    assert_int_equal(differ("in", "in €"), SCRIPTS_UNTESTABLE);
+    assert_int_equal(differ("სად არის", "სად"), SCRIPTS_UNTESTABLE);
+    /* Each pair is in its own script, and a script of which only one text has a word counts. */
+    for (i = 1; (pair = scripts_pair(UINT32_MAX, i)) != NULL; i++) {
+        assert_int_equal(differ(pair[0], pair[1]), 1u << i);
+        assert_int_equal(differ("a", pair[1]), 1u << i);
+        assert_ptr_equal(scripts_pair(1u << i, 1), pair);
+        assert_null(scripts_pair(1u << i, 2));
+    }
+    assert_int_equal(i, 13);
+}
+
+static void test_any_bytes_have_the_same_scripts_both_ways(void **state)
+{
+    uint64_t seed = 1;
+
+    (void)state;
+    for (size_t run = 0; run < 5000; run++) {
+        char bytes[24];
+        const struct slice a = slice_of(bytes, run % 25), b = slice_of(bytes + a.n, 24 - a.n);
+
+        for (size_t i = 0; i < sizeof bytes; i++) {
+            seed = seed * 6364136223846793005u + 1442695040888963407u;
+            bytes[i] = (char)(seed >> 56);
+        }
+        assert_int_equal(scripts_that_differ(a, a), 0);
+        assert_int_equal(scripts_that_differ(a, b), scripts_that_differ(b, a));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -115,6 +166,9 @@ int main(void)
         cmocka_unit_test(test_differences_in_meaning_are_detected),
         cmocka_unit_test(test_the_most_similar_question_is_found),
         cmocka_unit_test(test_the_oldest_entries_are_evicted),
+        cmocka_unit_test(test_a_number_is_found_without_spaces),
+        cmocka_unit_test(test_only_the_scripts_of_differing_words_count),
+        cmocka_unit_test(test_any_bytes_have_the_same_scripts_both_ways),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
