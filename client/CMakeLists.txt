@@ -23,7 +23,7 @@ q_library(client
         cmd/records/cmd_experiment.c cmd/records/cmd_parts.c cmd/records/cmd_query.c cmd/records/cmd_requests.c
         cmd/records/cmd_top.c
         connect/files.c
-        doctor/checks.c doctor/checks_coverage.c doctor/checks_node.c doctor/checks_resources.c doctor/facts.c
+        doctor/checks.c doctor/checks_coverage.c doctor/checks_node.c doctor/checks_resources.c doctor/facts.c doctor/unpriced.c
         doctor/redact.c
         import/carry.c import/cmd_helicone.c import/cmd_import.c import/cmd_langfuse.c import/import.c
         import/config_file.c import/differences.c import/langfuse_prompts.c import/merge.c

@@ -1,6 +1,7 @@
 /* coverage and guardrail status, and the notes on coverage below the other status commands. */
 #include "base/check.h"
 #include "client/cmd/cmd.h"
+#include "client/doctor/unpriced.h"
 #include "client/terminal.h"
 
 #define COVERAGE_NOTES_MAX 10
@@ -37,9 +38,24 @@ static int coverage_show(struct cli *cli, const char *kind)
     return rc;
 }
 
+/* No rule applies to spans, so they get a note. The token may lack the right to query them. */
 int cmd_coverage(struct cli *cli)
 {
-    return coverage_show(cli, NULL);
+    const int rc = coverage_show(cli, NULL);
+    yyjson_val *result = NULL;
+    struct buf note;
+
+    if (rc == CLI_OK && cli->args.n_words == 0 && cli_opt(cli, OPT_TEAM) == NULL) {
+        (void)cli_peek(cli, UNPRICED_QUERY, &result);
+    }
+    buf_init(&note, UNPRICED_NOTE_BYTES);
+    unpriced_describe(result, &note);
+    if (note.n > 0) {
+        (void)fflush(stdout);
+        terminal_eprintf("\n%.*s\n", SLICE_FMT(buf_slice(&note)));
+    }
+    buf_deinit(&note);
+    return rc;
 }
 
 int cmd_guardrail_status(struct cli *cli)

@@ -1,6 +1,7 @@
 /* What budgets, limits and guardrails miss. That may be intended, so it is only information. */
 #include "client/cli.h"
 #include "client/doctor/checks_internal.h"
+#include "client/doctor/unpriced.h"
 
 #define CHECKS_IDLE_SHOWN 5
 
@@ -19,6 +20,18 @@ static void checks_gaps(struct checks *c, const char *state)
     }
 }
 
+static void checks_unpriced(struct checks *c)
+{
+    struct buf note;
+
+    buf_init(&note, UNPRICED_NOTE_BYTES);
+    unpriced_describe(yyjson_obj_get(c->facts, "unpriced"), &note);
+    if (note.n > 0) {
+        checks_report(c, CHECKS_INFO, "%.*s", SLICE_FMT(buf_slice(&note)));
+    }
+    buf_deinit(&note);
+}
+
 void checks_coverage(struct checks *c, yyjson_val *cluster)
 {
     size_t i, n, n_idle = 0;
@@ -26,6 +39,7 @@ void checks_coverage(struct checks *c, yyjson_val *cluster)
     struct buf idle;
 
     (void)cluster;
+    checks_unpriced(c);
     checks_gaps(c, "partial"); /* Many rules of absent users would crowd these out. */
     checks_gaps(c, "unmatched");
     buf_init(&idle, CLI_PATH_BYTES_MAX);

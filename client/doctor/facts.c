@@ -8,6 +8,7 @@
 #include "base/spec/spec.h"
 #include "base/text/split.h"
 #include "client/doctor/redact.h"
+#include "client/doctor/unpriced.h"
 
 #define FACTS_BYTES_MAX (512u << 20)
 
@@ -18,6 +19,7 @@ struct facts {
     struct jsonw w, missing_w;
     int source; /* The endpoint for what all nodes have in common; -1 if none responds. */
     long level; /* Its feature level. */
+    bool has_silent_node;
 };
 
 /* A 403 can be about the token's role or the client's address, and only the node knows which. */
@@ -159,6 +161,7 @@ static void facts_node(struct facts *f, int endpoint)
     redact_url(&f->w, slice_str(f->cli->http.endpoints[endpoint]));
     if (!yyjson_is_arr(yyjson_obj_get(cluster, "members"))) {
         jsonw_kstr(&f->w, "error", doc == NULL ? err.text : "is not a Quorate node");
+        f->has_silent_node = true;
     } else {
         jsonw_key(&f->w, "cluster");
         redact_status(&f->w, cluster);
@@ -198,6 +201,18 @@ static void facts_webhooks(struct facts *f)
         yyjson_doc_free(status);
     }
     jsonw_arr_end(&f->w);
+    yyjson_doc_free(doc);
+}
+
+static void facts_unpriced(struct facts *f)
+{
+    struct errmsg err;
+    yyjson_doc *doc = facts_get_json(f, f->source, UNPRICED_QUERY, &err);
+
+    if (doc != NULL) {
+        jsonw_key(&f->w, "unpriced");
+        redact_status(&f->w, yyjson_doc_get_root(doc));
+    }
     yyjson_doc_free(doc);
 }
 
@@ -255,6 +270,9 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
     }
     if (f.level >= COVERAGE_LEVEL) {
         facts_list(&f, f.source, "coverage", facts_paged(&f, "status/coverage"), NULL);
+    }
+    if (f.level >= COVERAGE_LEVEL && !f.has_silent_node && !resources) { /* It would wait for it. */
+        facts_unpriced(&f);
     }
     if (f.level >= PERSON_LEVEL_ID && !resources) { /* A support bundle names no people. */
         facts_list(&f, f.source, "people", facts_paged(&f, "status/people"), NULL);

@@ -3,6 +3,7 @@
  *   nodes     for each endpoint: endpoint, and either error or cluster, metrics and providers;
  *             not_ready, the reason, if /readyz fails
  *   backups, health, budgets, credit, coverage, price_changes    the items of these status lists
+ *   unpriced  the result of UNPRICED_QUERY, if it could be run
  *   missing   the paths that could not be read
  *
  * Reads use the nodes' own copies, so that they work without a quorum. */

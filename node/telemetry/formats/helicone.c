@@ -192,7 +192,7 @@ int helicone_read(struct spans *s, struct slice body, struct errmsg *err)
     yyjson_val *root, *request, *response, *result, *status, *timing;
     struct row r = s->defaults;
     struct slice text;
-    struct span_details d = {.states_cost = false};
+    struct span_details d = {.has_other_unit = false};
     yyjson_doc *doc, *whole;
     uint64_t http = 0;
     int rv = json_parse_raw_numbers(body, &doc, err);

@@ -76,8 +76,7 @@ static void event_usage(struct spans *s, yyjson_val *body, struct row *r)
                    : total.n > 0 ? span_usd(total)
                                  : span_usd(span_number(yyjson_obj_get(old, "inputCost"))) +
                                        span_usd(span_number(yyjson_obj_get(old, "outputCost")));
-    d.states_cost = d.cost.n > 2 || total.n > 0 || r->cost_pusd > 0 ||
-                    (yyjson_is_str(unit) && !yyjson_equals_str(unit, "TOKENS"));
+    d.has_other_unit = yyjson_is_str(unit) && !yyjson_equals_str(unit, "TOKENS");
     spans_set_details(s, &d, r);
 }
 

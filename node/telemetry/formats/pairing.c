@@ -180,6 +180,17 @@ bool pairing_is_model(struct slice of_span, struct slice asked, struct slice ser
     return slice_eq(of_span, asked) || (served.n > 0 && slice_search(of_span, served) < of_span.n);
 }
 
+/* Returns how long the client of @r has waited at least. A node takes the end after it has sent the
+ * response, and may lose its core for any time in between, but it takes the first byte before. Of
+ * a stream that is only the beginning, so there the prompt must speak for the pair too. */
+static uint64_t pairing_waited_us(const struct row *r, const struct row *span)
+{
+    return r->first_byte_us > 0 && ((r->flags & ROW_STREAM) == 0 ||
+                                    prompt_hash_agrees(r->prompt_hash, span->prompt_hash))
+               ? r->first_byte_us
+               : r->total_us;
+}
+
 /* Without tokens, the outcome must agree instead, and either the prompt or the duration. */
 static bool pairing_resembles(const struct row *r, const struct row *span)
 {
@@ -191,7 +202,8 @@ static bool pairing_resembles(const struct row *r, const struct row *span)
                    pairing_apart(r->total_us, span->total_us) < PAIRING_SKEW_US + r->total_us / 4);
 
     return agrees && span->model.n > 0 && pairing_may_be(r, span) &&
-           (span->total_us == 0 || r->total_us <= span->total_us + PAIRING_SLACK_US) &&
+           (span->total_us == 0 ||
+            pairing_waited_us(r, span) <= span->total_us + PAIRING_SLACK_US) &&
            pairing_is_model(span->model, r->model_asked, r->model);
 }
 
@@ -398,6 +410,12 @@ static bool pairing_are_twins(const struct row *a, const struct row *b)
            a->at_us <= pairing_end_us(b) && b->at_us <= pairing_end_us(a);
 }
 
+/* Of a call's spans, one that states the cost counts, or else one with an estimate. */
+static int pairing_cost_rank(const struct row *span)
+{
+    return (span->cost_pusd > 0) + (row_cost(span) > 0);
+}
+
 static void pairing_find_echoes(struct pairing *t, struct ranked *room)
 {
     size_t n;
@@ -413,12 +431,20 @@ static void pairing_find_echoes(struct pairing *t, struct ranked *room)
     }
     n = pairing_rank(t, rank_by_response, PAIRING_ANY, true,
                      room); /* Calls that did not pass the gateway. */
-    for (size_t i = 1; i < n; i++) {
+    for (size_t i = 1, counted = 0; i < n; i++) {
         const struct row *first = room[i - 1].row, *span = room[i].row;
 
-        t->is_echo[span - t->rows] |= first->response_key == span->response_key &&
-                                      pairing_has_tokens(first) && pairing_are_twins(first, span) &&
-                                      pairing_may_share_response(first, span);
+        if (first->response_key != span->response_key || !pairing_has_tokens(first) ||
+            !pairing_are_twins(first, span) || !pairing_may_share_response(first, span)) {
+            counted = i;
+        } else if (!t->is_echo[span - t->rows] && !t->is_echo[room[counted].row - t->rows] &&
+                   pairing_has_tokens(span) &&
+                   pairing_cost_rank(span) > pairing_cost_rank(room[counted].row)) {
+            t->is_echo[room[counted].row - t->rows] = true;
+            counted = i;
+        } else {
+            t->is_echo[span - t->rows] = true;
+        }
     }
 }
 
@@ -460,7 +486,8 @@ struct row pairing_join(const struct row *request, const struct row *span, bool 
                     .seen_us = span->seen_us,
                     .at_us = span->at_us,
                     .total_us = span->total_us,
-                    .flags = span->flags | request->flags | PAIRING_JOINED};
+                    .flags =
+                        (span->flags & ~(uint64_t)ROW_UNPRICED) | request->flags | PAIRING_JOINED};
 
     row_fill(&r, request);
     row_fill(&r, span);

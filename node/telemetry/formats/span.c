@@ -276,9 +276,12 @@ static void span_write_usd(struct jsonw *w, const char *key, uint64_t pusd)
     jsonw_raw(w, slice_str(amount_text((i128)pusd, 12, text)));
 }
 
-/* Other kinds of span only repeat the usage of the calls within them. */
+/* Other kinds of span only repeat the usage of the calls within them. A stated cost of 0 says
+ * nothing, because SDKs send it for the models that their price lists lack. */
 void spans_set_details(struct spans *s, const struct span_details *d, struct row *r)
 {
+    const bool needs_price = r->cost_pusd == 0 && s->price != NULL &&
+                             (r->kind == ROW_GENERATION || r->kind == ROW_EMBEDDING);
     struct span_price price;
     struct jsonw w;
 
@@ -291,10 +294,7 @@ void spans_set_details(struct spans *s, const struct span_details *d, struct row
     jsonw_obj(&w);
     span_write_object(&w, "usage", d->usage);
     span_write_object(&w, "parameters", d->parameters);
-    if (d->states_cost) {
-        span_write_object(&w, "cost", d->cost);
-    } else if (s->price != NULL && (r->kind == ROW_GENERATION || r->kind == ROW_EMBEDDING) &&
-               s->price(s->price_arg, r, d, &price)) {
+    if (needs_price && !d->has_other_unit && s->price(s->price_arg, r, d, &price)) {
         r->estimated_pusd = price.total_pusd;
         jsonw_key(&w, "cost");
         jsonw_obj(&w);
@@ -302,6 +302,9 @@ void spans_set_details(struct spans *s, const struct span_details *d, struct row
         span_write_usd(&w, "output", price.total_pusd - price.prompt_pusd);
         span_write_usd(&w, "total", price.total_pusd);
         jsonw_obj_end(&w);
+    } else {
+        r->flags |= needs_price && (r->input_tokens > 0 || r->output_tokens > 0) ? ROW_UNPRICED : 0;
+        span_write_object(&w, "cost", d->cost.n > 2 ? d->cost : SLICE(""));
     }
     jsonw_obj_end(&w);
     r->details = s->details.n > 2 ? buf_slice(&s->details) : SLICE("");
@@ -340,7 +343,6 @@ static void span_set_usage(struct spans *s, const struct span_found *f, const st
         }
         span_usage_settle(&d.tokens);
     }
-    d.states_cost = body_count(body_of_text(d.cost)) > 0 || f->v[SPAN_COST] != NULL;
     r->cost_pusd = d.cost.n > 0 ? span_cost(d.cost) : span_usd(span_text(f, SPAN_COST));
     spans_set_details(s, &d, r);
 }

@@ -39,7 +39,7 @@ struct span_details { /* What a call reports beside the fields of its row. */
     struct span_tokens tokens;
     struct slice usage, cost, parameters; /* JSON objects, as they were sent. */
     struct slice tier;                    /* The service tier that an attribute names, or "". */
-    bool states_cost;                     /* Even if it is 0. */
+    bool has_other_unit;                  /* It counts characters or images, for example. */
 };
 
 /* The state and outcome of reading one batch. */

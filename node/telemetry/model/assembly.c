@@ -25,12 +25,13 @@ struct part { /* The traces that are decoded together. */
 
 row_tags assembly_tags(const struct statement *s)
 {
-    const row_tags tags =
-        summary_tags(s->needs.tags) | TANGLE_LINK_TAGS | QUERY_BIT(id) | QUERY_BIT(trace) |
-        QUERY_BIT(parent) | QUERY_BIT(seen_us) | QUERY_BIT(model) | QUERY_BIT(model_asked) |
-        QUERY_BIT(source) | QUERY_BIT(status) | QUERY_BIT(code) | QUERY_BIT(flags) |
-        QUERY_BIT(cached_tokens) | QUERY_BIT(cost_pusd) | QUERY_BIT(estimated_pusd) |
-        QUERY_BIT(discount_pusd) | QUERY_BIT(markup_pusd) | QUERY_BIT(dataset);
+    const row_tags tags = summary_tags(s->needs.tags) | TANGLE_LINK_TAGS | QUERY_BIT(id) |
+                          QUERY_BIT(trace) | QUERY_BIT(parent) | QUERY_BIT(seen_us) |
+                          QUERY_BIT(model) | QUERY_BIT(model_asked) | QUERY_BIT(source) |
+                          QUERY_BIT(status) | QUERY_BIT(code) | QUERY_BIT(flags) |
+                          QUERY_BIT(cached_tokens) | QUERY_BIT(cost_pusd) |
+                          QUERY_BIT(estimated_pusd) | QUERY_BIT(discount_pusd) |
+                          QUERY_BIT(markup_pusd) | QUERY_BIT(dataset) | QUERY_BIT(first_byte_us);
 
     /* Sessions and users are made of these, and erasures name them. */
     return tags | QUERY_BIT(session) | QUERY_BIT(user) | QUERY_BIT(environment) |

@@ -41,7 +41,7 @@ static void tally_add(struct tally *to, struct tally t)
 
 static void branch_settle(struct branch *b)
 {
-    const struct row *r = &b->record->item.row;
+    struct row *r = &b->record->item.row;
     const struct tally *below = &b->below;
     /* A span can only repeat what its client was told, which is the amount charged. */
     const uint64_t below_pusd =
@@ -53,6 +53,7 @@ static void branch_settle(struct branch *b)
     if (b->record->is_echo) {
         b->record->repeated = (struct tally){r->input_tokens, r->output_tokens, r->cached_tokens,
                                              .traced_pusd = row_cost(r)};
+        r->flags &= ~(uint64_t)ROW_UNPRICED; /* The record that counts the call decides this. */
         return;
     }
     /* What the gateway measured is a call of its own, and so is a call with other tokens. */
@@ -64,6 +65,7 @@ static void branch_settle(struct branch *b)
                                          .output = smaller(r->output_tokens, below->output),
                                          .cached = smaller(r->cached_tokens, below->cached),
                                          .traced_pusd = smaller(row_cost(r), below_pusd)};
+    r->flags &= is_covered ? ~(uint64_t)ROW_UNPRICED : UINT64_MAX;
     if (has_tokens && is_covered && r->cost_pusd == 0 && below_pusd > 0) {
         b->record->repeated.traced_pusd = row_cost(r); /* It is an estimate for the same tokens. */
     }

@@ -150,6 +150,11 @@ void row_merge(struct row *r, const struct row *before, struct arena *a)
                         : 0;
     }
     row_fill(r, before);
+    if (r->kind == ROW_GENERATION ||
+        r->kind == ROW_EMBEDDING) { /* Any version may have the cost. */
+        r->flags |= before->flags & ROW_UNPRICED;
+        r->flags &= row_cost(r) > 0 ? ~(uint64_t)ROW_UNPRICED : UINT64_MAX;
+    }
 }
 
 /* Returns the duration that merging in turn gives. A half would derive it from outdated times. */

@@ -124,6 +124,29 @@ test('recorded content', { timeout: 300000 }, async (t) => {
     assert.ok((await c.admin('GET', 'requests/sums?team=other')).items.every((x) => Number(x.cost_usd) === 0));
   });
 
+  await t.test('a stated cost of 0 hides no known cost, and an unknown cost is marked', async () => {
+    const call = (model, cost, more) => ({ 'gen_ai.operation.name': 'chat', 'gen_ai.request.model': model, 'gen_ai.usage.input_tokens': 1e6,
+      ...(cost && { 'gen_ai.usage.cost': cost }), ...more });
+    const query = async (from, filter) => (await c.admin('POST', 'query', { from, filter })).items;
+    for (const [model, inner, cost, nUnpriced] of [['m', undefined, 2, 0], ['m', '0.5', 0.5, 0], ['novel', '0.5', 0.5, 0], ['novel', undefined, 0, 1]]) {
+      for (const [id, ids] of [[true, 'ab'], [true, 'ba'], [false, 'ab']]) {
+        const traceId = hex(16), more = id && { 'gen_ai.response.id': hex(8) }, outer = span(call(model, '0', more), { traceId, spanId: ids[0].repeat(16) });
+        await send([outer, { ...outer, spanId: ids[1].repeat(16), parentSpanId: outer.spanId, attributes: attributes(call(model, inner, more)) }], keys.other);
+        assert.deepEqual([Number((await query('traces', `id=${traceId}`))[0].cost_usd), (await query('records', `trace=${traceId} unpriced=true`)).length],
+          [cost, nUnpriced], `${model} ${inner} ${id} ${ids}`);
+      }
+    }
+    assert.match((await c.ctl('coverage')).err, /unpriced spans of the last hour: 3 of novel, 1 of unheard-of\./);
+    assert.match((await c.ctl('doctor')).out.replace(/\s+/g, ' '), /3 of novel/);
+
+    const traceId = hex(16), update = async (body) => {
+      await post(c, n1, keys.other, '/api/public/ingestion', { batch: [{ id: hex(4), type: 'generation-update', body: { id: 'g', traceId, ...body } }] });
+      return (await query('records', `trace=${traceId}`))[0].unpriced;
+    };
+    assert.deepEqual([await update({ model: 'novel', usage: { promptTokens: 5 } }), await update({ name: 'late' }), await update({ costDetails: { total: 1 } })],
+      [true, true, undefined]);
+  });
+
   await t.test("pydantic-ai's agent span and Helicone's meta are read", async () => {
     const s = span({ 'gen_ai.operation.name': 'invoke_agent', 'pydantic_ai.all_messages': '[{"role":"user"}]', final_result: 'Paris' });
     await send([s]);

@@ -339,6 +339,46 @@ static void test_pairing(void **state)
     arena_deinit(&a);
 }
 
+/* A node that loses its core after it has sent the response records a request that outlasts its
+ * span. Without the pair, the request's cost would have no user. */
+static void test_pairing_after_a_stall(void **state)
+{
+    static const struct {
+        uint64_t first_byte_us, flags, prompt_hash;
+        bool pairs;
+    } cases[] = {{9000, 0, 0, true},
+                 {9000, ROW_STREAM, 1u << 20, true},
+                 {9000, ROW_STREAM, 0, false},
+                 {200000, 0, 1u << 20, false},
+                 {0, 0, 1u << 20, false}};
+    struct arena a;
+
+    (void)state;
+    arena_init(&a, NULL);
+    for (size_t i = 0; i < 2 * (sizeof cases / sizeof *cases); i++) {
+        struct pairing t = {.arg = NULL};
+        struct row rows[2] = {{.id = SLICE("r"),
+                               .model = SLICE("gpt"),
+                               .at_us = 5000000,
+                               .total_us = 310000,
+                               .first_byte_us = cases[i / 2].first_byte_us,
+                               .flags = cases[i / 2].flags,
+                               .prompt_hash = cases[i / 2].prompt_hash,
+                               .input_tokens = 9},
+                              {.id = SLICE("s"),
+                               .kind = ROW_GENERATION,
+                               .model = SLICE("gpt"),
+                               .at_us = 4999000,
+                               .total_us = 12000,
+                               .prompt_hash = cases[i / 2].prompt_hash,
+                               .input_tokens = i % 2 == 0 ? 9 : 0}};
+
+        pairing_find(&t, rows, 2, &a);
+        assert_ptr_equal(t.other[1], cases[i / 2].pairs ? rows : NULL);
+    }
+    arena_deinit(&a);
+}
+
 /* Each trace is its number, and a request keeps that of its holder in `position`. */
 static uint64_t holder_of(const void *arg, const struct row *r)
 {
@@ -398,6 +438,7 @@ int main(void)
         cmocka_unit_test(test_grpc),
         cmocka_unit_test(test_encodings),
         cmocka_unit_test(test_pairing),
+        cmocka_unit_test(test_pairing_after_a_stall),
         cmocka_unit_test(test_pairing_of_a_burst),
     };
 
