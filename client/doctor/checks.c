@@ -419,7 +419,7 @@ static void checks_datasets(struct checks *c, yyjson_val *cluster)
     checks_each(c, yyjson_obj_get(c->facts, "nodes"), checks_dataset_store);
 }
 
-/* The servers do not learn of the records that a gateway could not deliver. */
+/* The servers learn of the records that a gateway could not deliver only once it reaches them. */
 static void checks_gateway_records(struct checks *c, yyjson_val *node)
 {
     const long long own = checks_number(node, "metrics.quorate_records_lost", 0) -
@@ -431,6 +431,18 @@ static void checks_gateway_records(struct checks *c, yyjson_val *node)
     }
 }
 
+static void checks_loss(struct checks *c, yyjson_val *loss)
+{
+    char since[CIVIL_TEXT_BYTES], until[CIVIL_TEXT_BYTES];
+
+    civil_text(checks_number(loss, "since_ms", 0), since);
+    civil_text(checks_number(loss, "until_ms", 0), until);
+    checks_report(c, CHECKS_WARNING,
+                  "%s lacks records from %s to %s, so results for that period %s partial.",
+                  cli_text(loss, "name", ""), since, until,
+                  yyjson_is_true(yyjson_obj_get(loss, "unarchived")) ? "are" : "can be");
+}
+
 static void checks_records(struct checks *c, yyjson_val *cluster)
 {
     long long lost = checks_number(cluster, "data.records.lost", 0);
@@ -440,9 +452,31 @@ static void checks_records(struct checks *c, yyjson_val *cluster)
     if (lost > 0) {
         checks_report(c, CHECKS_WARNING, "%lld records were lost with their last copy.", lost);
     }
+    checks_each(c, table_at(cluster, "data.records.losses"), checks_loss);
     checks_each(c, yyjson_obj_get(c->facts, "nodes"), checks_gateway_records);
     if (few > 0) {
         checks_report(c, CHECKS_WARNING, "%lld records have too few copies.", few);
+    }
+}
+
+static void checks_backlog(struct checks *c, const char *name, long long left_s)
+{
+    const bool in_hours = left_s >= 2 * 3600, in_minutes = left_s >= 2 * 60;
+
+    if (left_s == 0) {
+        checks_report(c, CHECKS_FAILED,
+                      "%s is out of space, and deletes records that ClickHouse lacks. Repair "
+                      "ClickHouse, or raise records.size.",
+                      name);
+    } else if (left_s > 0) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s has room for about %lld more %s of records that ClickHouse lacks.", name,
+                      left_s / (in_hours     ? 3600
+                                : in_minutes ? 60
+                                             : 1),
+                      in_hours     ? "hours"
+                      : in_minutes ? "minutes"
+                                   : "seconds");
     }
 }
 
@@ -451,18 +485,19 @@ static void checks_clickhouse(struct checks *c, yyjson_val *node)
     const char *name = checks_node_name(node);
     const long long minutes =
         checks_number(node, "metrics.quorate_clickhouse_deleting_seconds", 0) / 60;
+    const long long left_s =
+        checks_number(node, "metrics.quorate_clickhouse_backlog_seconds_left", -1);
 
     if (checks_number(node, "metrics.quorate_clickhouse_down", 0) > 0) {
-        checks_report(
-            c, CHECKS_FAILED,
-            "%s cannot write to ClickHouse, so records wait on its disk. Its log has the cause.",
-            name);
+        checks_report(c, CHECKS_FAILED, "%s cannot write to ClickHouse%s. Its log has the cause.",
+                      name, left_s != 0 ? ", so records wait on its disk" : "");
     } else if (checks_number(node, "metrics.quorate_clickhouse_unfinished", 0) > 0) {
         checks_report(c, CHECKS_WARNING,
                       "%s has not filled the table quorate_items yet, so totals over old traces "
                       "are slow. If it is missing, see records.clickhouse in the reference.",
                       name);
     }
+    checks_backlog(c, name, left_s);
     if (checks_number(node, "metrics.quorate_clickhouse_lacking", 0) > 0) {
         checks_report(c, CHECKS_WARNING,
                       "%s has found that ClickHouse lost records, so results for their period are "

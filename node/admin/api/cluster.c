@@ -62,6 +62,18 @@ static void cluster_records(struct call *c, struct jsonw *w)
     jsonw_ku64(w, "rows", n->status.rows);
     jsonw_ku64(w, "under_replicated", n->status.under_replicated);
     jsonw_ku64(w, "lost", n->status.lost);
+    jsonw_karr(w, "losses");
+    for (const struct keeper_loss *l = n->status.losses; l < n->status.losses + n->status.n_losses;
+         l++) {
+        jsonw_obj(w);
+        jsonw_kstr(w, "name", l->node);
+        jsonw_ku64(w, "rows", l->rows);
+        jsonw_ku64(w, "since_ms", l->oldest_us / 1000);
+        jsonw_ku64(w, "until_ms", l->newest_us / 1000 + 1);
+        jsonw_kbool(w, "unarchived", l->is_unsent);
+        jsonw_obj_end(w);
+    }
+    jsonw_arr_end(w);
     jsonw_ku64(w, "unconverted", n->status.loose);
     jsonw_obj_end(w);
 }

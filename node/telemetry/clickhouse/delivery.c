@@ -153,6 +153,7 @@ static void delivery_mend(struct clickhouse *c, const uint64_t *v, uint64_t witn
     }
     c->cursor = (struct store_cursor){.at = 0};
     c->coverage->n_losses++;
+    c->coverage->sent_us = 0;
     /* A backup may have brought back what was erased. */
     c->delivery.signed_us = c->delivery.erased = c->deletion.started = c->deletion.marked =
         c->sender.batch_ms = 0;

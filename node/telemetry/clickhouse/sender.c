@@ -93,16 +93,18 @@ void sender_pause(struct clickhouse *c, uint64_t ms)
     if (records_store(c->records) != NULL) {
         walk_set_archived(records_store(c->records), &c->cursor);
     }
+    c->coverage->followed_at = c->cursor.at;
     c->coverage->is_down = s->failures > 0;
     metric_set(METRIC_clickhouse_down, s->failures > 0);
     metric_set(METRIC_clickhouse_deleting_seconds,
                (int64_t)(sender_now_ms() - c->deletion.erased_ms) / 1000);
     metric_set(METRIC_clickhouse_unfinished,
                records_store(c->records) != NULL && c->coverage->us[COVERAGE_UNFINISHED] > 0);
-    metric_set(METRIC_clickhouse_lacking,
-               c->coverage->us[COVERAGE_GAP_UNTIL] > 0 &&
-                   c->coverage->us[COVERAGE_GAP_UNTIL] / 1000 + c->keep_ms >
-                       clickhouse_now_us() / 1000);
+    metric_set(
+        METRIC_clickhouse_lacking,
+        c->coverage->has_unsent_loss ||
+            (c->coverage->us[COVERAGE_GAP_UNTIL] > 0 &&
+             c->coverage->us[COVERAGE_GAP_UNTIL] / 1000 + c->keep_ms > clickhouse_now_us() / 1000));
     delivery_save(c);
     s->then = NULL;
     if (s->phase == SENDER_LAST_BATCH) {
@@ -280,6 +282,7 @@ static void sender_on_inserted(struct clickhouse *c, bool ok, struct slice respo
     metric_add(METRIC_clickhouse_sent_total, (int64_t)s->n_rows);
     if (s->rows.n > 0) {
         s->batch_ms = s->is_behind ? 0 : sender_now_ms() + c->interval_ms - 1;
+        c->coverage->sent_us = s->is_behind ? c->coverage->sent_us : s->batch_us - SENDER_LATE_US;
     }
     c->cursor = s->next;
     c->delivery.signed_us = s->value;

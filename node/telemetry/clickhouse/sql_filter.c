@@ -183,7 +183,7 @@ static void sql_search_term(const struct sql_scope *s, const struct predicate *p
     buf_add_u8(out, ')');
 }
 
-/* Items lack content, so they pass if a stored row of their trace does, or one of its requests.
+/* Records lack content, so they pass if a stored row of their trace does, or one of its requests.
  * The join finds both in one scan, and holds only the hits in memory. */
 static void sql_sieve(const struct sql_scope *s, const struct predicate *p, struct buf *out)
 {
@@ -203,12 +203,55 @@ static void sql_sieve(const struct sql_scope *s, const struct predicate *p, stru
     buf_add_str(out, ") AS hits ON calls.team = hits.hit_team AND calls.request_id = hits.hit_id)");
 }
 
+/* Of a trace's records, those with the lowest of these may be its root; see summary_root(). */
+#define SQL_ROOT_RANK "multiIf(parent = '', 0, bitAnd(joined, 2) != 0, 1, 2)"
+_Static_assert(JOINED_ORPHAN == 2 && JOINED_ABRIDGED == 32, "The statements have these numbers.");
+
+static void sql_current_records(const struct sql_scope *s, struct buf *out)
+{
+    sql_filter_from(s, SQL_ITEMS_TABLE " FINAL", out);
+    buf_add_str(out, " AND NOT gone AND item_class = " SQL_RECORD);
+}
+
+/* A trace has the texts of its summary, of its own row, and of its root and that root's request.
+ * Hits in other spans must not pass, or the node would read all their traces in vain. Only the
+ * messages that an abridged summary lacks can be in any span. The first digit of a key tells
+ * whether it stands for a request that has joined no trace. */
+static void sql_trace_sieve(const struct sql_scope *s, const struct predicate *p, struct buf *out)
+{
+    struct sql_scope stored = *s;
+
+    stored.view = SQL_STORED;
+    buf_add_str(out, "(team, concat(if(kind = 0, '1', '0'), " SQL_TRACE ")) IN (SELECT hit_team, "
+                     "arrayJoin([hit_key, ifNull(root_key, '')]) FROM (SELECT team AS root_team, "
+                     "arrayJoin([request_id, concat(" SQL_TRACE ", '/', id)]) AS root_id, "
+                     "concat('0', " SQL_TRACE ") AS root_key");
+    sql_current_records(s, out);
+    buf_add_str(out, " AND (team, trace, " SQL_ROOT_RANK
+                     ") IN (SELECT team, trace, min(" SQL_ROOT_RANK ")");
+    sql_current_records(s, out);
+    buf_printf(out,
+               " GROUP BY team, trace)) AS roots ALL RIGHT JOIN (SELECT DISTINCT team AS hit_team, "
+               "if(kind = 0, id, concat(" SQL_TRACE ", '/', id)) AS hit_id, "
+               "multiIf(kind = 0, concat('1', " SQL_TRACE "), kind >= %d OR trace_meta != '' AND "
+               "(team, trace) IN (SELECT team, trace",
+               ROW_TRACE);
+    sql_filter_from(s, SQL_ITEMS_TABLE, out);
+    buf_add_str(out, " AND item_class = " SQL_SUMMARY " AND bitAnd(joined, 32) != 0), "
+                     "concat('0', " SQL_TRACE "), '') AS hit_key");
+    sql_filter_from(s, SQL_BOTH_TABLES, out);
+    buf_printf(out, " AND (kind <= %d OR kind = %d) AND ", ROW_TRACE, JOINED_SUMMARY);
+    sql_filter_term(&stored, p, out);
+    buf_add_str(out,
+                ") AS hits ON roots.root_team = hits.hit_team AND roots.root_id = hits.hit_id)");
+}
+
 static void sql_leaf(const struct sql_scope *s, const struct predicate *p, struct buf *out)
 {
     const struct operand *o = &p->operand;
 
     if (s->view != SQL_STORED && joined_is_sieve(p)) {
-        sql_sieve(s, p, out);
+        (s->view == SQL_TRACES ? sql_trace_sieve : sql_sieve)(s, p, out);
     } else if (s->view == SQL_STORED && !o->of_trace &&
                (o->field->how == HOW_SEARCH || predicate_needle(p).n > 0)) {
         sql_search_term(s, p, out);

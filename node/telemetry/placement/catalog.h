@@ -8,13 +8,16 @@
 #define CATALOG_BYTES_MAX (4u << 20) /* It must fit in a call between nodes. */
 
 /* The bits of catalog.flags. */
-#define CATALOG_HAS_ROOM 1u
-#define CATALOG_LEAVING  2u
+#define CATALOG_HAS_ROOM   1u
+#define CATALOG_LEAVING    2u
+#define CATALOG_SENT_SHIFT 16 /* The rest is the second up to which its rows are in the archive. */
 /* The bits of catalog_entry.flags. */
 #define CATALOG_HELD     1u /* The node has a copy. */
 #define CATALOG_OPEN     2u /* The node is the writer, and may still append. */
 #define CATALOG_DROPPING 4u /* The node may drop its copy, so no other node may rely on it. */
 #define CATALOG_LOST     8u /* This was the longest copy, and it is gone. */
+/* With CATALOG_LOST: no archive has the rows, and `oldest_us` is their earliest start. */
+#define CATALOG_UNSENT 16u
 
 struct catalog_entry { /* The numbers are those of struct segment. */
     uint64_t id, flags, end, rows, purged, oldest_us, newest_us;

@@ -224,6 +224,11 @@ void keeper_set_members(struct keeper *k, const struct keeper_member *v, size_t 
     writer_tick(k);
 }
 
+void keeper_share_losses(struct keeper *k, bool shares)
+{
+    k->shares_losses = shares;
+}
+
 static void keeper_free_residency(struct keeper *k)
 {
     const struct strmap_entry *e;
@@ -304,6 +309,10 @@ static void keeper_load(struct keeper *k, struct store *s)
         }
         rest = slice_of(bytes.p + bytes.n, rest.n - v[1] - v[2]);
     }
+    buf_clear(&note);
+    if (store_get_note(s, STORE_NOTE_UNSENT, &note) == 0) {
+        loss_take(k, buf_slice(&note));
+    }
     buf_deinit(&note);
     salvage_load_catalog(k, s);
 }
@@ -371,9 +380,12 @@ static void keeper_begin_round(struct keeper *k)
         keeper_now_ms(k) + (self == NULL && k->is_current ? KEEPER_GATEWAY_MS : KEEPER_ROUND_MS);
     for (struct keeper_peer *p = k->peers; p < k->peers + k->n_peers; p++) {
         if (p->is_member && (p->member.is_linked || p->member.is_self)) {
+            struct keeper_call *c =
+                keeper_call_new(k, p->member.id, RECORDS_CALL_CATALOG, keeper_on_catalog, NULL);
+
             k->n_polling++;
-            keeper_send(
-                keeper_call_new(k, p->member.id, RECORDS_CALL_CATALOG, keeper_on_catalog, NULL));
+            loss_write_own(k, &c->body);
+            keeper_send(c);
         } else {
             p->is_reachable = false;
         }
@@ -435,6 +447,10 @@ static int keeper_serve_catalog(struct keeper *k, struct store *s, struct buf *o
 
     c.flags = (k->cfg.has_room(k->cfg.arg, KEEPER_ROOM_BYTES) ? CATALOG_HAS_ROOM : 0) |
               (self == NULL || self->member.is_leaving ? CATALOG_LEAVING : 0);
+    /* Repaired copies are not sent, so a node that has fetched some vouches for nothing. */
+    if (k->shares_losses && k->cfg.sent_us != NULL && k->repair.ready_us == 0) {
+        c.flags |= k->cfg.sent_us(k->cfg.arg) / 1000000 << CATALOG_SENT_SHIFT;
+    }
     catalog_write(&c, out);
     for (size_t i = 0; (g = segment_next(s, &i)) != NULL;) {
         uint64_t flags = CATALOG_HELD | (g->dropping ? CATALOG_DROPPING : 0) |
@@ -484,6 +500,7 @@ int keeper_serve(struct keeper *k, unsigned what, struct slice body, struct buf 
     }
     switch (what) {
     case RECORDS_CALL_CATALOG:
+        loss_take(k, body);
         return keeper_serve_catalog(k, s, out);
     case RECORDS_CALL_APPEND:
         return keeper_serve_append(k, s, body, ret_sync);

@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "node/telemetry/store/segment.h"
+#include "node/telemetry/store/unsent.h"
 
 #define KEEPER_NAME_BYTES (NAME_BYTES_MAX + 1)
 
@@ -38,6 +39,7 @@ struct keeper_member_status {
 struct keeper_loss {
     char node[KEEPER_NAME_BYTES];
     uint64_t rows, oldest_us, newest_us;
+    bool is_unsent; /* See CATALOG_UNSENT. */
 };
 struct keeper_status {
     uint64_t rows;
@@ -46,7 +48,7 @@ struct keeper_status {
     bool is_preliminary; /* A member that may be starting has not been asked yet. */
     struct keeper_member_status members[MEMBERS_MAX];
     size_t n_members;
-    struct keeper_loss losses[MEMBERS_MAX]; /* One for each node; the last may stand for several. */
+    struct keeper_loss losses[MEMBERS_MAX]; /* The last may stand for several. */
     size_t n_losses;
 };
 
@@ -78,7 +80,8 @@ struct keeper_cfg {
     int (*load_catalog)(void *arg, struct buf *out);
     struct store *(*aside)(void *arg); /* The damaged store that was moved aside, or NULL. */
     void (*drop_aside)(void *arg);
-    const char *gateway; /* This node's name if it is a gateway, otherwise NULL. */
+    const char *gateway;            /* This node's name if it is a gateway, otherwise NULL. */
+    uint64_t (*sent_us)(void *arg); /* The archive has what was stored by then. May be NULL. */
 };
 
 struct keeper *keeper_new(const struct keeper_cfg *cfg);
@@ -90,6 +93,7 @@ void keeper_free(struct keeper *k);
 void keeper_set_members(struct keeper *k, const struct keeper_member *v, size_t n, bool is_current);
 /* @lines has a line for each team with a residency: its name, a space and its regions. */
 void keeper_set_residency(struct keeper *k, struct slice lines);
+void keeper_share_losses(struct keeper *k, bool shares); /* True from LOSS_LEVEL on. */
 /* Does what is due, and returns the milliseconds until it should be called again. */
 uint64_t keeper_tick(struct keeper *k);
 
@@ -104,11 +108,15 @@ void keeper_take(struct keeper *k, struct buf *row, size_t at);
 void keeper_write(struct keeper *k, struct slice rows, bool is_derived,
                   void (*done)(void *arg, int status), void *arg);
 
+/* Remembers a loss under the name @archive if the rows were evicted, unless another node has sent
+ * them there. Returns false if it is too early for that. */
+bool keeper_lose_unsent(struct keeper *k, const struct unsent *u, const char *archive);
+
 void keeper_answered(struct keeper_call *c); /* Frees @c. */
 /* Serves a call and returns its status. With *@ret_sync, the store must be synced before the
  * response is sent.
  *
- *     RECORDS_CALL_CATALOG  returns the node's catalog
+ *     RECORDS_CALL_CATALOG  takes a gateway's own losses, and returns the node's catalog
  *     RECORDS_CALL_APPEND   takes a byte that asks for a sync, and a piece
  *     RECORDS_CALL_FETCH    takes a segment's id and a position, and returns the next pieces
  *     RECORDS_CALL_LOOKUP   takes times and hashes of rows, and returns a byte for each */

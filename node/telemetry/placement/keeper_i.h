@@ -12,6 +12,7 @@
 #define KEEPER_CALL_BYTES   (15u << 20)
 #define KEEPER_ROOM_BYTES   (4u << 20)   /* A node with less free space takes no copies. */
 #define KEEPER_PART_BYTES   (256u << 10) /* Larger calls would delay heartbeats on the link. */
+#define KEEPER_GAP_US       3600000000u  /* Losses within this time are reported as one. */
 #define KEEPER_SEGMENT_ROWS 1000000      /* A segment with this many rows is not extended. */
 
 struct keeper_peer { /* A member, including this node. */
@@ -32,7 +33,6 @@ struct writer {
     struct list streams, parked;
     size_t parked_bytes;
     uint64_t retry_ms;
-    struct catalog_entry dropped; /* The latest rows that no node took; its id is 0 if none. */
 };
 
 struct repair {
@@ -69,9 +69,11 @@ struct keeper {
     struct keeper_peer peers[KEEPER_PEERS_MAX];
     size_t n_peers;
     uint64_t members_ms; /* When the members were last set. */
-    bool is_current, is_loaded, is_stopped;
+    bool is_current, is_loaded, is_stopped, shares_losses;
     struct strmap residency; /* Maps a team to its regions, as a string. */
     struct buf losses;       /* Catalog entries with CATALOG_LOST. */
+    /* The latest rows that no node took, and that this one evicted unsent. An id of 0 means none. */
+    struct catalog_entry dropped, evicted;
     /* A round fetches every member's catalog, and ends with a survey. */
     size_t n_polling;
     uint64_t round_ms, save_ms, saved_hash;
@@ -115,6 +117,11 @@ void writer_on_catalog(struct keeper *k, const struct keeper_peer *p);
 bool writer_is_open(const struct keeper *k, uint64_t segment);
 /* Writes catalog entries for the open segments of which @s has no copy. */
 void writer_list(const struct keeper *k, const struct store *s, struct buf *out);
+
+/* --- loss.c --- */
+void loss_note_dropped(struct keeper *k, const struct unsent *u); /* No node has stored them. */
+void loss_write_own(const struct keeper *k, struct buf *out);     /* Of a gateway. */
+void loss_take(struct keeper *k, struct slice entries);
 
 /* --- salvage.c --- */
 void salvage_save_catalog(struct keeper *k);

@@ -108,6 +108,15 @@ static bool facts_chose(const struct facts *f, uint64_t id)
 
 /* --- the status --- */
 
+/* Unsent rows are listed by their period, so that the time between two outages stays complete. */
+static bool survey_is_same_loss(const struct keeper_loss *l, const struct catalog_entry *e)
+{
+    return slice_eq(slice_str(l->node), e->text) &&
+           l->is_unsent == ((e->flags & CATALOG_UNSENT) != 0) &&
+           (!l->is_unsent || (e->oldest_us <= l->newest_us + KEEPER_GAP_US &&
+                              l->oldest_us <= e->newest_us + KEEPER_GAP_US));
+}
+
 static void survey_loss(struct survey *s, const struct facts *f)
 {
     const struct catalog_entry *e = f->loss;
@@ -122,7 +131,7 @@ static void survey_loss(struct survey *s, const struct facts *f)
     }
     catalog_write_entry(e, &s->losses);
     while (l < status->losses + status->n_losses && l < status->losses + MEMBERS_MAX - 1 &&
-           !slice_eq(slice_str(l->node), e->text)) {
+           !survey_is_same_loss(l, e)) {
         l++;
     }
     if (l == status->losses + status->n_losses) {
@@ -133,6 +142,7 @@ static void survey_loss(struct survey *s, const struct facts *f)
     rows = e->rows < e->end - f->known_end ? e->rows : e->end - f->known_end;
     status->lost += rows;
     l->rows += rows;
+    l->is_unsent = l->is_unsent || (e->flags & CATALOG_UNSENT) != 0;
     l->oldest_us = e->oldest_us < l->oldest_us ? e->oldest_us : l->oldest_us;
     l->newest_us = e->newest_us > l->newest_us ? e->newest_us : l->newest_us;
 }

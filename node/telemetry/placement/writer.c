@@ -13,8 +13,7 @@
 #define WRITER_RETRY_MS     500
 #define WRITER_OUTCOME_MS   120000 /* How long a part waits to learn whether it was stored. */
 #define WRITER_TRIES        3
-#define WRITER_ROOM_TRIES   10          /* For this node's disk, while its store does not shrink. */
-#define WRITER_GAP_US       3600000000u /* Drops within this time are reported as one loss. */
+#define WRITER_ROOM_TRIES   10 /* For this node's disk, while its store does not shrink. */
 
 struct stream {
     struct list link;
@@ -253,24 +252,16 @@ static void part_free(struct part *p)
 /* The rows are recorded as a loss, so that lists and sums over their time say so. */
 static void part_drop(struct part *p)
 {
-    struct keeper *k = p->keeper;
-    struct catalog_entry *e = &k->writer.dropped;
-    const struct keeper_peer *self = keeper_self(k);
-    const char *name = self != NULL ? self->member.name : k->cfg.gateway;
     struct slice rest = p->rows, bytes;
+    struct unsent u = {.rows = 0};
     struct row r;
 
     while (row_next(&rest, &bytes) == 1 && row_read(bytes, &r) == 0) {
-        if (e->id == 0 || r.seen_us > e->newest_us + WRITER_GAP_US) {
-            *e = (struct catalog_entry){keeper_new_id(k), CATALOG_LOST, .oldest_us = UINT64_MAX};
-        }
-        e->end = ++e->rows;
-        e->oldest_us = r.seen_us < e->oldest_us ? r.seen_us : e->oldest_us;
-        e->newest_us = r.seen_us > e->newest_us ? r.seen_us : e->newest_us;
+        unsent_add(&u, &r);
     }
-    e->text = slice_str(name != NULL ? name : "");
-    catalog_write_entry(e, &k->losses);
-    k->round_ms = 0;
+    if (u.rows > 0) {
+        loss_note_dropped(p->keeper, &u);
+    }
     metric_add(METRIC_records_dropped_total, (int64_t)p->n);
     part_free(p);
 }

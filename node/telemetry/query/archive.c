@@ -177,8 +177,8 @@ void archive_report(struct query_run *r)
         if (!is_held) {
             run_warn(r, RUN_GAPS);
         }
-    } else if (!is_held && a->lacks_loss) {
-        run_lose(r, slice_str(records_archive_name(r->by->records)));
+    } else if (!is_held && (a->lacks_loss || r->unsent.n > 0)) {
+        run_lose(r, r->unsent.n > 0 ? r->unsent : slice_str(records_archive_name(r->by->records)));
         r->warning = r->warning != NULL ? r->warning
                                         : "The nodes have lost records that ClickHouse lacks too, "
                                           "so the result may be incomplete.";

@@ -42,14 +42,14 @@ static void cluster_query_list_lost(struct cluster_query *f)
     const struct keeper_status *s = &f->by->replication->status;
     struct query q;
 
-    if (s->n_losses == 0 || cluster_query_has_archive(f) ||
-        query_read(f->query, &f->arena, &q, NULL) != 0) {
+    if (s->n_losses == 0 || query_read(f->query, &f->arena, &q, NULL) != 0) {
         return;
     }
     for (const struct keeper_loss *l = s->losses; l < s->losses + s->n_losses; l++) {
         struct slice name = arena_slice(&f->arena, slice_str(l->node));
         size_t i = 0;
-        if (l->newest_us < q.since_us || (q.until_us > 0 && l->oldest_us >= q.until_us)) {
+        if (l->newest_us < q.since_us || (q.until_us > 0 && l->oldest_us >= q.until_us) ||
+            (!l->is_unsent && cluster_query_has_archive(f))) {
             continue;
         }
         f->lost[f->n_lost++] = name;

@@ -45,6 +45,35 @@ static void plan_add_shard(struct query_run *r, size_t node)
     }
 }
 
+/* A trace or session that starts in the period can have spans that start after it. */
+static void plan_note_unsent(struct query_run *r, struct slice name, uint64_t start_us,
+                             uint64_t newest_us)
+{
+    const struct statement *s = &r->statement;
+    const bool is_alone = (s->source & FROM_CALLS) != 0 && !s->needs.needs_trace;
+
+    if (newest_us >= s->since_us && newest_us >= s->received_since_us &&
+        start_us < s->received_until_us &&
+        start_us < operand_add(s->until_us, is_alone ? 0 : ROUND_LATE_US)) {
+        r->unsent = arena_slice(&r->arena, name);
+    }
+    r->lost_us = newest_us > r->lost_us ? newest_us : r->lost_us;
+}
+
+/* The catalogs have a loss before the next survey does. */
+static void plan_list_unsent(struct query_run *r)
+{
+    struct catalog_entry e;
+
+    for (size_t i = 0; i < r->census.n_nodes; i++) {
+        for (struct slice rest = r->census.nodes[i].catalog.entries; catalog_next(&rest, &e);) {
+            if ((e.flags & CATALOG_UNSENT) != 0) {
+                plan_note_unsent(r, e.text, e.oldest_us, e.newest_us);
+            }
+        }
+    }
+}
+
 /* Rows are lost by their arrival time, which is hardly before their start. */
 static bool plan_list_lost(struct query_run *r, bool has_archive)
 {
@@ -53,6 +82,10 @@ static bool plan_list_lost(struct query_run *r, bool has_archive)
     bool any = false;
 
     for (const struct keeper_loss *l = s->losses; l < s->losses + s->n_losses; l++) {
+        if (l->is_unsent && has_archive) {
+            plan_note_unsent(r, slice_str(l->node), l->oldest_us, l->newest_us);
+            continue;
+        }
         r->lost_us = l->newest_us > r->lost_us ? l->newest_us : r->lost_us;
         losses = slice_str(arena_printf(&r->arena, "%s%s%llu", losses.p, losses.n > 0 ? ", " : "",
                                         (unsigned long long)l->newest_us));
@@ -90,6 +123,9 @@ static void plan_on_census(struct census *c)
         }
     }
     r->lost_us = c->is_partial ? r->now_us : 0;
+    if (has_archive) {
+        plan_list_unsent(r);
+    }
     if (plan_list_lost(r, has_archive)) {
         r->warning = RUN_GAPS;
     }

@@ -144,6 +144,7 @@ struct query_run {
     size_t n_shards;
     /* The second is NULL if the nodes hold the period. The first is the same while it is in use. */
     struct archive_run *archive, *any_archive;
+    struct slice unsent; /* The name of a loss in the period that no archive makes up for. */
     uint64_t lost_us;    /* The nodes have lost rows up to this time, or do not respond. */
     struct slice losses; /* If one matters, the last arrival of each node's, between commas. */
     bool archive_is_due; /* Its seeds may still change the result. */

@@ -10,6 +10,7 @@ void handover_on_status(struct replication *n, const struct keeper_status *s)
     metric_add(METRIC_records_under_replicated,
                (int64_t)s->under_replicated - (int64_t)n->status.under_replicated);
     metric_add(METRIC_records_lost, (int64_t)s->lost - (int64_t)n->status.lost);
+    metric_set(METRIC_records_incomplete, s->n_losses > 0);
     if (s->lost > n->status.lost) {
         LOG_WARN("records are lost, unless a node that has them returns",
                  LOG_U64("records", s->lost), LOG_STR("node", s->losses[s->n_losses - 1].node));

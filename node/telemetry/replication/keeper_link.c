@@ -4,8 +4,10 @@
 #include "base/body/body.h"
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/levels.h"
 #include "base/mem.h"
 #include "node/telemetry/replication/replication_i.h"
+#include "node/telemetry/store/coverage.h"
 #include "node/telemetry/store/pending_read.h"
 #include "node/telemetry/store/placer.h"
 #include "raft/command/spec.h"
@@ -214,6 +216,11 @@ static void link_drop_aside(void *arg)
     records_drop_aside(((struct keeper_link *)arg)->records);
 }
 
+static uint64_t link_sent_us(void *arg)
+{
+    return records_coverage(((struct keeper_link *)arg)->records)->sent_us;
+}
+
 static bool link_has_room(void *arg, size_t bytes)
 {
     return records_has_room(((struct keeper_link *)arg)->records, bytes);
@@ -243,7 +250,12 @@ static void link_on_report(struct letter *l)
 static void link_report(void *arg, const struct keeper_status *s)
 {
     struct link_report *r = mem_alloc(sizeof *r);
+    struct coverage *c = records_coverage(((struct keeper_link *)arg)->records);
 
+    c->has_unsent_loss = false;
+    for (size_t i = 0; i < s->n_losses; i++) {
+        c->has_unsent_loss = c->has_unsent_loss || s->losses[i].is_unsent;
+    }
     *r = (struct link_report){{.deliver = link_on_report}, ((struct keeper_link *)arg)->owner, *s};
     mailbox_send(r->owner->mailbox, &r->letter);
 }
@@ -266,7 +278,7 @@ struct link_view {
     struct keeper_link *link;
     struct keeper_member members[MEMBERS_MAX];
     size_t n_members;
-    bool is_current, has_residency;
+    bool is_current, has_residency, shares_losses;
     struct buf residency;
 };
 
@@ -284,6 +296,7 @@ static void link_on_view(struct letter *letter)
     if (v->has_residency) {
         keeper_set_residency(l->keeper, buf_slice(&v->residency));
     }
+    keeper_share_losses(l->keeper, v->shares_losses);
     keeper_set_members(l->keeper, v->members, v->n_members, v->is_current);
     timer_start(&l->tick, 0);
     buf_deinit(&v->residency);
@@ -319,7 +332,8 @@ static uint64_t link_list_members(struct replication *n, struct link_view *v)
 
     consensus_status(n->consensus, &status);
     v->is_current = replication_is_current(n);
-    hash = 1u + v->is_current;
+    v->shares_losses = fsm_level(f) >= LOSS_LEVEL;
+    hash = 1u + v->is_current + 2u * v->shares_losses;
     for (const struct member *m = fsm_member_next(f, NULL); m != NULL && v->n_members < MEMBERS_MAX;
          m = fsm_member_next(f, m)) {
         struct keeper_member *to = &v->members[v->n_members];
@@ -405,6 +419,13 @@ static bool link_take(struct records_placer *p, struct buf *row, size_t at)
     return l->keeper != NULL;
 }
 
+static bool link_lose(struct records_placer *p, const struct unsent *u)
+{
+    struct keeper_link *l = CONTAINER_OF(p, struct keeper_link, placer);
+
+    return l->keeper != NULL && keeper_lose_unsent(l->keeper, u, records_archive_name(l->records));
+}
+
 static void link_start(struct records_placer *p, struct records *r, struct loop *loop)
 {
     struct keeper_link *l = CONTAINER_OF(p, struct keeper_link, placer);
@@ -429,7 +450,7 @@ struct records_placer *keeper_link_new(struct replication *n, const struct keepe
 {
     struct keeper_link *l = mem_zalloc(sizeof *l);
 
-    l->placer = (struct records_placer){link_start, link_write, link_take, link_stop};
+    l->placer = (struct records_placer){link_start, link_write, link_take, link_lose, link_stop};
     l->owner = n;
     l->cfg = *limits;
     l->cfg.clock = clock_system();
@@ -438,6 +459,7 @@ struct records_placer *keeper_link_new(struct replication *n, const struct keepe
     l->cfg.rules = link_rules;
     l->cfg.call = link_call;
     l->cfg.report = link_report;
+    l->cfg.sent_us = link_sent_us;
     l->cfg.arg = l;
     l->cfg.save_catalog = link_save_catalog;
     l->cfg.load_catalog = link_load_catalog;

@@ -60,16 +60,23 @@ void blocks_compact(struct store *s)
     s->n_blocks = n;
 }
 
-static void blocks_count_team(struct store *s, struct slice name, uint64_t at, uint64_t bytes,
-                              bool adds)
+struct team_usage *blocks_team(struct store *s, struct slice name)
 {
     struct team_usage *u = strmap_get(&s->teams, name);
 
     if (u == NULL) {
         u = mem_alloc(sizeof *u);
-        *u = (struct team_usage){.first_at = at};
+        *u = (struct team_usage){.first_at = UINT64_MAX};
         (void)strmap_put(&s->teams, name, u);
     }
+    return u;
+}
+
+static void blocks_count_team(struct store *s, struct slice name, uint64_t at, uint64_t bytes,
+                              bool adds)
+{
+    struct team_usage *u = blocks_team(s, name);
+
     bytes = adds || bytes < u->bytes ? bytes : u->bytes;
     u->bytes = adds ? u->bytes + bytes : u->bytes - bytes;
     s->teams_bytes = adds ? s->teams_bytes + bytes : s->teams_bytes - bytes;

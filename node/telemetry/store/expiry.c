@@ -1,6 +1,7 @@
 /* Enforces the node's limits. Rows expire block by block. When space runs out, the team that uses
  * most loses its oldest rows, so that a flood evicts only its own team's records. Permanent rows
  * stay until their dataset is deleted. */
+#include "base/clock.h"
 #include "base/metrics.h"
 #include "base/text/split.h"
 #include "node/telemetry/store/store_i.h"
@@ -44,6 +45,7 @@ void store_datasets(struct store *s, struct slice names)
 void store_set_coverage(struct store *s, struct coverage *c)
 {
     s->coverage = c;
+    s->followed_at = c != NULL ? c->followed_at : UINT64_MAX;
 }
 
 void expiry_note_evicted(struct store *s, const struct row *r)
@@ -51,6 +53,30 @@ void expiry_note_evicted(struct store *s, const struct row *r)
     if (s->coverage != NULL) {
         coverage_merge(s->coverage, COVERAGE_EVICTED, r->seen_us);
     }
+    if (!ROW_IS_JOINED(r->kind)) {
+        unsent_add(&s->evicted, r);
+    }
+}
+
+/* The loss is written in the same transaction, so no crash can forget it. */
+void expiry_thin(struct store *s, uint64_t at, store_keep keep, void *arg)
+{
+    const struct store_block *b = blocks_get(s, at);
+
+    if (b == NULL) {
+        return;
+    }
+    s->evicted = (struct unsent){.segment = b->copy->segment.id, .end = b->to};
+    store_begin(s);
+    (void)store_thin(s, at, keep, arg);
+    if (at > s->followed_at && s->evicted.rows > 0) {
+        metric_add(METRIC_clickhouse_dropped_total, (int64_t)s->evicted.rows);
+        s->unsent_evicted_us = (uint64_t)clock_cluster_ms(s->cfg.clock) * 1000;
+        if (s->tell_unsent != NULL) {
+            s->tell_unsent(s->tell_arg, &s->evicted);
+        }
+    }
+    (void)store_commit(s);
 }
 
 static bool expiry_keeps(void *arg, struct row *r, struct slice bytes)
@@ -64,14 +90,6 @@ static bool expiry_keeps(void *arg, struct row *r, struct slice bytes)
         expiry_note_evicted(e->store, r);
     }
     return !goes;
-}
-
-static void expiry_thin(struct expiry *e, uint64_t at)
-{
-    (void)store_thin(e->store, at, expiry_keeps, e);
-    if (at > e->store->followed_at) {
-        metric_add(METRIC_clickhouse_dropped_total, e->n);
-    }
 }
 
 /* --- age --- */
@@ -95,7 +113,7 @@ static bool expiry_by_age(struct store *s)
         struct store_block *b = &s->blocks[i];
         uint64_t at = b->at;
         if (b->can_expire && expiry_is_old(s, b->newest_us, s->cfg.keep_ms)) {
-            expiry_thin(&(struct expiry){.store = s, .is_old = true}, at);
+            expiry_thin(s, at, expiry_keeps, &(struct expiry){.store = s, .is_old = true});
             return true;
         }
         if (s->has_datasets && b->may_have_permanent && !b->datasets_checked &&
@@ -186,7 +204,7 @@ static void expiry_evict(struct store *s)
             (void)strmap_put(&e.teams, slice_of(team->key, team->key_n), s);
         }
     }
-    expiry_thin(&e, at);
+    expiry_thin(s, at, expiry_keeps, &e);
     metric_add(METRIC_records_evicted_total, e.n);
     strmap_deinit(&e.teams);
 }

@@ -4,6 +4,7 @@
 #define NODE_TELEMETRY_STORE_PLACER_H_
 
 #include "node/telemetry/store/records.h"
+#include "node/telemetry/store/unsent.h"
 
 struct records_placer {
     void (*start)(struct records_placer *p, struct records *r, struct loop *l);
@@ -12,6 +13,7 @@ struct records_placer {
     bool (*write)(struct records_placer *p, struct slice rows, struct records_ingest *k);
     /* The same for one own row that starts at the offset @at. It may take the memory of @row. */
     bool (*take)(struct records_placer *p, struct buf *row, size_t at);
+    bool (*lose)(struct records_placer *p, const struct unsent *u); /* False if it cannot yet. */
     void (*stop)(struct records_placer *p); /* Releases the loop, except for records_hold(). */
 };
 

@@ -49,6 +49,50 @@ static void records_drop(struct slice rows)
     metric_add(METRIC_records_dropped_total, records_count(rows));
 }
 
+/* Thread: any. */
+static void records_keep_loss(struct records *r, const struct unsent *u)
+{
+    pthread_mutex_lock(&r->reads_lock);
+    unsent_merge(&r->dropped, u);
+    pthread_mutex_unlock(&r->reads_lock);
+}
+
+/* For rows whose sender cannot be told. Thread: any. */
+static void records_lose(struct records *r, struct slice rows)
+{
+    struct unsent u = {.rows = 0};
+    struct slice bytes;
+    struct row row;
+
+    records_drop(rows);
+    while (row_next(&rows, &bytes) == 1 && row_read(bytes, &row) == 0) {
+        unsent_add(&u, &row);
+    }
+    if (u.rows > 0) {
+        records_keep_loss(r, &u);
+    }
+}
+
+static void records_tell_loss(void *arg, const struct unsent *u)
+{
+    struct records *r = arg;
+
+    if (u->rows > 0 && (r->cfg.placer == NULL || !r->cfg.placer->lose(r->cfg.placer, u))) {
+        records_keep_loss(r, u);
+    }
+}
+
+static void records_tell_dropped(struct records *r)
+{
+    struct unsent u;
+
+    pthread_mutex_lock(&r->reads_lock);
+    u = r->dropped;
+    r->dropped = (struct unsent){.rows = 0};
+    pthread_mutex_unlock(&r->reads_lock);
+    records_tell_loss(r, &u);
+}
+
 static void records_set_off(struct records *r, bool is_off)
 {
     metric_add(METRIC_records_store_off, is_off - r->is_off);
@@ -153,6 +197,7 @@ static void records_open(struct records *r)
     }
     store_set_erasures(r->store, r->cfg.erasures);
     store_set_coverage(r->store, r->cfg.archive != NULL ? &r->coverage : NULL);
+    unsent_watch(r->store, records_tell_loss, r);
     if (r->is_off) {
         LOG_INFO("the record store is available again");
         r->opened_ms = loop_now_ms(r->loop);
@@ -331,7 +376,11 @@ static void records_on_expire(struct timer *t)
     if (r->cfg.tick != NULL) {
         r->cfg.tick(r->cfg.arg);
     }
+    records_tell_dropped(r);
     if (r->store != NULL) {
+        const uint64_t now_us = (uint64_t)clock_cluster_ms(loop_clock(r->loop)) * 1000;
+
+        metric_set(METRIC_clickhouse_backlog_seconds_left, unsent_seconds_left(r->store, now_us));
         records_scrub(r);
     }
     if (r->store == NULL) {
@@ -408,7 +457,7 @@ static void records_on_flush(struct loop_task *t)
     int rv = r->pending.n > 0 ? records_write(r, buf_slice(&r->pending), k != NULL) : 0;
 
     if (rv != 0) {
-        records_drop(buf_slice(&r->pending));
+        records_lose(r, buf_slice(&r->pending));
     }
     buf_clear(&r->pending);
     r->waiters = NULL;
@@ -495,7 +544,7 @@ static void records_send(struct records *r, struct buf *rows, size_t headroom)
     struct records_message *m;
 
     if (atomic_load(&r->waiting_bytes) + rows->n > RECORDS_WAITING_BYTES) {
-        records_drop(slice_of(rows->p + headroom, rows->n - headroom));
+        records_lose(r, slice_of(rows->p + headroom, rows->n - headroom));
         buf_clear(rows);
         return;
     }
@@ -634,6 +683,7 @@ struct records *records_start(const struct records_cfg *cfg)
     r->heartbeat = heartbeat_new(HEARTBEAT_RECORDS, clock_system());
     pthread_mutex_init(&r->reads_lock, NULL);
     list_init(&r->reads);
+    metric_set(METRIC_clickhouse_backlog_seconds_left, -1);
     space_init(r);
     records_open(r);
     r->began_empty = r->store != NULL && store_bytes(r->store) == 0;
@@ -648,6 +698,7 @@ static void records_on_close(struct letter *l)
     struct records *r = m->records;
 
     gather_flush(r);
+    records_tell_dropped(r);
     if (r->cfg.placer != NULL) {
         r->cfg.placer->stop(r->cfg.placer);
     }

@@ -38,7 +38,8 @@ struct records {
     bool has_aside, began_empty, is_off;
     struct heartbeat *heartbeat;
     pthread_mutex_t reads_lock;
-    struct list reads; /* Of struct pending_read. Thread: any, with that lock. */
+    struct list reads;     /* Of struct pending_read. Thread: any, with that lock. */
+    struct unsent dropped; /* What the placer has not been told yet. Likewise. */
     struct space space;
     struct coverage coverage;
     uint64_t scrub_ms; /* When the files are checked next. */

@@ -7,6 +7,7 @@
 #include "node/telemetry/store/erasures.h"
 #include "node/telemetry/store/head.h"
 #include "node/telemetry/store/segment.h"
+#include "node/telemetry/store/unsent.h"
 #include "node/telemetry/store/walk.h"
 #include "storage/chunks.h"
 
@@ -44,6 +45,7 @@ struct run { /* Consecutive open rows of one segment. */
 
 struct team_usage {
     uint64_t bytes;
+    uint64_t backlog;  /* What the archive lacked of them at the last forecast. */
     uint64_t first_at; /* The team has no rows in blocks below this key. */
 };
 
@@ -80,6 +82,10 @@ struct store {
     bool has_datasets;
     uint64_t now_us; /* The time of the last store_expire(). */
     uint64_t followed_at;
+    struct unsent evicted;      /* By the current expiry_thin(). */
+    uint64_t unsent_evicted_us; /* When rows were last evicted unsent. */
+    void (*tell_unsent)(void *arg, const struct unsent *u); /* May be NULL. */
+    void *tell_arg;
     struct coverage *coverage;    /* May be NULL. */
     struct store_cursor archived; /* From walk_set_archived(). */
     uint64_t cached_bytes, cached_bytes_max;
@@ -113,6 +119,7 @@ uint64_t store_append_rows(struct store *s, struct copy *c, uint64_t at, struct 
 size_t blocks_find(const struct store *s,
                    uint64_t at); /* The first entry with a key from @at on. */
 struct store_block *blocks_get(const struct store *s, uint64_t at); /* Or NULL. */
+struct team_usage *blocks_team(struct store *s, struct slice name); /* Creates it if need be. */
 /* Enters a block that is on disk into the index and the totals. */
 struct store_block *blocks_enter(struct store *s, uint64_t at, const struct head *h,
                                  size_t head_bytes);
@@ -134,6 +141,8 @@ void segment_save(struct store *s, const struct copy *c);
 bool segment_load(void *store, uint64_t id, struct slice note);
 /* Removes rows while the blocks exceed the budget, at most @steps times. Returns how often. */
 unsigned expiry_fit(struct store *s, unsigned steps);
+/* Like store_thin(), for a @keep that may call expiry_note_evicted(). */
+void expiry_thin(struct store *s, uint64_t at, store_keep keep, void *arg);
 void expiry_note_evicted(struct store *s, const struct row *r);
 /* Applies the teams' time limits to one block. */
 void sweep_one(struct store *s, struct retention *rules, uint64_t at);

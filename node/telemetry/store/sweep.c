@@ -115,7 +115,7 @@ static void sweep_block(struct sweep_pass *p, uint64_t at, const struct head *h)
     store_begin(s);
     buf_init(&p->meta, ROW_LONG_TEXT_BYTES_MAX);
     arena_init(&p->arena, NULL);
-    (void)store_thin(s, at, sweep_keeps, p);
+    expiry_thin(s, at, sweep_keeps, p);
     arena_deinit(&p->arena);
     buf_deinit(&p->meta);
     c->segment.purged += p->purged;

@@ -44,3 +44,42 @@ test('a search has the same results in ClickHouse', { timeout: 600000, skip: chd
   await check();
   assert.equal(Math.max(...scans), 1);
 });
+
+test('a word in child spans does not make the node read their traces', { timeout: 600000, skip: chdbMissing }, async (t) => {
+  const engine = Object.assign(await startEngine(t), { up: true });
+  const c = await Cluster.start({ nodes: 1, more: engine.config });
+  t.after(() => c.stop());
+  const [node] = c.nodes;
+  const { dev } = await teamsWithKeys(c, { dev: { record_content: true } });
+  const startTime = new Date().toISOString(), late = `${'far from the preview '.repeat(200)}common`;
+  const event = (type, traceId, id, more) => ({ id: `${traceId}-${id}`, type: `${type}-create`, timestamp: startTime, body: { id: `${traceId}-${id}`, traceId, startTime, ...more } });
+  const pair = (trace, root, child, type = 'span') => [event('span', trace, 'root', root), event(type, trace, 'child', { parentObservationId: `${trace}-root`, ...child })];
+  const batch = [
+    ...Array.from({ length: 200 }, (_, i) => pair(`child${i}`, { input: 'plain' }, { input: late })).flat(),
+    ...pair('root', { input: late }, {}),
+    ...pair('preview', {}, { input: 'common' }, 'generation'),
+    ...pair('inherited', {}, { version: 'common' }),
+    ...pair('orphan', { parentObservationId: 'elsewhere', output: late }, {}),
+    ...pair('cycle', { parentObservationId: 'cycle-child', input: late }, { input: late }),
+    ...pair('own', {}, {}), { id: 'own', type: 'trace-create', timestamp: startTime, body: { id: 'own', input: late } },
+  ];
+  await post(c, node, dev, '/api/public/ingestion', { batch });
+  await c.until('the traces are finished', () => engine.hasFinished(206), 300000);
+  const search = async (filter) => {
+    const { items, partial } = await c.admin('GET', `query?${new URLSearchParams({ from: 'traces', filter })}`);
+    return [items.map(({ id }) => id).sort(), partial];
+  };
+  const found = [['cycle', 'inherited', 'orphan', 'own', 'preview', 'root'], false];
+  assert.deepEqual(await search('"common"'), found);
+
+  await c.kill(node, 'SIGTERM');
+  fs.rmSync(path.join(c.dir, `${node.name}-data/records`), { recursive: true });
+  c.run(node);
+  await c.ready();
+  await untilMigrated(c);
+  const child = [...Buffer.from('child')].map((byte) => `\\x${byte.toString(16)}`).join('');
+  let nRead = 0;
+  engine.delays = (body) => { nRead += body.includes(' AS wanted ') && body.includes(`'${child}`); };
+  assert.deepEqual(await search('"common"'), found);
+  assert.equal(nRead, 0);
+});

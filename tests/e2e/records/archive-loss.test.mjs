@@ -1,0 +1,75 @@
+// Records that are evicted before ClickHouse has them make the results for their period partial, on all nodes and after restarts.
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import test from 'node:test';
+import { chdbMissing, startEngine, untilMigrated } from '../lib/clickhouse.mjs';
+import { Cluster } from '../lib/cluster.mjs';
+import { post, teamsWithKeys } from '../lib/records.mjs';
+
+const PATIENCE_MS = 240000;
+
+test('an outage that outlasts the disks is remembered', { timeout: 900000, skip: chdbMissing }, async (t) => {
+  const engine = Object.assign(await startEngine(t), { up: true });
+  const c = await Cluster.start({ nodes: 2, more: engine.config.replace('{', '{size: 16MiB, ') });
+  t.after(() => c.stop());
+  const [first, second] = c.nodes;
+  const { dev } = await teamsWithKeys(c, { dev: { record_content: true } });
+  const until = (what, f) => c.until(what, f, PATIENCE_MS);
+  const metric = async (node, name) => Number((await (await fetch(`http://127.0.0.1:${node.admin}/metrics`)).text()).match(new RegExp(`^quorate_${name} (.*)`, 'm'))[1]);
+  const all = async (name, holds) => (await Promise.all(c.nodes.map((node) => metric(node, name)))).every(holds);
+  const doctor = () => c.ctl(['doctor']).stdout;
+  const count = async (more, node = first) => {
+    const { groups, partial } = await c.admin('POST', 'query', { filter: 'name=work', measures: 'count', ...more }, node);
+    return [groups[0].count, partial];
+  };
+  let sent = 0;
+  function send() {
+    const startTime = new Date().toISOString();
+    return post(c, first, dev, '/api/public/ingestion', { batch: Array.from({ length: 20 }, () => {
+      const id = `s${sent++}`;
+      return { id, type: 'span-create', timestamp: startTime, body: { id, traceId: id, name: 'work', startTime, input: randomBytes(24000).toString('base64') } };
+    }) });
+  }
+  const start = Date.now();
+  await send();
+  await untilMigrated(c);
+  await until('the traces are finished', () => engine.hasFinished(sent));
+  assert.deepEqual(await count(), [20, false]);
+  assert.ok(await all('clickhouse_backlog_seconds_left', (s) => s === -1));
+
+  engine.up = false;
+  await send();
+  await until('there is a forecast', () => all('clickhouse_backlog_seconds_left', (s) => s > 0));
+  assert.match(doctor(), /has room for about \d+ more/);
+  await until('rows are evicted', async () => await send() && all('clickhouse_dropped_total', (n) => n > 100));
+  await until('doctor reports the deletions', async () => await send() && /deletes records that ClickHouse lacks/.test(doctor()));
+  const after = new Date(Date.now() + 1000).toISOString();
+  await Promise.all(c.nodes.map((node) => c.kill(node, 'SIGKILL')));
+  engine.up = true;
+  c.nodes.forEach((node) => c.run(node));
+  await c.ready();
+
+  async function check() {
+    await untilMigrated(c);
+    await until('the nodes know of the loss', () => all('clickhouse_lacking', (n) => n === 1));
+    await until('a later period is complete', async () => !(await count({ since: after }))[1]);
+    await until('an earlier period is complete', async () => !(await count({ until: new Date(start).toISOString() }))[1]);
+    for (const node of c.nodes) {
+      const [n, partial] = await count({}, node);
+      assert.ok(n < sent && partial, `${n} of ${sent}`);
+    }
+    assert.deepEqual((await c.admin('GET', 'requests?limit=1000&name=none')).lost, ['clickhouse']);
+    assert.match(doctor(), /clickhouse lacks records from \S+ to \S+, so results for that period are partial/);
+  }
+  await check();
+
+  await c.kill(first, 'SIGTERM');
+  for (const name of fs.readdirSync(path.join(c.dir, `${first.name}-data`)).filter((f) => f.startsWith('records'))) {
+    fs.rmSync(path.join(c.dir, `${first.name}-data`, name), { recursive: true });
+  }
+  c.run(first);
+  await c.ready();
+  await check();
+});
