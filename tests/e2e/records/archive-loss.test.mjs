@@ -19,7 +19,7 @@ test('an outage that outlasts the disks is remembered', { timeout: 900000, skip:
   const until = (what, f) => c.until(what, f, PATIENCE_MS);
   const metric = async (node, name) => Number((await (await fetch(`http://127.0.0.1:${node.admin}/metrics`)).text()).match(new RegExp(`^quorate_${name} (.*)`, 'm'))[1]);
   const all = async (name, holds) => (await Promise.all(c.nodes.map((node) => metric(node, name)))).every(holds);
-  const doctor = () => c.ctl(['doctor']).stdout;
+  const doctor = async () => (await c.ctl('doctor')).out;
   const count = async (more, node = first) => {
     const { groups, partial } = await c.admin('POST', 'query', { filter: 'name=work', measures: 'count', ...more }, node);
     return [groups[0].count, partial];
@@ -42,9 +42,9 @@ test('an outage that outlasts the disks is remembered', { timeout: 900000, skip:
   engine.up = false;
   await send();
   await until('there is a forecast', () => all('clickhouse_backlog_seconds_left', (s) => s > 0));
-  assert.match(doctor(), /has room for about \d+ more/);
+  assert.match(await doctor(), /has room for about \d+ more/);
   await until('rows are evicted', async () => await send() && all('clickhouse_dropped_total', (n) => n > 100));
-  await until('doctor reports the deletions', async () => await send() && /deletes records that ClickHouse lacks/.test(doctor()));
+  await until('doctor reports the deletions', async () => await send() && /deletes records that ClickHouse lacks/.test(await doctor()));
   const after = new Date(Date.now() + 1000).toISOString();
   await Promise.all(c.nodes.map((node) => c.kill(node, 'SIGKILL')));
   engine.up = true;
@@ -61,7 +61,7 @@ test('an outage that outlasts the disks is remembered', { timeout: 900000, skip:
       assert.ok(n < sent && partial, `${n} of ${sent}`);
     }
     assert.deepEqual((await c.admin('GET', 'requests?limit=1000&name=none')).lost, ['clickhouse']);
-    assert.match(doctor(), /clickhouse lacks records from \S+ to \S+, so results for that period are partial/);
+    assert.match(await doctor(), /clickhouse lacks records from \S+ to \S+, so results for that period are partial/);
   }
   await check();
 
