@@ -20,6 +20,7 @@
 #include "base/crypto.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/metrics.h"
 #include "base/net/loop_turn.h"
 #include "base/net/signals.h"
 #include "base/plant.h"
@@ -513,6 +514,7 @@ static void node_start_records(struct node *n)
         (struct replication){.mailbox = n->mailbox, .consensus = n->consensus, .name = n->cfg.name};
     replication_init(&n->replication, &cfg, n->cfg.records_repair_delay_ms,
                      n->cfg.records_repair_bytes);
+    metric_set(METRIC_clickhouse_backlog_seconds_left, -1);
     n->records = cfg.bytes_max > 0 ? records_start(&cfg) : NULL;
     replication_start(&n->replication, n->loop, n->records);
     n->finder = (struct cluster_query_env){.raft_mailbox = n->mailbox,

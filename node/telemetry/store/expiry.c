@@ -53,9 +53,24 @@ void expiry_note_evicted(struct store *s, const struct row *r)
     if (s->coverage != NULL) {
         coverage_merge(s->coverage, COVERAGE_EVICTED, r->seen_us);
     }
-    if (!ROW_IS_JOINED(r->kind)) {
+    if (!ROW_IS_JOINED(r->kind) && !s->evicts_sent) {
         unsent_add(&s->evicted, r);
     }
+}
+
+struct expiry_pass {
+    struct store *store;
+    store_keep keep;
+    void *arg;
+    uint64_t position, sent_end; /* If the block has holes, the row's true position may be lower. */
+};
+
+static bool expiry_pass_keeps(void *arg, struct row *r, struct slice bytes)
+{
+    struct expiry_pass *p = arg;
+
+    p->store->evicts_sent = p->position++ < p->sent_end;
+    return p->keep(p->arg, r, bytes);
 }
 
 /* The loss is written in the same transaction, so no crash can forget it. */
@@ -68,7 +83,8 @@ void expiry_thin(struct store *s, uint64_t at, store_keep keep, void *arg)
     }
     s->evicted = (struct unsent){.segment = b->copy->segment.id, .end = b->to};
     store_begin(s);
-    (void)store_thin(s, at, keep, arg);
+    (void)store_thin(s, at, expiry_pass_keeps,
+                     &(struct expiry_pass){s, keep, arg, b->to - b->n, b->copy->sent_end});
     if (at > s->followed_at && s->evicted.rows > 0) {
         metric_add(METRIC_clickhouse_dropped_total, (int64_t)s->evicted.rows);
         s->unsent_evicted_us = (uint64_t)clock_cluster_ms(s->cfg.clock) * 1000;

@@ -683,7 +683,6 @@ struct records *records_start(const struct records_cfg *cfg)
     r->heartbeat = heartbeat_new(HEARTBEAT_RECORDS, clock_system());
     pthread_mutex_init(&r->reads_lock, NULL);
     list_init(&r->reads);
-    metric_set(METRIC_clickhouse_backlog_seconds_left, -1);
     space_init(r);
     records_open(r);
     r->began_empty = r->store != NULL && store_bytes(r->store) == 0;

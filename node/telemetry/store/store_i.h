@@ -19,6 +19,7 @@ struct copy { /* What the store keeps about a segment. */
     struct segment segment;
     uint64_t first_at, last_at; /* Its blocks lie between these keys. */
     size_t n_open;              /* Its rows that are not in a block yet. */
+    uint64_t sent_end; /* The archive got the rows before this position while they were open. */
 };
 
 struct store_block { /* An entry of the index, which is ordered by key. */
@@ -83,6 +84,7 @@ struct store {
     uint64_t now_us; /* The time of the last store_expire(). */
     uint64_t followed_at;
     struct unsent evicted;      /* By the current expiry_thin(). */
+    bool evicts_sent;           /* The archive has its current row. */
     uint64_t unsent_evicted_us; /* When rows were last evicted unsent. */
     void (*tell_unsent)(void *arg, const struct unsent *u); /* May be NULL. */
     void *tell_arg;

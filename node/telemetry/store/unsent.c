@@ -95,13 +95,13 @@ int64_t unsent_seconds_left(struct store *s, uint64_t now_us)
     int64_t fits_s = 0, fails_s = UNSENT_S_MAX + 1;
     uint64_t since_us;
 
+    if (s->unsent_evicted_us + UNSENT_LAG_US > now_us) {
+        return 0;
+    }
     if (s->coverage == NULL ||
         !(s->coverage->is_down ||
           (first < s->n_blocks && s->blocks[first].at + UNSENT_LAG_US < now_us))) {
         return -1;
-    }
-    if (s->unsent_evicted_us + UNSENT_LAG_US > now_us) {
-        return 0;
     }
     since_us = unsent_measure(s, first);
     if (since_us >= now_us) {

@@ -154,6 +154,16 @@ void walk_release(struct store *s, const struct walk_block *b)
 
 void walk_set_archived(struct store *s, const struct store_cursor *c)
 {
+    size_t n;
+    const struct run *runs = store_runs(s, &n);
+
+    n = c->edits == s->generation && c->offset != s->archived.offset ? n : 0;
+    for (size_t i = 0; i < n; i++) {
+        runs[i].copy->sent_end = runs[i].copy->segment.end - runs[i].copy->n_open;
+    }
+    for (size_t i = 0; i < n && runs[i].at + runs[i].bytes <= c->offset; i++) {
+        runs[i].copy->sent_end += records_count(slice_of(s->open.p + runs[i].at, runs[i].bytes));
+    }
     s->archived = *c;
     store_followed(s, c->at);
 }

@@ -25,20 +25,21 @@ test('an outage that outlasts the disks is remembered', { timeout: 900000, skip:
     return [groups[0].count, partial];
   };
   let sent = 0;
-  function send() {
-    const startTime = new Date().toISOString();
+  function send(at = Date.now()) {
+    const startTime = new Date(at).toISOString();
     return post(c, first, dev, '/api/public/ingestion', { batch: Array.from({ length: 20 }, () => {
       const id = `s${sent++}`;
       return { id, type: 'span-create', timestamp: startTime, body: { id, traceId: id, name: 'work', startTime, input: randomBytes(24000).toString('base64') } };
     }) });
   }
-  const start = Date.now();
-  await send();
+  const firstAt = Date.now() - 60000;
+  await send(firstAt);
   await untilMigrated(c);
   await until('the traces are finished', () => engine.hasFinished(sent));
   assert.deepEqual(await count(), [20, false]);
   assert.ok(await all('clickhouse_backlog_seconds_left', (s) => s === -1));
 
+  const before = new Date(firstAt + 1).toISOString();
   engine.up = false;
   await send();
   await until('there is a forecast', () => all('clickhouse_backlog_seconds_left', (s) => s > 0));
@@ -55,7 +56,8 @@ test('an outage that outlasts the disks is remembered', { timeout: 900000, skip:
     await untilMigrated(c);
     await until('the nodes know of the loss', () => all('clickhouse_lacking', (n) => n === 1));
     await until('a later period is complete', async () => !(await count({ since: after }))[1]);
-    await until('an earlier period is complete', async () => !(await count({ until: new Date(start).toISOString() }))[1]);
+    await until('an earlier period is complete', async () => !(await count({ until: before }))[1]);
+    assert.deepEqual(await count({ until: before }), [20, false]);
     for (const node of c.nodes) {
       const [n, partial] = await count({}, node);
       assert.ok(n < sent && partial, `${n} of ${sent}`);

@@ -585,6 +585,29 @@ static void test_a_gateway_reports_no_losses_of_a_replaced_cluster(void **state)
     world_end();
 }
 
+static void test_servers_remember_what_a_gateway_has_dropped(void **state)
+{
+    struct world_node *gateway = &world.nodes[3];
+    const uint64_t now_us = UINT64_MAX / 2; /* It does not expire. */
+
+    (void)state;
+    begin_quiet(3);
+    *gateway = (struct world_node){.disk = "3"};
+    world_start(gateway);
+    run(1000);
+    keeper_share_losses(gateway->keeper, true);
+    assert_true(keeper_lose_unsent(gateway->keeper,
+                                   &(struct unsent){7, now_us, .newest_us = now_us}, NULL));
+    run(3000);
+    world_remove(gateway);
+    run(3000);
+    for (unsigned i = 0; i < 3; i++) {
+        assert_int_equal(world.nodes[i].status.lost, 7);
+        assert_true(world.nodes[i].status.losses->is_unsent);
+    }
+    world_end();
+}
+
 static void test_region_patterns(void **state)
 {
     (void)state;
@@ -607,6 +630,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_derived_rows_are_repaired_but_not_counted),
         cmocka_unit_test(test_a_gateway_reads_long_catalogs_less_often),
         cmocka_unit_test(test_a_gateway_reports_no_losses_of_a_replaced_cluster),
+        cmocka_unit_test(test_servers_remember_what_a_gateway_has_dropped),
         cmocka_unit_test(test_no_row_is_lost_or_comes_back),
     };
 
