@@ -154,14 +154,14 @@ void walk_release(struct store *s, const struct walk_block *b)
 
 void walk_set_archived(struct store *s, const struct store_cursor *c)
 {
-    size_t n;
-    const struct run *runs = store_runs(s, &n);
+    size_t n_runs, n = 0;
+    const struct run *runs = store_runs(s, &n_runs);
 
-    n = c->edits == s->generation && c->offset != s->archived.offset ? n : 0;
-    for (size_t i = 0; i < n; i++) {
-        runs[i].copy->sent_end = runs[i].copy->segment.end - runs[i].copy->n_open;
+    for (; c->edits == s->generation && n < n_runs && runs[n].at + runs[n].bytes <= c->offset;
+         n++) {
+        runs[n].copy->sent_end = runs[n].copy->segment.end - runs[n].copy->n_open;
     }
-    for (size_t i = 0; i < n && runs[i].at + runs[i].bytes <= c->offset; i++) {
+    for (size_t i = 0; i < n; i++) {
         runs[i].copy->sent_end += records_count(slice_of(s->open.p + runs[i].at, runs[i].bytes));
     }
     s->archived = *c;

@@ -40,7 +40,9 @@ test('an outage that outlasts the disks is remembered', { timeout: 900000, skip:
   assert.ok(await all('clickhouse_backlog_seconds_left', (s) => s === -1));
 
   const before = new Date(firstAt + 1).toISOString();
+  await until('both nodes have sent them', () => all('clickhouse_sent_total', (n) => n >= 20));
   engine.up = false;
+  await until('the nodes notice the outage', () => all('clickhouse_down', (n) => n === 1));
   await send();
   await until('there is a forecast', () => all('clickhouse_backlog_seconds_left', (s) => s > 0));
   assert.match(await doctor(), /has room for about \d+ more/);

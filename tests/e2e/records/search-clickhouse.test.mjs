@@ -54,7 +54,11 @@ test('a word in child spans does not make the node read their traces', { timeout
   const startTime = new Date().toISOString(), late = `${'far from the preview '.repeat(200)}common`;
   const event = (type, traceId, id, more) => ({ id: `${traceId}-${id}`, type: `${type}-create`, timestamp: startTime, body: { id: `${traceId}-${id}`, traceId, startTime, ...more } });
   const pair = (trace, root, child, type = 'span') => [event('span', trace, 'root', root), event(type, trace, 'child', { parentObservationId: `${trace}-root`, ...child })];
+  const { usage } = await (await fetch(`${c.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${dev}` },
+    body: JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: late }] }) })).json();
   const batch = [
+    ...pair('child-call', { input: 'plain', output: 'plain' }, { model: 'sim/echo', endTime: new Date().toISOString(),
+      usage: { input: usage.prompt_tokens, output: usage.completion_tokens } }, 'generation'),
     ...Array.from({ length: 200 }, (_, i) => pair(`child${i}`, { input: 'plain' }, { input: late })).flat(),
     ...pair('root', { input: late }, {}),
     ...pair('preview', {}, { input: 'common' }, 'generation'),
@@ -64,7 +68,7 @@ test('a word in child spans does not make the node read their traces', { timeout
     ...pair('own', {}, {}), { id: 'own', type: 'trace-create', timestamp: startTime, body: { id: 'own', input: late } },
   ];
   await post(c, node, dev, '/api/public/ingestion', { batch });
-  await c.until('the traces are finished', () => engine.hasFinished(206), 300000);
+  await c.until('the traces are finished', () => engine.hasFinished(207), 300000);
   const search = async (filter) => {
     const { items, partial } = await c.admin('GET', `query?${new URLSearchParams({ from: 'traces', filter })}`);
     return [items.map(({ id }) => id).sort(), partial];
