@@ -72,7 +72,7 @@ struct keeper {
     bool is_current, is_loaded, is_stopped, shares_losses;
     struct strmap residency; /* Maps a team to its regions, as a string. */
     struct buf losses;       /* Catalog entries with CATALOG_LOST. */
-    /* The latest rows that no node took, and that this one evicted unsent. An id of 0 means none. */
+    /* The latest rows that no node took, and that this one evicted unsent; id 0 if none. */
     struct catalog_entry dropped, evicted;
     /* A round fetches every member's catalog, and ends with a survey. */
     size_t n_polling;

@@ -1,5 +1,5 @@
 /* Turns the rows that this node gives up into catalog entries. All nodes keep those until the rows
- * would have expired. An entry grows while the loss goes on, and its `end` tells the newest version. */
+ * would have expired. An entry grows while the loss goes on, and its newest `end` is highest. */
 #include "node/telemetry/placement/keeper_i.h"
 
 static void loss_extend(struct keeper *k, struct catalog_entry *e, const struct unsent *u,

@@ -25,7 +25,7 @@ struct coverage {
     atomic_bool is_down;          /* Writes to the archive fail. */
     atomic_bool is_mixed;         /* Some node writes no finished rows. */
     _Atomic uint64_t interval_ms; /* How long rows may wait for their batch. */
-    /* Thread: records. The archive has the blocks up to that key, and what was stored by that time. */
+    /* Thread: records. The archive has the blocks up to that key, and the rows up to that time. */
     uint64_t followed_at, sent_us;
     bool has_unsent_loss; /* Likewise. The keeper knows of rows that never reached it. */
 };

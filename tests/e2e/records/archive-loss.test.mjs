@@ -14,7 +14,7 @@ test('an outage that outlasts the disks is remembered', { timeout: 900000, skip:
   const engine = Object.assign(await startEngine(t), { up: true });
   const c = await Cluster.start({ nodes: 2, more: engine.config.replace('{', '{size: 16MiB, ') });
   t.after(() => c.stop());
-  const [first, second] = c.nodes;
+  const [first] = c.nodes;
   const { dev } = await teamsWithKeys(c, { dev: { record_content: true } });
   const until = (what, f) => c.until(what, f, PATIENCE_MS);
   const metric = async (node, name) => Number((await (await fetch(`http://127.0.0.1:${node.admin}/metrics`)).text()).match(new RegExp(`^quorate_${name} (.*)`, 'm'))[1]);
