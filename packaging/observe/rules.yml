@@ -591,7 +591,7 @@ groups:
             A node has not been able to write to ClickHouse for ten minutes, and its log has the cause. Records wait on the nodes'
             disks, and are sent when ClickHouse returns. `quoratectl doctor` says how long the disks will last.
       - alert: QuorateArchiveBacklog
-        expr: min by (namespace, cluster, gateway_cluster) (quorate_clickhouse_backlog_seconds_left >= 0) < 3600
+        expr: min by (namespace, cluster, gateway_cluster) (quorate_clickhouse_backlog_seconds_left > 0 or (quorate_clickhouse_backlog_seconds_left == 0 and quorate_clickhouse_dropped_total > 0)) < 3600
         for: 3m
         labels: {severity: critical}
         annotations:

@@ -61,7 +61,6 @@ test('the shipped alerts in a real Prometheus', { skip, timeout: 1_400_000, conc
   };
   const until = (what, holds) => staging.c.until(what, async () => await holds() || pause(500, false), WAIT_MS);
   const fires = async ({ name }, alert) => (await prometheus.query(`ALERTS{alertstate="firing", alertname="Quorate${alert}", gateway_cluster="${name}"}`)).length > 0;
-  const fired = async () => (await prometheus.query(`count by (gateway_cluster, alertname) (count_over_time(${FIRING}[1h]))`)).map(({ metric }) => metric);
 
   // @cause starts the incident, and returns its repair. The alerts in @also are true consequences, which may or may not last long enough.
   async function play(where, what, alerts, also, cause) {
@@ -80,6 +79,11 @@ test('the shipped alerts in a real Prometheus', { skip, timeout: 1_400_000, conc
 
   discover(production.c.nodes);
   await until('every node is scraped', async () => (await prometheus.query('quorate_ready == 1')).length === 4);
+  // Prometheus takes five seconds to discover its first targets, which is long enough for the shortened QuorateDown.
+  await until('nothing fires', async () => (await prometheus.query(FIRING)).length === 0);
+  const began = Date.now();
+  const fired = async () => (await prometheus.query(`count by (gateway_cluster, alertname) (count_over_time(${FIRING}[${Date.now() - began}ms]))`))
+    .map(({ metric }) => metric);
 
   await t.test('a rolling upgrade under traffic fires nothing', async () => {
     const { c } = production;
@@ -150,7 +154,8 @@ test('the shipped alerts in a real Prometheus', { skip, timeout: 1_400_000, conc
       play(staging, 'a provider fails, and there is no fallback', ['CallsFailing'], PROVIDER, outage(staging, 'failing', 'html-500')),
       play(staging, 'a certificate is about to expire', ['CertificateExpiresSoon'], ['CertificateExpiring'], () => {
         const file = path.join(c.dir, 'n1.pem'), valid = fs.readFileSync(file);
-        fs.writeFileSync(file, execFileSync('openssl', ['x509', '-in', file, '-CA', 'ca.pem', '-CAkey', 'ca.key', '-days', '1'], { cwd: c.dir }));
+        fs.writeFileSync(file, execFileSync('openssl', ['req', '-x509', '-config', '/dev/null', '-key', 'n1.key', '-subj', '/CN=n1', '-days', '1', '-CA', 'ca.pem',
+          '-CAkey', 'ca.key', '-addext', 'subjectAltName=DNS:n1', '-addext', 'extendedKeyUsage=serverAuth,clientAuth'], { cwd: c.dir }));
         return () => fs.writeFileSync(file, valid);
       }),
     ]);
@@ -171,7 +176,7 @@ test('the shipped alerts in a real Prometheus', { skip, timeout: 1_400_000, conc
     const archive = await listen(t, http.createServer((q, r) => r.writeHead(503).end()));
     const withArchive = (text) => `${text}records: {size: 16MiB, clickhouse: "http://127.0.0.1:${archive}", clickhouse_interval: 500ms}\n`;
     await play(staging, 'the archive is dead', ['ArchiveDown'], [...RESTART, 'ArchiveBacklog'], () => reconfigure(withArchive));
-    await play(staging, 'records are deleted before they are archived', ['ArchiveRecordsLost'], ['ArchiveIncomplete', 'RecordsDropped'], async () => {
+    await play(staging, 'records are deleted before they are archived', ['ArchiveRecordsLost'], ['ArchiveIncomplete', 'RecordsLost', 'RecordsDropped'], async () => {
       const repair = await reconfigure(withArchive);
       const stop = repeat(t, 200, () => {
         const at = `${Date.now()}000000`;
