@@ -34,8 +34,9 @@ struct tries_row { /* A span of a call, or a request. */
     struct slice request; /* Its id, or that of the span's partner. */
     struct slice trace;   /* Of a request: the one that it has joined. */
     uint64_t at_us, end_us, prompt, input_tokens, output_tokens;
-    uint64_t stated_us; /* Its start by its own clock. */
-    uint64_t sender;    /* A hash of the key and the user, which all tries of a call share. */
+    uint64_t stated_us;   /* Its start by its own clock. */
+    uint64_t answered_us; /* Of a request: its client has waited until then at least. */
+    uint64_t sender;      /* A hash of the key and the user, which all tries of a call share. */
     struct slice model, model_asked;
     bool has_failed, has_user;
     bool is_paired;  /* It has its partner for certain. */
@@ -81,6 +82,7 @@ static bool tries_add(struct erase *e, struct buf *list, const struct row *r)
                             .at_us = r->at_us,
                             .end_us = r->at_us + r->total_us,
                             .stated_us = r->at_us,
+                            .answered_us = r->at_us + pairing_waited_us(r, false),
                             .prompt = r->prompt_hash,
                             .sender = slice_hash(r->user, slice_hash(r->key, 0)),
                             .has_user = r->user.n > 0 && (r->flags & ROW_USER_OF_BODY) == 0,
@@ -172,7 +174,7 @@ static bool tries_fits(const struct tries_row *call, const struct tries_row *r)
 
     return slice_eq(call->team, r->team) && r->model_asked.n > 0 &&
            (call->end_us == call->at_us ||
-            r->end_us - r->at_us <= call->end_us - call->at_us + PAIRING_SLACK_US) &&
+            r->answered_us - r->at_us <= call->end_us - call->at_us + PAIRING_SLACK_US) &&
            (r->has_failed ||
             (!call->is_paired && (!has_tokens || call->input_tokens == r->input_tokens ||
                                   call->output_tokens == r->output_tokens))) &&
@@ -238,8 +240,8 @@ static bool tries_are_accounted(const struct tries_group *g, struct tries_list l
             return false;
         }
         if (last == NULL || !last->has_failed || last->is_paired ||
-            r->at_us + PAIRING_SLACK_US < last->end_us ||
-            r->end_us - first->at_us > g->longest_us + PAIRING_SLACK_US) {
+            r->at_us + PAIRING_SLACK_US < last->answered_us ||
+            r->answered_us - first->at_us > g->longest_us + PAIRING_SLACK_US) {
             first = r;
             n_series++;
         }

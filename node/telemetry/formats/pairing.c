@@ -13,6 +13,7 @@
 #define PAIRING_NEAR        32  /* Requests compared on each side of a span. */
 #define PAIRING_FAR         256 /* Further ones that are compared with a span that remains. */
 #define PAIRING_EDGES_BYTES (1u << 30)
+#define PAIRING_STALL_US    2000000u
 
 /* The log has an address in lower case, and a span has it as the application spells it. */
 static bool pairing_is_same_user(struct slice a, struct slice b)
@@ -180,15 +181,20 @@ bool pairing_is_model(struct slice of_span, struct slice asked, struct slice ser
     return slice_eq(of_span, asked) || (served.n > 0 && slice_search(of_span, served) < of_span.n);
 }
 
-/* Returns how long the client of @r has waited at least. A node takes the end after it has sent the
- * response, and may lose its core for any time in between, but it takes the first byte before. Of
- * a stream that is only the beginning, so there the prompt must speak for the pair too. */
-static uint64_t pairing_waited_us(const struct row *r, const struct row *span)
+/* A node takes the end after it has sent the response, and may lose its core in between, but it
+ * takes the first byte before. Of a stream that is only the beginning, so there the prompt must
+ * speak for the pair too, and the rest must be short enough for a stall. */
+uint64_t pairing_waited_us(const struct row *r, bool has_same_prompt)
 {
-    return r->first_byte_us > 0 && ((r->flags & ROW_STREAM) == 0 ||
-                                    prompt_hash_agrees(r->prompt_hash, span->prompt_hash))
-               ? r->first_byte_us
-               : r->total_us;
+    const uint64_t rest_us =
+        r->first_byte_us > 0 && r->first_byte_us < r->total_us ? r->total_us - r->first_byte_us : 0;
+
+    if ((r->flags & ROW_STREAM) == 0) {
+        return r->total_us - rest_us;
+    }
+    return r->total_us - (!has_same_prompt             ? 0
+                          : rest_us < PAIRING_STALL_US ? rest_us
+                                                       : PAIRING_STALL_US);
 }
 
 /* Without tokens, the outcome must agree instead, and either the prompt or the duration. */
@@ -203,7 +209,8 @@ static bool pairing_resembles(const struct row *r, const struct row *span)
 
     return agrees && span->model.n > 0 && pairing_may_be(r, span) &&
            (span->total_us == 0 ||
-            pairing_waited_us(r, span) <= span->total_us + PAIRING_SLACK_US) &&
+            pairing_waited_us(r, prompt_hash_agrees(r->prompt_hash, span->prompt_hash)) <=
+                span->total_us + PAIRING_SLACK_US) &&
            pairing_is_model(span->model, r->model_asked, r->model);
 }
 

@@ -32,6 +32,8 @@ struct pairing {
 bool pairing_is_call(const struct row *r); /* Whether @r is a span of a model call. */
 /* A span names either the requested model or the provider's version of it, which may add a date. */
 bool pairing_is_model(struct slice of_span, struct slice asked, struct slice served);
+/* Returns how long the client of the request @r has waited at least. */
+uint64_t pairing_waited_us(const struct row *r, bool has_same_prompt);
 void pairing_find(struct pairing *t, struct row *rows, size_t n, struct arena *a);
 /* Merges a pair: the gateway's tokens, cost and outcome, at the span's position in its trace. With
  * @as_span the row has the span's id and kind, which SDKs know; otherwise the request's. */

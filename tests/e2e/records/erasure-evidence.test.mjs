@@ -14,6 +14,7 @@ const g = random(Number(process.env.SEED ?? 1));
 const CALLS = Number(process.env.CALLS ?? 90);
 const USERS = ['ada', 'bob', 'cy'];
 const TEMPLATE = 'Answer from these "notes".\n'.repeat(40);
+const LARGE = 1; // This seed gets a response that exceeds the sockets' buffers.
 const usage = { prompt_tokens: 30, completion_tokens: 4 };
 let c, keys, nResponses = 0;
 
@@ -22,7 +23,7 @@ const server = http.createServer(async (req, res) => {
   const { seed, stream } = JSON.parse(await text(req) || '{}'), id = `chatcmpl-${++nResponses}`;
   await pause(seed ?? 0);
   res.writeHead(seed ? 200 : 422, { 'content-type': seed && stream ? 'text/event-stream' : 'application/json' });
-  const body = JSON.stringify(seed ? { id, usage, choices: [{ index: 0, [stream ? 'delta' : 'message']: { content: 'Noted.' }, finish_reason: 'stop' }] }
+  const body = JSON.stringify(seed ? { id, usage, choices: [{ index: 0, [stream ? 'delta' : 'message']: { content: seed === LARGE ? 'Noted.'.repeat(2e6) : 'Noted.' }, finish_reason: 'stop' }] }
     : { error: { message: 'Try again.' } });
   res.end(seed && stream ? `data: ${body}\n\ndata: [DONE]\n\n` : body);
 });
@@ -61,6 +62,7 @@ async function run(call, key) {
     const response = await fetch(`${c.gatewayUrl(c.nodes[0])}/v1/chat/completions`, { method: 'POST',
       headers: { authorization: `Bearer ${key}`, ...(call.names === 'both' && { 'x-quorate-user': call.user }) },
       body: JSON.stringify({ model: 'p/m', seed, stream, user: call.senders?.[i], messages: messages(call.prompt) }) });
+    if (seed === LARGE) await pause(300); // It delays the request's end, as a stall of the node does.
     body = await response.text();
     assert.equal(response.ok, seed > 0, body);
     call.requests.push(response.headers.get('x-request-id'));
@@ -87,7 +89,7 @@ async function endSpans(team, calls) {
     return calls.every((x) => x.requests.every((id) => byId.has(id))) && byId;
   });
   for (const call of calls) {
-    const last = requests.get(call.requests.at(-1)), end = Math.ceil((last.at_us + last.total_us) / 1000);
+    const last = requests.get(call.requests.at(-1)), end = Math.ceil((last.at_us + (call.tries.at(-1) === LARGE ? last.first_byte_us : last.total_us)) / 1000);
     for (const span of call.spans) span.endTimeUnixNano = `${end + call.skew}000000`;
   }
 }
@@ -157,6 +159,10 @@ async function fates(call) {
 test('a failed request with the same prompt is a try only if its body names the same user', async () => {
   assert.deepEqual(await fates(await traced({ tries: [0, 20], reports: 'id', senders: ['alias', 'alias'] })), ['erased', 'erased']);
   assert.deepEqual(await fates(await traced({ tries: [0, 20], reports: 'id', senders: ['bob', 'alias'] })), ['reported', 'erased']);
+});
+
+test('a try is erased although the node takes the end of the next one late', async () => {
+  assert.deepEqual(await fates(await traced({ tries: [0, LARGE], reports: 'id' })), ['erased', 'erased']);
 });
 
 for (const names of ['span', 'root']) {

@@ -346,11 +346,14 @@ static void test_pairing_after_a_stall(void **state)
     static const struct {
         uint64_t first_byte_us, flags, prompt_hash;
         bool pairs;
-    } cases[] = {{9000, 0, 0, true},
-                 {9000, ROW_STREAM, 1u << 20, true},
-                 {9000, ROW_STREAM, 0, false},
-                 {200000, 0, 1u << 20, false},
-                 {0, 0, 1u << 20, false}};
+        uint64_t more_us;
+    } cases[] = {{9000, 0, 0, true, 0},
+                 {9000, 0, 1u << 20, true, 30000000},
+                 {9000, ROW_STREAM, 1u << 20, false, 30000000},
+                 {9000, ROW_STREAM, 1u << 20, true, 0},
+                 {9000, ROW_STREAM, 0, false, 0},
+                 {200000, 0, 1u << 20, false, 0},
+                 {0, 0, 1u << 20, false, 0}};
     struct arena a;
 
     (void)state;
@@ -360,7 +363,7 @@ static void test_pairing_after_a_stall(void **state)
         struct row rows[2] = {{.id = SLICE("r"),
                                .model = SLICE("gpt"),
                                .at_us = 5000000,
-                               .total_us = 310000,
+                               .total_us = 310000 + cases[i / 2].more_us,
                                .first_byte_us = cases[i / 2].first_byte_us,
                                .flags = cases[i / 2].flags,
                                .prompt_hash = cases[i / 2].prompt_hash,
