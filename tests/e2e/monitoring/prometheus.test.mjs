@@ -176,7 +176,7 @@ test('the shipped alerts in a real Prometheus', { skip, timeout: 1_400_000, conc
     const archive = await listen(t, http.createServer((q, r) => r.writeHead(503).end()));
     const withArchive = (text) => `${text}records: {size: 16MiB, clickhouse: "http://127.0.0.1:${archive}", clickhouse_interval: 500ms}\n`;
     await play(staging, 'the archive is dead', ['ArchiveDown'], [...RESTART, 'ArchiveBacklog'], () => reconfigure(withArchive));
-    await play(staging, 'records are deleted before they are archived', ['ArchiveRecordsLost'], ['ArchiveIncomplete', 'RecordsLost', 'RecordsDropped'], async () => {
+    await play(staging, 'records are deleted before they are archived', ['ArchiveBacklog', 'ArchiveRecordsLost'], ['ArchiveIncomplete', 'RecordsLost', 'RecordsDropped'], async () => {
       const repair = await reconfigure(withArchive);
       const stop = repeat(t, 200, () => {
         const at = `${Date.now()}000000`;
