@@ -39,6 +39,7 @@ struct keeper_member_status {
 struct keeper_loss {
     char node[KEEPER_NAME_BYTES];
     uint64_t rows, oldest_us, newest_us;
+    uint64_t teams; /* For unsent_has_team(). An unsent loss's entry has it as `purged`. */
     bool is_unsent; /* See CATALOG_UNSENT. */
 };
 struct keeper_status {

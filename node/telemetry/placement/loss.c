@@ -9,6 +9,7 @@ static void loss_extend(struct keeper *k, struct catalog_entry *e, const struct 
         *e = (struct catalog_entry){keeper_new_id(k), .oldest_us = UINT64_MAX};
     }
     e->flags = CATALOG_LOST | (k->shares_losses ? CATALOG_UNSENT : 0);
+    e->purged |= u->teams;
     e->end += u->rows;
     e->rows += counts ? u->rows : 0;
     e->oldest_us = u->oldest_us < e->oldest_us ? u->oldest_us : e->oldest_us;

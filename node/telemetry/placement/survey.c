@@ -142,6 +142,7 @@ static void survey_loss(struct survey *s, const struct facts *f)
     rows = e->rows < e->end - f->known_end ? e->rows : e->end - f->known_end;
     status->lost += rows;
     l->rows += rows;
+    l->teams |= (e->flags & CATALOG_UNSENT) != 0 ? e->purged : UINT64_MAX;
     l->is_unsent = l->is_unsent || (e->flags & CATALOG_UNSENT) != 0;
     l->oldest_us = e->oldest_us < l->oldest_us ? e->oldest_us : l->oldest_us;
     l->newest_us = e->newest_us > l->newest_us ? e->newest_us : l->newest_us;

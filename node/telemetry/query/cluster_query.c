@@ -37,6 +37,28 @@ static bool cluster_query_has_archive(const struct cluster_query *f)
     return f->archive.to_archive && f->archive.status == 0;
 }
 
+static bool cluster_query_reads_any(const struct query *q, uint64_t teams)
+{
+    for (const struct query_term *t = q->terms; t < q->terms + q->n_terms; t++) {
+        if (t->tag == QUERY_TAG_team && !unsent_has_team(teams, t->value)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void cluster_query_add_name(struct slice *names, size_t *n, size_t max, struct slice name)
+{
+    size_t i = 0;
+
+    while (i < *n && !slice_eq(names[i], name)) {
+        i++;
+    }
+    if (i == *n && i < max) {
+        names[(*n)++] = name;
+    }
+}
+
 static void cluster_query_list_lost(struct cluster_query *f)
 {
     const struct keeper_status *s = &f->by->replication->status;
@@ -47,18 +69,13 @@ static void cluster_query_list_lost(struct cluster_query *f)
     }
     for (const struct keeper_loss *l = s->losses; l < s->losses + s->n_losses; l++) {
         struct slice name = arena_slice(&f->arena, slice_str(l->node));
-        size_t i = 0;
         if (l->newest_us < q.since_us || (q.until_us > 0 && l->oldest_us >= q.until_us) ||
-            (!l->is_unsent && cluster_query_has_archive(f))) {
+            (!l->is_unsent && cluster_query_has_archive(f)) ||
+            !cluster_query_reads_any(&q, l->teams)) {
             continue;
         }
-        f->lost[f->n_lost++] = name;
-        while (i < f->n_missing && !slice_eq(f->missing[i], name)) {
-            i++;
-        }
-        if (i == f->n_missing && i < ARRAY_LEN(f->missing)) {
-            f->missing[f->n_missing++] = name;
-        }
+        cluster_query_add_name(f->lost, &f->n_lost, ARRAY_LEN(f->lost), name);
+        cluster_query_add_name(f->missing, &f->n_missing, ARRAY_LEN(f->missing), name);
     }
 }
 

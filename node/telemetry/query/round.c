@@ -45,14 +45,27 @@ static void plan_add_shard(struct query_run *r, size_t node)
     }
 }
 
+static bool plan_reads_any(const struct query_run *r, uint64_t teams)
+{
+    for (size_t i = 0; i < r->statement.n_local; i++) {
+        const struct predicate *p = r->statement.terms[i];
+
+        if (p->op == PREDICATE_IN && p->n_values == 1 && p->operand.field->how == HOW_MEMBER &&
+            p->operand.field->tag == QUERY_TAG_team && !unsent_has_team(teams, p->values->text)) {
+            return false;
+        }
+    }
+    return r->all_teams || unsent_has_team(teams, r->team);
+}
+
 /* A trace or session that starts in the period can have spans that start after it. */
 static void plan_note_unsent(struct query_run *r, struct slice name, uint64_t start_us,
-                             uint64_t newest_us)
+                             uint64_t newest_us, uint64_t teams)
 {
     const struct statement *s = &r->statement;
     const bool is_alone = (s->source & FROM_CALLS) != 0 && !s->needs.needs_trace;
 
-    if (newest_us >= s->since_us && newest_us >= s->received_since_us &&
+    if (plan_reads_any(r, teams) && newest_us >= s->since_us && newest_us >= s->received_since_us &&
         start_us < s->received_until_us &&
         start_us < operand_add(s->until_us, is_alone ? 0 : ROUND_LATE_US)) {
         r->unsent = arena_slice(&r->arena, name);
@@ -68,7 +81,7 @@ static void plan_list_unsent(struct query_run *r)
     for (size_t i = 0; i < r->census.n_nodes; i++) {
         for (struct slice rest = r->census.nodes[i].catalog.entries; catalog_next(&rest, &e);) {
             if ((e.flags & CATALOG_UNSENT) != 0) {
-                plan_note_unsent(r, e.text, e.oldest_us, e.newest_us);
+                plan_note_unsent(r, e.text, e.oldest_us, e.newest_us, e.purged);
             }
         }
     }
@@ -83,13 +96,13 @@ static bool plan_list_lost(struct query_run *r, bool has_archive)
 
     for (const struct keeper_loss *l = s->losses; l < s->losses + s->n_losses; l++) {
         if (l->is_unsent && has_archive) {
-            plan_note_unsent(r, slice_str(l->node), l->oldest_us, l->newest_us);
+            plan_note_unsent(r, slice_str(l->node), l->oldest_us, l->newest_us, l->teams);
             continue;
         }
         r->lost_us = l->newest_us > r->lost_us ? l->newest_us : r->lost_us;
         losses = slice_str(arena_printf(&r->arena, "%s%s%llu", losses.p, losses.n > 0 ? ", " : "",
                                         (unsigned long long)l->newest_us));
-        if (l->newest_us >= r->statement.since_us &&
+        if (plan_reads_any(r, l->teams) && l->newest_us >= r->statement.since_us &&
             l->newest_us >= r->statement.received_since_us &&
             l->oldest_us < r->statement.received_until_us) {
             any = true;

@@ -26,19 +26,29 @@ void run_warn(struct query_run *r, const char *why)
     r->can_improve = true;
 }
 
-void run_miss(struct query_run *r, struct slice node)
+static bool run_lists(struct slice names, struct slice node)
 {
-    for (struct slice rest = buf_slice(&r->missing); rest.n > 0;) {
-        if (slice_eq(slice_trim(split_next(&rest, ',')), node)) {
-            return;
+    while (names.n > 0) {
+        if (slice_eq(slice_trim(split_next(&names, ',')), node)) {
+            return true;
         }
     }
-    buf_printf(&r->missing, "%s%.*s", r->missing.n > 0 ? ", " : "", SLICE_FMT(node));
+    return false;
+}
+
+void run_miss(struct query_run *r, struct slice node)
+{
+    if (!run_lists(buf_slice(&r->missing), node)) {
+        buf_printf(&r->missing, "%s%.*s", r->missing.n > 0 ? ", " : "", SLICE_FMT(node));
+    }
 }
 
 void run_lose(struct query_run *r, struct slice node)
 {
     run_miss(r, node);
+    if (run_lists(r->lost, node)) {
+        return;
+    }
     r->lost = slice_str(arena_printf(&r->arena, "%s%s%.*s", r->lost.n > 0 ? r->lost.p : "",
                                      r->lost.n > 0 ? ", " : "", SLICE_FMT(node)));
 }

@@ -58,6 +58,19 @@ void expiry_note_evicted(struct store *s, const struct row *r)
     }
 }
 
+static bool expiry_keeps(void *arg, struct row *r, struct slice bytes)
+{
+    struct expiry *e = arg;
+    bool goes = !ROW_IS_PERMANENT(r->kind) && (e->is_old || strmap_get(&e->teams, r->team) != NULL);
+
+    (void)bytes;
+    e->n += goes && !ROW_IS_JOINED(r->kind);
+    if (goes && !e->is_old) {
+        expiry_note_evicted(e->store, r);
+    }
+    return !goes;
+}
+
 struct expiry_pass {
     struct store *store;
     store_keep keep;
@@ -87,25 +100,14 @@ void expiry_thin(struct store *s, uint64_t at, store_keep keep, void *arg)
                      &(struct expiry_pass){s, keep, arg, b->to - b->n, b->copy->sent_end});
     if (at > s->followed_at && s->evicted.rows > 0) {
         metric_add(METRIC_clickhouse_dropped_total, (int64_t)s->evicted.rows);
-        s->unsent_evicted_us = (uint64_t)clock_cluster_ms(s->cfg.clock) * 1000;
+        if (keep == expiry_keeps) { /* A team's own limit says nothing about the node's space. */
+            s->unsent_evicted_us = (uint64_t)clock_cluster_ms(s->cfg.clock) * 1000;
+        }
         if (s->tell_unsent != NULL) {
             s->tell_unsent(s->tell_arg, &s->evicted);
         }
     }
     (void)store_commit(s);
-}
-
-static bool expiry_keeps(void *arg, struct row *r, struct slice bytes)
-{
-    struct expiry *e = arg;
-    bool goes = !ROW_IS_PERMANENT(r->kind) && (e->is_old || strmap_get(&e->teams, r->team) != NULL);
-
-    (void)bytes;
-    e->n += goes && !ROW_IS_JOINED(r->kind);
-    if (goes && !e->is_old) {
-        expiry_note_evicted(e->store, r);
-    }
-    return !goes;
 }
 
 /* --- age --- */

@@ -14,13 +14,27 @@ void unsent_merge(struct unsent *u, const struct unsent *more)
     u->oldest_us = u->rows == 0 || more->oldest_us < u->oldest_us ? more->oldest_us : u->oldest_us;
     u->newest_us = more->newest_us > u->newest_us ? more->newest_us : u->newest_us;
     u->rows += more->rows;
+    u->teams |= more->teams;
+}
+
+/* The bits are stored and sent to other nodes. */
+static uint64_t unsent_team_bits(struct slice team)
+{
+    const uint64_t hash = slice_hash(team, 0);
+
+    return UINT64_C(1) << hash % 64 | UINT64_C(1) << hash / 64 % 64;
+}
+
+bool unsent_has_team(uint64_t teams, struct slice team)
+{
+    return (unsent_team_bits(team) & ~teams) == 0;
 }
 
 void unsent_add(struct unsent *u, const struct row *r)
 {
     const uint64_t start_us = r->at_us > 0 && r->at_us < r->seen_us ? r->at_us : r->seen_us;
 
-    unsent_merge(u, &(struct unsent){1, start_us, .newest_us = r->seen_us});
+    unsent_merge(u, &(struct unsent){1, start_us, r->seen_us, .teams = unsent_team_bits(r->team)});
 }
 
 void unsent_watch(struct store *s, void (*tell)(void *arg, const struct unsent *u), void *arg)

@@ -8,10 +8,12 @@ struct unsent {
     uint64_t rows;
     uint64_t oldest_us, newest_us; /* Their earliest start, and their latest arrival. */
     uint64_t segment, end; /* They were evicted from before this position; 0 if never stored. */
+    uint64_t teams;        /* A Bloom filter of their teams. */
 };
 
 void unsent_add(struct unsent *u, const struct row *r);
 void unsent_merge(struct unsent *u, const struct unsent *more);
+bool unsent_has_team(uint64_t teams, struct slice team);
 
 struct store;
 /* @tell runs in the transaction that evicts the rows. */

@@ -15,7 +15,7 @@ test('an outage that outlasts the disks is remembered', { timeout: 900000, skip:
   const c = await Cluster.start({ nodes: 2, more: engine.config.replace('{', '{size: 16MiB, ') });
   t.after(() => c.stop());
   const [first] = c.nodes;
-  const { dev } = await teamsWithKeys(c, { dev: { record_content: true } });
+  const { dev, calm } = await teamsWithKeys(c, { dev: { record_content: true }, calm: {} });
   const until = (what, f) => c.until(what, f, PATIENCE_MS);
   const metric = async (node, name) => Number((await (await fetch(`http://127.0.0.1:${node.admin}/metrics`)).text()).match(new RegExp(`^quorate_${name} (.*)`, 'm'))[1]);
   const all = async (name, holds) => (await Promise.all(c.nodes.map((node) => metric(node, name)))).every(holds);
@@ -60,6 +60,11 @@ test('an outage that outlasts the disks is remembered', { timeout: 900000, skip:
     await until('a later period is complete', async () => !(await count({ since: after }))[1]);
     await until('an earlier period is complete', async () => !(await count({ until: before }))[1]);
     assert.deepEqual(await count({ until: before }), [20, false]);
+    await until('another team is complete', async () => !(await c.admin('POST', 'query', { filter: 'team=calm', measures: 'count' })).partial);
+    const sessions = (key) => fetch(`${c.gatewayUrl(first)}/api/public/sessions`, { headers: { authorization: `Bearer ${key}` } });
+    await until('its SDKs get totals', async () => (await sessions(calm)).ok);
+    assert.equal((await count({ filter: 'team=dev' }))[1], true);
+    assert.equal((await sessions(dev)).status, 503);
     for (const node of c.nodes) {
       const [n, partial] = await count({}, node);
       assert.ok(n < sent && partial, `${n} of ${sent}`);
@@ -76,4 +81,26 @@ test('an outage that outlasts the disks is remembered', { timeout: 900000, skip:
   c.run(first);
   await c.ready();
   await check();
+});
+
+test('a team that outgrows its own limit during an outage harms no other', { timeout: 900000, skip: chdbMissing }, async (t) => {
+  const engine = Object.assign(await startEngine(t), { up: true });
+  const c = await Cluster.start({ nodes: 1, more: engine.config });
+  t.after(() => c.stop());
+  const { small } = await teamsWithKeys(c, { small: { record_content: true, record_size: '1KiB' }, calm: {} });
+  const until = (what, f) => c.until(what, f, PATIENCE_MS);
+  const doctor = async () => (await c.ctl('doctor')).out;
+  const isPartial = async (team) => (await c.admin('POST', 'query', { filter: `team=${team}`, measures: 'count' })).partial;
+  await untilMigrated(c);
+  engine.up = false;
+  await until('rows are lost', async () => {
+    const id = randomBytes(8).toString('hex'), startTime = new Date().toISOString();
+    await post(c, c.nodes[0], small, '/api/public/ingestion', { batch: [
+      { id, type: 'span-create', timestamp: startTime, body: { id, traceId: id, startTime, input: randomBytes(200000).toString('base64') } }] });
+    return /clickhouse lacks records from/.test(await doctor());
+  });
+  assert.doesNotMatch(await doctor(), /out of space/);
+  engine.up = true;
+  await until('the other team is complete', async () => !await isPartial('calm'));
+  assert.equal(await isPartial('small'), true);
 });
