@@ -167,6 +167,8 @@ void mark_deinit(struct gov *g);
 void mark_flush(struct gov *g); /* Hands the marks of this turn to the storage thread now. */
 i128 mark_idle(const struct gov *g, const struct slot *s);
 i128 mark_free(const struct gov *g, const struct slot *s); /* Not reserved: usable, idle, rising. */
+/* What requests have reserved or spent. Credit on its way back is neither that nor free. */
+i128 mark_taken(const struct gov *g, const struct slot *s);
 void mark_look(struct gov *g, struct gacct *a, struct slot *s); /* Raises or lowers if need be. */
 /* Returns up to @most of what is free: idle credit now, usable credit once the disk says less. */
 void mark_give(struct gov *g, struct gacct *a, struct slot *s, i128 most);

@@ -38,6 +38,11 @@ i128 mark_free(const struct gov *g, const struct slot *s)
     return avail + mark_idle(g, s) + (s->wm_next > s->wm ? s->wm_next - s->wm : 0);
 }
 
+i128 mark_taken(const struct gov *g, const struct slot *s)
+{
+    return s->G - s->R - mark_free(g, s) - i128_max(0, s->wm - s->wm_next);
+}
+
 bool mark_is_writing_first(const struct gacct *a)
 {
     const struct slot *s = a != NULL ? lease_cur(a) : NULL;

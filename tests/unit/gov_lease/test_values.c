@@ -210,6 +210,23 @@ static void credit_for_a_burst_goes_back_before_the_user_is_idle(void **state)
     lone_stop(&n, true);
 }
 
+static void credit_on_its_way_back_does_not_count_as_reserved(void **state)
+{
+    struct slot *s;
+    i128 taken;
+
+    (void)state;
+    use(DEVS(20, "hard"));
+    pass(1000);
+    s = lease_cur(ada());
+    taken = mark_taken(n.gov, s);
+    assert_true(taken == slot_used(s));
+    mark_give(n.gov, ada(), s, mark_free(n.gov, s));
+    assert_true(s->wm_next < s->wm);
+    assert_true(mark_taken(n.gov, s) == taken);
+    lone_stop(&n, true);
+}
+
 static void a_server_behind_gateway_nodes_leases_for_users_once_it_serves_one(void **state)
 {
     struct cmd join = {
@@ -330,6 +347,7 @@ int main(void)
         TEST(it_is_reported_in_its_turn),
         TEST(an_occasional_user_is_not_reported_between_use_and_idleness),
         TEST(credit_for_a_burst_goes_back_before_the_user_is_idle),
+        TEST(credit_on_its_way_back_does_not_count_as_reserved),
         TEST(a_server_behind_gateway_nodes_leases_for_users_once_it_serves_one),
         TEST(a_portals_limit_does_not_rebuild_the_table_and_applies_once),
         TEST(a_new_value_does_not_rebuild_the_table_of_limits),

@@ -293,7 +293,7 @@ static void survey_here(struct gov *g, uint64_t acct, const struct sip_id *ids, 
         .peak = survey_peak(g, acct)};
     *ret_spent = (struct survey_spent){0};
     if (s != NULL) {
-        const i128 taken = s->G - s->R - mark_free(g, s) + slot_over(s);
+        const i128 taken = mark_taken(g, s) + slot_over(s);
         *ret_spent = (struct survey_spent){s->wid, s->inc, slot_used(s), (uint64_t)s->heard};
         ret->busy = i128_max(0, (int64_t)((uint64_t)taken - ret_spent->used));
     }
