@@ -2,6 +2,7 @@
  * flight has been applied. A distant quorum takes too long for that, so it also leaves
  * POLICY_BATCH_MS after the last one. */
 #include "raft/policy/policy_i.h"
+#include "raft/state/each/ledger_merge.h"
 
 void policy_arm(struct policy *p, uint64_t ms, uint64_t now_ms)
 {

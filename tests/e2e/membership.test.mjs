@@ -300,7 +300,8 @@ test('a snapshot comes over a slow line, through cuts and a crash, without an el
   await c.kill(away);
   // Keys whose patterns cannot be compressed. With their audit entries they take some eight hundred kilobytes.
   await c.admin('PUT', 'teams/big', {}, leader);
-  const pattern = () => crypto.randomBytes(150).toString('base64url');
+  // Each is one word with a fixed start, so that none can look like a vendor's token.
+  const pattern = () => `m0${crypto.randomBytes(148).toString('base64url').replace(/[-_]/g, '0')}`;
   for (let i = 0; i < 80; i++) {
     await c.admin('POST', 'keys', { team: 'big', models: Array.from({ length: 32 }, pattern) }, leader);
   }

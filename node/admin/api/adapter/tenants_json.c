@@ -2,6 +2,7 @@
 #include "base/text/split.h"
 #include "node/admin/api/adapter/outline.h"
 #include "node/admin/api/adapter/tenants.h"
+#include "node/admin/self/caller.h"
 
 /* --- fields --- */
 
