@@ -91,14 +91,27 @@ void coordinator_free(struct query_engine *e)
 
 /* --- queries --- */
 
+/* A new plan reads the other copies of a failed node's rows. Rows that `each` has had cannot be
+ * taken back, and a repeat with less time than the first run could find less. */
+static bool coordinator_repeats(const struct query_run *r)
+{
+    return r->has_failed_node && r->status == 0 && !r->is_repeat && r->query->each == NULL &&
+           r->query != &r->engine->warmup.query && !atomic_load(&r->is_canceled) &&
+           clock_mono_ms(clock_system()) + COORDINATOR_QUERY_MS / 2 < r->deadline_ms;
+}
+
 static void coordinator_on_finished(struct letter *l)
 {
     struct query_run *r = CONTAINER_OF(l, struct query_run, letter);
     uint64_t announced_bytes = r->announced_bytes; /* done() may free the run. */
 
-    r->query->status = r->status;
-    r->query->err = r->err;
-    r->query->done(r->query);
+    if (coordinator_repeats(r)) {
+        trace_query_repeat(r);
+    } else {
+        r->query->status = r->status;
+        r->query->err = r->err;
+        r->query->done(r->query);
+    }
     /* Do not wait for the run to be freed, which a client that reads slowly can delay. */
     working_copies_announce(&announced_bytes, 0);
 }
@@ -113,7 +126,10 @@ static void coordinator_on_turn(struct letter *l)
 {
     struct query_run *r = CONTAINER_OF(l, struct query_run, letter);
 
-    r->until_ms = clock_mono_ms(clock_system()) + COORDINATOR_QUERY_MS;
+    if (!r->is_repeat) {
+        r->deadline_ms = clock_mono_ms(clock_system()) + COORDINATOR_QUERY_MS;
+    }
+    r->until_ms = r->deadline_ms;
     run_begin(r);
 }
 

@@ -208,7 +208,7 @@ static void shard_on_response(struct letter *l)
 
     buf_clear(&s->left);
     if (s->status != 0 || !scan_call_read_response(buf_slice(&s->body), &response)) {
-        s->has_failed = r->round.has_gaps = true;
+        s->has_failed = r->has_failed_node = r->round.has_gaps = true;
         run_miss(r, s->name);
         run_warn(r, RUN_GAPS);
         round_part_done(r);

@@ -125,7 +125,8 @@ struct query_run {
     struct slice json, team;
     bool all_teams, as_span;
     unsigned reading; /* The flags for statement_read_as(). */
-    uint64_t now_us, until_ms;
+    uint64_t now_us;
+    uint64_t deadline_ms, until_ms; /* The second moves when the page is being completed. */
     uint64_t team_since_us; /* The rows that arrived before it are those of an earlier team. */
     struct statement statement, counting;
     struct collector collector, counter;
@@ -134,7 +135,9 @@ struct query_run {
     int status;
     struct errmsg err;
     const char *warning;
-    bool can_improve; /* See struct result. */
+    bool can_improve;     /* See struct result. */
+    bool has_failed_node; /* It was in the plan, so other copies of its rows were not read. */
+    bool is_repeat;
     struct buf missing;
     struct slice lost;
     /* Where the rows are. Without segments, the query fails. */
@@ -192,6 +195,10 @@ bool run_is_over(struct query_run *r);
 /* Sizes the next batch by the bytes of the last. */
 void run_adapt(struct query_run *r, size_t min);
 struct assembly run_assembly(struct query_run *r, struct collector *c);
+
+/* --- trace_query.c --- */
+/* Frees @r, and runs its query again within the same time limit. Thread: that of the reply. */
+void trace_query_repeat(struct query_run *r);
 
 /* --- round.c --- */
 /* Finds the shards, and goes on with @then. */

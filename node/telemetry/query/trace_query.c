@@ -49,11 +49,15 @@ static void trace_query_on_raft(struct letter *l)
     coordinator_submit(r);
 }
 
-void trace_query_begin(struct trace_query *q, struct slice json)
+/* Only a repeat has a @deadline_ms yet. */
+static void trace_query_start(struct trace_query *q, struct slice json, struct slice team,
+                              uint64_t deadline_ms)
 {
     struct query_run *r = mem_zalloc(sizeof *r);
 
     q->run = r;
+    r->deadline_ms = deadline_ms;
+    r->is_repeat = deadline_ms > 0;
     r->query = q;
     r->by = q->by;
     r->engine = q->by->engine;
@@ -63,13 +67,24 @@ void trace_query_begin(struct trace_query *q, struct slice json)
     r->now_us = trace_query_now_us();
     arena_init(&r->arena, NULL);
     r->json = json.n > 0 ? arena_slice(&r->arena, json) : SLICE("{}");
-    r->team = q->team.n > 0 ? arena_slice(&r->arena, q->team) : SLICE("");
+    r->team = team.n > 0 ? arena_slice(&r->arena, team) : SLICE("");
     if (q->all_teams || q->with_earlier_teams) {
         coordinator_submit(r);
     } else {
         r->letter.deliver = trace_query_on_raft;
         mailbox_send(r->by->raft_mailbox, &r->letter);
     }
+}
+
+void trace_query_begin(struct trace_query *q, struct slice json)
+{
+    trace_query_start(q, json, q->team, 0);
+}
+
+void trace_query_repeat(struct query_run *r)
+{
+    trace_query_start(r->query, r->json, r->team, r->deadline_ms);
+    run_free(r);
 }
 
 void trace_query_cancel(struct trace_query *q)

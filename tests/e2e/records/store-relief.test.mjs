@@ -41,25 +41,31 @@ test('a record store that hangs is passed over, and doctor names it', { timeout:
   await c.apply({ kind: 'team', name: 'a', spec: {} });
   const key = (await c.key({ team: 'a', can: ['read'] })).secret;
   await c.caughtUp();
-  await c.until('the spans are stored', async () => await sendSpans(c, n, key, 5, 100) === 200);
+  for (const to of c.nodes) await c.until('the spans are stored', async () => await sendSpans(c, to, key, 5, 100) === 200);
   await c.until('a request is served', async () => await chat(c, n, key) === 200);
   const request = await c.until('it is stored', async () => (await c.admin('GET', 'requests?team=a&kind=request', undefined, n)).items[0]);
+  await c.until('every record has its copies', async () => (await c.statuses()).every(({ data: { records }, members }) =>
+    records.rows >= 16 && records.under_replicated === 0 && members.every((m) => m.records.reachable)));
 
   // Opening a pipe that nobody reads blocks, as a hung disk does.
   const pipe = dataDir(c, n, 'records.catalog.new');
   await c.until('the pipe is in place', async () => execFileSync('mkfifo', [pipe]));
-  // Some of these reach the thread after it has blocked, but before that counts as a stall.
-  const lists = [], lookups = [];
-  await c.until('the thread hangs', async () => {
-    lists.push(listSpans(c, n, 'a').then(({ count }) => count, String));
-    lookups.push(c.admin('GET', `requests/${request.id}`, undefined, n).then(({ id }) => id, String));
-    return await chat(c, n, key) === 200 && /"thread":"records"/.test(c.log(n.name));
-  });
-  assert.deepEqual(new Set(await Promise.all(lists)), new Set([5]));
-  assert.deepEqual(new Set(await Promise.all(lookups)), new Set([request.id]));
+  // The thread blocks while some of these are under way, and others reach it before that counts as a stall.
+  let hangs = false;
+  const repeat = async (read) => {
+    const results = new Set();
+    do results.add(await read().catch(String)); while (!hangs);
+    return results;
+  };
+  const lists = [0, 1, 2].map(() => repeat(async () => (await listSpans(c, n, 'a')).count));
+  const lookups = repeat(async () => (await c.admin('GET', `requests/${request.id}`, undefined, n)).id);
+  await c.until('the thread hangs', async () => await chat(c, n, key) === 200 && /"thread":"records"/.test(c.log(n.name)))
+    .finally(() => { hangs = true; });
+  for (const counts of await Promise.all(lists)) assert.deepEqual(counts, new Set([15]));
+  assert.deepEqual(await lookups, new Set([request.id]));
   assert.equal(await chat(c, n, key), 200);
   assert.equal(await sendSpans(c, n, key, 1, 100), 503);
-  assert.deepEqual(await listSpans(c, n, 'a'), { count: 5, missing: [n.name] });
+  assert.deepEqual(await listSpans(c, n, 'a'), { count: 15, missing: [n.name] });
   await c.until('doctor names it', async () => /failed .*record store of n2/.test(await doctor(c, 'records')));
 
   const reader = fs.openSync(pipe, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
