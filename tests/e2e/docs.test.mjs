@@ -9,7 +9,7 @@ import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
-import { blocksOf, pagesOf, scriptOf } from './lib/examples.mjs';
+import { blocksOf, pagesOf, quickStartOf, scriptOf } from './lib/examples.mjs';
 import { here } from './lib/here.mjs';
 import { provider } from './lib/provider.mjs';
 import { python } from './lib/python.mjs';
@@ -17,7 +17,7 @@ import { listsMissing, Simulator } from './lib/vendors/simulator.mjs';
 
 const root = path.resolve(here, '../..');
 const pages = ['README.md', ...pagesOf(root)];
-const quickStart = path.join(root, 'docs/tutorial/quick-start.md');
+const { file: quickStart, ...steps } = quickStartOf(root);
 const binaries = [process.env.QUORATED, process.env.QUORATECTL].map((p) => (p ? path.dirname(p) : path.join(root, 'build/dev/bin')));
 
 const sdks = { SDK_PYTHON: python('openai'), SDK_NODE: process.execPath, SDK_MODULES: here };
@@ -33,9 +33,9 @@ function checkElsewhere(page, { line, info, text }) {
   }
 }
 
-// Gives a node the credentials that the examples expect it to read, except OpenAI's, which only the reader's shell has.
+// Gives a node the credentials that the examples expect it to read, except the quick start's, which only the reader's shell has.
 // A proxy keeps it from calling the hosts that they name.
-async function nodeSettings(t, vendorUrl) {
+async function nodeSettings(t, ...mocks) {
   const text = pages.map((page) => scriptOf(path.join(root, page))).join(''), named = (pattern) => [...text.matchAll(pattern)].map((m) => m[1]);
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-secrets-'));
   for (const name of ['vault.token', ...named(/\{file: ([\w.-]+)\}/g)]) fs.writeFileSync(path.join(dir, name), 'an-example');
@@ -44,8 +44,8 @@ async function nodeSettings(t, vendorUrl) {
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   t.after(() => { proxy.close(); fs.rmSync(dir, { recursive: true }); });
   return {
-    env: Object.fromEntries(named(/\{env: (?!OPENAI_API_KEY)(\w+)\}/g).map((name) => [name, `an-example-${name}`])),
-    more: `proxy: {url: "http://127.0.0.1:${proxy.address().port}", no_proxy: ["${new URL(vendorUrl).host}", "${new URL(vault.url).host}"]}
+    env: Object.fromEntries(named(/\{env: (?!OPENAI_API_KEY|ANTHROPIC_API_KEY)(\w+)\}/g).map((name) => [name, `an-example-${name}`])),
+    more: `proxy: {url: "http://127.0.0.1:${proxy.address().port}", no_proxy: ${JSON.stringify([...mocks, vault.url].map((url) => new URL(url).host))}}
 secrets: {dir: "${dir}", vault: {address: "${vault.url}", prefix: secret/data/quorate, auth: token, credential_file: "${dir}/vault.token"}}`,
   };
 }
@@ -55,7 +55,8 @@ async function startCluster(t) {
   const vendor = await Simulator.start(), { base_url: url, api_key: { value: credential } } = vendor.provider('openai');
   t.after(() => vendor.stop());
   vendor.respond = () => ({ text: 'Hello from the vendor.' });
-  const cluster = await Cluster.start({ nodes: 1, ...await nodeSettings(t, url) });
+  const anthropic = vendor.provider('anthropic'), slack = await provider(t, { '/services/': () => 'ok' });
+  const cluster = await Cluster.start({ nodes: 1, ...await nodeSettings(t, url, slack.url) });
   t.after(() => cluster.stop());
   await cluster.until('all features are on', async () => {
     const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');
@@ -72,9 +73,12 @@ async function startCluster(t) {
     QUORATE_ENDPOINT: `http://127.0.0.1:${node.admin}`,
     QUORATE_TOKEN_FILE: path.join(cluster.dir, 'admin.token'),
     OPENAI_BASE_URL: url,
+    ANTHROPIC_BASE_URL: anthropic.base_url.replace(/\/v1$/, ''),
+    ANTHROPIC_API_KEY: anthropic.api_key.value,
+    SLACK: `${slack.url}/services/T000/B000/XXXX`,
     PATH: [path.dirname(sdks.SDK_PYTHON), ...binaries, process.env.PATH].join(':'),
   };
-  return { cluster, vendor, run: (script, key = credential) => runScript(script, cluster.dir, { ...env, OPENAI_API_KEY: key }) };
+  return { cluster, vendor, slack, run: (script, key = credential) => runScript(script, cluster.dir, { ...env, OPENAI_API_KEY: key }) };
 }
 
 // The script is a file, not standard input, so that a command which reads its input cannot swallow the rest of the page.
@@ -92,29 +96,71 @@ async function runScript(script, cwd, env) {
   return text;
 }
 
+// Runs the quick start's last step. A change reaches the gateway a moment after its command, so a request is repeated
+// until its response begins with the lines that the page shows.
+async function runTrials({ cluster, slack, run }, key) {
+  const hello = /^hello\(\) \{[^]*?^\}$/m.exec(steps.setup)[0];
+  const posted = (pattern) => slack.asked.some(({ body }) => pattern.test(body.text));
+  const call = () => run(`KEY=${key}\n${hello}\nhello`);
+  const statuses = [];
+  for (const [i, { lang, text }] of steps.trials.entries()) {
+    if (lang !== 'sh') continue;
+    for (const line of text.trim().split('\n')) {
+      if (line !== 'hello') {
+        await run(`set -o pipefail; { ${line}\n} 2>&1 | sed s/warning:/expected:/`); // These commands disturb traffic on purpose.
+        continue;
+      }
+      const shown = steps.trials[i + 1].text.split('\n').flatMap((each) => each.split('...')).filter(Boolean), refused = shown[0].includes('429');
+      await cluster.until(`the response has ${shown}`, async () => {
+        const response = await call();
+        return shown.every((part) => response.includes(part)) && (!refused || posted(/research-day is refusing requests/));
+      });
+      statuses.push(shown[0].split(' ')[1]);
+    }
+  }
+  assert.deepEqual(statuses, ['200', '429']);
+  await cluster.until('Slack has the test message', async () => posted(/test/i));
+  await cluster.until('the team is served again', async () => (await call()).includes('200 OK'));
+}
+
 // The page must fail without the vendor's credential, and then work with it as it says.
-async function runWithVendor(t, script) {
-  const { vendor, run } = await startCluster(t);
+async function runQuickStart(t) {
+  const world = await startCluster(t), { cluster, vendor, run } = world, script = scriptOf(quickStart, steps.isSetup);
   await assert.rejects(run(script, ''), /openai|No provider/i);
   await assert.rejects(run(script, 'sk-proj-4f9d27c1b8e35a60d2c7'), /401/);
   await run('quoratectl delete provider openai', '');
-  await run(script);
+  const output = await run(`${script}echo "KEY=$KEY"`);
   assert.ok(vendor.bill() > 0);
+  await cluster.until("the run's team pays", async () => /sim/.test(await run('quoratectl usage --team research --by provider')));
+  await runTrials(world, /^KEY=(.+)/m.exec(output)[1]);
 }
+
+test('the quick start works without accounts, with the replacements that it names', { skip, timeout: 240000 }, async (t) => {
+  const { run } = await startCluster(t), text = fs.readFileSync(quickStart, 'utf8');
+  const replacements = [...text.matchAll(/`(sim\/\w+)` for `(\S+)`/g)];
+  assert.equal(replacements.length, 2);
+  const script = scriptOf(quickStart, (b) => steps.isSetup(b) && !b.text.includes('provider discover')).replace(/^.*\$SLACK.*$/m, '');
+  assert.match(await run(replacements.reduce((all, [, model, real]) => all.replaceAll(real, model), script), ''), /x-quorate-provider: sim/);
+});
+
+test('the quick start introduces at most ten concepts', () => {
+  const concepts = fs.readFileSync(quickStart, 'utf8').match(/\*\*.+?\*\*/g);
+  assert.ok(concepts.length <= 10, `${concepts}`);
+});
 
 // The README's reader has exported the vendor's credential before a start at the default address.
 async function runReadme(t, script) {
   const { cluster, vendor, run } = await startCluster(t);
   const local = script.replaceAll('http://127.0.0.1:8080', cluster.gatewayUrl(cluster.nodes[0]));
-  assert.match(await run(local.replace('gpt-4o-mini', 'sim/echo'), ''), /^Hello$/m);
+  assert.match(await run(local.replace(/gpt-[\w.-]+/, 'sim/echo'), ''), /^Hello$/m);
   assert.match(await run(`quoratectl provider discover\n${local}`), /^Hello from the vendor\.$/m);
   assert.ok(vendor.bill() > 0);
 }
 
 // The example that adds Ollama runs elsewhere, but later ones name that provider.
 const ollama = 'quoratectl provider add ollama --url "$OPENAI_BASE_URL" --price 0.1/0.4\n';
-const setup = scriptOf(quickStart, (b) => b.lang === 'sh') + ollama;
-const request = scriptOf(quickStart, (b) => b.text.startsWith('curl '));
+const setup = steps.setup + ollama;
+const request = scriptOf(quickStart, (b) => b.text.startsWith('hello()'));
 
 for (const page of pages) {
   test(page, { timeout: 240000 }, async (t) => {
@@ -123,7 +169,7 @@ for (const page of pages) {
     if (script === null) return;
     if (skip) return t.skip(skip);
     if (page === 'README.md') return runReadme(t, script);
-    if (file === quickStart) return runWithVendor(t, script);
+    if (file === quickStart) return runQuickStart(t);
     const { run } = await startCluster(t);
     await run(setup + script);
   });

@@ -63,3 +63,12 @@ export function scriptOf(file, wanted = () => true) {
   }).join('');
   return steps ? prelude + steps : null;
 }
+
+// Splits the quick start's shell blocks into the set-up, which the other pages assume, and the trials of its last step.
+// The set-up needs SLACK, and the key and base URL of OpenAI and Anthropic in their SDKs' variables.
+export function quickStartOf(root) {
+  const file = path.join(root, 'docs/tutorial/quick-start.md');
+  const lastStep = fs.readFileSync(file, 'utf8').split('\n').findLastIndex((line) => /^## \d/.test(line));
+  const isSetup = (block) => block.line < lastStep;
+  return { file, isSetup, setup: scriptOf(file, (b) => b.lang === 'sh' && isSetup(b)), trials: blocksOf(file).filter((b) => !isSetup(b)) };
+}
