@@ -77,7 +77,7 @@ static int reconcile_check_values(struct reconcile *r)
     r->options.aliases = rest;
     while (split_next_trimmed(&rest, ',', &entry)) {
         if (split_next(&entry, '=').n == 0 || entry.n == 0) {
-            return cli_fail(CLI_USAGE, "--alias takes pairs such as my-deployment=gpt-5");
+            return cli_fail(CLI_USAGE, "--alias takes pairs such as my-deployment=gpt-6-sol");
         }
     }
     if (reconcile_has(r, OPT_DECIMAL) && !slice_eq(decimal, SLICE("point")) &&

@@ -280,7 +280,7 @@ static const struct own_argument own_until = {"until", "The end of the period, w
                                               NULL};
 static const struct own_argument own_filter = {
     "filter",
-    "Terms that must all match, such as: model=gpt-4o* user=ada error=true "
+    "Terms that must all match, such as: model=gpt-6* user=ada error=true "
     "cost>0.5 latency>2s session=ID",
     NULL};
 static const struct own_argument own_cursor = {"cursor", "The value of next in the previous page.",

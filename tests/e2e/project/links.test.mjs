@@ -124,6 +124,17 @@ test('only the upgrade guide, the glossary and the commands for upgrades mention
   assert.deepEqual(pages.filter((page) => /feature\s+level/i.test(read(page))), []);
 });
 
+test('only the upgrade guide and the reference mention compatibility levels', () => {
+  const pages = writtenPages().filter((page) => page !== 'docs/guides/upgrading.md');
+  assert.deepEqual(pages.filter((page) => /compatibility[\s-]+level/i.test(read(page))), []);
+});
+
+// A table's row, a command and a program's output cannot be wrapped.
+test('no line of prose in a written page has over 130 characters', () => {
+  const long = (page) => withoutFences(read(page)).split('\n').flatMap((line, i) => (/^(?!\|).{130,}\S$/.test(line) ? [`${page}:${i + 1}`] : []));
+  assert.deepEqual(writtenPages().flatMap(long), []);
+});
+
 function exists(mention) {
   const [file, anchor] = mention.split('#');
   return fs.existsSync(path.join(root, file)) && (!anchor || anchorsOf(read(file)).includes(anchor));

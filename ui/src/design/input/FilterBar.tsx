@@ -84,7 +84,7 @@ export function FilterBar({ source, period, placeholder }: FilterBarProps): JSX.
       <Icon icon={funnel} />
       <input className="control" aria-label="Filter" autoComplete="off" spellCheck={false} value={text}
         {...combobox.input}
-        placeholder={placeholder ?? 'Filter, such as error=true model=gpt-4o* latency>2s'}
+        placeholder={placeholder ?? 'Filter, such as error=true model=gpt-6* latency>2s'}
         onChange={(event) => { setText(event.target.value); setOpen(true); }}
         onClick={() => setOpen(true)} onBlur={() => setOpen(false)} onKeyDown={onKeyDown} />
       <span className="search-box-end">

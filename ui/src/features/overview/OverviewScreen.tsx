@@ -111,7 +111,7 @@ export function OverviewScreen(): JSX.Element {
       title="Overview"
       actions={
         <>
-          {!isUnused && <FilterBar source="requests" period={period} placeholder="Filter, such as model=gpt-4o*" />}
+          {!isUnused && <FilterBar source="requests" period={period} placeholder="Filter, such as model=gpt-6*" />}
           {!isUnused && <SavedViews />}
           <TimePicker period={period} />
         </>

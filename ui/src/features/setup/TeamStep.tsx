@@ -8,7 +8,7 @@ import { createTogether, Model, recommend, Suggesting, teamBudgets } from '../re
 export interface Access { team: string; limit: string; key: string; secret: string; model: string; warnings: string[] }
 
 // Inexpensive chat models, of which the first that the provider has is proposed.
-const PROPOSED = ['gpt-4o-mini', 'claude-haiku-4-5', 'gemini-2.5-flash', 'mistral-small-latest', 'deepseek-chat'];
+const PROPOSED = ['gpt-6-luna', 'claude-haiku-5-5', 'gemini-3.8-flash', 'mistral-small-latest', 'deepseek-chat'];
 
 const pathOf = (model: string): string => apiPath(['prices'], { model });
 const hasPrice = ({ items }: Paged<Model>): boolean => items[0]?.input_usd_per_mtok !== undefined;

@@ -37,7 +37,7 @@ export interface Report {
   warnings: string[];
 }
 
-// The field `route_target` has values such as "chat > openai/gpt-5".
+// The field `route_target` has values such as "chat > openai/gpt-6-sol".
 export const ARROW = ' > ';
 
 // A request also counts under the routes around and within this one, whose groups are left out.
