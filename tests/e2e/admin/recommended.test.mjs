@@ -71,3 +71,42 @@ test("a shortcut's budget becomes soft by the same command as in version 0.5.0",
     assert.equal(code, 0, err);
   }
 });
+
+test('recommend previews and adds what existing resources lack, and keeps choices', async (t) => {
+  const { c, apply } = await start(t, { QUORATE_HOLD_LEVEL: '11' });
+  const target = { targets: [{ provider: 'sim', model: 'echo' }] }, url = `${c.gatewayUrl(c.nodes[0])}/v1`;
+  const provider = (name, more) => ({ kind: 'provider', name, spec: { dialect: 'openai', base_url: url, api_key: { value: 'the-secret' }, ...more } });
+  await apply(budget('old', { clamp: true, broken_streams: 'ended' }), budget('filed', { managed_by: 'platform' }),
+    budget('strict', { clamp: false, broken_streams: 'running' }), budget('soft', { mode: 'soft' }), { kind: 'route', name: 'chat', spec: target },
+    { kind: 'route', name: 'own', spec: { ...target, silence: 'ignore', retries: { last_target: 0 } } },
+    provider('vllm'), provider('lmstudio', { cancel: 'none' }), provider('proxy'));
+  const exported = async () => (await c.ctl('export')).out, spec = async (where) => (await c.admin('GET', where)).spec;
+  const early = await c.ctl('recommend', '--write');
+  assert.deepEqual([early.code, /cluster finalize/.test(early.err)], [1, true], early.err);
+  assert.equal((await spec('budgets/filed')).clamp, undefined);
+  await c.finalize();
+  await allFeatures(c);
+
+  const before = await exported(), { code, out, err } = await c.ctl('recommend'), secret = (await spec('providers/vllm')).api_key;
+  assert.equal(code, 0, err);
+  assert.deepEqual(out.split(/\n(?! )/).sort(), ['', '4 of 4 would change', 'budget filed: would change\n  + clamp: yes\n  + lost_calls: estimate',
+    'budget old: would change\n  + lost_calls: estimate', 'provider vllm: would change\n  + cancel: bounded',
+    'route chat: would change\n  + hedge: confirmed\n  + retries.last_target: 2']);
+  for (const note of [/budget strict keeps its own clamp: false/, /route own keeps its own retries.last_target: 0/, /lost_calls: assumes that/]) {
+    assert.match(err, note);
+  }
+  assert.equal((await c.ctl('recommend', '--replay', '1d')).code, 0);
+  assert.equal((await c.ctl('recommend', '--replay', '1d', '--write')).code, 2);
+  assert.equal((await c.ctl('recommend', 'webhooks')).code, 2);
+  assert.equal((await c.ctl('recommend', 'budget', 'absent')).code, 1);
+  assert.equal(await exported(), before);
+
+  assert.equal((await c.ctl('recommend', 'budget', 'old', '--write')).out, 'budget old: changed\n  + lost_calls: estimate\n');
+  const rest = await c.ctl('recommend', '--write');
+  assert.deepEqual(rest.out.match(/^\S.*/gm).sort(), ['budget filed: changed', 'provider vllm: changed', 'route chat: changed']);
+  assert.match(rest.err, /budget filed comes from the files of platform/);
+  assert.deepEqual((await spec('providers/vllm')).api_key, secret);
+  assert.equal((await spec('routes/chat')).hedge, 'confirmed');
+  const again = await c.ctl('recommend', '--write');
+  assert.deepEqual([again.code, again.out, /no recommended setting is missing/.test(again.err)], [0, '', true]);
+});
