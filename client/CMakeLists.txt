@@ -17,7 +17,7 @@ q_library(client
         cmd/billing/cmd_credit.c cmd/billing/cmd_credit_import.c cmd/billing/cmd_forecast.c cmd/billing/cmd_margin.c
         cmd/billing/cmd_price_changes.c cmd/billing/cmd_prices.c cmd/billing/cmd_reconcile.c cmd/billing/cmd_settle.c
         cmd/billing/cmd_statement.c
-        cmd/edit/changes.c cmd/edit/cmd_change.c cmd/edit/cmd_edit.c cmd/edit/cmd_recommend.c
+        cmd/edit/budget_alert.c cmd/edit/changes.c cmd/edit/cmd_change.c cmd/edit/cmd_edit.c cmd/edit/cmd_recommend.c
         cmd/edit/cmd_set.c cmd/edit/draft.c
         cmd/edit/draft_write.c cmd/edit/editor.c cmd/edit/scope.c cmd/edit/titles.c cmd/edit/update.c
         cmd/records/cmd_cache_misses.c cmd/records/cmd_comment.c cmd/records/cmd_dataset.c cmd/records/cmd_erase.c

@@ -1,9 +1,19 @@
-/* A query with a threshold, which the leader evaluates on a schedule (node/admin/alerts). */
+/* A query with a threshold, which the leader evaluates on a schedule (node/admin/alerts), or a name
+ * for some thresholds of a budget (node/admin/api/budget_alerts.h). */
 #ifndef BASE_SPEC_ALERT_H_
 #define BASE_SPEC_ALERT_H_
 
 #include "base/levels.h"
+#include "base/limits.h"
 #include "base/spec/field.h"
+
+#define ALERT_LEVEL_BUDGET     12
+#define SPEC_ALERTS_MAX        7
+#define SPEC_ALERT_PERCENT_MAX 200
+
+struct spec_percents { /* Of a budget's limit, rising. */
+    uint8_t n, of[SPEC_ALERTS_MAX];
+};
 
 struct spec_alert {
     struct slice source, filter, measure, group_by, description;
@@ -11,16 +21,78 @@ struct spec_alert {
     struct slice above, below; /* One of them is "". They are read as values of a filter are. */
     struct slice min_value, team, webhook;
     int64_t min_count;
+    struct slice budget; /* "" in an alert on a query. */
+    struct spec_percents thresholds;
+    struct spec_alert_added {
+        struct spec_percents thresholds;
+        struct slice webhook;
+    } added;
 };
 
 #ifdef SPEC_TABLES
+/* [50, 80, 95, 100] */
+static void alert_read_percents(struct field_reader *r, const struct field_at *at,
+                                const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_percents *p = (void *)((char *)to + f->at);
+    yyjson_val *item;
+    size_t i, n;
+
+    if (!yyjson_is_arr(v) || yyjson_arr_size(v) > SPEC_ALERTS_MAX) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    yyjson_arr_foreach(v, i, n, item)
+    {
+        int64_t percent = 0;
+        if (!yyjson_is_raw(item) || !field_scalar(f->item, field_text(item), r->arena, &percent) ||
+            (i > 0 && percent <= p->of[i - 1])) {
+            field_fail(r, at, "expected rising whole percentages from 1 to %d",
+                       SPEC_ALERT_PERCENT_MAX);
+            return;
+        }
+        p->of[p->n++] = (uint8_t)percent;
+    }
+}
+
+static const struct field alert_percent = {
+    "", FIELD_COUNT, FIELD_FILLED, 0, SPEC_ALERT_PERCENT_MAX, .unit = "percent"};
+
+#define ALERT_PERCENTS                                   \
+    .read = alert_read_percents, .item = &alert_percent, \
+    .values = "a list of at most 7 percentages", .unit = "percent"
+
+static void alert_check_budget(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
+                               const struct spec_alert *a)
+{
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    yyjson_obj_foreach(obj, i, n, key, value)
+    {
+        if (field_is_word("budget thresholds added", json_slice(key)) != (a->budget.n > 0) &&
+            !yyjson_equals_str(key, "managed_by")) {
+            field_fail(r, &(struct field_at){at, yyjson_get_str(key), 0},
+                       "only an alert on a %s has this field",
+                       a->budget.n > 0 ? "query" : "budget");
+        }
+    }
+    if (a->budget.n > 0 && a->thresholds.n == 0) {
+        field_fail(r, &(struct field_at){at, "thresholds", 0},
+                   "expected percentages of the budget, such as [80]");
+    }
+}
+
 static void alert_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                         void *to)
 {
     const struct spec_alert *a = to;
 
-    (void)obj;
-    if ((a->above.n == 0) == (a->below.n == 0)) {
+    if (a->budget.n > 0 || yyjson_obj_get(obj, "thresholds") || yyjson_obj_get(obj, "added")) {
+        alert_check_budget(r, at, obj, a);
+    } else if (a->measure.n == 0) {
+        field_fail(r, at, "expected either measure or budget");
+    } else if ((a->above.n == 0) == (a->below.n == 0)) {
         field_fail(r, at, "expected exactly one of above and below");
     } else if (a->every_ms < 1000) {
         field_fail(r, &(struct field_at){at, "every", 0}, "expected at least 1s");
@@ -50,8 +122,17 @@ static int alert_threshold_level(yyjson_val *v)
     return text.n > 0 && (text.p[text.n - 1] | 0x20) == 'x' ? ALERT_LEVEL_TEAMS : 0;
 }
 
+static const struct field alert_added_rows[] = {
+    {"thresholds", FIELD_LIST, FIELD_AT(spec_alert_added, thresholds), ALERT_PERCENTS,
+     .doc = "The thresholds that the budget has only because of alerts."},
+    {"webhook", FIELD_TEXT, FIELD_AT(spec_alert_added, webhook), NAME_BYTES_MAX,
+     .doc = "The webhook that was created with the alert."},
+};
+static const struct field_table alert_added_table = {FIELD_ROWS(alert_added_rows)};
+
 static const struct field alert_rows[] = {
     {"measure", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_alert, measure), 256,
+     .unless = "budget",
      .doc = "What is measured, as in a query: avg(error), p95(latency) or sum(cost)."},
     {"above", FIELD_TEXT, FIELD_AT(spec_alert, above), 64, .read = alert_read_threshold,
      .level_of = alert_threshold_level,
@@ -87,10 +168,22 @@ static const struct field alert_rows[] = {
      .doc = "The only webhook to notify. It must have the same team as the alert."},
     {"description", FIELD_TEXT, FIELD_AT(spec_alert, description), 1024,
      .doc = "A text that is sent with the alert, such as a link to a runbook."},
+    /* These are texts rather than names, so that an alert blocks no deletion. */
+    {"budget", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_alert, budget), NAME_BYTES_MAX,
+     .level = ALERT_LEVEL_BUDGET,
+     .doc = "The budget to watch, instead of a query. The alert then takes only `thresholds`."},
+    {"thresholds", FIELD_LIST, FIELD_AT(spec_alert, thresholds), ALERT_PERCENTS,
+     .level = ALERT_LEVEL_BUDGET,
+     .doc = "Percentages of the budget's limit. They are added to its `alerts`, so reaching one "
+            "emits a budget.alert event."},
+    {"added", FIELD_OBJECT, FIELD_AT(spec_alert, added), .table = &alert_added_table,
+     .level = ALERT_LEVEL_BUDGET,
+     .doc = "What is removed together with an alert on a budget. Quorate fills it in."},
     MANAGED_BY_ROW,
 };
 static const struct field_table alert_table = {
-    .doc = "A query with a threshold. Crossing it emits an event, which webhooks deliver.",
+    .doc =
+        "A threshold on a query or a budget. Crossing it emits an event, which webhooks deliver.",
     .level = 7,
     FIELD_ROWS(alert_rows),
     .check = alert_check};

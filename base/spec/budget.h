@@ -5,6 +5,7 @@
 #include "base/levels.h"
 #include "base/money.h"
 #include "base/spec/admin_set.h"
+#include "base/spec/alert.h"
 #include "base/spec/match.h"
 #include "base/spec/window.h"
 
@@ -15,11 +16,9 @@ int unit_decimals(enum unit u); /* 12 for usd, else 0: amounts are in pico-dolla
  * would have refused. */
 enum spec_mode { SPEC_MODE_HARD, SPEC_MODE_SOFT, SPEC_MODE_SHADOW };
 const char *spec_mode_name(enum spec_mode m);
-#define SPEC_BUDGET_STATUS     429
-#define SPEC_PREPAID_STATUS    402
-#define SPEC_RELEASE_AFTER_MS  120000
-#define SPEC_ALERTS_MAX        7
-#define SPEC_ALERT_PERCENT_MAX 200
+#define SPEC_BUDGET_STATUS    429
+#define SPEC_PREPAID_STATUS   402
+#define SPEC_RELEASE_AFTER_MS 120000
 enum spec_counts { SPEC_COUNTS_CHARGED, SPEC_COUNTS_COST };
 /* What a fixed amount may be reserved for, in place of a bound. Each includes the one before it. */
 enum allowance {
@@ -55,7 +54,7 @@ struct spec_budget {
     i128 overdraft_per_value; /* The most of that for one value of `each`; 0 if not stated. */
     i128 step, steps_max;     /* What its user may add at once, and in a window; 0 if nothing. */
     struct spec_window window;
-    uint8_t n_alerts, alerts[SPEC_ALERTS_MAX]; /* Percent of the limit, rising. */
+    struct spec_percents alerts;
     struct spec_near {
         int64_t at;
         struct slice route; /* "" none. */
@@ -193,31 +192,6 @@ static void budget_read_release(struct field_reader *r, const struct field_at *a
     }
 }
 
-/* [50, 80, 95, 100] */
-static void budget_read_alerts(struct field_reader *r, const struct field_at *at,
-                               const struct field *f, yyjson_val *v, void *to)
-{
-    struct spec_budget *b = to;
-    yyjson_val *item;
-    size_t i, n;
-
-    if (!yyjson_is_arr(v) || yyjson_arr_size(v) > SPEC_ALERTS_MAX) {
-        field_refuse(r, at, f, v);
-        return;
-    }
-    yyjson_arr_foreach(v, i, n, item)
-    {
-        int64_t percent = 0;
-        if (!yyjson_is_raw(item) || !field_scalar(f->item, field_text(item), r->arena, &percent) ||
-            (i > 0 && percent <= b->alerts[i - 1])) {
-            field_fail(r, at, "expected rising whole percentages from 1 to %d",
-                       SPEC_ALERT_PERCENT_MAX);
-            return;
-        }
-        b->alerts[b->n_alerts++] = (uint8_t)percent;
-    }
-}
-
 static void budget_read_status(struct field_reader *r, const struct field_at *at,
                                const struct field *f, yyjson_val *v, void *to)
 {
@@ -228,9 +202,6 @@ static void budget_read_status(struct field_reader *r, const struct field_at *at
         field_refuse(r, at, f, v);
     }
 }
-
-static const struct field budget_percent = {
-    "", FIELD_COUNT, FIELD_FILLED, 0, SPEC_ALERT_PERCENT_MAX, .unit = "percent"};
 
 #define BUDGET_HARD \
     .when = "mode=hard", .effect = "only for mode hard: other modes reject no requests"
@@ -478,8 +449,7 @@ static const struct field budget_rows[] = {
      .doc = "Required with `self_approve`: how far steps may raise the budget above `limit`. An "
             "admin's increases count too. An override that is below `limit`, or outlasts the "
             "window, allows no steps."},
-    {"alerts", FIELD_LIST, .read = budget_read_alerts, .item = &budget_percent,
-     .values = "a list of at most 7 percentages", .unit = "percent",
+    {"alerts", FIELD_LIST, FIELD_AT(spec_budget, alerts), ALERT_PERCENTS,
      .doc =
          "Alert thresholds, as percentages of the limit. Reaching one emits a budget.alert event."},
     {"status", FIELD_COUNT, .read = budget_read_status, .max = 429, .otherwise = "429", .level = 3,

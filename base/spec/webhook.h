@@ -9,6 +9,8 @@
 #define SPEC_EVENTS_BREAKERS  (3u << 9)
 #define SPEC_EVENTS_INCIDENTS (3u << 19)
 #define SPEC_EVENTS_BUDGETS   (15u | 3u << 7 | 1u << 14 | 1u << 17) /* budget.* and credit.low */
+#define SPEC_EVENTS_KEYS      (1u << 21)                            /* key.expiring */
+#define KEY_LEVEL_EXPIRING    12
 enum webhook_format { WEBHOOK_JSON, WEBHOOK_SLACK, WEBHOOK_OTLP, WEBHOOK_TEAMS, WEBHOOK_PAGERDUTY };
 struct spec_webhook {
     struct slice url;
@@ -69,7 +71,8 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
         w->events = w->audit ? 0 : SPEC_EVENTS_ALL;
         if (w->team.n > 0) {
             w->events &= SPEC_EVENTS_ALERTS;
-            w->corrected_events = w->format == WEBHOOK_PAGERDUTY ? 0 : SPEC_EVENTS_BUDGETS;
+            w->corrected_events =
+                w->format == WEBHOOK_PAGERDUTY ? 0 : SPEC_EVENTS_BUDGETS | SPEC_EVENTS_KEYS;
         } else if (w->format == WEBHOOK_PAGERDUTY) { /* Only these incidents end by themselves. */
             w->events = SPEC_EVENTS_ALERTS | SPEC_EVENTS_BREAKERS | SPEC_EVENTS_INCIDENTS;
         }
@@ -91,7 +94,8 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
         field_fail(r, &(struct field_at){at, "events", 0},
                    "audit sends the whole log, so it needs the format json or otlp, and no names");
     } else if (w->team.n > 0 &&
-               (w->audit || (w->events & ~(SPEC_EVENTS_ALERTS | SPEC_EVENTS_BUDGETS)) != 0)) {
+               (w->audit || (w->events & ~(SPEC_EVENTS_ALERTS | SPEC_EVENTS_BUDGETS |
+                                           SPEC_EVENTS_KEYS)) != 0)) {
         field_fail(r, &(struct field_at){at, "events", 0},
                    "a team's webhook gets only alert.firing, alert.resolved, credit.low and the "
                    "events of budgets");
@@ -104,7 +108,7 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
     "budget.alert budget.soft_exceeded budget.overrun budget.exhausted " WEBHOOK_EVENTS_7 \
     " breaker.opened breaker.closed price.changed price.held model.retiring credit.low"   \
     " route.target_changed audit route.target_rejecting budget.running_out price.unknown" \
-    " incident.opened incident.closed"
+    " incident.opened incident.closed key.expiring"
 
 static int webhook_event_level(yyjson_val *v)
 {
@@ -118,6 +122,9 @@ static int webhook_event_level(yyjson_val *v)
     }
     if (slice_starts(type, SLICE("incident."))) {
         return INCIDENT_LEVEL;
+    }
+    if (slice_eq(type, SLICE("key.expiring"))) {
+        return KEY_LEVEL_EXPIRING;
     }
     if (slice_eq(type, SLICE("price.unknown"))) {
         return UNKNOWN_USAGE_LEVEL;

@@ -96,6 +96,9 @@ static void get_show(struct cli *cli, const char *kind, yyjson_val *items)
     } else if (strcmp(kind, "prompt") == 0) {
         columns[n++] = (struct table_column){"spec.team", "TEAM", false};
         columns[n++] = (struct table_column){"spec.aliases", "ALIASES", false};
+    } else if (strcmp(kind, "alert") == 0) {
+        columns[n++] = (struct table_column){"spec.budget", "BUDGET", false};
+        columns[n++] = (struct table_column){"spec.thresholds", "AT %", false};
     } else if (strcmp(kind, "key") == 0) {
         columns[n++] = (struct table_column){"created_by", "CREATOR", false};
     }

@@ -671,6 +671,7 @@ static const struct checks_row {
     {"coverage", NULL, checks_coverage, "No budget, limit or guardrail is known to miss requests."},
     {"credit", "credit", checks_credit, "No prepaid credit is suspended."},
     {"people", NULL, checks_people, "No provisioned user or login is known to lack a match."},
+    {"keys", "expiring_keys", checks_key, "No key in use is known to expire within a week."},
     {"prices", NULL, checks_prices, "No price change awaits approval."},
     {"webhooks", "webhooks", checks_webhook, "No webhook for events or alerts is failing."},
     {"audit", NULL, checks_audit, "No webhook is behind the audit log."},

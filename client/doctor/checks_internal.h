@@ -40,6 +40,7 @@ void checks_credentials(struct checks *c, yyjson_val *node);
 
 void checks_incident(struct checks *c, yyjson_val *item);
 void checks_provider(struct checks *c, yyjson_val *item);
+void checks_key(struct checks *c, yyjson_val *item);
 void checks_credit(struct checks *c, yyjson_val *item);
 void checks_budgets(struct checks *c, yyjson_val *cluster);
 void checks_prices(struct checks *c, yyjson_val *cluster);

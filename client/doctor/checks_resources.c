@@ -27,6 +27,15 @@ static bool checks_is_presumed(const struct checks *c, yyjson_val *item)
            strtod(cli_text(item, "presumed", "0"), NULL) > 0;
 }
 
+void checks_key(struct checks *c, yyjson_val *item)
+{
+    checks_report(c, CHECKS_WARNING,
+                  "The key %s of team %s is in use, and expires at %s. Replace it, or run 'key "
+                  "update %s --expires 90d'.",
+                  cli_text(item, "key", "?"), cli_text(item, "team", "?"),
+                  cli_text(item, "expires", "?"), cli_text(item, "key", "?"));
+}
+
 void checks_credit(struct checks *c, yyjson_val *item)
 {
     const char *name = cli_text(item, "budget", "?");

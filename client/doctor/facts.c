@@ -268,6 +268,9 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
     if (f.level >= INCIDENT_LEVEL) {
         facts_list(&f, f.source, "incidents", "incidents", NULL);
     }
+    if (f.level >= KEY_LEVEL_EXPIRING) {
+        facts_list(&f, f.source, "expiring_keys", "status/expiring_keys", NULL);
+    }
     if (f.level >= COVERAGE_LEVEL) {
         facts_list(&f, f.source, "coverage", facts_paged(&f, "status/coverage"), NULL);
     }

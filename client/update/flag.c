@@ -23,7 +23,7 @@ static const struct flag_alias {
     {"hard", "mode", .implied = "hard"},
     {"soft", "mode", .implied = "soft"},
     {"no_clamp", "clamp", FLAG_UNSET, ""},
-    {"alert alert_at at threshold", .path = "alerts"},
+    {"alert alert_at at threshold thresholds", .path = "alerts"},
     {"slack slack_webhook slack_url", "secret", .form = FLAG_SLACK},
     {"rpm", .path = "requests_per_minute"},
     {"tpm", .path = "tokens_per_minute"},
@@ -145,7 +145,9 @@ bool flag_find(enum kind kind, struct slice name, struct flag *ret)
     for (char *p = text; *p != 0 && *p != '.'; p++) {
         *p = *p == '-' ? '_' : *p;
     }
-    return flag_find_own(kind, slice_str(text), ret) ||
+    /* An alert's --budget and --at change the budget itself, which works at every feature level. */
+    return (kind == KIND_ALERT && flag_find_attached(kind, slice_str(text), ret)) ||
+           flag_find_own(kind, slice_str(text), ret) ||
            flag_find_attached(kind, slice_str(text), ret);
 }
 

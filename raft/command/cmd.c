@@ -124,6 +124,9 @@ static void cmd_head_who(char *head, const struct cmd *c)
     if (c->type == CMD_CONDITION && c->condition.kind == KIND_MODEL) {
         head[CMD_LEVEL_AT] = UNKNOWN_USAGE_LEVEL;
     }
+    if (c->type == CMD_CONDITION && c->condition.kind == KIND_KEY) {
+        head[CMD_LEVEL_AT] = KEY_LEVEL_EXPIRING;
+    }
     if (c->type == CMD_CONDITION && c->condition.kind == KIND_ROUTE) {
         head[CMD_LEVEL_AT] = c->condition.key.n > 0 ? ROUTE_LEVEL_REJECTED : ROUTE_QUALITY_LEVEL;
     }

@@ -269,6 +269,7 @@ void ledger_event_rearm(const struct ledger_account *a, struct ledger_window *w)
 /* Adds the events that the window's numbers make, and marks them as told. */
 /* A node has refused a request under it for good. True: that is told. */
 bool ledger_event_refused(struct fsm *f, const struct ledger_account *a, struct ledger_window *w);
+bool ledger_event_is_reached(const struct account_view *v, uint8_t percent);
 void ledger_event_look(struct fsm *f, const struct ledger_account *a, struct ledger_window *w);
 
 /* ledger_forecast.c */

@@ -85,6 +85,9 @@ static struct slice event_team(const struct fsm *f, const struct event_view *e, 
     const struct slice parent = slice_of(e->budget.p, slice_find(e->budget, '/'));
     struct spec s, key;
 
+    if (e->what == EVENT_KEY_EXPIRING) {
+        return event_read(f, KIND_KEY, e->budget, arena, &key) ? key.key.team : SLICE("");
+    }
     if (fsm_level(f) < EVENT_LEVEL_TEAM || (SPEC_EVENTS_BUDGETS >> (e->what - 1) & 1) == 0 ||
         (e->what == EVENT_OVERRUN && e->details.n > 0) ||
         !event_read(f, KIND_BUDGET, parent, arena, &s) ||
@@ -199,20 +202,28 @@ static i128 event_threshold(const struct ledger_account *a, unsigned i)
     return a->mode == SPEC_MODE_HARD && a->alerts[i] == EVENT_WHOLE ? tenths - 5 : tenths;
 }
 
+bool ledger_event_is_reached(const struct account_view *v, uint8_t percent)
+{
+    const struct ledger_account a = {.mode = v->mode, .alerts = {percent}};
+
+    return event_is_used(&(struct ledger_window){.limit = v->limit, .posted = v->posted},
+                         event_threshold(&a, 0));
+}
+
 /* Another list: a mark stays with its threshold. */
 void ledger_event_thresholds(struct ledger_account *a, const struct spec_budget *b)
 {
     uint8_t marks = a->cur.marks & EVENT_SOFT_BIT;
 
-    for (unsigned i = 0; i < b->n_alerts; i++) {
+    for (unsigned i = 0; i < b->alerts.n; i++) {
         for (unsigned k = 0; k < a->n_alerts; k++) {
-            if (a->alerts[k] == b->alerts[i] && (a->cur.marks & 1u << k) != 0) {
+            if (a->alerts[k] == b->alerts.of[i] && (a->cur.marks & 1u << k) != 0) {
                 marks |= (uint8_t)(1u << i);
             }
         }
     }
-    memcpy(a->alerts, b->alerts, sizeof a->alerts);
-    a->n_alerts = b->n_alerts;
+    memcpy(a->alerts, b->alerts.of, sizeof a->alerts);
+    a->n_alerts = b->alerts.n;
     a->cur.marks = marks;
 }
 

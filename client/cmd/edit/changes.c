@@ -393,6 +393,6 @@ int changes_apply(const struct changes *c, enum kind kind, yyjson_mut_doc *doc,
             rv = changes_apply_to_checks(one->assign, doc, spec, err);
         }
     }
-    changes_sort_alerts(yyjson_mut_obj_get(spec, "alerts"));
+    changes_sort_alerts(yyjson_mut_obj_get(spec, kind == KIND_ALERT ? "thresholds" : "alerts"));
     return rv;
 }

@@ -1,5 +1,6 @@
 /* The commands that write the fields of a resource: create, update and set. */
 #include "client/cmd/cmd.h"
+#include "client/cmd/edit/budget_alert.h"
 #include "client/cmd/edit/draft.h"
 #include "client/preview/preview.h"
 #include "client/update/flag.h"
@@ -61,6 +62,9 @@ static int set_run(struct cli *cli, enum draft_verb verb, enum kind kind)
                       kind_name(kind));
     }
     rc = rc != CLI_OK ? rc : draft_write(&d, names_kind ? NULL : "");
+    if (rc == CLI_OK && preview_flag(cli) == NULL) {
+        budget_alert_record(&d);
+    }
     draft_deinit(&d);
     return rc;
 }

@@ -285,7 +285,7 @@ static int draft_attach_webhook(struct draft *d, const char *name)
     for (const struct draft_part *p = d->parts; p < d->parts + d->n_parts; p++) {
         of = p->update.kind == KIND_BUDGET || p->update.kind == KIND_ALERT ? p : of;
     }
-    if (of == NULL || draft_is_new_key(d)) {
+    if (of == NULL || draft_is_new_key(d) || yyjson_mut_obj_get(of->spec, "budget") != NULL) {
         return cli_fail(CLI_USAGE, "--slack reports on a budget; use 'quoratectl budget update "
                                    "NAME --alert 80 --slack URL'");
     }
@@ -307,8 +307,8 @@ static int draft_attach_webhook(struct draft *d, const char *name)
     return rc;
 }
 
-/* An alert on a budget is no resource of its own. It is one more threshold of that budget, and a
- * webhook that takes the alert's name. */
+/* An alert on a budget is one more threshold of that budget, and a webhook that takes the alert's
+ * name. budget_alert.h then makes them one resource. */
 static int draft_prepare_budget_alert(struct draft *d)
 {
     int rc;
@@ -344,6 +344,15 @@ int draft_prepare(struct draft *d)
 {
     int rc;
 
+    if (d->kind == KIND_ALERT && d->verb != DRAFT_CREATE && d->changes.budget == NULL &&
+        changes_find(&d->changes, KIND_ALERT, "team") == NULL) {
+        for (struct change *c = d->changes.first; c != NULL; c = c->next) {
+            if (c->kind == KIND_BUDGET) { /* Without a budget, --at means the alert's own list. */
+                c->kind = KIND_ALERT;
+                c->assign.path = SLICE("thresholds");
+            }
+        }
+    }
     if (d->kind == KIND_ALERT &&
         (d->changes.budget != NULL || changes_find(&d->changes, KIND_BUDGET, NULL) != NULL)) {
         return draft_prepare_budget_alert(d);

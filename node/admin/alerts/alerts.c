@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strmap.h"
+#include "node/admin/alerts/expiry.h"
 #include "node/admin/alerts/verdict.h"
 #include "node/admin/webhooks/condition.h"
 #include "node/telemetry/query/coordinator.h"
@@ -25,7 +26,7 @@
 
 struct alerts_due {
     uint64_t revision, at_ms;
-    bool has_team;
+    bool has_team, is_on_budget;
     struct usual usual;
 };
 
@@ -50,6 +51,7 @@ struct alerts {
     struct timer tick;
     struct strmap due; /* By name. It is empty on a follower. */
     struct alerts_run *run;
+    struct expiry expiry;
     void (*stopped)(void *arg);
     void *stopped_arg;
 };
@@ -125,6 +127,7 @@ static void alerts_finish_stop(struct alerts *a)
 
     alerts_forget(a, NULL);
     strmap_deinit(&a->due);
+    expiry_reset(&a->expiry);
     mem_free(a);
     done(arg);
 }
@@ -263,10 +266,11 @@ static void alerts_begin_due(struct alerts *a, const struct fsm *f)
             usual_clear(&due->usual);
             *due = (struct alerts_due){.revision = r.revision,
                                        .at_ms = now_ms,
-                                       .has_team = !condition_has(r.spec, "team", SLICE(""))};
+                                       .has_team = !condition_has(r.spec, "team", SLICE("")),
+                                       .is_on_budget = !condition_has(r.spec, "budget", SLICE(""))};
         }
         turn_ms = due->at_ms + (due->has_team ? ALERTS_HEAD_START_MS : 0);
-        if (due->at_ms <= now_ms && turn_ms < before_ms) {
+        if (!due->is_on_budget && due->at_ms <= now_ms && turn_ms < before_ms) {
             before_ms = turn_ms;
             first = due;
             alert = r;
@@ -288,10 +292,15 @@ static void alerts_on_tick(struct timer *t)
     struct consensus_status status;
 
     timer_start_on_beat(t, has_alerts ? ALERTS_TICK_MS : LOOP_SLOW_BEAT_MS);
+    consensus_status(a->finder->consensus, &status);
+    if (!status.is_leader) {
+        expiry_reset(&a->expiry);
+    } else {
+        expiry_step(&a->expiry, a->finder->consensus, loop_now_ms(t->loop));
+    }
     if (a->run != NULL || !has_alerts) {
         return;
     }
-    consensus_status(a->finder->consensus, &status);
     if (status.is_leader) {
         alerts_begin_due(a, f);
     } else if (a->due.n_live > 0) {

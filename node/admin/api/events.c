@@ -18,6 +18,8 @@
 #include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/admin/alerts/alerts.h"
+#include "node/admin/alerts/expiry.h"
+#include "node/admin/alerts/on_budget.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/webhooks/backlog.h"
 #include "node/admin/webhooks/event.h"
@@ -320,10 +322,22 @@ void events_alerts(struct call *c)
     jsonw_init_obj(&w, &c->out);
     jsonw_karr(&w, "items");
     for (struct resource r = {0}; fsm_next(f, KIND_ALERT, &r);) {
-        if (subtree_lists(c, KIND_ALERT, r.name)) {
+        if (subtree_lists(c, KIND_ALERT, r.name) && !on_budget_write_status(f, &r, &w)) {
             alerts_write_status(f, r.name, c->within, &w);
         }
     }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+void events_expiring_keys(struct call *c)
+{
+    struct jsonw w;
+
+    jsonw_init_obj(&w, &c->out);
+    jsonw_karr(&w, "items");
+    expiry_write_list(consensus_fsm(c->api->cfg.consensus), &w);
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     call_answer(c, 200);

@@ -13,6 +13,7 @@
 #include "node/admin/advice/advice_omitted.h"
 #include "node/admin/alerts/alerts.h"
 #include "node/admin/alerts/rule.h"
+#include "node/admin/api/budget_alerts.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/api/people/people.h"
 #include "node/admin/api/plan.h"
@@ -312,7 +313,7 @@ static int resource_check(struct call *c, struct slice name, const struct spec *
             ROW_LEVEL_ATTEMPT);
         return Q_EINVAL;
     }
-    if (s->kind == KIND_ALERT) {
+    if (s->kind == KIND_ALERT && s->alert.budget.n == 0) {
         const int rv = alerts_check(&s->alert, err);
 
         return rv == 0 && c->within.n > 0 ? resource_check_team_alert(&s->alert, err) : rv;
@@ -521,6 +522,9 @@ void resources_plan(struct call *c)
     if (!c->change.has_awaited_level &&
         level_is_lacking(plan_fsm(c), c->change.ops, c->change.n_ops)) {
         plan_then(c, resource_await_level);
+        return;
+    }
+    if (fsm_level(plan_fsm(c)) >= ALERT_LEVEL_BUDGET && !budget_alerts_extend(c)) {
         return;
     }
     for (size_t i = 0; i < c->change.n_ops; i++) {

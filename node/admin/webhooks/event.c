@@ -27,6 +27,7 @@ const char *event_type(const struct event_view *e)
                                         [EVENT_TARGET_REJECTING] = "route.target_rejecting",
                                         [EVENT_PRICE_CHANGED] = "price.changed",
                                         [EVENT_PRICE_UNKNOWN] = "price.unknown",
+                                        [EVENT_KEY_EXPIRING] = "key.expiring",
                                         [EVENT_PRICE_HELD] = "price.held",
                                         [EVENT_MODEL_RETIRING] = "model.retiring"};
 
@@ -53,6 +54,9 @@ static const char *event_subject(enum event_what what)
     }
     if (what == EVENT_TARGET_CHANGED || what == EVENT_TARGET_REJECTING) {
         return "route";
+    }
+    if (what == EVENT_KEY_EXPIRING) {
+        return "key";
     }
     return what == EVENT_TOOL_CHANGED ? "server" : "budget";
 }

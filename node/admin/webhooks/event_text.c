@@ -97,6 +97,7 @@ void event_text(yyjson_val *event, struct buf *out)
         {"price.unknown", "{provider}/{model} reports the unknown {kind} {name}, so its cost may "
                           "be wrong. `quoratectl doctor` shows what to do."},
         {"route.target_changed", "Route {route} now prefers {target} to {previous} ({reason})."},
+        {"key.expiring", "Key {key} of team {team} is in use, and expires at {expires}."},
         {"webhook.test", "This is a test of the webhook {webhook}."},
         {"mcp.tool_changed", "The tool {tool} of MCP server {server} is hidden until its new "
                              "definition is approved."},

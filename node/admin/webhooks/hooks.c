@@ -37,6 +37,7 @@
 static_assert(SPEC_EVENTS_ALERTS == 3u << (EVENT_FIRING - 1) &&
                   SPEC_EVENTS_BREAKERS == 3u << (EVENT_BREAKER_OPENED - 1) &&
                   SPEC_EVENTS_INCIDENTS == 3u << (EVENT_INCIDENT_OPENED - 1) &&
+                  SPEC_EVENTS_KEYS == 1u << (EVENT_KEY_EXPIRING - 1) &&
                   SPEC_EVENTS_BUDGETS ==
                       (15u | 3u << (EVENT_BUDGET_REQUESTED - 1) | 1u << (EVENT_CREDIT_LOW - 1) |
                        1u << (EVENT_RUNNING_OUT - 1)),

@@ -21,9 +21,13 @@
 #include "node/gov/view/view_compatibility.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/signed_url.h"
+#include "raft/state/child/child.h"
 
 #define OTHERS_MAX    4
 #define CHILD_WAIT_MS 3000
+/* A worker records so many refusals of one ended key under its team, and then one in each period. */
+#define ENDED_BURST     20
+#define ENDED_PERIOD_MS 10000
 
 /* The credentials in a request. Clients of other gateways often send two: the gateway's and the
  * provider's. The provider's is dropped unless the key has `byok: allow`. Quorate keys begin with
@@ -226,6 +230,29 @@ static void req_vendor_key(struct req *r, const struct presented *p)
     }
 }
 
+/* Gives the record the key that ordinary requests with this secret had. A leaked key must not use
+ * up its team's record_size or fire its alerts, so a flood has only the key's name. */
+static void req_name_ended_key(struct req *r, struct slice id)
+{
+    static _Thread_local uint64_t due_ms[256];
+    const uint64_t now_ms = loop_now_ms(r->worker->loop);
+    const struct view_key *k =
+        child_no_of_id(id) != 0 ? view_child_find(r->view, id) : view_key_find(r->view, id);
+
+    if (k != NULL && k->spec.personal.key.n > 0) {
+        k = view_key_find(r->view, k->spec.personal.key);
+    }
+    if (k == NULL) {
+        return;
+    }
+    uint64_t *due = &due_ms[slice_hash(k->id, 0) % ARRAY_LEN(due_ms)];
+    (void)slice_copy_str(k->id, r->record->key, sizeof r->record->key);
+    if (*due < now_ms + (uint64_t)ENDED_BURST * ENDED_PERIOD_MS) {
+        *due = (*due > now_ms ? *due : now_ms) + ENDED_PERIOD_MS;
+        (void)slice_copy_str(k->spec.team, r->record->team, sizeof r->record->team);
+    }
+}
+
 /* Anyone can send an unknown key, so only the metric counts those. */
 static void req_audit_verdict(struct req *r, enum key_verdict v)
 {
@@ -239,8 +266,10 @@ static void req_audit_verdict(struct req *r, enum key_verdict v)
         return;
     }
     if (who.n == 0 && r->caller.claims == NULL && r->caller.secret.n > 0) {
-        who = slice_str(
-            arena_join(r->arena, SLICE("key "), keyring_name_of(r->view, r->caller.secret)));
+        const struct slice id = keyring_name_of(r->view, r->caller.secret);
+
+        who = slice_str(arena_join(r->arena, SLICE("key "), id));
+        req_name_ended_key(r, id);
     }
     auth_audit_refusal(r, who, reasons[v]);
 }

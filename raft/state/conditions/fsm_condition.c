@@ -149,7 +149,8 @@ void fsm_condition_apply(struct fsm *f, const struct cmd_condition *c, struct fs
         fsm_result_fail(ret, Q_EQUOTA, "too many active conditions");
         return;
     }
-    if (c->event >= EVENT_CONDITION_FIRST && c->event < EVENT_INCIDENT_OPENED) {
+    if ((c->event >= EVENT_CONDITION_FIRST && c->event < EVENT_INCIDENT_OPENED) ||
+        (c->event == EVENT_KEY_EXPIRING && f->s.level >= KEY_LEVEL_EXPIRING)) {
         ledger_event_condition(f, (enum event_what)c->event, c->name, c->details);
     }
 }

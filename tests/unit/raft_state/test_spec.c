@@ -241,7 +241,7 @@ static void test_budgets(void **state)
     refuse(KIND_BUDGET, "b", B("{\"user\":\"\"}", W), "spec.match.user: expected");
     refuse(KIND_BUDGET, "b", B("{\"usr\":\"u\"}", W), "spec.match.usr: unknown field");
     s = take(KIND_BUDGET, "b", B("{\"team\":\"t\"}", W ",\"alerts\":[50,100,200]"));
-    assert_true(s.budget.n_alerts == 3 && s.budget.alerts[2] == 200);
+    assert_true(s.budget.alerts.n == 3 && s.budget.alerts.of[2] == 200);
 #define ALERTS(a) B("{\"team\":\"t\"}", W ",\"alerts\":" a)
     refuse(KIND_BUDGET, "b", ALERTS("75"), "spec.alerts: expected a list of at most 7");
     refuse(KIND_BUDGET, "b", ALERTS("[1,2,3,4,5,6,7,8]"), "spec.alerts: expected a list");

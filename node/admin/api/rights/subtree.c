@@ -100,6 +100,9 @@ static bool subtree_is_own(const struct call *c, const struct spec *s)
     if (subtree_counts_cost(s)) {
         return false;
     }
+    if (s->kind == KIND_ALERT && s->alert.budget.n > 0) {
+        return subtree_shows(c, KIND_BUDGET, s->alert.budget);
+    }
     if (s->kind == KIND_EVALUATOR && s->evaluator.key.n > 0 &&
         !subtree_shows(c, KIND_KEY, s->evaluator.key)) {
         return false;
@@ -141,6 +144,9 @@ static bool subtree_is_of_team(const struct call *c, const struct spec *s)
     const struct spec_match *m = subtree_match(s);
     struct slice team = s->kind == KIND_OBJECT ? s->object.team : subtree_team(s);
 
+    if (s->kind == KIND_ALERT && s->alert.budget.n > 0) {
+        return subtree_lists(c, KIND_BUDGET, s->alert.budget);
+    }
     if (s->kind == KIND_GUARDRAIL || s->kind == KIND_RATECARD) {
         m = s->kind == KIND_GUARDRAIL ? &s->guardrail.match : &s->ratecard.match;
         team = m->team;
@@ -173,16 +179,21 @@ static bool subtree_may_name(const struct call *c, enum kind k, struct slice nam
     return !subtree_find(c, k, name, &r) || subtree_shows(c, k, name);
 }
 
+static bool subtree_is_written(const struct call *c, enum kind k, struct slice name)
+{
+    bool is = false;
+
+    for (size_t i = 0; i < c->change.n_ops && !is; i++) {
+        is = c->change.ops[i].kind == k && !c->change.ops[i].is_delete &&
+             slice_eq(c->change.ops[i].name, name);
+    }
+    return is;
+}
+
 /* Another team could create a key that does not exist yet before this change is applied. */
 static bool subtree_may_charge(const struct call *c, struct slice key)
 {
-    bool may = key.n == 0 || subtree_shows(c, KIND_KEY, key);
-
-    for (size_t i = 0; i < c->change.n_ops && !may; i++) {
-        may = c->change.ops[i].kind == KIND_KEY && !c->change.ops[i].is_delete &&
-              slice_eq(c->change.ops[i].name, key);
-    }
-    return may;
+    return key.n == 0 || subtree_shows(c, KIND_KEY, key) || subtree_is_written(c, KIND_KEY, key);
 }
 
 /* It gives up the guarantee, and the organization pays for that. */
@@ -194,7 +205,13 @@ static bool subtree_has_overdraft(const struct spec *s)
 static bool subtree_may_replace(const struct call *c, const struct spec *s)
 {
     const struct spec_match *m = subtree_match(s);
+    struct resource budget;
 
+    if (s->kind == KIND_ALERT && s->alert.budget.n > 0) {
+        return subtree_find(c, KIND_BUDGET, s->alert.budget, &budget)
+                   ? subtree_test(c, &budget, subtree_may_replace)
+                   : subtree_is_written(c, KIND_BUDGET, s->alert.budget);
+    }
     /* A team that buys credit must not be able to remove the budget that charges it. */
     if (!slice_eq(subtree_team(s), c->within) || (s->kind == KIND_BUDGET && s->budget.prepaid) ||
         subtree_counts_cost(s) || subtree_has_overdraft(s)) {

@@ -1,0 +1,86 @@
+#include "client/cmd/edit/budget_alert.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/jsonw.h"
+#include "client/terminal.h"
+
+static bool budget_alert_has(yyjson_val *list, struct slice threshold)
+{
+    yyjson_val *item;
+    bool has = false;
+    size_t i, n;
+
+    yyjson_arr_foreach(list, i, n, item)
+    {
+        has = has || slice_eq(field_text(item), threshold);
+    }
+    return has;
+}
+
+/* Writes the alert's spec: the thresholds of @old, and those that the command names. */
+static void budget_alert_write(struct draft *d, yyjson_val *old, struct buf *out)
+{
+    const struct update *budget = &d->parts->update;
+    yyjson_val *before = yyjson_ptr_get(budget->item, "/spec/alerts"), *item;
+    yyjson_mut_val *asked = yyjson_mut_obj(budget->doc);
+    struct jsonw w;
+    size_t i, n;
+
+    (void)yyjson_mut_obj_add_val(budget->doc, asked, "alerts",
+                                 yyjson_val_mut_copy(budget->doc, old));
+    (void)changes_apply(&d->changes, KIND_BUDGET, budget->doc, asked, &(struct errmsg){{0}});
+    const struct slice list = update_json(yyjson_mut_obj_get(asked, "alerts"), &d->changes.arena);
+    yyjson_val *thresholds = owned_parse(d->cli, list);
+
+    jsonw_init_obj(&w, out);
+    jsonw_kstr(&w, "budget", budget->name);
+    jsonw_kraw(&w, "thresholds", list);
+    jsonw_kobj(&w, "added");
+    jsonw_karr(&w, "thresholds");
+    yyjson_arr_foreach(thresholds, i, n, item)
+    {
+        if (!budget_alert_has(before, field_text(item))) {
+            jsonw_val(&w, item);
+        }
+    }
+    jsonw_arr_end(&w);
+    if (d->n_parts > 1 && d->parts[1].update.item == NULL) {
+        jsonw_kstr(&w, "webhook", d->parts[1].update.name);
+    }
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
+}
+
+void budget_alert_record(struct draft *d)
+{
+    if (d->kind != KIND_ALERT || d->parts->update.kind != KIND_BUDGET) {
+        return;
+    }
+    const char *budget = d->parts->update.name, *name = d->name != NULL ? d->name : budget;
+    const char *path = cli_path(d->cli, "/admin/v1/alerts/%s", name);
+    const char *why = "another alert has that name";
+    struct buf *body = owned_buf(d->cli, SPEC_BYTES_MAX);
+    yyjson_val *old = NULL;
+    const bool exists = cli_peek(d->cli, path, &old) == 200;
+    const char *of = cli_text(yyjson_obj_get(old, "spec"), "budget", "");
+    const bool is_same = strcmp(of, budget) == 0;
+
+    (void)fflush(stdout); /* The note follows the changes, also in a pipe. */
+    /* A new webhook of that name shows that the earlier alert was removed piece by piece. */
+    if (!exists || is_same || (of[0] != 0 && d->n_parts > 1)) {
+        budget_alert_write(d, is_same ? yyjson_ptr_get(old, "/spec/thresholds") : NULL, body);
+        const long status = cli_try(d->cli, "PUT", path, body, NULL);
+        if (status == 200) {
+            terminal_eprintf("alert %s: %s, on budget %s\n", name, exists ? "changed" : "created",
+                             budget);
+            return;
+        }
+        why = status == 400
+                  ? "the name is invalid, or not all nodes run this version"
+                  : arena_printf(&d->changes.arena, "storing it failed with status %ld", status);
+    }
+    (void)cli_fail(CLI_OK, "warning: the alert works, but 'alert list' will not show it as %s: %s",
+                   name, why);
+}

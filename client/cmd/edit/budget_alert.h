@@ -1,0 +1,11 @@
+/* Gives a name to what `alert create --at` has added to a budget, as a resource of the kind alert. */
+#ifndef CLIENT_CMD_EDIT_BUDGET_ALERT_H_
+#define CLIENT_CMD_EDIT_BUDGET_ALERT_H_
+
+#include "client/cmd/edit/draft.h"
+
+/* Follows draft_write(), and does nothing for other drafts. The alert already works, and programs
+ * rely on the command's output and exit code, so this reports only on stderr. */
+void budget_alert_record(struct draft *d);
+
+#endif /* CLIENT_CMD_EDIT_BUDGET_ALERT_H_ */
