@@ -167,12 +167,13 @@ static const struct field webhook_rows[] = {
      .doc = "The payload: the event as JSON, a Slack message, audit entries as OTLP logs, a card "
             "for Microsoft Teams, or a PagerDuty event."},
     {"team", FIELD_NAME, FIELD_AT(spec_webhook, team), .of = KIND_TEAM, .level = ALERT_LEVEL_TEAMS,
-     .doc = "Gives the webhook to a team. It then gets only the events of that team's alerts and "
-            "budgets, and the team's admins can see and test it."},
+     .doc = "Gives the webhook to a team. It then gets only the events of that team's alerts, "
+            "budgets and keys, and the team's admins can see and test it."},
     {"names", FIELD_TEXT, FIELD_AT(spec_webhook, names), 4096, .level = 7,
-     .doc = "Sends only the events of the budgets, alerts, providers and servers with these names, "
-            "separated by commas. `*` is a wildcard. Events about prices and retirements then "
-            "omit amounts, discounts, custom prices, teams and routes."},
+     .doc =
+         "Sends only the events of the budgets, alerts, keys, providers and servers with these "
+         "names, separated by commas. `*` is a wildcard. Events about prices and retirements then "
+         "omit amounts, discounts, custom prices, teams and routes."},
     {"events", FIELD_LIST, .read = webhook_read_events, .item = &webhook_event,
      .values = "a list of: " WEBHOOK_EVENTS,
      .doc = "The event types to send. By default all except audit are sent; with the format otlp, "
