@@ -23,7 +23,8 @@ static const struct flag_alias {
     {"hard", "mode", .implied = "hard"},
     {"soft", "mode", .implied = "soft"},
     {"no_clamp", "clamp", FLAG_UNSET, ""},
-    {"alert alert_at at threshold thresholds", .path = "alerts"},
+    {"alert alert_at at threshold", .path = "alerts"},
+    {"at threshold alert alerts alert_at", .path = "thresholds"},
     {"slack slack_webhook slack_url", "secret", .form = FLAG_SLACK},
     {"rpm", .path = "requests_per_minute"},
     {"tpm", .path = "tokens_per_minute"},
@@ -128,9 +129,6 @@ static bool flag_find_attached(enum kind kind, struct slice name, struct flag *r
     if (!flag_find_own(KIND_BUDGET, name, ret)) {
         return is_spender && flag_find_own(KIND_LIMIT, name, ret);
     }
-    if (kind == KIND_ALERT) {
-        return slice_eq(name, SLICE("budget")) || strcmp(ret->path, "alerts") == 0;
-    }
     return is_spender && !flag_find_own(KIND_LIMIT, name, &other); /* --each may mean either. */
 }
 
@@ -145,9 +143,7 @@ bool flag_find(enum kind kind, struct slice name, struct flag *ret)
     for (char *p = text; *p != 0 && *p != '.'; p++) {
         *p = *p == '-' ? '_' : *p;
     }
-    /* An alert's --budget and --at change the budget itself, which works at every feature level. */
-    return (kind == KIND_ALERT && flag_find_attached(kind, slice_str(text), ret)) ||
-           flag_find_own(kind, slice_str(text), ret) ||
+    return flag_find_own(kind, slice_str(text), ret) ||
            flag_find_attached(kind, slice_str(text), ret);
 }
 

@@ -135,7 +135,7 @@ static void changes_add_items(struct changes *c, const struct flag *f, const cha
         if (slice_eq(path, SLICE("checks")) && slice_eq(item, SLICE("pii"))) {
             item = SLICE("{type: pii, action: redact}"); /* By default, an address would block. */
         }
-        item.n -= slice_eq(path, SLICE("alerts")) && slice_ends(item, SLICE("%"));
+        item.n -= field_is_word("alerts thresholds", path) && slice_ends(item, SLICE("%"));
         if (!slice_eq(item, SLICE("[]"))) {
             changes_add(c, f->kind, ASSIGN_APPEND, path, item);
         }
@@ -199,14 +199,7 @@ static int changes_add_value(struct changes *c, const struct flag *f, struct sli
         changes_add(c, f->kind, ASSIGN_UNSET, slice_str(f->path), SLICE(""));
         return CLI_OK;
     case FLAG_AMOUNT:
-        if (c->kind != KIND_ALERT) {
-            return changes_add_amount(c, text);
-        }
-        if (c->budget != NULL) {
-            return cli_fail(CLI_USAGE, "--budget was given more than once");
-        }
-        c->budget = text;
-        return CLI_OK;
+        return changes_add_amount(c, text);
     case FLAG_PRICE:
         changes_add(c, f->kind, ASSIGN_VERBATIM, slice_str(f->path),
                     slice_of(text, strcspn(text, "/")));

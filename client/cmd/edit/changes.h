@@ -16,8 +16,7 @@ struct change {
 
 struct changes {
     struct arena arena;
-    enum kind kind;     /* The kind that the command names. */
-    const char *budget; /* The --budget of an alert, which is a name. */
+    enum kind kind; /* The kind that the command names. */
     struct change *first;
     bool has_read_stdin;
 };

@@ -307,18 +307,38 @@ static int draft_attach_webhook(struct draft *d, const char *name)
     return rc;
 }
 
-/* An alert on a budget is one more threshold of that budget, and a webhook that takes the alert's
- * name. budget_alert.h then makes them one resource. */
+/* With --budget or --team, --at changes the budget itself, which works at every feature level. */
+static bool draft_is_budget_alert(const struct draft *d)
+{
+    const struct change *budget = changes_find(&d->changes, KIND_ALERT, "budget");
+    const struct change *at = changes_find(&d->changes, KIND_ALERT, "thresholds");
+
+    if (budget != NULL) {
+        return budget->flag.n > 0;
+    }
+    return at != NULL && at->flag.n > 0 &&
+           (d->verb == DRAFT_CREATE || changes_find(&d->changes, KIND_ALERT, "team") != NULL);
+}
+
+/* Such an alert is one more threshold of that budget, and a webhook that takes the alert's name.
+ * budget_alert.h then makes them one resource. */
 static int draft_prepare_budget_alert(struct draft *d)
 {
+    const struct change *named = changes_find(&d->changes, KIND_ALERT, "budget");
+    const char *budget = named ? arena_strdup(&d->changes.arena, named->assign.value) : NULL;
     int rc;
 
     for (struct change **at = &d->changes.first, *c; (c = *at) != NULL;) {
-        if (c->kind == KIND_BUDGET && c->assign.op == ASSIGN_SET) {
+        const bool is_threshold = slice_eq(c->assign.path, SLICE("thresholds"));
+
+        if (c == named || (is_threshold && c->assign.op == ASSIGN_SET)) {
             *at = c->next; /* The budget keeps its other thresholds. */
             continue;
         }
-        if (slice_eq(c->assign.path, SLICE("team")) && d->changes.budget == NULL) {
+        if (is_threshold) {
+            c->kind = KIND_BUDGET;
+            c->assign.path = SLICE("alerts");
+        } else if (slice_eq(c->assign.path, SLICE("team")) && budget == NULL) {
             c->kind = KIND_BUDGET;
             c->assign.path = SLICE("match.team");
         } else if (slice_eq(c->assign.path, SLICE("webhook"))) {
@@ -329,12 +349,12 @@ static int draft_prepare_budget_alert(struct draft *d)
     }
     if (changes_find(&d->changes, KIND_ALERT, NULL) != NULL ||
         changes_find(&d->changes, KIND_BUDGET, "alerts") == NULL ||
-        (d->changes.budget == NULL && changes_find(&d->changes, KIND_BUDGET, "match") == NULL)) {
+        (budget == NULL && changes_find(&d->changes, KIND_BUDGET, "match") == NULL)) {
         return cli_fail(CLI_USAGE, "an alert on a budget takes either --budget NAME or --team "
                                    "NAME, with --at PERCENT and --slack URL; "
                                    "an alert on a query takes --measure, with --above or --below");
     }
-    rc = draft_add_scoped(d, KIND_BUDGET, d->changes.budget, DRAFT_UPDATE);
+    rc = draft_add_scoped(d, KIND_BUDGET, budget, DRAFT_UPDATE);
     rc = rc != CLI_OK ? rc : draft_attach_webhook(d, d->name);
     d->verb = DRAFT_UPDATE; /* Only now, so that `create` replaces no webhook's URL. */
     return rc;
@@ -344,17 +364,7 @@ int draft_prepare(struct draft *d)
 {
     int rc;
 
-    if (d->kind == KIND_ALERT && d->verb != DRAFT_CREATE && d->changes.budget == NULL &&
-        changes_find(&d->changes, KIND_ALERT, "team") == NULL) {
-        for (struct change *c = d->changes.first; c != NULL; c = c->next) {
-            if (c->kind == KIND_BUDGET) { /* Without a budget, --at means the alert's own list. */
-                c->kind = KIND_ALERT;
-                c->assign.path = SLICE("thresholds");
-            }
-        }
-    }
-    if (d->kind == KIND_ALERT &&
-        (d->changes.budget != NULL || changes_find(&d->changes, KIND_BUDGET, NULL) != NULL)) {
+    if (draft_is_budget_alert(d)) {
         return draft_prepare_budget_alert(d);
     }
     if (d->kind == KIND_BUDGET || d->kind == KIND_LIMIT) {
