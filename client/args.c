@@ -218,8 +218,13 @@ int args_init_with(struct args *a, int argc, char **argv, void *arg, args_classi
 int args_env(struct args *a, struct errmsg *err)
 {
     const char *endpoints = getenv("QUORATE_ENDPOINT");
+    const char *no_preview = getenv("QUORATE_NO_PREVIEW");
     char *save = NULL;
 
+    if (no_preview != NULL && no_preview[0] != 0 && strcmp(no_preview, "0") != 0 &&
+        strcmp(no_preview, "false") != 0) {
+        a->value[OPT_NO_PREVIEW] = "";
+    }
     if (!a->value[OPT_TOKEN_FILE]) {
         a->value[OPT_TOKEN_FILE] = getenv("QUORATE_TOKEN_FILE");
     }

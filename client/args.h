@@ -113,6 +113,7 @@
     X(FULL, "--full", false)                     \
     X(SAVE, "--save", true)                      \
     X(REPLAY, "--replay", true)                  \
+    X(NO_PREVIEW, "--no-preview", false)         \
     X(FAIL_ON, "--fail-on", true)                \
     X(APPLY, "--apply", false)                   \
     X(ALLOW_WIDER, "--allow-wider", false)       \

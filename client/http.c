@@ -10,6 +10,7 @@
 
 #include "base/bundled/bundled.h"
 #include "base/clock.h"
+#include "base/crypto.h"
 #include "base/mem.h"
 #include "base/text/mask.h"
 #include "base/text/percent.h"
@@ -135,6 +136,13 @@ int http_init(struct http *h, const struct args *a, struct errmsg *err)
         return Q_EINVAL;
     }
     http_add_header(h, "Prefer: report-ignored"); /* Earlier versions cannot read that report. */
+    if (a->value[OPT_NO_PREVIEW] == NULL && a->value[OPT_REPLAY] == NULL) {
+        char line[64];
+
+        base62_random(h->change.id, sizeof h->change.id - 1);
+        (void)snprintf(line, sizeof line, "Quorate-Change: %s", h->change.id);
+        http_add_header(h, line);
+    }
     return http_open(h, a->value[OPT_CACERT], a->value[OPT_PROXY], err);
 }
 
@@ -195,7 +203,8 @@ static size_t http_on_body(char *p, size_t size, size_t n, void *arg)
 /* Answers of a gateway have headers of ours, those of the admin API have none. */
 static size_t http_on_header(char *p, size_t size, size_t n, void *arg)
 {
-    struct http_call *c = arg;
+    struct http_change *change = &((struct http_writer *)arg)->h->change;
+    struct http_call *c = ((struct http_writer *)arg)->c;
     struct slice value = slice_of(p, n);
     const struct slice name = split_next(&value, ':');
     const bool is_ignored = slice_ieq(name, SLICE("x-quorate-ignored"));
@@ -206,6 +215,11 @@ static size_t http_on_header(char *p, size_t size, size_t n, void *arg)
                          SLICE_FMT(slice_trim(value)));
     } else if (slice_ieq(slice_of(p, n < 10 ? n : 10), SLICE("x-quorate-"))) {
         c->is_gateway = true;
+    } else if (slice_ieq(name, SLICE("quorate-change"))) {
+        change->is_known = true;
+        change->is_kept |= slice_eq(slice_trim(value), SLICE("kept"));
+    } else if (slice_ieq(name, SLICE("etag"))) {
+        change->has_written |= strcmp(c->method, "GET") != 0;
     }
     return size * n;
 }
@@ -346,7 +360,7 @@ int http_call_at(struct http *h, unsigned endpoint, struct http_call *c, struct 
     (void)curl_easy_setopt(h->curl, CURLOPT_WRITEFUNCTION, http_on_body);
     (void)curl_easy_setopt(h->curl, CURLOPT_WRITEDATA, &w);
     (void)curl_easy_setopt(h->curl, CURLOPT_HEADERFUNCTION, http_on_header);
-    (void)curl_easy_setopt(h->curl, CURLOPT_HEADERDATA, c);
+    (void)curl_easy_setopt(h->curl, CURLOPT_HEADERDATA, &w);
     code = url.full ? CURLE_URL_MALFORMAT : http_perform(h, c);
     (void)curl_easy_getinfo(h->curl, CURLINFO_RESPONSE_CODE, &c->status);
     (void)curl_easy_getinfo(h->curl, CURLINFO_RETRY_AFTER, &c->retry_after_s);

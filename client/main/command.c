@@ -28,6 +28,9 @@ const struct command_flag command_global_flags[] = {
     {OPT_OUTPUT, "FORMAT",
      "Output format: table (default), wide, json or yaml; csv or excel for reports; markdown with "
      "--replay. Confirmations are always plain text."},
+    {OPT_NO_PREVIEW, "",
+     "Do not check whom a change refuses. That check replays the newest requests after the change, "
+     "for at most a second. QUORATE_NO_PREVIEW=1 does the same."},
     {OPT_HELP, "", "Show the help for a command. Short form: -h."},
     {0},
 };

@@ -15,6 +15,7 @@
 #include "client/main/help.h"
 #include "client/main/manual.h"
 #include "client/output.h"
+#include "client/preview/preview.h"
 #include "client/terminal.h"
 
 /* Drops the command's own words, so that words[0] is its first argument. */
@@ -111,9 +112,10 @@ int main(int argc, char **argv)
     } else {
         rc = cli.args.unknown_flag != NULL ? help_fail_flag(&cli.args) : cli_fail_err(rc, &err);
     }
-    cli_deinit(&cli);
     if ((fflush(stdout) != 0 || ferror(stdout)) && rc == CLI_OK && !output_is_closed()) {
         rc = cli_fail(CLI_REFUSED, "cannot write to stdout");
     }
+    preview_warn(&cli);
+    cli_deinit(&cli);
     return rc;
 }

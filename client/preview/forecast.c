@@ -8,6 +8,7 @@
 #include "client/terminal.h"
 
 #define FORECAST_SUBJECT_COLUMNS 24
+#define FORECAST_WARNED_GROUPS   5
 
 struct forecast {
     struct buf out;
@@ -154,19 +155,24 @@ static void forecast_add_name(struct forecast *f, const char *before, yyjson_val
     }
 }
 
-/* Appends " (a, b)". The list may be only the first of @total names. */
-static void forecast_add_names(struct forecast *f, yyjson_val *names, uint64_t total)
+/* Appends "a, b" after @before. The list may be only the first of @total names. */
+static void forecast_add_list(struct forecast *f, const char *before, yyjson_val *names,
+                              uint64_t total)
 {
     yyjson_val *name;
     size_t i, n;
 
     yyjson_arr_foreach(names, i, n, name)
     {
-        forecast_add_name(f, i == 0 ? " (" : ", ", name);
+        forecast_add_name(f, i == 0 ? before : ", ", name);
     }
-    if (n > 0) {
-        buf_add_str(&f->out, total > n ? ", ...)" : ")");
-    }
+    buf_add_str(&f->out, n > 0 && total > n ? ", ..." : "");
+}
+
+static void forecast_add_names(struct forecast *f, yyjson_val *names, uint64_t total)
+{
+    forecast_add_list(f, " (", names, total);
+    buf_add_str(&f->out, yyjson_arr_size(names) > 0 ? ")" : "");
 }
 
 static void forecast_add_time(struct buf *out, const char *before, const char *rfc3339)
@@ -486,5 +492,50 @@ void forecast_print(yyjson_val *result, struct slice diff, bool is_markdown, con
                    cli_text(check, "message", ""));
     }
     terminal_printf("%.*s", SLICE_FMT(buf_slice(&f.out)));
+    buf_deinit(&f.out);
+}
+
+void forecast_warn(yyjson_val *report)
+{
+    uint64_t left = forecast_count(report, "newly_refused");
+    struct forecast f = {.item = ""};
+    yyjson_val *d;
+    size_t i, n;
+
+    buf_init(&f.out, OUTPUT_BYTES_MAX);
+    buf_add_str(&f.out, "quoratectl: warning: this change would have refused ");
+    forecast_add_count(&f.out, left, "request");
+    buf_add_str(&f.out, " in a sample of ");
+    forecast_add_count(&f.out, forecast_replayed(report), "request");
+    forecast_add_time(&f.out, " since ", cli_text(yyjson_obj_get(report, "coverage"), "first", ""));
+    buf_add_str(&f.out, ":\n");
+    yyjson_arr_foreach(yyjson_obj_get(report, "differences"), i, n, d)
+    {
+        const uint64_t teams = forecast_count(d, "teams"), requests = forecast_count(d, "requests");
+
+        if (i == FORECAST_WARNED_GROUPS || strcmp(cli_text(d, "effect", ""), "refused") != 0) {
+            break;
+        }
+        forecast_add_list(&f, teams > 1 ? "  teams " : "  team ", yyjson_obj_get(d, "team_names"),
+                          teams);
+        buf_add_str(&f.out, ": ");
+        forecast_add_count(&f.out, requests, "request");
+        forecast_add_keys(&f, d);
+        forecast_add_list(&f, " for ", yyjson_obj_get(d, "model_names"),
+                          forecast_count(d, "models"));
+        forecast_add_name(&f, ": ", yyjson_obj_get(d, "code"));
+        if (strcmp(cli_text(d, "cause", ""), "access") != 0) {
+            buf_printf(&f.out, ", by the %s", cli_text(d, "kind", ""));
+            forecast_add_name(&f, " ", yyjson_obj_get(d, "name"));
+        }
+        buf_add_u8(&f.out, '\n');
+        left -= (uint64_t)i128_min(left, requests);
+    }
+    if (left > 0) {
+        buf_add_str(&f.out, "  and ");
+        forecast_add_count(&f.out, left, "more request");
+        buf_add_str(&f.out, "; 'quoratectl requests --errors' lists refusals as they happen\n");
+    }
+    terminal_eprintf("%.*s", SLICE_FMT(buf_slice(&f.out)));
     buf_deinit(&f.out);
 }

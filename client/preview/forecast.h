@@ -25,5 +25,7 @@ bool forecast_add_unknown(struct buf *out, const char *before, yyjson_val *repor
 /* Prints @diff, and the members `replay` and `checks` of @result. Links lead to the dashboard at
  * @endpoint. */
 void forecast_print(yyjson_val *result, struct slice diff, bool is_markdown, const char *endpoint);
+/* Prints the largest groups of refusals in the report of a sample, to stderr. */
+void forecast_warn(yyjson_val *report);
 
 #endif /* CLIENT_PREVIEW_FORECAST_H_ */

@@ -12,6 +12,7 @@
 #include "client/terminal.h"
 
 #define PREVIEW_UNIX_MS_DIGITS 13
+#define PREVIEW_WARN_MS        1000
 
 struct preview_stream {
     struct buf pending; /* The start of a line. */
@@ -200,4 +201,46 @@ int preview_run(struct cli *cli, const struct buf *body, yyjson_val *resources, 
         rc = preview_show(cli, result, diff);
     }
     return rc;
+}
+
+/* Only a person is told, or a script's output would depend on the cluster's load. */
+static void preview_note_unchecked(const char *why)
+{
+    if (isatty(STDERR_FILENO)) {
+        (void)cli_fail(CLI_OK, "note: this change may refuse requests; %s", why);
+    }
+}
+
+void preview_warn(struct cli *cli)
+{
+    const struct http_change *change = &cli->http.change;
+    struct preview_stream s = {.shows_progress = false};
+    struct http_call c = {.method = "POST",
+                          .body = SLICE("{\"resources\":[]}"),
+                          .content_type = "application/json",
+                          .on_bytes = preview_on_bytes,
+                          .arg = &s};
+    struct errmsg ignored = {{0}};
+    yyjson_val *report;
+
+    if (change->id[0] != 0 && change->has_written && !change->is_known) {
+        preview_note_unchecked("the node's version is too old to check that without --replay");
+    }
+    if (!change->is_kept) {
+        return;
+    }
+    buf_init(&s.pending, HTTP_REPLY_BYTES_MAX);
+    c.path = cli_path(cli, "/admin/v1/replay?change=%s", change->id);
+    cli->http.timeout_ms = PREVIEW_WARN_MS;
+    (void)http_call_at(&cli->http, cli->http.at, &c, &ignored);
+    report = yyjson_obj_get(owned_doc(cli, s.last), "report");
+    if (forecast_count(report, "newly_refused") > 0) {
+        forecast_warn(report);
+    } else if (report == NULL) {
+        preview_note_unchecked("the node could not check that within a second");
+    } else if (yyjson_is_true(table_at(report, "coverage.partial"))) {
+        preview_note_unchecked("some records could not be read");
+    }
+    http_call_deinit(&c);
+    buf_deinit(&s.pending);
 }

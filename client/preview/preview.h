@@ -12,5 +12,7 @@ const char *preview_flag(const struct cli *cli);
 /* Previews @body, a request of `apply`. @resources is the result of its dry run, and @diff the same
  * as text. Returns the exit code. */
 int preview_run(struct cli *cli, const struct buf *body, yyjson_val *resources, struct slice diff);
+/* Ends every command: warns whom its writes or its dry run refuse. Takes at most a second. */
+void preview_warn(struct cli *cli);
 
 #endif /* CLIENT_PREVIEW_PREVIEW_H_ */

@@ -12,6 +12,9 @@
 #define READER_BATCH     (memory_scaled(32768) + 1024)
 #define READER_PARTS_MAX 8
 #define READER_CANCEL_MS 100
+#define READER_SAMPLE    5000
+#define READER_NEWEST_MS 60000
+#define READER_GROWTH    32
 #define READER_QUIET_MS  (3 * 86400000ull) /* A shorter time without records is no gap in them. */
 
 struct reader_range { /* Milliseconds, without the end. */
@@ -150,6 +153,37 @@ static int reader_walk(struct replay_reader *k, struct replay *r, struct reader_
     return rv;
 }
 
+/* Counts ever longer periods, so that a busy cluster scans only its newest records. Once a period
+ * has too many, it bisects. */
+int replay_reader_sample(void *reader, uint64_t *since_us, uint64_t until_us)
+{
+    const uint64_t end = until_us / 1000, longest = end - *since_us / 1000;
+    uint64_t fits = 0, too_long = longest + 1, n = 0;
+    struct replay_reader *k = reader;
+
+    k->is_sample = true;
+    while (n < READER_SAMPLE / 2 && fits + 1 < too_long) {
+        const uint64_t ms =
+            too_long <= longest
+                ? (fits + too_long) / 2
+                : (uint64_t)i128_min(longest, i128_max(READER_NEWEST_MS, fits * READER_GROWTH));
+        struct reader_part p = {.start = {end - ms, end}};
+        const int rv = reader_ask(k, NULL, &p, true);
+
+        if (rv != 0) {
+            return rv;
+        }
+        if (p.n > READER_SAMPLE) {
+            too_long = ms;
+        } else {
+            fits = ms;
+            n = p.n;
+        }
+    }
+    *since_us = n > 0 ? (end - fits) * 1000 : *since_us;
+    return n > 0 ? 0 : Q_ENOTFOUND;
+}
+
 int replay_reader_read(void *reader, struct replay *r, uint64_t since_us, uint64_t until_us)
 {
     struct reader_part all = {.start = {since_us / 1000, until_us / 1000}};
@@ -158,8 +192,8 @@ int replay_reader_read(void *reader, struct replay *r, uint64_t since_us, uint64
     struct replay_reader *k = reader;
     const int rv = reader_ask(k, r, &all, true);
 
-    if (rv == 0 && before.from < before.to && reader_ask(k, NULL, &older, true) == 0 &&
-        older.n > 0) {
+    if (rv == 0 && !k->is_sample && before.from < before.to &&
+        reader_ask(k, NULL, &older, true) == 0 && older.n > 0) {
         replay_set_covered(r, since_us);
     }
     atomic_fetch_add(&k->total, all.n);

@@ -175,10 +175,20 @@ static bool replay_has_memory(const struct fsm *f)
     return bytes <= REPLAY_SMALL_BYTES || memory_has_room(bytes);
 }
 
+/* A change that cannot affect a request costs no query. */
+static int replay_sample(struct replay *r)
+{
+    for (size_t i = 0; i < KIND_N_; i++) {
+        if (r->changed[i].n_live > 0) {
+            return r->cfg.sample(r->cfg.arg, &r->cfg.since_us, r->cfg.until_us);
+        }
+    }
+    return Q_ENOTFOUND;
+}
+
 int replay_run(struct replay *r, struct errmsg *err)
 {
-    const uint64_t since_us = (uint64_t)i128_min(replay_lead_in_us(r, r->cfg.present),
-                                                 replay_lead_in_us(r, r->cfg.proposed));
+    uint64_t since_us;
     int rv;
 
     if (!replay_has_memory(r->cfg.proposed)) {
@@ -188,6 +198,13 @@ int replay_run(struct replay *r, struct errmsg *err)
         return Q_EBUSY;
     }
     replay_find_changes(r);
+    rv = r->cfg.sample != NULL ? replay_sample(r) : 0;
+    if (rv != 0) {
+        return rv == Q_ENOTFOUND ? 0 : rv;
+    }
+    since_us = (uint64_t)i128_min(replay_lead_in_us(r, r->cfg.present),
+                                  replay_lead_in_us(r, r->cfg.proposed));
+    since_us = r->cfg.sample != NULL ? r->cfg.since_us : since_us;
     replay_find_corrections(r);
     replay_find_guardrails(r);
     rv = replay_pass(r, since_us, r->cfg.is_until_now);

@@ -18,6 +18,9 @@ struct replay_cfg { /* All that it points at must outlast the replay. */
     /* Passes the requests that started in a period to replay_add(), in batches that follow each
      * other in time. An error ends the replay. */
     int (*read)(void *arg, struct replay *r, uint64_t since_us, uint64_t until_us);
+    /* If set, only refusals are of interest, and no earlier records are read. It moves the period's
+     * start so that few requests remain. Without any, it returns Q_ENOTFOUND. */
+    int (*sample)(void *arg, uint64_t *since_us, uint64_t until_us);
     void *arg;
 };
 

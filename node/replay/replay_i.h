@@ -177,6 +177,7 @@ struct replay_difference {
     uint64_t counted; /* The requests before refusals and admissions were offset. */
     i128 pusd[2], less_pusd, more_pusd;
     struct strmap keys, users, models; /* The number of requests of each. */
+    struct strmap teams;               /* Likewise, for a sample. */
 };
 
 struct replay_shortfall { /* A changed budget that would run out sooner. */

@@ -132,6 +132,12 @@ static void report_affected(const struct replay_difference *d, struct jsonw *w)
     report_names(w, "key_names", &d->keys);
     jsonw_ku64(w, "users", d->users.n_live);
     report_names(w, "user_names", &d->users);
+    if (d->teams.n_live > 0) {
+        jsonw_ku64(w, "teams", d->teams.n_live);
+        report_names(w, "team_names", &d->teams);
+        jsonw_ku64(w, "models", d->models.n_live);
+        report_names(w, "model_names", &d->models);
+    }
     report_time(w, "first", d->first_us, true);
     buf_init(&filter, SIZE_MAX / 2);
     report_term(&filter, "key", &d->keys, d->counted);

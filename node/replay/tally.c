@@ -55,6 +55,14 @@ static void tally_name(struct replay *r, struct strmap *counts, struct slice nam
     }
 }
 
+static struct slice tally_team(const struct replay *r, const struct replay_call *c)
+{
+    const struct view_key *k =
+        r->cfg.sample != NULL ? view_key_find(r->sides[0].view, c->key) : NULL;
+
+    return k != NULL ? k->spec.team : SLICE("");
+}
+
 static void tally_count(struct replay *r, struct replay_difference *d, const struct replay_call *c)
 {
     d->first_us = d->requests++ == 0 || c->at_us < d->first_us ? c->at_us : d->first_us;
@@ -62,6 +70,7 @@ static void tally_count(struct replay *r, struct replay_difference *d, const str
     tally_name(r, &d->keys, c->key, 2 * TALLY_NAMES_MAX);
     tally_name(r, &d->users, c->user, TALLY_NAMES_MAX);
     tally_name(r, &d->models, c->facts.asked, TALLY_NAMES_MAX);
+    tally_name(r, &d->teams, tally_team(r, c), TALLY_NAMES_MAX);
 }
 
 static void tally_free_names(struct replay_difference *d)
@@ -69,6 +78,7 @@ static void tally_free_names(struct replay_difference *d)
     strmap_deinit(&d->keys);
     strmap_deinit(&d->users);
     strmap_deinit(&d->models);
+    strmap_deinit(&d->teams);
 }
 
 void replay_tally_unknown(struct replay *r, const struct replay_call *c, unsigned unknown)
@@ -103,7 +113,11 @@ static void tally_add(const struct tally_request *q, struct replay_difference li
 static void tally_refusal(const struct tally_request *q, enum replay_effect effect,
                           const struct replay_outcome *o)
 {
-    tally_add(q, (struct replay_difference){effect, o->cause, o->code, o->kind, o->name,
+    const struct slice team = tally_team(q->replay, q->call);
+    const bool by_team = o->cause == CAUSE_ACCESS && team.n > 0; /* Rather than for each key. */
+
+    tally_add(q, (struct replay_difference){effect, o->cause, o->code,
+                                            by_team ? KIND_TEAM : o->kind, by_team ? team : o->name,
                                             .other = o->cause == CAUSE_ACCESS ? q->call->facts.asked
                                                                               : SLICE("")});
 }

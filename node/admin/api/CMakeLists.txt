@@ -4,7 +4,7 @@ q_library(node_admin
   SOURCES
     adjust.c api.c audit.c backups.c budget_alerts.c budgets.c call_input.c call_raft.c call_response.c
     cluster.c cluster_time.c coverage.c declare.c dispatch.c events.c
-    forward.c forward_wire.c guards.c health.c keys.c limits.c listing.c members.c page.c plan.c preview.c quotas.c relief.c
+    forward.c forward_wire.c guards.c health.c kept.c keys.c limits.c listing.c members.c page.c plan.c preview.c quotas.c relief.c
     replays.c resources.c rotation.c ui.c upgrade.c usage.c usage_forecast.c usage_parse.c usage_sum.c usage_write.c
     spending_import.c webhooks.c
     ${adapter}

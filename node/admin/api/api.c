@@ -1,5 +1,6 @@
 /* Receives the requests of the admin and metrics listeners, and makes calls of them. */
 #include "node/admin/api/api_i.h"
+#include "node/admin/api/kept.h"
 
 #include <string.h>
 
@@ -252,6 +253,7 @@ void api_on_request(struct exchange *e, void *arg)
     c->path = arena_slice(&c->arena,
                           slice_of(q->path.p + sizeof prefix - 1, q->path.n - (sizeof prefix - 1)));
     c->change.if_match = arena_slice(&c->arena, headers_get(&q->headers, "if-match"));
+    c->change.id = arena_slice(&c->arena, headers_get(&q->headers, KEPT_HEADER));
     c->is_verifying = !login_is_path(q->path) && who != AUTH_ADMIN;
     if (slice_starts(c->path, SLICE("datasets/")) && slice_ends(c->path, SLICE("/import"))) {
         c->body.cap = API_FILE_BYTES_MAX;
@@ -286,6 +288,7 @@ void api_call_ended(struct api *a)
         void *arg = a->close_arg;
         mailbox_close(a->mailbox);
         usage_cache_deinit(&a->usage);
+        kept_clear(a);
         mem_free(a);
         cb(arg);
     }
@@ -302,6 +305,7 @@ int api_new(const struct api_cfg *cfg, struct api **ret, struct errmsg *err)
         return rv;
     }
     a->cfg = *cfg;
+    list_init(&a->kept);
     list_init(&a->probes);
     list_init(&a->plans);
     a->mailbox = mailbox_new(cfg->loop);
@@ -320,6 +324,7 @@ void api_close(struct api *a, void (*done)(void *arg), void *arg)
     if (a->n_calls == 0) {
         mailbox_close(a->mailbox);
         usage_cache_deinit(&a->usage);
+        kept_clear(a);
         mem_free(a);
         done(arg);
         return;

@@ -28,6 +28,7 @@ struct api {
     uint8_t token_hash[32];
     struct mailbox *mailbox; /* The worker's mailbox. */
     struct usage_cache usage;
+    struct list kept;   /* kept.c, on the worker. */
     struct list probes; /* mcp.c: connections to MCP servers, on the worker. */
     /* people.c, on the Raft loop: the MCP logins as last seen, while calls watch them. */
     struct table watched_logins;
@@ -62,6 +63,8 @@ struct call_change { /* Writes of resources, which are applied or previewed toge
     struct cmd_resource_op *ops;
     size_t n_ops;
     struct slice if_match;
+    struct slice id;      /* From the header of kept.h. */
+    struct fsm *kept;     /* The state before @ops, until kept.c takes it. */
     struct slice warning; /* About what @ops remove or inherit. */
     struct advice_change *advice;
     struct strmap *team_set; /* What the audit log shows a team to have set. */

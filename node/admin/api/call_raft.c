@@ -2,6 +2,7 @@
 #include "node/admin/api/api_i.h"
 
 #include "base/check.h"
+#include "node/admin/api/kept.h"
 #include "node/admin/api/plan.h"
 #include "node/admin/api/rights/misplaced.h"
 #include "node/gov/quota/quota_meter.h"
@@ -200,6 +201,7 @@ static void call_submit_change(struct call *c)
 
     cmd.resources.ops = c->change.ops;
     cmd.resources.n = c->change.n_ops;
+    kept_begin(c);
     if (call_submit(c, &cmd, call_change_done) != 0) {
         call_too_large(c);
     }

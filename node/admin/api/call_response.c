@@ -11,6 +11,7 @@
 #include "base/metrics.h"
 #include "base/text/mask.h"
 #include "node/admin/api/adapter/adapter.h"
+#include "node/admin/api/kept.h"
 #include "node/admin/api/people/scim.h"
 #include "node/admin/api/rights/access.h"
 #include "node/admin/scim/schema.h"
@@ -76,6 +77,7 @@ void call_free(struct call *c)
         c->state.deinit(c);
     }
     input_deinit(&c->input);
+    fsm_free(c->change.kept);
     if (c->change.team_set != NULL) {
         strmap_deinit(c->change.team_set);
     }
@@ -135,6 +137,9 @@ static void call_send(struct call *c)
     }
     call_note_read(c);
     call_begin_head(c, &h);
+    if (c->change.id.n > 0) {
+        kept_finish(c, &h);
+    }
     if (c->status == 401) {
         headers_add_str(&h, "www-authenticate", API_CHALLENGE);
     }

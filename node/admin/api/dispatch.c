@@ -146,13 +146,14 @@ static bool dispatch_needs_disk(const struct call *c, const struct api_row *row)
            (row->flags & (API_READS | API_LOW_DISK)) == 0;
 }
 
-/* An export of secrets writes to the audit log. */
+/* An export of secrets writes to the audit log, and a change is kept where it was made. */
 static bool dispatch_needs_server(struct call *c, const struct api_row *row)
 {
     if (slice_eq(c->method, SLICE("GET"))) {
         return row->path[0] == '@' && call_param(c, "secrets_for").n > 0;
     }
-    return (row->flags & (API_READS | API_GATEWAY)) == 0;
+    return (row->flags & (API_READS | API_GATEWAY)) == 0 ||
+           (row->handler == replays_post && call_param(c, "change").n > 0);
 }
 
 /* Lists count too, because their rows have previews. Analysts see content only in their teams. */

@@ -2,6 +2,7 @@
  * decides, on a copy, so that what is refused here is what apply refuses. */
 #include "node/admin/advice/advice.h"
 #include "node/admin/api/billing/price_changes.h"
+#include "node/admin/api/kept.h"
 #include "node/admin/api/plan.h"
 #include "node/admin/api/rights/misplaced.h"
 
@@ -27,6 +28,15 @@ static void preview_hand_over(struct call *c, struct fsm *after, void (*to)(stru
     c->change.before = fsm_clone(plan_fsm(c));
     c->change.after = after;
     plan_then(c, to);
+}
+
+/* With `parts`, it is the preview of a whole change, rather than a check before the first write. */
+static void preview_send(struct call *c)
+{
+    if (call_flag(c, "parts")) {
+        kept_begin(c);
+    }
+    call_answer(c, 200);
 }
 
 /* Responds, and frees @after. */
@@ -55,7 +65,7 @@ static void preview_answer(struct call *c, const struct fsm *before, struct fsm 
         return;
     }
     jsonw_obj_end(&w);
-    call_answer(c, 200);
+    plan_then(c, preview_send);
     fsm_free(after);
 }
 

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "base/threads/thread.h"
+#include "node/admin/api/kept.h"
 #include "node/replay/reader.h"
 #include "node/telemetry/model/calendar.h"
 #include "node/telemetry/query/cluster_query.h"
@@ -18,6 +19,8 @@
 
 #define REPLAYS_MAX         4
 #define REPLAYS_TEAMS_MAX   3 /* Teams always leave room for an operator. */
+#define REPLAYS_KEPT_MAX    2 /* Those that nobody has asked for leave room for the others. */
+#define REPLAYS_REST_US     5000000
 #define REPLAYS_PROGRESS_MS 500
 #define REPLAYS_UNIX_US_MIN 1000000000000000ll /* In the year 2001. */
 
@@ -33,7 +36,11 @@ struct replay_job { /* In the call's arena. */
     int status;
 };
 
-static unsigned replays_running; /* Raft loop. */
+/* Raft loop. */
+static unsigned replays_running;
+/* After a kept change has taken too long for its client, the next ones are refused until then. A
+ * script does not wait for slow records at each change. */
+static uint64_t replays_rest_us;
 
 /* --- worker --- */
 
@@ -124,6 +131,9 @@ static void replays_on_done(struct letter *l)
     struct jsonw w;
 
     replays_running--;
+    if (j->cfg.sample != NULL && atomic_load(&j->reader.is_canceled)) {
+        replays_rest_us = clock_mono_us(clock_system()) + REPLAYS_REST_US;
+    }
     jsonw_init_obj(&w, &j->call->out);
     if (j->status == 0) {
         jsonw_key(&w, "report");
@@ -146,10 +156,19 @@ static void replays_on_done(struct letter *l)
 static void replays_work(void *arg)
 {
     struct replay_job *j = arg;
+    struct fsm_result tried = {.status = 0};
 
+    if (j->proposed == NULL) { /* The live state may also have the changes of others by now. */
+        const struct call_change *change = &j->call->change;
+        const struct cmd cmd = {.type = CMD_RESOURCES,
+                                .resources = {.ops = change->ops, .n = change->n_ops}};
+
+        j->cfg.proposed = j->proposed = fsm_try(j->present, &cmd, &tried);
+        j->reader.err = tried.err;
+    }
     fsm_transition_preview(j->proposed);
     j->replay = replay_new(&j->cfg);
-    j->status = replay_run(j->replay, &j->reader.err);
+    j->status = tried.status != 0 ? tried.status : replay_run(j->replay, &j->reader.err);
     fsm_free(j->present);
     fsm_free(j->proposed);
     thread_release_memory();
@@ -174,6 +193,17 @@ static void replays_start(struct call *c)
     fsm_free(j->present);
     fsm_free(j->proposed);
     call_error(c, 503, "overloaded", "Too many replays are running on this node. Retry shortly.");
+}
+
+static void replays_start_kept(struct call *c)
+{
+    if (replays_running >= REPLAYS_KEPT_MAX || clock_mono_us(clock_system()) < replays_rest_us) {
+        call_error(c, 503, "overloaded", "This node is busy, or its records are slow.");
+        return;
+    }
+    c->change.before = c->change.kept;
+    c->change.kept = NULL;
+    replays_start(c);
 }
 
 /* --- the request --- */
@@ -212,6 +242,19 @@ static bool replays_read_period(struct call *c, struct replay_cfg *ret)
     return true;
 }
 
+static void replays_post_kept(struct call *c, struct replay_job *j)
+{
+    if (yyjson_arr_size(yyjson_obj_get(c->input.body, "resources")) > 0 ||
+        yyjson_arr_size(yyjson_obj_get(c->input.body, "delete")) > 0) {
+        call_refuse(c, 400, "invalid_request", "With `change`, the body must list no resources.");
+    } else if (!kept_take(c, call_param(c, "change"))) {
+        call_refuse(c, 404, "not_found", "This node has not kept that change.");
+    } else {
+        j->cfg.sample = replay_reader_sample;
+        call_to_raft(c, replays_start_kept, false);
+    }
+}
+
 void replays_post(struct call *c)
 {
     struct replay_job *j = CALL_STATE_NEW(c, replay_job);
@@ -227,6 +270,10 @@ void replays_post(struct call *c)
                     "Records are disabled on this node: records.size is 0.");
     } else if (replays_read_period(c, &j->cfg)) {
         c->state.on_close = replays_cancel;
+        if (call_param(c, "change").n > 0) {
+            replays_post_kept(c, j);
+            return;
+        }
         c->change.on_previewed = replays_start;
         c->input.dry_run = true;
         resources_apply(c);
