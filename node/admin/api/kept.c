@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/json.h"
 #include "base/mem.h"
 #include "base/net/loop.h"
 #include "base/spec/field.h"
@@ -30,24 +31,27 @@ static bool kept_differs(const struct fsm *f, const struct cmd_resource_op *op)
     return fsm_get(f, op->kind, op->name, &r) ? !slice_eq(r.spec, op->spec) : !op->is_delete;
 }
 
-/* Specs are canonical, so the Raft loop need not parse them. */
-static bool kept_has(const struct cmd_resource_op *op, const char *member)
+static bool kept_locks_out(const struct cmd_resource_op *op)
 {
-    return slice_search(op->spec, slice_str(member)) < op->spec.n;
+    yyjson_doc *doc = NULL;
+    yyjson_val *spec = json_parse(op->spec, &doc, NULL) == 0 ? yyjson_doc_get_root(doc) : NULL;
+    const bool does = yyjson_is_true(yyjson_obj_get(spec, "revoked")) ||
+                      yyjson_is_true(yyjson_obj_get(spec, "disabled")) ||
+                      yyjson_is_true(yyjson_obj_get(spec, "blocked"));
+
+    yyjson_doc_free(doc);
+    return does;
 }
 
 /* A new key has no requests. Whoever is locked out is meant to be refused, and a script that locks
  * out many must not wait between them. */
 static bool kept_may_refuse(const struct fsm *f, const struct cmd_resource_op *op)
 {
-    if (!kept_differs(f, op) || !field_is_word(KEPT_KINDS, slice_str(kind_name(op->kind)))) {
+    if (!kept_differs(f, op) || !field_is_word(KEPT_KINDS, slice_str(kind_name(op->kind))) ||
+        (op->kind == KIND_KEY && (op->is_delete || !fsm_get(f, op->kind, op->name, NULL)))) {
         return false;
     }
-    if (op->kind == KIND_KEY) {
-        return !op->is_delete && fsm_get(f, op->kind, op->name, NULL) &&
-               !kept_has(op, "\"revoked\":true") && !kept_has(op, "\"disabled\":true");
-    }
-    return op->kind != KIND_TEAM || !kept_has(op, "\"blocked\":true");
+    return (op->kind != KIND_KEY && op->kind != KIND_TEAM) || !kept_locks_out(op);
 }
 
 /* Other calls, such as a key's revocation or rotation, have no preview. */
