@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "base/clock.h"
+#include "base/jsonw.h"
 #include "client/cli.h"
 
 #define BRIEF_COLUMNS 80
@@ -147,6 +148,29 @@ static struct brief_row brief_row(struct arena *a, yyjson_val *status, int64_t n
         {cli_text(status, "name", ""), brief_amount(a, status, "spent"), brief_limit(a, status),
          used > 999 ? ">999%" : arena_printf(a, "%.0f%%", used), brief_status(a, status, now_ms)},
         brief_notes(a, status, now_ms)};
+}
+
+void cmd_budget_brief_cells(struct jsonw *w, yyjson_val *budget, struct arena *a)
+{
+    const bool is_soft = strcmp(cli_text(budget, "mode", "hard"), "hard") != 0;
+    const char *each = cli_text(budget, "each", NULL), *status = is_soft ? "not enforced" : "";
+    const char *limit = yyjson_obj_get(budget, "limit") != NULL ? brief_limit(a, budget) : "hidden";
+
+    limit = yyjson_is_true(yyjson_obj_get(budget, "prepaid")) ? "prepaid" : limit;
+    if (yyjson_obj_get(budget, "left") != NULL) {
+        jsonw_kstr(w, "$spent", brief_amount(a, budget, "spent"));
+        jsonw_kstr(w, "$left", brief_amount(a, budget, "left"));
+        status = brief_status(a, budget, clock_wall_ms(clock_system()));
+    } else if (yyjson_is_true(yyjson_obj_get(budget, "refusing"))) {
+        status = "refusing requests";
+    } else if (each != NULL) {
+        limit = arena_printf(a, "%s per %s", limit, each);
+    }
+    if (yyjson_obj_get(budget, "override_until") != NULL) {
+        limit = arena_printf(a, "%s until %s", limit, cli_text(budget, "override_until", ""));
+    }
+    jsonw_kstr(w, "$limit", arena_printf(a, "%s%s", limit, is_soft ? " (soft)" : ""));
+    jsonw_kstr(w, "$status", status);
 }
 
 /* Stands for all values of a budget with `each`. The most used of them follow it. */

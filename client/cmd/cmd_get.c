@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "client/cmd/cmd.h"
+#include "client/cmd/cmd_applies.h"
 #include "client/cmd/cmd_diff.h"
 #include "client/cmd/cmd_model.h"
 #include "client/cmd/cmd_quota.h"
@@ -78,6 +79,8 @@ static const struct get_kind {
 static void get_show(struct cli *cli, const char *kind, yyjson_val *items)
 {
     struct table_column columns[GET_COLUMNS_MAX + 3] = {{"name", "NAME", false}};
+    const bool is_teams = strcmp(kind, "team") == 0 && cli->args.output == OUTPUT_TABLE;
+    yyjson_val *teams = is_teams ? cmd_applies_to_teams(cli, items) : NULL;
     unsigned n = 1;
 
     for (size_t i = 0; i < ARRAY_LEN(get_kinds); i++) {
@@ -101,8 +104,12 @@ static void get_show(struct cli *cli, const char *kind, yyjson_val *items)
         columns[n++] = (struct table_column){"spec.thresholds", "AT %", false};
     } else if (strcmp(kind, "key") == 0) {
         columns[n++] = (struct table_column){"created_by", "CREATOR", false};
+    } else if (teams != NULL) {
+        columns[n++] = (struct table_column){"status", "STATUS", false};
+        columns[n++] = (struct table_column){"$spent", "SPENT", true};
+        columns[n++] = (struct table_column){"$limit", "BUDGET", false};
     }
-    cli_show(cli, items, columns, n);
+    cli_show(cli, teams != NULL ? teams : items, columns, n);
 }
 
 /* What models cost, and who says so. */
@@ -205,6 +212,20 @@ static int get_list(struct cli *cli, const char *kind)
     return CLI_OK;
 }
 
+/* Quotas rarely matter, so a person sees them only if one needs attention. */
+static bool get_shows_quotas(const struct cli *cli, yyjson_val *quotas)
+{
+    bool shows = quotas != NULL && !cli_is_brief(cli);
+    yyjson_val *item;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(quotas, "items"), i, n, item)
+    {
+        shows = shows || !yyjson_equals_str(yyjson_obj_get(item, "state"), "ok");
+    }
+    return shows;
+}
+
 static int get_one(struct cli *cli, const char *kind, const char *name, bool with_quotas,
                    enum output how)
 {
@@ -229,7 +250,7 @@ static int get_one(struct cli *cli, const char *kind, const char *name, bool wit
         table_add_facts(out, facts, ARRAY_LEN(facts), item);
         buf_add_str(out, "spec\n");
         output_add_yaml(out, yyjson_obj_get(item, "spec"));
-        if (yyjson_obj_get(item, "quotas") != NULL) {
+        if (get_shows_quotas(cli, yyjson_obj_get(item, "quotas"))) {
             buf_add_str(out, "\n");
             cmd_quota_add(out, yyjson_obj_get(item, "quotas"), false);
         }
@@ -292,17 +313,49 @@ static int get_model(struct cli *cli, const char *name)
     return rc;
 }
 
+/* A user whom clients name needs no resource, and may be in several teams. */
+static int get_user_in_team(struct cli *cli, const char *name, const char *team)
+{
+    yyjson_val *applies = NULL;
+    const int rc =
+        cli_get(cli, cli_path(cli, "/admin/v1/applies?user=%s&team=%s", name, team), &applies);
+
+    if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
+        terminal_printf("user %s in team %s\n", name, team);
+        cmd_applies_show(cli, applies);
+    } else if (rc == CLI_OK) {
+        output_print(cli->args.output, applies);
+    }
+    return rc;
+}
+
 int cmd_describe(struct cli *cli)
 {
-    const char *kind = cli_kind(cli->args.words[0]);
+    const char *kind = cli_kind(cli->args.words[0]), *name = cli->args.words[1];
+    yyjson_val *applies = NULL;
+    int rc;
 
     if (!kind) {
         return CLI_USAGE;
     }
+    if (cli_opt(cli, OPT_TEAM) != NULL) {
+        return strcmp(kind, "user") == 0 ? get_user_in_team(cli, name, cli_opt(cli, OPT_TEAM))
+                                         : cli_fail(CLI_USAGE, "--team is only for a user");
+    }
     if (strcmp(kind, "model") == 0) {
         return get_model(cli, cli->args.words[1]);
     }
-    return get_one(cli, kind, cli->args.words[1], strcmp(kind, "team") == 0, cli->args.output);
+    rc = get_one(cli, kind, name, strcmp(kind, "team") == 0, cli->args.output);
+    if (rc != CLI_OK || cli->args.output != OUTPUT_TABLE ||
+        !field_is_word("team key user", slice_str(kind))) {
+        return rc;
+    }
+    if (cli_peek(cli, cli_path(cli, "/admin/v1/applies?%s=%s", kind, name), &applies) == 200) {
+        cmd_applies_show(cli, applies);
+    } else if (cli_is_brief(cli)) {
+        terminal_eprintf("The budgets and limits that apply could not be read.\n");
+    }
+    return CLI_OK;
 }
 
 static int get_preview_deletion(struct cli *cli, const char *kind, const char *name)

@@ -668,6 +668,7 @@ static const struct checks_row {
     {"providers", "health", checks_provider, "No circuit breaker is open."},
     {"incidents", "incidents", checks_incident, "No provider has an open incident."},
     {"budgets", NULL, checks_budgets, "No hard budget is exhausted."},
+    {"spending", NULL, checks_spending, "No team is known to spend without a hard budget."},
     {"coverage", NULL, checks_coverage, "No budget, limit or guardrail is known to miss requests."},
     {"credit", "credit", checks_credit, "No prepaid credit is suspended."},
     {"people", NULL, checks_people, "No provisioned user or login is known to lack a match."},

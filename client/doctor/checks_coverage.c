@@ -1,9 +1,13 @@
 /* What budgets, limits and guardrails miss. That may be intended, so it is only information. */
+#include <stdlib.h>
+
+#include "base/strmap.h"
 #include "client/cli.h"
 #include "client/doctor/checks_internal.h"
 #include "client/doctor/unpriced.h"
 
-#define CHECKS_IDLE_SHOWN 5
+#define CHECKS_IDLE_SHOWN  5
+#define CHECKS_NAMES_BYTES 400
 
 static void checks_gaps(struct checks *c, const char *state)
 {
@@ -30,6 +34,51 @@ static void checks_unpriced(struct checks *c)
         checks_report(c, CHECKS_INFO, "%.*s", SLICE_FMT(buf_slice(&note)));
     }
     buf_deinit(&note);
+}
+
+/* The usage is sorted by cost, so the teams that spend most are named. */
+void checks_spending(struct checks *c, yyjson_val *cluster)
+{
+    struct strmap uncapped;
+    size_t i, n, n_more = 0;
+    yyjson_val *item;
+    struct buf names;
+
+    (void)cluster;
+    strmap_init(&uncapped);
+    buf_init(&names, CLI_PATH_BYTES_MAX);
+    yyjson_arr_foreach(yyjson_obj_get(c->facts, "teams"), i, n, item)
+    {
+        if (!checks_is(yyjson_obj_get(item, "budget"), "mode", "hard")) {
+            (void)strmap_put(&uncapped, slice_str(cli_text(item, "name", "")), item);
+        }
+    }
+    yyjson_arr_foreach(table_at(c->facts, "spending.rows"), i, n, item)
+    {
+        const char *team = cli_text(item, "team", "");
+
+        if (strmap_get(&uncapped, slice_str(team)) == NULL ||
+            strtod(cli_text(item, "cost_usd", "0"), NULL) <= 0) {
+            continue;
+        }
+        if (names.n < CHECKS_NAMES_BYTES) {
+            buf_printf(&names, "%s%s", names.n > 0 ? ", " : "", team);
+        } else {
+            n_more++;
+        }
+    }
+    if (n_more > 0) {
+        buf_printf(&names, " and %zu more", n_more);
+    }
+    if (names.n > 0) {
+        checks_report(c, CHECKS_INFO,
+                      "These teams spent in the last 7 days, and no hard budget covers all their "
+                      "requests: %.*s. Set one with 'quoratectl team update NAME --budget "
+                      "100usd/month'.",
+                      SLICE_FMT(buf_slice(&names)));
+    }
+    buf_deinit(&names);
+    strmap_deinit(&uncapped);
 }
 
 void checks_coverage(struct checks *c, yyjson_val *cluster)

@@ -49,6 +49,7 @@ void checks_backups(struct checks *c, yyjson_val *cluster);
 
 /* --- checks_coverage.c --- */
 
+void checks_spending(struct checks *c, yyjson_val *cluster);
 void checks_coverage(struct checks *c, yyjson_val *cluster);
 
 #endif /* CLIENT_DOCTOR_CHECKS_INTERNAL_H_ */

@@ -204,16 +204,19 @@ static void facts_webhooks(struct facts *f)
     yyjson_doc_free(doc);
 }
 
-static void facts_unpriced(struct facts *f)
+/* Writes a response that a node need not have. Returns whether it did. */
+static bool facts_optional(struct facts *f, const char *key, const char *path)
 {
     struct errmsg err;
-    yyjson_doc *doc = facts_get_json(f, f->source, UNPRICED_QUERY, &err);
+    yyjson_doc *doc = facts_get_json(f, f->source, path, &err);
+    const bool has = doc != NULL;
 
-    if (doc != NULL) {
-        jsonw_key(&f->w, "unpriced");
+    if (has && key != NULL) {
+        jsonw_key(&f->w, key);
         redact_status(&f->w, yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
+    return has;
 }
 
 static void facts_resources(struct facts *f)
@@ -275,7 +278,13 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
         facts_list(&f, f.source, "coverage", facts_paged(&f, "status/coverage"), NULL);
     }
     if (f.level >= COVERAGE_LEVEL && !f.has_silent_node && !resources) { /* It would wait for it. */
-        facts_unpriced(&f);
+        (void)facts_optional(&f, "unpriced", UNPRICED_QUERY);
+    }
+    if (f.source >= 0 && !resources &&
+        facts_optional(&f, NULL, "/admin/v1/status/teams?stale=true&limit=1") &&
+        facts_optional(&f, "spending",
+                       "/admin/v1/usage?stale=true&by=team&since=7d&sort=-cost_usd&limit=10000")) {
+        facts_list(&f, f.source, "teams", facts_paged(&f, "status/teams"), NULL);
     }
     if (f.level >= PERSON_LEVEL_ID && !resources) { /* A support bundle names no people. */
         facts_list(&f, f.source, "people", facts_paged(&f, "status/people"), NULL);

@@ -2,8 +2,8 @@ file(GLOB adapter RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS adapter
 q_library(node_admin
   PARTS adapter billing people records rights targets
   SOURCES
-    adjust.c api.c audit.c backups.c budget_alerts.c budgets.c call_input.c call_raft.c call_response.c
-    cluster.c cluster_time.c coverage.c declare.c dispatch.c events.c
+    adjust.c api.c applies.c applies_find.c audit.c backups.c budget_alerts.c budgets.c call_input.c call_raft.c call_response.c
+    cluster.c cluster_time.c coverage.c declare.c dependents.c dispatch.c events.c
     forward.c forward_wire.c guards.c health.c kept.c keys.c limits.c listing.c members.c page.c plan.c preview.c quotas.c relief.c
     replays.c resources.c rotation.c ui.c upgrade.c usage.c usage_forecast.c usage_parse.c usage_sum.c usage_write.c
     spending_import.c webhooks.c

@@ -254,6 +254,17 @@ void call_result(struct call *c, const struct fsm_result *r)
     const char *why = clear.text;
 
     reason_reword(r->err.text[0] != 0 ? r->err.text : err_str(r->status), &clear);
+    if (r->status == Q_EINVAL && slice_ends(slice_str(why), SLICE(" still refers to it"))) {
+        struct buf text;
+
+        buf_init(&text, API_BODY_BYTES_MAX);
+        buf_add_str(&text, why);
+        dependents_describe(c, &text);
+        call_write_error(c, 400, "invalid_request", arena_strdup(&c->arena, buf_slice(&text)));
+        buf_deinit(&text);
+        call_answer(c, 400);
+        return;
+    }
     switch (r->status) {
     case Q_EINVAL:
     case Q_EPROTO:

@@ -120,6 +120,40 @@ static void openapi_declarations(struct openapi *o)
     jsonw_obj_end(w);
 }
 
+#define OPENAPI_RULE "name! match:object each partial:boolean! "
+
+/* Each is a named object, and a list of such objects unless @list is NULL. */
+static const struct openapi_shape {
+    const char *name, *list, *fields;
+} openapi_shapes[] = {
+    {"AppliedBudget", "AppliedBudgets",
+     OPENAPI_RULE "unit! mode! window! prepaid:boolean! refusing:boolean! resets_at limit "
+                  "stated_limit override_until spent left used_percent:integer"},
+    {"AppliedLimit", "AppliedLimits", OPENAPI_RULE "rate! limit:integer"},
+    {"AppliedGuardrail", "AppliedGuardrails", OPENAPI_RULE "only_logs:boolean!"},
+    {"AppliedAlert", "AppliedAlerts",
+     "kind:alert|budget! name! budget percent:integer measure above below filter"},
+    {"AllowedModel", "AllowedModels",
+     "id! type:route|model! input_usd_per_million output_usd_per_million max_input_tokens:integer"},
+    {"AppliedModels", NULL,
+     "all:boolean! key:Strings team:Strings items:AllowedModels max_output_tokens:integer"},
+    {"TeamStatus", "TeamStatuses",
+     "name! state:active|blocked! refusing:boolean! truncated:boolean! budget:AppliedBudget"},
+};
+
+static void openapi_shape(struct openapi *o, const struct openapi_shape *s)
+{
+    jsonw_key(&o->w, s->name);
+    openapi_object(o, s->fields);
+    if (s->list != NULL) {
+        jsonw_kobj(&o->w, s->list);
+        jsonw_kstr(&o->w, "type", "array");
+        jsonw_key(&o->w, "items");
+        openapi_ref(o, slice_str(s->name));
+        jsonw_obj_end(&o->w);
+    }
+}
+
 static void openapi_schemas(struct openapi *o)
 {
     static const struct field key_rows[] = {
@@ -136,6 +170,9 @@ static void openapi_schemas(struct openapi *o)
     jsonw_key(&o->w, "NewKey");
     schema_write(&o->w, kind_table(KIND_KEY), &key_extra);
     openapi_declarations(o);
+    for (size_t i = 0; i < ARRAY_LEN(openapi_shapes); i++) {
+        openapi_shape(o, &openapi_shapes[i]);
+    }
     jsonw_key(&o->w, "Resource");
     openapi_object(o,
                    "kind! name! spec:object! revision:integer! read_only:boolean warnings:Strings");

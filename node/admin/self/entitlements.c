@@ -236,11 +236,14 @@ static bool models_write_known(void *arg, struct slice id, struct slice owner)
     return true;
 }
 
-void self_models_write(const struct self_world *w, const struct self_caller *who, struct jsonw *out)
+void self_models_write(const struct self_world *w, const struct self_caller *who,
+                       const struct view_key *key, struct jsonw *out)
 {
-    struct model_listing l = {.world = w, .who = who, .out = out};
+    struct model_listing l = {.world = w, .keys = {{key}, 1}, .who = who, .out = out};
 
-    self_caller_keys(w, who, &l.keys);
+    if (key == NULL) {
+        self_caller_keys(w, who, &l.keys);
+    }
     jsonw_arr(out);
     strmap_init(&l.written);
     view_models_each(w->view, models_write_known, &l);

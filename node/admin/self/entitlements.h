@@ -21,9 +21,9 @@ struct self_budgets {
  * view. */
 struct self_budgets *self_budgets_find(const struct self_world *w, const struct self_caller *who);
 
-/* Writes a list of the routes and priced models that the caller may use. */
+/* Writes a list of the routes and priced models that the caller may use, with @key unless that is NULL. */
 void self_models_write(const struct self_world *w, const struct self_caller *who,
-                       struct jsonw *out);
+                       const struct view_key *key, struct jsonw *out);
 
 struct person_claims;
 /* Returns @who under the name that has their balances. @claims are their token's, or NULL. */

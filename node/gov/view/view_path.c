@@ -975,6 +975,56 @@ bool view_guards_find(const struct view *v, const struct view_key *k, const stru
     return true;
 }
 
+/* --- what applies to a caller --- */
+
+bool view_rules_each(const struct view *v, const struct view_key *k, const struct view_facts *f,
+                     enum kind kind, void (*each)(void *arg, enum kind kind, struct slice name),
+                     void *arg)
+{
+    const struct slice user = view_facts_counted(f)->user;
+    char name[VIEW_LIST_NAME_BYTES];
+    const struct view_list *own;
+    struct view_path found;
+    struct view_search s = {.lists = kind == KIND_BUDGET ? &v->scope.budgets : &v->limits->lists,
+                            .key = k,
+                            .facts = f,
+                            .path = &found,
+                            .any_model = true};
+
+    view_search_all(&s, v);
+    if (kind == KIND_LIMIT) {
+        view_search_values(&s, v);
+    }
+    for (size_t i = 0; i < found.n + s.n_eaches; i++) {
+        const struct view_budget *b = i < found.n ? found.budgets[i] : s.eaches[i - found.n];
+
+        if (kind == KIND_BUDGET || ((const struct view_limit *)(const void *)b)->owner == kind) {
+            each(arg, kind, b->name);
+        }
+    }
+    own = user.n > NAME_BYTES_MAX
+              ? NULL
+              : view_list_find(s.lists, view_list_name(name, VIEW_LIST_USER, user, SLICE("")));
+    for (size_t i = 0; own != NULL && i < own->n; i++) {
+        each(arg, kind, own->budgets[i]->name);
+    }
+    return !s.full;
+}
+
+bool view_rule_matches(const struct view *v, const struct view_key *k, const struct view_team *team,
+                       const struct view_facts *f, enum kind kind, const struct spec_budget *rule,
+                       struct slice *ret_value)
+{
+    const struct view_search s = {.view = v, .key = k, .team = team, .facts = f};
+    const struct view_budget b = {.spec = *rule};
+
+    *ret_value = rule->each.n > 0 ? view_each_value(&b, &s) : SLICE("");
+    if (kind == KIND_GUARDRAIL) {
+        return view_guards_caller(&(struct spec_guardrail){.match = rule->match}, &s, f);
+    }
+    return view_matches_key(&rule->match, &s) && view_matches_caller(&s, &b, view_facts_for(&b, f));
+}
+
 /* --- tags that rules name --- */
 
 static_assert(TAGS_MAX <= 32, "each tag has a bit");

@@ -22,6 +22,17 @@ bool view_rules_find(const struct view *v, const struct view_key *k, const struc
                      struct slice provider, struct slice model, enum kind kind,
                      struct view_rules *ret);
 
+/* Calls @each with the name of every budget or limit of such requests, whatever their model, and of
+ * those that name their user in another team. Returns false if there are more. */
+bool view_rules_each(const struct view *v, const struct view_key *k, const struct view_facts *f,
+                     enum kind kind, void (*each)(void *arg, enum kind kind, struct slice name),
+                     void *arg);
+/* Whether the budget, limit or guardrail @rule covers such requests, whatever their model. @team is
+ * the key's or NULL; a view lacks teams without keys. *@ret_value is that of `each`, or "". */
+bool view_rule_matches(const struct view *v, const struct view_key *k, const struct view_team *team,
+                       const struct view_facts *f, enum kind kind, const struct spec_budget *rule,
+                       struct slice *ret_value);
+
 static inline void view_path_clear(struct view_path *p)
 {
     p->has_stand_in = false;

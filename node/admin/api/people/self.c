@@ -210,7 +210,7 @@ static void self_run_models(struct call *c)
 
     jsonw_init_obj(&w, &c->out);
     jsonw_key(&w, "items");
-    self_models_write(&world, c->self, &w);
+    self_models_write(&world, c->self, NULL, &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }
