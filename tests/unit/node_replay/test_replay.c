@@ -154,7 +154,7 @@ static void propose(enum kind kind, const char *name, const char *spec)
     struct fsm *after = fsm_try(
         t.kit.f, &(struct cmd){.type = CMD_RESOURCES, .resources = {.ops = &op, .n = 1}}, &result);
     struct replay *r = replay_new(&(struct replay_cfg){
-        t.kit.f, after, &op, 1, MIDNIGHT_US, KIT_T0 * 1000, true, t.team, read_backward, NULL});
+        t.kit.f, after, &op, 1, MIDNIGHT_US, KIT_T0 * 1000, true, t.team, .read = read_backward});
     struct jsonw w;
     struct buf out;
 
