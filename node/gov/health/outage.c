@@ -133,7 +133,8 @@ bool outage_is_late(const struct vitals_watch *w, uint64_t waited_us)
     return w->was_overdue || (w->of.is_silence_only && waited_us >= VITALS_WAIT_US_MIN);
 }
 
-/* An answer belongs to a call that began about the usual wait before it. */
+/* An answer belongs to a call that began about the usual wait before it. But older streams go on
+ * answering while new calls already hang, so in total silence a stream need only be overdue. */
 bool outage_is_hung(const struct vitals_watch *w, uint64_t now_us)
 {
     SUBJECT_EACH(v, &w->of)
@@ -143,7 +144,8 @@ bool outage_is_hung(const struct vitals_watch *w, uint64_t now_us)
         if (outage_is_open(v) &&
             vitals_age(atomic_load(&v->outage.opened_us), now_us) >=
                 VITALS_TICK_US + OUTAGE_SKEW_US &&
-            w->began_us + usual_us + OUTAGE_SKEW_US >= vitals_at(v, HEALTH_SIGN_ANSWERED)) {
+            (w->began_us + usual_us + OUTAGE_SKEW_US >= vitals_at(v, HEALTH_SIGN_ANSWERED) ||
+             (w->is_stream && w->is_overdue && vitals_is_silent(v)))) {
             return true;
         }
     }

@@ -299,6 +299,17 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       assert.match((await job.result).text, /timed-a failed.*first_token/);
     }),
 
+    t.test('a stream is hedged although an older one has ended after it began to hang', async () => {
+      const w = await world('drains'), older = await w.begin(n1, { stream: true });
+      older.begin();
+      const job = await w.begin(n1, { stream: true });
+      await new Promise((ok) => { setTimeout(ok, 1500); }); // It must be clearly older than the last output.
+      older.answer();
+      assert.equal((await older.result).from, 'a');
+      await w.job('b');
+      assert.equal((await job.result).from, 'b');
+    }),
+
     t.test('some requests are never hedged', async () => {
       const w = await world('stays', { provider: { responses: true }, more: [
         { kind: 'route', name: 'stays-off', spec: { targets: [{ provider: 'stays-a', model: 'm' }], fallbacks: [{ provider: 'stays-b', model: 'm' }] } }] });
