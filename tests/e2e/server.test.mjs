@@ -120,6 +120,28 @@ test('the folder, the settings, the line that answers; a second start goes on', 
   for (const g of gateways) assert.equal((await chat(g, s.QUORATE_KEY)).status, 200);
 });
 
+test('a deleted or damaged env gets a new key, and the old keys and the team stay', { skip: long, timeout: 180000 }, async (t) => {
+  const dir = await folder(t), file = path.join(dir, 'env'), keys = [];
+  const start = async (...args) => {
+    const { stderr } = await server(dir, [...args, '--detach'], { QUORATED: quorated, QUORATE_KEY: 'qk-of-another-cluster' });
+    keys.push((await settings(dir)).QUORATE_KEY);
+    return stderr;
+  };
+  assert.doesNotMatch(await start('--nodes', '1', '--base-port', `${await freeBase()}`), /missing or damaged/);
+  await ctl(dir, 'set', 'team', 'default', 'record_content=true');
+  await server(dir, ['--stop']);
+  fs.rmSync(file);
+  assert.match(await start(), /env was missing or damaged, and now gets the new key starter-2\..* revoke starter$/m);
+  const node = pid(dir, 'n1');
+  fs.truncateSync(file, fs.statSync(file).size - 10);
+  assert.match(await start(), /the new key starter-3/);
+  fs.truncateSync(file, 0);
+  assert.match(await start(), /the new key starter-4/);
+  assert.deepEqual([pid(dir, 'n1'), fs.statSync(file).mode & 0o777, new Set(keys).size], [node, 0o600, 4]);
+  for (const key of keys) assert.equal((await chat((await settings(dir)).QUORATE_GATEWAYS, key)).status, 200);
+  assert.equal((await ctl(dir, 'get', 'team', 'default')).spec.record_content, true);
+});
+
 test('a node that is started again by hand belongs to it', { skip: long, timeout: 180000 }, async (t) => {
   const dir = await folder(t), base = await freeBase();
   await server(dir, ['--base-port', `${base}`, '--detach'], { QUORATED: quorated });
