@@ -1,7 +1,8 @@
 # Builds Quorate from source.
 #
-#   dev   The compiler and the tools of the tests, for a mounted checkout: script/container and the dev container.
-#   run   The default: one node that creates its own certificates and keys. compose.yaml starts it.
+#   dev      The compiler and the tools of the tests, for a mounted checkout: script/container and the dev container.
+#   certify  Creates the certificates and keys for the three nodes of packaging/compose.
+#   run      The default: one node that creates its own certificates and keys. compose.yaml starts it.
 ARG BASE=debian:13
 
 FROM ${BASE} AS tools
@@ -19,6 +20,11 @@ RUN useradd --non-unique --uid ${USER_ID} --no-log-init --create-home --shell /b
     echo 'developer ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/developer && \
     git config --system safe.directory '*'
 CMD ["bash"]
+
+FROM ${BASE} AS certify
+RUN apt-get update && apt-get install -qy --no-install-recommends openssl && apt-get clean
+COPY packaging/certify /usr/local/bin/
+RUN chmod 755 /usr/local/bin/certify
 
 FROM tools AS build
 WORKDIR /src

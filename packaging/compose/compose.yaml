@@ -1,16 +1,27 @@
-# Three nodes on one machine, from the folder of the project:
+# Three nodes on one machine, built from source. From the folder of the project:
 #
-#   docker load -i "$(script/image | tail -n 1)"
-#   packaging/certify packaging/compose/secrets n1 n2 n3
-#   sudo chown -R 65532 packaging/compose/secrets          # who runs in the containers
 #   docker compose -f packaging/compose/compose.yaml up -d
 #   docker compose -f packaging/compose/compose.yaml exec n1 quoratectl cluster status
 #
+# The first start writes the certificates, the master key and the admin token to ./secrets. Keep that folder with the volumes.
+# To run a release's image instead, replace the nodes' `build` with its `image`, and remove the health check, which needs curl.
 # The dashboard is not published. A brake's link needs it: set tls, oidc, listen.admin and advertise.admin, and publish port 8081.
 name: quorate
 
 x-node: &node
-  image: quorate:0.6.0
+  build:
+    context: ../..
+    target: run
+    args: &args
+      BASE: ${QUORATE_BASE_IMAGE:-debian:13}
+  entrypoint: [quorated]
+  command: [--config, /etc/quorate/quorated.yaml]
+  depends_on:
+    secrets: {condition: service_completed_successfully}
+  healthcheck:
+    test: [CMD, curl, -fsS, "http://127.0.0.1:8080/readyz"]
+    interval: 10s
+    start_period: 1m
   environment:
     QUORATE_ENDPOINT: http://127.0.0.1:8081
     QUORATE_TOKEN_FILE: /etc/quorate/secrets/admin.token
@@ -21,6 +32,14 @@ x-node: &node
   stop_grace_period: 11m # Streams finish first.
 
 services:
+  secrets:
+    build:
+      context: ../..
+      target: certify
+      args: *args
+    # It keeps what exists. The nodes run as user 65532.
+    command: [sh, -c, "certify /secrets n1 n2 n3 && chown -R 65532 /secrets"]
+    volumes: ["./secrets:/secrets"]
   n1:
     <<: *node
     ports: ["127.0.0.1:8080:8080"]

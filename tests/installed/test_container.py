@@ -1,11 +1,14 @@
 """Tests the Dockerfile, compose.yaml, and the README's commands outside Debian. tests/suites/podman.sh runs it in a clone."""
+import contextlib
 import gzip
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import tempfile
+import time
 import unittest
 import urllib.error
 import urllib.request
@@ -42,6 +45,16 @@ def containers():
     """The demo's container has no name of ours, but all run one of our images."""
     lines = run("podman", "ps", "--all", "--format", "{{.ID}} {{.Image}}").splitlines()
     return [line.split()[0] for line in lines if "quorate" in line]
+
+
+def await_quorum(port: int) -> None:
+    deadline = time.monotonic() + 120
+    while time.monotonic() < deadline:
+        with contextlib.suppress(OSError):
+            if fetch(port, "/readyz?quorum=1")[0] == 200:
+                return
+        time.sleep(0.5)
+    raise AssertionError(f"port {port} has no quorum")
 
 
 class ContainerTest(unittest.TestCase):
@@ -113,6 +126,15 @@ class ContainerTest(unittest.TestCase):
         self.assertEqual((again, chat(9010, key)[0]), (key, 200))
         process.send_signal(signal.SIGTERM)
         self.assertEqual((process.wait(), containers()), (0, []))
+
+    def test_three_nodes_build_from_source_and_form_a_cluster(self) -> None:
+        compose = ("podman-compose", "-p", "quorate", "-f", "packaging/compose/compose.yaml")
+        self.addCleanup(shutil.rmtree, "packaging/compose/secrets", ignore_errors=True)
+        self.addCleanup(run, *compose, "down", "--volumes")
+        run(*compose, "up", "--build", "--detach")
+        for port in (8080, 8090, 8100):
+            await_quorum(port)
+        self.assertIn("created", run("podman", "exec", "quorate_n1_1", "quoratectl", "team", "create", "kept"))
 
     def test_demo_publishes_its_dashboard_and_leaves_no_container(self):
         process, link = self.start("script/demo", wanted=re.compile(r"^Dashboard: (\S+)", re.M))

@@ -47,3 +47,4 @@ until git ls-remote "$url" >/dev/null 2>&1; do kill -0 $! && sleep 0.1 || exit; 
 build() { podman build --pull=never --network host --build-arg BASE=$QUORATE_BASE_IMAGE "$@" "$url"; }
 build --target dev --build-arg PACKAGES=test --build-arg USER_ID=0 --tag localhost/quorate-dev:test-0
 [ "${2:-}" = dev ] || build --tag localhost/quorate
+[ "${2:-}" = dev ] || build --target certify --tag localhost/quorate-certify

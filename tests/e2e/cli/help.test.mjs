@@ -68,9 +68,7 @@ test('both binaries report the version that the deployment examples use', async 
   const [, version] = /QUORATE_VERSION "(.*)"/.exec(fs.readFileSync(path.join(root, 'base/version/version.h'), 'utf8'));
   assert.equal((await offline('version')).out, `quoratectl ${version}\n`);
   assert.equal((await exec(daemon, ['--version'])).out, `quorated ${version}\n`);
-  for (const file of ['packaging/compose/compose.yaml', 'packaging/kubernetes/quorate.yaml']) {
-    assert.equal(/image: quorate:(\S+)/.exec(fs.readFileSync(path.join(root, file), 'utf8'))[1], version, file);
-  }
+  assert.equal(/image: quorate:(\S+)/.exec(fs.readFileSync(path.join(root, 'packaging/kubernetes/quorate.yaml'), 'utf8'))[1], version);
 });
 
 // These examples need more nodes, another product's server or a real provider. Other tests run their commands.
