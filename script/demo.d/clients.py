@@ -2,13 +2,14 @@
 import http.client
 import json
 import threading
+import time
 from dataclasses import dataclass
 
 from cluster import Node
 
 USERS = ("ada", "bo", "cleo", "dev", "eli", "fay", "gus", "hana", "ivo", "jun", "kai", "lea")
-REQUEST = json.dumps({"model": "chat", "stream": True, "max_tokens": 1000,
-                      "messages": [{"role": "user", "content": "Summarize this report. " * 40}]}).encode()
+MESSAGES = [{"role": "user", "content": "Summarize this report. " * 40}]
+REQUEST = json.dumps({"model": "chat", "stream": True, "max_tokens": 1000, "messages": MESSAGES}).encode()
 SERVED, BROKEN, REFUSED = "served", "broken", "429 budget_exceeded"
 
 
@@ -16,20 +17,24 @@ SERVED, BROKEN, REFUSED = "served", "broken", "429 budget_exceeded"
 class Result:
     node: Node
     outcome: str  # SERVED, BROKEN, or the status and code of an error.
-    provider: str = ""
-    attempts: int = 0
+    model: str = ""
+    seconds: float = 0
 
 
 class Clients:
     def __init__(self, nodes: list[Node], key: str) -> None:
-        self.key = key
+        self.nodes, self.key = nodes, key
         self.results: list[Result] = []
         self.streaming: dict[str, Node | None] = dict.fromkeys(USERS)
         self.stopping = threading.Event()
-        self.threads = []
+        self.threads: list[threading.Thread] = []
+
+    def start(self) -> None:
+        self.stopping.clear()
         for i, user in enumerate(USERS):
-            home = i % len(nodes)
-            self.threads.append(threading.Thread(target=self.work, args=(user, nodes[home:] + nodes[:home]), daemon=True))
+            home = i % len(self.nodes)
+            nearest_first = self.nodes[home:] + self.nodes[:home]
+            self.threads.append(threading.Thread(target=self.work, args=(user, nearest_first), daemon=True))
             self.threads[-1].start()
 
     def work(self, user: str, nodes: list[Node]) -> None:
@@ -43,6 +48,7 @@ class Clients:
 
     def send(self, user: str, node: Node) -> Result:
         headers = {"Authorization": f"Bearer {self.key}", "Content-Type": "application/json", "x-quorate-user": user}
+        began = time.monotonic()
         try:
             with node.connect() as connection:
                 connection.request("POST", "/v1/chat/completions", REQUEST, headers)
@@ -57,8 +63,9 @@ class Clients:
             self.streaming[user] = None
         if b'"error"' in events or b"data: [DONE]" not in events:
             return Result(node, BROKEN)
-        attempts = int(response.getheader("x-quorate-attempts", 0))
-        return Result(node, SERVED, response.getheader("x-quorate-provider", ""), attempts)
+        # A stream that has waited gets its headers before the provider is known, so only its events say who served it.
+        first = next(line for line in events.splitlines() if line.startswith(b"data: "))
+        return Result(node, SERVED, json.loads(first.removeprefix(b"data: "))["model"], time.monotonic() - began)
 
 
 def is_ready(node: Node) -> bool:

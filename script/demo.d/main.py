@@ -1,4 +1,4 @@
-"""Stages the failures of script/demo, checks that each one happened, and compares the providers' bill with the limit."""
+"""Stages the failures of script/demo, checks each one's outcome, and compares the providers' bill with the budget."""
 import argparse
 import contextlib
 import json
@@ -12,11 +12,12 @@ from decimal import Decimal
 from pathlib import Path
 from typing import TypeVar
 
-from clients import BROKEN, REFUSED, SERVED, USERS, Clients
+from clients import BROKEN, MESSAGES, REFUSED, SERVED, USERS, Clients
 from cluster import Cluster, Failure, Node
 from provider import Provider
 
 LIMIT = Decimal(5)
+PROMPT_USD = Decimal("0.001")  # More than one prompt costs, and a tenth of a response.
 PATIENCE_SECONDS = 90
 T = TypeVar("T")
 
@@ -33,6 +34,10 @@ def wait_for(what: str, condition: Callable[[], T | None]) -> T:
             raise Failure(f"waited {PATIENCE_SECONDS} seconds for {what}")
         time.sleep(0.02)
     raise Failure("interrupted")
+
+
+def count_without_probes(requests: list[dict]) -> int:
+    return sum(request["messages"] == MESSAGES for request in requests)
 
 
 class Demo:
@@ -61,21 +66,62 @@ class Demo:
 
     def start_traffic(self) -> None:
         print("\n   TIME    BILLED")
+        self.clients.start()
         self.report(f"{len(USERS)} parallel clients stream through all nodes, under one budget of {LIMIT} USD.")
         wait_for("every node to serve", lambda: self.nodes_with(SERVED, 0) == set(self.cluster.nodes))
         wait_for("a tenth of the budget to be spent", lambda: self.bill() >= LIMIT / 10)
 
-    def fail_provider(self) -> None:
+    def stop_traffic(self) -> None:
+        self.clients.stopping.set()
+        wait_for("the last responses", lambda: not any(thread.is_alive() for thread in self.clients.threads))
+
+    def hung_calls(self) -> int:
+        return count_without_probes(self.primary.hung)
+
+    def hang_provider(self) -> None:
+        self.primary.working.clear()
+        self.report("The primary provider hangs: it accepts calls, and never responds.")
+        wait_for("every client to wait", lambda: self.hung_calls() >= len(USERS))
         since = len(self.results)
-        self.primary.down = True
-        self.report("The primary provider goes down.")
-        wait_for("responses during the outage", lambda: len(self.results) >= since + 5 * len(USERS))
-        results = self.results[since:]
-        errors = sum(result.outcome != SERVED for result in results)
-        moved = [result for result in results if result.provider == self.backup.name]
-        if errors or not any(result.attempts > 1 for result in moved):
-            raise Failure(f"requests did not fail over: the backup served {len(moved)}, and clients saw {errors} errors")
-        self.report(f"The backup provider has served {len(moved)} requests. Clients saw {errors} errors.")
+        wait_for("a probe", lambda: len(self.primary.hung) > self.hung_calls())
+        self.report(f"All {len(USERS)} clients are waiting. Quorate sends a small probe, which hangs too.")
+        wait_for("responses during the outage", lambda: len(self.results) >= since + 3 * len(USERS))
+        moved = [result for result in self.results[since:] if result.model == "beta"]
+        if not moved:
+            raise Failure(f"requests did not fail over: the backup served 0 of {len(self.results) - since}")
+        self.report(f"The backup provider has served {len(moved)} requests, after a wait of at most "
+                    f"{max(result.seconds for result in moved):.0f} s.")
+        # The provider still hangs, so each waiting client must get its response from the backup.
+        self.stop_traffic()
+
+    def check_losses(self) -> None:
+        """Compares the budget with the bill while no request is in flight."""
+        self.primary.working.set()
+        self.report("The primary provider recovers, and drops the calls that hung.")
+        if lost := [result.outcome for result in self.results if result.outcome != SERVED]:
+            raise Failure(f"{len(lost)} requests were lost in the outage: {', '.join(sorted(set(lost)))}")
+        # A request is logged when all of its calls have ended and have been charged.
+        wait_for("every request to be logged", lambda: self.logged()[0] >= len(self.results))
+        wait_for("the budget to count every request", lambda: self.counted() >= self.logged()[1])
+        status, bill = self.budget(), self.bill()
+        counted, doubt = Decimal(status["spent"]), Decimal(status["doubt"])
+        if doubt or abs(counted - bill) > PROMPT_USD * self.hung_calls():
+            raise Failure(f"money was lost in the outage: the budget counts {counted} USD, with {doubt} USD of doubt, "
+                          f"for a bill of {bill} USD")
+        self.report(f"No request is lost: clients sent {len(self.results)}, without retries, and all were served.")
+        self.report(f"No money is lost: the budget counts {counted:.3f} USD, with {counted - bill:.3f} for the prompts "
+                    f"of {self.hung_calls()} hung calls.")
+
+    def resume_traffic(self) -> None:
+        def primary_serves() -> bool:
+            self.results.append(self.clients.send(USERS[0], self.cluster.nodes[0]))
+            return self.results[-1].model == "alpha"
+
+        # All clients together could spend the budget before a slow recovery has ended.
+        wait_for("the primary provider to serve", primary_serves)
+        self.clients.start()
+        self.report("Traffic returns to the primary provider.")
+        wait_for("a third of the budget to be spent", lambda: self.bill() >= LIMIT / 3)
 
     def kill_leader(self) -> Node:
         old = wait_for("a leader", lambda: self.cluster.leader(self.cluster.nodes[0]))
@@ -108,19 +154,27 @@ class Demo:
         wait_for("every node to refuse requests", lambda: all_refuse() or self.bill() > LIMIT)
         if self.bill() <= LIMIT:
             self.report(f"The budget has run out. Every node returns {REFUSED}.")
-        self.clients.stopping.set()
-        wait_for("the last responses", lambda: not any(thread.is_alive() for thread in self.clients.threads))
+        self.stop_traffic()
+
+    def budget(self) -> dict[str, str]:
+        [status] = json.loads(self.cluster.ctl("budget status -o json"))
+        return status
 
     def counted(self) -> Decimal:
-        [status] = json.loads(self.cluster.ctl("budget status -o json"))
-        return Decimal(status["spent"])
+        return Decimal(self.budget()["spent"])
+
+    def logged(self) -> tuple[int, Decimal]:
+        """Returns the number and the cost of the team's requests in the request log."""
+        output = self.cluster.ctl("query requests team=agents --measure count,sum(cost) -o json")
+        [group] = json.loads(output)
+        return group["count"], Decimal(group["sum(cost)"])
 
     def compare_bill(self) -> None:
         outcomes = Counter(result.outcome for result in self.results)
         print(f"\nRequests: {outcomes.pop(SERVED)} served, {outcomes.pop(BROKEN)} broken, {outcomes.pop(REFUSED, 0)} refused")
         for error, count in outcomes.items():
             print(f"{count} more ended with {error}")
-        bill, requests = self.bill(), sum(each.billed_requests for each in self.providers)
+        bill, requests = self.bill(), count_without_probes(self.primary.billed + self.backup.billed)
         if bill > LIMIT:
             raise Failure(f"the providers billed {bill} USD, which exceeds the limit of {LIMIT} USD")
         wait_for(f"Quorate to count the {bill} USD that the providers billed", lambda: self.counted() >= bill)
@@ -131,11 +185,14 @@ class Demo:
     def run(self) -> None:
         try:
             self.start_traffic()
-            self.fail_provider()
+            self.hang_provider()
+            self.check_losses()
+            self.resume_traffic()
             self.restart(self.kill_leader())
             self.exhaust_budget()
         finally:
             self.clients.stopping.set()
+            self.primary.working.set()  # A node that stops would wait for the calls that hang.
         self.compare_bill()
 
 

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler
 from socketserver import ThreadingTCPServer
 
 MAX_OUTPUT_TOKENS = 4096
-TOKENS_PER_SECOND = 1000
+TOKENS_PER_SECOND = 1250
 TOKENS_PER_EVENT = 200
 
 
@@ -22,18 +22,20 @@ class Provider(ThreadingTCPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.name, self.input_price, self.output_price = name, input_price, output_price
         self.url = f"http://127.0.0.1:{self.server_address[1]}/v1"
-        self.down = False
+        self.working = threading.Event()
+        self.working.set()
+        self.hung: list[dict] = []
         self.lock = threading.Lock()
         self.bill = Decimal(0)
-        self.billed_requests = 0
+        self.billed: list[dict] = []
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
-    def charge(self, input_tokens: int, output_tokens: int) -> int:
+    def charge(self, request: dict, input_tokens: int, output_tokens: int) -> int:
         """Returns the request's number on the bill."""
         with self.lock:
             self.bill += Decimal(input_tokens * self.input_price + output_tokens * self.output_price) / 1_000_000
-            self.billed_requests += 1
-            return self.billed_requests
+            self.billed.append(request)
+            return len(self.billed)
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -51,9 +53,12 @@ class Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(length)
         if len(body) < length:
             return
-        if self.server.down:
-            self.refuse(503, "The service is unavailable.")
-        elif self.path == "/v1/chat/completions" and (request := json.loads(body)).get("stream"):
+        request = json.loads(body)
+        if not self.server.working.is_set():
+            # It accepts the call and sends nothing. When it recovers, it drops the connection and bills nothing.
+            self.server.hung.append(request)
+            self.server.working.wait()
+        elif self.path == "/v1/chat/completions" and request.get("stream"):
             self.complete(request)
         else:
             self.refuse(400, "This simulated provider only streams chat completions.")
@@ -72,7 +77,7 @@ class Handler(BaseHTTPRequestHandler):
         limit = request.get("max_completion_tokens") or request.get("max_tokens") or MAX_OUTPUT_TOKENS
         output_tokens = min(random.randint(400, 1000), limit)
         # Like most vendors, it bills the whole response even if the caller disconnects.
-        number = self.server.charge(input_tokens, output_tokens)
+        number = self.server.charge(request, input_tokens, output_tokens)
         common = {"id": f"chatcmpl-{number}", "object": "chat.completion.chunk", "model": request["model"]}
 
         def emit(**fields: object) -> None:

@@ -90,18 +90,24 @@ test("it prints what the README shows, ignores the user's settings, and stays op
   assert.equal(calls, 0);
 });
 
-test('it fails if the bill exceeds the limit, because Quorate has too low a price', { timeout }, async (t) => {
-  const output = await start(t, [], misconfigured(t, '3/15', '3/10')).exited(1);
+test('it fails if the bill exceeds the limit, because the budget is too large', { timeout }, async (t) => {
+  const output = await start(t, [], misconfigured(t, '5usd/once', '6usd/once')).exited(1);
   assert.match(output, /FAILED: the providers billed 5\.\d+ USD, which exceeds the limit of 5 USD/);
   assert.doesNotMatch(output, /budget held|has run out/);
 });
 
-test('it fails if requests do not fail over', { timeout }, async (t) => {
-  const output = await start(t, ['--exit'], misconfigured(t, 'backup/beta', 'primary/beta')).exited(1);
-  assert.match(output, /FAILED: requests did not fail over: the backup served 0,/);
+test('it fails if the budget counts more in the outage than the providers bill', { timeout }, async (t) => {
+  const output = await start(t, [], misconfigured(t, '3/15', '3/20')).exited(1);
+  assert.match(output, /FAILED: money was lost in the outage/);
+  assert.doesNotMatch(output, /No money is lost/);
 });
 
-for (const moment of ['Starting', 'SIGKILL']) {
+test('it fails if requests do not fail over', { timeout }, async (t) => {
+  const output = await start(t, ['--exit'], misconfigured(t, 'backup/beta', 'sim/echo')).exited(1);
+  assert.match(output, /FAILED: requests did not fail over: the backup served 0 of/);
+});
+
+for (const moment of ['Starting', 'hangs', 'SIGKILL']) {
   test(`Ctrl-C after "${moment}" leaves nothing behind`, { timeout }, async (t) => {
     const demo = start(t, []);
     await demo.printed(moment);
