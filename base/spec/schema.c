@@ -80,6 +80,12 @@ static void schema_type(struct jsonw *w, const struct field *f)
         jsonw_kstr(w, "type", "object");
         return;
     case FIELD_TEXT:
+        if (f->read != NULL && f->values != NULL &&
+            slice_starts(slice_str(f->values), SLICE("a number"))) {
+            schema_either(w, "number", "string");
+            return;
+        }
+        break;
     case FIELD_NAME:
     case FIELD_URL:
     case FIELD_ZONE:
@@ -155,7 +161,7 @@ static void schema_members(struct jsonw *w, const struct field_table *t,
     jsonw_key(w, "required");
     jsonw_arr(w);
     for (size_t i = 0; i < t->n; i++) {
-        if (field_is_told(&t->rows[i]) &&
+        if (field_is_told(&t->rows[i]) && t->rows[i].unless == NULL &&
             (t->rows[i].flags & (FIELD_REQUIRED | FIELD_GIVEN)) == FIELD_REQUIRED) {
             jsonw_str(w, t->rows[i].name);
         }

@@ -67,25 +67,35 @@ static struct resource budget_alerts_stored(struct call *c, enum kind k, struct 
     return name.n > 0 && fsm_get(plan_fsm(c), k, name, &r) ? r : (struct resource){.kind = k};
 }
 
-/* Collects the thresholds that the stored alerts have added to @budget, and those that they still
- * name after the change. */
+/* Returns an empty alert unless @json is one on @budget. */
+static struct spec_alert budget_alerts_on(struct call *c, struct slice budget, struct slice name,
+                                          struct slice json)
+{
+    const bool may_be =
+        plan_affords(c, json.n) && json.n > 0 && slice_search(json, budget) < json.n;
+    const struct spec s = budget_alerts_parse(c, KIND_ALERT, name, may_be ? json : SLICE(""));
+
+    return slice_eq(s.alert.budget, budget) ? s.alert : (struct spec_alert){0};
+}
+
+/* Collects the thresholds that the stored alerts have added to @budget, and those that any alert
+ * names after the change. */
 static void budget_alerts_collect(struct call *c, struct slice budget, struct percent_set *added,
                                   struct percent_set *named)
 {
-    for (struct resource r = {0}; fsm_next(plan_fsm(c), KIND_ALERT, &r) && plan_affords(c, 64);) {
-        if (slice_search(r.spec, budget) == r.spec.n) {
-            continue;
-        }
-        const struct cmd_resource_op *op = budget_alerts_op(c, KIND_ALERT, r.name);
-        const struct spec_alert was = budget_alerts_parse(c, KIND_ALERT, r.name, r.spec).alert;
-        const struct spec_alert is =
-            op != NULL ? budget_alerts_parse(c, KIND_ALERT, r.name, op->spec).alert : was;
+    for (struct resource r = {0}; fsm_next(plan_fsm(c), KIND_ALERT, &r) && plan_affords(c, 1);) {
+        const struct spec_alert a = budget_alerts_on(c, budget, r.name, r.spec);
 
-        if (slice_eq(was.budget, budget)) {
-            percent_set_add(added, &was.added.thresholds);
+        percent_set_add(added, &a.added.thresholds);
+        if (a.budget.n > 0 && budget_alerts_op(c, KIND_ALERT, r.name) == NULL) {
+            percent_set_add(named, &a.thresholds);
         }
-        if (slice_eq(is.budget, budget)) {
-            percent_set_add(named, &is.thresholds);
+    }
+    for (const struct cmd_resource_op *op = c->change.ops; op < c->change.ops + c->change.n_ops;
+         op++) {
+        if (op->kind == KIND_ALERT) {
+            const struct spec_alert a = budget_alerts_on(c, budget, op->name, op->spec);
+            percent_set_add(named, &a.thresholds);
         }
     }
 }

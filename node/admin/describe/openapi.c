@@ -22,6 +22,15 @@ struct openapi {
     struct jsonw w;
     struct openapi_operation *operations;
     size_t n;
+    const char *kind; /* What @ stands for in a type. */
+};
+
+static const struct openapi_shape {
+    const char *name, *description, *fields;
+} openapi_shapes[] = {
+#define SHAPE(name, description, fields) {#name, description, fields},
+#include "node/admin/describe/shapes.def"
+#undef SHAPE
 };
 
 /* --- schemas --- */
@@ -33,11 +42,47 @@ static void openapi_ref(struct openapi *o, struct slice name)
     jsonw_obj_end(&o->w);
 }
 
+static void openapi_raw(struct openapi *o, const char *key, const char *json)
+{
+    jsonw_key(&o->w, key);
+    jsonw_raw(&o->w, slice_str(json));
+}
+
+static void openapi_type(struct openapi *o, struct slice type);
+
+/* Writes @type if it is one that only responses have. */
+static bool openapi_response_type(struct openapi *o, struct slice type)
+{
+    if (type.p[0] == '@' && !slice_ends(type, SLICE("[]"))) {
+        openapi_ref(
+            o, slice_str(arena_printf(&o->arena, "%s%.*s", o->kind, (int)type.n - 1, type.p + 1)));
+    } else if (slice_ends(type, SLICE("[]"))) {
+        jsonw_obj(&o->w);
+        jsonw_kstr(&o->w, "type", "array");
+        jsonw_key(&o->w, "items");
+        openapi_type(o, slice_of(type.p, type.n - 2));
+        jsonw_obj_end(&o->w);
+    } else if (slice_ends(type, SLICE("|null"))) {
+        jsonw_obj(&o->w);
+        jsonw_karr(&o->w, "anyOf");
+        openapi_type(o, slice_of(type.p, type.n - strlen("|null")));
+        openapi_type(o, SLICE("null"));
+        jsonw_arr_end(&o->w);
+        jsonw_obj_end(&o->w);
+    } else {
+        return false;
+    }
+    return true;
+}
+
 static void openapi_type(struct openapi *o, struct slice type)
 {
     bool is_enum = slice_find(type, '|') < type.n;
     uint64_t min, max;
 
+    if (openapi_response_type(o, type)) {
+        return;
+    }
     if (!is_enum && isupper((unsigned char)type.p[0])) {
         openapi_ref(o,
                     input_word(SLICE("Variants|Categories"), type).n > 0 ? SLICE("Objects") : type);
@@ -63,17 +108,26 @@ static void openapi_type(struct openapi *o, struct slice type)
     jsonw_obj_end(&o->w);
 }
 
-static void openapi_object(struct openapi *o, const char *fields)
+/* @description may be NULL. */
+static void openapi_object(struct openapi *o, const char *description, const char *fields)
 {
     const struct slice all = slice_str(fields != NULL ? fields : "");
     struct api_field f;
 
     jsonw_obj(&o->w);
     jsonw_kstr(&o->w, "type", "object");
+    if (description != NULL) {
+        jsonw_kstr(&o->w, "description", description);
+    }
+    if (slice_search(all, SLICE("tag.*")) < all.n) {
+        openapi_raw(o, "patternProperties", "{\"^tag[.:]\":{\"type\":\"string\"}}");
+    }
     jsonw_kobj(&o->w, "properties");
     for (struct slice rest = all; input_next_field(&rest, &f);) {
-        jsonw_key_slice(&o->w, f.name);
-        openapi_type(o, f.type);
+        if (!slice_eq(f.name, SLICE("tag.*"))) {
+            jsonw_key_slice(&o->w, f.name);
+            openapi_type(o, f.type);
+        }
     }
     jsonw_obj_end(&o->w);
     jsonw_karr(&o->w, "required");
@@ -84,12 +138,6 @@ static void openapi_object(struct openapi *o, const char *fields)
     }
     jsonw_arr_end(&o->w);
     jsonw_obj_end(&o->w);
-}
-
-static void openapi_raw(struct openapi *o, const char *key, const char *json)
-{
-    jsonw_key(&o->w, key);
-    jsonw_raw(&o->w, slice_str(json));
 }
 
 /* The elements of `resources` in POST apply. */
@@ -120,40 +168,6 @@ static void openapi_declarations(struct openapi *o)
     jsonw_obj_end(w);
 }
 
-#define OPENAPI_RULE "name! match:object each partial:boolean! "
-
-/* Each is a named object, and a list of such objects unless @list is NULL. */
-static const struct openapi_shape {
-    const char *name, *list, *fields;
-} openapi_shapes[] = {
-    {"AppliedBudget", "AppliedBudgets",
-     OPENAPI_RULE "unit! mode! window! prepaid:boolean! refusing:boolean! resets_at limit "
-                  "stated_limit override_until spent left used_percent:integer"},
-    {"AppliedLimit", "AppliedLimits", OPENAPI_RULE "rate! limit:integer"},
-    {"AppliedGuardrail", "AppliedGuardrails", OPENAPI_RULE "only_logs:boolean!"},
-    {"AppliedAlert", "AppliedAlerts",
-     "kind:alert|budget! name! budget percent:integer measure above below filter"},
-    {"AllowedModel", "AllowedModels",
-     "id! type:route|model! input_usd_per_million output_usd_per_million max_input_tokens:integer"},
-    {"AppliedModels", NULL,
-     "all:boolean! key:Strings team:Strings items:AllowedModels max_output_tokens:integer"},
-    {"TeamStatus", "TeamStatuses",
-     "name! state:active|blocked! refusing:boolean! truncated:boolean! budget:AppliedBudget"},
-};
-
-static void openapi_shape(struct openapi *o, const struct openapi_shape *s)
-{
-    jsonw_key(&o->w, s->name);
-    openapi_object(o, s->fields);
-    if (s->list != NULL) {
-        jsonw_kobj(&o->w, s->list);
-        jsonw_kstr(&o->w, "type", "array");
-        jsonw_key(&o->w, "items");
-        openapi_ref(o, slice_str(s->name));
-        jsonw_obj_end(&o->w);
-    }
-}
-
 static void openapi_schemas(struct openapi *o)
 {
     static const struct field key_rows[] = {
@@ -161,31 +175,42 @@ static void openapi_schemas(struct openapi *o)
         {"budget", FIELD_MAP, .doc = "The spec of a budget for this key alone, without match."},
         {"limit", FIELD_MAP, .doc = "The spec of a rate limit for this key alone, without match."}};
     static const struct field_table key_extra = {FIELD_ROWS(key_rows)};
+    static const struct field value_rows[] = {
+        {"of", FIELD_TEXT,
+         .doc = "Set by Quorate in a resource that `each` has created: its parent."}};
+    static const struct field_table value_extra = {FIELD_ROWS(value_rows)};
 
     jsonw_kobj(&o->w, "schemas");
     for (int k = 0; k < KIND_N_; k++) {
-        jsonw_key(&o->w, kind_name((enum kind)k));
-        schema_write(&o->w, kind_table((enum kind)k), NULL);
+        o->kind = kind_name((enum kind)k);
+        jsonw_key(&o->w, o->kind);
+        schema_write(&o->w, kind_table((enum kind)k),
+                     k == KIND_BUDGET || k == KIND_LIMIT ? &value_extra : NULL);
+        jsonw_key(&o->w, arena_printf(&o->arena, "%s_resource", o->kind));
+        /* Nodes keep their own notes in the spec of an object. */
+        openapi_object(
+            o, NULL,
+            arena_printf(
+                &o->arena,
+                "kind! name! spec:%s! revision:integer! read_only:boolean warnings:Strings%s%s",
+                k == KIND_OBJECT ? "object" : "@", k == KIND_KEY ? " created_by:string|null" : "",
+                k == KIND_TEAM ? " quotas:Quotas" : ""));
     }
     jsonw_key(&o->w, "NewKey");
     schema_write(&o->w, kind_table(KIND_KEY), &key_extra);
     openapi_declarations(o);
-    for (size_t i = 0; i < ARRAY_LEN(openapi_shapes); i++) {
-        openapi_shape(o, &openapi_shapes[i]);
+    for (const struct openapi_shape *s = openapi_shapes;
+         s < openapi_shapes + ARRAY_LEN(openapi_shapes); s++) {
+        jsonw_key(&o->w, s->name);
+        openapi_object(o, s->description, s->fields);
     }
-    jsonw_key(&o->w, "Resource");
-    openapi_object(o,
-                   "kind! name! spec:object! revision:integer! read_only:boolean warnings:Strings");
-    jsonw_key(&o->w, "Problem");
-    openapi_object(o, "code! message! field");
-    jsonw_key(&o->w, "Error");
-    openapi_object(o, "error:Problem!");
-    openapi_raw(o, "Resources",
-                "{\"type\":\"array\",\"items\":{\"$ref\":\"#/components/schemas/Resource\"}}");
-    jsonw_key(&o->w, "Deletion");
-    openapi_object(o, "kind! name! revision:integer");
-    openapi_raw(o, "Deletions",
-                "{\"type\":\"array\",\"items\":{\"$ref\":\"#/components/schemas/Deletion\"}}");
+    openapi_raw(
+        o, "Amount",
+        "{\"type\":\"string\",\"pattern\":\"^-?[0-9]+([.][0-9]+)?$\","
+        "\"description\":\"An exact decimal. It is in the object's `unit`, or else in USD.\"}");
+    openapi_raw(o, "Time", "{\"type\":\"string\",\"format\":\"date-time\"}");
+    jsonw_key(&o->w, "Deletions");
+    openapi_type(o, SLICE("Deletion[]"));
     openapi_raw(o, "Objects", "{\"type\":\"array\",\"items\":{\"type\":\"object\"}}");
     openapi_raw(o, "Strings", "{\"type\":\"array\",\"items\":{\"type\":\"string\"}}");
     openapi_raw(o, "PageSize", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":10000}");
@@ -244,9 +269,9 @@ static void openapi_content(struct openapi *o, const char *schema, const char *f
         jsonw_kobj(&o->w, "application/json");
         jsonw_key(&o->w, "schema");
         if (schema != NULL) {
-            openapi_ref(o, slice_str(schema));
+            openapi_type(o, slice_str(schema));
         } else {
-            openapi_object(o, fields);
+            openapi_object(o, NULL, fields);
         }
         jsonw_obj_end(&o->w);
     }
@@ -265,8 +290,7 @@ static void openapi_body(struct openapi *o, const struct openapi_operation *op)
     jsonw_kbool(&o->w, "required",
                 strcmp(method, "PUT") == 0 || strcmp(method, "PATCH") == 0 ||
                     (d->body != NULL && strchr(d->body, '!') != NULL));
-    openapi_content(o, d->schema != NULL && d->schema[0] == '@' ? op->kind : d->schema, d->body,
-                    NULL);
+    openapi_content(o, d->schema, d->body, NULL);
     jsonw_obj_end(&o->w);
 }
 
@@ -308,6 +332,7 @@ static void openapi_operation(struct openapi *o, const struct openapi_operation 
 {
     const char *method = op->route->method, *path = op->path + strlen("/admin/v1/");
 
+    o->kind = op->kind;
     jsonw_kobj(&o->w, openapi_identifier(o, method));
     jsonw_kstr(&o->w, "operationId",
                openapi_identifier(o, arena_printf(&o->arena, "%s %s", method, path)));

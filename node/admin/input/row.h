@@ -8,7 +8,10 @@
  *   !  The field is required.
  *   ~  A value of another type is reported as ignored, because a release has accepted it.
  *   ?  The handler checks the field, because the rule depends on other input.
- *   -  The field has no effect. It is reported as ignored, and never as unknown. */
+ *   -  The field has no effect. It is reported as ignored, and never as unknown.
+ *
+ * A response may also have TYPE[], TYPE|null, Amount, Time, and the rows of describe/shapes.def. A
+ * leading @ stands for the resource kind. */
 #ifndef NODE_ADMIN_INPUT_ROW_H_
 #define NODE_ADMIN_INPUT_ROW_H_
 

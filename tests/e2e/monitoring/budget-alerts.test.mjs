@@ -53,7 +53,9 @@ test('alerts on budgets', async (t) => {
     assert.deepEqual(await thresholds('shop-once'), [90, 100]);
     await ctl('alert update b --at 95,85');
     assert.deepEqual(await thresholds('shop-once'), [85, 95, 100]);
-    await ctl('alert delete b');
+    await cluster.admin('POST', 'apply', { resources: [alert('renamed', 'shop-once', 85)], delete: [{ kind: 'alert', name: 'b' }] });
+    assert.deepEqual(await thresholds('shop-once'), [85, 100]);
+    await ctl('alert delete renamed');
     assert.deepEqual(await thresholds('shop-once'), [100]);
   });
 
