@@ -7,6 +7,8 @@
 #define EXPLAIN_BYTES_MAX       4096 /* Of what a field may be: a hundred names. */
 #define EXPLAIN_PATH_BYTES_MAX  256
 #define EXPLAIN_TABLE_BYTES_MAX (1u << 20)
+/* A shorter row is quicker to read again than to look up. */
+#define EXPLAIN_REPEAT_BYTES_MIN 100
 
 static const struct field_table *explain_below(const struct field *f)
 {
@@ -217,6 +219,45 @@ static void explain_cell(struct buf *out, struct slice text)
     }
 }
 
+/* Returns what follows the last @mark in @text, up to @end. */
+static struct slice explain_last(struct slice text, struct slice mark, char end)
+{
+    for (size_t at; (at = slice_search(text, mark)) < text.n;) {
+        text = slice_of(text.p + at + mark.n, text.n - at - mark.n);
+    }
+    return slice_of(text.p, slice_find(text, end));
+}
+
+/* Fields such as `annotations` recur in many kinds, so a later row refers to the page's first. */
+static void explain_row_end(const struct field *f, struct buf *out)
+{
+    struct buf value, cells;
+    struct slice earlier = buf_slice(out);
+
+    buf_init(&value, EXPLAIN_BYTES_MAX);
+    buf_init(&cells, EXPLAIN_TABLE_BYTES_MAX);
+    explain_value(f, &value);
+    buf_add_str(&cells, "` | ");
+    explain_cell(&cells, buf_slice(&value));
+    buf_add_str(&cells, " | ");
+    explain_cell(&cells, slice_str(f->doc));
+    buf_add_str(&cells, " |\n");
+    earlier.n = slice_search(earlier, buf_slice(&cells));
+    if (earlier.n < out->n && cells.n >= EXPLAIN_REPEAT_BYTES_MIN) {
+        const struct slice kind = explain_last(earlier, SLICE("\n## "), '\n');
+        const struct slice name = explain_last(earlier, SLICE("\n| `"), '`');
+
+        if (slice_find(kind, ' ') == kind.n) { /* The node's title is not its anchor. */
+            buf_clear(&cells);
+            buf_printf(&cells, "` | | As [`%.*s.%.*s`](#%.*s). |\n", SLICE_FMT(kind),
+                       SLICE_FMT(name), SLICE_FMT(kind));
+        }
+    }
+    buf_add(out, cells.p, cells.n);
+    buf_deinit(&cells);
+    buf_deinit(&value);
+}
+
 /* An earlier list has the same items. */
 static bool explain_is_known(const struct field_table *t, size_t at)
 {
@@ -248,20 +289,13 @@ static void explain_lines(const struct field_table *t, const char *parent, const
     for (size_t i = 0; i < t->n; i++) {
         const struct field *f = &t->rows[i];
         char path[EXPLAIN_PATH_BYTES_MAX], below[EXPLAIN_PATH_BYTES_MAX];
-        struct buf value;
         if (!field_is_told(f)) {
             continue;
         }
         (void)snprintf(path, sizeof path, "%s.%s", parent, f->name);
         if (explain_page_of(path) == page) {
-            buf_init(&value, EXPLAIN_BYTES_MAX);
-            explain_value(f, &value);
-            buf_printf(out, "| `%s%s` | ", before, f->name);
-            explain_cell(out, buf_slice(&value));
-            buf_add_str(out, " | ");
-            explain_cell(out, slice_str(f->doc));
-            buf_add_str(out, " |\n");
-            buf_deinit(&value);
+            buf_printf(out, "| `%s%s", before, f->name);
+            explain_row_end(f, out);
         }
         if (explain_below(f) != NULL && !explain_is_known(t, i)) {
             (void)snprintf(below, sizeof below, "%s%s%s.", before, f->name,

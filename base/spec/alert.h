@@ -146,7 +146,7 @@ static const struct field alert_rows[] = {
     {"source", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_alert, source), 32, .otherwise = "requests",
      .doc = "The source of the query, such as requests, attempts, records, traces or scores."},
     {"filter", FIELD_TEXT, FIELD_AT(spec_alert, filter), 4096,
-     .doc = "The rows to measure, in the text syntax of filters: team=research model=gpt-4o*."},
+     .doc = "The rows to measure, in the text syntax of filters: team=research model=gpt-6*."},
     {"group_by", FIELD_TEXT, FIELD_AT(spec_alert, group_by), 256,
      .doc = "Fields, separated by commas. Each group fires and resolves separately."},
     {"window", FIELD_DURATION, FIELD_AT(spec_alert, window_ms), 31 * 86400000ll, .otherwise = "5m",

@@ -132,7 +132,7 @@ static const struct field match_rows[] = {
      .doc = "Matches the key's public id."},
     {"model", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_match, model), NAME_BYTES_MAX,
      .doc = "Matches the requested model or route, or the model sent to the provider. It may be a "
-            "pattern such as gpt-4o* or openai/*. Unless it names a provider, it covers the model "
+            "pattern such as gpt-6* or openai/*. Unless it names a provider, it covers the model "
             "at every host."},
     {"provider", FIELD_NAME, FIELD_AT(spec_match, provider), .of = KIND_PROVIDER,
      .doc = "Matches the provider that the request is sent to."},

@@ -250,7 +250,7 @@ static const struct field model_rows[] = {
     MODEL_PRICE("output_usd_per_mtok", MODEL_NEEDED, price.output_pusd,
                 "The price per million output tokens; 0 if they are free."),
     {"same_as", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_model, same_as), 2 * NAME_BYTES_MAX,
-     .level = 6, .values = "vendor/model, such as azure/gpt-4o",
+     .level = 6, .values = "vendor/model, such as azure/gpt-5.4",
      .doc = "Uses the prices, token limits and profile of another model, instead of own prices. "
             "For deployments and renamed models."},
     MODEL_PRICE("cache_read_usd_per_mtok", 0, price.cache_read_pusd,

@@ -26,7 +26,7 @@ struct spec_discounts {
 
 static const struct field discount_rows[] = {
     {"model", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_discount, model),
-     NAME_BYTES_MAX, .doc = "The provider's name for the model, or a pattern such as gpt-4o*."},
+     NAME_BYTES_MAX, .doc = "The provider's name for the model, or a pattern such as gpt-6*."},
     DISCOUNT_ROW(spec_discount, FIELD_REQUIRED, "The discount on its list price."),
 };
 static const struct field_table discount_table = {.doc = "A discount for some models.",

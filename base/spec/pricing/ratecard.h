@@ -32,7 +32,7 @@ bool spec_rate_parse(struct slice text, struct arena *arena, struct spec_model *
 static const struct field ratecard_rate_rows[] = {
     {"model", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_model, model),
      NAME_BYTES_MAX,
-     .doc = "A route, a model or provider/model. It may be a pattern such as gpt-4o* or openai/*."},
+     .doc = "A route, a model or provider/model. It may be a pattern such as gpt-6* or openai/*."},
     MODEL_PRICE("input_usd_per_mtok", FIELD_REQUIRED, price.input_pusd,
                 "The price per million input tokens."),
     MODEL_PRICE("output_usd_per_mtok", FIELD_REQUIRED, price.output_pusd,
