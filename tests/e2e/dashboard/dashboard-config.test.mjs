@@ -164,13 +164,12 @@ async function routeByForm() {
   await p.go('routes');
   await p.press('New route');
   await field('Name').fill('smart');
-  await field('Provider', group('Target 1')).selectOption('sim');
-  await field('Model', group('Target 1')).fill('lorem');
-  await field('Weight', group('Target 1')).fill('3');
-  await p.press('Add to Targets');
-  await field('Provider', group('Target 2')).selectOption('sim');
+  await p.press('Add to Models');
+  await field('Model', group('Model 1')).fill('sim/lorem');
+  await field('Weight', group('Model 1')).fill('3');
+  await field('Model', group('Model 2')).fill('sim/');
   await p.press('Review changes');
-  assert.match(await errorAt(field('Model', group('Target 2'))), /^Required/);
+  assert.match(await errorAt(field('Model', group('Model 2'))), /^Required/);
   await p.isUsable('the editor');
   await p.shot('editor');
   await p.tab.keyboard.type('echo'); // The field with the error has the focus.
@@ -253,10 +252,11 @@ async function numbersKeepTheirDigits() {
   await p.press('Edit');
   await view('YAML');
   await view('Form');
-  await field('Strategy').selectOption('cost');
+  await p.press('Advanced');
+  await field('Silence').selectOption('ignore');
   await review();
   await save();
-  assert.match(await (await fetch(url, { headers })).text(), new RegExp(`"strategy":"cost".*${set}`));
+  assert.match(await (await fetch(url, { headers })).text(), new RegExp(`(?=.*"silence":"ignore").*${set}`));
 }
 
 async function newBudgetsClamp() {
@@ -266,7 +266,7 @@ async function newBudgetsClamp() {
     await field('Name').fill(`new-${mode}`);
     await field('User').fill('nobody');
     await field('Limit').fill('5');
-    await field('Mode').selectOption(mode);
+    await field('At the limit').selectOption(mode);
     await review();
     await save();
     assert.equal((await specOf(`budgets/new-${mode}`)).clamp, clamp);
@@ -289,7 +289,7 @@ async function teamsAndKeys() {
   await cluster.until('the key works', async () => (await chat(first)).status === 200);
 
   await p.press('Edit desk');
-  await field('read').check();
+  await field('Read records').check();
   await review();
   await save();
   await p.row('desk').getByText('call models, read records').waitFor();
@@ -419,13 +419,15 @@ async function gatewayScreens() {
 }
 
 async function templates() {
-  for (const [kind, number] of [['alert', 5], ['guardrail', 2]]) {
+  for (const [kind, number] of [['alert', 6], ['guardrail', 2]]) {
     await p.go(`${kind}s`);
     await p.press(`New ${kind}`);
     for (let i = 0; i < number; i++) {
       await group('Templates').getByRole('button').nth(i).click();
+      if (kind === 'alert' && i === 0) await field('Budget').selectOption('search-month');
       await review(); // The server accepts it.
       await p.press('Back');
+      if (kind === 'alert' && i === 0) await field('Budget').selectOption('');
     }
     assert.equal(await group('Templates').getByRole('button').count(), number);
     await p.press('Discard');

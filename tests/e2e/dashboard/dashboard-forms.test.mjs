@@ -59,7 +59,9 @@ async function amounts() {
   await open('teams/lab', 'New key');
   await field('Name').fill('typed');
   await field('Budget in USD').fill('1.000,50');
+  await dialog().getByText('More options').click();
   await field('Tokens per minute').fill('1.5');
+  await dialog().getByText('More options').click(); // The error opens it again.
   await p.press('Create');
   assert.match(await errorAt('Tokens per minute'), /^Enter a whole number/);
   await field('Tokens per minute').fill('20 000');
@@ -68,13 +70,131 @@ async function amounts() {
   assert.deepEqual([(await specOf('budgets/key-typed')).limit, (await specOf('limits/key-typed')).tokens_per_minute].map(Number), [1000.5, 20000]);
 }
 
+const group = (name) => dialog().getByRole('group', { name, exact: true });
+const visibleLabels = () => dialog().locator('label:visible').allTextContents();
+const check = async (name) => { await p.isUsable(name); await p.shot(name); };
+
+async function save() {
+  await p.press('Review changes');
+  await p.press('Save');
+  await closed();
+}
+
+async function choose(input, typed, option) {
+  await input.fill(typed);
+  await dialog().getByRole('option', { name: option, exact: true }).click();
+}
+
+async function teamAndKey() {
+  await open('teams', 'New team');
+  await field('Name').fill('shop');
+  assert.deepEqual(await visibleLabels(), ['Name', 'Budget in USD', 'Budget resets', 'Allowed models', 'Log prompts and responses']);
+  await field('Budget in USD').fill('5');
+  await choose(field('Allowed models'), 'leg', 'legacy');
+  await field('Allowed models').fill('own/*');
+  await field('Allowed models').press('Enter');
+  await p.press('Remove legacy');
+  await field('Allowed models').fill('sim/e*'); // It is not confirmed with Enter, and must count all the same.
+  await check('new-team');
+  await save();
+  assert.deepEqual((await specOf('teams/shop')).models, ['own/*', 'sim/e*']);
+
+  await open('teams/shop', 'New key');
+  await field('Name').fill('till');
+  assert.deepEqual(await visibleLabels(), ['Name', 'Allowed models', 'Expires after', 'Budget in USD', 'Budget resets']);
+  await choose(field('Allowed models'), 'echo', 'sim/echo');
+  await field('Allowed models').click();
+  await dialog().getByRole('option', { name: 'legacy' }).waitFor();
+  await check('new-key');
+  await p.tab.keyboard.press('Escape'); // It closes the list, and not the dialog.
+  await field('Allowed models').pressSequentially('x/a*, x/b');
+  await p.press('Create');
+  await p.press('Done');
+  assert.deepEqual((await specOf('keys/till')).models, ['sim/echo', 'x/a*', 'x/b']);
+  await p.press('Edit till');
+  await p.press('Remove x/b');
+  await check('edit-key');
+  await save();
+  assert.deepEqual((await specOf('keys/till')).models, ['sim/echo', 'x/a*']);
+}
+
+async function budget() {
+  await open('budgets', 'New budget');
+  await field('Team').selectOption('shop');
+  assert.deepEqual(await visibleLabels(), ['Team', 'Key', 'User', 'Limit', 'Unit', 'Resets', 'At the limit', 'Name']);
+  await field('Limit').fill('2');
+  await field('Resets').selectOption({ label: 'Other, such as rolling 24h…' });
+  await field('Resets').fill('now and then');
+  await field('Name').fill('odd');
+  await p.press('Review changes');
+  assert.ok(await errorAt('Resets'));
+  expectRefusals();
+  await field('Name').fill('');
+  await field('Resets').selectOption({ label: 'Every day' });
+  await check('new-budget');
+  await p.press('Review changes');
+  await dialog().getByRole('region', { name: 'Recommended settings' }).getByText('lost_calls').waitFor();
+  await check('new-budget-review');
+  await p.press('Save');
+  await closed();
+  const { limit, window: { every }, lost_calls: lost } = await specOf('budgets/shop-day');
+  assert.deepEqual([limit, every, lost], [2, 'day', 'estimate']);
+}
+
+async function fallbacks() {
+  await open('routes', 'New route');
+  await field('Model').fill('lorem');
+  await field('Name').fill('x');
+  await p.press('Review changes');
+  assert.match(await errorAt('Model'), /^Choose a model from the list/);
+  expectRefusals();
+  await field('Name').fill('');
+  await choose(field('Model'), 'lorem', 'sim/lorem');
+  for (const [i, model] of ['own/old', 'sim/echo'].entries()) {
+    await p.press('Add to Fallbacks');
+    await group(`Fallback ${i + 1}`).getByLabel('Model', { exact: true }).fill(model);
+  }
+  await dialog().getByRole('button', { name: 'Move Fallback 2 up' }).press('Enter');
+  assert.equal(await p.tab.evaluate(() => document.activeElement.ariaLabel), 'Move Fallback 1 up');
+  await check('new-route');
+  await save();
+  const { targets, fallbacks: others, hedge } = await specOf('routes/sim%2Florem');
+  assert.deepEqual([[...targets, ...others].map((to) => `${to.provider}/${to.model}`), hedge], [['sim/lorem', 'sim/echo', 'own/old'], 'confirmed']);
+}
+
+// Each spec has fields that the form shows elsewhere or not at all, and lacks recommended ones.
+async function editing() {
+  const window = { every: 'week', tz: 'Asia/Tokyo', start: 'sunday' };
+  const to = (model, more) => ({ provider: 'sim', model, ...more });
+  for (const [kind, spec, label, text, changed] of [
+    ['team', { models: [], record_keep: '3d', annotations: { a: 'b' } }, 'Max output tokens', '9', { max_output_tokens: 9 }],
+    ['key', { team: 'lab', models: ['gone/*'], pin: { 'tag.a': 'b' } }, 'Allowed models', 'x', { models: ['gone/*', 'x'] }],
+    ['budget', { match: { 'team': 'lab', 'tag.a': 'b' }, unit: 'usd', limit: 1, window, alerts: [50], status: 402 }, 'Limit', '3', { limit: 3 }],
+    ['route', { targets: [to('echo', { weight: 2, labels: ['a'] })], fallbacks: [{ route: 'legacy' }], strategy: 'cost' },
+      'Model', 'sim/org/name', { targets: [to('org/name', { weight: 2, labels: ['a'] })] }],
+    ['alert', { measure: 'max(tokens)', above: 5, group_by: 'team,model', filter: 'team=lab' }, 'Over the last', '1h', { window: '1h' }],
+  ]) {
+    await cluster.apply({ kind, name: 'rare', spec });
+    const before = await specOf(`${kind}s/rare`);
+    await open(`settings?tab=resources&kind=${kind}`, 'Edit rare');
+    await p.press('Review changes');
+    await p.sees('Nothing changes.');
+    await p.press('Back');
+    await p.press('Advanced');
+    await field(label).fill(text);
+    await check(`edit-${kind}-advanced`);
+    await save();
+    assert.deepEqual(await specOf(`${kind}s/rare`), { ...before, ...changed }, kind);
+  }
+}
+
 async function prepaid() {
   await open('credit', 'New budget');
   await field('Name').fill('wallet');
   await field('Team').selectOption('lab');
   await p.shot('prepaid');
   await p.press('Advanced');
-  await lacks('Limit', 'Unit', 'Window', 'Mode', 'Alerts');
+  await lacks('Limit', 'Unit', 'Resets', 'At the limit', 'Alert thresholds in percent');
   await field('Prepaid').uncheck();
   await field('Limit').fill('5');
   await field('Prepaid').check();
@@ -169,7 +289,7 @@ async function teamAdmin() {
   await lacks('Prepaid', 'Counts');
   await open('keys', 'Edit typed');
   await p.press('Advanced');
-  await lacks('prompts', 'See amounts', 'BYOK', 'OIDC group');
+  await lacks('Change prompts', 'See amounts', 'BYOK', 'OIDC group');
 }
 
 test('forms in the dashboard', { skip: BROWSER ? false : 'no browser is installed', timeout: 900000 }, async (t) => {
@@ -189,6 +309,10 @@ test('forms in the dashboard', { skip: BROWSER ? false : 'no browser is installe
   p = await Page.open(t, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: cluster.token });
   await t.test('a route says that its model is retired', retiredModel);
   await t.test('amounts are stored as they were meant, or refused at their field', amounts);
+  await t.test('a team and a key start with the usual fields, and take models from a list or as patterns', teamAndKey);
+  await t.test('a budget needs only a team and an amount, and gets the recommended settings', budget);
+  await t.test('a model gets fallbacks in an order, under its own name', fallbacks);
+  await t.test('an edit changes only what was edited', editing);
   await t.test('a prepaid budget offers its own fields, keeps other values, and warns of its effect', prepaid);
   await t.test('an error opens only its section of a provider', providerSections);
   await t.test('no help text names a command', help);

@@ -94,7 +94,7 @@ test("yesterday's outage", { timeout: 600_000, skip: browserMissing || (!FAKETIM
 
   await t.test('one click shows its minutes, causes, breaker and fallback', async () => {
     await p.tab.getByRole('link', { name: 'Examine' }).click();
-    await p.sees('By the minute');
+    await p.sees('Click a bar to list its attempts');
     await p.settled();
     const failed = (await p.chartValues('Attempts')).flat().filter((line) => line.startsWith('Failed'));
     assert.equal(failed.reduce((sum, line) => sum + Number(line.replace(/\D/g, '')), 0), failures.length);

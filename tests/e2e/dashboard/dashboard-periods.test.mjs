@@ -61,10 +61,18 @@ test('a chart leaves out the time before sparse data and the future, but not the
     const { from, to, bucket } = ui.fitPeriod(ui.resolvePeriod(since, '', 'UTC', now), now - hoursAgo * HOUR, step, now);
     return [(now - from) / HOUR, (now - to) / HOUR, bucket];
   };
-  assert.deepEqual(fit('30d', 0.05), [0.25, 0, 'minute']);
+  assert.deepEqual(fit('30d', 0.25), [0.25, 0, '10s']);
+  assert.deepEqual(fit('30d', 0.5), [0.5, 0, 'minute']);
   assert.deepEqual(fit('this-month', 72), [72, 0, 'hour']);
   assert.deepEqual(fit('7d', 1, HOUR), [15, 0, '30m']);
   for (const hoursAgo of [400, 9000, NaN]) assert.deepEqual(fit('30d', hoursAgo), [720, 0, 'day']);
+});
+
+test('a run of one minute is charted in seconds', () => {
+  const now = Date.parse('2026-04-10T12:00:00Z');
+  const period = ui.fitPeriod(ui.resolvePeriod('7d', '', 'Asia/Kathmandu', now), now - 61000, undefined, now);
+  const starts = ui.bucketStarts(period);
+  assert.deepEqual([period.bucket, starts.length, now - starts[0], now - starts.at(-1)], ['2s', 38, 76000, 2000]);
 });
 
 test('figures are rounded without misleading', () => {

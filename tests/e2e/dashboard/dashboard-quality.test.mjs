@@ -18,13 +18,12 @@ test('routing by quality in the dashboard', { skip: !BROWSER && 'there is no bro
   await p.go('routes');
   await p.press('New route');
   await field('Name').fill('chat');
-  await p.press('Add to Targets');
+  await p.press('Add to Models');
   for (const [i, provider] of ['cheap', 'dear'].entries()) {
-    const target = dialog.getByRole('group', { name: `Target ${i + 1}`, exact: true });
-    await field('Provider', target).selectOption(provider);
-    await field('Model', target).fill('m');
+    const target = dialog.getByRole('group', { name: `Model ${i + 1}`, exact: true });
+    await field('Model', target).fill(`${provider}/m`);
   }
-  await field('Strategy').selectOption('quality');
+  await field('Load balancing').selectOption('quality');
   await p.press('Add Quality');
   await field('Score').fill('helpful');
   await field('Floor').fill('0.8');

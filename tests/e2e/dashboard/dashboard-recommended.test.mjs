@@ -57,15 +57,14 @@ async function sameBudgets() {
 
 const sameRoute = () => compare('route create chat --target sim/echo', ['routes/chat'], async () => {
   await open('route', 'chat');
-  const target = p.tab.getByRole('group', { name: 'Target 1', exact: true });
-  await field('Provider', target).selectOption('sim');
-  await field('Model', target).fill('echo');
+  await field('Model').fill('sim/echo');
 });
 
 async function optingOut() {
   await cluster.apply({ kind: 'team', name: 'guarded', spec: { protect_records: true } },
     { kind: 'budget', name: 'raw-month', spec: { match: { user: 'bo' }, unit: 'usd', limit: 1, window: 'month' } });
   await open('team', 'raw');
+  await p.press('Advanced');
   await field('Protect records').uncheck();
   await field('Budget in USD').fill('9');
   await p.press('Review changes');

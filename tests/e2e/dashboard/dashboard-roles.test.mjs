@@ -127,6 +127,7 @@ test("a team admin asks for more of the team's budget, which they cannot edit", 
 test('a key is created for a new person with a budget and a limit, which its page shows and changes', { skip }, async () => {
   await p.go('keys');
   await p.press('New key');
+  await p.tab.getByRole('dialog').getByText('More options').click();
   for (const [name, value] of Object.entries({ 'Name': 'bo', 'User': 'bo@corp.example', 'Budget in USD': '$20', 'Requests per minute': '30' })) await label(name).fill(value);
   await check('new-key');
   await p.press('Create');

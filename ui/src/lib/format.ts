@@ -81,6 +81,7 @@ const CLOCK = { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' } as const;
 const DAY = { month: 'short', day: 'numeric' } as const;
 const TIME_STYLES = {
   clock: CLOCK,
+  clockSecond: { ...CLOCK, second: '2-digit' },
   day: DAY,
   date: { ...DAY, year: 'numeric' },
   month: { month: 'short', year: 'numeric' },

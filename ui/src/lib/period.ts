@@ -21,12 +21,13 @@ export interface Period {
   isPending?: boolean;
 }
 
-const MINUTE = 60_000;
+const SECOND = 1000;
+const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
 const LAST_TIME = Date.UTC(2200, 0);
 const UNITS: Record<string, [ms: number, name: string]> = {
-  s: [1000, 'second'], m: [MINUTE, 'minute'], h: [HOUR, 'hour'], d: [DAY, 'day'],
+  s: [SECOND, 'second'], m: [MINUTE, 'minute'], h: [HOUR, 'hour'], d: [DAY, 'day'],
 };
 
 export const AGES = ['5m', '15m', '1h', '6h', '24h', '7d', '30d', '90d'];
@@ -74,6 +75,7 @@ function parseTime(text: string, zone: string, now: number): number {
 }
 
 const BUCKETS: [name: string, ms: number][] = [
+  ['2s', 2 * SECOND], ['5s', 5 * SECOND], ['10s', 10 * SECOND],
   ['minute', MINUTE], ['5m', 5 * MINUTE], ['30m', 30 * MINUTE], ['hour', HOUR], ['3h', 3 * HOUR], ['6h', 6 * HOUR],
   ['day', DAY], ['week', 7 * DAY], ['month', 31 * DAY],
 ];
@@ -144,7 +146,7 @@ const LEAST_STEPS = 15;
 // Returns the period of a chart whose data begins at `first`, and is stored in steps of that length. If most of the
 // period lies before that or in the future, those parts are left out, and the buckets become finer. The time since the
 // last data stays, because silence matters. `since` and `until` do not change.
-export function fitPeriod(period: Period, first: number, step = MINUTE, now = Date.now()): Period {
+export function fitPeriod(period: Period, first: number, step = 5 * SECOND, now = Date.now()): Period {
   const to = Math.min(period.to, Math.ceil(now / step) * step);
   const from = Math.max(period.from, Math.min(first, to - LEAST_STEPS * step));
   const isSparse = from < to && to - from < (period.to - period.from) / 4;
@@ -166,6 +168,8 @@ export const during = ({ since, until, zone }: Period): Pick<Period, 'since' | '
 export const isCalendarUnit = (bucket: string): bucket is CalendarUnit =>
   ['day', 'week', 'month', 'year'].includes(bucket);
 
+export const isInSeconds = (bucket: string): boolean => bucket.endsWith('s');
+
 // Returns the start of each bucket that overlaps the period. Parts of a day count from midnight.
 export function bucketStarts({ from, to, zone, bucket }: Pick<Period, 'from' | 'to' | 'zone' | 'bucket'>): number[] {
   const starts: number[] = [];
@@ -176,7 +180,7 @@ export function bucketStarts({ from, to, zone, bucket }: Pick<Period, 'from' | '
   const step = BUCKETS.find(([name]) => name === bucket)?.[1] ?? parseAge(bucket)?.ms ?? HOUR;
   for (const day of bucketStarts({ from, to, zone, bucket: 'day' })) {
     const end = Math.min(to, startOf('day', day, zone, 1));
-    for (let at = day; at < end; at += step) if (at + step > from) starts.push(at);
+    for (let at = day + Math.max(0, Math.floor((from - day) / step)) * step; at < end; at += step) starts.push(at);
   }
   return starts;
 }

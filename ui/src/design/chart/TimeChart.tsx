@@ -1,5 +1,5 @@
 // Stacked bars and lines over time.
-import { isCalendarUnit, iso, Params, Period, time } from '../../lib';
+import { isCalendarUnit, isInSeconds, iso, Params, Period, time } from '../../lib';
 import { BarChart, Bars, ChartOptions } from './BarChart';
 import { colorsOf } from './colors';
 import { Bucket, bucketsOf, Series, valuesIn } from './series';
@@ -17,6 +17,7 @@ const DAY = 86_400_000;
 function axisLabels(buckets: Bucket[], { bucket, from, to }: Period): string[] {
   if (bucket === 'month' || bucket === 'year') return buckets.map((each) => time(each.from, 'month'));
   if (isCalendarUnit(bucket)) return buckets.map((each) => time(each.from, 'day'));
+  if (isInSeconds(bucket)) return buckets.map((each) => time(each.from, 'clockSecond'));
   return buckets.map((each) => {
     const clock = time(each.from, 'clock');
     if (clock === '00:00') return time(each.from, 'day');
@@ -27,6 +28,7 @@ function axisLabels(buckets: Bucket[], { bucket, from, to }: Period): string[] {
 function bucketTitle({ from, to }: Bucket, { bucket }: Period): string {
   if (bucket === 'day') return time(from, 'date');
   if (isCalendarUnit(bucket)) return `${time(from, 'day')} – ${time(to - 1, 'date')}`;
+  if (isInSeconds(bucket)) return `${time(from, 'second')} – ${time(to, 'clockSecond')}`;
   return `${time(from)} – ${time(to, 'clock')}`;
 }
 

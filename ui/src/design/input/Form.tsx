@@ -32,6 +32,7 @@ export function Form({ button, danger, disabled, onSubmit, onCancel, children }:
     const fail = (cause: unknown): void => {
       if (!(cause instanceof FieldError)) return setError(messageOf(cause));
       const label = Array.from(form.querySelectorAll('label')).find(({ textContent }) => textContent === cause.label);
+      label?.closest('details')?.setAttribute('open', '');
       label?.control?.focus();
       return setError(label ? cause : `${cause.label}: ${cause.message}`);
     };

@@ -26,6 +26,10 @@ export interface FormField {
   when?(values: Record<string, string>): boolean;
   // Such fields follow each other, and two of them share a line.
   half?: boolean;
+  // The field is under "More options".
+  isAdvanced?: boolean;
+  // Replaces the input.
+  control?(value: string, onChange: (value: string) => void): JSX.Element;
 }
 
 export interface FormDialogSpec {
@@ -55,6 +59,7 @@ interface ControlProps { field: FormField; value: string; onChange(value: string
 
 function Control({ field, value, onChange }: ControlProps): JSX.Element {
   const common = { value, onChange, required: field.required };
+  if (field.control) return field.control(value, onChange);
   if (field.options) return <Select {...common} options={field.options} />;
   if (field.type === 'multiline') return <TextArea {...common} placeholder={field.placeholder} />;
   return <Input {...common} type={field.type} placeholder={field.placeholder} />;
@@ -112,6 +117,11 @@ function FormDialog({ spec, onClose }: { spec: FormDialogSpec; onClose(): void }
         onChange={(value) => setValues({ ...values, [field.name]: value })} />
     </Field>
   );
+  const showAll = (some: FormField[]): ReactNode => some.map((field, i) => {
+    if (!field.half) return show(field);
+    return !some[i - 1]?.half && <div key={field.name} className="field-pairs">{some.filter(({ half }) => half).map(show)}</div>;
+  });
+  const advanced = fields.filter(({ isAdvanced }) => isAdvanced);
   if (result) {
     const done = <Button variant="primary" autoFocus onClick={onClose}>Done</Button>;
     return <Dialog title={spec.title} onClose={onClose} guarded footer={done}>{result}</Dialog>;
@@ -121,11 +131,10 @@ function FormDialog({ spec, onClose }: { spec: FormDialogSpec; onClose(): void }
       {spec.text && <div>{spec.text}</div>}
       <Form button={spec.button} danger={spec.danger} onSubmit={submit} onCancel={onClose}
         disabled={confirmWith !== undefined && typed !== confirmWith}>
-        {fields.map((field, i) => {
-          if (!field.half) return show(field);
-          const halves = fields.filter(({ half }) => half);
-          return !fields[i - 1]?.half && <div key={field.name} className="field-pairs">{halves.map(show)}</div>;
-        })}
+        {showAll(fields.filter(({ isAdvanced }) => !isAdvanced))}
+        {advanced.length > 0 && (
+          <details className="more-fields"><summary>More options</summary><div className="stack">{showAll(advanced)}</div></details>
+        )}
         {spec.preview?.(changedValues(fields, values))}
         {confirmWith !== undefined && (
           <Field label={`Type ${confirmWith} to confirm`}><Input value={typed} onChange={setTyped} /></Field>

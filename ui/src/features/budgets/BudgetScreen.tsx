@@ -83,7 +83,7 @@ function Details({ budget }: { budget: BudgetStatus }): JSX.Element {
               ['Presumed', ifAny(presumed)],
               ['Overrun', ifAny(overrun)],
               ['Unconfirmed', ifAny(unconfirmed) && <span className="row">{ifAny(unconfirmed)}{!ifAny(doubt) && resolveButton}</span>],
-              ['Doubt', ifAny(doubt) && <span className="row">{ifAny(doubt)}{resolveButton}</span>],
+              ['Doubt', ifAny(doubt)],
               ['Not counted', ifAny(uncounted) && `Up to ${amount(uncounted, unit)}, for calls that were lost in outages`],
             ]}
           />
@@ -104,6 +104,18 @@ function Refusing({ name }: { name: string }): JSX.Element {
         </Button>
       }>
       This budget is refusing requests, because too little is left for what they may cost.
+    </Notice>
+  );
+}
+
+function Doubt({ budget }: { budget: BudgetStatus }): JSX.Element | null {
+  const { doubt, spent, unit } = budget;
+  if (!(Number(doubt) > 0)) return null;
+  return (
+    <Notice tone="warn" action={mayOperate() && <Button small onClick={() => resolve(budget)}>Resolve doubt</Button>}>
+      <strong>{amount(doubt, unit)} of the {amount(spent, unit)} spent is doubt.</strong> Some calls ended without the provider
+      reporting their usage, as happens in an outage. The budget counts the most that they could have cost,
+      until {mayOperate() ? 'you resolve' : 'an operator resolves'} it.
     </Notice>
   );
 }
@@ -147,6 +159,7 @@ function SingleBudget({ name, resource }: { name: string; resource: Remote<Resou
           spec && (
             <>
               {isRefusing && <Refusing name={name} />}
+              <Doubt budget={budget} />
               <Figures budget={budget} isRefusing={isRefusing} />
               <div className="main-and-aside">
                 {history ? (

@@ -1,8 +1,7 @@
 // Who spent a budget, by user, key and model, with links to their requests.
-import { allOf, mayOperate, term } from '../../api';
+import { allOf, term } from '../../api';
 import { Button, Card, Column, Loaded, Money, Table } from '../../design';
 import { amount, link, time } from '../../lib';
-import { resolve } from './actions';
 import { Amount } from './BudgetTable';
 import { Counting, Scope, Spender, useRequestFilter, useScope, useSpenders } from './useSpenders';
 import { TOLERANCE } from './useSpending';
@@ -53,14 +52,7 @@ function Breakdown({ filter, ...counting }: Counting & { filter: string }): JSX.
       <Loaded of={found}>{(scope) => (
         <>
           <div className="grid thirds">{DIMENSIONS.map((each) => <Top key={each.by} scope={scope} {...each} />)}</div>
-          {doubt > 0 && (
-            <p className="muted small row">
-              <span className="grow">
-                The budget also counts {amount(doubt, scope.unit)} of doubt: what calls without reported usage may have cost beyond their estimates.
-              </span>
-              {mayOperate() && <Button small aria-label="Resolve the doubt" onClick={() => resolve(budget)}>Resolve</Button>}
-            </p>
-          )}
+          {doubt > 0 && <p className="muted small">The budget also counts {amount(doubt, scope.unit)} of doubt, which is in no row here.</p>}
           {Math.abs(scope.total + doubt - scope.counted) > TOLERANCE * Math.max(scope.total, Number(budget.spent)) && (
             <p className="muted small">
               These add up to {amount(scope.total, scope.unit)}, and the budget has counted {amount(scope.counted - doubt, scope.unit)}{' '}

@@ -2,7 +2,7 @@
 import { mayOperate } from '../../api';
 import { Button, Card, Column, Empty, Meter, Table, Time } from '../../design';
 import { amount, percent, time } from '../../lib';
-import { resolve } from './actions';
+import { resolvePresumed } from './actions';
 import { Amount } from './BudgetTable';
 import { BudgetStatus, NodeCredit, shareOf } from './status';
 import { Change, PastWindow } from './useSpending';
@@ -79,7 +79,7 @@ export function NodeCredits({ budget }: { budget: BudgetStatus }): JSX.Element {
   const canResolve = (credit: NodeCredit): boolean => mayOperate() && Number(credit.presumed) > 0;
   const action = (credit: NodeCredit): JSX.Element | undefined =>
     canResolve(credit) ? (
-      <Button small label={`Resolve spending of ${credit.node}`} onClick={() => resolve(budget, credit)}>
+      <Button small label={`Resolve spending of ${credit.node}`} onClick={() => resolvePresumed(budget, credit)}>
         Resolve
       </Button>
     ) : undefined;

@@ -96,14 +96,15 @@ export function OverviewScreen(): JSX.Element {
   const traffic = useTraffic(charted);
   const isUnused = useIsUnused(totals);
 
+  const ofBudgets = budgets.data?.flatMap(budgetProblems) ?? [];
   const problems = [
-    ...(budgets.data?.flatMap(budgetProblems) ?? []),
     ...(cluster.data ? clusterProblems(cluster.data) : []),
     ...(incidents.data?.map(incidentProblem) ?? []),
-    ...(targets.data?.flatMap(providerProblems) ?? []),
-    ...(alerts.data?.flatMap(alertProblems) ?? []),
+    ...(targets.data?.flatMap((target) => providerProblems(target, incidents.data ?? [])) ?? []),
+    ...(alerts.data?.flatMap((alert) => alertProblems(alert, ofBudgets)) ?? []),
+    ...ofBudgets,
     ...priceProblems(prices.data ?? []),
-  ].sort((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'));
+  ];
   const isKnown = budgets.data && (!seesAll() || (cluster.data && targets.data && incidents.data));
   const doubtful = [usage, totals, budgets].find((remote) => remote.error ?? remote.stale) ?? totals;
   return (

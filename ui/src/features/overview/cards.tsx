@@ -1,14 +1,15 @@
 // The cards that show the present state, whatever the period.
+import expand from 'icons/chevron-down.svg';
 import chevron from 'icons/chevron-right.svg';
-import { useState } from 'react';
 import { mayChange, Paged, Remote, useApi } from '../../api';
 import { Badge, Button, Card, Icon, Time } from '../../design';
 import { amount, count, link, sentence } from '../../lib';
 import { BudgetEntry, BudgetMeter } from '../budgets';
-import { Cluster, forGroup, Group, Problem } from './problems';
+import { Cluster, forGroup, Group, groupProblems, Problem, ProblemGroup } from './problems';
 import { Blank, blank } from './scope';
 
-const PROBLEMS_SHOWN = 3;
+const MOST_UNGROUPED = 3;
+const SUBJECTS_NAMED = 3;
 const BUDGETS_SHOWN = 5;
 const EVENTS_SHOWN = 6;
 
@@ -18,27 +19,42 @@ export const None = ({ loading, empty }: Blank): JSX.Element => (
   </p>
 );
 
+const problemLine = ({ tone, label, text, href }: Problem): JSX.Element => (
+  <li key={text} className={`tone-${tone}`}>
+    <a href={href}>
+      <Badge tone={tone}>{label}</Badge>
+      <span className="grow">{text}</span>
+      <Icon icon={chevron} />
+    </a>
+  </li>
+);
+
+// Many problems of a kind become one line that expands. That of outages starts expanded.
+function groupLine({ name, title, members }: ProblemGroup): JSX.Element {
+  const tone = members[0]?.tone;
+  const subjects = [...new Set(members.map(({ subject }) => subject))];
+  const rest = subjects.length - SUBJECTS_NAMED;
+  return (
+    <li key={name} className={`tone-${tone}`}>
+      <details open={name === 'outage'}>
+        <summary>
+          <Badge tone={tone}>{title}</Badge>
+          <span className="grow">{subjects.slice(0, SUBJECTS_NAMED).join(', ')}{rest > 0 && ` and ${count(rest)} more`}</span>
+          <Icon icon={expand} />
+        </summary>
+        <ul>{members.map(problemLine)}</ul>
+      </details>
+    </li>
+  );
+}
+
 export function Attention({ problems }: { problems: Problem[] }): JSX.Element {
-  const [showsAll, setShowsAll] = useState(false);
-  const least = Math.max(PROBLEMS_SHOWN, Math.min(10, problems.filter(({ tone }) => tone === 'bad').length));
   return (
     <section className="attention" aria-label="Needs attention">
       <ul>
-        {problems.slice(0, showsAll ? undefined : least).map(({ tone, label, text, href }) => (
-          <li key={text} className={`tone-${tone}`}>
-            <a href={href}>
-              <Badge tone={tone}>{label}</Badge>
-              <span className="grow">{text}</span>
-              <Icon icon={chevron} />
-            </a>
-          </li>
-        ))}
+        {groupProblems(problems)
+          .flatMap((group) => (group.members.length > MOST_UNGROUPED ? groupLine(group) : group.members.map(problemLine)))}
       </ul>
-      {problems.length > least && (
-        <Button variant="ghost" small onClick={() => setShowsAll(!showsAll)}>
-          {showsAll ? 'Show fewer' : `Show ${count(problems.length - least)} more`}
-        </Button>
-      )}
     </section>
   );
 }

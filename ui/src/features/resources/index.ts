@@ -4,7 +4,7 @@ export { NewSecret, ResourceEditor } from './editor/ResourceEditor';
 export type { ResourceEditorProps } from './editor/ResourceEditor';
 export { recommend } from './editor/recommended';
 export { createTogether } from './editor/requests';
-export { teamBudgets } from './editor/TeamBudget';
+export { teamBudgets } from './editor/companions';
 export { Coverage, CoverageGaps } from './Coverage';
 export { Warnings } from './Warnings';
 export { useSchema } from './editor/schema';

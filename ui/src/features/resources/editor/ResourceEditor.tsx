@@ -4,15 +4,17 @@ import { useRemote } from '../../../api';
 import { Button, Code, Dialog, Diff, Field, Input, Loaded, Notice, Segmented, TextArea, toast } from '../../../design';
 import { Forecast, hasForecast } from '../../forecast';
 import { Warning } from '../Warnings';
+import { SlackField, TeamBudgetFields } from './companions';
 import { described, FormContext } from './context';
 import { ModelInput } from './pickers';
-import { readResource, Saved } from './requests';
+import { recommendedIn, recommendedPlaces } from './recommended';
+import { Declared, readResource, Saved } from './requests';
 import { belongsTo, KindSchema, labelOf, rootOf, useSchema, Vendor, wordsOf } from './schema';
 import { ObjectFields } from './SpecForm';
-import { TeamBudgetFields } from './TeamBudget';
 import { BlockedFiles, Templates } from './Templates';
 import { Editing, Start, useEditing } from './useEditing';
 import { isIdentical, Spec, toJson, toYaml } from './values';
+import { nameHint, suggestedName } from './wording';
 import './editor.css';
 
 export interface ResourceEditorProps {
@@ -39,36 +41,46 @@ export function NewSecret({ secret, label }: { secret: string; label: string }):
   );
 }
 
-function Budget({ editing: { budget, problem, change } }: { editing: Editing }): JSX.Element | null {
-  const error = problem?.path === 'budget' ? problem.text : undefined;
+function Companion({ editing: { budget, slack, problem, change } }: { editing: Editing }): JSX.Element | null {
+  const error = problem?.path === 'companion' ? problem.text : undefined;
+  if (slack !== undefined) return <SlackField value={slack} error={error} onChange={(next) => change({ slack: next })} />;
   return budget ? <TeamBudgetFields value={budget} error={error} onChange={(next) => change({ budget: next })} /> : null;
 }
+
+// What these kinds do suggests their name, so the form asks for it last.
+const NAMED_LAST = ['budget', 'route', 'alert'];
 
 function Fields({ kind, vendors, editing }: { kind: KindSchema; vendors: Vendor[]; editing: Editing }): JSX.Element {
   const { draft, problem, change } = editing;
   const name = { value: draft.name, onChange: (text: string) => change({ draft: { ...draft, name: text } }) };
   const fields = kind.fields.filter((field) => kind.name !== 'setting' || belongsTo(draft.name, field));
+  const isNamedLast = NAMED_LAST.includes(kind.name);
+  const nameField = !editing.base && (
+    <Field label="Name" hint={nameHint(kind.name)} error={problem?.path === 'name' ? problem.text : undefined}>
+      {kind.name === 'model'
+        ? <ModelInput {...name} placeholder="provider/model" />
+        : <Input {...name} placeholder={kind.name === 'setting' ? 'such as reporting' : suggestedName(kind.name, draft.spec)} />}
+    </Field>
+  );
   return (
-    <FormContext.Provider value={{ problem, vendors, root: draft.spec }}>
+    <FormContext.Provider value={{ problem, vendors, root: draft.spec, recommended: recommendedPlaces(kind, draft.spec) }}>
       {!editing.base && <Templates kind={kind} draft={draft} onChoose={(chosen) => change({ draft: chosen })} />}
       {!editing.base && <BlockedFiles draft={draft} onChoose={(chosen) => change({ draft: chosen })} />}
-      {!editing.base && (
-        <Field label="Name" error={problem?.path === 'name' ? problem.text : undefined}>
-          {kind.name === 'model'
-            ? <ModelInput {...name} placeholder="provider/model" />
-            : <Input {...name} placeholder={kind.name === 'setting' ? 'such as reporting' : undefined} />}
-        </Field>
-      )}
-      <Budget editing={editing} />
+      {!isNamedLast && <>{nameField}<Companion editing={editing} /></>}
       <ObjectFields key={kind.name === 'setting' ? draft.name : ''} field={rootOf({ ...kind, fields })} path="spec"
-        place={kind.name} value={draft.spec}
-        onChange={(spec) => change({ draft: { ...draft, spec: spec as Spec } })} />
+        place={kind.name} value={draft.spec} onChange={(spec) => change({ draft: { ...draft, spec: spec as Spec } })}>
+        {isNamedLast && <><Companion editing={editing} />{nameField}</>}
+      </ObjectFields>
     </FormContext.Provider>
   );
 }
 
-function Review({ kind, editing: { review, conflict } }: { kind: string; editing: Editing }): JSX.Element | null {
+const withoutSecret = ({ spec, ...rest }: Declared): Declared => ({ ...rest, spec: spec.secret ? { ...spec, secret: '<hidden>' } : spec });
+
+function Review({ schema, editing: { review, conflict } }: { schema: KindSchema; editing: Editing }): JSX.Element | null {
   if (!review) return null;
+  const kind = schema.name;
+  const recommended = review.was ? [] : recommendedIn(schema, review.spec).filter(({ effect }) => effect);
   const text = (spec: Spec | null): string => (spec ? toYaml({ kind, name: review.draft.name, spec }) : '');
   return (
     <>
@@ -76,7 +88,14 @@ function Review({ kind, editing: { review, conflict } }: { kind: string; editing
       {review.warnings.map((warning) => <Warning key={warning} kind={kind} text={warning} />)}
       {isIdentical(review.was, review.spec)
         ? <Notice>Nothing changes.</Notice>
-        : <Diff label="Changes" before={text(review.was)} after={[text(review.spec), ...review.budgets.map(toYaml)].join('---\n')} />}
+        : <Diff label="Changes" before={text(review.was)}
+            after={[text(review.spec), ...review.companions.map(withoutSecret).map(toYaml)].join('---\n')} />}
+      {recommended.length > 0 && (
+        <section className="muted small" aria-label="Recommended settings">
+          It has these recommended settings, which you can change in the form:
+          <ul>{recommended.map(({ field, effect }) => <li key={field}><code>{field}</code>: {effect}</li>)}</ul>
+        </section>
+      )}
       {hasForecast(kind, review.was !== null) && !isIdentical(review.was, review.spec)
         && <Forecast change={toJson({ resources: [{ kind, name: review.draft.name, spec: review.draft.spec }] })} />}
     </>
@@ -138,7 +157,7 @@ function Editor(props: ResourceEditorProps & { title: string; start: Start; vend
   return (
     <Dialog title={title} size="side" guarded={isDirty} onClose={onClose} footer={footer}>
       <form id={id} ref={form} className="stack resource-form" tabIndex={-1} noValidate onSubmit={submit}>
-        <Review kind={kind.name} editing={editing} />
+        <Review schema={kind} editing={editing} />
         <div className="stack" hidden={review !== undefined}>
           <div className="row nowrap">
             <p className="grow muted">{described(kind.description)}</p>
@@ -149,7 +168,7 @@ function Editor(props: ResourceEditorProps & { title: string; start: Start; vend
           {problem && (problem.path === '' || yaml !== undefined || (problem.path === 'name' && editing.base)) && (
             <Notice tone="bad">{problem.path && <code>{problem.path}</code>} {described(problem.original ?? problem.text)}</Notice>
           )}
-          {yaml !== undefined && <Budget editing={editing} />}
+          {yaml !== undefined && <Companion editing={editing} />}
           {yaml === undefined ? <Fields kind={kind} vendors={vendors} editing={editing} /> : (
             <Field label="Resource as YAML" hint="The format of a configuration file.">
               <TextArea className="mono" rows={Math.max(18, yaml.split('\n').length + 1)} wrap="off" value={yaml}

@@ -6,35 +6,21 @@ import addIcon from 'icons/plus-lg.svg';
 import removeIcon from 'icons/x-lg.svg';
 import { Fragment, ReactNode, useContext, useEffect, useState } from 'react';
 import { Button, Notice } from '../../../design';
-import { ChoicesControl, Group, LinesControl, PairsControl, unlessEmpty, YamlControl } from './collections';
+import {
+  ChoicesControl, Group, LinesControl, ModelsControl, PairsControl, PercentagesControl, unlessEmpty, YamlControl,
+} from './collections';
 import { ControlProps, FormContext, useProblem } from './context';
-import { withMember } from './draft';
+import { formFields, memberOf, pathOfError, withField, withFlattened } from './members';
 import { conflicts, isOffered } from './relevance';
-import { BooleanControl, ScalarControl, SecretControl } from './scalars';
+import { BooleanControl, ScalarControl, SecretControl, TargetControl } from './scalars';
 import { blank, commonFields, FieldSchema, labelOf } from './schema';
 import { sectionsOf } from './sections';
 import { isScalar, isSpec, Spec, Value } from './values';
-
-const TAG = 'tag.';
+import { wordingAt } from './wording';
 
 // Some lists of texts take only a few words, which they name as "read, prompts or delete".
 const wordsIn = ({ values, expects = '' }: FieldSchema): string[] | undefined =>
   values ?? (/^\w+(, \w+)+ or \w+$/.test(expects) ? expects.split(/, | or /) : undefined);
-
-// The members "tag.NAME" of an object are edited together, as a map.
-function memberOf(spec: Spec, field: FieldSchema): Value | undefined {
-  if (field.type !== 'tags') return spec[field.name];
-  const tags = Object.entries(spec).filter(([name]) => name.startsWith(TAG));
-  return tags.length > 0 ? Object.fromEntries(tags.map(([name, value]) => [name.slice(TAG.length), value])) : undefined;
-}
-
-function withField(spec: Spec, field: FieldSchema, value: Value | undefined): Spec {
-  if (field.type !== 'tags') return withMember(spec, field.name, value);
-  return Object.fromEntries([
-    ...Object.entries(spec).filter(([name]) => !name.startsWith(TAG)),
-    ...Object.entries(isSpec(value) ? value : {}).map(([name, text]) => [TAG + name, text]),
-  ]);
-}
 
 function Section({ title, hasError, children }: { title: string; hasError: boolean; children: ReactNode }): JSX.Element {
   const [isOpen, setOpen] = useState(false);
@@ -60,42 +46,45 @@ function Conflict({ label, onRemove }: { label: string; onRemove(): void }): JSX
   );
 }
 
-export function ObjectFields(props: Omit<ControlProps, 'label' | 'siblings'>): JSX.Element {
+// The children follow the usual fields.
+export function ObjectFields(props: Omit<ControlProps, 'label' | 'siblings'> & { children?: ReactNode }): JSX.Element {
   const { field, path, place, value, onChange } = props;
   const spec = isSpec(value) ? value : {};
-  const all = field.fields ?? [];
-  const { vendors, root } = useContext(FormContext);
+  const all = formFields(place, field.fields ?? [], spec);
+  const { vendors, root, recommended } = useContext(FormContext);
   const vendor = vendors.find(({ name }) => name === spec.vendor);
   const supplied: Spec = vendor ? { dialect: vendor.dialect, base_url: vendor.base_url ?? 'https://' } : {};
-  const scope = { place, fields: all, spec: { ...supplied, ...spec }, root };
+  const scope = { place, fields: all, spec: { ...supplied, ...withFlattened(spec) }, root };
   const { text: error, below } = useProblem(path);
-  const failed = all.find((f) => (f.type === 'tags' ? below[0] === 'tag' : f.name === below[0]));
+  const failed = all.find((f) => pathOfError(f, below));
   const isSet = (f: FieldSchema): boolean => memberOf(spec, f) !== undefined;
+  const isUnusual = (f: FieldSchema): boolean => isSet(f) && !recommended.includes(`${place}.${f.name}`);
   // A field stays where it first appeared, so that it does not move while it is edited.
-  const [first] = useState(() => new Set([...commonFields(place, all), ...all.filter(isSet)]));
+  const [firstNames] = useState(() => new Set([...commonFields(place, all), ...all.filter(isUnusual)].map(({ name }) => name)));
+  const first = [...firstNames].flatMap((name) => all.filter((f) => f.name === name));
   const isShown = (f: FieldSchema): boolean => isOffered(f, scope) || isSet(f) || f === failed;
-  const sections = sectionsOf(place, all.filter((f) => !first.has(f) && isShown(f)));
+  const sections = sectionsOf(place, all.filter((f) => !first.includes(f) && isShown(f)));
 
-  const controls = (fields: FieldSchema[]): JSX.Element => (
-    <div className="field-grid">
-      {fields.map((f) => (
-        <Fragment key={f.name}>
-          <Control field={f} label={labelOf(f.name)} value={memberOf(spec, f)} siblings={spec}
-            path={`${path}.${f.type === 'tags' ? 'tag' : f.name}`} place={`${place}.${f.name}`}
-            onChange={(next) => onChange(withField(spec, f, next))} />
-          {isSet(f) && conflicts(f, scope) && (
-            <Conflict label={labelOf(f.name)} onRemove={() => onChange(withField(spec, f, undefined))} />
-          )}
-        </Fragment>
-      ))}
-    </div>
-  );
+  const control = (f: FieldSchema): JSX.Element => {
+    const { label = labelOf(f.name), hint = f.description } = wordingAt(`${place}.${f.name}`);
+    const description = typeof hint === 'function' ? hint(scope.spec) : hint;
+    return (
+      <Fragment key={f.name}>
+        <Control field={{ ...f, description }} label={label} value={memberOf(spec, f)} siblings={spec}
+          path={`${path}.${pathOfError(f, below) ?? f.name}`} place={`${place}.${f.name}`}
+          onChange={(next) => onChange(withField(spec, f, next))} />
+        {isSet(f) && conflicts(f, scope) && <Conflict label={label} onRemove={() => onChange(withField(spec, f, undefined))} />}
+      </Fragment>
+    );
+  };
+  const controls = (fields: FieldSchema[]): JSX.Element => <div className="field-grid">{fields.map(control)}</div>;
   return (
     <>
       {error && !failed && (
         <p className="text-bad small" role="alert">{[below.join('.'), error].filter(Boolean).join(': ')}</p>
       )}
-      {controls([...first].filter(isShown))}
+      {controls(first.filter(isShown))}
+      {props.children}
       {sections.map(({ title, fields }) => (
         <Section key={title} title={title} hasError={fields.some((f) => f === failed)}>{controls(fields)}</Section>
       ))}
@@ -123,11 +112,12 @@ function ItemsControl(props: ControlProps & { item: FieldSchema }): JSX.Element 
   const { field, item, label, path, value, onChange } = props;
   const items = Array.isArray(value) ? value : [];
   const { text: error, below } = useProblem(path);
-  // Controls keep state, so they are mounted again when the items change places.
-  const [generation, setGeneration] = useState(0);
-  const rearrange = (next: Value[]): void => {
-    setGeneration(generation + 1);
-    onChange(unlessEmpty(next));
+  // An item keeps its key when it moves, and so keeps the focus and the state of its controls.
+  const [knownKeys, setKeys] = useState<number[]>([]);
+  const keys = items.map((_, i) => knownKeys[i] ?? Math.max(-1, ...knownKeys) + 1 + i - knownKeys.length);
+  const rearrange = (order: number[]): void => {
+    setKeys(order.map((at) => keys[at] ?? at));
+    onChange(unlessEmpty(order.map((at) => items[at] ?? null)));
   };
   const add = (
     <Button small icon={addIcon} label={`Add to ${label}`} onClick={() => onChange([...items, blank(item)])}>
@@ -139,7 +129,7 @@ function ItemsControl(props: ControlProps & { item: FieldSchema }): JSX.Element 
       action={add}>
       {items.map((member, i) => {
         const name = `${label.replace(/s$/, '')} ${i + 1}`;
-        const others = items.filter((_, other) => other !== i);
+        const others = [...items.keys()].filter((other) => other !== i);
         const inner = {
           ...props, field: item, label: name, path: `${path}.${i}`, value: member,
           onChange: (next: Value | undefined) =>
@@ -147,17 +137,17 @@ function ItemsControl(props: ControlProps & { item: FieldSchema }): JSX.Element 
         };
         const actions = (
           <>
-            {i > 0 && (
-              <Button small variant="ghost" icon={upIcon} label={`Move ${name} up`}
-                onClick={() => rearrange([...others.slice(0, i - 1), member, ...others.slice(i - 1)])} />
+            {items.length > 1 && (
+              <Button small variant="ghost" icon={upIcon} label={`Move ${name} up`} aria-disabled={i === 0}
+                onClick={() => { if (i > 0) rearrange([...others.slice(0, i - 1), i, ...others.slice(i - 1)]); }} />
             )}
             <Button small variant="ghost" icon={removeIcon} label={`Remove ${name}`}
               onClick={() => rearrange(others)} />
           </>
         );
         return item.type === 'object' && isSpec(member)
-          ? <Group key={`${generation} ${i}`} label={name} boxed action={actions}><ObjectFields {...inner} /></Group>
-          : <div key={`${generation} ${i}`} className="row nowrap list-item"><Control {...inner} />{actions}</div>;
+          ? <Group key={keys[i]} label={name} boxed action={actions}><ObjectFields {...inner} /></Group>
+          : <div key={keys[i]} className="row nowrap list-item"><Control {...inner} />{actions}</div>;
       })}
     </Group>
   );
@@ -168,6 +158,8 @@ function ListControl(props: ControlProps & { item: FieldSchema }): JSX.Element {
   if (!Array.isArray(value) || item.type === 'map') return <YamlControl {...props} />;
   if (['object', 'secret', 'reference'].includes(item.type)) return <ItemsControl {...props} />;
   if (!value.every((member) => isScalar(member) && !String(member).includes('\n'))) return <YamlControl {...props} />;
+  if (/^(team|key)\.models$/.test(props.place)) return <ModelsControl {...props} />;
+  if (/^(budget\.alerts|alert\.thresholds)$/.test(props.place)) return <PercentagesControl {...props} />;
   const words = wordsIn(item);
   return words ? <ChoicesControl {...props} words={words} /> : <LinesControl {...props} />;
 }
@@ -176,6 +168,7 @@ function Control(props: ControlProps): JSX.Element {
   const { field, value } = props;
   const isObject = value === undefined || isSpec(value);
   if (field.type === 'secret') return <SecretControl {...props} />;
+  if (field.type === 'target') return <TargetControl {...props} />;
   if (field.item) return <ListControl {...props} item={field.item} />;
   if (field.type === 'object') return isObject ? <ObjectControl {...props} /> : <YamlControl {...props} />;
   if (field.type === 'tags' || field.type === 'map') {

@@ -1,11 +1,15 @@
 // Starting points for kinds whose blank form would require the manual.
+import { identity, mayChange } from '../../../api';
 import { Button, Notice } from '../../../design';
 import { Draft } from './draft';
 import { blank, KindSchema, rootOf } from './schema';
 import { isSame } from './values';
 
+export const BUDGET_ALERT = { thresholds: [80] };
+
 const TEMPLATES: Record<string, (Draft & { title: string; effect?: string })[]> = {
   alert: [
+    { title: 'A budget reaches 80%', name: '', spec: BUDGET_ALERT },
     {
       title: 'Error rate', name: 'error-rate',
       spec: {
@@ -42,9 +46,12 @@ interface Props { kind: KindSchema; draft: Draft; onChoose(draft: Draft): void }
 
 // They are offered only while choosing one would replace nothing that the user has entered.
 export function Templates({ kind, draft, onChoose }: Props): JSX.Element | null {
-  const templates = TEMPLATES[kind.name];
-  const { team, ...entered } = draft.spec;
-  const kept: Draft['spec'] = team === undefined ? {} : { team };
+  // A cluster in the middle of an upgrade may lack a template's fields.
+  const templates = TEMPLATES[kind.name]
+    ?.filter(({ spec }) => Object.keys(spec).every((member) => kind.fields.some(({ name }) => name === member)));
+  const { team = kind.name === 'alert' && !mayChange() ? identity()?.team : undefined, ...entered } = draft.spec;
+  // An alert on a budget belongs to that budget's team.
+  const keptBy = (spec: Draft['spec']): Draft['spec'] => (team === undefined || spec === BUDGET_ALERT ? {} : { team });
   const chosen = templates?.find(({ spec }) => isSame(spec, entered));
   if (!templates || !(chosen || isSame(entered, blank(rootOf(kind))))) return null;
   const ownName = draft.name === chosen?.name ? '' : draft.name;
@@ -53,7 +60,10 @@ export function Templates({ kind, draft, onChoose }: Props): JSX.Element | null 
       <div className="row" role="group" aria-label="Templates">
         <span className="muted">Start from</span>
         {templates.map(({ title, name, spec }) => (
-          <Button key={name} small onClick={() => onChoose({ name: ownName || name, spec: { ...spec, ...kept } })}>{title}</Button>
+          <Button key={title} small variant={spec === chosen?.spec ? 'primary' : undefined} aria-pressed={spec === chosen?.spec}
+            onClick={() => onChoose({ name: ownName || name, spec: { ...spec, ...keptBy(spec) } })}>
+            {title}
+          </Button>
         ))}
       </div>
       {chosen?.effect && <Notice>{chosen.effect} Without a match, it applies to every team.</Notice>}

@@ -5,9 +5,11 @@ import { ReactNode } from 'react';
 import { messageOf } from '../../../api';
 import { Button, Checkbox, classes, Field, Input, TextArea } from '../../../design';
 import { ControlProps, described, useProblem, useTyped } from './context';
+import { ModelsPicker } from './ModelPicker';
 import { readScalar } from './numbers';
 import { mayChoose } from './relevance';
-import { isSpec, parseYaml, Spec, toYaml, Value } from './values';
+import { isSpec, numberOrText, parseYaml, Spec, toYaml, Value } from './values';
+import { wordingAt } from './wording';
 
 export interface GroupProps {
   label: string;
@@ -37,6 +39,8 @@ export function Group({ label, hint, error, action, boxed, children }: GroupProp
 const listOf = (value: Value | undefined): Value[] => (Array.isArray(value) ? value : []);
 export const unlessEmpty = (items: Value[]): Value[] | undefined => (items.length > 0 ? items : undefined);
 
+const MOST_IN_ROW = 12;
+
 export function ChoicesControl(props: ControlProps & { words: string[] }): JSX.Element {
   const { field, label, path, place, value, words, onChange } = props;
   // The schema states a list's default only in its description. Shown unticked, it would be lost by ticking another.
@@ -44,26 +48,57 @@ export function ChoicesControl(props: ControlProps & { words: string[] }): JSX.E
   const chosen = value === undefined ? usual : listOf(value).map(String);
   const toggle = (word: string, on: boolean): void =>
     onChange(unlessEmpty(on ? [...chosen, word] : chosen.filter((other) => other !== word)));
+  const labels = wordingAt(place).options ?? {};
+  const offered = [...Object.keys(labels), ...words].filter((word) => words.includes(word) && mayChoose(place, word));
   return (
     <Group label={label} hint={field.description} error={useProblem(path).text}>
-      <div className="row choices">
-        {[...new Set([...words.filter((word) => mayChoose(place, word)), ...chosen])].map((word) => (
-          <Checkbox key={word} checked={chosen.includes(word)} onChange={(on) => toggle(word, on)}>{word}</Checkbox>
+      <div className={offered.length > MOST_IN_ROW ? 'choices columns' : 'row choices'}>
+        {[...new Set([...offered, ...chosen])].map((word) => (
+          <Checkbox key={word} checked={chosen.includes(word)} onChange={(on) => toggle(word, on)}>{labels[word] ?? word}</Checkbox>
         ))}
       </div>
     </Group>
   );
 }
 
-export function LinesControl(props: ControlProps): JSX.Element {
-  const { field, label, path, place, value } = props;
-  const [text, setText] = useTyped(props, () => listOf(value).join('\n'), (typed) => unlessEmpty(
-    typed.split('\n').filter((line) => line.trim() !== '').map((line) => readScalar(field.item ?? field, line, place, {}))));
+// An error about an item names it.
+function useListProblem({ path, value }: ControlProps): string | undefined {
   const { text: error, below: [index] } = useProblem(path);
   const item = listOf(value)[Number(index)];
+  return error && (item === undefined ? error : `${String(item)}: ${error}`);
+}
+
+// An empty list allows no model, and an absent one allows all.
+export function ModelsControl(props: ControlProps): JSX.Element {
+  const { field, label, place, value, onChange } = props;
+  const all = place === 'key.models' ? 'All that the team may use' : 'All models';
   return (
-    <Field label={label} hint={described(field.description)} className="whole-row"
-      error={error && (item === undefined ? error : `${String(item)}: ${error}`)}>
+    <Field label={label} hint={field.description} error={useListProblem(props)} className="whole-row">
+      <ModelsPicker value={listOf(value).map(String)} placeholder={value === undefined ? all : 'No models'}
+        onChange={(names) => onChange(unlessEmpty(names))} />
+    </Field>
+  );
+}
+
+export function PercentagesControl(props: ControlProps): JSX.Element {
+  const { field, label, place, value } = props;
+  // Without thresholds, the form of an alert would turn into that for a query.
+  const none = place === 'alert.thresholds' ? [] : undefined;
+  const [text, setText] = useTyped(props, () => listOf(value).join(', '),
+    (typed) => unlessEmpty(typed.split(/[\s,%]+/).filter(Boolean).map(numberOrText)) ?? none);
+  return (
+    <Field label={label} hint={described(field.description)} error={useListProblem(props)}>
+      <Input value={text} placeholder="such as 80" onChange={setText} />
+    </Field>
+  );
+}
+
+export function LinesControl(props: ControlProps): JSX.Element {
+  const { field, label, place, value } = props;
+  const [text, setText] = useTyped(props, () => listOf(value).join('\n'), (typed) => unlessEmpty(
+    typed.split('\n').filter((line) => line.trim() !== '').map((line) => readScalar(field.item ?? field, line, place, {}))));
+  return (
+    <Field label={label} hint={described(field.description)} className="whole-row" error={useListProblem(props)}>
       <TextArea className="mono" rows={Math.min(10, Math.max(2, text.split('\n').length))} placeholder="One per line"
         value={text} onChange={setText} />
     </Field>

@@ -1,7 +1,8 @@
 // Inputs that offer what the cluster already has.
 import { useId, useState } from 'react';
-import { apiPath, Paged, seesAll, useApi } from '../../../api';
+import { apiPath, Paged, Resource, seesAll, useApi, useList } from '../../../api';
 import { Input, Select } from '../../../design';
+import { link } from '../../../lib';
 import { pluralOf } from './schema';
 
 interface TextProps { value: string; onChange(value: string): void; placeholder?: string; required?: boolean }
@@ -32,18 +33,52 @@ export function ResourcePicker({ kind, placeholder = 'Not set', ...rest }: TextP
   return <Select {...rest} options={[{ value: '', label: placeholder }, ...all]} />;
 }
 
+// Prepaid credit has no limit, and so no thresholds.
+export function BudgetPicker(props: TextProps): JSX.Element {
+  const budgets = useList<Resource<{ prepaid?: boolean }>>('budgets', { every: 0 }).data;
+  const names = budgets?.filter(({ spec }) => !spec.prepaid).map(({ name }) => name);
+  return (
+    <>
+      <Select {...props} options={[{ value: '', label: 'Choose…' }, ...names ?? []]} />
+      {names?.length === 0 && <p className="small">There is no budget yet. Create one under <a href={link(['budgets'])}>Budgets</a>.</p>}
+    </>
+  );
+}
+
 export function PromptInput(props: TextProps): JSX.Element {
   return <Suggesting {...props} options={useNames(apiPath(['prompts'], { limit: MOST_IN_SELECT })).names} />;
+}
+
+// Models are named PROVIDER/MODEL, and retired ones are left out. A team's admin gets those that they may use.
+export function useModelNames(isWanted: boolean): { routes: string[]; models: string[] } {
+  const all = useApi<Paged<{ name: string; retired?: boolean }>>(isWanted && seesAll() ? 'prices?all=true' : null, { every: 0 });
+  const routes = useNames(isWanted && seesAll() ? 'routes' : null).names;
+  const own = useApi<Paged<{ id: string; type: string }>>(isWanted && !seesAll() ? 'self/models' : null, { every: 0 });
+  const ownOf = (isRoute: boolean): string[] => own.data?.items.filter(({ type }) => (type === 'route') === isRoute).map(({ id }) => id) ?? [];
+  return {
+    routes: [...routes, ...ownOf(true)],
+    models: [...all.data?.items.filter(({ retired }) => !retired).map(({ name }) => name) ?? [], ...ownOf(false)],
+  };
 }
 
 // With a provider it offers that provider's models. Without, it offers routes and PROVIDER/MODEL.
 export function ModelInput({ provider, ...rest }: TextProps & { provider?: string }): JSX.Element {
   const [isWanted, setWanted] = useState(false);
-  const mayLoad = isWanted && seesAll();
-  const models = useNames(mayLoad ? 'prices?all=true' : null).names;
-  const routes = useNames(mayLoad && !provider ? 'routes' : null).names;
+  const { routes, models } = useModelNames(isWanted && seesAll());
   const options = provider
     ? models.filter((name) => name.startsWith(`${provider}/`)).map((name) => name.slice(provider.length + 1))
     : [...new Set([...routes, ...models])];
   return <Suggesting {...rest} options={options} onFocus={() => setWanted(true)} />;
+}
+
+const OTHER = '\n';
+
+// A select of the usual values, whose last option turns it into a text input.
+export function OpenSelect({ options, example, ...rest }: TextProps & { options: { value: string; label: string }[]; example: string }): JSX.Element {
+  const [isTyping, setTyping] = useState(false);
+  if (isTyping) return <Input {...rest} autoFocus placeholder={`such as ${example}`} onBlur={() => setTyping(false)} />;
+  return (
+    <Select value={rest.value} options={[...options, { value: OTHER, label: `Other, such as ${example}…` }]}
+      onChange={(value) => (value === OTHER ? setTyping(true) : rest.onChange(value))} />
+  );
 }

@@ -35,6 +35,17 @@ function rowsOf({ name, recommended = [] }: KindSchema): Recommended[] {
   return name === 'budget' && value ? [...recommended, { field: 'window.tz', value, unless: ['prepaid=true'] }] : recommended;
 }
 
+export const recommendedIn = (kind: KindSchema, spec: Spec): Recommended[] =>
+  rowsOf(kind).filter(({ field, value }) => isSame(valueAt(spec, field), value));
+
+// These need no attention. An object is among them if it has nothing else.
+export const recommendedPlaces = (kind: KindSchema, spec: Spec): string[] => recommendedIn(kind, spec)
+  .flatMap(({ field }) => {
+    const [name = ''] = field.split('.');
+    return Object.keys(objectAt(spec, name)).length === 1 ? [field, name] : [field];
+  })
+  .map((path) => `${kind.name}.${path}`);
+
 export interface Earlier { draft?: Spec; stored?: Spec }
 
 // A setting comes and goes with what it depends on, as `clamp` does with the hard mode. It does not return after the user

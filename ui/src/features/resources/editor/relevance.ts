@@ -14,15 +14,23 @@ const beside = (names: string): Test => (spec) => names.split(' ').some((name) =
 const without = (names: string): Test => (spec, root) => !beside(names)(spec, root);
 const never: Test = () => false;
 const isCustom = without('vendor');
+const hasChoice: Test = (_, { targets }) => Array.isArray(targets) && targets.length > 1;
 
 // The server refuses these combinations. The schema's `when` cannot express them.
 const ACCEPTED: Rules = {
-  'alert': { above: without('below'), below: without('above'), min_value: ({ above }) => /x\s*$/i.test(String(above)) },
+  'alert': {
+    'measure above below source filter group_by window every min_count team webhook description': without('budget thresholds'),
+    'budget thresholds': without('measure'),
+    'above': without('below'),
+    'below': without('above'),
+    'min_value': ({ above }) => /x\s*$/i.test(String(above)),
+  },
   'backup': {
     'directory': without('url'),
     'url prefix region access_key_id secret_access_key allow_private': without('directory'),
   },
   'budget': {
+    'window.every window.tz window.start window.anchor': without('prepaid'),
     'limit window alerts near_end counts max_request_share broken_streams lost_calls': without('prepaid'),
     'low_balance release_after': beside('prepaid'),
     'unit': ({ prepaid, unit = 'usd' }) => !prepaid || unit === 'usd',
@@ -67,6 +75,7 @@ const ACCEPTED: Rules = {
 
 // These have no use otherwise, are beyond the role, or are written by the cluster or another screen.
 const USEFUL: Rules = {
+  'alert': { 'budget thresholds': beside('budget thresholds') },
   'backup': { 'prefix region access_key_id secret_access_key allow_private': beside('url') },
   'budget': {
     'unit mode': without('prepaid'),
@@ -90,6 +99,8 @@ const USEFUL: Rules = {
     drill: never,
   },
   'ratecard': { markup_percent: without('discount_percent'), discount_percent: without('markup_percent') },
+  'route': { strategy: hasChoice },
+  'route.targets': { weight: hasChoice },
   'route.fallbacks': { weight: never },
   'webhook': { 'events names': ({ format }) => format !== 'otlp' },
 };

@@ -6,22 +6,17 @@ import { ControlProps, described, FormContext, useProblem, useTyped } from './co
 import { isSealed } from './draft';
 import { withoutCommands } from './help';
 import { readScalar } from './numbers';
-import { ModelInput, PromptInput, ResourcePicker, Suggesting } from './pickers';
+import { ModelPicker } from './ModelPicker';
+import { BudgetPicker, ModelInput, OpenSelect, PromptInput, ResourcePicker, Suggesting } from './pickers';
 import { isSpec, Value } from './values';
+import { wordingAt } from './wording';
 
 const SLACK_URL = /^\s*https:\/\/hooks\.slack(-gov)?\.com\/services\//;
 const WIDE_HINT = 150;
 const LONG_TEXTS = ['ca', 'content', 'question', 'answer', 'description', 'issuer', 'prices', 'profiles'];
 const MODEL_NAMES = ['model', 'same_as', 'embeddings', 'verify'];
 const EXAMPLES: Record<string, string> = { duration: '30s, 5m or 24h', size: '32MiB', url: 'https://' };
-// These take more than their listed words, such as "rolling 24h".
-const OPEN_ENUMS: Record<string, string[]> = { 'budget.window.every': ['rolling 24h', 'rolling 7d', 'rolling 30d'] };
-const SUGGESTIONS: Record<string, string[]> = {
-  each: ['user', 'key', 'session'],
-  measure: ['avg(error)', 'p95(latency)', 'p95(first_byte)', 'sum(cost)', 'sum(tokens)', 'count'],
-  group_by: ['team', 'model', 'provider', 'key', 'user'],
-  source: ['requests', 'attempts', 'records', 'traces', 'scores'],
-};
+const EACH = ['user', 'key', 'session'];
 
 const zones = (): string[] =>
   (Intl as { supportedValuesOf?(key: string): string[] }).supportedValuesOf?.('timeZone') ?? [];
@@ -51,11 +46,17 @@ function ScalarInput(props: ControlProps): JSX.Element {
     (typed) => (typed === '' ? undefined : readScalar(field, typed, place, siblings)));
   const text = { value: shown, onChange: setShown };
   const unset = otherwise ? `Default (${otherwise})` : field.required ? 'Choose…' : 'Not set';
-  const open = OPEN_ENUMS[place];
-  if (field.values && open) {
-    return <Suggesting {...text} options={[...field.values.filter((word) => word !== 'rolling'), ...open]} />;
+  const { options: labels, other } = wordingAt(place);
+  if (labels) {
+    // The default needs no entry of its own, because it is among the labelled values.
+    const known = Object.keys(labels).filter((word) => field.values?.includes(word) ?? true);
+    const options = [...otherwise || (field.required && shown) ? [] : [{ value: '', label: unset }],
+      ...[...new Set([...known, ...other ? [] : field.values ?? []])].map((word) => ({ value: word, label: labels[word] ?? word }))];
+    const chosen = { value: shown || (otherwise ?? ''), onChange: setShown, options };
+    return other ? <OpenSelect {...chosen} example={other} /> : <Select {...chosen} />;
   }
   if (field.values) return <Select {...text} options={[{ value: '', label: unset }, ...field.values]} />;
+  if (place === 'alert.budget') return <BudgetPicker {...text} />;
   if (field.kind) return <ResourcePicker {...text} kind={field.kind} placeholder={unset} />;
   if (field.type === 'time') return <TimeInput {...text} />;
   if (isLong(props)) return <TextArea {...text} rows={3} />;
@@ -65,8 +66,8 @@ function ScalarInput(props: ControlProps): JSX.Element {
   if (MODEL_NAMES.includes(field.name)) {
     return <ModelInput {...input} provider={place.startsWith('route.') ? String(siblings.provider ?? '') : ''} />;
   }
-  const options = field.type === 'zone' ? zones() : SUGGESTIONS[field.name];
-  return options && place !== 'pricelist.source' ? <Suggesting {...input} options={options} /> : <Input {...input} />;
+  const options = field.type === 'zone' ? zones() : field.name === 'each' && EACH;
+  return options ? <Suggesting {...input} options={options} /> : <Input {...input} />;
 }
 
 export function ScalarControl(props: ControlProps): JSX.Element {
@@ -76,9 +77,21 @@ export function ScalarControl(props: ControlProps): JSX.Element {
   const brief = /\.\d+\./.test(path) ? text.replace(/\. .*/, '.') : text;
   const isWide = isLong(props) || field.type === 'url' || brief.length > WIDE_HINT;
   return (
-    <Field label={label} hint={<span title={brief === text ? undefined : withoutCommands(text)}>{described(brief)}</span>}
+    <Field label={label} hint={brief && <span title={brief === text ? undefined : withoutCommands(text)}>{described(brief)}</span>}
       error={useProblem(path).text} className={isWide ? 'whole-row' : undefined}>
       <ScalarInput {...props} />
+    </Field>
+  );
+}
+
+const UNQUALIFIED = 'Choose a model from the list, or type provider/model.';
+
+export function TargetControl(props: ControlProps): JSX.Element {
+  const [text, setText] = useTyped(props, () => String(props.value ?? ''), (typed) => typed.trim() || undefined);
+  const error = useProblem(props.path).text;
+  return (
+    <Field label={props.label} error={error && (text.includes('/') ? error : UNQUALIFIED)}>
+      <ModelPicker value={text} onChange={setText} />
     </Field>
   );
 }

@@ -16,7 +16,7 @@ export interface FieldSchema {
   fields?: FieldSchema[];
   item?: FieldSchema;
 }
-export interface Recommended { field: string; value: Value; unless?: string[]; beside?: string }
+export interface Recommended { field: string; value: Value; effect?: string; unless?: string[]; beside?: string }
 export interface KindSchema { name: string; plural: string; description: string; fields: FieldSchema[]; recommended?: Recommended[] }
 export interface Vendor { name: string; dialect: string; base_url?: string; url_form?: string; key_env?: string }
 export interface Schema { kinds: KindSchema[]; vendors: Vendor[]; feature_level: number }
@@ -51,16 +51,15 @@ const MATCH = 'team key user';
 const COMMON: Record<string, string> = {
   'provider': 'vendor dialect base_url api_key',
   'model': 'input_usd_per_mtok output_usd_per_mtok same_as max_input_tokens max_output_tokens',
-  'route': 'targets strategy sticky quality fallbacks cache',
+  'route': 'targets strategy quality fallbacks',
   'route.quality': 'score floor teams exploration',
-  'route.targets': 'provider model weight',
-  'route.fallbacks': 'provider model',
+  'route.targets': 'model weight',
+  'route.fallbacks': 'model',
   'route.cache': 'ttl scope',
-  'team': 'org record_content protect_records models max_output_tokens tools',
-  'key': 'team user models expires can',
-  'budget': 'match limit unit window mode each low_balance',
+  'team': 'models record_content',
+  'key': 'team expires models can',
+  'budget': 'match limit unit window.every mode low_balance',
   'budget.match': MATCH,
-  'budget.window': 'every tz',
   'limit': 'match requests_per_minute tokens_per_minute estimate_tokens concurrency each',
   'limit.match': MATCH,
   'webhook': 'url secret format events team',
@@ -76,7 +75,7 @@ const COMMON: Record<string, string> = {
   'ratecard': 'match markup_percent prices',
   'ratecard.match': MATCH,
   'ratecard.prices': 'model input_usd_per_mtok output_usd_per_mtok cache_read_usd_per_mtok',
-  'alert': 'measure above min_value below source filter group_by window team webhook',
+  'alert': 'budget thresholds measure above min_value below window group_by',
 };
 const COMMON_OTHERWISE = 4;
 

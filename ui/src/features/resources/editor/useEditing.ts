@@ -1,14 +1,15 @@
 // The state of an editor: the draft, its review, and saving it.
 import { useEffect, useState } from 'react';
-import { asApiError, identity, messageOf, refreshAll, Resource } from '../../../api';
+import { asApiError, identity, mayChange, messageOf, refreshAll, Resource } from '../../../api';
 import { FieldError } from '../../../design';
+import { alertWebhooks, NO_BUDGET, TeamBudget, teamBudgets } from './companions';
 import { Draft, draftFromYaml, draftToYaml, locate, Problem, rebase } from './draft';
 import { checkNumbers } from './numbers';
 import { withRecommended } from './recommended';
 import { createTogether, Declared, findResource, Preview, previewChange, saveDraft, Saved } from './requests';
 import { blank, KindSchema, rootOf, wordsOf } from './schema';
-import { NO_BUDGET, TeamBudget, teamBudgets } from './TeamBudget';
 import { isSame, Spec, toJson } from './values';
+import { suggestedName } from './wording';
 
 export interface Start { kind: KindSchema; stored: Resource<Spec> | null; initial: Draft }
 
@@ -20,13 +21,15 @@ interface Work {
   yaml?: string;
   // Only a new team has one.
   budget?: TeamBudget;
+  // Only a new alert has a Slack URL, and only if its author may create a webhook.
+  slack?: string;
 }
 
 export interface Editing extends Work {
   isDirty: boolean;
   isRestored: boolean;
   problem?: Problem;
-  review?: Preview & { draft: Draft; budgets: Declared[] };
+  review?: Preview & { draft: Draft; companions: Declared[] };
   // Says what someone else did meanwhile.
   conflict?: string;
   change(changes: Partial<Work>): void;
@@ -68,11 +71,13 @@ export function useEditing({ kind, stored, initial }: Start): Editing {
     const id = toJson([kind.name, stored?.name ?? null, initial.name, initial.spec]);
     return { key: id, fresh: { name: stored?.name ?? initial.name, spec }, kept: draftsOfLogin().get(id) };
   });
-  const [work, setWork] = useState<Work>(
-    kept ?? { draft: fresh, base: stored, budget: kind.name === 'team' && !stored ? NO_BUDGET : undefined });
+  const [work, setWork] = useState<Work>(kept ?? {
+    draft: fresh, base: stored, budget: kind.name === 'team' && !stored ? NO_BUDGET : undefined,
+    slack: kind.name === 'alert' && !stored && mayChange() ? '' : undefined,
+  });
   const [status, setStatus] = useState<Pick<Editing, 'problem' | 'review' | 'conflict'>>({});
-  const { draft, base, yaml, budget } = work;
-  const isDirty = draft.name !== fresh.name || !isSame(draft.spec, fresh.spec) || Boolean(budget?.amount)
+  const { draft, base, yaml, budget, slack } = work;
+  const isDirty = draft.name !== fresh.name || !isSame(draft.spec, fresh.spec) || Boolean(budget?.amount || slack)
     || (yaml !== undefined && yaml !== draftToYaml(kind, draft));
   useEffect(() => {
     if (isDirty) draftsOfLogin().set(key, work);
@@ -92,25 +97,29 @@ export function useEditing({ kind, stored, initial }: Start): Editing {
   const startReview = async (): Promise<void> => {
     let next: Work & { conflict?: string } = work;
     try {
-      next = { base, draft: current() };
+      const typed = current();
+      next = { base, draft: { ...typed, name: typed.name || suggestedName(kind.name, typed.spec) } };
+      if (kind.name === 'alert' && typed.spec.thresholds && !typed.spec.budget) {
+        return setStatus({ problem: { path: 'spec.budget', text: 'Choose a budget.' } });
+      }
       if (next.draft.name === '') return setStatus({ problem: { path: 'name', text: 'Enter a name.' } });
       if (base) next = await catchUp(kind.name, base, next.draft);
       if (next.conflict) setWork({ base: next.base, draft: next.draft, yaml: yaml && draftToYaml(kind, next.draft) });
-      const budgets = budget ? await teamBudgets(next.draft.name, budget) : [];
-      const preview = await previewChange([{ kind: kind.name, ...next.draft }], budgets);
+      const companions = budget ? await teamBudgets(next.draft.name, budget) : await alertWebhooks(next.draft, slack ?? '');
+      const preview = await previewChange([{ kind: kind.name, ...next.draft }], companions);
       const taken = { path: 'name', text: `The ${wordsOf(kind.name)} ${next.draft.name} already exists.` };
       return setStatus(!next.base && preview.was
-        ? { problem: taken } : { review: { ...preview, draft: next.draft, budgets }, conflict: next.conflict });
+        ? { problem: taken } : { review: { ...preview, draft: next.draft, companions }, conflict: next.conflict });
     } catch (error) {
-      if (error instanceof FieldError) return setStatus({ problem: { path: 'budget', text: error.message } });
+      if (error instanceof FieldError) return setStatus({ problem: { path: 'companion', text: error.message } });
       return fail(error, next.draft.spec);
     }
   };
   const save = async (): Promise<Saved | undefined> => {
-    const { draft: reviewed, budgets } = status.review ?? { draft, budgets: [] };
+    const { draft: reviewed, companions } = status.review ?? { draft, companions: [] };
     try {
-      const saved = budgets.length > 0
-        ? await createTogether([{ kind: kind.name, ...reviewed }, ...budgets])
+      const saved = companions.length > 0
+        ? await createTogether([{ kind: kind.name, ...reviewed }, ...companions])
         : await saveDraft(kind.name, reviewed, base?.revision ?? 0);
       draftsOfLogin().delete(key);
       refreshAll();
@@ -124,7 +133,7 @@ export function useEditing({ kind, stored, initial }: Start): Editing {
   const showYaml = (on: boolean): void => {
     try {
       if (on) setWork({ ...work, yaml: yaml ?? draftToYaml(kind, current()) });
-      else setWork({ base, budget, draft: current() });
+      else setWork({ base, budget, slack, draft: current() });
     } catch (error) {
       fail(error, draft.spec);
     }

@@ -23,7 +23,7 @@ const STATES: Record<string, [string, Tone]> = {
   'down': ['down', 'bad'],
   'failing': ['calls have failed', 'warn'],
   'retired': ['retired', 'warn'],
-  'probing': ['probing', 'warn'],
+  'probing': ['failing, being retried', 'bad'],
   'recovering': ['recovering', 'warn'],
   'paused': ['cooling down', 'warn'],
   'failing here': ['failing on this node', 'warn'],
@@ -42,7 +42,7 @@ export const isOfProvider = ({ name }: Health, provider: string): boolean => nam
 export function worstState(all: Health[] | undefined, provider: string): string | undefined {
   const states = all?.filter((health) => isOfProvider(health, provider))
     .map(({ state }) => (state === 'retired' ? 'ok' : state)) ?? [];
-  return states.find((state) => state === 'open' || state === 'silent' || state === 'degraded')
+  return states.find((state) => STATES[state]?.[1] === 'bad')
     ?? states.find((state) => state !== 'ok') ?? states[0];
 }
 

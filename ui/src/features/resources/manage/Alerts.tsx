@@ -3,14 +3,19 @@ import icon from 'icons/bell.svg';
 import { useMemo } from 'react';
 import { apiPath, call, identity, mayChange, mayOperate, Paged, Resource, seesAll, useApi, useList } from '../../../api';
 import { Badge, Button, Card, Caveats, Column, Loaded, Notice, openDialog, Table, Time, Tone } from '../../../design';
-import { count } from '../../../lib';
+import { count, link } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
+import { useSchema } from '../editor/schema';
+import { BUDGET_ALERT } from '../editor/Templates';
 import { TestResult, TestResults } from '../gateway/health';
 import { TabbedPage } from '../ResourcePage';
 import { nameColumn, ResourceTable, summary } from '../ResourceTable';
 
+// It watches either a budget or a measure.
 interface AlertSpec {
-  measure: string;
+  budget?: string;
+  thresholds?: number[];
+  measure?: string;
   above?: string | number;
   below?: string | number;
   source?: string;
@@ -20,13 +25,20 @@ interface AlertSpec {
   team?: string;
 }
 type Alert = Resource<AlertSpec>;
-interface Firing { since: string; group?: object; value?: string | number | null; usual?: string; count?: number }
-interface Status { name: string; state: string; firing: Firing[]; error?: string; note?: string }
+interface Firing { since?: string; group?: object; value?: string | number | null; usual?: string; count?: number }
+interface Status { name: string; state: string; budget?: string; firing: Firing[]; error?: string; note?: string }
 
 const TONES: Record<string, Tone> = { firing: 'bad', error: 'warn', unknown: 'neutral', ok: 'good' };
 
-const conditionOf = ({ spec: { measure, above, below } }: Alert): string =>
-  `${measure} ${above === undefined ? `< ${below ?? ''}` : `> ${String(above).replace(/x$/i, 'x the usual')}`}`;
+function conditionOf({ spec: { budget, thresholds = [], measure = '', above, below } }: Alert): string {
+  if (budget) return `Budget ${budget} reaches ${thresholds.map((at) => `${at}%`).join(', ')}`;
+  return `${measure} ${above === undefined ? `< ${below ?? ''}` : `> ${String(above).replace(/x$/i, 'x the usual')}`}`;
+}
+
+const OF_QUERIES: Column<Firing>[] = [
+  { id: 'count', title: 'Rows', numeric: true, value: (f) => f.count, cell: (f) => count(f.count) },
+  { id: 'since', title: 'Since', width: 150, value: (f) => f.since, cell: (f) => <Time at={f.since} /> },
+];
 
 function FiringGroups({ status }: { status?: Status }): JSX.Element | null {
   if (!status) return null;
@@ -34,8 +46,7 @@ function FiringGroups({ status }: { status?: Status }): JSX.Element | null {
     { id: 'group', title: 'Group', value: (f) => summary(f.group) || 'all' },
     { id: 'value', title: 'Value', numeric: true, value: (f) => f.value },
     ...(status.firing.some((f) => f.usual) ? [{ id: 'usual', title: 'Usual', numeric: true, value: (f: Firing) => f.usual }] : []),
-    { id: 'count', title: 'Rows', numeric: true, value: (f) => f.count, cell: (f) => count(f.count) },
-    { id: 'since', title: 'Since', width: 150, value: (f) => f.since, cell: (f) => <Time at={f.since} /> },
+    ...(status.budget ? [] : OF_QUERIES),
   ];
   return (
     <>
@@ -43,7 +54,7 @@ function FiringGroups({ status }: { status?: Status }): JSX.Element | null {
       {status.note && <Notice tone="neutral">{status.note}</Notice>}
       {status.state === 'ok' && <Notice tone="good">This alert is not firing.</Notice>}
       {status.firing.length > 0 && (
-        <Card flush title="Firing" description="The values are those at the time when each group began to fire.">
+        <Card flush title="Firing" description={!status.budget && 'The values are those at the time when each group began to fire.'}>
           <Table label="Firing groups" columns={columns} rows={status.firing} rowKey={(f) => summary(f.group)} />
         </Card>
       )}
@@ -51,15 +62,29 @@ function FiringGroups({ status }: { status?: Status }): JSX.Element | null {
   );
 }
 
+const mayTest = (): boolean => mayOperate() || !seesAll();
+
 function NoWebhook(): JSX.Element | null {
   const webhooks = useList<Webhook>('webhooks').data;
-  const unheard = useList<Alert>('alerts').data?.find((a) => webhooks?.every((w) => w.spec.team !== a.spec.team));
+  // The events of a budget also go to webhooks without a team, which a team's admin cannot see.
+  const unheard = useList<Alert>('alerts').data?.find(({ spec }) => (
+    spec.budget ? seesAll() && webhooks?.length === 0 : webhooks?.every((w) => w.spec.team !== spec.team)));
   if (!unheard) return null;
   const why = unheard.spec.team ? `no admin has given a webhook to the team ${unheard.spec.team}` : 'there is no webhook';
   return (
     <Notice tone="warn" action={<EditorButton small kind="webhook">Add a webhook</EditorButton>}>
       Nobody is notified when an alert fires, because {why}.
     </Notice>
+  );
+}
+
+function Links({ alert: { name, spec: { budget } } }: { alert: Alert }): JSX.Element | null {
+  const hasWebhook = useList<Webhook>('webhooks').data?.some((webhook) => webhook.name === name) && mayTest();
+  return !budget && !hasWebhook ? null : (
+    <div className="row">
+      {budget && <Button href={link(['budgets', budget])}>View the budget</Button>}
+      {hasWebhook && <Button onClick={() => openTest(name)}>Test its webhook</Button>}
+    </div>
   );
 }
 
@@ -79,10 +104,10 @@ function AlertTable(): JSX.Element {
         cell: (a) => badge(byName.get(a.name)),
       },
       { id: 'condition', title: 'Condition', value: conditionOf },
-      { id: 'source', title: 'Source', width: 100, value: (a) => a.spec.source ?? 'requests' },
+      { id: 'source', title: 'Source', width: 100, value: (a) => a.spec.measure && (a.spec.source ?? 'requests') },
       { id: 'filter', title: 'Filter', value: (a) => a.spec.filter },
       { id: 'group', title: 'For each', width: 140, value: (a) => a.spec.group_by },
-      { id: 'window', title: 'Window', width: 90, value: (a) => a.spec.window ?? '5m' },
+      { id: 'window', title: 'Window', width: 90, value: (a) => a.spec.measure && (a.spec.window ?? '5m') },
       { id: 'team', title: 'Team', width: 110, value: (a) => a.spec.team },
     ];
   }, [byName]);
@@ -91,9 +116,9 @@ function AlertTable(): JSX.Element {
       {statuses.error && <Caveats of={statuses} />}
       {byName.size > 0 && <NoWebhook />}
       <ResourceTable kind="alert" icon={icon} columns={columns} defaultSort="state"
-        about="An alert watches a metric, such as the error rate or the cost, and notifies your webhooks."
+        about="An alert notifies Slack or a webhook when a budget reaches 80%, or when errors, latency or cost rise."
         tone={(a) => (byName.get(a.name)?.state === 'firing' ? 'bad' : undefined)}
-        details={(a) => <FiringGroups status={byName.get(a.name)} />} />
+        details={(a) => <><FiringGroups status={byName.get(a.name)} /><Links alert={a} /></>} />
     </>
   );
 }
@@ -144,14 +169,16 @@ function Delivery({ name }: { name: string }): JSX.Element {
 
 export function Alerts(): JSX.Element {
   const own = mayChange() ? undefined : { team: identity()?.team };
+  const fields = useSchema().data?.kinds.find(({ name }) => name === 'alert')?.fields;
+  const newAlert = fields && <EditorButton kind="alert" initial={fields.some(({ name }) => name === 'budget') ? BUDGET_ALERT : own} />;
   const webhooks = (
-    <ResourceTable kind="webhook" columns={mayOperate() || !seesAll() ? TESTED_WEBHOOKS : WEBHOOKS}
+    <ResourceTable kind="webhook" columns={mayTest() ? TESTED_WEBHOOKS : WEBHOOKS}
       about="A webhook delivers alerts, provider outages and budget events. For Slack or Teams, paste its URL and save."
       details={({ name }) => <Delivery name={name} />} />
   );
   return (
     <TabbedPage title="Alerts" path="alerts" tabs={[
-      { value: 'alerts', label: 'Alerts', actions: <EditorButton kind="alert" initial={own} />, content: <AlertTable /> },
+      { value: 'alerts', label: 'Alerts', actions: newAlert, content: <AlertTable /> },
       { value: 'webhooks', label: 'Webhooks', actions: <EditorButton kind="webhook" />, content: webhooks },
     ]} />
   );

@@ -8,8 +8,10 @@ import { link, navigate } from '../../../lib';
 import { fixedForecast } from '../../forecast';
 import { Snippets } from '../../setup';
 import { EditorButton } from '../editor/buttons';
+import { modelsIn, ModelsPicker } from '../editor/ModelPicker';
 import { ModelInput } from '../editor/pickers';
 import { NewSecret } from '../editor/ResourceEditor';
+import { ALLOWED_MODELS } from '../editor/wording';
 import { Warning } from '../Warnings';
 import { useActivityColumns } from './activity';
 import { capFields, capsOf, keyDeletion } from './keyCaps';
@@ -76,22 +78,25 @@ function openCreation(team: string | undefined, teams: string[]): void {
   const fields: FormField[] = [
     { name: 'name', label: 'Name', hint: 'Optional, and not secret: it appears in logs and usage reports.' },
     ...team === undefined ? [{ name: 'team', label: 'Team', options: teams }] : [],
-    { name: 'user', label: 'User', hint: 'Optional. The person or service that holds it. A new one is created.' },
     {
-      name: 'models', label: 'Models', placeholder: 'All models', hint: 'Separated by commas, such as openai/*, smart.',
+      name: 'models', ...ALLOWED_MODELS,
+      control: (text, onChange) => (
+        <ModelsPicker value={modelsIn(text)} placeholder="All that the team may use" onChange={(names) => onChange(names.join(' '))} />),
     },
-    {
-      name: 'can', label: 'Access', options: rights.map((value) => ({ value, label: accessOf(value ? [value] : []) })),
-    },
-    ...capFields({}),
     { name: 'expires', label: 'Expires after', placeholder: 'Never', isDuration: true, hint: 'Such as 90 days, or a date.' },
+    ...capFields({}).map((field) => ({ ...field, isAdvanced: field.name.endsWith('_per_minute') })),
+    { name: 'user', label: 'User', isAdvanced: true, hint: 'The person or service that holds it. A new one is created.' },
+    {
+      name: 'can', label: 'Access', isAdvanced: true,
+      options: rights.map((value) => ({ value, label: accessOf(value ? [value] : []) })),
+    },
   ];
   openDialog({
     title: team === undefined ? 'New key' : `New key for ${team}`,
     fields,
     button: 'Create',
     run: async (values) => {
-      const models = (values.models ?? '').split(/[\s,]+/).filter(Boolean);
+      const models = modelsIn(values.models ?? '');
       const { name, user, expires, can } = values;
       const all = Object.entries({ team: team ?? values.team, name, user, expires, models, can: can ? [can] : [] });
       const body = { ...Object.fromEntries(all.filter(([, value]) => value?.length)), ...await capsOf(values) };

@@ -2,7 +2,7 @@
 import { ReactNode } from 'react';
 import { Groups, Remote, term, useGroups, useTimeline } from '../../../api';
 import { Card, Caveats, Notice, Series, seriesOf, Stat, Stats, TimeChart } from '../../../design';
-import { count, duration, navigate, NONE, Params, percent, Period, setParams, time } from '../../../lib';
+import { count, duration, isInSeconds, navigate, NONE, Params, percent, Period, setParams, time } from '../../../lib';
 import { DAY } from '../../usage';
 import { Breakers } from './Breakers';
 import { Causes } from './Causes';
@@ -24,14 +24,15 @@ function Charts({ attempts, diverted }: { attempts: Selection; diverted: Selecti
   const left = abandoned.data?.groups ?? [];
   const part = (error: boolean, measure: string, label: string): Series => (
     { ...seriesOf(history.data?.groups.filter((g) => g.error === error) ?? [], measure, label), key: term('error', error) });
+  const isDetailed = period.bucket === 'minute' || isInSeconds(period.bucket);
   const select = (params: Params, series?: Series): void => {
     const all = left.length > 0 && series?.key === term('error', false) ? ended : attempts;
     const clicked = series && !series.key ? avoided : narrow(all, series?.key ?? '');
-    if (period.bucket !== 'minute') setParams(params, { push: true });
+    if (!isDetailed) setParams(params, { push: true });
     else navigate(listOf({ ...clicked, period: { ...period, params } }));
   };
   const common = { period, onSelect: select, loading: !history.data && !history.error, empty: history.error?.message };
-  const advice = period.bucket === 'minute' ? 'By the minute. Click a bar to list its attempts.' : 'Click a bar to zoom in.';
+  const advice = isDetailed ? 'Click a bar to list its attempts.' : 'Click a bar to zoom in.';
   return (
     <div className="grid">
       <Card title="Attempts" description={advice}>

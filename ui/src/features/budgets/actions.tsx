@@ -6,6 +6,7 @@ import { limitForecast } from '../forecast';
 import { BudgetStatus, NodeCredit } from './status';
 
 const REASON = { name: 'reason', label: 'Reason', required: true, hint: 'Recorded in the audit log.' };
+const RELEASED = 'What you release can be spent again, so check the provider’s records first.';
 const OVERRIDE_MS = 48 * 3_600_000;
 
 const unitOf = ({ unit }: BudgetStatus): string => (unit === 'usd' ? 'USD' : unit.replace('_', ' '));
@@ -63,20 +64,48 @@ export function clearOverride(budget: BudgetStatus): void {
   });
 }
 
-// Without a node, it settles the spending that no provider has confirmed.
-export function resolve(budget: BudgetStatus, credit?: NodeCredit): void {
-  const doubt = Number(budget.doubt) > 0 ? ` and ${amount(budget.doubt ?? '0', budget.unit)} of doubt` : '';
-  const cause = credit
-    ? `${amount(credit.presumed, budget.unit)} count as spent, because ${credit.node} was lost with its journal. ` +
-      'Make sure that the node is permanently stopped.'
-    : `${amount(budget.unconfirmed, budget.unit)} of estimated cost${doubt} count as spent, because providers reported no usage.`;
+export function resolvePresumed(budget: BudgetStatus, credit: NodeCredit): void {
   openDialog({
-    title: credit ? `Resolve presumed spending of ${credit.node}` : 'Resolve unconfirmed spending',
+    title: `Resolve presumed spending of ${credit.node}`,
     button: 'Resolve',
     danger: true,
-    confirmWith: credit?.node,
-    text: `${cause} What you release can be spent again, so take the amount from the provider’s records.`,
+    confirmWith: credit.node,
+    text: `${amount(credit.presumed, budget.unit)} count as spent, because ${credit.node} was lost with its journal. `
+      + `Make sure that the node is permanently stopped. ${RELEASED}`,
     fields: [amountField(budget, 'actual', 'Actual spending'), REASON],
-    run: (values) => post(budget, 'resolve', { ...values, node: credit?.node }),
+    run: (values) => post(budget, 'resolve', { ...values, node: credit.node }),
+  });
+}
+
+const BILLED = [
+  { value: 'actual', label: 'An amount from its records' },
+  { value: 'estimate', label: 'No more than the estimate: release the doubt' },
+];
+
+// Settles the spending that no provider has confirmed.
+export function resolve(budget: BudgetStatus): void {
+  const { unit, unconfirmed, doubt = '0' } = budget;
+  const hasDoubt = Number(doubt) > 0;
+  // A retry after a lost response must not release what has become doubtful since.
+  const key = `dashboard-${crypto.getRandomValues(new Uint32Array(3)).join('-')}`;
+  const effect = ({ billed, actual }: Record<string, string> = {}): string | undefined => {
+    if (billed !== 'estimate' && !actual) return undefined;
+    const released = Number(doubt) + (billed === 'estimate' ? 0 : Number(unconfirmed) - Number(actual));
+    return `Spent changes from ${amount(budget.spent, unit)} to ${amount(Number(budget.spent) - released, unit)}.`;
+  };
+  openDialog({
+    title: hasDoubt ? 'Resolve doubt' : 'Resolve unconfirmed spending',
+    button: 'Resolve',
+    danger: true,
+    done: 'The spending was resolved.',
+    text: `Some calls ended without reported usage. The budget counts their estimate of ${amount(unconfirmed, unit)}`
+      + `${hasDoubt ? `, and ${amount(doubt, unit)} of doubt` : ''}. ${RELEASED}`,
+    fields: [
+      { name: 'billed', label: 'What the provider billed for them', options: BILLED, when: () => hasDoubt },
+      { ...amountField(budget, 'actual', 'Actual spending'), when: ({ billed }) => billed !== 'estimate' },
+      REASON,
+    ],
+    preview: (values) => <p role="status">{effect(values)}</p>,
+    run: ({ billed, ...values }) => post(budget, 'resolve', { ...values, key, ...billed === 'estimate' && { doubt } }),
   });
 }

@@ -1,0 +1,59 @@
+// What is created together with a new resource, as the CLI's `--budget` and `--slack` do: a team's budget, and an alert's webhook.
+import { apiPath, call, Resource } from '../../../api';
+import { amountIn, Field, FieldError, Input, Select } from '../../../design';
+import { reportingZone } from '../../../lib';
+import { Draft } from './draft';
+import { recommend } from './recommended';
+import { Declared } from './requests';
+import { numberOrText } from './values';
+
+export interface TeamBudget { amount: string; every: string; tz?: string }
+
+export const NO_BUDGET: TeamBudget = { amount: '', every: 'month' };
+const BUDGET_LABEL = 'Budget in USD';
+
+const WINDOWS = ['month', 'week', 'day'].map((value) => ({ value, label: `Every ${value}` }));
+
+// Returns no budget for a blank amount.
+export async function teamBudgets(team: string, { amount, ...window }: TeamBudget): Promise<Declared[]> {
+  const limit = amountIn(BUDGET_LABEL, amount, { kind: 'money' });
+  if (limit === '') return [];
+  const spec = await recommend('budget', { match: { team }, unit: 'usd', limit: numberOrText(limit), window, mode: 'hard' });
+  return [{ kind: 'budget', name: `${team}-${window.every}`, spec }];
+}
+
+interface Props { value: TeamBudget; error?: string; onChange(value: TeamBudget): void }
+
+export function TeamBudgetFields({ value, error, onChange }: Props): JSX.Element {
+  return (
+    <div className="field-grid">
+      <Field label={BUDGET_LABEL} error={error} hint="Requests are refused when it is spent. Leave it blank for no budget.">
+        <Input inputMode="decimal" placeholder="None" value={value.amount} onChange={(amount) => onChange({ ...value, amount })} />
+      </Field>
+      <Field label="Budget resets" hint={`At midnight ${reportingZone() ?? 'UTC'}.`}>
+        <Select options={WINDOWS} value={value.every} onChange={(every) => onChange({ ...value, every })} />
+      </Field>
+    </div>
+  );
+}
+
+const SLACK_LABEL = 'Slack webhook URL';
+
+// The webhook has the alert's name, and gets only that alert's events. Returns none for a blank URL.
+export async function alertWebhooks({ name, spec: { budget, team } }: Draft, typed: string): Promise<Declared[]> {
+  const url = typed.trim();
+  if (url === '') return [];
+  if (!/^https?:\/\/[^\s/]+\S*$/.test(url)) throw new FieldError(SLACK_LABEL, 'Enter the whole URL, from https:// on.');
+  const watched = budget ? await call<Resource<{ each?: string }>>('GET', apiPath(['budgets', String(budget)])) : undefined;
+  const names = watched?.spec.each ? `${watched.name},${watched.name}/*` : watched?.name ?? name;
+  return [{ kind: 'webhook', name, spec: { format: 'slack', secret: { value: url }, names, ...team ? { team } : {} } }];
+}
+
+export function SlackField({ value, error, onChange }: { value: string; error?: string; onChange(value: string): void }): JSX.Element {
+  return (
+    <Field label={SLACK_LABEL} error={error}
+      hint="Create an incoming webhook in Slack, and paste its URL. It is stored encrypted. If it is blank, your existing webhooks are notified.">
+      <Input type="url" placeholder="https://hooks.slack.com/services/…" value={value} onChange={onChange} />
+    </Field>
+  );
+}
