@@ -61,7 +61,25 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   await Promise.all(Array.from({ length: 24 }, () => chat('sim/echo')));
   await cluster.until('Slack has the outage', async () => slack.messages.some((m) => m.text.startsWith('Provider down')));
   await cluster.until('the batch is settled', async () => Number((await cluster.admin('GET', 'budgets/month/status')).spent) >= 24);
+  await cluster.apply(...['a', 'b', 'c', 'd'].map((name) => (
+    { kind: 'budget', name, spec: { match: { team: 'shop' }, unit: 'requests', limit: 0, mode: 'soft', window: { every: 'once' } } })),
+  { kind: 'budget', name: 'closed', spec: { match: { user: 'bo' }, unit: 'requests', limit: 0, window: { every: 'once' } } });
+  // A breaker is probing only for moments. The open incident stands for the first of these.
+  const items = ['down/other', 'dead/m'].map((name) => ({ name, state: 'probing' }));
+  await p.tab.route(/\/admin\/v1\/health/, (route) => route.fulfill({ json: { items } }));
   await p.go('overview');
+  const banners = p.tab.getByRole('region', { name: 'Needs attention' });
+  await banners.getByText('4 budget warnings').waitFor();
+  await banners.getByText('has had an incident').waitFor();
+  await banners.getByText('dead/m is failing').waitFor();
+  assert.match((await banners.getByRole('listitem').allTextContents()).join('\n'), /^Outagedown has .*\nOutagedead\/m is .*\n(?!Outage)/);
+  await p.tab.unrouteAll({ behavior: 'wait' });
+  assert.equal(await banners.getByRole('link', { name: /Budget [a-d] / }).count(), 0);
+  await check('overview-grouped');
+  await banners.getByText('4 budget warnings').click();
+  assert.equal(await banners.getByRole('link', { name: /Budget [a-d] / }).count(), 4);
+  await p.tab.getByRole('group', { name: 'Requests chart', exact: true }).getByText('Succeeded').first().waitFor();
+  assert.match((await p.chartValues('Requests'))[0][0], /:\d\d:\d\d – \d\d:\d\d:\d\d$/);
   await p.sees('Breaker opened: down/m');
   assert.equal(await p.tab.getByText('to run out').count(), 0);
   await check('overview-outage');
@@ -71,6 +89,41 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   await p.go('budgets/month');
   await p.sees('Too little data');
   await check('budget-forecast');
+
+  await p.go('alerts');
+  await p.press('New alert');
+  await dialog.getByRole('button', { name: 'A budget reaches 80%', pressed: true }).waitFor();
+  await check('budget-alert-blank');
+  await p.press('Review changes');
+  await p.sees('Choose a budget.');
+  await dialog.getByLabel('Budget', { exact: true }).selectOption('month');
+  await dialog.getByLabel('Percent of its limit').clear();
+  await dialog.getByLabel('Percent of its limit').fill('80%, 95');
+  await dialog.getByLabel('Slack webhook URL').fill('hooks');
+  await p.press('Review changes');
+  await p.sees('Enter the whole URL');
+  await check('budget-alert-form');
+  await dialog.getByLabel('Slack webhook URL').fill(slack.url);
+  assert.ok(!(await review()).includes(slack.url));
+  await save();
+  assert.deepEqual((await cluster.admin('GET', 'budgets/month')).spec.alerts, [80, 95]);
+  await p.row('month-80').getByText('Budget month reaches 80%, 95%').click();
+  await check('budget-alert');
+  await p.press('Test its webhook');
+  await p.press('Send a test event');
+  await p.sees('Test passed');
+  assert.ok(slack.messages.some((m) => m.text === 'This is a test of the webhook month-80.'));
+  await p.press('Done');
+  await p.go('alerts');
+  await p.press('Edit month-80');
+  await p.press('Review changes');
+  await p.sees('Nothing changes.');
+  await p.press('Close');
+  await p.press('Delete month-80');
+  await dialog.getByLabel(/to confirm/).fill('month-80');
+  await p.press('Delete alert');
+  await p.row('month-80').waitFor({ state: 'detached' });
+  assert.deepEqual((await cluster.admin('GET', 'webhooks')).items.map(({ name }) => name), ['on-call']);
 
   const { secret: token } = await cluster.admin('POST', 'tokens', { name: 'lead', team: 'shop' });
   const lead = await Page.open(t, `http://127.0.0.1:${node.admin}`, { token });

@@ -149,7 +149,7 @@ async function fallbacks() {
   assert.match(await errorAt('Model'), /^Choose a model from the list/);
   expectRefusals();
   await field('Name').fill('');
-  await choose(field('Model'), 'lorem', 'sim/lorem');
+  await choose(field('Model'), 'LOR', 'sim/lorem');
   for (const [i, model] of ['own/old', 'sim/echo'].entries()) {
     await p.press('Add to Fallbacks');
     await group(`Fallback ${i + 1}`).getByLabel('Model', { exact: true }).fill(model);
@@ -290,6 +290,8 @@ async function teamAdmin() {
   await open('keys', 'Edit typed');
   await p.press('Advanced');
   await lacks('Change prompts', 'See amounts', 'BYOK', 'OIDC group');
+  await choose(field('Allowed models'), 'leg', 'legacy');
+  await p.isUsable("a team admin's key");
 }
 
 test('forms in the dashboard', { skip: BROWSER ? false : 'no browser is installed', timeout: 900000 }, async (t) => {

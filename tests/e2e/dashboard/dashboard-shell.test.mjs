@@ -198,12 +198,12 @@ test('the shell and the shared components', { skip }, async (t) => {
     await tab.getByRole('button', { name: /^Period: Last 6 hours/ }).waitFor();
   });
 
-  await t.test('a chart of a long period shows minutes of data by the minute', async () => {
+  await t.test('a chart of a long period shows minutes of data in steps of at most a minute', async () => {
     for (const screen of ['overview', 'requests?since=30d']) {
       await p.go(screen);
       const [[title]] = await p.chartValues('Requests');
-      const [from, to] = Array.from(title.matchAll(/:(\d\d)/g), ([, minute]) => Number(minute));
-      assert.equal((from + 1) % 60, to, title);
+      const [from, to] = Array.from(title.matchAll(/\d\d:(\d\d)(?::(\d\d))?/g), ([, minute, second = 0]) => 60 * minute + Number(second));
+      assert.ok([2, 5, 10, 60].includes((to - from + 3600) % 3600), title);
     }
   });
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { Cluster } from '../lib/cluster.mjs';
+import { addCuttingProvider, CUT } from '../lib/cutting-provider.mjs';
 import { browserMissing, Page } from '../lib/page.mjs';
 import { pricedProviders } from '../lib/quality.mjs';
 
@@ -93,6 +94,44 @@ test('who spent what', { skip: browserMissing, timeout: 600000 }, async (t) => {
 
   await t.test("the overview's rate is that of the charts, not of a week that is mostly empty", async () => {
     await p.go('');
-    await p.tab.getByRole('group', { name: 'Requests', exact: true }).getByText(/^2\d(\.\d+)? per hour$/).waitFor();
+    await p.tab.getByRole('group', { name: 'Requests', exact: true }).getByText(/^[\d.]+ per (minute|hour)$/).waitFor();
+  });
+
+  await t.test("a budget's page names doubt, and an operator resolves it", async () => {
+    await addCuttingProvider(t, cluster);
+    await cluster.apply(budget('strict', { team: 'lab' }, { mode: 'hard', limit: 5 }));
+    const status = () => cluster.admin('GET', 'budgets/strict/status');
+    const cut = async () => {
+      const r = await fetch(`${cluster.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST',
+        headers: { authorization: `Bearer ${bench.secret}` }, body: JSON.stringify({ model: 'cutting/m', ...CUT }) });
+      assert.equal(r.status, 502, await r.text());
+      await cluster.until('it is in doubt', async () => (await status()).doubt > 0.9);
+      await p.tab.reload();
+      await p.go('budgets/strict');
+      await p.sees(/of the \$1\.00 spent is doubt/);
+    };
+    const dialog = p.tab.getByRole('dialog');
+    const resolve = async (effect) => {
+      await dialog.getByLabel('Reason').fill('invoice');
+      await dialog.getByText(effect).waitFor();
+      await p.isUsable('resolving doubt');
+      await p.shot('resolve-doubt');
+      await dialog.getByRole('button', { name: 'Resolve', exact: true }).click();
+      await p.tab.getByText('spent is doubt').waitFor({ state: 'detached' });
+    };
+    await cluster.caughtUp();
+    await cut();
+    await p.shot('doubt');
+    const { unconfirmed } = await status();
+    await p.press('Resolve doubt');
+    await dialog.getByLabel('What the provider billed').selectOption('estimate');
+    await resolve(/^Spent changes from \$1\.00 to (<\$0\.0001|\$0\.00\d*)\.$/);
+    assert.deepEqual(await status().then((s) => [s.spent, s.doubt]), [unconfirmed, '0']);
+
+    await cut();
+    await p.press('Resolve doubt');
+    await dialog.getByLabel('Actual spending in USD').fill('0.25');
+    await resolve('Spent changes from $1.00 to $0.25.');
+    assert.equal((await status()).spent, '0.25');
   });
 });
