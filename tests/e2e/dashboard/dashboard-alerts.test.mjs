@@ -44,10 +44,12 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   await p.go('alerts');
   await p.press('New alert');
   await p.press('Error rate');
+  await dialog.getByLabel('Slack webhook URL').fill(slack.url);
   await check('alert-form');
   await review();
   await save();
   await p.row('error-rate').getByText('attempts').waitFor();
+  assert.equal((await cluster.admin('GET', 'webhooks/error-rate-slack')).spec.names, 'error-rate');
   await check('alert-list');
 
   await cluster.apply({ kind: 'team', name: 'shop', spec: {} },
@@ -123,7 +125,7 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   await dialog.getByLabel(/to confirm/).fill('month-80');
   await p.press('Delete alert');
   await p.row('month-80').waitFor({ state: 'detached' });
-  assert.deepEqual((await cluster.admin('GET', 'webhooks')).items.map(({ name }) => name), ['on-call']);
+  assert.deepEqual((await cluster.admin('GET', 'webhooks')).items.map(({ name }) => name), ['error-rate-slack', 'on-call']);
 
   const { secret: token } = await cluster.admin('POST', 'tokens', { name: 'lead', team: 'shop' });
   const lead = await Page.open(t, `http://127.0.0.1:${node.admin}`, { token });

@@ -282,6 +282,7 @@ async function invitation() {
 }
 
 async function teamAdmin() {
+  await cluster.until('the use of a model is recorded', async () => (await cluster.admin('GET', 'requests?team=lab')).items.some((r) => r.status === 200));
   await p.go('credit');
   assert.equal(await p.tab.getByRole('button', { name: 'New budget' }).count(), 0);
   await open('budgets', 'New budget');

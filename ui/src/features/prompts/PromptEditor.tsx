@@ -6,11 +6,12 @@ import {
 } from '../../design';
 import { displayName, link, navigate } from '../../lib';
 import { openInPlayground } from '../playground/state';
+import { useModelNames } from '../resources';
 import { looseMessages } from './draft';
 import { MessageEditor } from './MessageEditor';
 import { asLines, latestVersion, Prompt, textOf } from './model';
 import { ParamFields } from './ParamFields';
-import { ModelChoice, useModelNames, useOwnTeams } from './pickers';
+import { ModelChoice, useOwnTeams } from './pickers';
 import { draftSlot, newDraft, PromptDraft, saveDraft, textOfDraft } from './promptDraft';
 import { useSlot } from './storage';
 import { variablesOf } from './template';

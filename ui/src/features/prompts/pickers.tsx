@@ -1,23 +1,11 @@
 // The choices of model, prompt version, key and team that the playground, the editor and experiments share.
-import { hasRole, identity, Resource, seesAll, useGroups, useList } from '../../api';
+import { hasRole, identity, Resource, useList } from '../../api';
 import { Option } from '../../design';
 import { displayName } from '../../lib';
 import { Suggesting } from '../resources';
 import { Prompt, versionNumbers, versionTitle } from './model';
 
 const ONCE = { every: 0 };
-
-/** Routes come first, then the priced models of providers, then whatever else has been called successfully. */
-export function useModelNames(): string[] {
-  const routes = useList<{ name: string }>(seesAll() ? 'routes' : null, ONCE).data ?? [];
-  const priced = useList<{ name: string }>(seesAll() ? 'prices?all=true' : null, ONCE).data ?? [];
-  const own = useList<{ id: string }>(hasRole('self') ? 'self/models' : null, ONCE).data ?? [];
-  const query = { since: '7d', filter: ['status=200'], group: ['model_asked'], sort: ['-count'], limit: 50 };
-  const used = useGroups(hasRole('self') ? null : { from: 'requests', ...query }, ONCE).data?.groups ?? [];
-  const names = [...routes, ...priced].map(({ name }) => name);
-  return [...new Set([...names, ...own.map(({ id }) => id), ...used.map((g) => String(g.model_asked ?? ''))])]
-    .filter(Boolean);
-}
 
 interface ModelChoiceProps { names: string[]; value: string; placeholder?: string; onChange(value: string): void }
 

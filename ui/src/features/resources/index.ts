@@ -1,5 +1,5 @@
 export { DeleteButton, EditorButton, mayWrite, partOfOwnTeam } from './editor/buttons';
-export { ModelInput, ResourcePicker, Suggesting } from './editor/pickers';
+export { ModelInput, ResourcePicker, Suggesting, useModelNames } from './editor/pickers';
 export { NewSecret, ResourceEditor } from './editor/ResourceEditor';
 export type { ResourceEditorProps } from './editor/ResourceEditor';
 export { recommend } from './editor/recommended';

@@ -4,7 +4,8 @@ import { useState } from 'react';
 import { apiPath, call, refreshAll, useList } from '../../../api';
 import { Button, Dialog, Field, Form, Select } from '../../../design';
 import { findVersion, Prompt } from '../../prompts/model';
-import { keyOptions, ModelChoice, useChargeableKeys, useModelNames, versionOptions } from '../../prompts/pickers';
+import { keyOptions, ModelChoice, useChargeableKeys, versionOptions } from '../../prompts/pickers';
+import { useModelNames } from '../../resources';
 import { Checklist } from '../Checklist';
 import { Dataset } from './model';
 

@@ -49,9 +49,11 @@ function Search({ options, onChange, onChoose, onEnter, ...input }: SearchProps)
   );
 }
 
+const hasProvider = (name: string): boolean => name.includes('/');
+
 // One model, as PROVIDER/MODEL.
 export function ModelPicker({ value, onChange }: { value: string; onChange(value: string): void }): JSX.Element {
-  const { models } = useModelNames(true);
+  const models = useModelNames().filter(hasProvider);
   return <Search value={value} options={models} placeholder="Search, or type provider/model" onChange={onChange} onChoose={onChange} />;
 }
 
@@ -60,11 +62,11 @@ export const modelsIn = (text: string): string[] => text.split(/[\s,]+/).filter(
 // An allowlist. Text that is still in the input is part of the value, or saving would allow more than the user sees.
 export function ModelsPicker({ value, placeholder, onChange }:
 { value: string[]; placeholder: string; onChange(value: string[]): void }): JSX.Element {
-  const { routes, models } = useModelNames(true);
+  const names = useModelNames();
   const [text, setText] = useState('');
   const typed = modelsIn(text);
   const chosen = value.slice(0, Math.max(0, value.length - typed.length));
-  const patterns = models.map((name) => name.replace(/\/.*/, '/*'));
+  const patterns = names.filter(hasProvider).map((name) => name.replace(/\/.*/, '/*'));
   const commit = (added: string[]): void => {
     setText('');
     onChange([...new Set([...chosen, ...added])]);
@@ -83,7 +85,7 @@ export function ModelsPicker({ value, placeholder, onChange }:
         </ul>
       )}
       <Search value={text} placeholder={chosen.length > 0 ? 'Add another' : placeholder}
-        options={[...new Set([...routes, ...patterns, ...models])].filter((name) => !chosen.includes(name))}
+        options={[...new Set([...names.filter((name) => !hasProvider(name)), ...patterns, ...names])].filter((name) => !chosen.includes(name))}
         onChange={(next) => { setText(next); onChange([...chosen, ...modelsIn(next)]); }}
         onChoose={(name) => commit([name])} onEnter={text === '' ? undefined : () => commit(typed)} />
     </>

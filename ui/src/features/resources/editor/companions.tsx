@@ -39,14 +39,17 @@ export function TeamBudgetFields({ value, error, onChange }: Props): JSX.Element
 
 const SLACK_LABEL = 'Slack webhook URL';
 
-// The webhook has the alert's name, and gets only that alert's events. Returns none for a blank URL.
+// The server deletes a webhook together with an alert on a budget if both have the same name.
+export const webhookOfAlert = (name: string, budget: unknown): string => (budget ? name : `${name}-slack`);
+
+// The webhook gets only the events of that alert or its budget. Returns none for a blank URL.
 export async function alertWebhooks({ name, spec: { budget, team } }: Draft, typed: string): Promise<Declared[]> {
   const url = typed.trim();
   if (url === '') return [];
   if (!/^https?:\/\/[^\s/]+\S*$/.test(url)) throw new FieldError(SLACK_LABEL, 'Enter the whole URL, from https:// on.');
   const watched = budget ? await call<Resource<{ each?: string }>>('GET', apiPath(['budgets', String(budget)])) : undefined;
   const names = watched?.spec.each ? `${watched.name},${watched.name}/*` : watched?.name ?? name;
-  return [{ kind: 'webhook', name, spec: { format: 'slack', secret: { value: url }, names, ...team ? { team } : {} } }];
+  return [{ kind: 'webhook', name: webhookOfAlert(name, budget), spec: { format: 'slack', secret: { value: url }, names, ...team ? { team } : {} } }];
 }
 
 export function SlackField({ value, error, onChange }: { value: string; error?: string; onChange(value: string): void }): JSX.Element {

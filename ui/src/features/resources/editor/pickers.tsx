@@ -1,6 +1,6 @@
 // Inputs that offer what the cluster already has.
 import { useId, useState } from 'react';
-import { apiPath, Paged, Resource, seesAll, useApi, useList } from '../../../api';
+import { apiPath, hasRole, Paged, Query, Resource, seesAll, useApi, useGroups, useList } from '../../../api';
 import { Input, Select } from '../../../design';
 import { link } from '../../../lib';
 import { pluralOf } from './schema';
@@ -49,25 +49,27 @@ export function PromptInput(props: TextProps): JSX.Element {
   return <Suggesting {...props} options={useNames(apiPath(['prompts'], { limit: MOST_IN_SELECT })).names} />;
 }
 
-// Models are named PROVIDER/MODEL, and retired ones are left out. A team's admin gets those that they may use.
-export function useModelNames(isWanted: boolean): { routes: string[]; models: string[] } {
-  const all = useApi<Paged<{ name: string; retired?: boolean }>>(isWanted && seesAll() ? 'prices?all=true' : null, { every: 0 });
-  const routes = useNames(isWanted && seesAll() ? 'routes' : null).names;
-  const own = useApi<Paged<{ id: string; type: string }>>(isWanted && !seesAll() ? 'self/models' : null, { every: 0 });
-  const ownOf = (isRoute: boolean): string[] => own.data?.items.filter(({ type }) => (type === 'route') === isRoute).map(({ id }) => id) ?? [];
-  return {
-    routes: [...routes, ...ownOf(true)],
-    models: [...all.data?.items.filter(({ retired }) => !retired).map(({ name }) => name) ?? [], ...ownOf(false)],
-  };
+const USED: Query = { from: 'requests', since: '7d', filter: ['status=200'], group: ['model_asked'], sort: ['-count'], limit: 50 };
+
+// Routes come first, then the priced models that are not retired, then whatever else has been called successfully.
+// The last are all that a team's admin can list.
+export function useModelNames(isWanted = true): string[] {
+  const once = { every: 0 };
+  const routes = useList<{ name: string }>(isWanted && seesAll() ? 'routes' : null, once).data ?? [];
+  const priced = useList<{ name: string; retired?: boolean }>(isWanted && seesAll() ? 'prices?all=true' : null, once).data ?? [];
+  const own = useList<{ id: string }>(isWanted && hasRole('self') ? 'self/models' : null, once).data ?? [];
+  const used = useGroups(isWanted && !hasRole('self') ? USED : null, once).data?.groups ?? [];
+  const names = [...routes, ...priced.filter(({ retired }) => !retired)].map(({ name }) => name);
+  return [...new Set([...names, ...own.map(({ id }) => id), ...used.map((g) => String(g.model_asked ?? ''))])].filter(Boolean);
 }
 
 // With a provider it offers that provider's models. Without, it offers routes and PROVIDER/MODEL.
 export function ModelInput({ provider, ...rest }: TextProps & { provider?: string }): JSX.Element {
   const [isWanted, setWanted] = useState(false);
-  const { routes, models } = useModelNames(isWanted && seesAll());
+  const models = useModelNames(isWanted);
   const options = provider
     ? models.filter((name) => name.startsWith(`${provider}/`)).map((name) => name.slice(provider.length + 1))
-    : [...new Set([...routes, ...models])];
+    : models;
   return <Suggesting {...rest} options={options} onFocus={() => setWanted(true)} />;
 }
 

@@ -90,7 +90,7 @@ export function TargetControl(props: ControlProps): JSX.Element {
   const [text, setText] = useTyped(props, () => String(props.value ?? ''), (typed) => typed.trim() || undefined);
   const error = useProblem(props.path).text;
   return (
-    <Field label={props.label} error={error && (text.includes('/') ? error : UNQUALIFIED)}>
+    <Field label={props.label} className="target" error={error && (text.includes('/') ? error : UNQUALIFIED)}>
       <ModelPicker value={text} onChange={setText} />
     </Field>
   );

@@ -5,6 +5,7 @@ import { apiPath, call, identity, mayChange, mayOperate, Paged, Resource, seesAl
 import { Badge, Button, Card, Caveats, Column, Loaded, Notice, openDialog, Table, Time, Tone } from '../../../design';
 import { count, link } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
+import { webhookOfAlert } from '../editor/companions';
 import { useSchema } from '../editor/schema';
 import { BUDGET_ALERT } from '../editor/Templates';
 import { TestResult, TestResults } from '../gateway/health';
@@ -79,11 +80,12 @@ function NoWebhook(): JSX.Element | null {
 }
 
 function Links({ alert: { name, spec: { budget } } }: { alert: Alert }): JSX.Element | null {
-  const hasWebhook = useList<Webhook>('webhooks').data?.some((webhook) => webhook.name === name) && mayTest();
+  const own = webhookOfAlert(name, budget);
+  const hasWebhook = useList<Webhook>('webhooks').data?.some((webhook) => webhook.name === own) && mayTest();
   return !budget && !hasWebhook ? null : (
     <div className="row">
       {budget && <Button href={link(['budgets', budget])}>View the budget</Button>}
-      {hasWebhook && <Button onClick={() => openTest(name)}>Test its webhook</Button>}
+      {hasWebhook && <Button onClick={() => openTest(own)}>Test its webhook</Button>}
     </div>
   );
 }
