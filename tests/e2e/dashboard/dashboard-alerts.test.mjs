@@ -109,7 +109,9 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   assert.ok(!(await review()).includes(slack.url));
   await save();
   assert.deepEqual((await cluster.admin('GET', 'budgets/month')).spec.alerts, [80, 95]);
-  await p.row('month-80').getByText('Budget month reaches 80%, 95%').click();
+  await p.row('month-80').getByText('Budget month reaches 80%, 95%').waitFor();
+  await check('alert-list-budget');
+  await p.row('month-80').getByRole('rowheader').getByRole('link').click();
   await check('budget-alert');
   await p.press('Test its webhook');
   await p.press('Send a test event');

@@ -427,7 +427,6 @@ async function templates() {
       if (kind === 'alert' && i === 0) await field('Budget').selectOption('search-month');
       await review(); // The server accepts it.
       await p.press('Back');
-      if (kind === 'alert' && i === 0) await field('Budget').selectOption('');
     }
     assert.equal(await group('Templates').getByRole('button').count(), number);
     await p.press('Discard');

@@ -52,7 +52,7 @@ export function Templates({ kind, draft, onChoose }: Props): JSX.Element | null 
   const { team = kind.name === 'alert' && !mayChange() ? identity()?.team : undefined, ...entered } = draft.spec;
   // An alert on a budget belongs to that budget's team.
   const keptBy = (spec: Draft['spec']): Draft['spec'] => (team === undefined || spec === BUDGET_ALERT ? {} : { team });
-  const chosen = templates?.find(({ spec }) => isSame(spec, entered));
+  const chosen = templates?.find(({ spec }) => isSame(spec, entered) || (spec === BUDGET_ALERT && entered.thresholds));
   if (!templates || !(chosen || isSame(entered, blank(rootOf(kind))))) return null;
   const ownName = draft.name === chosen?.name ? '' : draft.name;
   return (

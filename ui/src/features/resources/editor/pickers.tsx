@@ -3,6 +3,7 @@ import { useId, useState } from 'react';
 import { apiPath, hasRole, Paged, Query, Resource, seesAll, useApi, useGroups, useList } from '../../../api';
 import { Input, Select } from '../../../design';
 import { link } from '../../../lib';
+import type { Model } from '../gateway/Models';
 import { pluralOf } from './schema';
 
 interface TextProps { value: string; onChange(value: string): void; placeholder?: string; required?: boolean }
@@ -51,15 +52,15 @@ export function PromptInput(props: TextProps): JSX.Element {
 
 const USED: Query = { from: 'requests', since: '7d', filter: ['status=200'], group: ['model_asked'], sort: ['-count'], limit: 50 };
 
-// Routes come first, then the priced models that are not retired, then whatever else has been called successfully.
+// Routes come first, then the current models of providers, then whatever else has been called successfully.
 // The last are all that a team's admin can list.
 export function useModelNames(isWanted = true): string[] {
   const once = { every: 0 };
   const routes = useList<{ name: string }>(isWanted && seesAll() ? 'routes' : null, once).data ?? [];
-  const priced = useList<{ name: string; retired?: boolean }>(isWanted && seesAll() ? 'prices?all=true' : null, once).data ?? [];
+  const priced = useList<Model>(isWanted && seesAll() ? 'prices?all=true' : null, once).data ?? [];
   const own = useList<{ id: string }>(isWanted && hasRole('self') ? 'self/models' : null, once).data ?? [];
   const used = useGroups(isWanted && !hasRole('self') ? USED : null, once).data?.groups ?? [];
-  const names = [...routes, ...priced.filter(({ retired }) => !retired)].map(({ name }) => name);
+  const names = [...routes, ...priced.filter(({ retired, unlisted }) => !retired && !unlisted)].map(({ name }) => name);
   return [...new Set([...names, ...own.map(({ id }) => id), ...used.map((g) => String(g.model_asked ?? ''))])].filter(Boolean);
 }
 

@@ -26,7 +26,8 @@ export function findResource(kind: string, name: string): Promise<Resource<Spec>
 export async function previewChange(changed: Declared[], created: Declared[]): Promise<Preview> {
   const { resources, warnings = [] } = await exchange<{ resources: [Preview & Declared]; warnings?: string[] }>(
     'POST', 'apply?dry_run=true', { resources: [...changed, ...created] });
-  const taken = resources.slice(changed.length).find(({ was }) => was !== null);
+  // The result also has what the server changes along with them, such as an alert's budget.
+  const taken = resources.find(({ kind, name, was }) => was !== null && created.some((each) => each.kind === kind && each.name === name));
   if (taken) throw new Error(`The ${taken.kind} ${taken.name} already exists. Choose another name.`);
   return { ...resources[0], warnings };
 }

@@ -105,10 +105,10 @@ function AlertTable(): JSX.Element {
         id: 'state', title: 'Status', width: 110, value: (a) => byName.get(a.name)?.state,
         cell: (a) => badge(byName.get(a.name)),
       },
-      { id: 'condition', title: 'Condition', value: conditionOf },
+      { id: 'condition', title: 'Condition', width: 280, value: conditionOf },
       { id: 'source', title: 'Source', width: 100, value: (a) => a.spec.measure && (a.spec.source ?? 'requests') },
       { id: 'filter', title: 'Filter', value: (a) => a.spec.filter },
-      { id: 'group', title: 'For each', width: 140, value: (a) => a.spec.group_by },
+      { id: 'group', title: 'For each', width: 110, value: (a) => a.spec.group_by },
       { id: 'window', title: 'Window', width: 90, value: (a) => a.spec.measure && (a.spec.window ?? '5m') },
       { id: 'team', title: 'Team', width: 110, value: (a) => a.spec.team },
     ];
