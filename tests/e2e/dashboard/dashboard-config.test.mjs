@@ -13,7 +13,7 @@ import { provider } from '../lib/provider.mjs';
 
 const run = async (program, ...args) => (await promisify(execFile)(program, args, { cwd: here })).stdout;
 const COMPLETION = {
-  id: 'c1', object: 'chat.completion', model: 'gpt-4o-mini', usage: { prompt_tokens: 13, completion_tokens: 7, total_tokens: 20 },
+  id: 'c1', object: 'chat.completion', model: 'gpt-6-luna', usage: { prompt_tokens: 13, completion_tokens: 7, total_tokens: 20 },
   choices: [{ index: 0, finish_reason: 'stop', message: { role: 'assistant', content: 'Hello from the provider' } }],
 };
 let cluster, p, upstream;
@@ -358,7 +358,7 @@ async function gatewayScreens() {
   const spent = (await cluster.admin('GET', 'usage?by=team&since=30d&filter=team=search')).rows[0].cost_usd;
   await p.row('search').getByTitle(`$${spent}`, { exact: true }).waitFor();
   await p.row('search').locator('time').click();
-  await p.tab.getByRole('row').filter({ hasText: 'gpt-4o-mini' }).first().waitFor();
+  await p.tab.getByRole('row').filter({ hasText: 'gpt-6-luna' }).first().waitFor();
   assert.match(decodeURIComponent(p.tab.url()), /#\/requests\?.*team=search/);
 
   await cluster.admin('PATCH', 'providers/broken', { api_key: { value: 'first-credential' } });
@@ -555,7 +555,7 @@ test('configuration in the dashboard', { skip: BROWSER ? false : 'no browser is 
   });
   upstream = await provider(t, {
     '/broken': () => ({ status: 500, body: {} }),
-    '/v1/models': ({ headers }) => (headers.authorization === 'Bearer sk-wrong' ? { status: 401, body: {} } : { data: [{ id: 'gpt-4o-mini' }] }),
+    '/v1/models': ({ headers }) => (headers.authorization === 'Bearer sk-wrong' ? { status: 401, body: {} } : { data: [{ id: 'gpt-6-luna' }] }),
     '/v1/chat/completions': () => COMPLETION,
   });
   p = await Page.open(t, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: cluster.token });
