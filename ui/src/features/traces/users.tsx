@@ -2,9 +2,10 @@
 import userIcon from 'icons/person.svg';
 import trash from 'icons/trash.svg';
 import { useContext } from 'react';
-import { allOf, identity, mayManage, Query, term, useGroups, useItems } from '../../api';
+import { allOf, identity, mayManage, Query, seesManagement, term, useGroups, useItems } from '../../api';
 import { Button, Empty, Loaded, Menu, Money, Page, SavedViews, SidePanel, Table, TimePicker } from '../../design';
-import { count, during, link, linkHere, Numeric, Period, useParam, usePeriod } from '../../lib';
+import { count, during, link, linkHere, Numeric, Period, setParams, useParam, usePeriod } from '../../lib';
+import { UserApplies } from '../resources';
 import { SESSION_COLUMNS, USER_COLUMNS } from './columns';
 import { rowKey } from './content';
 import { eraseUser } from './erase';
@@ -74,6 +75,7 @@ function UserPanel({ id, team, period, onClose }: Opened & { period: Period }): 
         <Button href={link(['users', id], { ...period.params, of: team })}>View requests</Button>
         <UserLinks user={id} team={team} period={period} />
       </div>
+      {seesManagement() && <UserApplies user={id} team={team} />}
       <h3>Latest sessions</h3>
       <Loaded of={sessions}>
         {({ items }) => (
@@ -89,9 +91,10 @@ function UserPanel({ id, team, period, onClose }: Opened & { period: Period }): 
 }
 
 export function UserPage({ name }: { name: string }): JSX.Element {
-  const [period, team] = [usePeriod(), useParam('of')];
+  const [period, team, showsRules] = [usePeriod(), useParam('of'), useParam('rules')];
   const actions = (
     <>
+      {seesManagement() && <Button href={linkHere({ rules: 'true' })}>What applies</Button>}
       <UserLinks user={name} team={team} period={period} />
       <TimePicker period={period} />
       <UserMenu user={name} team={team} />
@@ -101,6 +104,11 @@ export function UserPage({ name }: { name: string }): JSX.Element {
     <Page fill title={name} parent={{ title: 'Users', href: link(['users']) }} actions={actions}
       description={team && <>Only in the team {team}. <a href={linkHere({ of: '' })}>Show all teams</a></>}>
       <RequestList filter={filterOf(name, team)} period={period} />
+      {showsRules && (
+        <SidePanel title={`What applies to ${name}`} onClose={() => setParams({ rules: '' })}>
+          <UserApplies user={name} team={team} />
+        </SidePanel>
+      )}
     </Page>
   );
 }

@@ -37,8 +37,9 @@ export function stateOf({ spec }: Key): string {
   return spec.disabled ? 'disabled' : 'active';
 }
 
-export const KeyState = ({ of }: { of: Key }): JSX.Element =>
-  <Badge state tone={stateOf(of) === 'active' ? 'good' : 'neutral'}>{stateOf(of)}</Badge>;
+export const KeyState = ({ of, isRefusing }: { of: Key; isRefusing?: boolean }): JSX.Element => (
+  isRefusing && stateOf(of) === 'active' ? <Badge state tone="bad">refusing</Badge>
+    : <Badge state tone={stateOf(of) === 'active' ? 'good' : 'neutral'}>{stateOf(of)}</Badge>);
 
 const RIGHTS: Record<string, string> = {
   read: 'read records', prompts: 'read records, change prompts', delete: 'delete records',

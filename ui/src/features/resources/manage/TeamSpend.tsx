@@ -1,11 +1,12 @@
 // What a team or a key has spent, and how much a team's budgets have left.
 import { ReactNode } from 'react';
-import { apiPath, mayManage, useApi } from '../../../api';
+import { apiPath, mayManage, Remote, useApi } from '../../../api';
 import { Card, Loaded, TimeChart } from '../../../design';
 import { link, money, navigate, Period, plural } from '../../../lib';
-import { BudgetMeter, forecastFigure, SpendingForecast, useBudgets, useMatches } from '../../budgets';
+import { forecastFigure, SpendingForecast } from '../../budgets';
 import { UsageTotals, useChartPeriod, useReport, useSpendSeries } from '../../usage';
 import { EditorButton, partOfOwnTeam } from '../editor/buttons';
+import { AppliedBudgets, Applies } from './Applies';
 
 interface Outlook { spent: string; unpriced_requests: number; forecast: SpendingForecast; warning?: string }
 
@@ -26,18 +27,11 @@ function MonthForecast({ team }: { team: string }): JSX.Element {
   );
 }
 
-function Budgets({ team }: { team: string }): JSX.Element {
-  const [budgets, matches] = [useBudgets(), useMatches()];
-  const own = matches.data && budgets.data?.filter(({ name }) => matches.data?.get(name)?.team === team);
+function Budgets({ team, applies }: { team: string; applies: Remote<Applies> }): JSX.Element {
   const monthly = { match: { team }, ...partOfOwnTeam(), unit: 'usd', window: { every: 'month' }, mode: 'hard' };
   return (
     <Card title="Budgets" actions={mayManage(team) && <EditorButton small kind="budget" initial={monthly} />}>
-      <Loaded of={{ ...budgets, data: own, error: budgets.error ?? matches.error }}>{(entries) => (
-        entries.length === 0 ? <p className="muted">This team has no budget of its own.</p> : entries.map((entry) => (
-          <BudgetMeter key={entry.name} budget={entry.status ?? entry} health={entry.health}
-            href={link(['budgets', entry.name])} />
-        ))
-      )}</Loaded>
+      <AppliedBudgets of={applies} />
       <MonthForecast team={team} />
     </Card>
   );
@@ -67,5 +61,5 @@ export function Spend({ of, name, period, aside }: SpendProps): JSX.Element {
   );
 }
 
-export const TeamSpend = ({ team, period }: { team: string; period: Period }): JSX.Element =>
-  <Spend of="team" name={team} period={period} aside={<Budgets team={team} />} />;
+export const TeamSpend = ({ team, period, applies }: { team: string; period: Period; applies: Remote<Applies> }): JSX.Element =>
+  <Spend of="team" name={team} period={period} aside={<Budgets team={team} applies={applies} />} />;

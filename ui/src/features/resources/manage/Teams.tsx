@@ -9,6 +9,7 @@ import { labelOf } from '../editor/schema';
 import { ResourcePage, TabbedPage } from '../ResourcePage';
 import { nameColumn, ResourceTable } from '../ResourceTable';
 import { useActivityColumns } from './activity';
+import { AppliedBudget, AppliedRules, termsOf, useApplies, UserApplies } from './Applies';
 import { Key, KeyTable, NewKeyButton, stateOf } from './Keys';
 import { TeamSpend } from './TeamSpend';
 
@@ -21,16 +22,25 @@ interface TeamSpec {
   record_keep?: string;
   responses_keep?: string;
   require_targets?: string[];
-  models?: string[];
-  max_output_tokens?: number;
   tools?: string[];
 }
 type Team = Resource<TeamSpec>;
 
 const TITLE = 'Teams and keys';
 
-const State = ({ spec }: { spec: TeamSpec }): JSX.Element =>
-  <Badge state tone={spec.blocked ? 'bad' : 'good'}>{spec.blocked ? 'blocked' : 'active'}</Badge>;
+interface TeamStatus { name: string; refusing: boolean; budget?: AppliedBudget }
+
+const statusOf = ({ blocked }: TeamSpec, isRefusing?: boolean): string =>
+  (blocked && 'blocked') || (isRefusing ? 'refusing' : 'active');
+
+const State = ({ status }: { status: string }): JSX.Element =>
+  <Badge state tone={status === 'active' ? 'good' : 'bad'}>{status}</Badge>;
+
+function budgetOf(status?: TeamStatus): string | undefined {
+  if (!status?.budget) return status && 'None';
+  const { budget, budget: { used_percent: used, mode, prepaid } } = status;
+  return `${termsOf(budget)}${used === undefined || prepaid ? '' : `, ${used}% used`}${mode === 'hard' ? '' : ', not enforced'}`;
+}
 
 // Without protect_records, spans are stored as they are sent, whatever record_content and the guardrails say.
 function recorded({ record_content: hasContent, protect_records: isProtected }: TeamSpec): string {
@@ -40,25 +50,26 @@ function recorded({ record_content: hasContent, protect_records: isProtected }: 
 
 function TeamTable(): JSX.Element {
   const keys = useList<Key>('keys', { every: 15_000 }).data;
+  const statuses = useList<TeamStatus>('status/teams?limit=1000', { every: 10_000 }).data;
   const activity = useActivityColumns('team');
   const columns = useMemo((): Column<Team>[] => {
     const counts = new Map<string | undefined, number>();
     for (const key of keys ?? []) {
       if (stateOf(key) === 'active') counts.set(key.spec.team, (counts.get(key.spec.team) ?? 0) + 1);
     }
+    const byName = new Map(statuses?.map((status) => [status.name, status]));
+    const state = ({ name, spec }: Team): string => statusOf(spec, byName.get(name)?.refusing);
     const valid = (team: Team): number | undefined => keys && (counts.get(team.name) ?? 0);
     return [
       nameColumn('Team'),
-      {
-        id: 'state', title: 'Status', width: 110, value: (t) => (t.spec.blocked ? 'blocked' : 'active'),
-        cell: (t) => <State spec={t.spec} />,
-      },
+      { id: 'state', title: 'Status', width: 110, value: state, cell: (t) => <State status={state(t)} /> },
+      { id: 'budget', title: 'Budget', width: 260, value: (t) => budgetOf(byName.get(t.name)) },
       { id: 'org', title: 'Organization', phone: 'none', value: (t) => t.spec.org },
       { id: 'records', title: 'Logging', phone: 'none', value: (t) => recorded(t.spec) },
       { id: 'keys', title: 'Active keys', numeric: true, value: valid, cell: (t) => count(valid(t)) },
       ...activity,
     ];
-  }, [keys, activity]);
+  }, [keys, statuses, activity]);
   return <ResourceTable kind="team" icon={icon} columns={columns} href={(t) => link(['teams', t.name])} />;
 }
 
@@ -67,7 +78,7 @@ function UserTable(): JSX.Element {
   const columns = useMemo((): Column<Resource<{ team?: string }>>[] => [
     nameColumn('User'), { id: 'team', title: 'Team', phone: 'half', value: (u) => u.spec.team }, ...activity,
   ], [activity]);
-  return <ResourceTable kind="user" columns={columns} />;
+  return <ResourceTable kind="user" columns={columns} details={({ name }) => <UserApplies user={name} />} />;
 }
 
 function OrgTable(): JSX.Element {
@@ -171,8 +182,6 @@ function About({ team: { spec } }: { team: Team }): JSX.Element {
         ['Organization', spec.org],
         ['Logging', recorded(spec)],
         ['Translated Responses calls', /^0\D*$/.test(keep) ? 'not stored' : `stored for ${keep}, with content`],
-        ['Models', spec.models ? spec.models.join(', ') || 'none' : 'all'],
-        ['Output limit', spec.max_output_tokens ? `${spec.max_output_tokens} tokens` : 'none'],
         ['Allowed targets', spec.require_targets?.join(', ') || 'all'],
         ['MCP tools', spec.tools?.join(', ') || 'none'],
       ]} />
@@ -184,6 +193,7 @@ export const KeysTab = (): JSX.Element => <Teams tab="keys" />;
 
 export function TeamDetail({ name }: { name: string }): JSX.Element {
   const period = usePeriod();
+  const applies = useApplies({ team: name });
   const actions = (team: Team): JSX.Element => (
     <>
       <TimePicker period={period} />
@@ -193,10 +203,11 @@ export function TeamDetail({ name }: { name: string }): JSX.Element {
   );
   return (
     <ResourcePage<TeamSpec> kind="team" name={name} parent={{ title: TITLE, path: 'teams' }} actions={actions}
-      status={({ spec }) => <State spec={spec} />}>
+      status={({ spec }) => <State status={statusOf(spec, applies.data?.refusing)} />}>
       {(team) => (
         <>
-          <TeamSpend team={name} period={period} />
+          <TeamSpend team={name} period={period} applies={applies} />
+          <AppliedRules of={applies} />
           <KeyTable team={name} />
           <div className="grid top"><About team={team} /><Quotas team={name} /></div>
         </>
