@@ -96,6 +96,19 @@ test('what applies', async (t) => {
     assert.deepEqual(names((await applies({ team: 'lab' })).budgets), ['lab', 'lab-small', 'lab-usd']);
   });
 
+  await t.test('an override, a prepaid balance and a blocked team count', async () => {
+    await c.apply(team('paid'), team('idle', { blocked: true }),
+      { kind: 'budget', name: 'wallet', spec: { match: { team: 'paid' }, each: 'user', unit: 'usd', prepaid: true } });
+    const wallet = async () => (await applies({ team: 'paid', user: 'cy' })).budgets.map((b) => [b.name, b.left, b.refusing]);
+    assert.deepEqual(await wallet(), [['wallet/cy', '0', true]]);
+    await c.admin('POST', 'credit/entries', { type: 'top_up', budget: 'wallet', customer: 'cy', amount: '5', id: 'first' });
+    assert.deepEqual(await wallet(), [['wallet/cy', '5', false]]);
+    await c.admin('POST', 'budgets/new/override', { limit: '7', until: new Date(Date.now() + 3_600_000).toISOString(), reason: 'trial' });
+    const { refusing, budgets: [raised] } = await applies({ team: 'new' });
+    assert.deepEqual([refusing, raised.limit, raised.stated_limit, 'override_until' in raised], [false, '7', '0', true]);
+    assert.equal((await applies({ team: 'idle' })).state, 'blocked');
+  });
+
   await t.test('describe shows the rules, and a person gets no quotas', async () => {
     const out = await c.ctlOnTerminal('describe', 'team', 'shop');
     for (const text of [/^shop +500 requests in all /m, /^shop-rate +600 +requests_per_day +team shop/m, /^shop-pii /m, /Models: .*fast/]) {

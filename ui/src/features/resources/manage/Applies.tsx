@@ -32,8 +32,9 @@ export const useApplies = (of: { team?: string; key?: string; user?: string }): 
   useApi<Applies>(apiPath(['applies'], of), { every: 10_000 });
 
 function scopeOf({ match, each, partial }: Rule): string {
-  const named = match ? Object.entries(match).map((pair) => pair.join(' ')).join(', ') || 'everyone' : 'set by an admin';
-  return `${partial && !each ? 'only ' : ''}${named}${each ? `, for each ${each}` : ''}`;
+  if (!match) return 'set by an admin';
+  const named = Object.entries(match).map((pair) => pair.join(' ')).join(', ') || 'everyone';
+  return `${partial && !each ? 'only ' : ''}for ${each ? `each ${each} of ` : ''}${named}`;
 }
 
 export function termsOf({ limit, unit, window, prepaid, each, spent }: AppliedBudget): string {
@@ -44,7 +45,8 @@ export function termsOf({ limit, unit, window, prepaid, each, spent }: AppliedBu
 
 function Budget({ of: budget }: { of: AppliedBudget }): JSX.Element {
   const { name, match, limit, spent, left, prepaid, refusing, mode, override_until: until } = budget;
-  const href = match && link(['budgets', name]);
+  // A value of `each` has no page until it has spent something.
+  const href = match && link(['budgets', budget.each && !Number(spent) ? name.replace(/\/.*/, '') : name]);
   return (
     <div>
       {limit !== undefined && spent !== undefined ? (
@@ -105,7 +107,7 @@ export function AppliedRules({ of }: { of: Remote<Applies> }): JSX.Element {
           <Facts items={[
             ['Rate limits', lines(limits.map((limit) => [
               `${limit.limit === undefined ? 'A limit of' : count(limit.limit)} ${rateOf(limit.rate)}`,
-              limit.match && link(['limits']), `${limit.name}: ${scopeOf(limit)}`]))],
+              limit.match && link(['limits']), `${limit.name}, ${scopeOf(limit)}`]))],
             ['Guardrails', lines(guardrails.map((rule) => [
               rule.name, seesAll() && link(['guardrails', rule.name]), `${scopeOf(rule)}${rule.only_logs ? '; only logs' : ''}`]))],
             ['Models', <Models key="models" of={models} />],

@@ -38,8 +38,9 @@ const State = ({ status }: { status: string }): JSX.Element =>
 
 function budgetOf(status?: TeamStatus): string | undefined {
   if (!status?.budget) return status && 'None';
-  const { budget, budget: { used_percent: used, mode, prepaid } } = status;
-  return `${termsOf(budget)}${used === undefined || prepaid ? '' : `, ${used}% used`}${mode === 'hard' ? '' : ', not enforced'}`;
+  const { budget, budget: { used_percent: used, mode, prepaid, limit } } = status;
+  const share = used === undefined || prepaid || Number(limit) === 0 ? '' : `, ${used}% used`;
+  return `${termsOf(budget)}${share}${mode === 'hard' ? '' : ', not enforced'}`;
 }
 
 // Without protect_records, spans are stored as they are sent, whatever record_content and the guardrails say.
@@ -65,7 +66,7 @@ function TeamTable(): JSX.Element {
       { id: 'state', title: 'Status', width: 110, value: state, cell: (t) => <State status={state(t)} /> },
       { id: 'budget', title: 'Budget', width: 260, value: (t) => budgetOf(byName.get(t.name)) },
       { id: 'org', title: 'Organization', phone: 'none', value: (t) => t.spec.org },
-      { id: 'records', title: 'Logging', phone: 'none', value: (t) => recorded(t.spec) },
+      { id: 'records', title: 'Logging', phone: 'none', hidden: true, value: (t) => recorded(t.spec) },
       { id: 'keys', title: 'Active keys', numeric: true, value: valid, cell: (t) => count(valid(t)) },
       ...activity,
     ];
