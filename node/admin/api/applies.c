@@ -362,6 +362,7 @@ struct applies_list {
     struct budget_report report;
     struct view *view;
     struct resource at;
+    size_t n_owed; /* Each rule that was read counts as a step, so that a turn stays short. */
 };
 
 static bool applies_list_step(struct call *c)
@@ -371,6 +372,10 @@ static bool applies_list_step(struct call *c)
     struct arena arena;
     struct applies a = {.report = &l->report, .view = l->view, .arena = &arena};
 
+    if (l->n_owed > 0) {
+        l->n_owed--;
+        return true;
+    }
     l->report.fsm = listing_fsm(c);
     if (!fsm_next(l->report.fsm, KIND_TEAM, &l->at)) {
         return false;
@@ -379,6 +384,7 @@ static bool applies_list_step(struct call *c)
         arena_init(&arena, NULL);
         (void)applies_set_team(&a, l->at.name);
         applies_find_budgets(&a);
+        l->n_owed = a.n_considered;
         jsonw_obj(w);
         jsonw_kslice(w, "name", a.team);
         applies_write_state(&a, KEY_OK, w);

@@ -35,6 +35,7 @@ struct applies {
     /* The result. Budgets are tightest first. */
     struct applies_rules budgets, limits, guardrails;
     bool is_truncated;
+    size_t n_considered;
 };
 
 static inline i128 applies_left(const struct account_view *a)

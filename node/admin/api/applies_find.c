@@ -117,6 +117,7 @@ static void applies_consider(void *arg, enum kind kind, struct slice name)
                                                      : &a->guardrails;
     struct applies_rule r = {.name = slice_of(name.p, slice_find(name, '/'))};
 
+    a->n_considered++;
     for (size_t i = 0; i < all->n; i++) {
         if (slice_eq(all->v[i]->resource.name, r.name)) {
             return;

@@ -254,7 +254,7 @@ void call_result(struct call *c, const struct fsm_result *r)
     const char *why = clear.text;
 
     reason_reword(r->err.text[0] != 0 ? r->err.text : err_str(r->status), &clear);
-    if (r->status == Q_EINVAL && slice_ends(slice_str(why), SLICE(" still refers to it"))) {
+    if (r->status == Q_EINVAL && reason_of(r->err.text).code == REASON_STILL_REFERRED_TO) {
         struct buf text;
 
         buf_init(&text, API_BODY_BYTES_MAX);

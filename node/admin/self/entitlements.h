@@ -21,7 +21,8 @@ struct self_budgets {
  * view. */
 struct self_budgets *self_budgets_find(const struct self_world *w, const struct self_caller *who);
 
-/* Writes a list of the routes and priced models that the caller may use, with @key unless that is NULL. */
+/* Writes a list of the routes and priced models that the caller may use. If @key is not NULL, it
+ * replaces the caller's keys. */
 void self_models_write(const struct self_world *w, const struct self_caller *who,
                        const struct view_key *key, struct jsonw *out);
 
