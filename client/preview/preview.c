@@ -237,7 +237,9 @@ void preview_warn(struct cli *cli)
     if (forecast_count(report, "newly_refused") > 0) {
         forecast_warn(report);
     } else if (report == NULL) {
-        preview_note_unchecked("the node could not check that within a second");
+        preview_note_unchecked(c.status == 404
+                                   ? "it was too large to check, or another node was asked"
+                                   : "the node could not check that within a second");
     } else if (yyjson_is_true(table_at(report, "coverage.partial"))) {
         preview_note_unchecked("some records could not be read");
     }

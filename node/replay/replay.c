@@ -13,6 +13,7 @@
 #define REPLAY_BOUNDED_PERCENT  10 /* The bounds of more requests would make the range useless. */
 #define REPLAY_RESOURCE_BYTES   2048 /* About what two views take for a key, budget or limit. */
 #define REPLAY_SMALL_BYTES      (1u << 20) /* Such views are built even if memory is short. */
+#define REPLAY_SAMPLE_BYTES (100u << 20) /* Larger ones take longer than a sample's caller waits. */
 
 struct replay *replay_new(const struct replay_cfg *cfg)
 {
@@ -162,17 +163,17 @@ static void replay_conclude(struct replay_tally *t)
         i128_max(gap, -gap) * 100 > t->recorded_pusd * REPLAY_PRICES_PERCENT;
 }
 
-static bool replay_has_memory(const struct fsm *f)
+static uint64_t replay_view_bytes(const struct fsm *f, uint64_t max)
 {
     static const enum kind kinds[] = {KIND_KEY, KIND_BUDGET, KIND_LIMIT};
     uint64_t bytes = 0;
 
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-        for (struct resource it = {0}; fsm_next(f, kinds[i], &it);) {
+        for (struct resource it = {0}; bytes <= max && fsm_next(f, kinds[i], &it);) {
             bytes += REPLAY_RESOURCE_BYTES;
         }
     }
-    return bytes <= REPLAY_SMALL_BYTES || memory_has_room(bytes);
+    return bytes;
 }
 
 /* A change that cannot affect a request costs no query. */
@@ -188,10 +189,16 @@ static int replay_sample(struct replay *r)
 
 int replay_run(struct replay *r, struct errmsg *err)
 {
+    const uint64_t max = r->cfg.sample != NULL ? REPLAY_SAMPLE_BYTES : UINT64_MAX,
+                   bytes = replay_view_bytes(r->cfg.proposed, max);
     uint64_t since_us;
     int rv;
 
-    if (!replay_has_memory(r->cfg.proposed)) {
+    if (bytes > max) {
+        errmsg_set(err, "This cluster has too many keys, budgets and limits for a quick replay.");
+        return Q_EBUSY;
+    }
+    if (bytes > REPLAY_SMALL_BYTES && !memory_has_room(bytes)) {
         errmsg_set(
             err,
             "This node has too little free memory for a replay. Retry, or raise limits.memory.");

@@ -31,6 +31,11 @@ static bool kept_differs(const struct fsm *f, const struct cmd_resource_op *op)
     return fsm_get(f, op->kind, op->name, &r) ? !slice_eq(r.spec, op->spec) : !op->is_delete;
 }
 
+static bool kept_affects_requests(const struct cmd_resource_op *op)
+{
+    return field_is_word(KEPT_KINDS, slice_str(kind_name(op->kind)));
+}
+
 static bool kept_locks_out(const struct cmd_resource_op *op)
 {
     yyjson_doc *doc = NULL;
@@ -47,7 +52,7 @@ static bool kept_locks_out(const struct cmd_resource_op *op)
  * out many must not wait between them. */
 static bool kept_may_refuse(const struct fsm *f, const struct cmd_resource_op *op)
 {
-    if (!kept_differs(f, op) || !field_is_word(KEPT_KINDS, slice_str(kind_name(op->kind))) ||
+    if (!kept_differs(f, op) || !kept_affects_requests(op) ||
         (op->kind == KIND_KEY && (op->is_delete || !fsm_get(f, op->kind, op->name, NULL)))) {
         return false;
     }
@@ -143,6 +148,10 @@ void kept_finish(struct call *c, struct headers *h)
                          slice_str(arena_join(&k->arena, slice_str(kind_name(op->kind)), op->name)),
                          op);
     }
+    if (k != NULL && k->bytes > KEPT_BYTES_MAX) { /* A long import must not hold an old state. */
+        fsm_free(k->before);
+        k->before = NULL;
+    }
     if (k != NULL) {
         timer_start(&k->expiry, KEPT_MS);
     }
@@ -153,7 +162,7 @@ bool kept_take(struct call *c, struct slice id)
     struct kept *k = kept_find(c, id);
     const struct strmap_entry *e;
 
-    if (k == NULL || k->bytes > KEPT_BYTES_MAX) {
+    if (k == NULL || k->before == NULL) {
         return false;
     }
     c->change.ops = arena_alloc(&c->arena, k->ops.n_live * sizeof *c->change.ops);
@@ -167,6 +176,49 @@ bool kept_take(struct call *c, struct slice id)
     arena_adopt(&c->arena, &k->arena);
     kept_free(k);
     return true;
+}
+
+/* Returns the only team that a resource applies to, or "". */
+static struct slice kept_team_of(const struct fsm *f, const struct resource *r, struct arena *a)
+{
+    const struct spec_match *m;
+    struct resource key;
+    struct spec s;
+
+    if (r->kind == KIND_TEAM) {
+        return r->name;
+    }
+    if ((r->kind != KIND_KEY && r->kind != KIND_BUDGET && r->kind != KIND_LIMIT) ||
+        spec_parse(r->kind, r->name, r->spec, a, &s, NULL) != 0) {
+        return SLICE("");
+    }
+    if (r->kind == KIND_KEY) {
+        return s.key.team;
+    }
+    m = r->kind == KIND_BUDGET ? &s.budget.match : &s.limit.match;
+    return m->key.n > 0 && fsm_get(f, KIND_KEY, m->key, &key) ? kept_team_of(f, &key, a) : m->team;
+}
+
+struct slice kept_team(const struct fsm *before, const struct fsm *after,
+                       const struct call_change *change, struct arena *a)
+{
+    const struct fsm *const sides[] = {before, after};
+    struct slice only = SLICE("");
+    struct resource r;
+
+    for (const struct cmd_resource_op *op = change->ops; op < change->ops + change->n_ops; op++) {
+        for (size_t i = 0; i < ARRAY_LEN(sides) && kept_affects_requests(op); i++) {
+            if (fsm_get(sides[i], op->kind, op->name, &r)) {
+                const struct slice team = kept_team_of(sides[i], &r, a);
+
+                if (team.n == 0 || (only.n > 0 && !slice_eq(team, only))) {
+                    return SLICE("");
+                }
+                only = team;
+            }
+        }
+    }
+    return only;
 }
 
 void kept_clear(struct api *a)

@@ -14,6 +14,9 @@ void kept_begin(struct call *c);
 void kept_finish(struct call *c, struct headers *h);
 /* Moves the caller's change @id into c->change.ops and c->change.kept. False if there is none. */
 bool kept_take(struct call *c, struct slice id);
+/* Any thread: returns the only team that @change applies to, or "". */
+struct slice kept_team(const struct fsm *before, const struct fsm *after,
+                       const struct call_change *change, struct arena *a);
 void kept_clear(struct api *a);
 
 #endif /* NODE_ADMIN_API_KEPT_H_ */

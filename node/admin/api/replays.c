@@ -157,7 +157,9 @@ static void replays_work(void *arg)
 {
     struct replay_job *j = arg;
     struct fsm_result tried = {.status = 0};
+    struct arena arena;
 
+    arena_init(&arena, NULL);
     if (j->proposed == NULL) { /* The live state may also have the changes of others by now. */
         const struct call_change *change = &j->call->change;
         const struct cmd cmd = {.type = CMD_RESOURCES,
@@ -165,10 +167,14 @@ static void replays_work(void *arg)
 
         j->cfg.proposed = j->proposed = fsm_try(j->present, &cmd, &tried);
         j->reader.err = tried.err;
+        if (j->reader.team.n == 0) { /* Busier teams would fill the sample. */
+            j->reader.team = arena_slice(&arena, kept_team(j->present, j->proposed, change, &arena));
+        }
     }
     fsm_transition_preview(j->proposed);
     j->replay = replay_new(&j->cfg);
     j->status = tried.status != 0 ? tried.status : replay_run(j->replay, &j->reader.err);
+    arena_deinit(&arena);
     fsm_free(j->present);
     fsm_free(j->proposed);
     thread_release_memory();

@@ -54,8 +54,11 @@ test('warnings of changes', async (t) => {
     fs.writeFileSync(editor, '#!/bin/sh\nsed -i "s/limit: .*/limit: 7/" "$1"\n', { mode: 0o700 });
     for (const line of ['team update support --models main/large', 'set key ci models=main/large', 'delete route smart',
       `apply -f ${fileOf('narrow.yaml', narrow)}`, `diff -f ${fileOf('narrow.yaml', narrow)}`, 'delete route smart --dry-run']) {
-      assert.match((await warned(line)).err,
-        /refused 8 requests in a sample of 18 requests since .* UTC:\n {2}team support: 8 requests of 1 key \(ci\) for smart: model_not_\w+\n$/, line);
+      const { err } = await warned(line);
+      assert.match(err,
+        /refused 8 requests in a sample of .* UTC:\n {2}team support: 8 requests of 1 key \(ci\) for smart: model_not_\w+\n$/, line);
+      // Busier teams must not crowd out the only one that a change names.
+      assert.match(err, line.includes('route') ? /sample of 18 requests/ : /sample of 10 requests/, line);
     }
     assert.match((await warned('edit budget calls', { env: { VISUAL: editor, EDITOR: editor } })).err,
       /team support: 3 requests of 1 key \(ci\) for main\/large, smart: budget_exceeded, by the budget calls\n/);
