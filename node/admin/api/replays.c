@@ -168,7 +168,8 @@ static void replays_work(void *arg)
         j->cfg.proposed = j->proposed = fsm_try(j->present, &cmd, &tried);
         j->reader.err = tried.err;
         if (j->reader.team.n == 0) { /* Busier teams would fill the sample. */
-            j->reader.team = arena_slice(&arena, kept_team(j->present, j->proposed, change, &arena));
+            j->reader.team =
+                arena_slice(&arena, kept_team(j->present, j->proposed, change, &arena));
         }
     }
     fsm_transition_preview(j->proposed);

@@ -29,6 +29,7 @@ static struct {
     struct row like, rows[1000];
     size_t n;
     struct slice team;
+    int (*sample)(void *arg, uint64_t *since_us, uint64_t until_us);
     int status;
     yyjson_doc *report;
 } t;
@@ -153,8 +154,9 @@ static void propose(enum kind kind, const char *name, const char *spec)
     struct fsm_result result;
     struct fsm *after = fsm_try(
         t.kit.f, &(struct cmd){.type = CMD_RESOURCES, .resources = {.ops = &op, .n = 1}}, &result);
-    struct replay *r = replay_new(&(struct replay_cfg){
-        t.kit.f, after, &op, 1, MIDNIGHT_US, KIT_T0 * 1000, true, t.team, .read = read_backward});
+    struct replay *r =
+        replay_new(&(struct replay_cfg){t.kit.f, after, &op, 1, MIDNIGHT_US, KIT_T0 * 1000, true,
+                                        t.team, .read = read_backward, .sample = t.sample});
     struct jsonw w;
     struct buf out;
 
@@ -318,6 +320,26 @@ static void test_memory_is_short(void **state)
     t.status = Q_EBUSY;
     propose(KIND_KEY, "k", NULL);
     assert_non_null(strstr(found(""), "limits.memory"));
+}
+
+static int sample_nothing(void *arg, uint64_t *since_us, uint64_t until_us)
+{
+    (void)arg;
+    *since_us = until_us - 1;
+    return 0;
+}
+
+static void test_a_sample_builds_no_large_views(void **state)
+{
+    (void)state;
+    t.sample = sample_nothing;
+    propose(KIND_KEY, "k", NULL);
+    for (int i = 0; i < 52000; i++) {
+        put(KIND_KEY, arena_printf(&t.arena, "k%d", i), "{'team':'t'," KIT_MAC "}");
+    }
+    t.status = Q_EBUSY;
+    propose(KIND_KEY, "k", NULL);
+    assert_non_null(strstr(found(""), "too many keys"));
 }
 
 #define AMPLE     TEAM "'unit':'usd','limit':'1000','window':{'every':'day'}"
@@ -863,6 +885,7 @@ int main(void)
         TEST(test_windows),
         TEST(test_ledger_knows_more_than_records),
         TEST(test_reservations),
+        TEST(test_a_sample_builds_no_large_views),
         TEST(test_older_records),
         TEST(test_the_bound_has_the_recorded_facts),
         TEST(test_the_translator_judges_a_move),
