@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/net/loop.h"
 #include "base/spec/field.h"
+#include "base/spec/spec.h"
 #include "node/telemetry/query/cluster_query.h"
 
 #define KEPT_MAX       16
