@@ -13,7 +13,7 @@
 #define REPLAY_BOUNDED_PERCENT  10 /* The bounds of more requests would make the range useless. */
 #define REPLAY_RESOURCE_BYTES   2048 /* About what two views take for a key, budget or limit. */
 #define REPLAY_SMALL_BYTES      (1u << 20)   /* Such views are built even if memory is short. */
-#define REPLAY_SAMPLE_BYTES     (100u << 20) /* A sample follows every change, so it must be cheap. */
+#define REPLAY_SAMPLE_BYTES     (100u << 20) /* Every change asks for a sample. */
 
 struct replay *replay_new(const struct replay_cfg *cfg)
 {
