@@ -63,11 +63,11 @@ function TeamTable(): JSX.Element {
     const valid = (team: Team): number | undefined => keys && (counts.get(team.name) ?? 0);
     return [
       nameColumn('Team'),
-      { id: 'state', title: 'Status', width: 110, value: state, cell: (t) => <State status={state(t)} /> },
-      { id: 'budget', title: 'Budget', width: 260, value: (t) => budgetOf(byName.get(t.name)) },
-      { id: 'org', title: 'Organization', phone: 'none', value: (t) => t.spec.org },
-      { id: 'records', title: 'Logging', phone: 'none', hidden: true, value: (t) => recorded(t.spec) },
-      { id: 'keys', title: 'Active keys', numeric: true, value: valid, cell: (t) => count(valid(t)) },
+      { id: 'state', title: 'Status', width: 100, value: state, cell: (t) => <State status={state(t)} /> },
+      { id: 'budget', title: 'Budget', width: 220, value: (t) => budgetOf(byName.get(t.name)) },
+      { id: 'org', title: 'Organization', phone: 'none', width: 110, value: (t) => t.spec.org },
+      { id: 'records', title: 'Logging', phone: 'none', value: (t) => recorded(t.spec) },
+      { id: 'keys', title: 'Active keys', numeric: true, width: 100, value: valid, cell: (t) => count(valid(t)) },
       ...activity,
     ];
   }, [keys, statuses, activity]);
