@@ -94,7 +94,8 @@ class ContainerTest(unittest.TestCase):
         self.assert_link_shows_provider(run("podman", "logs", *containers()))
 
         shell = ("podman", "exec", *containers(), "bash", "-ec")
-        example = re.search(r"(?<=\$KEY )(quoratectl run .*?'\n)(?=quoratectl)", Path("docs/tutorial/quick-start.md").read_text(), re.S)[1]
+        page = Path("docs/tutorial/quick-start.md").read_text()
+        example = re.search(r"(?<=\$KEY )(quoratectl run .*?'\n)(?=quoratectl)", page, re.S)[1]
         self.assertRegex(run(*shell, example), r"(?s)Hello.*spent 0\.0*[1-9]\d* of 2 USD")
         created = run(*shell, "quoratectl team create small --budget 2requests/year; quoratectl key create --team small")
         capped = re.search(r"qk-[\w-]+", created)[0]
