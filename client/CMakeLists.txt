@@ -20,6 +20,7 @@ q_library(client
         cmd/edit/budget_alert.c cmd/edit/changes.c cmd/edit/cmd_change.c cmd/edit/cmd_edit.c cmd/edit/cmd_recommend.c
         cmd/edit/cmd_set.c cmd/edit/draft.c
         cmd/edit/draft_write.c cmd/edit/editor.c cmd/edit/scope.c cmd/edit/titles.c cmd/edit/update.c
+        cmd/edit/budget_facts.c
         cmd/records/cmd_cache_misses.c cmd/records/cmd_comment.c cmd/records/cmd_dataset.c cmd/records/cmd_erase.c
         cmd/records/cmd_experiment.c cmd/records/cmd_parts.c cmd/records/cmd_query.c cmd/records/cmd_requests.c
         cmd/records/cmd_top.c

@@ -114,6 +114,7 @@
     X(SAVE, "--save", true)                      \
     X(REPLAY, "--replay", true)                  \
     X(NO_PREVIEW, "--no-preview", false)         \
+    X(COUNT_SPENT, "--count-spent", false)       \
     X(FAIL_ON, "--fail-on", true)                \
     X(APPLY, "--apply", false)                   \
     X(ALLOW_WIDER, "--allow-wider", false)       \

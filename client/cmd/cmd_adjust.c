@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "client/cmd/cmd.h"
+#include "client/cmd/edit/budget_facts.h"
 #include "client/terminal.h"
 
 /* The key makes a change happen once, however often it is sent: the next endpoint is tried when one
@@ -75,6 +76,28 @@ static void adjust_until(struct jsonw *w, const char *text)
     jsonw_kstr(w, "until", text);
 }
 
+/* Says which of a value's two overrides holds. */
+static void override_explain(struct cli *cli, bool clear)
+{
+    const char *name = cli->args.words[0];
+    yyjson_val *status = NULL;
+
+    (void)fflush(stdout);
+    if (cli_opt(cli, OPT_ALL) && !clear) {
+        terminal_eprintf(
+            "  Each value, also a new one, has its own limit of %s. A value's own override\n"
+            "  holds instead if that is higher, or below the budget's limit.\n",
+            cli->args.words[1]);
+    } else if (strchr(name, '/') != NULL &&
+               cli_peek(cli, cli_path(cli, "/admin/v1/budgets/%s/status", name), &status) == 200 &&
+               yyjson_obj_get(status, "override_until") != NULL &&
+               (clear ||
+                strtod(cli_text(status, "limit", ""), NULL) > strtod(cli->args.words[1], NULL))) {
+        terminal_eprintf("  The override for all values holds until %s, with a limit of %s.\n",
+                         cli_text(status, "override_until", ""), cli_text(status, "limit", ""));
+    }
+}
+
 int cmd_budget_override(struct cli *cli)
 {
     bool clear = cli_opt(cli, OPT_CLEAR) != NULL;
@@ -96,6 +119,9 @@ int cmd_budget_override(struct cli *cli)
         jsonw_kstr(&w, "limit", cli->args.words[1]);
         adjust_until(&w, cli_opt(cli, OPT_UNTIL));
     }
+    if (cli_opt(cli, OPT_ALL)) {
+        jsonw_kbool(&w, "all", true);
+    }
     jsonw_kstr(&w, "reason", cli_opt(cli, OPT_REASON));
     adjust_key(cli, &w);
     jsonw_obj_end(&w);
@@ -103,6 +129,8 @@ int cmd_budget_override(struct cli *cli)
     if (rc == CLI_OK) {
         terminal_printf("budget %s: %s\n", cli->args.words[0],
                         clear ? "override cleared" : "overridden");
+        override_explain(cli, clear);
+        rc = budget_facts_report(cli, cli->args.words[0], BUDGET_CHANGED);
     }
     return rc;
 }

@@ -9,6 +9,7 @@
 #include "base/spec/spec.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_apply.h"
+#include "client/cmd/edit/budget_facts.h"
 #include "client/cmd/missing_settings.h"
 #include "client/output.h"
 #include "client/prune.h"
@@ -105,6 +106,7 @@ int cmd_apply_file(struct cli *cli, struct file *f)
     if (rc == CLI_OK) {
         apply_show(cli, doc, f, 0, f->n);
         missing_settings_add(&missing, doc, &f->arena);
+        budget_facts_of_file(cli, f, doc);
     } else if (rc == CLI_TOO_LARGE) {
         rc = apply_parts(cli, f, &missing);
     }

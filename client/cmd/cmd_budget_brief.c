@@ -46,7 +46,8 @@ static const char *brief_format(struct arena *a, yyjson_val *status, double v)
 
 static const char *brief_amount(struct arena *a, yyjson_val *status, const char *key)
 {
-    return brief_format(a, status, brief_number(status, key));
+    return yyjson_obj_get(status, key) != NULL ? brief_format(a, status, brief_number(status, key))
+                                               : "-";
 }
 
 static const char *brief_limit(struct arena *a, yyjson_val *status)
@@ -91,8 +92,12 @@ static const char *brief_status(struct arena *a, yyjson_val *status, int64_t now
     const bool is_hard = strcmp(cli_text(status, "mode", "hard"), "hard") == 0;
 
     if (yyjson_is_true(yyjson_obj_get(status, "refusing")) ||
-        (is_hard && brief_number(status, "left") <= 0)) {
+        (is_hard && strtod(cli_text(status, "left", "1"), NULL) <= 0)) {
         return "refusing requests";
+    }
+    if (is_hard && yyjson_obj_get(status, "each") != NULL &&
+        yyjson_obj_get(status, "left") == NULL) {
+        return arena_printf(a, "for each %s", cli_text(status, "each", ""));
     }
     if (!is_hard) {
         return brief_number(status, "overrun") > 0 ? "over, not enforced" : "not enforced";
@@ -144,10 +149,13 @@ static struct brief_row brief_row(struct arena *a, yyjson_val *status, int64_t n
 {
     const double used = brief_number(status, "used_percent");
 
-    return (struct brief_row){
-        {cli_text(status, "name", ""), brief_amount(a, status, "spent"), brief_limit(a, status),
-         used > 999 ? ">999%" : arena_printf(a, "%.0f%%", used), brief_status(a, status, now_ms)},
-        brief_notes(a, status, now_ms)};
+    return (struct brief_row){{cli_text(status, "name", ""), brief_amount(a, status, "spent"),
+                               brief_limit(a, status),
+                               yyjson_obj_get(status, "used_percent") == NULL ? ""
+                               : used > 999                                   ? ">999%"
+                                            : arena_printf(a, "%.0f%%", used),
+                               brief_status(a, status, now_ms)},
+                              brief_notes(a, status, now_ms)};
 }
 
 void cmd_budget_brief_cells(struct jsonw *w, yyjson_val *budget, struct arena *a)

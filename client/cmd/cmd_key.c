@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/text/split.h"
 #include "client/cmd/cmd.h"
+#include "client/cmd/edit/budget_facts.h"
 #include "client/cmd/edit/draft.h"
 #include "client/terminal.h"
 #include "raft/state/child/child.h"
@@ -132,6 +133,9 @@ int cmd_key_create(struct cli *cli)
                 terminal_eprintf("The key has its own %s.\n", kind_name(p->update.kind));
             }
             draft_report_choices(p);
+        }
+        if (changes_find(&d.changes, KIND_BUDGET, NULL) != NULL) {
+            budget_facts_of_key(cli, cli_text(doc, "id", ""));
         }
         cli_warn(doc);
     }

@@ -14,7 +14,7 @@ q_library(raft_state
     credit/credit_apply.c credit/credit_cmd.c credit/credit_ledger.c credit/credit_pending.c credit/credit_record.c
     credit/credit_release.c
     each/fsm_each.c each/fsm_each_read.c each/fsm_each_sweep.c each/fsm_each_team.c each/fsm_open.c each/ledger_each.c
-    each/ledger_book.c each/ledger_merge.c
+    each/ledger_book.c each/ledger_merge.c each/ledger_raise.c
     forecast/forecast.c forecast/ledger_forecast.c
     incidents/incident.c incidents/incident_json.c incidents/incident_record.c
     incidents/incident_uncounted.c

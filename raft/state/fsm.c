@@ -18,6 +18,7 @@
 #include "raft/state/each/fsm_open.h"
 #include "raft/state/each/ledger_book.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/each/ledger_raise.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
 #include "raft/state/ledger_import.h"
@@ -512,6 +513,7 @@ int fsm_account_alone(const struct fsm *f, uint64_t acct, struct account_view *r
 {
     struct ledger_account a;
     struct ledger_window w;
+    struct ledger_override holds;
     uint32_t wid;
     int64_t end_ms;
 
@@ -519,6 +521,7 @@ int fsm_account_alone(const struct fsm *f, uint64_t acct, struct account_view *r
         return Q_ENOTFOUND;
     }
     w = a.cur;
+    holds = ledger_raise_limit(f, &a);
     if (f->s.now_ms >= w.end_ms && ledger_window_now(f, &a, &wid, &end_ms)) {
         w = wid > w.wid ? (struct ledger_window){.limit = w.limit} : w;
         w.wid = wid;
@@ -533,10 +536,9 @@ int fsm_account_alone(const struct fsm *f, uint64_t acct, struct account_view *r
                                  .live = a.live,
                                  .pending = w.end_ms == LEDGER_PENDING,
                                  .wid = w.wid,
-                                 .limit = ledger_limit(f, &a),
+                                 .limit = holds.limit,
                                  .base = a.base,
-                                 .override_until_ms =
-                                     a.ovr_until_ms > f->s.now_ms ? a.ovr_until_ms : 0,
+                                 .override_until_ms = holds.until_ms,
                                  .posted = w.posted,
                                  .held = w.held,
                                  .presumed = w.presumed,

@@ -6,6 +6,7 @@
  * ledger only after that. */
 #include "base/check.h"
 #include "raft/state/conditions/fsm_condition.h"
+#include "raft/state/each/ledger_raise.h"
 #include "raft/state/fsm_annotation.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
@@ -509,6 +510,7 @@ static void fsm_resource_effect(struct fsm *f, const struct cmd_resource_op *op,
     }
     if (op->kind == KIND_BUDGET) {
         month_account_follow(f, op->name, op->is_delete ? NULL : &s->budget);
+        ledger_raise_follow(f, op->name, op->is_delete ? NULL : &s->budget);
     }
     if (op->is_delete && f->tables[FSM_T_CONDITION].n > 0) {
         fsm_condition_drop(f, op->kind, op->name);

@@ -9,6 +9,7 @@
 #include "raft/state/child/child_tree.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/each/ledger_raise.h"
 #include "raft/state/ledger_import.h"
 #include "raft/state/ledger_loss.h"
 #include "raft/state/sums.h"
@@ -43,7 +44,7 @@ static void ledger_close_window(struct fsm *f, struct ledger_account *a,
 
 i128 ledger_limit(const struct fsm *f, const struct ledger_account *a)
 {
-    return f->s.now_ms < a->ovr_until_ms ? a->ovr_limit : a->base;
+    return ledger_raise_limit(f, a).limit;
 }
 
 bool ledger_window_at(const struct fsm *f, const struct ledger_account *a, int64_t at_ms,
@@ -143,6 +144,12 @@ static bool ledger_roll(struct fsm *f, struct ledger_account *a)
     uint32_t wid, no;
     int64_t end_ms;
 
+    if (a->cur.limit != limit && !a->prepaid && f->s.level >= EACH_LEVEL_RAISE &&
+        spec_is_child(a->budget)) {
+        a->cur.limit = limit; /* A raise has begun or ended. */
+        sums_settle_ceiling(&a->cur);
+        changed = true;
+    }
     if (a->every == WINDOW_ROLLING) {
         changed = sums_expire(f, a) || changed;
         ledger_event_rearm(a, &a->cur);

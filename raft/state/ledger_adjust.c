@@ -19,6 +19,7 @@
 #include "raft/state/child/child_tree.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/each/ledger_raise.h"
 #include "raft/state/fsm_annotation.h"
 #include "raft/state/ledger_import.h"
 #include "raft/state/ledger_loss.h"
@@ -403,7 +404,7 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
     struct ledger_at at;
     struct cmd difference;
 
-    if (adjust_is_done(f, c, ret)) {
+    if (adjust_is_done(f, c, ret) || ledger_raise_apply(f, c, &audit, ret)) {
         return;
     }
     if (!ledger_account(f, ledger_budget_account(f, c->adjust.budget), &a) ||

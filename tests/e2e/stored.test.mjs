@@ -23,6 +23,7 @@ import { checkIncidents } from '../fixtures/sample-incidents.mjs';
 import { checkLostCalls } from '../fixtures/sample-lost-calls.mjs';
 import { checkLevelChange } from '../fixtures/sample-level-change.mjs';
 import { checkOverdrafts } from '../fixtures/sample-overdrafts.mjs';
+import { checkRaise } from '../fixtures/sample-raise.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
 import { checkManagedKey } from '../fixtures/sample-managed-key.mjs';
@@ -285,6 +286,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await checkUnknownItem(c);
     await checkLostCalls(c, said.lostCalls);
     await checkOverdrafts(c, said.overdrafts);
+    if (said.raise) await checkRaise(c);
     await checkLevelChange(c, said.levelChange);
   });
 }

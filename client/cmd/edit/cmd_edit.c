@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "client/cmd/cmd.h"
+#include "client/cmd/edit/budget_facts.h"
 #include "client/cmd/edit/editor.h"
 #include "client/cmd/edit/update.h"
 #include "client/file.h"
@@ -114,6 +115,9 @@ static int edit_save(struct update *u, struct edit_versions *e, struct slice tex
             terminal_eprintf("%s %s: unchanged\n", kind_name(u->kind), u->name);
         } else {
             rc = update_commit(u, e, edit_change);
+            if (rc == CLI_OK && u->kind == KIND_BUDGET) {
+                rc = budget_facts_report(u->cli, u->name, BUDGET_CHANGED);
+            }
         }
     }
     file_deinit(u->cli, &f);

@@ -1,6 +1,7 @@
 /* The commands that write the fields of a resource: create, update and set. */
 #include "client/cmd/cmd.h"
 #include "client/cmd/edit/budget_alert.h"
+#include "client/cmd/edit/budget_facts.h"
 #include "client/cmd/edit/draft.h"
 #include "client/preview/preview.h"
 #include "client/update/flag.h"
@@ -39,10 +40,27 @@ static int set_complete(struct draft *d)
     return d->kind == KIND_GUARDRAIL ? set_check_by_name(d) : CLI_OK;
 }
 
+static int set_report_budget(const struct draft *d)
+{
+    const bool has_new_owner =
+        d->kind != KIND_BUDGET && d->kind != KIND_USER && d->verb == DRAFT_CREATE;
+
+    for (const struct draft_part *p = d->parts; p < d->parts + d->n_parts; p++) {
+        if (p->update.kind == KIND_BUDGET && d->kind != KIND_ALERT) {
+            return budget_facts_report(d->cli, p->update.name,
+                                       has_new_owner            ? BUDGET_WITH_OWNER
+                                       : p->update.item == NULL ? BUDGET_NEW
+                                                                : BUDGET_CHANGED);
+        }
+    }
+    return CLI_OK;
+}
+
 /* With KIND_N_, the first argument is the kind. */
 static int set_run(struct cli *cli, enum draft_verb verb, enum kind kind)
 {
-    const bool names_kind = kind == KIND_N_;
+    const bool names_kind = kind == KIND_N_, counts = cli_opt(cli, OPT_COUNT_SPENT) != NULL;
+    const bool is_preview = preview_flag(cli) != NULL;
     struct draft d;
     int rc = preview_check_flags(cli);
 
@@ -53,17 +71,28 @@ static int set_run(struct cli *cli, enum draft_verb verb, enum kind kind)
         (void)kind_parse(slice_str(cli->args.words[0]), &kind);
     }
     rc = draft_init(&d, cli, verb, kind, names_kind);
-    if (rc == CLI_OK && verb == DRAFT_CREATE) {
+    if (rc == CLI_OK && counts && is_preview) {
+        rc =
+            cli_fail(CLI_USAGE,
+                     "--count-spent cannot be previewed; without it, the command shows the amount");
+    } else if (rc == CLI_OK && counts && kind != KIND_BUDGET &&
+               (kind == KIND_ALERT || changes_find(&d.changes, KIND_BUDGET, NULL) == NULL)) {
+        rc = cli_fail(CLI_USAGE, "--count-spent is for a budget, so it needs --budget");
+    } else if (rc == CLI_OK && verb == DRAFT_CREATE) {
         rc = set_complete(&d);
-    } else if (rc == CLI_OK && d.changes.first == NULL) {
+    } else if (rc == CLI_OK && d.changes.first == NULL && !counts) {
         rc = cli_fail(CLI_USAGE,
                       "the command is missing an argument: FIELD=VALUE, or a flag from 'quoratectl "
                       "%s update --help'",
                       kind_name(kind));
     }
-    rc = rc != CLI_OK ? rc : draft_write(&d, names_kind ? NULL : "");
-    if (rc == CLI_OK && preview_flag(cli) == NULL) {
+    if (rc == CLI_OK) {
+        rc = counts && d.changes.first == NULL ? draft_prepare(&d)
+                                               : draft_write(&d, names_kind ? NULL : "");
+    }
+    if (rc == CLI_OK && !is_preview) {
         budget_alert_record(&d);
+        rc = set_report_budget(&d);
     }
     draft_deinit(&d);
     return rc;

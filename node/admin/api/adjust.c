@@ -2,6 +2,7 @@
  *
  *   POST budgets/{name}/adjust    {"amount": "+50", "reason": "...", "key": "..."}
  *   POST budgets/{name}/override  {"limit": "500", "until": TIME, "reason": "...", "key": "..."}
+ *                                 with "all": true, for all values of a budget with `each`
  *   POST budgets/{name}/resolve   {"node": "n2", "actual": "1.5", "reason": "...", "key": "..."}
  *                                 without a node: of what is unconfirmed
  *                                 {"doubt": "5.2", ...} frees up to that much doubt
@@ -17,12 +18,14 @@
 #include "node/admin/api/budgets.h"
 #include "raft/command/reason.h"
 #include "raft/state/each/fsm_each_read.h"
+#include "raft/state/each/ledger_raise.h"
 #include "raft/state/ledger.h"
 
 struct adjustment {
     enum cmd_adjust what;
     struct slice budget, amount, key, reason, node; /* In the call's arena. */
     int64_t until_ms;
+    bool is_for_all; /* It raises all values of a budget with `each`. */
     bool is_settled; /* Nothing was presumed of @node when the command was submitted. */
 };
 
@@ -79,6 +82,35 @@ static bool adjust_wants_amount(const struct adjustment *a)
            (a->what == CMD_ADJUST_RESOLVE && a->amount.n > 0);
 }
 
+static void adjust_run(struct call *c);
+
+/* Gives the account, or only the unit for all values. Returns false if the call cannot go on. */
+static bool adjust_find(struct call *c, const struct adjustment *a, struct account_view *ret)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct resource b;
+    struct spec s;
+    const bool exists = fsm_get(f, KIND_BUDGET, a->budget, &b);
+    const bool has_each = exists && budgets_has_each(c, &b, &s);
+
+    if (!a->is_for_all && !(has_each && a->what == CMD_ADJUST_OVERRIDE) &&
+        fsm_account_by_budget(f, a->budget, ret) == 0) {
+        return true;
+    }
+    if (!a->is_for_all || !exists) {
+        budgets_not_found(c, a->budget);
+    } else if (!has_each) {
+        call_error(c, 400, "invalid_request", "all: budget %.*s has no `each`.",
+                   SLICE_FMT(a->budget));
+    } else if (fsm_level(f) >= EACH_LEVEL_RAISE) {
+        *ret = (struct account_view){.unit = s.budget.unit};
+        return true;
+    } else if (!call_awaits_level(c, adjust_run)) {
+        call_error(c, 409, "conflict", "all: this needs the upgrade to be finalized.");
+    }
+    return false;
+}
+
 static void adjust_run(struct call *c)
 {
     struct adjustment *a = CALL_STATE(c, adjustment);
@@ -86,8 +118,7 @@ static void adjust_run(struct call *c)
     struct cmd cmd = {.type = CMD_ADJUST};
     struct account_view v;
 
-    if (fsm_account_by_budget(consensus_fsm(k), a->budget, &v) != 0) {
-        budgets_not_found(c, a->budget);
+    if (!adjust_find(c, a, &v)) {
         return;
     }
     if (a->what == CMD_ADJUST_DOUBT && fsm_level(consensus_fsm(k)) < BUDGET_LEVEL_BREAKS) {
@@ -131,6 +162,7 @@ static bool adjust_read(struct call *c, struct adjustment *a, const char *amount
     a->key = call_member(c, "key");
     a->reason = call_member(c, "reason");
     a->node = call_member(c, "node");
+    a->is_for_all = yyjson_is_true(yyjson_obj_get(c->input.body, "all"));
     if (a->reason.n == 0 || a->reason.n > CMD_REASON_BYTES_MAX || a->key.n > NAME_BYTES_MAX) {
         call_refuse(c, 400, "invalid_request",
                     "Expected a reason of 1 to %d bytes and a key of at most %d.",

@@ -8,6 +8,7 @@
 #include "node/gov/view/view_rules.h"
 #include "raft/state/credit/credit.h"
 #include "raft/state/each/fsm_each_read.h"
+#include "raft/state/each/ledger_raise.h"
 
 bool applies_read(const struct applies *a, enum kind k, struct slice name, struct spec *ret)
 {
@@ -92,6 +93,7 @@ static void applies_read_account(const struct applies *a, struct applies_rule *r
 
     r->account = (struct account_view){.unit = b->unit, .limit = b->limit};
     if (r->each.n > 0 && !spec_is_child(r->name)) {
+        r->account = ledger_raise_unused(f, r->name, b);
         return;
     }
     r->name = fsm_each_read_name(f, r->name, a->arena);

@@ -11,6 +11,7 @@
 #include "raft/state/credit/credit.h"
 #include "raft/state/each/fsm_each_read.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/each/ledger_raise.h"
 #include "raft/state/forecast/ledger_forecast.h"
 #include "raft/state/incidents/incident.h"
 #include "raft/state/ledger.h"
@@ -58,7 +59,7 @@ void budgets_report_end(struct budget_report *r)
     strmap_deinit(&r->changed);
 }
 
-static bool budget_has_each(struct call *c, const struct resource *b, struct spec *ret)
+bool budgets_has_each(struct call *c, const struct resource *b, struct spec *ret)
 {
     struct errmsg err = {{0}};
 
@@ -72,10 +73,11 @@ void budgets_not_found(struct call *c, struct slice name)
     struct spec spec;
 
     if (fsm_get(consensus_fsm(c->api->cfg.consensus), KIND_BUDGET, name, &b) &&
-        subtree_shows(c, KIND_BUDGET, name) && budget_has_each(c, &b, &spec)) {
+        subtree_shows(c, KIND_BUDGET, name) && budgets_has_each(c, &b, &spec)) {
         call_error(c, 404, "not_found",
                    "Budget %.*s is separate for each %.*s. Name one as %.*s/VALUE; "
-                   "`quoratectl budget status` lists those in use.",
+                   "`quoratectl budget status` lists those in use, and `budget override "
+                   "--all` raises all of them.",
                    SLICE_FMT(name), SLICE_FMT(spec.budget.each), SLICE_FMT(name));
         return;
     }
@@ -233,6 +235,15 @@ static void budget_uncounted_json(struct incident_uncounted u, enum unit unit, s
     }
 }
 
+static void budget_limit_json(const struct account_view *a, struct jsonw *w)
+{
+    budgets_amount(w, "limit", a->limit, a->unit);
+    if (a->override_until_ms > 0) {
+        budgets_amount(w, "stated_limit", a->base, a->unit);
+        budgets_time(w, "override_until", a->override_until_ms);
+    }
+}
+
 static void budget_json(const struct budget_report *r, const struct account_view *a,
                         struct jsonw *w)
 {
@@ -248,11 +259,7 @@ static void budget_json(const struct budget_report *r, const struct account_view
         budget_credit_json(r, a->limit - a->posted - a->presumed, credit_pending_of(r->fsm, name),
                            w);
     }
-    budgets_amount(w, "limit", a->limit, a->unit);
-    if (a->override_until_ms > 0) {
-        budgets_amount(w, "stated_limit", a->base, a->unit);
-        budgets_time(w, "override_until", a->override_until_ms);
-    }
+    budget_limit_json(a, w);
     budgets_amount(w, "spent", a->posted, a->unit);
     budgets_amount(w, "unconfirmed", a->unsure - a->doubt, a->unit);
     budget_doubt_json(r->fsm, name, a->doubt, a->unit, w);
@@ -285,7 +292,7 @@ static bool budget_read_parent(struct call *c, struct slice name, struct spec *r
 
     return spec_is_child(name) &&
            fsm_get(listing_fsm(c), KIND_BUDGET, slice_of(name.p, slice_find(name, '/')), &b) &&
-           budget_has_each(c, &b, ret);
+           budgets_has_each(c, &b, ret);
 }
 
 void budgets_status(struct call *c)
@@ -399,6 +406,7 @@ static void budget_summary_totals(const struct budget_report *r, const struct bu
                                   struct jsonw *w)
 {
     const struct spec_budget *b = &s->spec.budget;
+    const struct account_view unused = ledger_raise_unused(r->fsm, s->name, b);
     struct credit_budget totals = {.accounts = 0};
     char window[WINDOW_TEXT_BYTES];
 
@@ -413,7 +421,7 @@ static void budget_summary_totals(const struct budget_report *r, const struct bu
                            credit_pending_of_budget(r->fsm, s->name), w);
     }
     budgets_amount(w, "presumed", b->prepaid ? totals.presumed : s->presumed, b->unit);
-    budgets_amount(w, "limit", b->limit, b->unit);
+    budget_limit_json(&unused, w);
     budgets_amount(w, "spent", b->prepaid ? totals.charges : s->spent, b->unit);
     budget_doubt_json(r->fsm, s->name, s->doubt, b->unit, w);
     budget_uncounted_json(s->uncounted, b->unit, w);
@@ -487,7 +495,7 @@ void budgets_values(struct call *c)
     if (!fsm_get(listing_fsm(c), KIND_BUDGET, c->wanted, &b) ||
         !subtree_shows(c, KIND_BUDGET, c->wanted)) {
         budgets_not_found(c, c->wanted);
-    } else if (!budget_has_each(c, &b, &l->summary.spec)) {
+    } else if (!budgets_has_each(c, &b, &l->summary.spec)) {
         call_error(c, 400, "invalid_request", "Budget %.*s has no `each`.", SLICE_FMT(c->wanted));
     } else {
         l->summary.limit = call_number(c, "limit", BUDGET_VALUES);
@@ -547,7 +555,7 @@ static void budget_list_budget(struct call *c, struct budget_list *l)
         return;
     }
     has_account = fsm_account_by_budget(l->report.fsm, b.name, &a) == 0;
-    if (l->folds && !(has_account && a.live) && budget_has_each(c, &b, &l->summary.spec)) {
+    if (l->folds && !(has_account && a.live) && budgets_has_each(c, &b, &l->summary.spec)) {
         budget_summary_begin(c, &l->summary, b.name, SLICE(""));
     } else if (has_account) {
         budget_json(&l->report, &a, &l->listing.w);

@@ -10,6 +10,8 @@ struct call;
 
 /* Raft loop: responds with 404, and asks for a value if @name is a budget with `each`. */
 void budgets_not_found(struct call *c, struct slice name);
+/* Parses the budget @b, and returns whether it has `each`. */
+bool budgets_has_each(struct call *c, const struct resource *b, struct spec *ret);
 /* Raft loop. Returns what the caller may add to their budget @b after a fresh login. */
 struct self_budget;
 struct budget_step budgets_own_step(const struct call *c, const struct self_budget *b);

@@ -164,6 +164,19 @@ static bool merge_read_parent(struct fsm *f, struct slice budget, struct spec *r
            slice_eq(ret->budget.each, SLICE("user")) && !ret->budget.prepaid;
 }
 
+/* Reads an account with only its own override, because a raise of all values must not move. */
+static int merge_account(const struct fsm *f, struct slice budget, struct account_view *ret)
+{
+    const int rv = fsm_account_alone(f, ledger_budget_account(f, budget), ret);
+    struct ledger_account a;
+
+    if (rv == 0 && ret->override_until_ms > 0 && ledger_account(f, ret->acct, &a)) {
+        ret->override_until_ms = a.ovr_until_ms > f->s.now_ms ? a.ovr_until_ms : 0;
+        ret->limit = ret->override_until_ms > 0 ? a.ovr_limit : a.base;
+    }
+    return rv;
+}
+
 /* A new account is idle, so no quota can refuse it. An idle one catches up with its parent. */
 static void merge_open(struct fsm *f, const struct spec_budget *parent, struct slice budget,
                        struct account_view *ret)
@@ -174,7 +187,7 @@ static void merge_open(struct fsm *f, const struct spec_budget *parent, struct s
         ledger_budget_set(f, budget, parent);
         ledger_budget_drop(f, budget);
     }
-    rv = fsm_account_alone(f, ledger_budget_account(f, budget), ret);
+    rv = merge_account(f, budget, ret);
     ASSERT(rv == 0);
 }
 
@@ -255,7 +268,7 @@ static void merge_accounts(struct fsm *f, const struct spec_budget *parent, stru
 {
     struct account_view was = {.acct = 0}, is;
 
-    (void)fsm_account_alone(f, ledger_budget_account(f, from), &was);
+    (void)merge_account(f, from, &was);
     merge_freeze(f, from);
     /* A soft account has no credit to return, and under a new number it would miss late reports. */
     if (parent->mode == SPEC_MODE_HARD && was.posted + was.held + was.presumed > 0) {
@@ -325,7 +338,7 @@ static bool merge_is_due(const struct fsm *f, struct slice from, struct slice to
 {
     struct account_view v;
 
-    return fsm_account_alone(f, ledger_budget_account(f, from), &v) == 0 &&
+    return merge_account(f, from, &v) == 0 &&
            (v.live || v.posted > 0 || v.override_until_ms > 0 ||
             (v.held + v.presumed > 0 && !slice_eq(merge_successor(f, from), to)));
 }
@@ -486,9 +499,8 @@ void ledger_merge_opened(struct fsm *f, struct slice parent, struct slice value)
         return;
     }
     merge_link(f, &s.budget, from, to);
-    if (merge_is_lowered(f) && fsm_account_alone(f, ledger_budget_account(f, from), &was) == 0 &&
-        fsm_account_alone(f, ledger_budget_account(f, to), &is) == 0 &&
-        was.override_until_ms == 0 && is.override_until_ms > 0) {
+    if (merge_is_lowered(f) && merge_account(f, from, &was) == 0 &&
+        merge_account(f, to, &is) == 0 && was.override_until_ms == 0 && is.override_until_ms > 0) {
         merge_set_override(f, &was, is.limit, is.override_until_ms);
     }
 }

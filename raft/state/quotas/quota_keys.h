@@ -6,6 +6,7 @@
 enum quota_record {
     QUOTA_KEY_MERGE_NOTE = 'G', /* each/ledger_merge.c */
     QUOTA_KEY_IMPORT = 'I',     /* ledger_import.c */
+    QUOTA_KEY_RAISE = 'R',      /* each/ledger_raise.c */
     QUOTA_KEY_TEAM_SINCE = 'T', /* quotas/team_since.c */
     QUOTA_KEY_BOOK = 'b',       /* each/ledger_book.c */
     QUOTA_KEY_EACH_COUNT = 'e', /* each/fsm_each_team.c */

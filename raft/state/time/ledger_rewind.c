@@ -133,6 +133,7 @@ static void rewind_account(struct fsm *f, struct ledger_account *a, const struct
 void ledger_rewind(struct fsm *f, const struct rewind *r)
 {
     ledger_calendar_rewind(f);
+    ledger_raise_rewind(f, r);
     for (struct ledger_account a = {0}; ledger_account_next(f, &a);) {
         rewind_account(f, &a, r);
     }

@@ -3,6 +3,7 @@
 #include "node/admin/api/budgets.h"
 #include "node/admin/self/entitlements.h"
 #include "raft/state/credit/credit.h"
+#include "raft/state/each/ledger_raise.h"
 
 /* Returns false if @b has no account yet, and then describes the one that it would get. */
 static bool budget_own_account(const struct fsm *f, const struct self_budget *b,
@@ -11,7 +12,7 @@ static bool budget_own_account(const struct fsm *f, const struct self_budget *b,
     const bool has_account = fsm_account_by_budget(f, b->name, ret) == 0;
 
     if (!has_account) {
-        *ret = (struct account_view){.unit = b->spec.unit, .limit = b->spec.limit};
+        *ret = ledger_raise_unused(f, b->name, &b->spec);
     }
     if (!ret->live) {
         budgets_follow(ret, &b->spec);

@@ -16,6 +16,8 @@
 #include "node/pipeline/attempt/money/rate_bound.h"
 #include "node/pipeline/request/key_cure.h"
 
+#define RETRY_MINUTE_MS 62000 /* The longest wait under a limit per minute. */
+
 static void attempt_permitted(void *owner, const struct permit_refusal *why)
 {
     struct attempt *a = owner;
@@ -214,8 +216,10 @@ static int64_t attempt_retry_s(struct req *r, const struct permit_refusal *why)
     const uint64_t caller =
         slice_hash(f->session, slice_hash(f->user, slice_hash(r->caller.key->id, 0)));
     const uint64_t ms = why->retry_ms + why->retry_ms * (caller % 100) / 1000;
+    const int64_t s = (int64_t)(ms / 1000) + 1;
 
-    return (int64_t)(ms / 1000) + 1;
+    /* The message must agree with the header, which rounds a whole minute down. */
+    return why->retry_ms < RETRY_MINUTE_MS && s > RETRY_AFTER_S_MAX ? RETRY_AFTER_S_MAX : s;
 }
 
 /* A floor that is used up says nothing about the limit, so another node may admit the request. */
