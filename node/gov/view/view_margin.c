@@ -52,8 +52,9 @@ const struct bound *view_margin_find(const struct view *v, struct slice provider
 static size_t margin_rank(const struct view_budget *b)
 {
     const struct spec_match *m = &b->spec.match;
+    const struct gacct *acct = view_budget_acct(b); /* In a replay, one with `each` has none. */
     const bool is[] = {b->spec.prepaid && spec_is_child(b->name),
-                       view_budget_acct(b)->policy->is_in_tree,
+                       acct != NULL && acct->policy->is_in_tree,
                        m->user.n > 0,
                        m->session.n > 0,
                        m->key.n > 0,
