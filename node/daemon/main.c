@@ -86,6 +86,7 @@
 #include "node/telemetry/store/request_metrics.h"
 #include "raft/cluster/ahead.h"
 #include "raft/cluster/announce.h"
+#include "raft/table/spill.h"
 
 #define RELEASE_MS             3000
 #define LEAVE_RELEASE_MS       30000 /* Who leaves for good does not come back to settle. */
@@ -574,6 +575,7 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     if (rv != 0) {
         return node_explain(rv, err);
     }
+    spill_open(n->cfg.data_dir, node_on_disk_fatal);
     prompt_thread();
     n->mailbox = mailbox_new(n->loop);
     events_init(&n->events);

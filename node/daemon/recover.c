@@ -21,6 +21,7 @@
 #include "raft/backup/report.h"
 #include "raft/cluster/revive.h"
 #include "raft/state/credit/credit.h"
+#include "raft/table/spill.h"
 
 static void recover_on_fatal(const char *why)
 {
@@ -38,6 +39,7 @@ static int recover_open(const struct config *c, struct revive *r, struct errmsg 
     rv = rv != 0 ? rv : owner_check(c->data_dir, err);
     rv = rv != 0 ? rv : db_open(&cfg, &db, err);
     if (rv == 0) {
+        spill_open(c->data_dir, recover_on_fatal);
         rv = revive_load(r, db, err);
         if (rv != 0) {
             revive_deinit(r);
@@ -178,7 +180,7 @@ static int recover_rows(const struct config *c, const char *file,
 static int recover_read(struct revive *r, const char *file, struct backup_contents *ret,
                         struct errmsg *err)
 {
-    const int rv = backup_file_read(file, ret, err);
+    const int rv = backup_file_load(file, ret, err);
 
     if (rv != 0 && access(file, R_OK) != 0 && errno == EACCES) {
         errmsg_set(err,

@@ -461,7 +461,7 @@ groups:
                start it. The other servers have the records; a single node reports them as lost.
 
             You may delete `answers` at any time, and `authored.damaged` or `authored.foreign` unless it is the last copy of
-            rows that you need. Delete nothing else.
+            rows that you need. A restart frees unused space in `SPILL`, which has users' totals. Delete nothing else.
       - alert: QuorateRecordStoreOff
         expr: quorate_records_store_off > 0
         for: 5m

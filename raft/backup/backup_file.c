@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "raft/state/fsm.h"
+#include "raft/state/totals/totals.h"
 #include "raft/table/record.h"
 #include "raft/table/snapshot_file.h"
 
@@ -250,12 +251,16 @@ static int file_open(const char *file, FILE **ret, struct errmsg *err)
     return rv;
 }
 
-int backup_file_read_stream(FILE *f, const char *name, struct backup_contents *ret,
-                            struct errmsg *err)
+static int file_read_state(FILE *f, const char *name, bool is_summary, struct backup_contents *ret,
+                           struct errmsg *err)
 {
     struct file_reader r = {.f = f, .found.fsm = fsm_new()};
-    const int rv = file_read(name, &r, err);
+    int rv;
 
+    if (is_summary) {
+        totals_skip_blocks(r.found.fsm);
+    }
+    rv = file_read(name, &r, err);
     if (rv != 0 && r.found.fsm != NULL) {
         fsm_free(r.found.fsm);
         r.found.fsm = NULL;
@@ -264,17 +269,34 @@ int backup_file_read_stream(FILE *f, const char *name, struct backup_contents *r
     return rv;
 }
 
-int backup_file_read(const char *file, struct backup_contents *ret, struct errmsg *err)
+static int file_read_path(const char *file, bool is_summary, struct backup_contents *ret,
+                          struct errmsg *err)
 {
     FILE *f;
     int rv = file_open(file, &f, err);
 
     *ret = (struct backup_contents){.fsm = NULL};
     if (f != NULL) {
-        rv = backup_file_read_stream(f, file, ret, err);
+        rv = file_read_state(f, file, is_summary, ret, err);
         (void)fclose(f);
     }
     return rv;
+}
+
+int backup_file_read_stream(FILE *f, const char *name, struct backup_contents *ret,
+                            struct errmsg *err)
+{
+    return file_read_state(f, name, true, ret, err);
+}
+
+int backup_file_read(const char *file, struct backup_contents *ret, struct errmsg *err)
+{
+    return file_read_path(file, true, ret, err);
+}
+
+int backup_file_load(const char *file, struct backup_contents *ret, struct errmsg *err)
+{
+    return file_read_path(file, false, ret, err);
 }
 
 int backup_file_each(const char *file, backup_rows_cb cb, void *arg, struct errmsg *err)

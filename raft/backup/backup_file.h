@@ -54,6 +54,10 @@ int backup_file_read(const char *file, struct backup_contents *ret, struct errms
 int backup_file_read_stream(FILE *f, const char *name, struct backup_contents *ret,
                             struct errmsg *err);
 
+/* The two above keep no totals of users, which can be large, so their state is only for reports.
+ * This one keeps them. */
+int backup_file_load(const char *file, struct backup_contents *ret, struct errmsg *err);
+
 /* A result other than 0 ends the reading. */
 typedef int (*backup_rows_cb)(void *arg, enum backup_frame type, struct slice chunk,
                               struct errmsg *err);

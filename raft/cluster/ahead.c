@@ -12,6 +12,7 @@ struct ahead {
     bool is_running, has_thread;
     pthread_t thread;
     struct letter done;
+    struct db_run run;
 };
 
 static void ahead_work(void *arg)
@@ -28,9 +29,8 @@ static void ahead_drop(struct ahead *a)
     a->job = NULL;
 }
 
-static void ahead_on_done(struct letter *l)
+static void ahead_end(struct ahead *a)
 {
-    struct ahead *a = CONTAINER_OF(l, struct ahead, done);
     struct consensus *c = a->consensus;
 
     a->is_running = false;
@@ -41,6 +41,22 @@ static void ahead_on_done(struct letter *l)
     if (!a->is_running) { /* A snapshot may have replaced the entry. */
         ahead_drop(a);
     }
+}
+
+static void ahead_on_done(struct letter *l)
+{
+    ahead_end(CONTAINER_OF(l, struct ahead, done));
+}
+
+static void ahead_run(struct db_run *r, struct db *db)
+{
+    (void)db;
+    fsm_ahead_run(CONTAINER_OF(r, struct ahead, run)->job);
+}
+
+static void ahead_ran(struct db_run *r)
+{
+    ahead_end(CONTAINER_OF(r, struct ahead, run));
 }
 
 void ahead_start(struct consensus *c)
@@ -69,10 +85,16 @@ bool ahead_is_ready(struct consensus *c, uint64_t index, struct slice entry)
     if (a->job == NULL) {
         return true;
     }
+    a->index = index;
+    if (fsm_ahead_uses_disk(c->fsm, entry)) { /* On the storage thread, a stall is noticed. */
+        a->is_running = true;
+        a->run = (struct db_run){.run = ahead_run, .done = ahead_ran, .reply = c->mailbox};
+        db_run(c->db, &a->run);
+        return false;
+    }
     if (a->has_thread) { /* Its job is done, but it may still be returning its free memory. */
         (void)pthread_detach(a->thread);
     }
-    a->index = index;
     a->is_running = a->has_thread = thread_start(&a->thread, "apply", ahead_work, a) == 0;
     if (!a->is_running) {
         ahead_drop(a);

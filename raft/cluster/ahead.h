@@ -1,5 +1,6 @@
-/* Applies large entries on the thread `apply` (raft/state/fsm_ahead.h). Later entries wait, but
- * heartbeats, votes, replication and reads of the present state go on. Thread: raft. */
+/* Applies large entries on the thread `apply`, and those that use the disk on the storage thread
+ * (raft/state/fsm_ahead.h). Later entries wait, but heartbeats, votes and reads of the present
+ * state go on. Thread: raft. */
 #ifndef RAFT_CLUSTER_AHEAD_H_
 #define RAFT_CLUSTER_AHEAD_H_
 

@@ -28,6 +28,6 @@ q_library(raft_state
     people/people_rename.c people/people_scim.c people/owner.c people/provenance.c
     quotas/fsm_memory.c quotas/fsm_quota.c quotas/team_since.c
     time/fsm_resource_rewind.c time/fsm_time.c time/ledger_rewind.c
-    totals/totals.c totals/totals_record.c totals/totals_sweep.c
+    totals/totals.c totals/totals_block.c totals/totals_record.c totals/totals_sweep.c
     ../usage/budget_history.c ../usage/usage_booked.c ../usage/usage_names.c ../usage/usage_scan.c
   LINKS base base_spec raft_command raft_table q::msgpack)

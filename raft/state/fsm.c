@@ -30,6 +30,7 @@
 #include "raft/state/time/fsm_time.h"
 #include "raft/state/totals/totals.h"
 #include "raft/state/usage.h"
+#include "raft/table/table_spill.h"
 
 #define FSM_RECORD_BYTES_MAX (SPEC_BYTES_MAX + 4096)
 
@@ -76,6 +77,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_T_INCIDENT] = {"incident", 180, 0, incident_bind, 0},
     [FSM_T_TOTAL] = {"totals of users", 190, 0, NULL, 0},
     [FSM_T_TOTAL_META] = {"index of totals", 191, 0, NULL, 0},
+    [FSM_T_TOTAL_BLOCK] = {"blocks of totals", 192, TABLE_SPILL_HEAD_BYTES, NULL, 0},
     [FSM_X_HELD] = {"held permits", 110, 0, NULL, 0},
     [FSM_X_HOLDER] = {"shares by holder", 111, 0, NULL, 0},
     [FSM_X_QUOTA] = {"use of quotas", 51, 0, NULL, 0},

@@ -7,6 +7,7 @@
 #include "raft/command/cmd_peek.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/people/fsm_scim.h"
+#include "raft/state/totals/totals.h"
 
 #define FSM_AHEAD_OP_WORK     1024 /* For the indexes, the ledger and the audit entry. */
 #define FSM_AHEAD_RECORD_WORK 256
@@ -91,11 +92,16 @@ static void fsm_ahead_copy_derived(struct fsm *to, const struct fsm *from)
     buf_add_slice(&to->refunded, buf_slice(&from->refunded));
 }
 
+bool fsm_ahead_uses_disk(const struct fsm *f, struct slice entry)
+{
+    return cmd_has_type(entry, CMD_TICK) && totals_sweep_uses_disk(f);
+}
+
 struct fsm_ahead *fsm_ahead_new(const struct fsm *f, uint64_t index, struct slice entry)
 {
     struct fsm_ahead *a;
 
-    if (!fsm_ahead_is_large(f, entry)) {
+    if (!fsm_ahead_is_large(f, entry) && !fsm_ahead_uses_disk(f, entry)) {
         return NULL;
     }
     a = mem_alloc(sizeof *a);

@@ -12,8 +12,11 @@
 /* Estimates the work of checking or applying @ops. It stops counting above FSM_WORK_SMALL. */
 size_t fsm_ahead_work(const struct fsm *f, const struct cmd_resource_op *ops, size_t n);
 
+bool fsm_ahead_uses_disk(const struct fsm *f, struct slice entry);
+
 struct fsm_ahead;
-/* Copies @f and @entry, which follows it at @index. Returns NULL if the entry is small. */
+/* Copies @f and @entry, which follows it at @index. Returns NULL if the entry is small and uses
+ * no disk. */
 struct fsm_ahead *fsm_ahead_new(const struct fsm *f, uint64_t index, struct slice entry);
 void fsm_ahead_run(struct fsm_ahead *a); /* Thread: any. */
 /* Has the effect of fsm_apply() on @f, including that on its watcher. */

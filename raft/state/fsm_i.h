@@ -58,6 +58,7 @@ enum fsm_table {
     FSM_T_INCIDENT,       /* see incidents/incident_record.c */
     FSM_T_TOTAL,          /* see totals/totals_i.h */
     FSM_T_TOTAL_META,
+    FSM_T_TOTAL_BLOCK, /* Its values are on disk: raft/table/table_spill.h. */
     FSM_T_N_,
     FSM_X_REF = FSM_T_N_, /* kind u8, name 0, by-kind u8, by-name -> (a resource refers to it) */
     FSM_X_BUDGET,         /* budget name -> account id */
@@ -105,6 +106,7 @@ struct fsm {
     /* The command being applied, or NULL. The commands that it gives rise to have its client. */
     const struct cmd *applying;
     struct fsm_restore *restore;
+    bool skips_blocks;       /* See totals_skip_blocks(). */
     struct fsm_reads *reads; /* NULL unless fsm_reads_begin() has been called. */
     struct authored_watcher authored_watcher;
     /* Rows of hours, and of days, before it name no users and tags. Not state: it follows. */

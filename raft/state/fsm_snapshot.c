@@ -12,6 +12,7 @@
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
 #include "raft/state/usage.h"
+#include "raft/table/table_spill.h"
 
 #define FSM_SNAPSHOT_VERSION 6
 #define FSM_FRAME_SCALARS    0
@@ -27,6 +28,7 @@ struct fsm_snapshot {
     struct buf last; /* Its last key. */
     bool begun, in_table, done;
     struct buf pending; /* Frames that no chunk has taken yet. */
+    struct buf spilled; /* A value that was read from disk. */
 };
 
 struct fsm_restore {
@@ -141,6 +143,7 @@ struct fsm_snapshot *fsm_snapshot_new(const struct fsm *f)
         s->tables[t] = table_clone(&f->tables[t]);
     }
     buf_init(&s->last, FSM_FRAME_BYTES_MAX);
+    buf_init(&s->spilled, SPILL_SLOT_BYTES);
     buf_init(&s->pending, SNAPSHOT_CHUNK_BYTES + 2 * FSM_FRAME_BYTES_MAX);
     return s;
 }
@@ -154,6 +157,7 @@ void fsm_snapshot_free(struct fsm_snapshot *s)
         table_deinit(&s->tables[t]);
     }
     buf_deinit(&s->last);
+    buf_deinit(&s->spilled);
     buf_deinit(&s->pending);
     mem_free(s);
 }
@@ -169,6 +173,11 @@ static void fsm_snapshot_record(struct fsm_snapshot *s, const struct table_rec *
 {
     struct slice key = table_key(rec), value = table_value(rec);
 
+    if (s->at == FSM_T_TOTAL_BLOCK) {
+        buf_clear(&s->spilled);
+        table_spill_read(rec, &s->spilled);
+        value = buf_slice(&s->spilled);
+    }
     fsm_frame_head(&s->pending, (uint8_t)(1 + s->at), 2 + key.n + value.n);
     record_add_text(&s->pending, key);
     buf_add_slice(&s->pending, value);
@@ -260,7 +269,13 @@ static int fsm_restore_frame(struct fsm *f, uint8_t kind, struct slice bytes, st
         return Q_EPROTO;
     }
     key = record_text(&v);
-    rv = v.bad ? Q_EPROTO : table_load(&f->tables[kind - 1], key, v.rest);
+    if (v.bad) {
+        rv = Q_EPROTO;
+    } else if (kind - 1 == FSM_T_TOTAL_BLOCK) {
+        rv = table_spill_add(&f->tables[kind - 1], key, v.rest, !f->skips_blocks);
+    } else {
+        rv = table_load(&f->tables[kind - 1], key, v.rest);
+    }
     if (rv != 0) {
         errmsg_set(err, "a damaged record in table %s", fsm_table_types[kind - 1].name);
     }

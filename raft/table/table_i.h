@@ -15,6 +15,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#include "raft/table/spill.h"
 #include "raft/table/table.h"
 
 #define TABLE_PAGE_BYTES 4064 /* With what malloc adds a whole number of cache lines. */
@@ -33,7 +34,8 @@ struct table_rec {
 
 struct table_box {
     _Atomic uint32_t refs;
-    char pad[TABLE_HEAD_UNIT - sizeof(_Atomic uint32_t) - sizeof(struct table_rec)];
+    bool has_spill; /* Its head points to a value that it owns: table_spill.h. */
+    char pad[TABLE_HEAD_UNIT - sizeof(_Atomic uint32_t) - sizeof(bool) - sizeof(struct table_rec)];
     struct table_rec rec; /* Its head begins at a multiple of 16. */
 };
 static_assert(offsetof(struct table_box, rec) + sizeof(struct table_rec) == TABLE_HEAD_UNIT,
@@ -61,6 +63,13 @@ static inline size_t table_rec_value_n(const struct table_rec *r)
 static inline size_t table_rec_head_n(const struct table_rec *r)
 {
     return r->head_units == TABLE_BOXED ? 0 : (size_t)r->head_units * TABLE_HEAD_UNIT;
+}
+static inline struct spill *table_rec_spill(const struct table_rec *r)
+{
+    void *spill;
+
+    memcpy((void *)&spill, r->bytes, sizeof spill);
+    return spill;
 }
 void table_rec_write(struct table_rec *r, uint8_t head_units, struct slice key, struct slice value);
 /* The hash of a record is that of its value, begun with that of its key. */

@@ -65,6 +65,7 @@ struct table_box *table_box_new(const struct table_type *type, struct slice key,
 
     ASSERT(units < TABLE_BOXED);
     atomic_init(&b->refs, 1);
+    b->has_spill = false;
     memset(b->rec.bytes, 0, units * TABLE_HEAD_UNIT);
     table_rec_write(&b->rec, (uint8_t)units, key, value);
     return b;
@@ -73,6 +74,9 @@ struct table_box *table_box_new(const struct table_type *type, struct slice key,
 void table_box_unref(struct table_box *b)
 {
     if (atomic_fetch_sub_explicit(&b->refs, 1, memory_order_acq_rel) == 1) {
+        if (b->has_spill) {
+            spill_free(table_rec_spill(&b->rec));
+        }
         mem_free(memory_count_out(METRIC_memory_state_bytes, b));
     }
 }

@@ -6,6 +6,7 @@
 #include "raft/state/totals/totals.h"
 
 #define NAMES_MARGIN_HOURS 26 /* Between a day's date in UTC and its hours. */
+#define NAMES_WORK_BYTES   64 /* Reading so many from disk counts as much as a row. */
 
 struct names_place { /* Sums one user's spans, so that a month is one row and not 31. */
     struct usage_row row;
@@ -22,15 +23,14 @@ struct names_span {
 };
 
 struct usage_names {
-    struct table users, meta;
+    struct table recent, meta, blocks;
     struct totals totals;
     uint32_t first_day;
     struct usage_names_reader reader;
     struct strmap spans, places;
     size_t span_at;
     bool has_divided, has_cut, has_erasures;
-    const struct table_rec *user; /* The next one. */
-    struct table_cursor cursor;
+    struct totals_reader users;
     struct names_place *used;
     struct arena arena;
 };
@@ -47,13 +47,14 @@ struct usage_names *usage_names_new(const struct fsm *f, uint32_t *first, uint32
         return NULL;
     }
     n = mem_zalloc(sizeof *n);
-    n->users = table_clone(stored.users);
+    n->recent = table_clone(stored.recent);
+    n->blocks = table_clone(stored.blocks);
     n->meta = table_clone(stored.meta);
-    n->totals = (struct totals){&n->users, &n->meta};
+    n->totals = (struct totals){&n->recent, &n->meta, &n->blocks};
     n->first_day = first_day;
     n->reader = reader;
     n->has_erasures = totals_have_erasures(&n->totals);
-    n->user = table_first(&n->users, SLICE(""), &n->cursor);
+    totals_reader_init(&n->users, &n->totals);
     strmap_init(&n->spans);
     strmap_init(&n->places);
     arena_init(&n->arena, NULL);
@@ -67,7 +68,9 @@ struct usage_names *usage_names_new(const struct fsm *f, uint32_t *first, uint32
 void usage_names_free(struct usage_names *n)
 {
     if (n != NULL) {
-        table_deinit(&n->users);
+        totals_reader_deinit(&n->users);
+        table_deinit(&n->recent);
+        table_deinit(&n->blocks);
         table_deinit(&n->meta);
         strmap_deinit(&n->spans);
         strmap_deinit(&n->places);
@@ -179,7 +182,8 @@ static void names_end_span(struct usage_names *n, struct names_span *s)
         return;
     }
     named = totals_sums_of(&n->totals, s->day, s->shape);
-    s->is_cut = s->is_cut || !names_subtract(&s->held, &named.all);
+    s->is_cut = s->is_cut || !names_subtract(&named.all, &named.dropped) ||
+                !names_subtract(&s->held, &named.all);
     names_add(n, s->place, SLICE(USAGE_OTHER), &s->held, false);
     if (!s->is_cut) {
         names_add(n, s->place, SLICE(TOTALS_ERASED), &named.erased, true);
@@ -228,10 +232,8 @@ size_t usage_names_step(struct usage_names *n, struct usage_scan *scan)
         names_end_span(n, e->value);
         return 1;
     }
-    if (!n->has_divided || n->user == NULL) {
+    if (!n->has_divided || !totals_reader_next(&n->users, &u)) {
         return 0;
     }
-    u = totals_user_of(n->user);
-    n->user = table_step(&n->users, &n->cursor);
-    return 1 + names_add_user(n, u, usage_scan_user(scan, u.name));
+    return 1 + u.rest.n / NAMES_WORK_BYTES + names_add_user(n, u, usage_scan_user(scan, u.name));
 }

@@ -5,7 +5,7 @@
  * report puts all its rows in the same place, and the totals claim no more than those rows have.
  * Whatever is not divided stays "other", and so the report's sum never changes.
  *
- * Made on the raft loop; used and freed on any one thread. */
+ * Made on the raft loop; used and freed on any one thread. Its steps read the disk. */
 #ifndef RAFT_USAGE_USAGE_NAMES_H_
 #define RAFT_USAGE_USAGE_NAMES_H_
 

@@ -1,11 +1,13 @@
 #include "raft/state/totals/totals.h"
 
+#include "base/plant.h"
 #include "raft/command/usage_note.h"
 #include "raft/state/each/fsm_each_team.h"
-#include "raft/state/months/month.h"
-#include "raft/state/quotas/fsm_memory.h"
 #include "raft/state/quotas/fsm_quota.h"
 #include "raft/state/totals/totals_i.h"
+
+#define TOTALS_LIST_BITS  12   /* A team's counted users of a month are in so many lists. */
+#define TOTALS_LIST_BYTES 8192 /* Eight times what a million users give each. */
 
 /* --- the quota --- */
 
@@ -42,39 +44,64 @@ static bool totals_quota_has_room(const struct fsm *f, const struct totals_quota
     return q->n_users < q->limit || fsm_get(f, KIND_USER, user, NULL);
 }
 
-static bool totals_has_month(struct slice entries, uint32_t day)
-{
-    const uint32_t month = month_of_ms(day * TOTALS_DAY_MS);
-    const int64_t start_ms = month_start_ms(month), end_ms = month_start_ms(month + 1);
-    struct totals_user u = {.rest = entries};
+struct totals_counted { /* Where a user is noted who counts in the quota of a month. */
+    struct totals_key key;
+    struct slice list;
+    uint32_t hash; /* Little endian. */
+};
 
-    while (totals_entry_next(&u) && u.last.day * TOTALS_DAY_MS < end_ms) {
-        if (u.last.day * TOTALS_DAY_MS >= start_ms) {
+/* Hashes answer this without the disk, and a collision only admits one user more. They are kept for
+ * months that still have days. Older usage comes from rows, whose number has its own bound. */
+static bool totals_is_counted(const struct totals *t, uint32_t team, struct slice user,
+                              uint32_t day, struct totals_counted *ret)
+{
+    const uint64_t hash = slice_hash(user, team);
+    const struct table_rec *rec;
+
+    if (day < totals_span_start(totals_first_day(t), UINT32_MAX)) {
+        return true;
+    }
+    totals_key_of_counted(&ret->key, day);
+    totals_key_u32(&ret->key, team);
+    totals_key_u32(&ret->key, (uint32_t)(hash >> (64 - TOTALS_LIST_BITS)));
+    rec = table_get(t->meta, totals_key_slice(&ret->key));
+    ret->list = rec != NULL ? table_value(rec) : SLICE("");
+    ret->hash = htole32((uint32_t)hash);
+    for (size_t i = 0; i + sizeof ret->hash <= ret->list.n; i += sizeof ret->hash) {
+        if (memcmp(ret->list.p + i, &ret->hash, sizeof ret->hash) == 0) {
             return true;
         }
     }
     return false;
 }
 
-/* Counts the user of @d if @entries have nothing in that month. Returns false without room. */
-static bool totals_admit(struct fsm *f, const struct usage_dims *d, uint32_t day,
-                         struct slice entries)
+/* Counts the user of @d if they are new in that month. Returns false without room. */
+static bool totals_admit(struct fsm *f, const struct usage_dims *d, uint32_t team, uint32_t day)
 {
+    const uint64_t bytes_max = PLANTED(totals_few) ? TOTALS_RECORD_BYTES / 2 : TOTALS_BYTES_MAX;
+    const struct totals t = totals_of(f);
     struct table *meta = &f->tables[FSM_T_TOTAL_META];
+    struct totals_counted counted;
     struct totals_quota q;
     struct buf *v;
     bool has_room;
 
     totals_quota_read(f, d->at[USAGE_TEAM], day, &q);
-    if (q.n_users >= TOTALS_USERS_FAIR &&
-        totals_get(meta, SLICE("b")) > fsm_memory_of_majority(f) / 4) {
+    if (q.n_users >= TOTALS_USERS_FAIR && totals_get(meta, SLICE("B")) > bytes_max) {
         return false;
     }
-    if (totals_has_month(entries, day)) {
+    if (totals_is_counted(&t, team, d->at[USAGE_USER], day, &counted)) {
         return true;
     }
     q.limit = q.is_stale ? fsm_each_team_limit(f, d->at[USAGE_TEAM]) : q.limit;
-    has_room = totals_quota_has_room(f, &q, d->at[USAGE_USER]);
+    has_room =
+        counted.list.n < TOTALS_LIST_BYTES && totals_quota_has_room(f, &q, d->at[USAGE_USER]);
+    if (has_room) {
+        v = fsm_value(f);
+        buf_add_slice(v, counted.list);
+        buf_add(v, &counted.hash, sizeof counted.hash);
+        table_put(meta, totals_key_slice(&counted.key), buf_slice(v));
+    }
     v = fsm_value(f);
     record_add_var(v, q.n_users + has_room);
     record_add_var(v, q.limit);
@@ -85,7 +112,7 @@ static bool totals_admit(struct fsm *f, const struct usage_dims *d, uint32_t day
 
 /* --- booking --- */
 
-/* Makes @ret_key that of the user's record, and returns its entries. */
+/* Makes @ret_key that of the user's recent record, and returns its entries. */
 static struct slice totals_entries(const struct fsm *f, uint32_t team, struct slice user,
                                    struct totals_key *ret_key)
 {
@@ -102,12 +129,12 @@ bool totals_may_admit(const struct fsm *f, const struct sync_cell *note)
     const struct totals t = totals_of(f);
     const struct slice team = note->dims.at[USAGE_TEAM], user = note->dims.at[USAGE_USER];
     const uint32_t day = usage_day(note->hour, &note->dims);
+    struct totals_counted counted;
     struct totals_quota q;
-    struct totals_key k;
 
     totals_quota_read(f, team, day, &q);
     return q.is_stale || totals_quota_has_room(f, &q, user) ||
-           totals_has_month(totals_entries(f, totals_team(&t, team), user, &k), day);
+           totals_is_counted(&t, totals_team(&t, team), user, day, &counted);
 }
 
 static uint32_t totals_shape_add(struct fsm *f, uint32_t day, const struct usage_dims *d)
@@ -124,11 +151,11 @@ static uint32_t totals_book_user(struct fsm *f, const struct usage_cell *c, uint
 {
     const struct totals t = totals_of(f);
     struct totals_entry e = {totals_span_start(day, totals_first_day(&t)), 0, c->sums};
+    const uint32_t team = totals_team_add(f, c->dims.at[USAGE_TEAM]);
     struct totals_key k;
-    const struct slice entries =
-        totals_entries(f, totals_team_add(f, c->dims.at[USAGE_TEAM]), c->dims.at[USAGE_USER], &k);
+    const struct slice entries = totals_entries(f, team, c->dims.at[USAGE_USER], &k);
 
-    if (entries.n >= TOTALS_RECORD_BYTES || !totals_admit(f, &c->dims, day, entries)) {
+    if (entries.n >= TOTALS_RECORD_BYTES || !totals_admit(f, &c->dims, team, day)) {
         return 0;
     }
     e.shape = totals_shape_add(f, day, &c->dims);

@@ -7,7 +7,9 @@
 
 #define TOTALS_DAYS_KEPT    32 /* Before today. Earlier days are summed by month. */
 #define TOTALS_RECORD_BYTES (16u << 10)
-#define TOTALS_USERS_FAIR   512 /* Of a team and month, once memory is short. */
+#define TOTALS_BYTES_MAX    (2ull << 30) /* On disk. */
+#define TOTALS_USERS_FAIR   512          /* Of a team and month, beyond that. */
+#define TOTALS_RECENT_BYTES (16u << 20)  /* In memory. More than that starts a pass. */
 #define TOTALS_ERASED       "(erased)"
 
 /* --- writing --- */
@@ -26,15 +28,24 @@ void totals_add_erased(struct buf *users, struct slice user);
 /* Until the end of today, the usage of @users is that of TOTALS_ERASED. @team "*" means all. */
 void totals_erase(struct fsm *f, struct slice team, struct slice users);
 void totals_sweep(struct fsm *f);
+/* Whether the next totals_sweep() reads or writes blocks. Nothing else above does. */
+bool totals_sweep_uses_disk(const struct fsm *f);
+
+/* Makes a restore into @f check the blocks, but keep none. Nothing may read them afterwards. */
+static inline void totals_skip_blocks(struct fsm *f)
+{
+    f->skips_blocks = true;
+}
 
 /* --- reading --- */
 
 struct totals {
-    const struct table *users, *meta;
+    const struct table *recent, *meta, *blocks;
 };
 static inline struct totals totals_of(const struct fsm *f)
 {
-    return (struct totals){&f->tables[FSM_T_TOTAL], &f->tables[FSM_T_TOTAL_META]};
+    return (struct totals){&f->tables[FSM_T_TOTAL], &f->tables[FSM_T_TOTAL_META],
+                           &f->tables[FSM_T_TOTAL_BLOCK]};
 }
 
 /* Earlier days are kept by month. */
@@ -47,7 +58,8 @@ uint32_t totals_span_start(uint32_t day, uint32_t first_day);
 uint32_t totals_shape(const struct totals *t, uint32_t day, const struct usage_dims *d);
 
 struct totals_sums {
-    struct usage_sums all, erased; /* The second is a part of the first. */
+    struct usage_sums all;
+    struct usage_sums erased, dropped; /* Parts of `all` that are in no user's record. */
 };
 /* Sums all users of @shape in the day or month that starts with @day. */
 struct totals_sums totals_sums_of(const struct totals *t, uint32_t day, uint32_t shape);
@@ -61,9 +73,21 @@ struct totals_user {
     uint32_t team;            /* Its number. */
     struct totals_entry last; /* Of totals_entry_next(). */
 };
-struct totals_user totals_user_of(const struct table_rec *rec);
 /* Advances u->last, in the order of days. */
 bool totals_entry_next(struct totals_user *u);
+
+/* Reads all records. A user can have two: a recent one, and one in a block. */
+struct totals_reader {
+    const struct totals *totals;
+    const struct table_rec *recent, *block; /* The next ones. */
+    struct table_cursor recent_at, block_at;
+    struct buf bytes; /* Of the current block. */
+    struct slice rest;
+};
+void totals_reader_init(struct totals_reader *r, const struct totals *t);
+void totals_reader_deinit(struct totals_reader *r);
+/* Blocks on the disk. @ret is valid until the next call. */
+bool totals_reader_next(struct totals_reader *r, struct totals_user *ret);
 
 bool totals_have_erasures(const struct totals *t);
 /* Returns the last day on which the usage of @u counts as erased, or 0. */

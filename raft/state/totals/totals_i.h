@@ -1,9 +1,13 @@
 /* The records of totals. Days count from 1970, in the reporting zone.
  *
- * FSM_T_TOTAL: team's number, user -> entries, in the order of day and shape
+ * FSM_T_TOTAL: team's number, user -> entries since the last pass, in the order of day and shape
+ *
+ * FSM_T_TOTAL_BLOCK: its last key -> such records in the order of their keys, each as the key's
+ *                                    size, the key, the entries' size and the entries
  *
  * FSM_T_TOTAL_META:
- *   'b'                              -> the bytes of FSM_T_TOTAL
+ *   'B', 'b'                         -> the bytes of FSM_T_TOTAL_BLOCK, and of FSM_T_TOTAL
+ *   'c' month, team, part of a hash  -> the other part u32, of each user who counts in the quota
  *   'd'                              -> totals_first_day()
  *   'e' hash of a user, team or 0    -> the last day that is erased
  *   'm' month, 'a' node, inc, worker -> the last note that was applied
@@ -29,9 +33,15 @@ static inline struct slice totals_key_slice(const struct totals_key *k)
 }
 void totals_key_begin(struct totals_key *k, char tag);
 void totals_key_of_month(struct totals_key *k, uint32_t day, char tag);
+void totals_key_of_counted(struct totals_key *k, uint32_t day); /* Begins a key with 'c'. */
 void totals_key_of_shape(struct totals_key *k, uint32_t day, const struct usage_dims *d);
 void totals_key_of_erasure(struct totals_key *k, uint64_t hash, uint32_t team);
 void totals_key_add(struct totals_key *k, struct slice bytes);
+static inline void totals_key_set(struct totals_key *k, struct slice bytes)
+{
+    k->n = 0;
+    totals_key_add(k, bytes);
+}
 void totals_key_u32(struct totals_key *k, uint32_t v);
 
 /* Numbers in FSM_T_TOTAL_META. An absent record stands for 0. */
@@ -45,11 +55,29 @@ uint32_t totals_team_add(struct fsm *f, struct slice team);
 void totals_begin(struct fsm *f);
 
 void totals_sums_add(struct fsm *f, uint32_t day, uint32_t shape, const struct totals_sums *more);
+struct totals_user totals_user_of(struct slice key, struct slice entries);
 /* Appends @e, which follows an entry of @previous_day. That is 0 for the first. */
 void totals_entry_write(struct buf *out, uint32_t previous_day, const struct totals_entry *e);
 /* Writes @entries to @out, with @e added. */
 void totals_entry_add(struct slice entries, struct totals_entry e, struct buf *out);
-/* Stores or, if it is empty, removes a user's record. @was_n is the size of its former value. */
+/* Stores or, if it is empty, removes a recent record. @was_n is the size of its former value. */
 void totals_user_put(struct fsm *f, struct slice key, size_t was_n, struct slice value);
+
+struct totals_record {
+    struct slice key, entries;
+};
+/* Rewrites the blocks from some key on. It takes them out of the table one by one, and puts in new
+ * ones with the records that are added, which must come in the order of their keys. */
+struct totals_rewrite {
+    struct fsm *f;
+    struct totals_record next; /* Of the old blocks. Its key is empty at their end. */
+    struct slice rest;         /* Of `in`, after `next`. */
+    struct buf in, out;
+    struct totals_key taken, last; /* The keys of those two. */
+};
+void totals_rewrite_begin(struct totals_rewrite *w, struct fsm *f, struct slice after);
+void totals_rewrite_drop(struct totals_rewrite *w); /* Moves w->next on, without keeping it. */
+void totals_rewrite_add(struct totals_rewrite *w, struct totals_record r);
+void totals_rewrite_end(struct totals_rewrite *w); /* Keeps w->next and all after it. */
 
 #endif /* RAFT_STATE_TOTALS_TOTALS_I_H_ */

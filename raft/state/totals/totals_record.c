@@ -45,6 +45,12 @@ void totals_key_of_month(struct totals_key *k, uint32_t day, char tag)
     totals_key_add(k, slice_of(&tag, 1));
 }
 
+void totals_key_of_counted(struct totals_key *k, uint32_t day)
+{
+    totals_key_begin(k, 'c');
+    totals_key_u32(k, month_of_ms(day * TOTALS_DAY_MS));
+}
+
 void totals_key_of_shape(struct totals_key *k, uint32_t day, const struct usage_dims *d)
 {
     static const enum usage_dim dims[] = {USAGE_ORG,   USAGE_TEAM,     USAGE_KEY,
@@ -207,10 +213,13 @@ static void totals_sums_take(struct totals_sums *to, const struct table_rec *rec
 {
     if (rec != NULL) {
         struct record_reader r = {table_value(rec), false};
-        const struct usage_sums all = totals_sums_read(&r), erased = totals_sums_read(&r);
+        struct usage_sums *const parts[] = {&to->all, &to->erased, &to->dropped};
 
-        usage_sums_add(&to->all, &all);
-        usage_sums_add(&to->erased, &erased);
+        for (size_t i = 0; i < ARRAY_LEN(parts) && r.rest.n > 0; i++) {
+            const struct usage_sums part = totals_sums_read(&r);
+
+            usage_sums_add(parts[i], &part);
+        }
     }
 }
 
@@ -225,6 +234,7 @@ void totals_sums_add(struct fsm *f, uint32_t day, uint32_t shape, const struct t
     totals_sums_take(&sums, table_get(meta, totals_key_slice(&k)));
     totals_sums_write(v, &sums.all);
     totals_sums_write(v, &sums.erased);
+    totals_sums_write(v, &sums.dropped);
     table_put(meta, totals_key_slice(&k), buf_slice(v));
 }
 
@@ -243,12 +253,12 @@ struct totals_sums totals_sums_of(const struct totals *t, uint32_t day, uint32_t
 
 /* --- a user's entries --- */
 
-struct totals_user totals_user_of(const struct table_rec *rec)
+struct totals_user totals_user_of(struct slice key, struct slice entries)
 {
-    struct record_reader k = {table_key(rec), false};
+    struct record_reader k = {key, false};
     const uint32_t team = (uint32_t)record_var(&k);
 
-    return (struct totals_user){.name = k.rest, .rest = table_value(rec), .team = team};
+    return (struct totals_user){.name = k.rest, .rest = entries, .team = team};
 }
 
 bool totals_entry_next(struct totals_user *u)

@@ -314,18 +314,19 @@ static unsigned count_requests(const char *key, const char *user, const char *jo
 /* Counts the users whose totals have exactly @requests. */
 static unsigned count_totals(uint64_t requests)
 {
-    const struct table *users = totals_of(n.kit.f).users;
-    struct table_cursor at;
+    const struct totals totals = totals_of(n.kit.f);
+    struct totals_reader reader;
     unsigned count = 0;
 
-    for (const struct table_rec *rec = table_first(users, SLICE(""), &at); rec != NULL;
-         rec = table_step(users, &at)) {
+    totals_reader_init(&reader, &totals);
+    for (struct totals_user u; totals_reader_next(&reader, &u);) {
         struct usage_sums sums = {0};
-        for (struct totals_user u = totals_user_of(rec); totals_entry_next(&u);) {
+        while (totals_entry_next(&u)) {
             usage_sums_add(&sums, &u.last.sums);
         }
         count += sums.requests == requests && sums.cost_pusd == (i128)requests * COST;
     }
+    totals_reader_deinit(&reader);
     return count;
 }
 
@@ -404,7 +405,7 @@ static void test_the_bound_of_a_job_is_not_noted(void **state)
     n.facts.user = SLICE("starts-a-job");
     gov_settle_job(n.workers[0], lone_admit(&n, 0, COST), &a, &job);
     lone_stop(&n, true);
-    assert_int_equal(totals_of(n.kit.f).users->n, NOTED);
+    assert_int_equal(totals_of(n.kit.f).recent->n, NOTED);
     arena_deinit(&a);
 }
 

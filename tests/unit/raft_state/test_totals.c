@@ -5,7 +5,9 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include <cmocka.h>
@@ -15,9 +17,11 @@
 #include "base/plant.h"
 #include "node/admin/usage/usage_order.h"
 #include "raft/command/usage_note.h"
-#include "raft/state/totals/totals.h"
+#include "raft/state/totals/totals_i.h"
+#include "raft/table/table_spill.h"
 #include "raft/usage/usage_names.h"
 #include "tests/unit/raft_state/kit.h"
+#include "tests/unit/scratch.h"
 
 #define HOUR_MS       3600000ll
 #define NODES         8
@@ -26,6 +30,7 @@
 
 static struct kit k;
 static bool is_full;
+static char dir[SCRATCH_DIR_BYTES], file[SCRATCH_PATH_BYTES];
 static uint64_t n_notes;
 static double longest_s; /* Of one command. */
 
@@ -34,9 +39,23 @@ static double cpu_s(void)
     return (double)clock() / CLOCKS_PER_SEC;
 }
 
+static void on_disk_failure(const char *why)
+{
+    (void)fprintf(stderr, "%s\n", why);
+    abort();
+}
+
+static size_t file_bytes(void)
+{
+    struct stat st;
+
+    return stat(file, &st) == 0 ? (size_t)st.st_size : 0;
+}
+
 static int setup(void **state)
 {
     (void)state;
+    spill_open(dir, on_disk_failure);
     kit_start(&k);
     kit_raise_level(&k);
     assert_int_equal(kit_put(&k, KIND_TEAM, "v", "{}"), 0);
@@ -53,9 +72,13 @@ static int teardown(void **state)
 
 static void apply(struct cmd *c)
 {
+    const struct totals totals = totals_of(k.f);
+    const bool may_use_disk = c->type == CMD_TICK && totals_sweep_uses_disk(k.f);
+    const uint64_t moves = totals.blocks->moves;
     const double start_s = cpu_s();
 
     assert_int_equal(kit_apply(&k, c), 0);
+    assert_true(may_use_disk || totals.blocks->moves == moves);
     longest_s = cpu_s() - start_s > longest_s ? cpu_s() - start_s : longest_s;
     if (is_full) {
         buf_clear(&k.log);
@@ -73,6 +96,12 @@ static bool is_sweeping(void)
 
     return k.f->s.usage_hour_swept < hour_now() || table_get(meta, SLICE("p")) != NULL ||
            table_get(meta, SLICE("w")) != NULL;
+}
+
+static void pass_one_tick(int64_t ms)
+{
+    k.t_ms += ms;
+    apply(&(struct cmd){.type = CMD_TICK});
 }
 
 /* Time passes in steps that are no jumps. */
@@ -219,6 +248,21 @@ static void assert_same(struct usage_sums a, struct usage_sums b)
 
 #define assert_cost(team, user, pusd) assert_int_equal(sums_of(team, user, 0).cost_pusd, pusd)
 
+/* Of all users' entries. */
+static size_t stored_bytes(void)
+{
+    const struct totals totals = totals_of(k.f);
+    struct totals_reader reader;
+    size_t n = 0;
+
+    totals_reader_init(&reader, &totals);
+    for (struct totals_user u; totals_reader_next(&reader, &u);) {
+        n += u.rest.n;
+    }
+    totals_reader_deinit(&reader);
+    return n;
+}
+
 /* --- cases --- */
 
 static void test_every_sum_is_kept_once(void **state)
@@ -257,9 +301,9 @@ static void test_days_become_months_and_expire(void **state)
     ask((struct question){.by_day = true});
     assert_true(sums_of("t", "ann", day).cost_pusd == 1);
     assert_true(sums_of("t", "ann", day + 2).cost_pusd == 4);
-    n_bytes = table_value(table_next(totals_of(k.f).users, SLICE(""), true)).n;
+    n_bytes = stored_bytes();
     pass(5 * 24);
-    assert_true(table_value(table_next(totals_of(k.f).users, SLICE(""), true)).n <= n_bytes / 2);
+    assert_true(n_bytes > 0 && stored_bytes() <= n_bytes / 2);
     ask((struct question){.from = (day + 1) * 24}); /* A part of the month cannot be divided. */
     assert_cost("t", "other", 206);
     pass(360 * 24);
@@ -267,8 +311,8 @@ static void test_days_become_months_and_expire(void **state)
     assert_cost("t", "ann", 7);
     assert_cost("t", "bob", 300);
     pass(24 * 24);
-    assert_int_equal(totals_of(k.f).users->n, 0);
-    assert_int_equal(totals_of(k.f).meta->n, 4); /* Bytes, first day, and the team's number. */
+    assert_int_equal(totals_of(k.f).recent->n + totals_of(k.f).blocks->n, 0);
+    assert_int_equal(totals_of(k.f).meta->n, 5); /* Bytes, first day, and the team's number. */
 }
 
 static void test_what_the_totals_lack_stays_other(void **state)
@@ -319,9 +363,13 @@ static void test_a_quota_bounds_only_its_team(void **state)
     assert_int_equal(kit_put(&k, KIND_TEAM, "t", "{\"quotas\":{\"each_values\":4}}"), 0);
     spend("t", "c", 10);
     spend("t", "d", 10);
-    pass(11 * 24); /* The next month has new room. */
+    pass(24); /* Those who are on disk still count, and only once. */
+    spend("t", "a", 1);
+    spend("t", "d", 10);
+    pass(10 * 24); /* The next month has new room. */
     spend("t", "d", 100);
     ask((struct question){0});
+    assert_cost("t", "a", 3);
     assert_cost("t", "c", 10);
     assert_cost("t", "d", 100);
     apply(&(struct cmd){.type = CMD_QUOTAS}); /* They only warn, so budgets get the default too. */
@@ -332,20 +380,19 @@ static void test_a_quota_bounds_only_its_team(void **state)
     assert_cost("t", "j", 1);
 }
 
-static void test_memory_bounds_large_teams_and_records(void **state)
+static void test_the_disk_bounds_large_teams_and_records(void **state)
 {
-    struct cmd small = {.type = CMD_MEMBER,
-                        .member = {.name = SLICE("n1"), .raft_id = 1, .level = CMD_LEVEL}};
     char name[16];
+    uint64_t n_named;
 
     (void)state;
+    plant_set("totals_few");
     for (unsigned i = 0; i < TOTALS_RECORD_BYTES / 4; i++) {
         struct sync_cell c = cell("v", "ann", (struct usage_sums){.requests = 1, .cost_pusd = 1});
         c.dims.at[USAGE_MODEL] = slice_of(name, (size_t)snprintf(name, sizeof name, "m%u", i));
         merge(c);
     }
-    small.member.memory_bytes = TOTALS_RECORD_BYTES;
-    apply(&small);
+    pass(24);
     for (unsigned i = 0; i < TOTALS_USERS_FAIR + 3; i++) {
         (void)snprintf(name, sizeof name, "u%u", i);
         spend("t", name, 1);
@@ -354,7 +401,14 @@ static void test_memory_bounds_large_teams_and_records(void **state)
     ask((struct question){0});
     assert_cost("t", "other", 3);
     assert_cost("v", "bob", 1);
-    assert_true(sums_of("v", "ann", 0).requests > 3000 && sums_of("v", "other", 0).requests > 0);
+    n_named = sums_of("v", "ann", 0).requests;
+    assert_true(n_named > 3000 && n_named < TOTALS_RECORD_BYTES / 4);
+    spend("v", "ann", 1000); /* Only the pass finds her record full. That does not harm bob. */
+    pass(24);
+    ask((struct question){0});
+    assert_cost("v", "ann", n_named);
+    assert_cost("v", "other", TOTALS_RECORD_BYTES / 4 - n_named + 1000);
+    assert_cost("v", "bob", 1);
 }
 
 static void erase(const char *team, const char *user)
@@ -373,8 +427,11 @@ static void erase(const char *team, const char *user)
 static bool is_stored(const char *name)
 {
     static const enum fsm_table tables[] = {FSM_T_USAGE, FSM_T_USAGE_HOUR, FSM_T_USAGE_DAY,
-                                            FSM_T_TOTAL, FSM_T_TOTAL_META};
+                                            FSM_T_TOTAL, FSM_T_TOTAL_META, FSM_T_TOTAL_BLOCK};
+    const struct totals totals = totals_of(k.f);
+    struct totals_reader reader;
     struct table_cursor at;
+    bool is_found = false;
 
     for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
         const struct table *t = &k.f->tables[tables[i]];
@@ -385,7 +442,12 @@ static bool is_stored(const char *name)
             }
         }
     }
-    return false;
+    totals_reader_init(&reader, &totals);
+    for (struct totals_user u; totals_reader_next(&reader, &u);) {
+        is_found = is_found || slice_starts(u.name, slice_str(name));
+    }
+    totals_reader_deinit(&reader);
+    return is_found;
 }
 
 /* The user has a day, an hour at rest, an open cell, a month's total and days' totals. */
@@ -411,7 +473,7 @@ static void test_erasure_takes_the_name_and_keeps_the_amounts(void **state)
         assert_cost("v", "ann@example.com", 3000);
         pass(is_swept ? 0 : USAGE_HOURS_LATE + 1);
     }
-    assert_false(is_stored("Ann@"));
+    assert_true(!is_stored("Ann@") && is_stored("ann@"));
     erase("*", "ann@example.com");
     pass(24);
     assert_false(is_stored("ann@"));
@@ -445,10 +507,12 @@ static void serve(unsigned node, unsigned first, unsigned step, unsigned n_users
                   unsigned room, struct usage_sums *bill)
 {
     static char names[BATCH][32], tags[BATCH][USAGE_TEXT_BYTES_MAX];
+    static uint32_t n_calls;
     struct sync_cell cells[BATCH] = {cell("t", USAGE_OTHER, (struct usage_sums){0})};
     char name[8];
     size_t n = 1;
 
+    cells[0].worker = n_calls++ % USAGE_NOTE_WORKER; /* A cell's sums are cumulative. */
     (void)snprintf(name, sizeof name, "n%u", node + 1);
     for (unsigned user = first, i = 0; user < n_users; user += step, i++) {
         cells[n] = cell("t", name_of(user, names[n]), request_of(user, day));
@@ -532,6 +596,39 @@ static void test_a_month_on_eight_nodes_equals_the_bill(void **state)
     mem_free(bill);
 }
 
+/* Users come while passes of several TICKs run. After each TICK, the state is replaced by its own
+ * snapshot, and the final replay of the log must come to the same hash. */
+static void test_a_pass_survives_a_restart_after_each_tick(void **state)
+{
+    enum { USERS = 20000, STEP = 8 };
+    struct usage_sums *bill = mem_zalloc(USERS * sizeof *bill);
+    unsigned n_on_disk = 0;
+    char name[32];
+
+    (void)state;
+    for (unsigned day = 0; day < 2; day++) {
+        serve(0, day, day + 1, USERS, day, 0, bill);
+        for (int64_t ms = 0; ms < 24 * HOUR_MS; ms += CMD_JUMP_MS_MAX) {
+            pass_one_tick(CMD_JUMP_MS_MAX);
+            if (totals_sweep_uses_disk(k.f)) {
+                struct fsm *copy = kit_copy(k.f);
+
+                fsm_free(k.f);
+                k.f = copy;
+                serve(0, n_on_disk++ % STEP, STEP, USERS, day, 0, bill);
+            }
+        }
+    }
+    assert_true(n_on_disk >= 6 && totals_of(k.f).blocks->n > 8);
+    assert_true(file_bytes() > 8 * SPILL_SLOT_BYTES);
+    ask((struct question){0});
+    assert_int_equal(found->n, USERS);
+    for (unsigned user = 0; user < USERS; user++) {
+        assert_same(sums_of("t", name_of(user, name), 0), bill[user]);
+    }
+    mem_free(bill);
+}
+
 static size_t heap_bytes(void)
 {
     const struct mallinfo2 m = mallinfo2();
@@ -539,22 +636,77 @@ static size_t heap_bytes(void)
     return m.uordblks + m.hblkhd;
 }
 
+/* Writes the blocks that a year of daily use leaves. Booking all that would take too long. */
+static void store_a_year(unsigned n_users)
+{
+    static const struct table_type type = {"names", 1, 0, NULL, 0};
+    const uint32_t today = hour_now() / 24, team = totals_team_add(k.f, SLICE("t"));
+    struct totals_rewrite w;
+    struct table_cursor at;
+    struct table keys;
+    struct buf b;
+    char name[32];
+
+    totals_begin(k.f);
+    table_init(&keys, &type);
+    buf_init(&b, TOTALS_RECORD_BYTES);
+    for (unsigned user = 0; user < n_users; user++) {
+        buf_clear(&b);
+        record_add_var(&b, team);
+        buf_add_str(&b, name_of(user, name));
+        table_put(&keys, buf_slice(&b), SLICE(""));
+    }
+    buf_clear(&b);
+    for (uint32_t day = today - 396, previous = 0; day < today; day++) {
+        struct totals_entry e = {day, 1, request_of(0, day)};
+
+        if (totals_span_start(day, today - TOTALS_DAYS_KEPT) == day) {
+            for (unsigned user = 1; day < today - TOTALS_DAYS_KEPT && user < 30; user++) {
+                const struct usage_sums more = request_of(user, day);
+
+                usage_sums_add(&e.sums, &more);
+            }
+            totals_entry_write(&b, previous, &e);
+            previous = day;
+        }
+    }
+    totals_rewrite_begin(&w, k.f, SLICE(""));
+    for (const struct table_rec *rec = table_first(&keys, SLICE(""), &at); rec != NULL;
+         rec = table_step(&keys, &at)) {
+        totals_rewrite_add(&w, (struct totals_record){table_key(rec), buf_slice(&b)});
+    }
+    totals_rewrite_end(&w);
+    buf_deinit(&b);
+    table_deinit(&keys);
+}
+
+/* After a year, they all come within 20 minutes on the last day of a month, and on the next day. */
 static void test_a_million_users_take_little_memory(void **state)
 {
-    enum { USERS = 1000000 };
+    enum { USERS = 1000000, SECONDS = 1200 };
     const size_t before = heap_bytes();
-    size_t first_day;
+    size_t peak = 0;
 
     (void)state;
     assert_int_equal(kit_put(&k, KIND_TEAM, "t", "{\"quotas\":{\"each_values\":1000000}}"), 0);
-    serve(0, 0, 1, USERS, 0, 0, NULL);
-    first_day = heap_bytes() - before;
-    pass(24);
-    serve(0, 0, 1, USERS, 1, 0, NULL);
-    print_message("Bytes for each user: %.1f, and %.1f more for a second day\n",
-                  (double)first_day / USERS, (double)(heap_bytes() - before - first_day) / USERS);
-    assert_int_equal(totals_of(k.f).users->n, USERS);
-    assert_true(first_day <= (size_t)BUDGETS_BYTES * 15 / 100);
+    while (totals_span_start(hour_now() / 24 + 1, UINT32_MAX) <= hour_now() / 24) {
+        pass(24);
+    }
+    store_a_year(USERS);
+    for (unsigned day = 0; day < 2; day++) {
+        pass(day * 24);
+        for (unsigned second = 0; second < SECONDS; second++) {
+            serve(0, second, SECONDS, USERS, day, 0, NULL);
+            pass_one_tick(1000);
+            peak = second % 10 == 9 && heap_bytes() > peak ? heap_bytes() : peak;
+        }
+    }
+    pass(0);
+    print_message("MiB: %zu of memory, at most %zu; %zu on disk. Longest command: %.3f s\n",
+                  (heap_bytes() - before) >> 20, (peak - before) >> 20, file_bytes() >> 20,
+                  longest_s);
+    assert_true(stored_bytes() > (size_t)USERS * 450);
+    assert_true(peak - before <= (size_t)BUDGETS_BYTES * 15 / 100 && longest_s < 0.1);
 }
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -567,8 +719,9 @@ int main(int argc, char **argv)
         CASE(test_what_the_totals_lack_stays_other),
         CASE(test_totals_that_claim_too_much_are_ignored),
         CASE(test_a_quota_bounds_only_its_team),
-        CASE(test_memory_bounds_large_teams_and_records),
+        CASE(test_the_disk_bounds_large_teams_and_records),
         CASE(test_erasure_takes_the_name_and_keeps_the_amounts),
+        CASE(test_a_pass_survives_a_restart_after_each_tick),
         CASE(test_a_month_on_eight_nodes_equals_the_bill),
     };
     const struct CMUnitTest full[] = {
@@ -578,8 +731,11 @@ int main(int argc, char **argv)
     int n_failed;
 
     is_full = argc > 1 && strcmp(argv[1], "full") == 0;
+    ASSERT(scratch_create(dir));
+    (void)snprintf(file, sizeof file, "%s/" SPILL_FILE, dir);
     n_failed = is_full ? cmocka_run_group_tests(full, NULL, NULL)
                        : cmocka_run_group_tests(quick, NULL, NULL);
     usage_found_free(found);
+    ASSERT(scratch_remove(dir));
     return n_failed;
 }
