@@ -262,7 +262,7 @@ test('the totals of requests, traces, sessions, users and scores agree with the 
   await p.go('teams/search?since=last-month');
   assert.deepEqual(await stats('Cost'), [cost(between(tokyo(2, 1), tokyo(3, 1)).filter((r) => r.team === 'search'))]);
   await card('Budgets').getByRole('group', { name: 'Budget search-month' }).waitFor();
-  assert.equal(await card('Budgets').getByRole('group').count(), 1);
+  assert.deepEqual(await card('Budgets').getByRole('group').getByRole('link').allTextContents(), ['search-month', 'careful-tokens']);
   await p.go('requests?since=60d');
   assert.deepEqual(await series('Requests', 'Total'), byDay(world.requests, (list) => number(list.length)));
 
