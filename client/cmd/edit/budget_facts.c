@@ -87,7 +87,7 @@ static bool facts_earlier(struct facts *f, bool is_exact, i128 *ret)
         history = facts_get(f, "history");
         f->since = cli_text(history, "starts_at", NULL);
     }
-    /* The status comes well after the report, so that it has all of the report that it ever will. */
+    /* The status is read well after the report, so that nothing is on its way to it. */
     (void)poll(NULL, 0, is_exact ? FACTS_REPORT_MS : 0);
     usage = f->since != NULL ? facts_usage(f) : NULL;
     (void)poll(NULL, 0, is_exact ? FACTS_REPORT_MS : 0);

@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "raft/state/quotas/quota_keys.h"
-#include "raft/state/time/fsm_time.h"
+#include "raft/state/sums.h"
 
 struct raise {
     struct ledger_override pub;
@@ -92,7 +92,7 @@ bool ledger_raise_apply(struct fsm *f, const struct cmd *c, struct audit_view *a
 {
     const struct slice name = c->adjust.budget;
     struct raise r = {.pub = {c->adjust.amount, c->adjust.until_ms}};
-    struct ledger_window was = {.posted = 0}, is = was;
+    struct ledger_window was = sums_empty_window(0, 0, 0), is = was;
     struct spec s;
 
     if (c->adjust.what != CMD_ADJUST_OVERRIDE || fsm_level(f) < EACH_LEVEL_RAISE ||
@@ -126,13 +126,13 @@ void ledger_raise_follow(struct fsm *f, struct slice name, const struct spec_bud
     }
 }
 
-void ledger_raise_rewind(struct fsm *f, const struct rewind *r)
+void ledger_raise_rewind(struct fsm *f, int64_t back_ms)
 {
     for (struct resource b = {0}; fsm_next(f, KIND_BUDGET, &b);) {
         struct raise raise = raise_get(f, b.name);
 
         if (raise.pub.until_ms > 0) {
-            raise.pub.until_ms = rewind_end(r, raise.pub.until_ms);
+            raise.pub.until_ms -= back_ms;
             raise_put(f, b.name, raise);
         }
     }

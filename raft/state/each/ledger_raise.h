@@ -25,5 +25,7 @@ bool ledger_raise_apply(struct fsm *f, const struct cmd *c, struct audit_view *a
                         struct fsm_result *ret);
 /* Ends the raise of @name unless it still raises @b, which is NULL for a deleted budget. */
 void ledger_raise_follow(struct fsm *f, struct slice name, const struct spec_budget *b);
+/* The time was set back by @back_ms. Each raise keeps the time that it had left. */
+void ledger_raise_rewind(struct fsm *f, int64_t back_ms);
 
 #endif /* RAFT_STATE_EACH_LEDGER_RAISE_H_ */

@@ -51,7 +51,6 @@ static inline int64_t rewind_expiry(const struct rewind *r, int64_t ms, int64_t 
 }
 
 void ledger_rewind(struct fsm *f, const struct rewind *r);
-void ledger_raise_rewind(struct fsm *f, const struct rewind *r);
 void ledger_calendar_rewind(struct fsm *f);
 void ledger_bucket_rewind(struct fsm *f, const struct ledger_account *a);
 void ledger_bucket_gather(struct fsm *f, const struct ledger_account *a, int64_t at_ms);

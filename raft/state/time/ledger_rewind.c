@@ -3,6 +3,7 @@
  * of every window that has not ended by the new time. */
 #include "base/check.h"
 #include "base/plant.h"
+#include "raft/state/each/ledger_raise.h"
 #include "raft/state/sums.h"
 #include "raft/state/time/fsm_time.h"
 
@@ -133,7 +134,7 @@ static void rewind_account(struct fsm *f, struct ledger_account *a, const struct
 void ledger_rewind(struct fsm *f, const struct rewind *r)
 {
     ledger_calendar_rewind(f);
-    ledger_raise_rewind(f, r);
+    ledger_raise_rewind(f, r->from_ms - r->to_ms);
     for (struct ledger_account a = {0}; ledger_account_next(f, &a);) {
         rewind_account(f, &a, r);
     }
