@@ -187,10 +187,14 @@ void ledger_event_margin(struct fsm *f, uint64_t acct, i128 overrun, struct slic
 /* --- thresholds --- */
 
 /* Whether @tenths of a percent of the limit are used. */
+static bool event_reaches(i128 spent, i128 limit, i128 tenths)
+{
+    return spent > 0 && (spent > EVENT_TEXT_MAX || spent * (10 * EVENT_WHOLE) >= limit * tenths);
+}
+
 static bool event_is_used(const struct ledger_window *w, i128 tenths)
 {
-    return w->posted > 0 &&
-           (w->posted > EVENT_TEXT_MAX || w->posted * (10 * EVENT_WHOLE) >= w->limit * tenths);
+    return event_reaches(w->posted, w->limit, tenths);
 }
 
 /* In tenths of a percent. What is left of a hard budget at its end is too little for anything: the
@@ -206,8 +210,7 @@ bool ledger_event_is_reached(const struct account_view *v, uint8_t percent)
 {
     const struct ledger_account a = {.mode = v->mode, .alerts = {percent}};
 
-    return event_is_used(&(struct ledger_window){.limit = v->limit, .posted = v->posted},
-                         event_threshold(&a, 0));
+    return event_reaches(v->posted, v->limit, event_threshold(&a, 0));
 }
 
 /* Another list: a mark stays with its threshold. */

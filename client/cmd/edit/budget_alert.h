@@ -1,4 +1,4 @@
-/* Gives a name to what `alert create --at` has added to a budget, as a resource of the kind alert. */
+/* Stores an alert that names what `alert create --at` has added to a budget. */
 #ifndef CLIENT_CMD_EDIT_BUDGET_ALERT_H_
 #define CLIENT_CMD_EDIT_BUDGET_ALERT_H_
 

@@ -1,5 +1,6 @@
 #include "node/admin/alerts/expiry.h"
 
+#include "base/body/body.h"
 #include "node/admin/webhooks/condition.h"
 #include "raft/state/conditions/fsm_condition.h"
 #include "raft/usage/usage_scan.h"
@@ -19,8 +20,7 @@
 static bool expiry_is_near(const struct fsm *f, struct slice name, struct arena *a,
                            struct resource *r, struct spec *s)
 {
-    return fsm_get(f, KIND_KEY, name, r) &&
-           slice_search(r->spec, SLICE("\"expires\"")) < r->spec.n &&
+    return fsm_get(f, KIND_KEY, name, r) && body_may_have(body_of_text(r->spec), "expires") &&
            spec_parse(KIND_KEY, name, r->spec, a, s, NULL) == 0 && !s->key.revoked &&
            !s->key.disabled && s->key.expires_ms > fsm_now_ms(f) &&
            s->key.expires_ms - fsm_now_ms(f) <= EXPIRY_NOTICE_MS;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/body/body.h"
 #include "raft/state/ledger.h"
 
 #define ON_BUDGET_VALUES_MAX 100 /* Of a budget with `each`, that a status looks at. */
@@ -10,7 +11,7 @@ bool on_budget_read(const struct resource *r, struct arena *arena, struct spec_a
 {
     struct spec s;
 
-    if (slice_search(r->spec, SLICE("\"budget\"")) == r->spec.n ||
+    if (!body_may_have(body_of_text(r->spec), "budget") ||
         spec_parse(KIND_ALERT, r->name, r->spec, arena, &s, NULL) != 0) {
         return false;
     }

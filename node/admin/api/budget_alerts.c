@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/jsonw.h"
 #include "node/admin/api/plan.h"
 #include "node/admin/api/rights/admin_set.h"
@@ -177,8 +178,8 @@ static bool budget_alerts_install(struct call *c, struct cmd_resource_op *op,
     bool changes = false;
 
     if (!budget_alerts_get(c, is->budget, &has)) {
-        /* An export has `added`, and must stay valid if it has an alert that outlived its budget. */
-        if (slice_search(op->spec, SLICE("\"added\":")) < op->spec.n) {
+        /* An export has `added`, and must stay valid if an alert has outlived its budget. */
+        if (body_type(body_get(body_of_text(op->spec), "added")) != BODY_ABSENT) {
             return true;
         }
         call_error(c, 400, "invalid_request", "alert %.*s: spec.budget: budget %.*s does not exist",

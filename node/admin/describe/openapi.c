@@ -53,10 +53,12 @@ static void openapi_type(struct openapi *o, struct slice type);
 /* Writes @type if it is one that only responses have. */
 static bool openapi_response_type(struct openapi *o, struct slice type)
 {
-    if (type.p[0] == '@' && !slice_ends(type, SLICE("[]"))) {
+    const bool is_list = type.p[type.n - 1] == ']';
+
+    if (type.p[0] == '@' && !is_list) {
         openapi_ref(
             o, slice_str(arena_printf(&o->arena, "%s%.*s", o->kind, (int)type.n - 1, type.p + 1)));
-    } else if (slice_ends(type, SLICE("[]"))) {
+    } else if (is_list) {
         jsonw_obj(&o->w);
         jsonw_kstr(&o->w, "type", "array");
         jsonw_key(&o->w, "items");

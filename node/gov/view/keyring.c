@@ -347,6 +347,11 @@ struct slice keyring_name_of(const struct view *v, struct slice presented)
     return keyring_cut(presented, &id, &secret) ? id : SLICE("");
 }
 
+const struct view_key *keyring_find(const struct view *v, struct slice name)
+{
+    return child_no_of_id(name) != 0 ? view_child_find(v, name) : view_key_find(v, name);
+}
+
 bool view_groups_have(const struct view_groups *g, const struct view_key *k)
 {
     bool is_in = false;

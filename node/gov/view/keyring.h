@@ -7,5 +7,7 @@
 /* Returns the name of the key that view_key_check() has recognized in @presented, even if it was
  * refused. For any other text, the result could be a part of a secret. */
 struct slice keyring_name_of(const struct view *v, struct slice presented);
+/* Returns the key or child key of that name, or NULL if it has gone. */
+const struct view_key *keyring_find(const struct view *v, struct slice name);
 
 #endif /* NODE_GOV_VIEW_KEYRING_H_ */

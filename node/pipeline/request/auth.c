@@ -21,11 +21,10 @@
 #include "node/gov/view/view_compatibility.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/signed_url.h"
-#include "raft/state/child/child.h"
 
 #define OTHERS_MAX    4
 #define CHILD_WAIT_MS 3000
-/* A worker records so many refusals of one ended key under its team, and then one in each period. */
+/* A worker records so many refusals of an ended key under its team, and then one a period. */
 #define ENDED_BURST     20
 #define ENDED_PERIOD_MS 10000
 
@@ -236,8 +235,7 @@ static void req_name_ended_key(struct req *r, struct slice id)
 {
     static _Thread_local uint64_t due_ms[256];
     const uint64_t now_ms = loop_now_ms(r->worker->loop);
-    const struct view_key *k =
-        child_no_of_id(id) != 0 ? view_child_find(r->view, id) : view_key_find(r->view, id);
+    const struct view_key *k = keyring_find(r->view, id);
 
     if (k != NULL && k->spec.personal.key.n > 0) {
         k = view_key_find(r->view, k->spec.personal.key);
