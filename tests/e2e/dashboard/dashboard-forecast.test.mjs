@@ -74,7 +74,7 @@ test('forecasts before saving', { skip: !BROWSER && browserMissing, timeout: 500
     await p.sees('deleting it stops counting 2 USD');
     await p.press('Cancel');
     await p.press('Edit');
-    await p.tab.getByRole('dialog').getByRole('combobox', { name: /^Every/ }).fill('day');
+    await p.tab.getByRole('dialog').getByRole('combobox', { name: 'Resets' }).selectOption('day');
     await p.press('Review changes');
     await p.sees('this change of the window forgets 2 USD');
     await check('forgotten-spending');
