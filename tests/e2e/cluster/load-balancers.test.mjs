@@ -12,6 +12,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { blocksOf } from '../lib/examples.mjs';
 import { here } from '../lib/here.mjs';
 import { freePorts } from '../lib/ports.mjs';
+
+async function until(what, holds) {
+  for (const end = Date.now() + 60000; !await holds(); await sleep(20)) assert.ok(Date.now() < end, `not within a minute: ${what}`);
+}
 import { python } from '../lib/python.mjs';
 
 const root = path.resolve(here, '../..'), page = path.join(root, 'docs/guides/cluster.md');
@@ -66,10 +70,10 @@ async function start(t, program, config) {
     http.request({ host: '127.0.0.1', port, path: url, method: 'POST', headers, agent: false },
       (res) => res.on('error', () => {}).once('data', (text) => ok(Number(text)))).on('error', fail).end(body);
   });
-  while (await send().then(() => false, () => true)) {
+  await until(`${program} responds`, () => {
     assert.equal(p.exitCode, null, `${program} refuses the configuration`);
-    await sleep(20);
-  }
+    return send().then(() => true, () => false);
+  });
   return { nodes, send };
 }
 
@@ -100,10 +104,10 @@ for (const [name, config] of [['the guide', () => BASE + BY_HEADER], ['the playb
     }
 
     nodes[homes[0]].isDown = true;
-    while (await send(request(USERS[0])) === homes[0]) await sleep(20);
+    await until('the user moves', async () => await send(request(USERS[0])) !== homes[0]);
     for (const [i, node] of (await nodesOf(send, request)).entries()) assert.equal(node === homes[i], homes[i] !== homes[0]);
     nodes[homes[0]].isDown = false;
-    while (await send(request(USERS[0])) !== homes[0]) await sleep(20);
+    await until('the user returns', async () => await send(request(USERS[0])) === homes[0]);
 
     assert.ok(new Set(await nodesOf(send, () => ({ ...request('one for all'), url: '/stream' }))).size > 1);
   });
