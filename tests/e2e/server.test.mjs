@@ -142,6 +142,18 @@ test('a deleted or damaged env gets a new key, and the old keys and the team sta
   assert.equal((await ctl(dir, 'get', 'team', 'default')).spec.record_content, true);
 });
 
+test('--stop returns where nobody reaps the nodes, as in a container', { skip: long, timeout: 180000 }, async (t) => {
+  const dir = await folder(t);
+  const adoptsOrphans = `import ctypes, subprocess, sys
+PR_SET_CHILD_SUBREAPER = 36
+assert ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0
+subprocess.run([*sys.argv[1:4], "--nodes", "1", "--detach", "--base-port", sys.argv[4]], check=True)
+subprocess.run([*sys.argv[1:4], "--stop"], check=True, timeout=90)`;
+  const { stdout } = await exec('python3', ['-c', adoptsOrphans, script, '--dir', dir, `${await freeBase()}`],
+    { env: { ...environment, QUORATED: quorated } });
+  assert.match(stdout, /^stopped$/m);
+});
+
 test('a node that is started again by hand belongs to it', { skip: long, timeout: 180000 }, async (t) => {
   const dir = await folder(t), base = await freeBase();
   await server(dir, ['--base-port', `${base}`, '--detach'], { QUORATED: quorated });
