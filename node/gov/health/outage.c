@@ -11,7 +11,9 @@
 #define OUTAGE_FRESH_US_MIN (2 * VITALS_SECOND_US)
 #define OUTAGE_FRESH_US_MAX (30 * VITALS_SECOND_US)
 #define OUTAGE_SKEW_US      100000 /* Shared times are known only so closely. */
-#define OUTAGE_CONFIRMS     1u     /* The detail of HEALTH_SIGN_LOST. */
+/* Another node's answer seems later by the time that its report took, which can span regions. */
+#define OUTAGE_RELAY_US VITALS_SECOND_US
+#define OUTAGE_CONFIRMS 1u /* The detail of HEALTH_SIGN_LOST. */
 
 static uint64_t outage_lost_us(const struct vitals *v)
 {
@@ -144,7 +146,7 @@ bool outage_is_hung(const struct vitals_watch *w, uint64_t now_us)
         if (outage_is_open(v) &&
             vitals_age(atomic_load(&v->outage.opened_us), now_us) >=
                 VITALS_TICK_US + OUTAGE_SKEW_US &&
-            (w->began_us + usual_us + OUTAGE_SKEW_US >= vitals_at(v, HEALTH_SIGN_ANSWERED) ||
+            (w->began_us + usual_us + OUTAGE_RELAY_US >= vitals_at(v, HEALTH_SIGN_ANSWERED) ||
              (w->is_stream && w->is_overdue && vitals_is_silent(v)))) {
             return true;
         }

@@ -303,7 +303,7 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       const w = await world('drains'), older = await w.begin(n1, { stream: true });
       older.begin();
       const job = await w.begin(n1, { stream: true });
-      await new Promise((ok) => { setTimeout(ok, 1500); }); // It must be clearly older than the last output.
+      await new Promise((ok) => { setTimeout(ok, 3000); }); // It must be clearly older than the last output.
       older.answer();
       assert.equal((await older.result).from, 'a');
       await w.job('b');
@@ -316,7 +316,7 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       await c.admin('DELETE', 'budgets/stays');
       await c.caughtUp();
       const older = await w.begin(n1);
-      await new Promise((ok) => { setTimeout(ok, 1500); }); // It must be clearly older than the last output.
+      await new Promise((ok) => { setTimeout(ok, 3000); }); // It must be clearly older than the last output.
       (await w.begin(n1)).answer();
       const respond = (more) => w.begin(n1, { model: 'stays', input: 'private', ...more }, { path: 'v1/responses' });
       const begun = await w.begin(n1, { stream: true });

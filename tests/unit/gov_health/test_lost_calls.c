@@ -292,6 +292,23 @@ static void test_a_probe_can_rule_against_a_call_in_an_open_outage(void **state)
     region_free(r);
 }
 
+static void test_a_late_report_of_an_earlier_answer_prevents_no_hedge(void **state)
+{
+    const uint64_t t = SECONDS(10000), transit_us = SECONDS(1) / 2;
+    struct vitals v;
+    const struct vitals_subject of = {.target = &v};
+    const struct vitals_watch sent_after = {.of = of, .began_us = t + 1000},
+                              long_job = {.of = of, .began_us = t - SECONDS(2)};
+
+    (void)state;
+    vitals_init(&v);
+    vitals_merge(&v, &(struct health_cell){.sign_age_ms[HEALTH_SIGN_ANSWERED] = 1}, t + transit_us);
+    outage_on_probe_lost(&of, true, t + SECONDS(20));
+    assert_true(outage_is_hung(&sent_after, t + SECONDS(22)));
+    assert_false(outage_is_hung(&long_job, t + SECONDS(22)));
+    vitals_deinit(&v);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -302,6 +319,7 @@ int main(void)
         cmocka_unit_test(test_a_call_waits_for_a_probe_at_most_30_seconds),
         cmocka_unit_test(test_no_outage_opens_after_a_probe_has_passed),
         cmocka_unit_test(test_a_probe_can_rule_against_a_call_in_an_open_outage),
+        cmocka_unit_test(test_a_late_report_of_an_earlier_answer_prevents_no_hedge),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
