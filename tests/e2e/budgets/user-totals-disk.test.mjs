@@ -32,7 +32,11 @@ test('totals on disk', async (t) => {
   await send(CROWD);
   if (new Date().getUTCHours() !== hour) await send(CROWD); // The new hour had room for rows again.
   // An erasure starts the pass that otherwise comes once a day.
-  const erase = async () => succeeded(await c.ctl('erase', 'user', `u${sent - ++erased}`));
+  // It can fail while a node that has just started is not linked yet, and may be repeated.
+  const erase = (user = `u${sent - ++erased}`) => c.until(`${user} is erased`, async () => {
+    succeeded(await c.ctl('erase', 'user', user));
+    return true;
+  });
   const isExact = (n) => c.until(`${n.name} names every user`, async () => await named(n) === sent - erased);
   await erase();
   for (const n of c.nodes) await onDisk(n);
@@ -50,7 +54,6 @@ test('totals on disk', async (t) => {
     assert.match(c.log(damaged.name), /the disk has failed.*SPILL, offset \d+: it is damaged/);
     c.run(damaged);
     await c.ready();
-    await c.linked();
     await erase();
     await c.kill(crashing);
     c.run(crashing);
@@ -60,13 +63,17 @@ test('totals on disk', async (t) => {
 
   await t.test('a new server and a gateway get them in a snapshot', async () => {
     // The test preset takes a snapshot every 500 entries, and keeps 100 before it.
-    for (let i = 0; i < 800; i += 25) await Promise.all(Array.from({ length: 25 }, (_, k) => c.admin('PUT', `teams/t${i + k}`, {})));
-    await c.until('every server has a snapshot', async () => (await c.statuses()).every((s) => s.snapshot_index > 400));
+    const { applied_index: merged } = await c.admin('GET', 'cluster');
+    let teams = 0;
+    await c.until('every server has the blocks in a snapshot', async () => {
+      await Promise.allSettled(Array.from({ length: 50 }, () => c.admin('PUT', `teams/t${teams++}`, {})));
+      return (await c.statuses()).every((s) => s.snapshot_index > Math.max(merged, 400));
+    }, 300000);
     const added = [await c.add('n4'), await c.addGateway('g1')];
     await c.ready();
     await erase();
     for (const n of added) {
-      assert.match(c.log(n.name), /the snapshot is installed/);
+      await c.until(`${n.name} got a snapshot`, async () => /the snapshot is installed/.test(c.log(n.name)));
       await onDisk(n);
       await isExact(n);
     }

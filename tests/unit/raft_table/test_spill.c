@@ -1,5 +1,6 @@
 /* Tables whose values are on disk: what they hold, what the file shows, and a disk that fails. */
 #include <fcntl.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -47,7 +48,7 @@ static int teardown(void **state)
 
 static struct slice filled(char with, size_t n)
 {
-    static char bytes[SPILL_SLOT_BYTES];
+    static _Thread_local char bytes[SPILL_SLOT_BYTES];
 
     return slice_of(memset(bytes, with, n), n);
 }
@@ -90,6 +91,38 @@ static void test_a_clone_keeps_its_values_and_then_their_slots_are_reused(void *
     add("b", '3');
     assert_true(has(&t, "a", '2') && has(&t, "b", '3'));
     assert_int_equal(n_slots(), 2);
+}
+
+/* Reads a clone, changes it and frees it, as a report, a snapshot and a pass do. */
+static void *use_clone(void *clone)
+{
+    for (int i = 0; i < 26; i++) {
+        const char with = (char)('A' + i);
+
+        ASSERT(table_spill_add(clone, SLICE("b"), filled(with, SPILL_BYTES_MAX), true) == 0);
+        ASSERT(has(clone, "a", '1') && has(clone, "b", with) && table_remove(clone, SLICE("b")));
+    }
+    table_deinit(clone);
+    return NULL;
+}
+
+static void test_threads_share_the_file(void **state)
+{
+    enum { THREADS = 4 };
+    struct table clones[THREADS];
+    pthread_t threads[THREADS];
+
+    (void)state;
+    add("a", '1');
+    for (size_t i = 0; i < THREADS; i++) {
+        clones[i] = table_clone(&t);
+        assert_int_equal(pthread_create(&threads[i], NULL, use_clone, &clones[i]), 0);
+    }
+    assert_true(table_remove(&t, SLICE("a")));
+    for (size_t i = 0; i < THREADS; i++) {
+        assert_int_equal(pthread_join(threads[i], NULL), 0);
+    }
+    assert_true(n_slots() <= 1 + THREADS);
 }
 
 static void test_the_hash_needs_no_value_and_bad_records_are_refused(void **state)
@@ -165,6 +198,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(test_a_clone_keeps_its_values_and_then_their_slots_are_reused),
+        CASE(test_threads_share_the_file),
         CASE(test_the_hash_needs_no_value_and_bad_records_are_refused),
         CASE(test_what_cannot_be_written_stays_in_memory),
         CASE(test_the_file_is_sealed_and_damage_ends_the_process),
