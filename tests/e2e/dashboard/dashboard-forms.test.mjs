@@ -94,6 +94,11 @@ async function teamAndKey() {
   await field('Allowed models').fill('own/*');
   await field('Allowed models').press('Enter');
   await p.press('Remove legacy');
+  await p.tab.keyboard.press('ArrowDown'); // The input has the focus again.
+  await dialog().getByRole('option', { name: 'legacy' }).waitFor();
+  await dialog().getByRole('listbox').evaluate((list) => { list.style.maxHeight = '20px'; }); // A long list scrolls.
+  await p.tab.keyboard.press('Tab');
+  assert.equal(await p.tab.evaluate(() => document.activeElement.type), 'checkbox');
   await field('Allowed models').fill('sim/e*'); // It is not confirmed with Enter, and must count all the same.
   await check('new-team');
   await save();
@@ -186,6 +191,42 @@ async function editing() {
     await save();
     assert.deepEqual(await specOf(`${kind}s/rare`), { ...before, ...changed }, kind);
   }
+}
+
+const monthly = (name, more) => ({ kind: 'budget', name, spec: { match: { team: 'lab' }, unit: 'usd', limit: 5, window: 'month', ...more } });
+
+async function budgetAlerts() {
+  await cluster.apply(monthly('plain'), monthly('watched', { alerts: [80] }), monthly('per-key', { each: 'key' }),
+    { kind: 'alert', name: 'moved', spec: { budget: 'plain', thresholds: [80] } });
+  await open('alerts', 'Edit moved');
+  await field('Budget').selectOption('watched');
+  await save();
+  await cluster.admin('DELETE', 'alerts/moved');
+  assert.deepEqual([(await specOf('budgets/plain')).alerts, (await specOf('budgets/watched')).alerts], [undefined, [80]]);
+
+  await p.press('New alert');
+  await field('Budget').selectOption('plain');
+  await field('Percent of its limit').clear();
+  await p.press('Review changes');
+  assert.equal(await errorAt('Percent of its limit'), 'Enter a percentage.');
+  await field('Percent of its limit').fill('80');
+  await field('Slack webhook URL').fill('http://user:password@127.0.0.1:9/');
+  await p.press('Review changes');
+  assert.match(await errorAt('Slack webhook URL'), /^Enter the URL of a Slack webhook/);
+  expectRefusals();
+  await p.press('Discard');
+}
+
+async function alertDuringUpgrade(t) {
+  const held = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '11' } });
+  t.after(() => held.stop());
+  const page = await Page.open(t, `http://127.0.0.1:${held.nodes[0].admin}`, { token: held.token });
+  await page.go('alerts');
+  await page.press('New alert');
+  await page.tab.getByRole('dialog').getByLabel('Metric').waitFor();
+  assert.equal(await page.tab.getByRole('button', { name: 'A budget reaches 80%' }).count(), 0);
+  for (const button of ['Error rate', 'Review changes', 'Save']) await page.press(button);
+  await page.row('error-rate').waitFor();
 }
 
 async function prepaid() {
@@ -293,6 +334,12 @@ async function teamAdmin() {
   await lacks('Change prompts', 'See amounts', 'BYOK', 'OIDC group');
   await choose(field('Allowed models'), 'leg', 'legacy');
   await p.isUsable("a team admin's key");
+  await p.press('Discard');
+  await open('alerts', 'New alert');
+  await field('Budget').selectOption('per-key');
+  await p.sees(/Only an admin can add an alert to .*plain/);
+  assert.equal(await field('Budget').getByRole('option', { name: 'plain' }).count(), 0);
+  await save();
 }
 
 test('forms in the dashboard', { skip: BROWSER ? false : 'no browser is installed', timeout: 900000 }, async (t) => {
@@ -316,6 +363,8 @@ test('forms in the dashboard', { skip: BROWSER ? false : 'no browser is installe
   await t.test('a budget needs only a team and an amount, and gets the recommended settings', budget);
   await t.test('a model gets fallbacks in an order, under its own name', fallbacks);
   await t.test('an edit changes only what was edited', editing);
+  await t.test("an alert leaves its budget's own thresholds, and shows errors at their fields", budgetAlerts);
+  await t.test('an alert on a budget is not offered before the upgrade is finalized', alertDuringUpgrade);
   await t.test('a prepaid budget offers its own fields, keeps other values, and warns of its effect', prepaid);
   await t.test('an error opens only its section of a provider', providerSections);
   await t.test('no help text names a command', help);

@@ -130,6 +130,8 @@ test('who spent what', { skip: browserMissing, timeout: 600000 }, async (t) => {
 
     await cut();
     await p.press('Resolve doubt');
+    await dialog.getByLabel('Actual spending in USD').fill('3');
+    await dialog.getByText('That is more than the budget counts').waitFor();
     await dialog.getByLabel('Actual spending in USD').fill('0.25');
     await resolve('Spent changes from $1.00 to $0.25.');
     assert.equal((await status()).spent, '0.25');

@@ -28,9 +28,10 @@ export function useCombobox(text: string, suggestions: Suggestion[], initial = -
     event.preventDefault();
     return true;
   };
+  // Without `tabIndex`, Tab would move to a list that scrolls, and the focus would be lost as it closes.
   const list = (
     <div id={id} className="suggestions" role="listbox" aria-label="Suggestions" hidden={suggestions.length === 0}
-      onMouseDown={(event) => event.preventDefault()}>
+      tabIndex={-1} onMouseDown={(event) => event.preventDefault()}>
       {suggestions.map(({ label, note, choose }, i) => (
         <div key={i} id={`${id}-${i}`} className="menu-item" role="option" aria-selected={i === active}
           onClick={choose}>

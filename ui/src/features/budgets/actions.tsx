@@ -91,6 +91,7 @@ export function resolve(budget: BudgetStatus): void {
   const effect = ({ billed, actual }: Record<string, string> = {}): string | undefined => {
     if (billed !== 'estimate' && !actual) return undefined;
     const released = Number(doubt) + (billed === 'estimate' ? 0 : Number(unconfirmed) - Number(actual));
+    if (released < -1e-9) return 'That is more than the budget counts for these calls. Resolve that much, and charge the rest with Adjust.';
     return `Spent changes from ${amount(budget.spent, unit)} to ${amount(Number(budget.spent) - released, unit)}.`;
   };
   openDialog({

@@ -79,7 +79,10 @@ export function ModelsPicker({ value, placeholder, onChange }:
             <li key={i}>
               <span>{name}</span>
               <Button small variant="ghost" icon={removeIcon} label={`Remove ${name}`}
-                onClick={() => onChange(value.filter((_, other) => other !== i))} />
+                onClick={({ currentTarget }) => {
+                  currentTarget.closest('.field')?.querySelector('input')?.focus(); // This button is about to disappear.
+                  onChange(value.filter((_, other) => other !== i));
+                }} />
             </li>
           ))}
         </ul>

@@ -165,7 +165,7 @@ function Editor(props: ResourceEditorProps & { title: string; start: Start; vend
               onChange={(view) => editing.showYaml(view === 'yaml')} />
           </div>
           {editing.isRestored && isDirty && <Notice>Your unsaved draft was restored.</Notice>}
-          {problem && (problem.path === '' || yaml !== undefined || (problem.path === 'name' && editing.base)) && (
+          {problem && problem.path !== 'companion' && (problem.path === '' || yaml !== undefined || (problem.path === 'name' && editing.base)) && (
             <Notice tone="bad">{problem.path && <code>{problem.path}</code>} {described(problem.original ?? problem.text)}</Notice>
           )}
           {yaml !== undefined && <Companion editing={editing} />}

@@ -34,14 +34,16 @@ export function ResourcePicker({ kind, placeholder = 'Not set', ...rest }: TextP
   return <Select {...rest} options={[{ value: '', label: placeholder }, ...all]} />;
 }
 
-// Prepaid credit has no limit, and so no thresholds.
+// Prepaid credit has no limit, and so no thresholds. An alert changes its budget, which a team's admin often may not.
 export function BudgetPicker(props: TextProps): JSX.Element {
-  const budgets = useList<Resource<{ prepaid?: boolean }>>('budgets', { every: 0 }).data;
-  const names = budgets?.filter(({ spec }) => !spec.prepaid).map(({ name }) => name);
+  const budgets = useList<Resource<{ prepaid?: boolean }>>('budgets', { every: 0 }).data?.filter(({ spec }) => !spec.prepaid);
+  const names = budgets?.filter((budget) => !budget.read_only).map(({ name }) => name);
+  const locked = budgets?.filter((budget) => budget.read_only).map(({ name }) => name) ?? [];
   return (
     <>
       <Select {...props} options={[{ value: '', label: 'Choose…' }, ...names ?? []]} />
-      {names?.length === 0 && <p className="small">There is no budget yet. Create one under <a href={link(['budgets'])}>Budgets</a>.</p>}
+      {locked.length > 0 && <p className="small">Only an admin can add an alert to {locked.slice(0, 3).join(', ')}{locked.length > 3 && ' and others'}.</p>}
+      {budgets?.length === 0 && <p className="small">There is no budget yet. Create one under <a href={link(['budgets'])}>Budgets</a>.</p>}
     </>
   );
 }

@@ -3,7 +3,7 @@ import { useEffect, useState } from 'react';
 import { asApiError, identity, mayChange, messageOf, refreshAll, Resource } from '../../../api';
 import { FieldError } from '../../../design';
 import { alertWebhooks, NO_BUDGET, TeamBudget, teamBudgets } from './companions';
-import { Draft, draftFromYaml, draftToYaml, locate, Problem, rebase } from './draft';
+import { Draft, draftFromYaml, draftToYaml, locate, Problem, rebase, withMember } from './draft';
 import { checkNumbers } from './numbers';
 import { withRecommended } from './recommended';
 import { createTogether, Declared, findResource, Preview, previewChange, saveDraft, Saved } from './requests';
@@ -88,19 +88,24 @@ export function useEditing({ kind, stored, initial }: Start): Editing {
     const read = yaml === undefined ? draft : draftFromYaml(kind, yaml, draft);
     if (stored && read.name !== stored.name) throw new Error(`The name cannot be changed from ${stored.name}.`);
     checkNumbers(kind, read.spec);
-    return read;
+    // `added` is about the stored budget. With another, deleting the alert would remove that budget's own thresholds.
+    const hasMoved = kind.name === 'alert' && base && read.spec.budget !== base.spec.budget;
+    return hasMoved ? { ...read, spec: withMember(read.spec, 'added', undefined) } : read;
   };
   const fail = (error: unknown, spec: Spec): void => {
     const { message, details } = asApiError(error);
-    setStatus({ problem: locate(kind, spec, { message, field: details.field as string | undefined }) });
+    const problem = locate(kind, spec, { message, field: details.field as string | undefined });
+    // An alert has no secret, so such an error is about its webhook.
+    setStatus({ problem: slack && problem.path.startsWith('spec.secret') ? { ...problem, path: 'companion' } : problem });
   };
   const startReview = async (): Promise<void> => {
     let next: Work & { conflict?: string } = work;
     try {
       const typed = current();
       next = { base, draft: { ...typed, name: typed.name || suggestedName(kind.name, typed.spec) } };
-      if (kind.name === 'alert' && typed.spec.thresholds && !typed.spec.budget) {
-        return setStatus({ problem: { path: 'spec.budget', text: 'Choose a budget.' } });
+      if (kind.name === 'alert' && Array.isArray(typed.spec.thresholds)) {
+        if (!typed.spec.budget) return setStatus({ problem: { path: 'spec.budget', text: 'Choose a budget.' } });
+        if (typed.spec.thresholds.length === 0) return setStatus({ problem: { path: 'spec.thresholds', text: 'Enter a percentage.' } });
       }
       if (next.draft.name === '') return setStatus({ problem: { path: 'name', text: 'Enter a name.' } });
       if (base) next = await catchUp(kind.name, base, next.draft);

@@ -7,7 +7,7 @@ import { count, link } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
 import { webhookOfAlert } from '../editor/companions';
 import { useSchema } from '../editor/schema';
-import { BUDGET_ALERT } from '../editor/Templates';
+import { BUDGET_ALERT, BUDGET_ALERT_LEVEL } from '../editor/Templates';
 import { TestResult, TestResults } from '../gateway/health';
 import { TabbedPage } from '../ResourcePage';
 import { nameColumn, ResourceTable, summary } from '../ResourceTable';
@@ -171,8 +171,8 @@ function Delivery({ name }: { name: string }): JSX.Element {
 
 export function Alerts(): JSX.Element {
   const own = mayChange() ? undefined : { team: identity()?.team };
-  const fields = useSchema().data?.kinds.find(({ name }) => name === 'alert')?.fields;
-  const newAlert = fields && <EditorButton kind="alert" initial={fields.some(({ name }) => name === 'budget') ? BUDGET_ALERT : own} />;
+  const schema = useSchema().data;
+  const newAlert = schema && <EditorButton kind="alert" initial={schema.feature_level >= BUDGET_ALERT_LEVEL ? BUDGET_ALERT : own} />;
   const webhooks = (
     <ResourceTable kind="webhook" columns={mayTest() ? TESTED_WEBHOOKS : WEBHOOKS}
       about="A webhook delivers alerts, provider outages and budget events. For Slack or Teams, paste its URL and save."
