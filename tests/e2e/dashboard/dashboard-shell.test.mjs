@@ -201,9 +201,13 @@ test('the shell and the shared components', { skip }, async (t) => {
   await t.test('a chart of a long period shows minutes of data in steps of at most a minute', async () => {
     for (const screen of ['overview', 'requests?since=30d']) {
       await p.go(screen);
-      const [[title]] = await p.chartValues('Requests');
-      const [from, to] = Array.from(title.matchAll(/\d\d:(\d\d)(?::(\d\d))?/g), ([, minute, second = 0]) => 60 * minute + Number(second));
-      assert.ok([2, 5, 10, 60].includes((to - from + 3600) % 3600), title);
+      // The steps grow with the age of the data, so the chart may be loading again just as it is read.
+      await cluster.until(`the chart of ${screen} has such steps`, async () => {
+        const [[title]] = await p.chartValues('Requests');
+        const [from, to] = Array.from(title.matchAll(/\d\d:(\d\d)(?::(\d\d))?/g), ([, minute, second = 0]) => 60 * minute + Number(second));
+        assert.ok([2, 5, 10, 60].includes((to - from + 3600) % 3600), title);
+        return true;
+      });
     }
   });
 
