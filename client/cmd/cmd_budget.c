@@ -18,7 +18,7 @@
 #define BUDGET_LIST      "/admin/v1/status/budgets"
 /* How many values of `each` a terminal shows: in the list of all budgets, and of a named one. */
 #define BUDGET_VALUES_OF_EACH "5"
-#define BUDGET_VALUES_OF_ONE  20
+#define BUDGET_VALUES_OF_ONE  "20"
 
 static const struct table_column budget_columns[] = {
     {"name", "NAME", false},
@@ -51,11 +51,10 @@ static int budget_get_one(struct cli *cli, const char *name, yyjson_val **ret)
     int rc = CLI_OK;
 
     /* Only a budget with `each` has values. */
-    if (strchr(name, '/') == NULL) {
-        (void)cli_peek(cli,
-                       cli_path(cli, "/admin/v1/budgets/%s/values?limit=%d", name,
-                                cli_is_brief(cli) ? BUDGET_VALUES_OF_ONE : CLI_PAGE),
-                       &doc);
+    if (cli_is_brief(cli) && strchr(name, '/') == NULL) {
+        (void)cli_peek(
+            cli, cli_path(cli, "/admin/v1/budgets/%s/values?limit=" BUDGET_VALUES_OF_ONE, name),
+            &doc);
     }
     if (doc == NULL) {
         rc = cli_get(cli, cli_path(cli, "/admin/v1/budgets/%s/status", name), &doc);
@@ -123,23 +122,17 @@ static int budget_await_report(struct cli *cli)
 
 static void budget_show(struct cli *cli, yyjson_val *rows, bool one)
 {
-    yyjson_val *first = yyjson_arr_get_first(rows), *nodes = yyjson_obj_get(first, "nodes");
-    yyjson_val *values = one ? yyjson_obj_get(first, "items") : NULL;
+    yyjson_val *nodes = yyjson_obj_get(yyjson_arr_get_first(rows), "nodes");
 
     if (cli_is_brief(cli)) {
         budget_show_brief(cli, rows);
         return;
     }
     if (one && cli->args.output != OUTPUT_TABLE) {
-        output_print(cli->args.output, first);
+        output_print(cli->args.output, yyjson_arr_get_first(rows));
         return;
     }
-    rows = values != NULL ? values : rows;
     cli_show(cli, rows, budget_columns, ARRAY_LEN(budget_columns));
-    if (values != NULL &&
-        strtoul(cli_text(first, "values", "0"), NULL, 10) > yyjson_arr_size(values)) {
-        terminal_eprintf("These are the most used values; 'budget status --all' lists all.\n");
-    }
     if (cli->args.output == OUTPUT_TABLE) {
         budget_show_notes(rows);
     }
@@ -164,7 +157,7 @@ static int budget_status_once(struct cli *cli, bool clear)
         }
         budget_show(cli, one ? doc : items, one);
     }
-    if (rc == CLI_OK || rc == CLI_REFUSED) {
+    if (rc == CLI_OK || rc == CLI_REFUSED) { /* A budget with `each` has no status of its own. */
         cmd_coverage_notes(cli, "budget");
     }
     owned_release(cli, mark);

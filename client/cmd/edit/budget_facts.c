@@ -1,6 +1,6 @@
 /* Earlier spending is the usage report for the budget's scope and window, less what the budget has
  * counted. Charging that difference therefore leaves none for a repeated command. The charge's
- * idempotency key names the window, so two commands at the same moment cannot both charge it. */
+ * idempotency key names the one before it, so two commands at the same moment charge only once. */
 #include "client/cmd/edit/budget_facts.h"
 
 #include <poll.h>
@@ -20,13 +20,15 @@
 #define FACTS_REPORT_MS    1200 /* Within this time, every node has reported its spending. */
 #define FACTS_WINDOW_MS    100  /* A window in a time zone begins once the leader has added it. */
 #define FACTS_WINDOW_TRIES 20
+#define FACTS_REASON       "earlier spending in this window"
 
 struct facts {
     struct cli *cli;
     const char *name;
     yyjson_val *spec, *status; /* A budget with `each` has no status. */
     struct spec parsed;
-    const char *since; /* The start of the window. */
+    const char *since;      /* The start of the window. */
+    const char *counted_at; /* When earlier spending was last charged, or else `since`. */
 };
 
 static i128 facts_amount(const struct facts *f, yyjson_val *obj, const char *key)
@@ -67,8 +69,28 @@ static yyjson_val *facts_usage(const struct facts *f)
     buf_add_u8(filter, 0);
     path = cli_path(f->cli, "/admin/v1/usage?by=month&total=true&spans=false&from=%s&filter=%s",
                     f->since, filter->p);
+    /* In another zone, the report would begin with the end of the window before. */
+    path = cli_param(f->cli, path, "tz", cli_text(yyjson_obj_get(f->spec, "window"), "tz", NULL));
     (void)cli_peek(f->cli, path, &doc);
     return doc;
+}
+
+/* @history must be older than the status from which the charge is computed. */
+static void facts_read_charges(struct facts *f, yyjson_val *history)
+{
+    yyjson_val *change;
+    size_t i, n;
+
+    f->counted_at = f->since;
+    yyjson_arr_foreach(yyjson_obj_get(history, "changes"), i, n, change)
+    {
+        const char *at = cli_text(change, "at", "");
+
+        if (strcmp(at, f->since) >= 0 &&
+            strcmp(cli_text(change, "reason", ""), FACTS_REASON) == 0) {
+            f->counted_at = at;
+        }
+    }
 }
 
 /* Sets *@ret to the spending that the budget lacks. Returns false if that is unknown. */
@@ -87,9 +109,13 @@ static bool facts_earlier(struct facts *f, bool is_exact, i128 *ret)
         history = facts_get(f, "history");
         f->since = cli_text(history, "starts_at", NULL);
     }
+    if (f->since == NULL) {
+        return false;
+    }
+    facts_read_charges(f, history);
     /* The status is read well after the report, so that nothing is on its way to it. */
     (void)poll(NULL, 0, is_exact ? FACTS_REPORT_MS : 0);
-    usage = f->since != NULL ? facts_usage(f) : NULL;
+    usage = facts_usage(f);
     (void)poll(NULL, 0, is_exact ? FACTS_REPORT_MS : 0);
     f->status = facts_get(f, "status");
     history = facts_get(f, "history");
@@ -129,9 +155,10 @@ static int facts_count(struct facts *f, const char *amount, struct arena *a)
 
     jsonw_init_obj(&w, body);
     jsonw_kstr(&w, "amount", arena_printf(a, "-%s", amount));
-    jsonw_kstr(&w, "reason", "earlier spending in this window");
-    jsonw_kstr(&w, "key",
-               arena_printf(a, "count-spent-%s-%s", cli_text(f->status, "window", ""), f->since));
+    jsonw_kstr(&w, "reason", FACTS_REASON);
+    jsonw_kstr(
+        &w, "key",
+        arena_printf(a, "count-spent-%s-%s", cli_text(f->status, "window", ""), f->counted_at));
     jsonw_obj_end(&w);
     rc = cli_call(f->cli, "POST", cli_path(f->cli, "/admin/v1/budgets/%s/adjust", f->name), body,
                   NULL);
@@ -139,14 +166,32 @@ static int facts_count(struct facts *f, const char *amount, struct arena *a)
     return rc == CLI_OK ? rc
                         : cli_fail(rc,
                                    "the budget is set, but %s was not charged; --count-spent "
-                                   "takes an admin, and works once in a window",
+                                   "takes an admin, and only one may run at a time",
                                    amount);
+}
+
+/* Says why --count-spent may have charged too little. It began with @was_spent. */
+static void facts_explain_gaps(const struct facts *f, i128 was_spent)
+{
+    if (facts_amount(f, f->status, "spent") != was_spent) {
+        terminal_eprintf("  Requests went on meanwhile, so the count may lack a few seconds' "
+                         "worth.\n  Repeating it when the budget is idle adds the rest.\n");
+    }
+    if (was_spent > 0) {
+        terminal_eprintf(
+            "  Any charges by hand, and amounts set aside for child keys, are deducted.\n");
+    }
+    if (strstr(f->since, ":00:00Z") == NULL) {
+        terminal_eprintf("  Usage is stored by the hour, so the window's first minutes may be "
+                         "missing.\n");
+    }
 }
 
 static int facts_spending(struct facts *f, enum budget_age age, struct arena *a)
 {
     const struct spec_budget *b = &f->parsed.budget;
     const bool counts = cli_opt(f->cli, OPT_COUNT_SPENT) != NULL;
+    const i128 was_spent = facts_amount(f, f->status, "spent");
     char text[AMOUNT_TEXT_BYTES];
     i128 earlier = 0;
     int rc = CLI_OK;
@@ -165,8 +210,11 @@ static int facts_spending(struct facts *f, enum budget_age age, struct arena *a)
         return CLI_OK;
     }
     (void)amount_text(earlier, unit_decimals(b->unit), text);
+    if (counts) {
+        facts_explain_gaps(f, was_spent);
+    }
     if (counts && earlier <= 0) {
-        terminal_eprintf("  It already counts all that was spent since %s.\n", f->since);
+        terminal_eprintf("  It already counts as much as was spent since %s.\n", f->since);
     } else if (counts && (rc = facts_count(f, text, a)) == CLI_OK) {
         terminal_eprintf("  It now counts the %s %s that was spent earlier, since %s.\n", text,
                          unit_name(b->unit), f->since);

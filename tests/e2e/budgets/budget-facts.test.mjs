@@ -65,13 +65,29 @@ test('budget commands', { timeout: 240000 }, async (t) => {
     await Promise.all([1, 2].map(() => ctl('budget update b-year --count-spent')));
     assert.equal((await status('b-year')).spent, '4');
     await ctl('budget adjust b-year +2 --reason refund');
-    assert.match((await ctl('team update b --budget 5usd/year --count-spent')).err, /already counts all/);
+    assert.match((await ctl('team update b --budget 5usd/year --count-spent')).err, /already counts as much/);
     assert.equal((await status('b-year')).spent, '2');
 
     const small = await ctl('budget create small --team b --user ada --budget 3tokens/year --count-spent');
     assert.match(small.err, /now counts the 8 tokens[^]*small refuses requests until 2\d+-/);
     await c.caughtUp();
     await b.refused();
+  });
+
+  await t.test('a second gap of the same size is counted too, and what may be missing is stated', async () => {
+    const g = await team('g');
+    for (const usd of [1, 2]) {
+      await g.spend(1);
+      await g.reported(usd);
+      assert.doesNotMatch((await ctl('budget create gap --team g --budget 9usd/year --count-spent')).err, /meanwhile|minutes/);
+      assert.equal((await status('gap')).spent, String(usd));
+      await ctl('delete budget gap');
+      await c.caughtUp();
+    }
+    await ctl('budget create half --team g --budget 9usd/year --tz Asia/Kolkata');
+    await c.until('its window has begun', async () => (await status('half')).resets_at);
+    await ctl('budget adjust half -5 --reason invoice');
+    assert.match((await ctl('budget update half --count-spent')).err, /charges by hand.* are deducted[^]*first minutes may be missing/);
   });
 
   await t.test('counting under traffic never exceeds what was spent', async () => {
@@ -83,8 +99,8 @@ test('budget commands', { timeout: 240000 }, async (t) => {
     let served = 2, goes = true;
     const traffic = (async () => { for (; goes; served++) await d.spend(1); })();
     try {
+      await c.until('it says what it may miss', async () => /went on meanwhile/.test((await ctl('budget update d-year --count-spent')).err));
       await ctl('budget update d-year --count-spent');
-      await c.ctl('budget', 'update', 'd-year', '--count-spent'); // It may find the window's key used.
     } finally {
       goes = false;
       await traffic;
@@ -92,6 +108,8 @@ test('budget commands', { timeout: 240000 }, async (t) => {
     await d.reported(served);
     await c.until('all requests under the budget count', async () => Number((await status('d-year')).spent) >= served - 2);
     assert.ok(Number((await status('d-year')).spent) <= served);
+    await ctl('budget update d-year --count-spent');
+    assert.equal((await status('d-year')).spent, String(served));
   });
 
   await t.test('spending that reports cannot select is not shown as none', async () => {
@@ -115,7 +133,7 @@ test('budget commands', { timeout: 240000 }, async (t) => {
     await e.spend(3, 'new');
     for (const user of ['ada', 'new', 'cut']) await e.refused(user);
     assert.match((await ctl('budget override users/new 2 --until 1h --reason less')).err, /override for all values holds/);
-    assert.match((await ctl('budget status users')).out, /^users\/ada +hard +usd +year +3 /m);
+    assert.match((await ctl('budget status users/ada')).out, /^users\/ada +hard +usd +year +3 /m);
 
     await e.spend(1, 'late');
     await ctl('budget override users 3 --all --until 8s --reason shorter');

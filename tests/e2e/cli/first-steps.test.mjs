@@ -83,7 +83,7 @@ test('budget status fits a terminal in plain words, and keeps its columns for sc
     assert.match(full.out, /^NAME +MODE +UNIT +WINDOW +LIMIT +SPENT +HELD +PRESUMED [^]*INCARNATION/);
   }
   await cluster.apply(budget('per-user', { each: 'user' }));
-  assert.match((await ctl(['budget', 'status', 'per-user', '-o', 'json'])).out, /"each": ?"user"/);
+  assert.match((await ctl(['budget', 'status', 'per-user'])).err, /is separate for each user\. Name one as per-user\/VALUE/);
 });
 
 test("a team admin asks for more of the team's budget, also without self-service", async () => {

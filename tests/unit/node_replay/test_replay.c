@@ -558,6 +558,7 @@ static void test_any_facts_are_safe(void **state)
     rng_init_seed(&rng, 1);
     put(KIND_PROVIDER, "a", CLAUDE);
     put(KIND_BUDGET, "b", AMPLE ",'clamp':true,'allowance':'1'}");
+    put(KIND_BUDGET, "keys", AMPLE ",'each':'key','allowance':'1'}"); /* It has no account. */
     put(KIND_LIMIT, "l", TEAM "'tokens_per_minute':100000}");
     for (size_t i = 0; i < 500; i++) {
         t.like.request_facts = rng_u64(&rng) | 1;
