@@ -19,17 +19,23 @@ static bool budget_alert_has(yyjson_val *list, struct slice threshold)
     return has;
 }
 
-/* Writes the alert's spec: the thresholds of @old, and those that the command names. */
+/* Writes the alert's spec: the thresholds that the command names, and those of @old that the budget
+ * still has. */
 static void budget_alert_write(struct draft *d, yyjson_val *old, struct buf *out)
 {
     const struct update *budget = &d->parts->update;
     yyjson_val *before = yyjson_ptr_get(budget->item, "/spec/alerts"), *item;
     yyjson_mut_val *asked = yyjson_mut_obj(budget->doc);
+    yyjson_mut_val *kept = yyjson_mut_obj_add_arr(budget->doc, asked, "alerts");
     struct jsonw w;
     size_t i, n;
 
-    (void)yyjson_mut_obj_add_val(budget->doc, asked, "alerts",
-                                 yyjson_val_mut_copy(budget->doc, old));
+    yyjson_arr_foreach(old, i, n, item)
+    {
+        if (budget_alert_has(before, field_text(item))) {
+            (void)yyjson_mut_arr_append(kept, yyjson_val_mut_copy(budget->doc, item));
+        }
+    }
     (void)changes_apply(&d->changes, KIND_BUDGET, budget->doc, asked, &(struct errmsg){{0}});
     const struct slice list = update_json(yyjson_mut_obj_get(asked, "alerts"), &d->changes.arena);
     yyjson_val *thresholds = owned_parse(d->cli, list);
@@ -68,8 +74,10 @@ void budget_alert_record(struct draft *d)
     const bool is_same = strcmp(of, budget) == 0;
 
     (void)fflush(stdout); /* The note follows the changes, also in a pipe. */
-    /* A new webhook of that name shows that the earlier alert was removed piece by piece. */
-    if (!exists || is_same || (of[0] != 0 && d->n_parts > 1)) {
+    /* Replacing an alert would take its thresholds from its budget, unless that is gone. */
+    if (!exists || is_same ||
+        (of[0] != 0 && cli_peek(d->cli, cli_path(d->cli, "/admin/v1/budgets/%s", of),
+                                &(yyjson_val *){NULL}) == 404)) {
         budget_alert_write(d, is_same ? yyjson_ptr_get(old, "/spec/thresholds") : NULL, body);
         const long status = cli_try(d->cli, "PUT", path, body, NULL);
         if (status == 200) {

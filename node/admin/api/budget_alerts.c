@@ -20,21 +20,12 @@ static void percent_set_add(struct percent_set *s, const struct spec_percents *p
 
 static struct slice percent_set_json(const struct percent_set *s, struct arena *a)
 {
-    struct jsonw w;
-    struct buf b;
+    const char *list = "";
 
-    buf_init(&b, SPEC_BYTES_MAX);
-    jsonw_init(&w, &b);
-    jsonw_arr(&w);
     for (unsigned t = 1; t <= SPEC_ALERT_PERCENT_MAX; t++) {
-        if (s->has[t]) {
-            jsonw_u64(&w, t);
-        }
+        list = s->has[t] ? arena_printf(a, "%s%s%u", list, list[0] != 0 ? "," : "", t) : list;
     }
-    jsonw_arr_end(&w);
-    const struct slice json = arena_slice(a, buf_slice(&b));
-    buf_deinit(&b);
-    return json;
+    return slice_str(arena_printf(a, "[%s]", list));
 }
 
 static struct cmd_resource_op *budget_alerts_op(struct call *c, enum kind k, struct slice name)
@@ -178,10 +169,6 @@ static bool budget_alerts_install(struct call *c, struct cmd_resource_op *op,
     bool changes = false;
 
     if (!budget_alerts_get(c, is->budget, &has)) {
-        /* An export has `added`, and must stay valid if an alert has outlived its budget. */
-        if (body_type(body_get(body_of_text(op->spec), "added")) != BODY_ABSENT) {
-            return true;
-        }
         call_error(c, 400, "invalid_request", "alert %.*s: spec.budget: budget %.*s does not exist",
                    SLICE_FMT(op->name), SLICE_FMT(is->budget));
         return false;
@@ -242,6 +229,15 @@ static bool budget_alerts_follow(struct call *c, struct cmd_resource_op *op,
     }
     if (was.budget.n > 0 && differs && (budget == NULL || budget >= written_end)) {
         budget_alerts_withdraw(c, &was);
+    }
+    /* Only an export has `added`. It stays valid if the alert has outlived its budget, and the
+     * budget's own list stands unless the alert has been edited. */
+    if (body_type(body_get(body_of_text(op->spec), "added")) != BODY_ABSENT) {
+        budget = budget_alerts_op(c, KIND_BUDGET, is.budget);
+        if (!budget_alerts_get(c, is.budget, &(struct percent_set){0}) ||
+            (budget != NULL && budget < written_end && !(stays && differs))) {
+            return true;
+        }
     }
     return is.budget.n == 0 ||
            budget_alerts_install(c, op, stays ? &was : &(struct spec_alert){0}, &is, differs);

@@ -77,6 +77,30 @@ test('alerts on budgets', async (t) => {
     await ctl('webhook delete old');
   });
 
+  await t.test("a later command or an edited export undoes no change of a budget's own list", async () => {
+    await cluster.apply(budget('one'), budget('two'));
+    await ctl('alert create again --budget one --at 80');
+    await cluster.admin('PATCH', 'budgets/one', { alerts: [50] });
+    await ctl('alert create again --budget one --at 90');
+    assert.deepEqual([await thresholds('one'), (await spec('alerts/again')).thresholds], [[50, 90], [90]]);
+
+    assert.match((await ctl(`alert create again --budget two --at 70 --slack ${slack.url}/hook`)).err, /another alert has that name/);
+    assert.deepEqual([await thresholds('one'), await thresholds('two')], [[50, 90], [70]]);
+
+    const exported = { kind: 'alert', name: 'again', spec: await spec('alerts/again') };
+    const { warnings } = await cluster.admin('POST', 'apply', { resources: [exported, budget('one', { alerts: [55] })] });
+    assert.match(warnings.join(), /alert again: it cannot fire/);
+    assert.deepEqual(await thresholds('one'), [55]);
+    await cluster.apply({ ...exported, spec: { ...exported.spec, thresholds: [95] } }, budget('one', { alerts: [55] }));
+    assert.deepEqual(await thresholds('one'), [55, 95]);
+
+    await ctl('budget delete one');
+    await ctl('alert create again --budget two --at 75');
+    await ctl('alert delete again');
+    assert.deepEqual(await thresholds('two'), [70]);
+    await ctl('webhook delete again');
+  });
+
   await t.test('an alert on a query keeps its name, and its deletion names the webhook that stays', async () => {
     await ctl(`alert create errors --measure count --above 5 --slack ${slack.url}/hook`);
     assert.match((await ctl('alert create errors --budget shop-once --at 100')).err, /another alert has that name/);
