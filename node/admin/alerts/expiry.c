@@ -53,21 +53,26 @@ static bool expiry_announce(struct expiry *e, struct consensus *c, struct slice 
     return true;
 }
 
-/* Ends some of the announcements whose time has passed. Such times sort as their texts do. */
-static void expiry_forget(struct consensus *c)
+/* Reads the next few announcements, and ends those whose time has passed. Such times sort as their
+ * texts do. */
+static void expiry_forget(struct expiry *e, struct consensus *c)
 {
     const struct fsm *f = consensus_fsm(c);
-    struct condition at = {.key = SLICE("")};
-    struct slice name = SLICE("");
+    struct condition at = {.key = slice_str(e->last_time)};
+    struct slice name = slice_str(e->last_key);
     char now[CIVIL_TEXT_BYTES];
 
     civil_text(fsm_now_ms(f) - EXPIRY_HOUR_MS, now);
-    for (size_t n = 0;
-         n < EXPIRY_TEAM_MAX && fsm_condition_next_of_kind(f, KIND_KEY, &name, &at);) {
+    for (size_t i = 0; i < EXPIRY_STEP_MAX; i++) {
+        if (!fsm_condition_next_of_kind(f, KIND_KEY, &name, &at)) {
+            e->last_key[0] = e->last_time[0] = 0;
+            return;
+        }
+        (void)slice_copy_str(name, e->last_key, sizeof e->last_key);
+        (void)slice_copy_str(at.key, e->last_time, sizeof e->last_time);
         if (slice_cmp(at.key, slice_str(now)) < 0) {
             condition_submit(
                 c, &(struct cmd_condition){KIND_KEY, name, .key = at.key, .details = SLICE("")});
-            n++;
         }
     }
 }
@@ -79,15 +84,16 @@ void expiry_step(struct expiry *e, struct consensus *c, uint64_t now_ms)
     struct usage_row row;
     struct arena arena;
 
+    expiry_forget(e, c);
     if (e->scan == NULL) {
         if (now_ms < e->due_ms || fsm_level(f) < KEY_LEVEL_EXPIRING) {
             return;
         }
         if (now_ms >= e->day_ends_ms) {
-            expiry_reset(e);
+            strmap_deinit(&e->announced);
+            e->announced = (struct strmap){0};
             e->day_ends_ms = now_ms + EXPIRY_DAY_MS;
         }
-        expiry_forget(c);
         e->scan = usage_scan_new(f, (uint32_t)((fsm_now_ms(f) - EXPIRY_NOTICE_MS) / EXPIRY_HOUR_MS),
                                  UINT32_MAX);
         e->due_ms = now_ms + EXPIRY_PAUSE_MS;

@@ -5,7 +5,9 @@
 #ifndef NODE_ADMIN_ALERTS_EXPIRY_H_
 #define NODE_ADMIN_ALERTS_EXPIRY_H_
 
+#include "base/clock.h"
 #include "base/jsonw.h"
+#include "base/limits.h"
 #include "base/strmap.h"
 #include "raft/cluster/consensus.h"
 
@@ -13,6 +15,8 @@ struct expiry {              /* It starts zeroed. */
     struct usage_scan *scan; /* NULL between passes. */
     uint64_t due_ms, day_ends_ms;
     struct strmap announced; /* How many keys of each team, until day_ends_ms. */
+    /* The announcement that was last checked for its end. */
+    char last_key[NAME_BYTES_MAX + 1], last_time[CIVIL_TEXT_BYTES];
 };
 
 /* Does a bounded part of a pass. The leader calls it at least once a second. */
