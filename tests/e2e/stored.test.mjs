@@ -27,6 +27,7 @@ import { checkRaise } from '../fixtures/sample-raise.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
 import { checkManagedKey } from '../fixtures/sample-managed-key.mjs';
+import { checkNamedAlerts } from '../fixtures/sample-named-alerts.mjs';
 import { checkUnknownItem } from '../fixtures/sample-unknown-item.mjs';
 import { checkUserTotals } from '../fixtures/sample-user-totals.mjs';
 import { checkUnknownUsage } from '../fixtures/sample-unknown-usage.mjs';
@@ -286,7 +287,8 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await checkUnknownItem(c);
     await checkLostCalls(c, said.lostCalls);
     await checkOverdrafts(c, said.overdrafts);
-    if (said.raise) await checkRaise(c);
+    await checkRaise(c);
+    await checkNamedAlerts(c);
     await checkLevelChange(c, said.levelChange);
   });
 }
