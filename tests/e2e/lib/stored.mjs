@@ -66,8 +66,8 @@ export async function lookAtTraces(c, key) {
   return {
     inputs: await Promise.all(['long', 'longer', 'erased'].map(input)),
     configs: (await sdk(c, key, 'score-configs')).data.map(({ id, name }) => ({ id, name })),
-    // checkTeamAlerts() covers the alert that the sample adds later.
-    alerts: (await c.admin('GET', 'status/alerts')).items.filter((a) => a.name !== 'watched'),
+    // checkTeamAlerts() and checkNamedAlerts() cover the alerts that the sample adds later.
+    alerts: (await c.admin('GET', 'status/alerts')).items.filter((a) => !['watched', 'announced'].includes(a.name)),
   };
 }
 
