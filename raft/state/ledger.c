@@ -12,6 +12,7 @@
 #include "raft/state/each/ledger_raise.h"
 #include "raft/state/ledger_import.h"
 #include "raft/state/ledger_loss.h"
+#include "raft/state/ledger_refusal.h"
 #include "raft/state/sums.h"
 #include "raft/state/time/fsm_time.h"
 
@@ -275,6 +276,9 @@ void ledger_save(struct fsm *f, struct ledger_at *at)
         ledger_event_look(f, &at->a, &at->w);
     }
     if (at->is_cur) {
+        if (at->w.limit > at->a.cur.limit && f->s.level >= REFUSAL_LEVEL_RAISE) {
+            at->w.refused_ms = 0; /* Spending since the refusal could hide the raise. */
+        }
         at->a.cur = at->w;
         ledger_account_put_at(f, &at->a, &at->place);
     } else if (at->w.held > 0 || at->w.presumed > 0 || at->a.mode != SPEC_MODE_HARD ||

@@ -5,11 +5,13 @@
 
 #include "raft/state/fsm.h"
 
+#define REFUSAL_LEVEL_RAISE 12 /* A higher limit ends a budget's last refusal. */
+
 /* Whether it is worth a command that @budget has refused a request which needs @need. */
 bool ledger_refusal_is_news(const struct fsm *f, struct slice budget, i128 need);
 void ledger_refusal_apply(struct fsm *f, struct slice budget, i128 need);
-/* A refusal holds until the window ends or the budget has more left. If the budget has served other
- * requests since, it holds for only five minutes. */
+/* A refusal holds until the window ends, the limit rises or the budget has more left. If the budget
+ * has served other requests since, it holds for only five minutes. */
 bool ledger_refusal_holds(const struct fsm *f, const struct account_view *v);
 
 #endif /* RAFT_STATE_LEDGER_REFUSAL_H_ */

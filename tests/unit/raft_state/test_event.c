@@ -198,6 +198,12 @@ static void test_a_refusal_holds_until_there_is_more_or_others_are_served(void *
     put("200", "hour", "");
     refuse(500);
     assert_true(is_refusing());
+    put("150", "hour", "");
+    assert_true(is_refusing());
+    put("151", "hour", ""); /* It has less left than at the refusal, but has been raised. */
+    assert_false(is_refusing());
+    refuse(500);
+    assert_true(is_refusing());
     pass(3600000);
     assert_false(is_refusing());
 }
