@@ -76,10 +76,18 @@ static const struct get_kind {
       {"spec.revoked", "REVOKED", false}}},
 };
 
+/* A pipe gets what applies only on request, because scripts read the rest by word and position. */
+static bool get_shows_applies(const struct cli *cli)
+{
+    const char *format = cli_opt(cli, OPT_OUTPUT);
+
+    return cli_is_brief(cli) || (format != NULL && strcmp(format, "wide") == 0);
+}
+
 static void get_show(struct cli *cli, const char *kind, yyjson_val *items)
 {
     struct table_column columns[GET_COLUMNS_MAX + 3] = {{"name", "NAME", false}};
-    const bool is_teams = strcmp(kind, "team") == 0 && cli->args.output == OUTPUT_TABLE;
+    const bool is_teams = strcmp(kind, "team") == 0 && get_shows_applies(cli);
     yyjson_val *teams = is_teams ? cmd_applies_to_teams(cli, items) : NULL;
     unsigned n = 1;
 
@@ -346,8 +354,9 @@ int cmd_describe(struct cli *cli)
         return get_model(cli, cli->args.words[1]);
     }
     rc = get_one(cli, kind, name, strcmp(kind, "team") == 0, cli->args.output);
+    /* A team's spec is followed by tables anyway. */
     if (rc != CLI_OK || cli->args.output != OUTPUT_TABLE ||
-        !field_is_word("team key user", slice_str(kind))) {
+        !field_is_word(get_shows_applies(cli) ? "team key user" : "team", slice_str(kind))) {
         return rc;
     }
     if (cli_peek(cli, cli_path(cli, "/admin/v1/applies?%s=%s", kind, name), &applies) == 200) {

@@ -324,7 +324,7 @@ void resources_patch_with(struct call *c, enum kind k, struct slice patch);
 /* guards.c: runs @then on the Raft loop if the guardrail patterns in c->change.ops compile, and
  * rejects the call otherwise. */
 void guards_validate(struct call *c, void (*then)(struct call *c));
-/* dependents.c: appends what still refers to the resources that c->change deletes, if several do. */
+/* dependents.c: appends what still refers to the resources that c->change deletes. */
 void dependents_describe(struct call *c, struct buf *out);
 /* preview.c: ends a plan. Reports what c->change.ops would change. */
 void preview_run(struct call *c);

@@ -362,6 +362,7 @@ struct applies_list {
     struct budget_report report;
     struct view *view;
     struct resource at;
+    struct strmap partial;
     size_t n_owed; /* Each rule that was read counts as a step, so that a turn stays short. */
 };
 
@@ -383,7 +384,7 @@ static bool applies_list_step(struct call *c)
     if (subtree_lists(c, KIND_TEAM, l->at.name) && page_take(&l->listing.page, l->at.name)) {
         arena_init(&arena, NULL);
         (void)applies_set_team(&a, l->at.name);
-        applies_find_budgets(&a);
+        applies_find_budgets(&a, &l->partial);
         l->n_owed = a.n_considered;
         jsonw_obj(w);
         jsonw_kslice(w, "name", a.team);
@@ -404,6 +405,7 @@ static void applies_list_end(struct call *c)
 
     listing_close(c);
     budgets_report_end(&l->report);
+    strmap_deinit(&l->partial);
     view_unref(l->view);
 }
 
@@ -415,6 +417,7 @@ void applies_list_teams(struct call *c)
     if (applies_has_view(c, view) && page_begin(c, NAME_BYTES_MAX, &l->listing.page)) {
         l->view = view_ref((struct view *)(uintptr_t)view);
         l->at.name = l->listing.page.after;
+        strmap_init(&l->partial);
         budgets_report_begin(&l->report, c);
         listing_open(c, &l->listing);
         listing_start(c, &l->listing, applies_list_step, applies_list_end);

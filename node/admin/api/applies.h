@@ -32,6 +32,7 @@ struct applies {
     struct slice team;     /* "" if there is none, or it is unknown. */
     struct spec_team spec; /* The team's. */
     struct view_facts facts;
+    struct strmap *partial; /* If set, it collects the partial rules, and the result lacks them. */
     /* The result. Budgets are tightest first. */
     struct applies_rules budgets, limits, guardrails;
     bool is_truncated;
@@ -45,8 +46,9 @@ static inline i128 applies_left(const struct account_view *a)
 
 /* Parses a stored resource into the arena. Returns false if there is none. */
 bool applies_read(const struct applies *a, enum kind k, struct slice name, struct spec *ret);
-/* Finds the budgets that cover all requests, and perhaps others. */
-void applies_find_budgets(struct applies *a);
+/* Finds the budgets that cover all requests. A list of teams shares @partial, so that it parses the
+ * other budgets of an org only once. */
+void applies_find_budgets(struct applies *a, struct strmap *partial);
 void applies_find(struct applies *a);
 
 #endif /* NODE_ADMIN_API_APPLIES_H_ */

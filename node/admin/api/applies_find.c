@@ -10,6 +10,8 @@
 #include "raft/state/each/fsm_each_read.h"
 #include "raft/state/each/ledger_raise.h"
 
+#define APPLIES_REFERRERS_MAX 512
+
 bool applies_read(const struct applies *a, enum kind k, struct slice name, struct spec *ret)
 {
     struct resource r;
@@ -120,6 +122,9 @@ static void applies_consider(void *arg, enum kind kind, struct slice name)
     struct applies_rule r = {.name = slice_of(name.p, slice_find(name, '/'))};
 
     a->n_considered++;
+    if (a->partial != NULL && strmap_get(a->partial, r.name) != NULL) {
+        return;
+    }
     for (size_t i = 0; i < all->n; i++) {
         if (slice_eq(all->v[i]->resource.name, r.name)) {
             return;
@@ -130,13 +135,19 @@ static void applies_consider(void *arg, enum kind kind, struct slice name)
         return;
     }
     r.is_shown = subtree_shows(a->report->call, kind, r.name);
-    if (fsm_get(a->report->fsm, kind, r.name, &r.resource) &&
-        applies_read(a, kind, r.name, &r.spec) && applies_matches(a, &r)) {
-        if (kind == KIND_BUDGET) {
-            applies_read_account(a, &r);
-        }
-        all->v[all->n++] = arena_dup(a->arena, &r, sizeof r);
+    if (!fsm_get(a->report->fsm, kind, r.name, &r.resource) ||
+        spec_parse(kind, r.name, r.resource.spec, a->arena, &r.spec, NULL) != 0 ||
+        !applies_matches(a, &r)) {
+        return;
     }
+    if (a->partial != NULL && r.is_partial) {
+        (void)strmap_put(a->partial, r.resource.name, a->partial);
+        return;
+    }
+    if (kind == KIND_BUDGET) {
+        applies_read_account(a, &r);
+    }
+    all->v[all->n++] = arena_dup(a->arena, &r, sizeof r);
 }
 
 static void applies_consider_referrers(struct applies *a, enum kind of, struct slice name,
@@ -146,7 +157,7 @@ static void applies_consider_referrers(struct applies *a, enum kind of, struct s
     struct slice by = SLICE("");
 
     for (size_t n = 0; name.n > 0 && fsm_referrer_next(a->report->fsm, of, name, kind, &by); n++) {
-        if (n == APPLIES_RULES_MAX) {
+        if (n == APPLIES_REFERRERS_MAX) {
             a->is_truncated = true;
             return;
         }
@@ -158,7 +169,7 @@ static void applies_consider_referrers(struct applies *a, enum kind of, struct s
     }
 }
 
-static void applies_search(struct applies *a, enum kind kind, bool with_partial)
+static void applies_search(struct applies *a, enum kind kind)
 {
     const struct slice user = a->key.id.n == 0 ? a->facts.user : SLICE("");
     struct slice id = SLICE("");
@@ -166,10 +177,10 @@ static void applies_search(struct applies *a, enum kind kind, bool with_partial)
     if (!view_rules_each(a->view, &a->key, &a->facts, kind, applies_consider, a)) {
         a->is_truncated = true;
     }
-    if (with_partial || a->is_truncated || view_team_find(a->view, &a->key) == NULL) {
+    if (a->partial == NULL || a->is_truncated || view_team_find(a->view, &a->key) == NULL) {
         applies_consider_referrers(a, KIND_KEY, a->key.id, kind);
-        applies_consider_referrers(a, KIND_ORG, a->spec.org, kind);
         applies_consider_referrers(a, KIND_TEAM, a->team, kind);
+        applies_consider_referrers(a, KIND_ORG, a->spec.org, kind);
     }
     for (size_t n = 0;
          user.n > 0 && fsm_referrer_next(a->report->fsm, KIND_USER, user, KIND_KEY, &id); n++) {
@@ -233,17 +244,25 @@ static void applies_sort(struct applies_rules *all)
     }
 }
 
-void applies_find_budgets(struct applies *a)
+void applies_find_budgets(struct applies *a, struct strmap *partial)
 {
-    applies_search(a, KIND_BUDGET, false);
+    a->partial = partial;
+    applies_search(a, KIND_BUDGET);
+    a->partial = NULL;
     applies_sort(&a->budgets);
 }
 
 void applies_find(struct applies *a)
 {
-    applies_search(a, KIND_BUDGET, true);
+    struct strmap partial;
+
+    strmap_init(&partial);
+    applies_find_budgets(a,
+                         &partial); /* They go first, so that partial ones cannot displace them. */
+    strmap_deinit(&partial);
+    applies_search(a, KIND_BUDGET);
     applies_sort(&a->budgets);
-    applies_search(a, KIND_LIMIT, true);
+    applies_search(a, KIND_LIMIT);
     for (struct resource r = {0}; fsm_next(a->report->fsm, KIND_GUARDRAIL, &r);) {
         applies_consider(a, KIND_GUARDRAIL, r.name);
     }

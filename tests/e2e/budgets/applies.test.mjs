@@ -79,12 +79,14 @@ test('what applies', async (t) => {
       const { refusing, budgets } = await applies({ key: 'labs' });
       return refusing && budgets[0].spent === '2';
     });
-    const { out } = await c.ctl('get', 'teams');
+    assert.match((await c.ctl('get', 'teams')).out, /^NAME +ORG +REVISION\n/);
+    assert.match((await c.ctl('describe', 'key', 'labs')).out, /\nspec\n(\w+: .*\n)+$/);
+    const { out } = await c.ctl('get', 'teams', '-o', 'wide');
     assert.match(out, /^NAME +ORG +REVISION +STATUS +SPENT +BUDGET\n/);
     assert.match(out, /^lab +- +\d+ +refusing +2 +2 requests in all$/m);
     assert.match(out, /^free +- +\d+ +active +- +none$/m);
     assert.deepEqual(Object.keys(JSON.parse((await c.ctl('get', 'teams', '-o', 'json')).out)[0]), ['kind', 'name', 'spec', 'revision']);
-    assert.match((await c.ctl('describe', 'key', 'labs')).out, /Requests are refused: a budget below is refusing\.\n\nBUDGET.*\nlab /);
+    assert.match((await c.ctl('describe', 'key', 'labs', '-o', 'wide')).out, /Requests are refused: a budget below is refusing\.\n\nBUDGET.*\nlab /);
     await c.apply(budget('lab', { team: 'lab' }, 100));
     assert.equal((await c.admin('GET', 'status/teams?team=lab')).items[0].refusing, false);
     const page = await c.admin('GET', 'status/teams?limit=2');
@@ -117,7 +119,21 @@ test('what applies', async (t) => {
     assert.doesNotMatch(out, /QUOTA/);
     assert.match((await c.ctl('describe', 'user', ada, '--team', 'shop')).out, /^users\/\S+ +50 requests in all /m);
     await c.admin('POST', 'keys/prod/revoke');
-    assert.match((await c.ctl('describe', 'key', 'prod')).out, /Requests are refused: the key is revoked/);
+    assert.match((await c.ctl('describe', 'key', 'prod', '-o', 'wide')).out, /Requests are refused: the key is revoked/);
+  });
+
+  await t.test('a personal key has the rules of the key that it stands for, and ends with it', async () => {
+    await c.apply({ kind: 'setting', name: 'self_service', spec: { enabled: true } }, budget('bobs', { key: 'bobs' }, 90));
+    const own = await c.until('the key is created', async () => {
+      const r = await fetch(`http://127.0.0.1:${c.nodes[0].admin}/admin/v1/self/keys`,
+        { method: 'POST', headers: { authorization: `Bearer ${keys.bobs}` }, body: '{}' });
+      assert.ok(r.ok, await r.clone().text());
+      return r.json();
+    });
+    const personal = await applies({ key: own.id }), source = await applies({ key: 'bobs' });
+    assert.deepEqual([personal.user, names(personal.budgets).sort(), personal.models], ['bob', names(source.budgets).sort(), source.models]);
+    await c.admin('POST', 'keys/bobs/revoke');
+    await c.until('it has ended', async () => (await applies({ key: own.id })).state === 'revoked');
   });
 
   await t.test("a team's admin learns nothing of other teams, nor amounts of wider rules", async () => {
@@ -147,6 +163,11 @@ test('what applies', async (t) => {
     await c.admin('POST', 'apply', { resources: [], delete: [...named, 'team lab'].map((n) => ({ kind: n.split(' ')[0], name: n.split(' ')[1] })) });
     await c.apply(...Array.from({ length: 130 }, (_, i) => budget(`idle-${i}`, { team: 'idle', user: `u${i}` }, 1)), limit('idle', { team: 'idle' }, 1));
     await assert.rejects(c.admin('DELETE', 'teams/idle'), /110 other budgets, limit idle/);
-    assert.equal((await applies({ team: 'idle' })).truncated, true);
+  });
+
+  await t.test('many partial budgets hide none that refuses', async () => {
+    await c.apply(budget('idle-whole', { team: 'idle' }, 0));
+    const { truncated, refusing } = await applies({ team: 'idle' });
+    assert.deepEqual([truncated, refusing, (await c.admin('GET', 'status/teams?team=idle')).items[0].refusing], [true, true, true]);
   });
 });
