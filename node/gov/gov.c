@@ -213,6 +213,7 @@ void gov_on_applied(struct gov *g)
         gov_build(g);
     }
     gov_look_rewound(g);
+    lease_follow_time(g);
     waitlist_check(&g->shared.waits);
     health_manager_applied(&g->health);
     register_look(g);

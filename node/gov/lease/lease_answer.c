@@ -3,6 +3,8 @@
 #include "base/metrics.h"
 #include "node/gov/lease/manager.h"
 
+#define LEASE_JUMP_MS 5000 /* A commit may be applied this late without any jump. */
+
 /* A grant lacks two amounts that a refusal needs, so they come from this node's ledger. */
 static void lease_describe_window(const struct gov *g, uint64_t acct, struct slot *s)
 {
@@ -31,6 +33,34 @@ static void lease_set_deadline(struct gov *g, struct slot *s, const struct sync_
         atomic_store(&s->deadline_us, 0);
     } else if (sent_us != 0 || atomic_load(&s->deadline_us) == 0) {
         atomic_store(&s->deadline_us, from_us + (uint64_t)r->win_left_ms * 1000 + 1);
+    }
+}
+
+/* Deadlines are monotonic, so they miss a jump of the cluster's time, as after a laptop's sleep. A
+ * quiet slot would then serve or refuse requests for a window that has ended. */
+void lease_follow_time(struct gov *g)
+{
+    const int64_t ledger_ms = fsm_now_ms(consensus_fsm(g->consensus));
+    const int64_t lead_ms = ledger_ms - (int64_t)loop_now_ms(g->loop);
+    struct list *const lists[] = {&g->active, &g->dormant, &g->resting};
+    const bool has_jumped = lead_ms > g->ledger_lead_ms + LEASE_JUMP_MS;
+
+    if (ledger_ms == g->ledger_ms) {
+        return;
+    }
+    g->ledger_ms = ledger_ms;
+    g->ledger_lead_ms = lead_ms;
+    for (size_t i = 0; has_jumped && i < ARRAY_LEN(lists); i++) {
+        LIST_EACH (it, lists[i]) {
+            struct slot *s = lease_cur(LIST_ENTRY(it, struct gacct, active));
+            const int64_t ends_ms = s != NULL ? atomic_load(&s->resets_at_ms) : 0;
+            const uint64_t ends_us =
+                loop_now_us(g->loop) + (uint64_t)i128_max(0, ends_ms - ledger_ms) * 1000;
+
+            if (ends_ms > 0 && ends_us < atomic_load(&s->deadline_us)) {
+                atomic_store(&s->deadline_us, ends_us);
+            }
+        }
     }
 }
 

@@ -94,6 +94,7 @@ struct gov {
     size_t n_standing[2]; /* Active or dormant ones that have standing credit, by is_numerous. */
     struct list wanted;   /* Of them: who needs something, or has something to say at once. */
     struct list tickets;  /* In order of arrival. */
+    int64_t ledger_ms, ledger_lead_ms; /* Its latest time, and how far that led the loop's. */
     struct timer tick;
     struct lease_sync sync;
     uint64_t sent_us[GOV_SENT_RING];
@@ -274,6 +275,7 @@ void carryover_adopt(struct gov *g); /* That was applied: what the ledger lacks 
 
 /* lease_answer.c */
 void lease_hear(struct gov *g, const struct sync_reply *r);
+void lease_follow_time(struct gov *g); /* The ledger's time may have jumped. */
 /* Takes over the first lease of the account @name from the state machine. It is for a request with
  * that @bound, and was asked for at @sent_us. Returns a reference, or NULL if it adopts none. */
 struct gacct *lease_adopt(struct gov *g, struct slice name, i128 bound, uint64_t sent_us);

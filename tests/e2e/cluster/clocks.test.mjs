@@ -88,6 +88,18 @@ test('a cluster follows only a majority of its clocks', options, async (t) => {
   });
 });
 
+test("the first request after a jump belongs to the new day's budgets", options, async (t) => {
+  const { c, clocks, secret } = await start(t, 1), [node] = c.nodes;
+  await c.apply(budget('daily', { every: 'day' }, { limit: 1000 }));
+  for (const day of [1, 2, 3]) {
+    await served(c, node, secret);
+    await c.until('it is counted today', async () => Number((await status(c, 'daily')).spent) === 1);
+    const { resets_at: yesterday } = await status(c, 'daily');
+    clocks.set([node], day * DAY);
+    await c.until('the jump is accepted', async () => (await c.ctl('cluster', 'set-time')).code === 0 && (await status(c, 'daily')).resets_at !== yesterday);
+  }
+});
+
 test('a single node', options, async (t) => {
   const { c, clocks, secret } = await start(t, 1), [node] = c.nodes, backups = path.join(c.dir, 'backups');
   const names = ['yearly', 'tokyo', 'rolling', 'users/ann'];
