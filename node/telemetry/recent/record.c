@@ -93,6 +93,22 @@ bool record_ring_find(const struct record_ring *r, struct slice id, struct recor
     return false;
 }
 
+bool record_ring_get(const struct record_ring *r, uint64_t number, struct record *ret)
+{
+    if (number == 0 || number > r->n || r->n - number >= RECORD_RING) {
+        return false;
+    }
+    record_unpack(r->v[(number - 1) % RECORD_RING].packed, ret);
+    return true;
+}
+
+void record_ring_replace(struct record_ring *r, uint64_t number, const struct record *rec)
+{
+    struct record_ring then = {r->v, number - 1};
+
+    record_ring_add(&then, rec);
+}
+
 void record_retry(struct record *r, struct arena *a, const char *code, uint64_t now_us)
 {
     struct record_attempt **end = &r->earlier;

@@ -87,6 +87,9 @@ void record_ring_init(struct record_ring *r);
 void record_ring_deinit(struct record_ring *r);
 void record_ring_add(struct record_ring *r, const struct record *rec);
 bool record_ring_find(const struct record_ring *r, struct slice id, struct record *ret);
+/* For the record that was the @number-th, from 1. The first returns false if it is gone. */
+bool record_ring_get(const struct record_ring *r, uint64_t number, struct record *ret);
+void record_ring_replace(struct record_ring *r, uint64_t number, const struct record *rec);
 /* Appends a sentence to why, within its size. */
 void record_why(struct record *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* The attempt at r->provider has failed with @code, and another begins. */

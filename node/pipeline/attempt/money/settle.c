@@ -284,6 +284,9 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
         }
     } else {
         req_late_cost_add(&a->late, &cost);
+        if (actual->is_estimate && a->reservation.lost != NULL) {
+            a->late.rule = lost_call_explain(a);
+        }
     }
 }
 

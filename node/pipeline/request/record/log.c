@@ -514,6 +514,11 @@ static bool req_called_nobody(const struct req *r)
            strstr(rec->code, "upstream") == NULL;
 }
 
+static bool req_is_unlogged(const struct req *r)
+{
+    return r->endpoint->handler->unlogged || (r->log.only_errors && r->record->code[0] == 0);
+}
+
 void req_write_log(struct req *r)
 {
     struct record *rec = r->record;
@@ -537,6 +542,7 @@ void req_write_log(struct req *r)
     if (r->log.late != NULL) {
         r->log.late->req = NULL;
         r->log.late->watch = r->log.watch;
+        r->log.late->number = req_is_unlogged(r) ? 0 : r->worker->records.n + 1;
         LIST_EACH (it, &r->log.late->peers) {
             LIST_ENTRY(it, struct req_late_cost, peers)->req = NULL;
             LIST_ENTRY(it, struct req_late_cost, peers)->watch = r->log.watch;
@@ -545,7 +551,7 @@ void req_write_log(struct req *r)
             r->log.watch->is_late = true;
         }
     }
-    if (r->endpoint->handler->unlogged || (r->log.only_errors && rec->code[0] == 0)) {
+    if (req_is_unlogged(r)) {
         return;
     }
     if (rec->status >= 400 && r->caller.key != NULL && r->caller.key->child != NULL) {
@@ -619,6 +625,8 @@ static void req_late_cost_pass_on(struct req_late_cost *l)
 
     req_late_cost_add(next, &l->cost);
     next->has_failed = next->has_failed || l->has_failed;
+    next->number = next->number != 0 ? next->number : l->number;
+    next->rule = next->rule != NULL ? next->rule : l->rule;
     if (l->row.n > 0) {
         next->row = l->row;
     }
@@ -628,20 +636,49 @@ static void req_late_cost_pass_on(struct req_late_cost *l)
     list_remove(&l->peers);
 }
 
+static void row_add_why(struct row *row, const char *sentence, char *why, size_t size)
+{
+    (void)snprintf(why, size, "%.*s%s%s", SLICE_FMT(row->why), row->why.n > 0 ? " " : "", sentence);
+    row->why = slice_str(why);
+}
+
 static void row_set_unanswered(struct row *row, char *why, size_t size)
 {
     if ((row->flags & ROW_CLIENT_LEFT) != 0 && row->first_byte_us == 0 && row->code.n == 0) {
-        (void)snprintf(why, size, "%.*s%s" HELD_ROW_REQUEST_REASON, SLICE_FMT(row->why),
-                       row->why.n > 0 ? " " : "");
-        row->why = slice_str(why);
+        row_add_why(row, HELD_ROW_REQUEST_REASON, why, size);
         row->code = SLICE(HELD_ROW_REQUEST_UNANSWERED);
         row->route_targets = SLICE("");
     }
 }
 
+/* `explain` reads the ring, so it must get what the held row gets. */
+static void req_late_cost_amend(const struct req_late_cost *l, struct record_ring *ring)
+{
+    struct record rec;
+
+    if (!record_ring_get(ring, l->number, &rec)) {
+        return;
+    }
+    rec.cost_pusd += l->cost.pusd;
+    rec.discount_pusd += l->cost.discount_pusd;
+    rec.markup_pusd += l->cost.markup_pusd;
+    rec.unpriced = rec.unpriced || l->cost.is_unpriced;
+    rec.input_tokens += l->cost.input_tokens;
+    rec.output_tokens += l->cost.output_tokens;
+    if (l->has_failed && rec.client_left && rec.first_byte_us == 0 && rec.code[0] == 0) {
+        (void)slice_copy_str(SLICE(HELD_ROW_REQUEST_UNANSWERED), rec.code, sizeof rec.code);
+        record_why(&rec, HELD_ROW_REQUEST_REASON);
+    }
+    if (l->rule != NULL) {
+        record_why(&rec, "%s", l->rule);
+    }
+    record_ring_replace(ring, l->number, &rec);
+}
+
 void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
 {
     char why[sizeof l->req->record->why + sizeof HELD_ROW_REQUEST_REASON];
+    char with_rule[2 * sizeof why];
     struct row row;
     struct buf out;
 
@@ -653,6 +690,12 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
         l->cost.is_unpriced = l->cost.is_unpriced || l->req->record->unpriced;
         req_add_cost(l->req, &l->cost);
         l->req->log.late = NULL;
+        if (l->rule != NULL) {
+            record_why(l->req->record, "%s", l->rule);
+        }
+    }
+    if (l->number != 0) {
+        req_late_cost_amend(l, &w->records);
     }
     if (l->row.n == 0 && l->watch == NULL) {
         return;
@@ -675,6 +718,9 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
         row.saved_markup_pusd += l->cost.saved_markup_pusd;
         if (l->has_failed) {
             row_set_unanswered(&row, why, sizeof why);
+        }
+        if (l->rule != NULL) {
+            row_add_why(&row, l->rule, with_rule, sizeof with_rule);
         }
         if (l->watch != NULL) {
             records_out_init_long(&out);
