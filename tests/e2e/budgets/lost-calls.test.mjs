@@ -109,6 +109,41 @@ async function runCases(t, level) {
       assert.deepEqual([s.doubt, s.overrun], ['0', '0']);
     }),
 
+    t.test('calls that are sent into a confirmed outage leave half of a clamping budget to other providers', async () => {
+      const p = await world('half', { new: { ...ESTIMATE, clamp: true, limit: 5 } }), healthy = await world('half-healthy', {});
+      assert.equal(await p.ask(), 200);
+      p.fault = 'hang';
+      await p.begin(0);
+      await p.shows('new', (s) => s.uncounted_calls === 1);
+      await p.begin(0);
+      await p.begin(0);
+      // With a deadline, a request waits for half of it.
+      const refusal = { text: '' }, onText = (text) => { refusal.text += text; };
+      assert.equal(await p.ask(0, { headers: { 'x-quorate-timeout-ms': '10000' }, onText }), 502);
+      assert.match(refusal.text, /no_healthy_upstream/);
+      assert.match(refusal.text, /may hold only half of a budget/);
+      const waiting = times(3, () => p.ask(0));
+      for (const node of [0, 1, 2]) assert.equal(await p.ask(node, { model: 'half-healthy/m' }), 200);
+      assert.deepEqual([p.calls.length, healthy.calls.length], [4, 3]);
+      p.fault = 'answer';
+      for (const call of p.calls.slice(2, 4)) call.answer();
+      assert.deepEqual(await waiting, [200, 200, 200]);
+    }),
+
+    t.test('the record of a call that hung after its client had left names the rule', async () => {
+      const p = await world('why', { new: ESTIMATE });
+      assert.equal(await p.ask(), 200);
+      p.fault = 'hang';
+      const job = await p.begin(0);
+      job.leave();
+      await p.shows('new', (s) => s.uncounted_calls === 1);
+      job.reset();
+      const { id } = await c.until('it is logged', async () => (await c.admin('GET', 'requests?since=1h&team=why')).items.find((r) => r.client_left));
+      const explained = (await c.ctl('explain', id)).out.replace(/\s+/g, ' ');
+      assert.match(explained, /Under lost_calls: estimate, it adds no doubt: an outage has lost it/);
+      assert.match(explained, /code upstream_unanswered .* cost USD 0\.0+[1-9]/);
+    }),
+
     t.test('late usage is charged in full, and ends the leniency', async () => {
       const p = await world('late', { new: { ...ESTIMATE, limit: 2.5 }, old: {} });
       assert.equal(await p.ask(), 200);

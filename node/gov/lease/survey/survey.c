@@ -466,10 +466,38 @@ static bool survey_on_reply(struct broadcast *b, uint64_t raft_id, struct slice 
     return reply.n == 8 * n;
 }
 
+static i128 survey_held_by(const struct fsm *f, const struct account_view *v, struct slice node,
+                           const struct survey_spent *spent)
+{
+    struct account_node l;
+
+    return spent->wid == v->wid && fsm_lease(f, v->acct, v->wid, node, (uint32_t)spent->inc, &l)
+               ? l.G - l.S - l.R - l.revoked - l.presumed
+               : 0;
+}
+
+static i128 survey_unheard(const struct survey *s)
+{
+    const struct fsm *f = consensus_fsm(s->call.gov->consensus);
+    struct account_view v;
+    i128 held;
+
+    if (fsm_account_by_id(f, s->acct, &v) != 0) {
+        return 0;
+    }
+    held = v.held - survey_held_by(f, &v, slice_str(s->call.gov->name), &s->spent);
+    for (const struct survey_peer *k = s->peers; k != NULL; k = k->next) {
+        const struct member *m = fsm_member_by_raft_id(f, k->raft_id);
+        held -= m != NULL ? survey_held_by(f, &v, m->name, &k->spent) : 0;
+    }
+    return i128_max(0, held);
+}
+
 static void survey_on_all_replies(struct broadcast *b)
 {
     struct survey *s = CONTAINER_OF(b, struct survey, others);
 
+    s->result.unheard = survey_unheard(s);
     survey_finish(s, survey_left(s));
 }
 

@@ -22,6 +22,7 @@ struct survey_result {
     /* The part of it that is reserved. Below SURVEY_LEVEL_SPENT, it also has what other nodes have
      * spent and not yet reported. */
     i128 busy;
+    i128 unheard; /* The credit of the nodes that did not reply, which may be reserved too. */
     int64_t holders, seekers; /* See enum survey_role. */
     int64_t peak; /* The most holders and seekers that a survey of the last minute has found. */
     /* What the first waiters of other nodes need, of those that arrived before the asker. */

@@ -4,9 +4,11 @@
 #include "base/levels.h"
 #include "base/metrics.h"
 #include "base/net/wakeup.h"
+#include "node/gov/health/outage.h"
 #include "node/gov/lease/overdraft.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_compatibility.h"
+#include "node/pipeline/attempt/failover/failover.h"
 #include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/money/cut_off.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
@@ -23,6 +25,7 @@
 #define SIZING_WAIT_MS     60000 /* Most turns of an agent end within this. */
 #define SIZING_POLL_MS     100   /* Below SURVEY_LEVEL_LINE, other nodes wake nobody. */
 #define SIZING_WAITERS_MAX 1024
+#define SIZING_ASIDE_MS    500 /* A request that stands aside asks again after up to twice this. */
 
 static i128 sizing_need(const struct attempt_sizing *s)
 {
@@ -42,9 +45,35 @@ static bool sizing_may_be_behind(const struct attempt *a, const struct view_budg
     return sizing_ahead(a, b) > 0 || survey_has_remote_waiters(a->worker->gov, b->acct);
 }
 
+/* Whether it can go only to a target with a confirmed outage. Unlike the calls that hung before the
+ * confirmation, it would keep its reservation in @b until the outage ends. */
+static bool sizing_meets_outage(struct attempt *a, const struct view_budget *b)
+{
+    const struct candidate *c = &a->candidate;
+    const struct health_record *r = c->health;
+
+    if (r == NULL) { /* A node that has just started may have heard of the target since. */
+        r = health_find(gov_health(a->worker->gov), c->provider->name, c->model, false);
+    }
+    return r != NULL && (outage_is_open(&r->vitals) || vitals_is_silent(&r->vitals)) &&
+           gov_budget_is_lenient(b, false) && clamp_is_allowed(&a->admission, b) &&
+           a->upstream.probe == NULL && !failover_has_next(a->call);
+}
+
+static void sizing_join(struct attempt_sizing *s)
+{
+    if (!s->joined) {
+        survey_join(s->attempt->worker->gov, s->budget->acct, SURVEY_SEEKER);
+        s->joined = true;
+    }
+}
+
 static void sizing_on_pause(struct timer *t)
 {
-    attempt_resume(CONTAINER_OF(t, struct attempt_sizing, timer)->attempt, STEP_AGAIN);
+    struct attempt_sizing *s = CONTAINER_OF(t, struct attempt_sizing, timer);
+
+    sizing_join(s); /* If it stood aside, it was no seeker. */
+    attempt_resume(s->attempt, STEP_AGAIN);
 }
 
 /* Unless it is paused, it is about to decide, but perhaps by figures from before the event. */
@@ -105,10 +134,7 @@ static void sizing_aim_at(struct attempt_sizing *s, const struct view_budget *b)
         s->wanted_output = s->attempt->admission.facts.output;
         s->wanted_for = s->attempt->admission.lowered_for;
     }
-    if (!s->joined) {
-        survey_join(s->attempt->worker->gov, b->acct, SURVEY_SEEKER);
-        s->joined = true;
-    }
+    sizing_join(s);
     s->needs = SIZING_SURVEY;
 }
 
@@ -245,6 +271,11 @@ static bool sizing_aim_at_next(struct attempt *a)
     }
     if (fewest < SIZING_NOTABLE) {
         (void)sizing_of(a);
+        /* Only the tightest, because it is a seeker of just one budget until it has reserved. */
+        if (visited == 0 && fewest < SIZING_IN_LINE &&
+            sizing_meets_outage(a, path->budgets[tightest])) {
+            fewest = 0;
+        }
     }
     if (fewest >= SIZING_LARGE) {
         return sizing_find_unsure(a, visited);
@@ -423,6 +454,43 @@ static bool sizing_must_yield(const struct attempt_sizing *s)
            (d->need_ahead > 0 && sizing_need(s) + d->need_ahead > d->left - d->busy);
 }
 
+/* Calls into an outage leave half of the budget to other targets, but a lone one is always sent.
+ * The other seekers may be such calls too, and have not reserved yet. */
+static bool sizing_would_crowd(const struct attempt_sizing *s)
+{
+    const struct survey_result *d = &s->demand;
+    const i128 busy = d->busy + d->unheard;
+
+    return (busy > 0 || d->seekers > 1) &&
+           busy + sizing_need(s) * i128_max(d->seekers, 1) > d->left / 2 &&
+           sizing_meets_outage(s->attempt, s->budget);
+}
+
+/* It waits outside the line, where it would hold up the requests that can be served. */
+static enum step_result sizing_stand_aside(struct attempt_sizing *s, bool can_wait)
+{
+    struct attempt *a = s->attempt;
+
+    sizing_leave(s);
+    if (!can_wait) {
+        attempt_upstream_error(a, 502, "no_healthy_upstream",
+                               "it has an outage, and the calls that hang there may hold only half "
+                               "of a budget");
+        return STEP_REFUSED;
+    }
+    if (!s->has_waited) {
+        metric_inc(METRIC_budget_waits_total);
+        record_why(a->req->record, "Waited, so that an outage would not tie up the budget %.*s.",
+                   SLICE_FMT(s->budget->name));
+    }
+    s->has_waited = true;
+    s->refused = 0;
+    s->races = 0;
+    s->needs = SIZING_SURVEY;
+    timer_start(&s->timer, SIZING_ASIDE_MS + s->waiter.arrived_us % SIZING_ASIDE_MS);
+    return req_wait(a->req, REQ_WAIT_BUDGET);
+}
+
 static enum step_result sizing_decide(struct attempt_sizing *s)
 {
     struct attempt *a = s->attempt;
@@ -441,6 +509,8 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
     }
     if (sizing_need(s) > left) { /* No wait makes it fit, so nobody should wait behind it. */
         survey_stop_waiting(a->worker->gov, &s->waiter);
+    } else if (sizing_would_crowd(s)) {
+        return sizing_stand_aside(s, can_wait);
     } else if (can_wait && (sizing_need(s) > unused || sizing_must_yield(s))) {
         return sizing_pause(s);
     }
