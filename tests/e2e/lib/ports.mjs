@@ -8,6 +8,9 @@ const [first, last] = (process.env.QUORATE_TEST_PORTS ?? '12000-19999').split('-
 const size = last - first + 1;
 let next = Math.floor(Math.random() * size);
 
+// The value of QUORATE_TEST_PORTS for the i-th of n processes that share this block.
+export const partOfPorts = (i, n) => `${first + i * Math.floor(size / n)}-${first + (i + 1) * Math.floor(size / n) - 1}`;
+
 const isFree = (port) => new Promise((ok) => {
   const server = net.createServer().once('error', () => ok(false)).listen(port, '127.0.0.1', () => server.close(() => ok(true)));
 });

@@ -101,11 +101,11 @@ export function unconfigured(name, settings) {
 }
 
 // Resolves to everything that the agent has printed, and its error if it has failed.
-export function run(program, { home, cwd, timeout = 180000, ...settings }) {
+export function run(program, { home, cwd, timeout = 180000, signal, ...settings }) {
   const { argv, env } = program.start({ home, ...settings });
   const PATH = [path.dirname(process.execPath), path.join(modules, 'node_modules', '.bin'), '/usr/bin', '/bin', aiderBin].join(':');
   return new Promise((resolve) => {
-    const options = { cwd, timeout, maxBuffer: 1 << 26, killSignal: 'SIGKILL', env: { HOME: home, TMPDIR: home, PATH, LANG: 'C.UTF-8', DO_NOT_TRACK: '1', ...env } };
+    const options = { cwd, timeout, signal, maxBuffer: 1 << 26, killSignal: 'SIGKILL', env: { HOME: home, TMPDIR: home, PATH, LANG: 'C.UTF-8', DO_NOT_TRACK: '1', ...env } };
     execFile(argv[0], argv.slice(1), options, (error, stdout, stderr) => resolve({ error, printed: stdout + stderr })).stdin.end();
   });
 }
