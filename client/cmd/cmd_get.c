@@ -9,6 +9,7 @@
 #include "client/cmd/cmd_diff.h"
 #include "client/cmd/cmd_model.h"
 #include "client/cmd/cmd_quota.h"
+#include "client/cmd/edit/budget_alert.h"
 #include "client/cmd/edit/scope.h"
 #include "client/cmd/edit/titles.h"
 #include "client/output.h"
@@ -216,6 +217,9 @@ static int get_list(struct cli *cli, const char *kind)
         output_flush(out);
     } else {
         get_show(cli, kind, items);
+    }
+    if (strcmp(kind, "alert") == 0 && cli->args.output == OUTPUT_TABLE) {
+        budget_alert_note_unnamed(cli, items);
     }
     return CLI_OK;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/jsonw.h"
+#include "client/cmd/edit/scope.h"
 #include "client/terminal.h"
 
 static bool budget_alert_has(yyjson_val *list, struct slice threshold)
@@ -91,4 +92,39 @@ void budget_alert_record(struct draft *d)
     }
     (void)cli_fail(CLI_OK, "warning: the alert works, but 'alert list' will not show it as %s: %s",
                    name, why);
+}
+
+static bool budget_alert_is_named(yyjson_val *alerts, const char *budget, struct slice threshold)
+{
+    yyjson_val *alert;
+    bool is_named = false;
+    size_t i, n;
+
+    yyjson_arr_foreach(alerts, i, n, alert)
+    {
+        is_named |= yyjson_equals_str(yyjson_ptr_get(alert, "/spec/budget"), budget) &&
+                    budget_alert_has(yyjson_ptr_get(alert, "/spec/thresholds"), threshold);
+    }
+    return is_named;
+}
+
+void budget_alert_note_unnamed(struct cli *cli, yyjson_val *alerts)
+{
+    yyjson_val *doc = NULL, *budgets = NULL, *budget, *at;
+    size_t i, n, k, n_at;
+
+    (void)fflush(stdout);
+    (void)scope_list(cli, cli_path(cli, "/admin/v1/budgets?limit=%d", CLI_PAGE), &doc, &budgets);
+    yyjson_arr_foreach(budgets, i, n, budget)
+    {
+        const char *name = cli_text(budget, "name", "");
+
+        yyjson_arr_foreach(yyjson_ptr_get(budget, "/spec/alerts"), k, n_at, at)
+        {
+            if (strchr(name, '/') == NULL && !budget_alert_is_named(alerts, name, field_text(at))) {
+                terminal_eprintf("budget %s has an alert of its own at %.*s%%\n", name,
+                                 SLICE_FMT(field_text(at)));
+            }
+        }
+    }
 }

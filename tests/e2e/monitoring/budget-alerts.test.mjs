@@ -31,7 +31,9 @@ test('alerts on budgets', async (t) => {
   await t.test('it is listed, described, fires and is deleted under its name', async () => {
     const made = await ctl(`alert create early --team shop --threshold 80% --slack ${slack.url}/hook`);
     assert.deepEqual(made.out.match(/^\S+ \S+(?=:)/gm), ['budget shop-once', 'webhook early']);
-    assert.match((await ctl('alert list')).out, /early .*shop-once +80/);
+    const listed = await ctl('alert list');
+    assert.match(listed.out, /early .*shop-once +80/);
+    assert.equal(listed.err, 'budget shop-once has an alert of its own at 100%\n');
     assert.match((await ctl('alert describe early')).out, /webhook: early/);
     assert.equal((await status('early')).state, 'ok');
     const { secret } = await cluster.key({ team: 'shop' });
