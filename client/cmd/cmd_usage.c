@@ -575,6 +575,17 @@ static const struct table_column explain_facts[] = {
     {"output", "output", false},
 };
 
+static void explain_show(struct cli *cli, yyjson_val *record)
+{
+    cli_show_facts(cli, record, explain_facts, ARRAY_LEN(explain_facts));
+    if (cli->args.output == OUTPUT_TABLE &&
+        strstr(cli_text(record, "why", ""), "No provider was called.") != NULL) {
+        (void)fflush(stdout);
+        terminal_eprintf("note: Quorate selects a provider before it checks budgets and limits, so "
+                         "the record names it and counts an attempt. Nothing was sent to it.\n");
+    }
+}
+
 /* Each node keeps the records of what it served itself: all are asked until one knows. */
 static int explain_ask_all(struct cli *cli, const char *path, const char *id)
 {
@@ -598,7 +609,7 @@ static int explain_ask_all(struct cli *cli, const char *path, const char *id)
         } else if (json_parse_raw_numbers(buf_slice(&c.reply), &doc, &err) != 0) {
             rc = cli_fail(CLI_REFUSED, "the request record is not valid JSON: %s", err.text);
         } else {
-            cli_show_facts(cli, owned_doc(cli, doc), explain_facts, ARRAY_LEN(explain_facts));
+            explain_show(cli, owned_doc(cli, doc));
             rc = CLI_OK;
         }
     } else if (n_down == cli->http.n_endpoints) {
