@@ -129,6 +129,12 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   await p.row('month-80').waitFor({ state: 'detached' });
   assert.deepEqual((await cluster.admin('GET', 'webhooks')).items.map(({ name }) => name), ['error-rate-slack', 'on-call']);
 
+  await cluster.admin('PATCH', 'budgets/month', { alerts: [2] });
+  await p.row('month (budget)').getByText('firing').waitFor();
+  await check('alert-list-own');
+  await p.row('month (budget)').getByRole('rowheader').getByRole('link').click();
+  await p.sees('Alerts at');
+
   const { secret: token } = await cluster.admin('POST', 'tokens', { name: 'lead', team: 'shop' });
   const lead = await Page.open(t, `http://127.0.0.1:${node.admin}`, { token });
   await lead.go('teams/shop');

@@ -18,7 +18,7 @@ test('the pages of rules show what they miss', { skip: BROWSER ? false : 'it nee
   }
 
   const p = await Page.open(t, `http://127.0.0.1:${cluster.nodes[0].admin}`);
-  const nothing = 'It matched nothing, out of 3 requests', anonymous = '2 (66%) named no user';
+  const nothing = 'Since its last change or a restart, it matched nothing, out of 3 requests', anonymous = '2 (66%) named no user';
   await p.logIn(cluster.token);
   for (const [where, text] of [['guardrails', nothing], ['budgets/per-user', anonymous], ['guardrails/pii', nothing],
     ['limits', '3 (100%) named no session'], ['budgets/opus', nothing], ['budgets', anonymous]]) {

@@ -41,10 +41,10 @@ test('forecasts before saving', { skip: !BROWSER && browserMissing, timeout: 500
     await cluster.apply({ kind: 'provider', name: 'spare', spec: { dialect: 'sim' } });
     await p.go('providers/spare');
     await p.press('Delete');
-    await forecasts('What could be judged stays the same.');
+    await forecasts('No difference was found where the effect can be predicted.');
     await p.press('Cancel');
     await p.go('budgets/calls');
-    await p.press('Override limit');
+    await p.press('Override temporarily');
     await fill(/^Limit/, '6');
     await forecasts(/refused (about )?4 more requests/);
     await p.press('Cancel');

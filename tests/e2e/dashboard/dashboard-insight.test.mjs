@@ -67,7 +67,7 @@ test('the overview agrees with the tally', { skip }, async () => {
   assert.deepEqual(await series('Cost', 'small'), byDay(billed.filter((r) => r.model === 'small'), cost));
   assert.deepEqual(await series('Requests', 'Cache hit'), byDay(all.filter((r) => r.hit), (list) => number(list.length)));
   assert.deepEqual(await series('Errors', 'Model not found'), byDay(all.filter((r) => r.asked === 'nobody/none'), (list) => number(list.length)));
-  assert.deepEqual(await series('Errors', 'Budget exhausted'), { [dayOf(world.clock.now())]: '2' });
+  assert.deepEqual(await series('Errors', 'Not enough budget'), { [dayOf(world.clock.now())]: '2' });
   for (const by of ['team', 'model', 'user']) {
     const ranks = groups(billed, (r) => r[by]).sort(([, a], [, b]) => sum(b, 'micros') - sum(a, 'micros'));
     assert.deepEqual(await card(`Top ${by}s`).getByRole('listitem').allTextContents(), withCosts(ranks).map((rank) => rank.join(' ')));
@@ -207,7 +207,7 @@ test('the history of a budget is what was really spent, with adjustments and ove
 
   const search = world.requests.filter((r) => r.team === 'search');
   await p.go('budgets/search-month');
-  await p.press('Override limit');
+  await p.press('Override temporarily');
   await p.tab.getByLabel('Limit in USD').fill('800');
   await p.tab.getByLabel('Until').fill(`${YEAR}-03-20T00:00`);
   await p.tab.getByLabel('Reason').fill('launch <b>now</b>');
@@ -216,7 +216,7 @@ test('the history of a budget is what was really spent, with adjustments and ove
   await p.stat('Limit').getByText('$800.00').waitFor();
   assert.equal(Date.parse((await cluster.admin('GET', 'budgets/search-month/status')).override_until), tokyo(3, 20));
   assert.equal((await cluster.admin('GET', 'audit')).items.at(-1).reason, 'launch <b>now</b>');
-  await p.press('Adjust');
+  await p.press('Correct spending');
   const dialog = p.tab.getByRole('dialog');
   await dialog.getByLabel('Amount in USD').fill('much');
   await dialog.getByLabel('Reason').fill('invoice');
@@ -347,6 +347,6 @@ test('a team admin sees only the team, and a reader is offered no actions', { sk
   await p.row(markup).waitFor();
   await p.isUsable('narrow usage');
   await p.go('budgets/search-month');
-  assert.equal(await p.tab.getByRole('button', { name: /^(Adjust|Override limit|Edit|Delete)$/ }).count(), 0);
+  assert.equal(await p.tab.getByRole('button', { name: /^(Correct spending|Override temporarily|Raise the limit|Edit|Delete)$/ }).count(), 0);
   await p.isUsable('a narrow budget');
 });

@@ -258,7 +258,7 @@ test('a request that a budget refused is not credited to the provider, and links
   const id = await chat('sim/echo', ['Hello'], {}, broke);
   await stored(`id=${id} code=budget_exceeded`, 1);
   await p.go(`requests?filter=${id}`);
-  assert.deepEqual(await cells('Status', 'Model', 'Served by'), ['429Budget exhausted', 'sim/echo', '–']);
+  assert.deepEqual(await cells('Status', 'Model', 'Served by'), ['429Not enough budget', 'sim/echo', '–']);
   await rows().getByRole('link').click();
   await panel().getByRole('alert').getByRole('link', { name: 'nothing' }).waitFor();
 });

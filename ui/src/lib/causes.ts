@@ -2,7 +2,7 @@
 import { sentence } from './format';
 
 const CAUSES = new Map([
-  ['budget_exceeded', 'Budget exhausted'],
+  ['budget_exceeded', 'Not enough budget'],
   ['budget_reserved', 'Budget reserved'],
   ['rate_limit_exceeded', 'Rate limit'],
   ['concurrency_exceeded', 'Concurrency limit'],

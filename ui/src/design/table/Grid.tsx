@@ -154,7 +154,7 @@ export function Grid<Row>(props: GridProps<Row>): JSX.Element {
   const spacer = (n: number): ReactNode => n > 0 && <tr aria-hidden style={{ height: n * rowHeight }} />;
   const precisions = usePrecisions(columns, rows);
   const minWidth = asCards ? 0
-    : columns.reduce((sum, column) => sum + (widthOf(column) ?? 140), selection ? CHECK_WIDTH : 0);
+    : columns.reduce((sum, column) => sum + (widthOf(column) ?? column.minWidth ?? 140), selection ? CHECK_WIDTH : 0);
   return (
     <div ref={scroller} className="table-scroller" tabIndex={0} role="group" aria-label={`${label} table`}>
       <table aria-label={label} aria-rowcount={onNearEnd ? -1 : rows.length + 1} style={{ minWidth }}

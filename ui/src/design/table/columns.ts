@@ -15,6 +15,8 @@ export interface Column<Row> {
   decimals?: Decimals;
   // Pixels. Text columns without a width share the remaining space.
   width?: number;
+  // What such a text column adds to the width below which the table scrolls. The default is 140.
+  minWidth?: number;
   // It holds long texts. While it is shown, the other columns take their `tightWidth`, if they have one.
   wantsRoom?: boolean;
   tightWidth?: number;

@@ -3,7 +3,7 @@ import { ReactNode, useEffect } from 'react';
 import { apiPath, mayOperate, Remote, Resource, seesAll, term, useApi } from '../../api';
 import { Badge, Button, Card, Facts, Loaded, Notice, Page, Stat, Stats, Time } from '../../design';
 import { amount, exactMoney, link, navigate, percent, relativeTime } from '../../lib';
-import { Coverage, Warnings } from '../resources';
+import { Coverage, EditorButton, Warnings } from '../resources';
 import { adjust, clearOverride, override, resolve } from './actions';
 import { accountLink } from './credit/model';
 import { EditButtons } from './EditButtons';
@@ -93,15 +93,16 @@ function Details({ budget }: { budget: BudgetStatus }): JSX.Element {
   );
 }
 
-function Refusing({ name }: { name: string }): JSX.Element {
+function Refusing({ name, mayEdit }: { name: string; mayEdit: boolean }): JSX.Element {
   const href = link(['requests'], { filter: term('budget', name) });
   return (
     <Notice
       tone="bad"
       action={
-        <Button small href={href}>
-          View refused requests
-        </Button>
+        <div className="row">
+          {mayEdit && <EditorButton small kind="budget" name={name}>Raise the limit</EditorButton>}
+          <Button small href={href}>View refused requests</Button>
+        </div>
       }>
       This budget is refusing requests, because too little is left for what they may cost.
     </Notice>
@@ -123,9 +124,9 @@ function Doubt({ budget }: { budget: BudgetStatus }): JSX.Element | null {
 function Actions({ budget }: { budget: BudgetStatus }): JSX.Element | null {
   return !mayOperate() ? null : (
     <>
-      <Button onClick={() => adjust(budget)}>Adjust</Button>
+      <Button onClick={() => adjust(budget)}>Correct spending</Button>
       {budget.override_until && <Button onClick={() => clearOverride(budget)}>Clear override</Button>}
-      <Button onClick={() => override(budget)}>Override limit</Button>
+      <Button onClick={() => override(budget)}>Override temporarily</Button>
     </>
   );
 }
@@ -158,7 +159,7 @@ function SingleBudget({ name, resource }: { name: string; resource: Remote<Resou
         {(budget) =>
           spec && (
             <>
-              {isRefusing && <Refusing name={name} />}
+              {isRefusing && <Refusing name={name} mayEdit={!owner && !resource.data?.read_only} />}
               <Doubt budget={budget} />
               <Figures budget={budget} isRefusing={isRefusing} />
               <div className="main-and-aside">

@@ -54,7 +54,7 @@ const COLUMNS: Column<BudgetEntry>[] = [
   amountColumn('left', 'Left', (entry) => own(entry)?.left),
   amountColumn('limit', 'Limit', (entry) => entry.limit),
   { id: 'window', title: 'Window', width: 104, value: (entry) => perWindow(entry.window) },
-  { id: 'scope', title: 'Applies to', value: scopeOf },
+  { id: 'scope', title: 'Applies to', minWidth: 76, value: scopeOf },
   { id: 'mode', title: 'Mode', width: 72, value: (entry) => entry.mode },
   {
     id: 'end',

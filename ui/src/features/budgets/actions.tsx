@@ -19,7 +19,7 @@ const post = (budget: BudgetStatus, action: string, body: unknown): Promise<unkn
 
 export function adjust(budget: BudgetStatus): void {
   openDialog({
-    title: `Adjust ${budget.name}`,
+    title: `Correct the spending of ${budget.name}`,
     button: 'Adjust',
     done: 'The budget was adjusted.',
     text: `Corrects what counts as spent in this window. +20 refunds 20 ${unitOf(budget)}, and -20 charges them.`,
@@ -37,7 +37,7 @@ export function override(budget: BudgetStatus): void {
     button: 'Override',
     done: 'The limit was overridden.',
     preview: budget.override_until ? undefined : limitForecast(budget.name),
-    text: 'The override is temporary. When it ends, the configured limit applies again.',
+    text: 'The override is temporary. When it ends, the configured limit applies again. To change that one, choose Edit.',
     fields: [
       { ...amountField(budget, 'limit', 'Limit'), initial: budget.limit },
       {

@@ -73,7 +73,7 @@ function Differences({ report }: { report: Report }): JSX.Element {
   const { differences, more_differences: more, newly_refused: refused, present, proposed } = report;
   if (differences.length === 0) {
     return report.unknown.length > 0
-      ? <p>What could be judged stays the same.</p>
+      ? <p>No difference was found where the effect can be predicted.</p>
       : <p>No difference for any of the replayed requests.</p>;
   }
   return (
@@ -115,10 +115,10 @@ export function Findings({ report }: { report: Report }): JSX.Element {
         </Notice>
       ))}
       {replayed > 0 ? <Differences report={report} /> : <p>The effect is unknown: there are no requests to replay.</p>}
-      {unjudged.length > 0 && <p className="text-warn">Not judged: {unjudged.join('; ')}.</p>}
+      {unjudged.length > 0 && <p className="text-warn">Not predicted: {unjudged.join('; ')}.</p>}
       {report.unknown_requests.map((group) => (
         <p key={group.message}>
-          <span className="text-warn">Not judged: {plural(group.requests, 'request')} of {keysOf(group)}.</span>
+          <span className="text-warn">Not predicted: {plural(group.requests, 'request')} of {keysOf(group)}.</span>
           {' '}{group.message}<Users of={group} />
         </p>
       ))}

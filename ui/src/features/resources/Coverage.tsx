@@ -7,7 +7,7 @@ type Kind = 'budget' | 'limit' | 'guardrail';
 interface Rule { name: string; state: keyof typeof STATES; since?: string; message: string }
 
 const STATES: Record<'idle' | 'unmatched' | 'partial' | 'covered', [string, Tone?]> = {
-  idle: ['No requests yet'], unmatched: ['Matched nothing', 'warn'],
+  idle: ['No requests'], unmatched: ['Matched nothing', 'warn'],
   partial: ['Skips requests', 'warn'], covered: ['Covered', 'good'],
 };
 const SHOWN_GAPS = 10;
@@ -22,7 +22,7 @@ function RuleCoverage({ rule: { name, state, since, message }, isNamed }: { rule
         <Badge tone={tone}>{label}</Badge>
         {since && <span className="muted small">since <Time at={since} /></span>}
       </div>
-      <p>{message}</p>
+      <p>{message.replace(/^It /, 'Since its last change or a restart, it ')}</p>
     </div>
   );
 }

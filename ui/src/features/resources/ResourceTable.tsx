@@ -37,10 +37,13 @@ export interface ResourceTableProps<S> {
   details?(resource: Resource<S>): ReactNode;
   tone?(resource: Resource<S>): Tone | undefined;
   defaultSort?: string;
+  // Further rows, which are parts of other resources and link to those.
+  parts?: (Resource<S> & { href: string })[];
 }
 
 function Rows<S>(props: ResourceTableProps<S> & { rows: Resource<S>[] }): JSX.Element {
-  const { kind, columns: own, rows, icon, about, href, details, tone, defaultSort = 'name' } = props;
+  const { kind, columns: own, rows, icon, about, href, details, tone, defaultSort = 'name', parts } = props;
+  const all = useMemo((): (Resource<S> & { href?: string })[] => [...rows, ...parts ?? []], [rows, parts]);
   const description = useSchema().data?.kinds.find(({ name }) => name === kind)?.description;
   const openName = useParam('open');
   const open = href ? undefined : rows.find(({ name }) => name === openName);
@@ -62,8 +65,8 @@ function Rows<S>(props: ResourceTableProps<S> & { rows: Resource<S>[] }): JSX.El
   ], [own, kind]);
   return (
     <>
-      <Table main label={`${labelOf(kind)}s`} columns={columns} rows={rows} rowKey={(r) => r.name} tone={tone}
-        defaultSort={defaultSort} href={href ?? ((r) => linkHere({ open: r.name }))} selected={open?.name}
+      <Table main label={`${labelOf(kind)}s`} columns={columns} rows={all} rowKey={(r) => r.name} tone={tone}
+        defaultSort={defaultSort} href={href ?? ((r: (typeof all)[number]) => r.href ?? linkHere({ open: r.name }))} selected={open?.name}
         empty={<Empty icon={icon} title={`No ${wordsOf(kind)}s yet`}>{about ?? description}</Empty>} />
       {open && (
         <SidePanel key={open.name} title={open.name} onClose={close}

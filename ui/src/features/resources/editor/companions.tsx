@@ -27,7 +27,7 @@ interface Props { value: TeamBudget; error?: string; onChange(value: TeamBudget)
 export function TeamBudgetFields({ value, error, onChange }: Props): JSX.Element {
   return (
     <div className="field-grid">
-      <Field label={BUDGET_LABEL} error={error} hint="Requests are refused when it is spent. Leave it blank for no budget.">
+      <Field label={BUDGET_LABEL} error={error} hint="A request is refused if it could cost more than is left. Leave it blank for no budget.">
         <Input inputMode="decimal" placeholder="None" value={value.amount} onChange={(amount) => onChange({ ...value, amount })} />
       </Field>
       <Field label="Budget resets" hint={`At midnight ${reportingZone() ?? 'UTC'}.`}>
@@ -55,7 +55,7 @@ export async function alertWebhooks({ name, spec: { budget, team } }: Draft, typ
 export function SlackField({ value, error, onChange }: { value: string; error?: string; onChange(value: string): void }): JSX.Element {
   return (
     <Field label={SLACK_LABEL} error={error}
-      hint="Create an incoming webhook in Slack, and paste its URL. It is stored encrypted. If it is blank, your existing webhooks are notified.">
+      hint="Create an incoming webhook in Slack, and paste its URL. It is stored encrypted. Your existing webhooks for such events are notified too, so it can be blank.">
       <Input type="url" placeholder="https://hooks.slack.com/services/…" value={value} onChange={onChange} />
     </Field>
   );

@@ -90,7 +90,10 @@ const WORDING: Record<string, Wording> = {
   },
 
   'alert.budget': { hint: '' },
-  'alert.thresholds': { label: 'Percent of its limit', hint: 'Such as 80, or 50, 80, 100. Each is reported once until the budget resets.' },
+  'alert.thresholds': {
+    label: 'Percent of its limit',
+    hint: 'Such as 80, or 50, 80, 100. Each is reported when it is reached, and again after a reset, a refund or a higher limit.',
+  },
   'alert.measure': {
     label: 'Metric', hint: '', other: 'avg(tokens)',
     options: {
@@ -134,3 +137,9 @@ export function suggestedName(kind: string, spec: Spec): string {
   if (kind === 'route') return targets?.length === 1 ? join('/', targets[0]?.provider, targets[0]?.model) : '';
   return kind === 'alert' ? join('-', budget, thresholds?.[0]) : '';
 }
+
+// The effects of recommended settings whose text from the server is too short for a newcomer.
+export const PLAIN_EFFECTS: Record<string, string> = {
+  clamp: 'a request that does not fit gets a lower output limit, and is refused if not even 256 tokens fit',
+  protect_records: 'traces that applications send keep prompts and responses only if the team logs them, and guardrails redact them too',
+};

@@ -3,7 +3,8 @@ import icon from 'icons/bell.svg';
 import { useMemo } from 'react';
 import { apiPath, call, identity, mayChange, mayOperate, Paged, Resource, seesAll, useApi, useList } from '../../../api';
 import { Badge, Button, Card, Caveats, Column, Loaded, Notice, openDialog, Table, Time, Tone } from '../../../design';
-import { count, link } from '../../../lib';
+import { count, link, useStable } from '../../../lib';
+import { BudgetSpec, BudgetStatus, useBudgets } from '../../budgets';
 import { EditorButton } from '../editor/buttons';
 import { webhookOfAlert } from '../editor/companions';
 import { useSchema } from '../editor/schema';
@@ -90,9 +91,41 @@ function Links({ alert: { name, spec: { budget } } }: { alert: Alert }): JSX.Ele
   );
 }
 
+// Each is shown only if an alert has a value for it, which leaves room for the names.
+const OPTIONAL = ([
+  { id: 'source', title: 'Source', width: 100, value: (a) => a.spec.measure && (a.spec.source ?? 'requests') },
+  { id: 'filter', title: 'Filter', value: (a) => a.spec.filter },
+  { id: 'group', title: 'For each', width: 110, value: (a) => a.spec.group_by },
+  { id: 'window', title: 'Window', width: 90, value: (a) => a.spec.measure && (a.spec.window ?? '5m') },
+  { id: 'team', title: 'Team', width: 110, value: (a) => a.spec.team },
+] as Column<Alert>[]).map((column) => ({ ...column, hidden: (rows: Alert[]) => !rows.some((a) => column.value?.(a)) }));
+
+// A budget's thresholds that no alert names are alerts to the reader too. They are edited on the budget's page.
+function useOwnAlerts(): (Alert & { href: string })[] {
+  const alerts = useList<Alert>('alerts', { every: 10_000 }).data;
+  const budgets = useList<Resource<BudgetSpec>>('budgets', { every: 10_000 }).data;
+  return useMemo(() => (alerts && budgets ? budgets : []).flatMap((budget) => {
+    const named = alerts?.flatMap(({ spec }) => (spec.budget === budget.name ? spec.thresholds ?? [] : [])).map(Number);
+    const thresholds = budget.spec.alerts?.filter((at) => !named?.includes(Number(at))) ?? [];
+    return thresholds.length === 0 || budget.name.includes('/') ? [] : [{
+      ...budget, name: `${budget.name} (budget)`, read_only: true, spec: { budget: budget.name, thresholds }, href: link(['budgets', budget.name]),
+    }];
+  }), [alerts, budgets]);
+}
+
+// A hard budget is never quite spent, so its threshold of 100 is reached at 99.5%, as on the server.
+function statusOfOwn({ name, spec: { thresholds = [] } }: Alert, budget?: BudgetStatus): Status {
+  const isReached = (at: number): boolean =>
+    Number(budget?.spent) * 100 >= Number(budget?.limit) * (budget?.mode === 'hard' && at === 100 ? 99.5 : at) && Number(budget?.spent) > 0;
+  return { name, firing: [], state: !budget ? 'unknown' : thresholds.some(isReached) ? 'firing' : 'ok' };
+}
+
 function AlertTable(): JSX.Element {
   const statuses = useApi<Paged<Status>>('status/alerts');
-  const byName = useMemo(() => new Map(statuses.data?.items.map((status) => [status.name, status])), [statuses.data]);
+  const own = useOwnAlerts();
+  const budgets = new Map(useBudgets().data?.map(({ name, status }) => [name, status]));
+  const all = [...statuses.data?.items ?? [], ...own.map((alert) => statusOfOwn(alert, budgets.get(alert.spec.budget ?? '')))];
+  const byName = useStable(new Map(all.map((status) => [status.name, status])), JSON.stringify(all));
   const columns = useMemo((): Column<Alert>[] => {
     const badge = (status?: Status): JSX.Element | undefined => status && (
       <Badge state tone={TONES[status.state]}>
@@ -106,18 +139,14 @@ function AlertTable(): JSX.Element {
         cell: (a) => badge(byName.get(a.name)),
       },
       { id: 'condition', title: 'Condition', width: 280, value: conditionOf },
-      { id: 'source', title: 'Source', width: 100, value: (a) => a.spec.measure && (a.spec.source ?? 'requests') },
-      { id: 'filter', title: 'Filter', value: (a) => a.spec.filter },
-      { id: 'group', title: 'For each', width: 110, value: (a) => a.spec.group_by },
-      { id: 'window', title: 'Window', width: 90, value: (a) => a.spec.measure && (a.spec.window ?? '5m') },
-      { id: 'team', title: 'Team', width: 110, value: (a) => a.spec.team },
+      ...OPTIONAL,
     ];
   }, [byName]);
   return (
     <>
       {statuses.error && <Caveats of={statuses} />}
       {byName.size > 0 && <NoWebhook />}
-      <ResourceTable kind="alert" icon={icon} columns={columns} defaultSort="state"
+      <ResourceTable kind="alert" icon={icon} columns={columns} defaultSort="state" parts={own}
         about="An alert notifies Slack or a webhook when a budget reaches 80%, or when errors, latency or cost rise."
         tone={(a) => (byName.get(a.name)?.state === 'firing' ? 'bad' : undefined)}
         details={(a) => <><FiringGroups status={byName.get(a.name)} /><Links alert={a} /></>} />

@@ -65,8 +65,8 @@ function TeamTable(): JSX.Element {
       nameColumn('Team'),
       { id: 'state', title: 'Status', width: 100, value: state, cell: (t) => <State status={state(t)} /> },
       { id: 'budget', title: 'Budget', width: 220, value: (t) => budgetOf(byName.get(t.name)) },
-      { id: 'org', title: 'Organization', phone: 'none', width: 110, value: (t) => t.spec.org },
-      { id: 'records', title: 'Logging', phone: 'none', value: (t) => recorded(t.spec) },
+      { id: 'org', title: 'Organization', phone: 'none', width: 110, value: (t) => t.spec.org, hidden: (rows) => !rows.some((t) => t.spec.org) },
+      { id: 'records', title: 'Logging', phone: 'none', minWidth: 110, value: (t) => recorded(t.spec) },
       { id: 'keys', title: 'Active keys', numeric: true, width: 100, value: valid, cell: (t) => count(valid(t)) },
       ...activity,
     ];
