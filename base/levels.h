@@ -176,5 +176,9 @@
 #define PORTAL_LEVEL_DEFAULTS 12 /* Portals have defaults, and counters end with their subject. */
 #define ROUTE_LEVEL_ALIASES   12 /* Routes have aliases. */
 #define LOSS_LEVEL            12 /* Nodes tell each other of the records that they have lost. */
+#define ALERT_LEVEL_BUDGET    12 /* An alert can name a budget and its thresholds. */
+#define KEY_LEVEL_EXPIRING    12 /* A key that is in use announces its expiry. */
+#define EACH_LEVEL_RAISE      12 /* One override raises all values of a budget with `each`. */
+#define REFUSAL_LEVEL_RAISE   12 /* A higher limit ends a budget's last refusal. */
 
 #endif /* BASE_LEVELS_H_ */

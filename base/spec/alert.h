@@ -7,7 +7,6 @@
 #include "base/limits.h"
 #include "base/spec/field.h"
 
-#define ALERT_LEVEL_BUDGET     12
 #define SPEC_ALERTS_MAX        7
 #define SPEC_ALERT_PERCENT_MAX 200
 

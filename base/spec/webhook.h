@@ -10,7 +10,6 @@
 #define SPEC_EVENTS_INCIDENTS (3u << 19)
 #define SPEC_EVENTS_BUDGETS   (15u | 3u << 7 | 1u << 14 | 1u << 17) /* budget.* and credit.low */
 #define SPEC_EVENTS_KEYS      (1u << 21)                            /* key.expiring */
-#define KEY_LEVEL_EXPIRING    12
 enum webhook_format { WEBHOOK_JSON, WEBHOOK_SLACK, WEBHOOK_OTLP, WEBHOOK_TEAMS, WEBHOOK_PAGERDUTY };
 struct spec_webhook {
     struct slice url;

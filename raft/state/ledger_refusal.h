@@ -5,8 +5,6 @@
 
 #include "raft/state/fsm.h"
 
-#define REFUSAL_LEVEL_RAISE 12 /* A higher limit ends a budget's last refusal. */
-
 /* Whether it is worth a command that @budget has refused a request which needs @need. */
 bool ledger_refusal_is_news(const struct fsm *f, struct slice budget, i128 need);
 void ledger_refusal_apply(struct fsm *f, struct slice budget, i128 need);

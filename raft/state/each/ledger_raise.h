@@ -8,8 +8,6 @@
 
 #include "raft/state/ledger.h"
 
-#define EACH_LEVEL_RAISE 12 /* One override raises all values of a budget with `each`. */
-
 struct ledger_override {
     i128 limit;
     int64_t until_ms; /* 0: there is none. */
