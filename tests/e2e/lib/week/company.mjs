@@ -92,7 +92,7 @@ export class Company {
     const key = await admin.shell(`${quote('quick-start', 'export KEY=')}; printf %s "$KEY"`);
     await admin.type('quick-start', 'quoratectl route create chat');
     await admin.type('quick-start', 'quoratectl webhook create');
-    await admin.type('quick-start', 'quoratectl budget update research-day --alert');
+    await admin.type('quick-start', 'quoratectl alert create');
     await this.#learn('research-day', (p) => p.team === 'research', 'day');
     // A script shares the team's budget, and calls a model that has no fallback.
     this.people.push({ name: 'script', team: 'research', key, api: 'chat', vendor: 'openai', model: `openai/${AGENTS.codex.model}`,
