@@ -54,6 +54,13 @@ static bool outage_ends(const struct vitals *v, uint64_t now_us)
            vitals_has_expired(v, outage_lost_us(v), now_us);
 }
 
+bool outage_is_total(const struct vitals *v, uint64_t now_us)
+{
+    return (outage_is_open(v) || vitals_is_silent(v)) &&
+           outage_lost_us(v) > vitals_at(v, HEALTH_SIGN_CLEARED) &&
+           vitals_age(outage_lost_us(v), now_us) < OUTAGE_REACH_US;
+}
+
 void outage_update(struct vitals *v, uint64_t now_us)
 {
     struct vitals_outage *o = &v->outage;

@@ -29,6 +29,9 @@ static inline bool outage_is_open(const struct vitals *v)
 {
     return atomic_load(&v->outage.opened_us) > atomic_load(&v->outage.closed_us);
 }
+/* Whether a new call is all but sure to hang. An outage also stays open while it is partial, while
+ * it heals, and while no probe can be sent, and then this is false. */
+bool outage_is_total(const struct vitals *v, uint64_t now_us);
 /* Opens or closes it after the signs of @v have changed, or time has passed. */
 void outage_update(struct vitals *v, uint64_t now_us);
 

@@ -264,6 +264,26 @@ static void test_no_outage_opens_after_a_probe_has_passed(void **state)
     region_free(r);
 }
 
+static void test_an_outage_is_total_only_after_a_recent_lost_probe(void **state)
+{
+    struct region *r = world(0, true);
+    struct vitals *v = &r->vitals[0][0];
+    const struct vitals_subject of = {.target = v};
+    const uint64_t t = r->now_us;
+
+    (void)state;
+    vitals_degrade(v, (struct vitals_trouble){.is_partial = true}, t);
+    assert_false(outage_is_total(v, t));
+    outage_on_probe_lost(&of, false, t);
+    assert_true(outage_is_total(v, t + SECONDS(59)));
+    assert_false(outage_is_total(v, t + SECONDS(60)));
+    outage_on_probe_cleared(&of, t + SECONDS(4));
+    assert_true(outage_is_open(v) && !outage_is_total(v, t + SECONDS(4)));
+    outage_on_probe_lost(&of, false, t + SECONDS(15));
+    assert_true(outage_is_total(v, t + SECONDS(15)));
+    region_free(r);
+}
+
 static void test_a_probe_can_rule_against_a_call_in_an_open_outage(void **state)
 {
     struct region *r = world(0, true);
@@ -318,6 +338,7 @@ int main(void)
         cmocka_unit_test(test_late_answers_exceed_the_limit_by_a_bounded_amount),
         cmocka_unit_test(test_a_call_waits_for_a_probe_at_most_30_seconds),
         cmocka_unit_test(test_no_outage_opens_after_a_probe_has_passed),
+        cmocka_unit_test(test_an_outage_is_total_only_after_a_recent_lost_probe),
         cmocka_unit_test(test_a_probe_can_rule_against_a_call_in_an_open_outage),
         cmocka_unit_test(test_a_late_report_of_an_earlier_answer_prevents_no_hedge),
     };

@@ -55,7 +55,7 @@ static bool sizing_meets_outage(struct attempt *a, const struct view_budget *b)
     if (r == NULL) { /* A node that has just started may have heard of the target since. */
         r = health_find(gov_health(a->worker->gov), c->provider->name, c->model, false);
     }
-    return r != NULL && (outage_is_open(&r->vitals) || vitals_is_silent(&r->vitals)) &&
+    return r != NULL && outage_is_total(&r->vitals, loop_now_us(a->worker->loop)) &&
            gov_budget_is_lenient(b, false) && clamp_is_allowed(&a->admission, b) &&
            a->upstream.probe == NULL && !failover_has_next(a->call);
 }
