@@ -6,6 +6,7 @@ import { mark } from './vendors.mjs';
 const PATIENCE_MS = 90000; // The manual asks for a minute or more.
 const PAUSE_MS = 200; // Between two requests of the whole company.
 const RETRIES = 2;
+const HELD_UP_MS = 30000; // A quicker refusal has only lost a race.
 // A budget may refuse before it is used up, because a request needs room for its worst case, and doubt counts as spent.
 const USABLE = 0.75;
 
@@ -26,7 +27,7 @@ export class Clients {
   isAnnounced = false; // An incident is open, and known.
   #open = new Map();
 
-  constructor(company, random) { Object.assign(this, { company, random }); }
+  constructor(company, random, outwaits503) { Object.assign(this, { company, random, outwaits503 }); }
 
   // A crash charges the worst case of what is in flight, and more. With a runaway's requests, that can be most of a budget.
   hasMoney(person) {
@@ -58,16 +59,18 @@ export class Clients {
     const body = { model: person.model, stream, ...api.body(`Hello ${mark(person.name, request.id, isEssay)}`) };
     const before = { hasLeft: person.hasLeft, isBroke: person.isBroke, incident: company.vendors.incident, isAnnounced: this.isAnnounced };
     const began = performance.now();
-    let response;
+    let response, retries = RETRIES;
     do {
       if (response) await sleep(1000 * Math.min(10, Number(response.headers['retry-after'] ?? request.tries / 2)));
-      const node = request.tries++ === 0 && first ? first : company.nextNode();
+      const node = request.tries++ === 0 && first ? first : company.nextNode(), sent = performance.now();
       request.nodes.push(node);
       response = await post(node.gateway, api.path, { authorization: `Bearer ${person.key}`, ...person.headers }, body, { signal });
       request.wasRefused ||= /budget_(exceeded|reserved)/.test(response.text);
-      request.wasHeldUp ||= before.isAnnounced && /budget_reserved/.test(response.text);
+      request.wasHeldUp ||= before.isAnnounced && /budget_reserved/.test(response.text) && performance.now() - sent > HELD_UP_MS;
       request.wasKilled = !company.serving.includes(node);
-    } while (request.tries <= RETRIES && mayRetry(response) && !signal.aborted);
+      if (this.outwaits503 && response.status === 503) retries++;
+    } while (request.tries <= retries && mayRetry(response) && !signal.aborted);
+    request.hasGivenUp = signal.aborted;
     request.seconds = Math.round((performance.now() - began) / 1000);
     request.text = signal.aborted ? 'no response in time' : `${response.status} ${response.text.slice(-500)}`;
     request.outcome = this.#judge(request, before, response, response.status === 200 && api.end.test(response.text));

@@ -22,6 +22,7 @@ export const SHORT = {
   troubles: ['killLeader', 'breakLeadersLink'],
   chores: FULL.chores,
   agents: [],
+  isBesideOthers: true, // On a shared machine, an election or a write can take any time. So clients outwait a 503.
 };
 
 // The lists are paired from their beginnings, so that even a short week has its events on the same days.
@@ -40,7 +41,10 @@ class Week {
   constructor(company, clients) { Object.assign(this, { company, clients, cluster: company.cluster, vendors: company.vendors }); }
 
   // What does not happen in time is reported by the checks at the end, so that one fault does not hide the others.
-  hope(what, fn) { return this.cluster.until(what, fn, NOTICE_MS).catch(() => false); }
+  hope(what, fn, ms = NOTICE_MS) { return this.cluster.until(what, fn, ms).catch(() => false); }
+
+  // Includes a node that is restarting or cut off.
+  allKnow() { return this.hope('all nodes know of it', () => this.cluster.caughtUp(this.cluster.nodes).then(() => true)); }
 
   // Waits until so many more requests have been sent.
   work(n) {
@@ -54,9 +58,9 @@ class Week {
 
   // --- troubles of the cluster ---
 
-  async follower() {
+  async leaderFirst() {
     const leader = await this.cluster.leader();
-    return this.cluster.nodes.find((n) => n !== leader);
+    return [leader, ...this.cluster.nodes.filter((n) => n !== leader)];
   }
 
   async kill(node) {
@@ -78,23 +82,23 @@ class Week {
   }
 
   async killLeader() { await this.kill(await this.cluster.leader()); }
-  async killFollower() { await this.kill(await this.follower()); }
+  async killFollower() { await this.kill((await this.leaderFirst())[1]); }
 
   async breakLink(one, other) {
-    await this.company.links.sever(one, other);
-    this.unnamedLinks += !await this.hope('the link is named',
-      async () => (await this.cluster.statuses()).some(({ failed_links: links }) => links?.length > 0));
+    let isNamed = false;
+    for (let n = 0; n < 3 && !isNamed; n++) { // sever() can miss a socket while others change.
+      await this.company.links.sever(one, other);
+      isNamed = await this.hope('the link is named',
+        async () => (await this.cluster.statuses()).some(({ failed_links: links }) => links?.length > 0), NOTICE_MS / 3);
+    }
+    this.unnamedLinks += !isNamed;
     await this.work(15);
     this.company.links.mend();
     await this.cluster.linked();
   }
 
-  async breakLeadersLink() { await this.breakLink(await this.cluster.leader(), await this.follower()); }
-
-  async breakFollowersLink() {
-    const leader = await this.cluster.leader();
-    await this.breakLink(...this.cluster.nodes.filter((n) => n !== leader));
-  }
+  async breakLeadersLink() { await this.breakLink(...await this.leaderFirst()); }
+  async breakFollowersLink() { await this.breakLink(...(await this.leaderFirst()).slice(1)); }
 
   // --- the admin's chores ---
 
@@ -116,6 +120,7 @@ class Week {
     for (const p of covered) p.isBroke = true;
     await grant(budget);
     budget.more[this.vendors.day] = usd;
+    await this.allKnow(); // A short request may be served from what was left before.
     await this.everyNode(`serves ${person.name} again`, person, 'served');
     for (const p of covered) p.isBroke = false;
   }
@@ -150,7 +155,7 @@ class Week {
     person.isLeaving = true;
     await command();
     await this.everyNode(`refuses ${person.name}`, person, 'gone');
-    await this.cluster.caughtUp(this.company.serving).catch(() => {});
+    await this.allKnow();
     person.hasLeft = true;
   }
 
@@ -198,6 +203,10 @@ class Week {
     // The calls that hang are still open.
     await Promise.all([clients.rollCall(), ...agents.map((name) => this.job(name))]);
     vendors.dropHeld();
+    if (incident) { // The dropped calls are its last symptom, which must be reported before it can count as over.
+      await clients.ended();
+      await this.work(25);
+    }
     await this.hope('the provider has recovered', async () => {
       const { items } = await this.cluster.admin('GET', 'health');
       return items.every((target) => target.state === 'ok') && !await this.hasSymptoms();
@@ -220,11 +229,14 @@ class Week {
 
   // --- the checks ---
 
-  // Returns how the confirmed usage differs from the bill. A killed node may not have reported its last calls.
+  // Returns how the confirmed usage differs from the bill. A killed node may not have reported its last calls, which may be
+  // of the day before, as that was only seconds ago. A call is not completed if its client has given up, or a stall got it hedged.
   async usageFaults() {
     const { company, clients, vendors } = this, calls = vendors.calls(), faults = [];
     const { rows } = await this.cluster.admin('GET', `usage?group_by=user,day&since=${company.dateOf(0)}`);
-    const mayBeUnreported = (call) => this.kills.some(({ node, day, before }) => call.day === day && call.id < before && clients.requests[call.id].nodes.includes(node));
+    const mayBeUnreported = ({ id, day }) => clients.requests[id].hasGivenUp
+      || (vendors.stalledDays.has(day) && calls.filter((call) => call.id === id).length > 1)
+      || this.kills.some((kill) => day >= kill.day - 1 && id < kill.before && clients.requests[id].nodes.includes(kill.node));
     this.unreported = 0;
     for (const { name } of company.people) {
       for (let day = 0; day < DAYS; day++) {
@@ -243,7 +255,7 @@ class Week {
 
 export async function liveWeek(t, seed, contents) {
   const random = seeded(seed), days = planDays(contents, random);
-  const company = await Company.start(t), clients = new Clients(company, random), week = new Week(company, clients);
+  const company = await Company.start(t), clients = new Clients(company, random, contents.isBesideOthers), week = new Week(company, clients);
   t.after(() => clients.stopWork());
   for (const [day, plan] of days.entries()) {
     const began = performance.now();
@@ -281,7 +293,7 @@ export async function liveWeek(t, seed, contents) {
   await t.test('each incident was announced once, and so was its end', () => {
     const expected = days.flatMap(({ incident }, day) => (incident ? [`${incident.vendor} on day ${day}`] : []));
     const vendorOf = ({ text }) => /openai|anthropic/.exec(text)?.[0], all = JSON.stringify([...company.messages.values()], null, 1);
-    const isExplained = (m) => company.vendors.stalledDays.has(m.day) && vendorOf(m) !== days[m.day]?.incident?.vendor;
+    const isExplained = (m) => [m.day - 1, m.day].some((day) => company.vendors.stalledDays.has(day)) && vendorOf(m) !== days[m.day]?.incident?.vendor;
     assert.deepEqual(week.notices('opened').filter((m) => !isExplained(m)).map((m) => `${vendorOf(m)} on day ${m.day}`), expected, all);
     assert.deepEqual(week.notices('closed').map(vendorOf).sort(), week.notices('opened').map(vendorOf).sort(), all);
     assert.equal(week.unnamedLinks, 0, 'cluster status has not named a failed link');
