@@ -205,8 +205,8 @@ static bool budget_alerts_follow(struct call *c, struct cmd_resource_op *op,
                                  const struct cmd_resource_op *written_end)
 {
     const struct slice stored = budget_alerts_stored(c, KIND_ALERT, op->name).spec;
-    const struct spec_alert was = budget_alerts_parse(c, KIND_ALERT, op->name, stored).alert,
-                            is = budget_alerts_parse(c, KIND_ALERT, op->name, op->spec).alert;
+    const struct spec_alert was = budget_alerts_parse(c, KIND_ALERT, op->name, stored).alert;
+    struct spec_alert is = budget_alerts_parse(c, KIND_ALERT, op->name, op->spec).alert;
     const bool stays = was.budget.n > 0 && slice_eq(was.budget, is.budget);
     const bool differs =
         !stays || memcmp(&was.thresholds, &is.thresholds, sizeof is.thresholds) != 0;
@@ -230,9 +230,11 @@ static bool budget_alerts_follow(struct call *c, struct cmd_resource_op *op,
     if (was.budget.n > 0 && differs && (budget == NULL || budget >= written_end)) {
         budget_alerts_withdraw(c, &was);
     }
-    /* Only an export has `added`. It stays valid if the alert has outlived its budget, and the
-     * budget's own list stands unless the alert has been edited. */
-    if (body_type(body_get(body_of_text(op->spec), "added")) != BODY_ABSENT) {
+    if (was.budget.n > 0 && !stays) {
+        is.added.thresholds.n = 0; /* They were added to the earlier budget. */
+    } else if (body_type(body_get(body_of_text(op->spec), "added")) != BODY_ABSENT) {
+        /* Only an export has `added`. It stays valid if the alert has outlived its budget, and the
+         * budget's own list stands unless the alert has been edited. */
         budget = budget_alerts_op(c, KIND_BUDGET, is.budget);
         if (!budget_alerts_get(c, is.budget, &(struct percent_set){0}) ||
             (budget != NULL && budget < written_end && !(stays && differs))) {

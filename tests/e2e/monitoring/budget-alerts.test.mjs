@@ -157,4 +157,12 @@ test('alerts on budgets', async (t) => {
     assert.equal((await lead('DELETE', 'alerts/own')).status, 200);
     assert.deepEqual([await thresholds('people'), await thresholds('whole')], [[50], [80]]);
   });
+
+  await t.test("an alert that has moved does not take its new budget's own threshold with it", async () => {
+    await cluster.apply(budget('before'), budget('after', { alerts: [80] }), alert('moves', 'before', 80));
+    await cluster.admin('PATCH', 'alerts/moves', { budget: 'after' });
+    assert.equal(await thresholds('before'), undefined);
+    await cluster.admin('DELETE', 'alerts/moves');
+    assert.deepEqual(await thresholds('after'), [80]);
+  });
 });

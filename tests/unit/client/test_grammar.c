@@ -86,7 +86,8 @@ static void test_a_line_that_fits_a_row_keeps_its_meaning(void **state)
             n_moved += a.value[o] != plain.value[o];
             /* Such a command would ignore any other option. */
             assert_true(c->fields != COMMAND_ONLY_FIELDS || a.value[o] == NULL ||
-                        o == OPT_DRY_RUN || o == OPT_REPLAY || o == OPT_UNTIL || o == OPT_FAIL_ON);
+                        o == OPT_DRY_RUN || o == OPT_REPLAY || o == OPT_UNTIL || o == OPT_FAIL_ON ||
+                        o == OPT_COUNT_SPENT);
         }
         assert_int_equal(n_moved, c->fields == COMMAND_ONLY_FIELDS ? a.n_fields : 0);
         args_deinit(&a);
