@@ -230,7 +230,8 @@ static bool budget_alerts_follow(struct call *c, struct cmd_resource_op *op,
     if (was.budget.n > 0 && differs && (budget == NULL || budget >= written_end)) {
         budget_alerts_withdraw(c, &was);
     }
-    if (was.budget.n > 0 && !stays) {
+    if (was.added.thresholds.n > 0 && !stays &&
+        memcmp(&was.added.thresholds, &is.added.thresholds, sizeof is.added.thresholds) == 0) {
         is.added.thresholds.n = 0; /* They were added to the earlier budget. */
     } else if (body_type(body_get(body_of_text(op->spec), "added")) != BODY_ABSENT) {
         /* Only an export has `added`. It stays valid if the alert has outlived its budget, and the
