@@ -70,8 +70,6 @@ struct permit_hold {
     enum { HOLD_NONE, HOLD_PARKED, HOLD_TAKEN, HOLD_SENT } step;
     bool has_classes;                /* Set by the caller: the path is from permit_class_path(). */
     struct permit_estimate estimate; /* Set by the caller. */
-    struct permit_path path;
-    int64_t amounts[PERMIT_PATH_MAX];
     uint32_t buckets[PERMIT_PATH_MAX];
     int64_t cache_reads; /* Set by the caller with the usage, and so is */
     bool vendor_exempts; /* whether the provider's own limits leave them out. */
@@ -89,6 +87,9 @@ struct permit_hold {
     bool (*reopen)(void *owner);
     struct gov_each *reopening; /* The owner's, while it has that instance made again. */
     void *owner;
+    /* From here on, only path.n must begin as zero. */
+    struct permit_path path;
+    int64_t amounts[PERMIT_PATH_MAX];
 };
 
 enum permit_taken { PERMIT_TAKEN, PERMIT_PARKED, PERMIT_REFUSED };

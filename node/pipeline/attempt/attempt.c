@@ -106,7 +106,12 @@ struct attempt *attempt_new(struct call *call, struct candidate c)
     struct attempt *a;
 
     arena_init(&arena, loop_arena_pool(r->worker->loop));
-    a = arena_zalloc(&arena, sizeof *a);
+    static_assert(offsetof(struct attempt, permits) + sizeof a->permits + _Alignof(struct attempt) >
+                      sizeof *a,
+                  "a member after it would not be zeroed");
+    a = arena_alloc(&arena, sizeof *a);
+    memset(a, 0, offsetof(struct attempt, permits.path));
+    a->permits.path.n = 0;
     a->arena = arena;
     a->worker = r->worker;
     a->req = r;

@@ -69,7 +69,6 @@ struct attempt {
     struct attempt_translation translation;
     struct attempt_secret credential;
     struct attempt_reasoning reasoning;
-    struct permit_hold permits; /* What it holds of rate limits; see rate_limit.h. */
     struct admission admission;
     struct attempt_reservation reservation;
     struct attempt_upstream upstream;
@@ -83,6 +82,8 @@ struct attempt {
     struct list link;        /* In worker->drains while it is draining. */
     struct timer drain_timer;
     struct req_late_cost late;
+    /* What it holds of rate limits; see rate_limit.h. It is last, because its end is not zeroed. */
+    struct permit_hold permits;
 };
 
 /* The attempt may have outlived its request. */
