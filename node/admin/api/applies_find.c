@@ -257,8 +257,8 @@ void applies_find(struct applies *a)
     struct strmap partial;
 
     strmap_init(&partial);
-    applies_find_budgets(a,
-                         &partial); /* They go first, so that partial ones cannot displace them. */
+    /* Those that cover all requests go first, so that partial ones cannot displace them. */
+    applies_find_budgets(a, &partial);
     strmap_deinit(&partial);
     applies_search(a, KIND_BUDGET);
     applies_sort(&a->budgets);
