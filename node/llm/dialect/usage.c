@@ -2,6 +2,7 @@
  * before. */
 #include "node/llm/dialect/usage.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/check.h"
