@@ -23,6 +23,7 @@
 #include "node/llm/translate/fit/rejects.h"
 #include "node/llm/translate/images.h"
 #include "node/llm/translate/interactions/interactions.h"
+#include "node/llm/translate/repair/controls.h"
 #include "node/llm/translate/repair/sampling.h"
 #include "node/llm/translate/response.h"
 #include "node/llm/translate/strip.h"
@@ -308,6 +309,7 @@ static void fuzz_error(struct arena *a, struct slice body)
     (void)error_matches(body, slice_of(body.p, body.n / 2));
     (void)finish_is_filtered_in(body);
     (void)empty_kind_of(body, body.n % 2 == 0);
+    (void)controls_are_named(body);
     (void)error_policy_mask_names(arena_join(a, body, SLICE("")), body.n, SLICE("m"));
     error_trust_load_code(&report);
     for (enum dialect d = 0; d < DIALECT_BEDROCK; d++) {

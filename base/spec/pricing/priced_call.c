@@ -35,6 +35,9 @@ static struct slice priced_base_path(struct slice url)
 {
     size_t at = slice_search(url, SLICE("://"));
 
+    if (url.n == 0) {
+        return SLICE("");
+    }
     for (at = at < url.n ? at + 3 : url.n; at < url.n && url.p[at] != '/'; at++) {
     }
     return slice_of(url.p + at, url.n - at - (at < url.n && slice_ends(url, SLICE("/"))));
