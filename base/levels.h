@@ -2,8 +2,8 @@
  * reached the feature's (raft/state/levels/fsm_level.h). The spec tables also give levels to
  * fields.
  *
- * Levels 1 to 11 are released, and so closed: log entries are replayed by the rules of their level,
- * and older programs must understand all of theirs. Anything new belongs to level 12. */
+ * Levels 1 to 12 are released, and so closed: log entries are replayed by the rules of their level,
+ * and older programs must understand all of theirs. Anything new belongs to level 13. */
 #ifndef BASE_LEVELS_H_
 #define BASE_LEVELS_H_
 
@@ -160,7 +160,7 @@
 #define MANAGEMENT_LEVEL    11 /* A setting turns on the management APIs of other gateways. */
 #define PERSON_LEVEL_NAMES  11 /* An admin ends a person by any name that SCIM knows. */
 
-/* --- Level 12 --- */
+/* --- Level 12: version 0.7.0 --- */
 #define COMPATIBILITY_LEVEL_2 12 /* The setting `compatibility` can be 2. */
 #define LEDGER_LEVEL_SUMS     12 /* Money is given back once, and stale doubt is repaired. */
 #define UNKNOWN_ITEM_LEVEL    12 /* Unknown types of conversation items are reported. */

@@ -115,7 +115,7 @@ static const struct field setting_rows[] = {
             "A SCIM deactivation spares colleagues' keys, and only disables applications' keys."},
     {"level", FIELD_COUNT, FIELD_AT(spec_setting, level), COMPATIBILITY_NEWEST, -1,
      .level = COMPATIBILITY_LEVEL,
-     .values = "0 for the behavior of version 0.5.0, 1 for that of 0.6.0, or 2 for all corrections",
+     .values = "0 for the behavior of version 0.5.0, 1 for that of 0.6.0, or 2 for that of 0.7.0",
      .doc = "For compatibility: turns on corrections that could disturb running traffic. A new "
             "cluster has the highest level, and an upgrade or a restore never raises it."},
     {"serve", FIELD_BOOL, FIELD_AT(spec_setting, serve), .level = MANAGEMENT_LEVEL,
