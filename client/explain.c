@@ -8,7 +8,7 @@
 #define EXPLAIN_PATH_BYTES_MAX  256
 #define EXPLAIN_TABLE_BYTES_MAX (1u << 20)
 /* A shorter row is quicker to read again than to look up. */
-#define EXPLAIN_REPEAT_BYTES_MIN 100
+#define EXPLAIN_REPEAT_BYTES_MIN 91
 
 static const struct field_table *explain_below(const struct field *f)
 {
@@ -219,6 +219,33 @@ static void explain_cell(struct buf *out, struct slice text)
     }
 }
 
+/* Writes a field's value with the short forms that the introduction defines. */
+static void explain_value_cell(struct buf *out, struct slice value)
+{
+    static const struct {
+        const char *full, *brief;
+    } phrases[] = {
+        {"a decimal number such as 12.5, not negative, no exponent", "a decimal"},
+        {"a whole number from 0 to 549755813888", "a count"},
+        {"a duration such as \"3s\"", "a duration"},
+        {"not for the sim dialect, which is simulated inside the gateway", "not for sim"},
+        {"only for mode hard: other modes reject no requests", "only for mode hard"},
+    };
+
+    while (value.n > 0) {
+        struct slice brief = slice_of(value.p, 1);
+        size_t used = 1;
+        for (size_t i = 0; i < ARRAY_LEN(phrases); i++) {
+            if (slice_starts(value, slice_str(phrases[i].full))) {
+                brief = slice_str(phrases[i].brief);
+                used = strlen(phrases[i].full);
+            }
+        }
+        explain_cell(out, brief);
+        value = slice_of(value.p + used, value.n - used);
+    }
+}
+
 /* Returns what follows the last @mark in @text, up to @end. */
 static struct slice explain_last(struct slice text, struct slice mark, char end)
 {
@@ -238,12 +265,12 @@ static void explain_row_end(const struct field *f, struct buf *out)
     buf_init(&cells, EXPLAIN_TABLE_BYTES_MAX);
     explain_value(f, &value);
     buf_add_str(&cells, "` | ");
-    explain_cell(&cells, buf_slice(&value));
+    explain_value_cell(&cells, buf_slice(&value));
     buf_add_str(&cells, " | ");
     explain_cell(&cells, slice_str(f->doc));
     buf_add_str(&cells, " |\n");
     earlier.n = slice_search(earlier, buf_slice(&cells));
-    if (earlier.n < out->n && cells.n >= EXPLAIN_REPEAT_BYTES_MIN) {
+    if (earlier.n < out->n && value.n + strlen(f->doc) >= EXPLAIN_REPEAT_BYTES_MIN) {
         const struct slice kind = explain_last(earlier, SLICE("\n## "), '\n');
         const struct slice name = explain_last(earlier, SLICE("\n| `"), '`');
 
@@ -395,11 +422,14 @@ void explain_add_reference(enum explain_page page, struct buf *out)
             "editors.\n\n"
             "Common spellings are accepted where they are unambiguous: `500 USD`, `\"600\"`, "
             "`yes`, `Month`, `10 minutes`,\n`europe/berlin`, and a single string for a list of "
-            "one. `targets[].model` is a field of each item of `targets`.\n",
+            "one. `targets[].model` is a field of each item of `targets`.\n\n"
+            "A *decimal* is a number such as 12.5 that is not negative and has no exponent. A "
+            "*count* is a whole number from 0 to\n549755813888, and a *duration* is written like "
+            "`3s`.\n",
         [EXPLAIN_ADVANCED] =
             "# Advanced configuration\n\n"
             "Most clusters need none of these fields. The [configuration reference]"
-            "(configuration.md) has the common ones.\n",
+            "(configuration.md) has the common ones, and defines the types of values.\n",
     };
 
     buf_add_str(out, introductions[page]);
