@@ -87,8 +87,18 @@ static void stream_on_close_task(struct loop_task *task)
     stream_finish(CONTAINER_OF(task, struct stream, close_task));
 }
 
+/* An unfinished handshake may hold 250 KiB, and hundreds can end before the first socket closes. */
+static void stream_drop_handshake(struct stream *s)
+{
+    if (stream_is(s, STREAM_HANDSHAKE)) {
+        tlsio_free(s->tls);
+        s->tls = NULL;
+    }
+}
+
 static void stream_begin_close(struct stream *s)
 {
+    stream_drop_handshake(s);
     sm_move(&s->sm, STREAM_CLOSING);
     timer_stop(&s->timer);
     loop_task_cancel(&s->start_task);
@@ -119,6 +129,7 @@ void stream_fail(struct stream *s, int status)
 
 static void stream_linger(struct stream *s, uint64_t ms)
 {
+    stream_drop_handshake(s);
     sm_move(&s->sm, STREAM_LINGER);
     loop_task_cancel(&s->start_task);
     loop_task_cancel(&s->pump_task);

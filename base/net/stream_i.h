@@ -46,7 +46,7 @@ struct stream {
     struct tunnel *tunnel; /* In its place, with a proxy. */
     struct tcp *tcp;       /* NULL in DIAL; taken from it. */
     struct tls_ctx *ctx;   /* NULL for plain. */
-    struct tlsio *tls;     /* NULL for plain, and in DIAL. */
+    struct tlsio *tls;     /* NULL for plain, in DIAL, and after a handshake that did not finish. */
     struct iobuf *io;      /* The loop's. */
     char *host;            /* Of a dial: for TLS and for messages. */
     char *verify_name;

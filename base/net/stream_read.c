@@ -223,6 +223,9 @@ static void stream_read_keep_rest(struct stream *s)
 {
     char *old = s->rest;
 
+    if (s->tls == NULL) {
+        return; /* The handshake has failed. */
+    }
     s->rest = NULL;
     if (s->tls->in_n > 0 && stream_is(s, STREAM_OPEN)) {
         s->rest = mem_dup(s->tls->in, s->tls->in_n);

@@ -234,7 +234,7 @@ void stream_write_now(struct stream *s)
     if (!stream_is(s, STREAM_OPEN) && !stream_is(s, STREAM_LINGER)) {
         return;
     }
-    if (s->tls == NULL) {
+    if (s->ctx == NULL) {
         stream_write_chunks(s, &s->out);
     } else {
         stream_write_chunks(s, &s->wire);

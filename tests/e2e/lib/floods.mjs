@@ -77,15 +77,22 @@ async function turnsPass(port, isTls) {
   await probes.get(port);
 }
 
-// Resolves to a socket once its bytes have left, the node has closed it, or the node has stopped reading.
-function hold(port, bytes, isTls, awaitTurns) {
+// Resolves to a socket for these bytes once it is open, or closed.
+function open(port, bytes, isTls) {
   const options = { host: '127.0.0.1', port };
   const socket = isTls ? tls.connect({ ...options, rejectUnauthorized: false, ALPNProtocols: [bytes.includes(PREFACE) ? 'h2' : 'http/1.1'] }) : net.connect(options);
   return new Promise((resolve) => {
-    let sent = 0;
     const done = () => resolve(socket);
+    socket.pause().on('error', () => {}).on('close', done).once(isTls ? 'secureConnect' : 'connect', done);
+  });
+}
+
+// Resolves once the bytes have left, the node has closed the socket, or the node has stopped reading.
+function hold(socket, bytes, awaitTurns) {
+  return new Promise((resolve) => {
+    let sent = 0;
     const send = () => {
-      if (sent >= bytes.length || socket.destroyed) return done();
+      if (sent >= bytes.length || socket.destroyed) return resolve();
       return socket.write(bytes.subarray(sent, sent += MIB / 4), send);
     };
     const watch = async () => {
@@ -93,23 +100,35 @@ function hold(port, bytes, isTls, awaitTurns) {
         before = sent;
         await awaitTurns();
       }
-      done();
+      resolve();
     };
-    socket.pause().on('error', () => {}).on('close', done).once(isTls ? 'secureConnect' : 'connect', () => {
-      send();
-      if (bytes.length > MIB / 4) watch(); // The kernel takes less at once.
-    });
+    socket.on('close', resolve);
+    send();
+    if (bytes.length > MIB / 4) watch(); // The kernel takes less at once.
   });
 }
 
-// Returns the floods by name. Each resolves to its sockets, which the caller destroys. `key` is a valid API key.
-export function floods({ gateway, admin, peer }, key, isTls = false) {
+// Returns the floods by name. Each resolves to its sockets, which the caller destroys. `key` is a valid API key. A flood that is
+// called with `inOneTurn` begins while the node is paused, so the node finds all sockets readable at once, as a busy node does.
+export function floods(node, key, isTls = false) {
+  const { gateway, admin, peer } = node;
   const flood = (port, n, make, secure = isTls) => {
     let bytes;
-    return async () => {
-      const sockets = [];
+    return async ({ inOneTurn = false } = {}) => {
+      const sockets = [], send = (some) => Promise.all(some.map((socket) => hold(socket, bytes, () => turnsPass(port, secure))));
       bytes ??= join([make()].flat());
-      while (sockets.length < n) sockets.push(...await times(Math.min(n, 100), () => hold(port, bytes, secure, () => turnsPass(port, secure))));
+      while (sockets.length < n) {
+        const batch = await times(Math.min(n, 100), () => open(port, bytes, secure));
+        sockets.push(...batch);
+        if (!inOneTurn) await send(batch);
+      }
+      if (inOneTurn) {
+        await turnsPass(gateway, isTls); // The node accepts them.
+        node.process.kill('SIGSTOP');
+        const sent = send(sockets);
+        node.process.kill('SIGCONT');
+        await sent;
+      }
       return sockets;
     };
   };

@@ -32,16 +32,18 @@ async function h2Post(session, path, token, body) {
   return { status: headers[':status'], text: await text(stream) };
 }
 
-for (const tls of [false, true]) {
-  test(`floods add little memory${tls ? ' under TLS' : ''}`, async (t) => {
+for (const [tls, inOneTurn] of [[false, false], [true, false], [false, true], [true, true]]) {
+  test(`floods add little memory${tls ? ' under TLS' : ''}${inOneTurn ? ' in one turn' : ''}`, async (t) => {
     const { c, n, key, metric } = await start(t, { tls }), { anonymous, known } = floods(n, key, tls);
     for (const [name, flood] of Object.entries({ ...anonymous, ...known })) {
       if (tls && !/handshakes$|limit$|dashboard$|heads that/.test(name)) continue;
+      if (inOneTurn && !/handshakes|heads|login$/.test(name)) continue;
       await t.test(name, async (t) => {
         fs.writeFileSync(`/proc/${n.process.pid}/clear_refs`, '5'); // This resets the peak.
-        const before = memoryOf(n, 'VmRSS'), sockets = await flood();
+        const before = memoryOf(n, 'VmRSS'), sockets = await flood({ inOneTurn });
         const response = await fetch(`${c.gatewayUrl(n)}/v1/chat/completions`, { method: 'POST', headers: bearer(key), body: chat('hi') });
         assert.equal(response.status, 200, await response.text());
+        await c.statuses(); // The Raft thread reads the peer port.
         const grown = memoryOf(n, 'VmHWM') - before;
         for (const socket of sockets) socket.destroy();
         t.diagnostic(`${grown.toFixed(1)} MiB`);
