@@ -38,8 +38,9 @@ def names_in_row(heading: str, row: dict[str, str]) -> Iterator[Name]:
     yield from ((f"header in {heading}", name.split(":")[0]) for name in quoted(row.get("Header", row.get("Place", ""))))
     for code in quoted(row.get("Code", "")):
         yield "error code", code
-    if "Labels" in row:
-        yield from ((f"metric {quoted(row['Name'])[0]}", word) for word in [row["Type"], *re.findall(r"\w+", row["Labels"])])
+    if "Name" in row and "Type" in row:
+        labels = re.findall(r"\w+", row.get("Labels", ""))
+        yield from ((f"metric {quoted(row['Name'])[0]}", word) for word in [row["Type"], *labels])
 
 
 def names_in_page(text: str) -> Iterator[Name]:

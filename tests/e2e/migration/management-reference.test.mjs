@@ -10,11 +10,16 @@ const ROLES = { MAY_READ: 'readers', MAY_CONTENT: 'viewers, operators', MAY_RUN:
 
 test('the table of routes is up to date', () => {
   const file = path.resolve(here, '../../docs/reference/management.md'), text = fs.readFileSync(file, 'utf8');
-  const rows = ADAPTER_ROUTES.map(({ method, where, roles, description, query, body }) => `| ${[
-    `\`${method} /${where.replace(/^v1\/keys/, 'api/$&').replace('*', 'ID')}\``,
-    roles.split(' | ').flatMap((role) => ROLES[role] ?? []).join(', '),
-    description,
-    [...query, ...body].map((field) => (field[0] === '*' ? field : `\`${field}\``)).join(', ')].join(' | ')} |\n`);
+  // Routes with the same roles, effect and fields share a row.
+  const routes = new Map();
+  for (const { method, where, roles, description, query, body } of ADAPTER_ROUTES) {
+    const cells = [
+      roles.split(' | ').flatMap((role) => ROLES[role] ?? []).join(', '),
+      description,
+      [...query, ...body].map((field) => (field[0] === '*' ? field : `\`${field}\``)).join(', ')].join(' | ');
+    routes.set(cells, [...(routes.get(cells) ?? []), `\`${method} /${where.replace(/^v1\/keys/, 'api/$&').replace('*', 'ID')}\``]);
+  }
+  const rows = [...routes].map(([cells, names]) => `| ${names.join('<br>')} | ${cells} |\n`);
   const expected = text.replace(/(^\| Route \|.*\n.*\n)(?:\|.*\n)*/m, (table, head) => head + rows.join(''));
   if (process.env.UPDATE) fs.writeFileSync(file, expected);
   else assert.ok(text === expected, 'run UPDATE=1 tests/e2e/run management-reference.test.mjs');

@@ -78,7 +78,7 @@ function pathsOf(arg) {
   return stringsOf(definition).map((prefix) => prefix + string(arg));
 }
 
-const ACCESS = { PUBLIC: 'public', KEY: 'key', READ: '`can: [read]`', WRITE: '`can: [prompts]`', ERASE: '`can: [delete]`' };
+const ACCESS = { PUBLIC: 'public', KEY: 'key', READ: '`read`', WRITE: '`prompts`', ERASE: '`delete`' };
 
 // The first and last rows of endpoints.def are placed by how they match, not by topic.
 function groupOf(group, handler) {
@@ -89,7 +89,7 @@ function groupOf(group, handler) {
 
 const endpoints = rowsOf('endpoints.def').map(({ group, args: [methods, paths, permission, body, handler, description] }) => ({
   group: groupOf(group, handler),
-  methods: methods === 'ANY' ? 'GET, HEAD' : methods.replaceAll(' | ', ', '), // Such handlers return 405 for the others.
+  methods: methods === 'ANY' ? ['GET', 'HEAD'] : methods.split(' | '), // Such handlers return 405 for the others.
   paths: pathsOf(paths),
   access: ACCESS[permission],
   mebibytes: /^BUFFER\((\d+)\)/.exec(body)?.[1],
@@ -106,12 +106,26 @@ function sections(rows, titleOf, columns, cellsOf) {
     + rows.filter((row) => titleOf(row) === title).map((row) => line(cellsOf(row))).join('')).join('\n');
 }
 
+// Joins the rows of a group that differ only in `list`.
+function merged(rows, list) {
+  const groups = new Map();
+  for (const row of rows) {
+    const key = JSON.stringify({ ...row, [list]: null });
+    groups.set(key, { ...row, [list]: [...(groups.get(key)?.[list] ?? []), ...row[list]] });
+  }
+  return [...groups.values()];
+}
+
+// The page gives the usual size limit of these groups once.
+const SDKS = ['Langfuse', 'Phoenix', 'Traceloop', 'Helicone', 'Portkey'];
+const limitOf = (e) => (!e.mebibytes || (SDKS.includes(e.group) && e.mebibytes === '8') ? '' : ` At most ${e.mebibytes} MiB.`);
+const listed = merged(merged(endpoints, 'methods'), 'paths');
+
 const USES = { REQUEST: 'Request headers', RESPONSE: 'Response headers', WEBHOOK: 'Webhook headers', MCP: 'Headers for MCP servers' };
 const generated = {
-  endpoints: () => sections([...endpoints.filter((e) => e.group === 'Model calls'), ...endpoints.filter((e) => e.group !== 'Model calls')],
+  endpoints: () => sections([...listed.filter((e) => e.group === 'Model calls'), ...listed.filter((e) => e.group !== 'Model calls')],
     (e) => e.group, ['Method', 'Path', 'Access', 'Description'],
-    (e) => [e.methods, e.paths.map(code).join('<br>'), e.access,
-      e.description.replace(`${e.group}: `, '') + (e.mebibytes ? ` At most ${e.mebibytes} MiB.` : '')]),
+    (e) => [e.methods.join(', '), e.paths.map(code).join('<br>'), e.access, e.description.replace(`${e.group}: `, '') + limitOf(e)]),
   headers: () => sections(headers.filter((h) => h.use !== 'INTERNAL'), (h) => USES[h.use], ['Header', 'Meaning'], (h) => [code(h.name), h.meaning]),
   errors: () => sections(errors, (e) => `Error codes: ${e.group.toLowerCase()}`, ['Code', 'Status', 'Cause', 'Remedy'],
     (e) => [code(e.code), e.statuses, e.cause, e.remedy]),
@@ -137,8 +151,8 @@ test('errors.def lists exactly the error codes that the source uses, with their 
   const used = sources.filter(({ file }) => !file.startsWith('node/admin/') && file !== 'node/llm/provider/sim.c')
     .flatMap(({ file, text }) => errorsIn(text).map((use) => ({ file, ...use })));
   assert.deepEqual(errors.map((e) => e.code).sort(), [...new Set(used.map((use) => use.code))].sort());
-  const listed = (status, use) => errors.find((e) => e.code === use.code).statuses.includes(status);
-  assert.deepEqual(used.filter((use) => !use.statuses.every((status) => listed(status, use))), []);
+  const hasStatus = (status, use) => errors.find((e) => e.code === use.code).statuses.includes(status);
+  assert.deepEqual(used.filter((use) => !use.statuses.every((status) => hasStatus(status, use))), []);
 });
 
 test('docs/reference/http-api.md is up to date', () => {

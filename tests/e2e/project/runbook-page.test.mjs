@@ -11,10 +11,11 @@ const read = (file) => fs.readFileSync(path.join(root, file), 'utf8');
 const RUNBOOK = 'docs/reference/runbook.md';
 const INTRODUCTION = `# Runbook: Prometheus alerts
 
-<!-- Generated from rules.yml and conditions.json in packaging/observe: UPDATE=1 tests/e2e/run runbook-page.test.mjs -->
+<!-- Generated from packaging/observe/rules.yml: UPDATE=1 tests/e2e/run runbook-page.test.mjs -->
 
 This page says what each alert of [\`rules.yml\`](../../packaging/observe/rules.yml) means and what to do. Alerts carry the same
-text in their \`description\`. Start with [\`quoratectl doctor\`](../guides/troubleshooting.md).
+text in their \`description\`. Start with [\`quoratectl doctor\`](../guides/troubleshooting.md). Every condition that fails it has
+an alert, except that two endpoints have different states, which no single node can see.
 `;
 
 function parseAlert(text) {
@@ -39,16 +40,10 @@ const sections = parts.map((part) => {
 function entryOf({ name, wait, severity, description }) {
   const text = description.replaceAll(`](${RUNBOOK}#`, '](#').replaceAll('```sh\n', '```sh elsewhere=operations/runbook.test.mjs\n')
     .replace(/\]\((docs\/[^)]+)\)/g, (_, target) => `](${path.relative(path.dirname(RUNBOOK), target)})`);
-  return `### ${name}\n\nSeverity: ${severity}. Fires ${wait ? `after ${wait}` : 'at once'}.\n\n${text}\n`;
+  return `### ${name}\n\nSeverity: ${severity}${wait ? `, after ${wait}` : ''}.\n\n${text}\n`;
 }
 
 const conditions = JSON.parse(read('packaging/observe/conditions.json'));
-const CONDITIONS = `## Conditions that fail doctor
-
-| Check | Condition | Metric | Alert |
-|---|---|---|---|
-${conditions.map(({ check, condition, metric, alert, reason }) => `| \`${check}\` | ${condition} | ${alert
-    ? `\`${metric}\` | [${alert}](#${alert.toLowerCase()})` : `none | None. ${reason}`} |\n`).join('')}`;
 
 // Returns the messages with which doctor can fail. Any other use of that status must be a comparison, so none is overlooked.
 function failuresOfDoctor() {
@@ -61,6 +56,7 @@ function failuresOfDoctor() {
 
 test('every condition that fails doctor has an alert on its metric, or a reason', () => {
   const failures = failuresOfDoctor(), alerts = sections.flatMap((s) => s.alerts);
+  assert.deepEqual(conditions.filter((row) => row.reason).map((row) => row.check), ['state'], 'the exceptions that the introduction names');
   for (const text of failures) assert.ok(conditions.some(({ message }) => text.startsWith(message)), `conditions.json has no row for: ${text}`);
   for (const { check, message, metric, alert, reason } of conditions) {
     assert.equal(failures.filter((text) => text.startsWith(message)).length, 1, `one failure begins with: ${message}`);
@@ -91,7 +87,7 @@ test('every alert has a description, a link to the runbook and a promtool test',
 });
 
 test('the runbook is generated from the rules', () => {
-  const page = [INTRODUCTION, ...sections.flatMap(({ title, alerts }) => [`## ${title}\n`, ...alerts.map(entryOf)]), CONDITIONS].join('\n');
+  const page = [INTRODUCTION, ...sections.flatMap(({ title, alerts }) => [`## ${title}\n`, ...alerts.map(entryOf)])].join('\n');
   if (process.env.UPDATE) fs.writeFileSync(path.join(root, RUNBOOK), page);
   assert.equal(read(RUNBOOK), page, 'out of date: UPDATE=1 tests/e2e/run runbook-page.test.mjs');
 });

@@ -28,5 +28,5 @@ test('docs/reference/sdk-apis.md is up to date', () => {
   const page = path.resolve(here, '../../docs/reference/sdk-apis.md'), old = fs.readFileSync(page, 'utf8');
   const now = old.replace(/(<!-- Generated.*\n)[^]*/, (_, marker) => `${marker}\n${vendors.map(table).join('\n')}`);
   if (process.env.UPDATE) fs.writeFileSync(page, now);
-  assert.ok(now.includes('| Served |') && now === fs.readFileSync(page, 'utf8'), 'the page is stale: run UPDATE=1 tests/e2e/run openapi.test.mjs');
+  assert.ok(now.includes('| Operation | Note |') && now === fs.readFileSync(page, 'utf8'), 'the page is stale: run UPDATE=1 tests/e2e/run openapi.test.mjs');
 });

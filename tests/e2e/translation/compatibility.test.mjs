@@ -122,10 +122,19 @@ test('the matrix', { timeout: 240000 }, async (t) => {
     }
   }
   const names = Object.keys(features);
-  const rows = ways.flatMap((way) => families.map((family) => `| ${dialects[way].name} → ${dialects[family].name} | ${names.map((name) => cells[`${name} ${way} ${family}`]).join(' | ')} |`));
-  const table = [`| client → provider | ${names.join(' | ')} |`, `|---|${names.map(() => '---|').join('')}`, ...rows].join('\n');
+  // The page lists only the exceptions. A feature that the client's API lacks is none.
+  const rows = ways.flatMap((way) => families.flatMap((family) => {
+    const results = names.map((name) => [name, cells[`${name} ${way} ${family}`]]);
+    const refused = results.filter(([, result]) => result === 'refused').map(([name]) => name);
+    const limited = results.filter(([, result]) => !['works', 'refused', '–'].includes(result)).map((pair) => pair.join(' '));
+    const pair = `${dialects[way].name} → ${dialects[family].name}`;
+    return refused.length + limited.length === 0 ? [] : [`| ${pair} | ${refused.join(', ')} | ${limited.join(', ')} |`];
+  }));
+  const table = [`The features are: ${names.join(', ')}.`, '', '| client → provider | refused | limited |', '|---|---|---|', ...rows].join('\n');
   const old = fs.readFileSync(page, 'utf8');
-  const now = old.replace(/\| client[^]*?(?=\n\n|\n$)/, table);
+  const generated = /^The features are: [^]*?\| client[^]*?(?=\n\n)/m;
+  assert.match(old, generated);
+  const now = old.replace(generated, table);
   if (process.env.UPDATE) fs.writeFileSync(page, now);
   assert.equal(process.env.UPDATE ? now : old, now, 'docs/reference/compatibility.md is out of date: UPDATE=1 writes it');
 });

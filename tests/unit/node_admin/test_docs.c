@@ -107,27 +107,37 @@ static struct slice cut_comment(struct slice *rest, struct slice prefix, struct 
 
 static void test_every_metric_is_documented(void **state)
 {
-    struct buf scraped, table;
+    struct buf scraped, table, labeled;
     struct slice rest;
 
     (void)state;
     buf_init(&scraped, PAGE_BYTES_MAX);
     buf_init(&table, PAGE_BYTES_MAX);
     scrape(&scraped);
-    buf_add_str(&table, "\n| Name | Type | Labels | Meaning |\n|---|---|---|---|\n");
+    buf_init(&labeled, PAGE_BYTES_MAX);
+    buf_add_str(&table, "\n### Without labels\n\n| Name | Type | Meaning |\n|---|---|---|\n");
+    buf_add_str(&labeled,
+                "\n### With labels\n\n| Name | Type | Labels | Meaning |\n|---|---|---|---|\n");
     for (rest = buf_slice(&scraped); rest.n > 0;) {
         struct slice name;
         struct slice help = cut_comment(&rest, SLICE("# HELP "), &name);
         struct slice type = cut_comment(&rest, SLICE("# TYPE "), &name);
-        assert_true(slice_starts(rest, name));
-        buf_printf(&table, "| `%.*s` | %.*s | ", SLICE_FMT(name), SLICE_FMT(type));
-        add_label_names(&table, cut(&rest, '\n'));
-        buf_printf(&table, " | %.*s |\n", SLICE_FMT(help));
+        struct slice sample = cut(&rest, '\n');
+        struct buf *to = slice_find(sample, '{') < sample.n ? &labeled : &table;
+        assert_true(slice_starts(sample, name));
+        buf_printf(to, "| `%.*s` | %.*s | ", SLICE_FMT(name), SLICE_FMT(type));
+        if (to == &labeled) {
+            add_label_names(to, sample);
+            buf_add_str(to, " | ");
+        }
+        buf_printf(to, "%.*s |\n", SLICE_FMT(help));
         while (slice_starts(rest, name)) {
             (void)cut(&rest, '\n');
         }
     }
+    buf_add_slice(&table, buf_slice(&labeled));
     assert_page_ends_with(DOCS_DIR "/metrics.md", buf_slice(&table));
+    buf_deinit(&labeled);
     buf_deinit(&scraped);
     buf_deinit(&table);
 }
@@ -143,6 +153,37 @@ enum {
     MAY_DEV = 32 | MAY_TEAM
 };
 
+/* Lists the roles beside admin, in the terms that the page defines. */
+static void add_roles(struct buf *table, unsigned roles)
+{
+    const unsigned all = MAY_READ | MAY_DEV | MAY_SELF;
+    const bool reads = (roles & MAY_READ) != 0;
+    const struct {
+        bool may;
+        const char *name;
+    } names[] = {
+        {reads, "readers"},
+        {!reads && (roles & (MAY_RUN | MAY_CONTENT)) != 0, "operator"},
+        {!reads && (roles & MAY_CONTENT) != 0, "read"},
+        {(roles & MAY_TEAM) != 0, "team"},
+        {(roles & MAY_DEV) == MAY_DEV, "developer"},
+        {(roles & MAY_SELF) != 0, "self"},
+        {(roles & MAY_SCIM) != 0, "scim"},
+    };
+    const char *comma = "";
+
+    if ((roles & (all | MAY_SCIM)) == all) {
+        buf_add_str(table, "all");
+        return;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (names[i].may) {
+            buf_printf(table, "%s%s", comma, names[i].name);
+            comma = ", ";
+        }
+    }
+}
+
 static void add_route(struct buf *table, const char *method, const char *path, unsigned roles,
                       const char *description)
 {
@@ -152,15 +193,9 @@ static void add_route(struct buf *table, const char *method, const char *path, u
                              : *path == '@' ? SLICE("KIND")
                                             : slice_of(path, 1));
     }
-    buf_printf(table, "` | admin%s%s%s%s%s%s | %s |\n",
-               (roles & (MAY_RUN | MAY_READ | MAY_CONTENT)) != 0 ? ", operator" : "",
-               (roles & MAY_READ) != 0      ? ", read, analyst"
-               : (roles & MAY_CONTENT) != 0 ? ", read"
-                                            : "",
-               (roles & MAY_TEAM) != 0 ? ", team" : "",
-               (roles & MAY_DEV) == MAY_DEV ? ", developer" : "",
-               (roles & MAY_SELF) != 0 ? ", self" : "", (roles & MAY_SCIM) != 0 ? ", scim" : "",
-               description);
+    buf_add_str(table, "` | ");
+    add_roles(table, roles);
+    buf_printf(table, " | %s |\n", description);
 }
 
 static void test_every_route_is_documented(void **state)
@@ -169,7 +204,7 @@ static void test_every_route_is_documented(void **state)
 
     (void)state;
     buf_init(&table, PAGE_BYTES_MAX);
-    buf_add_str(&table, "\n| Method | Path | Roles | Description |\n|---|---|---|---|\n");
+    buf_add_str(&table, "\n| Method | Path | Other roles | Description |\n|---|---|---|---|\n");
 #define FIRST(description, ...) description
 #define X(method, path, roles, handler, ...) \
     add_route(&table, #method, path, roles, FIRST(__VA_ARGS__, 0));

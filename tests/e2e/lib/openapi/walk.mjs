@@ -61,14 +61,8 @@ export async function walk(t, vendor, url, key) {
 // The vendor's section of the manual.
 export function table({ name, served, unsupported, notes }) {
   for (const operation of Object.keys(notes)) assert.ok(served.includes(operation), `${operation} has a note, but is not served`);
-  const rows = new Map(), refused = Object.values(unsupported).flat();
-  for (const [operation, state] of [...served.map((o) => [o, 'Served']), ...Object.entries(unsupported).flatMap(([what, all]) => all.map((o) => [o, `501: ${what}`]))]) {
-    const [method, where] = operation.split(' ');
-    const row = rows.get(`${state} ${where}`) ?? { where, support: [state], methods: [] };
-    row.methods.push(method);
-    if (notes[operation]) row.support.push(notes[operation]);
-    rows.set(`${state} ${where}`, row);
-  }
-  return `## ${name}\n\n${served.length} of ${served.length + refused.length} operations are served.\n\n| Path | Methods | Support |\n|---|---|---|\n`
-    + [...rows.values()].map((r) => `| \`${r.where}\` | ${r.methods.join(', ')} | ${r.support.join('. ')} |\n`).join('');
+  const refused = Object.values(unsupported).flat().length;
+  return `## ${name}\n\n${served.length} of ${served.length + refused} operations are [served](http-api.md#${name.toLowerCase()}). `
+    + `The others get 501: ${Object.keys(unsupported).join('; ')}.\n\n| Operation | Note |\n|---|---|\n`
+    + served.filter((operation) => notes[operation]).map((operation) => `| \`${operation}\` | ${notes[operation]} |\n`).join('');
 }
