@@ -229,7 +229,7 @@ static void model_check(struct field_reader *r, const struct field_at *at, yyjso
     } else if (m->same_as.n > 0 && (m->price.input_pusd >= 0 || m->price.output_pusd >= 0)) {
         field_fail(r, &same, "cannot be combined with prices; set either same_as or prices");
     } else if (m->same_as.n > 0 && slice_find(m->same_as, '/') == m->same_as.n) {
-        field_fail(r, &same, "expected vendor/model, such as azure/gpt-4o");
+        field_fail(r, &same, "expected vendor/model, such as azure/gpt-5.4");
     }
     model_check_discounts(r, at, obj, m);
     if (m->router_fee_pusd > 0 && !m->routes) {

@@ -1,5 +1,5 @@
-// Checks that the models in examples are in the catalogue, and are not about to be retired. The result depends on the date, so
-// this is a step of a release, and of no other tier.
+// Checks that the models in examples and defaults are in the catalogue, and are not about to be retired. The result depends on
+// the date, so this is a step of a release, and of no other tier.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -9,6 +9,7 @@ import { pagesOf } from '../lib/examples.mjs';
 const root = path.resolve(import.meta.dirname, '../../..');
 const read = (file) => fs.readFileSync(path.join(root, file), 'utf8');
 const NOTICE_DAYS = 90;
+const DEADLINE = new Date(Date.now() + NOTICE_DAYS * 86400000).toISOString().slice(0, 10);
 const MAKERS = { claude: 'anthropic', gemini: 'gemini', gpt: 'openai', o: 'openai' };
 const MENTION = /(?<![\w.-])(?<azure>azure\/(?:eu\/|us\/)?)?(?<name>(?:(?:gpt|gemini)-\d|claude-(?:\d|[a-z]+-\d)|o\d\b)(?:[\w.-]*\w)?\*?)/g;
 
@@ -54,7 +55,18 @@ test(`no example names a model that is unknown, or retired within ${NOTICE_DAYS}
   const under = (folder) => fs.readdirSync(path.join(root, folder), { recursive: true }).map((file) => `${folder}/${file}`);
   const samples = ['ui/src', 'packaging', 'ansible'].flatMap(under).filter((file) => /(?<!\.test)\.(tsx?|ya?ml|json|md)$/.test(file));
   const dates = retirementsOf(read('base/prices/catalogue.def'));
-  const deadline = new Date(Date.now() + NOTICE_DAYS * 86400000).toISOString().slice(0, 10);
-  const faults = ['README.md', ...pagesOf(root), ...samples].flatMap((file) => faultsOf(file, read(file), dates, deadline));
+  const faults = ['README.md', ...pagesOf(root), ...samples].flatMap((file) => faultsOf(file, read(file), dates, DEADLINE));
   assert.equal(faults.length, 0, faults.join('\n'));
+});
+
+test(`no default model is unknown, or retired within ${NOTICE_DAYS} days`, () => {
+  const HOSTS = { GEMINI: ['gemini', 'vertex'], VERTEX: ['vertex'], MISTRAL: ['vertex'], INVOKE: ['bedrock'], CONVERSE: ['bedrock'] };
+  const dates = retirementsOf(read('base/prices/catalogue.def'));
+  const probes = [...read('node/admin/api/targets/providers.c').matchAll(/^#define PROBE_(\w+) +"(.+)"/gm)];
+  assert.deepEqual(probes.map(([, form]) => form), Object.keys(HOSTS));
+  const models = probes.flatMap(([, form, name]) => HOSTS[form].map((vendor) => `${vendor}/${name}`));
+  assert.deepEqual(models.filter((model) => !dates.has(model) || (dates.get(model) && dates.get(model) < DEADLINE)), []);
+  const agents = ['claude', 'codex', 'gemini'].map((name) => `client/run/${name}.c`);
+  const defaults = (file) => read(file).split('\n').map((line) => (/_model = "/.test(line) ? line : '')).join('\n');
+  assert.deepEqual(agents.flatMap((file) => faultsOf(file, defaults(file), dates, DEADLINE)), []);
 });

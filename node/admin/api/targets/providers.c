@@ -82,6 +82,13 @@ void providers_status(struct call *c)
 
 /* --- test: building the request --- */
 
+/* The step `example-models` fails 90 days before the catalogue retires one of these. */
+#define PROBE_GEMINI   "gemini-3.8-flash"
+#define PROBE_VERTEX   "claude-sonnet-5-5"
+#define PROBE_MISTRAL  "mistral-medium-3"
+#define PROBE_INVOKE   "anthropic.claude-sonnet-5-5"
+#define PROBE_CONVERSE "amazon.nova-micro-v1:0"
+
 struct providers_probe {
     const char *method, *target;
     struct slice body;
@@ -101,21 +108,19 @@ static const char *providers_call_target(const struct view_provider *p, struct s
     const struct slice base = slice_str(p->url.path);
 
     if (p->spec.dialect == SPEC_DIALECT_GEMINI) {
-        return provider_gemini.target(a, base, providers_or(model, "gemini-2.5-flash"), false,
+        return provider_gemini.target(a, base, providers_or(model, PROBE_GEMINI), false,
                                       "countTokens");
     }
     if (p->form == VIEW_FORM_VERTEX || p->form == VIEW_FORM_MISTRAL) {
-        model = providers_or(model, p->form == VIEW_FORM_VERTEX ? "claude-sonnet-4-5"
-                                                                : "mistral-medium-3");
+        model = providers_or(model, p->form == VIEW_FORM_VERTEX ? PROBE_VERTEX : PROBE_MISTRAL);
         return arena_printf(a, "%s/models/%.*s:rawPredict", p->url.path, SLICE_FMT(model));
     }
     if (p->form == VIEW_FORM_INVOKE) {
-        model = providers_or(model, "anthropic.claude-sonnet-4-5-20250929-v1:0");
+        model = providers_or(model, PROBE_INVOKE);
         return arena_printf(a, "%s/%.*s/invoke", p->url.path,
                             SLICE_FMT(percent_encode_copy(a, model, PERCENT_UNRESERVED)));
     }
-    return provider_bedrock.target(a, base, providers_or(model, "amazon.nova-micro-v1:0"), false,
-                                   NULL);
+    return provider_bedrock.target(a, base, providers_or(model, PROBE_CONVERSE), false, NULL);
 }
 
 /* --- test: interpreting the response --- */
