@@ -398,8 +398,8 @@ static const struct field budget_rows[] = {
      .doc = "hard rejects requests that could exceed the limit. soft only reports when the limit "
             "is exceeded. shadow is like soft, for trying out a limit."},
     {"clamp", FIELD_BOOL, FIELD_AT(spec_budget, clamp), .otherwise = "false", BUDGET_HARD,
-     .doc = "Lowers max_tokens to fit the remaining budget instead of rejecting the request, if "
-            "that leaves room for a useful response."},
+     .doc = "Lowers max_tokens to fit the remaining budget instead of rejecting the request. "
+            "It is never lowered below 256 tokens: such a request is still rejected."},
     {"lost_calls", FIELD_WORD, FIELD_AT(spec_budget, lost_calls), .values = "worst_case estimate",
      .otherwise = "worst_case", .level = BUDGET_LEVEL_LOST,
      .doc = "How a hard budget counts a call that ends without usage. With worst_case, it counts "
