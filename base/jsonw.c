@@ -352,6 +352,15 @@ void jsonw_init_obj(struct jsonw *w, struct buf *out)
     jsonw_obj(w);
 }
 
+void jsonw_kslices(struct jsonw *w, const char *key, const struct slice *of, size_t n)
+{
+    jsonw_karr(w, key);
+    for (size_t i = 0; i < n; i++) {
+        jsonw_slice(w, of[i]);
+    }
+    jsonw_arr_end(w);
+}
+
 void jsonw_key_raw(struct jsonw *w, struct slice json)
 {
     jsonw_raw(w, json);

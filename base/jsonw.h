@@ -25,6 +25,8 @@ static JSONW_INLINE void jsonw_kraw(struct jsonw *w, const char *key, struct sli
     jsonw_raw(w, json);
 }
 
+/* Writes a key, and an array of @n strings as its value. */
+void jsonw_kslices(struct jsonw *w, const char *key, const struct slice *of, size_t n);
 /* Writes a key that is a JSON string already, so that it keeps its spelling. */
 void jsonw_key_raw(struct jsonw *w, struct slice json);
 /* Writes the string @prefix, which must need no escapes, followed by @bytes in base64. */

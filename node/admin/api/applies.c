@@ -204,16 +204,6 @@ static void applies_write_alerts(struct applies *a, struct jsonw *w)
     jsonw_arr_end(w);
 }
 
-static void applies_write_patterns(struct jsonw *w, const char *key, const struct slice *of,
-                                   size_t n)
-{
-    jsonw_karr(w, key);
-    for (size_t i = 0; i < n; i++) {
-        jsonw_slice(w, of[i]);
-    }
-    jsonw_arr_end(w);
-}
-
 static void applies_write_models(const struct applies *a, const struct self_world *world,
                                  struct jsonw *w)
 {
@@ -224,13 +214,13 @@ static void applies_write_models(const struct applies *a, const struct self_worl
     jsonw_kobj(w, "models");
     jsonw_kbool(w, "all", key.spec.n_models == 0 && !team->given);
     if (key.spec.n_models > 0) {
-        applies_write_patterns(w, "key", key.spec.models, key.spec.n_models);
+        jsonw_kslices(w, "key", key.spec.models, key.spec.n_models);
     } else { /* The view lacks a team without keys. */
         key.spec.models = team->of;
         key.spec.n_models = team->n;
     }
     if (team->given) {
-        applies_write_patterns(w, "team", team->of, team->n);
+        jsonw_kslices(w, "team", team->of, team->n);
     }
     if (key.spec.n_models > 0) {
         jsonw_key(w, "items");

@@ -201,16 +201,6 @@ static const char *report_summary(const struct report *p)
     return arena_printf(a, "%s%s%s", text[0], route_target_name(a, p->lines[0].target), text[1]);
 }
 
-static void report_write_names(struct jsonw *w, const char *key, const struct slice *names,
-                               size_t n)
-{
-    jsonw_karr(w, key);
-    for (size_t i = 0; i < n; i++) {
-        jsonw_slice(w, names[i]);
-    }
-    jsonw_arr_end(w);
-}
-
 static void report_write_decision(const struct report *p, struct jsonw *w)
 {
     const struct spec_quality *q = &p->route->spec.quality;
@@ -223,9 +213,9 @@ static void report_write_decision(const struct report *p, struct jsonw *w)
         slice_str(amount_text(has_floor ? q->floor : q->ceiling, ROUTE_QUALITY_DECIMALS, text)));
     jsonw_kraw(w, "min", slice_str(amount_text(q->min, ROUTE_QUALITY_DECIMALS, text)));
     jsonw_kraw(w, "max", slice_str(amount_text(q->max, ROUTE_QUALITY_DECIMALS, text)));
-    report_write_names(w, "labels", q->labels.of, q->labels.n);
-    report_write_names(w, "teams", p->sees_scores ? q->teams.of : &p->call->within,
-                       p->sees_scores ? q->teams.n : 1);
+    jsonw_kslices(w, "labels", q->labels.of, q->labels.n);
+    jsonw_kslices(w, "teams", p->sees_scores ? q->teams.of : &p->call->within,
+                  p->sees_scores ? q->teams.n : 1);
     report_write_number(w, "confidence", 100.0 * (double)q->confidence / ROUTE_QUALITY_ALL, true);
     jsonw_ki64(w, "window", q->window);
     jsonw_kstr(w, "preferred", route_target_name(&p->call->arena, p->lines[0].target));
