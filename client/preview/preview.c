@@ -203,7 +203,7 @@ int preview_run(struct cli *cli, const struct buf *body, yyjson_val *resources, 
     return rc;
 }
 
-/* Only a person is told, or a script's output would depend on the cluster's load. */
+/* The note goes only to a terminal, or a script's output would depend on the cluster's load. */
 static void preview_note_unchecked(const char *why)
 {
     if (isatty(STDERR_FILENO)) {

@@ -330,7 +330,7 @@ static void rules_compare(struct litellm *l, struct slice name, const struct dep
     }
 }
 
-/* LiteLLM marks a prompt for Claude's cache only if it is told to. A route does so by default. */
+/* LiteLLM marks a prompt for Claude's cache only on request. A route does so by default. */
 static void rules_prompt_cache(struct litellm *l)
 {
     bool has_claude = false;

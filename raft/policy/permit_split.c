@@ -2,11 +2,11 @@
  *
  *   whole requests that wait -> floors -> room to grow -> whoever holds it now -> spare
  *
- * A node that holds more than it gets this way is told a cap. Fair parts only order the claims, so
+ * A node that holds more than it gets this way is given a cap. Fair parts only order the claims, so
  * they never keep a permit idle while a request is refused.
  *
  * Say that node A holds all 100 permits and uses 30, and a request for 20 waits on node B. Of the
- * 70 that are not in use, B's request gets 20 first. A is told a cap of at most 80, and B is
+ * 70 that are not in use, B's request gets 20 first. A is given a cap of at most 80, and B is
  * granted its permits as A returns them. */
 #include "raft/policy/permit_split.h"
 

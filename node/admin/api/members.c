@@ -191,7 +191,8 @@ static void members_transfer(struct call *c)
 static void members_run_transfer(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    struct cmd cmd = {.type = CMD_NOTE, .note = {SLICE("transfer"), SLICE("member"), c->wanted}};
+    struct cmd cmd = {.type = CMD_NOTE,
+                      .note = {SLICE("transfer"), SLICE("member"), c->wanted, .count = 0}};
     const struct member *to = fsm_member(f, c->wanted);
     const struct member *stranded =
         to != NULL ? consensus_transfer_strands(c->api->cfg.consensus, to->raft_id) : NULL;

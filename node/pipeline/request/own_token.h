@@ -1,4 +1,4 @@
-/* A client's own access token (`byok: allow`), which is told from an API key by its form. It is
+/* A client's own access token (`byok: allow`), which differs from an API key in its form. It is
  * read from the request whenever it is sent, and is never stored. Thread: worker. */
 #ifndef NODE_PIPELINE_REQUEST_OWN_TOKEN_H_
 #define NODE_PIPELINE_REQUEST_OWN_TOKEN_H_

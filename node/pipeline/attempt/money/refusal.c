@@ -354,7 +354,7 @@ static const char *refusal_doubt(struct req *r, const struct view_budget *b,
 }
 
 /* Returns @rest and, during an outage, its likely part in the refusal: calls that were sent after
- * the confirmation keep their reservations. A caller is told only of a target that it may use. */
+ * the confirmation keep their reservations. It names only a target that the caller may use. */
 static const char *refusal_outage(struct req *r, const char *rest)
 {
     struct health *h = gov_health(r->worker->gov);
