@@ -309,7 +309,7 @@ bool req_body_reserve(struct req *r, uint64_t bytes, struct req_error *ret);
 void req_body_release(struct req *r);
 void req_body_init_worker(struct req_worker *w);
 
-/* --- the response (response.c, limit_headers.c, log.c) --- */
+/* --- the response (response.c, limit_headers.c, log.c, late_cost.c) --- */
 
 /* Sends a complete response and returns STEP_RESPONDED. @h must have the content type. @body is
  * consumed. */

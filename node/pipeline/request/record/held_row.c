@@ -88,3 +88,11 @@ void held_row_store(struct buf *held, struct req_worker *w)
     }
     buf_deinit(held);
 }
+
+uint64_t held_row_usage_facts(uint64_t usage, uint64_t n_inferred_tags)
+{
+    struct facts f = {.words[FACTS_USAGE] = usage};
+
+    FACT_SET(&f, inferred_tags, n_inferred_tags);
+    return f.words[FACTS_USAGE];
+}

@@ -19,6 +19,8 @@ bool held_row_decode(const struct buf *held, struct row *ret);
 void held_row_of_probe(const struct req *r, struct slice provider, struct slice model,
                        bool is_callers, struct buf *ret);
 void held_row_set_outcome(struct buf *held, const struct record_call *outcome);
+/* Returns the word FACTS_USAGE of a row: @usage with the number of its inferred tags. */
+uint64_t held_row_usage_facts(uint64_t usage, uint64_t n_inferred_tags);
 /* Stores the row, and frees @held. */
 void held_row_store(struct buf *held, struct req_worker *w);
 

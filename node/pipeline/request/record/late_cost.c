@@ -1,0 +1,182 @@
+/* Adds the costs of attempts to a request's record. A cost that becomes known after the client has
+ * left goes to the record in the ring, and to the row that log.c has held back for it. */
+#include <stdio.h>
+
+#include "node/http/server/subrequest.h"
+#include "node/pipeline/request/record/held_row.h"
+#include "node/pipeline/request/record/miss_watch.h"
+#include "node/pipeline/request/req.h"
+
+/* No single usage explains the sum of several attempts' costs. */
+static uint64_t req_usage_facts(i128 earlier_pusd, uint64_t earlier, const struct req_cost *cost)
+{
+    if (earlier_pusd == 0) {
+        return cost->usage_facts;
+    }
+    return cost->pusd == 0 ? earlier : 0;
+}
+
+void req_add_cost(struct req *r, const struct req_cost *cost)
+{
+    uint64_t *usage = &r->log.facts.words[FACTS_USAGE];
+
+    *usage = req_usage_facts(r->record->cost_pusd, *usage, cost);
+    r->record->cost_pusd += cost->pusd;
+    r->record->discount_pusd += cost->discount_pusd;
+    r->record->markup_pusd += cost->markup_pusd;
+    r->record->unpriced = cost->is_unpriced; /* A failure does not hide its fallback's cost. */
+    r->record->input_tokens += cost->input_tokens;
+    r->record->output_tokens += cost->output_tokens;
+    r->log.cached_tokens += cost->cached_tokens;
+    r->log.cache_write_tokens += cost->cache_write_tokens;
+    r->log.saved_pusd += cost->saved_pusd;
+    r->log.saved_markup_pusd += cost->saved_markup_pusd;
+    if (r->record->internal && r->exchange != NULL) {
+        subrequest_set_cost(
+            r->exchange,
+            (struct subrequest_cost){i128_to_i64_sat(r->record->markup_pusd), r->record->unpriced});
+    }
+}
+
+void req_late_cost_begin(struct req_late_cost *l, struct req *r)
+{
+    list_init(&l->peers);
+    if (r->log.late != NULL) {
+        list_push_back(&r->log.late->peers, &l->peers);
+    }
+    l->req = r;
+    r->log.late = l;
+}
+
+void req_late_cost_add(struct req_late_cost *l, const struct req_cost *cost)
+{
+    l->cost.usage_facts = req_usage_facts(l->cost.pusd, l->cost.usage_facts, cost);
+    l->cost.pusd += cost->pusd;
+    l->cost.discount_pusd += cost->discount_pusd;
+    l->cost.markup_pusd += cost->markup_pusd;
+    l->cost.input_tokens += cost->input_tokens;
+    l->cost.output_tokens += cost->output_tokens;
+    l->cost.cached_tokens += cost->cached_tokens;
+    l->cost.cache_write_tokens += cost->cache_write_tokens;
+    l->cost.saved_pusd += cost->saved_pusd;
+    l->cost.saved_markup_pusd += cost->saved_markup_pusd;
+    l->cost.is_unpriced = l->cost.is_unpriced || cost->is_unpriced;
+}
+
+static void req_late_cost_pass_on(struct req_late_cost *l)
+{
+    struct req_late_cost *next = LIST_FIRST(&l->peers, struct req_late_cost, peers);
+
+    req_late_cost_add(next, &l->cost);
+    next->has_failed = next->has_failed || l->has_failed;
+    next->number = next->number != 0 ? next->number : l->number;
+    next->rule = next->rule != NULL ? next->rule : l->rule;
+    if (l->row.n > 0) {
+        next->row = l->row;
+    }
+    if (l->req != NULL) {
+        l->req->log.late = next;
+    }
+    list_remove(&l->peers);
+}
+
+static void row_add_why(struct row *row, const char *sentence, char *why, size_t size)
+{
+    (void)snprintf(why, size, "%.*s%s%s", SLICE_FMT(row->why), row->why.n > 0 ? " " : "", sentence);
+    row->why = slice_str(why);
+}
+
+static void row_set_unanswered(struct row *row, char *why, size_t size)
+{
+    if ((row->flags & ROW_CLIENT_LEFT) != 0 && row->first_byte_us == 0 && row->code.n == 0) {
+        row_add_why(row, HELD_ROW_REQUEST_REASON, why, size);
+        row->code = SLICE(HELD_ROW_REQUEST_UNANSWERED);
+        row->route_targets = SLICE("");
+    }
+}
+
+/* `explain` reads the ring, so it must get what the held row gets. */
+static void req_late_cost_amend(const struct req_late_cost *l, struct record_ring *ring)
+{
+    struct record rec;
+
+    if (!record_ring_get(ring, l->number, &rec)) {
+        return;
+    }
+    rec.cost_pusd += l->cost.pusd;
+    rec.discount_pusd += l->cost.discount_pusd;
+    rec.markup_pusd += l->cost.markup_pusd;
+    rec.unpriced = rec.unpriced || l->cost.is_unpriced;
+    rec.input_tokens += l->cost.input_tokens;
+    rec.output_tokens += l->cost.output_tokens;
+    if (l->has_failed && rec.client_left && rec.first_byte_us == 0 && rec.code[0] == 0) {
+        (void)slice_copy_str(SLICE(HELD_ROW_REQUEST_UNANSWERED), rec.code, sizeof rec.code);
+        record_why(&rec, HELD_ROW_REQUEST_REASON);
+    }
+    if (l->rule != NULL) {
+        record_why(&rec, "%s", l->rule);
+    }
+    record_ring_replace(ring, l->number, &rec);
+}
+
+void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
+{
+    char why[sizeof l->req->record->why + sizeof HELD_ROW_REQUEST_REASON];
+    char with_rule[2 * sizeof why];
+    struct row row;
+    struct buf out;
+
+    if (l->peers.next != NULL && !list_empty(&l->peers)) {
+        req_late_cost_pass_on(l);
+        return;
+    }
+    if (l->req != NULL) {
+        l->cost.is_unpriced = l->cost.is_unpriced || l->req->record->unpriced;
+        req_add_cost(l->req, &l->cost);
+        l->req->log.late = NULL;
+        if (l->rule != NULL) {
+            record_why(l->req->record, "%s", l->rule);
+        }
+    }
+    if (l->number != 0) {
+        req_late_cost_amend(l, &w->records);
+    }
+    if (l->row.n == 0 && l->watch == NULL) {
+        return;
+    }
+    buf_init(&out, 0);
+    if (l->row.n > 0 && held_row_decode(&l->row, &row)) {
+        const struct facts held = {.words[FACTS_USAGE] = row.usage_facts};
+
+        row.usage_facts = held_row_usage_facts(
+            req_usage_facts(row.cost_pusd, row.usage_facts, &l->cost), FACT(&held, inferred_tags));
+        row.cost_pusd = (uint64_t)i128_to_i64_sat(row.cost_pusd + l->cost.pusd);
+        row.discount_pusd += (uint64_t)i128_to_i64_sat(l->cost.discount_pusd);
+        row.markup_pusd += (uint64_t)i128_to_i64_sat(l->cost.markup_pusd);
+        row.flags |= l->cost.is_unpriced ? ROW_UNPRICED : 0;
+        row.input_tokens += l->cost.input_tokens;
+        row.output_tokens += l->cost.output_tokens;
+        row.cached_tokens += l->cost.cached_tokens;
+        row.cache_write_tokens += l->cost.cache_write_tokens;
+        row.saved_pusd += l->cost.saved_pusd;
+        row.saved_markup_pusd += l->cost.saved_markup_pusd;
+        if (l->has_failed) {
+            row_set_unanswered(&row, why, sizeof why);
+        }
+        if (l->rule != NULL) {
+            row_add_why(&row, l->rule, with_rule, sizeof with_rule);
+        }
+        if (l->watch != NULL) {
+            records_out_init_long(&out);
+            row_add(&out, &row);
+        } else {
+            records_out_add(&w->rows, &row);
+        }
+    }
+    if (l->watch != NULL) {
+        miss_watch_expect_row(l->watch);
+        miss_watch_add_row(l->watch, &out);
+    }
+    w->late_bytes -= l->row.n;
+    buf_deinit(&l->row);
+}
