@@ -2,7 +2,10 @@
 #include "node/gov/view/view_guards.h"
 
 #include "base/log.h"
+#include "base/text/split.h"
+#include "node/gov/view/models/view_identity.h"
 #include "node/gov/view/view_i.h"
+#include "node/gov/view/view_search.h"
 #include "node/policy/guardrails/rules.h"
 
 static void view_guard_free(void *entry)
@@ -63,4 +66,162 @@ struct guard_rules **view_guards_of_team(const struct view *v, struct slice team
         }
     }
     return found;
+}
+
+/* --- the guardrails of a request --- */
+
+/* Routes in routes have no circles (raft/state/fsm_route.c). */
+static bool view_guards_route(const struct view *v, const struct spec_match *m,
+                              const struct view_route *r, struct slice asked)
+{
+    for (size_t i = 0; r != NULL && i < r->n; i++) {
+        const struct spec_target *t = r->targets[i].spec;
+        if (t->route.n > 0 ? view_guards_route(v, m, r->targets[i].route, asked)
+                           : view_matches_model(v, m, asked, t->provider, t->model)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The name that the client asks for, or a model that it may lead to. */
+static bool view_guards_model(const struct view *v, const struct spec_match *m, struct slice asked)
+{
+    size_t slash = slice_find(asked, '/');
+
+    return m->model.n == 0 || slice_glob(m->model, asked) ||
+           view_guards_route(v, m, view_route_find(v, asked), asked) ||
+           (slash < asked.n &&
+            view_matches_model(v, m, asked, slice_of(asked.p, slash),
+                               slice_of(asked.p + slash + 1, asked.n - slash - 1)));
+}
+
+/* A request can only add to what is for it anyway. */
+static bool view_guards_named(const struct view_facts *f, struct slice name)
+{
+    for (size_t i = 0; i < f->n_guards; i++) {
+        if (slice_eq(f->guards[i], name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool view_guards_caller(const struct spec_guardrail *g, const struct view_search *s,
+                        const struct view_facts *f)
+{
+    return !g->asked && view_matches_key(&g->match, s) &&
+           (view_matches_facts(&g->match, f, f, false) ||
+            (f->counted != NULL &&
+             view_matches_facts(&g->match, f, f->counted, view_matches_owner(s, &g->match))));
+}
+
+static bool view_guards_way(const struct view *v, const struct spec_match *m,
+                            const struct view_way *way)
+{
+    for (size_t i = 0; i < way->n_names; i++) {
+        if (view_matches_model(v, m, way->names[i], way->provider, way->model)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool view_has_guards(const struct view *v)
+{
+    return v->guards->map.n_live > 0;
+}
+
+bool view_guards_on_way(const struct view *v, const struct view_key *k, const struct view_facts *f,
+                        const struct view_way *way, struct guard_rules **ret, size_t max,
+                        size_t *ret_n)
+{
+    const struct view_search s = {.view = v, .key = k, .team = view_team_find(v, k)};
+    struct strmap_entry *e;
+
+    *ret_n = 0;
+    for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
+        const struct spec_guardrail *g = guard_rules_spec(e->value);
+        if ((g->applies_to & SPEC_APPLIES_MODELS) == 0 ||
+            g->match.model.n + g->match.provider.n == 0 || !view_guards_caller(g, &s, f)) {
+            continue;
+        }
+        if (!view_guards_way(v, &g->match, way)) {
+            enum coverage_reason why;
+            if (view_misses_model(v, f, &g->match, way->provider, way->model, &why)) {
+                coverage_miss(f->notes,
+                              coverage_find(v, KIND_GUARDRAIL, guard_rules_name(e->value)), why);
+            }
+            continue;
+        }
+        if (*ret_n == max) {
+            return false;
+        }
+        ret[(*ret_n)++] = e->value;
+    }
+    return true;
+}
+
+bool view_guards_of_tool(const struct view *v, const struct view_key *k, const struct view_facts *f,
+                         struct guard_rules **ret, size_t max, size_t *ret_n)
+{
+    struct view_search s = {.view = v, .key = k};
+    struct slice tool = f->asked, provider;
+    struct strmap_entry *e;
+
+    *ret_n = 0;
+    if (v->guards->map.n_live == 0) {
+        return true;
+    }
+    s.team = view_team_find(v, k);
+    provider = split_next(&tool, '/');
+    for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
+        const struct spec_guardrail *g = guard_rules_spec(e->value);
+        if ((g->applies_to & SPEC_APPLIES_TOOLS) == 0 ||
+            (!view_guards_named(f, guard_rules_name(e->value)) &&
+             !(view_guards_caller(g, &s, f) &&
+               (f->asked.n == 0 || view_matches_model(v, &g->match, f->asked, provider, tool))))) {
+            continue;
+        }
+        if (*ret_n == max) {
+            return false;
+        }
+        ret[(*ret_n)++] = e->value;
+    }
+    return true;
+}
+
+bool view_guard_exists(const struct view *v, struct slice name)
+{
+    return strmap_get(&v->guards->map, name) != NULL;
+}
+
+bool view_guards_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
+                      struct guard_rules **ret, size_t max, size_t *ret_n)
+{
+    struct view_search s = {.view = v, .key = k};
+    struct strmap_entry *e;
+
+    *ret_n = 0;
+    if (v->guards->map.n_live == 0) {
+        return true;
+    }
+    s.team = view_team_find(v, k);
+    for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
+        struct guard_rules *g = e->value;
+        const struct spec_match *m = &guard_rules_spec(g)->match;
+        if ((guard_rules_spec(g)->applies_to & SPEC_APPLIES_MODELS) == 0) {
+            continue;
+        }
+        if (!view_guards_named(f, guard_rules_name(g)) &&
+            (m->provider.n > 0 || !view_guards_caller(guard_rules_spec(g), &s, f) ||
+             !view_guards_model(v, m, f->asked))) {
+            continue;
+        }
+        if (*ret_n == max) {
+            return false;
+        }
+        ret[(*ret_n)++] = g;
+    }
+    return true;
 }

@@ -4,35 +4,15 @@
  * key, team, org, provider, and a pattern of models last. What an attempt knows of itself leads to
  * the few lists that can hold budgets of it; each budget on them is then compared as a whole. */
 #include "base/check.h"
-#include "base/text/split.h"
 #include "node/gov/view/coverage.h"
 #include "node/gov/view/models/view_identity.h"
 #include "node/gov/view/people/view_user.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_compatibility.h"
-#include "node/gov/view/view_guards.h"
 #include "node/gov/view/view_i.h"
 #include "node/gov/view/view_rules.h"
-#include "node/gov/view/view_tags.h"
-#include "node/policy/guardrails/rules.h"
+#include "node/gov/view/view_search.h"
 #include "raft/state/people/people.h"
-
-struct view_search {
-    const struct view *view;
-    const struct view_lists *lists; /* Of budgets, or of limits. */
-    const struct view_key *key;
-    const struct view_team *team; /* The key's; NULL none. */
-    const struct view_facts *facts;
-    struct slice provider, model;
-    struct view_path *path;
-    bool full;
-    bool any_model; /* Whatever provider and model will be asked. */
-    const struct view_budget *eaches[VIEW_EACH_MAX]; /* Met: they hold nothing themselves. */
-    size_t n_eaches;
-    bool of_child;                    /* For the budgets of a child key. */
-    bool eaches_only;                 /* And of the others only what one of them has made. */
-    const struct view_path *children; /* If set, @eaches omits hard ones that lack nothing. */
-};
 
 /* --- comparing --- */
 
@@ -46,7 +26,7 @@ static bool view_has_tag(const struct view_facts *f, const struct spec_kv *want)
     return false;
 }
 
-static bool view_matches_key(const struct spec_match *m, const struct view_search *s)
+bool view_matches_key(const struct spec_match *m, const struct view_search *s)
 {
     return (m->key.n == 0 || slice_eq(m->key, s->key->id)) &&
            (m->team.n == 0 || (s->team != NULL && slice_eq(m->team, s->team->name))) &&
@@ -80,8 +60,7 @@ static bool view_is_child_of_other(const struct view_budget *b, struct slice use
 }
 
 /* A balance is spent only by whoever is named exactly, in the credential or for the gateway. */
-static const struct view_facts *view_facts_for(const struct view_budget *b,
-                                               const struct view_facts *f)
+const struct view_facts *view_facts_for(const struct view_budget *b, const struct view_facts *f)
 {
     return f->counted == NULL || b->spec.prepaid ? f : f->counted;
 }
@@ -103,8 +82,8 @@ static bool view_share_list(struct slice a, struct slice b)
 }
 
 /* @who has the user and the tags. It is @f or f->counted. */
-static bool view_matches_facts(const struct spec_match *m, const struct view_facts *f,
-                               const struct view_facts *who, bool is_for_owner)
+bool view_matches_facts(const struct spec_match *m, const struct view_facts *f,
+                        const struct view_facts *who, bool is_for_owner)
 {
     if ((m->user.n > 0 && !is_for_owner && !view_matches_user(m->user, who, who != f)) ||
         (m->session.n > 0 && !slice_eq(m->session, f->session))) {
@@ -120,7 +99,7 @@ static bool view_matches_facts(const struct spec_match *m, const struct view_fac
 
 /* Whether @m names the owner of the key, and so covers it whichever end user a request names. A key
  * without a pin stays under its owner's own rules if the compatibility level is lowered. */
-static bool view_matches_owner(const struct view_search *s, const struct spec_match *m)
+bool view_matches_owner(const struct view_search *s, const struct spec_match *m)
 {
     const struct spec_key *k = &s->key->spec;
 
@@ -139,8 +118,8 @@ static bool view_is_for_namesake(const struct view_search *s, const struct spec_
 }
 
 /* A request has only one value of `each`, and only one user's balance pays for it. */
-static bool view_matches_caller(const struct view_search *s, const struct view_budget *b,
-                                const struct view_facts *who)
+bool view_matches_caller(const struct view_search *s, const struct view_budget *b,
+                         const struct view_facts *who)
 {
     const struct spec_match *m = &b->spec.match;
 
@@ -153,9 +132,8 @@ static bool view_matches_caller(const struct view_search *s, const struct view_b
 
 /* Returns whether the coverage must show that @m has not matched: because of the compatibility
  * level alone, or because the model is unknown. */
-static bool view_misses_model(const struct view *v, const struct view_facts *f,
-                              const struct spec_match *m, struct slice provider, struct slice model,
-                              enum coverage_reason *ret)
+bool view_misses_model(const struct view *v, const struct view_facts *f, const struct spec_match *m,
+                       struct slice provider, struct slice model, enum coverage_reason *ret)
 {
     if (f->notes == NULL) {
         return false;
@@ -450,7 +428,7 @@ static bool view_search_attempt(struct view_search *s, const struct view *v)
 }
 
 /* Goes on from the table of limits to those that are followed, which match a caller or a fact. */
-static void view_search_values(struct view_search *s, const struct view *v)
+void view_search_values(struct view_search *s, const struct view *v)
 {
     if (v->scope.limits.map.n > 0) {
         s->lists = &v->scope.limits;
@@ -526,7 +504,7 @@ bool view_path_find(const struct view *v, const struct view_key *k, const struct
 }
 
 /* Whatever provider and model will be asked. */
-static void view_search_all(struct view_search *s, const struct view *v)
+void view_search_all(struct view_search *s, const struct view *v)
 {
     const struct slice none = SLICE("");
     struct strmap_entry *e;
@@ -557,7 +535,7 @@ bool view_budgets_of(const struct view *v, const struct view_key *k, const struc
 
 /* --- one for every value --- */
 
-static struct slice view_each_value(const struct view_budget *b, const struct view_search *s)
+struct slice view_each_value(const struct view_budget *b, const struct view_search *s)
 {
     const struct view_facts *f = view_facts_for(b, s->facts);
     const struct slice each = b->spec.each;
@@ -815,268 +793,4 @@ bool view_is_prepaid(const struct view *v, const struct view_key *k, const struc
         is_prepaid = is_prepaid || found.budgets[i]->spec.prepaid;
     }
     return is_prepaid;
-}
-
-/* --- guardrails --- */
-
-/* Routes in routes have no circles (raft/state/fsm_route.c). */
-static bool view_guards_route(const struct view *v, const struct spec_match *m,
-                              const struct view_route *r, struct slice asked)
-{
-    for (size_t i = 0; r != NULL && i < r->n; i++) {
-        const struct spec_target *t = r->targets[i].spec;
-        if (t->route.n > 0 ? view_guards_route(v, m, r->targets[i].route, asked)
-                           : view_matches_model(v, m, asked, t->provider, t->model)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The name that the client asks for, or a model that it may lead to. */
-static bool view_guards_model(const struct view *v, const struct spec_match *m, struct slice asked)
-{
-    size_t slash = slice_find(asked, '/');
-
-    return m->model.n == 0 || slice_glob(m->model, asked) ||
-           view_guards_route(v, m, view_route_find(v, asked), asked) ||
-           (slash < asked.n &&
-            view_matches_model(v, m, asked, slice_of(asked.p, slash),
-                               slice_of(asked.p + slash + 1, asked.n - slash - 1)));
-}
-
-/* A request can only add to what is for it anyway. */
-static bool view_guards_named(const struct view_facts *f, struct slice name)
-{
-    for (size_t i = 0; i < f->n_guards; i++) {
-        if (slice_eq(f->guards[i], name)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool view_guards_caller(const struct spec_guardrail *g, const struct view_search *s,
-                               const struct view_facts *f)
-{
-    return !g->asked && view_matches_key(&g->match, s) &&
-           (view_matches_facts(&g->match, f, f, false) ||
-            (f->counted != NULL &&
-             view_matches_facts(&g->match, f, f->counted, view_matches_owner(s, &g->match))));
-}
-
-static bool view_guards_way(const struct view *v, const struct spec_match *m,
-                            const struct view_way *way)
-{
-    for (size_t i = 0; i < way->n_names; i++) {
-        if (view_matches_model(v, m, way->names[i], way->provider, way->model)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool view_has_guards(const struct view *v)
-{
-    return v->guards->map.n_live > 0;
-}
-
-bool view_guards_on_way(const struct view *v, const struct view_key *k, const struct view_facts *f,
-                        const struct view_way *way, struct guard_rules **ret, size_t max,
-                        size_t *ret_n)
-{
-    const struct view_search s = {.view = v, .key = k, .team = view_team_find(v, k)};
-    struct strmap_entry *e;
-
-    *ret_n = 0;
-    for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
-        const struct spec_guardrail *g = guard_rules_spec(e->value);
-        if ((g->applies_to & SPEC_APPLIES_MODELS) == 0 ||
-            g->match.model.n + g->match.provider.n == 0 || !view_guards_caller(g, &s, f)) {
-            continue;
-        }
-        if (!view_guards_way(v, &g->match, way)) {
-            enum coverage_reason why;
-            if (view_misses_model(v, f, &g->match, way->provider, way->model, &why)) {
-                coverage_miss(f->notes,
-                              coverage_find(v, KIND_GUARDRAIL, guard_rules_name(e->value)), why);
-            }
-            continue;
-        }
-        if (*ret_n == max) {
-            return false;
-        }
-        ret[(*ret_n)++] = e->value;
-    }
-    return true;
-}
-
-bool view_guards_of_tool(const struct view *v, const struct view_key *k, const struct view_facts *f,
-                         struct guard_rules **ret, size_t max, size_t *ret_n)
-{
-    struct view_search s = {.view = v, .key = k};
-    struct slice tool = f->asked, provider;
-    struct strmap_entry *e;
-
-    *ret_n = 0;
-    if (v->guards->map.n_live == 0) {
-        return true;
-    }
-    s.team = view_team_find(v, k);
-    provider = split_next(&tool, '/');
-    for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
-        const struct spec_guardrail *g = guard_rules_spec(e->value);
-        if ((g->applies_to & SPEC_APPLIES_TOOLS) == 0 ||
-            (!view_guards_named(f, guard_rules_name(e->value)) &&
-             !(view_guards_caller(g, &s, f) &&
-               (f->asked.n == 0 || view_matches_model(v, &g->match, f->asked, provider, tool))))) {
-            continue;
-        }
-        if (*ret_n == max) {
-            return false;
-        }
-        ret[(*ret_n)++] = e->value;
-    }
-    return true;
-}
-
-bool view_guard_exists(const struct view *v, struct slice name)
-{
-    return strmap_get(&v->guards->map, name) != NULL;
-}
-
-bool view_guards_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
-                      struct guard_rules **ret, size_t max, size_t *ret_n)
-{
-    struct view_search s = {.view = v, .key = k};
-    struct strmap_entry *e;
-
-    *ret_n = 0;
-    if (v->guards->map.n_live == 0) {
-        return true;
-    }
-    s.team = view_team_find(v, k);
-    for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
-        struct guard_rules *g = e->value;
-        const struct spec_match *m = &guard_rules_spec(g)->match;
-        if ((guard_rules_spec(g)->applies_to & SPEC_APPLIES_MODELS) == 0) {
-            continue;
-        }
-        if (!view_guards_named(f, guard_rules_name(g)) &&
-            (m->provider.n > 0 || !view_guards_caller(guard_rules_spec(g), &s, f) ||
-             !view_guards_model(v, m, f->asked))) {
-            continue;
-        }
-        if (*ret_n == max) {
-            return false;
-        }
-        ret[(*ret_n)++] = g;
-    }
-    return true;
-}
-
-/* --- what applies to a caller --- */
-
-bool view_rules_each(const struct view *v, const struct view_key *k, const struct view_facts *f,
-                     enum kind kind, void (*each)(void *arg, enum kind kind, struct slice name),
-                     void *arg)
-{
-    const struct slice user = view_facts_counted(f)->user;
-    char name[VIEW_LIST_NAME_BYTES];
-    const struct view_list *own;
-    struct view_path found;
-    struct view_search s = {.lists = kind == KIND_BUDGET ? &v->scope.budgets : &v->limits->lists,
-                            .key = k,
-                            .facts = f,
-                            .path = &found,
-                            .any_model = true};
-
-    view_search_all(&s, v);
-    if (kind == KIND_LIMIT) {
-        view_search_values(&s, v);
-    }
-    for (size_t i = 0; i < found.n + s.n_eaches; i++) {
-        const struct view_budget *b = i < found.n ? found.budgets[i] : s.eaches[i - found.n];
-
-        if (kind == KIND_BUDGET || ((const struct view_limit *)(const void *)b)->owner == kind) {
-            each(arg, kind, b->name);
-        }
-    }
-    own = user.n > NAME_BYTES_MAX
-              ? NULL
-              : view_list_find(s.lists, view_list_name(name, VIEW_LIST_USER, user, SLICE("")));
-    for (size_t i = 0; own != NULL && i < own->n; i++) {
-        each(arg, kind, own->budgets[i]->name);
-    }
-    return !s.full;
-}
-
-bool view_rule_matches(const struct view *v, const struct view_key *k, const struct view_team *team,
-                       const struct view_facts *f, enum kind kind, const struct spec_budget *rule,
-                       struct slice *ret_value)
-{
-    const struct view_search s = {.view = v, .key = k, .team = team, .facts = f};
-    const struct view_budget b = {.spec = *rule};
-
-    *ret_value = rule->each.n > 0 ? view_each_value(&b, &s) : SLICE("");
-    if (kind == KIND_GUARDRAIL) {
-        return view_guards_caller(&(struct spec_guardrail){.match = rule->match}, &s, f);
-    }
-    return view_matches_key(&rule->match, &s) && view_matches_caller(&s, &b, view_facts_for(&b, f));
-}
-
-/* --- tags that rules name --- */
-
-static_assert(TAGS_MAX <= 32, "each tag has a bit");
-
-static uint32_t view_tags_in_rule(const struct spec_match *m, struct slice each,
-                                  const struct view_facts *f)
-{
-    const bool is_each_tag = slice_eq(split_next(&each, '.'), SLICE("tag"));
-    uint32_t bits = 0;
-
-    for (size_t i = 0; i < f->n_tags; i++) {
-        bool is_named = is_each_tag && slice_eq(each, f->tags[i].key);
-
-        for (size_t k = 0; k < m->n_tags; k++) {
-            is_named = is_named || slice_eq(m->tags[k].key, f->tags[i].key);
-        }
-        bits |= (uint32_t)is_named << i;
-    }
-    return bits;
-}
-
-uint32_t view_tags_in_rules(const struct view *v, const struct view_key *k,
-                            const struct view_facts *f)
-{
-    const struct view_lists *lists[] = {&v->scope.budgets, &v->limits->lists};
-    const struct view_search caller = {.view = v, .key = k, .team = view_team_find(v, k)};
-    const struct view_facts *who = view_facts_counted(f);
-    struct strmap_entry *e;
-    uint32_t bits = 0;
-
-    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
-        struct view_path found;
-        struct view_search s = {
-            .lists = lists[i], .key = k, .facts = f, .path = &found, .any_model = true};
-
-        view_search_all(&s, v);
-        if (s.full) { /* A rule that did not fit may name any of them. */
-            return UINT32_MAX;
-        }
-        for (size_t n = 0; n < found.n + s.n_eaches; n++) {
-            const struct view_budget *b = n < found.n ? found.budgets[n] : s.eaches[n - found.n];
-
-            bits |= view_tags_in_rule(&b->spec.match, b->spec.each.n > 0 ? b->spec.each : SLICE(""),
-                                      who);
-        }
-    }
-    for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
-        const struct spec_guardrail *g = guard_rules_spec(e->value);
-
-        if (g->match.n_tags > 0 && view_guards_caller(g, &caller, f)) {
-            bits |= view_tags_in_rule(&g->match, SLICE(""), who);
-        }
-    }
-    return bits;
 }
