@@ -1,14 +1,13 @@
 /* GET applies and GET status/teams: what applies to a team, key or user. */
 #include "node/admin/api/applies.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "base/body/body.h"
-#include "base/text/split.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/self/entitlements.h"
 #include "node/gov/view/view_compatibility.h"
+#include "node/telemetry/model/statement.h"
 
 static void applies_write_text(struct jsonw *w, const char *key, struct slice text)
 {
@@ -124,22 +123,30 @@ static void applies_write_limits(const struct applies *a, struct jsonw *w)
     jsonw_arr_end(w);
 }
 
-/* Whether @filter plainly asks for another team or key. Any other filter is shown to the reader. */
-static bool applies_is_excluded(const struct applies *a, struct slice filter)
+/* Whether the filter of @alert requires another team or key. Any other is shown to the reader. */
+static bool applies_is_excluded(const struct applies *a, const struct spec_alert *alert)
 {
+    const struct entity own = {.item.row = {.team = a->team, .key = a->key.id}};
     bool is_excluded = false;
+    struct jsonw_object query;
+    struct errmsg ignored;
+    struct statement s;
 
-    while (filter.n > 0) {
-        struct slice value = scan_word(&filter);
-        const struct slice field = split_next(&value, '=');
-        const struct slice own = slice_eq(field, SLICE("team")) ? a->team : a->key.id;
-
-        if (field_is_word("or OR not NOT", field) || slice_find(field, '(') < field.n) {
-            return false;
-        }
-        is_excluded |= field_is_word("team key", field) && own.n > 0 && value.n > 0 &&
-                       isalnum((unsigned char)value.p[0]) && !slice_glob(value, own);
+    if (alert->filter.n == 0) {
+        return false;
     }
+    jsonw_kslice(jsonw_begin(&query), "from", alert->source);
+    jsonw_kslice(&query.w, "filter", alert->filter);
+    if (statement_read(&s, jsonw_finish(&query, a->arena), 0, &ignored) == 0) {
+        for (size_t i = 0; i < s.n_terms && !is_excluded; i++) {
+            const struct predicate *p = s.terms[i];
+
+            is_excluded = (p->op == PREDICATE_IN || p->op == PREDICATE_LIKE) &&
+                          field_is_word("team key", p->operand.name) &&
+                          operand_text(&p->operand, &own).n > 0 && !predicate_matches(p, &own);
+        }
+    }
+    statement_end(&s);
     return is_excluded;
 }
 
@@ -177,7 +184,7 @@ static void applies_write_alerts(struct applies *a, struct jsonw *w)
         if ((body_type(body_get(spec, "team")) == BODY_STRING &&
              !body_is(body_get(spec, "team"), a->team)) ||
             !subtree_shows(a->report->call, KIND_ALERT, r.name) ||
-            !applies_read(a, KIND_ALERT, r.name, &s) || applies_is_excluded(a, s.alert.filter)) {
+            !applies_read(a, KIND_ALERT, r.name, &s) || applies_is_excluded(a, &s.alert)) {
             continue;
         }
         for (struct applies_rule **b = budgets; b < end; b++) {

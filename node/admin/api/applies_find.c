@@ -257,8 +257,11 @@ void applies_find(struct applies *a)
     struct strmap partial;
 
     strmap_init(&partial);
-    /* Those that cover all requests go first, so that partial ones cannot displace them. */
-    applies_find_budgets(a, &partial);
+    /* Those that cover all requests go first, so that partial ones cannot displace them. The second
+     * search adds the partial ones. */
+    a->partial = &partial;
+    applies_search(a, KIND_BUDGET);
+    a->partial = NULL;
     strmap_deinit(&partial);
     applies_search(a, KIND_BUDGET);
     applies_sort(&a->budgets);

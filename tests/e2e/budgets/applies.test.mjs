@@ -42,6 +42,16 @@ test('what applies', async (t) => {
     return r.status;
   }
 
+  await t.test('an alert is left out only if its filter requires another team or key', async () => {
+    const shown = ['team=free', 'team="free"', 'team=fr*', 'team=(free,lab)', 'team!=lab', 'team=lab or status=500', 'key=web',
+      'user="a team=lab b"'];
+    const hidden = ['team="lab"', 'team=l*', 'team=lab (status=500 or status=502)'];
+    const filters = [...shown, ...hidden];
+    await c.apply(...filters.map((filter, i) => ({ kind: 'alert', name: `filter-${i}`, spec: { filter, measure: 'count', above: 1e6 } })));
+    assert.deepEqual((await applies({ team: 'free' })).alerts.map(({ filter }) => filter).sort(), shown.sort());
+    for (const i of filters.keys()) assert.equal((await c.ctl('delete', 'alert', `filter-${i}`)).code, 0);
+  });
+
   await t.test('a team has its own and inherited rules, tightest first, even without a key', async () => {
     const shop = await applies({ team: 'shop' }), fresh = await applies({ team: 'new' });
     assert.deepEqual(names(shop.budgets), ['shop', 'org', 'dev?', 'prod?', 'fast?', 'users?', 'soft']);
