@@ -41,10 +41,10 @@ struct pool_memory {
     size_t bytes;
     size_t grown_bytes; /* Since the process was measured. */
     bool is_short;
-    bool is_shedding;   /* Responses were ended in this turn, and their memory is not free yet. */
-    struct fetch *turn; /* The large response that is read even then, or NULL. */
-    size_t turn_bytes;  /* Its size when it last made progress. */
-    unsigned n_ticks;   /* For which others have waited since then, or since a turn ended. */
+    bool is_shedding;      /* Memory is being freed, here or in a larger pool, so responses wait. */
+    struct fetch *turn;    /* The large response that is read even then, or NULL. */
+    size_t turn_bytes;     /* Its size when it last made progress. */
+    unsigned n_ticks;      /* For which others have waited since then, or since a turn ended. */
     unsigned n_turn_ticks; /* For which others have waited during this turn. */
     struct timer timer;    /* It runs while anything is counted. */
 };

@@ -6,7 +6,7 @@
  *          While others wait, the one that is read is ended if its provider stands still, and
  *          goes to the back after five seconds, so all waits end.
  *   full   It uses over 7/8 of the budget. The origins that hold at least the average lose their
- *          largest responses.
+ *          largest responses. Until then the others wait, unless they hold little.
  *
  * A provider has been paid for a response, so waiting comes before ending. Every origin has its own
  * turn, and a small response does not wait for one, so a flood delays no other provider. */
@@ -19,6 +19,7 @@
 #include "node/http/client/fetch_i.h"
 
 #define FETCH_LARGE_BYTES   (512u << 10) /* The relay holds less of a response that it passes. */
+#define FETCH_LITTLE_BYTES  (4u << 20)   /* An origin with less goes on if memory is full. */
 #define FETCH_MEASURE_BYTES (1u << 20)   /* The process is measured after this much growth, */
 #define FETCH_TICK_MS       50           /* and at this interval. */
 /* A response stands still if it grows by less than this in so many ticks. They are counted, because
@@ -98,7 +99,12 @@ static void fetch_memory_shed_largest(struct pool_memory *m)
     const bool has_grown = m->grown_bytes >= FETCH_MEASURE_BYTES;
 
     /* If little is being read, the memory is in complete responses or WebSockets. */
-    if (reading < fetch_memory_share() / 2 || m->bytes * atomic_load(&fetch_n_holders) < reading) {
+    if (reading < fetch_memory_share() / 2) {
+        return;
+    }
+    /* The larger ones make room only at their ticks, and this one could grow much faster. */
+    if (m->bytes * atomic_load(&fetch_n_holders) < reading) {
+        m->is_shedding = m->is_shedding || m->bytes >= FETCH_LITTLE_BYTES;
         return;
     }
     while (m->bytes > 0 && before - m->bytes < 2 * FETCH_MEASURE_BYTES) {
@@ -169,8 +175,8 @@ static void fetch_memory_on_tick(struct timer *t)
         m->n_ticks = 0;
     } else if (m->turn == NULL) {
         m->n_ticks++;
-    } else if (!m->turn->paused && ++m->n_ticks > FETCH_STALL_TICKS) { /* A pause is this node's. */
-        fetch_memory_shed(m->turn);
+    } else if (!m->turn->paused && !m->is_shedding && ++m->n_ticks > FETCH_STALL_TICKS) {
+        fetch_memory_shed(m->turn); /* It stands still, and not because of this node. */
     }
 }
 
@@ -213,11 +219,13 @@ void fetch_memory_set(struct fetch *f, size_t bytes)
 static bool fetch_memory_update(struct fetch *f)
 {
     const size_t bytes = f->memory.kept_bytes + f->held.n + f->arena.used_bytes;
+    /* Only what is counted can wait, and after its first block a socket is read in bulk. */
+    const size_t uncounted = FETCH_UNCOUNTED_BYTES / (f->pool->memory.is_shedding ? 8 : 1);
 
-    if ((bytes <= FETCH_UNCOUNTED_BYTES && f->memory.bytes == 0) || f->done) {
+    if ((bytes <= uncounted && f->memory.bytes == 0) || f->done) {
         return false;
     }
-    fetch_memory_set(f, bytes > FETCH_UNCOUNTED_BYTES ? bytes : 0);
+    fetch_memory_set(f, bytes > uncounted ? bytes : 0);
     fetch_set_waiting(f, fetch_memory_must_wait(f));
     return true;
 }

@@ -6,6 +6,7 @@ import http from 'node:http';
 import http2 from 'node:http2';
 import path from 'node:path';
 import test, { after } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { WebSocket, WebSocketServer } from 'ws';
 import { binary, Cluster } from '../lib/cluster.mjs';
 import { bearer, memoryOf, MIB, times } from '../lib/floods.mjs';
@@ -94,7 +95,8 @@ for (const [count, bytes] of [[30, 20 * MIB], [700, 400e3]]) {
     assert.match(ended.error.message, /limits\.memory/);
     await others();
     assert.equal((await ask('large')).length, 2 * MIB);
-    assert.ok(await metric('memory_connections_bytes') > 32 * MIB);
+    // The sum dips whenever a response is ended.
+    await c.until('the flood is still held', async () => await metric('memory_connections_bytes') > 32 * MIB);
     assert.equal(await metric('upstream_failures_total'), 0, 'the provider is not blamed');
 
     await c.until('every call has reached the provider', async () => open.length === count);
@@ -109,6 +111,25 @@ for (const [count, bytes] of [[30, 20 * MIB], [700, 400e3]]) {
   });
 }
 
+// The origin that holds less loses nothing, and may belong to another worker than the one that must make room.
+test('a flood that follows another stays within the budget', { skip }, async (t) => {
+  const { c, n, metric, provider, ask, checkMemory } = await start(t), COUNT = 400, BYTES = 400e3, open = { first: [], second: [] };
+  for (const name of Object.keys(open)) await provider(name, (r) => open[name].push(r));
+  const calls = Object.keys(open).map((name) => times(COUNT, () => ask(name)));
+  await c.until('every call has reached its provider', async () => open.first.length + open.second.length === 2 * COUNT);
+  for (const r of open.first) begin(r, BYTES);
+  await c.until('the first is read', async () => await metric('memory_connections_bytes') >= COUNT * BYTES || await metric('memory_evicted_total') > 0);
+
+  n.process.kill('SIGSTOP'); // The node then finds all of the second at once.
+  for (const r of open.second) begin(r, BYTES);
+  await setImmediate();
+  n.process.kill('SIGCONT');
+  await c.until('room is made', async () => await metric('memory_evicted_total') >= COUNT / 2);
+  for (const r of Object.values(open).flat()) r.socket?.resetAndDestroy();
+  await Promise.all(calls);
+  await checkMemory();
+});
+
 test('unfinished events of an MCP server stay within the budget', { skip }, async (t) => {
   const { c, key, checkMemory } = await start(t), server = await mcpServer(t), open = [];
   await c.apply({ kind: 'mcp_server', name: 'm', spec: { url: server.url } });
@@ -121,6 +142,7 @@ test('unfinished events of an MCP server stay within the budget', { skip }, asyn
   };
   const calls = Array.from({ length: 30 }, () => client.call(tool));
   assert.match(JSON.stringify(await Promise.race(calls)), /too little free memory/);
+  await c.until('every call has reached the server', async () => open.length === calls.length);
   for (const r of open) r.socket?.resetAndDestroy();
   await Promise.all(calls);
   await checkMemory();
