@@ -80,6 +80,8 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       for (const node of c.nodes) assert.equal((await w.ask(node, { model: `${name}-${x}/m` })).from, x);
       w[x].jobs = [];
     }
+    // A call counts as hung only if it began after the last answer, which seems later by the time that its report takes.
+    await new Promise((ok) => { setTimeout(ok, 3000); });
     w.warm = 3 * n * COST;
     w.a.holds = true;
     return w;
@@ -324,7 +326,7 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       const tools = [{ type: 'mcp', server_label: 'shop', server_url: 'https://example.com/mcp', require_approval: 'never' }];
       await w.begin(n1, { model: 'stays-off' });
       for (const more of [{ background: true }, { tools }, { prompt: { id: 'pmpt_1' } }]) await respond(more);
-      await new Promise((ok) => { setTimeout(ok, 1500); });
+      await new Promise((ok) => { setTimeout(ok, 3000); }); // It must be clearly newer than the last answer.
       const control = await w.begin(n1, { messages: user('control') });
       assert.equal((await control.result).from, 'b');
       await confirmed(w, 'stays');
