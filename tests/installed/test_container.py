@@ -12,6 +12,7 @@ import time
 import unittest
 import urllib.error
 import urllib.request
+from collections.abc import Iterator
 from pathlib import Path
 
 KEY = re.compile(r"^key +(qk-\S+)", re.M)
@@ -45,6 +46,19 @@ def containers():
     """The demo's container has no name of ours, but all run one of our images."""
     lines = run("podman", "ps", "--all", "--format", "{{.ID}} {{.Image}}").splitlines()
     return [line.split()[0] for line in lines if "quorate" in line]
+
+
+@contextlib.contextmanager
+def logs_on_failure(started: str) -> Iterator[None]:
+    """podman-compose exits with 0 when a container cannot start, so only its output, `started`, has that reason."""
+    try:
+        yield
+    except Exception as error:
+        error.add_note("\n".join(re.findall(r"^Error.*", started, re.M)))
+        error.add_note(run("podman", "ps", "--all"))
+        for container in containers():
+            error.add_note(run("podman", "logs", "--names", "--tail", "40", container))
+        raise
 
 
 def await_quorum(port: int) -> None:
@@ -129,13 +143,23 @@ class ContainerTest(unittest.TestCase):
         self.assertEqual((process.wait(), containers()), (0, []))
 
     def test_three_nodes_build_from_source_and_form_a_cluster(self) -> None:
-        compose = ("podman-compose", "-p", "quorate", "-f", "packaging/compose/compose.yaml")
+        # Unlike Docker, Podman adds tmpfs mounts to a read-only container. runc prepares them in /tmp, which is read-only here.
+        compose = ("podman-compose", "--podman-run-args=--read-only-tmpfs=false", "-p", "quorate",
+                   "-f", "packaging/compose/compose.yaml")
         self.addCleanup(shutil.rmtree, "packaging/compose/secrets", ignore_errors=True)
         self.addCleanup(run, *compose, "down", "--volumes")
-        run(*compose, "up", "--build", "--detach")
-        for port in (8080, 8090, 8100):
-            await_quorum(port)
-        self.assertIn("created", run("podman", "exec", "quorate_n1_1", "quoratectl", "team", "create", "kept"))
+
+        def up(*options: str, then: str) -> str:
+            with logs_on_failure(run(*compose, "up", "--detach", *options)):
+                for port in (8080, 8090, 8100):
+                    await_quorum(port)
+                node, *command = then.split()
+                return run("podman", "exec", f"quorate_{node}_1", *command)
+
+        self.assertIn("created", up("--build", then="n1 quoratectl team create kept"))
+        self.assertIn("kept", up(then="n2 quoratectl get teams"))
+        run(*compose, "down")
+        self.assertIn("kept", up(then="n3 quoratectl get teams"))
 
     def test_demo_publishes_its_dashboard_and_leaves_no_container(self):
         process, link = self.start("script/demo", wanted=re.compile(r"^Dashboard: (\S+)", re.M))
