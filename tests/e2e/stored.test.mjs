@@ -247,10 +247,17 @@ test('format 10 keeps people, creators, audited access, unsent entries and the a
   await c.until("the server's new memory budget replaces the stored one", async () => await accountMemoryOf(c) === MEMORY_BYTES / 2 * 5 / 8);
 });
 
-test("format 11 keeps freed doubt and a route's retries and silence", { timeout: 120000 }, async (t) => {
-  const { stored, said } = unpack(t, 11), c = await Cluster.start({ nodes: 1, stored });
+// Rolling windows, child keys, events and incidents end with time, so the node must not see today's date.
+async function startSoonAfter(t, format) {
+  const { stored, said } = unpack(t, format), clock = new FakeClock(Date.parse(said.at) + 120000);
+  const c = await clock.lend(() => Cluster.start({ nodes: 1, stored, env: clock.env }));
   t.after(() => c.stop());
   await c.caughtUp();
+  return { c, said };
+}
+
+test("format 11 keeps freed doubt and a route's retries and silence", needsFakeTime, async (t) => {
+  const { c, said } = await startSoonAfter(t, 11);
   await checkImport(c);
   await checkBreaks(c, said.breaks);
   await checkTeamEvents(c);
@@ -264,18 +271,14 @@ test("format 11 keeps freed doubt and a route's retries and silence", { timeout:
   await checkRefusal(c);
 });
 
-test('format 12 keeps what refunds have left of doubt and of child keys', { timeout: 120000 }, async (t) => {
-  const { stored, said } = unpack(t, 12), c = await Cluster.start({ nodes: 1, stored });
-  t.after(() => c.stop());
-  await c.caughtUp();
+test('format 12 keeps what refunds have left of doubt and of child keys', needsFakeTime, async (t) => {
+  const { c, said } = await startSoonAfter(t, 12);
   await checkRefunds(c, said.refunds);
 });
 
 for (const format of formats.filter((f) => Number(f) >= 12)) {
-  test(`format ${format} keeps incidents, a limit on probes and users' overdrafts`, { timeout: 120000 }, async (t) => {
-    const { stored, said } = unpack(t, format), c = await Cluster.start({ nodes: 1, stored });
-    t.after(() => c.stop());
-    await c.caughtUp();
+  test(`format ${format} keeps incidents, a limit on probes and users' overdrafts`, needsFakeTime, async (t) => {
+    const { c, said } = await startSoonAfter(t, format);
     await checkIncidents(c, said.incidents);
     await checkProbeLimit(c);
     await checkHedge(c);
