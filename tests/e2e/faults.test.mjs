@@ -5,6 +5,7 @@ import path from 'node:path';
 import test from 'node:test';
 import { BadProvider } from './lib/badprovider.mjs';
 import { Cluster } from './lib/cluster.mjs';
+import { filesUnder } from './lib/node-files.mjs';
 
 const SECRET = 'sk-provider-0123456789abcdef';
 
@@ -92,8 +93,8 @@ test('every fault of a provider has its code, and none shows the credential', { 
 
   shown.push(fs.readFileSync(path.join(cluster.dir, 'n1.log'), 'utf8'), await (await fetch(`http://127.0.0.1:${cluster.nodes[0].admin}/metrics`)).text(),
     JSON.stringify(await cluster.admin('GET', 'providers')));
-  const data = fs.readdirSync(path.join(cluster.dir, 'n1-data'), { recursive: true, withFileTypes: true }).filter((f) => f.isFile());
-  for (const f of data) shown.push(fs.readFileSync(path.join(f.parentPath ?? f.path, f.name), 'latin1'));
+  const data = filesUnder(path.join(cluster.dir, 'n1-data'));
+  for (const { text } of data) shown.push(text);
   assert.ok(data.length > 5);
   assert.deepEqual(shown.filter((s) => s.includes(SECRET)).map((s) => s.slice(0, 300)), []);
 });

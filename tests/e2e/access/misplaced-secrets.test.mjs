@@ -1,6 +1,6 @@
 // Types every form of secret in every wrong place, and then searches all outputs and the data directory for it.
 import assert from 'node:assert/strict';
-import { createHash, randomBytes, randomUUID } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import http from 'node:http';
 import path from 'node:path';
@@ -9,7 +9,9 @@ import { Cluster } from '../lib/cluster.mjs';
 import { teamsWithKeys } from '../lib/records.mjs';
 
 const sha256 = (text) => createHash('sha256').update(text).digest('hex');
-const random = (bytes) => randomBytes(bytes).toString('base64url');
+// The node judges by a heuristic whether a text is random, so every run must have the same texts.
+let drawn = 0;
+const random = (bytes, encoding = 'base64url') => createHash('shake256', { outputLength: bytes }).update(`${drawn++}`).digest(encoding);
 const encodeAll = (text) => Buffer.from(text).toString('hex').replace(/../g, '%$&');
 const CHAT = { model: 'sim/echo', max_tokens: 5, messages: [{ role: 'user', content: 'hi' }] };
 
@@ -52,7 +54,7 @@ test('misplaced secrets', async (t) => {
     const secrets = [
       await issue('my-app'), await childOf(parent), await token('leaked', { role: 'read' }), c.token,
       await bring('imported', 'sk-gT4x_9QbLw2Rk7VdYp0sZA'), `qlogin-${random(60)}`, `qrefresh-${random(60)}`,
-      `eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJhIn0.${random(40)}`, `sk-ant-api03-${random(60)}`, `sk-${randomBytes(16).toString('hex')}`, 'AIzaSyD8k-Wq3Zr7Lm0Xc5Vb2Nh9Jt4Gf6Ps1Ke',
+      `eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJhIn0.${random(40)}`, `sk-ant-api03-${random(60)}`, `sk-${random(16, 'hex')}`, 'AIzaSyD8k-Wq3Zr7Lm0Xc5Vb2Nh9Jt4Gf6Ps1Ke',
     ];
     // The secrets take their turns side by side, because the gateway waits for an unknown object to appear.
     await Promise.all(secrets.map(async (s) => {

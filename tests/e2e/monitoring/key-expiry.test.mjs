@@ -45,7 +45,8 @@ test('keys that end', async (t) => {
 
     const leader = await cluster.leader();
     await cluster.kill(leader);
-    await cluster.until('there is a new leader', () => cluster.admin('PATCH', 'keys/distant', { expires: inHours(72) }));
+    const nearer = { expires: inHours(72) }; // A call that has failed may still have been applied, so each sets the same time.
+    await cluster.until('there is a new leader', () => cluster.admin('PATCH', 'keys/distant', nearer));
     await announced('distant');
     const expires = inHours(100);
     await cluster.admin('PATCH', 'keys/soon', { expires });

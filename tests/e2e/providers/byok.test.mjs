@@ -1,8 +1,7 @@
 // Tests `byok: allow`: a client's own provider key goes only to the provider that the request names.
 import assert from 'node:assert';
-import fs from 'node:fs';
-import path from 'node:path';
 import test from 'node:test';
+import { filesUnder } from '../lib/node-files.mjs';
 import { provider, world } from '../lib/provider.mjs';
 
 const own = 'sk-client-0123456789abcdef';
@@ -62,7 +61,7 @@ test('a client can bring its own provider key', { timeout: 120000 }, async (t) =
     const row = (await cluster.admin('GET', 'usage?by=team')).rows.find((i) => i.team === 'paid');
     return row.input_tokens >= 20 && Number(row.cost_usd) === 0;
   });
-  const files = fs.readdirSync(cluster.dir, { recursive: true, withFileTypes: true }).filter((f) => f.isFile()).map((f) => path.join(f.parentPath, f.name));
+  const files = filesUnder(cluster.dir);
   assert.ok(files.length > 5);
-  for (const f of files) assert.ok(!fs.readFileSync(f).includes(own), `${f} has the client's key`);
+  for (const { name, text } of files) assert.ok(!text.includes(own), `${name} has the client's key`);
 });

@@ -1,11 +1,10 @@
 // Tests that a client's own access token stays a bearer token, and goes only to its vendor for that client's own requests.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import fs from 'node:fs';
 import http from 'node:http';
-import path from 'node:path';
 import test from 'node:test';
 import { allFeatures } from '../lib/children.mjs';
+import { filesUnder } from '../lib/node-files.mjs';
 import { world } from '../lib/provider.mjs';
 
 const [ADA, BOB] = ['a', 'b'].map((letter) => `sk-ant-oat01-${letter.repeat(90)}`);
@@ -94,7 +93,5 @@ test("a client's own access token", { timeout: 120000 }, async (t) => {
   await cluster.caughtUp();
   assert.equal((await ask(ADA)).sent[0], 'other Bearer sk-ours');
 
-  for (const f of fs.readdirSync(cluster.dir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())) {
-    assert.ok(!fs.readFileSync(path.join(f.parentPath, f.name)).includes(ADA), f.name);
-  }
+  for (const { name, text } of filesUnder(cluster.dir)) assert.ok(!text.includes(ADA), name);
 });
