@@ -64,11 +64,13 @@ function begin(r, bytes) {
 
 for (const isH2 of [false, true]) {
   test(`large responses that do not fit together are all served over ${isH2 ? 'HTTP/2' : 'HTTP/1.1'}`, { skip }, async (t) => {
-    const { metric, provider, ask, checkMemory } = await start(t), COUNT = 48, waiting = [];
+    const { metric, provider, ask, checkMemory } = await start(t), COUNT = 48, TEXT_BYTES = 200e3, waiting = [];
+    // The translation drops the padding. If clients got it too, the node would rightly cut them off whenever this process lags.
+    const rest = Buffer.from(CLOSING.replace('"stop_reason"', `"padding":"${FILLER.subarray(0, 5 * MIB - TEXT_BYTES)}",$&`));
     await provider('large', (r) => {
-      if (waiting.push(r) === COUNT) for (const each of waiting) begin(each, 5 * MIB).end(CLOSING);
+      if (waiting.push(r) === COUNT) for (const each of waiting) begin(each, TEXT_BYTES).end(rest);
     }, isH2);
-    for (const { status, length, error } of await times(COUNT, () => ask('large'))) assert.deepEqual([status, length], [200, 5 * MIB], error?.message);
+    for (const { status, length, error } of await times(COUNT, () => ask('large'))) assert.deepEqual([status, length], [200, TEXT_BYTES], error?.message);
     assert.equal(await metric('memory_evicted_total'), 0);
     await checkMemory();
   });
