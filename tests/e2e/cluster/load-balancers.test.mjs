@@ -93,9 +93,14 @@ async function assertAffinity(send, request) {
   return homes;
 }
 
+// Checks are frequent, but a mock that is slow to answer one stays in use. With one thread, a request stops counting as a node's
+// load before the next is balanced.
+const withQuickChecks = (config) => `global\n    nbthread 1\n${config.replace(/ inter 1s| check$/gm, ' check inter 200ms')
+  .replace(/^ +timeout check .*\n/m, '').replace(/^defaults\n/m, '$&    timeout check 1m\n')}`;
+
 for (const [name, config] of [['the guide', () => BASE + BY_HEADER], ['the playbooks', playbookConfig]]) {
   test(`HAProxy of ${name} keeps a user on one node, until that is lost or overloaded`, { timeout: 120000 }, async (t) => {
-    const { nodes, send } = await start(t, 'haproxy', () => config().replace(/ inter 1s| check$/gm, ' check inter 200ms'));
+    const { nodes, send } = await start(t, 'haproxy', () => withQuickChecks(config()));
     const request = inHeader('x-quorate-user'), homes = await assertAffinity(send, request);
     assert.deepEqual(await nodesOf(send, (user) => request(user.toUpperCase())), homes);
     if (config === playbookConfig) {
