@@ -74,7 +74,9 @@ def delay_syncs(x: Round, nodes: list[Node]) -> None:
         tracer.terminate()
         tracer.wait()
     if (now := x.world.status(x.world.leader())["term"]) != term:
-        raise Failed(f"syncs of 2 s caused an election: term {term} became {now}")
+        # The logs tell a handover from a timeout, and the runner deletes them.
+        lines = [line for n in x.world.nodes for line in n.log_since(n.round_log).splitlines() if "leader" in line]
+        raise Failed("\n".join([f"syncs of 2 s caused an election: term {term} became {now}", *sorted(lines)[:20]]))
 
 
 @fault("slow syncs, leader", "strace")

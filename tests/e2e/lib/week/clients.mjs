@@ -66,13 +66,14 @@ export class Clients {
       request.nodes.push(node);
       response = await post(node.gateway, api.path, { authorization: `Bearer ${person.key}`, ...person.headers }, body, { signal });
       request.wasRefused ||= /budget_(exceeded|reserved)/.test(response.text);
-      request.wasHeldUp ||= before.isAnnounced && /budget_reserved/.test(response.text) && performance.now() - sent > HELD_UP_MS;
+      if (before.isAnnounced && /budget_reserved/.test(response.text) && performance.now() - sent > HELD_UP_MS) request.heldUpBy ??= response.text;
       request.wasKilled = !company.serving.includes(node);
       if (this.outwaits503 && response.status === 503) retries++;
     } while (request.tries <= retries && mayRetry(response) && !signal.aborted);
     request.hasGivenUp = signal.aborted;
     request.seconds = Math.round((performance.now() - began) / 1000);
     request.text = signal.aborted ? 'no response in time' : `${response.status} ${response.text.slice(-500)}`;
+    if (request.heldUpBy) request.text += `, after ${request.heldUpBy}`; // It names the budget, and what is reserved of it.
     request.outcome = this.#judge(request, before, response, response.status === 200 && api.end.test(response.text));
     return request;
   }
@@ -82,7 +83,7 @@ export class Clients {
     const isDown = person.vendor && [before.incident, vendors.incident].some((i) => i?.vendor === person.vendor);
     const isBroke = () => before.isBroke || person.isBroke || !this.hasMoney(person);
     // A retry does not make up for a minute's wait behind calls that are known to hang.
-    if (request.wasHeldUp && !isDown && !isBroke()) return 'locked out';
+    if (request.heldUpBy && !isDown && !isBroke()) return 'locked out';
     if (isServed) return before.hasLeft ? 'intruded' : 'served';
     if (person.isLeaving) return 'gone';
     if (isDown) return 'excused';
