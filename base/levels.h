@@ -133,5 +133,8 @@
 #define LEVEL_AUTHORIZER   13 /* A company's own service can decide each request. */
 #define LEVEL_USAGE_HOOK   13 /* A webhook can receive each request's usage. */
 #define LEVEL_ONE_QUEUE    13 /* Every limit can have a queue. */
+#define LEVEL_GRANTS       13 /* Budgets have grants and rollover, and their windows' history. */
+#define LEVEL_POOLS        13 /* A budget can borrow from a shared pool. */
+#define LEVEL_EACH_TEAM    13 /* Budgets can count for each team, and match lists. */
 
 #endif /* BASE_LEVELS_H_ */
