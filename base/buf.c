@@ -115,7 +115,7 @@ void buf_printf(struct buf *b, const char *fmt, ...)
     }
     /* One more for the 0 that vsnprintf writes; it is not counted. */
     b->cap += cap < SIZE_MAX;
-    to = buf_reserve(b, n + 1);
+    to = b->is_borrowed ? b->p + b->n : buf_reserve(b, n + 1);
     b->cap = cap;
     /* The extra byte must not count as room: appends that fit in `alloc` do not check the cap. */
     b->alloc = b->alloc > b->cap ? b->cap : b->alloc;

@@ -18,6 +18,7 @@ struct buf {
     size_t cap; /* Most bytes ever held. */
     bool full;  /* Something did not fit. */
     bool is_incoming;
+    bool is_borrowed;
 };
 
 void buf_init(struct buf *b, size_t cap);
@@ -25,6 +26,12 @@ void buf_init(struct buf *b, size_t cap);
  * would stall the loop once they are large. So this buffer then reserves all of @cap, which must be
  * moderate. Pages take no memory until they are written. */
 void buf_init_incoming(struct buf *b, size_t cap);
+/* A buffer in the caller's @room, which never grows and is not freed. Its last byte is left for a
+ * terminating 0. */
+static inline struct buf buf_over(char *room, size_t size)
+{
+    return (struct buf){.p = room, .alloc = size - 1, .cap = size - 1, .is_borrowed = true};
+}
 void buf_deinit(struct buf *b);
 /* Empties and clears `full`; keeps the memory. */
 void buf_clear(struct buf *b);

@@ -42,7 +42,7 @@ void worker_scope(const struct spec_match *m, char *out, size_t cap)
                                      {SLICE("user "), m->user},         {SLICE("key "), m->key},
                                      {SLICE("provider "), m->provider}, {SLICE("model "), m->model},
                                      {SLICE("session "), m->session}};
-    struct buf text = {.p = out, .alloc = cap - 1, .cap = cap - 1}; /* It never grows. */
+    struct buf text = buf_over(out, cap);
 
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
         if (parts[i][1].n > 0) {

@@ -68,6 +68,20 @@ static void a_large_incoming_buffer_is_not_moved(void **state)
     }
 }
 
+static void printf_fills_the_callers_room_exactly(void **state)
+{
+    char room[5];
+    struct buf b = buf_over(room, sizeof room);
+
+    (void)state;
+    buf_printf(&b, "%d", 1234);
+    assert_false(b.full);
+    assert_ptr_equal(b.p, room);
+    assert_string_equal(room, "1234");
+    buf_add_u8(&b, '5');
+    assert_true(b.full);
+}
+
 static void printf_grows_a_buffer_without_a_cap(void **state)
 {
     struct buf b;
@@ -468,6 +482,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_buffer_stops_at_its_cap),
         cmocka_unit_test(a_large_incoming_buffer_is_not_moved),
+        cmocka_unit_test(printf_fills_the_callers_room_exactly),
         cmocka_unit_test(printf_grows_a_buffer_without_a_cap),
         cmocka_unit_test(printf_does_not_raise_the_cap),
         cmocka_unit_test(a_buffer_writes_bytes_in_order),

@@ -217,7 +217,7 @@ static void attempt_extra(struct req *r, const struct gov_refusal *why,
 {
     char text[CIVIL_TEXT_BYTES], amount[AMOUNT_TEXT_BYTES], window[WINDOW_TEXT_BYTES];
     char room[2048];
-    struct buf b = {.p = room, .alloc = sizeof room, .cap = sizeof room};
+    struct buf b = buf_over(room, sizeof room);
     struct jsonw w;
 
     jsonw_init(&w, &b);

@@ -269,7 +269,7 @@ void attempt_record_failure(struct attempt *a, const char *code, const char *rea
     const size_t at = quote.n > 0 ? slice_search(all, quote) : all.n;
     const struct slice variant = route_variant_of(&a->candidate);
     char room[EVENT_BYTES_MAX];
-    struct buf entry = {.p = room, .alloc = sizeof room, .cap = sizeof room};
+    struct buf entry = buf_over(room, sizeof room);
     struct jsonw w;
 
     if (variant.n > 0 && rec->attempts == 1 &&
