@@ -90,13 +90,6 @@ static void applies_add_models(struct buf *out, yyjson_val *models)
     table_add_facts(out, facts, ARRAY_LEN(facts), models);
 }
 
-static const char *applies_status(yyjson_val *of)
-{
-    const char *state = cli_text(of, "state", "");
-
-    return strcmp(state, "active") == 0 && applies_is(of, "refusing") ? "refusing" : state;
-}
-
 void cmd_applies_show(struct cli *cli, yyjson_val *applies)
 {
     static const struct table_column budgets[] = {{"name", "BUDGET", false},
@@ -118,14 +111,10 @@ void cmd_applies_show(struct cli *cli, yyjson_val *applies)
                                                  {"below", "BELOW", true},
                                                  {"filter", "FILTER", false}};
     struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
-    const char *status = applies_status(applies);
+    const char *reason = cli_text(yyjson_obj_get(applies, "status"), "reason", NULL);
 
-    if (strcmp(status, "active") != 0) {
-        buf_printf(out, "\nRequests are refused: %s %s.\n",
-                   strcmp(status, "refusing") == 0  ? "a budget below is"
-                   : strcmp(status, "blocked") == 0 ? "the team is"
-                                                    : "the key is",
-                   status);
+    if (reason != NULL) {
+        buf_printf(out, "\nRequests are refused: %s.\n", reason);
     }
     if (cli_text(applies, "team", NULL) == NULL && cli_text(applies, "key", NULL) == NULL) {
         buf_add_str(out, "\nThis user has no team. Add --team to include the rules of one.\n");
@@ -168,7 +157,7 @@ yyjson_val *cmd_applies_to_teams(struct cli *cli, yyjson_val *teams)
 
         jsonw_val(&w, item);
         jsonw_reopen(&w);
-        jsonw_kstr(&w, "status", applies_status(status));
+        jsonw_kstr(&w, "status", cli_text(yyjson_obj_get(status, "status"), "state", ""));
         if (yyjson_obj_get(status, "budget") != NULL) {
             cmd_budget_brief_cells(&w, yyjson_obj_get(status, "budget"), a);
         } else if (status != NULL) {

@@ -90,9 +90,16 @@ static bool get_shows_applies(const struct cli *cli)
     return cli_is_brief(cli) || (format != NULL && strcmp(format, "wide") == 0);
 }
 
+/* Only in tables, because the JSON and YAML of a resource can be applied again. */
+static bool get_shows_status(const struct cli *cli, const char *kind)
+{
+    return cli->args.output == OUTPUT_TABLE &&
+           field_is_word("key provider webhook evaluator", slice_str(kind));
+}
+
 static void get_show(struct cli *cli, const char *kind, yyjson_val *items)
 {
-    struct table_column columns[GET_COLUMNS_MAX + 3] = {{"name", "NAME", false}};
+    struct table_column columns[GET_COLUMNS_MAX + 5] = {{"name", "NAME", false}};
     const bool is_teams = strcmp(kind, "team") == 0 && get_shows_applies(cli);
     yyjson_val *teams = is_teams ? cmd_applies_to_teams(cli, items) : NULL;
     unsigned n = 1;
@@ -122,6 +129,10 @@ static void get_show(struct cli *cli, const char *kind, yyjson_val *items)
         columns[n++] = (struct table_column){"status", "STATUS", false};
         columns[n++] = (struct table_column){"$spent", "SPENT", true};
         columns[n++] = (struct table_column){"$limit", "BUDGET", false};
+    }
+    if (get_shows_status(cli, kind)) {
+        columns[n++] = (struct table_column){"status.state", "STATUS", false};
+        columns[n++] = (struct table_column){"status.reason", "REASON", false};
     }
     cli_show(cli, teams != NULL ? teams : items, columns, n);
 }
@@ -206,7 +217,8 @@ static int get_list(struct cli *cli, const char *kind)
     if (strcmp(kind, "model") == 0 && cli->args.output == OUTPUT_TABLE) {
         return get_models(cli);
     }
-    (void)snprintf(path, sizeof path, "/admin/v1/%ss?%slimit=%d", kind,
+    (void)snprintf(path, sizeof path, "/admin/v1/%ss?%s%slimit=%d", kind,
+ get_shows_status(cli, kind) ? "status=true&" : "",
                    strcmp(kind, "key") == 0 && cli->args.output == OUTPUT_TABLE ? "creator=true&"
                                                                                 : "",
                    CLI_PAGE);
@@ -247,7 +259,8 @@ static int get_one(struct cli *cli, const char *kind, const char *name, bool wit
                    enum output how)
 {
     static const struct table_column facts[] = {
-        {"kind", "kind", false}, {"name", "name", false}, {"revision", "revision", false}};
+        {"kind", "kind", false}, {"name", "name", false}, {"revision", "revision", false},
+ {"status.state", "status", false}, {"status.reason", "reason", false}};
     yyjson_val *item = NULL;
     struct titles_name found;
     struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
@@ -255,6 +268,8 @@ static int get_one(struct cli *cli, const char *kind, const char *name, bool wit
     const char *path = cli_path(cli, "/admin/v1/%ss/%s", kind, name);
 
     path = cli_param(cli, path, "quotas", with_quotas ? "true" : NULL);
+    path = cli_param(cli, path, "status",
+ how == OUTPUT_TABLE && get_shows_status(cli, kind) ? "true" : NULL);
     rc = rc != CLI_OK ? rc : cli_get(cli, path, &item);
     if (rc) {
         return rc;

@@ -571,12 +571,16 @@ static const struct table_column explain_facts[] = {
 
 static void explain_show(struct cli *cli, yyjson_val *record)
 {
+    static const struct table_column columns[] = {{"target", "TARGET", false},
+                                                  {"outcome", "OUTCOME", false},
+                                                  {"status", "STATUS", true},
+                                                  {"why", "WHY", false}};
+    yyjson_val *targets = yyjson_obj_get(record, "targets");
+
     cli_show_facts(cli, record, explain_facts, ARRAY_LEN(explain_facts));
-    if (cli->args.output == OUTPUT_TABLE &&
-        strstr(cli_text(record, "why", ""), "No provider was called.") != NULL) {
-        (void)fflush(stdout);
-        terminal_eprintf("note: Quorate selects a provider before it checks budgets and limits, so "
-                         "the record names it and counts an attempt. Nothing was sent to it.\n");
+    if (cli->args.output == OUTPUT_TABLE && yyjson_arr_size(targets) > 0) {
+        terminal_printf("\n");
+        cli_show(cli, targets, columns, ARRAY_LEN(columns));
     }
 }
 

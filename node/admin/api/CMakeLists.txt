@@ -1,6 +1,6 @@
 file(GLOB adapter RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS adapter/*.c)
 q_library(node_admin
-  PARTS adapter billing people records rights targets
+  PARTS adapter billing people records rights status targets
   SOURCES
     adjust.c api.c applies.c applies_find.c audit.c backups.c budget_alerts.c budgets.c call_input.c call_raft.c call_response.c
     cluster.c cluster_time.c coverage.c declare.c dependents.c dispatch.c events.c
@@ -15,8 +15,9 @@ q_library(node_admin
     people/tokens.c
     records/annotations.c records/batches.c records/dataset_export.c records/dataset_import.c records/datasets.c records/erase.c
     records/experiment_report.c records/experiment_traces.c records/experiments.c records/media.c records/queries.c
-    records/requests.c
+    records/requests.c records/targets.c
     rights/access.c rights/admin_set.c rights/auth.c rights/key_limits.c rights/misplaced.c rights/second_key.c rights/subtree.c
+    status/evaluator.c status/status.c
     targets/drill.c targets/incidents.c targets/limit_check.c targets/mcp.c targets/playground.c targets/providers.c targets/route_report.c
     targets/routes.c targets/transcribe.c
     ../advice/advice.c ../advice/advice_address.c ../advice/advice_alert.c ../advice/advice_brake.c

@@ -5,7 +5,9 @@
 
 #include "base/body/body.h"
 #include "node/admin/api/listing.h"
+#include "node/admin/api/status/status.h"
 #include "node/admin/self/entitlements.h"
+#include "node/admin/self/personal_key.h"
 #include "node/telemetry/model/statement.h"
 
 static void applies_write_text(struct jsonw *w, const char *key, struct slice text)
@@ -32,7 +34,8 @@ static void applies_write_rule(const struct applies_rule *r, struct jsonw *w)
     jsonw_kbool(w, "partial", r->is_partial);
 }
 
-static void applies_write_budget(const struct applies_rule *r, struct jsonw *w)
+static void applies_write_budget(const struct budget_report *report, const struct applies_rule *r,
+ struct jsonw *w)
 {
     const struct spec_budget *b = &r->spec.budget;
     const struct account_view *a = &r->account;
@@ -44,6 +47,7 @@ static void applies_write_budget(const struct applies_rule *r, struct jsonw *w)
     jsonw_kstr(w, "window", window_text(b->window.every, b->window.rolling_ms, window));
     jsonw_kbool(w, "prepaid", b->prepaid);
     jsonw_kbool(w, "refusing", r->is_refusing);
+    budgets_write_state(report, a, r->is_refusing, r->is_shown && r->has_account, w);
     if (!a->pending && a->resets_at_ms > 0) {
         budgets_time(w, "resets_at", a->resets_at_ms);
     }
@@ -73,14 +77,34 @@ static const struct applies_rule *applies_tightest(const struct applies *a)
     return NULL;
 }
 
+/* What the next request would meet. */
+static struct status applies_status(const struct applies *a, enum key_verdict verdict)
+{
+    const struct applies_rule *tightest = applies_tightest(a);
+    const char *state = personal_key_state(verdict);
+
+    if (verdict == KEY_TEAM_BLOCKED || (verdict == KEY_OK && a->spec.blocked)) {
+        return (struct status){"blocked", "the team is blocked"};
+    }
+    if (verdict != KEY_OK) {
+        return (struct status){state, arena_printf(a->arena, "the key%s is %s",
+                                                   a->has_ended_source ? " that it acts as" : "",
+                                                   state)};
+    }
+    if (tightest != NULL && tightest->is_refusing) {
+        return (struct status){"refusing", arena_printf(a->arena, "the budget %.*s is refusing",
+                                                        SLICE_FMT(tightest->name))};
+    }
+    return (struct status){state, NULL};
+}
+
 static void applies_write_state(const struct applies *a, enum key_verdict verdict, struct jsonw *w)
 {
-    static const char *const ended[KEY_TEAM_BLOCKED + 1] = {
-        [KEY_EXPIRED] = "expired", [KEY_REVOKED] = "revoked", [KEY_DISABLED] = "disabled"};
     const struct applies_rule *tightest = applies_tightest(a);
-    const char *otherwise = a->spec.blocked ? "blocked" : "active";
+    const struct status status = applies_status(a, verdict);
 
-    jsonw_kstr(w, "state", ended[verdict] != NULL ? ended[verdict] : otherwise);
+    status_write(status, w);
+    jsonw_kstr(w, "state", strcmp(status.state, "refusing") == 0 ? "active" : status.state);
     jsonw_kbool(w, "refusing", tightest != NULL && tightest->is_refusing);
     jsonw_kbool(w, "truncated", a->is_truncated);
 }
@@ -257,11 +281,63 @@ static bool applies_not_found(struct call *c, enum kind k, struct slice name)
     return false;
 }
 
+/* Sets a->key to @k, or to the key that a personal one acts as. That sets *@user too. */
+static enum key_verdict applies_set_key(struct applies *a, const struct view_key *k, int64_t now_ms,
+                                        struct slice *user)
+{
+    enum key_verdict verdict = view_key_of_id(a->view, k->id, now_ms, &k);
+
+    if (k->spec.personal.key.n > 0) {
+        *user = k->spec.personal.user;
+        if (verdict == KEY_OK) {
+            verdict = view_personal_source(a->view, k, now_ms, &k);
+            a->has_ended_source = verdict != KEY_OK;
+        }
+    }
+    a->key = *k;
+    return verdict;
+}
+
+/* The user beside the shared key @id is the one whom its client names. */
+static void applies_set_facts(struct applies *a, struct slice id, struct slice user)
+{
+    const struct slice bound =
+        slice_eq(a->key.id, id) && id.n > 0 ? view_personal_user(&a->key) : user;
+
+    a->facts = (struct view_facts){.user = bound.n > 0 ? bound : user,
+                                   .session = a->key.spec.pin_session,
+                                   .tags = a->key.spec.pin_tags,
+                                   .n_tags = a->key.spec.n_pin_tags};
+    a->facts.counted = view_user_counted(a->view, &a->key, &a->facts, bound, user, a->arena);
+}
+
+struct status applies_key_status(const struct status_report *r, struct slice id, struct arena *arena)
+{
+    struct applies a = {.report = &r->budgets, .view = r->view, .arena = arena};
+    const struct view_key *k = view_key_find(r->view, id);
+    struct slice user = SLICE("");
+    enum key_verdict verdict;
+    struct strmap partial;
+
+    if (k == NULL) {
+        return (struct status){"unknown", "this node has not loaded the key yet"};
+    }
+    verdict = applies_set_key(&a, k, r->now_ms, &user);
+    if (verdict == KEY_OK) {
+        (void)applies_set_team(&a, a.key.spec.team);
+        applies_set_facts(&a, id, user);
+        strmap_init(&partial);
+        applies_find_budgets(&a, &partial);
+        strmap_deinit(&partial);
+    }
+    return applies_status(&a, verdict);
+}
+
 /* Describes the requests that the call asks about. On false, the error response has been sent. */
 static bool applies_begin(struct call *c, struct applies *a, int64_t now_ms, enum key_verdict *ret)
 {
     const struct slice id = call_param(c, "key");
-    struct slice team = call_param(c, "team"), user = call_param(c, "user"), bound;
+    struct slice team = call_param(c, "team"), user = call_param(c, "user");
     const struct view_key *k = view_key_find(a->view, id);
     struct spec s;
 
@@ -274,13 +350,8 @@ static bool applies_begin(struct call *c, struct applies *a, int64_t now_ms, enu
         if (k == NULL || !subtree_lists(c, KIND_KEY, id)) {
             return applies_not_found(c, KIND_KEY, id);
         }
-        *ret = view_key_of_id(a->view, id, now_ms, &k);
-        if (k->spec.personal.key.n > 0) {
-            user = k->spec.personal.user;
-            *ret = *ret != KEY_OK ? *ret : view_personal_source(a->view, k, now_ms, &k);
-        }
-        a->key = *k;
-        team = k->spec.team;
+        *ret = applies_set_key(a, k, now_ms, &user);
+        team = a->key.spec.team;
     } else if (applies_read(a, KIND_USER, user, &s)) {
         if (!subtree_shows(c, KIND_USER, user)) {
             return applies_not_found(c, KIND_USER, user);
@@ -291,13 +362,7 @@ static bool applies_begin(struct call *c, struct applies *a, int64_t now_ms, enu
     if (!subtree_shows(c, KIND_TEAM, team) || !applies_set_team(a, team)) {
         return applies_not_found(c, KIND_TEAM, team);
     }
-    /* The user beside a shared key is the one whom its client names. */
-    bound = slice_eq(a->key.id, id) && id.n > 0 ? view_personal_user(&a->key) : user;
-    a->facts = (struct view_facts){.user = bound.n > 0 ? bound : user,
-                                   .session = a->key.spec.pin_session,
-                                   .tags = a->key.spec.pin_tags,
-                                   .n_tags = a->key.spec.n_pin_tags};
-    a->facts.counted = view_user_counted(a->view, &a->key, &a->facts, bound, user, a->arena);
+    applies_set_facts(a, id, user);
     return true;
 }
 
@@ -323,7 +388,6 @@ void applies_get(struct call *c)
         return;
     }
     applies_find(&a);
-    budgets_report_end(&report);
     jsonw_init_obj(&w, &c->out);
     applies_write_text(&w, "team", a.team);
     applies_write_text(&w, "org", a.spec.org);
@@ -331,7 +395,7 @@ void applies_get(struct call *c)
     applies_write_text(&w, "user", a.facts.user);
     jsonw_karr(&w, "budgets");
     for (size_t i = 0; i < a.budgets.n; i++) {
-        applies_write_budget(a.budgets.v[i], &w);
+        applies_write_budget(&report, a.budgets.v[i], &w);
     }
     jsonw_arr_end(&w);
     applies_write_limits(&a, &w);
@@ -346,6 +410,7 @@ void applies_get(struct call *c)
     applies_write_alerts(&a, &w);
     applies_write_state(&a, verdict, &w);
     jsonw_obj_end(&w);
+    budgets_report_end(&report);
     call_answer(c, 200);
 }
 
@@ -385,7 +450,7 @@ static bool applies_list_step(struct call *c)
         applies_write_state(&a, KEY_OK, w);
         if (applies_tightest(&a) != NULL) {
             jsonw_key(w, "budget");
-            applies_write_budget(applies_tightest(&a), w);
+            applies_write_budget(&l->report, applies_tightest(&a), w);
         }
         jsonw_obj_end(w);
         arena_deinit(&arena);

@@ -31,6 +31,7 @@ struct applies {
     struct view_key key;   /* Without an id, it stands for any key of the team. */
     struct slice team;     /* "" if there is none, or it is unknown. */
     struct spec_team spec; /* The team's. */
+    bool has_ended_source; /* The key is a personal one, and that which it acts as has ended. */
     struct view_facts facts;
     struct strmap *partial; /* If set, it collects the partial rules, and the result lacks them. */
     /* The result. Budgets are tightest first. */

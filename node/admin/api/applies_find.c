@@ -107,6 +107,7 @@ static void applies_read_account(const struct applies *a, struct applies_rule *r
     if (spec_is_child(r->name)) { /* A value that is idle, or new, has yet to follow its parent. */
         (void)fsm_each_read_account(f, r->name, &r->account);
     }
+    r->account.prepaid = b->prepaid;
     r->is_refusing = is_stored && stored.acct == r->account.acct
                          ? budgets_is_refusing(a->report, &r->account)
                          : b->mode == SPEC_MODE_HARD && applies_left(&r->account) <= 0;

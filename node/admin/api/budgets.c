@@ -20,6 +20,9 @@
 #include "raft/usage/budget_history.h"
 
 #define BUDGET_VALUES 100 /* How many values of a budget with `each` are listed by default. */
+/* A budget is running out from this share on, or if the forecast ends it within this time. */
+#define BUDGET_LOW_PERCENT 80
+#define BUDGET_SOON_MS     (24ll * 3600 * 1000)
 
 static void budget_note(struct budget_report *r, struct strmap *map, struct slice name, i128 v)
 {
@@ -216,6 +219,43 @@ void budgets_write_refusal(const struct budget_report *r, const struct account_v
     }
 }
 
+enum budget_state { /* The most urgent is last. */
+    BUDGET_IS_IDLE,
+    BUDGET_IS_OK,
+    BUDGET_IS_RUNNING_OUT,
+    BUDGET_IS_EXCEEDED,
+    BUDGET_IS_OUT_OF_CREDIT,
+    BUDGET_IS_REFUSING
+};
+static const char *const budget_states[] = {"idle",     "ok",            "running_out",
+                                            "exceeded", "out_of_credit", "refusing"};
+
+static enum budget_state budget_state(const struct budget_report *r, const struct account_view *a,
+                                      bool is_refusing, bool shows_amounts)
+{
+    const bool is_spent = shows_amounts && a->limit <= a->posted + a->presumed;
+    const int64_t ends_ms = a->acct != 0 ? ledger_forecast(r->fsm, a).runs_out_ms : 0;
+    const bool is_low = (!a->prepaid && budgets_percent(a) >= BUDGET_LOW_PERCENT) ||
+                        (ends_ms > 0 && ends_ms < fsm_now_ms(r->fsm) + BUDGET_SOON_MS);
+
+    if (a->prepaid && credit_suspended_ms(r->fsm) > 0) {
+        return BUDGET_IS_REFUSING;
+    }
+    if (a->prepaid && (is_refusing || is_spent)) {
+        return BUDGET_IS_OUT_OF_CREDIT;
+    }
+    if (is_refusing || is_spent) {
+        return is_refusing ? BUDGET_IS_REFUSING : BUDGET_IS_EXCEEDED;
+    }
+    return shows_amounts && is_low ? BUDGET_IS_RUNNING_OUT : BUDGET_IS_OK;
+}
+
+void budgets_write_state(const struct budget_report *r, const struct account_view *a,
+                         bool is_refusing, bool shows_amounts, struct jsonw *w)
+{
+    jsonw_kstr(w, "state", budget_states[budget_state(r, a, is_refusing, shows_amounts)]);
+}
+
 /* Returns when the budget was last edited, adjusted, overridden or reset. */
 int64_t budgets_changed_ms(const struct budget_report *r, const struct account_view *a)
 {
@@ -284,6 +324,7 @@ static void budget_json(const struct budget_report *r, const struct account_view
     budgets_time(w, "resets_at", a->pending ? 0 : a->resets_at_ms);
     budgets_time(w, "changed_at", budgets_changed_ms(r, a));
     budgets_write_refusal(r, a, w);
+    budgets_write_state(r, a, budgets_is_refusing(r, a), true, w);
     budget_nodes(r->fsm, w, a);
     jsonw_obj_end(w);
 }
@@ -338,6 +379,7 @@ struct budget_summary {
     struct spec spec;
     struct account_view at;
     size_t n, n_refusing;
+    enum budget_state state; /* The most urgent of its values. */
     i128 spent, doubt, ignored, presumed;
     /* The most used values so far are among these. There is room for twice @limit. */
     struct budget_value *top;
@@ -401,6 +443,8 @@ static void budget_summary_add(const struct budget_report *r, struct budget_summ
     }
     s->top[s->n_top] =
         (struct budget_value){a.acct, budgets_percent(&a), a.posted, budgets_is_refusing(r, &a)};
+    s->state =
+        (enum budget_state)i128_max(s->state, budget_state(r, &a, s->top[s->n_top].is_refusing, true));
     s->n_refusing += s->top[s->n_top++].is_refusing;
     s->n++;
     (void)fsm_account_alone(r->fsm, a.acct, &own); /* A user's linked accounts show each other's. */
@@ -416,6 +460,7 @@ static void budget_summary_totals(const struct budget_report *r, const struct bu
     const struct spec_budget *b = &s->spec.budget;
     const struct account_view unused = ledger_raise_unused(r->fsm, s->name, b);
     struct credit_budget totals = {.accounts = 0};
+    enum budget_state state = s->state;
     char window[WINDOW_TEXT_BYTES];
 
     jsonw_kslice(w, "name", s->name);
@@ -424,6 +469,8 @@ static void budget_summary_totals(const struct budget_report *r, const struct bu
     jsonw_kstr(w, "mode", spec_mode_name(b->mode));
     jsonw_kstr(w, "window", window_text(b->window.every, b->window.rolling_ms, window));
     if (b->prepaid) {
+        /* Customers run out of credit all the time, and the seller has nothing to fix. */
+        state = credit_suspended_ms(r->fsm) > 0 ? BUDGET_IS_REFUSING : BUDGET_IS_OK;
         (void)credit_budget_find(r->fsm, s->name, &totals);
         budget_credit_json(r, totals.credit - totals.charges - totals.presumed,
                            credit_pending_of_budget(r->fsm, s->name), w);
@@ -434,6 +481,7 @@ static void budget_summary_totals(const struct budget_report *r, const struct bu
     budget_doubt_json(s->doubt, s->ignored, b->unit, w);
     jsonw_ku64(w, "values", b->prepaid ? totals.accounts : s->n);
     jsonw_ku64(w, "refusing_values", s->n_refusing);
+    jsonw_kstr(w, "state", budget_states[state]);
 }
 
 /* Adds up one value, or once all are, writes one of the most used. */

@@ -34,6 +34,10 @@ bool budgets_is_refusing(const struct budget_report *r, const struct account_vie
 /* Writes that and its reason. @a is NULL for a budget that has no account yet. */
 void budgets_write_refusal(const struct budget_report *r, const struct account_view *a,
                            struct jsonw *w);
+/* Writes `state`, which is what lists and pages show. Without @shows_amounts it reveals no more
+ * than a refusal would. */
+void budgets_write_state(const struct budget_report *r, const struct account_view *a,
+                         bool is_refusing, bool shows_amounts, struct jsonw *w);
 int64_t budgets_changed_ms(const struct budget_report *r, const struct account_view *a);
 void budgets_follow(struct account_view *a, const struct spec_budget *spec);
 

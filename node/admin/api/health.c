@@ -1,10 +1,12 @@
 /* How every provider and model answers, by what all nodes told of the last ten seconds. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/admin/api/api_i.h"
+#include "node/admin/api/status/status.h"
 #include "node/admin/describe/budget_metrics.h"
 #include "node/gov/health/share.h"
 #include "node/gov/share_report.h"
@@ -176,6 +178,34 @@ static size_t health_sorted(struct call *c, uint64_t now_us, struct health_item 
     qsort(list, n, sizeof *list, health_by_name);
     *ret = list;
     return n;
+}
+
+/* A model that is out comes before one that is on its way back, paused, or out only here. */
+static int health_urgency(const char *word)
+{
+    return (strcmp(word, "ok") != 0) +
+           field_is_word("open probing silent degraded down", slice_str(word));
+}
+
+void health_find_providers(struct status_report *r)
+{
+    struct call *c = r->budgets.call;
+    struct health_item *list;
+    const size_t n = health_sorted(c, clock_mono_us(loop_clock(c->api->cfg.loop)), &list);
+
+    for (const struct health_item *it = list; it < list + n; it++) {
+        const struct status *worst = strmap_get(&r->known, breaker_provider(it->name));
+        struct status s = {it->row.word, NULL};
+
+        if (worst != NULL && health_urgency(s.state) <= health_urgency(worst->state)) {
+            continue;
+        }
+        if (health_urgency(s.state) > 0) {
+            s.reason = arena_printf(&c->arena, "%.*s is not healthy", SLICE_FMT(it->name));
+        }
+        (void)strmap_put(&r->known, breaker_provider(it->name), arena_dup(&c->arena, &s, sizeof s));
+    }
+    mem_free(list);
 }
 
 void health_status(struct call *c)

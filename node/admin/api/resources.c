@@ -20,6 +20,7 @@
 #include "node/admin/api/quotas.h"
 #include "node/admin/api/records/queries.h"
 #include "node/admin/api/relief.h"
+#include "node/admin/api/status/status.h"
 #include "node/admin/webhooks/hook_secret.h"
 #include "node/resources/omitted.h"
 #include "node/resources/ownership.h"
@@ -48,7 +49,8 @@ struct resource_export { /* Credentials are encrypted for the cluster that owns 
     uint8_t public_key[32];
 };
 
-static void resource_json(struct call *c, struct jsonw *w, const struct resource *r, bool warns)
+static void resource_json(struct call *c, struct jsonw *w, const struct resource *r, bool warns,
+ struct status_report *report)
 {
     struct buf spec;
 
@@ -76,6 +78,13 @@ static void resource_json(struct call *c, struct jsonw *w, const struct resource
         (void)provenance_get(&people, PROVENANCE_KEY, r->name, &p);
         people_write_creator(p.created_by, w);
     }
+    if (report != NULL) {
+        struct arena texts;
+
+        arena_init(&texts, NULL);
+        status_write(status_of(report, r, &texts), w);
+        arena_deinit(&texts);
+    }
     if (resource_has_quotas(c, r->kind)) {
         quotas_write(c, w, r->name);
     }
@@ -92,30 +101,39 @@ static void resource_ignore_others(struct call *c)
 {
     call_ignore(c, c->kind == KIND_TEAM ? "" : "quotas");
     call_ignore(c, c->kind == KIND_KEY ? "" : "creator");
+    call_ignore(c, status_exists(c->kind) ? "" : "status");
     call_ignore(c, subtree_has_team(c->kind) ? "" : "team");
 }
 
-void resources_get(struct call *c)
+static void resource_get(struct call *c, struct status_report *report)
 {
     struct resource r;
     struct jsonw w;
 
     if (!fsm_get(consensus_fsm(c->api->cfg.consensus), c->kind, c->wanted, &r) ||
         !subtree_shows(c, c->kind, c->wanted)) {
+        status_end(report);
         call_error(c, 404, "not_found", "The %s %.*s does not exist.", kind_name(c->kind),
                    SLICE_FMT(c->wanted));
         return;
     }
     resource_ignore_others(c);
     jsonw_init(&w, &c->out);
-    resource_json(c, &w, &r, (c->within.n == 0 || r.kind == KIND_KEY) && call_flag(c, "warnings"));
+    resource_json(c, &w, &r, (c->within.n == 0 || r.kind == KIND_KEY) && call_flag(c, "warnings"), report);
+    status_end(report);
     c->revision = r.revision;
     call_answer(c, 200);
+}
+
+void resources_get(struct call *c)
+{
+    status_begin(c, resource_get);
 }
 
 struct resource_list {
     struct listing listing;
     enum kind kind;
+    struct status_report *report; /* NULL unless the call asks for statuses. */
     struct resource at;
     char past[NAME_BYTES_MAX + 1];
 };
@@ -133,7 +151,7 @@ static bool resource_list_next(struct call *c, struct resource_list *l)
     } else if ((subtree_has_team(l->kind) ? subtree_lists : subtree_shows)(c, l->kind,
                                                                            l->at.name) &&
                page_take(&l->listing.page, l->at.name)) {
-        resource_json(c, &l->listing.w, &l->at, false);
+        resource_json(c, &l->listing.w, &l->at, false, l->report);
     }
     return !l->listing.page.more;
 }
@@ -143,18 +161,26 @@ static bool resource_list_step(struct call *c)
     return resource_list_next(c, CONTAINER_OF(c->listing, struct resource_list, listing));
 }
 
-static void resource_run_list(struct call *c)
+static void resource_list_end(struct call *c)
+{
+    status_end(CONTAINER_OF(c->listing, struct resource_list, listing)->report);
+    listing_close(c);
+}
+
+static void resource_list(struct call *c, struct status_report *report)
 {
     struct resource_list *l = arena_zalloc(&c->arena, sizeof *l);
 
     if (!page_begin(c, NAME_BYTES_MAX, &l->listing.page)) {
+        status_end(report);
         return;
     }
+    l->report = report;
     l->kind = c->kind;
     l->at.name = l->listing.page.after;
     listing_open(c, &l->listing);
     if (!resource_has_quotas(c, l->kind)) {
-        listing_start(c, &l->listing, resource_list_step, listing_close);
+        listing_start(c, &l->listing, resource_list_step, resource_list_end);
         return;
     }
     /* What teams use of their quotas is known only on this thread. */
@@ -164,6 +190,11 @@ static void resource_run_list(struct call *c)
     page_end(&l->listing.page, &l->listing.w);
     jsonw_obj_end(&l->listing.w);
     call_answer(c, 200);
+}
+
+static void resource_run_list(struct call *c)
+{
+    status_begin(c, resource_list);
 }
 
 /* Credentials leave the cluster: that is on record before it is done. */

@@ -190,17 +190,24 @@ struct slice personal_key_spec(const struct self_world *w, const struct self_cal
     return text;
 }
 
+const char *personal_key_state(enum key_verdict v)
+{
+    static const char *const states[] = {
+        [KEY_OK] = "active",       [KEY_MALFORMED] = "unknown", [KEY_UNKNOWN] = "unknown",
+        [KEY_EXPIRED] = "expired", [KEY_REVOKED] = "revoked",   [KEY_DISABLED] = "disabled",
+        [KEY_TEAM_BLOCKED] = "blocked"};
+
+    return states[v];
+}
+
+/* The view may still lack a key that has just been created. */
 static const char *personal_key_status(const struct self_world *w, const struct personal_key *k)
 {
-    const struct view_key own = {.id = k->name, .spec = k->spec}, *source;
+    const struct view_key own = {.id = k->name, .spec = k->spec}, *found;
+    const enum key_verdict v = view_key_of_id(w->view, k->name, w->now_ms, &found);
 
-    if (k->spec.expires_ms > 0 && k->spec.expires_ms <= w->now_ms) {
-        return "expired";
-    }
-    if (k->spec.revoked || k->spec.disabled) {
-        return k->spec.revoked ? "revoked" : "disabled";
-    }
-    return view_personal_source(w->view, &own, w->now_ms, &source) == KEY_OK ? "active" : "revoked";
+    return personal_key_state(
+        v != KEY_OK && v != KEY_UNKNOWN ? v : view_personal_source(w->view, &own, w->now_ms, &found));
 }
 
 void personal_keys_write(const struct self_world *w, const struct self_caller *who,

@@ -43,5 +43,7 @@ void personal_keys_write(const struct self_world *w, const struct self_caller *w
 
 /* Returns whether @person has a personal key under any of their names. */
 bool personal_keys_exist(const struct self_world *w, struct slice person);
+/* Returns the word for any key with the verdict @v, such as "revoked". */
+const char *personal_key_state(enum key_verdict v);
 
 #endif /* NODE_ADMIN_SELF_PERSONAL_KEY_H_ */

@@ -1,5 +1,7 @@
 #include "node/admin/webhooks/incident_event.h"
 
+#include <ctype.h>
+
 #include "base/check.h"
 #include "base/money.h"
 #include "base/spec/field.h"
@@ -60,7 +62,7 @@ static void incident_words_symptom(yyjson_val *symptom, struct buf *out)
     incident_words_member(symptom, "region", " in region ", out);
 }
 
-static void incident_words_traffic(yyjson_val *incident, struct buf *out)
+static void incident_words_traffic(yyjson_val *incident, bool has_counts, struct buf *out)
 {
     const bool is_over = yyjson_obj_get(incident, "until") != NULL;
     yyjson_val *diverted = yyjson_obj_get(incident, "diverted"), *item;
@@ -80,7 +82,7 @@ static void incident_words_traffic(yyjson_val *incident, struct buf *out)
         const struct slice count = field_text(yyjson_obj_get(item, "requests"));
 
         incident_words_member(item, "target", i > 0 ? ", " : "", out);
-        if (is_over) {
+        if (is_over || has_counts) {
             buf_printf(out, " (%.*s request%s)", SLICE_FMT(count),
                        slice_eq(count, SLICE("1")) ? "" : "s");
         }
@@ -92,9 +94,13 @@ static const char *incident_words_state(yyjson_val *incident)
 {
     const struct slice reason = incident_member(incident, "reason");
 
+    if (reason.n == 0 && yyjson_obj_get(incident, "until") == NULL) {
+        return " has an incident: ";
+    }
     if (reason.n == 0) {
-        return yyjson_obj_get(incident, "until") != NULL ? " is recovering from an incident: "
-                                                         : " has an incident: ";
+        return slice_eq(incident_member(incident, "state"), SLICE("open"))
+                   ? " has served no request since an incident: "
+                   : " is recovering from an incident: ";
     }
     if (slice_eq(reason, SLICE("recovered"))) {
         return " has recovered from an incident: ";
@@ -103,13 +109,11 @@ static const char *incident_words_state(yyjson_val *incident)
                                               : " is unused, which ends its incident: ";
 }
 
-void incident_event_text(yyjson_val *incident, struct buf *out)
+static void incident_words_affected(yyjson_val *incident, struct buf *out)
 {
     yyjson_val *affected = yyjson_obj_get(incident, "affected"), *item;
     size_t i, n;
 
-    incident_words_member(incident, "provider", "Provider ", out);
-    buf_add_str(out, incident_words_state(incident));
     yyjson_arr_foreach(affected, i, n, item)
     {
         if (i == INCIDENT_NAMED_MAX) {
@@ -119,11 +123,34 @@ void incident_event_text(yyjson_val *incident, struct buf *out)
         buf_add_str(out, i > 0 ? ", " : "");
         incident_words_symptom(item, out);
     }
+}
+
+void incident_event_describe(yyjson_val *incident, struct buf *out)
+{
+    const size_t start = out->n;
+
+    incident_words_affected(incident, out);
+    buf_add_u8(out, '.');
+    if (start < out->n) {
+        out->p[start] = (char)toupper((unsigned char)out->p[start]);
+    }
+    incident_words_traffic(incident, true, out);
+    if (slice_eq(incident_member(incident, "state"), SLICE("open")) &&
+        yyjson_obj_get(incident, "until") != NULL) {
+        buf_add_str(out, " No request has succeeded since.");
+    }
+}
+
+void incident_event_text(yyjson_val *incident, struct buf *out)
+{
+    incident_words_member(incident, "provider", "Provider ", out);
+    buf_add_str(out, incident_words_state(incident));
+    incident_words_affected(incident, out);
     incident_words_time(incident, "since",
                         yyjson_obj_get(incident, "until") != NULL ? ", from " : ", since ", out);
     incident_words_time(incident, "until", " to ", out);
     buf_add_u8(out, '.');
-    incident_words_traffic(incident, out);
+    incident_words_traffic(incident, false, out);
 }
 
 bool incident_event_covers(uint32_t events, const struct event_view *e)

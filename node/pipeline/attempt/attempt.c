@@ -19,6 +19,7 @@
 #include "node/pipeline/attempt/prepare/repair.h"
 #include "node/pipeline/attempt/upstream/late_outcome.h"
 #include "node/pipeline/call/queue.h"
+#include "node/pipeline/call/skipped.h"
 #include "node/pipeline/request/offload/borrow.h"
 #include "node/pipeline/request/offload/pure_job.h"
 #include "node/pipeline/request/own_token.h"
@@ -330,6 +331,7 @@ enum step_result attempt_start(struct call *call, struct candidate c)
         r->record->chosen = c.why;
     } else {
         record_retry(r->record, r->arena, call->last_error.code, loop_now_us(r->worker->loop));
+        call_note_failover(call);
         record_why(r->record, "Then tried %.*s/%.*s%.*s (%s).", SLICE_FMT(c.provider->name),
                    SLICE_FMT(c.model), SLICE_FMT(route_variant_of(&c)), c.why);
         r->log.route_targets = r->log.share = SLICE("");

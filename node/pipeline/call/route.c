@@ -7,6 +7,7 @@
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/call/queue.h"
 #include "node/pipeline/call/restricted.h"
+#include "node/pipeline/call/skipped.h"
 #include "node/pipeline/request/authorized.h"
 #include "node/pipeline/request/egress.h"
 #include "node/pipeline/request/own_token.h"
@@ -339,18 +340,10 @@ static bool route_restrict(struct req *r, struct route_notes *notes)
 
 static void route_record_avoided(struct req *r, const struct candidate *c, uint64_t now_us)
 {
-    static const char *const reasons[] = {
-        [HEALTH_FINE] = "probe",          [HEALTH_PROBE] = "probe",
-        [HEALTH_ILL] = "circuit_breaker", [HEALTH_COOLING] = "cooldown",
-        [HEALTH_SILENT] = "silence",      [HEALTH_DEGRADED] = "degraded"};
-    const struct record_attempt avoided = {.provider = arena_strdup(r->arena, c->provider->name),
-                                           .model = arena_strdup(r->arena, c->model),
-                                           .code = reasons[c->way]};
-
-    r->log.avoided = arena_dup(r->arena, &avoided, sizeof avoided);
+    call_note_avoided(call_of(r), c);
     if (c->way == HEALTH_SILENT || c->way == HEALTH_DEGRADED) {
-        record_why(r->record, "%s/%s %s, so other targets came first.", avoided.provider,
-                   avoided.model,
+        record_why(r->record, "%s/%s %s, so other targets came first.", r->log.avoided->provider,
+ r->log.avoided->model,
                    c->way == HEALTH_SILENT ? "is silent"
                    : route_is_out_for_all(&call_of(r)->plan, c, now_us)
                        ? "is degraded"

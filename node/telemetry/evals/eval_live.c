@@ -152,6 +152,7 @@ static void live_store(struct live *s, struct row score)
         score.kind = ROW_EVENT;
         score.id = slice_str(arena_join(&s->arena, SLICE("failed-"), s->id));
         score.name = SLICE("evaluator failed");
+        score.meta = jsonw_single(&s->arena, "evaluator", s->judge.name);
         score.why = slice_str(
             arena_printf(&s->arena, "%.*s: %.*s", SLICE_FMT(s->judge.name), SLICE_FMT(score.why)));
     }

@@ -11,6 +11,8 @@
 /* The metadata key that lists a request's attempts before the last, each with provider, model,
  * error and end_us. */
 #define EXPORT_ATTEMPTS "quorate.attempts"
+/* The same for the targets that were not tried because of their health. */
+#define EXPORT_SKIPPED "quorate.skipped"
 
 enum export_names { EXPORT_GEN_AI, EXPORT_OPENINFERENCE, EXPORT_LANGFUSE };
 

@@ -96,7 +96,7 @@ test('what applies', async (t) => {
     assert.match(out, /^lab +- +\d+ +refusing +2 +2 requests in all$/m);
     assert.match(out, /^free +- +\d+ +active +- +none$/m);
     assert.deepEqual(Object.keys(JSON.parse((await c.ctl('get', 'teams', '-o', 'json')).out)[0]), ['kind', 'name', 'spec', 'revision']);
-    assert.match((await c.ctl('describe', 'key', 'labs', '-o', 'wide')).out, /Requests are refused: a budget below is refusing\.\n\nBUDGET.*\nlab /);
+    assert.match((await c.ctl('describe', 'key', 'labs', '-o', 'wide')).out, /Requests are refused: the budget lab is refusing\.\n\nBUDGET.*\nlab /);
     await c.apply(budget('lab', { team: 'lab' }, 100));
     assert.equal((await c.admin('GET', 'status/teams?team=lab')).items[0].refusing, false);
     const page = await c.admin('GET', 'status/teams?limit=2');

@@ -149,7 +149,7 @@ test('a refusal names the amounts, the largest part and the cure', async () => {
   const fee = await greet(key, 'xai/fee');
   await explained(fee, /^(?!.*largest part)/, /largest part is 3 USD for the prompt and the model's fee per request\./);
   assert.match((await recordOf(fee)).why, /No provider was called\.$/);
-  assert.match((await cluster.ctl('explain', fee.headers['x-request-id'])).err, /counts an attempt\. Nothing was sent/);
+  await cluster.until('it is explained', async () => /^xai\/fee +skipped /m.test((await cluster.ctl('explain', fee.headers['x-request-id'])).out));
   refused(await greet(key, 'openrouter/openrouter/auto'), 429, /A router counts as the most expensive model.*set allowance/);
   refused(await greet(key, 'xai/endless'), 400, /no known limit.*or allowance on the budget/);
 });

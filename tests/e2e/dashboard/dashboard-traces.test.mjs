@@ -237,10 +237,10 @@ test('a request shows its attempts, guardrail findings and content, but no crede
   await p.tab.getByRole('heading', { name: ids.rescued }).waitFor();
   await region('Output').getByText(/Are you there\? Write to <EMAIL_/).waitFor();
   await region('Input').getByText(/Are you there/).waitFor();
-  const attempts = await region('Attempts').getByRole('listitem').allTextContents();
-  assert.match(attempts[0], /broken\/broken503.*over <b>capacity/);
+  const attempts = await region('Targets').getByRole('listitem').allTextContents();
+  assert.match(attempts[0], /broken\/brokenfailed: 503.*over <b>capacity/);
   assert.match(attempts.find((text) => text.includes('leaky')), /It returned status 503$/);
-  assert.match(attempts.at(-1), /sim\/echo200/);
+  assert.match(attempts.at(-1), /sim\/echoserved: 200/);
   assert.match(await region('Guardrail findings').textContent(), /Redactedemailin the request, at messages\.0no-email/);
   const record = JSON.stringify(await cluster.admin('GET', `requests?id=${ids.rescued}&content=1`));
   assert.doesNotMatch(record, /sk-test|anna@/);
@@ -259,6 +259,8 @@ test('a request that a budget refused is not credited to the provider, and links
   assert.deepEqual(await cells('Status', 'Model', 'Served by'), ['429Not enough budget', 'sim/echo', '–']);
   await rows().getByRole('link').click();
   await panel().getByRole('alert').getByRole('link', { name: 'nothing' }).waitFor();
+  await panel().getByRole('tab', { name: 'Content' }).click();
+  await p.sees('This request did not reach a provider');
 });
 
 test('a user links to their sessions, and a session reads as a chat without its history', { skip }, async () => {

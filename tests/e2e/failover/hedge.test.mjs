@@ -124,6 +124,7 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       assert.deepEqual([from, row.provider, row.diverted_from, Number(row.cost_usd)], ['b', 'late-b', 'late-a/m', COST]);
       const { out } = await Object.assign(Object.create(c), { nodes: [n2] }).ctl('explain', id);
       assert.match(out, /diverted from +late-a\/m/);
+      assert.match(out, /^late-a\/m +raced .* hedged\nlate-b\/m +served +200 +-\n$/m);
       assert.match(row.why, RegExp(`late-a: .* hedged.*late-b had output first.* ${id}.race1`));
       job.answer();
       const [rest] = await w.rows('requests', 'name=race', 1);
@@ -308,6 +309,7 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       const { id, provider } = await jobs[0].result, [row] = await w.rows('requests', `id=${id}`, 1);
       assert.deepEqual([provider, row.provider, row.diverted_from, Number(row.cost_usd)], ['race-a', 'race-a', undefined, COST]);
       assert.deepEqual((await c.admin('GET', `requests/${id}`)).failures.map((f) => `${f.attempt} ${f.provider}`), ['2 race-b']);
+      assert.deepEqual(row.targets.map((one) => `${one.target} ${one.outcome}`), ['race-a/m served', 'race-b/m raced']);
       assert.deepEqual((await w.rows('requests', 'name=race', 3)).map((r) => r.provider), Array(3).fill('race-b'));
       const attempts = await w.rows('attempts', 'model_asked=race', 6);
       assert.deepEqual([...new Set(attempts.map((a) => `${a.provider} ${a.id.at(-1)} ${a.status}`))].sort(), ['race-a 1 200', 'race-b 2 200']);

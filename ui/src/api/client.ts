@@ -5,7 +5,8 @@ import { authHeaders, rejectLogin } from './session';
 
 export interface Paged<T> { items: T[]; next?: string }
 // `read_only` is set for the admin or developer of a team who cannot change it.
-export interface Resource<Spec> { kind: string; name: string; spec: Spec; revision: number; read_only?: boolean }
+export interface Status { state: string; reason?: string }
+export interface Resource<Spec> { kind: string; name: string; spec: Spec; revision: number; read_only?: boolean; status?: Status }
 
 // Builds a path such as 'budgets/NAME/status?stale=true' and escapes its parts. Empty parameters are left out.
 export function apiPath(parts: string[], params: Record<string, string | number | undefined> = {}): string {

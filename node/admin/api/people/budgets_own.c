@@ -74,6 +74,11 @@ static void budget_own_json(const struct call *c, struct budget_report *r,
     budgets_time(w, "resets_at", a.pending ? 0 : a.resets_at_ms);
     budgets_time(w, "changed_at", has_account ? budgets_changed_ms(r, &a) : 0);
     budgets_write_refusal(r, has_account ? &a : NULL, w);
+    a.prepaid = spec->prepaid;
+    budgets_write_state(r, &a,
+                        has_account ? budgets_is_refusing(r, &a)
+                                    : spec->mode == SPEC_MODE_HARD && a.limit <= 0,
+                        b->shows_amounts, w);
     if (b->shows_amounts) {
         budgets_amount(w, "limit", a.limit, a.unit);
         budgets_amount(w, "spent", a.posted, a.unit);

@@ -101,7 +101,7 @@ static void export_deinit(struct call *c)
     trace_query_end(&CALL_STATE(c, export_call)->page);
 }
 
-static void export_begin(struct call *c)
+static void dataset_export_begin(struct call *c)
 {
     c->state.deinit = export_deinit;
     c->state.on_close = export_on_close;
@@ -119,6 +119,6 @@ void dataset_export(struct call *c)
             (struct export_call){.call = c,
                                  .team = spec.dataset.team,
                                  .is_csv = slice_eq(call_param(c, "format"), SLICE("csv"))};
-        call_stream(c, export_begin);
+        call_stream(c, dataset_export_begin);
     }
 }

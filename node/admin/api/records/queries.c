@@ -50,6 +50,7 @@ void queries_write_row(const struct call *c, struct jsonw *w, const struct row *
 
     if (queries_may_see_content(c, r.team)) {
         row_json(w, row, content);
+        queries_write_targets(row, true, w);
         return;
     }
     r.input = r.why = r.events = r.links = r.failures = r.findings = r.details = SLICE("");
@@ -58,6 +59,7 @@ void queries_write_row(const struct call *c, struct jsonw *w, const struct row *
     r.output = is_figure ? r.output : SLICE("");
     r.meta = queries_public_meta(row);
     row_json(w, &r, content);
+    queries_write_targets(row, false, w);
     jsonw_reopen(w);
     jsonw_kbool(w, "content_hidden", true);
     jsonw_obj_end(w);

@@ -17,6 +17,8 @@ bool queries_may_see_content(const struct call *c, struct slice team);
 struct slice queries_public_meta(const struct row *r);
 /* Writes @row as the caller may see it. */
 void queries_write_row(const struct call *c, struct jsonw *w, const struct row *row, bool content);
+/* Adds `targets` to the record that @w has just written, unless its first target has served it. */
+void queries_write_targets(const struct row *r, bool shows_texts, struct jsonw *w);
 /* Returns a query of the records that the caller may see. It stops if the client leaves. */
 struct trace_query queries_prepare(struct call *c, void (*done)(struct trace_query *q));
 

@@ -302,7 +302,7 @@ static void requests_recalled(struct records_query *a)
     search_merge(&answer, 1, 1, &c->arena, &page);
     if (page.n > 0) {
         jsonw_init(&w, &c->out);
-        row_json(&w, &page.rows[0], true);
+        queries_write_row(c, &w, &page.rows[0], true);
         (void)json_parse_wrapped(buf_slice(&c->out), &row, NULL);
         buf_clear(&c->out);
     }

@@ -2,7 +2,15 @@
 #include "base/text/split.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/targets/route_report.h"
+#include "node/admission/admission.h"
+#include "node/gov/view/models/view_rates.h"
+#include "node/gov/view/people/view_personal.h"
+#include "node/gov/view/view_rules.h"
 #include "node/policy/routing/route.h"
+#include "node/policy/routing/route_terms.h"
+
+#define ROUTES_OUTPUT_TOKENS 1024 /* Any limit will do: without one, the client can add it. */
+#define ROUTES_BUDGETS_MAX   1000
 
 struct routes_query { /* The hypothetical request that the query describes. */
     struct view_key key;
@@ -74,6 +82,100 @@ static bool routes_read(struct call *c, const struct view *v, struct routes_quer
         return false;
     }
     return routes_key(c, v, &ret->key);
+}
+
+/* Whether the hard budgets in @budgets would refuse @to, because its cost has no bound. */
+static enum admission_verdict routes_admit(struct arena *a, const struct route_request *q,
+                                           const struct candidate *to,
+                                           const struct view_path *budgets)
+{
+    const struct spec_ratecard *card =
+        view_card_find(q->view, q->key, view_personal_user(q->key), q->facts);
+    const struct spec_model *m = view_model_find(q->view, to->provider->name, to->model, q->wall_ms);
+    const struct chat_facts chat = {.max_output = ROUTES_OUTPUT_TOKENS, .n = 1};
+    struct admission x = {
+        .in = {.to = {q->view, to->provider, to->model, to->dialect, m},
+               .tariff = route_has_tariff(to, card) ? route_tariff(to, card, m, a) : NULL,
+               .key = q->key,
+               .budgets = budgets,
+               .chat = &chat,
+               .is_chat = true,
+               .generates_text = true},
+        .arena = a,
+        .hard = budgets->hard_bounds};
+    struct chat_tools tools = {.hidden_tokens = 0};
+
+    if (!admission_needs_bound(&x)) {
+        return ADMISSION_OK;
+    }
+    (void)admission_measure(&x, -1);
+    return admission_bound(&x, &tools);
+}
+
+static bool routes_has_hard_budget(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    size_t n = 0;
+    struct spec s;
+
+    for (struct resource r = {0}; n++ < ROUTES_BUDGETS_MAX && fsm_next(f, KIND_BUDGET, &r);) {
+        if (spec_parse(KIND_BUDGET, r.name, r.spec, &c->arena, &s, NULL) == 0 &&
+            s.budget.mode == SPEC_MODE_HARD && s.budget.unit == UNIT_USD) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns why a request would skip @to, or NULL. */
+static const char *routes_obstacle(struct call *c, const struct route_request *q,
+                                   const struct candidate *to)
+{
+    enum admission_verdict verdict;
+    struct view_rules rules;
+    struct view_path path;
+
+    (void)view_rules_find(q->view, q->key, q->facts, to->provider->name, to->model, KIND_BUDGET,
+                          &rules);
+    view_path_clear(&path);
+    for (size_t i = 0; i < rules.n && i < PATH_BUDGETS_MAX; i++) {
+        view_path_append(&path, rules.v[i].of);
+    }
+    verdict = routes_admit(&c->arena, q, to, &path);
+    if (verdict == ADMISSION_OK || !admission_tries_next(verdict)) {
+        return NULL;
+    }
+    return verdict == ADMISSION_NO_PRICE ? "it has no price, which a hard budget needs"
+                                         : "its cost has no bound, which a hard budget needs";
+}
+
+/* Takes those out of @p that an attempt would skip. Without a team, it is not known whether a hard
+ * budget applies. */
+static void routes_skip_unbounded(struct call *c, const struct route_request *q,
+                                  struct route_plan *p)
+{
+    const bool may_be_hard = q->key->spec.team.n == 0 && routes_has_hard_budget(c);
+    struct route_notes *notes = q->notes;
+    size_t n = 0;
+
+    for (struct candidate *to = p->candidates; to < p->candidates + p->n; to++) {
+        const char *obstacle = routes_obstacle(c, q, to);
+
+        if (obstacle == NULL && may_be_hard && to->why != NULL &&
+            view_model_find(q->view, to->provider->name, to->model, q->wall_ms) == NULL) {
+            to->why = arena_printf(&c->arena, "%s, but skipped under a hard budget: it has no price",
+                                   to->why);
+        }
+        if (obstacle == NULL) {
+            p->candidates[n++] = *to;
+        } else if (notes->n < ARRAY_LEN(notes->of)) {
+            notes->of[notes->n++] = (struct route_note){
+                arena_printf(&c->arena, "%.*s/%.*s%.*s", SLICE_FMT(to->provider->name),
+                             SLICE_FMT(to->model), SLICE_FMT(route_variant_of(to))),
+                arena_printf(&c->arena, "skipped: %s", obstacle)};
+        }
+    }
+    p->n = n;
 }
 
 static void routes_write(struct call *c, const struct route_notes *notes)
@@ -152,6 +254,7 @@ void routes_explain(struct call *c)
                    SLICE_FMT(c->wanted));
         return;
     }
+    routes_skip_unbounded(c, &q, &plan);
     route_preview_health(&plan, gov_health_of(c->api->cfg.gov), q.now_us);
     route_explain(&plan, notes);
     routes_write(c, notes);

@@ -293,6 +293,9 @@ void attempt_record_failure(struct attempt *a, const char *code, const char *rea
     if (variant.n > 0) {
         jsonw_kslice(&w, "variant", variant);
     }
+    if (a->sm.state == ATTEMPT_RESERVING) {
+        jsonw_kbool(&w, "skipped", true);
+    }
     jsonw_ki64(&w, "status", a->upstream.status);
     jsonw_kstr(&w, "code", code);
     if (at == all.n) {

@@ -7,6 +7,8 @@
 
 /* The code of a call that the gateway closed before any content. */
 #define HELD_ROW_UNANSWERED "unanswered"
+/* The end of an entry in req_log.avoided that stands for no attempt. */
+#define HELD_ROW_NEVER_US UINT64_MAX
 /* The code and the reason of a request whose client left without a response from a failing
  * provider. */
 #define HELD_ROW_REQUEST_UNANSWERED "upstream_unanswered"

@@ -235,14 +235,50 @@ static void row_attempts(struct jsonw *w, const struct record_attempt *a)
     jsonw_arr_end(w);
 }
 
-static void row_meta(const struct req *r, const struct record_attempt *earlier, struct buf *out)
+static bool row_was_tried(const struct record *rec, const struct record_attempt *t)
+{
+    bool was = strcmp(rec->provider, t->provider) == 0 && strcmp(rec->model, t->model) == 0;
+
+    for (const struct record_attempt *a = rec->earlier; a != NULL && !was; a = a->next) {
+        was = strcmp(a->provider, t->provider) == 0 && strcmp(a->model, t->model) == 0;
+    }
+    return was;
+}
+
+static void row_skipped(struct jsonw *w, const struct req *r)
+{
+    size_t n = 0;
+
+    for (const struct record_attempt *a = r->log.avoided; a != NULL; a = a->next) {
+        if (a->end_us != HELD_ROW_NEVER_US || row_was_tried(r->record, a)) {
+            continue;
+        }
+        if (n++ == 0) {
+            jsonw_karr(w, EXPORT_SKIPPED);
+        }
+        jsonw_obj(w);
+        jsonw_kstr(w, "provider", a->provider);
+        jsonw_kstr(w, "model", a->model);
+        jsonw_kstr(w, "error", a->code);
+        jsonw_obj_end(w);
+    }
+    if (n > 0) {
+        jsonw_arr_end(w);
+    }
+}
+
+/* The row of one call has only the tags. */
+static void row_meta(const struct req *r, bool is_request, struct buf *out)
 {
     struct jsonw w;
 
     jsonw_init(&w, out);
     jsonw_obj(&w);
-    if (earlier != NULL) {
-        row_attempts(&w, earlier);
+    if (is_request && r->record->earlier != NULL) {
+        row_attempts(&w, r->record->earlier);
+    }
+    if (is_request && r->log.avoided != NULL) {
+        row_skipped(&w, r);
     }
     for (size_t i = 0; i < req_counted(r)->n_tags; i++) {
         jsonw_key_slice(&w, req_counted(r)->tags[i].key);
@@ -306,7 +342,7 @@ static void row_write_calls(struct req *r, const struct row *request, struct lis
 
     buf_init(&meta, META_BYTES);
     if (req_counted(r)->n_tags > 0) {
-        row_meta(r, NULL, &meta);
+        row_meta(r, false, &meta);
     }
     LIST_EACH (it, rivals) {
         row_hold_rival(r, request, buf_slice(&meta), LIST_ENTRY(it, struct req_late_cost, peers));
@@ -368,7 +404,7 @@ static void row_name_diversion(struct req *r, struct row *row)
 }
 
 /* A request that the gateway refused says nothing about the target that was chosen for it. */
-static void row_name_called(const struct record *rec, struct row *row)
+static void req_name_called(struct record *rec)
 {
     const struct record_call *last = rec->calls;
 
@@ -376,8 +412,11 @@ static void row_name_called(const struct record *rec, struct row *row)
         strstr(rec->code, "upstream") != NULL) {
         return;
     }
-    row->provider = last != NULL ? slice_str(last->provider) : SLICE("");
-    row->model = last != NULL ? slice_str(last->model) : row->model;
+    rec->provider[0] = 0;
+    if (last != NULL) {
+        (void)slice_copy_str(slice_str(last->provider), rec->provider, sizeof rec->provider);
+        (void)slice_copy_str(slice_str(last->model), rec->model, sizeof rec->model);
+    }
 }
 
 /* A request that the gateway refused has no content, so it is not worth a hash. */
@@ -458,9 +497,6 @@ static void row_write(struct req *r, struct list *rivals)
     if (r->log.route_targets.n > 0 && !r->log.cache_hit && rec->code[0] == 0) {
         row.route_targets = r->log.route_targets;
     }
-    if (rec->failures.n > 0) {
-        row_name_called(rec, &row);
-    }
     if (r->log.avoided != NULL || rec->earlier != NULL) {
         row_name_diversion(r, &row);
     }
@@ -478,12 +514,12 @@ static void row_write(struct req *r, struct list *rivals)
     if (rec->calls != NULL) {
         row_write_calls(r, &row, rivals);
     }
-    if (req_counted(r)->n_tags == 0 && rec->earlier == NULL) {
+    if (req_counted(r)->n_tags == 0 && rec->earlier == NULL && r->log.avoided == NULL) {
         row_send(r, &row);
         return;
     }
     buf_init(&meta, META_BYTES);
-    row_meta(r, rec->earlier, &meta);
+    row_meta(r, true, &meta);
     row.meta = buf_slice(&meta);
     row_send(r, &row);
     buf_deinit(&meta);
@@ -607,6 +643,9 @@ void req_write_log(struct req *r)
     if (!req_is_unlogged(r)) {
         if (rec->status >= 400 && r->caller.key != NULL && r->caller.key->child != NULL) {
             req_note_child_refusal(r);
+        }
+        if (rec->failures.n > 0) {
+            req_name_called(rec);
         }
         record_ring_add(&r->worker->records, rec);
         if (r->worker->rows.to != NULL) {

@@ -11,7 +11,7 @@ import { HistoryChart } from './HistoryChart';
 import { countsCost, describeMatch, matchOf } from './scope';
 import { Spenders } from './Spenders';
 import {
-  BudgetSpec, BudgetStatus, forecastBasis, forecastFigure, healthOf, perWindow, presumedNote, runsOut, shareOf, useRefusals,
+  BudgetSpec, BudgetStatus, forecastBasis, forecastFigure, healthOf, perWindow, presumedNote, runsOut, shareOf,
 } from './status';
 import { Changes, NodeCredits, PastWindows } from './tables';
 import { History } from './useSpending';
@@ -144,8 +144,7 @@ function SingleBudget({ name, resource }: { name: string; resource: Remote<Resou
   const spec = resource.data?.spec;
   const status = useApi<BudgetStatus>(spec ? apiPath(['budgets', name, 'status']) : null, { every: 3000 });
   const past = useApi<History>(status.data ? apiPath(['budgets', name, 'history']) : null);
-  const refusals = useRefusals();
-  const health = status.data && healthOf(status.data, refusals);
+  const health = status.data && healthOf(status.data);
   const isRefusing = health?.tone === 'bad';
   const owner = spec?.each && resource.data?.name;
   const history = past.data;

@@ -6,7 +6,7 @@ import { Coverage, Warnings } from '../resources';
 import { BudgetTable } from './BudgetTable';
 import { EditButtons } from './EditButtons';
 import { describeMatch } from './scope';
-import { BudgetSpec, BudgetValues, entryOf, healthOfValues, perWindow, urgencyOf, useRefusals } from './status';
+import { BudgetSpec, BudgetValues, entryOf, healthOf, perWindow, urgencyOf } from './status';
 
 const MOST_VALUES = 200;
 
@@ -17,11 +17,10 @@ export function ValuesScreen({ budget }: { budget: Resource<BudgetSpec> }): JSX.
     apiPath(['budgets', name, 'values'], { limit: MOST_VALUES, ...params });
   const all = useApi<BudgetValues>(path({}));
   const matching = useApi<BudgetValues>(prefix === '' ? null : path({ prefix }));
-  const refusals = useRefusals();
   const { data } = all;
   const shown = prefix === '' ? data : matching.data;
-  const health = data && healthOfValues(data, refusals);
-  const rows = shown?.items.map((item) => entryOf(item, refusals)).sort((a, b) => urgencyOf(b) - urgencyOf(a));
+  const health = data && healthOf(data);
+  const rows = shown?.items.map(entryOf).sort((a, b) => urgencyOf(b) - urgencyOf(a));
   const each = spec.each ?? '';
   const search = (
     <Input

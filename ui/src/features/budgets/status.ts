@@ -1,5 +1,5 @@
 // The state of budgets, and which of them need attention. See docs/guides/budgets.md.
-import { Remote, Resource, seesManagement, useGroups, useList } from '../../api';
+import { Remote, Resource, seesManagement, useList } from '../../api';
 import { Tone } from '../../design';
 import { amount, relativeTime, toMs } from '../../lib';
 
@@ -15,6 +15,7 @@ export interface NodeCredit {
 
 interface Terms {
   name: string;
+  state: BudgetState;
   unit: string;
   mode: string;
   window: string;
@@ -80,56 +81,17 @@ export interface Health {
   tone: Tone;
   rank: number;
 }
-const REFUSING: Health = { label: 'Refusing', tone: 'bad', rank: 4 };
-const EXCEEDED: Health = { label: 'Exceeded', tone: 'warn', rank: 3 };
-const NO_CREDIT: Health = { label: 'Out of credit', tone: 'warn', rank: 3 };
-const RUNNING_OUT: Health = { label: 'Running out', tone: 'warn', rank: 2 };
-const FINE: Health = { label: 'OK', tone: 'good', rank: 1 };
-const IDLE: Health = { label: 'Idle', tone: 'neutral', rank: 0 };
+const HEALTH = {
+  refusing: { label: 'Refusing', tone: 'bad', rank: 4 },
+  exceeded: { label: 'Exceeded', tone: 'warn', rank: 3 },
+  out_of_credit: { label: 'Out of credit', tone: 'warn', rank: 3 },
+  running_out: { label: 'Running out', tone: 'warn', rank: 2 },
+  ok: { label: 'OK', tone: 'good', rank: 1 },
+  idle: { label: 'Idle', tone: 'neutral', rank: 0 },
+} as const;
+export type BudgetState = keyof typeof HEALTH;
 
-const SOON_MS = 24 * 3_600_000;
-export const REFUSALS_SINCE = '5m';
-
-// When each budget last refused a request, in Unix milliseconds. A large request fails long before nothing is left.
-export type Refusals = Map<string, number>;
-
-export function useRefusals(): Refusals | undefined {
-  const { data, error } = useGroups({
-    from: 'requests',
-    since: REFUSALS_SINCE,
-    filter: ['budget=*'],
-    group: ['budget'],
-    measures: ['max(start)'],
-  });
-  if (!data && !error) return undefined;
-  return new Map(data?.groups.map((group) => [String(group.budget), Number(group['max(start)']) / 1000]));
-}
-
-// Self-service hides the amounts of some budgets.
-type Rated = Pick<BudgetStatus, 'name' | 'mode' | 'refusing' | 'changed_at'> & Partial<BudgetStatus>;
-
-// `changed_at` is rounded down to the second.
-const refusedSinceChange = (status: Rated, refusals?: Refusals): boolean =>
-  (refusals?.get(status.name) ?? 0) >= (toMs(status.changed_at) || 0) + 1000;
-
-export function healthOf(status: Rated, refusals?: Refusals): Health {
-  const refuses = status.refusing || (status.mode === 'hard' && refusedSinceChange(status, refusals));
-  const endsSoon = toMs(status.exhausted_at) < Date.now() + SOON_MS;
-  if (status.suspended) return REFUSING;
-  if (status.prepaid && (refuses || Number(status.left) <= 0)) return NO_CREDIT;
-  if (status.prepaid) return endsSoon ? RUNNING_OUT : FINE;
-  if (refuses) return REFUSING;
-  if (Number(status.left) <= 0) return EXCEEDED;
-  return (status.used_percent ?? 0) >= 80 || endsSoon ? RUNNING_OUT : FINE;
-}
-
-export function healthOfValues({ name, items, prepaid, suspended }: BudgetValues, refusals?: Refusals): Health {
-  // Customers run out of credit all the time, and the seller has nothing to fix.
-  if (prepaid) return suspended ? REFUSING : FINE;
-  const isListed = (value: string): boolean => items.some((item) => item.name === value);
-  if ([...(refusals?.keys() ?? [])].some((value) => value.startsWith(`${name}/`) && !isListed(value))) return REFUSING;
-  return items.map((item) => healthOf(item, refusals)).reduce((a, b) => (b.rank > a.rank ? b : a), IDLE);
-}
+export const healthOf = ({ state }: { state: BudgetState }): Health => HEALTH[state];
 
 // One line of a list of budgets. For a budget with `each`, `status` is that of its most used value, if it has one.
 // No customer stands for the others, so prepaid credit with `each` has none.
@@ -140,10 +102,10 @@ export interface BudgetEntry extends Terms {
   match?: BudgetSpec['match'];
 }
 
-export function entryOf(item: BudgetStatus | BudgetValues, refusals?: Refusals): BudgetEntry {
+export function entryOf(item: BudgetStatus | BudgetValues): BudgetEntry {
   return 'each' in item
-    ? { ...item, health: healthOfValues(item, refusals), status: item.prepaid ? undefined : item.items[0], values: item }
-    : { ...item, health: healthOf(item, refusals), status: item };
+    ? { ...item, health: healthOf(item), status: item.prepaid ? undefined : item.items[0], values: item }
+    : { ...item, health: healthOf(item), status: item };
 }
 
 // The part of the limit that is used. Presumed money counts, because it cannot be spent either.
@@ -162,8 +124,7 @@ export const urgencyOf = (entry: BudgetEntry): number =>
 // All budgets, the most urgent first.
 export function useBudgets(): Remote<BudgetEntry[]> {
   const list = useList<BudgetStatus | BudgetValues>(seesManagement() ? 'status/budgets?each=true&limit=1000' : null);
-  const refusals = useRefusals();
-  const data = list.data?.map((item) => entryOf(item, refusals)).sort((a, b) => urgencyOf(b) - urgencyOf(a));
+  const data = list.data?.map(entryOf).sort((a, b) => urgencyOf(b) - urgencyOf(a));
   return { ...list, data };
 }
 

@@ -1,5 +1,5 @@
 // Finds what needs attention among budgets, nodes, providers and alerts.
-import { amount, asText, describeIncident, Incident, link, percent, plural, relativeTime, time } from '../../lib';
+import { amount, asText, Incident, link, percent, plural, relativeTime, time } from '../../lib';
 import { BudgetEntry, runsOut, shareOf } from '../budgets';
 
 export interface Cluster {
@@ -89,10 +89,11 @@ export function clusterProblems({ leader, warnings, members }: Cluster): Problem
 }
 
 export function incidentProblem(incident: Incident): Problem {
-  const { provider, since, until } = incident;
-  const when = until ? `had an incident until ${time(until)}` : `has had an incident since ${time(since)}`;
-  const common = { subject: provider, text: `${provider} ${when}. ${describeIncident(incident)}`, href: link(['providers', provider]) };
-  return until
+  const { provider, since, until, description } = incident;
+  const isRecovering = incident.state === 'recovering';
+  const when = isRecovering ? `had an incident until ${time(until)}` : `has had an incident since ${time(since)}`;
+  const common = { subject: provider, text: `${provider} ${when}. ${description}`, href: link(['providers', provider]) };
+  return isRecovering
     ? { ...common, group: 'health', tone: 'warn', label: 'Recovering' } : { ...common, group: 'outage', tone: 'bad', label: 'Outage' };
 }
 

@@ -5,6 +5,7 @@ import { Loaded, Page, Tabs } from '../../design';
 import { link, navigate, periodParams, useParam } from '../../lib';
 import { DeleteButton, EditorButton } from './editor/buttons';
 import { resourcePath } from './editor/requests';
+import { withStatus } from './Status';
 import { Warnings } from './Warnings';
 
 export interface ResourcePageProps<S> {
@@ -17,7 +18,7 @@ export interface ResourcePageProps<S> {
 }
 
 export function ResourcePage<S>({ kind, name, parent, status, actions, children }: ResourcePageProps<S>): JSX.Element {
-  const resource = useApi<Resource<S>>(resourcePath(kind, name));
+  const resource = useApi<Resource<S>>(withStatus(kind, resourcePath(kind, name)));
   const { data } = resource;
   const href = link([parent.path]);
   const buttons = data && (

@@ -6,6 +6,7 @@ import { linkHere, setParams, useParam } from '../../lib';
 import { DeleteButton, EditorButton, mayWrite } from './editor/buttons';
 import { labelOf, pluralOf, useSchema, wordsOf } from './editor/schema';
 import { isScalar, Spec, toYaml } from './editor/values';
+import { StatusNotice, withStatus } from './Status';
 
 export const nameColumn = <S, >(title: string): Column<Resource<S>> => ({ id: 'name', title, value: (r) => r.name });
 
@@ -76,6 +77,7 @@ function Rows<S>(props: ResourceTableProps<S> & { rows: Resource<S>[] }): JSX.El
               <DeleteButton kind={kind} name={open.name} onDeleted={close} />
             </>
           )}>
+          <StatusNotice of={open.status} />
           {details?.(open)}
           <Definition resource={open} />
         </SidePanel>
@@ -85,6 +87,6 @@ function Rows<S>(props: ResourceTableProps<S> & { rows: Resource<S>[] }): JSX.El
 }
 
 export function ResourceTable<S>(props: ResourceTableProps<S>): JSX.Element {
-  const list: Remote<Resource<S>[]> = useList(pluralOf(props.kind), { every: 10_000 });
+  const list: Remote<Resource<S>[]> = useList(withStatus(props.kind, pluralOf(props.kind)), { every: 10_000 });
   return <Loaded of={list}>{(rows) => <Rows {...props} rows={rows} />}</Loaded>;
 }

@@ -3,7 +3,7 @@ import { useEffect, useState } from 'react';
 import { ApiError, call, identity, messageOf, refreshAll, useApi } from '../../api';
 import { Button, Card, Facts, Loaded, Loading, Notice, Page, Time } from '../../design';
 import { link } from '../../lib';
-import { BudgetMeter, healthOf, useRefusals } from '../budgets';
+import { BudgetMeter, healthOf } from '../budgets';
 import { Demand, Issuer, startLogin, takeProof } from '../login';
 import { askForMore } from './askForMore';
 import { BudgetRequest, OwnBudget, Self, useSelf } from './model';
@@ -52,7 +52,7 @@ interface StepProps { self: Self; budget: OwnBudget; issuer: Issuer; isDone: boo
 
 function Step({ self, budget, issuer, isDone }: StepProps): JSX.Element {
   const { name, unit, limit, spent, self_approve: offer } = budget;
-  const health = healthOf(budget, useRefusals());
+  const health = healthOf(budget);
   const isKey = self.name.startsWith('key ');
   const isPending = self.budget_requests.some(({ status }) => status === 'pending');
   const approve = async (): Promise<void> => {

@@ -10,7 +10,7 @@ import { SelfPage } from './SelfPage';
 
 const DAY = 86_400;
 const TYPES = { personal: 'Personal', issued: 'Issued by an admin', group: 'Single sign-on' };
-const STATUSES = { active: 'Active', expired: 'Expired', revoked: 'Revoked', disabled: 'Disabled' };
+const STATUSES = { active: 'Active', expired: 'Expired', revoked: 'Revoked', disabled: 'Disabled', blocked: 'Blocked' };
 
 const nameOf = (key: OwnKey): string => key.label || key.id;
 const lifetimeText = (seconds: number): string =>

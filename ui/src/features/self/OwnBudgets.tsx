@@ -3,7 +3,7 @@ import wallet from 'icons/wallet2.svg';
 import { apiPath, call, refreshAll } from '../../api';
 import { Badge, Button, Card, Empty, Notice } from '../../design';
 import { link } from '../../lib';
-import { BudgetMeter, Health, healthOf, useRefusals } from '../budgets';
+import { BudgetMeter, Health, healthOf } from '../budgets';
 import { askForMore } from './askForMore';
 import { BudgetRequest, OwnBudget, Self } from './model';
 import { RequestItem } from './RequestItem';
@@ -45,9 +45,8 @@ function BudgetItem(props: { budget: OwnBudget; health: Health; isPending: boole
 }
 
 export function OwnBudgets({ self }: { self: Self }): JSX.Element | null {
-  const refusals = useRefusals();
   const rated = self.budgets.filter(({ balance }) => balance === undefined)
-    .map((budget) => ({ budget, health: healthOf(budget, refusals) }))
+    .map((budget) => ({ budget, health: healthOf(budget) }))
     .sort((a, b) => b.health.rank - a.health.rank || Number(a.budget.shared) - Number(b.budget.shared));
   const isPending = ({ name }: OwnBudget): boolean =>
     self.budget_requests.some(({ budget, status }) => budget === name && status === 'pending');

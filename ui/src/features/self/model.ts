@@ -1,5 +1,6 @@
 // What the admin API says about the person or key that is logged in. See docs/guides/self-service.md.
 import { hasRole, Remote, term, useApi } from '../../api';
+import { BudgetState } from '../budgets';
 
 export interface OwnBudget {
   name: string;
@@ -10,7 +11,7 @@ export interface OwnBudget {
   mode: 'hard' | 'soft' | 'shadow';
   window: string;
   resets_at: string | null;
-  changed_at: string | null;
+  state: BudgetState;
   refusing: boolean;
   // The amounts are missing if the caller may not see them.
   limit?: string;
@@ -31,7 +32,7 @@ export interface OwnKey {
   id: string;
   type: 'personal' | 'issued' | 'group';
   team: string;
-  status: 'active' | 'expired' | 'revoked' | 'disabled';
+  status: 'active' | 'expired' | 'revoked' | 'disabled' | 'blocked';
   label?: string;
   expires_at?: string;
 }

@@ -1,10 +1,7 @@
 // What a record says about itself, in the same terms as the query API.
 import { duration } from '../../lib';
 import { fields, firstText, list } from '../conversation/read/json';
-import { Failure, Row, SpanEvent } from './types';
-
-// Where a request lists the attempts that another one followed. Older records have nothing else.
-export const ATTEMPTS_KEY = 'quorate.attempts';
+import { Row, SpanEvent } from './types';
 
 export const isError = (row: Row): boolean => row.status >= 400 || (row.code !== '' && row.code !== 'warning');
 
@@ -16,11 +13,9 @@ export const subjectOf = (row: Row): { trace: string; span?: string } =>
 
 const targetOf = (row: Row): string => (row.provider === '' ? row.model : `${row.provider}/${row.model}`);
 
-const REFUSALS = ['budget_exceeded', 'budget_reserved', 'rate_limit_exceeded', 'concurrency_exceeded'];
-
-// A request that a budget or a limit refused names the provider that it would have gone to.
-const isRefused = (row: Row): boolean =>
-  isRequest(row) && row.status >= 400 && REFUSALS.includes(row.code) && tokensOf(row) === 0;
+// The gateway refused the request before it called a provider.
+export const isRefused = (row: Row): boolean =>
+  isRequest(row) && isError(row) && (row.targets?.every(({ outcome }) => outcome === 'skipped') ?? row.provider === '');
 
 export function servedBy(row: Row): string {
   if (row.cache_hit) return 'Cache';
@@ -58,30 +53,8 @@ export function typeOf(row: Row): string {
 
 // One line that says why a record failed, in the provider's words if there are any.
 export function errorText(row: Row): string {
-  const last = row.failures?.[row.failures.length - 1];
-  if (isRefused(row) && last?.code === row.code && last.reason) return last.reason;
-  return (last?.attempt === row.attempts && last.message) || row.why || row.code;
-}
-
-export interface Attempt { number: number; target: string; took_us: number; failure: Failure | undefined }
-
-export function attemptsOf(row: Row): Attempt[] {
-  // If an earlier attempt has won a race, the last one has failed, and the metadata has another order.
-  const isComplete = row.failures?.some((one) => one.attempt === row.attempts);
-  const earlier = isComplete ? [] : list(fields(row.metadata)[ATTEMPTS_KEY]).map(fields);
-  let start = 0;
-  return Array.from({ length: row.attempts }, (_, i) => {
-    const old = earlier[i];
-    const failure = row.failures?.filter((one) => one.attempt === i + 1).pop() ?? (old && {
-      attempt: i + 1, provider: firstText(old.provider), model: firstText(old.model), status: 0,
-      code: firstText(old.error), reason: '', end_us: Number(old.end_us) || 0,
-    });
-    const end = failure?.end_us ?? row.total_us;
-    const took_us = Math.max(0, end - start);
-    start = end;
-    const target = failure ? `${failure.provider}/${failure.model}` : targetOf(row);
-    return { number: i + 1, target, took_us, failure };
-  });
+  const last = row.targets?.[row.targets.length - 1];
+  return (isRefused(row) && last?.code === row.code && last.why) || last?.message || row.why || row.code;
 }
 
 export const eventsOf = (row: Row): SpanEvent[] => list(row.events).map(fields).map((event) => ({

@@ -1,14 +1,14 @@
 // What the admin API returns for requests, spans, traces, sessions and users. Times are microseconds.
 
-export interface Failure {
-  attempt: number;
-  provider: string;
-  model: string;
-  status: number;
-  code: string;
-  reason: string;
+// What became of a request at one of its targets.
+export interface Target {
+  target: string;
+  outcome: 'skipped' | 'failed' | 'raced' | 'served';
+  status?: number;
+  code?: string;
+  why?: string;
   message?: string; // The provider's own words.
-  end_us: number;
+  end_us?: number;
 }
 
 export interface Finding { guardrail: string; in: string; action: string; what: string; where: string; count: number }
@@ -57,7 +57,7 @@ export interface Row {
   diverted_from?: string;
   diverted_reason?: string;
   attempts: number;
-  failures?: Failure[];
+  targets?: Target[];
   findings?: Finding[];
   stream: boolean;
   client_left: boolean;

@@ -1,8 +1,8 @@
 import icon from 'icons/robot.svg';
 import { Resource, term, useList } from '../../../api';
 import { Column, Empty, Loaded, Table } from '../../../design';
-import { link } from '../../../lib';
-import { DeleteButton, EditorButton } from '../../resources';
+import { link, sentence } from '../../../lib';
+import { DeleteButton, EditorButton, statusColumn } from '../../resources';
 
 type Evaluator = Resource<{
   type?: string;
@@ -22,6 +22,11 @@ function sampleOf({ spec }: Evaluator): string {
 
 const COLUMNS: Column<Evaluator>[] = [
   { id: 'name', title: 'Evaluator', value: (e) => e.name },
+  statusColumn(84),
+  {
+    id: 'problem', title: 'Problem', value: (e) => e.status?.reason && sentence(e.status.reason),
+    hidden: (rows) => !rows.some((e) => e.status?.reason),
+  },
   { id: 'type', title: 'Type', width: 130, value: (e) => (e.spec.type ?? 'judge').replace('_', ' ') },
   { id: 'sample', title: 'Scores', value: sampleOf },
   {
@@ -43,7 +48,7 @@ export function Evaluators(): JSX.Element {
     </Empty>
   );
   return (
-    <Loaded of={useList<Evaluator>('evaluators')}>
+    <Loaded of={useList<Evaluator>('evaluators?status=true', { every: 10_000 })}>
       {(rows) => (
         <Table main label="Evaluators" columns={COLUMNS} rows={rows} rowKey={(e) => e.name} defaultSort="name"
           empty={empty}

@@ -12,7 +12,8 @@ import { Incidents } from '../outage/Incidents';
 import { ProviderActivity } from '../outage/ProviderActivity';
 import { ResourcePage } from '../ResourcePage';
 import { Definition, nameColumn, ResourceTable } from '../ResourceTable';
-import { HealthBadge, HealthCard, openDrill, openTest, setDrill, useHealth, WaitingStat, worstState } from './health';
+import { StatusBadge, statusColumn } from '../Status';
+import { HealthCard, openDrill, openTest, setDrill, useHealth, WaitingStat } from './health';
 import { ProviderShares, Share } from './ProviderShares';
 
 interface ProviderSpec {
@@ -62,13 +63,9 @@ export function Providers(): JSX.Element {
     const failed = (p: Provider): number | undefined =>
       (requests(p) ? (of(p)?.errors ?? 0) / (requests(p) ?? 1) : undefined);
     const spend = (p: Provider): string | undefined => usage && (of(p)?.cost_usd ?? '0');
-    const state = (p: Provider): string | undefined => worstState(health.data, p.name);
     return [
       nameColumn('Provider'),
-      {
-        id: 'state', title: 'Status', width: 170, value: state,
-        cell: (p) => (isDrilling(p) ? <Badge state tone="warn">drill</Badge> : <HealthBadge state={state(p)} />),
-      },
+      statusColumn(170),
       { id: 'vendor', title: 'API', width: 100, value: (p) => p.spec.dialect },
       { id: 'url', title: 'Base URL', width: 250, value: (p) => p.spec.base_url },
       { id: 'region', title: 'Region', width: 100, value: (p) => p.spec.region },
@@ -80,7 +77,7 @@ export function Providers(): JSX.Element {
       },
       { id: 'spend', title: 'Cost', numeric: true, value: spend, cell: (p) => <Money value={spend(p)} isUnpriced={Boolean(of(p)?.unpriced_requests)} /> },
     ];
-  }, [health.data, usage]);
+  }, [usage]);
   const about = (
     <>
       A provider is an account with a vendor, or a server of your own. Until you add one, only the simulated
@@ -158,7 +155,7 @@ export function ProviderDetail({ name }: { name: string }): JSX.Element {
   );
   return (
     <ResourcePage<ProviderSpec> kind="provider" name={name} parent={{ title: 'Providers', path: 'providers' }}
-      status={() => <HealthBadge state={worstState(health.data, name)} />} actions={actions}>
+      status={(provider) => <StatusBadge of={provider.status} />} actions={actions}>
       {(provider) => (
         <>
           <DrillNotice provider={provider} />

@@ -1,8 +1,9 @@
 // The state of providers and their models, and the tools that test it.
 import { useMemo } from 'react';
 import { apiPath, call, Paged, Remote, seesAll, useList } from '../../../api';
-import { Badge, Card, Column, Empty, Loaded, Notice, openDialog, Stat, Table, Tone } from '../../../design';
+import { Card, Column, Empty, Loaded, Notice, openDialog, Stat, Table } from '../../../design';
 import { count, duration, NONE } from '../../../lib';
+import { StatusBadge } from '../Status';
 
 export interface Health {
   name: string;
@@ -15,20 +16,6 @@ export interface Health {
   open_in: { region: string; state: string; next_ms: number }[];
 }
 
-const STATES: Record<string, [string, Tone]> = {
-  'ok': ['healthy', 'good'],
-  'open': ['circuit breaker open', 'bad'],
-  'silent': ['silent', 'bad'],
-  'degraded': ['degraded', 'bad'],
-  'down': ['down', 'bad'],
-  'failing': ['calls have failed', 'warn'],
-  'retired': ['retired', 'warn'],
-  'probing': ['failing, being retried', 'bad'],
-  'recovering': ['recovering', 'warn'],
-  'paused': ['cooling down', 'warn'],
-  'failing here': ['failing on this node', 'warn'],
-};
-
 // A model that is past its retirement date is not healthy, even if no call to it has failed yet.
 export function useHealth(): Remote<Health[]> {
   const health = useList<Health>(seesAll() ? 'health' : null, { every: 2000 });
@@ -39,17 +26,7 @@ export function useHealth(): Remote<Health[]> {
 
 export const isOfProvider = ({ name }: Health, provider: string): boolean => name.split('/')[0] === provider;
 
-export function worstState(all: Health[] | undefined, provider: string): string | undefined {
-  const states = all?.filter((health) => isOfProvider(health, provider))
-    .map(({ state }) => (state === 'retired' ? 'ok' : state)) ?? [];
-  return states.find((state) => STATES[state]?.[1] === 'bad')
-    ?? states.find((state) => state !== 'ok') ?? states[0];
-}
-
-export function HealthBadge({ state }: { state?: string }): JSX.Element {
-  const [text, tone] = state === undefined ? ['no recent calls'] : STATES[state] ?? [state];
-  return <Badge state tone={tone}>{text}</Badge>;
-}
+export const HealthBadge = ({ state = 'idle' }: { state?: string }): JSX.Element => <StatusBadge of={{ state }} />;
 
 const breakers = ({ open_in: regions }: Health): string => regions.map(({ region, next_ms: ms }) => (
   `${region || 'all regions'}${ms > 0 ? `, next probe in ${duration(ms * 1000)}` : ''}`)).join('; ');

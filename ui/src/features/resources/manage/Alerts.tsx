@@ -2,7 +2,7 @@
 import icon from 'icons/bell.svg';
 import { useMemo } from 'react';
 import { apiPath, call, mayOperate, Paged, Resource, seesAll, useApi, useList } from '../../../api';
-import { Badge, Button, Card, Caveats, Column, Loaded, Notice, openDialog, Table, Time, Tone } from '../../../design';
+import { Badge, Button, Card, Caveats, Column, Notice, openDialog, Table, Time, Tone } from '../../../design';
 import { count, link, useStable } from '../../../lib';
 import { BudgetSpec, BudgetStatus, useBudgets } from '../../budgets';
 import { EditorButton } from '../editor/buttons';
@@ -11,6 +11,7 @@ import { BUDGET_ALERT } from '../editor/Templates';
 import { TestResult, TestResults } from '../gateway/health';
 import { TabbedPage } from '../ResourcePage';
 import { nameColumn, ResourceTable, summary } from '../ResourceTable';
+import { statusColumn } from '../Status';
 
 // It watches either a budget or a measure.
 interface AlertSpec {
@@ -174,6 +175,7 @@ function defaultEvents({ spec: { team, format } }: Webhook): string {
 
 const WEBHOOKS: Column<Webhook>[] = [
   nameColumn('Webhook'),
+  statusColumn(84),
   {
     id: 'url', title: 'URL', value: (w) => w.spec.url,
     cell: (w) => w.spec.url ?? <span className="muted">{w.spec.format === 'pagerduty' ? 'Default' : 'Stored as a secret'}</span>,
@@ -187,22 +189,11 @@ const TESTED_WEBHOOKS: Column<Webhook>[] = [...WEBHOOKS, {
   cell: ({ name }) => <Button small label={`Test ${name}`} onClick={() => openTest(name)}>Test</Button>,
 }];
 
-function Delivery({ name }: { name: string }): JSX.Element {
-  const status = useApi<{ failing?: boolean; last_error?: string }>(apiPath(['webhooks', name, 'status']));
-  return (
-    <Loaded of={status}>{({ failing, last_error: error }) => (failing
-      ? <Notice tone="warn">The last delivery failed: {error}</Notice>
-      : <Notice tone="good">No delivery is failing.</Notice>
-    )}</Loaded>
-  );
-}
-
 export function Alerts(): JSX.Element {
   const newAlert = <EditorButton kind="alert" initial={BUDGET_ALERT} />;
   const webhooks = (
     <ResourceTable kind="webhook" columns={mayTest() ? TESTED_WEBHOOKS : WEBHOOKS}
-      about="A webhook delivers alerts, provider outages and budget events. For Slack or Teams, paste its URL and save."
-      details={({ name }) => <Delivery name={name} />} />
+      about="A webhook delivers alerts, provider outages and budget events. For Slack or Teams, paste its URL and save." />
   );
   return (
     <TabbedPage title="Alerts" path="alerts" tabs={[

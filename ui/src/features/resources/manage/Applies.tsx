@@ -1,14 +1,14 @@
 // What applies to a team, key or user. The server decides that, and orders it tightest first.
 import { ReactNode } from 'react';
-import { apiPath, Remote, seesAll, useApi } from '../../../api';
+import { apiPath, Remote, Status, seesAll, useApi } from '../../../api';
 import { Badge, Card, Facts, Loaded, Time } from '../../../design';
 import { amount, count, link } from '../../../lib';
-import { BudgetMeter, healthOf, perWindow } from '../../budgets';
+import { BudgetMeter, BudgetState, healthOf, perWindow } from '../../budgets';
 
 // A team's admins get no `match` and no amounts of the rules that are wider than their team.
 interface Rule { name: string; match?: Record<string, string>; each?: string; partial: boolean }
 export interface AppliedBudget extends Rule {
-  unit: string; mode: string; window: string; prepaid: boolean; refusing: boolean; resets_at?: string;
+  unit: string; mode: string; window: string; prepaid: boolean; refusing: boolean; state: BudgetState; resets_at?: string;
   limit?: string; override_until?: string; spent?: string; left?: string; used_percent?: number;
 }
 interface AppliedAlert {
@@ -18,7 +18,7 @@ export interface Applies {
   team?: string;
   key?: string;
   truncated: boolean;
-  refusing: boolean;
+  status: Status;
   budgets: AppliedBudget[];
   limits: (Rule & { rate: string; limit?: number })[];
   guardrails: (Rule & { only_logs: boolean })[];
@@ -51,7 +51,7 @@ function Budget({ of: budget }: { of: AppliedBudget }): JSX.Element {
     <div>
       {limit !== undefined && spent !== undefined ? (
         <BudgetMeter budget={{ ...budget, limit, spent, balance: prepaid ? left : undefined }} href={href}
-          health={healthOf({ ...budget, changed_at: null })} />
+          health={healthOf(budget)} />
       ) : (
         <p className="row">
           {href ? <a href={href}>{name}</a> : name}

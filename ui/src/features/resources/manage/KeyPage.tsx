@@ -4,10 +4,11 @@ import { Button, Card, Facts, Loaded, openDialog, Page, Time, TimePicker } from 
 import { link, Period, usePeriod } from '../../../lib';
 import { formForecast } from '../../forecast';
 import { resourcePath } from '../editor/requests';
+import { StatusBadge } from '../Status';
 import { BudgetWarnings, Warnings } from '../Warnings';
 import { AppliedBudgets, AppliedRules, Applies, useApplies } from './Applies';
 import { Cap, capFields, capsChange, ownCaps, saveCaps } from './keyCaps';
-import { accessOf, Key, KeyActions, KeyState, userOf } from './Keys';
+import { accessOf, Key, KeyActions, userOf } from './Keys';
 import { Spend } from './TeamSpend';
 
 const REFRESH = { every: 15_000 };
@@ -73,7 +74,7 @@ export function KeyPage({ name }: { name: string }): JSX.Element {
   const { data } = remote;
   return (
     <Page title={name} parent={{ title: 'Keys', href: link(['keys']) }}
-      status={data && <KeyState of={data} isRefusing={applies.data?.refusing} />}
+      status={<StatusBadge of={applies.data?.status} />}
       description={data?.spec.personal && 'A personal key has the budgets, limits and spend of the key that it acts as.'}
       actions={data && <Actions of={data} period={period} />}>
       {data && <Warnings kind="key" name={name} />}

@@ -3,7 +3,7 @@ import icon from 'icons/key.svg';
 import addIcon from 'icons/plus-lg.svg';
 import { useMemo, useState } from 'react';
 import { apiPath, call, identity, mayChange, mayManage, mayOperate, Resource, useList } from '../../../api';
-import { Badge, Button, Column, Empty, Field, FormField, Loaded, Menu, openDialog, Table, Time } from '../../../design';
+import { Button, Column, Empty, Field, FormField, Loaded, Menu, openDialog, Table, Time } from '../../../design';
 import { link, navigate } from '../../../lib';
 import { fixedForecast } from '../../forecast';
 import { Snippets } from '../../setup';
@@ -12,6 +12,7 @@ import { modelsIn, ModelsPicker } from '../editor/ModelPicker';
 import { ModelInput } from '../editor/pickers';
 import { NewSecret } from '../editor/ResourceEditor';
 import { ALLOWED_MODELS } from '../editor/wording';
+import { statusColumn } from '../Status';
 import { Warning } from '../Warnings';
 import { useActivityColumns } from './activity';
 import { capFields, capsOf, keyDeletion } from './keyCaps';
@@ -30,16 +31,6 @@ export interface KeySpec {
   personal?: { user: string; key: string };
 }
 export type Key = Resource<KeySpec>;
-
-export function stateOf({ spec }: Key): string {
-  if (spec.revoked) return 'revoked';
-  if (Date.parse(spec.expires ?? '') <= Date.now()) return 'expired';
-  return spec.disabled ? 'disabled' : 'active';
-}
-
-export const KeyState = ({ of, isRefusing }: { of: Key; isRefusing?: boolean }): JSX.Element => (
-  isRefusing && stateOf(of) === 'active' ? <Badge state tone="bad">refusing</Badge>
-    : <Badge state tone={stateOf(of) === 'active' ? 'good' : 'neutral'}>{stateOf(of)}</Badge>);
 
 const RIGHTS: Record<string, string> = {
   read: 'read records', prompts: 'read records, change prompts', delete: 'delete records',
@@ -189,10 +180,7 @@ const inherited = ({ spec }: Key): string | undefined => spec.personal && `as ke
 
 const COLUMNS: Column<Key>[] = [
   { id: 'name', title: 'Key', width: 176, value: (k) => k.name },
-  {
-    id: 'state', title: 'Status', width: 84, value: stateOf,
-    cell: (k) => <KeyState of={k} />,
-  },
+  statusColumn(84),
   { id: 'team', title: 'Team', width: 110, value: (k) => k.spec.team },
   { id: 'user', title: 'User', value: userOf },
   { id: 'can', title: 'Access', value: (k) => inherited(k) ?? accessOf(k.spec.can) },
@@ -205,7 +193,7 @@ const COLUMNS: Column<Key>[] = [
 const ACTIONS: Column<Key> = { id: 'actions', title: 'Actions', width: 76, cell: (k) => <KeyActions small of={k} /> };
 
 export function KeyTable({ team }: { team?: string }): JSX.Element {
-  const keys = useList<Key>('keys');
+  const keys = useList<Key>('keys?status=true');
   const rows = useMemo(() => keys.data?.filter((k) => team === undefined || k.spec.team === team), [keys.data, team]);
   const activity = useActivityColumns('key', team);
   const hasUsers = rows?.some(userOf) ?? false;

@@ -1,16 +1,17 @@
 import icon from 'icons/people.svg';
 import { useMemo, useState } from 'react';
-import { apiPath, call, identity, mayChange, Resource, seesAll, useApi, useList } from '../../../api';
-import { Badge, Button, Card, Column, Facts, Loaded, Meter, openDialog, Table,
+import { apiPath, call, identity, mayChange, Resource, Status, seesAll, useApi, useList } from '../../../api';
+import { Button, Card, Column, Facts, Loaded, Meter, openDialog, Table,
   TimePicker } from '../../../design';
 import { bytes, count, link, navigate, usePeriod } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
 import { labelOf } from '../editor/schema';
 import { ResourcePage, TabbedPage } from '../ResourcePage';
 import { nameColumn, ResourceTable } from '../ResourceTable';
+import { StatusBadge } from '../Status';
 import { useActivityColumns } from './activity';
 import { AppliedBudget, AppliedRules, termsOf, useApplies, UserApplies } from './Applies';
-import { Key, KeyTable, NewKeyButton, stateOf } from './Keys';
+import { Key, KeyTable, NewKeyButton } from './Keys';
 import { TeamSpend } from './TeamSpend';
 
 interface TeamSpec {
@@ -28,13 +29,7 @@ type Team = Resource<TeamSpec>;
 
 const TITLE = 'Teams and keys';
 
-interface TeamStatus { name: string; refusing: boolean; budget?: AppliedBudget }
-
-const statusOf = ({ blocked }: TeamSpec, isRefusing?: boolean): string =>
-  (blocked && 'blocked') || (isRefusing ? 'refusing' : 'active');
-
-const State = ({ status }: { status: string }): JSX.Element =>
-  <Badge state tone={status === 'active' ? 'good' : 'bad'}>{status}</Badge>;
+interface TeamStatus { name: string; status: Status; budget?: AppliedBudget }
 
 function budgetOf(status?: TeamStatus): string | undefined {
   if (!status?.budget) return status && 'None';
@@ -49,20 +44,20 @@ function recorded({ record_content: hasContent, protect_records: isProtected = t
 }
 
 function TeamTable(): JSX.Element {
-  const keys = useList<Key>('keys', { every: 15_000 }).data;
+  const keys = useList<Key>('keys?status=true', { every: 15_000 }).data;
   const statuses = useList<TeamStatus>('status/teams?limit=1000', { every: 10_000 }).data;
   const activity = useActivityColumns('team');
   const columns = useMemo((): Column<Team>[] => {
     const counts = new Map<string | undefined, number>();
     for (const key of keys ?? []) {
-      if (stateOf(key) === 'active') counts.set(key.spec.team, (counts.get(key.spec.team) ?? 0) + 1);
+      if (['active', 'refusing'].includes(key.status?.state ?? '')) counts.set(key.spec.team, (counts.get(key.spec.team) ?? 0) + 1);
     }
     const byName = new Map(statuses?.map((status) => [status.name, status]));
-    const state = ({ name, spec }: Team): string => statusOf(spec, byName.get(name)?.refusing);
+    const state = ({ name }: Team): Status | undefined => byName.get(name)?.status;
     const valid = (team: Team): number | undefined => keys && (counts.get(team.name) ?? 0);
     return [
       nameColumn('Team'),
-      { id: 'state', title: 'Status', width: 100, value: state, cell: (t) => <State status={state(t)} /> },
+      { id: 'state', title: 'Status', width: 100, value: (t) => state(t)?.state, cell: (t) => <StatusBadge of={state(t)} /> },
       { id: 'budget', title: 'Budget', width: 220, value: (t) => budgetOf(byName.get(t.name)) },
       { id: 'org', title: 'Organization', phone: 'none', width: 110, value: (t) => t.spec.org, hidden: (rows) => !rows.some((t) => t.spec.org) },
       { id: 'records', title: 'Logging', phone: 'none', minWidth: 110, value: (t) => recorded(t.spec) },
@@ -186,7 +181,7 @@ export function TeamDetail({ name }: { name: string }): JSX.Element {
   );
   return (
     <ResourcePage<TeamSpec> kind="team" name={name} parent={{ title: TITLE, path: 'teams' }} actions={actions}
-      status={({ spec }) => <State status={statusOf(spec, applies.data?.refusing)} />}>
+      status={() => <StatusBadge of={applies.data?.status} />}>
       {(team) => (
         <>
           <TeamSpend team={name} period={period} applies={applies} />

@@ -1,7 +1,7 @@
 // A provider's incidents: what failed, since when, and where the traffic went.
 import { seesAll, useList } from '../../../api';
 import { Badge, Button, Card, Caveats, Notice } from '../../../design';
-import { describeIncident, duration, Incident, iso, linkHere, Period, time } from '../../../lib';
+import { duration, Incident, iso, linkHere, Period, time } from '../../../lib';
 import { MINUTE } from './timeline';
 
 const MOST_SHOWN = 10;
@@ -15,7 +15,7 @@ function PastIncident({ incident, period }: { incident: Incident; period: Period
   return (
     <li className="row">
       <strong>{time(from)} – {end}</strong>
-      <span className="grow">{describeIncident(incident)} It lasted {duration((to - from) * 1000)}.</span>
+      <span className="grow">{incident.description} It lasted {duration((to - from) * 1000)}.</span>
       <Badge state tone={incident.reason === 'recovered' ? 'good' : undefined}>{ENDINGS[incident.reason ?? '']}</Badge>
       {around.since !== period.since && <Button small href={linkHere(around)}>Show period</Button>}
     </li>
@@ -32,9 +32,9 @@ export function Incidents({ provider, period }: { provider: string; period: Peri
     <>
       <Caveats of={{ error: incidents.error }} />
       {incidents.data?.filter(({ state }) => state !== 'closed').map((incident) => (
-        <Notice key={incident.incident} tone={incident.until ? 'warn' : 'bad'}>
-          <strong>{incident.until ? 'Recovering from an incident that began' : 'Incident since'} {time(incident.since)}.</strong>
-          {' '}{describeIncident(incident)}
+        <Notice key={incident.incident} tone={incident.state === 'recovering' ? 'warn' : 'bad'}>
+          <strong>{incident.state === 'recovering' ? 'Recovering from an incident that began' : 'Incident since'} {time(incident.since)}.</strong>
+          {' '}{incident.description}
         </Notice>
       ))}
       {past.length > 0 && (

@@ -1,18 +1,18 @@
-// What went wrong with a record, or nearly did: its error, exceptions, attempts and guardrail findings.
-import { Badge, Code, Notice } from '../../../design';
-import { causeOf, duration, plural, sentence } from '../../../lib';
+// What went wrong with a record, or nearly did: its error, exceptions, targets and guardrail findings.
+import { Badge, Code, Notice, Tone } from '../../../design';
+import { causeOf, duration, sentence } from '../../../lib';
 import { linkTo } from '../badges';
-import { Attempt, attemptsOf, errorText, exceptionsOf, isError } from '../record';
-import { Finding, Row } from '../types';
+import { errorText, exceptionsOf, isError } from '../record';
+import { Finding, Row, Target } from '../types';
 
 const MOST_EXCEPTIONS = 5;
 
 function ErrorNotice({ row }: { row: Row }): JSX.Element {
-  const last = row.failures?.[row.failures.length - 1];
-  const quoted = last?.message && last.attempt === row.attempts ? last : undefined;
+  const last = row.targets?.[row.targets.length - 1];
+  const quoted = last?.message ? last : undefined;
   const isLevel = row.code === 'error' || row.code === 'warning';
   const own = isLevel ? exceptionsOf(row)[0]?.type || sentence(row.code) : causeOf(row.code);
-  const title = quoted ? `${quoted.provider} returned ${quoted.status >= 300 ? quoted.status : 'an error'}` : own;
+  const title = quoted ? `${quoted.target.replace(/\/.*/, '')} returned ${Number(quoted.status) >= 300 ? quoted.status : 'an error'}` : own;
   const text = errorText(row);
   return (
     <Notice tone={isError(row) ? 'bad' : 'warn'}>
@@ -23,20 +23,19 @@ function ErrorNotice({ row }: { row: Row }): JSX.Element {
   );
 }
 
-function AttemptItem({ attempt, row }: { attempt: Attempt; row: Row }): JSX.Element {
-  const { number, target, took_us, failure } = attempt;
-  const cause = failure && (failure.status >= 300 ? failure.status : failure.code || 'Failed');
-  const outcome = isError(row) ? <Badge>{row.code}</Badge> : <Badge tone="good">{row.status}</Badge>;
+const OUTCOMES: Record<Target['outcome'], Tone> = { skipped: 'neutral', raced: 'warn', failed: 'bad', served: 'good' };
+
+function TargetItem({ of: { target, outcome, status, code, why, message, end_us } }: { of: Target }): JSX.Element {
+  const text = message ?? (why ? sentence(why) : code && causeOf(code));
   return (
     <li>
-      <div className="row nowrap">
-        <span className="muted figure">{number}</span>
+      <div className="row">
         <strong className="truncate">{target}</strong>
-        {cause ? <Badge tone="bad">{cause}</Badge> : outcome}
+        <Badge state tone={OUTCOMES[outcome]}>{outcome}{status ? `: ${status}` : ''}</Badge>
         <span className="grow" />
-        <span className="muted figure">{duration(took_us)}</span>
+        {outcome !== 'skipped' && <span className="muted figure">after {duration(end_us)}</span>}
       </div>
-      {failure && <p className="error-text muted">{failure.message ?? sentence(failure.reason)}</p>}
+      {text && <p className="error-text muted">{text}</p>}
     </li>
   );
 }
@@ -58,7 +57,7 @@ function FindingItem({ finding }: { finding: Finding }): JSX.Element {
 }
 
 export function Problems({ row }: { row: Row }): JSX.Element {
-  const attempts = attemptsOf(row);
+  const { targets = [] } = row;
   return (
     <>
       {(isError(row) || row.code !== '') && <ErrorNotice row={row} />}
@@ -69,10 +68,10 @@ export function Problems({ row }: { row: Row }): JSX.Element {
             text={stack.includes(message) && stack.includes(type) ? stack : `${type}: ${message}\n\n${stack}`.trim()} />
         </section>
       ))}
-      {attempts.length > 1 && (
-        <section className="stack tight" aria-label="Attempts">
-          <h3>{plural(attempts.length, 'attempt')}</h3>
-          <ol className="entries">{attempts.map((one) => <AttemptItem key={one.number} attempt={one} row={row} />)}</ol>
+      {targets.length > 1 && (
+        <section className="stack tight" aria-label="Targets">
+          <h3>Targets</h3>
+          <ol className="entries">{targets.map((one, i) => <TargetItem key={i} of={one} />)}</ol>
         </section>
       )}
       {row.findings && (

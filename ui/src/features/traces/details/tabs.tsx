@@ -6,8 +6,11 @@ import { count, duration, failureOf } from '../../../lib';
 import { Exchange, JsonView } from '../../conversation';
 import { fields, isAbsent, list } from '../../conversation/read/json';
 import { linkTo } from '../badges';
-import { ATTEMPTS_KEY, eventsOf, isRequest, servedBy, typeOf } from '../record';
+import { eventsOf, isRefused, isRequest, servedBy, typeOf } from '../record';
 import { Row } from '../types';
+
+// The server shows these parts of the metadata as the request's `targets`.
+const TARGET_KEYS = ['quorate.attempts', 'quorate.skipped'];
 
 export const hasContent = (row: Row): boolean => !isAbsent(row.input) || !isAbsent(row.output);
 
@@ -15,8 +18,9 @@ function whyNoContent(row: Row): JSX.Element {
   if (row.content_hidden) return <>Your role cannot read recorded content.</>;
   if (row.content_dropped) return <>They were sent, but not stored. {row.content_dropped}</>;
   if (!isRequest(row)) return <>The application sent none with this span, or they have expired.</>;
-  if (row.attempts === 0) return <>This request did not reach a provider, so its content was not recorded.</>;
-  return <>The gateway records prompts and responses only for teams that have <code>record_content</code> turned on.</>;
+  if (row.name === 'race') return <>This is only the cost of a call that lost a race. Its request has the content.</>;
+  if (row.attempts === 0 || isRefused(row)) return <>This request did not reach a provider, so its content was not recorded.</>;
+  return <>The team did not have <code>record_content</code> turned on, or the content has expired.</>;
 }
 
 export function ContentTab({ row }: { row: Row }): JSX.Element {
@@ -71,7 +75,7 @@ export function DetailsTab({ row }: { row: Row }): JSX.Element {
 }
 
 export function MetadataTab({ row }: { row: Row }): JSX.Element {
-  const own = Object.entries(fields(row.metadata)).filter(([key]) => key !== ATTEMPTS_KEY);
+  const own = Object.entries(fields(row.metadata)).filter(([key]) => !TARGET_KEYS.includes(key));
   const events = eventsOf(row).map(({ name, time_us, attributes }) =>
     ({ name, after: duration(time_us - row.at_us), ...attributes }));
   const sections = Object.entries({
