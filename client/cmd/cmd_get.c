@@ -218,7 +218,7 @@ static int get_list(struct cli *cli, const char *kind)
         return get_models(cli);
     }
     (void)snprintf(path, sizeof path, "/admin/v1/%ss?%s%slimit=%d", kind,
- get_shows_status(cli, kind) ? "status=true&" : "",
+                   get_shows_status(cli, kind) ? "status=true&" : "",
                    strcmp(kind, "key") == 0 && cli->args.output == OUTPUT_TABLE ? "creator=true&"
                                                                                 : "",
                    CLI_PAGE);
@@ -258,9 +258,11 @@ static bool get_shows_quotas(const struct cli *cli, yyjson_val *quotas)
 static int get_one(struct cli *cli, const char *kind, const char *name, bool with_quotas,
                    enum output how)
 {
-    static const struct table_column facts[] = {
-        {"kind", "kind", false}, {"name", "name", false}, {"revision", "revision", false},
- {"status.state", "status", false}, {"status.reason", "reason", false}};
+    static const struct table_column facts[] = {{"kind", "kind", false},
+                                                {"name", "name", false},
+                                                {"revision", "revision", false},
+                                                {"status.state", "status", false},
+                                                {"status.reason", "reason", false}};
     yyjson_val *item = NULL;
     struct titles_name found;
     struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
@@ -269,7 +271,7 @@ static int get_one(struct cli *cli, const char *kind, const char *name, bool wit
 
     path = cli_param(cli, path, "quotas", with_quotas ? "true" : NULL);
     path = cli_param(cli, path, "status",
- how == OUTPUT_TABLE && get_shows_status(cli, kind) ? "true" : NULL);
+                     how == OUTPUT_TABLE && get_shows_status(cli, kind) ? "true" : NULL);
     rc = rc != CLI_OK ? rc : cli_get(cli, path, &item);
     if (rc) {
         return rc;

@@ -35,7 +35,7 @@ static void applies_write_rule(const struct applies_rule *r, struct jsonw *w)
 }
 
 static void applies_write_budget(const struct budget_report *report, const struct applies_rule *r,
- struct jsonw *w)
+                                 struct jsonw *w)
 {
     const struct spec_budget *b = &r->spec.budget;
     const struct account_view *a = &r->account;
@@ -87,9 +87,9 @@ static struct status applies_status(const struct applies *a, enum key_verdict ve
         return (struct status){"blocked", "the team is blocked"};
     }
     if (verdict != KEY_OK) {
-        return (struct status){state, arena_printf(a->arena, "the key%s is %s",
-                                                   a->has_ended_source ? " that it acts as" : "",
-                                                   state)};
+        return (struct status){state,
+                               arena_printf(a->arena, "the key%s is %s",
+                                            a->has_ended_source ? " that it acts as" : "", state)};
     }
     if (tightest != NULL && tightest->is_refusing) {
         return (struct status){"refusing", arena_printf(a->arena, "the budget %.*s is refusing",
@@ -311,7 +311,8 @@ static void applies_set_facts(struct applies *a, struct slice id, struct slice u
     a->facts.counted = view_user_counted(a->view, &a->key, &a->facts, bound, user, a->arena);
 }
 
-struct status applies_key_status(const struct status_report *r, struct slice id, struct arena *arena)
+struct status applies_key_status(const struct status_report *r, struct slice id,
+                                 struct arena *arena)
 {
     struct applies a = {.report = &r->budgets, .view = r->view, .arena = arena};
     const struct view_key *k = view_key_find(r->view, id);

@@ -220,15 +220,15 @@ void budgets_write_refusal(const struct budget_report *r, const struct account_v
 }
 
 enum budget_state { /* The most urgent is last. */
-    BUDGET_IS_IDLE,
-    BUDGET_IS_OK,
-    BUDGET_IS_RUNNING_OUT,
-    BUDGET_IS_EXCEEDED,
-    BUDGET_IS_OUT_OF_CREDIT,
-    BUDGET_IS_REFUSING
+                    BUDGET_IS_IDLE,
+                    BUDGET_IS_OK,
+                    BUDGET_IS_RUNNING_OUT,
+                    BUDGET_IS_EXCEEDED,
+                    BUDGET_IS_OUT_OF_CREDIT,
+                    BUDGET_IS_REFUSING
 };
-static const char *const budget_states[] = {"idle",     "ok",            "running_out",
-                                            "exceeded", "out_of_credit", "refusing"};
+static const char *const budget_states[] = {"idle",          "ok",      "running_out", "exceeded",
+                                            "out_of_credit", "refusing"};
 
 static enum budget_state budget_state(const struct budget_report *r, const struct account_view *a,
                                       bool is_refusing, bool shows_amounts)
@@ -443,8 +443,8 @@ static void budget_summary_add(const struct budget_report *r, struct budget_summ
     }
     s->top[s->n_top] =
         (struct budget_value){a.acct, budgets_percent(&a), a.posted, budgets_is_refusing(r, &a)};
-    s->state =
-        (enum budget_state)i128_max(s->state, budget_state(r, &a, s->top[s->n_top].is_refusing, true));
+    s->state = (enum budget_state)i128_max(s->state,
+                                           budget_state(r, &a, s->top[s->n_top].is_refusing, true));
     s->n_refusing += s->top[s->n_top++].is_refusing;
     s->n++;
     (void)fsm_account_alone(r->fsm, a.acct, &own); /* A user's linked accounts show each other's. */

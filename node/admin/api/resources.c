@@ -50,7 +50,7 @@ struct resource_export { /* Credentials are encrypted for the cluster that owns 
 };
 
 static void resource_json(struct call *c, struct jsonw *w, const struct resource *r, bool warns,
- struct status_report *report)
+                          struct status_report *report)
 {
     struct buf spec;
 
@@ -119,7 +119,8 @@ static void resource_get(struct call *c, struct status_report *report)
     }
     resource_ignore_others(c);
     jsonw_init(&w, &c->out);
-    resource_json(c, &w, &r, (c->within.n == 0 || r.kind == KIND_KEY) && call_flag(c, "warnings"), report);
+    resource_json(c, &w, &r, (c->within.n == 0 || r.kind == KIND_KEY) && call_flag(c, "warnings"),
+                  report);
     status_end(report);
     c->revision = r.revision;
     call_answer(c, 200);

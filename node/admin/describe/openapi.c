@@ -197,7 +197,9 @@ static void openapi_schemas(struct openapi *o)
                 "kind! name! spec:%s! revision:integer! read_only:boolean warnings:Strings%s%s%s",
                 k == KIND_OBJECT ? "object" : "@", k == KIND_KEY ? " created_by:string|null" : "",
                 k == KIND_TEAM ? " quotas:Quotas" : "",
- field_is_word("key provider webhook evaluator", slice_str(o->kind)) ? " status:Status" : ""));
+                field_is_word("key provider webhook evaluator", slice_str(o->kind))
+                    ? " status:Status"
+                    : ""));
     }
     jsonw_key(&o->w, "NewKey");
     schema_write(&o->w, kind_table(KIND_KEY), &key_extra);

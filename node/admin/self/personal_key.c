@@ -193,8 +193,8 @@ struct slice personal_key_spec(const struct self_world *w, const struct self_cal
 const char *personal_key_state(enum key_verdict v)
 {
     static const char *const states[] = {
-        [KEY_OK] = "active",       [KEY_MALFORMED] = "unknown", [KEY_UNKNOWN] = "unknown",
-        [KEY_EXPIRED] = "expired", [KEY_REVOKED] = "revoked",   [KEY_DISABLED] = "disabled",
+        [KEY_OK] = "active",           [KEY_MALFORMED] = "unknown", [KEY_UNKNOWN] = "unknown",
+        [KEY_EXPIRED] = "expired",     [KEY_REVOKED] = "revoked",   [KEY_DISABLED] = "disabled",
         [KEY_TEAM_BLOCKED] = "blocked"};
 
     return states[v];
@@ -206,8 +206,9 @@ static const char *personal_key_status(const struct self_world *w, const struct 
     const struct view_key own = {.id = k->name, .spec = k->spec}, *found;
     const enum key_verdict v = view_key_of_id(w->view, k->name, w->now_ms, &found);
 
-    return personal_key_state(
-        v != KEY_OK && v != KEY_UNKNOWN ? v : view_personal_source(w->view, &own, w->now_ms, &found));
+    return personal_key_state(v != KEY_OK && v != KEY_UNKNOWN
+                                  ? v
+                                  : view_personal_source(w->view, &own, w->now_ms, &found));
 }
 
 void personal_keys_write(const struct self_world *w, const struct self_caller *who,

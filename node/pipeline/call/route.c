@@ -343,7 +343,7 @@ static void route_record_avoided(struct req *r, const struct candidate *c, uint6
     call_note_avoided(call_of(r), c);
     if (c->way == HEALTH_SILENT || c->way == HEALTH_DEGRADED) {
         record_why(r->record, "%s/%s %s, so other targets came first.", r->log.avoided->provider,
- r->log.avoided->model,
+                   r->log.avoided->model,
                    c->way == HEALTH_SILENT ? "is silent"
                    : route_is_out_for_all(&call_of(r)->plan, c, now_us)
                        ? "is degraded"

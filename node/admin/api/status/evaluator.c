@@ -7,7 +7,7 @@
 #include "node/telemetry/query/cluster_query.h"
 
 #define EVALUATOR_LATEST "\"since\":\"24h\",\"measures\":[\"max(start)\"],\"limit\":10000}"
-#define EVALUATOR_FAILURES                                                 \
+#define EVALUATOR_FAILURES                                                \
     "{\"from\":\"records\",\"filter\":\"name=\\\"evaluator failed\\\"\"," \
     "\"group\":[\"metadata.evaluator\",\"code\"]," EVALUATOR_LATEST
 #define EVALUATOR_SCORES "{\"from\":\"scores\",\"group\":[\"name\"]," EVALUATOR_LATEST

@@ -91,7 +91,8 @@ static enum admission_verdict routes_admit(struct arena *a, const struct route_r
 {
     const struct spec_ratecard *card =
         view_card_find(q->view, q->key, view_personal_user(q->key), q->facts);
-    const struct spec_model *m = view_model_find(q->view, to->provider->name, to->model, q->wall_ms);
+    const struct spec_model *m =
+        view_model_find(q->view, to->provider->name, to->model, q->wall_ms);
     const struct chat_facts chat = {.max_output = ROUTES_OUTPUT_TOKENS, .n = 1};
     struct admission x = {
         .in = {.to = {q->view, to->provider, to->model, to->dialect, m},
@@ -163,8 +164,8 @@ static void routes_skip_unbounded(struct call *c, const struct route_request *q,
 
         if (obstacle == NULL && may_be_hard && to->why != NULL &&
             view_model_find(q->view, to->provider->name, to->model, q->wall_ms) == NULL) {
-            to->why = arena_printf(&c->arena, "%s, but skipped under a hard budget: it has no price",
-                                   to->why);
+            to->why = arena_printf(&c->arena,
+                                   "%s, but skipped under a hard budget: it has no price", to->why);
         }
         if (obstacle == NULL) {
             p->candidates[n++] = *to;
