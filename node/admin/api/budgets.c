@@ -379,7 +379,7 @@ struct budget_summary {
     struct spec spec;
     struct account_view at;
     size_t n, n_refusing;
-    enum budget_state state; /* The most urgent of its values. */
+    enum budget_state worst; /* Among its values. */
     i128 spent, doubt, ignored, presumed;
     /* The most used values so far are among these. There is room for twice @limit. */
     struct budget_value *top;
@@ -443,7 +443,7 @@ static void budget_summary_add(const struct budget_report *r, struct budget_summ
     }
     s->top[s->n_top] =
         (struct budget_value){a.acct, budgets_percent(&a), a.posted, budgets_is_refusing(r, &a)};
-    s->state = (enum budget_state)i128_max(s->state,
+    s->worst = (enum budget_state)i128_max(s->worst,
                                            budget_state(r, &a, s->top[s->n_top].is_refusing, true));
     s->n_refusing += s->top[s->n_top++].is_refusing;
     s->n++;
@@ -460,7 +460,7 @@ static void budget_summary_totals(const struct budget_report *r, const struct bu
     const struct spec_budget *b = &s->spec.budget;
     const struct account_view unused = ledger_raise_unused(r->fsm, s->name, b);
     struct credit_budget totals = {.accounts = 0};
-    enum budget_state state = s->state;
+    enum budget_state state = s->worst;
     char window[WINDOW_TEXT_BYTES];
 
     jsonw_kslice(w, "name", s->name);

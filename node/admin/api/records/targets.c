@@ -68,8 +68,9 @@ static void targets_write_failure(struct explained *e, yyjson_val *f)
     const uint64_t status = yyjson_get_uint(yyjson_obj_get(f, "status"));
     const char *outcome = slice_eq(code, SLICE(HELD_ROW_UNANSWERED)) ? "raced" : "failed";
 
+    /* Earlier releases marked no attempt as skipped, but named no provider if all were. */
     if (yyjson_is_true(yyjson_obj_get(f, "skipped")) ||
-        slice_ends(e->row->why, SLICE("No provider was called."))) {
+        (e->row->provider.n == 0 && e->row->code.n > 0)) {
         outcome = "skipped";
     }
     targets_begin(e, targets_text(f, "provider"), targets_text(f, "model"),

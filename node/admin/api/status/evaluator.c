@@ -1,16 +1,15 @@
 /* Whether an evaluator scores. Each node judges its own samples, so the outcome of the latest one
  * is in the records: a score, or an event with the failure. */
-#include <string.h>
-
 #include "node/admin/api/records/queries.h"
 #include "node/admin/api/status/status.h"
 #include "node/telemetry/query/cluster_query.h"
 
-#define EVALUATOR_LATEST "\"since\":\"24h\",\"measures\":[\"max(start)\"],\"limit\":10000}"
-#define EVALUATOR_FAILURES                                                \
-    "{\"from\":\"records\",\"filter\":\"name=\\\"evaluator failed\\\"\"," \
-    "\"group\":[\"metadata.evaluator\",\"code\"]," EVALUATOR_LATEST
-#define EVALUATOR_SCORES "{\"from\":\"scores\",\"group\":[\"name\"]," EVALUATOR_LATEST
+#define EVALUATOR_FAILURES                                                                  \
+    "{\"from\":\"records\",\"filter\":\"name=\\\"evaluator failed\\\"\",\"since\":\"24h\"," \
+    "\"group\":[\"metadata.evaluator\",\"code\"],\"measures\":[\"max(start)\"],\"limit\":10000}"
+#define EVALUATOR_SCORES                                                                         \
+    "{\"from\":\"scores\",\"since\":\"24h\",\"group\":[\"name\"],\"measures\":[\"max(start)\"]," \
+    "\"limit\":10000}"
 
 struct evaluator_search {
     struct trace_query query;

@@ -1,7 +1,5 @@
 #include "node/admin/api/status/status.h"
 
-#include <string.h>
-
 #include "node/admin/api/listing.h"
 #include "node/admin/api/targets/incidents.h"
 #include "node/admin/self/entitlements.h"

@@ -488,6 +488,11 @@ static void hedge_take_over(struct standby *s)
     struct call *call = s->call;
     struct attempt *a = s->attempt, *loser = call->attempt;
 
+    if (loser != NULL && loser->sm.state == ATTEMPT_RESERVING &&
+        call->req->record->calls == call->hedge->before.calls) {
+        call->hedge->has_waited = true; /* Nothing has refused it, so there is no cause to name. */
+        hedge_forget_try(call->hedge);
+    }
     list_remove(&s->link);
     hedge_reopen(call->hedge);
     hedge_end(call);
