@@ -1,5 +1,5 @@
 /* YAML by libyaml's events, written out as JSON. What the core schema does not need is refused with
- * its place. Where aliases are taken, an anchor keeps the JSON of its finished value, and an alias
+ * its place. An anchor keeps the JSON of its finished value, and an alias
  * is a copy of that text. */
 #include "base/yaml.h"
 
@@ -15,6 +15,8 @@
 
 #define YAML_DEPTH_MAX      60
 #define YAML_PATH_BYTES_MAX 512
+#define YAML_NO_ANCHOR \
+    "this alias has no earlier anchor; anchors end at ---, so write the resources as one list"
 
 enum yaml_level_kind { YAML_LEVEL_MAP_KEY, YAML_LEVEL_MAP_VALUE, YAML_LEVEL_SEQ };
 
@@ -50,7 +52,7 @@ struct yaml_state {
     const char *find; /* yaml_line_of(): stop at this path. */
     unsigned found_line, find_doc;
     unsigned doc_no, doc_line;
-    bool expands;          /* Anchors, aliases and merges are taken. */
+    bool is_pyyaml;        /* yes, no, on and off are booleans. */
     struct strmap anchors; /* Of this document, by name. */
     struct arena arena;
     size_t copied; /* Bytes, for all three. */
@@ -123,15 +125,9 @@ static int yaml_keep(struct yaml_state *s, const yaml_mark_t *at, size_t from, s
     return rv;
 }
 
-static int yaml_check_marks(struct yaml_state *s, const yaml_event_t *e, const yaml_char_t *anchor,
-                            const yaml_char_t *tag)
+static int yaml_check_tag(struct yaml_state *s, const yaml_event_t *e, const yaml_char_t *tag)
 {
-    if (tag == NULL && (anchor == NULL || s->expands)) {
-        return 0;
-    }
-    return yaml_refuse(s, &e->start_mark,
-                       s->expands ? "YAML tags are not supported"
-                                  : "YAML anchors and tags are not supported");
+    return tag == NULL ? 0 : yaml_refuse(s, &e->start_mark, "YAML tags are not supported");
 }
 
 static struct yaml_anchor *yaml_anchor_begins(struct yaml_state *s, const yaml_char_t *name)
@@ -183,9 +179,8 @@ static int yaml_alias(struct yaml_state *s, const yaml_event_t *e)
 {
     const struct yaml_anchor *a =
         strmap_get(&s->anchors, slice_str((const char *)e->data.alias.anchor));
-    const char *why = !s->expands                             ? "YAML aliases are not supported"
-                      : yaml_wants_key(s)                     ? "a key must be plain text"
-                      : a == NULL                             ? "this alias has no earlier anchor"
+    const char *why = yaml_wants_key(s)                       ? "a key must be plain text"
+                      : a == NULL                             ? YAML_NO_ANCHOR
                       : a->json.n == 0                        ? "an alias refers to its own anchor"
                       : s->depth + a->height > YAML_DEPTH_MAX ? "nested too deep"
                                                               : NULL;
@@ -253,11 +248,11 @@ static void yaml_plain(struct yaml_state *s, struct slice v)
 {
     if (v.n == 0 || yaml_is_one_of(v, "~ null Null NULL")) {
         jsonw_null(&s->w);
-    } else if (yaml_is_one_of(v, s->expands ? "true True TRUE yes Yes YES on On ON"
-                                            : "true True TRUE")) {
+    } else if (yaml_is_one_of(v, s->is_pyyaml ? "true True TRUE yes Yes YES on On ON"
+                                              : "true True TRUE")) {
         jsonw_bool(&s->w, true);
-    } else if (yaml_is_one_of(v, s->expands ? "false False FALSE no No NO off Off OFF"
-                                            : "false False FALSE")) {
+    } else if (yaml_is_one_of(v, s->is_pyyaml ? "false False FALSE no No NO off Off OFF"
+                                              : "false False FALSE")) {
         jsonw_bool(&s->w, false);
     } else if (yaml_is_number(v)) {
         jsonw_raw(&s->w, v);
@@ -273,8 +268,7 @@ static int yaml_key(struct yaml_state *s, const yaml_event_t *e, struct slice ke
     if (strmap_put(&l->keys, key, s) != NULL) {
         return yaml_refuse(s, &e->start_mark, "this key is given twice");
     }
-    if (s->expands && e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
-        slice_eq(key, SLICE("<<"))) {
+    if (e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && slice_eq(key, SLICE("<<"))) {
         l->merging = true;
         l->merge_from = s->json.n;
         l->merge_w = s->w;
@@ -291,7 +285,7 @@ static int yaml_key(struct yaml_state *s, const yaml_event_t *e, struct slice ke
 static int yaml_scalar(struct yaml_state *s, const yaml_event_t *e)
 {
     struct slice v = slice_of((const char *)e->data.scalar.value, e->data.scalar.length);
-    int rv = yaml_check_marks(s, e, e->data.scalar.anchor, e->data.scalar.tag);
+    int rv = yaml_check_tag(s, e, e->data.scalar.tag);
     struct yaml_anchor *a;
 
     if (rv != 0) {
@@ -317,8 +311,7 @@ static int yaml_scalar(struct yaml_state *s, const yaml_event_t *e)
 static int yaml_open(struct yaml_state *s, const yaml_event_t *e, bool map)
 {
     const yaml_char_t *anchor = map ? e->data.mapping_start.anchor : e->data.sequence_start.anchor;
-    int rv = yaml_check_marks(s, e, anchor,
-                              map ? e->data.mapping_start.tag : e->data.sequence_start.tag);
+    int rv = yaml_check_tag(s, e, map ? e->data.mapping_start.tag : e->data.sequence_start.tag);
 
     if (rv != 0) {
         return rv;
@@ -531,14 +524,14 @@ static int yaml_run(struct yaml_state *s, struct slice text, yaml_doc_cb cb, voi
     return rv;
 }
 
-static int yaml_convert(struct slice text, bool expands, yaml_doc_cb cb, void *arg,
+static int yaml_convert(struct slice text, bool is_pyyaml, yaml_doc_cb cb, void *arg,
                         struct errmsg *err)
 {
     struct yaml_state *s = mem_zalloc(sizeof *s);
     int rv;
 
     s->err = err;
-    s->expands = expands;
+    s->is_pyyaml = is_pyyaml;
     rv = yaml_run(s, text, cb, arg);
     mem_free(s);
     return rv;
@@ -549,7 +542,7 @@ int yaml_to_json(struct slice text, yaml_doc_cb cb, void *arg, struct errmsg *er
     return yaml_convert(text, false, cb, arg, err);
 }
 
-int yaml_to_json_expanded(struct slice text, yaml_doc_cb cb, void *arg, struct errmsg *err)
+int yaml_to_json_pyyaml(struct slice text, yaml_doc_cb cb, void *arg, struct errmsg *err)
 {
     return yaml_convert(text, true, cb, arg, err);
 }

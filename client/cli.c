@@ -166,10 +166,26 @@ static int cli_fail_stranger(struct cli *cli, const struct http_call *c)
         endpoint, c->method, c->path, c->status);
 }
 
+/* A refused change lists what else is wrong with it. */
+static void cli_fail_error(struct cli *cli, yyjson_val *error)
+{
+    yyjson_arr_iter others = yyjson_arr_iter_with(yyjson_obj_get(error, "others"));
+
+    for (yyjson_val *m = yyjson_obj_get(error, "message"); yyjson_is_str(m);
+         m = yyjson_arr_iter_next(&others)) {
+        char place[ERRMSG_BYTES_MAX] = "";
+
+        if (cli->place) {
+            cli->place(cli->place_arg, yyjson_get_str(m), place, sizeof(place));
+        }
+        (void)cli_fail(CLI_REFUSED, "%s%s (%s)", place, yyjson_get_str(m),
+                       cli_text(error, "code", ""));
+    }
+}
+
 int cli_fail_reply(struct cli *cli, const struct http_call *c)
 {
     int exit_code = c->status == 503 || c->status == 504 ? CLI_UNREACHABLE : CLI_REFUSED;
-    char place[ERRMSG_BYTES_MAX] = "";
     struct errmsg ignored;
     yyjson_doc *doc = NULL;
     yyjson_val *error;
@@ -197,11 +213,7 @@ int cli_fail_reply(struct cli *cli, const struct http_call *c)
                                        "which works without one. (no_quorum)");
         }
         if (cli_text(error, "message", NULL) && cli_text(error, "code", NULL)) {
-            if (cli->place) {
-                cli->place(cli->place_arg, cli_text(error, "message", ""), place, sizeof(place));
-            }
-            (void)cli_fail(exit_code, "%s%s (%s)", place, cli_text(error, "message", ""),
-                           cli_text(error, "code", ""));
+            cli_fail_error(cli, error);
             yyjson_doc_free(doc);
             return exit_code;
         }

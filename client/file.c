@@ -13,12 +13,12 @@
 #include "base/yaml.h"
 #include "client/suggest.h"
 
-#define FILE_DEPTH_MAX 16 /* Of directories; it also ends a loop of symbolic links. */
+#define FILE_MISTAKES_MAX 50 /* Finding the line of each reads the whole file again. */
+#define FILE_DEPTH_MAX    16 /* Of directories; it also ends a loop of symbolic links. */
 
 struct file_reader {
     struct file *f;
     const struct file_source *source;
-    struct errmsg *err;
     unsigned doc, line; /* Of the document. */
 };
 
@@ -30,21 +30,23 @@ static unsigned file_line(const struct file_resource *r, const char *member)
 
     (void)snprintf(at, sizeof at, "%s%s", r->path, member);
     line = yaml_line_of(r->source->text, r->doc, at);
-    if (line == 0 && r->path[0] != 0) {
-        (void)snprintf(at, sizeof at, "%skind", r->path);
+    if (line == 0 && r->path[0] != 0) { /* The member may come from an anchor. */
+        (void)snprintf(at, sizeof at, "%.*s", (int)strlen(r->path) - 1, r->path);
         line = yaml_line_of(r->source->text, r->doc, at);
     }
     return line ? line : r->line;
 }
 
-/* "FILE:LINE: sentence", of the value at @member of the resource or of its first line. */
+/* Prints "FILE:LINE: sentence", of the value at @member of the resource or of its first line. */
 static int file_mistake(struct file_reader *r, const char *path, const char *member,
                         const char *what)
 {
     const struct file_resource here = {
         .source = r->source, .path = path, .doc = r->doc, .line = r->line};
 
-    errmsg_set(r->err, "%s:%u: %s", r->source->name, file_line(&here, member), what);
+    if (r->f->n_mistakes++ < FILE_MISTAKES_MAX) {
+        (void)cli_fail(CLI_REFUSED, "%s:%u: %s", r->source->name, file_line(&here, member), what);
+    }
     return Q_EINVAL;
 }
 
@@ -153,10 +155,11 @@ static int file_check_twice(struct file_reader *r, const char *path, yyjson_val 
     struct file *f = r->f;
     const struct slice key =
         file_key(&f->arena, file_kind(val), json_slice(yyjson_obj_get(val, "name")));
-    const yyjson_val *first = strmap_put(&f->names, key, val);
+    const yyjson_val *first = strmap_get(&f->names, key);
     const struct file_resource *other = f->resources;
 
     if (first == NULL) {
+        (void)strmap_put(&f->names, key, val);
         return 0;
     }
     while (other->val != first) {
@@ -203,17 +206,17 @@ static int file_take(struct file_reader *r, const char *path, yyjson_val *val)
 /* --- all of them --- */
 
 /* A list of resources, as `get KIND -o json` prints it; the admin API has it below "items". */
-static int file_take_list(struct file_reader *r, const char *before, yyjson_val *list)
+static void file_take_list(struct file_reader *r, const char *before, yyjson_val *list)
 {
     yyjson_val *item;
     size_t i, n;
-    int rv = 0;
 
     yyjson_arr_foreach(list, i, n, item)
     {
-        rv = rv ? rv : file_take(r, arena_printf(&r->f->arena, "%s%zu.", before, i), item);
+        if (r->f->n_mistakes <= FILE_MISTAKES_MAX) {
+            (void)file_take(r, arena_printf(&r->f->arena, "%s%zu.", before, i), item);
+        }
     }
-    return rv;
 }
 
 /* yaml_doc_cb */
@@ -223,8 +226,12 @@ static int file_on_doc(void *arg, struct slice json, unsigned line, struct errms
     struct file *f = r->f;
     yyjson_val *root, *items;
     yyjson_doc *doc;
-    int rv;
 
+    f->json_bytes += json.n;
+    if (f->json_bytes > 2 * (size_t)YAML_FILE_BYTES_MAX + YAML_COPIED_BYTES_MAX) {
+        errmsg_set(err, "the files are too large once their aliases are expanded");
+        return Q_ETOOBIG;
+    }
     if (json_parse_raw_numbers(json, &doc, err) != 0) {
         errmsg_wrap(err, "%s:%u", r->source->name, line);
         return Q_EINVAL;
@@ -235,15 +242,16 @@ static int file_on_doc(void *arg, struct slice json, unsigned line, struct errms
     }
     f->docs[f->n_docs] = doc;
     r->line = line;
-    r->err = err;
     root = yyjson_doc_get_root(doc);
     items = yyjson_obj_get(root, "items");
-    rv = yyjson_is_arr(root)    ? file_take_list(r, "", root)
-         : yyjson_is_arr(items) ? file_take_list(r, "items.", items)
-                                : file_take(r, "", root);
+    if (yyjson_is_arr(root) || yyjson_is_arr(items)) {
+        file_take_list(r, items != NULL ? "items." : "", items != NULL ? items : root);
+    } else if (f->n_mistakes <= FILE_MISTAKES_MAX) {
+        (void)file_take(r, "", root);
+    }
     f->n_docs++;
     r->doc++;
-    return rv;
+    return 0;
 }
 
 /* "line 3, column 5: x" of base/yaml becomes "FILE:3: column 5: x". */
@@ -363,18 +371,18 @@ static void file_init(struct file *f, const char *name)
     buf_init(&f->body, FILE_BODY_BYTES_MAX);
 }
 
-static int file_add_text(struct file *f, const char *name, struct slice text)
+static void file_add_text(struct file *f, const char *name, struct slice text)
 {
     struct file_source *source = arena_alloc(&f->arena, sizeof *source);
     struct file_reader r = {.f = f, .source = source};
     struct errmsg err = {0};
 
     *source = (struct file_source){name, arena_slice(&f->arena, text)};
-    if (yaml_to_json(source->text, file_on_doc, &r, &err) != 0) {
+    if (yaml_to_json(source->text, file_on_doc, &r, &err) != 0 &&
+        f->n_mistakes++ < FILE_MISTAKES_MAX) {
         file_name_line(name, &err);
-        return cli_fail(CLI_REFUSED, "%s", err.text);
+        (void)cli_fail(CLI_REFUSED, "%s", err.text);
     }
-    return CLI_OK;
 }
 
 static int file_add(struct file *f, const char *name)
@@ -389,7 +397,9 @@ static int file_add(struct file *f, const char *name)
                       f->name, name == f->name ? "file has" : "files have at least", f->text_bytes,
                       YAML_FILE_BYTES_MAX >> 20);
     }
-    rc = rc ? rc : file_add_text(f, name, buf_slice(&text));
+    if (rc == CLI_OK && f->n_mistakes <= FILE_MISTAKES_MAX) {
+        file_add_text(f, name, buf_slice(&text));
+    }
     buf_deinit(&text);
     return rc;
 }
@@ -452,6 +462,10 @@ static int file_add_directory(struct file *f, const char *directory, unsigned de
 
 static int file_finish(struct cli *cli, struct file *f)
 {
+    if (f->n_mistakes > 0) {
+        return f->n_mistakes > FILE_MISTAKES_MAX ? cli_fail(CLI_REFUSED, "there are more errors")
+                                                 : CLI_REFUSED;
+    }
     (void)file_write_body(f, 0, FILE_BODY_BYTES_MAX);
     cli->place = file_place;
     cli->place_arg = f;
@@ -462,11 +476,9 @@ static int file_finish(struct cli *cli, struct file *f)
 
 int file_read(struct cli *cli, struct file *f, const char *name, struct slice text)
 {
-    int rc;
-
     file_init(f, name);
-    rc = file_add_text(f, name, text);
-    return rc ? rc : file_finish(cli, f);
+    file_add_text(f, name, text);
+    return file_finish(cli, f);
 }
 
 int file_load(struct cli *cli, struct file *f)

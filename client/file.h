@@ -32,6 +32,8 @@ struct file {
     yyjson_doc **docs;
     struct file_resource *resources;
     unsigned n_docs, n, docs_alloc, alloc;
+    unsigned n_mistakes; /* Each was printed when it was found. */
+    size_t json_bytes;   /* Of all documents, with their aliases expanded. */
     struct strmap names; /* Kind and name -> the resource's value. */
     struct buf body;     /* {"resources":[...]} */
     /* Set by prune_plan(); otherwise empty. */

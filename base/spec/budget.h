@@ -30,8 +30,9 @@ enum budget_quorum_loss { BUDGET_LOSS_STATIC, BUDGET_LOSS_OPEN };
 enum budget_lost { BUDGET_LOST_WORST_CASE, BUDGET_LOST_ESTIMATE };
 struct spec_budget {
     struct spec_match match;
-    struct slice each; /* "user": it holds nothing itself, and each value has one like it. */
-    struct slice of;   /* That is one of them: whose; "" none. */
+    struct slice each;     /* "user": it holds nothing itself, and each value has one like it. */
+    struct slice of;       /* That is one of them: whose; "" none. */
+    struct slice excepted; /* The teams in `exceptions`, as a list in a match. */
     enum spec_mode mode;
     bool prepaid; /* Its limit is the credit that was added, and `limit` is 0. */
     i128 low_balance;
@@ -238,6 +239,10 @@ static void budget_check_prepaid(struct field_reader *r, const struct field_at *
         field_fail(r, &(struct field_at){at, "match", 0},
                    "a prepaid budget pays for every model; remove model and provider");
     }
+    if (match_is_each_team(b->each) || b->match.team.n > match_only(b->match.team).n) {
+        field_fail(r, &(struct field_at){at, "prepaid", 0},
+                   "cannot have `each: team` or a list of teams; create one for each team");
+    }
     b->status = b->status > 0 ? b->status : SPEC_PREPAID_STATUS;
     b->low_balance = yyjson_obj_get(obj, "low_balance") != NULL ? b->low_balance : PUSD_PER_USD;
     if (yyjson_obj_get(obj, "release_after") == NULL) {
@@ -343,6 +348,7 @@ static void budget_check(struct field_reader *r, const struct field_at *at, yyjs
     budget_check_steps(r, at, b);
     b->match.whose = match_whose(obj);
     match_check_each(r, at, b->each, b->of, &b->match);
+    match_check_teams(r, at, obj, &b->match, b->excepted);
     if (yyjson_obj_get(obj, "counts") == NULL && budget_is_for_targets(b)) {
         b->counts = SPEC_COUNTS_COST;
     }
@@ -365,10 +371,15 @@ static const struct field_table budget_near_table = {
 
 static const struct field budget_rows[] = {
     {"match", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_budget, match), .table = &match_table,
-     .doc = "Selects the requests that count against this budget."},
+     .unless = "each",
+     .doc = "Selects the requests that count against this budget. Optional with `each: team`."},
     {"each", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_budget, each), NAME_BYTES_MAX + 4,
-     .values = "user, key, session or tag.<k>",
-     .doc = "Gives each user, key, session or tag value its own budget instead of a shared one."},
+     .values = "team, user, key, session or tag.<k>", .level = LEVEL_EACH_TEAM, .newer = "team",
+     .doc = "Gives each team, user, key, session or tag value its own budget instead of a shared "
+            "one."},
+    EXCEPTIONS_ROW(spec_budget,
+                   "With `each: team`: what differs for some teams, by name. Each can set "
+                   "limit, grants, rollover, borrow.max and alerts. A null removes the field."),
     {"of", FIELD_NAME, FIELD_HIDDEN, FIELD_AT(spec_budget, of), .of = KIND_BUDGET},
     {"prepaid", FIELD_BOOL, FIELD_AT(spec_budget, prepaid), .otherwise = "false",
      .doc = "Makes the budget a balance in USD that `quoratectl credit add` tops up, without limit "

@@ -141,29 +141,23 @@ static void field_unknown(struct field_reader *r, const struct field_at *at,
 }
 
 /* Nothing may stand there that the table does not know. */
-static void field_check_names(struct field_reader *r, const struct field_at *at,
-                              const struct field_table *t, yyjson_val *obj)
+static void field_check_name(struct field_reader *r, const struct field_at *at,
+                             const struct field_table *t, yyjson_val *key)
 {
-    yyjson_val *key, *value;
-    size_t i, n;
+    const struct field *f = field_find(t, json_slice(key));
+    char name[FIELD_NAME_SHOWN];
+    struct field_at here = {at, name, 0};
 
-    yyjson_obj_foreach(obj, i, n, key, value)
-    {
-        const struct field *f = field_find(t, json_slice(key));
-        char name[FIELD_NAME_SHOWN];
-        struct field_at here = {at, name, 0};
-        (void)value;
-        if (f != NULL && f->type != FIELD_LATER) {
-            continue;
-        }
-        if (!slice_copy_str(json_slice(key), name, sizeof name)) {
-            field_fail(r, at, "has an unknown field whose name is too long or contains a NUL byte");
-        } else if (f != NULL) {
-            field_fail(r, &here, "not enforced by this version%s%s", f->effect != NULL ? ": " : "",
-                       f->effect != NULL ? f->effect : "");
-        } else {
-            field_unknown(r, &here, t);
-        }
+    if (f != NULL && f->type != FIELD_LATER) {
+        return;
+    }
+    if (!slice_copy_str(json_slice(key), name, sizeof name)) {
+        field_fail(r, at, "has an unknown field whose name is too long or contains a NUL byte");
+    } else if (f != NULL) {
+        field_fail(r, &here, "not enforced by this version%s%s", f->effect != NULL ? ": " : "",
+                   f->effect != NULL ? f->effect : "");
+    } else {
+        field_unknown(r, &here, t);
     }
 }
 
@@ -278,28 +272,41 @@ static void field_read_row(struct field_reader *r, const struct field_at *at, co
     }
 }
 
-void field_read(struct field_reader *r, const struct field_at *at, const struct field_table *t,
-                yyjson_val *obj, void *to)
+void field_read_faults(struct field_reader *r, const struct field_at *at,
+                       const struct field_table *t, yyjson_val *obj, void *to,
+                       void (*fault)(void *arg, const char *text), void *arg)
 {
     static const struct field object = {.type = FIELD_OBJECT};
+    yyjson_obj_iter names = yyjson_obj_iter_with(obj);
+    const size_t n_names = yyjson_obj_size(obj);
+    bool has_faults = false;
 
-    if (r->rv != 0) {
-        return;
-    }
     if (!yyjson_is_obj(obj)) {
         field_refuse(r, at, &object, obj);
-        return;
     }
-    field_check_names(r, at, t, obj);
-    for (size_t i = 0; i < t->n && r->rv == 0; i++) {
-        if (t->rows[i].type != FIELD_LATER) {
-            field_read_row(r, at, &t->rows[i], obj, to);
+    for (size_t i = 0; i < n_names + t->n && r->rv == 0; i++) {
+        if (i < n_names) {
+            field_check_name(r, at, t, yyjson_obj_iter_next(&names));
+        } else if (t->rows[i - n_names].type != FIELD_LATER) {
+            field_read_row(r, at, &t->rows[i - n_names], obj, to);
+        }
+        if (r->rv != 0 && fault != NULL) {
+            fault(arg, r->err->text);
+            has_faults = true;
+            r->rv = 0;
         }
     }
+    r->rv = has_faults ? Q_EINVAL : r->rv;
     if (r->rv == 0 && t->check != NULL) {
         t->check(r, at, obj, to);
     }
     field_check_idle(r, at, t, obj);
+}
+
+void field_read(struct field_reader *r, const struct field_at *at, const struct field_table *t,
+                yyjson_val *obj, void *to)
+{
+    field_read_faults(r, at, t, obj, to, NULL, NULL);
 }
 
 bool field_is_word(const char *words, struct slice word)
@@ -325,7 +332,9 @@ void field_check_level(struct field_reader *r, const struct field_at *at,
         struct field_at here = {at, f->name, 0};
         yyjson_val *v = yyjson_obj_get(obj, f->name), *item;
         size_t k, n;
-        if (v != NULL && f->level > level) {
+        if ((v != NULL && f->level > level &&
+             (f->newer == NULL || field_is_word(f->newer, json_slice(v)))) ||
+            ((f->flags & FIELD_SEVERAL) != 0 && yyjson_is_arr(v) && level < LEVEL_EACH_TEAM)) {
             field_fail(r, &here, FIELD_TOO_NEW);
         }
         if (f->table != NULL && yyjson_is_obj(v)) {

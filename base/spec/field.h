@@ -18,7 +18,8 @@
 #include "base/json.h"
 #include "base/levels.h"
 
-#define FIELD_TEXT_MAX 65536 /* Bytes of a text that has no smaller bound. */
+#define FIELD_TEXT_MAX    65536 /* Bytes of a text that has no smaller bound. */
+#define FIELD_SEVERAL_MAX 500
 
 /* What is written, and the type of the member that it is read into. */
 enum field_type {
@@ -55,7 +56,9 @@ enum {
     FIELD_GIVEN = 64,     /* Required, but another field may stand for it before it is stored. */
     FIELD_SIGNED = 128,   /* A FIELD_DECIMAL may be negative, down to -max. */
     FIELD_VERBATIM = 256, /* The user's own JSON, whose members keep their order. */
-    FIELD_KEPT = 512 /* A file that omits it keeps the stored value (node/resources/omitted.h). */
+    FIELD_KEPT = 512, /* A file that omits it keeps the stored value (node/resources/omitted.h). */
+    FIELD_SEVERAL = 1024, /* A list of such texts is read too, with commas between them. */
+    FIELD_PATCHES = 2048  /* The values of this map are parts of the object that has it. */
 };
 
 /* A place, for messages: "spec.targets.0.model". */
@@ -87,7 +90,7 @@ struct field {
     const char *values;    /* FIELD_WORD: all words. Others: what is expected, where the type does
                              * not say it well enough. */
     const char *later;     /* FIELD_WORD: words that this version does not enforce. */
-    const char *newer;     /* Of a list's words: only these need its `level`. */
+    const char *newer;     /* Of its words: only these need its `level`. */
     const char *unit;      /* "usd": may follow the number. Others: only told. */
     const char *otherwise; /* The default as one would write it. */
     const char *unless;    /* FIELD_REQUIRED, but not beside one of these. */
@@ -134,6 +137,10 @@ void field_refuse(struct field_reader *r, const struct field_at *at, const struc
 /* Reads all of @obj (NULL: absent) into the struct @to. */
 void field_read(struct field_reader *r, const struct field_at *at, const struct field_table *t,
                 yyjson_val *obj, void *to);
+/* The same, but it goes on after a field that is wrong, and reports each to @fault. */
+void field_read_faults(struct field_reader *r, const struct field_at *at,
+                       const struct field_table *t, yyjson_val *obj, void *to,
+                       void (*fault)(void *arg, const char *text), void *arg);
 /* One value into @to, which is the member, as its type says. */
 void field_value(struct field_reader *r, const struct field_at *at, const struct field *f,
                  yyjson_val *v, void *to);

@@ -10,7 +10,7 @@
 enum spec_quorum_loss { SPEC_LOSS_STATIC, SPEC_LOSS_CLOSED, SPEC_LOSS_OPEN };
 struct spec_limit {
     struct spec_match match;
-    struct slice each, of; /* As a budget's. */
+    struct slice each, of, excepted; /* As a budget's. */
     struct spec_rates rates;
     enum spec_quorum_loss on_loss;
     bool exempts_cache_reads;
@@ -26,6 +26,7 @@ static void limit_check(struct field_reader *r, const struct field_at *at, yyjso
     l->match.whose = match_whose(obj);
     rates_count(&l->rates);
     match_check_each(r, at, l->each, l->of, &l->match);
+    match_check_teams(r, at, obj, &l->match, l->excepted);
     if (l->rates.n == 0) {
         field_fail(r, at,
                    "expected a rate such as requests_per_minute or tokens_per_minute, or "
@@ -35,10 +36,15 @@ static void limit_check(struct field_reader *r, const struct field_at *at, yyjso
 
 static const struct field limit_rows[] = {
     {"match", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_limit, match), .table = &match_table,
-     .doc = "Selects the requests that count against this limit."},
+     .unless = "each",
+     .doc = "Selects the requests that count against this limit. Optional with `each: team`."},
     {"each", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_limit, each), NAME_BYTES_MAX + 4,
-     .values = "user, key, session or tag.<k>",
-     .doc = "Gives each user, key, session or tag value its own limit instead of a shared one."},
+     .values = "team, user, key, session or tag.<k>", .level = LEVEL_EACH_TEAM, .newer = "team",
+     .doc =
+         "Gives each team, user, key, session or tag value its own limit instead of a shared one."},
+    EXCEPTIONS_ROW(spec_limit,
+                   "With `each: team`: what differs for some teams, by name. Each can set "
+                   "rates, concurrency and queue. A null removes the field."),
     {"of", FIELD_NAME, FIELD_HIDDEN, FIELD_AT(spec_limit, of), .of = KIND_LIMIT},
 #define X(id, name, doc) RATES_ROW(spec_limit, id, name, doc)
     METERS(X) RATES_ESTIMATE_ROW(spec_limit)

@@ -56,6 +56,10 @@ static void schema_list(struct jsonw *w, const struct field *item);
 
 static void schema_type(struct jsonw *w, const struct field *f)
 {
+    if ((f->flags & FIELD_SEVERAL) != 0) {
+        schema_either(w, "string", "array");
+        return;
+    }
     switch (f->type) {
     case FIELD_BOOL:
         jsonw_kstr(w, "type", "boolean");

@@ -107,6 +107,12 @@ static int spec_parse_as(bool is_new, enum kind kind, struct slice name, struct 
     /* All members of the union begin where the first does. */
     field_read(&r, &top, kind_table(kind), yyjson_doc_get_root(doc),
                (char *)&s + offsetof(struct spec, provider));
+    if (is_new && r.rv == 0 && (kind == KIND_BUDGET || kind == KIND_LIMIT)) {
+        struct spec other;
+
+        exceptions_check(&r, &top, kind_table(kind), yyjson_doc_get_root(doc), &other.provider,
+                         sizeof other - offsetof(struct spec, provider));
+    }
     yyjson_doc_free(doc);
     if (r.rv == 0) {
         *ret = s;
@@ -126,6 +132,27 @@ int spec_parse_new(enum kind kind, struct slice name, struct slice json, struct 
     return spec_parse_as(true, kind, name, json, arena, ret, err);
 }
 
+void spec_find_faults(enum kind kind, struct slice name, struct slice json,
+                      void (*fault)(void *arg, const char *text), void *arg)
+{
+    static const struct field_at top = {NULL, "spec", 0};
+    struct spec s = {.kind = kind};
+    struct errmsg err;
+    struct arena arena;
+    struct field_reader r = {.arena = &arena, .err = &err, .is_new = true, .name = name};
+    yyjson_doc *doc;
+
+    if (json.n > SPEC_BYTES_MAX || spec_check_name(kind, name, &err) != 0 ||
+        json_parse_raw_numbers(json, &doc, &err) != 0) {
+        return;
+    }
+    arena_init(&arena, NULL);
+    field_read_faults(&r, &top, kind_table(kind), yyjson_doc_get_root(doc),
+                      (char *)&s + offsetof(struct spec, provider), fault, arg);
+    arena_deinit(&arena);
+    yyjson_doc_free(doc);
+}
+
 int spec_check_level(enum kind kind, struct slice name, struct slice json, int level,
                      struct errmsg *err)
 {
@@ -141,9 +168,22 @@ int spec_check_level(enum kind kind, struct slice name, struct slice json, int l
     return r.rv;
 }
 
+bool match_lists(struct slice list, struct slice name)
+{
+    for (size_t at = 0; name.n > 0 && at + name.n <= list.n; at++) {
+        at += slice_search(slice_of(list.p + at, list.n - at), name);
+        if (at < list.n && (at == 0 || list.p[at - 1] == ',') &&
+            (at + name.n == list.n || list.p[at + name.n] == ',')) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool spec_match_is_bound(const struct spec_match *m)
 {
-    return m->key.n + m->team.n + m->org.n > 0 && m->session.n + m->user.n + m->n_tags == 0;
+    return m->key.n + match_only(m->team).n + m->org.n > 0 &&
+           m->session.n + m->user.n + m->n_tags == 0;
 }
 
 /* --- writing --- */

@@ -106,6 +106,9 @@ int spec_check_level(enum kind kind, struct slice name, struct slice json, int l
 /* Whether only a request of one key, of one team's or of one org's keys can come under it, whatever
  * else it says of itself; else the match is open to all. */
 bool spec_match_is_bound(const struct spec_match *m);
+/* Reports each field of a new spec that is wrong by itself. The parsers stop at the first. */
+void spec_find_faults(enum kind kind, struct slice name, struct slice json,
+                      void (*fault)(void *arg, const char *text), void *arg);
 
 /* --- writing: as they are stored, compact, keys in order, numbers as they were written --- */
 

@@ -249,6 +249,38 @@ static bool value_is_later(const struct field *f, struct slice text)
     return false;
 }
 
+static void value_several(struct field_reader *r, const struct field_at *at, const struct field *f,
+                          yyjson_val *list, void *to)
+{
+    struct field one = *f;
+    yyjson_val *item;
+    struct buf all;
+    size_t i, n;
+
+    if (yyjson_arr_size(list) == 0 || yyjson_arr_size(list) > FIELD_SEVERAL_MAX) {
+        field_fail(r, at, "expected a list of 1 to %d names", FIELD_SEVERAL_MAX);
+        return;
+    }
+    one.flags &= ~(unsigned)FIELD_SEVERAL;
+    buf_init(&all, SPEC_BYTES_MAX);
+    yyjson_arr_foreach(list, i, n, item)
+    {
+        const struct field_at here = {at, NULL, i};
+        struct slice text = SLICE("");
+
+        field_value(r, &here, &one, item, &text);
+        if (slice_find(text, ',') < text.n) {
+            field_fail(r, &here, "expected one name, without a comma");
+        } else if (r->is_new && match_lists(buf_slice(&all), text)) {
+            field_fail(r, &here, "%.*s is listed twice", SLICE_FMT(text));
+        }
+        buf_add_str(&all, i > 0 ? "," : "");
+        buf_add_slice(&all, text);
+    }
+    (void)value_keep(f, buf_slice(&all), r->arena, to);
+    buf_deinit(&all);
+}
+
 void field_value(struct field_reader *r, const struct field_at *at, const struct field *f,
                  yyjson_val *v, void *to)
 {
@@ -257,6 +289,10 @@ void field_value(struct field_reader *r, const struct field_at *at, const struct
 
     if (f->type == FIELD_OBJECT) {
         field_read(r, at, f->table, v, to);
+        return;
+    }
+    if ((f->flags & FIELD_SEVERAL) != 0 && yyjson_is_arr(v)) {
+        value_several(r, at, f, v, to);
         return;
     }
     if (r->rv != 0 || (field_json_fits(f, v) && field_scalar(f, text, r->arena, to))) {
@@ -339,6 +375,9 @@ void field_expects(const struct field *f, struct buf *out)
         buf_add_str(out, texts[f->type]);
     } else {
         value_expects_text(f, out);
+    }
+    if ((f->flags & FIELD_SEVERAL) != 0) {
+        buf_add_str(out, ", or a list of them");
     }
 }
 

@@ -106,7 +106,7 @@ static int config_add(struct config_files *f, const char *file)
     size_t i, n;
     int rc = cli_read_file(file, CLI_FILE_BYTES_MAX, text);
 
-    if (rc == CLI_OK && yaml_to_json_expanded(buf_slice(text), config_on_doc, json, &err) != 0) {
+    if (rc == CLI_OK && yaml_to_json_pyyaml(buf_slice(text), config_on_doc, json, &err) != 0) {
         rc = cli_fail(CLI_REFUSED, "%s: %s", file, err.text);
     }
     if (rc != CLI_OK || json->n == 0) {

@@ -146,7 +146,9 @@ static yyjson_mut_val *assign_value(struct assign_place *p, const struct field *
         errmsg_set(p->err, "to read a file, write FIELD=@- < FILE");
         return NULL;
     }
-    if (text.n > 0 && assign_is_container(f) && assign_has_any(slice_of(text.p, 1), "[{\"'")) {
+    if (text.n > 0 &&
+        (assign_is_container(f) ? assign_has_any(slice_of(text.p, 1), "[{\"'")
+                                : (f->flags & FIELD_SEVERAL) != 0 && text.p[0] == '[')) {
         if (yaml_to_json(text, assign_on_yaml, &y, p->err) != 0 || y.value == NULL) {
             errmsg_wrap(p->err, "the value is not valid YAML");
             return NULL;

@@ -99,7 +99,10 @@ static bool accounts_predates(const struct replay_account *a, uint64_t us)
 
 bool replay_is_shared(const struct replay *r, const struct view_rule *rule)
 {
-    return r->cfg.team.n > 0 && rule->of->spec.match.team.n + rule->of->spec.match.key.n == 0;
+    const struct spec_budget *b = &rule->of->spec;
+
+    return r->cfg.team.n > 0 && match_only(b->match.team).n + b->match.key.n == 0 &&
+           !match_is_each_team(b->each);
 }
 
 void replay_find_openings(struct replay *r)

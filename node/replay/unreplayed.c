@@ -34,9 +34,9 @@ static bool unreplayed_allows(struct slice wanted, struct slice value)
 
 static bool unreplayed_may_match(const struct spec_match *m, const struct unreplayed_scope *s)
 {
-    return unreplayed_allows(m->key, s->key->id) && unreplayed_allows(m->team, s->key->spec.team) &&
+    return unreplayed_allows(m->key, s->key->id) && match_allows(m->team, s->key->spec.team) &&
            unreplayed_allows(m->org, s->team != NULL ? s->team->org : SLICE("")) &&
-           unreplayed_allows(m->provider, s->outcome->provider);
+           match_allows(m->provider, s->outcome->provider);
 }
 
 static bool unreplayed_has_same_pins(const struct view_key *a, const struct view_key *b)
@@ -68,7 +68,7 @@ static bool unreplayed_may_meet_guardrail(const struct replay *r, const struct r
 
         if (unreplayed_may_match(m, &s[1]) &&
             (!unreplayed_may_match(m, &s[0]) ||
-             (is_moved && m->model.n > 0 && !slice_glob(m->model, c->facts.asked)) ||
+             (is_moved && m->model.n > 0 && !match_globs(m, c->facts.asked)) ||
              (selects_pins && !unreplayed_has_same_pins(s[0].key, s[1].key)))) {
             return true;
         }

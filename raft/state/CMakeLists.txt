@@ -8,7 +8,7 @@ q_library(raft_state
     fsm_ahead.c fsm_annotation.c fsm_reads.c ledger_advance.c ledger_import.c ledger_repair.c
     sums.c usage.c usage_flat.c
     approvals/budget_request.c approvals/budget_step.c approvals/fsm_budget_request.c
-    each/each_usage.c each/ledger_regroup.c
+    each/each_usage.c each/fsm_each_scope.c each/ledger_regroup.c
     changes/fsm_match.c changes/fsm_spec_edit.c changes/ledger_dates.c changes/ledger_window_rule.c
     child/child.c child/child_tree.c
     conditions/fsm_allowance.c conditions/fsm_backup.c conditions/fsm_condition.c conditions/fsm_prices.c

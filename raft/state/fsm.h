@@ -32,6 +32,11 @@ struct fsm_result {
 void fsm_apply(struct fsm *f, uint64_t index, struct slice entry, struct fsm_result *ret);
 /* What a change of resources would come to: a copy of @f with it, to be freed. @ret as above. */
 struct fsm *fsm_try(const struct fsm *f, const struct cmd *c, struct fsm_result *ret);
+/* Reports what is wrong with each resource of such a command, some of it twice. @is_invalid, which
+ * may be NULL, marks those that the caller has refused already. */
+typedef void (*fsm_fault_cb)(void *arg, const char *text);
+void fsm_find_faults(const struct fsm *f, const struct cmd *c, const bool *is_invalid,
+                     fsm_fault_cb fault, void *arg);
 uint64_t fsm_applied(const struct fsm *f);
 /* The first accounts to which the last entry returned money that a job or a child key had taken. */
 #define FSM_REFUNDED_MAX 256

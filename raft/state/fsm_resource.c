@@ -8,6 +8,7 @@
 #include "raft/state/changes/fsm_child_aside.h"
 #include "raft/state/changes/fsm_match.h"
 #include "raft/state/conditions/fsm_condition.h"
+#include "raft/state/each/fsm_each_scope.h"
 #include "raft/state/each/ledger_raise.h"
 #include "raft/state/each/ledger_regroup.h"
 #include "raft/state/fsm_annotation.h"
@@ -101,6 +102,8 @@ struct fsm_refs {
     } of[2 * ROUTE_TARGETS_MAX + PRICED_CALLS_MAX * PRICED_CALL_TEAMS_MAX + 4];
     size_t n;
 };
+static_assert(3 * FIELD_SEVERAL_MAX + 16 <= PRICED_CALLS_MAX * PRICED_CALL_TEAMS_MAX,
+              "a rule's teams, providers and exceptions have room");
 
 static void fsm_refs_add(struct fsm_refs *r, enum kind kind, struct slice name)
 {
@@ -114,6 +117,13 @@ static void fsm_refs_add(struct fsm_refs *r, enum kind kind, struct slice name)
     r->of[r->n++].name = name;
 }
 
+static void fsm_refs_list(struct fsm_refs *r, enum kind kind, struct slice list)
+{
+    while (list.n > 0) {
+        fsm_refs_add(r, kind, split_next(&list, ','));
+    }
+}
+
 /* Every name of a resource that the table knows of. Its order is that of the rows: which one is
  * missing first is part of the answer. */
 static void fsm_refs_fields(struct fsm_refs *r, const struct field_table *t, const char *from)
@@ -123,7 +133,8 @@ static void fsm_refs_fields(struct fsm_refs *r, const struct field_table *t, con
         struct slice name;
         if (f->type == FIELD_NAME) {
             memcpy(&name, from + f->at, sizeof name);
-            fsm_refs_add(r, (enum kind)f->of, name);
+            ((f->flags & FIELD_SEVERAL) != 0 ? fsm_refs_list : fsm_refs_add)(r, (enum kind)f->of,
+                                                                             name);
         } else if (f->type == FIELD_OBJECT) {
             fsm_refs_fields(r, f->table, from + f->at);
         }
@@ -143,6 +154,12 @@ static void fsm_refs_of(const struct spec *s, struct fsm_refs *r)
     r->n = 0;
     /* All members of the union begin where the first does. */
     fsm_refs_fields(r, kind_table(s->kind), (const char *)s + offsetof(struct spec, provider));
+    if ((s->kind == KIND_BUDGET || s->kind == KIND_LIMIT) &&
+        match_is_each_team(s->kind == KIND_BUDGET ? s->budget.each : s->limit.each)) {
+        fsm_refs_add(r, KIND_TEAM, SLICE(EACH_ALL_TEAMS));
+        fsm_refs_list(r, KIND_TEAM,
+                      s->kind == KIND_BUDGET ? s->budget.excepted : s->limit.excepted);
+    }
     if (s->kind == KIND_MODEL) {
         fsm_refs_add(r, KIND_PROVIDER, s->model.provider);
     }
@@ -444,8 +461,10 @@ static void fsm_user_check(struct fsm *f, const struct cmd_resource_op *op, cons
 
 /* --- the command --- */
 
+/* With @fault, which may be NULL, it reports all that are missing. */
 static int fsm_resource_check_refs(struct fsm *f, const struct cmd_resource_op *op,
-                                   const struct spec *s, struct fsm_result *ret)
+                                   const struct spec *s, fsm_fault_cb fault, void *arg,
+                                   struct fsm_result *ret)
 {
     struct fsm_refs refs;
     struct slice by_name;
@@ -466,11 +485,15 @@ static int fsm_resource_check_refs(struct fsm *f, const struct cmd_resource_op *
     }
     fsm_refs_of(s, &refs);
     for (size_t i = 0; i < refs.n; i++) {
-        if (!fsm_get(f, refs.of[i].kind, refs.of[i].name, NULL)) {
+        if (!fsm_get(f, refs.of[i].kind, refs.of[i].name, NULL) &&
+            !slice_eq(refs.of[i].name, SLICE(EACH_ALL_TEAMS))) {
             fsm_result_fail(ret, Q_EINVAL, "%s %.*s: it refers to %s %.*s, which does not exist",
                             kind_name(op->kind), SLICE_FMT(op->name), kind_name(refs.of[i].kind),
                             SLICE_FMT(refs.of[i].name));
-            return ret->status;
+            if (fault == NULL) {
+                return ret->status;
+            }
+            fault(arg, ret->err.text);
         }
     }
     fsm_user_check(f, op, s, ret);
@@ -607,6 +630,44 @@ static void fsm_resource_commit(struct fsm *f, const struct cmd *c, const struct
     }
 }
 
+/* A resource that is wrong exists all the same, so that those which refer to it are not blamed. */
+void fsm_find_faults(const struct fsm *f, const struct cmd *c, const bool *is_invalid,
+                     fsm_fault_cb fault, void *arg)
+{
+    struct fsm *copy = fsm_clone(f);
+    const struct cmd_resource_op *ops = c->resources.ops;
+    struct spec *specs = arena_zalloc(&copy->arena, (c->resources.n + 1) * sizeof *specs);
+    bool *changed = arena_zalloc(&copy->arena, (c->resources.n + 1) * sizeof *changed);
+
+    for (size_t i = 0; i < c->resources.n; i++) {
+        struct fsm_result result = {.status = 0};
+
+        if ((is_invalid == NULL || !is_invalid[i]) &&
+            fsm_resource_op(copy, c, &ops[i], &specs[i], &changed[i], &result) != 0) {
+            fault(arg, result.err.text);
+        }
+    }
+    for (size_t i = 0; i < c->resources.n; i++) {
+        if (!ops[i].is_delete && !fsm_get(copy, ops[i].kind, ops[i].name, NULL) &&
+            ops[i].name.n > 0 && ops[i].name.n <= NAME_BYTES_MAX) {
+            fsm_resource_preset(copy, ops[i].kind, ops[i].name, SLICE("{}"));
+        }
+    }
+    for (size_t i = 0; i < c->resources.n; i++) {
+        struct fsm_result result = {.status = 0};
+
+        if (changed[i] && !ops[i].is_delete &&
+            fsm_resource_check_refs(copy, &ops[i], &specs[i], fault, arg, &result) == 0 &&
+            is_invalid == NULL) {
+            fsm_match_check(copy, &ops[i], &specs[i], true, &result);
+        }
+        if (result.status != 0) {
+            fault(arg, result.err.text);
+        }
+    }
+    fsm_free(copy);
+}
+
 void fsm_resource_apply(struct fsm *f, const struct cmd *asked, struct fsm_result *ret)
 {
     const struct cmd with_rules = fsm_match_expand(f, asked);
@@ -622,7 +683,7 @@ void fsm_resource_apply(struct fsm *f, const struct cmd *asked, struct fsm_resul
         (void)fsm_resource_op(f, c, &c->resources.ops[i], &specs[i], &changed[i], ret);
     }
     for (size_t i = 0; i < c->resources.n && ret->status == 0; i++) {
-        if (fsm_resource_check_refs(f, &c->resources.ops[i], &specs[i], ret) == 0) {
+        if (fsm_resource_check_refs(f, &c->resources.ops[i], &specs[i], NULL, NULL, ret) == 0) {
             fsm_match_check(f, &c->resources.ops[i], &specs[i], changed[i], ret);
         }
     }

@@ -116,9 +116,12 @@ static struct slice event_team(const struct fsm *f, const struct event_view *e, 
         budget_counted(&s.budget) == COUNTED_COST) {
         return SLICE("");
     }
+    if (match_is_each_team(s.budget.each)) {
+        (void)event_read(f, KIND_BUDGET, e->budget, arena, &s);
+    }
     return s.budget.match.team.n == 0 && event_read(f, KIND_KEY, s.budget.match.key, arena, &key)
                ? key.key.team
-               : s.budget.match.team;
+               : match_only(s.budget.match.team);
 }
 
 static void event_put(struct fsm *f, const struct event_view *e)

@@ -137,7 +137,7 @@ test('wrong values are refused with their line, the cause and the way out', { ti
     [provider('{file}'), /cluster\.yaml:6: provider p: spec\.api_key\.file: has no value; expected the name of a file/],
     [provider('os.environ/OPENAI_API_KEY'), /write api_key: \{env: OPENAI_API_KEY\}/],
     [provider('${OPENAI_API_KEY}'), /write api_key: \{env: OPENAI_API_KEY\}/],
-    [budget('{team: [a, b]}', '{every: day}'), /cluster\.yaml:4: budget b: spec\.match\.team: expected the name of a team, not a list/],
+    [budget('{key: [a, b]}', '{every: day}'), /cluster\.yaml:4: budget b: spec\.match\.key: expected the name of a key.*, not a list/],
     [budget('{team: a}', '{every: month, anchor: 15}'), /cluster\.yaml:7: .*spec\.window\.anchor: expected a date such as 2026-01-15/],
     ['kind: route\nname: r\nspec:\n  targets: [{provider: sim, model: echo}]\n  fallbacks: [x]\n', /cluster\.yaml:5: .*fallbacks\.0: expected an object/],
     ['kind: team\nname: t\nteam: x\nspec: {}\n', /cluster\.yaml:3: unknown field 'team'; the top-level fields are kind, name and spec/],

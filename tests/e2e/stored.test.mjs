@@ -24,6 +24,7 @@ import { checkLostCalls } from '../fixtures/sample-lost-calls.mjs';
 import { checkLevelChange } from '../fixtures/sample-level-change.mjs';
 import { checkOverdrafts } from '../fixtures/sample-overdrafts.mjs';
 import { checkEndedSecrets } from '../fixtures/sample-ended-secrets.mjs';
+import { checkEachTeam } from '../fixtures/sample-each-team.mjs';
 import { checkRegrouped } from '../fixtures/sample-regrouped.mjs';
 import { checkAuthorizer } from '../fixtures/sample-authorizer.mjs';
 import { checkUsageWebhook } from '../fixtures/sample-usage-webhook.mjs';
@@ -348,6 +349,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     await checkRaise(c);
     if (Number(format) >= 13) await checkEndedSecrets(c);
     if (Number(format) >= 13) await checkRegrouped(c);
+    if (said.eachTeam) await checkEachTeam(c);
     if (said.authorizer) await checkAuthorizer(c, said.authorizer);
     if (said.usageSince) await checkUsageWebhook(c, said.usageSince);
     if (Number(format) >= 13) await checkNodeDoubt(c);

@@ -44,7 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         yyjson_doc_free(doc);
     }
     (void)yaml_to_json(s, fuzz_document, NULL, &err);
-    (void)yaml_to_json_expanded(s, fuzz_document, NULL, &err);
+    (void)yaml_to_json_pyyaml(s, fuzz_document, NULL, &err);
     (void)yaml_line_of(s, 0, "a.b");
     mem_free(mended);
     return 0;

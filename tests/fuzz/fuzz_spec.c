@@ -60,8 +60,14 @@ static void fuzz_moved(struct slice text)
     buf_deinit(&out);
 }
 
+static void fuzz_count_fault(void *n, const char *text)
+{
+    *(size_t *)n += text[0] != 0;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    size_t n_faults = 0;
     struct slice all = slice_of((const char *)data, size), name, json;
     struct errmsg err;
     struct arena arena;
@@ -81,8 +87,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     name = slice_of(all.p, end);
     json = end < all.n ? slice_of(all.p + end + 1, all.n - end - 1) : SLICE("");
     arena_init(&arena, NULL);
+    spec_find_faults(kind, name, json, fuzz_count_fault, &n_faults);
     if (spec_parse_new(kind, name, json, &arena, &s, &err) == 0) {
         int rv = spec_parse(kind, name, json, &arena, &s, &err);
+        ASSERT(n_faults == 0);
         ASSERT(rv == 0); /* What is written can be read. */
         for (size_t i = 0; kind == KIND_RATECARD && i < s.ratecard.n_rates; i++) {
             struct spec_model kept; /* A job must be billed at the prices of its bound. */

@@ -409,6 +409,10 @@ static void mend_value(const struct field *f, yyjson_val *v, struct jsonw *w, un
         mend_object(f->table, v, w, depth + 1);
     } else if (f != NULL && f->table != NULL && mend_is_whole(f->table, v)) {
         mend_whole(f->table, v, w);
+    } else if (f != NULL && (f->flags & FIELD_SEVERAL) != 0 && yyjson_arr_size(v) == 1 &&
+               slice_find(json_slice(yyjson_arr_get_first(v)), ',') ==
+                   yyjson_get_len(yyjson_arr_get_first(v))) {
+        mend_copy(w, yyjson_arr_get_first(v));
     } else if (f != NULL && f->item != NULL && yyjson_is_arr(v)) {
         jsonw_arr(w);
         yyjson_arr_foreach(v, i, n, item)
@@ -429,6 +433,22 @@ static void mend_value(const struct field *f, yyjson_val *v, struct jsonw *w, un
     }
 }
 
+static void mend_patches(const struct field_table *t, yyjson_val *map, struct jsonw *w,
+                         unsigned depth)
+{
+    const struct field patch = {.type = FIELD_OBJECT, .table = t};
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    jsonw_obj(w);
+    yyjson_obj_foreach(map, i, n, key, value)
+    {
+        jsonw_key_slice(w, json_slice(key));
+        mend_value(&patch, value, w, depth);
+    }
+    jsonw_obj_end(w);
+}
+
 static void mend_object(const struct field_table *t, yyjson_val *obj, struct jsonw *w,
                         unsigned depth)
 {
@@ -438,8 +458,14 @@ static void mend_object(const struct field_table *t, yyjson_val *obj, struct jso
     jsonw_obj(w);
     yyjson_obj_foreach(obj, i, n, key, value)
     {
+        const struct field *f = field_find(t, json_slice(key));
+
         jsonw_key_slice(w, json_slice(key));
-        mend_value(field_find(t, json_slice(key)), value, w, depth);
+        if (f != NULL && (f->flags & FIELD_PATCHES) != 0 && yyjson_is_obj(value)) {
+            mend_patches(t, value, w, depth);
+        } else {
+            mend_value(f, value, w, depth);
+        }
     }
     jsonw_obj_end(w);
 }

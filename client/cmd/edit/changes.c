@@ -163,7 +163,8 @@ static int changes_add_plain(struct changes *c, const struct flag *f, struct sli
         civil_text(clock_wall_ms(clock_system()) + (int64_t)ms, time);
         changes_add_text(c, f->kind, f->path, time);
     } else if (type == FIELD_BOOL || type == FIELD_COUNT || type == FIELD_SIZE ||
-               type == FIELD_OBJECT || type == FIELD_MAP) {
+               type == FIELD_OBJECT || type == FIELD_MAP ||
+               ((f->field->flags & FIELD_SEVERAL) != 0 && text[0] == '[')) {
         changes_add(c, f->kind, ASSIGN_SET, slice_str(f->path), slice_str(text));
     } else {
         changes_add_text(c, f->kind, f->path, text);

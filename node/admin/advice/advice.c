@@ -442,6 +442,7 @@ static void advice_written(struct advice *a, const struct advice_change *c)
             advice_steps(a, c->ops[i].name, c->login_cure);
         }
     }
+    advice_above(a, c);
     advice_steps_taken(a, c);
     advice_labels_written(a, c);
     const char *clamp = advice_clamp(a->f, a->newest, c->ops, c->n, &a->arena);

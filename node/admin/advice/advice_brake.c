@@ -24,8 +24,8 @@ static void advice_unbound_key(struct advice *a, struct slice budget, const stru
     struct spec s, team;
 
     for (struct resource key = {.name = SLICE("")};
-         m->key.n == 0 && m->user.n == 0 && advice_next_key(a, m->team, &key);) {
-        if (advice_read(a, KIND_KEY, key.name, &s) &&
+         m->key.n == 0 && m->user.n == 0 && advice_next_key(a, match_only(m->team), &key);) {
+        if (advice_read(a, KIND_KEY, key.name, &s) && match_allows(m->team, s.key.team) &&
             advice_key_is_unbound(&s.key, fsm_now_ms(a->f)) &&
             (m->org.n == 0 ||
              (advice_read(a, KIND_TEAM, s.key.team, &team) && slice_eq(team.team.org, m->org)))) {

@@ -27,6 +27,8 @@ __attribute__((format(printf, 2, 3))) void advice_sayf(struct advice *a, const c
 const struct view *advice_names(struct advice *a);
 bool advice_read(struct advice *a, enum kind kind, struct slice name, struct spec *ret);
 bool advice_is_new(struct advice *a, const char *what);
+/* advice_above.c */
+void advice_above(struct advice *a, const struct advice_change *c);
 /* advice_alert.c */
 void advice_alerts(struct advice *a, const struct advice_change *c);
 /* advice_brake.c */

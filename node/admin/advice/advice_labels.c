@@ -127,8 +127,7 @@ static void labels_check(struct labels_search *q, const struct resource *r,
     for (const struct labels_source *s = q->sources; s != NULL; s = s->next) {
         const char *text = NULL;
 
-        if ((m->org.n > 0 && !slice_eq(m->org, s->org)) ||
-            (team.n > 0 && !slice_eq(team, s->team)) ||
+        if ((m->org.n > 0 && !slice_eq(m->org, s->org)) || !match_allows(team, s->team) ||
             (m->key.n > 0 && s->key.n > 0 && !slice_eq(m->key, s->key))) {
             continue;
         }

@@ -33,7 +33,7 @@ static struct spec_match overdraft_scope(const struct fsm *f, struct spec_match 
     if (m.team.n == 0 && overdraft_read(f, KIND_KEY, m.key, a, &s)) {
         m.team = s.key.team.n > 0 ? s.key.team : none;
     }
-    if (m.org.n == 0 && m.team.n > 0) {
+    if (m.org.n == 0 && match_only(m.team).n > 0) {
         m.org = overdraft_read(f, KIND_TEAM, m.team, a, &s) && s.team.org.n > 0 ? s.team.org : none;
     }
     return m;
@@ -42,6 +42,16 @@ static struct spec_match overdraft_scope(const struct fsm *f, struct spec_match 
 static bool overdraft_differ(struct slice a, struct slice b)
 {
     return a.n > 0 && b.n > 0 && !slice_eq(a, b);
+}
+
+static bool overdraft_lists_differ(struct slice a, struct slice b)
+{
+    bool share = a.n == 0;
+
+    while (!share && a.n > 0) {
+        share = match_allows(b, split_next(&a, ','));
+    }
+    return !share;
 }
 
 /* Whether all that @a begins with could be the beginning of a model that @b selects. */
@@ -60,9 +70,10 @@ static bool overdraft_model_leads_to(const struct fsm *f, struct slice a, struct
 static bool overdraft_overlap(const struct fsm *f, const struct spec_match *a,
                               const struct spec_match *b)
 {
-    if (overdraft_differ(a->team, b->team) || overdraft_differ(a->org, b->org) ||
+    if (overdraft_lists_differ(a->team, b->team) || overdraft_differ(a->org, b->org) ||
         overdraft_differ(a->key, b->key) || overdraft_differ(a->user, b->user) ||
-        overdraft_differ(a->session, b->session) || overdraft_differ(a->provider, b->provider)) {
+        overdraft_differ(a->session, b->session) ||
+        overdraft_lists_differ(a->provider, b->provider)) {
         return false;
     }
     for (size_t i = 0; i < a->n_tags; i++) {
@@ -73,7 +84,7 @@ static bool overdraft_overlap(const struct fsm *f, const struct spec_match *a,
             }
         }
     }
-    return overdraft_model_leads_to(f, a->model, b->model) ||
+    return a->has_models || b->has_models || overdraft_model_leads_to(f, a->model, b->model) ||
            overdraft_model_leads_to(f, b->model, a->model);
 }
 

@@ -113,7 +113,7 @@ static void pattern_try_providers(struct pattern_search *s)
         if (p->spec.dialect != SPEC_DIALECT_SIM && p->biller == NULL) {
             s->provider = p->name;
             s->fits =
-                slice_eq(s->match->provider, p->name) ||
+                match_lists(s->match->provider, p->name) ||
                 (s->match->provider.n == 0 && first.n < pattern.n && slice_glob(first, p->name));
         }
         /* Requests that name no model count under these names. */
@@ -152,10 +152,10 @@ static void pattern_check(struct advice *a, const char *who, const struct spec_m
     }
 }
 
-void advice_pattern_of_rule(struct advice *a, const char *who, const struct spec_match *m,
-                            unsigned applies_to)
+static void pattern_check_rule(struct advice *a, const char *who, const struct spec_match *m,
+                               unsigned applies_to)
 {
-    if (m->model.n == 0 || slice_eq(m->model, SLICE("*")) ||
+    if (slice_eq(m->model, SLICE("*")) ||
         ((applies_to & SPEC_APPLIES_TOOLS) != 0 && pattern_fits_tool(a, m->model))) {
         return;
     }
@@ -165,6 +165,17 @@ void advice_pattern_of_rule(struct advice *a, const char *who, const struct spec
         return;
     }
     pattern_check(a, arena_printf(&a->arena, "%smatch.model", who), m, NULL);
+}
+
+void advice_pattern_of_rule(struct advice *a, const char *who, const struct spec_match *m,
+                            unsigned applies_to)
+{
+    for (struct slice rest = m->model; rest.n > 0;) {
+        const struct spec_match one = {.provider = m->provider,
+                                       .model = match_next_model(m, &rest)};
+
+        pattern_check_rule(a, who, &one, applies_to);
+    }
 }
 
 void advice_pattern_of_field(struct advice *a, const char *who, const struct spec *s,

@@ -102,15 +102,12 @@ static void scope_card(struct advice *a, const char *who, const struct spec_rate
     }
 }
 
-static void scope_guardrail(struct advice *a, const char *who, const struct spec_guardrail *g)
+static void scope_guardrail_spans(struct advice *a, const char *who, const struct spec_guardrail *g,
+                                  struct slice team)
 {
     struct spec s;
 
-    if (g->uninspectable_files == SPEC_FILES_BLOCK && g->only_logs) {
-        advice_sayf(a, "%suninspectable_files: block refuses nothing while all checks only log",
-                    who);
-    }
-    if (g->asked || g->match.team.n == 0 || !advice_read(a, KIND_TEAM, g->match.team, &s) ||
+    if (!advice_read(a, KIND_TEAM, team, &s) ||
         (s.team.protect_records && !s.team.record_content)) {
         return;
     }
@@ -119,8 +116,19 @@ static void scope_guardrail(struct advice *a, const char *who, const struct spec
             advice_sayf(a,
                         "%swhat checks.%zu redacts stays in the spans of the team %.*s, because "
                         "no external check runs on spans",
-                        who, i, SLICE_FMT(g->match.team));
+                        who, i, SLICE_FMT(team));
         }
+    }
+}
+
+static void scope_guardrail(struct advice *a, const char *who, const struct spec_guardrail *g)
+{
+    if (g->uninspectable_files == SPEC_FILES_BLOCK && g->only_logs) {
+        advice_sayf(a, "%suninspectable_files: block refuses nothing while all checks only log",
+                    who);
+    }
+    for (struct slice rest = g->asked ? SLICE("") : g->match.team; rest.n > 0;) {
+        scope_guardrail_spans(a, who, g, split_next(&rest, ','));
     }
 }
 

@@ -26,7 +26,8 @@ static bool shares_have_limit(struct shares_advice *a, const struct spec_provide
     while (!has && fsm_referrer_next(a->f, KIND_PROVIDER, a->provider, KIND_LIMIT, &name)) {
         has = fsm_get(a->f, KIND_LIMIT, name, &r) &&
               spec_parse(KIND_LIMIT, name, r.spec, &a->arena, &s, NULL) == 0 &&
-              spec_shares_cover(&s.limit.match, s.limit.each);
+              spec_shares_cover(&s.limit.match, s.limit.each) &&
+              match_only(s.limit.match.provider).n > 0;
     }
     return has;
 }

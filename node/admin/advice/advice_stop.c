@@ -35,7 +35,7 @@ static const char *stop_budget(const struct fsm *f, struct slice name, const str
     const i128 left = has_account ? account.limit - account.posted - account.presumed : b->limit;
 
     if (b->mode != SPEC_MODE_HARD || left > 0 ||
-        (b->match.team.n > 0 && !stop_has_keys(f, b->match.team))) {
+        (match_only(b->match.team).n > 0 && !stop_has_keys(f, b->match.team))) {
         return NULL;
     }
     const char *requests = stop_requests(&b->match, a);

@@ -20,6 +20,7 @@ q_library(node_admin
     status/evaluator.c status/status.c
     targets/drill.c targets/incidents.c targets/limit_check.c targets/mcp.c targets/playground.c targets/providers.c targets/route_report.c
     targets/routes.c targets/transcribe.c
+    ../advice/advice_above.c
     ../advice/advice.c ../advice/advice_address.c ../advice/advice_alert.c ../advice/advice_brake.c
     ../advice/advice_clamp.c ../advice/advice_grants.c ../advice/advice_honors.c ../advice/advice_labels.c
     ../advice/advice_omitted.c ../advice/advice_overdraft.c ../advice/advice_pattern.c ../advice/advice_prepaid.c

@@ -75,7 +75,9 @@ struct call_change { /* Writes of resources, which are applied or previewed toge
     void (*on_previewed)(struct call *c); /* If set, it responds instead, on the Raft loop. */
     /* The same for the outcome in call.submit: a failure, or a success that all nodes have seen. */
     void (*on_applied)(struct call *c);
-    struct slice zone; /* The last time zone that was validated. Many budgets share one. */
+    struct slice zone;   /* The last time zone that was validated. Many budgets share one. */
+    const char **faults; /* All that is wrong with @ops. An error lists them. */
+    size_t n_faults;
     bool is_patch;
     bool has_awaited_level;
     bool is_blind; /* It replaces specs that the caller may not have read. */
@@ -312,6 +314,8 @@ void resources_show(const struct call *c, const struct resource *r, struct buf *
 void resources_warn_omitted(struct call *c);
 /* Raft loop: seals and validates @op's spec. On false, the error response has been sent. */
 bool resources_prepare(struct call *c, struct cmd_resource_op *op);
+/* Adds what the state machine finds to change.faults. See fsm_find_faults(). */
+void resources_find_faults(struct call *c, const bool *is_invalid);
 /* Raft loop: checks and applies c->change.ops, and responds. */
 void resources_write(struct call *c);
 void resources_plan(struct call *c); /* The same, as the end of a plan. */

@@ -76,6 +76,9 @@ static bool applies_matches(const struct applies *a, struct applies_rule *r)
             return false;
         }
     }
+    if (match_is_each_team(rule.each) && value.n == 0 && a->key.id.n > 0) {
+        return false; /* The key has no team. */
+    }
     r->each = rule.each;
     r->is_partial = r->is_partial || m->provider.n > 0 ||
                     (m->model.n > 0 && !slice_eq(m->model, SLICE("*"))) ||
@@ -121,6 +124,7 @@ static void applies_consider(void *arg, enum kind kind, struct slice name)
                                 : kind == KIND_LIMIT ? &a->limits
                                                      : &a->guardrails;
     struct applies_rule r = {.name = slice_of(name.p, slice_find(name, '/'))};
+    struct resource own;
 
     a->n_considered++;
     if (a->partial != NULL && strmap_get(a->partial, r.name) != NULL) {
@@ -140,6 +144,12 @@ static void applies_consider(void *arg, enum kind kind, struct slice name)
         spec_parse(kind, r.name, r.resource.spec, a->arena, &r.spec, NULL) != 0 ||
         !applies_matches(a, &r)) {
         return;
+    }
+    /* A team's own has its exception, and the team may read it. */
+    if (match_is_each_team(r.each) && fsm_get(a->report->fsm, kind, r.name, &own) &&
+        applies_read(a, kind, r.name, &r.spec)) {
+        r.resource.spec = own.spec;
+        r.is_shown = subtree_shows(a->report->call, kind, r.name);
     }
     if (a->partial != NULL && r.is_partial) {
         (void)strmap_put(a->partial, r.resource.name, a->partial);

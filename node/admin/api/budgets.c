@@ -332,7 +332,9 @@ static void budget_json(const struct budget_report *r, const struct account_view
 /* The account of a value gets a new limit only when it is used again, or when its turn comes. */
 void budgets_follow(struct account_view *a, const struct spec_budget *spec)
 {
-    a->limit = !a->prepaid && a->override_until_ms == 0 ? spec->limit : a->limit;
+    if (!match_is_each_team(spec->each)) {
+        a->limit = !a->prepaid && a->override_until_ms == 0 ? spec->limit : a->limit;
+    }
 }
 
 /* Reads the budget with `each` of which @name is a value. */
@@ -395,6 +397,7 @@ struct budget_list {
     char past[NAME_BYTES_MAX + 1];
     struct slice parent_name; /* The budget whose values are being listed, */
     struct spec parent;       /* and its spec. */
+    bool is_listed;
 };
 
 static int budget_value_compare(const void *x, const void *y)
@@ -581,13 +584,18 @@ static void budget_list_value(struct call *c, struct budget_list *l)
     struct account_view a;
 
     if (!slice_eq(parent, l->parent_name)) {
-        if (l->folds || !subtree_lists(c, KIND_BUDGET, parent) ||
-            !budget_read_parent(c, l->at, &l->parent)) {
+        l->is_listed = subtree_lists(c, KIND_BUDGET, parent);
+        /* Of a budget for each team, one team's part may be listed without the rest. */
+        if ((l->folds && l->is_listed) || !budget_read_parent(c, l->at, &l->parent) ||
+            !(l->is_listed || match_is_each_team(l->parent.budget.each))) {
             l->parent_name = SLICE("");
             l->at = fsm_each_past(l->at, l->past);
             return;
         }
         l->parent_name = parent;
+    }
+    if (!l->is_listed && !subtree_lists(c, KIND_BUDGET, l->at)) {
+        return;
     }
     /* Idle customers have no limit to watch, and `credit/accounts` lists them. */
     if (fsm_account_by_budget(l->report.fsm, l->at, &a) == 0 &&

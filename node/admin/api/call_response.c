@@ -189,6 +189,25 @@ void call_stream(struct call *c, void (*begin)(struct call *c))
     mailbox_send(c->api->mailbox, &c->letter);
 }
 
+static void call_write_faults(struct call *c, struct jsonw *w, const char *message)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < c->change.n_faults; i++) {
+        const struct slice fault = mask_copy(slice_str(c->change.faults[i]), &c->arena);
+
+        if (!slice_starts(slice_str(message), fault)) {
+            if (n++ == 0) {
+                jsonw_karr(w, "others");
+            }
+            jsonw_slice(w, fault);
+        }
+    }
+    if (n > 0) {
+        jsonw_arr_end(w);
+    }
+}
+
 static void call_write_error(struct call *c, int status, const char *code, const char *message)
 {
     struct jsonw w;
@@ -213,6 +232,7 @@ static void call_write_error(struct call *c, int status, const char *code, const
     if (status == 400 && reason_field(message).n > 0) {
         jsonw_kslice(&w, "field", reason_field(message));
     }
+    call_write_faults(c, &w, message);
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
 }

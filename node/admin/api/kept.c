@@ -197,7 +197,8 @@ static struct slice kept_team_of(const struct fsm *f, const struct resource *r, 
         return s.key.team;
     }
     m = r->kind == KIND_BUDGET ? &s.budget.match : &s.limit.match;
-    return m->key.n > 0 && fsm_get(f, KIND_KEY, m->key, &key) ? kept_team_of(f, &key, a) : m->team;
+    return m->key.n > 0 && fsm_get(f, KIND_KEY, m->key, &key) ? kept_team_of(f, &key, a)
+                                                              : match_only(m->team);
 }
 
 struct slice kept_team(const struct fsm *before, const struct fsm *after,

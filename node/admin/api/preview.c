@@ -122,6 +122,9 @@ void preview_run(struct call *c)
     }
     after = fsm_try(now, &cmd, &result);
     if (result.status != 0) {
+        if (result.status == Q_EINVAL) {
+            resources_find_faults(c, NULL);
+        }
         call_result(c, &result);
         fsm_free(after);
     } else if (c->change.on_previewed != NULL) {

@@ -1,4 +1,5 @@
 /* Resources: read, put, delete, apply. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,9 +28,11 @@
 #include "node/resources/prompt_versions.h"
 #include "node/telemetry/model/statement.h"
 #include "node/telemetry/store/row.h"
+#include "raft/command/reason.h"
 #include "raft/state/levels/fsm_compatibility.h"
 
 #define RESOURCE_WARNING_BYTES 4096
+#define RESOURCE_FAULTS_MAX    50
 
 void resources_show(const struct call *c, const struct resource *r, struct buf *out)
 {
@@ -377,9 +380,61 @@ static void resource_warn_sorted(struct call *c, const struct cmd_resource_op *o
     yyjson_doc_free(doc);
 }
 
-/* Seals secrets, keeps what "sealed:..." stands for, and checks the form. */
-bool resources_prepare(struct call *c, struct cmd_resource_op *op)
+static void resource_add_fault(struct call *c, const char *text)
 {
+    struct call_change *change = &c->change;
+
+    for (size_t i = 0; i < change->n_faults; i++) {
+        if (strcmp(change->faults[i], text) == 0) {
+            return;
+        }
+    }
+    if (change->faults == NULL) {
+        change->faults = arena_alloc(&c->arena, (RESOURCE_FAULTS_MAX + 1) * sizeof *change->faults);
+    }
+    if (change->n_faults < RESOURCE_FAULTS_MAX) {
+        change->faults[change->n_faults++] = arena_strdup(&c->arena, slice_str(text));
+    } else if (change->n_faults == RESOURCE_FAULTS_MAX) {
+        change->faults[change->n_faults++] = "there are more errors";
+    }
+}
+
+struct resource_of_call {
+    struct call *call;
+    const struct cmd_resource_op *op;
+};
+
+static void resource_on_field_fault(void *arg, const char *text)
+{
+    const struct resource_of_call *r = arg;
+    char whole[2 * ERRMSG_BYTES_MAX];
+
+    (void)snprintf(whole, sizeof whole, "%s %.*s: %s", kind_name(r->op->kind),
+                   SLICE_FMT(r->op->name), text);
+    resource_add_fault(r->call, whole);
+}
+
+static void resource_on_state_fault(void *call, const char *text)
+{
+    struct errmsg clear = {{0}};
+
+    reason_reword(text, &clear);
+    resource_add_fault(call, clear.text);
+}
+
+void resources_find_faults(struct call *c, const bool *is_invalid)
+{
+    const struct cmd cmd = {.type = CMD_RESOURCES, .resources = {c->change.ops, c->change.n_ops}};
+
+    fsm_find_faults(plan_fsm(c), &cmd, is_invalid, resource_on_state_fault, c);
+}
+
+/* Seals secrets, keeps what "sealed:..." stands for, and checks the form. Returns false if it has
+ * added to change.faults. */
+static bool resource_check_form(struct call *c, struct cmd_resource_op *op)
+{
+    struct resource_of_call of = {c, op};
+    bool is_sealed = false;
     const struct fsm *f = plan_fsm(c);
     struct resource found;
     const struct resource *old = fsm_get(f, op->kind, op->name, &found) ? &found : NULL;
@@ -406,6 +461,7 @@ bool resources_prepare(struct call *c, struct cmd_resource_op *op)
                              &sealed, &err);
     if (rv == 0) {
         op->spec = arena_slice(&c->arena, buf_slice(&sealed));
+        is_sealed = true;
         resource_warn_sorted(c, op, written);
         rv = spec_parse_new(op->kind, op->name, op->spec, &c->arena, &spec, &err);
         rv = rv != 0 ? rv : resource_check(c, op->name, &spec, &err);
@@ -417,11 +473,20 @@ bool resources_prepare(struct call *c, struct cmd_resource_op *op)
     }
     buf_deinit(&sealed);
     if (rv != 0) {
-        call_error(c, 400, "invalid_request", "%s %.*s: %s", kind_name(op->kind),
-                   SLICE_FMT(op->name), err.text);
-        return false;
+        resource_on_field_fault(&of, err.text);
     }
-    return true;
+    if (rv != 0 && is_sealed) {
+        spec_find_faults(op->kind, op->name, op->spec, resource_on_field_fault, &of);
+    }
+    return rv == 0;
+}
+
+bool resources_prepare(struct call *c, struct cmd_resource_op *op)
+{
+    if (!resource_check_form(c, op)) {
+        call_error(c, 400, "invalid_request", "%s", c->change.faults[0]);
+    }
+    return c->change.n_faults == 0;
 }
 
 /* Older members could not decode a command that names a kind above the cluster's level. */
@@ -515,6 +580,30 @@ static void resource_await_level(struct call *c)
     }
 }
 
+/* Returns false if it has refused the call, with all that is wrong in it. */
+static bool resource_prepare_all(struct call *c)
+{
+    bool *is_invalid = arena_zalloc(&c->arena, c->change.n_ops + 1);
+
+    for (size_t i = 0; i < c->change.n_ops; i++) {
+        struct cmd_resource_op *op = &c->change.ops[i];
+        c->change.is_blind = c->change.is_blind || op->expect_revision < 0;
+        if (!subtree_may_touch(c, op->kind, op->name) ||
+            (op->is_delete && !resource_may_delete(c, op))) {
+            return false;
+        }
+        is_invalid[i] = !op->is_delete && !resource_check_form(c, op);
+    }
+    if (c->change.n_faults == 0) {
+        return true;
+    }
+    if (c->within.n == 0) { /* A team's rights to the valid ones have not been checked. */
+        resources_find_faults(c, is_invalid);
+    }
+    call_error(c, 400, "invalid_request", "%s", c->change.faults[0]);
+    return false;
+}
+
 void resources_write(struct call *c)
 {
     plan_run(c, resources_plan);
@@ -538,16 +627,8 @@ void resources_plan(struct call *c)
         plan_then(c, resource_await_level);
         return;
     }
-    if (!budget_alerts_extend(c)) {
+    if (!budget_alerts_extend(c) || !resource_prepare_all(c)) {
         return;
-    }
-    for (size_t i = 0; i < c->change.n_ops; i++) {
-        struct cmd_resource_op *op = &c->change.ops[i];
-        c->change.is_blind = c->change.is_blind || op->expect_revision < 0;
-        if (!subtree_may_touch(c, op->kind, op->name) ||
-            !(op->is_delete ? resource_may_delete(c, op) : resources_prepare(c, op))) {
-            return;
-        }
     }
     if (c->change.on_applied == NULL) {
         resource_prepare_advice(c);

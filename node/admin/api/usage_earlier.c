@@ -133,6 +133,10 @@ static const char *earlier_obstacle(const struct spec_budget *b)
     if (b->match.session.n + b->match.model.n + b->match.n_tags > 0 || b->each.n > 0) {
         return "usage cannot be selected by its session, model, tag or each";
     }
+    if (b->match.team.n + b->match.provider.n >
+        match_only(b->match.team).n + match_only(b->match.provider).n) {
+        return "usage cannot be selected by a list of teams or providers";
+    }
     if (b->window.every == WINDOW_ROLLING || b->window.every == WINDOW_ONCE) {
         return "its window does not follow the calendar";
     }

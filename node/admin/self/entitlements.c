@@ -70,6 +70,9 @@ static struct slice budgets_value(const struct self_world *w, const struct spec_
             return m->tags[i].value;
         }
     }
+    if (match_is_each_team(parent.each)) {
+        return m->team;
+    }
     return slice_eq(parent.each, SLICE("user"))  ? m->user
            : slice_eq(parent.each, SLICE("key")) ? m->key
                                                  : m->session;

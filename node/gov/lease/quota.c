@@ -81,6 +81,8 @@ static const struct view_budget *quota_child(const struct view_each *e, struct a
         m->user = value;
     } else if (slice_eq(each, SLICE("key"))) {
         m->key = value;
+    } else if (match_is_each_team(each)) {
+        m->team = value;
     } else if (slice_eq(each, SLICE("session"))) {
         m->session = value;
     } else {

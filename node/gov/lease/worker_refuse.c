@@ -38,10 +38,16 @@ static void worker_scope_add(struct buf *text, struct slice what, struct slice n
 
 void worker_scope(const struct spec_match *m, char *out, size_t cap)
 {
-    const struct slice parts[][2] = {{SLICE("org "), m->org},           {SLICE("team "), m->team},
-                                     {SLICE("user "), m->user},         {SLICE("key "), m->key},
-                                     {SLICE("provider "), m->provider}, {SLICE("model "), m->model},
-                                     {SLICE("session "), m->session}};
+    /* A client does not learn the names of other teams. */
+    const bool is_list = m->team.n > match_only(m->team).n;
+    const struct slice parts[][2] = {
+        {SLICE("org "), m->org},
+        {is_list ? SLICE("several ") : SLICE("team "), is_list ? SLICE("teams") : m->team},
+        {SLICE("user "), m->user},
+        {SLICE("key "), m->key},
+        {SLICE("provider "), m->provider},
+        {SLICE("model "), m->model},
+        {SLICE("session "), m->session}};
     struct buf text = buf_over(out, cap);
 
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {

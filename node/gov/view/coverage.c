@@ -107,7 +107,7 @@ static void *coverage_put(struct pmap *m, size_t key_at, unsigned kind, struct s
 
 static struct coverage_scope *coverage_scope_add(struct view_scope *s, const struct spec_match *m)
 {
-    const struct slice names[VIEW_OWNERS] = {m->key, m->team, m->org, SLICE("")};
+    const struct slice names[VIEW_OWNERS] = {m->key, match_only(m->team), m->org, SLICE("")};
     struct coverage_scope *scope;
     unsigned i = 0;
 

@@ -45,7 +45,7 @@ static bool view_guard_covers(const struct view *v, const struct spec_match *m, 
     const struct view_team *team = view_team_find(v, &(struct view_key){.spec.team = name});
     const struct view_key *key = m->key.n > 0 ? view_key_find(v, m->key) : NULL;
 
-    return (m->team.n == 0 || slice_eq(m->team, name)) &&
+    return match_allows(m->team, name) &&
            (m->org.n == 0 || (team != NULL && slice_eq(m->org, team->org))) &&
            (m->key.n == 0 || (key != NULL && slice_eq(key->spec.team, name)));
 }
@@ -90,7 +90,7 @@ static bool view_guards_model(const struct view *v, const struct spec_match *m, 
 {
     size_t slash = slice_find(asked, '/');
 
-    return m->model.n == 0 || slice_glob(m->model, asked) ||
+    return m->model.n == 0 || match_globs(m, asked) ||
            view_guards_route(v, m, view_route_find(v, asked), asked) ||
            (slash < asked.n &&
             view_matches_model(v, m, asked, slice_of(asked.p, slash),

@@ -15,9 +15,9 @@ static bool view_limit_is_followed(const struct resource *r, const struct spec_l
 {
     const struct spec_match *m = &s->match;
 
-    return spec_is_child(r->name) ||
-           (m->team.n + m->key.n + m->user.n > 0 && s->each.n + m->n_tags + m->provider.n == 0 &&
-            body_may_have(body_of_text(r->spec), ANNOTATIONS));
+    return spec_is_child(r->name) || (match_only(m->team).n + m->key.n + m->user.n > 0 &&
+                                      s->each.n + m->n_tags + m->provider.n == 0 &&
+                                      body_may_have(body_of_text(r->spec), ANNOTATIONS));
 }
 
 static void view_limit_free(void *entry)

@@ -34,14 +34,14 @@ struct slice view_list_name(char out[VIEW_LIST_NAME_BYTES], enum view_list_kind 
 
 enum view_list_kind view_list_kind_of(const struct spec_match *m)
 {
-    return m->session.n > 0    ? VIEW_LIST_SESSION
-           : m->n_tags > 0     ? VIEW_LIST_TAG
-           : m->user.n > 0     ? VIEW_LIST_USER
-           : m->key.n > 0      ? VIEW_LIST_KEY
-           : m->team.n > 0     ? VIEW_LIST_TEAM
-           : m->org.n > 0      ? VIEW_LIST_ORG
-           : m->provider.n > 0 ? VIEW_LIST_PROVIDER
-                               : VIEW_LIST_MODEL;
+    return m->session.n > 0                ? VIEW_LIST_SESSION
+           : m->n_tags > 0                 ? VIEW_LIST_TAG
+           : m->user.n > 0                 ? VIEW_LIST_USER
+           : m->key.n > 0                  ? VIEW_LIST_KEY
+           : match_only(m->team).n > 0     ? VIEW_LIST_TEAM
+           : m->org.n > 0                  ? VIEW_LIST_ORG
+           : match_only(m->provider).n > 0 ? VIEW_LIST_PROVIDER
+                                           : VIEW_LIST_MODEL;
 }
 
 struct slice view_list_of(const struct spec_match *m, char out[VIEW_LIST_NAME_BYTES])

@@ -59,7 +59,7 @@ static size_t margin_rank(const struct view_budget *b)
                        m->session.n > 0,
                        m->key.n > 0,
                        m->n_tags > 0 && (m->team.n > 0 || spec_is_child(b->name)),
-                       m->team.n > 0,
+                       match_only(m->team).n > 0,
                        m->org.n > 0};
     size_t rank = 0;
 

@@ -221,6 +221,7 @@ static void pack_budget(struct view_pack *p, struct view_budget *b)
     pack_text(p, &b->spec.window.tz);
     pack_text(p, &b->spec.each);
     pack_text(p, &b->spec.of);
+    b->spec.excepted = SLICE("");
     pack_text(p, &b->spec.near_end.route);
 }
 

@@ -1,7 +1,7 @@
 /* Which budgets an attempt is under.
  *
  * A budget is on the list of the rarest thing that it matches (view_list.c): session, a tag, user,
- * key, team, org, provider, and a pattern of models last. What an attempt knows of itself leads to
+ * key, team, org, provider, and last a pattern of models or a list of names. What an attempt knows of itself leads to
  * the few lists that can hold budgets of it; each budget on them is then compared as a whole. */
 #include "base/check.h"
 #include "node/gov/view/coverage.h"
@@ -28,7 +28,7 @@ static bool view_has_tag(const struct view_facts *f, const struct spec_kv *want)
 bool view_matches_key(const struct spec_match *m, const struct view_search *s)
 {
     return (m->key.n == 0 || slice_eq(m->key, s->key->id)) &&
-           (m->team.n == 0 || (s->team != NULL && slice_eq(m->team, s->team->name))) &&
+           (m->team.n == 0 || (s->team != NULL && match_allows(m->team, s->team->name))) &&
            (m->org.n == 0 || (s->team != NULL && slice_eq(m->org, s->team->org)));
 }
 
@@ -128,8 +128,7 @@ bool view_matches_caller(const struct view_search *s, const struct view_budget *
 bool view_misses_model(const struct view_facts *f, const struct spec_match *m,
                        struct slice provider)
 {
-    return f->notes != NULL && f->notes->lacks_model &&
-           (m->provider.n == 0 || slice_eq(m->provider, provider));
+    return f->notes != NULL && f->notes->lacks_model && match_allows(m->provider, provider);
 }
 
 static bool view_matches_target(const struct view_budget *b, const struct view_search *s)
@@ -223,6 +222,9 @@ static bool view_lacks_child(const struct view_search *s, const struct view_path
 
 static void view_met(struct view_search *s, const struct view_budget *b)
 {
+    if (s->team == NULL && match_is_each_team(b->spec.each)) {
+        return;
+    }
     if (s->facts->notes != NULL) {
         coverage_match(s->facts, b);
     }
@@ -534,6 +536,9 @@ struct slice view_each_value(const struct view_budget *b, const struct view_sear
     }
     if (slice_eq(each, SLICE("key"))) {
         return s->key->id;
+    }
+    if (match_is_each_team(each)) {
+        return s->team != NULL ? s->team->name : SLICE("");
     }
     for (size_t i = 0; i < f->n_tags; i++) {
         if (slice_eq(f->tags[i].key, slice_of(each.p + 4, each.n - 4))) {

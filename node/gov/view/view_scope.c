@@ -267,12 +267,17 @@ static void scope_enter(struct view_follow *s, enum view_list_kind kind, enum ki
     while (fsm_referrer_next(s->f, of, name, KIND_BUDGET, &by)) {
         struct view_budget_entry *e = NULL;
         struct arena arena;
-        if (kind != VIEW_LIST_KEY && spec_is_child(by)) { /* They are on their values' lists. */
-            by = fsm_each_past(by, past);
-            continue;
-        }
+        struct slice budget = by;
+
         arena_init(&arena, &s->pool);
-        if (fsm_get(s->f, KIND_BUDGET, by, &r)) {
+        /* Children are on their values' lists, and only one of a parent's can be the team's. */
+        if (kind != VIEW_LIST_KEY && spec_is_child(by)) {
+            budget = kind == VIEW_LIST_TEAM
+                         ? fsm_each_name(&arena, slice_of(by.p, slice_find(by, '/')), name)
+                         : SLICE("");
+            by = fsm_each_past(by, past);
+        }
+        if (fsm_get(s->f, KIND_BUDGET, budget, &r)) {
             e = scope_budget_new(s, &arena, &r);
         }
         arena_deinit(&arena);

@@ -256,7 +256,8 @@ static const char *cure_visible(const struct req *r, const struct view_budget *b
 {
     const struct spec_budget *s = &b->spec;
     const i128 limit = cure_limit(why, c->need);
-    const bool is_teams = s->of.n > 0 && s->match.team.n > 0 && s->match.key.n == 0 &&
+    const bool is_teams = s->of.n > 0 && match_only(s->match.team).n > 0 && s->match.key.n == 0 &&
+                          s->match.user.n + s->match.session.n + s->match.n_tags > 0 &&
                           budget_counted(s) != COUNTED_COST;
     const char *changes = cure_changes(r, b, c), *override = NULL;
 

@@ -158,12 +158,22 @@ void fsm_match_check(struct fsm *f, const struct cmd_resource_op *op, const stru
                      bool changed, struct fsm_result *ret)
 {
     const struct spec_match *m = op->is_delete ? NULL : match_of(s);
-    struct slice team;
+    struct slice team, excepted = op->kind == KIND_BUDGET ? s->budget.excepted : SLICE("");
 
     if (m == NULL || f->s.level < LEVEL_ONE_BEHAVIOR || spec_is_child(op->name)) {
         return;
     }
+    excepted = op->kind == KIND_LIMIT ? s->limit.excepted : excepted;
     team = m->org.n > 0 ? match_team(f, m) : m->team;
+    while (excepted.n > 0 && ret->status == 0) {
+        const struct slice one = split_next(&excepted, ',');
+
+        if (match_is_outside(f, KIND_TEAM, one, m->org, changed)) {
+            fsm_result_fail(
+                ret, Q_EINVAL, "%s %.*s: spec.exceptions: the team %.*s is not in the org %.*s",
+                kind_name(op->kind), SLICE_FMT(op->name), SLICE_FMT(one), SLICE_FMT(m->org));
+        }
+    }
     if (match_is_outside(f, KIND_KEY, m->key, m->team, changed)) {
         fsm_result_fail(ret, Q_EINVAL,
                         "%s %.*s: it can never match, because the key %.*s is not in the team %.*s",

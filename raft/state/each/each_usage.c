@@ -30,6 +30,9 @@ static struct slice used_value(const struct fsm *f, struct slice each, const str
     if (slice_eq(each, SLICE("user"))) {
         return used_user(f, d->at[USAGE_USER], room);
     }
+    if (match_is_each_team(each)) {
+        return d->at[USAGE_TEAM];
+    }
     if (slice_starts(each, SLICE("tag."))) {
         return usage_dims_tag(d->at[USAGE_TAGS], slice_of(each.p + 4, each.n - 4));
     }
@@ -40,8 +43,12 @@ struct slice each_usage_value(struct fsm *f, const struct spec_budget *b,
                               const struct usage_dims *d)
 {
     char room[NAME_BYTES_MAX];
-    const struct slice value = used_value(f, b->each, d, room);
+    struct slice value = used_value(f, b->each, d, room);
+    struct spec key;
 
+    if (match_is_each_team(b->each) && fsm_spec_of(f, KIND_KEY, d->at[USAGE_KEY], &key)) {
+        value = key.key.team; /* Jobs and child keys name only their key. */
+    }
     return value.n > 0 ? arena_slice(&f->arena, value) : SLICE("");
 }
 
@@ -50,23 +57,24 @@ static bool used_is(struct slice wanted, struct slice is)
     return wanted.n == 0 || slice_eq(wanted, is);
 }
 
-static bool used_has_model(struct slice glob, const struct usage_dims *d)
+static bool used_has_model(const struct spec_match *m, const struct usage_dims *d)
 {
     char bytes[2 * USAGE_TEXT_BYTES_MAX + 2];
     const int n = snprintf(bytes, sizeof bytes, "%.*s/%.*s", SLICE_FMT(d->at[USAGE_PROVIDER]),
                            SLICE_FMT(d->at[USAGE_MODEL]));
 
-    return slice_glob(glob, d->at[USAGE_MODEL]) ||
-           (n > 0 && (size_t)n < sizeof bytes && slice_glob(glob, slice_of(bytes, (size_t)n)));
+    return match_globs(m, d->at[USAGE_MODEL]) ||
+           (n > 0 && (size_t)n < sizeof bytes && match_globs(m, slice_of(bytes, (size_t)n)));
 }
 
 /* The user is compared later, because the totals may yet name them. */
 static bool used_is_in_scope(const struct used_scan *s, const struct usage_dims *d)
 {
     const struct spec_match *m = &s->budget->match;
-    bool is = used_is(m->org, d->at[USAGE_ORG]) && used_is(m->team, d->at[USAGE_TEAM]) &&
-              used_is(m->key, d->at[USAGE_KEY]) && used_is(m->provider, d->at[USAGE_PROVIDER]) &&
-              (!s->is_by_model || used_has_model(m->model, d));
+    bool is = used_is(m->org, d->at[USAGE_ORG]) && match_allows(m->team, d->at[USAGE_TEAM]) &&
+              used_is(m->key, d->at[USAGE_KEY]) &&
+              match_allows(m->provider, d->at[USAGE_PROVIDER]) &&
+              (!s->is_by_model || used_has_model(m, d));
 
     for (size_t i = 0; is && i < m->n_tags; i++) {
         is = slice_eq(m->tags[i].value, usage_dims_tag(d->at[USAGE_TAGS], m->tags[i].key));

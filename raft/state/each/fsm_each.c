@@ -19,6 +19,7 @@
 #include "base/levels.h"
 #include "base/strmap.h"
 #include "raft/state/credit/credit_i.h"
+#include "raft/state/each/fsm_each_scope.h"
 #include "raft/state/each/ledger_merge.h"
 #include "raft/state/fsm_annotation.h"
 #include "raft/state/ledger.h"
@@ -74,8 +75,9 @@ struct slice fsm_each_past(struct slice child, char out[NAME_BYTES_MAX + 1])
 static struct slice each_spec(struct fsm *f, yyjson_doc *spec, struct slice name, struct slice each,
                               struct slice value)
 {
-    yyjson_mut_doc *doc = yyjson_doc_mut_copy(spec, NULL);
-    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    yyjson_mut_doc *doc = yyjson_mut_doc_new(NULL);
+    yyjson_mut_val *root = exceptions_apply(doc, yyjson_doc_get_root(spec), value);
+    yyjson_mut_val *match = yyjson_mut_obj_get(root, "match");
     yyjson_doc *plain = NULL;
     struct slice ret;
     struct jsonw w;
@@ -84,12 +86,15 @@ static struct slice each_spec(struct fsm *f, yyjson_doc *spec, struct slice name
     char *text;
 
     (void)yyjson_mut_obj_remove_key(root, "each");
-    (void)yyjson_mut_obj_add(yyjson_mut_obj_get(root, "match"),
-                             yyjson_mut_strncpy(doc, each.p, each.n),
+    if (match_is_each_team(each)) { /* It may have had a list of teams, or no match at all. */
+        match = match != NULL ? match : yyjson_mut_obj_add_obj(doc, root, "match");
+        (void)yyjson_mut_obj_remove_key(match, "team");
+    }
+    (void)yyjson_mut_obj_add(match, yyjson_mut_strncpy(doc, each.p, each.n),
                              yyjson_mut_strncpy(doc, value.p, value.n));
     (void)yyjson_mut_obj_add(root, yyjson_mut_str(doc, "of"),
                              yyjson_mut_strncpy(doc, name.p, name.n));
-    text = yyjson_mut_write(doc, 0, &n);
+    text = yyjson_mut_val_write(root, 0, &n);
     buf_init(&b, SPEC_BYTES_MAX);
     if (text != NULL && json_parse_raw_numbers(slice_of(text, n), &plain, NULL) == 0 &&
         spec_shallow(yyjson_doc_get_root(plain), 0)) {
@@ -224,7 +229,10 @@ void fsm_each_apply(struct fsm *f, const struct cmd *asked, struct fsm_result *r
     each_read(r.spec, &doc, &each);
     is_customer = credit_account_find(f, op.name, &(struct credit_account){.credit = 0});
     if (each.n == 0 || fsm_get(f, op.kind, op.name, NULL)) {
-        has_room = false; /* Another has asked first. */
+        has_room = false;                  /* Another has asked first. */
+    } else if (match_is_each_team(each)) { /* Clients cannot make up teams either. */
+        has_room = fsm_each_scope_has(f, NULL, yyjson_doc_get_root(doc), c->each.value);
+        of_team = false;
     } else if (each_is_prepaid(doc) && (is_customer || f->s.level < CREDIT_LEVEL_SHOP)) {
         has_room = is_customer;
         of_team = false;
@@ -344,10 +352,12 @@ static struct slice each_value(struct fsm *f, const struct resource *child, stru
     return value;
 }
 
-/* Returns the change that makes @child follow @doc, the spec of its parent. That may be NULL. */
+/* Returns the change that makes @child follow @doc, the spec of its parent. That may be NULL, as
+ * may @teams, the command's operations on teams. */
 static struct cmd_resource_op each_follow_one(struct fsm *f, enum kind kind, struct slice child,
-                                              yyjson_doc *doc)
+                                              yyjson_doc *doc, const struct strmap *teams)
 {
+    const struct slice parent = slice_of(child.p, slice_find(child, '/'));
     const struct slice each = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "each"));
     struct cmd_resource_op one = {
         .kind = kind, .name = arena_slice(&f->arena, child), .expect_revision = -1};
@@ -357,10 +367,15 @@ static struct cmd_resource_op each_follow_one(struct fsm *f, enum kind kind, str
     if (each.n > 0 && fsm_get(f, kind, child, &r)) {
         value = each_value(f, &r, each);
     }
+    /* After a change of `each`, the value may be one that the parent matched before. */
+    if ((f->s.level >= LEVEL_EACH_TEAM &&
+         !slice_eq(fsm_each_name(&f->arena, parent, value), child)) ||
+        (match_is_each_team(each) &&
+         !fsm_each_scope_has(f, teams, yyjson_doc_get_root(doc), value))) {
+        value = SLICE("");
+    }
     one.is_delete = value.n == 0;
-    one.spec = value.n > 0
-                   ? each_spec(f, doc, slice_of(child.p, slice_find(child, '/')), each, value)
-                   : SLICE("");
+    one.spec = value.n > 0 ? each_spec(f, doc, parent, each, value) : SLICE("");
     return one;
 }
 
@@ -383,7 +398,7 @@ void fsm_each_refresh(struct fsm *f, enum kind kind, struct slice child)
         }
         each_read(parent.spec, &doc, &each);
     }
-    op = each_follow_one(f, kind, child, doc);
+    op = each_follow_one(f, kind, child, doc, NULL);
     yyjson_doc_free(doc);
     fsm_resource_apply(f, &one, &result);
     if (result.status != 0) {
@@ -395,7 +410,8 @@ void fsm_each_refresh(struct fsm *f, enum kind kind, struct slice child)
 /* Goes over *@room children, and counts them down. It leaves out those of @deleted_keys, which
  * each_leave() ends. */
 static void each_follow(struct fsm *f, const struct cmd_resource_op *op,
-                        const struct strmap *deleted_keys, size_t *room, struct each_ops *all)
+                        const struct strmap *deleted_keys, const struct strmap *teams, size_t *room,
+                        struct each_ops *all)
 {
     struct slice child = SLICE("");
     yyjson_doc *doc = NULL;
@@ -413,7 +429,7 @@ static void each_follow(struct fsm *f, const struct cmd_resource_op *op,
             strmap_get(deleted_keys, each_value(f, &r, SLICE("key"))) != NULL) {
             continue;
         }
-        one = each_follow_one(f, op->kind, child, doc);
+        one = each_follow_one(f, op->kind, child, doc, teams);
         each_add(f, all, &one);
     }
     yyjson_doc_free(doc);
@@ -465,10 +481,97 @@ static void each_end_counters(struct fsm *f, const struct cmd *c, struct each_op
     strmap_deinit(&named);
 }
 
+/* --- one for each team --- */
+
+struct each_teams {
+    struct fsm *f;
+    const struct strmap *changed; /* The command's operations on teams. */
+    struct each_ops *all;
+    struct strmap named; /* The rules of this kind that have an operation. */
+    enum kind kind;
+    struct slice parent;
+    yyjson_doc *spec;
+    size_t n_asked; /* The first operations in @all. */
+    size_t room;
+};
+
+static void each_teams_settle(void *arg, struct slice team)
+{
+    struct each_teams *t = arg;
+    const struct slice child = fsm_each_name(&t->f->arena, t->parent, team);
+    const bool is_wanted = fsm_each_scope_has(t->f, t->changed, yyjson_doc_get_root(t->spec), team);
+    struct cmd_resource_op op = {
+        .is_delete = !is_wanted, .kind = t->kind, .name = child, .expect_revision = -1};
+
+    if (is_wanted != fsm_get(t->f, t->kind, child, NULL) &&
+        strmap_put(&t->named, child, t) == NULL) {
+        op.spec = is_wanted ? each_spec(t->f, t->spec, t->parent, SLICE("team"), team) : SLICE("");
+        each_add(t->f, t->all, &op);
+    }
+}
+
+static void each_teams_follow(struct each_teams *t, struct slice parent, struct slice spec,
+                              bool has_changed)
+{
+    t->parent = parent;
+    t->spec = NULL;
+    if (fsm_each_scope_is_teams(spec) && json_parse_raw_numbers(spec, &t->spec, NULL) == 0) {
+        if (has_changed) {
+            fsm_each_scope_walk(t->f, yyjson_doc_get_root(t->spec), &t->room, each_teams_settle, t);
+        }
+        for (size_t i = 0; i < t->n_asked; i++) {
+            const struct cmd_resource_op *op = &t->all->ops[i];
+
+            if (op->kind == KIND_TEAM) {
+                each_teams_settle(t, op->name);
+            }
+        }
+    }
+    yyjson_doc_free(t->spec);
+}
+
+/* Adds and ends the children that the operations in @all call for. Of very many stored teams, the
+ * rest get theirs with their first request. */
+static void each_teams_expand(struct fsm *f, enum kind kind, const struct strmap *changed,
+                              struct each_ops *all)
+{
+    struct each_teams t = {.f = f,
+                           .changed = changed,
+                           .all = all,
+                           .n_asked = all->n,
+                           .kind = kind,
+                           .room = EACH_SLICE_MAX};
+    struct resource r;
+
+    strmap_init(&t.named);
+    for (size_t i = 0; i < t.n_asked; i++) {
+        if (all->ops[i].kind == kind) {
+            (void)strmap_put(&t.named, all->ops[i].name, &t);
+        }
+    }
+    for (size_t i = 0; i < t.n_asked; i++) {
+        const struct cmd_resource_op op = all->ops[i];
+
+        if (op.kind == kind && !op.is_delete && !spec_is_child(op.name)) {
+            each_teams_follow(&t, op.name, op.spec,
+                              !fsm_get(f, kind, op.name, &r) || !slice_eq(r.spec, op.spec));
+        }
+    }
+    for (struct slice name = SLICE("");
+         changed->n_live > 0 &&
+         fsm_referrer_next(f, KIND_TEAM, SLICE(EACH_ALL_TEAMS), kind, &name);) {
+        if (strmap_get(&t.named, name) == NULL && fsm_get(f, kind, name, &r)) {
+            each_teams_follow(&t, name, r.spec, false);
+        }
+    }
+    strmap_deinit(&t.named);
+}
+
 struct cmd fsm_each_expand(struct fsm *f, const struct cmd *c)
 {
     struct each_ops all = {.n = 0};
-    struct strmap deleted_keys;
+    struct strmap deleted_keys, teams;
+    bool has_rules = false;
     struct cmd ret = *c;
     size_t room = EACH_SLICE_MAX;
 
@@ -476,10 +579,13 @@ struct cmd fsm_each_expand(struct fsm *f, const struct cmd *c)
         return ret;
     }
     strmap_init(&deleted_keys);
+    strmap_init(&teams);
     for (size_t i = 0; i < c->resources.n && f->s.level >= EACH_LEVEL_MIXED; i++) {
         struct cmd_resource_op *op = &c->resources.ops[i];
         if (op->kind == KIND_KEY && op->is_delete) {
             (void)strmap_put(&deleted_keys, op->name, op);
+        } else if (op->kind == KIND_TEAM) {
+            (void)strmap_put(&teams, op->name, op);
         }
     }
     for (size_t i = 0; i < c->resources.n; i++) {
@@ -489,7 +595,8 @@ struct cmd fsm_each_expand(struct fsm *f, const struct cmd *c)
             if (f->s.level < EACH_LEVEL_SLICES) {
                 room = f->s.level >= QUOTA_EACH_LEVEL ? EACH_FOLLOW_MAX : SIZE_MAX;
             }
-            each_follow(f, op, &deleted_keys, &room, &all);
+            each_follow(f, op, &deleted_keys, &teams, &room, &all);
+            has_rules = true;
         } else if (op->kind == KIND_KEY && op->is_delete) {
             each_leave(f, op->name, KIND_BUDGET, &all);
             each_leave(f, op->name, KIND_LIMIT, &all);
@@ -498,6 +605,11 @@ struct cmd fsm_each_expand(struct fsm *f, const struct cmd *c)
     if (f->s.level >= PORTAL_LEVEL_DEFAULTS && c->resources.n > 0) {
         each_end_counters(f, c, &all);
     }
+    if (f->s.level >= LEVEL_EACH_TEAM && (has_rules || teams.n_live > 0)) {
+        each_teams_expand(f, KIND_BUDGET, &teams, &all);
+        each_teams_expand(f, KIND_LIMIT, &teams, &all);
+    }
+    strmap_deinit(&teams);
     strmap_deinit(&deleted_keys);
     ret.resources.ops = all.ops;
     ret.resources.n = all.n;

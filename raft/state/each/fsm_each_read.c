@@ -34,6 +34,10 @@ int fsm_each_read_at(const struct fsm *f, struct slice child, int64_t at_ms,
 
         ledger_merge_on_demand(copy, slice_of(child.p, slash),
                                slice_of(child.p + slash + 1, child.n - slash - 1), SLICE(""));
+        if (match_is_each_team(parent.budget.each)) { /* Only the child has its exception. */
+            fsm_each_refresh(copy, KIND_BUDGET, child);
+            (void)fsm_spec_of(copy, KIND_BUDGET, child, &parent);
+        }
         ledger_budget_set(copy, child, &parent.budget);
         rv = fsm_account_by_budget(copy, child, ret);
         ret->budget = child;

@@ -4,6 +4,7 @@
  *
  *   'w' kind, "", parent  -> the child after which the next turn begins */
 #include "raft/state/credit/credit_i.h"
+#include "raft/state/each/fsm_each_scope.h"
 #include "raft/state/each/fsm_open.h"
 #include "raft/state/each/ledger_regroup.h"
 #include "raft/state/ledger.h"
@@ -181,11 +182,11 @@ static void each_take_turn(struct fsm *f, enum kind kind, struct slice parent,
     struct slice child = has_older ? credit_sweep_get(f, parent) : each_place(f, kind, parent);
     struct each_ops idle = {.n = 0}, behind = {.n = 0};
     struct resource of = {.revision = UINT64_MAX}, r;
+    const bool is_for_teams = fsm_get(f, kind, parent, &of) && fsm_each_scope_is_teams(of.spec);
     bool is_over = false;
 
-    (void)fsm_get(f, kind, parent, &of);
     for (size_t n = 1; !is_over && fsm_referrer_next(f, kind, parent, kind, &child); n++) {
-        if (each_is_idle(f, kind, child, turn) &&
+        if (!is_for_teams && each_is_idle(f, kind, child, turn) &&
             (!are_customers || each_holds_nothing(f, child))) {
             fsm_each_add_end(f, &idle, kind, child);
         } else if (!is_older && fsm_get(f, kind, child, &r) && r.revision < of.revision) {

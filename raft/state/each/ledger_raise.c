@@ -79,7 +79,10 @@ struct ledger_override ledger_raise_limit(const struct fsm *f, const struct ledg
         return own;
     }
     all = raise_of(f, a->budget);
-    return all.until_ms > 0 && (!has_own || all.limit > own.limit) ? all : own;
+    /* A team's exception may be higher. */
+    return all.until_ms > 0 && ((!has_own && f->s.level < LEVEL_EACH_TEAM) || all.limit > own.limit)
+               ? all
+               : own;
 }
 
 static bool raise_fits(struct raise r, const struct spec_budget *b)

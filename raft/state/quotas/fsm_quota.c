@@ -213,10 +213,12 @@ static struct quota_charge quota_charge_of(struct slice name, const struct spec 
         return (struct quota_charge){s->user.team, QUOTA_users, QUOTA_config_size, bytes};
     }
     if (s->kind == KIND_BUDGET && !spec_is_child(name)) {
-        return (struct quota_charge){s->budget.match.team, QUOTA_budgets, QUOTA_config_size, bytes};
+        return (struct quota_charge){match_only(s->budget.match.team), QUOTA_budgets,
+                                     QUOTA_config_size, bytes};
     }
     if (s->kind == KIND_LIMIT && !spec_is_child(name)) {
-        return (struct quota_charge){s->limit.match.team, QUOTA_limits, QUOTA_config_size, bytes};
+        return (struct quota_charge){match_only(s->limit.match.team), QUOTA_limits,
+                                     QUOTA_config_size, bytes};
     }
     if (s->kind == KIND_OBJECT) {
         return (struct quota_charge){s->object.team, quota_of_object(name), QUOTA_config_size, 0};

@@ -137,10 +137,7 @@ static void what_is_not_seen_is_named(void **state)
 static void what_is_not_used_is_refused_with_its_place(void **state)
 {
     (void)state;
-    refused("a: 1\nb: &x 2\n", "line 2, column 4", "anchors");
-    refused("a: &x {b: 1}\n", "line 1, column 4", "anchors");
-    refused("a: &x [b]\n", "line 1, column 4", "anchors");
-    refused("a: 1\nb: *x\n", "line 2, column 4", "aliases");
+    refused("a: 1\nb: *x\n", "line 2, column 4", "no earlier anchor");
     refused("a: !!str 1\n", "line 1, column 4", "tags");
     refused("a: !x {b: 1}\n", "line 1, column 4", "tags");
     refused("a: 1\nb: 2\na: 3\n", "line 3, column 1", "twice");
@@ -180,7 +177,7 @@ static void expands(const char *yaml, int code, const char *want)
     struct errmsg err = {{0}};
 
     buf_init(&g.json, 1 << 16);
-    assert_int_equal(yaml_to_json_expanded(slice_str(yaml), take, &g, &err), code);
+    assert_int_equal(yaml_to_json_pyyaml(slice_str(yaml), take, &g, &err), code);
     buf_add_u8(&g.json, 0);
     if (code == 0) {
         assert_string_equal(g.json.p, want);

@@ -34,8 +34,8 @@ static void test_the_cause_and_the_way_out(void **state)
          "spec.api_key.file: has no value; expected the name of a file");
     says(KIND_ROUTE, "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\"}],\"timeouts\":null}",
          "spec.timeouts: has no value; expected an object, or remove the line");
-    says(KIND_BUDGET, BUDGET("\"team\":[\"a\",\"b\"]", DAY),
-         "spec.match.team: expected the name of a team, not a list: create a separate resource");
+    says(KIND_BUDGET, BUDGET("\"org\":[\"a\",\"b\"]", DAY),
+         "spec.match.org: expected the name of an org, not a list: create a separate resource");
     says(KIND_BUDGET, BUDGET("\"team\":123", DAY), "not a number: write \"123\", in quotes");
     says(KIND_BUDGET, BUDGET("\"tag.a\":1", DAY), "spec.match.tag.<k>: expected");
     says(KIND_BUDGET, BUDGET(TEAM, "\"every\":\"month\",\"anchor\":15"),

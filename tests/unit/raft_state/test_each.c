@@ -227,6 +227,46 @@ static void reading_an_idle_or_new_value_changes_nothing(void **state)
     assert_true(fsm_hash(kit.f) == hash);
 }
 
+#define TEAMS                                                                        \
+    "{\"each\":\"team\",\"exceptions\":{\"z\":{\"limit\":7}},\"limit\":20,\"unit\":" \
+    "\"tokens\",\"window\":{\"every\":\"once\"}}"
+
+static void a_team_keeps_its_budget_until_it_is_deleted(void **state)
+{
+    struct account_view a;
+    struct errmsg err;
+    char name[16];
+
+    (void)state;
+    assert_int_not_equal(spec_check_level(KIND_BUDGET, SLICE("b"), SLICE("{\"each\":\"team\"}"),
+                                          LEVEL_EACH_TEAM - 1, &err),
+                         0);
+    assert_int_not_equal(spec_check_level(KIND_LIMIT, SLICE("b"),
+                                          SLICE("{\"match\":{\"model\":[\"a\",\"b\"]}}"),
+                                          LEVEL_EACH_TEAM - 1, &err),
+                         0);
+    assert_int_equal(
+        spec_check_level(KIND_BUDGET, SLICE("b"), SLICE(DEVS), LEVEL_EACH_TEAM - 1, &err), 0);
+    for (int i = 0; i < EACH_SLICE_MAX; i++) {
+        (void)snprintf(name, sizeof name, "u%04d", i);
+        assert_int_equal(kit_put(&kit, KIND_TEAM, name, "{}"), 0);
+    }
+    assert_int_equal(kit_put(&kit, KIND_TEAM, "z", "{}"), 0);
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "teams", TEAMS), 0);
+    /* The last team has found no room in that command, but one with an exception always does. */
+    assert_false(budget_exists("teams/u0999"));
+    assert_int_equal(each(KIND_BUDGET, "teams", "u0999"), 0);
+    assert_int_equal(each(KIND_BUDGET, "teams", "nosuch"), 0);
+    minutes(11);
+    assert_true(budget_exists("teams/u0999") && budget_exists("teams/t"));
+    assert_false(budget_exists("teams/nosuch"));
+    assert_int_equal(fsm_each_read_account(kit.f, SLICE("teams/z"), &a), 0);
+    assert_true(a.limit == 7);
+    assert_int_equal(kit_delete(&kit, KIND_TEAM, "z"), Q_EINVAL);
+    assert_int_equal(kit_delete(&kit, KIND_TEAM, "u0999"), 0);
+    assert_false(budget_exists("teams/u0999"));
+}
+
 static void spend_of_an_idle_value_still_counts(void **state)
 {
     struct cmd adjust = {.type = CMD_ADJUST};
@@ -452,6 +492,7 @@ int main(void)
         T(per_key_limit_is_deleted_with_the_key),
         T(idle_value_without_spend_is_dropped),
         T(reading_an_idle_or_new_value_changes_nothing),
+        T(a_team_keeps_its_budget_until_it_is_deleted),
         T(spend_of_an_idle_value_still_counts),
         T(lifetime_spend_is_dropped_with_its_budget),
         T(a_rolling_window_ages),

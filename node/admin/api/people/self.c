@@ -398,18 +398,21 @@ static void self_ask_for_team(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     const struct slice name = CALL_STATE(c, self_input)->budget;
+    const struct slice parent = slice_of(name.p, slice_find(name, '/'));
+    const struct slice value = spec_is_child(name) ? c->team : SLICE("");
     struct resource r;
     struct spec s;
 
     c->within = c->team;
-    if (!self_leads_team(c) || !subtree_shows(c, KIND_BUDGET, name) || spec_is_child(name) ||
-        !fsm_get(f, KIND_BUDGET, name, &r) ||
-        spec_parse(KIND_BUDGET, name, r.spec, &c->arena, &s, NULL) != 0) {
+    if (!self_leads_team(c) || !subtree_shows(c, KIND_BUDGET, name) ||
+        !fsm_get(f, KIND_BUDGET, parent, &r) ||
+        spec_parse(KIND_BUDGET, parent, r.spec, &c->arena, &s, NULL) != 0 ||
+        (value.n > 0 && !match_is_each_team(s.budget.each))) {
         call_error(c, 404, "not_found",
                    "No budget of that name applies to you. Use the whole name that the refusal "
                    "shows, such as BUDGET/USER.");
     } else {
-        self_request_submit(c, (struct cmd_budget_request){.budget = name, .value = SLICE("")},
+        self_request_submit(c, (struct cmd_budget_request){.budget = parent, .value = value},
                             s.budget.unit);
     }
 }

@@ -121,8 +121,9 @@ static void revive_charge(struct deferred_cost *d, const struct view_budget *is)
 {
     struct gacct *a = view_budget_acct(is != NULL ? is : d->budget);
     const struct journal_over cost = {d->cost, d->is_estimate ? d->cost : 0, 0};
-    const bool is_kept = is == NULL && unbooked_add(d->worker, d->budget,
-                                                    d->budget->spec.match.team, d->at_ms, &cost);
+    const bool is_kept =
+        is == NULL &&
+        unbooked_add(d->worker, d->budget, match_only(d->budget->spec.match.team), d->at_ms, &cost);
 
     if (!is_kept && d->slot != NULL && a == view_budget_acct(d->budget)) {
         slot_add_unsure(d->slot, d->is_estimate ? d->cost : 0, 0);

@@ -204,18 +204,12 @@ static const struct identity *identity_of(const struct view *v, struct slice pro
     return &last.id;
 }
 
-bool view_matches_identity(const struct view *v, const struct spec_match *m, struct slice provider,
-                           struct slice model)
+static bool identity_fits(const struct view *v, struct slice pattern, struct slice provider,
+                          struct slice model)
 {
-    struct slice pattern = m->model;
     const struct slice first = slice_of(pattern.p, slice_find(pattern, '/'));
     struct identity_name lower;
 
-    /* A tool has no provider in the view, and no other name. */
-    if (model.n == 0 || (m->provider.n > 0 && !slice_eq(m->provider, provider)) ||
-        view_provider_find(v, provider) == NULL) {
-        return false;
-    }
     if (first.n < pattern.n && slice_glob(first, provider)) {
         pattern = identity_after(pattern, first.n + 1);
     } else if (first.n < pattern.n && view_provider_find(v, first) != NULL) {
@@ -232,34 +226,53 @@ bool view_matches_identity(const struct view *v, const struct spec_match *m, str
     return false;
 }
 
+bool view_matches_identity(const struct view *v, const struct spec_match *m, struct slice provider,
+                           struct slice model)
+{
+    bool fits = false;
+
+    /* A tool has no provider in the view, and no other name. */
+    if (model.n == 0 || !match_allows(m->provider, provider) ||
+        view_provider_find(v, provider) == NULL) {
+        return false;
+    }
+    for (struct slice rest = m->model; !fits && rest.n > 0;) {
+        fits = identity_fits(v, match_next_model(m, &rest), provider, model);
+    }
+    return fits;
+}
+
 bool view_matches_spelling(const struct spec_match *m, struct slice asked, struct slice provider,
                            struct slice model)
 {
     char bytes[VIEW_MODEL_NAME_BYTES];
 
-    if (m->provider.n > 0 && !slice_eq(m->provider, provider)) {
+    if (!match_allows(m->provider, provider)) {
         return false;
     }
-    if (m->model.n == 0 || slice_glob(m->model, model) || slice_glob(m->model, asked)) {
+    if (m->model.n == 0 || match_globs(m, model) || match_globs(m, asked)) {
         return true;
     }
     const struct slice full = view_model_name(bytes, provider, model);
 
-    return slice_glob(m->model, catalogue_undated(model)) || slice_glob(m->model, full) ||
-           slice_glob(m->model, catalogue_undated(full));
+    return match_globs(m, catalogue_undated(model)) || match_globs(m, full) ||
+           match_globs(m, catalogue_undated(full));
 }
 
 /* A portal's deployment can be called by its id, which must not avoid the rules for its name. */
 static bool view_matches_deployment(const struct view *v, const struct spec_match *m,
                                     struct slice asked, struct slice provider)
 {
-    const struct view_route *group = m->provider.n == 0 && view_provider_is_routed(provider)
-                                         ? strmap_get(&v->routes->map, m->model)
-                                         : NULL;
+    struct slice rest =
+        m->provider.n == 0 && view_provider_is_routed(provider) ? m->model : SLICE("");
 
-    for (size_t i = 0; group != NULL && i < group->n; i++) {
-        if (group->targets[i].route != NULL && slice_eq(group->targets[i].route->name, asked)) {
-            return true;
+    while (rest.n > 0) {
+        const struct view_route *group = strmap_get(&v->routes->map, match_next_model(m, &rest));
+
+        for (size_t i = 0; group != NULL && i < group->n; i++) {
+            if (group->targets[i].route != NULL && slice_eq(group->targets[i].route->name, asked)) {
+                return true;
+            }
         }
     }
     return false;

@@ -40,7 +40,7 @@ enum key_verdict view_personal_source(const struct view *v, const struct view_ke
                                       int64_t now_ms, const struct view_key **ret);
 
 /* Returns whether @user, who holds @k, may see the amounts of a budget that applies to them. A
- * wider budget (an org, a model, a user named only in a header) reveals what others spend, so it
+ * wider budget (an org, several teams, a model, a user named only in a header) reveals what others spend, so it
  * needs `see_amounts`. */
 static inline bool view_personal_sees(const struct view *v, const struct view_key *k,
                                       struct slice user, const struct spec_budget *b)
@@ -48,7 +48,7 @@ static inline bool view_personal_sees(const struct view *v, const struct view_ke
     const struct spec_match *m = &b->match;
 
     return !view_hides_amounts(v, k, budget_counted(b)) &&
-           (k->spec.see_amounts || m->key.n > 0 || m->team.n > 0 ||
+           (k->spec.see_amounts || m->key.n > 0 || match_only(m->team).n > 0 ||
             (m->user.n > 0 &&
              (view_user_is_same(v, m->user, user) ||
               (m->whose != SPEC_END_USER_ONLY && view_user_is_same(v, m->user, k->spec.owner)))));

@@ -23,7 +23,7 @@ static const char *headline_owner(const struct req *r, const struct view_budget 
     if (m->key.n > 0 || (child != NULL && b == child->budget)) {
         return "This key's";
     }
-    if (m->n_tags > 0 || m->team.n + m->org.n == 0 || key_cure_is_customer(r)) {
+    if (m->n_tags > 0 || match_only(m->team).n + m->org.n == 0 || key_cure_is_customer(r)) {
         return "A shared";
     }
     return m->team.n > 0 ? "Your team's" : "Your organization's";
