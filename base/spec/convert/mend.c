@@ -676,11 +676,38 @@ static bool mend_slack(struct jsonw *w, yyjson_val *obj)
     return url.n > 0;
 }
 
+/* Returns false unless @obj has an empty `match`, and needs none. */
+static bool mend_match(struct jsonw *w, yyjson_val *obj)
+{
+    yyjson_val *key, *value, *match = yyjson_obj_get(obj, "match");
+    size_t i, n;
+
+    if (!yyjson_is_obj(match) || yyjson_obj_size(match) > 0 ||
+        !(yyjson_equals_str(yyjson_obj_get(obj, "each"), "team") ||
+          yyjson_is_true(yyjson_obj_get(obj, "pool")))) {
+        return false;
+    }
+    jsonw_obj(w);
+    yyjson_obj_foreach(obj, i, n, key, value)
+    {
+        if (value != match) {
+            jsonw_key_slice(w, json_slice(key));
+            mend_copy(w, value);
+        }
+    }
+    jsonw_obj_end(w);
+    return true;
+}
+
 /* Writes the members that others stand for. Returns false if @json needs none. */
 static bool mend_complete(enum kind kind, struct slice json, struct buf *out)
 {
-    static bool (*const completers[KIND_N_])(struct jsonw * w, yyjson_val * obj) = {
-        [KIND_PROVIDER] = mend_vendor, [KIND_MODEL] = mend_limits, [KIND_WEBHOOK] = mend_slack};
+    static bool (*const completers[KIND_N_])(struct jsonw * w,
+                                             yyjson_val * obj) = {[KIND_PROVIDER] = mend_vendor,
+                                                                  [KIND_MODEL] = mend_limits,
+                                                                  [KIND_WEBHOOK] = mend_slack,
+                                                                  [KIND_BUDGET] = mend_match,
+                                                                  [KIND_LIMIT] = mend_match};
     yyjson_doc *doc;
     struct jsonw w;
     bool changed;

@@ -80,7 +80,9 @@ static void forms_field(struct jsonw *w, const struct field *f)
     forms_text(w, "description", f->doc);
     forms_text(w, "default", f->otherwise);
     forms_text(w, "unit", f->unit);
-    if ((f->flags & (FIELD_REQUIRED | FIELD_GIVEN)) == FIELD_REQUIRED && f->unless == NULL) {
+    /* A form always offers `match`. Where it may be absent, it may be left empty too. */
+    if ((f->flags & (FIELD_REQUIRED | FIELD_GIVEN)) == FIELD_REQUIRED &&
+        (f->unless == NULL || slice_eq(slice_str(f->name), SLICE("match")))) {
         jsonw_kbool(w, "required", true);
     }
     if (f->when != NULL) {

@@ -64,7 +64,7 @@ test('without a match it covers every team, with what a shared budget has spent,
   const [one, two, none] = [await keyOf('one'), await keyOf('two'), await keyOf()];
   assert.equal(await served(one, undefined, 2), 2);
   await c.until('usage has both', async () => (await c.admin('GET', 'usage?group_by=team')).rows.some((r) => r.team === 'one' && r.requests === 2));
-  await c.apply(budget('all', { each: 'team', limit: 3 }));
+  await c.apply(budget('all', { match: {}, each: 'team', limit: 3 }));
   await c.until('the spending has moved', async () => (await status('all/one')).spent === '2');
   assert.deepEqual([await served(one), await served(two), await served(none)], [1, 3, 9]);
   await c.admin('DELETE', 'budgets/all');

@@ -42,8 +42,11 @@ const ACCEPTED: Rules = {
     'overdraft_per_value': ({ on_quorum_loss: choice, each }) => choice === 'open' && Boolean(each),
     'self_approve': ({ prepaid, each, match }) => !prepaid && (each ? each === 'user' : Boolean((match as Spec | undefined)?.user)),
     'self_approve_max': beside('self_approve'),
+    'exceptions': ({ each }) => each === 'team',
+    'grants rollover pool borrow': without('prepaid'),
   },
   'budget.match': { 'provider model': (_, root) => !root.prepaid },
+  'limit': { exceptions: ({ each }) => each === 'team' },
   'key': { user: without('oidc_group'), oidc_group: without('user') },
   'key.pin': { user: (_, root) => without('user oidc_group')(root, root) },
   'mcp_server': {
@@ -81,7 +84,7 @@ const USEFUL: Rules = {
   'backup': { 'prefix region access_key_id secret_access_key allow_private': beside('url') },
   'budget': {
     'unit mode': without('prepaid'),
-    'prepaid counts on_quorum_loss': mayChange,
+    'prepaid counts on_quorum_loss grants pool borrow': mayChange,
     lost_calls: ({ mode = 'hard' }) => mode === 'hard',
   },
   'budget.match': { org: mayChange },

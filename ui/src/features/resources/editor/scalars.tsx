@@ -16,7 +16,7 @@ const WIDE_HINT = 150;
 const LONG_TEXTS = ['ca', 'content', 'question', 'answer', 'description', 'issuer', 'prices', 'profiles'];
 const MODEL_NAMES = ['model', 'same_as', 'embeddings', 'verify'];
 const EXAMPLES: Record<string, string> = { duration: '30s, 5m or 24h', size: '32MiB', url: 'https://' };
-const EACH = ['user', 'key', 'session'];
+const EACH = ['user', 'team', 'key', 'session'];
 
 const zones = (): string[] =>
   (Intl as { supportedValuesOf?(key: string): string[] }).supportedValuesOf?.('timeZone') ?? [];

@@ -4,7 +4,7 @@ import { FormField } from '../../../design';
 
 type Match = Record<string, string>;
 export interface CapSpec {
-  match: Match;
+  match?: Match;
   each?: string;
   unit?: string;
   limit?: string | number;
@@ -18,7 +18,7 @@ type Values = Record<string, string | undefined>;
 const WINDOWS = ['month', 'week', 'day'];
 const RATES = { requests_per_minute: 'Requests per minute', tokens_per_minute: 'Tokens per minute' };
 
-const isOnlyOf = (key: string, { spec: { match, each }, read_only: isReadOnly }: Cap): boolean =>
+const isOnlyOf = (key: string, { spec: { match = {}, each }, read_only: isReadOnly }: Cap): boolean =>
   match.key === key && !each && !isReadOnly && Object.keys(match).every((name) => name === 'key' || name === 'team');
 
 // The form edits the first budget in USD and the first rate limit that cover exactly this key.
@@ -83,7 +83,7 @@ export async function saveCaps(key: Resource<{ team?: string }>, old: Caps, valu
 
 async function capsOn(key: string, kind: string, after = ''): Promise<object[]> {
   const { items, next } = await call<Paged<Cap>>('GET', `${kind}s${after && `?after=${encodeURIComponent(after)}`}`);
-  const own = items.filter(({ spec }) => spec.match.key === key).map(({ name, revision }) => ({ kind, name, revision }));
+  const own = items.filter(({ spec }) => spec.match?.key === key).map(({ name, revision }) => ({ kind, name, revision }));
   return next ? [...own, ...await capsOn(key, kind, next)] : own;
 }
 
