@@ -56,6 +56,11 @@ struct spec_budget {
         struct slice route; /* "" none. */
     } near_end;             /* From that percentage on requests go there. */
     int64_t status;         /* HTTP, of "budget_exceeded"; 0: SPEC_BUDGET_STATUS. */
+    bool is_pool;           /* It matches no request, and counts what others borrow. */
+    struct spec_borrow {
+        struct slice from;
+        i128 max; /* In one window; 0 if it does not borrow. */
+    } borrow;
 };
 
 /* What a budget counts: its unit, but dollars come in two kinds. Jobs store these numbers. */
@@ -324,12 +329,65 @@ static void budget_check_steps(struct field_reader *r, const struct field_at *at
     }
 }
 
+/* Its unit is the budget's, so budget_check_pool() reads it. */
+static void budget_read_later(struct field_reader *r, const struct field_at *at,
+                              const struct field *f, yyjson_val *v, void *to)
+{
+    (void)r, (void)at, (void)f, (void)v, (void)to;
+}
+
+static const struct field budget_borrow_rows[] = {
+    {"from", FIELD_NAME, FIELD_REQUIRED, FIELD_AT(spec_borrow, from), .of = KIND_BUDGET,
+     .doc = "The pool. It must have the same `unit` and `counts`, and may have another window."},
+    {"max", FIELD_DECIMAL, FIELD_REQUIRED, .read = budget_read_later,
+     .doc = "The most that this budget, or each of its values, may borrow in one of its windows."},
+};
+static const struct field_table budget_borrow_table = {
+    .doc = "Lets the budget go on at a pool's expense once its own amount is used.",
+    FIELD_ROWS(budget_borrow_rows)};
+
+/* A pool admits no request itself, so it has no use for the fields that judge one. */
+static void budget_check_pool(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
+                              struct spec_budget *b)
+{
+    static const char others[] = "match each prepaid borrow clamp lost_calls max_request_share "
+                                 "allowance hosted_tool_allowance on_quorum_loss self_approve "
+                                 "overdraft_per_node status near_end";
+    const struct field_at borrow = {at, "borrow", 0}, max = {&borrow, "max", 0};
+    yyjson_val *key, *v;
+    size_t i, n;
+
+    yyjson_obj_foreach(obj, i, n, key, v)
+    {
+        if (b->is_pool && field_is_word(others, json_slice(key))) {
+            field_fail(r, &(struct field_at){at, yyjson_get_str(key), 0},
+                       "does not apply to a pool, which counts only what others borrow; remove it");
+        }
+    }
+    if (b->is_pool && b->mode != SPEC_MODE_HARD) {
+        field_fail(r, &(struct field_at){at, "pool", 0}, "only for mode hard");
+    } else if (!b->is_pool && yyjson_obj_get(obj, "pool") != NULL &&
+               yyjson_obj_get(obj, "match") == NULL && b->each.n == 0) {
+        field_fail(r, &(struct field_at){at, "match", 0}, "required unless pool is true");
+    }
+    v = yyjson_obj_get(yyjson_obj_get(obj, "borrow"), "max");
+    if (v != NULL && (b->prepaid || b->mode != SPEC_MODE_HARD)) {
+        field_fail(r, &borrow, "only for a hard budget that is not prepaid");
+    } else if (v != NULL) {
+        budget_read_amount(r, &max, &budget_borrow_rows[1], v, b->unit, &b->borrow.max);
+        if (b->borrow.max == 0) {
+            field_fail(r, &max, "expected an amount above 0");
+        }
+    }
+}
+
 static void budget_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                          void *to)
 {
     struct field_at share = {at, "max_request_share", 0};
     struct spec_budget *b = to;
 
+    budget_check_pool(r, at, obj, b);
     if (b->prepaid) {
         budget_check_prepaid(r, at, obj, b);
     } else {
@@ -349,7 +407,7 @@ static void budget_check(struct field_reader *r, const struct field_at *at, yyjs
     b->match.whose = match_whose(obj);
     match_check_each(r, at, b->each, b->of, &b->match);
     match_check_teams(r, at, obj, &b->match, b->excepted);
-    if (yyjson_obj_get(obj, "counts") == NULL && budget_is_for_targets(b)) {
+    if (yyjson_obj_get(obj, "counts") == NULL && !b->is_pool && budget_is_for_targets(b)) {
         b->counts = SPEC_COUNTS_COST;
     }
     if (r->is_new && b->share_millionth > 0 && b->unit == UNIT_REQUESTS) {
@@ -371,8 +429,9 @@ static const struct field_table budget_near_table = {
 
 static const struct field budget_rows[] = {
     {"match", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_budget, match), .table = &match_table,
-     .unless = "each",
-     .doc = "Selects the requests that count against this budget. Optional with `each: team`."},
+     .unless = "each pool",
+     .doc = "Selects the requests that count against this budget. Optional with `each: team`, "
+            "and absent in a pool."},
     {"each", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_budget, each), NAME_BYTES_MAX + 4,
      .values = "team, user, key, session or tag.<k>", .level = LEVEL_EACH_TEAM, .newer = "team",
      .doc = "Gives each team, user, key, session or tag value its own budget instead of a shared "
@@ -408,6 +467,13 @@ static const struct field budget_rows[] = {
      .otherwise = "hard",
      .doc = "hard rejects requests that could exceed the limit. soft only reports when the limit "
             "is exceeded. shadow is like soft, for trying out a limit."},
+    {"pool", FIELD_BOOL, FIELD_AT(spec_budget, is_pool), .otherwise = "false", .level = LEVEL_POOLS,
+     .doc = "Makes the budget a shared pool. It has no `match`, and counts only what other budgets "
+            "`borrow` from it."},
+    {"borrow", FIELD_OBJECT, FIELD_AT(spec_budget, borrow), .table = &budget_borrow_table,
+     .level = LEVEL_POOLS,
+     .doc = "Lets a hard budget go on at a pool's expense once its own amount is used. Only an "
+            "admin can set it."},
     {"clamp", FIELD_BOOL, FIELD_ELSEWHERE, FIELD_AT(spec_budget, clamp), .otherwise = "true",
      BUDGET_HARD,
      .doc = "Lowers max_tokens to fit the remaining budget instead of rejecting the request. "

@@ -163,7 +163,7 @@ static bool call_fits(const struct child_call *c)
     }
     return c->cmd.amount <= (account_policy_of(&v)->is_in_tree
                                  ? child_tree_funds(call_tree(c), acct).avail
-                                 : v.limit - v.posted - v.held - v.presumed);
+                                 : account_free(&v));
 }
 
 static void call_submit(struct child_call *c);

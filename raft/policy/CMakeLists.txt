@@ -8,6 +8,7 @@ q_library(raft_policy
           policy_credit.c
           policy_decide.c
           policy_node.c
+          policy_pool.c
           policy_schedule.c
           policy_ticket.c
   LINKS base raft_state)

@@ -498,6 +498,9 @@ void policy_tell_account(struct policy *p, uint64_t acct)
     if (fsm_account_by_id(p->f, acct, &v) != 0 || v.pending) {
         return;
     }
+    if (v.is_pool) {
+        policy_pool_tell(p, acct);
+    }
     a = strmap_get(&p->accts, slice_of((const char *)&v.acct, sizeof v.acct));
     if (a == NULL) {
         return;
@@ -554,6 +557,9 @@ void policy_tell_budget(struct policy *p, struct slice budget, uint64_t now_ms)
 
     if (fsm_account_by_budget(p->f, budget, &v) != 0) {
         return;
+    }
+    if (v.is_pool && account_free(&v) < 0) {
+        policy_pool_press(p, v.acct, 0, now_ms);
     }
     if (v.held > 0 && account_policy_of(&v)->is_numerous) {
         policy_meet_holders(p, &v, now_ms);

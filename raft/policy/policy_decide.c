@@ -264,7 +264,7 @@ int64_t policy_members(struct policy *p)
 
 static i128 policy_left(const struct account_view *v)
 {
-    return v->suspended ? 0 : i128_max(0, v->limit - v->posted - v->held - v->presumed);
+    return v->suspended || v->is_pool ? 0 : i128_max(0, account_free(v));
 }
 
 i128 policy_ample(struct policy *p, const struct account_view *v)
@@ -277,7 +277,8 @@ i128 policy_ample(struct policy *p, const struct account_view *v)
     if (!policy->gets_surplus) {
         return 0;
     }
-    return policy_left(v) * POLICY_AMPLE_PERCENT / 100 / policy_members(p);
+    return i128_max(0, policy_left(v) - v->loan.reach_now) * POLICY_AMPLE_PERCENT / 100 /
+           policy_members(p);
 }
 
 i128 policy_avail(struct policy *p, struct policy_acct *a, const struct account_view *v,
@@ -368,6 +369,7 @@ i128 policy_decide(struct policy *p, const struct account_view *v, struct slice 
               !policy_ticket_stands(p, a) && !policy_is_pressed(p, a, now_ms);
     avail = is_next ? policy_avail(p, a, v, now_ms) : 0;
     g = is_next ? policy_size(p, a, d, avail) : 0;
+    g = v->loan.pool != 0 ? policy_pool_trim(p, v, d, g, avail, now_ms) : g;
     ASSERT(g >= 0 && g <= avail);
     if (d->need_left > g) {
         policy_wait(p, a, d, now_ms);
@@ -503,6 +505,7 @@ void policy_recall(struct policy *p, struct policy_acct *a, i128 lacks, uint64_t
     if (!list_empty(&a->waiters)) {
         lacks = i128_max(lacks, LIST_FIRST(&a->waiters, struct policy_demand, wait)->need_left);
     }
+    policy_pool_recall(p, a->id, lacks, now_ms);
     if ((a->policy->is_in_tree && policy_child_press(p, a->id, lacks, now_ms)) ||
         now_ms - a->recall_ms < POLICY_RECALL_MS) {
         return;

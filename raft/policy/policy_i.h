@@ -158,6 +158,15 @@ bool policy_child_press(struct policy *p, uint64_t no, i128 need, uint64_t now_m
 bool policy_is_pressed(struct policy *p, const struct policy_acct *a, uint64_t now_ms);
 void policy_add_proposed(struct policy *p, struct policy_acct *a, i128 more, uint64_t now_ms);
 
+/* policy_pool.c. @v borrows, and has @avail in all. Returns how much of @g to grant. */
+i128 policy_pool_trim(struct policy *p, const struct account_view *v, const struct policy_demand *d,
+                      i128 g, i128 avail, uint64_t now_ms);
+/* Recalls the idle credit of the members that hold some of the pool @acct. */
+void policy_pool_press(struct policy *p, uint64_t acct, uint64_t except, uint64_t now_ms);
+/* Does that if @member lacks what the others hold. It takes any account. */
+void policy_pool_recall(struct policy *p, uint64_t member, i128 lacks, uint64_t now_ms);
+void policy_pool_tell(struct policy *p, uint64_t pool); /* policy_tell_account() for its members. */
+
 /* policy_credit.c */
 bool policy_credit_is_first_request(const struct cmd *c);
 void policy_credit_tick(struct policy *p, uint64_t now_ms);

@@ -47,10 +47,10 @@ i128 account_policy_first(const struct account_policy *p, i128 need, i128 left)
 struct sync_grant account_policy_grant(const struct fsm *f, const struct account_view *v, i128 G)
 {
     const struct account_policy *policy = account_policy_of(v);
-    const i128 left = v->suspended ? 0 : v->limit - v->posted - v->presumed;
-    const struct child_funds funds = policy->is_in_tree
-                                         ? child_tree_funds(fsm_children(f), v->acct)
-                                         : (struct child_funds){left - v->held, left};
+    const i128 left = v->suspended || v->is_pool ? 0 : account_left(v);
+    const struct child_funds funds =
+        policy->is_in_tree ? child_tree_funds(fsm_children(f), v->acct)
+                           : (struct child_funds){i128_min(left, account_free(v)), left};
     struct sync_grant grant = {
         .acct = v->acct,
         .wid = v->wid,

@@ -30,6 +30,7 @@
 #include "raft/state/mcp/mcp_sessions.h"
 #include "raft/state/months/month.h"
 #include "raft/state/people/ended_secrets.h"
+#include "raft/state/pool/ledger_pool.h"
 #include "raft/state/time/fsm_time.h"
 #include "raft/state/totals/totals.h"
 #include "raft/state/usage.h"
@@ -79,6 +80,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_T_SCIM] = {"provisioned user", 170, 0, fsm_scim_bind, 0},
     [FSM_T_ENDED_SECRET] = {"ended secret", 175, 0, ended_secrets_bind, 0},
     [FSM_T_LOST] = {"failed nodes", 176, 0, lost_bind, 0},
+    [FSM_T_LOAN] = {"loan", 179, 0, ledger_pool_bind, 0},
     [FSM_T_INCIDENT] = {"incident", 180, 0, incident_bind, 0},
     [FSM_T_TOTAL] = {"totals of users", 190, 0, NULL, 0},
     [FSM_T_TOTAL_META] = {"index of totals", 191, 0, NULL, 0},
@@ -579,6 +581,7 @@ int fsm_account_by_id(const struct fsm *f, uint64_t acct, struct account_view *r
 
     if (rv == 0) {
         ledger_merge_add_linked(f, ret);
+        ledger_pool_describe(f, ret);
     }
     return rv;
 }

@@ -106,6 +106,12 @@ bool fsm_open_budget_next(const struct fsm *f, struct slice *at);
  * @ret_of is that key, or else the budget's team if it names one. */
 bool fsm_prepaid_next(const struct fsm *f, bool names_key, struct slice *at, struct slice *ret_of);
 
+struct account_loan { /* Of a budget that borrows: pool/ledger_pool.h. */
+    uint64_t pool;    /* The account from which it may borrow more, or 0. */
+    i128 borrowed;    /* The part of `posted` that a pool has paid. */
+    i128 reach;       /* How far it can go beyond its limit in all, */
+    i128 reach_now;   /* and how far without what other members have leased. */
+};
 struct account_view { /* A budget's ledger account. */
     uint64_t acct;
     struct slice budget;
@@ -126,7 +132,19 @@ struct account_view { /* A budget's ledger account. */
     int64_t ends_at_ms;        /* 0: never */
     int64_t resets_at_ms; /* When something of it is free again; 0: never, or nothing is used. */
     i128 burn_ph;         /* Settled per hour of late, in its unit: see ledger_forecast.c. */
+    bool is_pool;
+    struct account_loan loan;
 };
+/* What requests in flight and later ones can still use. It is negative after an overrun. */
+static inline i128 account_left(const struct account_view *v)
+{
+    return v->limit + v->loan.reach - v->posted - v->presumed;
+}
+/* The part of that which can be leased without a recall. */
+static inline i128 account_free(const struct account_view *v)
+{
+    return v->limit + v->loan.reach_now - v->posted - v->held - v->presumed;
+}
 /* The current window at ledger time @at_ms (>= fsm_now_ms; pass the leader-synchronised time for
  * display). */
 int fsm_account_by_budget(const struct fsm *f, struct slice budget, struct account_view *ret);

@@ -168,7 +168,7 @@ void fsm_budget_index(struct fsm *f, struct slice name, const struct spec_budget
     struct table *prepaid = &f->tables[FSM_X_PREPAID];
     char bytes[NAME_BYTES_MAX + 1];
 
-    fsm_open_budget_set(f, name, b != NULL ? &b->match : NULL);
+    fsm_open_budget_set(f, name, b != NULL && !b->is_pool ? &b->match : NULL);
     if (spec_is_child(name)) {
         return;
     }

@@ -53,10 +53,9 @@ static bool child_can_pay(struct fsm *f, struct slice payments, i128 amount, str
 
     while (ret->status == 0 && child_payment_next(&payments, &p)) {
         if (child_can_charge(f, p.budget, &v) && v.mode == SPEC_MODE_HARD) {
-            const i128 left = v.limit - v.posted - v.presumed;
+            const struct child_funds funds = {v.pending ? 0 : account_free(&v), account_left(&v)};
             const char *name = arena_printf(&f->arena, "The budget %.*s", SLICE_FMT(p.budget));
-            (void)child_fits(amount, (struct child_funds){v.pending ? 0 : left - v.held, left},
-                             v.acct, slice_str(name), ret);
+            (void)child_fits(amount, funds, v.acct, slice_str(name), ret);
         }
     }
     return ret->status == 0;
@@ -369,7 +368,7 @@ i128 fsm_child_uncovered(const struct fsm *f, const struct child *c)
         if (child_can_charge(f, p.budget, &v) && v.mode == SPEC_MODE_HARD) {
             const i128 others = v.posted + v.held + v.presumed - child_counted(f, c, &p, &v);
 
-            most = i128_max(most, others + unspent - v.limit);
+            most = i128_max(most, others + unspent - v.limit - v.loan.reach_now);
         }
     }
     return i128_min(most, unspent);

@@ -21,6 +21,7 @@
 #include "raft/state/people/ended_secrets.h"
 #include "raft/state/people/owner.h"
 #include "raft/state/people/provenance.h"
+#include "raft/state/pool/ledger_pool.h"
 #include "raft/state/quotas/team_since.h"
 #include "raft/state/usage_flat.h"
 
@@ -135,7 +136,8 @@ static void fsm_refs_fields(struct fsm_refs *r, const struct field_table *t, con
             memcpy(&name, from + f->at, sizeof name);
             ((f->flags & FIELD_SEVERAL) != 0 ? fsm_refs_list : fsm_refs_add)(r, (enum kind)f->of,
                                                                              name);
-        } else if (f->type == FIELD_OBJECT) {
+        } else if (f->type == FIELD_OBJECT && strcmp(f->name, "borrow") != 0) {
+            /* A budget that refers to a budget is its child, so pool/fsm_pool.c checks that one. */
             fsm_refs_fields(r, f->table, from + f->at);
         }
     }
@@ -507,6 +509,9 @@ static void fsm_resource_effect(struct fsm *f, const struct cmd_resource_op *op,
     if (op->is_delete && (op->kind == KIND_BUDGET || op->kind == KIND_LIMIT)) {
         fsm_each_team_release(f, op->kind, op->name, EACH_LIVE);
     }
+    if (op->kind == KIND_BUDGET) {
+        ledger_pool_set_terms(f, op->name, op->is_delete ? NULL : &s->budget);
+    }
     if (op->kind == KIND_BUDGET && op->is_delete) {
         ledger_budget_drop(f, op->name);
         fsm_budget_index(f, op->name, NULL);
@@ -660,6 +665,7 @@ void fsm_find_faults(const struct fsm *f, const struct cmd *c, const bool *is_in
             fsm_resource_check_refs(copy, &ops[i], &specs[i], fault, arg, &result) == 0 &&
             is_invalid == NULL) {
             fsm_match_check(copy, &ops[i], &specs[i], true, &result);
+            ledger_pool_check_change(copy, &ops[i], &specs[i], &result);
         }
         if (result.status != 0) {
             fault(arg, result.err.text);
@@ -686,6 +692,9 @@ void fsm_resource_apply(struct fsm *f, const struct cmd *asked, struct fsm_resul
         if (fsm_resource_check_refs(f, &c->resources.ops[i], &specs[i], NULL, NULL, ret) == 0) {
             fsm_match_check(f, &c->resources.ops[i], &specs[i], changed[i], ret);
         }
+    }
+    for (size_t i = 0; i < c->resources.n && ret->status == 0; i++) {
+        ledger_pool_check_change(f, &c->resources.ops[i], &specs[i], ret);
     }
     if (ret->status == 0) {
         fsm_route_check(f, c, specs, ret);

@@ -14,6 +14,7 @@
 #include "raft/state/ledger_import.h"
 #include "raft/state/ledger_loss.h"
 #include "raft/state/ledger_refusal.h"
+#include "raft/state/pool/ledger_pool.h"
 #include "raft/state/sums.h"
 #include "raft/state/time/fsm_time.h"
 
@@ -37,9 +38,12 @@ static void ledger_close_window(struct fsm *f, struct ledger_account *a,
         record_key_u64(k, a->id);
         oldest = table_next(&f->tables[FSM_T_HISTORY], buf_slice(k), true);
         ASSERT(oldest != NULL);
+        const uint32_t wid = ((const struct ledger_window *)table_head(oldest))->wid;
+
         buf_clear(k);
         buf_add_slice(k, table_key(oldest));
         (void)table_remove(&f->tables[FSM_T_HISTORY], buf_slice(k));
+        ledger_pool_forget(f, a->id, wid, wid);
         a->n_history--;
     }
 }
@@ -108,8 +112,14 @@ static bool ledger_has_overdraft(struct fsm *f, const struct ledger_account *a)
            s.budget.overdraft > 0;
 }
 
-/* Puts the present window away: among the old ones, or into history. Nothing is held of a soft one,
- * and yet nodes may have spent of it what they have not said so far. */
+/* Whether an ended window of which nothing is held may have spending that is not reported yet. */
+static bool ledger_hears_late(struct fsm *f, const struct ledger_account *a)
+{
+    return a->mode != SPEC_MODE_HARD || ledger_has_overdraft(f, a) ||
+           ledger_pool_terms(f, a->budget).is_pool;
+}
+
+/* Puts the present window away: among the old ones, or into history. */
 static void ledger_retire_window(struct fsm *f, struct ledger_account *a)
 {
     bool empty = a->cur.held == 0 && a->cur.presumed == 0;
@@ -117,7 +127,7 @@ static void ledger_retire_window(struct fsm *f, struct ledger_account *a)
     a->n_refunds = 0;
     a->dates = (struct ledger_dates){.n = 0};
     a->doubts = (struct doubt_notes){.n_months = 0};
-    if (empty && a->mode == SPEC_MODE_HARD && !ledger_has_overdraft(f, a)) {
+    if (empty && !ledger_hears_late(f, a)) {
         ledger_close_window(f, a, &a->cur);
     } else {
         ledger_window_put(f, a->id, &a->cur);
@@ -242,6 +252,7 @@ i128 ledger_room(struct fsm *f, const struct ledger_account *a, const struct led
     if (!child_is_account(a->budget) || PLANTED(child_unbounded)) {
         struct account_view linked = {.budget = a->budget, .live = a->live};
 
+        linked.held = ledger_pool_lent(f, a->id);
         ledger_merge_add_linked(f, &linked);
         return i128_max(0, ledger_avail(w) - linked.posted - linked.held - linked.presumed);
     }
@@ -265,6 +276,8 @@ static void ledger_forward_late(struct fsm *f, struct ledger_at *at)
 
 void ledger_save(struct fsm *f, struct ledger_at *at)
 {
+    struct pool_payment payment;
+
     if (!at->is_cur) {
         ledger_forward_late(f, at);
     }
@@ -283,18 +296,19 @@ void ledger_save(struct fsm *f, struct ledger_at *at)
     } else {
         ledger_event_look(f, &at->a, &at->w);
     }
+    payment = ledger_pool_follow(f, at);
     if (at->is_cur) {
         if (at->w.limit > at->a.cur.limit && f->s.level >= REFUSAL_LEVEL_RAISE) {
             at->w.refused_ms = 0; /* Spending since the refusal could hide the raise. */
         }
         at->a.cur = at->w;
         ledger_account_put_at(f, &at->a, &at->place);
-    } else if (at->w.held > 0 || at->w.presumed > 0 || at->a.mode != SPEC_MODE_HARD ||
-               ledger_has_overdraft(f, &at->a)) {
+    } else if (at->w.held > 0 || at->w.presumed > 0 || ledger_hears_late(f, &at->a)) {
         ledger_window_put(f, at->a.id, &at->w);
     } else {
         ledger_close_old(f, at);
     }
+    ledger_pool_pay(f, payment);
 }
 
 /* --- budgets --- */
@@ -634,6 +648,7 @@ void ledger_forget(struct fsm *f, const struct ledger_account *a)
     k = fsm_key(f);
     record_key_u64(k, id);
     (void)table_remove(&f->tables[FSM_T_ACCOUNT], buf_slice(k));
+    ledger_pool_forget(f, id, 0, UINT32_MAX);
 }
 
 /* An idle value of a budget with `each` keeps its override, even if it has spent nothing. */
@@ -658,7 +673,7 @@ static void ledger_sweep_account(struct fsm *f, uint64_t acct)
     while (w != NULL) {
         uint32_t wid = w->wid;
         if (w->held == 0 && w->presumed == 0 && w->end_ms <= f->s.now_ms - LEDGER_LATE_MS &&
-            ledger_open(f, acct, wid, &at)) {
+            !ledger_pool_awaits(f, acct, wid) && ledger_open(f, acct, wid, &at)) {
             if (ledger_is_final(f, &at.w) || !ledger_has_overdraft(f, &at.a)) {
                 ledger_close_old(f, &at);
             }

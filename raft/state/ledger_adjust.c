@@ -24,6 +24,7 @@
 #include "raft/state/fsm_annotation.h"
 #include "raft/state/ledger_import.h"
 #include "raft/state/ledger_loss.h"
+#include "raft/state/pool/ledger_pool.h"
 #include "raft/state/quotas/fsm_quota.h"
 #include "raft/state/sums.h"
 #include "raft/state/usage.h"
@@ -161,7 +162,9 @@ static bool adjust_is_done(struct fsm *f, const struct cmd *c, struct fsm_result
 /* Beyond the limit it is an overrun. */
 static void adjust_charge(struct fsm *f, struct ledger_at *at, i128 amount)
 {
-    sums_charge(f, at, amount, ledger_avail(&at->w));
+    const bool borrows = ledger_pool_terms(f, at->a.budget).max > 0;
+
+    sums_charge(f, at, amount, borrows ? ledger_pool_room(f, at) : ledger_avail(&at->w));
 }
 
 void ledger_budget_continue(struct fsm *f, const struct resource *old, const struct spec_budget *b)
@@ -615,6 +618,7 @@ static void adjust_history(struct fsm *f, const struct job_hold *h)
         struct ledger_window w = *found;
         sums_amend(f, &w, h->back);
         ledger_history_put(f, h->account.id, &w);
+        ledger_pool_amend(f, h->account.id, &w);
     }
 }
 
@@ -635,11 +639,9 @@ static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms
     bool open = ledger_open(f, h->account.id, h->wid, &at);
 
     if (h->back < 0) { /* Soft budgets hold nothing; and truth is truth. */
-        const i128 room = at.a.mode == SPEC_MODE_HARD ? ledger_room(f, &at.a, &at.a.cur) : 0;
-
         at.is_cur = true;
         at.w = at.a.cur;
-        sums_charge(f, &at, -h->back, room);
+        sums_charge(f, &at, -h->back, at.a.mode == SPEC_MODE_HARD ? ledger_pool_room(f, &at) : 0);
         at.a.dates.undated -= h->is_aside ? h->back : 0;
     } else if (!open) {
         adjust_history(f, h);

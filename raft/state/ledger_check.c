@@ -2,6 +2,7 @@
  * restored snapshot is believed only when it holds. */
 #include "base/err.h"
 #include "raft/state/credit/credit_i.h"
+#include "raft/state/pool/ledger_pool.h"
 #include "raft/state/sums.h"
 
 static int ledger_check_window(const struct fsm *f, const struct ledger_account *a,
@@ -139,5 +140,6 @@ int ledger_check(const struct fsm *f, struct errmsg *err)
     while (rv == 0 && ledger_account_next(f, &a)) {
         rv = ledger_check_of(f, &a, err);
     }
+    rv = rv != 0 ? rv : ledger_pool_check(f, err);
     return rv != 0 ? rv : credit_check(f, err);
 }

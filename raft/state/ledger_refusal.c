@@ -10,7 +10,7 @@
 
 static i128 refusal_left(const struct account_view *v)
 {
-    return i128_max(0, v->limit - v->posted - v->presumed);
+    return i128_max(0, account_left(v));
 }
 
 /* A raise may have overtaken the refusal, which then does not count because the request fits. */

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "raft/state/credit/credit_i.h"
 #include "raft/state/lost/lost.h"
+#include "raft/state/pool/ledger_pool.h"
 #include "raft/state/sums.h"
 
 static void resume_lease(struct fsm *f, struct ledger_at *at, struct ledger_lease *l)
@@ -84,7 +85,7 @@ void ledger_revoked_report(struct fsm *f, struct ledger_at *at, struct ledger_le
         credit_released_report(f, at, used, excused, unused);
     } else if (used > excused) { /* Others may have been granted that money since. */
         lost_doubt_free(f, at, l->node, used - excused);
-        sums_charge(f, at, used - excused, ledger_room(f, &at->a, &at->w));
+        sums_charge(f, at, used - excused, ledger_pool_room(f, at));
     }
     l->S += used;
     l->R += unused;
@@ -94,7 +95,7 @@ void ledger_revoked_report(struct fsm *f, struct ledger_at *at, struct ledger_le
 
 void ledger_revoked_replace(struct fsm *f, struct ledger_at *at, struct ledger_lease *l)
 {
-    const i128 amount = i128_min(l->revoked, i128_max(0, ledger_room(f, &at->a, &at->w)));
+    const i128 amount = i128_min(l->revoked, i128_max(0, ledger_pool_room(f, at)));
 
     if (at->a.prepaid) {
         credit_released_report(f, at, 0, 0, amount);

@@ -4,6 +4,7 @@
 #include "base/plant.h"
 #include "raft/state/child/child.h"
 #include "raft/state/credit/credit_i.h"
+#include "raft/state/pool/ledger_pool.h"
 #include "raft/state/sums.h"
 #include "raft/state/usage.h"
 
@@ -119,9 +120,8 @@ static void ledger_sync_item(struct fsm *f, const struct fsm_member *m,
         ledger_revoked_replace(f, &at, &l);
     }
     if (may_grant && it->g > 0) {
-        g = i128_min(it->g,
-                     i128_min(PLANTED(avail_unclipped) ? it->g : ledger_room(f, &at.a, &at.w),
-                              LEDGER_G_MAX - l.G));
+        g = i128_min(it->g, i128_min(PLANTED(avail_unclipped) ? it->g : ledger_pool_room(f, &at),
+                                     LEDGER_G_MAX - l.G));
         l.G += i128_max(0, g);
         sums_grant(f, &at, i128_max(0, g));
         if (g > 0 && spec_is_child(at.a.budget)) {

@@ -14,6 +14,7 @@
  *
  *   Movement           held  presumed posted overrun unsure doubt ceil  Cause
  *   grant x            +x                                               A node gets credit
+ *   borrow x           (x more may be granted or charged)         fits  A pool covers it
  *   report s, r, o     -s -r          +s +o  +o                         It spends or returns
  *   presume x          -x    +x                                         It is lost
  *   resume x           +x    -x                                         It is back
@@ -234,6 +235,11 @@ void sums_lend(struct fsm *f, struct ledger_at *at, i128 held, i128 presumed)
     at->w.held += held;
     at->w.presumed += presumed;
     sums_assert(f, &at->a, &at->w);
+}
+
+void sums_borrow(struct ledger_window *w, i128 amount)
+{
+    w->ceil = i128_max(w->ceil, sums_promised(w) + amount);
 }
 
 void sums_report(struct fsm *f, struct ledger_at *at, i128 settled, i128 returned, i128 over)

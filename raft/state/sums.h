@@ -46,6 +46,9 @@ static inline void sums_release(struct fsm *f, struct ledger_at *at, i128 amount
     sums_lend(f, at, 0, -amount);
 }
 
+/* Lets @w promise @amount more, whatever its limit, because a pool covers that. */
+void sums_borrow(struct ledger_window *w, i128 amount);
+
 /* --- spending --- */
 
 /* What exceeds @room is overrun. */

@@ -169,8 +169,8 @@ const char *advice_clamp(const struct fsm *f, const struct view *v,
         struct slice model;
         i128 needed = 0;
         if (ops[i].kind != KIND_BUDGET || !clamp_parse(&c, KIND_BUDGET, ops[i].name, &s) ||
-            b->mode != SPEC_MODE_HARD || b->clamp || b->limit == 0 || b->unit == UNIT_REQUESTS ||
-            b->unit == UNIT_INPUT_TOKENS) {
+            b->mode != SPEC_MODE_HARD || b->clamp || b->is_pool || b->limit == 0 ||
+            b->unit == UNIT_REQUESTS || b->unit == UNIT_INPUT_TOKENS) {
             continue;
         }
         looks++;

@@ -92,7 +92,7 @@ static bool overdraft_overlap(const struct fsm *f, const struct spec_match *a,
 
 static const char *overdraft_budget_refusal(const struct spec_budget *b)
 {
-    if (b->mode != SPEC_MODE_HARD || b->on_loss == BUDGET_LOSS_OPEN) {
+    if (b->mode != SPEC_MODE_HARD || b->is_pool || b->on_loss == BUDGET_LOSS_OPEN) {
         return NULL;
     }
     if (b->prepaid) {

@@ -32,9 +32,9 @@ static const char *stop_budget(const struct fsm *f, struct slice name, const str
 {
     struct account_view account;
     const bool has_account = b->each.n == 0 && fsm_account_by_budget(f, name, &account) == 0;
-    const i128 left = has_account ? account.limit - account.posted - account.presumed : b->limit;
+    const i128 left = has_account ? account_left(&account) : b->limit;
 
-    if (b->mode != SPEC_MODE_HARD || left > 0 ||
+    if (b->mode != SPEC_MODE_HARD || b->is_pool || left > 0 ||
         (match_only(b->match.team).n > 0 && !stop_has_keys(f, b->match.team))) {
         return NULL;
     }

@@ -17,6 +17,7 @@
 #include "raft/state/forecast/ledger_forecast.h"
 #include "raft/state/ledger.h"
 #include "raft/state/ledger_refusal.h"
+#include "raft/state/pool/ledger_pool.h"
 #include "raft/usage/budget_history.h"
 
 #define BUDGET_VALUES 100 /* How many values of a budget with `each` are listed by default. */
@@ -177,7 +178,7 @@ static void budget_burn(const struct fsm *f, struct jsonw *w, const struct accou
  * refusing once a node has reported that, until it has more left than it had then. */
 static bool budget_is_short(const struct budget_report *r, const struct account_view *a)
 {
-    const i128 left = a->limit - a->posted;
+    const i128 left = account_left(a) + a->presumed;
 
     return left <= a->presumed || ledger_refusal_holds(r->fsm, a) ||
            (budget_history_is_exhausted(r->fsm, a) &&
@@ -196,8 +197,7 @@ static const char *budget_refusal(const struct budget_report *r, const struct ac
     if (!budget_is_short(r, a)) {
         return ledger_wait_holds(r->fsm, a) ? "reserved" : NULL;
     }
-    if (unproved > a->limit - a->posted - a->presumed &&
-        ledger_doubt_is_notable(unproved, a->limit)) {
+    if (unproved > account_left(a) && ledger_doubt_is_notable(unproved, a->limit)) {
         return a->doubt > a->presumed ? "doubt" : "presumed";
     }
     return "spent";
@@ -293,6 +293,27 @@ static void budget_limit_json(const struct account_view *a, struct jsonw *w)
     }
 }
 
+/* What can still be borrowed reveals the pool's amounts, which are not a team admin's to see. */
+static void budget_pool_json(const struct budget_report *r, const struct account_view *a,
+                             struct jsonw *w)
+{
+    const struct pool_terms t = ledger_pool_terms(r->fsm, a->budget);
+
+    if (t.is_pool) {
+        jsonw_kbool(w, "pool", true);
+    } else if (t.max > 0 || a->loan.borrowed > 0) {
+        jsonw_kobj(w, "borrow");
+        jsonw_kslice(w, "from", t.from);
+        budgets_amount(w, "max", t.max, a->unit);
+        budgets_amount(w, "borrowed", a->loan.borrowed, a->unit);
+        if (r->call->within.n == 0) {
+            budgets_amount(w, "available", i128_max(0, i128_min(a->loan.reach, account_left(a))),
+                           a->unit);
+        }
+        jsonw_obj_end(w);
+    }
+}
+
 static void budget_json(const struct budget_report *r, const struct account_view *a,
                         struct jsonw *w)
 {
@@ -309,6 +330,7 @@ static void budget_json(const struct budget_report *r, const struct account_view
                            w);
     }
     budget_limit_json(a, w);
+    budget_pool_json(r, a, w);
     budgets_amount(w, "spent", a->posted, a->unit);
     budgets_amount(w, "set_aside", fsm_child_aside_of(r->fsm, a), a->unit);
     budgets_amount(w, "unconfirmed", a->unsure - a->doubt, a->unit);

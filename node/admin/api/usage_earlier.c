@@ -130,6 +130,9 @@ void usage_earlier_summed(struct usage_query *q)
 /* Usage has no sessions, and knows a model only by the name that served it. */
 static const char *earlier_obstacle(const struct spec_budget *b)
 {
+    if (b->is_pool) {
+        return "a pool counts only what others borrow";
+    }
     if (b->match.session.n + b->match.model.n + b->match.n_tags > 0 || b->each.n > 0) {
         return "usage cannot be selected by its session, model, tag or each";
     }

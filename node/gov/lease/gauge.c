@@ -15,6 +15,7 @@ bool gov_gauge_read(struct gov_worker *w, const struct view_path *p, struct gov_
             continue;
         }
         limit = atomic_load_explicit(&s->limit, memory_order_relaxed);
+        limit += atomic_load_explicit(&s->reach, memory_order_relaxed);
         left = i128_min(i128_max(left, 0), limit);
         percent = limit > 0 ? (int)((limit - left) * 100 / limit) : 100;
         if (percent > ret->percent) {

@@ -13,7 +13,8 @@ static void lease_describe_window(const struct gov *g, uint64_t acct, struct slo
     if (fsm_account_by_id(consensus_fsm(g->consensus), acct, &v) == 0 && v.wid == s->wid) {
         atomic_store(&s->window_doubt, i128_to_i64_sat(v.doubt));
         atomic_store(&s->presumed, i128_to_i64_sat(v.presumed));
-        atomic_store(&s->overspent, i128_to_i64_sat(i128_max(0, v.posted + v.presumed - v.limit)));
+        atomic_store(&s->overspent, i128_to_i64_sat(i128_max(0, -account_left(&v))));
+        atomic_store(&s->reach, i128_to_i64_sat(v.loan.reach));
     }
 }
 

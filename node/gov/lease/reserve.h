@@ -76,7 +76,8 @@ struct gov_refusal {
     i128 presumed; /* What lost nodes may have spent of it. */
     i128 withheld; /* A customer's credit beyond `left` that comes back without a payment. */
     i128 limit;
-    i128 need; /* What the request asked of this budget. */
+    i128 reach; /* How far a pool lets it go beyond that. `left` includes the rest of this. */
+    i128 need;  /* What the request asked of this budget. */
     /* GOV_RESERVED: whole seconds until settlements on this node give back what is lacking, at the
      * rate of late; 0: they give back nothing. */
     int64_t back_s;
@@ -236,7 +237,7 @@ struct gov_kept *gov_kept(struct gov_worker *w, const struct gov_kept_ask *q, go
                           void *owner);
 void gov_kept_cancel(struct gov_kept *k);
 /* The least that is left over the hard usd budgets of the path, as far as this node knows; false
- * when it has none, or has not heard of one of them yet. */
-bool gov_usd_left(struct gov_worker *w, const struct view_path *p, i128 *ret);
+ * when it has none, or has not heard of one of them yet. @with_pools adds what they can borrow. */
+bool gov_usd_left(struct gov_worker *w, const struct view_path *p, bool with_pools, i128 *ret);
 
 #endif /* NODE_GOV_RESERVE_H_ */

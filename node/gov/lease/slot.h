@@ -77,6 +77,7 @@ struct slot {
     _Atomic int64_t withheld; /* As in the last grant. */
     _Atomic int64_t window_doubt, presumed,
         overspent;           /* Of all nodes, at the time of that grant. */
+    _Atomic int64_t reach;   /* By then, how far a pool let it go beyond `limit`. */
     _Atomic uint32_t flags;  /* sync_flag of the last grant. */
     _Atomic bool is_blocked; /* Its credit may have been revoked, so none can be taken. */
     struct slot_overdraft overdraft;

@@ -104,6 +104,7 @@ void worker_refusal(const struct reservation *r, enum gov_refusal_code code,
             ret->unspent -= latest <= 0 ? atomic_load(&s->overspent) : 0;
             ret->limit = atomic_load_explicit(&s->limit, memory_order_relaxed);
         }
+        ret->reach = atomic_load_explicit(&s->reach, memory_order_relaxed);
         ret->doubt = atomic_load_explicit(&s->window_doubt, memory_order_relaxed);
         ret->presumed = atomic_load_explicit(&s->presumed, memory_order_relaxed);
         ret->withheld = PLANTED(withheld_means_pay)

@@ -69,7 +69,7 @@ bool gov_disk_stalled(const struct gov_worker *w)
     return atomic_load_explicit(&w->shared->disk_stalled, memory_order_relaxed);
 }
 
-bool gov_usd_left(struct gov_worker *w, const struct view_path *p, i128 *ret)
+bool gov_usd_left(struct gov_worker *w, const struct view_path *p, bool with_pools, i128 *ret)
 {
     bool found = false;
     i128 least = 0;
@@ -84,6 +84,7 @@ bool gov_usd_left(struct gov_worker *w, const struct view_path *p, i128 *ret)
         if (s == NULL || !worker_slot_usable(w, s) || !slot_left(s, &left)) {
             return false; /* Nothing has been heard of it here: any number would be a guess. */
         }
+        left -= with_pools ? 0 : atomic_load_explicit(&s->reach, memory_order_relaxed);
         least = !found || left < least ? left : least;
         found = true;
     }

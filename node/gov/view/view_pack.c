@@ -223,6 +223,7 @@ static void pack_budget(struct view_pack *p, struct view_budget *b)
     pack_text(p, &b->spec.of);
     b->spec.excepted = SLICE("");
     pack_text(p, &b->spec.near_end.route);
+    pack_text(p, &b->spec.borrow.from);
 }
 
 struct view_budget_entry *view_budget_pack(struct slice name, const struct spec_budget *spec,

@@ -147,7 +147,7 @@ static void scope_budget_gone(struct view_follow *s, struct slice name, bool gon
         fsm_account_by_budget(s->f, name, &a) == 0 ? view_builder_acct(s->builder, a.acct) : NULL;
 
     if (acct != NULL) {
-        gone = gone && !fsm_budget_rests(s->f, name);
+        gone = a.is_pool || (gone && !fsm_budget_rests(s->f, name));
         atomic_store_explicit(&acct->gone, gone, memory_order_release);
     }
 }
@@ -160,7 +160,7 @@ static struct view_budget_entry *scope_budget_new(struct view_follow *s, struct 
     struct account_view a;
     struct spec spec;
 
-    if (!view_parse(arena, r, &spec)) {
+    if (!view_parse(arena, r, &spec) || spec.budget.is_pool) {
         return NULL;
     }
     if (spec.budget.each.n == 0 && fsm_account_by_budget(s->f, r->name, &a) != 0) {

@@ -37,7 +37,8 @@ static void req_budget_header(struct req *r, struct headers *h)
                              &r->budgets);
         r->budgets_found = true;
     }
-    if (gov_usd_left(r->worker->gov, req_visible_budgets(r, &space), &left)) {
+    if (gov_usd_left(r->worker->gov, req_visible_budgets(r, &space),
+                     r->caller.key != NULL && r->caller.key->spec.see_amounts, &left)) {
         left = left < 0 ? 0 : left / 1000000 * 1000000;
         headers_add_str(h, "x-quorate-budget-remaining-usd", amount_text(left, 12, text));
     }

@@ -219,6 +219,12 @@ static bool subtree_has_overdraft(const struct spec *s)
     return s->kind == KIND_BUDGET && s->budget.overdraft > 0;
 }
 
+/* A pool's money is not the team's. */
+static bool subtree_borrows(const struct spec *s)
+{
+    return s->kind == KIND_BUDGET && s->budget.borrow.max > 0;
+}
+
 static bool subtree_may_replace(const struct call *c, const struct spec *s)
 {
     const struct spec_match *m = subtree_match(s);
@@ -231,7 +237,8 @@ static bool subtree_may_replace(const struct call *c, const struct spec *s)
     }
     /* A team that buys credit must not be able to remove the budget that charges it. */
     if (!slice_eq(subtree_team(s), c->within) || (s->kind == KIND_BUDGET && s->budget.prepaid) ||
-        subtree_counts_cost(s) || subtree_has_overdraft(s) || subtree_has_each_team(c, s)) {
+        subtree_counts_cost(s) || subtree_has_overdraft(s) || subtree_has_each_team(c, s) ||
+        subtree_borrows(s)) {
         return false;
     }
     if (m != NULL) {
@@ -243,7 +250,8 @@ static bool subtree_may_replace(const struct call *c, const struct spec *s)
 
 static bool subtree_is_plain_cap(const struct call *c, const struct spec *s)
 {
-    return subtree_is_own(c, s) && (s->kind == KIND_LIMIT || !s->budget.prepaid);
+    return subtree_is_own(c, s) && (s->kind == KIND_LIMIT || !s->budget.prepaid) &&
+           !subtree_borrows(s);
 }
 
 static bool subtree_may_edit(struct call *c, const struct resource *r)
@@ -375,6 +383,9 @@ static const char *subtree_reason(const struct call *c, const struct spec *s)
     }
     if (subtree_has_overdraft(s)) {
         return "Only an admin can create or change a budget with on_quorum_loss open.";
+    }
+    if (subtree_borrows(s)) {
+        return "Only an admin can create or change a budget that borrows from a pool.";
     }
     if (m != NULL && m->key.n == 0) {
         return "Only an admin can limit the whole team. Match a key or user, or set each.";

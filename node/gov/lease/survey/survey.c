@@ -242,7 +242,7 @@ i128 survey_room(struct gov_worker *w, const struct view_budget *b)
     i128 left;
 
     if (s == NULL || !worker_slot_usable(w, s) || !slot_left(s, &left)) {
-        left = b->spec.limit;
+        left = b->spec.limit + b->spec.borrow.max;
     }
     return i128_min(overdraft_room(w, b, left), worker_share(b));
 }
@@ -276,7 +276,7 @@ void survey_guess(struct gov_worker *w, const struct view_budget *b, const struc
     const struct slot *s = atomic_load_explicit(&view_budget_acct(b)->cur, memory_order_acquire);
 
     *ret = (struct survey_result){
-        .left = b->spec.limit,
+        .left = b->spec.limit + b->spec.borrow.max,
         .limit = b->spec.limit,
         .holders = atomic_load(survey_counter(w->shared, b->acct, SURVEY_HOLDER))};
     if (s != NULL && worker_slot_usable(w, s) && slot_left(s, &ret->left)) {
@@ -495,7 +495,7 @@ static i128 survey_left(const struct survey *s)
         return INT64_MAX;
     }
     left = child_is_account(v.budget) ? child_tree_funds(fsm_children(f), v.acct).left
-                                      : v.limit - v.posted - v.presumed;
+                                      : account_left(&v);
     if (s->spent.wid == v.wid) {
         left -= survey_unposted(f, s->acct, slice_str(s->call.gov->name), &s->spent);
     }
@@ -515,7 +515,7 @@ static bool survey_is_certain(const struct survey *s)
     struct account_view v;
 
     return s->enough > 0 && fsm_account_by_id(f, s->acct, &v) == 0 &&
-           survey_left(s) - v.held >= s->enough;
+           survey_left(s) - (account_left(&v) - account_free(&v)) >= s->enough;
 }
 
 static void survey_finish(struct survey *s, i128 left)

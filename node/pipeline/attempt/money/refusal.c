@@ -117,11 +117,39 @@ bool refusal_shows_need(const struct req *r, const struct gov_refusal *why)
     return why->unit != UNIT_REQUESTS && !view_hides_amounts(r->view, r->caller.key, why->counted);
 }
 
-static bool refusal_shows_funds(const struct req *r, const struct view_budget *b,
+static bool refusal_shows_limit(const struct req *r, const struct view_budget *b,
                                 const struct gov_refusal *why)
 {
     return b != NULL && !view_hides_amounts(r->view, r->caller.key, why->counted) &&
            view_personal_sees(r->view, r->caller.key, req_bound_user(r), &b->spec);
+}
+
+/* What a borrower has left would reveal what its pool has. */
+static bool refusal_shows_funds(const struct req *r, const struct view_budget *b,
+                                const struct gov_refusal *why)
+{
+    return refusal_shows_limit(r, b, why) &&
+           (b->spec.borrow.max == 0 || r->caller.key->spec.see_amounts);
+}
+
+/* Returns @rest, after a sentence that names the pool if @b has one. */
+static const char *refusal_pool(struct req *r, const struct view_budget *b,
+                                const struct gov_refusal *why, const char *rest)
+{
+    const struct spec_borrow *borrow = b != NULL ? &b->spec.borrow : NULL;
+
+    if (borrow == NULL || borrow->max == 0 || why->too_large || why->limit == 0) {
+        return rest;
+    }
+    if (why->reach >= borrow->max) {
+        return arena_printf(r->arena, " It may borrow at most %s from the pool %.*s.%s",
+                            refusal_shows_limit(r, b, why)
+                                ? refusal_amount(r, why->unit, borrow->max, false)
+                                : "a fixed amount",
+                            SLICE_FMT(borrow->from), rest);
+    }
+    return arena_printf(r->arena, " It borrows from the pool %.*s, which has too little %s.%s",
+                        SLICE_FMT(borrow->from), why->code == GOV_RESERVED ? "free" : "left", rest);
 }
 
 /* Returns the sentence with the amounts that the caller may see, after a space and before @rest. */
@@ -190,6 +218,7 @@ static const char *refusal_details(struct req *r, const struct view_budget *b,
                           !refusal_is_child_amount(r, why);
     const i128 reserved = why->code == GOV_RESERVED ? advice.reserved : -1;
 
+    advice.sentences = refusal_pool(r, b, why, advice.sentences);
     if (is_usual && why->left > 0 && refusal_shows_need(r, why) && refusal_shows_funds(r, b, why)) {
         return arena_printf(r->arena, "The budget %s has %s left, and the request needs %s%s.%s",
                             why->budget, refusal_amount(r, why->unit, why->unspent, false),
@@ -209,11 +238,12 @@ static const char *refusal_headline(struct req *r, const struct view_budget *b,
 {
     return headline_of_budget(
         r, b, why,
-        refusal_shows_funds(r, b, why) ? refusal_amount(r, why->unit, why->limit, false) : NULL);
+        refusal_shows_limit(r, b, why) ? refusal_amount(r, why->unit, why->limit, false) : NULL);
 }
 
-static void attempt_extra(struct req *r, const struct gov_refusal *why,
-                          struct refusal_advice advice, struct req_error *e)
+static void attempt_extra(struct req *r, const struct view_budget *budget,
+                          const struct gov_refusal *why, struct refusal_advice advice,
+                          struct req_error *e)
 {
     char text[CIVIL_TEXT_BYTES], amount[AMOUNT_TEXT_BYTES], window[WINDOW_TEXT_BYTES];
     char room[2048];
@@ -225,6 +255,9 @@ static void attempt_extra(struct req *r, const struct gov_refusal *why,
     jsonw_kstr(&w, "name", why->budget);
     jsonw_kstr(&w, "scope", why->scope);
     jsonw_kstr(&w, "window", attempt_window_name(why, window));
+    if (budget != NULL && budget->spec.borrow.max > 0) {
+        jsonw_kslice(&w, "pool", budget->spec.borrow.from);
+    }
     if (why->resets_at_ms > 0) {
         civil_text(why->resets_at_ms, text);
         jsonw_kstr(&w, "resets_at", text);
@@ -368,7 +401,7 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
                           refusal_headline(r, b, why), why->budget, why->scope);
         e.should_retry = 1;
         e.retry_after_s = RESERVED_RETRY_S_MAX;
-        attempt_extra(r, why, advice, &e);
+        attempt_extra(r, b, why, advice, &e);
         return e;
     }
     if (b != NULL) {
@@ -408,7 +441,7 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
         advice.cure.need = advice.cure.need > 0 ? advice.cure.need : why->need;
         e.cure = budget_cure_shortage(r, b, why, &advice.cure);
     }
-    attempt_extra(r, why, advice, &e);
+    attempt_extra(r, b, why, advice, &e);
     return e;
 }
 
@@ -416,7 +449,7 @@ static const char *refusal_explanation(struct req *r, const struct view_budget *
                                        const struct gov_refusal *why, struct refusal_advice advice,
                                        const char *rest)
 {
-    rest = refusal_doubt(r, b, why, rest);
+    rest = refusal_pool(r, b, why, refusal_doubt(r, b, why, rest));
     return cure_disarm(arena_printf(r->arena, "%s%s.%s", refusal_cause(r, why), advice.clause,
                                     refusal_amounts(r, why, advice.reserved, rest)));
 }
