@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/threads/thread.h"
+#include "node/telemetry/model/statement.h"
 
 #define READER_BATCH     (memory_scaled(32768) + 1024)
 #define READER_PARTS_MAX 8
@@ -75,7 +76,7 @@ static struct slice reader_statement(const struct reader_part *p, bool counts, s
     jsonw_ku64(w, "since", p->start.from);
     jsonw_ku64(w, "until", p->start.to);
     jsonw_karr(w, "filter");
-    jsonw_str(w, "model_asked=*");
+    jsonw_str(w, "model_asked=* " STATEMENT_WITH_OWN_CALLS);
     if (p->received.to > 0) {
         jsonw_str(w, arena_printf(a, "received>=%llu received<%llu",
                                   (unsigned long long)p->received.from,

@@ -188,11 +188,11 @@ static void parts_show_advice(yyjson_val *report, bool has_undivided)
                         "context that the provider keeps.\n");
     }
     if (parts_number(report, "cost_usd", 12) > 0) {
-        terminal_printf("\nThe parts add up to %s USD.%s\n",
-                        rounded_usd_text(cli_text(report, "cost_usd", ""), usd),
-                        yyjson_arr_size(yyjson_obj_get(report, "advice")) > 1
-                            ? " These savings can overlap:"
-                            : "");
+        terminal_printf(
+            "\nThe parts add up to %s USD, for the requests that are still in the log.%s\n",
+            rounded_usd_text(cli_text(report, "cost_usd", ""), usd),
+            yyjson_arr_size(yyjson_obj_get(report, "advice")) > 1 ? " These savings can overlap:"
+                                                                  : "");
     }
     yyjson_arr_foreach(yyjson_obj_get(report, "advice"), i, n, advice)
     {

@@ -37,6 +37,7 @@ static const struct {
     {RECORDS | TRACES | OWNERS, {"output_tokens", "OUT", true}},
     {RECORDS | TRACES | OWNERS, {"gateway_cost_usd", "GATEWAY USD", true}},
     {RECORDS | TRACES | OWNERS, {"traced_cost_usd", "TRACED USD", true}},
+    {RECORDS, {"net_cost_usd", "NET USD", true}},
     {RECORDS | TRACES | OWNERS, {"total_us", "TOTAL US", true}},
 };
 

@@ -61,9 +61,13 @@ struct slice usage_spans_query(const struct usage_spans *s, enum usage_spans_sou
     }
     /* The ledger has only the requests that reached a provider. One that it has under an
      * inferred user must not claim the usage of an anonymous one. */
-    jsonw_kstr(w, "filter",
-               arena_printf(s->arena, "user=* (kind!=request or provider=*) user_inferred=false%s",
-                            s->is_narrow ? s->teams : ""));
+    jsonw_kstr(
+        w, "filter",
+        arena_printf(
+            s->arena,
+            "user=* (kind!=request or provider=*) user_inferred=false " STATEMENT_WITH_OWN_CALLS
+            "%s",
+            s->is_narrow ? s->teams : ""));
     jsonw_karr(w, "group");
     jsonw_str(w, "kind");
     jsonw_str(w, "team");

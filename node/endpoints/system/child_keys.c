@@ -535,9 +535,10 @@ const struct handler child_key_top_up_handler =
     KEYS_HANDLER(.check = keys_may_delegate, .run = keys_top_up);
 const struct handler child_key_list_handler =
     KEYS_HANDLER(.check = keys_check_caller, .run = keys_list);
+/* `quoratectl run` calls these even after its key was revoked, which is no error of its program. */
 const struct handler child_key_get_handler =
-    KEYS_HANDLER(.check = keys_check_caller, .run = keys_get);
+    KEYS_HANDLER(.check = keys_check_caller, .run = keys_get, .unlogged = true);
 const struct handler child_key_revoke_handler =
-    KEYS_HANDLER(.check = keys_check_caller, .run = keys_revoke);
+    KEYS_HANDLER(.check = keys_check_caller, .run = keys_revoke, .unlogged = true);
 const struct handler child_key_parts_handler =
-    KEYS_HANDLER(.check = keys_check_caller, .run = keys_parts);
+    KEYS_HANDLER(.check = keys_check_caller, .run = keys_parts, .unlogged = true);

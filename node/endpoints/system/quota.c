@@ -232,4 +232,4 @@ static void quota_cancel(struct req *r)
     gov_quota_cancel(q->pending);
 }
 
-const struct handler quota_handler = {.run = quota_run, .cancel = quota_cancel};
+const struct handler quota_handler = {.run = quota_run, .cancel = quota_cancel, .unlogged = true};

@@ -142,7 +142,9 @@ void health_forget(struct health_record *r)
 
 void health_divert(struct health_record *from, struct health_record *to, uint64_t now_us)
 {
-    atomic_store(&from->diverted_us, now_us);
+    if (atomic_load(&from->diverted_us) == 0) {
+        atomic_store(&from->diverted_us, now_us);
+    }
     for (size_t i = 0; i < INCIDENT_DESTINATIONS_MAX; i++) {
         struct health_record *was = NULL;
 

@@ -81,7 +81,8 @@ struct health_record {
         _Atomic(struct health_record *) to; /* NULL if the slot is free. */
         _Atomic uint32_t n;                 /* Requests that its incident has not been told of. */
     } diverted[INCIDENT_DESTINATIONS_MAX];
-    _Atomic uint64_t diverted_us;
+    _Atomic uint64_t diverted_us; /* When those counts began, or 0. */
+    _Atomic uint64_t avoided_us;  /* When a request last went elsewhere without trying it. */
 
     _Atomic int32_t open;                /* Requests that wait for it, or read its answer. */
     _Atomic uint32_t first_us, token_us; /* Until its first words, and for each; of late. */
@@ -145,7 +146,7 @@ static inline bool health_take_news(struct health_record *r)
 {
     return atomic_load(&r->news) && atomic_exchange(&r->news, false);
 }
-/* A request goes to @to, because of the state of @from. Its incident shows that. */
+/* A request goes to @to, because @from has failed or is out. Its incident shows that. */
 void health_divert(struct health_record *from, struct health_record *to, uint64_t now_us);
 
 /* How quick it was: until its first words, 0 unknown; then @us for @tokens more. */

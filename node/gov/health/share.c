@@ -55,7 +55,7 @@ static bool share_is_symptom(const struct health_record *r, const struct health_
 {
     if (m->is_pause) {
         return m->scope.credential == 0 && health_age(m->since_us, now_us) >= SHARE_STORM_US &&
-               (m->n_paused >= SHARE_STORM_N || atomic_load(&r->diverted_us) > m->since_us);
+               (m->n_paused >= SHARE_STORM_N || atomic_load(&r->avoided_us) > m->since_us);
     }
     /* The leader hears of a check from the node that runs it. */
     if (!health_is_ejected(m) || m->cause == INCIDENT_CHECK) {
@@ -105,8 +105,14 @@ static void share_say_part(const struct health_record *r, const struct health_pa
 static void share_say_diverted(struct health_record *r, bool has_incident, uint64_t now_us,
                                struct arena *a, struct health_report *report)
 {
-    const bool is_over = health_age(atomic_load(&r->diverted_us), now_us) > SHARE_DIVERTED_US;
+    const uint64_t since_us = atomic_load(&r->diverted_us);
+    const bool is_over = !has_incident && since_us != 0 &&
+                         health_age(since_us, now_us) > SHARE_DIVERTED_US &&
+                         health_age(atomic_load(&r->avoided_us), now_us) > SHARE_DIVERTED_US;
 
+    if (is_over) {
+        atomic_store(&r->diverted_us, 0);
+    }
     for (size_t i = 0; i < INCIDENT_DESTINATIONS_MAX && (has_incident || is_over); i++) {
         const struct health_record *to = atomic_load(&r->diverted[i].to);
         const uint32_t n = to != NULL ? atomic_exchange(&r->diverted[i].n, 0) : 0;

@@ -154,6 +154,7 @@ static void route_note_diversion(const struct route_plan *p, struct health *h, s
                                 health_has_room(h));
     }
     if (r != NULL) {
+        atomic_store(&from->health->avoided_us, now_us);
         health_divert(from->health, r, now_us);
     }
 }

@@ -153,26 +153,29 @@ static void groups_select_values(size_t i, const char *counts, struct buf *out)
 
 static void groups_select_measure(const struct measure *m, size_t i, struct buf *out)
 {
-    char counts[32] = "1"; /* The condition that the row has a value. */
+    const char *applies = m->skips_own ? "NOT own_call" : "1";
+    char counts[64]; /* The condition that it applies to the row, and that the row has a value. */
 
     if (m->kind == MEASURE_COUNT) {
-        buf_add_str(out, ", count()");
+        buf_printf(out, ", countIf(%s)", applies);
         return;
     }
     if (sql_operand_is_list(&m->operand)) {
-        buf_printf(out, ", groupUniqArrayArray(v%zu)", i);
+        buf_printf(out, ", groupUniqArrayArray(arrayFilter(one -> %s, v%zu))", applies, i);
         return;
     }
+    (void)snprintf(counts, sizeof counts, "%s", applies);
     if (!operand_is_number(&m->operand) || m->operand.field->how == HOW_OPTIONAL) {
-        (void)snprintf(counts, sizeof counts, "v%zu != %s", i,
+        (void)snprintf(counts, sizeof counts, "%s AND v%zu != %s", applies, i,
                        operand_is_number(&m->operand) ? "0" : "''");
     }
     if (m->kind == MEASURE_DISTINCT) {
         buf_printf(out, ", groupUniqArrayIf(v%zu, %s)", i, counts);
         return;
     }
-    buf_printf(out, ", countIf(%s) AS n%zu, sum(toUInt128(v%zu)), minIf(v%zu, %s), maxIf(v%zu, %s)",
-               counts, i, i, i, counts, i, counts);
+    buf_printf(
+        out, ", countIf(%s) AS n%zu, sumIf(toUInt128(v%zu), %s), minIf(v%zu, %s), maxIf(v%zu, %s)",
+        counts, i, i, counts, i, counts, i, counts);
     if (m->kind == MEASURE_PERCENTILE) {
         groups_select_values(i, counts, out);
     }
@@ -183,7 +186,7 @@ bool sql_groups(const struct sql_scope *s, const struct sql_groups *q, struct bu
     const struct statement *t = s->statement;
     bool fits;
 
-    buf_add_str(out, "WITH " SQL_START " AS began");
+    buf_add_str(out, "WITH " SQL_START " AS began, " SQL_OWN_CALL " AS own_call");
     if (calendar_has_buckets(&t->calendar)) {
         groups_name_bucket(&t->calendar, out);
     }

@@ -182,14 +182,12 @@ static const char *sql_formula(const struct operand_field *f)
         return "toUInt64(seen_us - seen_us % 3600000000)";
     case HOW_DAY:
         return "toUInt64(seen_us - seen_us % 86400000000)";
-    case HOW_ERROR:
-        return "(n_errors > 0 OR " SQL_ERROR ")";
     case HOW_ROOT:
         return "(parent = '')";
     case HOW_ORPHAN:
         return "if(kind = 0, parent != '', bitAnd(joined, 2) != 0)";
     case HOW_TRACES:
-        return "1";
+        return SQL_N_TRACES;
     case HOW_SPANS:
         return SQL_SPANS;
     case HOW_ERRORS:
@@ -233,6 +231,9 @@ void sql_operand(const struct sql_scope *s, const struct operand *o, struct buf 
         sql_json_values(s, o, out);
     } else if (how == HOW_KIND || how == HOW_TYPE) {
         sql_kind(s, how == HOW_TYPE, out);
+    } else if (how == HOW_ERROR) {
+        buf_printf(out, "(n_errors > 0 OR (" SQL_ERROR " AND NOT %s))",
+                   o->of_trace || s->view == SQL_TRACES ? "0" : SQL_OWN_CALL);
     } else if (how == HOW_LEVEL) {
         buf_printf(out,
                    "multiIf(n_errors > 0 OR " SQL_ERROR

@@ -7,10 +7,12 @@
 #define SQL_START        "if(at_us > 0, at_us, seen_us)"
 #define SQL_TRACE        "if(trace != '', trace, id)"
 #define SQL_ERROR        "(status >= 400 OR code NOT IN ('', 'warning'))"
+#define SQL_OWN_CALL     "(kind % 64 = 0 AND source = '' AND name IN ('internal', 'race'))"
 #define SQL_COST         "if(cost_pusd > 0, cost_pusd, estimated_pusd)"
 #define SQL_GATEWAY_COST "multiIf(kind >= 64, gateway_pusd, kind = 0 AND source = '', cost_pusd, 0)"
 #define SQL_LIST_COST    "toUInt64(" SQL_COST " + discount_pusd)"
 #define SQL_CHARGED      "toUInt64(" SQL_COST " + markup_pusd)"
+#define SQL_N_TRACES     "(NOT " SQL_OWN_CALL ")"
 #define SQL_SPANS        "if(kind = 0, 1, n_spans)"
 #define SQL_ERRORS       "if(kind = 0, " SQL_ERROR ", n_errors)"
 

@@ -117,11 +117,32 @@ static struct slice report_number(const struct row *score)
     return slice_eq(score->output, SLICE("false")) ? SLICE("0") : score->output;
 }
 
-static void report_score(struct jsonw *w, const struct group *verdicts)
+/* Returns how many runs have failed, and so have no score with this @name. */
+static uint64_t report_unscored_failures(const struct report *e, struct slice name)
+{
+    uint64_t n = 0;
+
+    for (const struct row *run = e->all.rows; run < e->all.rows + e->all.n; run++) {
+        if (run->kind == ROW_RUN && run->code.n > 0) {
+            const struct group own = groups_get(&e->verdicts, run->id);
+            size_t i = 0;
+
+            while (i < own.n && !(slice_eq(own.rows[i].name, name) && own.rows[i].output.n > 0)) {
+                i++;
+            }
+            n += i == own.n;
+        }
+    }
+    return n;
+}
+
+/* Each of @n_failures counts as 0, or as the lowest score if that is negative. Otherwise a model
+ * would gain from failing on the hard items. */
+static void report_score(struct jsonw *w, const struct group *verdicts, uint64_t n_failures)
 {
     char text[AMOUNT_TEXT_BYTES];
     uint64_t n = 0, failed = 0;
-    i128 sum = 0, one;
+    i128 sum = 0, lowest = 0, one;
 
     for (size_t i = 0; i < verdicts->n; i++) {
         const struct row *r = &verdicts->rows[i];
@@ -129,12 +150,16 @@ static void report_score(struct jsonw *w, const struct group *verdicts)
         failed += r->code.n > 0;
         if (r->output.n > 0 && amount_parse_number(report_number(r), REPORT_DECIMALS, &one) == 0) {
             sum += i128_to_i64_sat(one);
+            lowest = i128_min(lowest, i128_to_i64_sat(one));
             n++;
         }
     }
+    sum += lowest * n_failures;
     jsonw_obj(w);
     jsonw_kslice(w, "name", verdicts->key);
-    report_value(w, "mean", slice_str(n > 0 ? amount_text(sum / n, REPORT_DECIMALS, text) : ""));
+    report_value(
+        w, "mean",
+        slice_str(n > 0 ? amount_text(sum / (n + n_failures), REPORT_DECIMALS, text) : ""));
     jsonw_ku64(w, "count", n);
     jsonw_ku64(w, "failed", failed);
     jsonw_obj_end(w);
@@ -149,7 +174,8 @@ static void report_scores(struct jsonw *w, const char *key, const struct report 
     jsonw_arr(w);
     groups_init(&scores, e->all.rows, e->all.n, GROUPS_BY(name), kind);
     for (size_t i = 0; i < scores.n; i++) {
-        report_score(w, &scores.v[i]);
+        report_score(w, &scores.v[i],
+                     kind == ROW_VERDICT ? report_unscored_failures(e, scores.v[i].key) : 0);
     }
     groups_deinit(&scores);
     jsonw_arr_end(w);
@@ -182,7 +208,7 @@ static void report_summary(struct jsonw *w, const struct report *e, uint64_t now
         if (r->kind == ROW_RUN) {
             runs++;
             failed += r->code.n > 0;
-            latency_us += report_latency_us(r);
+            latency_us += r->code.n == 0 ? report_latency_us(r) : 0;
             cost += r->cost_pusd;
             unpriced += (r->flags & ROW_UNPRICED) != 0;
         }
@@ -202,7 +228,7 @@ static void report_summary(struct jsonw *w, const struct report *e, uint64_t now
     if (unpriced > 0) {
         jsonw_ku64(w, "unpriced", unpriced);
     }
-    jsonw_ku64(w, "mean_ms", runs > 0 ? latency_us / runs / 1000 : 0);
+    jsonw_ku64(w, "mean_ms", runs > failed ? latency_us / (runs - failed) / 1000 : 0);
     report_scores(w, "scores", e, ROW_VERDICT);
     report_scores(w, "experiment_scores", e, ROW_SCORE);
     jsonw_obj_end(w);

@@ -124,10 +124,11 @@ void aggregate_add_to(struct aggregate *a, struct aggregate_cell *cells, const s
         const struct measure *m = &s->measures[i];
         uint64_t v;
 
+        if (m->cell != i || (m->skips_own && operand_is_own_call(&e->item.row))) {
+            continue;
+        }
         if (m->kind == MEASURE_COUNT) {
             cells[i].n++;
-        } else if (m->cell != i) {
-            continue;
         } else if (m->kind == MEASURE_DISTINCT || !operand_is_number(&m->operand)) {
             cell_add_values(a, m, &cells[i], e);
         } else {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "node/telemetry/formats/pairing.h"
 #include "node/telemetry/model/joined.h"
 
 #define OPERAND_VALUES_BYTES (256u << 20)
@@ -183,6 +184,7 @@ static row_tags operand_own_tags(const struct operand *o)
     case HOW_END:
         return own | QUERY_BIT(at_us);
     case HOW_ERROR:
+        return own | QUERY_BIT(status) | OPERAND_OWN_CALL;
     case HOW_ERRORS:
         return own | QUERY_BIT(status);
     default:
@@ -235,6 +237,20 @@ bool operand_is_usage(const struct operand *o)
 }
 
 /* --- single values --- */
+
+/* These are RECORD_INTERNAL and RECORD_RACE. A request that has joined a span has the span's name. */
+bool operand_is_own_call(const struct row *r)
+{
+    return (slice_eq(r->name, SLICE("internal")) || slice_eq(r->name, SLICE("race"))) &&
+           r->source.n == 0 &&
+           (r->kind == ROW_JOINED + ROW_REQUEST ||
+            (r->kind == ROW_REQUEST && (r->flags & PAIRING_JOINED) == 0));
+}
+
+bool operand_has_error(const struct item *item)
+{
+    return item->n_errors > 0 || (operand_is_error(&item->row) && !operand_is_own_call(&item->row));
+}
 
 static const struct item *operand_item(const struct operand *o, const struct entity *e)
 {
@@ -344,7 +360,7 @@ uint64_t operand_number(const struct operand *o, const struct entity *e)
     case HOW_DAY:
         return r->seen_us - r->seen_us % (24 * QUERY_HOUR_US);
     case HOW_ERROR:
-        return item->n_errors > 0 || operand_is_error(r);
+        return operand_has_error(item);
     case HOW_CALLED:
         return (r->flags & ROW_CALLED) != 0;
     case HOW_FAILED:

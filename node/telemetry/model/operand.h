@@ -10,6 +10,7 @@
 #define OPERAND_PREVIEWS (QUERY_BIT(input_preview) | QUERY_BIT(output_preview))
 #define OPERAND_CONTENT  (QUERY_BIT(input) | QUERY_BIT(output) | QUERY_BIT(events))
 #define OPERAND_SCORES   ROW_TAG_BIT(0) /* No field of a row has this tag. */
+#define OPERAND_OWN_CALL (QUERY_BIT(kind) | QUERY_BIT(name) | QUERY_BIT(source))
 
 enum query_source {
     FROM_RECORDS = 1,
@@ -139,6 +140,10 @@ row_tags operand_tags(const struct operand *o);
 bool operand_is_local(const struct operand *o);
 /* Returns whether a span may repeat its descendants' values. */
 bool operand_is_usage(const struct operand *o);
+/* Returns whether @r is a call of the gateway's own: a probe, a call for an evaluator, experiment or
+ * guardrail, or the cost of a lost race. It reads OPERAND_OWN_CALL. */
+bool operand_is_own_call(const struct row *r);
+bool operand_has_error(const struct item *item); /* The field `error`. */
 
 struct slice operand_text(const struct operand *o, const struct entity *e);
 uint64_t operand_number(const struct operand *o, const struct entity *e);

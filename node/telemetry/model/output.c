@@ -45,7 +45,7 @@ void output_item(const struct output *o, const struct item *item, struct jsonw *
     }
     jsonw_reopen(w);
     if (item->row.kind != ROW_ATTEMPT) { /* An attempt has this member wherever it is listed. */
-        jsonw_kbool(w, "error", item->n_errors > 0 || operand_is_error(&item->row));
+        jsonw_kbool(w, "error", operand_has_error(item));
     }
     jsonw_kstr(w, "gateway_cost_usd", amount_text(item->gateway_pusd, 12, amount));
     jsonw_kstr(w, "traced_cost_usd",

@@ -77,13 +77,14 @@ void owners_add(struct owners *x, const struct entity *trace)
 {
     const struct item *item = &trace->item;
     const struct row *t = &item->row;
-    struct owner part = {t->team,
-                         x->statement->source == FROM_SESSIONS ? t->session : t->user,
-                         {t->user, t->environment, t->project},
-                         {t->input_tokens, t->output_tokens, t->cached_tokens, t->cost_pusd,
-                          item->gateway_pusd, 1, item->n_spans, item->n_errors, row_list_cost(t),
-                          row_charged(t), t->at_us, operand_add(t->at_us, t->total_us), t->seen_us,
-                          0, t->at_us, t->at_us, t->at_us}};
+    const uint64_t n_errors = item->n_traces > 0 ? item->n_errors : 0;
+    struct owner part = {
+        t->team,
+        x->statement->source == FROM_SESSIONS ? t->session : t->user,
+        {t->user, t->environment, t->project},
+        {t->input_tokens, t->output_tokens, t->cached_tokens, t->cost_pusd, item->gateway_pusd,
+         item->n_traces, item->n_spans, n_errors, row_list_cost(t), row_charged(t), t->at_us,
+         operand_add(t->at_us, t->total_us), t->seen_us, 0, t->at_us, t->at_us, t->at_us}};
 
     statement_test_any(x->statement, x->statement->source, trace, &part.v[OWNER_ANY]);
     owners_add_part(x, &part);

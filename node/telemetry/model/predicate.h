@@ -56,6 +56,7 @@ struct predicate_reader {
     size_t n_anys;
     row_tags tags; /* From operand_tags(). */
     bool needs_scores, needs_trace;
+    bool reads_name;  /* The query mentions the field `name`. */
     bool as_charged;  /* See operand_as_charged(). */
     bool of_attempts; /* Names are those of FROM_ATTEMPTS. */
 };

@@ -68,6 +68,7 @@ bool predicate_operand(struct predicate_reader *r, struct slice name, enum query
     }
     ret->name = name;
     r->tags |= operand_tags(ret);
+    r->reads_name = r->reads_name || slice_eq(name, SLICE("name"));
     r->needs_scores = r->needs_scores || ret->field->how == HOW_SCORE;
     r->needs_trace = r->needs_trace || ret->of_trace || ret->field->how == HOW_ORPHAN;
     return true;

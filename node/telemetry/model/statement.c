@@ -387,6 +387,31 @@ static bool statement_add_measure(struct statement *s, struct slice text)
     return true;
 }
 
+/* The gateway's own calls are billed, so they count in sums of usage, and in the period that those
+ * cover. */
+static bool measure_is_of_bill(const struct measure *m)
+{
+    const struct operand_field *f = m->operand.field;
+
+    if (m->kind != MEASURE_SUM) {
+        return m->kind != MEASURE_COUNT && f->type == OPERAND_TIME;
+    }
+    return f->type == OPERAND_AMOUNT || operand_is_usage(&m->operand) || f->how == HOW_UNPRICED ||
+           f->how == HOW_UNCHARGED;
+}
+
+/* They are no client's requests. A query that mentions `name` tells them apart by itself. */
+static void statement_skip_own_calls(struct statement *s)
+{
+    if ((s->source & FROM_CALLS) == 0 || s->needs.of_attempts || s->needs.reads_name) {
+        return;
+    }
+    for (struct measure *m = s->measures; m < s->measures + s->n_measures; m++) {
+        m->skips_own = !measure_is_of_bill(m);
+        s->needs.tags |= m->skips_own ? OPERAND_OWN_CALL : 0;
+    }
+}
+
 static bool statement_groups(struct statement *s)
 {
     yyjson_val *bucket = statement_member(s, "bucket");
@@ -400,7 +425,11 @@ static bool statement_groups(struct statement *s)
         return false;
     }
     s->has_groups = bucket != NULL || s->n_group + s->n_measures > 0;
-    return !s->has_groups || s->n_measures > 0 || statement_add_measure(s, SLICE("count"));
+    if (s->has_groups && s->n_measures == 0) {
+        (void)statement_add_measure(s, SLICE("count"));
+    }
+    statement_skip_own_calls(s);
+    return true;
 }
 
 void statement_count(struct statement *s)

@@ -13,6 +13,8 @@
 #define STATEMENT_GROUPS_MAX   100000 /* Also the most for offset plus limit. */
 /* How long before its start a row may arrive. */
 #define STATEMENT_EARLY_US (86400 * 1000000ull)
+/* A filter that matches every row, and makes the gateway's own calls count in all measures. */
+#define STATEMENT_WITH_OWN_CALLS "(name=* or not name=*)"
 #define STATEMENT_FROM_EXPECTED \
     "from: expected records, requests, attempts, traces, sessions, users or scores."
 
@@ -29,8 +31,9 @@ struct measure {
     struct slice name;
     enum measure_kind kind;
     struct operand operand;
-    uint64_t rank; /* Of a percentile, in millionths. */
-    size_t cell;   /* The measure whose cell it uses. Percentiles of one field share theirs. */
+    uint64_t rank;  /* Of a percentile, in millionths. */
+    size_t cell;    /* The measure whose cell it uses. Percentiles of one field share theirs. */
+    bool skips_own; /* It leaves out the rows of operand_is_own_call(). */
 };
 struct ordering {
     struct operand operand; /* For items. */

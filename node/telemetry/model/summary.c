@@ -219,7 +219,7 @@ void summary_make(const struct row *own, struct entity *const *records, size_t n
     struct tally sum = {0};
     uint64_t end_us = 0;
 
-    *ret = (struct item){.n_traces = 1, .n_spans = n};
+    *ret = (struct item){.n_traces = own != NULL, .n_spans = n};
     if (own != NULL) {
         *t = *own;
     }
@@ -235,6 +235,7 @@ void summary_make(const struct row *own, struct entity *const *records, size_t n
         t->at_us = smaller(t->at_us, r->at_us);
         t->seen_us = r->seen_us > t->seen_us ? r->seen_us : t->seen_us;
         end_us = ends_us > end_us ? ends_us : end_us;
+        ret->n_traces |= !operand_is_own_call(r);
         ret->n_errors += operand_is_error(r);
         t->flags |= (r->flags & ROW_UNPRICED) | (row_is_uncharged(r) ? ROW_UNCHARGED : 0);
         tally_add(&sum, summary_counted(records[i]));
@@ -255,6 +256,6 @@ row_tags summary_tags(row_tags tags)
     tags |= (tags & QUERY_BIT(name)) != 0 ? QUERY_BIT(trace_name) | QUERY_BIT(model_asked) : 0;
     tags |= (tags & QUERY_BIT(meta)) != 0 ? QUERY_BIT(trace_meta) : 0;
     tags |= (tags & QUERY_BIT(n_errors)) != 0 ? QUERY_BIT(status) | QUERY_BIT(code) : 0;
-    return tags |
+    return tags | OPERAND_OWN_CALL |
            ((tags & QUERY_BIT(cost_pusd)) != 0 ? QUERY_BIT(estimated_pusd) | QUERY_BIT(source) : 0);
 }

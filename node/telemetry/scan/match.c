@@ -223,6 +223,7 @@ static void match_add_groups(struct scan *c)
     }
     for (size_t i = 0; i < q->n_measures; i++) {
         tags |= q->measures[i].kind != MEASURE_COUNT ? operand_tags(&q->measures[i].operand) : 0;
+        tags |= q->measures[i].skips_own ? OPERAND_OWN_CALL : 0;
     }
     tags |= s->role == SELECTION_JOINED ? JOINED_REPEATED : 0;
     selection_view(s, key_tags);

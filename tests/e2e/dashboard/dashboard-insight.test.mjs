@@ -278,6 +278,10 @@ test('the overview says when records are gone, and its spend stays right', { ski
   await p.go('overview?since=60d');
   await p.sees(/Cost covers the whole period.*before Feb 1, 00:15 are no longer stored/);
   assert.deepEqual(await stats('Cost', 'Requests'), [cost(world.requests), number(between(tokyo(2, 1)).length)]);
+  for (const screen of ['savings', 'requests']) {
+    await p.go(`${screen}?since=60d`);
+    await p.sees(/Partial\. These figures .*before Feb 1, 00:15 are no longer stored\. Usage has the cost/);
+  }
 });
 
 test('a budget with a rest that is too small for any request is refusing, until it is raised', { skip }, async () => {

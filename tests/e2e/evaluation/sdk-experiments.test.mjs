@@ -55,12 +55,12 @@ test("an experiment that exists only as spans has its task's output, scores and 
 
   const [e, ...others] = await experiments(id);
   assert.deepEqual([others, e.id, e.name, e.model, e.runs, e.failed, e.cost_usd, e.mean_ms], [[], 'e1', 'run e1', 'small', 2, 1, '0.25', 1000]);
-  assert.deepEqual([e.scores, e.experiment_scores].map((all) => all.map((s) => [s.name, s.mean])), [[['right', 1]], [['overall', 0.5]]]);
+  assert.deepEqual([e.scores, e.experiment_scores].map((all) => all.map((s) => [s.name, s.mean])), [[['right', 0.5]], [['overall', 0.5]]], 'the failed run counts as 0');
   const { items } = await c.admin('GET', `datasets/${id}/items?experiments=e1`);
   assert.deepEqual(items[0].runs, [{ output: 'four', error: '', trace: task.traceId, cost_usd: '0.25', ms: 1000, scores: [{ name: 'right', value: 1, reason: 'It is.' }] }]);
   assert.equal(items[1].runs[0].error, 'It broke.');
   assert.deepEqual((await c.admin('GET', `datasets/${id}/items?experiments=e1&id=b`)).items, [items[1]]);
-  assert.match(await ctl('experiment', 'list', 'sums'), /e1 +run e1 +done +2 +1 +0\.25 +1000 +right=1 +overall=0\.5/);
+  assert.match(await ctl('experiment', 'list', 'sums'), /e1 +run e1 +done +2 +1 +0\.25 +1000 +right=0\.5 +overall=0\.5/);
   assert.match(await ctl('dataset', 'show', 'sums', 'e1'), /run e1: "four" +right=1/);
 
   // A dataset's `created` has whole seconds, so spans of that same second would count as its own.

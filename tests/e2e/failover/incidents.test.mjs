@@ -121,7 +121,7 @@ test('an outage is one incident', { timeout: 120000 }, async (t) => {
     const incident = async () => (await c.admin('GET', 'incidents?provider=locked')).items[0];
     let diverted = 0;
     await c.until('it has that cause', async () => {
-      diverted += (await send(['locked-m']))[0] === '1';
+      diverted += (await send(['locked-m'])).length; // Those that tried the target first count too.
       return (await incident())?.cause === 'credential';
     });
     await c.until('they are counted', async () => (await incident()).diverted[0]?.requests === diverted);

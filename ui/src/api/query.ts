@@ -1,5 +1,6 @@
 // The query API over requests, spans, traces, sessions, users and scores. See docs/guides/querying.md.
 import { call } from './client';
+import { Completeness } from './partial';
 import { Polling, Remote, useRemote } from './useApi';
 
 export type Source = 'records' | 'requests' | 'attempts' | 'traces' | 'sessions' | 'users' | 'scores';
@@ -25,8 +26,6 @@ export interface Query {
 }
 
 export type Group = Record<string, string | number | boolean | null | undefined>;
-// `merged` lists the dimensions of a usage report in which `other` hides values.
-export interface Completeness { partial?: boolean; warning?: string; missing?: string[]; merged?: string[] }
 export interface Groups extends Completeness { groups: Group[]; total?: number }
 export interface Items<T> extends Completeness { items: T[]; next?: string; total?: number }
 
@@ -59,3 +58,7 @@ export const useItems = <T>(query: Query | null, polling?: Polling): Remote<Item
 
 // The requests whose latency counts. Errors and cache hits return at once, and would make models look too fast.
 export const ANSWERED = 'type=generation error=false cache_hit=false';
+
+// Probes, judges and lost races. They add to the cost, but are counted only by a query that mentions `name`.
+export const OWN_CALLS = 'kind=request name=(internal,race) not source=*';
+export const WITH_OWN_CALLS = '(name=* or not name=*)';

@@ -3,6 +3,7 @@ import { useLayoutEffect, useRef, useState } from 'react';
 import { createStore } from '../lib/store';
 import { call, Paged, withParam } from './client';
 import { ApiError, messageOf } from './http';
+import { useReportIfPartial } from './partial';
 
 export interface Remote<T> {
   // Undefined until the first response. After a failed refresh it is the last good value, and `error` is set.
@@ -74,7 +75,9 @@ export function useRemote<T>(key: string | null, load: Loader<T>, { every = 5000
     };
   }, [key, every, isPaused]);
 
-  return state?.key === key ? state : NOTHING;
+  const remote: Remote<T> = state?.key === key ? state : NOTHING;
+  useReportIfPartial(remote.data);
+  return remote;
 }
 
 async function read<T>(path: string, signal: AbortSignal): Promise<{ data: T; stale: boolean }> {

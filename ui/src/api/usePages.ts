@@ -1,6 +1,7 @@
 // Loads the items of a query page by page, as the user scrolls.
 import { useRef, useState } from 'react';
 import { ApiError } from './http';
+import { useReportIfPartial } from './partial';
 import { Items, Query, runQuery } from './query';
 import { asApiError, Remote, useRemote } from './useApi';
 
@@ -22,6 +23,7 @@ export function usePages<T>(query: Query, isPaused: () => boolean): Pages<T> {
   });
   const extended = more?.first === first.data ? more : undefined;
   const current = extended?.all ?? first.data;
+  useReportIfPartial(extended?.all);
 
   const loadMore = (): void => {
     const start = first.data;

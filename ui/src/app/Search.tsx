@@ -1,8 +1,10 @@
 // The global search: screens, resources by name, users by prefix, and requests, traces and sessions by ID.
 import searchIcon from 'icons/search.svg';
 import { useState } from 'react';
-import { apiPath, call, Groups, Items, Paged, Query, runQuery, term, useRemote } from '../api';
-import { Dialog, Icon, Input, useCombobox, useSettled } from '../design';
+import {
+  apiPath, asApiError, call, Groups, isPartial, Items, Paged, Query, runQuery, term, useRemote,
+} from '../api';
+import { Dialog, Icon, Input, PartialResults, useCombobox, useSettled } from '../design';
 import { displayName, link, navigate, Titled } from '../lib';
 import { Screen } from './screen';
 
@@ -17,13 +19,19 @@ function resourceResult(screen: Screen, resource: Titled): Result {
   return { name: ['datasets', 'prompts'].includes(screen.path) ? displayName(resource) : name, screen, href };
 }
 
-// Gathers what the lookups find. One that fails, for example because the role may not use it, finds nothing.
-async function gather(lookups: Promise<Result[]>[]): Promise<{ data: Result[] }> {
-  return { data: (await Promise.all(lookups.map((lookup) => lookup.catch(() => [])))).flat() };
+// A lookup that the role may not use finds nothing. Any other failure makes the whole result partial.
+function foundAfter(error: unknown): Items<Result> {
+  const { status, message } = asApiError(error);
+  return { items: [], partial: status === 0 || status >= 429, warning: message };
 }
 
-async function listNames(screen: Screen, signal: AbortSignal): Promise<Result[]> {
-  if (!screen.searchable) return [];
+async function gather(lookups: Promise<Items<Result>>[]): Promise<{ data: Items<Result> }> {
+  const all = await Promise.all(lookups.map((lookup) => lookup.catch(foundAfter)));
+  return { data: { ...all.find(isPartial), items: all.flatMap(({ items }) => items) } };
+}
+
+async function listNames(screen: Screen, signal: AbortSignal): Promise<Items<Result>> {
+  if (!screen.searchable) return { items: [] };
   // The list of prices has no pages.
   const path = apiPath([screen.searchable], screen.searchable === 'prices' ? {} : { limit: NAMES_PER_KIND });
   let page = await call<Paged<Titled>>('GET', path, undefined, { signal });
@@ -32,32 +40,33 @@ async function listNames(screen: Screen, signal: AbortSignal): Promise<Result[]>
     page = await call<Paged<Titled>>('GET', `${path}&after=${encodeURIComponent(page.next)}`, undefined, { signal });
     items.push(...page.items);
   }
-  return items.map((resource) => resourceResult(screen, resource));
+  return { items: items.map((resource) => resourceResult(screen, resource)) };
 }
 
 // An error message names a child key by its ID, which may lie anywhere in a run's tree.
-async function findRuns(screen: Screen, text: string, signal: AbortSignal): Promise<Result[]> {
-  if (!/^ck_\w+$/.test(text)) return [];
+async function findRuns(screen: Screen, text: string, signal: AbortSignal): Promise<Items<Result>> {
+  if (!/^ck_\w+$/.test(text)) return { items: [] };
   const group = ['child_root', 'child_root_name'];
   const query: Query = { from: 'requests', filter: [`child_path=*${text}*`], group, limit: 3 };
-  const { groups } = await runQuery<Groups>(query, signal);
-  return groups.map(({ child_root: id, child_root_name: name }) =>
+  const runs = await runQuery<Groups>(query, signal);
+  const items = runs.groups.map(({ child_root: id, child_root_name: name }) =>
     ({ name: String(name || id), screen, href: link([screen.path, String(id)]) }));
+  return { ...runs, items };
 }
 
-async function findRecords(screen: Screen, text: string, signal: AbortSignal): Promise<Result[]> {
+async function findRecords(screen: Screen, text: string, signal: AbortSignal): Promise<Items<Result>> {
   if (screen.path === 'runs') return findRuns(screen, text, signal);
   const from = (['requests', 'traces', 'sessions', 'users'] as const).find((source) => source === screen.path);
-  if (!from) return [];
+  if (!from) return { items: [] };
   const found = (name: string, team?: string): Result => ({ name, screen, href: link([from, name], { team }) });
   if (from === 'users' || from === 'sessions') {
     const params = { from: 'records', field: from.slice(0, -1), prefix: text, limit: 4 };
     const path = apiPath(['query', 'values'], params);
-    const { items } = await call<Paged<{ value: string }>>('GET', path, undefined, { signal });
-    return items.map(({ value }) => found(value));
+    const values = await call<Items<{ value: string }>>('GET', path, undefined, { signal });
+    return { ...values, items: values.items.map(({ value }) => found(value)) };
   }
-  const { items } = await runQuery<Items<{ team: string }>>({ from, filter: [term('id', text)], limit: 3 }, signal);
-  return items.map(({ team }) => found(text, from === 'traces' ? team : undefined));
+  const page = await runQuery<Items<{ team: string }>>({ from, filter: [term('id', text)], limit: 3 }, signal);
+  return { ...page, items: page.items.map(({ team }) => found(text, from === 'traces' ? team : undefined)) };
 }
 
 export function Search({ screens, onClose }: { screens: Screen[]; onClose(): void }): JSX.Element {
@@ -71,16 +80,17 @@ export function Search({ screens, onClose }: { screens: Screen[]; onClose(): voi
 
   const position = ({ name }: Result): number => name.toLowerCase().indexOf(wanted.toLowerCase());
   const titles = screens.map((screen) => ({ name: screen.title, screen, href: link([screen.path]) }));
-  const results = [...titles, ...names.data ?? []]
+  const results = [...titles, ...names.data?.items ?? []]
     .filter((result) => position(result) >= 0)
     .sort((a, b) => (wanted === '' ? 0 : position(a) - position(b) || a.name.length - b.name.length))
-    .slice(0, MOST_RESULTS).concat(records.data ?? []);
+    .slice(0, MOST_RESULTS).concat(records.data?.items ?? []);
   const combobox = useCombobox(text, results.map(({ name, screen, href }) => ({
     label: <><Icon icon={screen.icon} className="muted" /> {name}</>,
     note: href === link([screen.path]) ? 'Go to' : screen.title,
     choose: () => { onClose(); navigate(href); },
   })), 0);
   const isSearching = !names.data || (wanted.length >= 3 && !records.data);
+  const none = records.data && isPartial(records.data) ? 'Not among the records that could be read' : 'Nothing found';
   return (
     <Dialog title="Search" className="search" onClose={onClose}>
       <div className="search-box">
@@ -88,8 +98,9 @@ export function Search({ screens, onClose }: { screens: Screen[]; onClose(): voi
         <Input aria-label="Name or ID" placeholder="A name, a user, or the ID of a request or trace" value={text}
           onChange={setText} {...combobox.input} onKeyDown={combobox.onKeyDown} />
       </div>
+      <PartialResults />
       {combobox.list}
-      {results.length === 0 && <p className="muted" role="status">{isSearching ? 'Searching…' : 'Nothing found'}</p>}
+      {results.length === 0 && <p className="muted" role="status">{isSearching ? 'Searching…' : none}</p>}
     </Dialog>
   );
 }

@@ -6,7 +6,7 @@ import inbox from 'icons/inbox.svg';
 import info from 'icons/info-circle.svg';
 import search from 'icons/search.svg';
 import { ReactNode } from 'react';
-import { Completeness, refreshAll, Remote } from '../api';
+import { Completeness, refreshAll, Remote, usePartialResult } from '../api';
 import { Button } from './Button';
 import { Tone } from './classes';
 import { Icon } from './Icon';
@@ -42,9 +42,21 @@ export function Loading(): JSX.Element {
   return <div className="loading" role="status" aria-busy><span className="spinner" />Loading…</div>;
 }
 
-// Reports whatever makes the data less than the whole, current truth.
+// The one mark of figures that lack something.
+export const PartialNotice = ({ children }: { children: ReactNode }): JSX.Element =>
+  <Notice tone="warn"><strong>Partial.</strong> {children}</Notice>;
+
+// Says so if any result that is loaded is partial. Every page and side panel has one.
+export function PartialResults(): JSX.Element | null {
+  const result = usePartialResult();
+  if (!result) return null;
+  const { missing = [], warning = 'Not everything could be read, so totals may be too low.' } = result;
+  return <PartialNotice>{missing.length > 0 && `No records from ${missing.join(', ')}. `}{warning}</PartialNotice>;
+}
+
+// Reports that the data could not be loaded, is out of date, or hides some values.
 export function Caveats({ of }: { of: Remote<unknown> }): JSX.Element | null {
-  const { partial, merged, warning, missing = [] } = (of.data ?? {}) as Completeness;
+  const { partial, merged, warning } = (of.data ?? {}) as Completeness;
   if (of.error?.status === 404 && of.data === undefined) {
     return <Empty icon={search} title="Not found">{of.error.message}</Empty>;
   }
@@ -62,12 +74,7 @@ export function Caveats({ of }: { of: Remote<unknown> }): JSX.Element | null {
       <Notice tone="warn">The cluster has no quorum. This is the node’s own copy, which may be out of date.</Notice>
     );
   }
-  // Another node has a copy of one node's records, but the newest records of several nodes may have no other copy.
-  if (missing.length > 1) {
-    return <Notice tone="warn">{missing.join(', ')} did not respond. Records may be missing. {warning}</Notice>;
-  }
-  if (merged && !partial) return <Notice tone="warn">{warning}</Notice>;
-  return partial ? <Notice tone="warn">This result is incomplete. {warning}</Notice> : null;
+  return merged && !partial ? <Notice tone="warn">{warning}</Notice> : null;
 }
 
 // Renders the data once it is there, and until then the loading or error state.

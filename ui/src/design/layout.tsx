@@ -2,6 +2,7 @@
 import chevron from 'icons/chevron-right.svg';
 import { createContext, ReactNode, useContext, useEffect, useId, useRef } from 'react';
 import { classes } from './classes';
+import { PartialResults } from './feedback';
 import { Icon } from './Icon';
 
 export interface PageProps {
@@ -48,6 +49,7 @@ export function Page({ title, parent, status, description, actions, fill, childr
         </div>
         {actions && <div className="row">{actions}</div>}
       </header>
+      <PartialResults />
       {children}
     </div>
   );

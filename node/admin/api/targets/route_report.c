@@ -292,11 +292,14 @@ static struct slice report_query(struct call *c, const struct view_route *r, str
             jsonw_kslice(w, optional[i], call_param(c, optional[i]));
         }
     }
-    jsonw_kobj(w, "filter");
+    jsonw_karr(w, "filter");
+    jsonw_str(w, STATEMENT_WITH_OWN_CALLS); /* Savings compare the cost of all calls. */
+    jsonw_obj(w);
     jsonw_kstr(w, "field", "route_target");
     jsonw_kstr(w, "op", "starts_with");
     jsonw_kstr(w, "value", arena_printf(&c->arena, "%.*s" ROUTE_QUALITY_ARROW, SLICE_FMT(r->name)));
     jsonw_obj_end(w);
+    jsonw_arr_end(w);
     jsonw_kraw(w, "group", SLICE("[\"route_target\",\"unpriced\"]"));
     jsonw_kraw(w, "measures", SLICE(REPORT_MEASURES));
     return jsonw_finish(&o, &c->arena);

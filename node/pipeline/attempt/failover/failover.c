@@ -88,21 +88,30 @@ bool failover_has_next(const struct call *call)
     return false;
 }
 
+static struct health_record *failover_health_of(const struct call *call, const struct candidate *c)
+{
+    struct health *h = gov_health(call->req->worker->gov);
+
+    return c->health != NULL ? c->health
+                             : health_find_variant(h, c->provider->name, c->model,
+                                                   route_variant_of(c), health_has_room(h));
+}
+
+/* The request leaves its current candidate for @next, which may be NULL. */
+static void failover_divert(const struct call *call, const struct candidate *next)
+{
+    struct health_record *to = next != NULL ? failover_health_of(call, next) : NULL;
+    struct health_record *from =
+        to != NULL ? failover_health_of(call, &call->plan.candidates[call->candidate_index]) : NULL;
+
+    if (from != NULL && from != to) {
+        health_divert(from, to, loop_now_us(call->req->worker->loop));
+    }
+}
+
 void failover_note_diversion(const struct attempt *a)
 {
-    const struct candidate *to = failover_pick(a->call, false);
-    struct health *h = gov_health(a->worker->gov);
-    struct health_record *r;
-
-    if (to == NULL || a->candidate.health == NULL) {
-        return;
-    }
-    r = to->health != NULL ? to->health
-                           : health_find_variant(h, to->provider->name, to->model,
-                                                 route_variant_of(to), health_has_room(h));
-    if (r != NULL && r != a->candidate.health) {
-        health_divert(a->candidate.health, r, loop_now_us(a->worker->loop));
-    }
+    failover_divert(a->call, failover_pick(a->call, false));
 }
 
 bool failover_may_retry(const struct call *call)
@@ -424,6 +433,7 @@ bool failover_try_next(struct call *call, bool is_retry)
 static void failover_next(struct call *call)
 {
     struct req *r = call->req;
+    const struct record_call *last = r->record->calls;
     bool skipped = call->plan.candidates[call->candidate_index].standing == CANDIDATE_SKIPPED;
 
     if (call->repairs) { /* This is no retry: the same target gets a different request. */
@@ -435,6 +445,9 @@ static void failover_next(struct call *call)
     if (!skipped && call->last_error.http == 504 &&
         strcmp(call->last_error.code, "upstream_timeout") == 0) {
         failover_apply_statuses(call, FAILOVER_STATUS_TIMEOUT);
+    }
+    if (last != NULL && last->failed && last->number == r->record->attempts) {
+        failover_divert(call, failover_pick(call, !skipped));
     }
     if (!failover_try_next(call, !skipped) && !retry_start(call)) {
         failover_give_up(call);

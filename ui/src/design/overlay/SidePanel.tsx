@@ -2,6 +2,7 @@ import closeIcon from 'icons/x-lg.svg';
 import { ReactNode, useEffect, useId, useLayoutEffect, useRef } from 'react';
 import { Button } from '../Button';
 import { classes } from '../classes';
+import { PartialResults } from '../feedback';
 import { Stepper } from './Stepper';
 
 export interface SidePanelProps {
@@ -42,7 +43,7 @@ export function SidePanel({ title, status, actions, onClose, wide, flush, childr
         {actions && <div className="row">{actions}</div>}
         <Button variant="ghost" icon={closeIcon} label="Close panel" onClick={onClose} />
       </header>
-      <div className="overlay-body" tabIndex={flush ? undefined : 0}>{children}</div>
+      <div className="overlay-body" tabIndex={flush ? undefined : 0}><PartialResults />{children}</div>
     </aside>
   );
 }

@@ -1,5 +1,5 @@
 // Loads who spent a budget: by its own match, window, unit and prices.
-import { allOf, Remote, Resource, term, useGroups, useList } from '../../api';
+import { allOf, Remote, Resource, term, useGroups, useList, WITH_OWN_CALLS } from '../../api';
 import { currentZone, during, iso, Period, resolvePeriod, toMs } from '../../lib';
 import { DAY, HOUR, useReport } from '../usage';
 import { Match, recordFilter, usageFilter } from './scope';
@@ -29,7 +29,7 @@ export function useSpenders(scope: Scope, by?: string, isWanted = true): Remote<
   const sort = { usd: '-cost_usd', tokens: '-input_tokens' }[unit] ?? `-${unit}`;
   const usage = useReport(period, isWanted && only ? { by: [by ?? 'team'], only, sort, limit: by ? MOST_ROWS : 1 } : null);
   const records = useGroups(!isWanted || only ? null : {
-    from: 'requests', ...during(period), filter: [filter], measures: [measure, 'sum(unpriced)'],
+    from: 'requests', ...during(period), filter: [filter, WITH_OWN_CALLS], measures: [measure, 'sum(unpriced)'],
     ...(by && { group: [by], sort: [`-${measure}`], limit: MOST_ROWS }),
   }, { every: 15_000 });
   const nameOf = (row: Record<string, unknown>): string => String(row[by ?? ''] ?? '');

@@ -1,5 +1,5 @@
 // Loads the dated amounts from which a budget's curve is drawn.
-import { Remote, useGroups } from '../../api';
+import { Remote, useGroups, WITH_OWN_CALLS } from '../../api';
 import { during, Period, toMs } from '../../lib';
 import { DAY, Sums, useReport } from '../usage';
 import { Point } from './curve';
@@ -64,7 +64,8 @@ export function useSpending(
   const filter = match && !isRolling ? recordFilter(match) : undefined;
   const fromRecords = filter !== undefined && (only === undefined || period.to - period.from < 2 * DAY);
   const measure = measureOf(budget.unit, countsCost);
-  const query = { ...during(period), filter: [filter, countedBy(budget.unit)], bucket: period.bucket, measures: [measure] };
+  const counted = [filter, countedBy(budget.unit), WITH_OWN_CALLS];
+  const query = { ...during(period), filter: counted, bucket: period.bucket, measures: [measure] };
   const records = useGroups(fromRecords ? { from: 'requests', ...query } : null, { every: 15_000 });
   const usage = useReport(period, only && !fromRecords ? { by: ['hour'], only, limit: 10_000 } : null);
 

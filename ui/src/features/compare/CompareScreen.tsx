@@ -2,10 +2,11 @@
 import { ReactNode } from 'react';
 import { allOf, ANSWERED, Group, Query, term, useGroups, useTimeline } from '../../api';
 import {
-  Card, Caveats, Column, Empty, Field, FilterBar, InvalidPeriod, Loaded, Meter, Money, Page, SavedViews, Select,
+  Card, Caveats, Column, Empty, Field, FilterBar, InvalidPeriod, Loaded, Loading, Meter, Money, Page, SavedViews, Select,
   Series, seriesOf, Table, TimeChart, TimePicker,
 } from '../../design';
 import { count, during, link, navigate, Numeric, Params, Period, setParams, useParam, usePeriod } from '../../lib';
+import { OwnCalls, RetentionNotice } from '../usage';
 import { fieldTitle, Measure, measureId, measureOf, statisticsOf, useFields, usualMeasure } from './measures';
 import './compare.css';
 
@@ -17,6 +18,7 @@ const SOURCES = [{ value: 'requests', label: 'Requests' }, { value: 'records', l
 const ONLY_COUNT = [{ value: '', label: 'Count' }];
 const ALWAYS = ['count', 'avg(error)', 'p50(latency)', 'p95(latency)', 'avg(cost)', 'sum(cost)'];
 const UNPRICED = 'sum(unpriced)';
+const ERROR_RATE = 'avg(error)';
 const MOST_ROWS = 200;
 const MOST_LINES = 8;
 
@@ -30,9 +32,9 @@ const filterFor = ({ filter = [] }: Query, { isSpeed }: Measure): (string | unde
 // In a filter, `model` also matches the name that was asked for.
 const exactly = (by: string): string => (by === 'model' ? 'model_served' : by);
 
-function listLink({ query, by }: ComparisonProps, value: string | undefined, range: Params): string {
+function listLink({ query, by }: ComparisonProps, value: string | undefined, range: Params, from = query.from): string {
   const filter = allOf(...query.filter?.slice(1) ?? [], value === undefined ? undefined : term(exactly(by), value));
-  return link(['requests'], { ...range, filter, from: query.from === 'records' ? 'records' : '' });
+  return link(['requests'], { ...range, filter, from: from === 'requests' ? '' : from });
 }
 
 const isUnknown = (row: Group, { id, isAmount }: Measure): boolean =>
@@ -41,8 +43,9 @@ const isUnknown = (row: Group, { id, isAmount }: Measure): boolean =>
 const cellOf = (row: Group, { id, isAmount, format }: Measure): ReactNode => (isAmount
   ? <Money value={row[id] as Numeric} isUnpriced={Number(row[UNPRICED]) > 0} /> : format(row[id] as Numeric));
 
-function Trend(props: ComparisonProps & { values: string[] }): JSX.Element {
-  const { query, period, by, measure, values } = props;
+function Trend(props: ComparisonProps & { values: string[]; attempts?: Query }): JSX.Element {
+  const { period, by, measure, values } = props;
+  const query = (measure.id === ERROR_RATE && props.attempts) || props.query;
   const oneOf = `${exactly(by)}=(${[...values].sort().map((value) => term('', value, '')).join(',')})`;
   const { data, error, period: charted } = useTimeline(period, {
     ...query, filter: [...filterFor(query, measure), oneOf], group: [by],
@@ -94,7 +97,18 @@ function Comparison(props: ComparisonProps): JSX.Element {
   });
   const [all, speeds] = [useGroups(ask(false), { every: 30_000 }), useGroups(ask(true), { every: 30_000 })];
   const speedOf = new Map(speeds.data?.groups.map((group) => [group[by], group]));
-  const rows = all.data?.groups.map((group) => ({ ...speedOf.get(group[by]), ...group })) ?? [];
+  // A request that fails over names only the target that served it, so the errors of targets come from their attempts.
+  // If the filter has a field that attempts lack, that query is refused.
+  const isOfTargets = query.from === 'requests' && ['model', 'provider'].includes(by);
+  const attempts: Query = { ...query, from: 'attempts', filter: [`${by}=* name!=internal`, ...query.filter?.slice(1) ?? []] };
+  const tried = useGroups(isOfTargets ? { ...attempts, group: [by], measures: [ERROR_RATE], limit: 100 * MOST_ROWS } : null,
+    { every: 30_000 });
+  const errorsOf = new Map(tried.data?.groups.map((group) => [group[by], group]));
+  const served = all.data?.groups ?? [];
+  const unserved = served.length < MOST_ROWS ? tried.data?.groups.filter((one) => !served.some((group) => group[by] === one[by])) : [];
+  const rows: Group[] = [...served, ...unserved?.map((group): Group => ({ ...group, 'count': 0, 'sum(cost)': '0' })) ?? []]
+    .map((group) => ({ ...speedOf.get(group[by]), ...group, ...errorsOf.get(group[by]) }));
+  if (isOfTargets && !tried.data && !tried.error) return <Loading />;
   if (all.data && rows.length === 0) {
     return <><Caveats of={all} /><Card><Empty title="No model calls match in this period" /></Card></>;
   }
@@ -103,12 +117,16 @@ function Comparison(props: ComparisonProps): JSX.Element {
       {({ total = 0 }) => (
         <>
           <Table label="Comparison" main columns={columnsOf(props, rows)} rows={rows} defaultSort={`-${measure.id}`}
-            rowKey={(row) => String(row[by])} href={(row) => listLink(props, String(row[by]), period.params)} />
+            rowKey={(row) => String(row[by])}
+            href={(row) => listLink(props, String(row[by]), period.params, row.count === 0 && tried.data ? 'attempts' : undefined)} />
           <p className="muted small">
             Times cover successful calls, without cache hits.
+            {['model', 'provider'].includes(by) && (tried.data ? ' The error rate is that of attempts, including those that failed over.'
+              : ' The error rate leaves out the attempts that failed over.')}
             {total > MOST_ROWS && ` These are the ${MOST_ROWS} of ${count(total)} with the most requests.`}
           </p>
-          <Trend {...props} values={rows.slice(0, MOST_LINES).map((row) => String(row[by]))} />
+          <OwnCalls query={query} period={period} />
+          <Trend {...props} attempts={tried.data && attempts} values={rows.slice(0, MOST_LINES).map((row) => String(row[by]))} />
         </>
       )}
     </Loaded>
@@ -144,6 +162,7 @@ export function CompareScreen(): JSX.Element {
         <Field label="Of"><Select options={SOURCES} value={source} onChange={(from) => change({ from })} /></Field>
         <FilterBar source={source} period={period} placeholder="Filter, such as stream=true input_tokens>1000" />
       </div>
+      <RetentionNotice period={period} />
       {period.isInvalid ? <InvalidPeriod />
         : <Comparison query={query} period={period} by={by} measure={measure} others={others} />}
     </Page>

@@ -1,7 +1,7 @@
 // A dialog that adds the newest records that match a filter to something.
 import { useState } from 'react';
 import { collect, Query, refreshAll, term, useItems } from '../../api';
-import { Caveats, Dialog, Field, Form, Input, Segmented, Select, toast, useSettled } from '../../design';
+import { Caveats, Dialog, Field, Form, Input, PartialResults, Segmented, Select, toast, useSettled } from '../../design';
 import { ageLabel, AGES, count, plural, sentence } from '../../lib';
 import { inTurns } from './inTurns';
 
@@ -66,6 +66,7 @@ export function PickRecords(props: PickRecordsProps): JSX.Element {
         </Field>
         <p role="status" className="muted">Matching {source} of the team {team}: {count(matches.data?.total)}</p>
         <Caveats of={matches} />
+        <PartialResults />
       </Form>
     </Dialog>
   );

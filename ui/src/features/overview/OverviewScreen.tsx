@@ -1,12 +1,12 @@
 import rocket from 'icons/rocket-takeoff.svg';
 import { Groups, mayChange, Remote, seesAll, seesManagement, useApi, useItems, useList } from '../../api';
 import {
-  Badge, Button, Card, Caveats, Empty, FilterBar, InvalidPeriod, Notice, Page, SavedViews, TimePicker,
+  Badge, Button, Card, Caveats, Empty, FilterBar, InvalidPeriod, Page, SavedViews, TimePicker,
 } from '../../design';
-import { Incident, link, Period, plural, time, usePeriod } from '../../lib';
+import { during, Incident, link, Period, plural, usePeriod } from '../../lib';
 import { useBudgets } from '../budgets';
 import { BudgetRequests } from '../self';
-import { bucketFinder, DAY, Report, timeDimension, useReport } from '../usage';
+import { OwnCalls, Report, RetentionNotice, timeDimension, useReport } from '../usage';
 import { Attention, BudgetsCard, ClusterCard, EventsCard } from './cards';
 import { ErrorsChart, LatencyChart, RequestsChart, SpendChart, useTraffic } from './charts';
 import { Headline, TOTALS } from './Headline';
@@ -51,32 +51,6 @@ function Welcome({ period, others }: { period: Period; others: number }): JSX.El
         )}
       </Empty>
     </Card>
-  );
-}
-
-// Usage is kept longer than records. This says so if the period has usage from before its first record.
-function RetentionNotice({
-  period,
-  totals,
-  usage,
-}: {
-  period: Period;
-  totals?: Groups;
-  usage?: Report;
-}): JSX.Element | null {
-  if (!totals || !usage?.rows[0] || totals.partial) return null;
-  const unit = timeDimension(period);
-  const firstUsage = bucketFinder({ ...period, bucket: unit })(usage.rows[0]);
-  const firstRecord = Number(totals.groups[0]?.['min(start)'] ?? Infinity) / 1000;
-  // The first hour or day can hold usage from before the period.
-  const margin = (unit === 'day' ? DAY : DAY / 24) * (firstUsage < period.from ? 2 : 1);
-  if (Math.min(firstRecord, period.to + 1) <= firstUsage + margin) return null;
-  return (
-    <Notice tone="neutral">
-      Cost covers the whole period. The other figures come from request records, and
-      {Number.isFinite(firstRecord) ? ` those before ${time(firstRecord)}` : ' those of this period'} are no longer
-      stored.
-    </Notice>
   );
 }
 
@@ -129,8 +103,9 @@ export function OverviewScreen(): JSX.Element {
               While there is a filter, cost comes from the stored request records. Budgets and health are not filtered.
             </p>
           )}
-          <RetentionNotice period={period} totals={totals.data} usage={usage.data} />
+          <RetentionNotice period={period} hasCost={!isExact} />
           <Headline period={period} charted={charted} totals={totals} usage={isExact ? undefined : usage} />
+          <OwnCalls query={{ from: 'requests', ...during(period), filter: [userFilter()] }} period={period} />
           <LossNotice period={period} totals={totals.data?.groups[0]} />
           <div className="overview-grid">
             <SpendChart period={charted} />

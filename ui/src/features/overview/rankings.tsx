@@ -56,8 +56,10 @@ export function TopSpenders({ period, by }: { period: Period; by: 'team' | 'mode
   const cost = 'sum(gateway_cost)';
   // One more than is shown, because the traffic that names nobody is left out.
   const limit = MOST + 1;
-  const query = { filter: ['provider=*'], group: [by], measures: [cost, 'sum(unpriced)'], sort: [`-${cost}`], limit };
-  const records = useRequests(period, isExact ? query : null);
+  const query = { filter: ['kind=request provider=*'], group: [by], measures: [cost, 'sum(unpriced)'], sort: [`-${cost}`], limit };
+  // As in usage, a request that names no user has that of its trace.
+  const from = by === 'user' ? 'records' : undefined;
+  const records = useRequests(period, isExact ? { ...query, from: from ?? 'requests' } : null);
   const usage = useReport(period, isExact ? null : { by: [by], limit });
   const source: Remote<unknown> = isExact ? records : usage;
   const sums =
@@ -70,7 +72,7 @@ export function TopSpenders({ period, by }: { period: Period; by: 'team' | 'mode
       label: String(name),
       value: Number(value),
       figure: <Money value={String(value)} isUnpriced={Number(unpriced) > 0} />,
-      href: requestsLink(period.params, term(by, String(name))),
+      href: requestsLink({ ...period.params, from }, from && 'kind=request', term(by, String(name))),
     }));
   const none =
     by === 'user' && sums?.length === 1 && !sums[0]?.[0]

@@ -8,7 +8,7 @@ export const STREAMED = `${ANSWERED} stream=true`;
 // The user's filter. The screen renders again whenever the URL changes.
 export const userFilter = (): string => place().query.get('filter')?.trim() ?? '';
 
-export function useRequests(period: Period, query: Omit<Query, 'from'> | null): Remote<Groups> {
+export function useRequests(period: Period, query: Partial<Query> | null): Remote<Groups> {
   const every = period.to - period.from > 7 * DAY ? 30_000 : 10_000;
   const filter = [userFilter(), ...query?.filter ?? []];
   return useGroups(query && { from: 'requests', ...during(period), ...query, filter }, { every });

@@ -66,7 +66,7 @@ const COLUMNS = TREE.map((column): Column<Branch> => ({ ...column, sort: false }
 const requestsOf = (branch: Branch): string | undefined => (branch.requests === 0 ? undefined : linkToRequests(branch));
 
 function Summary({ top, size }: { top: Branch; size: number }): JSX.Element {
-  const { key, requests, errors, first, last } = top;
+  const { key, requests, errors, first, end } = top;
   const budget = key?.amount ?? top.budget;
   return (
     <Stats>
@@ -77,7 +77,7 @@ function Summary({ top, size }: { top: Branch; size: number }): JSX.Element {
       )}
       <Stat label="Keys" value={count(size)} />
       <Stat label="Requests" value={count(requests)} note={plural(errors, 'error')} href={requestsOf(top)} />
-      <Stat label="Duration" value={duration(last > 0 ? (last - first) * 1000 : undefined)}
+      <Stat label="Duration" value={duration(end > 0 ? (end - first) * 1000 : undefined)}
         note={<>Started <Time at={first} /></>} />
     </Stats>
   );

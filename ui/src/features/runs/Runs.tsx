@@ -2,6 +2,7 @@ import runIcon from 'icons/terminal.svg';
 import { allOf, Group, Groups, term, useGroups, useList } from '../../api';
 import { Caveats, Code, Column, Empty, Loaded, Money, Notice, Page, Table, Time, TimePicker } from '../../design';
 import { count, during, iso, link, usePeriod } from '../../lib';
+import { RetentionNotice } from '../usage';
 import { Allowance, Errors, Status, statusOf } from './parts';
 import { budgetIn, ChildKey, MEASURES } from './tree';
 
@@ -92,6 +93,7 @@ export function Runs(): JSX.Element {
     <Page title="Runs" fill actions={<TimePicker period={period} />}
       description="Agents and jobs with their own budgets. Figures cover the selected period.">
       <Caveats of={live} />
+      <RetentionNotice period={period} />
       <Loaded<Groups> of={isWaiting ? {} : recorded}>{({ groups, total = 0 }) => (
         <>
           {total > MOST_RUNS && (

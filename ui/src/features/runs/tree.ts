@@ -22,7 +22,8 @@ export interface ChildKey {
 
 // A child key's budget counts the amount charged, so that is what a run has spent.
 export const MEASURES = [
-  'count', 'sum(charged)', 'sum(error)', 'min(start)', 'max(start)', 'max(child_budget)', 'max(child_root_budget)',
+  'count', 'sum(charged)', 'sum(error)', 'min(start)', 'max(start)', 'max(end)',
+  'max(child_budget)', 'max(child_root_budget)',
 ];
 
 export interface Branch {
@@ -42,6 +43,7 @@ export interface Branch {
   errors: number;
   first: number;
   last: number;
+  end: number;
 }
 
 // Old records do not have it.
@@ -74,7 +76,7 @@ function lineOf(path: string, known: Map<string, Branch>): Branch[] {
     let branch = known.get(id);
     if (!branch) {
       const place = { path: parent ? `${parent.path}/${segment}` : segment, depth: line.length, children: [] };
-      branch = { id, name, ...place, own: 0n, cost: 0n, requests: 0, errors: 0, first: Infinity, last: 0 };
+      branch = { id, name, ...place, own: 0n, cost: 0n, requests: 0, errors: 0, first: Infinity, last: 0, end: 0 };
       known.set(id, branch);
       parent?.children.push(branch);
     }
@@ -100,6 +102,7 @@ export function buildTree(run: string, keys: ChildKey[], byPath: Group[]): Branc
       branch.errors += Number(group['sum(error)']);
       branch.first = Math.min(branch.first, Number(group['min(start)']) / 1000);
       branch.last = Math.max(branch.last, Number(group['max(start)']) / 1000);
+      branch.end = Math.max(branch.end, Number(group['max(end)']) / 1000);
     }
     const [first, own] = [line[0], line[line.length - 1]];
     if (own) own.budget ??= budgetIn(group, 'child_budget');

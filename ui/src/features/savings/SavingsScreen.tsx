@@ -5,6 +5,7 @@ import { allOf, Remote } from '../../api';
 import { Card, Caveats, Empty, FilterBar, Loaded, Loading, Page, Segmented, TimePicker } from '../../design';
 import { count, during, link, linkHere, plural, setParams, useParam, usePeriod } from '../../lib';
 import { MissDetails, MissStats, termOf, useCauses } from '../misses';
+import { RetentionNotice } from '../usage';
 import { ABOUT_CHANGES, Change, changeOf, Changes } from './Changes';
 import { Advice, DividedGroup, Report, useParts } from './parts';
 import { ABOUT_PARTS, GroupsTable, PartsTable } from './tables';
@@ -53,6 +54,7 @@ export function SavingsScreen(): JSX.Element {
   return (
     <Page title="Savings" actions={<TimePicker period={period} />} description="What the money bought, and where to save.">
       <FilterBar source="requests" period={period} />
+      <RetentionNotice period={period} />
       <MissStats period={period} filter={filter} />
       {!report.error && <Caveats of={misses} />}
       {(changes.length > 0 || (report.data && misses.data)) && (

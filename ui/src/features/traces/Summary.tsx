@@ -3,6 +3,7 @@ import { useContext } from 'react';
 import { allOf, ANSWERED, Query, useGroups, useTimeline } from '../../api';
 import { Card, Caveats, Money, seriesOf, Stat, Stats, TimeChart } from '../../design';
 import { count, duration, linkHere, NONE, Numeric, percent, Period, setParams, useParam } from '../../lib';
+import { OwnCalls, RetentionNotice } from '../usage';
 import { HAS_UNPRICED } from './record';
 import { UnpricedRows } from './unpriced';
 
@@ -53,10 +54,11 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
   });
   const failedLabel = holdsCalls ? 'Errors' : 'With errors';
   // The table reports a refused filter, which all these queries share.
-  const doubtful = [totals, history].find(({ data, error }) => data?.partial ?? (error && error.status >= 429));
+  const doubtful = [totals, history].find(({ error }) => error && error.status >= 429);
   return (
     <>
       {doubtful && <Caveats of={doubtful} />}
+      <RetentionNotice period={period} />
       <div className="list-summary">
         <Stats>
           <Stat label={label} value={show('count', count)} />
@@ -80,6 +82,7 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
             }} />
         </Card>
       </div>
+      {holdsCalls && <OwnCalls query={query} period={period} />}
     </>
   );
 }

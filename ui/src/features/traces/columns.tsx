@@ -1,9 +1,9 @@
 // The columns of the lists. Each `id` is the query field by which the server sorts.
 import { allOf, seesAll, term } from '../../api';
-import { Badge, Column, Time } from '../../design';
+import { Badge, Column, Money, Time } from '../../design';
 import { causeOf, count, duration, failureOf, iso, plural, sentence } from '../../lib';
 import { ErrorsBadge, KindIcon, ScoreBadges, scoreValue, StatusBadge } from './badges';
-import { costOf, errorText, isError, isOwnResponse, nameOf, servedBy, tokensOf } from './record';
+import { costOf, errorText, isError, isOwnResponse, isRequest, nameOf, servedBy, tokensOf } from './record';
 import { Row, Totals } from './types';
 import { RowCost } from './unpriced';
 
@@ -52,17 +52,28 @@ const team = text('team', 'Team', (row) => row.team, { width: 112, tightWidth: 9
 // Someone who sees one team has no use for it.
 const ownTeam = { ...team, hidden: (rows: Row[]) => !seesAll() && hasPreviews(rows) };
 const user = text('user', 'User', (row) => row.user, OFF_PHONES);
-const tokens = counter('tokens', 'Tokens', tokensOf, { width: 84, ...OFF_PHONES });
+
+// A span may repeat the usage of another record. Lists have only the rest, so that their rows add up to the total.
+const counted = (row: Row): Row => (row.net_cost_usd === undefined ? row : {
+  ...row, input_tokens: row.net_input_tokens ?? 0, output_tokens: row.net_output_tokens ?? 0,
+  cached_tokens: row.net_cached_tokens ?? 0, cost_usd: row.net_cost_usd, estimated_cost_usd: undefined,
+});
+
+function CountedCost({ row }: { row: Row }): JSX.Element {
+  if (Number(costOf(counted(row))) < Number(costOf(row))) {
+    return <span className="muted" title="Other records count the rest of what it reports."><Money value={row.net_cost_usd} /></span>;
+  }
+  return <RowCost row={row} />;
+}
+
+const tokens = counter('tokens', 'Tokens', (row) => tokensOf(counted(row)), { width: 84, ...OFF_PHONES });
 const cost: Column<Row> = {
-  id: 'cost', title: 'Cost', exportTitle: 'Cost (USD)', numeric: true, width: 100, value: costOf,
+  id: 'cost', title: 'Cost', exportTitle: 'Cost (USD)', numeric: true, width: 100, value: (row) => costOf(counted(row)),
   filter: (row) => (costOf(row) === undefined ? 'unpriced=true' : atLeast('cost', costOf(row))),
-  cell: (row) => <RowCost row={row} />,
+  cell: (row) => <CountedCost row={row} />,
 };
-const tokenDetails = [
-  counter('input_tokens', 'Input tokens', (row) => row.input_tokens, { hidden: true, width: 124 }),
-  counter('output_tokens', 'Output tokens', (row) => row.output_tokens, { hidden: true, width: 124 }),
-  counter('cached_tokens', 'Cached tokens', (row) => row.cached_tokens, { hidden: true, width: 124 }),
-];
+const tokenDetails = (['input_tokens', 'output_tokens', 'cached_tokens'] as const).map((id) =>
+  counter(id, sentence(id.replace('_', ' ')), (row) => counted(row)[id], { hidden: true, width: 124 }));
 const origin = [
   text('key', 'Key', (row) => row.key, HIDDEN),
   text('session', 'Session', (row) => row.session, HIDDEN),
@@ -75,6 +86,7 @@ function Outcome({ row }: { row: Row }): JSX.Element {
   return (
     <>
       <StatusBadge row={row} />
+      {row.name === 'race' && isRequest(row) && <Badge>Lost race</Badge>}
       {!note && row.attempts > 1 && <Badge tone="warn">{plural(row.attempts, 'attempt')}</Badge>}
       {note && <span className="muted outcome" title={note}>{row.code === 'error' ? note : causeOf(row.code)}</span>}
     </>
@@ -141,7 +153,7 @@ const callColumns = (name: Column<Row>): Column<Row>[] => [
 
 export const REQUEST_COLUMNS = callColumns(
   text('model_asked', 'Model', asked, {
-    cell: (row) => asked(row) ?? <span className="muted">No model</span>,
+    cell: (row) => asked(row) ?? <span className="muted">{row.name === 'internal' ? 'Probe' : 'No model'}</span>,
     filter: (row) => (row.model_asked ? term('model_asked', row.model_asked)
       : row.rpc_method && term('rpc_method', row.rpc_method)),
   }),

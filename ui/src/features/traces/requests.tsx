@@ -2,7 +2,7 @@
 import traceIcon from 'icons/diagram-3.svg';
 import searchIcon from 'icons/search.svg';
 import { useEffect } from 'react';
-import { apiPath, call, hasRole, Items, mayChange, Remote, runQuery, Source, term, useRemote } from '../../api';
+import { allOf, apiPath, call, hasRole, Items, mayChange, Remote, runQuery, Source, term, useRemote } from '../../api';
 import { Button, Card, Empty, FilterBar, Loaded, Page, QueryTable, SavedViews, Segmented, SidePanel,
   TimePicker } from '../../design';
 import { during, link, navigate, Period, setParams, useParam, usePeriod } from '../../lib';
@@ -16,6 +16,8 @@ import { wantsErrors } from './Summary';
 import { Row } from './types';
 
 const SOURCES = [{ value: 'requests', label: 'Requests' }, { value: 'records', label: 'With spans' }] as const;
+// Any other span that reports a cost is there too, or the total would lack it.
+const CALLS = 'kind=(request,generation,embedding) or cost>0';
 
 const traceLink = (row: Row): string => link(['traces', row.trace ?? ''], { team: row.team, span: row.id });
 
@@ -52,12 +54,14 @@ export interface RequestListProps {
   period?: Period;
   // Offers to list the spans of applications too.
   withSpans?: boolean;
+  // The filter selects from requests and spans, and the list has the calls among them.
+  ofTraces?: boolean;
 }
 
 // The totals, the table and the side panel. Put it in a <Page fill> that has a <TimePicker>.
-export function RequestList({ filter, period, withSpans = false }: RequestListProps): JSX.Element {
+export function RequestList({ filter, period, withSpans = false, ofTraces }: RequestListProps): JSX.Element {
   const defaultPeriod = usePeriod();
-  const source = useParam('from') === 'records' && withSpans ? 'records' : 'requests';
+  const source = (useParam('from') === 'records' && withSpans) || ofTraces ? 'records' : 'requests';
   const columns = wantsErrors(useParam('filter')) ? FAILURE_COLUMNS : REQUEST_COLUMNS;
   const controls = withSpans && (
     <Segmented label="Show" options={SOURCES} value={source}
@@ -70,8 +74,9 @@ export function RequestList({ filter, period, withSpans = false }: RequestListPr
     </Empty>
   );
   return (
-    <List label={source === 'records' ? 'Spans' : 'Requests'} source={source} period={period ?? defaultPeriod}
-      scope={filter} columns={source === 'records' ? SPAN_COLUMNS : columns} controls={controls} empty={empty}
+    <List label={source === 'records' && !ofTraces ? 'Spans' : 'Requests'} source={source} period={period ?? defaultPeriod}
+      scope={ofTraces ? allOf(filter, CALLS) : filter} columns={source === 'records' ? SPAN_COLUMNS : columns}
+      controls={controls} empty={empty}
       panel={(opened) => <RequestPanel {...opened} source={source} />} />
   );
 }

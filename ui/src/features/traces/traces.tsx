@@ -15,8 +15,8 @@ import { nameOf } from './record';
 import { Trace } from './types';
 import { TraceViewer } from './viewer/TraceViewer';
 
-// How the gateway, Langfuse's SDKs and Phoenix's mark the traces of experiments and evaluators.
-const EXPERIMENTS = '(name=internal or environment=sdk-experiment or project=Experiment-* or project=evaluators)';
+// How the gateway, Langfuse's SDKs and Phoenix's mark the traces of experiments and evaluators. A probe has none.
+const EXPERIMENTS = '((name=internal id!=req_*) or environment=sdk-experiment or project=Experiment-* or project=evaluators)';
 const SCOPES = [
   // A request without a trace counts as one, under its own ID.
   { value: '', label: 'Applications', filter: `id!=req_* not ${EXPERIMENTS}` },

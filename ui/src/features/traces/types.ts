@@ -68,6 +68,11 @@ export interface Row {
   list_cost_usd?: string;
   charged_usd?: string;
   estimated_cost_usd?: string;
+  // What sums count of a record.
+  net_input_tokens?: number;
+  net_output_tokens?: number;
+  net_cached_tokens?: number;
+  net_cost_usd?: string;
   tags?: unknown;
   metadata?: unknown;
   details?: unknown;

@@ -2,9 +2,9 @@
 import userIcon from 'icons/person.svg';
 import trash from 'icons/trash.svg';
 import { useContext } from 'react';
-import { allOf, identity, mayManage, Query, seesManagement, term, useGroups, useItems } from '../../api';
-import { Button, Empty, Loaded, Menu, Money, Page, SavedViews, SidePanel, Table, TimePicker } from '../../design';
-import { count, during, link, linkHere, Numeric, Period, setParams, useParam, usePeriod } from '../../lib';
+import { allOf, Group, identity, mayManage, Query, seesManagement, term, useGroups, useItems } from '../../api';
+import { Button, Empty, Loaded, Menu, Money, Notice, Page, SavedViews, SidePanel, Table, TimePicker } from '../../design';
+import { count, during, link, linkHere, Numeric, Period, plural, setParams, useParam, usePeriod } from '../../lib';
 import { UserApplies } from '../resources';
 import { SESSION_COLUMNS, USER_COLUMNS } from './columns';
 import { rowKey } from './content';
@@ -42,7 +42,6 @@ function UserMenu({ user, team }: { user: string; team: string }): JSX.Element {
   return <Menu label="User actions" items={[mayManage(within) && erase]} />;
 }
 
-// The total is what the overview and usage show for this user.
 function UserTeams({ user, period }: Omit<UserProps, 'team'>): JSX.Element {
   const query: Query = { ...during(period), from: 'users', filter: [term('user', user)] };
   const teams = useItems<Totals>({ ...query, sort: ['-cost'] });
@@ -90,6 +89,40 @@ function UserPanel({ id, team, period, onClose }: Opened & { period: Period }): 
   );
 }
 
+const ofTraces = (user: string, team: string): string => allOf(term('trace.user', user), team && term('team', team));
+
+// A user's figures are those of their traces, as in the list of users. This says where usage counts otherwise.
+function UsageNotes({ user, team, period }: UserProps): JSX.Element {
+  const sumsOf = (filter: string, measure: string): Query =>
+    ({ from: 'records', ...during(period), filter: [filter], measures: ['count', measure] });
+  const filters = {
+    lent: allOf(filterOf(user, team), 'kind=request', term('trace.user', user, '!=')),
+    taken: allOf(ofTraces(user, team), 'kind=request', term('user', user, '!=')),
+  };
+  const traced = useGroups(sumsOf(ofTraces(user, team), 'sum(traced_cost)')).data?.groups[0]?.['sum(traced_cost)'] as Numeric;
+  const lent = useGroups(sumsOf(filters.lent, 'sum(cost)')).data?.groups[0];
+  const taken = useGroups(sumsOf(filters.taken, 'sum(cost)')).data?.groups[0];
+  const requests = (sums: Group, filter: string): JSX.Element => (
+    <>
+      <a href={link(['requests'], { ...period.params, from: 'records', filter })}>{plural(Number(sums.count), 'request')}</a> for{' '}
+      <Money value={sums['sum(cost)'] as Numeric} />
+    </>
+  );
+  return (
+    <>
+      {Number(traced) > 0 && (
+        <Notice tone="neutral">Cost includes <Money value={traced} /> for calls that bypassed the gateway. Usage leaves those out.</Notice>
+      )}
+      {taken?.count ? (
+        <Notice tone="neutral">Usage counts {requests(taken, filters.taken)} of these under the other user that they name.</Notice>
+      ) : null}
+      {lent?.count ? (
+        <Notice tone="neutral">Usage also counts {requests(lent, filters.lent)} for this user, in the traces of others.</Notice>
+      ) : null}
+    </>
+  );
+}
+
 export function UserPage({ name }: { name: string }): JSX.Element {
   const [period, team, showsRules] = [usePeriod(), useParam('of'), useParam('rules')];
   const actions = (
@@ -103,7 +136,8 @@ export function UserPage({ name }: { name: string }): JSX.Element {
   return (
     <Page fill title={name} parent={{ title: 'Users', href: link(['users']) }} actions={actions}
       description={team && <>Only in the team {team}. <a href={linkHere({ of: '' })}>Show all teams</a></>}>
-      <RequestList filter={filterOf(name, team)} period={period} />
+      <UsageNotes user={name} team={team} period={period} />
+      <RequestList ofTraces filter={ofTraces(name, team)} period={period} />
       {showsRules && (
         <SidePanel title={`What applies to ${name}`} onClose={() => setParams({ rules: '' })}>
           <UserApplies user={name} team={team} />
@@ -123,7 +157,7 @@ export function Users(): JSX.Element {
   );
   return (
     <Page fill title="Users" actions={<><SavedViews table="Users" /><TimePicker period={period} /></>}
-      description="End users, with one row per user and team.">
+      description="End users, with one row per user and team. Cost includes the calls that only traces report.">
       <List label="Users" source="users" period={period} columns={USER_COLUMNS} defaultSort="-cost" empty={empty}
         placeholder="Filter, such as user=ada* team=search cost>1"
         panel={(opened) => <UserPanel {...opened} period={period} />} />

@@ -55,7 +55,7 @@ function UsageReport({ period }: { period: Period }): JSX.Element {
   const page = Math.max(1, Math.floor(Number(useParam('page'))) || 1);
   const question = { ...grouping, search, sort };
   const report = useReport(period, { ...question, offset: (page - 1) * PAGE_SIZE, limit: PAGE_SIZE });
-  const { warning, reporting_time_zone: tz } = report.data ?? {};
+  const { warning, partial, reporting_time_zone: tz } = report.data ?? {};
 
   const start = reportStart(period);
   const days = [start, period.to - 1].map((at) => toLocalInput(at).slice(0, 10)).join('-to-');
@@ -79,7 +79,7 @@ function UsageReport({ period }: { period: Period }): JSX.Element {
     <Page title="Usage" description={description} actions={actions}>
       <GroupingBar {...grouping} />
       <Caveats of={{ ...report, data: report.data && { ...report.data, merged: undefined } }} />
-      {warning && (
+      {warning && (!partial || tz) && (
         <Notice tone="warn" action={tz && <Button small href={linkHere({ tz })}>Show in {tz}</Button>}>{warning}</Notice>
       )}
       <UsageTotals of={report} />

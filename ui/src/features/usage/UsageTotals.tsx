@@ -33,8 +33,12 @@ export function UsageTotals({ of, href }: { of: Remote<Report>; href?: string })
           <Stat label="Charged" value={<Money value={total.charged_usd} isUnpriced={isUnpriced} />} note={marginNote(total)} />
         </>
       )}
+      {Number(total?.traced_cost_usd) > 0 && (
+        <Stat label="Traced cost" value={<Money value={total?.traced_cost_usd} />} note="Not part of the cost"
+          hint="Calls that bypassed the gateway, and that traces report. The list of users includes them." />
+      )}
       <Stat label="Calls to providers" value={total ? count(total.requests) : missing}
-        note={total && `${count(total.errors)} failed, retries included`} />
+        note={total && `${count(total.errors)} failed, with retries and probes`} />
       <Stat label="Input tokens" value={total ? compact(total.input_tokens) : missing} note={cached} />
       <Stat label="Output tokens" value={total ? compact(total.output_tokens) : missing} />
     </Stats>

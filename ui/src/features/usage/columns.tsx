@@ -11,6 +11,7 @@ const SUMS: { id: keyof Sums; title: string; width?: number; hidden?: boolean }[
   { id: 'list_cost_usd', title: 'List price', width: 112 },
   { id: 'charged_usd', title: 'Charged', width: 112 },
   { id: 'corrected_charged_usd', title: 'Corrected charge', width: 152 },
+  { id: 'traced_cost_usd', title: 'Traced cost', width: 124 },
   { id: 'requests', title: 'Calls', width: 96 },
   { id: 'errors', title: 'Failed', width: 84 },
   { id: 'input_tokens', title: 'Input tokens', width: 124 },
@@ -69,7 +70,9 @@ export function usageColumns(grouping: Grouping, report: Report | undefined): Co
   const costs = isCorrected ? 3 : 1;
   const isMinor = (id: string): boolean | undefined =>
     (isCorrected && id.endsWith('_tokens')) || (MINOR_SUMS.includes(id) && report?.amounts_differ);
-  const sums = SUMS.filter(({ id }) => isCorrected || !id.startsWith('correct')).map((sum): Column<UsageRow> => ({
+  const exists = (id: string): boolean =>
+    (id === 'traced_cost_usd' ? Number(report?.total[id]) > 0 : isCorrected || !id.startsWith('correct'));
+  const sums = SUMS.filter(({ id }) => exists(id)).map((sum): Column<UsageRow> => ({
     ...sum,
     hidden: OTHER_AMOUNTS.includes(sum.id) ? !report?.amounts_differ : sum.hidden ?? isMinor(sum.id),
     numeric: true,

@@ -1,3 +1,4 @@
+export * from './recordNotes';
 export * from './report';
 export * from './UsageTotals';
 export * from './useSpendSeries';

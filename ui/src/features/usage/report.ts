@@ -17,6 +17,8 @@ export interface Sums {
   cache_write_tokens: number;
   cache_write_usd: string;
   tool_fees_usd: string;
+  // Of calls that bypassed the gateway. Only a report on users has it.
+  traced_cost_usd?: string;
   // A report has these three if a whole month in it has corrections.
   corrections_usd?: string;
   corrected_cost_usd?: string;
@@ -33,6 +35,7 @@ export interface Report {
   reporting_time_zone?: string;
   // The dimensions in which `other` hides values.
   merged?: string[];
+  partial?: boolean;
   warning?: string;
 }
 
@@ -77,8 +80,9 @@ export function reportPath(period: Period, question: Question, format?: 'csv' | 
   });
 }
 
-export function useReport(period: Period, question: Question | null): Remote<Report> {
-  const path = question && !period.isPending ? `${reportPath(period, { sort: '-cost_usd', ...question })}&total=true` : null;
+export function useReport(period: Period | null, question: Question | null): Remote<Report> {
+  const path = period && question && !period.isPending
+    ? `${reportPath(period, { sort: '-cost_usd', ...question })}&total=true` : null;
   return useApi<Report>(path, { every: 15_000 });
 }
 
@@ -114,10 +118,15 @@ export function bucketFinder(period: Period): (row: UsageRow) => number {
   };
 }
 
+// Loads the first hour with usage that meets the conditions, or the first day if the hours are gone.
+export function useFirstUsage(period: Period | null, only?: string[]): Remote<Report> {
+  const unit = period && startsInArchive(period) ? 'day' : 'hour';
+  return useReport(period, { by: [unit], only, sort: unit, limit: 1 });
+}
+
 // Returns the period over which to chart the usage that meets the conditions.
 export function useChartPeriod(period: Period, only?: string[]): Period {
-  const unit = startsInArchive(period) ? 'day' : 'hour';
-  const { data, error } = useReport(period, { by: [unit], only, sort: unit, limit: 1 });
+  const { data, error } = useFirstUsage(period, only);
   const first = data?.rows[0] ? timeOf(data.rows[0], period.zone) : NaN;
   return { ...chartPeriod(fitPeriod(period, first, HOUR)), isPending: !data && !error };
 }

@@ -1,6 +1,6 @@
 import { ReactNode, useEffect, useState } from 'react';
 import { hasRole, Paged, useApi, useList } from '../../../api';
-import { Badge, Card, Checkbox, Column, Loaded, Money, Notice, Table, Time } from '../../../design';
+import { Badge, Card, Checkbox, Column, Loaded, Money, Table, Time } from '../../../design';
 import { count, displayName, duration, NONE, setParams, Titled, useParam } from '../../../lib';
 import { Experiment, titleOf } from './model';
 
@@ -79,7 +79,7 @@ export interface ExperimentResultsProps {
 
 export function ExperimentResults({ path, empty, children }: ExperimentResultsProps): JSX.Element {
   const [every, setEvery] = useState(IDLE_POLL);
-  const remote = useApi<Paged<Experiment> & { incomplete: boolean }>(path, { every });
+  const remote = useApi<Paged<Experiment>>(path, { every });
   const experiments = [...remote.data?.items ?? []]
     .sort((a, b) => a.at.localeCompare(b.at) || a.name.localeCompare(b.name));
   const isRunning = experiments.some(({ state }) => state === 'running');
@@ -91,11 +91,10 @@ export function ExperimentResults({ path, empty, children }: ExperimentResultsPr
   const compared = asked ? asked.split(',').filter((id) => ids.includes(id)).slice(0, COMPARED_MAX) : ids.slice(-2);
   return (
     <Loaded of={remote}>
-      {({ incomplete }) => (
+      {() => (
         <>
           <Card flush title="Experiments"
-            description={ids.length > 1 && `Select up to ${COMPARED_MAX} to compare them.`}>
-            {incomplete && <Notice tone="warn">Not all results could be read, so totals may be too low.</Notice>}
+            description={ids.length > 1 && `Select up to ${COMPARED_MAX} to compare them. A failed run counts as 0 in a mean.`}>
             <Experiments experiments={experiments} compared={compared} empty={empty} />
           </Card>
           {!hasRole('analyst') && children(compared, every)}

@@ -4,7 +4,7 @@ import plus from 'icons/plus-lg.svg';
 import upload from 'icons/upload.svg';
 import { useState } from 'react';
 import { ApiError, apiPath, mayDevelop, send, useApi } from '../../../api';
-import { Button, Card, Empty, Loaded, Menu, Notice } from '../../../design';
+import { Button, Card, Empty, Loaded, Menu } from '../../../design';
 import { count, forSpreadsheet, linkHere, plural, saveFile, useParam } from '../../../lib';
 import { newId } from '../../prompts/draft';
 import { plainOutput } from '../content';
@@ -103,9 +103,6 @@ export function Items(props: { dataset: Dataset; compared: string[]; every: numb
       <Loaded of={remote}>
         {(page) => (
           <>
-            {page.incomplete && (
-              <Notice tone="warn">Not all items and results could be read, so some are missing.</Notice>
-            )}
             {page.total > 0 ? <Comparison page={page} selected={selected} /> : (
               <Empty title="No items yet">
                 Import a CSV or JSON Lines file, write one, or select requests or traces in their lists.

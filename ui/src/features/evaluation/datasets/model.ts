@@ -44,7 +44,6 @@ export interface ItemPage {
   items: Item[];
   total: number;
   next?: string;
-  incomplete: boolean;
 }
 
 export const titleOf = (experiment: Experiment): string => experiment.name || experiment.id;

@@ -98,7 +98,7 @@ export function ProviderActivity({ provider, period, cost, waiting, calls = 0, w
       <Caveats of={totals} />
       {older}
       <Stats>
-        <Stat label="Attempts" value={shown(totals)} href={listOf(attempts)} note="In the request log" />
+        <Stat label="Attempts" value={shown(totals)} href={listOf(attempts)} note="In the request log, with probes" />
         <Stat label="Failed attempts" value={shown(totals, 'sum(error)')} href={listOf(failed)}
           tone={failures > 0 ? 'bad' : undefined} note={failures > 0 && percent(failures / totalOf(totals))}
           hint="The provider was at fault. An invalid request does not count." />
