@@ -1,4 +1,4 @@
 q_library(base_body
-  SOURCES abridge.c data.c edit.c incoming.c jsongaps.c jsonscan.c jsonscan_skip.c jsonscan_string.c jsonvec.c jsonvec_avx2.c
-          jsonvec_avx512.c jsonvec_neon.c document.c memo.c parts.c plain.c read.c search.c tree.c
+  SOURCES abridge.c data.c edit.c floats.c incoming.c jsongaps.c jsonscan.c jsonscan_skip.c jsonscan_string.c jsonvec.c
+          jsonvec_avx2.c jsonvec_avx512.c jsonvec_neon.c document.c memo.c parts.c plain.c read.c search.c tree.c
   LINKS base)

@@ -6,7 +6,7 @@ from problem import Problem
 from source import Source
 
 MODULE = "base/body/"
-PUBLIC = {"body.h", "bulk.h", "data.h", "document.h", "memo.h", "plain.h", "tree.h"}
+PUBLIC = {"body.h", "bulk.h", "data.h", "document.h", "floats.h", "memo.h", "plain.h", "tree.h"}
 # The validating scanner creates bodies. Only the dialects' request scanner feeds it.
 SCANNER = "jsonscan.h"
 SCANNER_USERS = ("node/llm/dialect/", "node/llm/fields/")

@@ -3,8 +3,8 @@
 #include <endian.h>
 #include <string.h>
 
-#include "base/body/body.h"
-#include "base/crypto.h"
+#include "base/body/floats.h"
+#include "base/jsonw.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "node/llm/translate/embed.h"
@@ -13,12 +13,10 @@
 bool embed_write_base64(struct jsonw *w, yyjson_val *values)
 {
     uint32_t *raw = mem_alloc((yyjson_arr_size(values) + 1) * sizeof *raw);
-    struct buf text;
     bool ok = yyjson_is_arr(values);
     yyjson_val *v;
     size_t i, n;
 
-    buf_init(&text, 6 * yyjson_arr_size(values) + 8);
     yyjson_arr_foreach(values, i, n, v)
     {
         yyjson_val number = {0};
@@ -30,10 +28,9 @@ bool embed_write_base64(struct jsonw *w, yyjson_val *values)
         memcpy(&bits, &f, sizeof bits);
         raw[i] = htole32(bits);
     }
-    base64_encode(slice_of((const char *)raw, n * sizeof *raw), &text);
-    jsonw_kslice(w, "embedding", buf_slice(&text));
+    jsonw_key(w, "embedding");
+    jsonw_base64(w, "", slice_of((const char *)raw, n * sizeof *raw));
     mem_free(raw);
-    buf_deinit(&text);
     return ok;
 }
 
@@ -52,43 +49,60 @@ bool embed_asks_for_base64(struct body request)
     return body_is(body_get(request, "encoding_format"), SLICE("base64"));
 }
 
-/* Copies the response, or one entry of its `data`. */
-static bool embed_copy(struct jsonw *w, yyjson_val *obj, bool is_entry)
-{
-    yyjson_val *key, *v, *entry;
-    size_t i, n, k, m;
-    bool ok = yyjson_is_obj(obj);
+/* A tree would be larger than the text, so the text is copied around the lists instead. */
+struct embed_packer {
+    struct slice text;
+    size_t copied;
+    struct buf floats, *out;
+};
 
-    jsonw_obj(w);
-    yyjson_obj_foreach(obj, i, n, key, v)
-    {
-        if (is_entry && yyjson_is_arr(v) && yyjson_equals_str(key, "embedding")) {
-            ok = embed_write_base64(w, v) && ok;
-        } else if (!is_entry && yyjson_is_arr(v) && yyjson_equals_str(key, "data")) {
-            jsonw_key(w, "data");
-            jsonw_arr(w);
-            yyjson_arr_foreach(v, k, m, entry)
-            {
-                ok = embed_copy(w, entry, true) && ok;
-            }
-            jsonw_arr_end(w);
-        } else {
-            conv_write(w, yyjson_get_str(key), v);
+static bool embed_pack_entry(struct embed_packer *p, struct body_iter *entry)
+{
+    struct body_iter it;
+    struct jsonw w;
+
+    for (body_iter_init(&it, entry->value); body_next(&it);) {
+        if (!slice_eq(it.key, SLICE("embedding")) || body_type(it.value) != BODY_ARRAY) {
+            continue;
         }
+        buf_clear(&p->floats);
+        if (!body_iter_floats(&it, &p->floats) || p->floats.full) {
+            return false;
+        }
+        buf_add(p->out, p->text.p + p->copied, body_offset(it.value) - p->copied);
+        p->copied = body_offset(it.value) + body_size(it.value);
+        jsonw_init(&w, p->out);
+        jsonw_base64(&w, "", buf_slice(&p->floats));
     }
-    jsonw_obj_end(w);
-    return ok;
+    body_iter_leave(&it, entry);
+    return body_type(entry->value) == BODY_OBJECT;
 }
 
 int embed_to_base64(struct slice response, struct buf *out)
 {
+    struct embed_packer p = {.text = response, .out = out};
+    const size_t start = out->n;
+    struct body_iter member, entry;
     yyjson_doc *doc = NULL;
-    struct jsonw w;
-    bool ok;
+    bool ok = true;
 
-    jsonw_init(&w, out);
-    ok = json_parse_loose_raw(response, &doc) == 0 &&
-         embed_copy(&w, yyjson_doc_get_root(doc), false);
-    yyjson_doc_free(doc);
-    return ok && !out->full ? 0 : Q_EPROTO;
+    buf_init(&p.floats, out->cap);
+    for (body_iter_init(&member, body_of_text(response)); ok && body_next(&member);) {
+        if (slice_eq(member.key, SLICE("data")) && body_type(member.value) == BODY_ARRAY) {
+            for (body_iter_init(&entry, member.value); ok && body_next(&entry);) {
+                ok = embed_pack_entry(&p, &entry);
+            }
+            body_iter_leave(&entry, &member);
+        }
+    }
+    buf_deinit(&p.floats);
+    buf_add(out, response.p + p.copied, response.n - p.copied);
+    /* The lists were validated as they were read, and this validates the rest. */
+    ok = ok && !out->full && out->n > start;
+    if (ok && !body_is_valid(slice_of(out->p + start, out->n - start))) {
+        ok = json_parse_loose_raw(slice_of(out->p + start, out->n - start), &doc) == 0 &&
+             yyjson_is_obj(yyjson_doc_get_root(doc));
+        yyjson_doc_free(doc);
+    }
+    return ok ? 0 : Q_EPROTO;
 }

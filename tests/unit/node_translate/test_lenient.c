@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "node/llm/translate/core/stops.h"
+#include "node/llm/translate/embed.h"
 #include "node/llm/translate/interactions/interactions.h"
 #include "node/llm/translate/response.h"
 #include "tests/unit/node_translate/kit.h"
@@ -393,6 +394,44 @@ static void test_stops_match_a_plain_search(void **state)
     }
 }
 
+/* Only the embeddings of `data` change, however the text is spelled. A cut one is refused. */
+static void test_embeddings_as_base64(void **state)
+{
+    static const char *const rows[][2] = {
+        {"{'data':[{'embedding':[1,-2.5e0],'index':0},{'embedding':[ ]}],'cost':1e-07}",
+         "{'data':[{'embedding':'AACAPwAAIMA=','index':0},{'embedding':''}],'cost':1e-07}"},
+        {"{ 'x':[{'embedding':[1]}], 'd\\u0061ta' : [ { 'embedding' : [\n 1 ,\r\t-2.5\n] } ] }",
+         "{ 'x':[{'embedding':[1]}], 'd\\u0061ta' : [ { 'embedding' : 'AACAPwAAIMA=' } ] }"},
+        {"{'data':[{'a':{'embedding':[1]},'embedding':'AA=='},{}],'cost':NaN}",
+         "{'data':[{'a':{'embedding':[1]},'embedding':'AA=='},{}],'cost':NaN}"},
+        {"{'data':[{'embedding':[1,]}]}", NULL},
+        {"{'data':[{'embedding':[1 2]}]}", NULL},
+        {"{'data':[{'embedding':[[1]]}]}", NULL},
+        {"{'data':[{'embedding':['1']}]}", NULL},
+        {"{'data':[{'embedding':[NaN]}]}", NULL},
+        {"{'data':[{'embedding':[1]},]}", NULL},
+        {"{'data':[[1]]}", NULL},
+        {"[]", NULL}};
+    struct buf out;
+
+    (void)state;
+    buf_init(&out, 1024);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct slice text = slice_str(json(rows[i][0]));
+
+        for (size_t n = 0; n <= text.n; n++) {
+            char *cut = mem_dup(text.p, n > 0 ? n : 1);
+
+            buf_clear(&out);
+            assert_int_equal(embed_to_base64(slice_of(cut, n), &out),
+                             n == text.n && rows[i][1] != NULL ? 0 : Q_EPROTO);
+            mem_free(cut);
+        }
+        assert_true(rows[i][1] == NULL || slice_eq(buf_slice(&out), slice_str(json(rows[i][1]))));
+    }
+    buf_deinit(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -404,6 +443,7 @@ int main(void)
         cmocka_unit_test(test_stop_ends_the_response),
         cmocka_unit_test(test_logprobs_match_the_text),
         cmocka_unit_test(test_stops_match_a_plain_search),
+        cmocka_unit_test(test_embeddings_as_base64),
     };
     int failed;
 
