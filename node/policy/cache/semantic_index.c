@@ -10,6 +10,7 @@
 
 #define SEMANTIC_BUCKETS  4096
 #define SEMANTIC_SCAN_MAX 1024 /* A lookup compares this many of a bucket's newest entries. */
+#define SEMANTIC_BLOCK 128 /* The compiler vectorizes only a loop of a constant length. */
 
 struct semantic_entry {
     struct list link, age; /* In its bucket, newest first, and in `ages`, oldest first. */
@@ -47,13 +48,15 @@ static int64_t semantic_dot(const int8_t *a, const int8_t *b, size_t n)
 {
     int64_t sum = 0;
 
-    for (size_t i = 0; i < n; i += 1024) { /* The sum of 1024 products fits in 32 bits. */
+    for (; n >= SEMANTIC_BLOCK; n -= SEMANTIC_BLOCK, a += SEMANTIC_BLOCK, b += SEMANTIC_BLOCK) {
         int32_t partial = 0;
-        size_t end = i + 1024 < n ? i + 1024 : n;
-        for (size_t k = i; k < end; k++) {
+        for (size_t k = 0; k < SEMANTIC_BLOCK; k++) {
             partial += a[k] * b[k];
         }
         sum += partial;
+    }
+    for (size_t k = 0; k < n; k++) {
+        sum += (int32_t)(a[k] * b[k]);
     }
     return sum;
 }
