@@ -367,7 +367,7 @@ enum step_result data_load(struct sdk_request *t, struct buf *query, struct data
 
 struct data_history {
     void *ctx; /* The caller's. */
-    sdk_fn then;
+    sdk_fn then, otherwise; /* The second is set if only changed items are wanted. */
     struct slice set;
     uint64_t end_us;
     struct data_rows items, revisions;
@@ -385,6 +385,14 @@ static enum step_result data_history_load(struct sdk_request *t, const char *wha
     sdk_query_add(&query, "dataset", h->set);
     buf_add_str(&query, what);
     return data_load(t, &query, ret, then);
+}
+
+static const char *data_history_since(struct sdk_request *t, const char *what)
+{
+    const struct data_history *h = t->ctx;
+
+    return arena_printf(t->req->arena, "%s&since=%llu", what,
+                        (unsigned long long)h->end_us / 1000);
 }
 
 /* Returns false if an item existed at the time, but its revision from then is missing. */
@@ -432,6 +440,10 @@ static enum step_result data_history_respond(struct sdk_request *t)
         t->ctx = h->ctx;
         return h->then(t);
     }
+    if (h->otherwise != NULL) {
+        t->ctx = h->ctx;
+        return h->otherwise(t);
+    }
     if (!h->asked_store) { /* Rows that were never migrated are in the record store. */
         h->asked_store = true;
         return data_history_load(t,
@@ -451,8 +463,9 @@ static enum step_result data_history_revisions(struct sdk_request *t)
     if (h->items.n == 0 || h->items.v[0].seen_us < h->end_us) {
         return data_history_respond(t);
     }
-    return data_history_load(t, "&kind=document&model_asked=" DATA_REVISION, &h->revisions,
-                             data_history_respond);
+    return data_history_load(
+        t, data_history_since(t, "&kind=document&model_asked=" DATA_REVISION), &h->revisions,
+        data_history_respond);
 }
 
 enum step_result data_items_at(struct sdk_request *t, struct slice set, uint64_t at_ms, sdk_fn then)
@@ -467,6 +480,18 @@ enum step_result data_items_at(struct sdk_request *t, struct slice set, uint64_t
     h->end_us = (at_ms + 1) * 1000;
     t->ctx = h;
     return data_history_load(t, "&kind=item", &h->items, data_history_revisions);
+}
+
+enum step_result data_items_changed(struct sdk_request *t, struct slice set, uint64_t at_ms,
+                                    sdk_fn then, sdk_fn otherwise)
+{
+    struct data_history *h = arena_alloc(t->req->arena, sizeof *h);
+
+    *h = (struct data_history){.ctx = t->ctx, .then = then, .otherwise = otherwise, .set = set};
+    h->end_us = (at_ms + 1) * 1000;
+    t->ctx = h;
+    return data_history_load(t, data_history_since(t, "&kind=item"), &h->items,
+                             data_history_revisions);
 }
 
 void data_id(struct sdk_request *t, char ret[25])

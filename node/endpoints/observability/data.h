@@ -45,6 +45,10 @@ void data_newest_first(struct row *rows, size_t n);
  * The request fails if a revision from then was not kept. */
 enum step_result data_items_at(struct sdk_request *t, struct slice set, uint64_t at_ms,
                                sdk_fn then);
+/* The same for only the items that have changed since. If a revision is missing, it goes on with
+ * @otherwise instead. */
+enum step_result data_items_changed(struct sdk_request *t, struct slice set, uint64_t at_ms,
+                                    sdk_fn then, sdk_fn otherwise);
 
 /* --- rows that outlive their query --- */
 struct data_rows {

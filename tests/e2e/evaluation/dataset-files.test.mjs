@@ -145,6 +145,25 @@ test('every interface pages through the same items, and counts them', async () =
   assert.deepEqual(ids((await sdk(`v1/datasets/${set.id}/examples`)).data.examples), kept);
 });
 
+test('the pages of an earlier version stay the same while items are changed, deleted and added', async () => {
+  const name = await create(), ids = Array.from({ length: 40 }, (_, i) => `${i}`);
+  await upload(name, `id,input\n${ids.map((id) => `${id},old`).join('\n')}`);
+  await sdk('api/public/dataset-items', { datasetName: name, id: '5', status: 'ARCHIVED' });
+  const version = new Date(Date.now() + 50);
+  const pages = () => Promise.all([1, 2, 3, 5, 6, 7, 20].map((page) =>
+    sdk(`api/public/dataset-items?datasetName=${name}&version=${version.toISOString()}&limit=7&page=${page}`)));
+  await cluster.until('the version lies in the past', async () => Date.now() > version.getTime() + 50);
+  const then = await pages();
+  assert.deepEqual(then.map(({ data, meta }) => [data.length, meta.totalItems]), [7, 7, 7, 7, 4, 0, 0].map((n) => [n, 39]));
+  const changes = [{ id: 'new' }, { id: '39' }, { id: '0' }, { id: '5', status: 'ACTIVE' }, { id: '20', status: 'ARCHIVED' }, { id: '39', input: 'again' }];
+  for (const change of changes) {
+    await sdk('api/public/dataset-items', { datasetName: name, input: 'new', ...change });
+    assert.deepEqual(await pages(), then, change.id);
+  }
+  for (const id of ids.slice(22, 38)) await ask('DELETE', `datasets/${name}/items?id=${id}`);
+  assert.deepEqual(await pages(), then);
+});
+
 test('an export can be imported again, even if it exceeds a request or has an item without an input', async () => {
   const name = await create();
   await sdk('api/public/dataset-items', { datasetName: name, id: 'empty', expectedOutput: 'x' });

@@ -1,8 +1,11 @@
 /* Langfuse's datasets and their items. */
 #include "node/endpoints/observability/langfuse/langfuse_data.h"
 
+#include <stdlib.h>
+
 #include "node/endpoints/observability/langfuse/list.h"
 #include "node/telemetry/formats/item.h"
+#include "node/telemetry/model/tangle.h"
 
 /* --- datasets --- */
 
@@ -185,57 +188,149 @@ static enum step_result langfuse_item_new(struct sdk_request *t)
 }
 
 #define LITEM_PARAMS "datasetName version sourceTraceId sourceObservationId"
+#define LITEM_CHANGED_MAX 2000 /* With more, all items of a version are loaded. */
 
 /* Archived items are left out, because the SDKs run experiments on all items of this list. */
-static enum step_result litem_list(struct sdk_request *t, struct slice set)
+static struct row_list litem_listed(struct sdk_request *t, struct slice set)
 {
     const struct sdk_filter traces = sdk_filter(t, "sourceTraceId");
     const struct sdk_filter spans = sdk_filter(t, "sourceObservationId");
 
-    return list_rows(t, LITEM_PARAMS,
-                     (struct row_list){.kind = ROW_ITEM,
-                                       .terms = {{"dataset", .value = set},
-                                                 {"experiment", .values = traces.v, .n = traces.n},
-                                                 {"parent", .values = spans.v, .n = spans.n}},
-                                       .filter = ROW_LIST_KEPT " not code=ARCHIVED",
-                                       .sort = "-start"},
-                     litem_write);
+    return (struct row_list){.kind = ROW_ITEM,
+                             .terms = {{"dataset", .value = set},
+                                       {"experiment", .values = traces.v, .n = traces.n},
+                                       {"parent", .values = spans.v, .n = spans.n}},
+                             .filter = ROW_LIST_KEPT " not code=ARCHIVED",
+                             .sort = "-start"};
 }
 
-/* An earlier version is not stored as such, so it is put together from all items and revisions. */
-static enum step_result litem_list_earlier(struct sdk_request *t)
+static enum step_result litem_list(struct sdk_request *t, struct slice set)
+{
+    return list_rows(t, LITEM_PARAMS, litem_listed(t, set), litem_write);
+}
+
+/* An earlier version is not stored as such. The items that have changed since are put together
+ * from their revisions, and merged into a stretch of the others that surely covers the page. */
+struct litem_version {
+    struct slice set;
+    uint64_t at_ms, latest_ms;
+    struct data_rows changed, others;
+    uint64_t n_before, n_others; /* Those before the stretch, and all. */
+};
+
+/* The order of litem_listed(). */
+static int litem_order(const void *a, const void *b)
+{
+    const struct row *x = a, *y = b;
+
+    return row_order(tangle_start_us(x), y->id, tangle_start_us(y), x->id);
+}
+
+static void litem_take_changed(struct sdk_request *t, struct litem_version *v)
 {
     const struct sdk_filter traces = sdk_filter(t, "sourceTraceId");
     const struct sdk_filter spans = sdk_filter(t, "sourceObservationId");
-    struct row *rows;
-    const size_t n = data_items_found(t, &rows);
+    const size_t n = data_items_found(t, &v->changed.v);
+
+    v->changed.n = 0;
+    for (const struct row *r = v->changed.v; r < v->changed.v + n; r++) {
+        if (!slice_eq(r->code, SLICE("ARCHIVED")) && sdk_filter_matches(traces, r->ran) &&
+            sdk_filter_matches(spans, r->parent)) {
+            v->changed.v[v->changed.n++] = *r;
+        }
+    }
+    qsort(v->changed.v, v->changed.n, sizeof *v->changed.v, litem_order);
+}
+
+static enum step_result litem_merge(struct sdk_request *t, const struct litem_version *v)
+{
     struct list_page p;
 
     if (!list_page_begin(t, LITEM_PARAMS, 50, 1000, &p)) {
         return STEP_REFUSED;
     }
-    data_newest_first(rows, n);
-    for (size_t i = 0; i < n; i++) {
-        if (!slice_eq(rows[i].code, SLICE("ARCHIVED")) && sdk_filter_matches(traces, rows[i].ran) &&
-            sdk_filter_matches(spans, rows[i].parent) && list_page_takes(&p)) {
-            litem_write(&p.w, &rows[i]);
+    p.n = v->n_before;
+    for (size_t i = 0, k = 0; i < v->changed.n || k < v->others.n;) {
+        const bool is_changed =
+            k == v->others.n ||
+            (i < v->changed.n && litem_order(&v->changed.v[i], &v->others.v[k]) < 0);
+        const struct row *r = is_changed ? &v->changed.v[i++] : &v->others.v[k++];
+
+        if (list_page_takes(&p)) {
+            litem_write(&p.w, r);
         }
     }
+    p.n = v->changed.n + v->n_others;
     return list_page_end(t, &p);
 }
 
-struct litem_version {
-    struct slice set;
-    uint64_t at_ms;
-};
+static enum step_result litem_on_all(struct sdk_request *t)
+{
+    struct litem_version all = {.n_others = 0};
 
-static enum step_result litem_of_version(struct sdk_request *t)
+    litem_take_changed(t, &all);
+    return litem_merge(t, &all);
+}
+
+static enum step_result litem_load_all(struct sdk_request *t)
 {
     const struct litem_version *v = t->ctx;
 
-    return data_surveyed(t).version_ms <= v->at_ms
+    return data_items_at(t, v->set, v->at_ms, litem_on_all);
+}
+
+/* An item that has changed between the queries would be in neither result. */
+static enum step_result litem_on_checked(struct sdk_request *t)
+{
+    const struct litem_version *v = t->ctx;
+
+    return data_surveyed(t).version_ms == v->latest_ms ? litem_merge(t, v) : litem_load_all(t);
+}
+
+static enum step_result litem_on_others(struct sdk_request *t)
+{
+    struct litem_version *v = t->ctx;
+    struct data_rows found = {.n = t->found->n_items};
+
+    found.v = arena_alloc(t->req->arena, (found.n + 1) * sizeof *found.v);
+    for (size_t i = 0; i < found.n; i++) {
+        found.v[i] = t->found->items[i].row;
+    }
+    v->others = data_rows_copy(t->req->arena, found);
+    v->n_others = t->found->total;
+    return data_survey(t, v->set, litem_on_checked);
+}
+
+static enum step_result litem_on_changed(struct sdk_request *t)
+{
+    struct litem_version *v = t->ctx;
+    struct row_list l = litem_listed(t, v->set);
+    uint64_t page, limit;
+
+    if (!list_paging(t, 50, 1000, &page, &limit)) {
+        return STEP_REFUSED;
+    }
+    litem_take_changed(t, v);
+    if (v->changed.n > LITEM_CHANGED_MAX) {
+        return litem_load_all(t);
+    }
+    l.offset = (page - 1) * limit;
+    l.offset = v->n_before = l.offset > v->changed.n ? l.offset - v->changed.n : 0;
+    l.limit = limit + v->changed.n;
+    l.total = true;
+    l.filter = arena_printf(t->req->arena, "%s received<%llu", l.filter,
+                            (unsigned long long)v->at_ms + 1);
+    return sdk_find_rows(t, &l, litem_on_others);
+}
+
+static enum step_result litem_of_version(struct sdk_request *t)
+{
+    struct litem_version *v = t->ctx;
+
+    v->latest_ms = data_surveyed(t).version_ms;
+    return v->latest_ms <= v->at_ms
                ? litem_list(t, v->set)
-               : data_items_at(t, v->set, v->at_ms, litem_list_earlier);
+               : data_items_changed(t, v->set, v->at_ms, litem_on_changed, litem_load_all);
 }
 
 static enum step_result litem_of_set(struct sdk_request *t)
@@ -255,7 +350,7 @@ static enum step_result litem_of_set(struct sdk_request *t)
     if (at_us == 0) {
         return litem_list(t, d.name);
     }
-    t->ctx = arena_dup(t->req->arena, &(struct litem_version){d.name, at_us / 1000},
+    t->ctx = arena_dup(t->req->arena, &(struct litem_version){.set = d.name, .at_ms = at_us / 1000},
                        sizeof(struct litem_version));
     return data_survey(t, d.name, litem_of_version);
 }
