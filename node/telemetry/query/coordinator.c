@@ -95,7 +95,7 @@ void coordinator_free(struct query_engine *e)
  * taken back, and a repeat with less time than the first run could find less. */
 static bool coordinator_repeats(const struct query_run *r)
 {
-    return r->has_failed_node && r->status == 0 && !r->is_repeat && r->query->each == NULL &&
+    return r->has_failed_node && r->status == 0 && !r->has_repeated && r->query->each == NULL &&
            r->query != &r->engine->warmup.query && !atomic_load(&r->is_canceled) &&
            clock_mono_ms(clock_system()) + COORDINATOR_QUERY_MS / 2 < r->deadline_ms;
 }
@@ -105,7 +105,9 @@ static void coordinator_on_finished(struct letter *l)
     struct query_run *r = CONTAINER_OF(l, struct query_run, letter);
     uint64_t announced_bytes = r->announced_bytes; /* done() may free the run. */
 
-    if (coordinator_repeats(r)) {
+    if (r->loader.wants_traces) {
+        rated_begin(r);
+    } else if (coordinator_repeats(r)) {
         trace_query_repeat(r);
     } else {
         r->query->status = r->status;
@@ -126,7 +128,7 @@ static void coordinator_on_turn(struct letter *l)
 {
     struct query_run *r = CONTAINER_OF(l, struct query_run, letter);
 
-    if (!r->is_repeat) {
+    if (r->deadline_ms == 0) {
         r->deadline_ms = clock_mono_ms(clock_system()) + COORDINATOR_QUERY_MS;
     }
     r->until_ms = r->deadline_ms;

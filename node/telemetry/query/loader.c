@@ -10,6 +10,7 @@
 #include "node/telemetry/query/run_i.h"
 
 #define LOADER_TERM_BYTES 256
+#define LOADER_FEW_SCORES 1000 /* Their traces are read sooner than all that match are found. */
 
 /* Returns whether the rows that are being loaded are the items of a page by arrival time. */
 static bool loader_lists(const struct query_run *r)
@@ -165,10 +166,20 @@ static void loader_index_rows(struct query_run *r)
     strmap_deinit(&latest);
 }
 
+static bool loader_wants_traces(const struct query_run *r)
+{
+    return r->loader.select.n_read > LOADER_FEW_SCORES && rated_may_help(r);
+}
+
 static void loader_on_scores(struct query_run *r)
 {
     const struct rowdb_select *q = &r->loader.select;
 
+    if (q->form != ROWDB_NOTHING && q->is_cut && loader_wants_traces(r) && !run_is_over(r)) {
+        r->loader.wants_traces = true;
+        coordinator_finish(r);
+        return;
+    }
     if (q->form != ROWDB_NOTHING && q->is_cut && !run_is_over(r)) {
         run_warn(r, RUN_TOO_LARGE);
     }
@@ -224,7 +235,7 @@ static bool loader_is_over(struct rowdb_select *q)
     const atomic_bool *client_left = r->query->client_left;
 
     return atomic_load(&r->is_canceled) || (client_left != NULL && atomic_load(client_left)) ||
-           clock_mono_ms(clock_system()) >= r->until_ms ||
+           clock_mono_ms(clock_system()) >= r->until_ms || loader_wants_traces(r) ||
            (q->out->n > WORKING_SMALL_BYTES && !working_copies_have_room(q->out->n));
 }
 
@@ -267,7 +278,7 @@ void loader_scores(struct query_run *r, uint64_t since_us, bool only_values, run
 
 static void loader_add_target(struct query_run *r, unsigned tag, struct slice team, struct slice id)
 {
-    if (keyset_add(&r->loader.named, tangle_key(team, id) + tag)) {
+    if (id.n > 0 && keyset_add(&r->loader.named, tangle_key(team, id) + tag)) {
         rowdb_add_target(&r->loader.targets, tag, team, id);
     }
 }
@@ -283,6 +294,17 @@ static void loader_load_targets(struct query_run *r, run_step then)
 }
 
 /* A score may name a request as its trace or as its parent, and a span without its trace. */
+void loader_add_targets(struct query_run *r, const struct row *row)
+{
+    const struct slice request = row->kind == ROW_REQUEST ? row->id : row->request_id;
+
+    loader_add_target(r, QUERY_TAG_trace, row->team, row->trace.n > 0 ? row->trace : row->id);
+    loader_add_target(r, QUERY_TAG_parent, row->team, row->id);
+    loader_add_target(r, QUERY_TAG_parent, row->team, row->span_id);
+    loader_add_target(r, QUERY_TAG_parent, row->team, request);
+    loader_add_target(r, QUERY_TAG_trace, row->team, request);
+}
+
 void loader_scores_of_rows(struct query_run *r, struct slice rows, run_step then)
 {
     struct slice bytes;
@@ -295,11 +317,7 @@ void loader_scores_of_rows(struct query_run *r, struct slice rows, run_step then
             continue;
         }
         r->loader.has_summaries |= ROW_IS_JOINED(row.kind);
-        loader_add_target(r, QUERY_TAG_trace, row.team, row.trace.n > 0 ? row.trace : row.id);
-        loader_add_target(r, QUERY_TAG_parent, row.team, row.id);
-        if (row.kind == ROW_REQUEST) {
-            loader_add_target(r, QUERY_TAG_trace, row.team, row.id);
-        }
+        loader_add_targets(r, &row);
     }
     loader_load_targets(r, then);
 }

@@ -169,6 +169,7 @@ void run_free(struct query_run *r)
     keyset_clear(&r->batch);
     buf_deinit(&r->loader.query);
     buf_deinit(&r->loader.targets);
+    keyset_clear(&r->loader.named);
     buf_deinit(&r->missing);
     buf_deinit(&r->pending);
     buf_deinit(&r->score_rows);
@@ -335,7 +336,6 @@ static void run_on_planned(struct query_run *r)
 void run_begin(struct query_run *r)
 {
     buf_init(&r->loader.query, QUERY_BYTES_MAX);
-    buf_init(&r->loader.targets, RUN_ROWS_BYTES);
     buf_init(&r->missing, QUERY_BYTES_MAX);
     buf_init(&r->pending, RUN_ROWS_BYTES);
     buf_init(&r->score_rows, RUN_ROWS_BYTES);

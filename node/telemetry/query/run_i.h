@@ -115,6 +115,9 @@ struct loader { /* Reads all rows that match a query of cluster_query.h. */
     bool has_summaries;  /* The targets are those of summaries. */
     bool has_all;        /* The scores of all targets have been loaded, for want of an answer. */
     run_step then;
+    /* For rated.c. */
+    struct trace_query traces;
+    bool wants_traces, is_rated;
 };
 
 struct archive_run;
@@ -141,7 +144,7 @@ struct query_run {
     const char *warning;
     bool can_improve;     /* See struct result. */
     bool has_failed_node; /* It was in the plan, so other copies of its rows were not read. */
-    bool is_repeat;
+    bool has_repeated; /* Because of such a node. */
     struct buf missing;
     struct slice lost;
     /* Where the rows are. Without segments, the query fails. */
@@ -244,6 +247,11 @@ void loader_scores(struct query_run *r, uint64_t since_us, bool only_values, run
 void loader_scores_of_rows(struct query_run *r, struct slice rows, run_step then);
 void loader_scores_of_sessions(struct query_run *r, run_step then);
 void loader_make_column(struct query_run *r); /* Call this right after the refresh. */
+void loader_add_targets(struct query_run *r, const struct row *row); /* To r->loader.targets. */
+
+/* --- rated.c --- */
+bool rated_may_help(const struct query_run *r);
+void rated_begin(struct query_run *r); /* After @r has ended. Thread: that of the reply. */
 
 /* --- batch.c --- */
 /* Reads the traces in r->batch with the fields in r->tags, assembles them, and empties r->batch. */

@@ -49,15 +49,22 @@ static void trace_query_on_raft(struct letter *l)
     coordinator_submit(r);
 }
 
-/* Only a repeat has a @deadline_ms yet. */
+/* @first is the run that this one repeats, or NULL. */
 static void trace_query_start(struct trace_query *q, struct slice json, struct slice team,
-                              uint64_t deadline_ms)
+                              const struct query_run *first)
 {
     struct query_run *r = mem_zalloc(sizeof *r);
 
     q->run = r;
-    r->deadline_ms = deadline_ms;
-    r->is_repeat = deadline_ms > 0;
+    buf_init(&r->loader.targets, RUN_ROWS_BYTES);
+    if (first != NULL) {
+        r->deadline_ms = first->deadline_ms;
+        r->has_repeated = first->has_repeated || !first->loader.wants_traces;
+        atomic_store(&r->is_canceled, atomic_load(&first->is_canceled));
+        r->loader.is_rated = first->loader.is_rated;
+        buf_add_slice(&r->loader.targets,
+                      first->loader.is_rated ? buf_slice(&first->loader.targets) : SLICE(""));
+    }
     r->query = q;
     r->by = q->by;
     r->engine = q->by->engine;
@@ -78,12 +85,12 @@ static void trace_query_start(struct trace_query *q, struct slice json, struct s
 
 void trace_query_begin(struct trace_query *q, struct slice json)
 {
-    trace_query_start(q, json, q->team, 0);
+    trace_query_start(q, json, q->team, NULL);
 }
 
 void trace_query_repeat(struct query_run *r)
 {
-    trace_query_start(r->query, r->json, r->team, r->deadline_ms);
+    trace_query_start(r->query, r->json, r->team, r);
     run_free(r);
 }
 
@@ -91,6 +98,7 @@ void trace_query_cancel(struct trace_query *q)
 {
     if (q->run != NULL) {
         atomic_store(&q->run->is_canceled, true);
+        trace_query_cancel(&q->run->loader.traces);
     }
 }
 

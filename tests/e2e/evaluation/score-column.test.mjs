@@ -79,4 +79,18 @@ test('scores as a column', async (t) => {
     delete one.value;
   }
   await t.test('deleted scores', check);
+
+  await t.test('among many scores, those of some traces are found from the traces', async () => {
+    const find = (filter, more) => query({ from: 'scores', filter: `team=app ${filter}`, total: true, ...more });
+    const { items, total } = await find('trace.session=s*'), rest = (await find('not trace.session=s*')).total;
+    assert.ok(total > 10);
+    const batch = Array.from({ length: 3000 }, (_, i) => ({ id: `e${i}`, type: 'score-create', body: { id: `m${i}`, traceId: g.hex(32), name: 'good', value: 1 } }));
+    await send('/api/public/ingestion', { batch });
+    await c.until('the scores are stored', async () => (await find('not trace.session=s*')).total === rest + batch.length);
+    const found = await find('trace.session=s*');
+    assert.deepEqual([found.items, found.total], [items, total]);
+    assert.deepEqual((await find('trace.session=s*', { offset: 3, limit: 2 })).items, items.slice(3, 5));
+    assert.equal((await find('trace.session=s*', { measures: 'count', total: undefined })).groups[0].count, total);
+    assert.equal((await find('trace.session=nobody')).total, 0);
+  });
 });
