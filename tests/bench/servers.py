@@ -154,7 +154,7 @@ class Servers:
                 p.kill()
                 p.wait()
 
-    def until(self, what: str, name: str, test: Callable[[], object], seconds: int = 60) -> None:
+    def until(self, what: str, name: str, test: Callable[[], object], seconds: int = 60, pause: float = 0.05) -> None:
         """Waits for @test; @name is the server whose log tells why it did not come."""
         end = time.monotonic() + seconds
         while True:
@@ -166,7 +166,7 @@ class Servers:
             if time.monotonic() > end:
                 with open(self.path(name + ".log"), encoding="utf-8", errors="replace") as f:
                     fail(f"{what}: not within {seconds} s\n{f.read()[-2000:]}")
-            time.sleep(0.05)
+            time.sleep(pause)
 
     def openssl(self, *args: str) -> None:
         subprocess.run(("openssl",) + args, cwd=self.folder, check=True, capture_output=True)
@@ -174,14 +174,14 @@ class Servers:
     def certify(self, *names: str) -> None:
         """ca.pem, and NAME.pem and NAME.key of each."""
         self.openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", "ca.key")
-        self.openssl("req", "-x509", "-new", "-key", "ca.key", "-subj", "/CN=bench", "-days", "2", "-out", "ca.pem")
+        self.openssl("req", "-x509", "-new", "-key", "ca.key", "-subj", "/CN=bench", "-days", "999", "-out", "ca.pem")
         for name in names:
             self.openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", f"{name}.key")
             self.openssl("req", "-new", "-key", f"{name}.key", "-subj", f"/CN={name}", "-out", f"{name}.csr")
             self.write("ext", f"subjectAltName=DNS:{name},DNS:localhost,IP:127.0.0.1\n"
                        "extendedKeyUsage=serverAuth,clientAuth\n")
             self.openssl("x509", "-req", "-in", f"{name}.csr", "-CA", "ca.pem", "-CAkey", "ca.key",
-                         "-CAcreateserial", "-days", "2", "-extfile", "ext", "-out", f"{name}.pem")
+                         "-CAcreateserial", "-days", "999", "-extfile", "ext", "-out", f"{name}.pem")
 
     def vendor(self, whole: str, stream: str, gap_us: int) -> int:
         """The port of a provider with these two answers; build_vendor() has made it."""

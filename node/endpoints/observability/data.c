@@ -366,7 +366,7 @@ enum step_result data_load(struct sdk_request *t, struct buf *query, struct data
 /* --- history, from the revisions of node/telemetry/formats/item.h --- */
 
 struct data_history {
-    void *ctx; /* The caller's. */
+    void *ctx;              /* The caller's. */
     sdk_fn then, otherwise; /* The second is set if only changed items are wanted. */
     struct slice set;
     uint64_t end_us;
@@ -391,8 +391,7 @@ static const char *data_history_since(struct sdk_request *t, const char *what)
 {
     const struct data_history *h = t->ctx;
 
-    return arena_printf(t->req->arena, "%s&since=%llu", what,
-                        (unsigned long long)h->end_us / 1000);
+    return arena_printf(t->req->arena, "%s&since=%llu", what, (unsigned long long)h->end_us / 1000);
 }
 
 /* Returns false if an item existed at the time, but its revision from then is missing. */
@@ -463,9 +462,8 @@ static enum step_result data_history_revisions(struct sdk_request *t)
     if (h->items.n == 0 || h->items.v[0].seen_us < h->end_us) {
         return data_history_respond(t);
     }
-    return data_history_load(
-        t, data_history_since(t, "&kind=document&model_asked=" DATA_REVISION), &h->revisions,
-        data_history_respond);
+    return data_history_load(t, data_history_since(t, "&kind=document&model_asked=" DATA_REVISION),
+                             &h->revisions, data_history_respond);
 }
 
 enum step_result data_items_at(struct sdk_request *t, struct slice set, uint64_t at_ms, sdk_fn then)

@@ -10,7 +10,7 @@
 
 #define SEMANTIC_BUCKETS  4096
 #define SEMANTIC_SCAN_MAX 1024 /* A lookup compares this many of a bucket's newest entries. */
-#define SEMANTIC_BLOCK 128 /* The compiler vectorizes only a loop of a constant length. */
+#define SEMANTIC_BLOCK    128  /* The compiler vectorizes only a loop of a constant length. */
 
 struct semantic_entry {
     struct list link, age; /* In its bucket, newest first, and in `ages`, oldest first. */

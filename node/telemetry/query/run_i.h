@@ -144,7 +144,7 @@ struct query_run {
     const char *warning;
     bool can_improve;     /* See struct result. */
     bool has_failed_node; /* It was in the plan, so other copies of its rows were not read. */
-    bool has_repeated; /* Because of such a node. */
+    bool has_repeated;    /* Because of such a node. */
     struct buf missing;
     struct slice lost;
     /* Where the rows are. Without segments, the query fails. */

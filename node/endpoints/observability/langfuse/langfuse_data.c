@@ -187,7 +187,7 @@ static enum step_result langfuse_item_new(struct sdk_request *t)
     return data_fits(t, r) ? data_find(t, dataset, SLICE(""), litem_place) : STEP_REFUSED;
 }
 
-#define LITEM_PARAMS "datasetName version sourceTraceId sourceObservationId"
+#define LITEM_PARAMS      "datasetName version sourceTraceId sourceObservationId"
 #define LITEM_CHANGED_MAX 2000 /* With more, all items of a version are loaded. */
 
 /* Archived items are left out, because the SDKs run experiments on all items of this list. */
@@ -318,8 +318,8 @@ static enum step_result litem_on_changed(struct sdk_request *t)
     l.offset = v->n_before = l.offset > v->changed.n ? l.offset - v->changed.n : 0;
     l.limit = limit + v->changed.n;
     l.total = true;
-    l.filter = arena_printf(t->req->arena, "%s received<%llu", l.filter,
-                            (unsigned long long)v->at_ms + 1);
+    l.filter =
+        arena_printf(t->req->arena, "%s received<%llu", l.filter, (unsigned long long)v->at_ms + 1);
     return sdk_find_rows(t, &l, litem_on_others);
 }
 
