@@ -28,6 +28,13 @@ enum allowance {
 enum budget_quorum_loss { BUDGET_LOSS_STATIC, BUDGET_LOSS_OPEN };
 /* Whether a budget ignores some of its doubt. */
 enum budget_lost { BUDGET_LOST_WORST_CASE, BUDGET_LOST_ESTIMATE };
+#define SPEC_GRANTS_MAX 32
+struct spec_grant {
+    struct slice name, reason;
+    enum unit unit; /* Its budget's. */
+    i128 amount;    /* It may be negative. */
+    int64_t from_ms, until_ms;
+};
 struct spec_budget {
     struct spec_match match;
     struct slice each;     /* "user": it holds nothing itself, and each value has one like it. */
@@ -50,6 +57,9 @@ struct spec_budget {
     i128 overdraft_per_value; /* The most of that for one value of `each`; 0 if not stated. */
     i128 step, steps_max;     /* What its user may add at once, and in a window; 0 if nothing. */
     struct spec_window window;
+    i128 rollover; /* The most that carries into a window; 0 if nothing. */
+    struct spec_grant *grants;
+    size_t n_grants;
     struct spec_percents alerts;
     struct spec_near {
         int64_t at;
@@ -170,6 +180,62 @@ static void budget_read_step(struct field_reader *r, const struct field_at *at,
     }
 }
 
+static void budget_read_rollover(struct field_reader *r, const struct field_at *at,
+                                 const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_budget *b = to;
+
+    budget_read_amount(r, at, f, v, b->unit, &b->rollover);
+    if (b->rollover == 0) {
+        field_fail(r, at, "expected an amount above 0");
+    }
+}
+
+static void budget_read_granted(struct field_reader *r, const struct field_at *at,
+                                const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_grant *g = to;
+    struct slice text = field_text(v), unit = slice_str(unit_name(g->unit));
+
+    text.n -= yyjson_is_str(v) && slice_ends(text, unit) ? unit.n : 0;
+    if (slice_starts(text, SLICE("+")) && !slice_starts(text, SLICE("+-"))) {
+        text = slice_of(text.p + 1, text.n - 1);
+    }
+    if (amount_parse(text, unit_decimals(g->unit), &g->amount) != 0 || g->amount == 0) {
+        field_refuse(r, at, f, v);
+    } else if (g->unit != UNIT_USD && slice_find(text, '.') < text.n) {
+        field_fail(r, at, "expected a whole number of %s", unit_name(g->unit));
+    }
+}
+
+static void budget_read_grants(struct field_reader *r, const struct field_at *at,
+                               const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_budget *b = to;
+    const size_t n = yyjson_arr_size(v);
+
+    if (!yyjson_is_arr(v) || n > SPEC_GRANTS_MAX) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    b->grants = arena_zalloc(r->arena, (n + 1) * sizeof *b->grants);
+    for (; b->n_grants < n && r->rv == 0; b->n_grants++) {
+        const struct field_at here = {at, NULL, b->n_grants};
+        struct spec_grant *g = &b->grants[b->n_grants];
+
+        g->unit = b->unit;
+        field_read(r, &here, f->item->table, yyjson_arr_get(v, b->n_grants), g);
+        if (g->until_ms <= g->from_ms) {
+            field_fail(r, &(struct field_at){&here, "until", 0}, "expected a time after `from`");
+        }
+        for (const struct spec_grant *other = b->grants; other < g && r->rv == 0; other++) {
+            if (slice_eq(other->name, g->name)) {
+                field_fail(r, &(struct field_at){&here, "name", 0}, "another grant has this name");
+            }
+        }
+    }
+}
+
 static void budget_read_low(struct field_reader *r, const struct field_at *at,
                             const struct field *f, yyjson_val *v, void *to)
 {
@@ -227,9 +293,9 @@ static void budget_read_broken(struct field_reader *r, const struct field_at *at
 static void budget_check_prepaid(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                                  struct spec_budget *b)
 {
-    static const char *const others[] = {"limit",          "window",    "alerts",
-                                         "near_end",       "counts",    "max_request_share",
-                                         "broken_streams", "lost_calls"};
+    static const char *const others[] = {
+        "limit",          "window",     "alerts",   "near_end", "counts", "max_request_share",
+        "broken_streams", "lost_calls", "rollover", "grants"};
 
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
         if (yyjson_obj_get(obj, others[i]) != NULL) {
@@ -404,6 +470,10 @@ static void budget_check(struct field_reader *r, const struct field_at *at, yyjs
     }
     budget_check_overdraft(r, at, b);
     budget_check_steps(r, at, b);
+    if (b->rollover > 0 && (b->window.every == WINDOW_ONCE || b->window.every == WINDOW_ROLLING)) {
+        field_fail(r, &(struct field_at){at, "rollover", 0},
+                   "not for a window that is rolling or once, which has no next one");
+    }
     b->match.whose = match_whose(obj);
     match_check_each(r, at, b->each, b->of, &b->match);
     match_check_teams(r, at, obj, &b->match, b->excepted);
@@ -426,6 +496,31 @@ static const struct field budget_near_rows[] = {
 static const struct field_table budget_near_table = {
     .doc = "Sends requests to another, usually cheaper, route when the budget is nearly exhausted.",
     FIELD_ROWS(budget_near_rows)};
+
+static const struct field budget_rollover_rows[] = {
+    {"max", FIELD_DECIMAL, FIELD_REQUIRED, FIELD_AT(spec_budget, rollover),
+     .read = budget_read_rollover,
+     .doc = "The most that a window may have in carry, on top of its limit."},
+};
+static const struct field_table budget_rollover_table = {
+    .doc = "Carries unused money into the next window.", FIELD_ROWS(budget_rollover_rows)};
+
+static const struct field budget_grant_rows[] = {
+    {"name", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_grant, name), 64,
+     .doc = "Identifies the grant. What it has spent stays spent when its other fields change."},
+    {"amount", FIELD_DECIMAL, FIELD_REQUIRED, .read = budget_read_granted,
+     .values = "an amount other than 0, such as 500 or -500",
+     .doc = "What may be spent once, after the limit and the carry. A negative amount is taken "
+            "from the window in which it begins, and any rest from the next ones."},
+    {"from", FIELD_TIME, FIELD_AT(spec_grant, from_ms),
+     .doc = "When it begins. By default it begins at once."},
+    {"until", FIELD_TIME, FIELD_REQUIRED, FIELD_AT(spec_grant, until_ms),
+     .doc = "When what is left of it lapses. A date means the start of that day in UTC."},
+    {"reason", FIELD_TEXT, FIELD_AT(spec_grant, reason), 512, .doc = "Why it was granted."},
+};
+static const struct field_table budget_grant_table = {
+    .doc = "An amount beyond the limit, for a time.", FIELD_ROWS(budget_grant_rows)};
+static const struct field budget_grant = {"", FIELD_OBJECT, .table = &budget_grant_table};
 
 static const struct field budget_rows[] = {
     {"match", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_budget, match), .table = &match_table,
@@ -463,6 +558,13 @@ static const struct field budget_rows[] = {
      .doc = "The amount that may be spent in one window."},
     {"window", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_budget, window), .table = &window_table,
      .unless = "prepaid", .doc = "The budget period: when spending resets to zero."},
+    {"rollover", FIELD_OBJECT, .table = &budget_rollover_table, .level = LEVEL_GRANTS,
+     .doc = "Carries what a window leaves unused of its limit and carry into the next one. With "
+            "`each`, a value earns from its first request on."},
+    {"grants", FIELD_LIST, .read = budget_read_grants, .item = &budget_grant, .level = LEVEL_GRANTS,
+     .values = "a list of at most 32 grants",
+     .doc = "Dated amounts on top of the limit, such as for a project. With `each`, every value "
+            "gets them. Only an admin can set them."},
     {"mode", FIELD_WORD, FIELD_AT(spec_budget, mode), .values = "hard soft shadow",
      .otherwise = "hard",
      .doc = "hard rejects requests that could exceed the limit. soft only reports when the limit "

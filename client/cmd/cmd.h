@@ -92,6 +92,7 @@ int cmd_credit_release(struct cli *cli);
 int cmd_credit_resume(struct cli *cli);
 int cmd_budget_adjust(struct cli *cli);
 int cmd_budget_override(struct cli *cli);
+int cmd_budget_transfer(struct cli *cli);
 int cmd_budget_ask(struct cli *cli);
 int cmd_budget_requests(struct cli *cli);
 int cmd_budget_approve(struct cli *cli);

@@ -1,4 +1,4 @@
-/* budget adjust, budget override, budget resolve. */
+/* budget adjust, budget override, budget transfer, budget resolve. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -91,11 +91,62 @@ static void override_explain(struct cli *cli, bool clear)
     } else if (strchr(name, '/') != NULL &&
                cli_peek(cli, cli_path(cli, "/admin/v1/budgets/%s/status", name), &status) == 200 &&
                yyjson_obj_get(status, "override_until") != NULL &&
-               (clear ||
-                strtod(cli_text(status, "limit", ""), NULL) > strtod(cli->args.words[1], NULL))) {
+               (clear || strtod(cli_text(status, "override", ""), NULL) >
+                             strtod(cli->args.words[1], NULL))) {
         terminal_eprintf("  The override for all values holds until %s, with a limit of %s.\n",
-                         cli_text(status, "override_until", ""), cli_text(status, "limit", ""));
+                         cli_text(status, "override_until", ""), cli_text(status, "override", ""));
     }
+}
+
+/* Sends a grant, or a transfer if there is a @to. */
+static int grant_send(struct cli *cli, const char *amount, const char *to)
+{
+    struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
+    struct jsonw w;
+
+    if (!cli_opt(cli, OPT_REASON)) {
+        return cli_fail(CLI_USAGE, "--reason is required; the reason is recorded in the audit log");
+    }
+    jsonw_init_obj(&w, body);
+    jsonw_kstr(&w, "amount", amount);
+    if (to != NULL) {
+        jsonw_kstr(&w, "to", to);
+    } else if (cli_opt(cli, OPT_UNTIL)) {
+        adjust_until(&w, cli_opt(cli, OPT_UNTIL));
+    }
+    jsonw_kstr(&w, "reason", cli_opt(cli, OPT_REASON));
+    adjust_key(cli, &w);
+    jsonw_obj_end(&w);
+    return adjust_send(cli, cli->args.words[0], to != NULL ? "transfer" : "grant", body);
+}
+
+static int grant_make(struct cli *cli, const char *name, const char *amount)
+{
+    int rc;
+
+    if (cli_opt(cli, OPT_ALL)) {
+        return cli_fail(CLI_USAGE, "--all needs a whole limit, without a sign; to grant an amount "
+                                   "to every value, add it to the budget's `grants`");
+    }
+    rc = grant_send(cli, amount, NULL);
+    if (rc == CLI_OK) {
+        terminal_printf("budget %s: granted %s %s\n", name, amount,
+                        cli_opt(cli, OPT_UNTIL) ? "on top of its limit" : "for this window");
+        rc = budget_facts_report(cli, name, BUDGET_CHANGED);
+    }
+    return rc;
+}
+
+int cmd_budget_transfer(struct cli *cli)
+{
+    const char *from = cli->args.words[0], *to = cli->args.words[1], *amount = cli->args.words[2];
+    const int rc = grant_send(cli, amount, to);
+
+    if (rc == CLI_OK) {
+        terminal_printf("transferred %s from %s to %s, until the window of %s ends\n", amount, from,
+                        to, from);
+    }
+    return rc;
 }
 
 int cmd_budget_override(struct cli *cli)
@@ -105,10 +156,12 @@ int cmd_budget_override(struct cli *cli)
     struct jsonw w;
     int rc;
 
+    if (!clear && cli->args.n_words == 2 && strspn(cli->args.words[1], "+-") > 0) {
+        return grant_make(cli, cli->args.words[0], cli->args.words[1]);
+    }
     if (clear ? cli->args.n_words != 1 : cli->args.n_words != 2 || !cli_opt(cli, OPT_UNTIL)) {
-        return cli_fail(
-            CLI_USAGE,
-            "expected NAME LIMIT --until TIME to set an override, or NAME --clear to remove it");
+        return cli_fail(CLI_USAGE, "expected NAME +AMOUNT for a grant, NAME LIMIT --until TIME to "
+                                   "set an override, or NAME --clear to remove both");
     }
     if (!cli_opt(cli, OPT_REASON)) {
         return cli_fail(CLI_USAGE, "--reason is required; the reason is recorded in the audit log");

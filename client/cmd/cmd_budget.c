@@ -40,7 +40,7 @@ static const struct table_column budget_columns[] = {
 };
 static const struct table_column budget_node_columns[] = {
     {"node", "NODE", false},        {"incarnation", "INCARNATION", true},
-    {"granted", "GRANTED", true},   {"settled", "SETTLED", true},
+    {"granted", "LEASED", true},    {"settled", "SETTLED", true},
     {"returned", "RETURNED", true}, {"held", "HELD", true},
     {"presumed", "PRESUMED", true},
 };
@@ -90,7 +90,8 @@ static void budget_show_notes(yyjson_val *rows)
     {
         if (yyjson_obj_get(row, "override_until")) {
             terminal_printf("\n%s: the limit is overridden to %s until %s, then returns to %s\n",
-                            cli_text(row, "name", ""), cli_text(row, "limit", ""),
+                            cli_text(row, "name", ""),
+                            cli_text(row, "override", cli_text(row, "limit", "")),
                             cli_text(row, "override_until", ""), cli_text(row, "stated_limit", ""));
         }
     }

@@ -38,7 +38,7 @@ static int main_resolve_keys(struct cli *cli, const struct command *c)
         return key_name_resolve(cli, &a->words[1], KEY_NAME_BY_FORM);
     }
     if (c->run == cmd_budget_adjust || c->run == cmd_budget_override ||
-        c->run == cmd_budget_resolve) {
+        c->run == cmd_budget_transfer || c->run == cmd_budget_resolve) {
         return CLI_OK; /* Their --key is an idempotency key. */
     }
     return a->value[OPT_KEY] != NULL ? key_name_resolve(cli, &a->value[OPT_KEY], KEY_NAME_BY_FORM)

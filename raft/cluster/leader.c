@@ -223,7 +223,7 @@ void leader_applied(struct consensus *c, raft_index index, const struct cmd *cmd
         policy_child_applied(c->policy, cmd, result, loop_now_ms(c->loop));
         c->tells_all = true; /* A new key must work on every node before the next heartbeat. */
     }
-    if (cmd->type == CMD_CREDIT) {
+    if (cmd->type == CMD_CREDIT || cmd->type == CMD_ADJUST) {
         policy_credit_applied(c->policy, cmd, result, loop_now_ms(c->loop));
     }
     policy_applied(c->policy, index, cmd, loop_now_ms(c->loop));

@@ -145,6 +145,10 @@ static void cmd_head_who(char *head, const struct cmd *c)
     if (c->type == CMD_ADJUST && c->adjust.what == CMD_ADJUST_INVOICE) {
         head[CMD_LEVEL_AT] = LEVEL_LOST_CALLS;
     }
+    if (c->type == CMD_ADJUST &&
+        (c->adjust.what == CMD_ADJUST_GRANT || c->adjust.what == CMD_ADJUST_TRANSFER)) {
+        head[CMD_LEVEL_AT] = LEVEL_GRANTS;
+    }
     if (c->type == CMD_SCIM || (c->type == CMD_TOKEN && c->token.role == TOKEN_SCIM)) {
         head[CMD_LEVEL_AT] = CMD_LEVEL_SCIM;
     }

@@ -156,11 +156,13 @@ enum cmd_adjust {
     CMD_ADJUST_SPENT = 1,
     CMD_ADJUST_OVERRIDE = 2,
     CMD_ADJUST_RESOLVE = 3,
-    CMD_ADJUST_SETTLE = 4, /* All that is presumed of a node. It needs CMD_LEVEL_SETTLE. */
-    CMD_ADJUST_DOUBT = 5,  /* Clears doubt up to the amount. It needs BUDGET_LEVEL_BREAKS. */
-    CMD_ADJUST_IMPORT = 6, /* Another gateway's totals. It needs LEDGER_LEVEL_IMPORT. */
-    CMD_ADJUST_SET = 7,    /* Replaces what was spent. It needs MANAGEMENT_LEVEL. */
-    CMD_ADJUST_INVOICE = 8 /* The doubt of a period in all budgets. It needs LEVEL_LOST_CALLS. */
+    CMD_ADJUST_SETTLE = 4,  /* All that is presumed of a node. It needs CMD_LEVEL_SETTLE. */
+    CMD_ADJUST_DOUBT = 5,   /* Clears doubt up to the amount. It needs BUDGET_LEVEL_BREAKS. */
+    CMD_ADJUST_IMPORT = 6,  /* Another gateway's totals. It needs LEDGER_LEVEL_IMPORT. */
+    CMD_ADJUST_SET = 7,     /* Replaces what was spent. It needs MANAGEMENT_LEVEL. */
+    CMD_ADJUST_INVOICE = 8, /* The doubt of a period in all budgets. It needs LEVEL_LOST_CALLS. */
+    CMD_ADJUST_GRANT = 9,   /* This and the next one need LEVEL_GRANTS. */
+    CMD_ADJUST_TRANSFER = 10
 };
 #define CMD_HOOK_PLACES_MAX  256
 #define CMD_HOOK_PLACE_BYTES 32
@@ -327,13 +329,18 @@ struct cmd {
         struct {
             enum cmd_adjust what;
             struct slice budget;
-            bool credit; /* SPENT: less was spent; else more. RESOLVE: amount is known. */
+            /* SPENT: less was spent; else more. RESOLVE: amount is known. GRANT: it is positive.
+             * An OVERRIDE that ends: operators' grants stay. */
+            bool credit;
             /* SPENT: by how much; OVERRIDE: the limit until then; RESOLVE: what was spent of it. */
             i128 amount;
-            int64_t until_ms; /* OVERRIDE; 0: none any more. */
+            int64_t until_ms; /* OVERRIDE; 0: none any more. GRANT; 0: with the window. */
             struct slice key; /* The same key again answers as the first time. */
             struct slice reason, who;
-            struct slice node;    /* RESOLVE, SETTLE: whose presumed credit. */
+            union {
+                struct slice node; /* RESOLVE, SETTLE: whose presumed credit. */
+                struct slice to;   /* TRANSFER: the budget that gets the amount. */
+            };
             enum cmd_spent spent; /* SETTLE */
             struct cmd_import *imports;
             size_t n_imports;

@@ -259,7 +259,7 @@ static void cmd_read_adjust(struct cmd_cursor *c, struct cmd *ret)
     size_t fields = cmd_array(c, 8);
     uint32_t what = cmd_u32(c), spent;
 
-    c->bad = c->bad || what < CMD_ADJUST_SPENT || what > CMD_ADJUST_INVOICE;
+    c->bad = c->bad || what < CMD_ADJUST_SPENT || what > CMD_ADJUST_TRANSFER;
     ret->adjust.what = c->bad ? CMD_ADJUST_SPENT : (enum cmd_adjust)what;
     ret->adjust.budget = cmd_text(c, NAME_BYTES_MAX);
     ret->adjust.credit = cmd_bool(c);
@@ -272,6 +272,8 @@ static void cmd_read_adjust(struct cmd_cursor *c, struct cmd *ret)
     if (fields > 8) {
         ret->adjust.node = cmd_text(c, NAME_BYTES_MAX);
     }
+    c->bad = c->bad || (what == CMD_ADJUST_TRANSFER &&
+                        (ret->adjust.credit || ret->adjust.until_ms != 0 || ret->adjust.to.n == 0));
     spent = fields > 9 && what == CMD_ADJUST_SETTLE ? cmd_u32(c) : 0;
     c->bad = c->bad || spent > CMD_SPENT_ALL;
     ret->adjust.spent = c->bad ? CMD_SPENT_ACTIVE : (enum cmd_spent)spent;

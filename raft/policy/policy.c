@@ -597,6 +597,9 @@ static void policy_tell_changes(struct policy *p, const struct cmd *c, uint64_t 
 
         arena_init(&a, NULL);
         policy_tell_budget(p, c->adjust.budget, now_ms);
+        if (c->adjust.what == CMD_ADJUST_TRANSFER) {
+            policy_tell_budget(p, c->adjust.to, now_ms);
+        }
         for (size_t i = 0; i < c->adjust.n_imports; i++) {
             const struct cmd_import *it = &c->adjust.imports[i];
             policy_tell_budget(

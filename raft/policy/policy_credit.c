@@ -58,9 +58,14 @@ static void policy_credit_tell_all(struct policy *p)
 void policy_credit_applied(struct policy *p, const struct cmd *c, const struct fsm_result *r,
                            uint64_t now_ms)
 {
+    struct account_view v;
     struct credit_cmd cmd;
 
-    if (!p->is_ready || credit_cmd_read(c->credit, &cmd) != 0) {
+    if (p->is_ready && c->type == CMD_ADJUST && r->status == Q_EAGAIN &&
+        fsm_account_by_budget(p->f, c->adjust.budget, &v) == 0) {
+        policy_credit_recall(p, v.acct, now_ms); /* A transfer waits for leases like a refund. */
+    }
+    if (!p->is_ready || c->type != CMD_CREDIT || credit_cmd_read(c->credit, &cmd) != 0) {
         return;
     }
     if (cmd.op == CREDIT_OP_BOOK) {

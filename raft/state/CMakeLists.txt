@@ -1,5 +1,5 @@
 q_library(raft_state
-  PARTS approvals changes conditions credit doubt each forecast incidents levels lost months people pool quotas time totals
+  PARTS approvals changes conditions credit doubt each forecast incidents levels lost months people plan pool quotas time totals
   SOURCES
     account_policy.c breaker.c fsm.c fsm_audit.c fsm_audit_backlog.c fsm_authored.c fsm_changes.c fsm_child.c
     fsm_child_pay.c fsm_item.c fsm_member.c fsm_resource.c fsm_result.c fsm_route.c fsm_snapshot.c ledger.c
@@ -32,6 +32,7 @@ q_library(raft_state
     people/fsm_person.c people/fsm_scim.c people/fsm_token.c people/offboard.c people/people_alias.c people/people_fold.c
     people/people_identify.c people/people_import.c people/people_learn.c people/people_name.c people/people_record.c
     people/people_rename.c people/people_scim.c people/owner.c people/provenance.c people/ended_secrets.c
+    plan/ledger_grant.c plan/ledger_grant_record.c plan/ledger_plan.c plan/ledger_plan_edit.c
     pool/ledger_pool.c pool/pool_record.c pool/fsm_pool.c
     quotas/fsm_memory.c quotas/fsm_quota.c quotas/fsm_quota_room.c quotas/team_since.c
     time/fsm_resource_rewind.c time/fsm_time.c time/ledger_rewind.c

@@ -30,6 +30,7 @@
 #include "raft/state/mcp/mcp_sessions.h"
 #include "raft/state/months/month.h"
 #include "raft/state/people/ended_secrets.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/pool/ledger_pool.h"
 #include "raft/state/time/fsm_time.h"
 #include "raft/state/totals/totals.h"
@@ -81,6 +82,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_T_ENDED_SECRET] = {"ended secret", 175, 0, ended_secrets_bind, 0},
     [FSM_T_LOST] = {"failed nodes", 176, 0, lost_bind, 0},
     [FSM_T_LOAN] = {"loan", 179, 0, ledger_pool_bind, 0},
+    [FSM_T_GRANT] = {"grant", 177, 0, ledger_grant_bind, 0},
     [FSM_T_INCIDENT] = {"incident", 180, 0, incident_bind, 0},
     [FSM_T_TOTAL] = {"totals of users", 190, 0, NULL, 0},
     [FSM_T_TOTAL_META] = {"index of totals", 191, 0, NULL, 0},
@@ -532,6 +534,11 @@ int fsm_account_alone(const struct fsm *f, uint64_t acct, struct account_view *r
     if (!ledger_account(f, acct, &a)) {
         return Q_ENOTFOUND;
     }
+    if (ledger_has_plan(&a) || a.ovr_until_ms > 0 || a.cur.terms.carry > 0) {
+        struct ledger_grants grants;
+
+        ledger_plan_peek(f, &a, &grants);
+    }
     w = a.cur;
     holds = ledger_raise_limit(f, &a);
     if (f->s.now_ms >= w.end_ms && ledger_window_now(f, &a, &wid, &end_ms)) {
@@ -548,7 +555,11 @@ int fsm_account_alone(const struct fsm *f, uint64_t acct, struct account_view *r
                                  .live = a.live,
                                  .pending = w.end_ms == LEDGER_PENDING,
                                  .wid = w.wid,
-                                 .limit = holds.limit,
+                                 .limit = ledger_amount(holds.limit, &w.terms),
+                                 .stated = holds.limit,
+                                 .terms = w.terms,
+                                 .cuts = a.plan.cuts,
+                                 .changes_at_ms = a.plan.next_ms,
                                  .base = a.base,
                                  .override_until_ms = holds.until_ms,
                                  .posted = w.posted,

@@ -14,6 +14,7 @@
 #include "raft/command/spec.h"
 #include "raft/state/breaker.h"
 #include "raft/state/permit.h"
+#include "raft/state/plan/ledger_terms.h"
 #include "raft/table/chain.h"
 
 struct fsm;
@@ -129,9 +130,13 @@ struct account_view { /* A budget's ledger account. */
     i128 doubt;                /* Of that: what is no cost, but might have been billed. */
     i128 base;                 /* The limit that the budget states, */
     int64_t override_until_ms; /* and until when another one holds; 0: none does. */
-    int64_t ends_at_ms;        /* 0: never */
-    int64_t resets_at_ms; /* When something of it is free again; 0: never, or nothing is used. */
-    i128 burn_ph;         /* Settled per hour of late, in its unit: see ledger_forecast.c. */
+    i128 stated;               /* That one, or else `base`. With `terms`, it makes up `limit`. */
+    struct ledger_terms terms;
+    i128 cuts;             /* The sizes of the negative grants among the terms. */
+    int64_t changes_at_ms; /* When a grant begins or ends next; 0: never. */
+    int64_t ends_at_ms;    /* 0: never */
+    int64_t resets_at_ms;  /* When something of it is free again; 0: never, or nothing is used. */
+    i128 burn_ph;          /* Settled per hour of late, in its unit: see ledger_forecast.c. */
     bool is_pool;
     struct account_loan loan;
 };
@@ -158,7 +163,7 @@ struct slice fsm_each_past(struct slice child, char out[NAME_BYTES_MAX + 1]);
 const struct table *fsm_budget_requests(const struct fsm *f);
 /* Nothing is out of the account of such a one, or it has gone: that number is never used again. */
 bool fsm_account_rests(const struct fsm *f, uint64_t acct);
-enum audit_what { AUDIT_SPENT = 1, AUDIT_OVERRIDE = 2, AUDIT_RESOLVE = 3 };
+enum audit_what { AUDIT_SPENT = 1, AUDIT_OVERRIDE, AUDIT_RESOLVE, AUDIT_GRANT, AUDIT_TRANSFER };
 struct audit_view { /* What an operator did to a budget; the last LEDGER_AUDIT_MAX are kept. */
     uint64_t no;
     int64_t t_ms;
@@ -170,6 +175,8 @@ struct audit_view { /* What an operator did to a budget; the last LEDGER_AUDIT_M
     int64_t until_ms;
     struct slice key, reason, who;
 };
+const char *audit_action(const struct audit_view *a);
+i128 audit_signed_amount(const struct audit_view *a); /* A charge or a cut is negative. */
 /* The newest event that the webhook was told. False: there is no such webhook. */
 bool fsm_hook(const struct fsm *f, struct slice name, uint64_t *ret_told);
 /* The same for audit entries. False: the webhook does not get them. */

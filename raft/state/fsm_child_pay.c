@@ -483,6 +483,7 @@ int64_t fsm_child_review_ms(const struct fsm *f, const struct child *c)
         if (child_budget(f, p.budget, &v)) {
             first_ms = i128_min(first_ms, child_window_end_ms(f, &v));
             first_ms = v.override_until_ms > 0 ? i128_min(first_ms, v.override_until_ms) : first_ms;
+            first_ms = v.changes_at_ms > 0 ? i128_min(first_ms, v.changes_at_ms) : first_ms;
         }
     }
     return first_ms < FSM_TIME_MS_MAX ? (int64_t)first_ms : 0;

@@ -62,6 +62,7 @@ enum fsm_table {
     FSM_T_ENDED_SECRET, /* see people/ended_secrets.c */
     FSM_T_LOST,         /* see lost/lost.h */
     FSM_T_LOAN,         /* see pool/pool_record.c */
+    FSM_T_GRANT,        /* see plan/ledger_grant_record.c */
     /* Snapshots name a table by its position, so a new one goes here. */
     FSM_T_N_,
     FSM_X_REF = FSM_T_N_, /* kind u8, name 0, by-kind u8, by-name -> (a resource refers to it) */

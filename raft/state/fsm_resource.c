@@ -21,6 +21,7 @@
 #include "raft/state/people/ended_secrets.h"
 #include "raft/state/people/owner.h"
 #include "raft/state/people/provenance.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/pool/ledger_pool.h"
 #include "raft/state/quotas/team_since.h"
 #include "raft/state/usage_flat.h"
@@ -623,6 +624,9 @@ static void fsm_resource_commit(struct fsm *f, const struct cmd *c, const struct
             ledger_regroup_begin(f, op->name, &old, &specs[i].budget);
         }
         fsm_resource_effect(f, op, &specs[i]);
+        if (op->kind == KIND_BUDGET) {
+            ledger_plan_edited(f, c, op->name, &old, op->is_delete ? NULL : &specs[i].budget);
+        }
         teams_gone = teams_gone || (op->kind == KIND_TEAM && op->is_delete);
     }
     if (teams_gone) {

@@ -14,6 +14,7 @@
 #include "raft/state/ledger_import.h"
 #include "raft/state/ledger_loss.h"
 #include "raft/state/ledger_refusal.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/pool/ledger_pool.h"
 #include "raft/state/sums.h"
 #include "raft/state/time/fsm_time.h"
@@ -50,7 +51,7 @@ static void ledger_close_window(struct fsm *f, struct ledger_account *a,
 
 i128 ledger_limit(const struct fsm *f, const struct ledger_account *a)
 {
-    return ledger_raise_limit(f, a).limit;
+    return ledger_amount(ledger_raise_limit(f, a).limit, &a->cur.terms);
 }
 
 bool ledger_window_at(const struct fsm *f, const struct ledger_account *a, int64_t at_ms,
@@ -135,42 +136,73 @@ static void ledger_retire_window(struct fsm *f, struct ledger_account *a)
     }
 }
 
-/* Lazily too: from its end on the limit is again the one that the budget states. */
-static bool ledger_override_ends(const struct fsm *f, struct ledger_account *a)
+/* Lazily too: overrides, raises and grants begin and end. */
+static bool ledger_follow_limit(struct fsm *f, struct ledger_account *a)
 {
-    if (a->ovr_until_ms == 0 || f->s.now_ms < a->ovr_until_ms) {
+    const bool has_ended = a->ovr_until_ms != 0 && f->s.now_ms >= a->ovr_until_ms;
+
+    if (has_ended) {
+        a->ovr_limit = a->ovr_until_ms = 0;
+    }
+    if (a->plan.next_ms != 0 && f->s.now_ms >= a->plan.next_ms) {
+        ledger_plan_review(f, a, 0);
+    } else if (has_ended || (!a->prepaid && f->s.level >= EACH_LEVEL_RAISE &&
+                             spec_is_child(a->budget) && a->cur.limit != ledger_limit(f, a))) {
+        ledger_plan_limit(f, a, &a->cur);
+    } else {
         return false;
     }
-    a->ovr_until_ms = 0;
-    a->ovr_limit = 0;
-    a->cur.limit = a->base;
-    sums_settle_ceiling(&a->cur);
     return true;
+}
+
+static bool ledger_expire(struct fsm *f, struct ledger_account *a)
+{
+    const i128 posted = a->cur.posted;
+    const bool any = sums_expire(f, a);
+
+    if (a->plan.n_grants > 0 && a->cur.posted < posted) {
+        ledger_plan_review(f, a, posted - a->cur.posted);
+    }
+    ledger_event_rearm(a, &a->cur);
+    return any;
+}
+
+static void ledger_next_window(struct fsm *f, struct ledger_account *a, uint32_t wid,
+                               int64_t end_ms)
+{
+    const i128 carry = ledger_plan_close(f, a, wid);
+
+    ledger_retire_window(f, a);
+    a->cur = sums_empty_window(wid, end_ms, 0);
+    a->cur.terms.carry = carry;
+    if (a->ovr_until_ms <= f->s.now_ms) {
+        a->ovr_limit = a->ovr_until_ms = 0;
+    }
+    ledger_plan_review(f, a, 0);
 }
 
 /* Lazily, whenever an account is touched: no storm at midnight, idle spans cost nothing. A window
  * whose calendar has come to its end lasts on until the leader has made the list longer. */
 static bool ledger_roll(struct fsm *f, struct ledger_account *a)
 {
-    const bool is_repaired_now = sums_repair(f, a);
-    const bool has_followed = ledger_window_rule_follow(f, a);
-    bool changed = ledger_override_ends(f, a) || is_repaired_now || has_followed;
-    i128 limit = ledger_limit(f, a);
-    uint32_t wid, no;
-    int64_t end_ms;
+    bool changed = sums_repair(f, a), is_over;
+    uint32_t wid = 0, no;
+    int64_t end_ms = 0;
 
-    if (a->cur.limit != limit && !a->prepaid && f->s.level >= EACH_LEVEL_RAISE &&
-        spec_is_child(a->budget)) {
-        a->cur.limit = limit; /* A raise has begun or ended. */
-        sums_settle_ceiling(&a->cur);
+    changed = ledger_window_rule_follow(f, a) || changed;
+    if (ledger_plan_orphaned(f, a) > 0) {
+        ledger_plan_review(f, a, 0);
         changed = true;
     }
-    if (a->every == WINDOW_ROLLING) {
-        changed = sums_expire(f, a) || changed;
-        ledger_event_rearm(a, &a->cur);
-        return changed;
+    is_over = f->s.now_ms >= a->cur.end_ms && ledger_window_now(f, a, &wid, &end_ms);
+    /* A window that has ended keeps the limit that it had. */
+    if (!is_over || wid <= a->cur.wid || f->s.level < LEVEL_GRANTS) {
+        changed = ledger_follow_limit(f, a) || changed;
     }
-    if (f->s.now_ms < a->cur.end_ms || !ledger_window_now(f, a, &wid, &end_ms)) {
+    if (a->every == WINDOW_ROLLING) {
+        return ledger_expire(f, a) || changed;
+    }
+    if (!is_over) {
         return changed;
     }
     if (a->cur.end_ms == LEDGER_PENDING) {
@@ -180,10 +212,9 @@ static bool ledger_roll(struct fsm *f, struct ledger_account *a)
     if (wid <= a->cur.wid) { /* Its end is known now, or has moved. */
         a->cur.end_ms = end_ms;
         ledger_window_rule_resume(f, a);
-        return true;
+    } else {
+        ledger_next_window(f, a, wid, end_ms);
     }
-    ledger_retire_window(f, a);
-    a->cur = sums_empty_window(wid, end_ms, limit);
     return true;
 }
 
@@ -260,17 +291,22 @@ i128 ledger_room(struct fsm *f, const struct ledger_account *a, const struct led
     return child_tree_funds(fsm_children(f), a->id).avail;
 }
 
-/* An earlier window ends in the future only after the time was set back (ledger_rewind.c). */
-static void ledger_forward_late(struct fsm *f, struct ledger_at *at)
+static void ledger_put_and_find(struct fsm *f, struct ledger_at *at)
 {
     bool found;
 
+    ledger_account_put(f, &at->a);
+    found = ledger_account_find(f, at->a.id, &at->a, &at->place); /* Its name has moved. */
+    ASSERT(found);
+}
+
+/* An earlier window ends in the future only after the time was set back (ledger_rewind.c). */
+static void ledger_forward_late(struct fsm *f, struct ledger_at *at)
+{
     if (at->w.end_ms > f->s.now_ms && at->w.posted > 0 && fsm_rewound_ms(f) > 0 &&
         at->a.every != WINDOW_ROLLING) {
         ledger_carry_over(f, &at->a, &at->w);
-        ledger_account_put(f, &at->a);
-        found = ledger_account_find(f, at->a.id, &at->a, &at->place); /* Its name has moved. */
-        ASSERT(found);
+        ledger_put_and_find(f, at);
     }
 }
 
@@ -285,6 +321,9 @@ void ledger_save(struct fsm *f, struct ledger_at *at)
         ledger_doubt_follow(f, at);
     }
     sums_settle_ceiling(&at->w);
+    if (!at->is_cur && ledger_plan_late(f, &at->a, &at->w)) {
+        ledger_put_and_find(f, at);
+    }
     if (at->a.uncovered > 0) {
         credit_cover(f, at);
     }
@@ -551,7 +590,10 @@ static void ledger_budget_change(struct fsm *f, struct slice name, const struct 
     }
     if (id == 0) {
         ledger_account_new(f, name, b);
-        return;
+        if (b->rollover == 0 && b->n_grants == 0) {
+            return;
+        }
+        id = f->s.acct_next;
     }
     if (fate == LEDGER_FATE_CARRIED) {
         fsm_child_review_budget(f, name); /* Its payments get the date that its spending gets. */
@@ -574,7 +616,7 @@ static void ledger_budget_change(struct fsm *f, struct slice name, const struct 
                             always_carries ? LEDGER_FATE_CARRIED : fate);
     }
     at.w = at.a.cur;
-    at.w.limit = ledger_limit(f, &at.a);
+    ledger_plan_declare(f, &at, b);
     ledger_save(f, &at);
     fsm_child_review_budget(f, name);
 }
@@ -644,6 +686,7 @@ void ledger_forget(struct fsm *f, const struct ledger_account *a)
         ledger_lease_remove(f, &l);
     }
     ledger_bucket_drop(f, id);
+    ledger_grants_forget(f, id, 0);
     ledger_calendar_leave(f, a->cal);
     k = fsm_key(f);
     record_key_u64(k, id);
@@ -693,8 +736,8 @@ static void ledger_sweep_account(struct fsm *f, uint64_t acct)
         (void)ledger_open(f, acct, a.cur.wid, &at); /* Its spending belongs to the first window. */
         return;
     }
-    if (a.live || (a.cur.end_ms > f->s.now_ms && ledger_keeps_override(f, &a)) ||
-        ledger_has_skipped(f, &a)) {
+    if (a.live || ledger_plan_sweep(f, &a) ||
+        (a.cur.end_ms > f->s.now_ms && ledger_keeps_override(f, &a)) || ledger_has_skipped(f, &a)) {
         return;
     }
     if (a.every == WINDOW_ROLLING && ledger_open(f, acct, a.cur.wid, &at)) {

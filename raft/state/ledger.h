@@ -50,6 +50,9 @@ struct ledger_window {
     uint8_t marks;     /* ledger_event.c: thresholds that were told, bit by bit; */
     uint8_t over_bits; /* and how long a number the overrun was when it was last told. */
 
+    struct ledger_terms terms;   /* They are a part of `limit`. */
+    struct ledger_passed passed; /* Once it has ended. */
+
     /* The current window's last refusal (ledger_refusal.h), or 0. */
     int64_t refused_ms;
     i128 refused_left; /* It holds while no more than this is left. */
@@ -92,6 +95,7 @@ struct ledger_account {
     struct ledger_dates dates;
     struct doubt_notes doubts;
     int64_t waited_ms; /* When a request last waited for reserved money (ledger_refusal.h). */
+    struct ledger_plan plan;
     struct ledger_window cur;
 };
 struct ledger_lease {
@@ -155,6 +159,7 @@ bool ledger_account_next(const struct fsm *f, struct ledger_account *at);
 void ledger_account_put(struct fsm *f, const struct ledger_account *a);
 void ledger_window_put(struct fsm *f, uint64_t acct, const struct ledger_window *w);
 void ledger_history_put(struct fsm *f, uint64_t acct, const struct ledger_window *w);
+bool ledger_history_has(struct fsm *f, uint64_t acct, uint32_t wid);
 /* The account at its place (table_find_at()), for a put that follows. */
 bool ledger_account_find(const struct fsm *f, uint64_t acct, struct ledger_account *ret,
                          struct table_place *place);
@@ -229,7 +234,7 @@ bool ledger_window_at(const struct fsm *f, const struct ledger_account *a, int64
 /* Moves what is posted in one account's present window to another's, if both exist. */
 void ledger_move_spent(struct fsm *f, uint64_t from, uint64_t to);
 
-/* The limit that holds now. */
+/* What the stored window of @a may spend now. */
 i128 ledger_limit(const struct fsm *f, const struct ledger_account *a);
 
 /* ledger_adjust.c: corrections and exceptions by operators, and the record of them. */

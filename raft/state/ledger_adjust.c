@@ -4,6 +4,7 @@
  *             says less: at most to nothing) or more (truth is truth: beyond the limit it is
  *             overrun)
  *   OVERRIDE  another limit holds until a time of the ledger
+ *   GRANT     more or less may be spent until then, and TRANSFER (plan/ledger_grant.c)
  *   RESOLVE   what is presumed of a node that is gone: so much of it was spent, by the provider's
  *             records, and the rest is free again; or all of it was. Without a node: the same of
  *             estimates and doubt
@@ -24,6 +25,7 @@
 #include "raft/state/fsm_annotation.h"
 #include "raft/state/ledger_import.h"
 #include "raft/state/ledger_loss.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/pool/ledger_pool.h"
 #include "raft/state/quotas/fsm_quota.h"
 #include "raft/state/sums.h"
@@ -48,12 +50,25 @@ int ledger_audit_bind(void *head, struct slice key, struct slice value)
     a->key = record_text(&v);
     a->reason = record_text(&v);
     a->who = record_text(&v);
-    if (what < AUDIT_SPENT || what > AUDIT_RESOLVE || unit >= UNIT_N_ || record_end(&k) != 0) {
+    if (what < AUDIT_SPENT || what > AUDIT_TRANSFER || unit >= UNIT_N_ || record_end(&k) != 0) {
         return Q_EPROTO;
     }
     a->what = (enum audit_what)what;
     a->unit = (enum unit)unit;
     return record_end(&v);
+}
+
+const char *audit_action(const struct audit_view *a)
+{
+    static const char *const names[] = {"", "adjust", "override", "resolve", "grant", "transfer"};
+
+    return a->what == AUDIT_OVERRIDE && a->until_ms == 0 ? "override_ended" : names[a->what];
+}
+
+i128 audit_signed_amount(const struct audit_view *a)
+{
+    return a->credit || a->what == AUDIT_OVERRIDE || a->what == AUDIT_RESOLVE ? a->amount
+                                                                              : -a->amount;
 }
 
 static struct buf *audit_key(struct fsm *f, struct slice budget, struct slice key)
@@ -126,7 +141,22 @@ void ledger_audit_add(struct fsm *f, const struct audit_view *a)
 
 static enum audit_what adjust_recorded_as(const struct cmd *c)
 {
-    return c->adjust.what == CMD_ADJUST_DOUBT ? AUDIT_RESOLVE : (enum audit_what)c->adjust.what;
+    return c->adjust.what == CMD_ADJUST_DOUBT      ? AUDIT_RESOLVE
+           : c->adjust.what == CMD_ADJUST_GRANT    ? AUDIT_GRANT
+           : c->adjust.what == CMD_ADJUST_TRANSFER ? AUDIT_TRANSFER
+                                                   : (enum audit_what)c->adjust.what;
+}
+
+/* Whether the record @a has the end that @c asks for, and for a transfer the same receiver. */
+static bool adjust_has_same_end(const struct fsm *f, const struct cmd *c,
+                                const struct audit_view *a)
+{
+    struct audit_view next;
+
+    if (a->what == AUDIT_TRANSFER) {
+        return fsm_audit_next(f, a->no, &next) && slice_eq(next.budget, c->adjust.to);
+    }
+    return a->until_ms == c->adjust.until_ms || (a->what == AUDIT_GRANT && c->adjust.until_ms == 0);
 }
 
 /* Done already: true, and the result is that of the first time. */
@@ -152,7 +182,7 @@ static bool adjust_is_done(struct fsm *f, const struct cmd *c, struct fsm_result
     ASSERT(a != NULL);
     ret->revision = a->pub.no;
     if (a->pub.what != adjust_recorded_as(c) || a->pub.credit != c->adjust.credit ||
-        (a->pub.amount != amount && !any) || a->pub.until_ms != c->adjust.until_ms) {
+        (a->pub.amount != amount && !any) || !adjust_has_same_end(f, c, &a->pub)) {
         fsm_result_fail(ret, Q_ECONFLICT, "the key %.*s was used for another change",
                         SLICE_FMT(c->adjust.key));
     }
@@ -282,9 +312,10 @@ static void adjust_override(struct fsm *f, struct ledger_at *at, const struct cm
                         SLICE_FMT(c->adjust.budget));
         return;
     }
-    at->a.ovr_limit = c->adjust.until_ms != 0 ? c->adjust.amount : 0;
-    at->a.ovr_until_ms = c->adjust.until_ms;
-    at->w.limit = ledger_limit(f, &at->a);
+    ledger_override_set(f, at, c->adjust.amount, c->adjust.until_ms);
+    if (c->adjust.until_ms == 0 && !c->adjust.credit) {
+        ledger_grant_clear(f, at);
+    }
 }
 
 /* Earlier windows that still presume something of it: all of that was spent. */
@@ -384,12 +415,11 @@ static void adjust_side(struct jsonw *w, const char *side, enum unit unit,
 static void adjust_note(struct fsm *f, const struct cmd *c, const struct audit_view *a,
                         const struct ledger_window *was, const struct ledger_window *is)
 {
-    static const char *const what[] = {"", "adjust", "override", "resolve"};
     bool ended = a->what == AUDIT_OVERRIDE && a->until_ms == 0;
     char until[CIVIL_TEXT_BYTES];
     struct fsm_note n;
 
-    if (!fsm_note_begin(f, &n, c, ended ? "override_ended" : what[a->what], "budget", a->budget)) {
+    if (!fsm_note_begin(f, &n, c, audit_action(a), "budget", a->budget)) {
         return;
     }
     adjust_side(&n.w, "before", a->unit, was);
@@ -397,15 +427,18 @@ static void adjust_note(struct fsm *f, const struct cmd *c, const struct audit_v
     jsonw_kslice(&n.w, "budget", a->budget);
     jsonw_kstr(&n.w, "unit", unit_name(a->unit));
     if (!ended) {
-        adjust_amount(&n.w, "amount", a->unit,
-                      a->what == AUDIT_SPENT && !a->credit ? -a->amount : a->amount);
+        adjust_amount(&n.w, "amount", a->unit, audit_signed_amount(a));
     }
     if (a->until_ms > 0) {
         civil_text(a->until_ms, until);
         jsonw_kstr(&n.w, "until", until);
     }
     if (c->adjust.node.n > 0) {
-        jsonw_kslice(&n.w, "node", c->adjust.node);
+        jsonw_kslice(&n.w,
+                     a->what != AUDIT_TRANSFER ? "node"
+                     : a->credit               ? "from"
+                                               : "to",
+                     c->adjust.node);
     }
     jsonw_kslice(&n.w, "key", a->key);
     jsonw_kslice(&n.w, "reason", a->reason);
@@ -417,6 +450,50 @@ void ledger_adjust_record(struct fsm *f, const struct cmd *c, const struct audit
 {
     ledger_audit_add(f, a);
     adjust_note(f, c, a, was, is);
+}
+
+/* Gives the receiver of the transfer @c what the sender has just lost. */
+static void adjust_receive(struct fsm *f, const struct cmd *c, int64_t until_ms)
+{
+    struct fsm_result result = {.status = 0};
+    struct cmd other = *c;
+
+    other.adjust.budget = c->adjust.to;
+    other.adjust.to = c->adjust.budget;
+    other.adjust.credit = true;
+    other.adjust.until_ms = until_ms;
+    other.adjust.key = SLICE("");
+    ledger_adjust_apply(f, &other, &result);
+    ASSERT(result.status == 0);
+}
+
+/* Finds the account that @c changes. A grant counts from the limit that its budget has now. */
+static bool adjust_find(struct fsm *f, const struct cmd *c, struct ledger_account *a,
+                        struct fsm_result *ret)
+{
+    const enum audit_what what = adjust_recorded_as(c);
+    const bool grants = c->adjust.what == CMD_ADJUST_GRANT || c->adjust.what == CMD_ADJUST_TRANSFER;
+
+    if (grants) {
+        ledger_plan_follow_parent(f, c->adjust.budget);
+    }
+    if (c->adjust.what == CMD_ADJUST_TRANSFER) {
+        ledger_plan_follow_parent(f, c->adjust.to);
+    }
+    if (!ledger_account(f, ledger_budget_account(f, c->adjust.budget), a) ||
+        child_is_account(a->budget) ||
+        (!a->live && what != AUDIT_RESOLVE && !fsm_budget_rests(f, c->adjust.budget))) {
+        fsm_result_fail(ret, Q_ENOTFOUND, "budget %.*s does not exist",
+                        SLICE_FMT(c->adjust.budget));
+        return false;
+    }
+    if (a->prepaid && c->adjust.what != CMD_ADJUST_RESOLVE) {
+        fsm_result_fail(ret, Q_EINVAL,
+                        "budget %.*s is prepaid; change its balance with `quoratectl credit`",
+                        SLICE_FMT(c->adjust.budget));
+        return false;
+    }
+    return true;
 }
 
 void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
@@ -434,20 +511,8 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
     struct ledger_at at;
     struct cmd difference;
 
-    if (adjust_is_done(f, c, ret) || ledger_raise_apply(f, c, &audit, ret)) {
-        return;
-    }
-    if (!ledger_account(f, ledger_budget_account(f, c->adjust.budget), &a) ||
-        child_is_account(a.budget) ||
-        (!a.live && audit.what != AUDIT_RESOLVE && !fsm_budget_rests(f, c->adjust.budget))) {
-        fsm_result_fail(ret, Q_ENOTFOUND, "budget %.*s does not exist",
-                        SLICE_FMT(c->adjust.budget));
-        return;
-    }
-    if (a.prepaid && c->adjust.what != CMD_ADJUST_RESOLVE) {
-        fsm_result_fail(ret, Q_EINVAL,
-                        "budget %.*s is prepaid; change its balance with `quoratectl credit`",
-                        SLICE_FMT(c->adjust.budget));
+    if (adjust_is_done(f, c, ret) || ledger_raise_apply(f, c, &audit, ret) ||
+        !adjust_find(f, c, &a, ret)) {
         return;
     }
     fsm_child_review_budget(f, c->adjust.budget);
@@ -466,6 +531,8 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
         adjust_spent(f, &at, c, ret);
     } else if (c->adjust.what == CMD_ADJUST_OVERRIDE) {
         adjust_override(f, &at, c, ret);
+    } else if (audit.what == AUDIT_GRANT || audit.what == AUDIT_TRANSFER) {
+        audit.until_ms = ledger_grant_apply(f, &at, c, ret);
     } else if (c->adjust.what == CMD_ADJUST_DOUBT) {
         sums_free_doubt(f, &at, c->adjust.amount);
         audit.amount = 0;
@@ -480,8 +547,11 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
     ledger_save(f, &at);
     audit.unit = at.a.unit;
     ledger_adjust_record(f, c, &audit, &was, &at.w);
+    if (audit.what == AUDIT_TRANSFER && !audit.credit) {
+        adjust_receive(f, c, audit.until_ms);
+    }
     fsm_child_review_budget(f, c->adjust.budget);
-    ret->revision = f->s.audit_next;
+    ret->revision = f->s.audit_next - (audit.what == AUDIT_TRANSFER && !audit.credit);
 }
 
 /* --- jobs --- */
@@ -617,7 +687,7 @@ static void adjust_history(struct fsm *f, const struct job_hold *h)
     if (found != NULL) {
         struct ledger_window w = *found;
         sums_amend(f, &w, h->back);
-        ledger_history_put(f, h->account.id, &w);
+        ledger_history_amend(f, h->account.id, &w);
         ledger_pool_amend(f, h->account.id, &w);
     }
 }

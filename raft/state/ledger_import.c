@@ -9,6 +9,8 @@
 #include "raft/state/ledger_import.h"
 
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/each/ledger_raise.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/quotas/quota_keys.h"
 #include "raft/state/sums.h"
 
@@ -54,6 +56,16 @@ void ledger_import_forget(struct fsm *f, struct slice budget)
     const struct quota_key k = fsm_quota_key(QUOTA_KEY_IMPORT, 0, budget);
 
     (void)table_remove(&f->tables[FSM_T_QUOTA], quota_key_slice(&k));
+}
+
+void ledger_import_forget_limit(struct fsm *f, struct slice budget)
+{
+    struct import_mark m;
+
+    if (import_mark_get(f, budget, &m)) {
+        m.limit = 0;
+        import_mark_put(f, budget, &m);
+    }
 }
 
 i128 ledger_import_highest(const struct fsm *f, const struct cmd_import *it, struct arena *a)
@@ -123,17 +135,15 @@ static i128 import_charge(struct fsm *f, struct ledger_at *at, struct import_mar
 }
 
 /* Once an operator has set or cleared the override, an import can only lower it. */
-static void import_override(const struct fsm *f, struct ledger_at *at, struct import_mark *m,
-                            i128 limit)
+static void import_override(struct fsm *f, struct ledger_at *at, struct import_mark *m, i128 limit)
 {
     const bool is_imported = at->a.ovr_until_ms == FSM_TIME_MS_MAX;
     const bool is_untouched = at->a.ovr_until_ms == 0 && m->limit == 0;
 
     if (is_imported || is_untouched ||
-        (limit != m->limit && (limit > 0 ? limit : at->a.base) < at->w.limit)) {
-        at->a.ovr_limit = limit;
-        at->a.ovr_until_ms = limit > 0 ? FSM_TIME_MS_MAX : 0;
-        at->w.limit = ledger_limit(f, &at->a);
+        (limit != m->limit &&
+         (limit > 0 ? limit : at->a.base) < ledger_raise_limit(f, &at->a).limit)) {
+        ledger_override_set(f, at, limit, limit > 0 ? FSM_TIME_MS_MAX : 0);
     }
     m->limit = limit;
 }

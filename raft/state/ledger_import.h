@@ -17,5 +17,7 @@ i128 ledger_import_highest(const struct fsm *f, const struct cmd_import *it, str
 /* Whether the account of an idle value must outlast its window for the sake of an import. */
 bool ledger_import_keeps(const struct fsm *f, struct slice budget);
 void ledger_import_forget(struct fsm *f, struct slice budget);
+/* Its override has ended with its budget, so an import may set one again. */
+void ledger_import_forget_limit(struct fsm *f, struct slice budget);
 
 #endif /* RAFT_STATE_LEDGER_IMPORT_H_ */

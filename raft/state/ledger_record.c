@@ -8,17 +8,43 @@
 
 /* --- windows --- */
 
+static void ledger_window_add_plan(struct buf *b, const struct ledger_window *w)
+{
+    const i128 fields[] = {w->terms.carry,      w->terms.grants,   w->passed.own,
+                           w->passed.unused,    w->passed.covered, w->passed.drawn,
+                           w->passed.has_grants};
+    char bytes[ARRAY_LEN(fields) * RECORD_VAR_BYTES], *at = bytes;
+
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+        at = record_put_signed(at, fields[i]);
+    }
+    buf_add(b, bytes, (size_t)(at - bytes));
+}
+
+static i128 ledger_term_read(struct record_reader *r, i128 least)
+{
+    const i128 v = record_signed(r);
+
+    r->bad = r->bad || v < least || v > LEDGER_AMOUNT_MAX;
+    return r->bad ? 0 : v;
+}
+
 /* Below LEDGER_LEVEL_SUMS, an earlier window keeps only its doubt, and no estimates. */
 static void ledger_window_add_doubt(const struct fsm *f, struct buf *b,
                                     const struct ledger_window *w)
 {
+    const bool has_plan =
+        w->terms.carry > 0 || w->terms.grants != 0 || w->passed.own > 0 || w->passed.has_grants;
     const bool has_estimates = w->unsure > w->doubt && f->s.level >= LEDGER_LEVEL_SUMS;
 
-    if (w->doubt > 0 || has_estimates) {
+    if (w->doubt > 0 || has_estimates || has_plan) {
         record_add_i128(b, w->doubt);
     }
-    if (has_estimates) {
+    if (has_estimates || has_plan) {
         record_add_i128(b, w->unsure);
+    }
+    if (has_plan) {
+        ledger_window_add_plan(b, w);
     }
 }
 
@@ -26,6 +52,17 @@ static void ledger_window_read_doubt(struct record_reader *r, struct ledger_wind
 {
     w->doubt = r->rest.n > 0 ? record_amount(r) : 0;
     w->unsure = r->rest.n > 0 ? record_amount(r) : w->doubt;
+    w->terms = (struct ledger_terms){.carry = 0};
+    w->passed = (struct ledger_passed){.own = 0};
+    if (r->rest.n > 0) {
+        w->terms.carry = ledger_term_read(r, 0);
+        w->terms.grants = ledger_term_read(r, -LEDGER_AMOUNT_MAX);
+        w->passed.own = ledger_term_read(r, 0);
+        w->passed.unused = ledger_term_read(r, 0);
+        w->passed.covered = ledger_term_read(r, -LEDGER_AMOUNT_MAX);
+        w->passed.drawn = ledger_term_read(r, 0);
+        w->passed.has_grants = ledger_term_read(r, 0) != 0;
+    }
 }
 
 static void ledger_window_add(const struct fsm *f, struct buf *b, const struct ledger_window *w)
@@ -110,6 +147,12 @@ void ledger_history_put(struct fsm *f, uint64_t acct, const struct ledger_window
     fsm_put(f, FSM_T_HISTORY);
 }
 
+bool ledger_history_has(struct fsm *f, uint64_t acct, uint32_t wid)
+{
+    ledger_window_key(f, acct, wid);
+    return table_get(&f->tables[FSM_T_HISTORY], buf_slice(&f->key)) != NULL;
+}
+
 static bool ledger_is_of(const struct table_rec *rec, uint64_t acct)
 {
     struct record_reader k;
@@ -153,7 +196,7 @@ void ledger_bucket_read_sums(struct record_reader *v, struct ledger_bucket *b)
  * budget states it takes none. */
 #define LEDGER_ACCOUNT_BYTES_MAX                                                                   \
     (11 + UINT8_MAX + SPEC_ALERTS_MAX +                                                            \
-     (45 + 2 * LEDGER_REFUNDS_MAX + 2 * LEDGER_DATES_MAX + 3 * DOUBT_MONTHS_MAX + FORECAST_DAYS) * \
+     (54 + 2 * LEDGER_REFUNDS_MAX + 2 * LEDGER_DATES_MAX + 3 * DOUBT_MONTHS_MAX + FORECAST_DAYS) * \
          RECORD_VAR_BYTES)
 /* Doubt follows this byte, where the fields of a prepaid account begin with 0 or 1. */
 #define LEDGER_DOUBT_MARK 2
@@ -163,6 +206,7 @@ void ledger_bucket_read_sums(struct record_reader *v, struct ledger_bucket *b)
 #define LEDGER_SUMS_MARK  6 /* The same for a repaired account and its refunds, before the doubt. */
 #define LEDGER_DATES_MARK 7 /* The same for the dates, which follow the refunds. */
 #define LEDGER_NOTES_MARK 8 /* The same for the notes on doubt and waits, which follow the dates. */
+#define LEDGER_PLAN_MARK  9 /* The same for grants and rollover, which follow the notes. */
 
 static int64_t ledger_time_read(struct record_reader *v)
 {
@@ -170,6 +214,38 @@ static int64_t ledger_time_read(struct record_reader *v)
 
     v->bad = v->bad || ms > FSM_TIME_MS_MAX;
     return (int64_t)ms;
+}
+
+static void ledger_plan_read(struct record_reader *v, struct ledger_account *a)
+{
+    a->plan = (struct ledger_plan){.n_grants = 0};
+    a->cur.terms = (struct ledger_terms){.carry = 0};
+    a->cur.passed = (struct ledger_passed){.own = 0};
+    if (v->rest.n > 0 && v->rest.p[0] == LEDGER_PLAN_MARK) {
+        (void)record_u8(v);
+        a->cur.terms.carry = ledger_term_read(v, 0);
+        a->cur.terms.grants = ledger_term_read(v, -LEDGER_AMOUNT_MAX);
+        a->plan.rollover = ledger_term_read(v, 0);
+        a->plan.stated = ledger_term_read(v, 0);
+        a->plan.cuts = ledger_term_read(v, 0);
+        a->plan.next_ms = ledger_time_read(v);
+        a->plan.revision = record_var(v);
+        a->plan.n_grants = record_u8(v);
+    }
+}
+
+static char *ledger_plan_put(char *at, const struct ledger_account *a)
+{
+    *at++ = LEDGER_PLAN_MARK;
+    at = record_put_signed(at, a->cur.terms.carry);
+    at = record_put_signed(at, a->cur.terms.grants);
+    at = record_put_signed(at, a->plan.rollover);
+    at = record_put_signed(at, a->plan.stated);
+    at = record_put_signed(at, a->plan.cuts);
+    at = record_put_var(at, (uint64_t)a->plan.next_ms);
+    at = record_put_var(at, a->plan.revision);
+    *at++ = (char)a->plan.n_grants;
+    return at;
 }
 
 static void ledger_notes_read(struct record_reader *v, struct ledger_account *a)
@@ -369,6 +445,7 @@ static void ledger_account_read(struct record_reader *k, struct record_reader *v
     ledger_repaired_read(v, a);
     ledger_dates_read(v, &a->dates);
     ledger_notes_read(v, a);
+    ledger_plan_read(v, a);
     w->doubt = 0;
     if (v->rest.n > 0 && v->rest.p[0] == LEDGER_DOUBT_MARK) {
         (void)record_u8(v);
@@ -469,8 +546,10 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
         a->dates.n > 0 || a->dates.awaits_calendar || a->dates.undated > 0 || a->dates.left_out > 0;
     const bool has_notes = a->waited_ms > 0 || a->doubts.is_announced || a->doubts.ignored > 0 ||
                            a->doubts.n_months > 0;
-    const bool has_more =
-        has_trend || a->prepaid || w->refused_ms > 0 || has_repair || has_dates || has_notes;
+    const bool has_plan =
+        a->plan.rollover > 0 || a->plan.n_grants > 0 || a->plan.revision > 0 || w->terms.carry > 0;
+    const bool has_more = has_plan || has_trend || a->prepaid || w->refused_ms > 0 || has_repair ||
+                          has_dates || has_notes;
 
     ASSERT(a->budget.n <= UINT8_MAX && a->n_alerts <= SPEC_ALERTS_MAX && w->ceil >= w->limit);
     record_key_u64(fsm_key(f), a->id);
@@ -536,6 +615,7 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
     at = has_repair ? ledger_repaired_put(at, a, is_repaired) : at;
     at = has_dates ? ledger_dates_put(at, &a->dates) : at;
     at = has_notes ? ledger_notes_put(at, a) : at;
+    at = has_plan ? ledger_plan_put(at, a) : at;
     if (w->doubt > 0) {
         ASSERT(!a->prepaid && w->doubt <= w->unsure);
         *at++ = LEDGER_DOUBT_MARK;

@@ -72,9 +72,9 @@ static size_t history_add_window(const struct fsm *f, const struct ledger_window
 {
     return w->end_ms == LEDGER_PENDING || w->end_ms > f->s.now_ms
                ? n
-               : history_insert(
-                     list, n,
-                     (struct budget_period){w->end_ms, w->limit, w->posted, ledger_doubt(w)});
+               : history_insert(list, n,
+                                (struct budget_period){w->end_ms, w->limit, w->posted,
+                                                       ledger_doubt(w), w->terms});
 }
 
 size_t budget_history_windows(const struct fsm *f, const struct account_view *a,
@@ -104,9 +104,9 @@ size_t budget_history_buckets(const struct fsm *f, const struct account_view *a,
         const struct ledger_bucket *b = table_head(r);
         const int64_t end_ms = (b->no + 1) * length_ms;
         if (end_ms + a->rolling_ms > f->s.now_ms) {
-            n = history_insert(
-                ret, n,
-                (struct budget_period){end_ms, a->limit, b->posted, i128_min(b->doubt, b->posted)});
+            n = history_insert(ret, n,
+                               (struct budget_period){end_ms, a->limit, b->posted,
+                                                      i128_min(b->doubt, b->posted), a->terms});
         }
     }
     return n;

@@ -9,6 +9,7 @@
 struct budget_period {
     int64_t ends_at_ms;
     i128 limit, spent, doubt;
+    struct ledger_terms terms; /* They are a part of the limit. */
 };
 
 /* Returns when the current window began, or 0 if it has no start or that is not known yet. */

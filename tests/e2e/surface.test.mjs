@@ -328,7 +328,7 @@ test('status: limit, spent, held by node, burn and forecast, as a table, JSON an
   const table = (await ctl('budget', 'status', 'b')).split('\n');
   assert.match(table[0], /NAME +MODE +UNIT +WINDOW +LIMIT +SPENT +HELD +PRESUMED +LEFT +% +BURN\/H +EXHAUSTED AT +RESETS AT/);
   assert.match(table[1], /^b +hard +usd +once +1 +0\.02 .* 2 +0\.2\d+ /);
-  assert.match(table[3], /NODE +INCARNATION +GRANTED +SETTLED +RETURNED +HELD +PRESUMED/);
+  assert.match(table[3], /NODE +INCARNATION +LEASED +SETTLED +RETURNED +HELD +PRESUMED/);
   assert.equal(JSON.parse(await ctl('budget', 'status', 'b', '-o', 'json')).spent, '0.02');
   assert.match(await ctl('budget', 'status', 'b', '-o', 'yaml'), /^spent: .?0\.02/m);
   assert.deepEqual(JSON.parse(await ctl('budget', 'status', '-o', 'json')).map((x) => x.name), ['b', 'idle']);

@@ -443,7 +443,6 @@ static void advice_written(struct advice *a, const struct advice_change *c)
         }
     }
     advice_above(a, c);
-    advice_steps_taken(a, c);
     advice_labels_written(a, c);
     const char *clamp = advice_clamp(a->f, a->newest, c->ops, c->n, &a->arena);
     if (clamp != NULL) {

@@ -33,7 +33,6 @@ void advice_above(struct advice *a, const struct advice_change *c);
 void advice_alerts(struct advice *a, const struct advice_change *c);
 /* advice_brake.c */
 void advice_steps(struct advice *a, struct slice name, const char *cure);
-void advice_steps_taken(struct advice *a, const struct advice_change *c);
 /* advice_honors.c */
 void advice_honors(struct advice *a, const char *who, const struct spec_route *r);
 /* advice_labels.c */

@@ -1,7 +1,10 @@
 #include "node/admin/advice/advice_spending.h"
 
 #include "base/arena.h"
+#include "base/clock.h"
+#include "raft/state/each/ledger_raise.h"
 #include "raft/state/ledger_loss.h"
+#include "raft/usage/budget_history.h"
 
 #define SPENDING_WARNINGS_MAX 20
 #define SPENDING_VALUES_MAX   5000 /* For one change, because the raft loop reads them. */
@@ -104,6 +107,63 @@ static const char *spending_cure(struct slice name, const struct ledger_loss *lo
                         amount_text(loss->amount[fate], unit_decimals(loss->unit), digits));
 }
 
+static const char *spending_override_text(struct slice name, struct ledger_override o,
+                                          enum unit unit, bool ends, struct arena *a)
+{
+    char digits[AMOUNT_TEXT_BYTES], until[CIVIL_TEXT_BYTES];
+
+    civil_text(o.until_ms < FSM_TIME_MS_MAX ? o.until_ms : FSM_TIME_MS_MAX, until);
+    return arena_printf(a, "budget %.*s: its override of %s %s %s", SLICE_FMT(name),
+                        amount_text(o.limit, unit_decimals(unit), digits),
+                        unit == UNIT_USD ? "USD" : unit_name(unit),
+                        ends ? "ends with this change"
+                             : arena_printf(a,
+                                            "stays%s%s in place of the new limit; `quoratectl "
+                                            "budget override --clear` ends it",
+                                            o.until_ms < FSM_TIME_MS_MAX ? " until " : "",
+                                            o.until_ms < FSM_TIME_MS_MAX ? until : ""));
+}
+
+/* Adds what becomes of the overrides of a budget whose limit @op edits, or which it deletes. */
+static void spending_overrides(const struct fsm *f, const struct cmd_resource_op *op, size_t *room,
+                               const char **texts, size_t *n, struct arena *a)
+{
+    const bool is_new = fsm_level(f) >= LEVEL_GRANTS;
+    struct account_view v = {.acct = 0};
+    struct ledger_override whole;
+    struct ledger_account own;
+    struct slice prefix;
+    struct spec was, is;
+    struct resource old;
+
+    if (op->kind != KIND_BUDGET || spec_is_child(op->name) ||
+        !fsm_get(f, KIND_BUDGET, op->name, &old) || slice_eq(old.spec, op->spec) ||
+        spec_parse(KIND_BUDGET, op->name, old.spec, a, &was, NULL) != 0 ||
+        (op->is_delete
+             ? !is_new
+             : spec_parse(KIND_BUDGET, op->name, op->spec, a, &is, NULL) != 0 ||
+                   (is.budget.limit == was.budget.limit && !match_is_each_team(is.budget.each)))) {
+        return;
+    }
+    whole = ledger_raise_of(f, op->name, &was.budget);
+    if (whole.until_ms > 0 && (*n)++ < SPENDING_WARNINGS_MAX) {
+        const bool ends = op->is_delete ||
+                          (is_new && ledger_raise_ends(whole, was.budget.limit, is.budget.limit)) ||
+                          (was.budget.each.n > 0 && whole.limit <= is.budget.limit);
+
+        texts[*n - 1] = spending_override_text(op->name, whole, was.budget.unit, ends, a);
+    }
+    prefix = slice_str(arena_join(a, op->name, SLICE("/")));
+    for (; !op->is_delete && *room > 0 && budget_history_next(f, prefix, &v); (*room)--) {
+        if (v.override_until_ms > 0 && ledger_account(f, v.acct, &own) &&
+            own.ovr_until_ms > fsm_now_ms(f) && (*n)++ < SPENDING_WARNINGS_MAX) {
+            texts[*n - 1] = spending_override_text(
+                v.budget, (struct ledger_override){own.ovr_limit, own.ovr_until_ms}, v.unit, false,
+                a);
+        }
+    }
+}
+
 const char **advice_spending(const struct fsm *before, const struct advice_change *change,
                              struct arena *a)
 {
@@ -123,10 +183,14 @@ const char **advice_spending(const struct fsm *before, const struct advice_chang
             }
         }
     }
+    room = SPENDING_VALUES_MAX;
+    for (size_t i = 0; i < change->n; i++) {
+        spending_overrides(before, &change->ops[i], &room, texts, &n, a);
+    }
     if (n > SPENDING_WARNINGS_MAX) {
-        texts[SPENDING_WARNINGS_MAX] =
-            arena_printf(a, "only %d of %zu warnings about forgotten spending are shown",
-                         SPENDING_WARNINGS_MAX, n);
+        texts[SPENDING_WARNINGS_MAX] = arena_printf(
+            a, "only %d of %zu warnings about forgotten spending and overrides are shown",
+            SPENDING_WARNINGS_MAX, n);
     }
     return texts;
 }

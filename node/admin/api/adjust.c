@@ -3,6 +3,8 @@
  *   POST budgets/{name}/adjust    {"amount": "+50", "reason": "...", "key": "..."}
  *   POST budgets/{name}/override  {"limit": "500", "until": TIME, "reason": "...", "key": "..."}
  *                                 with "all": true, for all values of a budget with `each`
+ *   POST budgets/{name}/grant     {"amount": "+500", "until": TIME, "reason": "...", "key": "..."}
+ *   POST budgets/{name}/transfer  {"to": NAME, "amount": "500", "reason": "...", "key": "..."}
  *   POST budgets/{name}/resolve   {"node": "n2", "actual": "1.5", "reason": "...", "key": "..."}
  *                                 without a node: of what is unconfirmed
  *                                 {"doubt": "5.2", ...} frees up to that much doubt
@@ -21,9 +23,15 @@
 #include "raft/state/each/ledger_raise.h"
 #include "raft/state/ledger.h"
 
+#define TRANSFER_RETRY_MS 100
+#define TRANSFER_RETRIES  30
+
 struct adjustment {
+    struct call *call;
+    struct timer retry; /* Of a transfer, while the leader recalls leases. */
+    unsigned n_retries;
     enum cmd_adjust what;
-    struct slice budget, amount, key, reason, node; /* In the call's arena. */
+    struct slice budget, amount, key, reason, node, to; /* In the call's arena. */
     int64_t until_ms;
     bool is_for_all; /* It raises all values of a budget with `each`. */
     bool is_settled; /* Nothing was presumed of @node when the command was submitted. */
@@ -32,9 +40,17 @@ struct adjustment {
 static void adjust_done(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
-    const struct adjustment *a = CALL_STATE(c, adjustment);
+    struct adjustment *a = CALL_STATE(c, adjustment);
     struct jsonw w;
 
+    if (s->result.status == Q_EAGAIN && a->what == CMD_ADJUST_TRANSFER) {
+        if (a->n_retries++ < TRANSFER_RETRIES) {
+            timer_start(&a->retry, TRANSFER_RETRY_MS);
+        } else {
+            call_error(c, 409, "budget_reserved", "%s", s->result.err.text);
+        }
+        return;
+    }
     /* The state machine says that the amount is too large. It decides all the same, because a
      * repeated key must succeed. */
     if (s->result.status == Q_EINVAL && a->is_settled &&
@@ -75,11 +91,25 @@ bool adjust_amount(struct slice text, enum unit u, bool *ret_credit, i128 *ret)
            *ret >= 0;
 }
 
-static bool adjust_wants_amount(const struct adjustment *a)
+/* Returns false if the call cannot go on. */
+static bool adjust_read_amount(struct call *c, const struct adjustment *a, enum unit unit,
+                               struct cmd *cmd)
 {
-    return a->what == CMD_ADJUST_SPENT || a->what == CMD_ADJUST_DOUBT ||
-           (a->what == CMD_ADJUST_OVERRIDE && a->until_ms != 0) ||
-           (a->what == CMD_ADJUST_RESOLVE && a->amount.n > 0);
+    const bool is_signed = a->what == CMD_ADJUST_SPENT || a->what == CMD_ADJUST_GRANT;
+    const bool moves = a->what == CMD_ADJUST_GRANT || a->what == CMD_ADJUST_TRANSFER;
+
+    if (a->what == CMD_ADJUST_OVERRIDE ? a->until_ms == 0
+                                       : a->what == CMD_ADJUST_RESOLVE && a->amount.n == 0) {
+        return true;
+    }
+    if (!adjust_amount(a->amount, unit, &cmd->adjust.credit, &cmd->adjust.amount) ||
+        (!is_signed && !cmd->adjust.credit) || (moves && cmd->adjust.amount == 0)) {
+        call_error(c, 400, "invalid_request", "Expected an amount in %s such as \"%s\".",
+                   unit_name(unit), is_signed ? "+50" : "50");
+        return false;
+    }
+    cmd->adjust.credit = cmd->adjust.credit && a->what != CMD_ADJUST_TRANSFER;
+    return true;
 }
 
 /* Gives the account, or only the unit for all values. Returns false if the call cannot go on. */
@@ -114,14 +144,17 @@ static void adjust_run(struct call *c)
     struct cmd cmd = {.type = CMD_ADJUST};
     struct account_view v;
 
-    if (!adjust_find(c, a, &v)) {
+    if ((a->what == CMD_ADJUST_GRANT || a->what == CMD_ADJUST_TRANSFER) &&
+        fsm_level(consensus_fsm(k)) < LEVEL_GRANTS) {
+        call_error(c, 409, "conflict",
+                   "Grants and transfers are available once all nodes have been upgraded.");
         return;
     }
-    if (adjust_wants_amount(a) &&
-        (!adjust_amount(a->amount, v.unit, &cmd.adjust.credit, &cmd.adjust.amount) ||
-         (a->what != CMD_ADJUST_SPENT && !cmd.adjust.credit))) {
-        call_error(c, 400, "invalid_request", "Expected an amount in %s such as \"%s\".",
-                   unit_name(v.unit), a->what == CMD_ADJUST_SPENT ? "+50" : "50");
+    if (a->what == CMD_ADJUST_TRANSFER && fsm_account_by_budget(consensus_fsm(k), a->to, &v) != 0) {
+        budgets_not_found(c, a->to);
+        return;
+    }
+    if (!adjust_find(c, a, &v) || !adjust_read_amount(c, a, v.unit, &cmd)) {
         return;
     }
     if (a->what == CMD_ADJUST_RESOLVE && a->node.n > 0) {
@@ -134,11 +167,26 @@ static void adjust_run(struct call *c)
     cmd.adjust.until_ms = a->until_ms;
     cmd.adjust.key = a->key;
     cmd.adjust.reason = a->reason;
-    cmd.adjust.node = a->node;
+    cmd.adjust.node = a->what == CMD_ADJUST_TRANSFER ? a->to : a->node;
     cmd.adjust.who = c->who;
     if (call_submit(c, &cmd, adjust_done) != 0) {
         call_error(c, 400, "invalid_request", "The change is too large.");
     }
+}
+
+static void adjust_on_retry(struct timer *t)
+{
+    adjust_run(CONTAINER_OF(t, struct adjustment, retry)->call);
+}
+
+static void adjust_start(struct call *c)
+{
+    struct adjustment *a = CALL_STATE(c, adjustment);
+
+    a->call = c;
+    a->to = fsm_each_read_name(consensus_fsm(c->api->cfg.consensus), a->to, &c->arena);
+    timer_init(&a->retry, c->api->cfg.finder->confirmer->loop, adjust_on_retry);
+    adjust_run(c);
 }
 
 /* Reads the body; false: refused. */
@@ -150,6 +198,7 @@ static bool adjust_read(struct call *c, struct adjustment *a, const char *amount
     a->key = call_member(c, "key");
     a->reason = call_member(c, "reason");
     a->node = call_member(c, "node");
+    a->to = call_member(c, "to");
     a->is_for_all = yyjson_is_true(yyjson_obj_get(c->input.body, "all"));
     if (a->reason.n == 0 || a->reason.n > CMD_REASON_BYTES_MAX || a->key.n > NAME_BYTES_MAX) {
         call_refuse(c, 400, "invalid_request",
@@ -159,6 +208,17 @@ static bool adjust_read(struct call *c, struct adjustment *a, const char *amount
     }
     if (a->what == CMD_ADJUST_RESOLVE && a->node.n > NAME_BYTES_MAX) {
         call_refuse(c, 400, "invalid_request", "node: no node has that name.");
+        return false;
+    }
+    if (a->what == CMD_ADJUST_TRANSFER && (a->to.n == 0 || a->to.n > NAME_BYTES_MAX)) {
+        call_refuse(c, 400, "invalid_request", "to: expected the name of a budget.");
+        return false;
+    }
+    if (a->what == CMD_ADJUST_OVERRIDE && a->amount.n > 0 &&
+        (a->amount.p[0] == '+' || a->amount.p[0] == '-')) {
+        call_refuse(c, 400, "invalid_request",
+                    "limit: expected the whole limit, without a sign. To add or take an amount, "
+                    "make a grant.");
         return false;
     }
     if (a->what == CMD_ADJUST_OVERRIDE && a->amount.n > 0 && until.n == 0) {
@@ -185,7 +245,7 @@ static void adjust_begin(struct call *c, enum cmd_adjust what, const char *amoun
     if (c->wanted.n > NAME_BYTES_MAX) {
         call_refuse(c, 404, "not_found", "Budget not found. `quoratectl get budgets` lists them.");
     } else if (adjust_read(c, a, amount)) {
-        call_to_raft(c, adjust_run, true);
+        call_to_raft(c, adjust_start, true);
     }
 }
 
@@ -194,10 +254,20 @@ void adjust_post(struct call *c)
     adjust_begin(c, CMD_ADJUST_SPENT, "amount");
 }
 
-/* Without `until` an override that holds is taken back. */
+/* Without `until`, the override and operators' grants end. */
 void adjust_override(struct call *c)
 {
     adjust_begin(c, CMD_ADJUST_OVERRIDE, "limit");
+}
+
+void adjust_grant(struct call *c)
+{
+    adjust_begin(c, CMD_ADJUST_GRANT, "amount");
+}
+
+void adjust_transfer(struct call *c)
+{
+    adjust_begin(c, CMD_ADJUST_TRANSFER, "amount");
 }
 
 void adjust_resolve(struct call *c)

@@ -52,11 +52,7 @@ static void applies_write_budget(const struct budget_report *report, const struc
         budgets_time(w, "resets_at", a->resets_at_ms);
     }
     if (r->is_shown && (r->has_account || !b->prepaid)) {
-        budgets_amount(w, "limit", a->limit, a->unit);
-    }
-    if (r->is_shown && a->override_until_ms > 0) {
-        budgets_amount(w, "stated_limit", a->base, a->unit);
-        budgets_time(w, "override_until", a->override_until_ms);
+        budgets_write_limit(a, w);
     }
     if (r->is_shown && r->has_account) {
         budgets_amount(w, "spent", a->posted, a->unit);

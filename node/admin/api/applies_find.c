@@ -96,7 +96,7 @@ static void applies_read_account(const struct applies *a, struct applies_rule *r
     struct account_view stored;
     bool is_stored = false;
 
-    r->account = (struct account_view){.unit = b->unit, .limit = b->limit};
+    r->account = (struct account_view){.unit = b->unit, .limit = b->limit, .stated = b->limit};
     if (r->each.n > 0 && !spec_is_child(r->name)) {
         r->account = ledger_raise_unused(f, r->name, b);
         return;

@@ -21,7 +21,6 @@
 
 static void audit_row(struct jsonw *w, const struct audit_view *a)
 {
-    static const char *const what[] = {"", "adjust", "override", "resolve"};
     char amount[AMOUNT_TEXT_BYTES], at[CIVIL_TEXT_BYTES];
     bool ended = a->what == AUDIT_OVERRIDE && a->until_ms == 0;
 
@@ -30,13 +29,12 @@ static void audit_row(struct jsonw *w, const struct audit_view *a)
     civil_text(a->t_ms, at);
     jsonw_kstr(w, "at", at);
     jsonw_kslice(w, "who", a->who);
-    jsonw_kstr(w, "what", ended ? "override_ended" : what[a->what]);
+    jsonw_kstr(w, "what", audit_action(a));
     jsonw_kstr(w, "kind", "budget");
     jsonw_kslice(w, "name", a->budget);
     jsonw_kslice(w, "budget", a->budget);
     jsonw_kstr(w, "unit", unit_name(a->unit));
-    (void)amount_text(a->what == AUDIT_SPENT && !a->credit ? -a->amount : a->amount,
-                      unit_decimals(a->unit), amount);
+    (void)amount_text(audit_signed_amount(a), unit_decimals(a->unit), amount);
     if (!ended) {
         jsonw_kstr(w, "amount", amount);
     }

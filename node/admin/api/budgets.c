@@ -17,6 +17,7 @@
 #include "raft/state/forecast/ledger_forecast.h"
 #include "raft/state/ledger.h"
 #include "raft/state/ledger_refusal.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/pool/ledger_pool.h"
 #include "raft/usage/budget_history.h"
 
@@ -284,13 +285,71 @@ static void budget_doubt_json(i128 doubt, i128 ignored, enum unit unit, struct j
     }
 }
 
-static void budget_limit_json(const struct account_view *a, struct jsonw *w)
+static void budget_terms_json(const struct ledger_terms *t, enum unit unit, struct jsonw *w)
+{
+    if (t->carry > 0) {
+        budgets_amount(w, "carry", t->carry, unit);
+    }
+    if (t->grants != 0) {
+        budgets_amount(w, "granted", t->grants, unit);
+    }
+}
+
+void budgets_write_limit(const struct account_view *a, struct jsonw *w)
 {
     budgets_amount(w, "limit", a->limit, a->unit);
-    if (a->override_until_ms > 0) {
+    if (a->override_until_ms > 0 || a->terms.carry > 0 || a->terms.grants != 0) {
         budgets_amount(w, "stated_limit", a->base, a->unit);
+    }
+    if (a->override_until_ms > 0) {
+        budgets_amount(w, "override", a->stated, a->unit);
         budgets_time(w, "override_until", a->override_until_ms);
     }
+    budget_terms_json(&a->terms, a->unit, w);
+}
+
+/* As in the audit log, a team reads no authors and reasons, and no other budget's name. */
+static void budget_grant_json(const struct call *c, const struct ledger_grant *g, enum unit unit,
+                              struct jsonw *w)
+{
+    static const char *const sources[] = {"operator", "transfer", "file"};
+    const int sign = g->is_cut ? -1 : 1;
+
+    jsonw_obj(w);
+    jsonw_kstr(w, "source", sources[g->source]);
+    if (g->name.n > 0 && (g->source == GRANT_FILE || c->within.n == 0)) {
+        jsonw_kslice(w, "name", g->name);
+    }
+    budgets_amount(w, "amount", sign * g->size, unit);
+    budgets_amount(w, "left", sign * ledger_grant_left(g), unit);
+    budgets_time(w, "from", g->from_ms);
+    budgets_time(w, "until", g->until_ms < FSM_TIME_MS_MAX ? g->until_ms : 0);
+    if (c->within.n == 0) {
+        jsonw_kslice(w, "who", g->who);
+        jsonw_kslice(w, "reason", g->reason);
+    }
+    jsonw_obj_end(w);
+}
+
+static void budget_plan_json(const struct budget_report *r, uint64_t acct, struct jsonw *w)
+{
+    struct ledger_account a;
+    struct ledger_grants all;
+
+    if (!ledger_account(r->fsm, acct, &a) || !ledger_has_plan(&a)) {
+        return;
+    }
+    ledger_plan_peek(r->fsm, &a, &all);
+    if (a.plan.rollover > 0) {
+        budgets_amount(w, "rollover_max", a.plan.rollover, a.unit);
+    }
+    jsonw_karr(w, "grants");
+    for (const struct ledger_grant *g = all.of; g < all.of + all.n; g++) {
+        if (ledger_grant_left(g) > 0 || (!g->is_revoked && g->until_ms > fsm_now_ms(r->fsm))) {
+            budget_grant_json(r->call, g, a.unit, w);
+        }
+    }
+    jsonw_arr_end(w);
 }
 
 /* What can still be borrowed reveals the pool's amounts, which are not a team admin's to see. */
@@ -329,7 +388,8 @@ static void budget_json(const struct budget_report *r, const struct account_view
         budget_credit_json(r, a->limit - a->posted - a->presumed, credit_pending_of(r->fsm, name),
                            w);
     }
-    budget_limit_json(a, w);
+    budgets_write_limit(a, w);
+    budget_plan_json(r, a->acct, w);
     budget_pool_json(r, a, w);
     budgets_amount(w, "spent", a->posted, a->unit);
     budgets_amount(w, "set_aside", fsm_child_aside_of(r->fsm, a), a->unit);
@@ -354,8 +414,10 @@ static void budget_json(const struct budget_report *r, const struct account_view
 /* The account of a value gets a new limit only when it is used again, or when its turn comes. */
 void budgets_follow(struct account_view *a, const struct spec_budget *spec)
 {
-    if (!match_is_each_team(spec->each)) {
-        a->limit = !a->prepaid && a->override_until_ms == 0 ? spec->limit : a->limit;
+    if (!match_is_each_team(spec->each) && !a->prepaid && a->override_until_ms == 0) {
+        a->base = a->stated = spec->limit;
+        a->terms.carry = i128_min(a->terms.carry, spec->rollover);
+        a->limit = ledger_amount(a->stated, &a->terms);
     }
 }
 
@@ -436,7 +498,8 @@ static int budget_value_compare(const void *x, const void *y)
 static bool budget_value_counts(const struct account_view *a, const struct spec_budget *spec)
 {
     return a->unit == spec->unit && a->prepaid == spec->prepaid &&
-           (a->live || a->prepaid || a->posted + a->presumed > 0 || a->override_until_ms > 0);
+           (a->live || a->prepaid || a->posted + a->presumed > 0 || a->override_until_ms > 0 ||
+            a->terms.carry > 0 || a->terms.grants != 0);
 }
 
 /* Starts on the values of @name that begin with @prefix. The summary's spec has been read. */
@@ -501,7 +564,7 @@ static void budget_summary_totals(const struct budget_report *r, const struct bu
                            credit_pending_of_budget(r->fsm, s->name), w);
     }
     budgets_amount(w, "presumed", b->prepaid ? totals.presumed : s->presumed, b->unit);
-    budget_limit_json(&unused, w);
+    budgets_write_limit(&unused, w);
     budgets_amount(w, "spent", b->prepaid ? totals.charges : s->spent, b->unit);
     budget_doubt_json(s->doubt, s->ignored, b->unit, w);
     jsonw_ku64(w, "values", b->prepaid ? totals.accounts : s->n);
@@ -696,6 +759,7 @@ static void budget_periods(struct jsonw *w, const char *key, const struct budget
         jsonw_obj(w);
         budgets_time(w, "ends_at", list[i].ends_at_ms);
         budgets_amount(w, "limit", list[i].limit, unit);
+        budget_terms_json(&list[i].terms, unit, w);
         budgets_amount(w, "spent", list[i].spent, unit);
         if (list[i].doubt > 0) {
             budgets_amount(w, "doubt", list[i].doubt, unit);
@@ -711,11 +775,11 @@ static void budget_change(const struct call *c, struct jsonw *w, const struct au
     jsonw_obj(w);
     budgets_time(w, "at", e->t_ms);
     jsonw_kstr(w, "action",
-               e->what == AUDIT_SPENT     ? (e->credit ? "refund" : "charge")
-               : e->what == AUDIT_RESOLVE ? "resolve"
-               : e->until_ms > 0          ? "override"
-                                          : "clear_override");
-    budgets_amount(w, "amount", e->amount, e->unit);
+               e->what == AUDIT_SPENT                          ? (e->credit ? "refund" : "charge")
+               : e->what == AUDIT_OVERRIDE && e->until_ms == 0 ? "clear_override"
+                                                               : audit_action(e));
+    budgets_amount(w, "amount", e->what == AUDIT_SPENT ? e->amount : audit_signed_amount(e),
+                   e->unit);
     budgets_time(w, "until", e->until_ms);
     if (c->within.n == 0) {
         jsonw_kslice(w, "who", e->who);

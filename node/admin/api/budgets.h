@@ -29,6 +29,8 @@ void budgets_report_begin(struct budget_report *r, struct call *c);
 void budgets_report_end(struct budget_report *r);
 void budgets_time(struct jsonw *w, const char *key, int64_t ms);
 void budgets_amount(struct jsonw *w, const char *key, i128 v, enum unit u);
+/* Writes what @a may spend, and what that is made of. */
+void budgets_write_limit(const struct account_view *a, struct jsonw *w);
 uint64_t budgets_percent(const struct account_view *a);
 bool budgets_is_refusing(const struct budget_report *r, const struct account_view *a);
 /* Writes that and its reason. @a is NULL for a budget that has no account yet. */

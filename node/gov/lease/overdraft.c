@@ -88,8 +88,13 @@ static bool overdraft_window(const struct gov *g, const struct account_view *v,
         return false;
     }
     ret->ends_in_ms = end_ms != 0 ? end_ms - now_ms : INT64_MAX;
-    ret->left = now_ms < v->override_until_ms ? v->limit : v->base;
-    ret->left -= ret->wid == v->wid ? v->posted + v->presumed : 0;
+    ret->left = now_ms < v->override_until_ms ? v->stated : v->base;
+    if (ret->wid == v->wid) { /* Only the ledger knows what carries, or outlasts a grant's end. */
+        const bool is_stale = v->changes_at_ms > 0 && now_ms >= v->changes_at_ms;
+        const struct ledger_terms terms = {v->terms.carry, is_stale ? -v->cuts : v->terms.grants};
+
+        ret->left = ledger_amount(ret->left, &terms) - v->posted - v->presumed;
+    }
     return ret->ends_in_ms > 0;
 }
 

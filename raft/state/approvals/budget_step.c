@@ -16,13 +16,14 @@ int64_t budget_step_end_ms(const struct account_view *a, int64_t now_ms)
 struct budget_step budget_step_next(const struct spec_budget *b, const struct account_view *a,
                                     int64_t now_ms)
 {
-    const i128 amount = i128_min(b->step, b->limit + b->steps_max - a->limit);
+    const i128 raised = a->stated + a->terms.grants + a->cuts; /* A cut makes no room. */
+    const i128 amount = i128_min(b->step, b->limit + b->steps_max - raised);
 
     if (b->step == 0) {
         return (struct budget_step){.refusal = "Only an admin can raise this budget."};
     }
     /* A step would undo an admin's cut, or raise later windows too. */
-    if (a->limit < b->limit || a->override_until_ms > budget_step_end_ms(a, now_ms)) {
+    if (a->stated < b->limit || a->override_until_ms > budget_step_end_ms(a, now_ms)) {
         return (struct budget_step){
             .refusal = "This budget has an override that only an admin can raise."};
     }

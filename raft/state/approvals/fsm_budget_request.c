@@ -141,13 +141,17 @@ static void request_grant(struct fsm *f, const struct cmd *c, struct budget_requ
 {
     struct cmd raise = {.type = CMD_ADJUST, .who = c->who, .team = c->team};
 
-    raise.adjust.what = CMD_ADJUST_OVERRIDE;
+    raise.adjust.credit = fsm_level(f) >= LEVEL_GRANTS;
+    raise.adjust.what = raise.adjust.credit ? CMD_ADJUST_GRANT : CMD_ADJUST_OVERRIDE;
     raise.adjust.budget = r->budget;
-    raise.adjust.amount = i128_min(a->limit + r->granted, (i128)1 << 100);
-    /* An admin's grant never prolongs an override. A step may, because its maximum bounds it. */
-    raise.adjust.until_ms = a->override_until_ms > 0 && !r->is_self_approved
-                                ? a->override_until_ms
-                                : budget_step_end_ms(a, f->s.now_ms);
+    raise.adjust.amount = r->granted;
+    raise.adjust.until_ms = budget_step_end_ms(a, f->s.now_ms);
+    if (!raise.adjust.credit) { /* An admin's approval never prolonged an override. */
+        raise.adjust.amount = i128_min(a->limit + r->granted, (i128)1 << 100);
+        raise.adjust.until_ms = a->override_until_ms > 0 && !r->is_self_approved
+                                    ? a->override_until_ms
+                                    : raise.adjust.until_ms;
+    }
     raise.adjust.key = SLICE("");
     raise.adjust.who = c->who;
     raise.adjust.reason =
@@ -221,7 +225,8 @@ static void request_take_step(struct fsm *f, const struct cmd *c, struct fsm_res
                         "This step was already approved, or the limit has changed.");
         return;
     }
-    ASSERT(step.amount > 0 && a.limit + step.amount <= s.budget.limit + s.budget.steps_max);
+    ASSERT(step.amount > 0 &&
+           a.stated + a.terms.grants + step.amount <= s.budget.limit + s.budget.steps_max);
     r.amount = step.amount;
     was_pending = request_find_covered(f, &r);
     r.status = BUDGET_REQUEST_APPROVED;

@@ -4,6 +4,7 @@
 #include "raft/state/changes/fsm_child_aside.h"
 #include "raft/state/child/child.h"
 #include "raft/state/doubt/ledger_doubt.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/pool/ledger_pool.h"
 #include "raft/state/sums.h"
 
@@ -74,7 +75,7 @@ static i128 invoice_free_closed(struct fsm *f, const struct cmd *c, const struct
             sums_trim(&at.w);
             sums_reopen(&at.w);
             sums_free_doubt(f, &at, more);
-            ledger_history_put(f, a->id, &at.w);
+            ledger_history_amend(f, a->id, &at.w);
             ledger_pool_amend(f, a->id, &at.w);
             freed += more;
         }

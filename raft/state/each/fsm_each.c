@@ -23,6 +23,7 @@
 #include "raft/state/each/ledger_merge.h"
 #include "raft/state/fsm_annotation.h"
 #include "raft/state/ledger.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/quotas/fsm_quota.h"
 
 #define EACH_DIGEST_BYTES 16
@@ -159,6 +160,7 @@ void fsm_each_count(struct fsm *f, struct slice budget, bool more)
     if (n == 0) {
         (void)table_remove(&f->tables[FSM_X_EACH], name);
         ledger_merge_forget(f, name);
+        ledger_plan_forget_parent(f, name);
         return;
     }
     buf_add_slice(fsm_key(f), name);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "raft/state/each/fsm_each_team.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/quotas/quota_keys.h"
 #include "raft/state/sums.h"
 
@@ -121,9 +122,13 @@ static bool book_closed(struct fsm *f, struct ledger_at *at, const struct book_c
     at->a.n_history += found == NULL;
     at->is_cur = false;
     at->w = found != NULL ? *found : w;
+    if (found == NULL && at->a.plan.rollover > 0) { /* It has carried as if it was unused. */
+        at->w.passed.own = at->w.passed.unused = w.limit;
+    }
     sums_trim(&at->w);
     sums_reopen(&at->w);
     book_post(f, at, c);
+    (void)ledger_plan_late(f, &at->a, &at->w);
     ledger_history_put(f, at->a.id, &at->w);
     if (at->a.n_history > LEDGER_HISTORY_MAX) {
         book_forget_oldest(f, &at->a);

@@ -131,6 +131,7 @@ uint64_t ledger_child_renew(struct fsm *f, struct slice name)
     each_move(f, FSM_T_BUCKET, was, a.id);
     each_move(f, FSM_T_WINDOW, was, a.id);
     each_move(f, FSM_T_LOAN, was, a.id);
+    each_move(f, FSM_T_GRANT, was, a.id);
     record_key_u64(fsm_key(f), was);
     (void)table_remove(&f->tables[FSM_T_ACCOUNT], buf_slice(&f->key));
     ledger_account_put(f, &a);

@@ -14,6 +14,7 @@
 #include "raft/state/ledger.h"
 #include "raft/state/levels/fsm_transition.h"
 #include "raft/state/people/people.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/quotas/quota_keys.h"
 
 #define MERGE_BACKWARD      1
@@ -247,9 +248,7 @@ static void merge_set_override(struct fsm *f, const struct account_view *v, i128
     struct ledger_at at;
 
     if (ledger_open(f, v->acct, v->wid, &at)) {
-        at.a.ovr_limit = limit;
-        at.a.ovr_until_ms = until_ms;
-        at.w.limit = ledger_limit(f, &at.a);
+        ledger_override_set(f, &at, limit, until_ms);
         ledger_save(f, &at);
     }
 }
@@ -280,6 +279,7 @@ static void merge_accounts(struct fsm *f, const struct spec_budget *parent, stru
     if (was.override_until_ms > 0 && is.override_until_ms == 0) {
         merge_set_override(f, &is, was.limit, was.override_until_ms);
     }
+    ledger_plan_merge(f, was.acct, is.acct);
     merge_link(f, parent, from, to);
     if (was.override_until_ms > 0) {
         merge_set_override(f, &was, 0, 0);

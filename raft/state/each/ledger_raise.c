@@ -65,6 +65,7 @@ struct account_view ledger_raise_unused(const struct fsm *f, struct slice budget
     return (struct account_view){.unit = b->unit,
                                  .base = b->limit,
                                  .limit = i128_max(b->limit, all.limit),
+                                 .stated = i128_max(b->limit, all.limit),
                                  .override_until_ms = all.until_ms};
 }
 
@@ -83,6 +84,19 @@ struct ledger_override ledger_raise_limit(const struct fsm *f, const struct ledg
     return all.until_ms > 0 && ((!has_own && f->s.level < LEVEL_EACH_TEAM) || all.limit > own.limit)
                ? all
                : own;
+}
+
+struct ledger_override ledger_raise_of(const struct fsm *f, struct slice budget,
+                                       const struct spec_budget *b)
+{
+    struct ledger_account a;
+
+    if (b->each.n > 0) {
+        return raise_of(f, budget);
+    }
+    return ledger_account(f, ledger_budget_account(f, budget), &a)
+               ? ledger_raise_limit(f, &a)
+               : (struct ledger_override){.until_ms = 0};
 }
 
 static bool raise_fits(struct raise r, const struct spec_budget *b)

@@ -18,6 +18,14 @@ struct account_view ledger_raise_unused(const struct fsm *f, struct slice budget
                                         const struct spec_budget *b);
 /* Returns the limit of @a, and the end of the override or raise that it comes from. */
 struct ledger_override ledger_raise_limit(const struct fsm *f, const struct ledger_account *a);
+/* Returns the override of the whole of @budget, whose spec is @b. */
+struct ledger_override ledger_raise_of(const struct fsm *f, struct slice budget,
+                                       const struct spec_budget *b);
+/* Whether that override ends, from LEVEL_GRANTS on, when the limit @was becomes @is. */
+static inline bool ledger_raise_ends(struct ledger_override o, i128 was, i128 is)
+{
+    return was != is && o.until_ms > 0 && o.until_ms < FSM_TIME_MS_MAX && o.limit > was;
+}
 /* Sets or ends a raise. Returns false, and does nothing, if @c is no override of such a budget. */
 bool ledger_raise_apply(struct fsm *f, const struct cmd *c, struct audit_view *audit,
                         struct fsm_result *ret);

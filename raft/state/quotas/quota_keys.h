@@ -4,6 +4,7 @@
 
 /* They ascend, so that no value is used twice. */
 enum quota_record {
+    QUOTA_KEY_DELETED = 'D',    /* plan/ledger_plan_edit.c */
     QUOTA_KEY_MERGE_NOTE = 'G', /* each/ledger_merge.c */
     QUOTA_KEY_IMPORT = 'I',     /* ledger_import.c */
     QUOTA_KEY_RAISE = 'R',      /* each/ledger_raise.c */

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/plant.h"
 #include "raft/state/each/ledger_raise.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/sums.h"
 #include "raft/state/time/fsm_time.h"
 
@@ -53,7 +54,21 @@ void ledger_carry_over(struct fsm *f, struct ledger_account *a, struct ledger_wi
     sums_carry_over(f, PLANTED(rewind_frees_spending) ? &lost : a, w);
 }
 
-static void rewind_closed_windows(struct fsm *f, struct ledger_account *a, bool carries)
+/* @w has not ended after all, so its grants get back what they have paid, and the earliest such
+ * window has the carry that is right. */
+static void rewind_passed(struct fsm *f, struct ledger_account *a, struct ledger_window *w,
+                          struct ledger_window *earliest)
+{
+    if (w->wid < earliest->wid) {
+        *earliest = *w;
+    }
+    w->passed.own = w->passed.unused = 0;
+    (void)ledger_plan_late(f, a, w);
+    w->passed = (struct ledger_passed){.own = 0};
+}
+
+static void rewind_closed_windows(struct fsm *f, struct ledger_account *a, bool carries,
+                                  struct ledger_window *earliest)
 {
     const struct ledger_window *found;
     char space[12];
@@ -66,6 +81,7 @@ static void rewind_closed_windows(struct fsm *f, struct ledger_account *a, bool 
         }
         if (carries) {
             ledger_carry_over(f, a, &w);
+            rewind_passed(f, a, &w, earliest);
         }
         (void)table_remove(&f->tables[FSM_T_HISTORY], rewind_key(a->id, w.wid, space));
         a->n_history--;
@@ -74,7 +90,8 @@ static void rewind_closed_windows(struct fsm *f, struct ledger_account *a, bool 
 
 /* Nodes are about to report on the credit that they hold of an earlier window. As long as its end
  * is ahead, ledger_save() carries that over too. Presumed credit may never be reported. */
-static void rewind_open_windows(struct fsm *f, struct ledger_account *a, bool carries)
+static void rewind_open_windows(struct fsm *f, struct ledger_account *a, bool carries,
+                                struct ledger_window *earliest)
 {
     const struct ledger_window *found = ledger_old_next(f, a->id, 0, true);
 
@@ -85,6 +102,7 @@ static void rewind_open_windows(struct fsm *f, struct ledger_account *a, bool ca
             if (carries) {
                 sums_carry(f, a, (struct ledger_bucket){.posted = w.presumed});
                 ledger_carry_over(f, a, &w);
+                rewind_passed(f, a, &w, earliest);
                 w.end_ms += w.held > 0 || w.presumed == 0 ? LEDGER_LATE_MS : 0;
             }
             ledger_window_put(f, a->id, &w);
@@ -108,9 +126,31 @@ static void rewind_present_window(const struct fsm *f, struct ledger_account *a)
     }
 }
 
+/* Operators' grants keep the time that they had left. Those in a spec keep their dates. */
+static void rewind_grants(struct fsm *f, struct ledger_account *a, const struct rewind *r)
+{
+    struct ledger_grants was, all = {.n = 0};
+
+    if (ledger_plan_orphaned(f, a) > 0) {
+        ledger_plan_review(f, a, 0);
+    }
+    ledger_grants_load(f, a, &was);
+    for (struct ledger_grant *g = was.of; g < was.of + was.n; g++) {
+        if (g->source != GRANT_FILE && g->until_ms < FSM_TIME_MS_MAX) {
+            g->until_ms = rewind_expiry(r, g->until_ms, g->from_ms);
+        }
+        g->from_ms = g->from_ms <= r->from_ms ? rewind_past(r, g->from_ms) : g->from_ms;
+        g->lapsed = g->until_ms > r->to_ms && !g->is_revoked ? 0 : g->lapsed;
+        (void)ledger_grants_add(&all, g);
+    }
+    ledger_plan_save(f, a, &a->cur, &all);
+}
+
 static void rewind_account(struct fsm *f, struct ledger_account *a, const struct rewind *r)
 {
     const bool is_calendar = a->every != WINDOW_ONCE && a->every != WINDOW_ROLLING;
+    const int64_t end_ms = a->cur.end_ms;
+    struct ledger_window earliest = sums_empty_window(a->cur.wid, 0, 0);
 
     (void)sums_repair(f, a);
     for (size_t i = 0; i < a->n_refunds; i++) {
@@ -119,14 +159,22 @@ static void rewind_account(struct fsm *f, struct ledger_account *a, const struct
     a->burn_ms = rewind_past(r, a->burn_ms);
     a->warned_ms = rewind_past(r, a->warned_ms);
     a->ovr_until_ms = rewind_end(r, a->ovr_until_ms);
-    rewind_closed_windows(f, a, is_calendar);
-    rewind_open_windows(f, a, is_calendar);
+    if (ledger_has_plan(a)) {
+        rewind_grants(f, a, r);
+    }
+    rewind_closed_windows(f, a, is_calendar, &earliest);
+    rewind_open_windows(f, a, is_calendar, &earliest);
     if (a->every == WINDOW_ROLLING) {
         ledger_bucket_rewind(f, a);
     } else if (is_calendar && a->cur.end_ms > r->to_ms) {
         rewind_present_window(f, a);
     } else if (a->every == WINDOW_ONCE && a->cur.end_ms != INT64_MAX) {
         a->cur.end_ms = rewind_end(r, a->cur.end_ms); /* Set by ledger_child_ends(). */
+    }
+    if (a->plan.rollover > 0 && (earliest.wid < a->cur.wid ||
+                                 (a->cur.end_ms != LEDGER_PENDING && a->cur.end_ms < end_ms))) {
+        a->cur.terms.carry = i128_min(earliest.terms.carry, a->plan.rollover);
+        ledger_plan_limit(f, a, &a->cur);
     }
     ledger_account_put(f, a);
 }

@@ -82,7 +82,7 @@ static void test_an_approval_takes_effect_once_and_ends_with_the_window(void **s
     assert_int_equal(decide(second, BUDGET_REQUEST_STATUS_N_, 0), Q_ENOTFOUND);
     assert_int_equal(decide(second, BUDGET_REQUEST_APPROVED, 2), 0);
     assert_true(kit_view(&kit, "b").limit == 17);
-    assert_int_equal(kit_view(&kit, "b").override_until_ms, kit_view(&kit, "b").ends_at_ms);
+    assert_int_equal(kit_view(&kit, "b").changes_at_ms, kit_view(&kit, "b").ends_at_ms);
     assert_int_equal(fsm_event_last(kit.f), 4);
     assert_true(fsm_event_next(kit.f, 3, &e) && e.what == EVENT_BUDGET_DECIDED);
     pass(DAY_MS);
@@ -241,11 +241,12 @@ static void test_a_step_respects_an_admins_override(void **state)
     c.adjust.amount = 20;
     c.adjust.until_ms = kit.t_ms + 2 * DAY_MS;
     assert_int_equal(kit_apply(&kit, &c), 0);
-    assert_int_equal(step_to(25), Q_ECONFLICT);
+    assert_int_equal(step_to(30), Q_ECONFLICT);
     c.adjust.until_ms = kit.t_ms + 60000;
     assert_int_equal(kit_apply(&kit, &c), 0);
-    assert_int_equal(step_to(25), 0);
-    assert_int_equal(kit_view(&kit, "e/ada").override_until_ms, kit_view(&kit, "e/ada").ends_at_ms);
+    assert_int_equal(step_to(30), 0); /* Both steps come on top of it, and outlast it. */
+    pass(60000);
+    assert_true(kit_view(&kit, "e/ada").limit == 20);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)

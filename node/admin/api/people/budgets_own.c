@@ -41,10 +41,11 @@ struct budget_step budgets_own_step(const struct call *c, const struct self_budg
 }
 
 static void budget_step_json(struct budget_step step, const struct spec_budget *spec,
-                             struct jsonw *w)
+                             const struct account_view *a, struct jsonw *w)
 {
     jsonw_kobj(w, "self_approve");
-    budgets_amount(w, "max_limit", spec->limit + spec->steps_max, spec->unit);
+    budgets_amount(w, "max_limit", spec->limit + spec->steps_max + a->terms.carry - a->cuts,
+                   spec->unit);
     if (step.refusal != NULL) {
         jsonw_kstr(w, "refusal", step.refusal);
     } else {
@@ -92,7 +93,7 @@ static void budget_own_json(const struct call *c, struct budget_report *r,
         jsonw_ku64(w, "used_percent", budgets_percent(&a));
     }
     if (b->shows_amounts && spec->step > 0) {
-        budget_step_json(budgets_own_step(c, b), spec, w);
+        budget_step_json(budgets_own_step(c, b), spec, &a, w);
     }
     if (b->shows_amounts && spec->prepaid) {
         const struct credit_pending pending = credit_pending_of(r->fsm, b->name);

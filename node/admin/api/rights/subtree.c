@@ -236,7 +236,8 @@ static bool subtree_may_replace(const struct call *c, const struct spec *s)
                    : subtree_is_written(c, KIND_BUDGET, s->alert.budget);
     }
     /* A team that buys credit must not be able to remove the budget that charges it. */
-    if (!slice_eq(subtree_team(s), c->within) || (s->kind == KIND_BUDGET && s->budget.prepaid) ||
+    if (!slice_eq(subtree_team(s), c->within) ||
+        (s->kind == KIND_BUDGET && (s->budget.prepaid || s->budget.n_grants > 0)) ||
         subtree_counts_cost(s) || subtree_has_overdraft(s) || subtree_has_each_team(c, s) ||
         subtree_borrows(s)) {
         return false;
@@ -370,6 +371,9 @@ static const char *subtree_reason(const struct call *c, const struct spec *s)
 
     if (s->kind == KIND_BUDGET && s->budget.prepaid) {
         return "Only an admin can create or change a prepaid budget.";
+    }
+    if (s->kind == KIND_BUDGET && s->budget.n_grants > 0) {
+        return "Only an admin can create or change a budget with grants.";
     }
     if (subtree_has_each_team(c, s) || (m != NULL && m->team.n > match_only(m->team).n)) {
         return "Only an admin can set `each: team` or a list of teams.";
