@@ -38,7 +38,7 @@ static void incident_words_symptom(yyjson_val *symptom, struct buf *out)
 {
     static const char *const causes[][2] = {{"errors", "errors"},
                                             {"health_check", "failed health checks"},
-                                            {"cut", "broken streams"},
+                                            {"cut", "broken connections"},
                                             {"rate_limited", "rate limiting (429)"},
                                             {"empty", "empty responses"},
                                             {"slow", "very slow responses"},
