@@ -20,6 +20,8 @@ int cmd_dataset_show(struct cli *cli);
 int cmd_experiment_run(struct cli *cli);
 int cmd_experiment_list(struct cli *cli);
 int cmd_experiment_show(struct cli *cli);
+int cmd_experiment_stop(struct cli *cli);
+int cmd_experiment_delete(struct cli *cli);
 int cmd_comment_list(struct cli *cli);
 int cmd_comment_add(struct cli *cli);
 int cmd_key_status(struct cli *cli);

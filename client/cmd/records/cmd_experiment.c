@@ -183,6 +183,38 @@ int cmd_experiment_show(struct cli *cli)
     return experiment_items(cli, NULL, cli->args.words[0]);
 }
 
+/* --- experiment stop and delete --- */
+
+static int experiment_end(struct cli *cli, bool deletes)
+{
+    const char *team = cli_opt(cli, OPT_TEAM) != NULL ? cli_opt(cli, OPT_TEAM) : "";
+    const char *path = cli_path(cli,
+                                deletes ? "/admin/v1/datasets/%s/experiments?id=%s&team=%s"
+                                        : "/admin/v1/datasets/%s/experiments/stop?id=%s&team=%s",
+                                cli->args.words[0], cli->args.words[1], team);
+    yyjson_val *doc = NULL;
+    const int rc = path == NULL ? cli_fail(CLI_USAGE, "the arguments are too long")
+                                : cli_call(cli, deletes ? "DELETE" : "POST", path, NULL, &doc);
+    const char *done = deletes ? "deleted" : "stopped";
+
+    if (rc == CLI_OK) {
+        terminal_printf("experiment %s %s\n", cli->args.words[1],
+                        yyjson_is_true(yyjson_obj_get(doc, "repeated")) ? "had ended already"
+                                                                        : done);
+    }
+    return rc;
+}
+
+int cmd_experiment_stop(struct cli *cli)
+{
+    return experiment_end(cli, false);
+}
+
+int cmd_experiment_delete(struct cli *cli)
+{
+    return experiment_end(cli, true);
+}
+
 /* --- experiment run --- */
 
 static struct slice experiment_list(const struct cli *cli, enum args_option option)

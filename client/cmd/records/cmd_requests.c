@@ -143,8 +143,10 @@ int cmd_dataset_fill(struct cli *cli)
                     : cli_call(cli, "POST", path->p, NULL, &root);
     if (rc == CLI_OK) {
         terminal_printf(
-            "%s items added; %s records skipped because their content was not fully recorded\n",
-            cli_text(root, "added", "0"), cli_text(root, "left_out", "0"));
+            "%s items added; %s records skipped because their content was not fully recorded, "
+            "and %s because the dataset has them already\n",
+            cli_text(root, "added", "0"), cli_text(root, "left_out", "0"),
+            cli_text(root, "unchanged", "0"));
     }
     return rc;
 }

@@ -552,6 +552,20 @@ void advice_prepare(const struct fsm *before, struct advice_change *change, stru
     advice_deinit(&a);
 }
 
+/* A file may well list keys that have expired, but someone who edits one key may have mistyped. */
+static void advice_expired(struct advice *a, const struct advice_change *c)
+{
+    char at[CIVIL_TEXT_BYTES];
+    struct spec s;
+
+    if (c->n == 1 && c->ops->kind == KIND_KEY && advice_read(a, KIND_KEY, c->ops->name, &s) &&
+        s.key.expires_ms != 0 && s.key.expires_ms <= clock_expiry_ms(clock_system())) {
+        civil_text(s.key.expires_ms, at);
+        advice_sayf(a, "key %.*s: its requests are rejected, because it expired at %s",
+                    SLICE_FMT(c->ops->name), at);
+    }
+}
+
 void advice_write(const struct fsm *after, const struct advice_change *change, struct slice omitted,
                   struct jsonw *w)
 {
@@ -567,6 +581,7 @@ void advice_write(const struct fsm *after, const struct advice_change *change, s
         advice_say(&a, omitted);
     }
     advice_alerts(&a, change);
+    advice_expired(&a, change);
     advice_scopes(&a, change);
     if (!change->is_by_team) {
         advice_written(&a, change);

@@ -1,6 +1,7 @@
 /* Warns of a threshold that is valid, but is unlikely to mean what its author wants, and of
- * what a change leaves of an alert. */
+ * an alert that cannot fire or that nobody would hear of. */
 #include "node/admin/advice/advice_i.h"
+#include "node/admin/alerts/audience.h"
 #include "node/admin/alerts/on_budget.h"
 #include "node/admin/alerts/rule.h"
 
@@ -39,20 +40,9 @@ static void advice_alerts_on_budgets(struct advice *a, const struct strmap *budg
     }
 }
 
-/* The webhook of an alert on a query stays, because it must still deliver alert.resolved. */
-static void advice_alert_deleted(struct advice *a, struct slice name)
-{
-    const char *hook = arena_join(&a->arena, name, SLICE("-slack"));
-    struct spec s;
-
-    if (advice_read(a, KIND_WEBHOOK, slice_str(hook), &s) && slice_eq(s.webhook.names, name)) {
-        advice_sayf(a, "alert %.*s: its webhook remains; 'quoratectl webhook delete %s' removes it",
-                    SLICE_FMT(name), hook);
-    }
-}
-
 void advice_alerts(struct advice *a, const struct advice_change *c)
 {
+    struct audience audience = {.f = a->f, .arena = &a->arena};
     struct strmap budgets = {0};
 
     for (const struct cmd_resource_op *op = c->ops; op < c->ops + c->n; op++) {
@@ -65,8 +55,8 @@ void advice_alerts(struct advice *a, const struct advice_change *c)
             advice_say(
                 a, slice_str(arena_printf(&a->arena, "alert %.*s: %s", SLICE_FMT(op->name), text)));
         }
-        if (op->kind == KIND_ALERT && op->is_delete && !c->is_by_team) {
-            advice_alert_deleted(a, op->name);
+        if (op->kind == KIND_ALERT && (text = audience_warning(&audience, op->name)) != NULL) {
+            advice_say(a, slice_str(text));
         } else if (op->kind == KIND_BUDGET) {
             (void)strmap_put(&budgets, op->name, a);
         }

@@ -15,7 +15,7 @@ q_library(node_admin
     people/tokens.c
     records/annotations.c records/batches.c records/dataset_export.c records/dataset_import.c records/datasets.c records/erase.c
     records/experiment_report.c records/experiment_traces.c records/experiments.c records/media.c records/queries.c
-    records/requests.c records/targets.c
+    records/experiment_end.c records/requests.c records/targets.c
     rights/access.c rights/admin_set.c rights/auth.c rights/key_limits.c rights/misplaced.c rights/second_key.c rights/subtree.c
     status/evaluator.c status/status.c
     targets/drill.c targets/incidents.c targets/limit_check.c targets/mcp.c targets/playground.c targets/providers.c targets/route_report.c

@@ -121,21 +121,33 @@ static void budget_alerts_set(struct call *c, struct slice budget, const struct 
     op->spec = admin_set_member(c, op->spec, "alerts", list.n > 2 ? list : SLICE(""));
 }
 
-/* Returns the revision of the webhook that came with @a, or 0 if it now has another use. */
-static uint64_t budget_alerts_own_webhook(struct call *c, const struct spec_alert *a)
+/* Returns the webhook that came with the alert @name, unless it now has another use. An alert on a
+ * query has no `added`, so its webhook is known by its name, which a budget's can have too. */
+static struct resource budget_alerts_own_webhook(struct call *c, struct slice name,
+                                                 const struct spec_alert *a)
 {
-    const struct resource r = budget_alerts_stored(c, KIND_WEBHOOK, a->added.webhook);
-    const struct slice names = budget_alerts_parse(c, KIND_WEBHOOK, r.name, r.spec).webhook.names;
-    const char *with_values =
-        arena_printf(&c->arena, "%.*s,%.*s/*", SLICE_FMT(a->budget), SLICE_FMT(a->budget));
+    const bool is_on_query = a->budget.n == 0;
+    const struct slice of = is_on_query ? name : a->budget;
+    const struct resource r = budget_alerts_stored(
+        c, KIND_WEBHOOK,
+        is_on_query ? slice_str(arena_join(&c->arena, name, SLICE("-slack"))) : a->added.webhook);
+    const struct spec_webhook w = budget_alerts_parse(c, KIND_WEBHOOK, r.name, r.spec).webhook;
+    const char *with_values = arena_printf(&c->arena, "%.*s,%.*s/*", SLICE_FMT(of), SLICE_FMT(of));
+    bool is_own = r.revision != 0 &&
+                  (slice_eq(w.names, of) || slice_eq(w.names, slice_str(with_values))) &&
+                  budget_alerts_op(c, KIND_WEBHOOK, r.name) == NULL;
 
-    return r.revision != 0 &&
-                   (slice_eq(names, a->budget) || slice_eq(names, slice_str(with_values))) &&
-                   budget_alerts_op(c, KIND_WEBHOOK, r.name) == NULL &&
-                   !fsm_referrer_next(plan_fsm(c), KIND_WEBHOOK, r.name, KIND_ALERT,
-                                      &(struct slice){"", 0})
-               ? r.revision
-               : 0;
+    for (struct slice by = SLICE("");
+         is_own && fsm_referrer_next(plan_fsm(c), KIND_WEBHOOK, r.name, KIND_ALERT, &by);) {
+        is_own = slice_eq(by, name);
+    }
+    if (is_own && is_on_query) {
+        is_own = w.format == WEBHOOK_SLACK && c->within.n == 0 &&
+                 !fsm_get(plan_fsm(c), KIND_BUDGET, name, NULL) &&
+                 !fsm_get(plan_fsm(c), KIND_PROVIDER, name, NULL) &&
+                 !body_is_given(body_get(body_of_text(r.spec), "managed_by"));
+    }
+    return is_own ? r : (struct resource){.kind = KIND_WEBHOOK};
 }
 
 /* Removes the thresholds that @was has added, unless an alert still names them. */
@@ -211,16 +223,18 @@ static bool budget_alerts_follow(struct call *c, struct cmd_resource_op *op,
     const bool differs =
         !stays || memcmp(&was.thresholds, &is.thresholds, sizeof is.thresholds) != 0;
     const struct cmd_resource_op *budget = budget_alerts_op(c, KIND_BUDGET, was.budget);
-    const uint64_t hook = was.budget.n > 0 && !stays ? budget_alerts_own_webhook(c, &was) : 0;
+    const struct resource hook = stored.n > 0 && (op->is_delete || (was.budget.n > 0 && !stays))
+                                     ? budget_alerts_own_webhook(c, op->name, &was)
+                                     : (struct resource){.kind = KIND_WEBHOOK};
 
-    if (hook != 0 && op->is_delete) {
+    if (hook.revision != 0 && op->is_delete) {
         c->change.ops[c->change.n_ops++] =
             (struct cmd_resource_op){.kind = KIND_WEBHOOK,
-                                     .name = was.added.webhook,
+                                     .name = arena_slice(&c->arena, hook.name),
                                      .spec = SLICE(""),
-                                     .expect_revision = (int64_t)hook,
+                                     .expect_revision = (int64_t)hook.revision,
                                      .is_delete = true};
-    } else if (hook != 0 && is.budget.n > 0) {
+    } else if (hook.revision != 0 && is.budget.n > 0) {
         call_error(c, 400, "invalid_request",
                    "alert %.*s: spec.budget: its webhook reports on the budget %.*s. Delete the "
                    "alert, and create it again.",

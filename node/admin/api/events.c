@@ -18,6 +18,7 @@
 #include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/admin/alerts/alerts.h"
+#include "node/admin/alerts/audience.h"
 #include "node/admin/alerts/expiry.h"
 #include "node/admin/alerts/on_budget.h"
 #include "node/admin/api/api_i.h"
@@ -26,10 +27,11 @@
 #include "node/auth/oidc.h"
 #include "raft/state/fsm_audit.h"
 
-#define EVENTS_PART_MAX 64
-#define EVENTS_LIST_MAX 1000
-#define EVENTS_BEAT_MS  10000
-#define EVENTS_DEAD_MS  20000 /* A client whose machine acknowledges nothing for so long is gone. */
+#define EVENTS_WARNINGS_MAX 10
+#define EVENTS_PART_MAX     64
+#define EVENTS_LIST_MAX     1000
+#define EVENTS_BEAT_MS      10000
+#define EVENTS_DEAD_MS      20000 /* A client whose machine acknowledges nothing for so long is gone. */
 
 struct follower {
     struct call *call;
@@ -355,6 +357,8 @@ void events_webhook(struct call *c)
 void events_alerts(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct audience audience = {.f = f, .arena = &c->arena};
+    size_t n_warnings = 0;
     struct jsonw w;
 
     jsonw_init_obj(&w, &c->out);
@@ -362,6 +366,18 @@ void events_alerts(struct call *c)
     for (struct resource r = {0}; fsm_next(f, KIND_ALERT, &r);) {
         if (subtree_lists(c, KIND_ALERT, r.name) && !on_budget_write_status(f, &r, &w)) {
             alerts_write_status(f, r.name, c->within, &w);
+        }
+    }
+    jsonw_arr_end(&w);
+    jsonw_karr(&w, "warnings");
+    for (struct resource r = {0};
+         n_warnings < EVENTS_WARNINGS_MAX && fsm_next(f, KIND_ALERT, &r);) {
+        const char *text =
+            subtree_lists(c, KIND_ALERT, r.name) ? audience_warning(&audience, r.name) : NULL;
+
+        if (text != NULL) {
+            jsonw_str(&w, text);
+            n_warnings++;
         }
     }
     jsonw_arr_end(&w);

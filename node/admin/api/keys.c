@@ -24,6 +24,7 @@ struct key_edit { /* What a key's new spec is made of. */
     struct slice budget, limit; /* The specs of its own, without `match`; "" for none. */
     uint64_t overlap_ms;
     bool is_brought; /* From another gateway: @hash is the SHA-256 of what clients have. */
+    bool has_date;   /* `expires` is a time, and not a duration. */
     uint8_t hash[32];
     uint8_t mac[32];
 };
@@ -282,6 +283,11 @@ static void key_run(struct call *c)
         call_error(c, 400, "invalid_request", "key: %s", err.text);
         return;
     }
+    if (e.what == KEY_CREATE && !e.is_brought && e.has_date && spec.key.expires_ms != 0 &&
+        spec.key.expires_ms <= clock_expiry_ms(clock_system())) {
+        call_error(c, 400, "invalid_request", "expires: that time has passed.");
+        return;
+    }
     if (e.what == KEY_CREATE && spec.key.user.n > 0 &&
         !fsm_get(f, KIND_USER, spec.key.user, NULL)) {
         c->change.ops[c->change.n_ops++] = key_new_user(c, &spec.key);
@@ -346,6 +352,7 @@ static bool key_members(struct call *c, struct key_edit *e, yyjson_val *root)
             jsonw_str(&w, at);
             continue;
         }
+        e->has_date = e->has_date || slice_eq(name, SLICE("expires"));
         text = yyjson_val_write(val, 0, &len);
         jsonw_raw(&w, slice_of(text, len));
         free(text);

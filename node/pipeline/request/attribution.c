@@ -104,7 +104,7 @@ bool req_attribution_read(struct req *r)
 
     f->user = bound.n > 0 ? bound : naming_own_user(r);
     f->session = k->pin_session.n > 0 ? k->pin_session
-                                      : naming_mask(r, req_own_header(r, "x-quorate-session"));
+                                      : naming_of_header(r, req_own_header(r, "x-quorate-session"));
     if (!facts_fits(r, "x-quorate-user", f->user) ||
         !facts_fits(r, "x-quorate-session", f->session) || !facts_tags(r)) {
         return false;

@@ -3,6 +3,7 @@
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "base/text/mask.h"
+#include "base/text/utf8.h"
 #include "node/admission/access.h"
 #include "node/gov/view/people/view_user.h"
 #include "node/gov/view/view_tags.h"
@@ -36,6 +37,21 @@ static bool naming_has_own_secret(const struct req *r, struct slice text)
     return r->caller.secret.n >= MASK_BYTES_MIN && slice_search(text, r->caller.secret) < text.n;
 }
 
+/* Python and JavaScript send headers in Latin-1, and JSON could neither show nor select that. */
+static struct slice naming_from_latin1(struct slice text, struct arena *a)
+{
+    char *out = arena_alloc(a, 2 * text.n + UTF8_BYTES_MAX);
+    size_t n = 0;
+
+    while (text.n > 0) {
+        const uint8_t first = (uint8_t)text.p[0];
+        const uint32_t c = utf8_take(&text);
+
+        n += utf8_put(out + n, c != UTF8_INVALID ? c : first);
+    }
+    return slice_of(out, n);
+}
+
 struct slice naming_mask(const struct req *r, struct slice text)
 {
     if (text.n < MASK_BYTES_MIN || text.n > NAMING_MASKED_BYTES) {
@@ -45,6 +61,14 @@ struct slice naming_mask(const struct req *r, struct slice text)
         return mask_copy(text, r->arena);
     }
     return naming_has_own_secret(r, text) ? SLICE("***") : text;
+}
+
+struct slice naming_of_header(const struct req *r, struct slice text)
+{
+    if (text.n > 0 && text.n <= NAMING_MASKED_BYTES && utf8_valid_bytes(text) < text.n) {
+        text = naming_from_latin1(text, r->arena);
+    }
+    return naming_mask(r, text);
 }
 
 bool naming_is_secret(const struct req *r, struct slice text)
@@ -61,12 +85,12 @@ struct slice naming_own_user(struct req *r)
     const struct slice sent = req_own_header(r, "x-quorate-user");
     struct req_caller *c = &r->caller;
 
-    if (sent.n < MASK_BYTES_MIN) {
+    if (sent.n == 0) {
         return sent;
     }
     /* A filter may set the header. */
     if (c->own_user == NULL || sent.p != c->own_user->sent.p || sent.n != c->own_user->sent.n) {
-        const struct naming_masked own = {sent, naming_mask(r, sent)};
+        const struct naming_masked own = {sent, naming_of_header(r, sent)};
 
         c->own_user = arena_dup(r->arena, &own, sizeof own);
     }
@@ -108,7 +132,7 @@ void naming_offer_user(struct req *r, enum naming_source source, struct slice na
     if (name.n == 0) {
         return;
     }
-    name = naming_mask(r, name);
+    name = naming_of_header(r, name);
     origin_add_user(r, name);
     o = naming_offers(r);
     if (name.n <= NAMING_AGENT_BYTES && agent_is_session_id(name)) {
@@ -137,7 +161,7 @@ static void naming_add_tag(struct req *r, struct slice key, struct slice value, 
     }
     o->optional |= (uint32_t)is_optional << o->n_tags;
     o->tags[o->n_tags++] = (struct spec_kv){arena_slice(r->arena, naming_mask(r, key)),
-                                            arena_slice(r->arena, naming_mask(r, value))};
+                                            arena_slice(r->arena, naming_of_header(r, value))};
 }
 
 /* Our header replaces other tags, except those that a rule needs. */

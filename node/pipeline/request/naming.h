@@ -21,9 +21,11 @@ enum naming_source {
 
 /* Returns a client's @text with its secrets masked, which include the caller's own credential. */
 struct slice naming_mask(const struct req *r, struct slice text);
+/* The same, in UTF-8, for a name that may come from a header. */
+struct slice naming_of_header(const struct req *r, struct slice text);
 /* Whether to refuse @text as a name. */
 bool naming_is_secret(const struct req *r, struct slice text);
-/* Returns x-quorate-user after naming_mask(), which scans each value only once. */
+/* Returns x-quorate-user after naming_of_header(), which scans each value only once. */
 struct slice naming_own_user(struct req *r);
 
 /* These copy their texts. A filter must offer a user before it sets x-quorate-user itself. */

@@ -226,6 +226,32 @@ static bool annotations_check_name(struct annotations_call *c)
     return false;
 }
 
+/* Langfuse's API adds an object as often as it is asked to. */
+static bool annotations_enqueues_once(const struct annotations_call *c)
+{
+    return c->is_admin && c->row.kind == ROW_QUEUE_ITEM && c->action == ANNOTATIONS_CREATE;
+}
+
+static bool annotations_find_repeats(struct annotations_call *c)
+{
+    return annotations_enqueues_once(c) &&
+           annotations_find(
+               c, &(struct row){.kind = ROW_QUEUE_ITEM, .parent = c->queue, .trace = c->row.trace});
+}
+
+/* A request outside any trace is both a span and a trace, under one id. */
+static bool annotations_take_repeat(struct annotations_call *c)
+{
+    for (size_t i = 0; annotations_enqueues_once(c) && i < c->lookups->n; i++) {
+        if (slice_eq(c->lookups->rows[i].model_asked, SLICE("SESSION")) ==
+            slice_eq(c->row.model_asked, SLICE("SESSION"))) {
+            c->rows = &c->lookups->rows[i];
+            c->is_repeat = true;
+        }
+    }
+    return false;
+}
+
 static void annotations_on_stored(struct records_ingest *k)
 {
     struct annotations_call *c = CONTAINER_OF(k, struct annotations_call, write);
@@ -296,7 +322,7 @@ static bool annotations_store(struct annotations_call *c)
 {
     if (c->action == ANNOTATIONS_DELETE) {
         annotations_remove(c, &c->row);
-    } else if (annotations_stores(c)) {
+    } else if (annotations_stores(c) && !c->is_repeat) {
         row_add(&c->write.rows, &c->row);
     }
     return c->write.rows.n > 0 && annotations_submit(c);
@@ -305,11 +331,11 @@ static bool annotations_store(struct annotations_call *c)
 static void annotations_go_on(struct annotations_call *c)
 {
     static bool (*const stages[])(struct annotations_call * c) = {
-        annotations_find_queue,     annotations_take_queue,       annotations_find_rows,
-        annotations_take_rows,      annotations_find_configs,     annotations_read_body,
-        annotations_find_namesakes, annotations_check_name,       annotations_find_items,
-        annotations_drop_found,     annotations_find_assignments, annotations_drop_found,
-        annotations_store};
+        annotations_find_queue,       annotations_take_queue,   annotations_find_rows,
+        annotations_take_rows,        annotations_find_configs, annotations_read_body,
+        annotations_find_namesakes,   annotations_check_name,   annotations_find_repeats,
+        annotations_take_repeat,      annotations_find_items,   annotations_drop_found,
+        annotations_find_assignments, annotations_drop_found,   annotations_store};
 
     while (c->http == 200 && c->stage < ARRAY_LEN(stages)) {
         if (stages[c->stage++](c)) {

@@ -39,6 +39,7 @@ struct annotations_call {
     struct errmsg err;
     const struct row *rows; /* The page, or the one row that the call is about. */
     size_t n, total;
+    bool is_repeat;       /* The queue had the new item already, and `rows` is that one. */
     struct slice missing; /* Not empty if the result may be incomplete. */
 
     /* Internal. */

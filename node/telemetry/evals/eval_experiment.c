@@ -7,6 +7,7 @@
 #include "node/telemetry/evals/eval_i.h"
 #include "node/telemetry/formats/groups.h"
 #include "node/telemetry/formats/report.h"
+#include "node/telemetry/query/row_list.h"
 #include "node/telemetry/store/owner_list.h"
 
 #define EXPERIMENT_PARALLEL   4
@@ -21,6 +22,7 @@ struct experiment {
     struct row head;
     struct row *items;
     size_t n_items, n_begun, n_running;
+    bool is_ended; /* Someone has stopped or deleted it. */
 };
 
 struct experiment_run {
@@ -28,6 +30,7 @@ struct experiment_run {
     const struct row *item;
     struct arena arena;
     struct eval_call call;
+    struct trace_query head;
     struct slice output; /* A JSON string. */
     struct buf rows;
     size_t n_judged;
@@ -61,6 +64,50 @@ static struct slice experiment_owners(const struct row *item, struct arena *a)
     return source.id.n + source.trace.n > 0 ? owner_list_of_copy(&source, a) : SLICE("");
 }
 
+static void experiment_end_run(struct experiment_run *run, bool is_kept)
+{
+    struct experiment *x = run->experiment;
+
+    if (is_kept && !x->eval->stopped) {
+        authored_add(x->eval->cfg.finder->authored, &run->rows);
+    }
+    buf_deinit(&run->rows);
+    arena_deinit(&run->arena);
+    mem_free(run);
+    x->n_running--;
+    experiment_advance(x);
+}
+
+static void experiment_on_head(struct trace_query *q)
+{
+    struct experiment_run *run = CONTAINER_OF(q, struct experiment_run, head);
+    const struct eval_cfg *cfg = &run->experiment->eval->cfg;
+    const bool is_known = row_list_trouble(q) == NULL && q->result.missing.n == 0;
+    const bool is_deleted = is_known && q->result.n_items == 0;
+
+    if (is_deleted || (is_known && q->result.items->row.status == REPORT_FINISHED)) {
+        run->experiment->is_ended = true;
+    }
+    trace_query_end(q);
+    experiment_end_run(run, !is_deleted);
+    cfg->hold(cfg->arg, false);
+}
+
+/* Any node can stop or delete the experiment, and does so by changing its row. */
+static void experiment_find_head(struct experiment_run *run)
+{
+    const struct experiment *x = run->experiment;
+    const struct eval_cfg *cfg = &x->eval->cfg;
+
+    run->head = (struct trace_query){
+        .by = cfg->finder, .reply = cfg->mailbox, .done = experiment_on_head, .team = x->head.team};
+    cfg->hold(cfg->arg, true);
+    row_list_begin(&run->head, &(struct row_list){.kind = ROW_EXPERIMENT,
+                                                  .terms = {{"dataset", .value = x->head.dataset},
+                                                            {"id", .value = x->head.id}},
+                                                  .limit = 1});
+}
+
 static void experiment_next_judge(struct experiment_run *run)
 {
     struct experiment *x = run->experiment;
@@ -73,16 +120,11 @@ static void experiment_next_judge(struct experiment_run *run)
                                           sample_item_context(&run->arena, run->item->input)};
 
         eval_call_judge(&run->call, &x->plan.judges[run->n_judged], &sample);
-        return;
+    } else if (x->eval->stopped) {
+        experiment_end_run(run, false);
+    } else {
+        experiment_find_head(run);
     }
-    if (!x->eval->stopped) {
-        authored_add(x->eval->cfg.finder->authored, &run->rows);
-    }
-    buf_deinit(&run->rows);
-    arena_deinit(&run->arena);
-    mem_free(run);
-    x->n_running--;
-    experiment_advance(x);
 }
 
 static void experiment_on_verdict(struct eval_call *q)
@@ -145,7 +187,8 @@ static void experiment_record(const struct experiment *x)
 
 static void experiment_advance(struct experiment *x)
 {
-    while (!x->eval->stopped && x->n_begun < x->n_items && x->n_running < EXPERIMENT_PARALLEL) {
+    while (!x->eval->stopped && !x->is_ended && x->n_begun < x->n_items &&
+           x->n_running < EXPERIMENT_PARALLEL) {
         struct experiment_run *run = mem_zalloc(sizeof *run);
 
         x->n_running++;
@@ -169,7 +212,9 @@ static void experiment_advance(struct experiment *x)
     } else {
         x->head.status = REPORT_FINISHED;
     }
-    experiment_record(x);
+    if (!x->is_ended) {
+        experiment_record(x);
+    }
     eval_experiment_free(x);
 }
 

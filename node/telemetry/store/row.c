@@ -541,6 +541,7 @@ static void row_json_identity(struct jsonw *w, const struct row *r)
     row_json_text(w, "dataset", r->dataset);
     row_json_text(w, "ran", r->ran);
     row_json_text(w, "author", r->author);
+    row_json_text(w, "config", r->config);
 }
 
 static void row_json_wait(struct jsonw *w, const struct row *r)

@@ -275,7 +275,8 @@ test(`with ${VALUES} users`, { timeout: 3400000 }, async (t) => {
       ['POST', 'comments?team=crowd', { object_type: 'TRACE', object_id: 't', content: 'Hi' }], ['DELETE', 'comments/none'],
       ['POST', 'views?team=crowd', { name: 'v', screen: 'traces' }], ['DELETE', 'views/none'], ['POST', 'datasets/dataset-1/items', {}],
       ['PUT', 'datasets/dataset-1/items?id=i', { input: 'Hi' }], ['DELETE', 'datasets/dataset-1/items?id=i'], ['POST', 'datasets/dataset-1/import', [{ input: 'Hi' }]],
-      ['POST', 'datasets/dataset-1/experiments', { key: 'own', variants: [{ model: 'sim/echo' }] }]]) {
+      ['POST', 'datasets/dataset-1/experiments', { key: 'own', variants: [{ model: 'sim/echo' }] }],
+      ['POST', 'datasets/dataset-1/experiments/stop?id=none'], ['DELETE', 'datasets/dataset-1/experiments?id=none'], ['DELETE', 'scores/none?team=crowd']]) {
       const { status, text } = await ask(method, where, body);
       assert.ok(status < 500, `${method} ${where}: ${status} ${text}`);
     }

@@ -178,9 +178,15 @@ test('a month from its first request to its close', { timeout: 240000, skip: !FA
     for (const [button, amount, balance] of [['Top up', '5', '$13.3505'], ['Refund', '3', '$10.3505']]) {
       await p.press(button);
       await dialog.getByLabel('Amount in USD').fill(amount);
+      await dialog.getByLabel('Payment id').fill(`by-hand-${amount}`);
       await dialog.getByRole('button', { name: button, exact: true }).click();
-      await p.sees(balance);
+      await p.sees(`is booked. The balance is ${balance}`);
     }
+    await p.press('Refund');
+    await dialog.getByLabel('Amount in USD').fill('3');
+    await dialog.getByLabel('Payment id').fill('by-hand-3');
+    await dialog.getByRole('button', { name: 'Refund', exact: true }).click();
+    await p.sees(/Already booked: the id by-hand-3 is the refund of \$3.00 .* The balance is \$10.3505/);
     await check('credit-customer');
     await p.go('statements?month=2031-03&customer=ann');
     await p.row('Closing balance').getByText('$9.35').waitFor();

@@ -11,6 +11,7 @@ import { refusesList } from '../lib/provider.mjs';
 import { random } from '../lib/query-model.mjs';
 import { untilJoined } from '../lib/records.mjs';
 import { sendSpans, span, spanId } from '../lib/trace-data.mjs';
+import { importUi } from '../lib/ui-modules.mjs';
 
 const g = random(Number(process.env.SEED ?? 1));
 const CHAT = { model: 'sim/echo', max_tokens: 5, messages: [{ role: 'user', content: 'hello' }] };
@@ -254,4 +255,22 @@ test('a random user in each request opens no account, and its usage is bounded',
   await chat(key, {}, { ...tagged, 'x-quorate-user': 'kim' });
   await becomes(() => usage('crowd', 'tag.app'), { mail: total + 1 });
   assert.deepEqual(await usage('crowd,user=kim', 'user'), { kim: 1 });
+});
+
+test("the dashboard's filters select any name, also one that arrives in Latin-1", async () => {
+  const { condition, splitConditions, term } = await importUi(['api/query']);
+  const key = await teamWith('odd');
+  const names = ['"q"', 'q', '=cmd()', 'Müller, Jörg', 'a*', 'ab', '(a,b)', 'a b=c', 'back\\slash"', 'or', '!x', "o'neil"];
+  for (const name of names) await send(key, '/v1/chat/completions', CHAT, { 'x-quorate-user': Buffer.from(name).toString('latin1') });
+  await send(key, '/v1/chat/completions', CHAT, { 'x-quorate-user': 'Müller, Jörg' });
+  for (const name of names) {
+    const only = [condition('user', name), 'team=odd'], expected = name.includes('ü') ? 2 : 1;
+    assert.deepEqual(splitConditions(only.join()), only);
+    await c.until(`${name} has usage and requests`, async () => {
+      const { rows } = await c.admin('GET', `usage?by=user&filter=${encodeURIComponent(only.join())}`);
+      const { total } = await c.admin('POST', 'query', { from: 'requests', filter: ['team=odd', term('user', name)], total: true });
+      assert.deepEqual([rows.map((row) => [row.user, row.requests]), total], [[[name, expected]], expected]);
+      return true;
+    });
+  }
 });

@@ -24,7 +24,17 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   await dialog.getByLabel('Name', { exact: true }).fill('on-call');
   await dialog.getByLabel('URL', { exact: true }).fill('https://hooks.slack.com/services/T000/B000/hidden'); // It is never saved.
   await check('webhook-form');
+  // The second half of a double click lands on Save, as soon as that appears.
+  await dialog.locator('[type=submit]').evaluate((button) => {
+    const observer = new globalThis.MutationObserver(() => {
+      if (button.textContent !== 'Save' || button.querySelector('.spinner')) return;
+      observer.disconnect();
+      globalThis.wasIgnored = !button.dispatchEvent(new globalThis.MouseEvent('click', { bubbles: true, cancelable: true, detail: 2 }));
+    });
+    observer.observe(button, { childList: true, characterData: true, subtree: true });
+  });
   const changes = await review();
+  await p.tab.waitForFunction(() => globalThis.wasIgnored);
   assert.match(changes, /format: slack/);
   assert.doesNotMatch(changes, /B000/);
   await p.press('Back');
@@ -51,6 +61,8 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   await p.row('error-rate').getByText('attempts').waitFor();
   assert.equal((await cluster.admin('GET', 'webhooks/error-rate-slack')).spec.names, 'error-rate');
   await check('alert-list');
+  await p.go('alerts?tab=webhooks');
+  await p.row('error-rate-slack').getByText('only of error-rate').waitFor();
 
   await cluster.apply({ kind: 'team', name: 'shop', spec: {} },
     { kind: 'provider', name: 'down', spec: { dialect: 'openai', base_url: slack.url } });

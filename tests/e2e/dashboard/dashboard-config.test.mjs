@@ -79,7 +79,7 @@ async function firstRun(t) {
   await p.press('Add and test');
   await p.sees('it is reachable, accepts the credential, and has 1 model');
   await type('Team name', 'search');
-  await type('Monthly budget in USD', '25');
+  await type('Budget in USD', '25');
   await p.press('Create team and key');
   await p.sees('Waiting for a request');
   // The confirmation lasts only 1.5 s, so the page itself watches for it.
@@ -395,7 +395,7 @@ async function gatewayScreens() {
   await p.go('overview');
   await p.sees('busy is firing for team support.');
   await p.go('alerts');
-  await p.sees('Nobody is notified when an alert fires');
+  await p.sees('Alert busy: nobody is notified when it fires');
   await p.row('busy').getByText('firing').click();
   await p.row('team: support').waitFor();
   await p.isUsable('alerts');

@@ -116,7 +116,7 @@ test('a CSV file is uploaded, and a dataset finds traces by their scores', { ski
   await p.sees(`Matching traces of the team support: ${GOOD}`);
   await p.shot('pick');
   await p.press('Add');
-  await p.sees(`Added ${GOOD} traces.`);
+  await p.sees(`Added ${GOOD} items to Uploaded.`);
   await p.shot('dataset');
 });
 

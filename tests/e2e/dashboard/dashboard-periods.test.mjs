@@ -124,3 +124,9 @@ test('an outage spans its quiet minutes, and neither stray nor usual failures ar
   const retired = Array.from({ length: 60 }, (_, i) => ({ model: 'old', at: i * ui.MINUTE, attempts: 1, failures: 1 }));
   assert.deepEqual(ui.findOutages([...retired, ...minutes]).map(({ model, failures }) => [model, failures]), [['old', 60], ['m', 22]]);
 });
+
+test('a link names its zone if its period is other hours elsewhere', () => {
+  const depends = ([since, until = '']) => ui.dependsOnZone(ui.resolvePeriod(since, until, 'UTC'));
+  assert.ok([['yesterday'], ['2020-Q1'], ['2020-03-01'], ['2020-03-01T00:00:00Z', '2020-03-02T10:00']].every(depends));
+  assert.ok(![['7d'], ['2h', 'now'], ['2020-03-01T00:00:00Z', '2020-03-02T10:00:00+02:00'], ['nonsense']].some(depends));
+});

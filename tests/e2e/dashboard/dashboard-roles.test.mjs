@@ -148,8 +148,20 @@ test('a key is created for a new person with a budget and a limit, which its pag
   assert.deepEqual([(await cluster.admin('GET', 'budgets/key-bo/status')).limit, await names('limits')], ['25', ['research-rate']]);
   await p.press('Change budget and limits');
   await label('Tokens per minute').fill('9000');
+  const { secret: token } = await cluster.admin('POST', 'tokens', { name: 'colleague', team: 'research' });
+  const colleagueSets = async (where, change) => assert.ok((await fetch(`${p.url}/admin/v1/${where}`,
+    { method: 'PATCH', headers: { authorization: `Bearer ${token}` }, body: JSON.stringify(change) })).ok);
+  await colleagueSets('budgets/key-bo', { limit: 7 });
   await p.press('Save');
   await p.sees('9,000 tokens per minute');
+  assert.equal((await cluster.admin('GET', 'budgets/key-bo')).spec.limit, 7, "someone else's edit stays");
+  await p.press('Change budget and limits');
+  await label('Tokens per minute').fill('8000');
+  await colleagueSets('limits/key-bo', { tokens_per_minute: 500 });
+  await p.press('Save');
+  await p.sees('set tokens_per_minute to 500. Nothing was saved.');
+  await p.press('Save');
+  await p.sees('8,000 tokens per minute');
   assert.equal((await cluster.admin('GET', 'limits/key-bo')).spec.estimate_tokens, undefined);
 
   await p.press('Actions for bo');

@@ -246,7 +246,7 @@ test('a dataset is filled, and experiments are started and compared', { skip }, 
   await p.press('Add from requests or traces');
   await label('Filter').fill('input~"Question 2"');
   await p.press('Add');
-  await p.sees('Added 2 requests.');
+  await p.sees('Added 2 items to Hard cases.');
   await p.press('New item');
   await label('Input').fill('Question 1?');
   await p.press('Add');
@@ -266,12 +266,16 @@ test('a dataset is filled, and experiments are started and compared', { skip }, 
   await p.tab.getByRole('row', { name: /^Question 2\..*exact_match: 1.*exact_match: 0 \(-1\)/ }).waitFor();
   await p.tab.getByRole('row', { name: /^Question 1\?.*mentions: 1.*mentions: 0 \(-1\)/ }).waitFor();
   await p.row('Compare sim/echo').getByText('0.50', { exact: true }).waitFor();
+  await p.press('Actions for sim/lorem');
+  await p.press('Delete');
+  await p.press('Delete experiment');
+  await p.row('Compare sim/lorem').waitFor({ state: 'detached' });
   await p.go('datasets');
   await p.row('Hard cases').getByRole('cell', { name: '2', exact: true }).waitFor();
   await check('datasets');
 });
 
-test('a request is scored, and added to a dataset and a queue, from its own page', { skip }, async () => {
+test('a request is scored, and added to a dataset and a queue, from its own page', { skip }, async (t) => {
   const { items: [{ id }] } = await query({ from: 'requests', filter: 'key=app input~"Question 7."' });
   await p.go(`requests/${id}`);
   await p.press('Add to dataset');
@@ -280,20 +284,54 @@ test('a request is scored, and added to a dataset and a queue, from its own page
   await label('Expected output').fill('42');
   await p.press('Add');
   await p.sees('Added to Seven.');
+  await p.press('Add to dataset');
+  await label('Dataset').selectOption({ label: 'Seven' });
+  await p.press('Add');
+  await p.sees('It is in Seven already');
+  await p.press('Cancel');
   const { items: [item] } = await cluster.admin('GET', 'datasets/seven/items');
   assert.deepEqual([item.input.messages[0].content, item.expected, item.trace], ['Question 7.', '42', id]);
+  const { secret: token } = await cluster.admin('POST', 'tokens', { name: 'bo', team: 'research', role: 'developer' });
+  const other = await Page.open(t, p.url, { token });
+  await other.go(`requests/${id}`);
+  await other.press('Score');
+  await other.tab.getByRole('radio', { name: 'Yes' }).check();
+  await other.press('Save');
+  await other.tab.getByRole('tab', { name: 'Scores (3)' }).click();
+  await other.tab.getByRole('list', { name: 'Scores' }).getByText('bo').waitFor();
+  for (const [action, last] of [['Correct', 'Save'], ['Delete', 'Delete score']]) {
+    await other.press('Actions for the score correct');
+    await other.press(action);
+    if (action === 'Correct') await other.tab.getByRole('radio', { name: 'No' }).check();
+    await other.press(last);
+    await other.tab.getByRole('dialog').waitFor({ state: 'detached' });
+    assert.deepEqual((await query({ from: 'scores', filter: 'author=bo', with: ['content'] })).items.map((s) => s.output), action === 'Correct' ? ['0'] : []);
+  }
   await p.press('Score');
   await dialog('Score').getByRole('radio', { name: 'No' }).check();
   await p.press('Save');
   await p.sees('The score is saved.');
-  assert.deepEqual((await query({ from: 'scores', filter: `parent=${id}`, with: ['content'] })).items.map((s) => [s.name, s.output, s.author]), [['correct', '0', 'admin']]);
+  assert.deepEqual((await query({ from: 'scores', filter: `trace=${id} name=correct`, with: ['content'] })).items.map((s) => [s.name, s.output, s.author]), [['correct', '0', 'admin']]);
   await p.press('Add to queue');
   await p.press('Weekly');
-  await p.sees('Added to Weekly.');
-  await p.go('review');
-  await link('Weekly');
-  await p.sees('20 of 21 reviewed');
-  await p.tab.getByRole('region', { name: 'Input' }).getByText('Question 7.').waitFor();
+  await p.sees('It is in Weekly already.');
+
+  // A second reviewer starts blank, keeps a draft, and leaves the first verdict alone.
+  await other.go('review');
+  await other.tab.getByRole('link', { name: 'Weekly' }).click();
+  await other.press('Look through the items');
+  assert.equal(await label('Comment', other.tab).inputValue(), '');
+  await label('Comment', other.tab).fill('I disagree');
+  await other.press('Next item');
+  await other.sees('Item 2 of 20');
+  await other.press('Previous item');
+  await other.sees('Item 1 of 20');
+  await other.tab.getByRole('radio', { name: 'No' }).check();
+  await other.press('Save and next');
+  await other.sees('Everything is reviewed');
+  const { items: verdicts } = await query({ from: 'scores', filter: 'name=correct', sort: ['author'], with: ['content'] });
+  assert.deepEqual(verdicts.filter((s) => s.why).map((s) => [s.author, s.output, s.why]), [['admin', '1', 'just <b>1</b> remark'], ['bo', '0', 'I disagree']]);
+  assert.deepEqual(other.wrong, []);
 });
 
 test("an SDK's experiments are compared side by side for each item", { skip }, async () => {

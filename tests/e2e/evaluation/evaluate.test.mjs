@@ -13,7 +13,7 @@ test('the cluster runs evaluators and experiments', { timeout: 240000 }, async (
     echo: (text) => JSON.stringify({ score: 0.5, reason: text }),
     judge: (text) => (text.includes('riddle') ? 'I cannot tell.' : JSON.stringify({ score: Number(/A: [A-Z]+$/.test(text)), reason: text })),
   };
-  const vendor = await provider(t, { '/chat/completions': ({ body }) => completion(models[body.model](body.messages.at(-1).content)) });
+  const vendor = await provider(t, { '/chat/completions': async ({ body }) => completion(await models[body.model](body.messages.at(-1).content)) });
   const { cluster: c, url } = await world(t, { v: { dialect: 'openai', base_url: `${vendor.url}/v1` } });
   const evaluator = (name, spec) => ({ kind: 'evaluator', name, spec: { prompt: 'judge', key: 'judge', ...spec } });
   await c.until('all features are on', () => c.apply(prompt('judge', 'v/judge', 'Q: {{input}} A: {{output}}')));
@@ -125,6 +125,72 @@ test('the cluster runs evaluators and experiments', { timeout: 240000 }, async (
     // The SDKs can read these experiments.
     assert.equal((await (await call('/api/public/datasets/words/runs/v%2Fsame')).json()).datasetRunItems.length, 6);
     assert.equal((await (await call(`/v1/experiments/${encodeURIComponent(Buffer.from(`Experiment:${both[0].id}`).toString('base64'))}/json`)).json())[0].annotations.length, 2);
+  });
+
+  await t.test("filling a dataset again keeps what was edited, and takes no experiment's or judge's call", async () => {
+    const items = async () => (await c.admin('GET', 'datasets/words/items')).items;
+    const [{ id, input }] = await items();
+    await c.admin('PUT', `datasets/words/items?id=${id}`, { input, expected: 'by hand', metadata: { hard: true } });
+    const before = await items();
+    assert.deepEqual(await c.admin('POST', 'datasets/words/items?session=good'), { added: 0, updated: 0, unchanged: 6, left_out: 0 });
+    assert.match((await c.ctl('dataset', 'fill', 'words', '--filter', 'session=good')).out, /^0 items added.*and 6 because the dataset has them/);
+    assert.equal((await c.admin('POST', 'datasets/words/import?replace=false', [{ id, input: 'other' }])).unchanged, 1);
+    assert.deepEqual(await items(), before);
+    assert.equal((await c.admin('POST', 'datasets/words/import', [{ id, input, expected: 'from a file' }])).updated, 1);
+
+    await c.apply({ kind: 'dataset', name: 'later', spec: { team: 'a', title: 'later' } });
+    await some('name=internal&model=upper', 6);
+    const ofApplication = (await rows('model=upper')).filter((row) => row.name !== 'internal');
+    assert.equal((await c.admin('POST', 'datasets/later/items?model=upper')).added, ofApplication.length);
+    assert.equal((await c.admin('POST', 'datasets/later/items?model=upper&name=internal')).added, 6);
+  });
+
+  for (const verb of ['stop', 'delete']) {
+    await t.test(`experiment ${verb} begins no further item`, async () => {
+      const gate = Promise.withResolvers();
+      const begun = new Set();
+      models[verb] = (text) => { if (text !== 'Hi') begun.add(text); return gate.promise.then(() => text); };
+      const { ids: [id] } = await c.admin('POST', 'datasets/words/experiments', { key: 'app', variants: [{ model: `v/${verb}` }] });
+      const state = async () => (await c.admin('GET', 'datasets/words/experiments')).items.find((e) => e.id === id);
+      await c.until('four of six items have begun', async () => begun.size === 4);
+      assert.equal((await c.ctl('experiment', verb, 'words', id)).code, 0);
+      gate.resolve();
+      await some(`model=${verb}`, 4);
+      if (verb === 'stop') {
+        await c.until('those are kept', async () => (await state()).runs === 4);
+        assert.equal((await state()).state, 'stopped');
+        assert.match((await c.ctl('experiment', 'stop', 'words', id)).out, /had ended already/);
+        await c.admin('DELETE', `datasets/words/experiments?id=${id}`);
+      }
+      await assert.rejects(c.admin('DELETE', `datasets/words/experiments?id=${id}`), /404/);
+      assert.deepEqual([await state(), begun.size], [undefined, 4]);
+    });
+  }
+
+  await t.test('a queue takes a request once, and a score is deleted by its author or an admin', async () => {
+    const queue = await c.admin('POST', 'queues?team=a', { name: 'weekly', score_config_ids: [] });
+    const enqueue = (type) => c.admin('POST', `queues/${queue.id}/items`, { object_type: type, object_id: 'r' });
+    const first = await enqueue('OBSERVATION');
+    await c.admin('PATCH', `queue_items/${first.id}`, { status: 'COMPLETED' });
+    for (const type of ['OBSERVATION', 'TRACE']) {
+      const { id, status, repeated } = await enqueue(type);
+      assert.deepEqual([id, status, repeated], [first.id, 'COMPLETED', true]);
+    }
+    assert.equal((await enqueue('SESSION')).repeated, undefined);
+
+    const as = async (name) => {
+      const { secret: token } = await c.admin('POST', 'tokens', { name, team: 'a', role: 'developer' });
+      return (method, where, body, headers) => fetch(`http://127.0.0.1:${c.nodes[0].admin}/admin/v1/${where}`,
+        { method, body: JSON.stringify(body), headers: { authorization: `Bearer ${token}`, ...headers } });
+    };
+    const [ann, bo] = [await as('ann'), await as('bo')];
+    for (const id of ['one', 'two']) assert.equal((await ann('POST', 'scores', { id, name: 'tone', value: 1, trace: 'r' })).status, 201);
+    assert.deepEqual([(await bo('DELETE', 'scores/one')).status, (await ann('DELETE', 'scores/one')).status], [403, 200]);
+    await c.admin('DELETE', 'scores/two?team=a');
+    assert.deepEqual([(await ann('DELETE', 'scores/one')).status, await rows('kind=score&name=tone')], [404, []]);
+
+    const taken = await ann('PUT', 'datasets/words', { team: 'a', title: 'again' }, { 'if-match': '0' });
+    assert.match((await taken.json()).error.message, /^dataset words already exists/);
   });
 
   await t.test('an experiment compares two prompt versions, and invalid arguments are reported', async () => {

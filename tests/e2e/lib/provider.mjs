@@ -19,12 +19,12 @@ export async function provider(t, answers) {
   const server = http.createServer((q, r) => {
     if (!Object.keys(answers).some((k) => q.url.includes(k)) && refusesList(q, r)) return;
     const parts = [];
-    q.on('data', (d) => parts.push(d)).on('end', () => {
+    q.on('data', (d) => parts.push(d)).on('end', async () => {
       const bytes = Buffer.concat(parts);
       const one = { url: q.url, headers: q.headers, bytes, body: bytes.length > 0 ? JSON.parse(bytes) : null };
       asked.push(one);
       const found = Object.keys(answers).find((k) => q.url.includes(k));
-      const answer = found ? answers[found](one) : { status: 404, body: { error: { message: 'nothing here' } } };
+      const answer = found ? await answers[found](one) : { status: 404, body: { error: { message: 'nothing here' } } };
       const stream = typeof answer === 'string' || Buffer.isBuffer(answer);
       r.writeHead(answer.status ?? 200, { 'content-type': stream ? 'text/event-stream' : 'application/json' }).end(stream ? answer : JSON.stringify(answer.body ?? answer));
     });

@@ -103,12 +103,22 @@ test('alerts on budgets', async (t) => {
     await ctl('webhook delete again');
   });
 
-  await t.test('an alert on a query keeps its name, and its deletion names the webhook that stays', async () => {
+  await t.test('an alert on a query keeps its name, and is deleted with its own webhook', async () => {
     await ctl(`alert create errors --measure count --above 5 --slack ${slack.url}/hook`);
     assert.match((await ctl('alert create errors --budget shop-once --at 100')).err, /another alert has that name/);
     assert.equal((await spec('alerts/errors')).measure, 'count');
-    assert.match((await ctl('alert delete errors')).err, /webhook delete errors-slack/);
-    await ctl('webhook delete errors-slack');
+    assert.match((await ctl('alert create second --measure count --above 9')).err, /alert second: nobody is notified/);
+    const unheard = async () => (await cluster.admin('GET', 'status/alerts')).warnings.map((text) => text.split(':')[0]);
+    assert.deepEqual((await unheard()).filter((name) => /errors|second/.test(name)), ['alert second']);
+    await cluster.apply({ kind: 'webhook', name: 'all', spec: { format: 'slack', secret: { value: `${slack.url}/hook` } } });
+    assert.deepEqual(await unheard(), []);
+    for (const line of ['webhook delete all', 'alert delete second', 'alert delete errors']) await ctl(line);
+    await assert.rejects(spec('webhooks/errors-slack'), /404/);
+
+    await ctl(`budget update two --alert 70 --slack ${slack.url}/hook`);
+    for (const line of ['alert create two --measure count --above 5', 'alert delete two']) await ctl(line);
+    assert.equal((await spec('webhooks/two-slack')).names, 'two', "a budget's webhook of that name stays");
+    await ctl('webhook delete two-slack');
   });
 
   await t.test('a file declares it with its budget and webhook, and a second apply changes nothing', async () => {

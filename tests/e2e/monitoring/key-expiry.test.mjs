@@ -32,6 +32,7 @@ test('keys that end', async (t) => {
   const announced = (name, n = 1) => cluster.until(`${name} is announced`, async () => (await events()).filter((e) => e.key === name).length >= n);
 
   await t.test('only a key in use is announced, once for each time of expiry, whoever leads', async () => {
+    await assert.rejects(cluster.key({ team: 'shop', expires: '2020-01-01T00:00:00Z' }), /expires: that time has passed/);
     await cluster.key({ name: 'idle', team: 'shop', expires: inHours(48) });
     await used('brief', 'shop', 8);
     await used('distant', 'shop', 8 * 24);

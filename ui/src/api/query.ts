@@ -36,6 +36,12 @@ export function term(field: string, value: string | number | boolean, operator =
   return `${field}${operator}${isPlain ? text : JSON.stringify(text)}`;
 }
 
+// The same for a usage report, whose conditions are separated by commas and need quotes less often.
+export const condition = (field: string, value: string): string =>
+  (/^[^\s"(),*<=>~]+$/.test(value) ? `${field}=${value}` : term(field, value));
+
+export const splitConditions = (text: string): string[] => text.match(/(?:"(?:[^"\\]|\\.)*"|[^,])+/g) ?? [];
+
 // Joins filter texts into one, for a link or a parameter.
 export function allOf(...filters: (string | undefined)[]): string {
   const parts = filters.filter((part): part is string => Boolean(part?.trim()));

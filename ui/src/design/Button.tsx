@@ -1,6 +1,6 @@
 import check from 'icons/check2.svg';
 import copy from 'icons/clipboard.svg';
-import { ButtonHTMLAttributes, MouseEvent, ReactNode, useState } from 'react';
+import { ButtonHTMLAttributes, MouseEvent, ReactNode, useEffect, useState } from 'react';
 import { messageOf } from '../api';
 import { classes } from './classes';
 import { Icon } from './Icon';
@@ -15,17 +15,36 @@ export interface ButtonProps extends Omit<ButtonHTMLAttributes<HTMLButtonElement
   // Makes it a link that looks like a button.
   href?: string;
   busy?: boolean;
+  // It has taken the place of a button that was just clicked, so it ignores the second half of a double click.
+  isNew?: boolean;
   // While a returned promise is pending, the button ignores clicks. A rejection is shown as a toast.
   onClick?(event: MouseEvent): unknown;
   children?: ReactNode;
 }
 
+const DOUBLE_CLICK_MS = 500;
+
+function useHasJustAppeared(isNew = false): boolean {
+  const [hasSettled, setSettled] = useState(false);
+  useEffect(() => {
+    if (!isNew) return undefined;
+    const timer = setTimeout(() => setSettled(true), DOUBLE_CLICK_MS);
+    return () => {
+      clearTimeout(timer);
+      setSettled(false);
+    };
+  }, [isNew]);
+  return isNew && !hasSettled;
+}
+
 export function Button(props: ButtonProps): JSX.Element {
-  const { variant, small, icon, label, href, busy, onClick, children, className, ...rest } = props;
+  const { variant, small, icon, label, href, busy, isNew, onClick, children, className, ...rest } = props;
   const [pending, setPending] = useState(false);
   const isBusy = busy === true || pending;
+  const isEarly = useHasJustAppeared(isNew);
   const click = (event: MouseEvent): void => {
-    if (isBusy) {
+    // A key press has no click count.
+    if (isBusy || (isEarly && event.detail > 0)) {
       event.preventDefault();
       return;
     }
@@ -42,7 +61,7 @@ export function Button(props: ButtonProps): JSX.Element {
   };
   const content = <>{isBusy ? <span className="spinner" /> : icon && <Icon icon={icon} />}{children}</>;
   if (href !== undefined) return <a {...common} href={href}>{content}</a>;
-  return <button type="button" {...common} aria-disabled={isBusy || undefined} {...rest}>{content}</button>;
+  return <button type="button" {...common} aria-disabled={isBusy || isEarly || undefined} {...rest}>{content}</button>;
 }
 
 // The Clipboard API exists only on HTTPS and localhost, and an admin listener often has neither.

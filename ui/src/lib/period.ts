@@ -115,6 +115,10 @@ export function resolvePeriod(since: string, until: string, zone: string, now = 
   return { ...period, label: age?.label ?? rangeLabel(from, until === '' ? undefined : to, zone) };
 }
 
+// Whether the URL has a name or a date, rather than ages and instants.
+export const dependsOnZone = ({ params: { since = '', until = '' }, isInvalid }: Period): boolean =>
+  !isInvalid && [since, until].some((text) => !/^(\d+[smhd]?|now|)$|T.*(Z|[+-]\d\d:\d\d)$/.test(text));
+
 type Range = { since: string; until: string };
 
 // Returns the adjacent period of the same length, or undefined if there is none. Whole days, months and years move by

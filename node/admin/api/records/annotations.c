@@ -44,9 +44,12 @@ static void notes_on_done(struct annotations_call *op)
     } else {
         annotations_write(&w, op, &op->rows[0]);
     }
+    if (op->is_repeat) {
+        jsonw_kbool(&w, "repeated", true);
+    }
     jsonw_obj_end(&w);
     annotations_end(op);
-    call_reply(c, op->action == ANNOTATIONS_CREATE ? 201 : 200);
+    call_reply(c, op->action == ANNOTATIONS_CREATE && !op->is_repeat ? 201 : 200);
 }
 
 /* Sets the kind, and the id or the queue that the path names. */

@@ -1,23 +1,31 @@
-/* POST datasets/NAME/import?input=&expected=&dry_run= adds the items of the file in the body. A
- * separate thread reads the file, because it can be large. Its items are then compared with the
- * stored ones of the same ids, a few at a time. */
+/* Adds many items to a dataset. They are compared with the stored ones of the same ids, a few at a
+ * time.
+ *
+ *   POST datasets/NAME/import  ?input= &expected= &replace= &dry_run= takes the file in the body,
+ *                              which a separate thread reads, because it can be large
+ *   POST datasets/NAME/items   ?FILTER takes the team's matching records, and replaces nothing */
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "base/strmap.h"
 #include "base/threads/thread.h"
-#include "node/admin/api/api_i.h"
+#include "node/admin/api/records/datasets.h"
+#include "node/admin/api/records/queries.h"
 #include "node/telemetry/authored/write.h"
+#include "node/telemetry/formats/conversation_request.h"
 #include "node/telemetry/formats/item.h"
 #include "node/telemetry/formats/item_file.h"
+#include "node/telemetry/query/request_list.h"
 #include "node/telemetry/query/row_list.h"
+#include "node/telemetry/recent/record.h"
 
 #define FILES_ROWS_BYTES_MAX (256u << 20)
 #define FILES_PREVIEWED      3
 #define FILES_COMPARED       250 /* So many of the largest items fit in the result of a query. */
 
 struct files { /* In the call's arena. */
+    struct request_list records;
     struct trace_query stored;
     struct records_ingest write;
     struct letter worked;
@@ -26,7 +34,8 @@ struct files { /* In the call's arena. */
     struct row common; /* What all new items have. */
     struct item_file file;
     struct arena arena; /* Holds the file's items. */
-    size_t n_items, n_compared, n_added, n_updated;
+    size_t n_items, n_compared, n_added, n_updated, n_left_out;
+    bool is_from_records, replaces;
     int rv;
 };
 
@@ -55,6 +64,11 @@ static void files_write_report(struct files *f)
     jsonw_ku64(&w, "added", f->n_added);
     jsonw_ku64(&w, "updated", f->n_updated);
     jsonw_ku64(&w, "unchanged", f->n_items - f->n_added - f->n_updated);
+    if (f->is_from_records) {
+        jsonw_ku64(&w, "left_out", f->n_left_out);
+        jsonw_obj_end(&w);
+        return;
+    }
     files_write_columns(&w, &f->file);
     jsonw_karr(&w, "first_items");
     for (size_t i = 0; i < f->n_items && i < FILES_PREVIEWED; i++) {
@@ -85,7 +99,7 @@ static void files_on_stored(struct records_ingest *k)
     buf_clear(&f->call->out);
     datasets_refuse(f->call, k->status,
                     f->err.text[0] != 0 ? f->err.text
-                                        : "Not all items could be stored. Import the file again.");
+                                        : "Not all items could be stored. It is safe to retry.");
 }
 
 static void files_store(struct files *f)
@@ -111,8 +125,9 @@ static void files_merge(struct files *f, size_t i, const struct row *old)
 
     row_fill(&item, &f->common);
     item.at_us = f->common.seen_us + i;
-    if (old != NULL && slice_eq(old->input, item.input) && slice_eq(old->output, item.output) &&
-        slice_eq(old->meta, item.meta)) {
+    if (old != NULL &&
+        (!f->replaces || (slice_eq(old->input, item.input) && slice_eq(old->output, item.output) &&
+                          slice_eq(old->meta, item.meta)))) {
         return;
     }
     if (old != NULL) { /* As after an edit, it keeps its status and origin. */
@@ -159,7 +174,7 @@ static void files_compare(struct files *f)
     size_t n = 0;
 
     if (f->write.rows.full) {
-        files_refuse(f, 400, "invalid_request", "The change is too large. Split the file.");
+        files_refuse(f, 400, "invalid_request", "The change is too large. Split it.");
         return;
     }
     for (; n < FILES_COMPARED && f->n_compared + n < f->n_items; n++) {
@@ -180,6 +195,31 @@ static void files_compare(struct files *f)
                                                   .limit = FILES_COMPARED});
 }
 
+static void files_begin(struct files *f)
+{
+    /* Each item starts a microsecond after the one before, and so after those of the last file. */
+    f->common.seen_us = (uint64_t)clock_cluster_ms(clock_system()) * 1000;
+    files_compare(f);
+}
+
+static struct files *files_new(struct call *c, const struct spec_dataset *set)
+{
+    struct files *f = arena_zalloc(&c->arena, sizeof *f);
+
+    f->call = c;
+    f->common = (struct row){.kind = ROW_ITEM,
+                             .trace = c->wanted,
+                             .dataset = c->wanted,
+                             .name = set->title,
+                             .team = set->team,
+                             .node = slice_str(c->api->cfg.node_name)};
+    arena_init(&f->arena, NULL);
+    buf_init(&f->write.rows, FILES_ROWS_BYTES_MAX);
+    return f;
+}
+
+/* --- from a file --- */
+
 /* A dry run without an input column succeeds, so that a form can offer the columns. */
 static void files_on_read(struct letter *l)
 {
@@ -190,9 +230,7 @@ static void files_on_read(struct letter *l)
         return;
     }
     f->n_items = f->rv == 0 ? f->file.table.n : 0;
-    /* Each item starts a microsecond after the one before, and so after those of the last file. */
-    f->common.seen_us = (uint64_t)clock_cluster_ms(clock_system()) * 1000;
-    files_compare(f);
+    files_begin(f);
 }
 
 /* Thread: its own. */
@@ -207,26 +245,114 @@ static void files_read(void *arg)
 /* Runs on the Raft loop, which can look up the dataset. */
 void dataset_import(struct call *c)
 {
-    struct files *f = arena_zalloc(&c->arena, sizeof *f);
     struct spec spec;
+    struct files *f;
 
     if (!datasets_find(c, &spec)) {
         return;
     }
-    f->call = c;
+    f = files_new(c, &spec.dataset);
+    f->replaces = call_param(c, "replace").n == 0 || call_flag(c, "replace");
     f->file.input = call_param(c, "input");
     f->file.expected = call_param(c, "expected");
-    f->common = (struct row){.kind = ROW_ITEM,
-                             .trace = c->wanted,
-                             .dataset = c->wanted,
-                             .name = spec.dataset.title,
-                             .team = spec.dataset.team,
-                             .node = slice_str(c->api->cfg.node_name)};
     f->worked.deliver = files_on_read;
-    arena_init(&f->arena, NULL);
-    buf_init(&f->write.rows, FILES_ROWS_BYTES_MAX);
     if (thread_run_detached("dataset", files_read, f) != 0) {
         arena_deinit(&f->arena);
         call_error(c, 503, "overloaded", "This node could not start a thread. Try another node.");
     }
+}
+
+/* --- from records --- */
+
+/* Returns a JSON object or array unchanged, and anything else as a JSON string. */
+static struct slice fill_json(struct arena *a, struct slice text)
+{
+    yyjson_doc *doc;
+    struct slice json;
+    struct jsonw w;
+    struct buf b;
+
+    if (text.n > 0 && (text.p[0] == '{' || text.p[0] == '[') &&
+        json_parse_raw_numbers(text, &doc, NULL) == 0) {
+        yyjson_doc_free(doc);
+        return arena_slice(a, text);
+    }
+    buf_init(&b, 6 * text.n + 16);
+    jsonw_init(&w, &b);
+    jsonw_slice(&w, text);
+    json = arena_slice(a, buf_slice(&b));
+    buf_deinit(&b);
+    return json;
+}
+
+/* Returns false for a score, and if the row's content is missing, truncated or too large. */
+static bool fill_add(struct files *f, const struct row *r)
+{
+    struct arena *a = &f->arena;
+
+    if (r->input.n == 0 || (r->flags & ROW_CUT) != 0 || r->kind == ROW_SCORE) {
+        return false;
+    }
+    f->file.items[f->n_items] =
+        (struct item_file_item){.id = arena_slice(a, r->id),
+                                .input = fill_json(a, conversation_request_of(r, a)),
+                                .output = r->output.n > 0 ? fill_json(a, r->output) : SLICE(""),
+                                .meta = SLICE(""),
+                                .ran = arena_slice(a, r->trace),
+                                .parent = arena_slice(a, r->id)};
+    const struct row item = item_file_row(&f->file, f->n_items);
+    return item_fits(&item, NULL);
+}
+
+static void fill_found(struct request_list *l)
+{
+    struct files *f = CONTAINER_OF(l, struct files, records);
+
+    if (l->status != 0) {
+        request_list_end(l);
+        arena_deinit(&f->arena);
+        queries_refuse(f->call, l->status, &l->err);
+        return;
+    }
+    f->file.items = arena_alloc(&f->arena, (l->result.n_items + 1) * sizeof *f->file.items);
+    for (size_t i = 0; i < l->result.n_items; i++) {
+        const bool is_item = fill_add(f, &l->result.items[i].row);
+        f->n_items += is_item;
+        f->n_left_out += !is_item;
+    }
+    request_list_end(l);
+    files_begin(f);
+}
+
+/* Runs on the Raft loop, which can look up the dataset. */
+void datasets_fill(struct call *c)
+{
+    struct slice query = c->input.query;
+    struct errmsg err = {{0}};
+    struct list_params params;
+    struct spec spec;
+    struct files *f;
+
+    /* Here `team` is also a filter, so another team is no error but matches nothing. */
+    if (!datasets_name(c, &c->wanted) || !datasets_spec(c, KIND_DATASET, c->wanted, &spec)) {
+        return;
+    }
+    /* The answers of an experiment or a judge must not become what the next one expects. */
+    if (call_param(c, "id").n + call_param(c, "name").n == 0) {
+        query = slice_str(
+            arena_join(&c->arena, SLICE("filter=not%20name%3D" RECORD_INTERNAL "&"), query));
+    }
+    if (list_params_read(query, &c->arena, &params, &err) != 0) {
+        call_error(c, 400, "invalid_request", "%s", err.text);
+        return;
+    }
+    params.content = true;
+    f = files_new(c, &spec.dataset);
+    f->is_from_records = true;
+    f->records = (struct request_list){.params = params,
+                                       .by = c->api->cfg.finder,
+                                       .reply = c->api->mailbox,
+                                       .done = fill_found,
+                                       .team = spec.dataset.team};
+    request_list_begin(&f->records);
 }

@@ -1,20 +1,16 @@
 /* Finds datasets and changes their items.
  *
- *   POST   datasets/NAME/items        ?FILTER turns the team's matching records into items
  *   PUT    datasets/NAME/items        ?id= creates or replaces one item
  *   DELETE datasets/NAME/items        ?id= deletes one */
 #include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/text/split.h"
-#include "node/admin/api/api_i.h"
-#include "node/admin/api/records/queries.h"
+#include "node/admin/api/records/datasets.h"
 #include "node/telemetry/authored/write.h"
-#include "node/telemetry/formats/conversation_request.h"
 #include "node/telemetry/formats/item.h"
 #include "node/telemetry/formats/report.h"
 #include "node/telemetry/query/paged_query.h"
-#include "node/telemetry/query/request_list.h"
 #include "node/telemetry/store/query.h"
 #include "raft/state/fsm_annotation.h"
 
@@ -59,8 +55,7 @@ static size_t datasets_titled(struct call *c, struct slice title, struct slice t
     return n;
 }
 
-/* Replaces a title in @name with the dataset's name. On false, an error response has been sent. */
-static bool datasets_name(struct call *c, struct slice *name)
+bool datasets_name(struct call *c, struct slice *name)
 {
     const struct slice team = c->within.n > 0 ? c->within : call_param(c, "team");
     const struct slice title = *name;
@@ -106,145 +101,6 @@ void datasets_refuse(struct call *c, int status, const char *why)
     } else {
         call_refuse(c, 503, "overloaded", "%s", why);
     }
-}
-
-/* --- items from records --- */
-
-struct fill { /* In the call's arena. */
-    struct request_list list;
-    struct records_ingest keep;
-    struct errmsg err;
-    struct call *call;
-    struct slice name;
-    struct spec_dataset set;
-    size_t n, n_left;
-};
-
-/* Returns a JSON object or array unchanged, and anything else as a JSON string. */
-static struct slice fill_json(struct call *c, struct slice text)
-{
-    yyjson_doc *doc;
-    struct slice json;
-    struct jsonw w;
-    struct buf b;
-
-    if (text.n > 0 && (text.p[0] == '{' || text.p[0] == '[') &&
-        json_parse_raw_numbers(text, &doc, NULL) == 0) {
-        yyjson_doc_free(doc);
-        return text;
-    }
-    buf_init(&b, 6 * text.n + 16);
-    jsonw_init(&w, &b);
-    jsonw_slice(&w, text);
-    json = arena_slice(&c->arena, buf_slice(&b));
-    buf_deinit(&b);
-    return json;
-}
-
-static void fill_reply(struct fill *f)
-{
-    struct call *c = f->call;
-    struct jsonw w;
-
-    jsonw_init_obj(&w, &c->out);
-    jsonw_ku64(&w, "added", f->n);
-    jsonw_ku64(&w, "left_out", f->n_left);
-    jsonw_obj_end(&w);
-    call_reply(c, 200);
-}
-
-static void fill_stored(struct records_ingest *k)
-{
-    struct fill *f = CONTAINER_OF(k, struct fill, keep);
-
-    buf_deinit(&k->rows);
-    if (k->status != 0) {
-        datasets_refuse(f->call, k->status,
-                        f->err.text[0] != 0 ? f->err.text
-                                            : "The items could not be stored. Retry later.");
-    } else {
-        fill_reply(f);
-    }
-}
-
-/* Returns false for a score, and if the row's content is missing, truncated or too large. */
-static bool fill_add(struct fill *f, const struct row *r, uint64_t now_us)
-{
-    struct row item = {.kind = ROW_ITEM,
-                       .id = r->id,
-                       .trace = f->name,
-                       .dataset = f->name,
-                       .name = f->set.title,
-                       .team = f->set.team,
-                       .node = slice_str(f->call->api->cfg.node_name),
-                       .parent = r->id,
-                       .ran = r->trace,
-                       .seen_us = now_us,
-                       .at_us = now_us + f->n};
-
-    if (r->input.n == 0 || (r->flags & ROW_CUT) != 0 || r->kind == ROW_SCORE) {
-        return false;
-    }
-    item.input = fill_json(f->call, conversation_request_of(r, &f->call->arena));
-    item.output = r->output.n > 0 ? fill_json(f->call, r->output) : SLICE("");
-    if (!item_fits(&item, NULL)) {
-        return false;
-    }
-    item_replace(&f->keep.rows, NULL, &item);
-    return true;
-}
-
-static void fill_found(struct request_list *l)
-{
-    struct fill *f = CONTAINER_OF(l, struct fill, list);
-    uint64_t now_us = (uint64_t)loop_cluster_ms(f->call->api->cfg.loop) * 1000;
-
-    if (l->status != 0) {
-        request_list_end(l);
-        queries_refuse(f->call, l->status, &l->err);
-        return;
-    }
-    buf_init(&f->keep.rows, 256u << 20);
-    for (size_t i = 0; i < l->result.n_items; i++) {
-        bool added = fill_add(f, &l->result.items[i].row, now_us);
-        f->n += added;
-        f->n_left += !added;
-    }
-    request_list_end(l);
-    if (f->n == 0) {
-        buf_deinit(&f->keep.rows);
-        fill_reply(f);
-        return;
-    }
-    f->keep.reply = f->call->api->mailbox;
-    f->keep.done = fill_stored;
-    authored_ingest(f->call->api->cfg.finder->authored, &f->keep, &f->err);
-}
-
-/* Runs on the Raft loop, which can look up the dataset. */
-void datasets_fill(struct call *c)
-{
-    struct fill *f = arena_zalloc(&c->arena, sizeof *f);
-    struct spec spec;
-
-    /* Here `team` is also a filter, so another team is no error but matches nothing. */
-    if (!datasets_name(c, &c->wanted) || !datasets_spec(c, KIND_DATASET, c->wanted, &spec)) {
-        return;
-    }
-    f->call = c;
-    f->name = c->wanted;
-    f->set = spec.dataset;
-    f->list = (struct request_list){.by = c->api->cfg.finder,
-                                    .reply = c->api->mailbox,
-                                    .done = fill_found,
-                                    .team = f->set.team};
-    if (list_params_read(c->input.query, &c->arena, &f->list.params, &f->err) != 0) {
-        call_error(c, 400, "invalid_request", "%s", f->err.text);
-        return;
-    }
-    f->err = (struct errmsg){{0}};
-    f->list.params.content = true;
-    request_list_begin(&f->list);
 }
 
 /* --- one item --- */

@@ -1,11 +1,15 @@
-/* DELETE requests erases the traces, scores, sessions or users that its query names. */
+/* DELETE requests erases the traces, scores, sessions or users that its query names. DELETE
+ * scores/ID also lets a developer erase one that they gave. */
 #include "node/resources/erase.h"
 #include "base/jsonw.h"
 #include "base/text/split.h"
 #include "node/admin/api/api_i.h"
+#include "node/telemetry/query/row_list.h"
+#include "node/telemetry/store/query.h"
 
 struct erase_call { /* In the call's arena. */
     struct erase erase;
+    struct trace_query scores;
     struct call *call;
     size_t n_given; /* The erasure adds the masked forms of ids. */
 };
@@ -72,6 +76,19 @@ static bool erase_call_param(struct call *c, struct erase *e, struct slice *ids,
     return false;
 }
 
+static void erase_call_begin(struct erase_call *k, struct call *c)
+{
+    struct erase *e = &k->erase;
+
+    k->call = c;
+    k->n_given = e->n;
+    e->who = c->who;
+    e->address = c->address;
+    e->who_team = c->within;
+    e->done = erase_call_done;
+    erase_begin(e, c->api->cfg.finder, c->api->mailbox);
+}
+
 void erase_call(struct call *c)
 {
     struct erase_call *k = arena_zalloc(&c->arena, sizeof *k);
@@ -93,12 +110,55 @@ void erase_call(struct call *c)
                     "and it must be one that you manage.");
         return;
     }
-    k->call = c;
-    k->n_given = e->n;
     e->ids = ids;
-    e->who = c->who;
-    e->address = c->address;
-    e->who_team = c->within;
-    e->done = erase_call_done;
-    erase_begin(e, c->api->cfg.finder, c->api->mailbox);
+    erase_call_begin(k, c);
+}
+
+static void erase_call_on_scores(struct trace_query *q)
+{
+    struct erase_call *k = CONTAINER_OF(q, struct erase_call, scores);
+    struct call *c = k->call;
+    const char *trouble = row_list_trouble(q);
+    const size_t n = q->result.n_items;
+    size_t n_own = 0;
+
+    trouble = trouble != NULL ? arena_strdup(&c->arena, slice_str(trouble)) : NULL;
+    for (size_t i = 0; trouble == NULL && i < n; i++) {
+        n_own += slice_eq(q->result.items[i].row.author, c->who);
+    }
+    trace_query_end(q);
+    if (trouble != NULL) {
+        call_refuse(c, 503, "overloaded", "%s", trouble);
+    } else if (n == 0) {
+        call_refuse(c, 404, "not_found", "There is no score with this id.");
+    } else if (c->within.n > 0 && c->is_developer && n_own < n) {
+        call_refuse(c, 403, "forbidden", "Only its author or an admin can delete this score.");
+    } else {
+        erase_init(&k->erase);
+        k->erase.what = ERASE_SCORE;
+        k->erase.team = q->team;
+        k->erase.ids = &c->wanted;
+        k->erase.n = 1;
+        erase_call_begin(k, c);
+    }
+}
+
+void erase_call_score(struct call *c)
+{
+    const struct slice asked = call_param(c, "team"), team = c->within.n > 0 ? c->within : asked;
+    struct erase_call *k = arena_zalloc(&c->arena, sizeof *k);
+
+    if (team.n == 0 || (asked.n > 0 && !slice_eq(asked, team))) {
+        call_refuse(c, 400, "invalid_request",
+                    "team: expected the score's team, which must be yours.");
+        return;
+    }
+    k->call = c;
+    k->scores = (struct trace_query){.by = c->api->cfg.finder,
+                                     .reply = c->api->mailbox,
+                                     .done = erase_call_on_scores,
+                                     .team = team};
+    row_list_begin(&k->scores, &(struct row_list){.kind = ROW_SCORE,
+                                                  .terms = {{"id", .value = c->wanted}},
+                                                  .limit = QUERY_LIMIT_MAX});
 }

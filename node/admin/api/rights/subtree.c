@@ -642,6 +642,11 @@ bool subtree_may_change(struct call *c)
         }
         /* Pins the revision, or another team might own the name by the time the change is
          * applied. */
+        if (op->expect_revision == 0 && checked != 0) {
+            call_error(c, 409, "conflict", "%s %.*s already exists", kind_name(op->kind),
+                       SLICE_FMT(op->name));
+            return false;
+        }
         if (op->expect_revision >= 0 && op->expect_revision != checked) {
             call_error(c, 409, "conflict",
                        "%s %.*s: its revision is %lld, not %lld; read it again and retry",

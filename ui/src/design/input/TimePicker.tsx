@@ -3,8 +3,8 @@ import calendar from 'icons/calendar3.svg';
 import earlier from 'icons/chevron-left.svg';
 import later from 'icons/chevron-right.svg';
 import wider from 'icons/zoom-out.svg';
-import { useMemo, useState } from 'react';
-import { ageLabel, AGES, BROWSER_ZONE, CALENDAR, chooseZone, fromLocalInput, iso, linkHere, Params, Period,
+import { useEffect, useMemo, useState } from 'react';
+import { ageLabel, AGES, BROWSER_ZONE, CALENDAR, chooseZone, dependsOnZone, fromLocalInput, iso, linkHere, Params, Period,
   setParams, shiftPeriod, toLocalInput, widenPeriod } from '../../lib';
 import { Button } from '../Button';
 import { Empty } from '../feedback';
@@ -78,6 +78,9 @@ export function InvalidPeriod(): JSX.Element {
 }
 
 export function TimePicker({ period }: { period: Period }): JSX.Element {
+  // "Yesterday" is other hours elsewhere, so the link names the zone.
+  const lacksZone = dependsOnZone(period) && !period.params.tz;
+  useEffect(() => { if (lacksZone) setParams({ tz: period.zone }); }, [lacksZone, period.zone]);
   const city = period.zone.replace(/.*\//, '').replaceAll('_', ' ');
   const children = (
     <>

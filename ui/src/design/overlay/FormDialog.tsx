@@ -123,7 +123,7 @@ function FormDialog({ spec, onClose }: { spec: FormDialogSpec; onClose(): void }
   });
   const advanced = fields.filter(({ isAdvanced }) => isAdvanced);
   if (result) {
-    const done = <Button variant="primary" autoFocus onClick={onClose}>Done</Button>;
+    const done = <Button variant="primary" autoFocus isNew onClick={onClose}>Done</Button>;
     return <Dialog title={spec.title} onClose={onClose} guarded footer={done}>{result}</Dialog>;
   }
   return (

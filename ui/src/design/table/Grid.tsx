@@ -8,7 +8,7 @@ import { Icon } from '../Icon';
 import { Precision } from '../values';
 import { Column, sortName } from './columns';
 import { FilterValue } from './FilterValue';
-import { cellClass, usePrecisions, useRowLayout, widthOf } from './layout';
+import { cellClass, usePrecisions, useRowLayout, useWidths } from './layout';
 import { Selection } from './useSelection';
 import { useVisibleRange } from './useVisibleRange';
 
@@ -41,15 +41,15 @@ export interface GridProps<Row> extends RowOptions<Row> {
   selection?: Selection<Row>;
 }
 
-function Heading<Row>(props: { column: Column<Row>; sort: string; onSort?(sort: string): void }): JSX.Element {
-  const { column, sort, onSort } = props;
+function Heading<Row>(props: { column: Column<Row>; width?: number; sort: string; onSort?(sort: string): void }): JSX.Element {
+  const { column, width, sort, onSort } = props;
   const name = onSort && sortName(column);
   const order = name === undefined ? undefined
     : { [name]: 'ascending' as const, [`-${name}`]: 'descending' as const }[sort];
   const descend = order ? order === 'ascending' : column.numeric;
   const title = <span className={column.value ? 'truncate' : 'visually-hidden'}>{column.title}</span>;
   return (
-    <th scope="col" aria-sort={order} style={{ width: widthOf(column) }}
+    <th scope="col" aria-sort={order} style={{ width }}
       className={classes(column.numeric && 'numeric', !column.value && 'place-actions', !name && 'unsorted')}>
       {name === undefined ? title : (
         <button type="button" onClick={() => onSort?.(descend ? `-${name}` : name)}>
@@ -153,8 +153,9 @@ export function Grid<Row>(props: GridProps<Row>): JSX.Element {
   }, [props.selected]);
   const spacer = (n: number): ReactNode => n > 0 && <tr aria-hidden style={{ height: n * rowHeight }} />;
   const precisions = usePrecisions(columns, rows);
-  const minWidth = asCards ? 0
-    : columns.reduce((sum, column) => sum + (widthOf(column) ?? column.minWidth ?? 140), selection ? CHECK_WIDTH : 0);
+  const checkWidth = selection ? CHECK_WIDTH : 0;
+  const { widths, least } = useWidths(scroller, columns, checkWidth);
+  const minWidth = asCards ? 0 : least + checkWidth;
   return (
     <div ref={scroller} className="table-scroller" tabIndex={0} role="group" aria-label={`${label} table`}>
       <table aria-label={label} aria-rowcount={onNearEnd ? -1 : rows.length + 1} style={{ minWidth }}
@@ -162,7 +163,7 @@ export function Grid<Row>(props: GridProps<Row>): JSX.Element {
         <thead>
           <tr>
             {selection && <CheckAll rows={rows} rowKey={props.rowKey} selection={selection} />}
-            {columns.map((column) => <Heading key={column.id} column={column} sort={sort} onSort={onSort} />)}
+            {columns.map((column, i) => <Heading key={column.id} column={column} width={widths[i]} sort={sort} onSort={onSort} />)}
           </tr>
         </thead>
         {/* Memoized rows hold formatted times, so they start over in another zone. */}

@@ -17,6 +17,8 @@ export interface Column<Row> {
   width?: number;
   // What such a text column adds to the width below which the table scrolls. The default is 140.
   minWidth?: number;
+  // It grows rather than cut a value. So does any column of numbers, amounts, times or statuses.
+  isWhole?: boolean;
   // It holds long texts. While it is shown, the other columns take their `tightWidth`, if they have one.
   wantsRoom?: boolean;
   tightWidth?: number;

@@ -1,17 +1,21 @@
 // Rate limits. They show the shares that the leader has leased to nodes, whether or not these are used yet.
 import icon from 'icons/speedometer2.svg';
+import trash from 'icons/trash3.svg';
+import { ReactNode } from 'react';
 import { apiPath, Resource, seesAll, useList } from '../../api';
-import { Button, Column, Empty, Input, Loaded, Meter, Page, Table } from '../../design';
+import { Button, Column, Empty, Input, Loaded, Meter, openDialog, Page, Table } from '../../design';
 import { count, duration, link, plural, setParams, useParam } from '../../lib';
-import { CoverageGaps, DeleteButton, EditorButton, partOfOwnTeam } from '../resources';
+import { confirmDeletion, CoverageGaps, EditorButton, mayWrite, partOfOwnTeam, saveEdits } from '../resources';
 import { LimitShares, SharedLimit } from './LimitShares';
 import { describeMatch, Match } from './scope';
+
+type Stored = Resource<Record<string, unknown>>;
 
 interface Limit extends SharedLimit {
   each?: string;
   values?: number;
   match?: Match;
-  isWritable?: boolean;
+  stored?: Stored;
   limit: number;
   held: number;
   free: number;
@@ -34,24 +38,37 @@ const heldCell = ({ held, limit, free }: Limit): JSX.Element => (
 
 const resetText = (ms: number | null): string => (ms === null ? 'request ends' : duration(ms * 1000));
 
-// A value of a limit with `each` is changed through that limit.
-function actionsCell({ of, name, isWritable }: Limit): JSX.Element | false {
-  const owner = of === 'limit' ? name.split('/')[0] : undefined;
-  return (
-    owner !== undefined && isWritable === true && (
-      <>
-        <EditorButton small kind="limit" name={owner} />
-        <DeleteButton small kind="limit" name={owner} />
-      </>
-    )
+const isRate = (name: string): boolean => /_per_|^concurrency$/.test(name);
+
+function removeRate({ name, spec }: Stored, rate: string): void {
+  const others = Object.keys(spec).filter((other) => isRate(other) && other !== rate);
+  if (others.length === 0) return confirmDeletion('limit', name);
+  const words = (text: string): string => text.replaceAll('_', ' ');
+  return openDialog({
+    title: `Remove ${words(rate)} from ${name}`,
+    text: `Its other rates stay: ${words(others.join(', '))}.`,
+    button: 'Remove rate',
+    danger: true,
+    done: 'The rate is removed.',
+    run: () => saveEdits([{ kind: 'limit', name, base: spec, spec: { ...spec, [rate]: undefined } }]),
+  });
+}
+
+// A value of a limit with `each` is changed through that limit, and cannot be deleted alone.
+function actionsCell({ name, rate, stored }: Limit): ReactNode {
+  return stored && !stored.read_only && mayWrite('limit') && (
+    <>
+      <EditorButton small kind="limit" name={stored.name} />
+      {name === stored.name && <Button small variant="ghost" icon={trash} label={`Delete ${name}`} onClick={() => removeRate(stored, rate)} />}
+    </>
   );
 }
 
 // The status has no summary of a limit with `each` whose values are all idle.
-function rowsOfEach({ name, spec }: Resource<Record<string, unknown>>, summaries: Summary[]): Limit[] {
+function rowsOfEach({ name, spec }: Stored, summaries: Summary[]): Limit[] {
   const summaryOf = (rate: string): Summary | undefined => summaries.find((s) => s.name === name && s.rate === rate);
   const rates =
-    typeof spec.each === 'string' ? Object.entries(spec).filter(([rate]) => /_per_|^concurrency$/.test(rate)) : [];
+    typeof spec.each === 'string' ? Object.entries(spec).filter(([rate]) => isRate(rate)) : [];
   return rates.map(([rate, limit]) => ({
     name,
     of: 'limit',
@@ -84,6 +101,7 @@ const COLUMNS: Column<Limit>[] = [
     id: 'held',
     title: 'Held by nodes',
     width: 168,
+    isWhole: true,
     value: (row) => row.held,
     cell: (row) => (row.each ? `${count(row.held)} for ${plural(row.values ?? 0, 'value')}` : heldCell(row)),
   },
@@ -115,15 +133,15 @@ export function LimitsScreen(): JSX.Element {
   const prefix = useParam('prefix');
   const params = prefix === '' ? { values: SHOWN_VALUES } : { values: FOUND_VALUES, prefix };
   const limits = useList<Limit | Summary>(apiPath(['status', 'limits'], { each: 'true', ...params }), { every: 2000 });
-  const specs = useList<Resource<Record<string, unknown>>>('limits', { every: 30_000 });
+  const specs = useList<Stored>('limits', { every: 30_000 });
   const summaries = limits.data?.filter((item): item is Summary => 'items' in item) ?? [];
   const rows = limits.data?.flatMap((item) => ('items' in item ? item.items : [item])) ?? [];
   const withEach = specs.data?.flatMap((limit) => rowsOfEach(limit, summaries)) ?? [];
   const hasMore = summaries.some(({ values, items }) => values > items.length);
   const byName = new Map(specs.data?.map((limit) => [limit.name, limit]));
   const withMatch = (row: Limit): Limit => {
-    const limit = byName.get(row.name.split('/')[0] ?? '');
-    return limit ? { ...row, match: (limit.spec.match ?? {}) as Match, isWritable: !limit.read_only } : row;
+    const limit = row.of === 'limit' && byName.get(row.name.split('/')[0] ?? '');
+    return limit ? { ...row, match: (limit.spec.match ?? {}) as Match, stored: limit } : row;
   };
   const actions = (
     <>

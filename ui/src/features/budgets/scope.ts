@@ -1,5 +1,5 @@
 // Translates what a budget matches into the filters of usage reports and of request records.
-import { term } from '../../api';
+import { condition, term } from '../../api';
 import { BudgetSpec } from './status';
 
 export type Match = Record<string, string>;
@@ -24,8 +24,8 @@ export const describeMatch = (match: Match): string =>
 // Usage has no sessions, and no names of routes.
 export function usageFilter(match: Match): string[] | undefined {
   const pairs = Object.entries(match);
-  const isKnown = pairs.every(([name, value]) => name !== 'model' && name !== 'session' && !value.includes(','));
-  return isKnown ? pairs.map((pair) => pair.join('=')) : undefined;
+  const isKnown = pairs.every(([name]) => name !== 'model' && name !== 'session');
+  return isKnown ? pairs.map(([name, value]) => condition(name, value)) : undefined;
 }
 
 const patternTerm = (field: string, pattern: string): string =>

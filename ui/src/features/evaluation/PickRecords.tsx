@@ -2,14 +2,17 @@
 import { useState } from 'react';
 import { collect, Query, refreshAll, term, useItems } from '../../api';
 import { Caveats, Dialog, Field, Form, Input, PartialResults, Segmented, Select, toast, useSettled } from '../../design';
-import { ageLabel, AGES, count, plural, sentence } from '../../lib';
-import { inTurns } from './inTurns';
+import { ageLabel, AGES, count, sentence } from '../../lib';
 
 const MOST = 500;
+// The answers of an experiment or a judge must not become what the next one expects.
+const OF_APPLICATIONS = 'not name=(internal,race)';
 
 type Source = 'requests' | 'traces';
 
 export interface Picked { id: string; trace?: string; input?: unknown; output?: unknown; cut?: boolean }
+
+export interface Outcome { text: string; added: number }
 
 export interface PickRecordsProps {
   title: string;
@@ -17,9 +20,8 @@ export interface PickRecordsProps {
   /** Until the user chooses one, it is the first that has matches. */
   sources: [Source] | [Source, Source];
   withContent?: boolean;
-  /** Returns false if it leaves the record out. */
-  add(record: Picked, source: Source): Promise<boolean>;
-  whyLeftOut: string;
+  /** The records are newest first. */
+  add(records: Picked[], source: Source): Promise<Outcome>;
   onClose(): void;
 }
 
@@ -29,7 +31,7 @@ export function PickRecords(props: PickRecordsProps): JSX.Element {
   const [since, setSince] = useState('7d');
   const [limit, setLimit] = useState('20');
   const [chosen, setChosen] = useState<Source>();
-  const queryOf = (from: Source, text: string): Query => ({ from, since, filter: [term('team', team), text] });
+  const queryOf = (from: Source, text: string): Query => ({ from, since, filter: [term('team', team), OF_APPLICATIONS, text] });
   const settled = useSettled(filter, 400);
   const useMatches = (from?: Source) =>
     useItems(from ? { ...queryOf(from, settled), limit: 1, total: true } : null, { every: 0 });
@@ -40,9 +42,8 @@ export function PickRecords(props: PickRecordsProps): JSX.Element {
     const query: Query = { ...queryOf(source, filter), with: props.withContent ? ['content'] : undefined };
     const { items } = await collect<Picked>(query, Number(limit));
     if (items.length === 0) throw new Error(`No ${source} of the team ${team} match.`);
-    const added = await inTurns(items.reverse(), (item) => props.add(item, source)).finally(refreshAll);
-    const leftOut = added < items.length ? ` Left out ${count(items.length - added)}: ${props.whyLeftOut}` : '';
-    toast(`Added ${plural(added, source.slice(0, -1))}.${leftOut}`, leftOut ? 'warn' : 'good');
+    const { text, added } = await props.add(items, source).finally(refreshAll);
+    toast(text, added < items.length ? 'warn' : 'good');
     onClose();
   };
   return (
@@ -61,7 +62,7 @@ export function PickRecords(props: PickRecordsProps): JSX.Element {
           <Select options={AGES.map((value) => ({ value, label: ageLabel(value) }))} value={since}
             onChange={setSince} />
         </Field>
-        <Field label="How many" hint={`The newest ones, ${MOST} at most.`}>
+        <Field label="How many" hint={`The newest ones, ${MOST} at most, without the calls of experiments, judges and the playground.`}>
           <Input type="number" required min={1} max={MOST} value={limit} onChange={setLimit} />
         </Field>
         <p role="status" className="muted">Matching {source} of the team {team}: {count(matches.data?.total)}</p>

@@ -4,4 +4,4 @@ export { AddManyToDataset } from './datasets/AddManyToDataset';
 export { AddToDataset } from './datasets/AddToDataset';
 export { isNote } from './notes';
 export { AddToQueue } from './review/AddToQueue';
-export { ScoreButton } from './scores/ScoreButton';
+export { ScoreButton, ScoreMenu } from './scores/ScoreButton';

@@ -4,6 +4,7 @@ import { Button, Caveats, Empty, Loading, Page } from '../../design';
 import { link, usePlace } from '../../lib';
 import { findVersion, Prompt } from '../prompts/model';
 import { useChargeableKeys } from '../prompts/pickers';
+import { literalValues } from '../prompts/template';
 import { Playground } from './Playground';
 import { Recorded, replayOf } from './replay';
 import { blankSetup, COLUMNS_MAX, newColumn, Setup, setupOf, setupSlot } from './state';
@@ -31,7 +32,7 @@ function namedSetup(params: URLSearchParams, prompts: Prompt[]): Setup {
 
 function recordSetup(record: Recorded): Setup {
   const { text, leftOut } = replayOf(record);
-  return { ...setupOf(text), leftOut, key: record.key };
+  return { ...setupOf(text), leftOut, key: record.key, variables: literalValues(text.messages ?? []) };
 }
 
 function NoContent({ isFound }: { isFound: boolean }): JSX.Element {
@@ -58,6 +59,9 @@ export function Opener(): JSX.Element {
   if (query && !record?.input) return <Page title="Playground"><NoContent isFound={record !== undefined} /></Page>;
 
   const opened = kept ?? (record ? recordSetup(record) : namedSetup(params, prompts.data ?? []));
-  const initial = kept ?? { ...opened, source, key: stored?.key || opened.key, variables: stored?.variables ?? [] };
+  // The braces of an earlier recorded request are no values for other messages.
+  const typed = stored?.variables.filter(([, value]) => !value.startsWith('{{')) ?? [];
+  const variables = [...new Map([...typed, ...opened.variables])];
+  const initial = kept ?? { ...opened, source, key: stored?.key || opened.key, variables };
   return <Playground key={source} initial={initial} prompts={prompts.data ?? []} keys={keys} />;
 }

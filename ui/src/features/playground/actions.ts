@@ -2,8 +2,8 @@
 import { mayDevelop, mayDevelopAny } from '../../api';
 import { MenuItem, openDialog } from '../../design';
 import { displayName, link, navigate } from '../../lib';
-import { blankMessage, DraftMessage, toDraftMessage, toDraftParams } from '../prompts/draft';
-import { findVersion, Prompt } from '../prompts/model';
+import { blankMessage, DraftMessage, fromDraftParams, toDraftMessage, toDraftParams } from '../prompts/draft';
+import { findVersion, Prompt, PromptText } from '../prompts/model';
 import { draftSlot, newDraft } from '../prompts/promptDraft';
 import { Column, Setup, storedText } from './state';
 import { Output } from './stream';
@@ -34,21 +34,25 @@ function toEditor({ messages }: Setup, { model, params }: Column, of?: { prompt:
 export const withColumn = (setup: Setup, id: string, change: Partial<Column>): Column[] =>
   setup.columns.map((column) => (column.id === id ? { ...column, ...change } : column));
 
+async function editCopy(setup: Setup, column: Column, stored: PromptText, update: (change: Partial<Setup>) => void): Promise<void> {
+  const params = toDraftParams({ ...stored.params, ...fromDraftParams(column.params) });
+  const run = async (): Promise<void> => update({
+    origin: column.prompt,
+    messages: (stored.messages ?? []).map(toDraftMessage),
+    columns: withColumn(setup, column.id, { prompt: '', model: column.model || stored.model || '', params }),
+  });
+  const text = 'The playground has messages of its own. They are replaced with those of this prompt.';
+  if (setup.messages.some((message) => message.text !== '')) openDialog({ title: 'Edit a copy', text, button: 'Replace', run });
+  else await run();
+}
+
 export function menuOf(setup: Setup, column: Column, prompts: Prompt[], update: (change: Partial<Setup>) => void) {
   const stored = storedText(prompts, column.prompt);
   const found = stored && findVersion(prompts, column.prompt);
   const origin = findVersion(prompts, setup.origin ?? '');
   const maySave = !column.prompt && mayDevelopAny();
   const items: (MenuItem | false | undefined)[] = [
-    stored && {
-      label: 'Edit a copy here',
-      run: () => update({
-        origin: column.prompt,
-        messages: (stored.messages ?? []).map(toDraftMessage),
-        columns: withColumn(setup, column.id,
-          { prompt: '', model: column.model || stored.model || '', params: toDraftParams(stored.params) }),
-      }),
-    },
+    stored && { label: 'Edit a copy here', run: () => editCopy(setup, column, stored, update) },
     found && {
       label: 'Open the prompt',
       run: () => navigate(link(['prompts', found.prompt.name], { b: String(found.version) })),

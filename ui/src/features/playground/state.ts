@@ -89,7 +89,10 @@ export function requestOf(setup: Setup, column: Column, prompts: Prompt[]): Reco
   const typed = new Map(setup.variables);
   const template = templateOf(setup, column, prompts);
   const values = new Map<string, string | PromptMessage[]>();
-  for (const name of variablesOf(template).filter((n) => typed.has(n))) values.set(name, typed.get(name) ?? '');
+  for (const name of variablesOf(template)) {
+    if (!typed.has(name)) throw new Error(`Enter a value for the variable ${name}.`);
+    values.set(name, typed.get(name) ?? '');
+  }
   for (const name of placeholdersOf(template)) {
     values.set(name, parseJson(typed.get(name)?.trim() || '[]', name, 'a list of messages', isMessageList));
   }

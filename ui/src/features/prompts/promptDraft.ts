@@ -1,9 +1,10 @@
 // The next version of a prompt while it is edited. It outlives the page, so that nothing discards it by accident.
-import { call, identity, mayChange } from '../../api';
+import { identity, mayChange } from '../../api';
+import { exactSpec, saveTogether } from '../resources';
 import {
   blankMessage, DraftMessage, DraftParams, fromDraftMessage, fromDraftParams, toDraftMessage, toDraftParams,
 } from './draft';
-import { latestVersion, Prompt, promptPath, PromptText, textOf } from './model';
+import { latestVersion, Prompt, PromptText, textOf } from './model';
 import { slot, Slot } from './storage';
 
 export interface PromptDraft {
@@ -63,6 +64,6 @@ export async function saveDraft(draft: PromptDraft, prompt?: Prompt): Promise<nu
     version: undefined,
     versions: undefined,
   };
-  await call('PUT', promptPath(draft.name.trim()), spec, { headers: { 'if-match': String(prompt?.revision ?? 0) } });
+  await saveTogether([{ kind: 'prompt', name: draft.name.trim(), spec: exactSpec(spec), if_revision: prompt?.revision ?? 0 }]);
   return version;
 }

@@ -26,11 +26,14 @@ export const placeholdersOf = (messages: PromptMessage[]): string[] =>
 export const hasIncludes = (messages: PromptMessage[]): boolean =>
   JSON.stringify(messages).includes('@@@langfusePrompt:');
 
-/** A variable without a value stays as it is written, so that a recorded request with braces is sent unchanged. */
+/** The values with which a recorded request that has braces is sent unchanged. */
+export const literalValues = (messages: PromptMessage[]): [string, string][] =>
+  [...JSON.stringify(messages).matchAll(VARIABLE)].map(([written = '', name = '']) => [name, written]);
+
 export function fill(messages: PromptMessage[], values: Map<string, string | PromptMessage[]>): PromptMessage[] {
   const replace = (text: string) => text.replace(VARIABLE, (written, name: string) => {
     const value = values.get(name);
-    return typeof value === 'string' ? value : written;
+    return typeof value === 'string' && value.replace(VARIABLE, '{{$1}}') !== `{{${name}}}` ? value : written;
   });
   return messages.flatMap((message) => {
     if (!placeholderOf(message)) return [mapStrings(message, replace) as PromptMessage];

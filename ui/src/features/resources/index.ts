@@ -1,9 +1,9 @@
-export { DeleteButton, EditorButton, mayWrite, partOfOwnTeam } from './editor/buttons';
+export { confirmDeletion, DeleteButton, EditorButton, mayWrite, partOfOwnTeam } from './editor/buttons';
 export { ModelInput, ResourcePicker, Suggesting, useModelNames } from './editor/pickers';
 export { NewSecret, ResourceEditor } from './editor/ResourceEditor';
 export type { ResourceEditorProps } from './editor/ResourceEditor';
-export { createTogether } from './editor/requests';
-export { teamBudgets } from './editor/companions';
+export { exactSpec, mergeEdit, saveEdits, saveTogether } from './editor/requests';
+export { BUDGET_WINDOWS, teamBudgets } from './editor/companions';
 export { Coverage, CoverageGaps } from './Coverage';
 export { Warnings } from './Warnings';
 export { useSchema } from './editor/schema';

@@ -1,4 +1,4 @@
-import { hasRole, useGroups } from '../../api';
+import { condition, hasRole, useGroups } from '../../api';
 import { Card, Caveats, Loaded, Money, Stat, Stats, TimeChart, TimePicker } from '../../design';
 import { compact, count, during, link, money, navigate, NONE, Period, time, usePeriod } from '../../lib';
 import { OwnParts } from '../savings';
@@ -8,7 +8,7 @@ import { OwnBudgetRequests, OwnBudgets } from './OwnBudgets';
 import { OwnCredit } from './OwnCredit';
 import { SelfPage } from './SelfPage';
 
-const ownUsage = ({ user }: Self): string[] => (hasRole('self') ? [] : [`user=${user}`]);
+const ownUsage = ({ user }: Self): string[] => (hasRole('self') ? [] : [condition('user', user ?? '')]);
 
 // A key that an admin issued shows only its own requests, even if it is bound to a user. A personal key shows its owner's.
 function whoseRequests({ name, user, keys }: Self): string {

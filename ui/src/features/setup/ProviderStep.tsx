@@ -1,8 +1,8 @@
 // The first step: choose or add a provider, and test it.
 import { useState } from 'react';
-import { apiPath, asApiError, call, refreshAll, Resource, useList } from '../../api';
+import { apiPath, call, refreshAll, Resource, useList } from '../../api';
 import { Button, Checkbox, Field, Form, Input, Loaded, Select } from '../../design';
-import { testProvider, TestResult, TestResults, useSchema, Vendor } from '../resources';
+import { saveTogether, testProvider, TestResult, TestResults, useSchema, Vendor } from '../resources';
 
 export interface ChosenProvider { name: string; results: TestResult[] }
 
@@ -43,11 +43,8 @@ function ProviderForm({ vendors, existing: current, onDone }: Props): JSX.Elemen
       ...hasOtherUrl && !typed.isGeneric && { behaves_as: vendorName },
       ...key && { api_key: { value: key } },
     };
-    const [path, headers] = [apiPath(['providers', name]), { 'if-match': String(added.get(name) ?? 0) }];
-    await call('PUT', path, spec, { headers }).catch((error) => {
-      throw asApiError(error).status === 409 ? new Error(`The provider ${name} already exists.`) : error;
-    });
-    added.set(name, (await call<Resource<unknown>>('GET', path)).revision);
+    await saveTogether([{ kind: 'provider', name, spec, if_revision: added.get(name) ?? 0 }]);
+    added.set(name, (await call<Resource<unknown>>('GET', apiPath(['providers', name]))).revision);
     refreshAll();
   };
   const submit = async (): Promise<void> => {

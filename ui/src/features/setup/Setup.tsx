@@ -112,8 +112,8 @@ export function Setup(): JSX.Element {
           {access && (
             <>
               <p className="muted">
-                The team <a href={link(['teams', access.team])}>{access.team}</a> has a budget of {access.limit} USD a
-                month. This is its key {access.key}.
+                The team <a href={link(['teams', access.team])}>{access.team}</a> has a budget of {access.limit} USD
+                a {access.every}. This is its key {access.key}.
               </p>
               {access.warnings.map((warning) => <Notice key={warning} tone="warn">{warning}</Notice>)}
               <NewSecret secret={access.secret} label="Key secret" />

@@ -1,11 +1,11 @@
 // The second step: create a team, its budget and its key in one atomic change.
 import { useState } from 'react';
 import { apiPath, call, Paged, refreshAll, useApi } from '../../api';
-import { amountIn, Checkbox, Field, Form, Input, Loaded, useSettled } from '../../design';
+import { amountIn, Checkbox, Field, Form, Input, Loaded, Select, useSettled } from '../../design';
 import { reportingZone } from '../../lib';
-import { createTogether, Model, Suggesting, teamBudgets } from '../resources';
+import { BUDGET_WINDOWS, Model, saveTogether, Suggesting, teamBudgets } from '../resources';
 
-export interface Access { team: string; limit: string; key: string; secret: string; model: string; warnings: string[] }
+export interface Access { team: string; limit: string; every: string; key: string; secret: string; model: string; warnings: string[] }
 
 // Inexpensive chat models, of which the first that the provider has is proposed.
 const PROPOSED = ['gpt-6-luna', 'claude-haiku-5-5', 'gemini-3.8-flash', 'mistral-small-latest', 'deepseek-chat'];
@@ -22,7 +22,7 @@ function TeamForm({ provider, models, onDone }: Props): JSX.Element {
   });
   const [isBounded, setBounded] = useState(true);
   const [isRecorded, setRecorded] = useState(false);
-  const { team = '', key = `${team}-key` } = values;
+  const { team = '', every = 'month', key = `${team}-key` } = values;
   const model = `${provider}/${values.model?.trim() ?? ''}`;
   const settled = useSettled(model);
   const price = useApi<Paged<Model>>(settled.endsWith('/') ? null : pathOf(settled), { every: 0 }).data;
@@ -30,21 +30,21 @@ function TeamForm({ provider, models, onDone }: Props): JSX.Element {
     ({ value, required: true, onChange: (text) => setValues({ ...values, [name]: text }) });
 
   const submit = async (): Promise<void> => {
-    const limit = amountIn('Monthly budget in USD', values.limit ?? '', { kind: 'money' });
-    if (limit === '') throw new Error('Enter a monthly budget.');
+    const limit = amountIn('Budget in USD', values.limit ?? '', { kind: 'money' });
+    if (limit === '') throw new Error('Enter a budget.');
     const needsPrice = !hasPrice(await call('GET', pathOf(model)));
     const input = needsPrice && amountIn('Input price', values.input ?? '', { kind: 'rate' });
     const output = needsPrice && amountIn('Output price', values.output ?? '', { kind: 'rate' });
     if (needsPrice && !(input && output)) throw new Error(`Enter the prices of ${model}, which the budget needs.`);
     const prices = { input_usd_per_mtok: input, output_usd_per_mtok: output, reasoning_bounded: isBounded };
-    const { keys, warnings = [] } = await createTogether([
+    const { keys, warnings = [] } = await saveTogether([
       ...needsPrice ? [{ kind: 'model', name: model, spec: prices }] : [],
       { kind: 'team', name: team, spec: isRecorded ? { record_content: true } : {} },
-      ...teamBudgets(team, { amount: values.limit ?? '', every: 'month' }),
+      ...teamBudgets(team, { amount: values.limit ?? '', every }),
       { kind: 'key', name: key, spec: { team } },
     ]);
     refreshAll();
-    onDone({ team, limit, key, secret: keys?.[0]?.secret ?? '', model, warnings });
+    onDone({ team, limit, every, key, secret: keys?.[0]?.secret ?? '', model, warnings });
   };
   return (
     <Form button="Create team and key" onSubmit={submit}>
@@ -52,8 +52,11 @@ function TeamForm({ provider, models, onDone }: Props): JSX.Element {
         <Field label="Team name" hint="A team owns keys and is charged for their requests.">
           <Input {...bind('team')} />
         </Field>
-        <Field label="Monthly budget in USD" hint={`A hard limit, for calendar months in ${reportingZone() ?? 'UTC'}.`}>
+        <Field label="Budget in USD" hint="A hard limit.">
           <Input inputMode="decimal" {...bind('limit')} />
+        </Field>
+        <Field label="Budget resets" hint={`At midnight ${reportingZone() ?? 'UTC'}.`}>
+          <Select options={BUDGET_WINDOWS} {...bind('every', every)} />
         </Field>
         <Field label="Key name" hint="Not secret: it appears in logs and usage reports.">
           <Input {...bind('key', key)} />

@@ -93,6 +93,7 @@ export interface Row {
   cut?: boolean;
   content_hidden?: boolean;
   content_dropped?: string;
+  author?: string;
   scores?: Row[];
 }
 

@@ -2,7 +2,7 @@
 import userIcon from 'icons/person.svg';
 import trash from 'icons/trash.svg';
 import { useContext } from 'react';
-import { allOf, Group, identity, mayManage, Query, seesManagement, term, useGroups, useItems } from '../../api';
+import { allOf, condition, Group, identity, mayManage, Query, seesManagement, term, useGroups, useItems } from '../../api';
 import { Button, Empty, Loaded, Menu, Money, Notice, Page, SavedViews, SidePanel, Table, TimePicker } from '../../design';
 import { count, during, link, linkHere, Numeric, Period, plural, setParams, useParam, usePeriod } from '../../lib';
 import { UserApplies } from '../resources';
@@ -29,9 +29,7 @@ function UserLinks({ user, team, period }: UserProps): JSX.Element {
     <>
       <Button href={link(['sessions'], params)}>View sessions</Button>
       <Button href={link(['traces'], { ...params, show: 'all' })}>View traces</Button>
-      {!/[,=]/.test(user) && (
-        <Button href={link(['usage'], { ...period.params, by: 'model', only: `user=${user}` })}>View usage</Button>
-      )}
+      <Button href={link(['usage'], { ...period.params, by: 'model', only: condition('user', user) })}>View usage</Button>
     </>
   );
 }

@@ -2,9 +2,9 @@
 import { call } from '../../../api';
 import { randomHex } from '../../../api/loginStore';
 import { FormField, openDialog, toast } from '../../../design';
-import { exactMoney } from '../../../lib';
+import { exactMoney, time } from '../../../lib';
 import { isCustomer, nearMatches } from './customers';
-import { Account } from './model';
+import { Account, Entry } from './model';
 
 const REASON = { name: 'reason', label: 'Reason', hint: 'Recorded in the audit log.' };
 
@@ -25,14 +25,15 @@ function entryFields(amount: Partial<FormField>): FormField[] {
 
 type Order = Record<string, string | undefined>;
 
-async function book(entry: Order): Promise<void> {
-  const body = Object.fromEntries(Object.entries(entry).filter(([, value]) => value));
-  await call('POST', 'credit/entries', body);
-}
+interface Booked { repeated: boolean; entry: Entry; account: Account }
 
-async function bookTopUp(order: Order): Promise<void> {
-  await book({ type: 'top_up', ...order });
-  toast('The top-up is booked.');
+async function book(type: 'top_up' | 'refund', order: Order): Promise<void> {
+  const body = Object.fromEntries(Object.entries({ type, ...order }).filter(([, value]) => value));
+  const { repeated, entry, account } = await call<Booked>('POST', 'credit/entries', body);
+  const what = `${type.replace('_', '-')} of ${exactMoney(entry.amount.replace('-', ''))}`;
+  const balance = `The balance is ${exactMoney(account.balance)}.`;
+  if (repeated) toast(`Already booked: the id ${order.id} is the ${what} from ${time(entry.at)}. Nothing has changed. ${balance}`, 'warn');
+  else toast(`The ${what} is booked. ${balance}`);
 }
 
 // Nothing is preselected, so that a second press of Enter pays nobody by accident.
@@ -49,7 +50,7 @@ function confirmCustomer(order: Order, typed: string, matches: string[]): void {
     text: `“${typed}” has never had credit, and names must match exactly.${
       isChoice ? ` Did you mean ${matches.map((name) => `“${name}”`).join(' or ')}?` : ''}`,
     fields: isChoice ? [{ name: 'customer', label: 'Who gets the credit', required: true, options }] : [],
-    run: (values) => bookTopUp({ ...order, ...values }),
+    run: (values) => book('top_up', { ...order, ...values }),
   });
 }
 
@@ -63,7 +64,7 @@ export function topUp(budget: string, customer?: string | null): void {
     async run(values) {
       const name = customer ?? values.customer;
       const order = { ...values, budget, customer: name };
-      if (!name || await isCustomer(budget, name)) await bookTopUp(order);
+      if (!name || await isCustomer(budget, name)) await book('top_up', order);
       else confirmCustomer(order, name, await nearMatches(budget, name));
     },
   });
@@ -74,10 +75,9 @@ export function refund({ budget, customer, balance }: Account): void {
     title: `Refund ${customer ?? budget}`,
     button: 'Refund',
     danger: true,
-    done: 'The refund is booked.',
     text: `This takes credit off the balance of ${exactMoney(balance)}. You pay the money back yourself.`,
     fields: entryFields({ amount: { kind: 'money', or: 'all' }, hint: 'Write “all” for the whole balance.' }),
-    run: (values) => book({ type: 'refund', budget, customer: customer ?? undefined, ...values }),
+    run: (values) => book('refund', { budget, customer: customer ?? undefined, ...values }),
   });
 }
 
@@ -86,11 +86,14 @@ export function release(budget: string): void {
     title: `Release what is presumed of ${budget}`,
     button: 'Release',
     danger: true,
-    done: 'The presumed amounts were released.',
     text: 'A lost node may have spent these amounts. If it returns with its journal, it settles them itself. ' +
       'Otherwise this gives them back to the customers, and what the node spent is never billed.',
     fields: [{ name: 'node', label: 'Lost node', required: true }, { ...REASON, required: true }],
-    run: (values) => call('POST', 'credit/release', { budget, ...values }),
+    async run(values) {
+      const { accounts } = await call<{ accounts: number }>('POST', 'credit/release', { budget, ...values });
+      if (accounts === 0) throw new Error(`Nothing was released, because nothing is presumed of the node ${values.node}.`);
+      toast('The presumed amounts were released.');
+    },
   });
 }
 
@@ -101,6 +104,9 @@ export function resume(): void {
     danger: true,
     text: 'Customers can then spend the balances that are shown. First book what happened after the backup.',
     fields: [{ ...REASON, required: true }],
-    run: (values) => call('POST', 'credit/resume', values),
+    async run(values) {
+      const { resumed } = await call<{ resumed: boolean }>('POST', 'credit/resume', values);
+      toast(resumed ? 'Prepaid budgets have resumed.' : 'They had been resumed already.');
+    },
   });
 }

@@ -4,7 +4,7 @@ import { mayDevelop, useList } from '../../../api';
 import { Button, Caveats, Field, Input, Select } from '../../../design';
 import { plainOutput } from '../content';
 import { ItemForm } from './ItemForm';
-import { createDataset, Dataset, ItemContent, putItem } from './model';
+import { addItems, createDataset, Dataset, ItemContent } from './model';
 
 export interface AddToDatasetProps { team: string; trace?: string; span?: string; input: unknown; output: unknown }
 
@@ -18,8 +18,10 @@ function AddDialog({ team, trace, span, input, output, onClose }: AddToDatasetPr
   const save = async (item: ItemContent): Promise<string> => {
     const target = name || await createDataset({ team, title }, datasets.data ?? []);
     setChosen(target);
-    await putItem(target, span || trace || '', { ...item, trace: trace || span, span });
-    return `Added to ${own.find((d) => d.name === target)?.spec.title ?? title}.`;
+    const { added } = await addItems([{ ...item, trace, span }], () => target);
+    const called = own.find((d) => d.name === target)?.spec.title ?? title;
+    if (added === 0) throw new Error(`It is in ${called} already, and that item is unchanged. Edit it there.`);
+    return `Added to ${called}.`;
   };
   return (
     <ItemForm title="Add to dataset" button="Add" item={{ input, expected: plainOutput(output) }} save={save}
@@ -33,7 +35,7 @@ function AddDialog({ team, trace, span, input, output, onClose }: AddToDatasetPr
   );
 }
 
-/** Adds a request, span or trace to one of its team's datasets. Adding it again replaces the item. */
+/** Adds a request, span or trace to one of its team's datasets. */
 export function AddToDataset(props: AddToDatasetProps): JSX.Element | null {
   const [isOpen, setOpen] = useState(false);
   if (!mayDevelop(props.team) || !props.team || !props.input) return null;

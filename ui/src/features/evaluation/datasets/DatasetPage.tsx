@@ -1,13 +1,14 @@
 import experimentIcon from 'icons/clipboard-data.svg';
 import play from 'icons/play-fill.svg';
 import { useState } from 'react';
-import { apiPath, call, mayDevelop, useApi } from '../../../api';
-import { Button, Empty, Loaded, Menu, openDialog, Page } from '../../../design';
+import { apiPath, call, mayDevelop, refreshAll, useApi } from '../../../api';
+import { Button, Empty, Loaded, Menu, openDialog, Page, toast } from '../../../design';
 import { link, navigate } from '../../../lib';
+import { saveEdits } from '../../resources';
 import { withTeam } from '../content';
 import { compare, ExperimentResults } from './Experiments';
 import { Items } from './Items';
-import { Dataset } from './model';
+import { Dataset, Experiment, titleOf } from './model';
 import { RunExperiment } from './RunExperiment';
 
 const DATASETS = { title: 'Datasets', href: link(['datasets']) };
@@ -17,7 +18,7 @@ function describe({ name, spec }: Dataset): void {
     title: 'Edit the description',
     fields: [{ name: 'description', label: 'Description', type: 'multiline', initial: spec.description }],
     button: 'Save',
-    run: ({ description }) => call('PATCH', apiPath(['datasets', name]), { description: description || null }),
+    run: ({ description }) => saveEdits([{ kind: 'dataset', name, base: spec, spec: { ...spec, description: description || undefined } }]),
   });
 }
 
@@ -33,6 +34,31 @@ function remove({ name, spec }: Dataset): void {
   });
 }
 
+function ExperimentMenu({ dataset, of: experiment, compared }: { dataset: string; of: Experiment; compared: string[] }): JSX.Element {
+  const path = (...action: string[]): string => apiPath(['datasets', dataset, 'experiments', ...action], { id: experiment.id });
+  const stop = async (): Promise<void> => {
+    const { repeated } = await call<{ repeated: boolean }>('POST', path('stop')).finally(refreshAll);
+    toast(repeated ? 'It had ended already.' : 'It stops after the items that have begun.');
+  };
+  const confirmDeletion = (): void => openDialog({
+    title: `Delete ${titleOf(experiment)}`,
+    text: 'Its responses and scores are deleted. Its cost stays in usage reports. This cannot be undone.',
+    button: 'Delete experiment',
+    danger: true,
+    done: 'The experiment is deleted.',
+    async run() {
+      compare(compared.filter((id) => id !== experiment.id));
+      await call('DELETE', path());
+    },
+  });
+  return (
+    <Menu label={`Actions for ${titleOf(experiment)}`} items={[
+      experiment.state !== 'done' && { label: 'Stop', run: stop },
+      { label: 'Delete', danger: true, run: confirmDeletion },
+    ]} />
+  );
+}
+
 function Contents({ dataset }: { dataset: Dataset }): JSX.Element {
   const empty = (
     <Empty icon={experimentIcon} title="No experiments yet">
@@ -40,7 +66,8 @@ function Contents({ dataset }: { dataset: Dataset }): JSX.Element {
     </Empty>
   );
   return (
-    <ExperimentResults path={apiPath(['datasets', dataset.name, 'experiments'])} empty={empty}>
+    <ExperimentResults path={apiPath(['datasets', dataset.name, 'experiments'])} empty={empty}
+      actionsOf={mayDevelop(dataset.spec.team) ? (of, compared) => <ExperimentMenu dataset={dataset.name} of={of} compared={compared} /> : undefined}>
       {(compared, every) => <Items dataset={dataset} compared={compared} every={every} />}
     </ExperimentResults>
   );

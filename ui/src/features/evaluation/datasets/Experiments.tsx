@@ -31,9 +31,9 @@ function scoreColumns(experiments: Experiment[], list: 'scores' | 'experiment_sc
   });
 }
 
-interface ExperimentsProps { experiments: Experiment[]; compared: string[]; empty: JSX.Element }
+interface ExperimentsProps extends Pick<ExperimentResultsProps, 'empty' | 'actionsOf'> { experiments: Experiment[]; compared: string[] }
 
-function Experiments({ experiments, compared, empty }: ExperimentsProps): JSX.Element {
+function Experiments({ experiments, compared, empty, actionsOf }: ExperimentsProps): JSX.Element {
   const prompts = useList<Titled>(experiments.some((e) => e.prompt) ? 'prompts' : null, { every: 0 }).data;
   const promptOf = (e: Experiment) =>
     e.prompt.replace(/^[^@]+/, (name) => displayName(prompts?.find((prompt) => prompt.name === name) ?? { name }));
@@ -62,6 +62,7 @@ function Experiments({ experiments, compared, empty }: ExperimentsProps): JSX.El
       id: 'cost', title: 'Cost', numeric: true, value: (e) => e.cost_usd,
       cell: (e) => <Money value={e.cost_usd} isUnpriced={Boolean(e.unpriced)} />,
     },
+    ...actionsOf ? [{ id: 'actions', title: 'Actions', width: 56, cell: (e: Experiment) => actionsOf(e, compared) }] : [],
   ];
   return (
     <Table label="Experiments" columns={columns} rows={experiments} rowKey={(e) => e.id} defaultSort="-at"
@@ -73,11 +74,12 @@ export interface ExperimentResultsProps {
   // The admin API's list of the experiments.
   path: string;
   empty: JSX.Element;
+  actionsOf?(experiment: Experiment, compared: string[]): ReactNode;
   // Shows the items with their runs in the chosen experiments, and reloads them this often.
   children(compared: string[], every: number): ReactNode;
 }
 
-export function ExperimentResults({ path, empty, children }: ExperimentResultsProps): JSX.Element {
+export function ExperimentResults({ path, empty, actionsOf, children }: ExperimentResultsProps): JSX.Element {
   const [every, setEvery] = useState(IDLE_POLL);
   const remote = useApi<Paged<Experiment>>(path, { every });
   const experiments = [...remote.data?.items ?? []]
@@ -95,7 +97,7 @@ export function ExperimentResults({ path, empty, children }: ExperimentResultsPr
         <>
           <Card flush title="Experiments"
             description={ids.length > 1 && `Select up to ${COMPARED_MAX} to compare them. A failed run counts as 0 in a mean.`}>
-            <Experiments experiments={experiments} compared={compared} empty={empty} />
+            <Experiments experiments={experiments} compared={compared} empty={empty} actionsOf={actionsOf} />
           </Card>
           {!hasRole('analyst') && children(compared, every)}
         </>

@@ -6,7 +6,7 @@ import { link, setParams } from '../../../lib';
 import { Conversation, Exchange, JsonView, toMessages } from '../../conversation';
 import { RunScores } from './Comparison';
 import { ItemForm } from './ItemForm';
-import { Experiment, Item, ItemContent, itemPath, putItem, Run, titleOf } from './model';
+import { editItem, Experiment, Item, itemPath, Run, titleOf } from './model';
 
 const close = (): void => setParams({ item: '' });
 
@@ -37,11 +37,11 @@ function RunCard(props: { title: string; team: string; run: Run; baseline?: Run 
 /** An item without a dataset exists only in the spans of its runs, and cannot be changed. */
 export function ItemPanel(props: { team: string; dataset?: string; item: Item; experiments: Experiment[] }): JSX.Element {
   const { team, dataset: name = '', item } = props;
-  const [isEditing, setEditing] = useState(false);
-  const save = (content: ItemContent) => putItem(name, item.id, content).then(() => 'The item is saved.');
+  // The item as it was when the form opened.
+  const [edited, setEdited] = useState<Item>();
   const actions = name !== '' && mayDevelop(team) && (
     <>
-      <Button small onClick={() => setEditing(true)}>Edit</Button>
+      <Button small onClick={() => setEdited(item)}>Edit</Button>
       <Button small onClick={() => remove(name, item.id)}>Delete</Button>
     </>
   );
@@ -65,8 +65,9 @@ export function ItemPanel(props: { team: string; dataset?: string; item: Item; e
           <RunCard key={experiment.id} title={titleOf(experiment)} team={team} run={run} baseline={item.runs[0]} />
         );
       })}
-      {isEditing && (
-        <ItemForm title="Edit item" button="Save" item={item} save={save} onClose={() => setEditing(false)} />
+      {edited && (
+        <ItemForm title="Edit item" button="Save" item={edited} onClose={() => setEdited(undefined)}
+          save={(content) => editItem(name, edited, content).then(() => 'The item is saved.')} />
       )}
     </SidePanel>
   );

@@ -3,33 +3,28 @@ import downloadIcon from 'icons/download.svg';
 import plus from 'icons/plus-lg.svg';
 import upload from 'icons/upload.svg';
 import { useState } from 'react';
-import { ApiError, apiPath, mayDevelop, send, useApi } from '../../../api';
+import { apiPath, mayDevelop, send, useApi } from '../../../api';
 import { Button, Card, Empty, Loaded, Menu } from '../../../design';
 import { count, forSpreadsheet, linkHere, plural, saveFile, useParam } from '../../../lib';
 import { newId } from '../../prompts/draft';
-import { plainOutput } from '../content';
-import { Picked, PickRecords } from '../PickRecords';
+import { Outcome, Picked, PickRecords } from '../PickRecords';
+import { itemsOf } from './AddManyToDataset';
 import { Comparison } from './Comparison';
 import { ImportItems } from './ImportItems';
 import { ItemForm } from './ItemForm';
 import { ItemPanel } from './ItemPanel';
-import { Dataset, ItemPage, putItem } from './model';
+import { addItems, Dataset, describeAdded, ItemPage } from './model';
 
 export const PAGE_SIZE = 50;
 
-async function addRecord(dataset: string, { id, trace, input, output, cut }: Picked, source: string): Promise<boolean> {
-  if (!input || cut) return false;
-  const origin = source === 'traces' ? { trace: id } : { trace: trace ?? id, span: id };
-  try {
-    await putItem(dataset, id, { input, expected: plainOutput(output), ...origin });
-    return true;
-  } catch (error) {
-    if (error instanceof ApiError && [400, 413].includes(error.status)) return false;
-    throw error;
-  }
+async function addRecords({ name, spec }: Dataset, records: Picked[], source: string): Promise<Outcome> {
+  const found = records.map(({ id, trace, ...content }) => ({ ...content, ...source === 'traces' ? { trace: id } : { trace, span: id } }));
+  const result = await addItems(itemsOf(found, true), () => name);
+  return { text: describeAdded(result, spec.title), added: result.added };
 }
 
-function AddItems({ dataset: { name, spec } }: { dataset: Dataset }): JSX.Element {
+function AddItems({ dataset }: { dataset: Dataset }): JSX.Element {
+  const { name, spec } = dataset;
   const [open, setOpen] = useState<'requests' | 'file' | 'item'>();
   const [id, setId] = useState('');
   const close = () => setOpen(undefined);
@@ -44,13 +39,12 @@ function AddItems({ dataset: { name, spec } }: { dataset: Dataset }): JSX.Elemen
       <Button small icon={plus} onClick={begin}>New item</Button>
       {open === 'requests' && (
         <PickRecords title="Add items from requests or traces" team={spec.team} sources={['requests', 'traces']}
-          withContent onClose={close} add={(record, source) => addRecord(name, record, source)}
-          whyLeftOut="their content was not recorded, or is over 320 KiB." />
+          withContent onClose={close} add={(records, source) => addRecords(dataset, records, source)} />
       )}
       {open === 'file' && <ImportItems dataset={name} onClose={close} />}
       {open === 'item' && (
         <ItemForm title="New item" button="Add" item={{}} onClose={close}
-          save={(item) => putItem(name, id, item).then(() => 'The item is added.')} />
+          save={(item) => addItems([{ ...item, id }], () => name).then(() => 'The item is added.')} />
       )}
     </>
   );

@@ -1,6 +1,8 @@
 // Datasets, their items and their experiments, as the admin API returns them.
 import { apiPath, call, Resource, seesAll } from '../../../api';
+import { plural, stringifyLossless } from '../../../lib';
 import { newId } from '../../prompts/draft';
+import { mergeEdit, saveEdits } from '../../resources';
 
 export interface DatasetSpec { team: string; title: string; description?: string }
 export type Dataset = Resource<DatasetSpec>;
@@ -53,8 +55,50 @@ export const itemPath = (dataset: string, id: string): string => apiPath(['datas
 export const importPath = (dataset: string, params: Record<string, string | undefined> = {}): string =>
   apiPath(['datasets', dataset, 'import'], params);
 
-export const putItem = (dataset: string, id: string, item: ItemContent & { trace?: string; span?: string }) =>
-  call('PUT', itemPath(dataset, id), item);
+const contentOf = ({ input, expected, metadata }: ItemContent): ItemContent => ({ input, expected, metadata });
+
+/** Keeps what others have changed since the user saw `base`. */
+export async function editItem(dataset: string, base: Item, mine: ItemContent): Promise<void> {
+  const [newest] = (await call<ItemPage>('GET', itemPath(dataset, base.id))).items;
+  const merged = mergeEdit('this item', contentOf(base), mine, newest && contentOf(newest));
+  if (!merged) throw new Error('Someone else has deleted this item.');
+  await call('PUT', itemPath(dataset, base.id), merged);
+}
+
+/** An item that comes from a record has the id of its span or trace. */
+export interface NewItem extends ItemContent { id?: string; trace?: string; span?: string }
+export interface Added { added: number; unchanged: number; leftOut: number }
+
+const MOST_BYTES = 320 * 1024;
+// An upload ends after this many characters, which is well within its limit.
+const UPLOAD_CHARACTERS = 2_000_000;
+const WHY_LEFT_OUT = 'input was not recorded, or is over 320 KiB.';
+
+const fits = (value: unknown): boolean => new Blob([stringifyLossless(value ?? '')]).size <= MOST_BYTES;
+
+/** Adds those that the dataset lacks, in this order. `open` returns its name, and is called only if one of them can be an item. */
+export async function addItems(items: NewItem[], open: () => Promise<string> | string): Promise<Added> {
+  const whole = items.filter((item) => item.input && Object.values(contentOf(item)).every(fits));
+  const lines = [...new Map(whole.map(({ trace, span, id = span || trace, ...content }) =>
+    [id, stringifyLossless({ id, ...contentOf(content), source_trace_id: trace || span, source_span_id: span })])).values()];
+  if (lines.length === 0) throw new Error(`Nothing was added: the ${WHY_LEFT_OUT}`);
+  const path = importPath(await open(), { replace: 'false' });
+  const sums = { added: 0, unchanged: whole.length - lines.length, leftOut: items.length - whole.length };
+  let upload = '';
+  for (const [i, line] of lines.entries()) {
+    upload += `${line}\n`;
+    if (upload.length < UPLOAD_CHARACTERS && i + 1 < lines.length) continue;
+    const { added, unchanged } = await call<Added>('POST', path, upload);
+    [sums.added, sums.unchanged, upload] = [sums.added + added, sums.unchanged + unchanged, ''];
+  }
+  return sums;
+}
+
+export const describeAdded = ({ added, unchanged, leftOut }: Added, title: string): string => [
+  `Added ${plural(added, 'item')} to ${title}.`,
+  unchanged > 0 && `It had ${unchanged} already, which ${unchanged === 1 ? 'is' : 'are'} unchanged.`,
+  leftOut > 0 && `Left out ${leftOut} whose ${WHY_LEFT_OUT}`,
+].filter(Boolean).join(' ');
 
 /** SDKs find a dataset by its title, so a team's titles must differ. Returns the name of the new resource. */
 export async function createDataset(spec: DatasetSpec, all: Dataset[]): Promise<string> {
@@ -66,6 +110,6 @@ export async function createDataset(spec: DatasetSpec, all: Dataset[]): Promise<
   // Another team may have the plain name, which only an admin of the cluster can know.
   const name = !seesAll() || all.some((other) => other.name === words) ? `${words}-${newId().slice(0, 8)}` : words;
   const body = { ...spec, title, description: spec.description || undefined, created: new Date().toISOString() };
-  await call('PUT', apiPath(['datasets', name]), body, { headers: { 'if-match': '0' } });
+  await saveEdits([{ kind: 'dataset', name, spec: body }]);
   return name;
 }

@@ -3,8 +3,6 @@ import plus from 'icons/plus-lg.svg';
 import { useState } from 'react';
 import { apiPath, mayDevelop, messageOf, useList } from '../../../api';
 import { Icon, Loaded, Popover, toast } from '../../../design';
-import { count } from '../../../lib';
-import { inTurns } from '../inTurns';
 import { Subject } from '../scores/config';
 import { enqueue, Queue } from './model';
 import { QueueDialog } from './QueueDialog';
@@ -26,16 +24,6 @@ function Queues({ team, onChoose }: { team: string; onChoose(queue?: Queue): voi
   );
 }
 
-function enqueueSubject({ id }: Queue, { trace = '', span, session }: Omit<Subject, 'team'>): Promise<boolean> {
-  if (session !== undefined) return enqueue(id, 'SESSION', session);
-  return span ? enqueue(id, 'OBSERVATION', span) : enqueue(id, 'TRACE', trace);
-}
-
-function outcomeOf(added: number, all: number, { name }: Queue): string {
-  if (all === 1) return added ? `Added to ${name}.` : `It is in ${name} already.`;
-  return `Added ${count(added)} to ${name}.${added < all ? ` It had the other ${count(all - added)} already.` : ''}`;
-}
-
 /** Adds traces, spans, requests or sessions to one of their team's review queues. */
 export function AddToQueue({ team, subjects }: AddToQueueProps): JSX.Element | null {
   const [isCreating, setCreating] = useState(false);
@@ -43,8 +31,8 @@ export function AddToQueue({ team, subjects }: AddToQueueProps): JSX.Element | n
   if (!team || !mayDevelop(team)) return null;
   const add = (queue: Queue): void => {
     setBusy(true);
-    inTurns(subjects, (subject) => enqueueSubject(queue, subject)).then(
-      (added) => toast(outcomeOf(added, subjects.length, queue)),
+    enqueue(queue, subjects).then(
+      ({ text }) => toast(text),
       (error: unknown) => toast(messageOf(error), 'bad'),
     ).finally(() => setBusy(false));
   };

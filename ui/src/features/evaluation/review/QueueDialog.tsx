@@ -4,6 +4,7 @@ import { apiPath, call, refreshAll } from '../../../api';
 import { Button, Dialog, Field, Form, Input, Select } from '../../../design';
 import { useOwnTeams } from '../../prompts/pickers';
 import { Checklist } from '../Checklist';
+import { patchMerged } from '../patchMerged';
 import { describeValues, useConfigs } from '../scores/config';
 import { ConfigDialog } from '../scores/ConfigDialog';
 import { Queue } from './model';
@@ -17,6 +18,7 @@ export interface QueueDialogProps {
 }
 
 export function QueueDialog({ queue, team: fixed = queue?.team, onSaved, onClose }: QueueDialogProps): JSX.Element {
+  const [base] = useState(queue);
   const teams = useOwnTeams();
   const [chosenTeam, setTeam] = useState(fixed);
   const team = chosenTeam ?? teams[0] ?? '';
@@ -34,7 +36,7 @@ export function QueueDialog({ queue, team: fixed = queue?.team, onSaved, onClose
     if (ids.length === 0) throw new Error('Choose at least one score.');
     const body = { name: name.trim(), description, score_config_ids: ids };
     const path = queue ? apiPath(['queues', queue.id]) : apiPath(['queues'], { team });
-    const saved = await call<Queue>(queue ? 'PATCH' : 'POST', path, body);
+    const saved = base ? await patchMerged(path, 'this queue', base, body) : await call<Queue>('POST', path, body);
     refreshAll();
     onClose();
     onSaved?.(saved);

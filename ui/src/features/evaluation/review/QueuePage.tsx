@@ -68,7 +68,7 @@ export function QueuePage({ name: id }: { name: string }): JSX.Element {
       {queue && open === 'edit' && <QueueDialog queue={queue} onClose={close} />}
       {queue && open === 'add' && (
         <PickRecords title="Add traces to review" team={queue.team} sources={['traces']} onClose={close}
-          add={(trace) => enqueue(id, 'TRACE', trace.id)} whyLeftOut="they are in the queue already." />
+          add={(traces) => enqueue(queue, traces.map((trace) => ({ trace: trace.id })).reverse())} />
       )}
     </Page>
   );

@@ -1,11 +1,11 @@
 // Scores one item of a queue and completes it.
 import { KeyboardEvent, useEffect, useRef, useState } from 'react';
-import { apiPath, call, term, useItems } from '../../../api';
+import { apiPath, call } from '../../../api';
 import { Form, Loaded } from '../../../design';
-import { asText } from '../../../lib';
-import { saveScores, ScoreConfig, scoreId, Subject, Verdict } from '../scores/config';
+import { newId } from '../../prompts/draft';
+import { slot, useSlot } from '../../prompts/storage';
+import { Given, saveScores, ScoreConfig, Subject, useOwnScores, Verdict, verdictOf } from '../scores/config';
 import { ScoreFields } from '../scores/ScoreFields';
-import { Score } from '../scores/ScoreTable';
 import { Queue, QueueItem } from './model';
 
 export interface ReviewFormProps {
@@ -22,8 +22,11 @@ function submitOnControlEnter(event: KeyboardEvent<HTMLElement>): void {
   event.currentTarget.querySelector('form')?.requestSubmit();
 }
 
-function Fields({ queue, item, configs, subject, onCompleted, initial }: ReviewFormProps & { initial: Verdict }) {
-  const [verdict, setVerdict] = useState(initial);
+function Fields({ queue, item, configs, subject, onCompleted, given }: ReviewFormProps & { given: Given[] }) {
+  // What is not saved yet is still there after a look at another item.
+  const draft = slot<Verdict>(sessionStorage, `review/${item.id}`);
+  const [verdict, setVerdict] = useSlot(() => draft, (stored) => stored ?? verdictOf(given, configs));
+  const [prefix] = useState(newId);
   const root = useRef<HTMLDivElement>(null);
   useEffect(() => {
     if (document.querySelector('dialog[open]')) return;
@@ -31,12 +34,9 @@ function Fields({ queue, item, configs, subject, onCompleted, initial }: ReviewF
   }, []);
   const complete = async (): Promise<void> => {
     if (!subject) throw new Error('This span has not been found, so it cannot be scored.');
-    // A stored score keeps what its replacement leaves empty.
-    const emptied = configs.find(({ id }) => initial.values[id] && !verdict.values[id]?.trim());
-    if (emptied) throw new Error(`The score ${emptied.name} can be changed, but not removed.`);
-    const comment = verdict.comment || (initial.comment && ' ');
-    await saveScores({ ...subject, queue: queue.id }, configs, { ...verdict, comment }, item.id);
+    await saveScores({ ...subject, queue: queue.id }, configs, verdict, given, prefix);
     await call('PATCH', apiPath(['queue_items', item.id]), { status: 'COMPLETED' });
+    draft.write(undefined);
     if (root.current) onCompleted(); // Otherwise the reviewer has moved on.
   };
   return (
@@ -48,17 +48,11 @@ function Fields({ queue, item, configs, subject, onCompleted, initial }: ReviewF
   );
 }
 
-function verdictOf(scores: Score[], { item, configs }: ReviewFormProps): Verdict {
-  const valueOf = (config: ScoreConfig) =>
-    asText(scores.find(({ id }) => id === scoreId(item.id, config))?.output ?? '');
-  return { values: Object.fromEntries(configs.map((c) => [c.id, valueOf(c)])), comment: scores[0]?.why.trim() ?? '' };
-}
-
-/** An item that was reviewed before starts with the scores that it got. */
+/** An item that was reviewed before starts with the scores that this reviewer gave it. */
 export function ReviewForm(props: ReviewFormProps): JSX.Element {
   const [wasReviewed] = useState(props.item.status === 'COMPLETED');
-  const filter = [term('queue', props.queue.id), `id=${props.item.id}-*`];
-  const given = useItems<Score>(wasReviewed ? { from: 'scores', filter, with: ['content'] } : null, { every: 0 });
-  if (!wasReviewed) return <Fields {...props} initial={verdictOf([], props)} />;
-  return <Loaded of={given}>{({ items }) => <Fields {...props} initial={verdictOf(items, props)} />}</Loaded>;
+  const own = useOwnScores(wasReviewed ? props.subject : undefined, props.queue.id);
+  if (!wasReviewed) return <Fields {...props} given={[]} />;
+  if (!props.subject) return <p className="muted">It can be scored once its span has been found.</p>;
+  return <Loaded of={own}>{(given) => <Fields {...props} given={given} />}</Loaded>;
 }

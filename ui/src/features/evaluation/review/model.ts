@@ -1,5 +1,9 @@
 // Annotation queues and their items.
 import { apiPath, call } from '../../../api';
+import { count } from '../../../lib';
+import { inTurns } from '../inTurns';
+import { Outcome } from '../PickRecords';
+import { Subject } from '../scores/config';
 
 export interface Queue {
   id: string;
@@ -18,10 +22,14 @@ export interface QueueItem {
   status: 'PENDING' | 'COMPLETED';
 }
 
-/** Returns false if the queue has the object already. */
-export async function enqueue(queue: string, type: ObjectType, id: string): Promise<boolean> {
-  const [parts, object] = [['queues', queue, 'items'], { object_type: type, object_id: id }];
-  const { total } = await call<{ total: number }>('GET', apiPath(parts, object));
-  if (total === 0) await call('POST', apiPath(parts), object);
-  return total === 0;
+async function enqueueOne(queue: string, { trace, span, session }: Omit<Subject, 'team'>): Promise<boolean> {
+  const type: ObjectType = session === undefined ? (span ? 'OBSERVATION' : 'TRACE') : 'SESSION';
+  const object = { object_type: type, object_id: session ?? (span || trace) };
+  return !(await call<{ repeated?: boolean }>('POST', apiPath(['queues', queue, 'items']), object)).repeated;
+}
+
+export async function enqueue({ id, name }: Queue, subjects: Omit<Subject, 'team'>[]): Promise<Outcome> {
+  const [added, all] = [await inTurns(subjects, (subject) => enqueueOne(id, subject)), subjects.length];
+  if (all === 1) return { added, text: added ? `Added to ${name}.` : `It is in ${name} already.` };
+  return { added, text: `Added ${count(added)} to ${name}.${added < all ? ` It had the other ${count(all - added)} already.` : ''}` };
 }

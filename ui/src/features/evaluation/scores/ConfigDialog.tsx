@@ -2,6 +2,7 @@ import { useState } from 'react';
 import { apiPath, call, refreshAll } from '../../../api';
 import { Dialog, Field, Form, Input, Select, TextArea } from '../../../design';
 import { useOwnTeams } from '../../prompts/pickers';
+import { patchMerged } from '../patchMerged';
 import { ScoreConfig } from './config';
 
 export const TYPE_NAMES = { BOOLEAN: 'Yes or no', NUMERIC: 'Number', CATEGORICAL: 'Category', TEXT: 'Text' };
@@ -43,7 +44,7 @@ export function ConfigDialog({ config, team, onSaved, onClose }: ConfigDialogPro
       name: form.name.trim(), description: form.description, min_value: bound(form.min), max_value: bound(form.max),
       categories: form.type === 'CATEGORICAL' ? categoriesOf(form.categories, config) : undefined,
     };
-    const saved = await (config ? call<ScoreConfig>('PATCH', apiPath(['score_configs', config.id]), body)
+    const saved = await (config ? patchMerged(apiPath(['score_configs', config.id]), 'this config', config, body)
       : call<ScoreConfig>('POST', apiPath(['score_configs'], { team: owner }), { ...body, data_type: form.type }));
     refreshAll();
     onSaved?.(saved);

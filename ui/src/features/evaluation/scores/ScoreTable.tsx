@@ -2,6 +2,7 @@ import icon from 'icons/star.svg';
 import { Query, term } from '../../../api';
 import { Column, Empty, FilterBar, QueryTable, Time } from '../../../design';
 import { asText, link, Period } from '../../../lib';
+import { ScoreMenu } from './ScoreButton';
 
 /** A score is a record with its value in `output`, its type in `model_asked` and its comment in `why`. */
 export interface Score {
@@ -14,6 +15,7 @@ export interface Score {
   why: string;
   source?: string;
   author?: string;
+  config?: string;
   user?: string;
   trace?: string;
   parent?: string;
@@ -54,6 +56,7 @@ const COLUMNS: Column<Score>[] = [
     value: (s) => s.parent ?? s.trace ?? s.session,
     cell: (s) => <a href={subjectOf(s).href}>{subjectOf(s).kind}</a>,
   },
+  { id: 'actions', title: 'Actions', width: 56, cell: (s) => <ScoreMenu score={s} /> },
 ];
 
 export function ScoreTable({ query, period }: { query: Query; period: Period }): JSX.Element {

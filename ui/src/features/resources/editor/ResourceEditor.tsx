@@ -132,7 +132,7 @@ function Editor(props: ResourceEditorProps & { title: string; start: Start; vend
     void (review ? editing.save().then(onDone) : editing.startReview()).finally(() => setBusy(false));
   };
   if (newKey !== undefined) {
-    const done = <Button variant="primary" onClick={finish}>Done</Button>;
+    const done = <Button key="done" variant="primary" isNew onClick={finish}>Done</Button>;
     return (
       <Dialog title={title} onClose={finish} guarded footer={done}>
         <NewSecret secret={newKey} label="Key secret" />
@@ -145,7 +145,9 @@ function Editor(props: ResourceEditorProps & { title: string; start: Start; vend
       <Button onClick={review ? editing.endReview : () => { editing.discard(); onClose(); }}>
         {review ? 'Back' : isDirty ? 'Discard' : 'Cancel'}
       </Button>
-      <Button variant="primary" type="submit" form={id} busy={isBusy}>{review ? 'Save' : 'Review changes'}</Button>
+      <Button variant="primary" type="submit" form={id} busy={isBusy} isNew={review !== undefined}>
+        {review ? 'Save' : 'Review changes'}
+      </Button>
     </>
   );
   return (

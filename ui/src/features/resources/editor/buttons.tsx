@@ -44,9 +44,10 @@ export function EditorButton({ small, variant, children, ...editor }: OpenerProp
 }
 
 const CONSEQUENCES: Record<string, string> = {
-  alert: 'If it watches a budget, the thresholds and the webhook that it added are deleted too.',
+  alert: 'The webhook and the thresholds that it added are deleted too.',
   authorizer: 'Its tokens stop working, and the keys that it matches are no longer checked.',
   key: 'Requests with this key will be rejected.',
+  limit: 'All of its rates end.',
   mcp_server: 'Its tools stop working for every key.',
   provider: 'Its stored credentials are deleted too.',
   ratecard: 'Unless another card applies, its customers are then charged our cost, and see it.',

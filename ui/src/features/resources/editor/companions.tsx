@@ -11,7 +11,7 @@ export interface TeamBudget { amount: string; every: string }
 export const NO_BUDGET: TeamBudget = { amount: '', every: 'month' };
 const BUDGET_LABEL = 'Budget in USD';
 
-const WINDOWS = ['month', 'week', 'day'].map((value) => ({ value, label: `Every ${value}` }));
+export const BUDGET_WINDOWS = ['month', 'week', 'day'].map((value) => ({ value, label: `Every ${value}` }));
 
 // Returns no budget for a blank amount.
 export function teamBudgets(team: string, { amount, every }: TeamBudget): Declared[] {
@@ -30,7 +30,7 @@ export function TeamBudgetFields({ value, error, onChange }: Props): JSX.Element
         <Input inputMode="decimal" placeholder="None" value={value.amount} onChange={(amount) => onChange({ ...value, amount })} />
       </Field>
       <Field label="Budget resets" hint={`At midnight ${reportingZone() ?? 'UTC'}.`}>
-        <Select options={WINDOWS} value={value.every} onChange={(every) => onChange({ ...value, every })} />
+        <Select options={BUDGET_WINDOWS} value={value.every} onChange={(every) => onChange({ ...value, every })} />
       </Field>
     </div>
   );
@@ -38,7 +38,7 @@ export function TeamBudgetFields({ value, error, onChange }: Props): JSX.Element
 
 const SLACK_LABEL = 'Slack webhook URL';
 
-// The server deletes a webhook together with an alert on a budget if both have the same name.
+// The server deletes a webhook of this name together with its alert.
 export const webhookOfAlert = (name: string, budget: unknown): string => (budget ? name : `${name}-slack`);
 
 // The webhook gets only the events of that alert or its budget. Returns none for a blank URL.
@@ -54,7 +54,7 @@ export async function alertWebhooks({ name, spec: { budget, team } }: Draft, typ
 export function SlackField({ value, error, onChange }: { value: string; error?: string; onChange(value: string): void }): JSX.Element {
   return (
     <Field label={SLACK_LABEL} error={error}
-      hint="Create an incoming webhook in Slack, and paste its URL. It is stored encrypted. Your existing webhooks for such events are notified too, so it can be blank.">
+      hint="Create an incoming webhook in Slack, and paste its URL. It is stored encrypted, and serves only this alert or its budget. Leave it blank if you have a webhook for all events.">
       <Input type="url" placeholder="https://hooks.slack.com/services/…" value={value} onChange={onChange} />
     </Field>
   );

@@ -59,6 +59,15 @@ export function rebase(base: Value | undefined, mine: Value | undefined, theirs:
     .reduce((spec, name) => withMember(spec, name, rebase(was[name], mine[name], theirs[name])), {});
 }
 
+// Returns the values of `theirs` that rebase() would drop, with their paths.
+export function clashes(base: Value | undefined, mine: Value | undefined, theirs: Value | undefined,
+  path: string[] = []): [string[], Value | undefined][] {
+  if (isIdentical(base, mine) || isIdentical(base, theirs) || isIdentical(mine, theirs)) return [];
+  if (!isSpec(mine) || !isSpec(theirs)) return [[path, theirs]];
+  const was = isSpec(base) ? base : {};
+  return Object.keys({ ...mine, ...theirs }).flatMap((name) => clashes(was[name], mine[name], theirs[name], [...path, name]));
+}
+
 const sentence = (text: string): string => text.replace(/^./, (c) => c.toUpperCase()).replace(/[^.]$/, '$&.');
 
 const namesIn = ({ name, fields = [], item }: FieldSchema): string[] => [name, ...(item?.fields ?? fields).flatMap(namesIn)];

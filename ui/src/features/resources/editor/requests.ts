@@ -1,8 +1,9 @@
-// The editor's calls to the admin API. They bypass JSON.parse and JSON.stringify, which would change numbers.
-import { apiPath, asApiError, Resource, send } from '../../../api';
-import { Draft } from './draft';
-import { pluralOf } from './schema';
-import { parseJson, Spec, toJson, Value } from './values';
+// The calls with which the editor and all dialogs save resources. They bypass JSON.parse and JSON.stringify, which would change numbers.
+import { ApiError, apiPath, asApiError, refreshAll, Resource, send } from '../../../api';
+import { parseLossless, stringifyLossless } from '../../../lib';
+import { clashes, rebase } from './draft';
+import { pluralOf, wordsOf } from './schema';
+import { isIdentical, isSpec, parseJson, Spec, toJson, Value } from './values';
 
 export interface Preview { was: Spec | null; spec: Spec; warnings: string[] }
 export type Declared = { kind: string; name: string; spec: Spec; if_revision?: number };
@@ -10,8 +11,8 @@ export interface Saved { warnings?: string[]; keys?: { id: string; secret: strin
 
 export const resourcePath = (kind: string, name: string): string => apiPath([pluralOf(kind), name]);
 
-async function exchange<T>(method: string, path: string, body?: Value, headers?: Record<string, string>): Promise<T> {
-  const response = await send(method, path, body === undefined ? undefined : toJson(body), { headers });
+async function exchange<T>(method: string, path: string, body?: Value): Promise<T> {
+  const response = await send(method, path, body === undefined ? undefined : toJson(body));
   return parseJson(await response.text()) as T;
 }
 
@@ -32,12 +33,58 @@ export async function previewChange(changed: Declared[], created: Declared[]): P
   return { ...resources[0], warnings };
 }
 
-// Creates all of them or none.
-export async function createTogether(resources: Declared[]): Promise<Saved> {
-  await previewChange([], resources);
-  return exchange('POST', 'apply', { resources });
+export interface Deletion { kind: string; name: string; revision: number }
+
+// Writes all of them or none. Each names the revision that it replaces, and one without is new.
+export async function saveTogether(resources: Declared[], deletions: Deletion[] = []): Promise<Saved> {
+  const body = { resources: resources.map((each) => ({ if_revision: 0, ...each })), delete: deletions.map((each) => ({ ...each })) };
+  try {
+    return await exchange('POST', 'apply', body);
+  } catch (error) {
+    const { status, code, message } = asApiError(error);
+    const [, taken] = /^(\w+ \S+) (?:exists already|already exists)/.exec(message) ?? [];
+    const [, changed] = /^(\w+ \S+): its revision is/.exec(message) ?? [];
+    if (status !== 409 || !(taken ?? changed)) throw error;
+    refreshAll();
+    throw new ApiError(status, code, taken ? `The ${taken} already exists. Choose another name.`
+      : `Someone else has changed the ${changed} meanwhile, so nothing was saved. Check it, and save again.`, { isOutdated: true });
+  }
 }
 
-// Revision 0 creates a resource, and fails if the name is taken.
-export const saveDraft = (kind: string, { name, spec }: Draft, revision: number): Promise<Saved> =>
-  exchange('PUT', resourcePath(kind, name), spec, { 'if-match': String(revision) });
+// A value that the editor's functions can compare, from one that `call` has returned.
+const exact = (value: unknown): Value => parseJson(stringifyLossless(value ?? null)) as Value;
+
+export const exactSpec = (spec: object): Spec => exact(spec) as Spec;
+
+const reported = new Set<string>();
+
+// Returns `mine` on top of what others have saved since the user saw `base`. If both changed a value, the first call throws
+// and names theirs. The user has then seen it, so the next call replaces it.
+export function mergeEdit(subject: string, base: unknown, mine: unknown, theirs: unknown): Value {
+  const sides = [exact(base), exact(mine), exact(theirs)] as const;
+  const lost = clashes(...sides).map(([path, value]) => (value === undefined || value === null
+    ? `removed ${path.join('.') || 'it'}` : `set ${path.join('.') || 'it'} to ${toJson(value).slice(0, 300)}`));
+  const report = `Someone else has changed ${subject} meanwhile, and ${lost.join(', ')}. Nothing was saved. Save again to replace that.`;
+  const key = toJson([report, sides[0]]);
+  if (lost.length > 0 && !reported.delete(key)) {
+    reported.add(key);
+    throw new Error(report);
+  }
+  return rebase(...sides) ?? null;
+}
+
+// `base` is the spec that the user saw, and `spec` what they made of it. Without one, the resource is new or is deleted.
+export interface Edit { kind: string; name: string; base?: object; spec?: object }
+
+// Saves a short dialog's changes at once, and keeps those of others.
+export async function saveEdits(edits: Edit[]): Promise<Saved> {
+  const resources: Declared[] = [];
+  const deletions: Deletion[] = [];
+  for (const { kind, name, base, spec } of edits.filter((edit) => !isIdentical(exact(edit.base), exact(edit.spec)))) {
+    const newest = base && await findResource(kind, name);
+    const merged = mergeEdit(`the ${wordsOf(kind)} ${name}`, base, spec, newest && parseLossless(toJson(newest.spec)));
+    if (isSpec(merged)) resources.push({ kind, name, spec: merged, if_revision: newest?.revision ?? 0 });
+    else if (newest) deletions.push({ kind, name, revision: newest.revision });
+  }
+  return resources.length + deletions.length > 0 ? saveTogether(resources, deletions) : {};
+}

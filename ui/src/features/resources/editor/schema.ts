@@ -57,7 +57,7 @@ const COMMON: Record<string, string> = {
   'route.cache': 'ttl scope',
   'team': 'models record_content',
   'key': 'team expires models can',
-  'budget': 'match limit unit window.every mode low_balance',
+  'budget': 'match each limit unit window.every mode low_balance',
   'budget.match': MATCH,
   'limit': 'match requests_per_minute tokens_per_minute concurrency each',
   'limit.match': MATCH,

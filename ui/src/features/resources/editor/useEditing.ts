@@ -1,11 +1,11 @@
 // The state of an editor: the draft, its review, and saving it.
 import { useEffect, useState } from 'react';
-import { asApiError, identity, mayChange, messageOf, refreshAll, Resource } from '../../../api';
+import { asApiError, identity, mayChange, refreshAll, Resource } from '../../../api';
 import { FieldError } from '../../../design';
 import { alertWebhooks, NO_BUDGET, TeamBudget, teamBudgets } from './companions';
 import { Draft, draftFromYaml, draftToYaml, locate, Problem, rebase, withMember } from './draft';
 import { checkNumbers } from './numbers';
-import { createTogether, Declared, findResource, Preview, previewChange, saveDraft, Saved } from './requests';
+import { Declared, findResource, Preview, previewChange, Saved, saveTogether } from './requests';
 import { blank, KindSchema, rootOf, wordsOf } from './schema';
 import { isSame, Spec, toJson } from './values';
 import { suggestedName } from './wording';
@@ -123,14 +123,12 @@ export function useEditing({ kind, stored, initial }: Start): Editing {
   const save = async (): Promise<Saved | undefined> => {
     const { draft: reviewed, companions } = status.review ?? { draft, companions: [] };
     try {
-      const saved = companions.length > 0
-        ? await createTogether([{ kind: kind.name, ...reviewed }, ...companions])
-        : await saveDraft(kind.name, reviewed, base?.revision ?? 0);
+      const saved = await saveTogether([{ kind: kind.name, ...reviewed, if_revision: base?.revision ?? 0 }, ...companions]);
       draftsOfLogin().delete(key);
       refreshAll();
       return saved;
     } catch (error) {
-      if (asApiError(error).status === 409 && /its revision is/.test(messageOf(error))) await startReview();
+      if (asApiError(error).details.isOutdated) await startReview();
       else fail(error, reviewed.spec);
       return undefined;
     }

@@ -7,6 +7,7 @@ import { count, link, useStable } from '../../../lib';
 import { BudgetSpec, BudgetStatus, useBudgets } from '../../budgets';
 import { EditorButton } from '../editor/buttons';
 import { webhookOfAlert } from '../editor/companions';
+import { warningSentence } from '../editor/help';
 import { BUDGET_ALERT } from '../editor/Templates';
 import { TestResult, TestResults } from '../gateway/health';
 import { TabbedPage } from '../ResourcePage';
@@ -66,20 +67,6 @@ function FiringGroups({ status }: { status?: Status }): JSX.Element | null {
 
 const mayTest = (): boolean => mayOperate() || !seesAll();
 
-function NoWebhook(): JSX.Element | null {
-  const webhooks = useList<Webhook>('webhooks').data;
-  // The events of a budget also go to webhooks without a team, which a team's admin cannot see.
-  const unheard = useList<Alert>('alerts').data?.find(({ spec }) => (
-    spec.budget ? seesAll() && webhooks?.length === 0 : webhooks?.every((w) => w.spec.team !== spec.team)));
-  if (!unheard) return null;
-  const why = unheard.spec.team ? `no admin has given a webhook to the team ${unheard.spec.team}` : 'there is no webhook';
-  return (
-    <Notice tone="warn" action={<EditorButton small kind="webhook">Add a webhook</EditorButton>}>
-      Nobody is notified when an alert fires, because {why}.
-    </Notice>
-  );
-}
-
 function Links({ alert: { name, spec: { budget } } }: { alert: Alert }): JSX.Element | null {
   const own = webhookOfAlert(name, budget);
   const hasWebhook = useList<Webhook>('webhooks').data?.some((webhook) => webhook.name === own) && mayTest();
@@ -121,7 +108,7 @@ function statusOfOwn({ name, spec: { thresholds = [] } }: Alert, budget?: Budget
 }
 
 function AlertTable(): JSX.Element {
-  const statuses = useApi<Paged<Status>>('status/alerts');
+  const statuses = useApi<Paged<Status> & { warnings?: string[] }>('status/alerts');
   const own = useOwnAlerts();
   const budgets = new Map(useBudgets().data?.map(({ name, status }) => [name, status]));
   const all = [...statuses.data?.items ?? [], ...own.map((alert) => statusOfOwn(alert, budgets.get(alert.spec.budget ?? '')))];
@@ -145,7 +132,9 @@ function AlertTable(): JSX.Element {
   return (
     <>
       {statuses.error && <Caveats of={statuses} />}
-      {byName.size > 0 && <NoWebhook />}
+      {statuses.data?.warnings?.map((text) => (
+        <Notice key={text} tone="warn" action={<EditorButton small kind="webhook">Add a webhook</EditorButton>}>{warningSentence(text)}</Notice>
+      ))}
       <ResourceTable kind="alert" icon={icon} columns={columns} defaultSort="state" parts={own}
         about="An alert notifies Slack or a webhook when a budget reaches 80%, or when errors, latency or cost rise."
         tone={(a) => (byName.get(a.name)?.state === 'firing' ? 'bad' : undefined)}
@@ -154,7 +143,7 @@ function AlertTable(): JSX.Element {
   );
 }
 
-type Webhook = Resource<{ url?: string; format?: string; events?: string[]; team?: string }>;
+type Webhook = Resource<{ url?: string; format?: string; events?: string[]; names?: string; team?: string }>;
 
 function openTest(name: string): void {
   openDialog({
@@ -168,9 +157,11 @@ function openTest(name: string): void {
   });
 }
 
-function defaultEvents({ spec: { team, format } }: Webhook): string {
-  if (team) return "the team's alerts";
-  return format === 'pagerduty' ? 'alerts and outages' : 'all';
+function eventsOf({ spec: { events, names, team, format } }: Webhook): string {
+  const usual = { otlp: 'audit', pagerduty: team ? 'alerts' : 'alerts and outages' }[format ?? ''];
+  const types = events?.join(', ') ?? usual;
+  if (names) return `only of ${names.replaceAll(',', ', ')}${types ? `: ${types}` : ''}`;
+  return types ?? (team ? 'the team’s alerts, budgets and keys' : 'all');
 }
 
 const WEBHOOKS: Column<Webhook>[] = [
@@ -181,7 +172,7 @@ const WEBHOOKS: Column<Webhook>[] = [
     cell: (w) => w.spec.url ?? <span className="muted">{w.spec.format === 'pagerduty' ? 'Default' : 'Stored as a secret'}</span>,
   },
   { id: 'format', title: 'Format', width: 90, value: (w) => w.spec.format ?? 'json' },
-  { id: 'events', title: 'Events', value: (w) => w.spec.events?.join(', ') ?? defaultEvents(w) },
+  { id: 'events', title: 'Events', value: eventsOf },
   { id: 'team', title: 'Team', width: 110, value: (w) => w.spec.team },
 ];
 const TESTED_WEBHOOKS: Column<Webhook>[] = [...WEBHOOKS, {

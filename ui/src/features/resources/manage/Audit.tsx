@@ -57,7 +57,7 @@ const COLUMNS: Column<Change>[] = [
   },
   { id: 'name', title: 'Name', width: 190, phone: 'half', value: (c) => c.name },
   { id: 'kind', title: 'Kind', width: 124, value: (c) => wordsOf(c.kind) },
-  { id: 'who', title: 'Actor', width: 124, value: (c) => c.who },
+  { id: 'who', title: 'Actor', width: 124, phone: 'line', isWhole: true, value: (c) => c.who },
   { id: 'change', title: 'Change', value: describe },
   { id: 'reason', title: 'Reason', width: 110, phone: 'none', value: (c) => c.reason },
   { id: 'no', title: 'No.', numeric: true, width: 70, phone: 'none', value: (c) => c.no },

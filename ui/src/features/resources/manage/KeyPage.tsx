@@ -3,11 +3,11 @@ import { apiPath, mayManage, Remote, term, useApi, useList } from '../../../api'
 import { Button, Card, Facts, Loaded, openDialog, Page, Time, TimePicker } from '../../../design';
 import { link, Period, usePeriod } from '../../../lib';
 import { formForecast } from '../../forecast';
-import { resourcePath } from '../editor/requests';
+import { resourcePath, saveEdits } from '../editor/requests';
 import { StatusBadge } from '../Status';
 import { BudgetWarnings, Warnings } from '../Warnings';
 import { AppliedBudgets, AppliedRules, Applies, useApplies } from './Applies';
-import { Cap, capFields, capsChange, ownCaps, saveCaps } from './keyCaps';
+import { Cap, capEdits, capFields, capsChange, ownCaps } from './keyCaps';
 import { accessOf, Key, KeyActions, userOf } from './Keys';
 import { Spend } from './TeamSpend';
 
@@ -28,11 +28,11 @@ function Caps({ of: key, applies }: { of: Key; applies: Remote<Applies> }): JSX.
       preview: (values) => (
         <>
           {values && own.budget && (!values.budget || values.every !== own.budget.spec.window?.every)
-            && <BudgetWarnings id={JSON.stringify([key.name, values])} changeOf={() => capsChange(key, own, values)} />}
-          {formForecast((typed) => capsChange(key, own, typed))?.(values)}
+            && <BudgetWarnings id={JSON.stringify([key.name, values])} changeOf={() => capsChange(capEdits(key, own, values))} />}
+          {formForecast((typed) => capsChange(capEdits(key, own, typed)))?.(values)}
         </>
       ),
-      run: (values) => saveCaps(key, own, values),
+      run: (values) => saveEdits(capEdits(key, own, values)),
     });
   };
   const action = mayEdit

@@ -120,8 +120,8 @@ function openRotation({ name }: Key): void {
     button: 'Rotate',
     confirmWith: name,
     run: async (values) => {
-      const { secret } = await call<{ secret: string }>('POST', apiPath(['keys', name, 'rotate']), values);
-      return <NewSecret secret={secret} label="Key secret" />;
+      const { secret, warnings } = await call<Created>('POST', apiPath(['keys', name, 'rotate']), values);
+      return <><NewSecret secret={secret} label="Key secret" />{warnings?.map((text) => <Warning key={text} kind="key" text={text} />)}</>;
     },
   });
 }

@@ -1,10 +1,11 @@
 import icon from 'icons/people.svg';
 import { useMemo, useState } from 'react';
-import { apiPath, call, identity, mayChange, Resource, Status, seesAll, useApi, useList } from '../../../api';
+import { apiPath, identity, mayChange, Resource, Status, seesAll, useApi, useList } from '../../../api';
 import { Button, Card, Column, Facts, Loaded, Meter, openDialog, Table,
   TimePicker } from '../../../design';
 import { bytes, count, link, navigate, usePeriod } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
+import { saveEdits } from '../editor/requests';
 import { labelOf } from '../editor/schema';
 import { ResourcePage, TabbedPage } from '../ResourcePage';
 import { nameColumn, ResourceTable } from '../ResourceTable';
@@ -58,7 +59,7 @@ function TeamTable(): JSX.Element {
     return [
       nameColumn('Team'),
       { id: 'state', title: 'Status', width: 100, value: (t) => state(t)?.state, cell: (t) => <StatusBadge of={state(t)} /> },
-      { id: 'budget', title: 'Budget', width: 220, value: (t) => budgetOf(byName.get(t.name)) },
+      { id: 'budget', title: 'Budget', width: 220, isWhole: true, value: (t) => budgetOf(byName.get(t.name)) },
       { id: 'org', title: 'Organization', phone: 'none', width: 110, value: (t) => t.spec.org, hidden: (rows) => !rows.some((t) => t.spec.org) },
       { id: 'records', title: 'Logging', phone: 'none', minWidth: 110, value: (t) => recorded(t.spec) },
       { id: 'keys', title: 'Active keys', numeric: true, width: 100, value: valid, cell: (t) => count(valid(t)) },
@@ -140,7 +141,8 @@ function Quotas({ team }: { team: string }): JSX.Element {
   );
 }
 
-function openBlocking({ name, spec: { blocked } }: Team): void {
+function openBlocking({ name, spec }: Team): void {
+  const { blocked } = spec;
   const verb = blocked ? 'Unblock' : 'Block';
   openDialog({
     title: `${verb} ${name}`,
@@ -148,7 +150,7 @@ function openBlocking({ name, spec: { blocked } }: Team): void {
     button: `${verb} team`,
     danger: !blocked,
     confirmWith: blocked ? undefined : name,
-    run: () => call('PATCH', apiPath(['teams', name]), { blocked: blocked ? null : true }),
+    run: () => saveEdits([{ kind: 'team', name, base: spec, spec: { ...spec, blocked: blocked ? undefined : true } }]),
   });
 }
 

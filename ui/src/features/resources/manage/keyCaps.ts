@@ -1,6 +1,7 @@
 // A key's own budget and rate limit, as the fields of a form.
 import { call, Paged, Resource } from '../../../api';
 import { FormField } from '../../../design';
+import { Edit } from '../editor/requests';
 
 type Match = Record<string, string>;
 export interface CapSpec {
@@ -43,14 +44,17 @@ export function capFields({ budget, limit }: Caps): FormField[] {
   ];
 }
 
+// A field that the user has left alone keeps its stored value, and so is no change.
+const typedOr = (typed: string | undefined, stored: unknown): unknown => (typed === String(stored) ? stored : typed || undefined);
+
 function budgetOf(values: Values, old?: CapSpec): object | undefined {
   const { every = 'month' } = values;
   const window = old?.window?.every === every ? old.window : { every };
-  return values.budget ? { ...old ?? { unit: 'usd' }, limit: values.budget, window } : undefined;
+  return values.budget ? { ...old ?? { unit: 'usd' }, limit: typedOr(values.budget, old?.limit), window } : undefined;
 }
 
 function limitOf(values: Values, old?: CapSpec): object | undefined {
-  const rates = Object.keys(RATES).map((name) => [name, values[name] || undefined]);
+  const rates = Object.keys(RATES).map((name) => [name, typedOr(values[name], old?.[name])]);
   const spec: Record<string, unknown> = { ...old, ...Object.fromEntries(rates) as object };
   const hasRate = Object.entries(spec).some(([name, value]) => /_per_|^concurrency$/.test(name) && value !== undefined);
   return hasRate ? spec : undefined;
@@ -59,27 +63,19 @@ function limitOf(values: Values, old?: CapSpec): object | undefined {
 // The members of `POST keys` that create them together with the key.
 export const capsOf = (values: Values): object => ({ budget: budgetOf(values), limit: limitOf(values) });
 
-// Returns the body of `POST apply`.
-export async function capsChange({ name, spec: { team } }: Resource<{ team?: string }>, old: Caps, values: Values) {
-  const resources: object[] = [];
-  const deletions: object[] = [];
-  for (const [kind, specOf] of [['budget', budgetOf], ['limit', limitOf]] as const) {
-    const was = old[kind];
-    const spec = specOf(values, was?.spec);
-    if (spec) resources.push({ kind, name: was?.name ?? `key-${name}`, spec: { match: { team, key: name }, ...spec } });
-    else if (was) deletions.push({ kind, name: was.name, revision: was.revision });
-  }
-  return { resources, delete: deletions };
+export function capEdits({ name, spec: { team } }: Resource<{ team?: string }>, old: Caps, values: Values): Edit[] {
+  return ([['budget', budgetOf], ['limit', limitOf]] as const).map(([kind, specOf]) => {
+    const base = old[kind]?.spec;
+    const spec = specOf(values, base);
+    return { kind, name: old[kind]?.name ?? `key-${name}`, base, spec: spec && { ...base ? {} : { match: { team, key: name } }, ...spec } };
+  });
 }
 
-export async function saveCaps(key: Resource<{ team?: string }>, old: Caps, values: Values) {
-  const body = await capsChange(key, old, values);
-  if (body.resources.length + body.delete.length === 0) return;
-  const preview = await call<{ resources: (Cap & { was: object | null })[] }>('POST', 'apply?dry_run=true', body);
-  const taken = preview.resources.find(({ kind, was }) => was && !old[kind as keyof Caps]);
-  if (taken) throw new Error(`The ${taken.kind} ${taken.name} already exists. Edit that instead.`);
-  await call('POST', 'apply', body);
-}
+// Returns the body of `POST apply`, for a preview.
+export const capsChange = async (edits: Edit[]): Promise<object> => ({
+  resources: edits.filter(({ spec }) => spec).map(({ kind, name, spec }) => ({ kind, name, spec })),
+  delete: edits.filter(({ base, spec }) => base && !spec).map(({ kind, name }) => ({ kind, name })),
+});
 
 async function capsOn(key: string, kind: string, after = ''): Promise<object[]> {
   const { items, next } = await call<Paged<Cap>>('GET', `${kind}s${after && `?after=${encodeURIComponent(after)}`}`);

@@ -1,5 +1,6 @@
 import star from 'icons/star.svg';
 import { Badge, Empty, Time } from '../../../design';
+import { ScoreMenu } from '../../evaluation';
 import { scoreValue } from '../badges';
 import { Row } from '../types';
 
@@ -16,7 +17,9 @@ export function Scores({ scores }: { scores: Row[] }): JSX.Element {
             {score.code === 'error' ? <Badge tone="bad">Failed</Badge>
               : <Badge tone="accent">{scoreValue(score)}</Badge>}
             <span className="grow" />
+            {score.author && <span className="muted truncate"><bdi>{score.author}</bdi></span>}
             <span className="muted"><Time at={score.at_us / 1000} /></span>
+            <ScoreMenu score={score} />
           </div>
           {score.why && <p className="error-text muted">{score.why}</p>}
         </li>
