@@ -21,7 +21,7 @@ async function failingProvider(t) {
       ? { choices: [{ index: 0, finish_reason: 'stop', message: { role: 'assistant', content: 'hi' } }], usage: { prompt_tokens: 1, completion_tokens: 1 } }
       : { error: { type: 'server_error', message: `${MESSAGES[status]} (call ${provider.calls.length})` } }));
   })));
-  provider.resource = { kind: 'provider', name: 'main', spec: { dialect: 'openai', base_url: `http://127.0.0.1:${port}/v1` } };
+  provider.resource = { kind: 'provider', name: 'main', spec: { dialect: 'openai', base_url: `http://127.0.0.1:${port}/v1`, probe_usd_per_day: 0 } };
   return provider;
 }
 
@@ -60,7 +60,7 @@ test("yesterday's outage", { timeout: 600_000, skip: browserMissing || (!FAKETIM
   };
   const sendUntil = (what, holds) => c.until(what, async () => { await send('chat'); return holds(); }, 120_000);
   const hasEvent = (type) => async () => (await c.admin('GET', 'events?follow=false')).items.some((e) => e.type === type);
-  const recorded = () => c.until('all is recorded', async () => (await c.admin('GET', 'query?from=requests&total=true&limit=1')).total === sent);
+  const recorded = () => c.until('all is recorded', async () => (await c.admin('GET', 'query?from=requests&measures=count')).groups[0].count === sent);
   for (const [minute, status] of [[-2, 200], [0, 503], [3, 503], [5, 0], [7, 500], [9, 503], [11, 200]]) {
     await recorded();
     await clock.move(c, Math.max(clock.now(), start + minute * MINUTE));

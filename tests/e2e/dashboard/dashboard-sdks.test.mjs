@@ -68,7 +68,7 @@ test("a developer compares two experiments that Langfuse's Python SDK ran", with
 
   await open(links.guess, 'golden');
   assert.deepEqual([await choice('guess').isChecked(), await choice('look up').isChecked()], [true, false]);
-  await shows(summary('guess'), /0\.50.*2\.00.*3 of 3 1 failed/);
+  await shows(summary('guess'), /0\.33.*2\.00.*3 of 3 1 failed/);
   await shows(summary('look up'), /1\.00.*3\.00.*faq\/answer@1 on sim\/echo.*3 of 3/);
   await choice('look up').check();
   await shows(results('Peru'), /Lima.*Paris.*correct: 0.*Lima.*correct: 1 \(\+1\)/s);

@@ -27,7 +27,10 @@ export function causesOf(groups: Group[]): Cause[] {
 
 function CauseItem({ cause, failed }: { cause: Cause; failed: Selection }): JSX.Element {
   const own = narrow(failed, cause.filter);
-  const latest = useItems<{ why?: string }>(seesContent() ? { ...queryOf(own), limit: 1 } : null, REFRESH).data?.items[0];
+  // A probe's record lacks the provider's message.
+  const query = { ...queryOf(narrow(own, 'not (name=internal not team=*)')), limit: 1 };
+  const found = useItems<{ why?: string }>(seesContent() ? query : null, REFRESH).data;
+  const latest = found && (found.items[0] ?? { why: 'Only health probes.' });
   const times = new Set([cause.first, cause.last].map((at) => time(at, 'second')));
   return (
     <li>
