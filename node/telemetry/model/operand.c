@@ -238,7 +238,7 @@ bool operand_is_usage(const struct operand *o)
 
 /* --- single values --- */
 
-/* These are RECORD_INTERNAL and RECORD_RACE. A request that has joined a span has the span's name. */
+/* These are RECORD_INTERNAL and RECORD_RACE. A request takes the name of a span that it joins. */
 bool operand_is_own_call(const struct row *r)
 {
     return (slice_eq(r->name, SLICE("internal")) || slice_eq(r->name, SLICE("race"))) &&

@@ -140,8 +140,8 @@ row_tags operand_tags(const struct operand *o);
 bool operand_is_local(const struct operand *o);
 /* Returns whether a span may repeat its descendants' values. */
 bool operand_is_usage(const struct operand *o);
-/* Returns whether @r is a call of the gateway's own: a probe, a call for an evaluator, experiment or
- * guardrail, or the cost of a lost race. It reads OPERAND_OWN_CALL. */
+/* Returns whether @r is a call of the gateway's own: a probe, a call for an evaluator, experiment
+ * or guardrail, or the cost of a lost race. It reads OPERAND_OWN_CALL. */
 bool operand_is_own_call(const struct row *r);
 bool operand_has_error(const struct item *item); /* The field `error`. */
 

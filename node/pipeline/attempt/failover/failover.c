@@ -100,11 +100,15 @@ static struct health_record *failover_health_of(const struct call *call, const s
 /* The request leaves its current candidate for @next, which may be NULL. */
 static void failover_divert(const struct call *call, const struct candidate *next)
 {
-    struct health_record *to = next != NULL ? failover_health_of(call, next) : NULL;
-    struct health_record *from =
-        to != NULL ? failover_health_of(call, &call->plan.candidates[call->candidate_index]) : NULL;
+    const struct candidate *left = &call->plan.candidates[call->candidate_index];
+    struct health_record *from, *to;
 
-    if (from != NULL && from != to) {
+    if (next == NULL || left->provider->spec.dialect == SPEC_DIALECT_SIM) {
+        return;
+    }
+    from = failover_health_of(call, left);
+    to = failover_health_of(call, next);
+    if (from != NULL && to != NULL && from != to) {
         health_divert(from, to, loop_now_us(call->req->worker->loop));
     }
 }
