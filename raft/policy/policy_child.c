@@ -155,6 +155,7 @@ void policy_child_applied(struct policy *p, const struct cmd *c, const struct fs
         const bool in_tree = child_tree_node(fsm_children(p->f), r->revision, &n);
         if (!in_tree || !policy_child_press(p, r->revision, cmd.amount, now_ms)) {
             policy_press(p, r->revision, now_ms);
+            policy_pool_recall(p, r->revision, cmd.amount, now_ms);
         }
     } else if (r->status == 0 && cmd.op == CHILD_TOP_UP && cmd.amount > 0) {
         policy_child_each(p, r->revision, now_ms, policy_child_notify_one);

@@ -64,6 +64,9 @@ void policy_credit_applied(struct policy *p, const struct cmd *c, const struct f
     if (p->is_ready && c->type == CMD_ADJUST && r->status == Q_EAGAIN &&
         fsm_account_by_budget(p->f, c->adjust.budget, &v) == 0) {
         policy_credit_recall(p, v.acct, now_ms); /* A transfer waits for leases like a refund. */
+        if (v.is_pool) {
+            policy_pool_press(p, v.acct, 0, now_ms);
+        }
     }
     if (!p->is_ready || c->type != CMD_CREDIT || credit_cmd_read(c->credit, &cmd) != 0) {
         return;

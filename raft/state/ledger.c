@@ -348,6 +348,9 @@ void ledger_save(struct fsm *f, struct ledger_at *at)
         ledger_close_old(f, at);
     }
     ledger_pool_pay(f, payment);
+    if (!at->is_cur) {
+        ledger_pool_catch_up(f, at->a.id, at->a.cur.wid);
+    }
 }
 
 /* --- budgets --- */
@@ -768,6 +771,7 @@ void ledger_sweep(struct fsm *f, size_t n)
             return;
         }
         f->s.sweep_acct = a.id;
+        ledger_pool_catch_up(f, a.id, a.cur.wid);
         ledger_sweep_account(f, a.id);
     }
 }

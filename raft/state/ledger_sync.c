@@ -96,6 +96,7 @@ static void ledger_sync_item(struct fsm *f, const struct fsm_member *m,
     bool found, moved, told;
     i128 g;
 
+    ledger_pool_catch_up(f, it->acct, it->wid);
     at.place = *account;
     if (!ledger_open_at(f, it->acct, it->wid, &at)) {
         /* No such account, or a window that is closed: too late, except for a customer. */

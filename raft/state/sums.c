@@ -57,16 +57,6 @@
 #include "base/check.h"
 #include "raft/state/time/fsm_time.h"
 
-static bool sums_are_strict(const struct fsm *f)
-{
-    return f->s.level >= LEDGER_LEVEL_SUMS;
-}
-
-static i128 sums_promised(const struct ledger_window *w)
-{
-    return w->posted - w->overrun + w->held + w->presumed;
-}
-
 static void sums_assert_ceiling(const struct ledger_window *w)
 {
     ASSERT(w->held >= 0 && w->presumed >= 0);

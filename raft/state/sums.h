@@ -19,6 +19,16 @@ static inline bool sums_are_nested(const struct ledger_bucket *b)
 void ledger_date_posted(const struct fsm *f, struct ledger_account *a,
                         const struct ledger_window *w, i128 amount);
 
+static inline bool sums_are_strict(const struct fsm *f)
+{
+    return f->s.level >= LEDGER_LEVEL_SUMS;
+}
+
+static inline i128 sums_promised(const struct ledger_window *w)
+{
+    return w->posted - w->overrun + w->held + w->presumed;
+}
+
 /* --- credit --- */
 
 void sums_report(struct fsm *f, struct ledger_at *at, i128 settled, i128 returned, i128 over);

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "raft/state/ledger.h"
+#include "raft/state/pool/ledger_pool.h"
 
 static struct ledger_account history_account(const struct fsm *f, const struct account_view *v)
 {
@@ -67,14 +68,15 @@ static size_t history_insert(struct budget_period *list, size_t n, struct budget
 }
 
 /* A window that was cut short by a change of the budget has no true end, and is left out. */
-static size_t history_add_window(const struct fsm *f, const struct ledger_window *w,
+static size_t history_add_window(const struct fsm *f, uint64_t acct, const struct ledger_window *w,
                                  struct budget_period *list, size_t n)
 {
     return w->end_ms == LEDGER_PENDING || w->end_ms > f->s.now_ms
                ? n
                : history_insert(list, n,
                                 (struct budget_period){w->end_ms, w->limit, w->posted,
-                                                       ledger_doubt(w), w->terms});
+                                                       ledger_doubt(w), w->terms,
+                                                       ledger_pool_borrowed(f, acct, w->wid)});
 }
 
 size_t budget_history_windows(const struct fsm *f, const struct account_view *a,
@@ -86,11 +88,11 @@ size_t budget_history_windows(const struct fsm *f, const struct account_view *a,
 
     for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
         for (const struct table_rec *r = NULL; (r = history_next(tables[i], a->acct, r)) != NULL;) {
-            n = history_add_window(f, table_head(r), ret, n);
+            n = history_add_window(f, a->acct, table_head(r), ret, n);
         }
     }
     /* Windows roll lazily, so the stored one may have ended too. */
-    return stored.wid != a->wid ? history_add_window(f, &stored, ret, n) : n;
+    return stored.wid != a->wid ? history_add_window(f, a->acct, &stored, ret, n) : n;
 }
 
 size_t budget_history_buckets(const struct fsm *f, const struct account_view *a,
@@ -106,7 +108,7 @@ size_t budget_history_buckets(const struct fsm *f, const struct account_view *a,
         if (end_ms + a->rolling_ms > f->s.now_ms) {
             n = history_insert(ret, n,
                                (struct budget_period){end_ms, a->limit, b->posted,
-                                                      i128_min(b->doubt, b->posted), a->terms});
+                                                      i128_min(b->doubt, b->posted), a->terms, 0});
         }
     }
     return n;

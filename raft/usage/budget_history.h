@@ -10,6 +10,7 @@ struct budget_period {
     int64_t ends_at_ms;
     i128 limit, spent, doubt;
     struct ledger_terms terms; /* They are a part of the limit. */
+    i128 borrowed;             /* The part of `spent` that a pool has paid. */
 };
 
 /* Returns when the current window began, or 0 if it has no start or that is not known yet. */

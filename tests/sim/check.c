@@ -15,6 +15,7 @@
 #include "tests/sim/corrections.h"
 #include "tests/sim/money.h"
 #include "tests/sim/node.h"
+#include "tests/sim/plans.h"
 #include "tests/sim/rates.h"
 #include "tests/sim/wraps.h"
 
@@ -187,6 +188,7 @@ static void check_first(const struct fsm *f, uint64_t index, struct slice entry)
                  (unsigned long long)index);
     }
     corrections_applied(check.reference, entry.n > 2 ? (enum cmd_type)entry.p[2] : CMD_TICK);
+    plans_applied(check.reference, entry);
     money_applied(check.reference, entry.n > 2 && entry.p[2] == CMD_RESOURCES);
     children_applied(check.reference,
                      entry.n <= 2 || (entry.p[2] != CMD_CHILD && entry.p[2] != CMD_TICK));

@@ -22,6 +22,7 @@
 #include "tests/sim/money.h"
 #include "tests/sim/node.h"
 #include "tests/sim/partitions.h"
+#include "tests/sim/plans.h"
 #include "tests/sim/probes.h"
 #include "tests/sim/rates.h"
 #include "tests/sim/users.h"
@@ -284,6 +285,7 @@ static void client_on_reserved(void *owner, struct reservation *r, const struct 
     }
     sim_trace(why->code);
     fleet_refused(why);
+    plans_refused(why);
     partitions_refused(q->client->node, q->key_id, why);
     rates_taken(q->client->node, &q->hold, -1);
     permit_hold_end(&q->hold, NULL);

@@ -150,8 +150,11 @@ static void main_ended(struct main_job *j, int status)
                  "--log%s%s%s%s%s%s%s%s\n",
                  (unsigned long long)j->seed, (double)r.end_us / 1e6, r.failure,
                  (unsigned long long)j->seed, run_all_have_children ? " --children" : "",
-                 run_has_admin ? " --admin" : "", opt.clocks ? " --clocks" : "",
-                 opt.shares ? " --shares" : "", opt.lending ? " --lending" : "",
+                 run_has_admin   ? " --admin"
+                 : run_has_plans ? " --plans"
+                                 : "",
+                 opt.clocks ? " --clocks" : "", opt.shares ? " --shares" : "",
+                 opt.lending ? " --lending" : "",
                  opt.links        ? " --links"
                  : opt.partitions ? " --partitions"
                                   : "",
@@ -240,6 +243,7 @@ static int main_usage(FILE *out, int code)
                   "  --each N       fails when a kind of fault was injected fewer times\n"
                   "  --children     short runs whose load is that of child keys\n"
                   "  --admin        runs with refunds, charges, resolutions and changed windows\n"
+                  "  --plans        runs with grants, transfers, rollover and a pool\n"
                   "  --clocks       runs whose faults are wrong wall clocks\n"
                   "  --shares       runs in which batch work floods a provider with shares\n"
                   "  --partitions   runs with long cuts, flapping links and overdrafts\n"
@@ -314,6 +318,9 @@ static bool main_option(int o)
     case 'd':
         run_has_admin = true;
         return true;
+    case 'P':
+        run_has_plans = true;
+        return true;
     case 'w':
         opt.clocks = true;
         return true;
@@ -345,27 +352,18 @@ static bool main_option(int o)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
-                                            {"seeds", required_argument, NULL, 'r'},
-                                            {"minutes", required_argument, NULL, 'm'},
-                                            {"jobs", required_argument, NULL, 'j'},
-                                            {"plant", required_argument, NULL, 'p'},
-                                            {"log", no_argument, NULL, 'l'},
-                                            {"at-least", required_argument, NULL, 'a'},
-                                            {"each", required_argument, NULL, 'e'},
-                                            {"traces", no_argument, NULL, 't'},
-                                            {"quiet", no_argument, NULL, 'q'},
-                                            {"fleet", required_argument, NULL, 'f'},
-                                            {"churn", required_argument, NULL, 'c'},
-                                            {"children", no_argument, NULL, 'k'},
-                                            {"admin", no_argument, NULL, 'd'},
-                                            {"clocks", no_argument, NULL, 'w'},
-                                            {"shares", no_argument, NULL, 'g'},
-                                            {"lending", no_argument, NULL, 'n'},
-                                            {"links", no_argument, NULL, 'i'},
-                                            {"partitions", no_argument, NULL, 'x'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"seed", required_argument, NULL, 's'},     {"seeds", required_argument, NULL, 'r'},
+        {"minutes", required_argument, NULL, 'm'},  {"jobs", required_argument, NULL, 'j'},
+        {"plant", required_argument, NULL, 'p'},    {"log", no_argument, NULL, 'l'},
+        {"at-least", required_argument, NULL, 'a'}, {"each", required_argument, NULL, 'e'},
+        {"traces", no_argument, NULL, 't'},         {"quiet", no_argument, NULL, 'q'},
+        {"fleet", required_argument, NULL, 'f'},    {"churn", required_argument, NULL, 'c'},
+        {"children", no_argument, NULL, 'k'},       {"admin", no_argument, NULL, 'd'},
+        {"plans", no_argument, NULL, 'P'},          {"clocks", no_argument, NULL, 'w'},
+        {"shares", no_argument, NULL, 'g'},         {"lending", no_argument, NULL, 'n'},
+        {"links", no_argument, NULL, 'i'},          {"partitions", no_argument, NULL, 'x'},
+        {"help", no_argument, NULL, 'h'},           {NULL, 0, NULL, 0}};
     uint64_t started_ms = clock_mono_ms(clock_system());
     int o;
 

@@ -10,9 +10,11 @@
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
 #include "raft/state/ledger.h"
+#include "raft/state/pool/ledger_pool.h"
 #include "raft/usage/usage_scan.h"
 #include "tests/sim/check.h"
 #include "tests/sim/node.h"
+#include "tests/sim/plans.h"
 #include "tests/sim/sim.h"
 
 struct money_book {
@@ -178,6 +180,7 @@ void check_billed(const struct check_charge *c, i128 cost)
 
     b->open -= c->bound;
     b->billed += cost;
+    plans_billed(c->acct, c->wid, cost);
     b->drawn -= c->is_drawn ? c->bound - cost : 0;
     if (cost > c->bound) {
         sim_fail("the simulation bills more than the bound");
@@ -219,7 +222,8 @@ static struct slice money_holder(const struct fsm *f, uint64_t acct, uint32_t wi
 static bool money_stands(const struct fsm *f, const struct ledger_account *a,
                          const struct ledger_window *w)
 {
-    i128 most = i128_max(0, w->limit - w->posted - w->presumed) * 7 / 100; /* 5, when it came. */
+    const i128 reach = ledger_pool_terms(f, a->budget).max;
+    i128 most = i128_max(0, w->limit + reach - w->posted - w->presumed) * 7 / 100; /* It was 5. */
 
     for (struct ledger_lease l = {0}; ledger_lease_next(f, a->id, w->wid, &l);) {
         const struct sim_node *n = node_find(fsm_member_by_node(f, l.node)->pub.name);

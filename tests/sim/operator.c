@@ -15,6 +15,7 @@
 #include "tests/sim/links.h"
 #include "tests/sim/node.h"
 #include "tests/sim/partitions.h"
+#include "tests/sim/plans.h"
 #include "tests/sim/users.h"
 
 #define OPERATOR_MODELS 40
@@ -174,7 +175,7 @@ static void operator_set_up(struct operator_op *op)
          .spec = SLICE("{\"match\":{\"team\":\"t1\"},\"requests_per_second\":10,"
                        "\"requests_per_minute\":200,\"concurrency\":8}")},
     };
-    struct cmd_resource_op all[ARRAY_LEN(ops) + CHILDREN_RESOURCES + 1];
+    struct cmd_resource_op all[ARRAY_LEN(ops) + CHILDREN_RESOURCES + 1 + PLAN_BUDGETS];
     char team[160];
     size_t n;
 
@@ -191,7 +192,7 @@ static void operator_set_up(struct operator_op *op)
     if (sim.shape.partitions) {
         n = (sim.shape.links ? sim_links_resources : partitions_resources)(all, n);
     }
-    operator_submit(op, all, n);
+    operator_submit(op, all, plans_resources(all, n));
 }
 
 static void operator_on_settle(struct sim_event *e)
@@ -325,6 +326,7 @@ static void operator_on_turn(struct sim_event *e)
     struct cmd_resource_op eaches[USERS_RESOURCES];
     size_t n_eaches;
     struct correction correction;
+    struct plan_change change;
 
     if (op->node->fate != NODE_UP || op->node->consensus->engine == NULL) {
         mem_free(op);
@@ -345,8 +347,10 @@ static void operator_on_turn(struct sim_event *e)
     } else if (sim.shape.admin && sim_chance(&sim.rng_load, 200) &&
                corrections_draw(op->node->consensus->fsm, &correction)) {
         operator_command(op, correction.cmd);
+    } else if (plans_draw(op->node->consensus->fsm, &change)) {
+        operator_command(op, change.cmd);
     } else if (sim_chance(&sim.rng_load, 80) && !sim.shape.admin && !sim.shape.calm &&
-               !sim.shape.partitions) {
+               !sim.shape.partitions && !sim.shape.plans) {
         operator_limit(op);
     } else {
         operator_model(op);

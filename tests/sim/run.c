@@ -18,6 +18,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/node.h"
 #include "tests/sim/operator.h"
+#include "tests/sim/plans.h"
 #include "tests/sim/progress.h"
 
 #define RUN_FAULTS_US  (45 * SIM_S)
@@ -31,7 +32,7 @@
 #define RUN_CHILDREN_US       (10 * SIM_S)
 #define RUN_CHILDREN_THINK_US (200 * SIM_MS)
 
-bool run_all_have_children, run_has_admin;
+bool run_all_have_children, run_has_admin, run_has_plans;
 
 static const char *const run_profiles[] = {
 #define X(name, text) text,
@@ -165,6 +166,12 @@ static void run_shape(void)
         s->admin = true;
         s->children = s->calm = false;
     }
+    if (run_has_plans) { /* They move the clocks themselves, and need the newest level at once. */
+        s->plans = true;
+        s->each = s->each_first = s->prepaid = s->children = s->calm = false;
+        s->crowd = 0;
+        s->fault_us *= sim_between(&r, 2, 12); /* Windows must also be used up under faults. */
+    }
 }
 
 bool run_until(bool (*is_done)(void), uint64_t within_us)
@@ -206,6 +213,7 @@ void run_end(void)
         sim_fail("no write succeeds after healing");
         return;
     }
+    plans_drain();
     if (!sim_run(sim.now_us + RUN_SETTLES_US)) {
         return;
     }
@@ -247,6 +255,7 @@ bool run_form(void)
     }
     operator_start();
     each_start();
+    plans_start();
     sim_credit_start();
     children_start();
     if (!run_until(operator_is_set_up, RUN_SET_UP_US)) {

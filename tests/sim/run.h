@@ -8,6 +8,7 @@
 /* Everything is in `sim` afterwards: failure, trace, counts. */
 extern bool run_all_have_children; /* Otherwise only some seeds have child keys. */
 extern bool run_has_admin;         /* corrections.h */
+extern bool run_has_plans;         /* plans.h */
 void run_seed(uint64_t seed, bool verbose);
 
 /* Its parts, for runs of another shape. */

@@ -137,6 +137,7 @@ struct sim_shape {
     bool children;       /* Child keys (children/children.h). */
     bool children_only;  /* A short run with little other load: --children. */
     bool admin;          /* The operator corrects a budget: --admin. */
+    bool plans;          /* Grants, transfers, rollover and a pool: --plans. */
     bool clocks;         /* A run of clocks.c. */
     bool partitions;     /* A run of partitions.c. */
     bool links;          /* A run of links.c, which sets `partitions` too. */

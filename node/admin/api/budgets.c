@@ -234,7 +234,7 @@ static const char *const budget_states[] = {"idle",          "ok",      "running
 static enum budget_state budget_state(const struct budget_report *r, const struct account_view *a,
                                       bool is_refusing, bool shows_amounts)
 {
-    const bool is_spent = shows_amounts && a->limit <= a->posted + a->presumed;
+    const bool is_spent = shows_amounts && account_left(a) <= 0;
     const int64_t ends_ms = a->acct != 0 ? ledger_forecast(r->fsm, a).runs_out_ms : 0;
     const bool is_low = (!a->prepaid && budgets_percent(a) >= BUDGET_LOW_PERCENT) ||
                         (ends_ms > 0 && ends_ms < fsm_now_ms(r->fsm) + BUDGET_SOON_MS);
@@ -760,6 +760,9 @@ static void budget_periods(struct jsonw *w, const char *key, const struct budget
         budgets_time(w, "ends_at", list[i].ends_at_ms);
         budgets_amount(w, "limit", list[i].limit, unit);
         budget_terms_json(&list[i].terms, unit, w);
+        if (list[i].borrowed > 0) {
+            budgets_amount(w, "borrowed", list[i].borrowed, unit);
+        }
         budgets_amount(w, "spent", list[i].spent, unit);
         if (list[i].doubt > 0) {
             budgets_amount(w, "doubt", list[i].doubt, unit);

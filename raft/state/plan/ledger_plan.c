@@ -13,6 +13,7 @@
 #include "raft/state/plan/ledger_plan.h"
 
 #include "base/check.h"
+#include "base/plant.h"
 #include "raft/state/changes/ledger_window_rule.h"
 #include "raft/state/each/ledger_raise.h"
 #include "raft/state/ledger_import.h"
@@ -28,7 +29,7 @@ static i128 plan_clamp(i128 v, i128 most)
 
 static i128 plan_used(const struct ledger_window *w)
 {
-    return w->posted + w->held + w->presumed;
+    return w->posted + (PLANTED(plan_leases_carry) ? 0 : w->held) + w->presumed;
 }
 
 static bool plan_is_over(const struct ledger_grant *g, int64_t at_ms)
@@ -41,7 +42,7 @@ static i128 plan_take(struct ledger_grant *g, i128 most)
 {
     const i128 part = plan_clamp(most, ledger_grant_left(g));
 
-    g->spent += part;
+    g->spent += PLANTED(plan_grant_twice) ? 0 : part;
     return part;
 }
 

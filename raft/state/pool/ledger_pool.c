@@ -4,6 +4,7 @@
 #include "base/plant.h"
 #include "raft/state/changes/ledger_window_rule.h"
 #include "raft/state/each/ledger_merge.h"
+#include "raft/state/each/ledger_raise.h"
 #include "raft/state/pool/pool_i.h"
 #include "raft/state/sums.h"
 
@@ -40,7 +41,7 @@ static i128 pool_find(const struct fsm *f, const struct account_view *v, const s
 {
     const struct pool_terms t = ledger_pool_terms(f, v->budget);
 
-    if (t.max == 0 || v->limit == 0 || v->mode != SPEC_MODE_HARD || v->prepaid ||
+    if (t.max == 0 || v->stated == 0 || v->mode != SPEC_MODE_HARD || v->prepaid ||
         fsm_account_by_budget(f, t.from, ret) != 0 || !ret->is_pool || ret->pending ||
         ret->unit != v->unit) {
         return 0;
@@ -62,7 +63,7 @@ static struct account_loan pool_offer(const struct fsm *f, const struct account_
     ret.reach = ret.reach_now = firm;
     if (max > 0) {
         const i128 left = pool.limit - pool.posted - pool.presumed;
-        const i128 others = PLANTED(pool_lent_twice) ? 0 : pool.held - (total - firm);
+        const i128 others = PLANTED(plan_lent_twice) ? 0 : pool.held - (total - firm);
 
         ret.pool = pool.acct;
         ret.reach = i128_max(firm, i128_min(max, firm + left));
@@ -115,8 +116,10 @@ bool ledger_pool_awaits(const struct fsm *f, uint64_t acct, uint32_t wid)
 static struct account_loan pool_offer_at(const struct fsm *f, const struct ledger_at *at,
                                          const struct pool_loan *l, i128 own)
 {
-    const struct account_view v = {
-        .budget = at->a.budget, .unit = at->a.unit, .mode = at->a.mode, .limit = at->w.limit};
+    const struct account_view v = {.budget = at->a.budget,
+                                   .unit = at->a.unit,
+                                   .mode = at->a.mode,
+                                   .stated = ledger_raise_limit(f, &at->a).limit};
 
     return pool_offer(f, &v, l, pool_promised(&at->a.cur) - own);
 }
@@ -244,7 +247,13 @@ void ledger_pool_pay(struct fsm *f, struct pool_payment p)
 {
     struct ledger_at at;
 
-    if (p.amount == 0 || !ledger_account(f, p.pool, &at.a) || at.a.prepaid) {
+    if (p.pool == 0 || !ledger_account(f, p.pool, &at.a) || at.a.prepaid) {
+        return;
+    }
+    if (p.amount == 0) {
+        if (at.a.cur.wid < p.wid) { /* A window that was never begun could not pay later. */
+            ledger_open_present(f, p.pool, &at);
+        }
         return;
     }
     if (!ledger_open(f, p.pool, p.wid, &at)) {
@@ -265,6 +274,20 @@ void ledger_pool_pay(struct fsm *f, struct pool_payment p)
         buf_add(&f->refunded, &p.pool, sizeof p.pool);
     }
     ledger_save(f, &at);
+}
+
+void ledger_pool_catch_up(struct fsm *f, uint64_t acct, uint32_t wid)
+{
+    struct account_view v;
+    struct ledger_at at;
+    struct pool_loan l;
+
+    if (!pool_is_unused(f) && pool_loan_from(f, acct, wid, &l) && l.wid == wid &&
+        fsm_account_by_id(f, acct, &v) == 0 && v.wid == wid &&
+        pool_loan_total(&l) > v.posted + v.held + v.presumed - v.limit) {
+        ledger_open_present(f, acct, &at);
+        ledger_save(f, &at);
+    }
 }
 
 void ledger_pool_amend(struct fsm *f, uint64_t acct, const struct ledger_window *w)

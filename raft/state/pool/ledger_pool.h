@@ -54,7 +54,10 @@ struct pool_payment {
  * so it has to follow that. */
 struct pool_payment ledger_pool_follow(struct fsm *f, const struct ledger_at *at);
 void ledger_pool_pay(struct fsm *f, struct pool_payment p);
-/* Does both for a closed window that has got money back. */
+/* Saves the window @wid if it is the present one, and its limit has risen since the loan followed.
+ * Time does that, and so does a correction of the window before. */
+void ledger_pool_catch_up(struct fsm *f, uint64_t acct, uint32_t wid);
+/* Repays the pool for a closed window that has got money back. */
 void ledger_pool_amend(struct fsm *f, uint64_t acct, const struct ledger_window *w);
 /* Drops the loans of windows @first to @last. What is still out counts as spent. */
 void ledger_pool_forget(struct fsm *f, uint64_t acct, uint32_t first, uint32_t last);

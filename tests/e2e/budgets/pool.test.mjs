@@ -119,6 +119,7 @@ test('a request is sized by what can be borrowed, and other budgets remain ceili
 
   const child = await keys(c.nodes[0], secret, 'POST', '', { amount: '2usd', set_aside: true });
   await hasSpent('deep', '1.93');
+  assert.match((await status('large')).state, /^(ok|running_out)$/, 'a budget that can borrow is not exceeded');
   await keys(c.nodes[0], secret, 'DELETE', `/${child.body.id}`);
   await hasSpent('deep', '0');
 

@@ -25,6 +25,9 @@ void oracle_bill(struct world *w, const struct slot *s, int64_t t_ms, i128 cost)
 {
     size_t t = truth_of(w, s->acct, s->wid);
 
+    if (w->has_plans) {
+        plans_billed(w, s, cost);
+    }
     w->truth[t].billed += cost;
     if (w->truth[t].rolling_ms > 0) {
         assert_true(w->n_bills < sizeof w->bills / sizeof w->bills[0]);

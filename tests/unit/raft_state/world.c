@@ -17,9 +17,13 @@ static uint64_t below(struct world *w, uint64_t n)
 
 static void apply(struct world *w, struct cmd *c)
 {
-    w->k.t_ms += (int64_t)below(w, 30000);
+    w->k.t_ms += (int64_t)below(w, w->has_plans ? 10000 : 30000);
     (void)kit_apply(&w->k, c);
-    oracle_check(w);
+    if (w->has_plans) {
+        plans_applied(w, c);
+    } else {
+        oracle_check(w);
+    }
 }
 
 /* --- nodes --- */
@@ -46,7 +50,10 @@ static void start_request(struct world *w, struct node *n)
         return;
     }
     at = below(w, n->n_slots);
-    bound = 1 + (i128)below(w, 12);
+    bound = 1 + (i128)below(w, w->has_plans ? 4 : 12);
+    for (size_t i = 0; w->has_plans && i < n->n_slots && free_of(&n->slots[at]) < bound; i++) {
+        at = (at + 1) % n->n_slots; /* A plan shows only once its windows are used up. */
+    }
     if (free_of(&n->slots[at]) >= bound) {
         n->slots[at].reserved += bound;
         journal(w, n, &n->slots[at]);
@@ -70,6 +77,7 @@ static void end_request(struct world *w, struct node *n)
     s = &n->slots[r.slot];
     cost = (i128)below(w, (uint64_t)r.bound + 1);
     cost = w->mutant == MUTANT_NO_INC ? r.bound : cost; /* Little slack, so that it is seen. */
+    cost = w->has_plans && below(w, 4) != 0 ? r.bound : cost;
     oracle_bill(w, s, r.t_ms, cost);
     s->reserved -= r.bound;
     s->S += cost;
@@ -188,6 +196,7 @@ static void receive_sync(struct world *w, const struct message *sent)
     }
     for (size_t i = 0; i < m.n; i++) {
         m.items[i].g = below(w, w->mutant == MUTANT_NO_INC ? 1 : 3) == 0 ? (i128)below(w, 60) : 0;
+        m.items[i].g /= w->has_plans ? 3 : 1;
     }
     mutate(w, &m, member);
     s.inc = m.inc;
@@ -405,7 +414,7 @@ static void pass_time(struct world *w)
 {
     struct cmd c = {.type = CMD_TICK, .jump_ok = true};
 
-    w->k.t_ms += (int64_t)below(w, below(w, 10) == 0 ? 200000000 : 2000000);
+    w->k.t_ms += (int64_t)below(w, below(w, w->has_plans ? 100 : 10) == 0 ? 200000000 : 2000000);
     fsm_tick_hash(w->k.f, &c.tick.hash_index, &c.tick.hash);
     apply(w, &c);
     assert_int_equal(w->k.res.status, 0);
@@ -426,7 +435,9 @@ static void step(struct world *w)
     struct node *n = &w->nodes[i];
     uint64_t what = below(w, 1000);
 
-    if (what < 250) {
+    if (w->has_plans && (what < 15 || (what >= 980 && what < 988) || what >= 998)) {
+        plans_step(w);
+    } else if (what < 250) {
         start_request(w, n);
     } else if (what < 450) {
         end_request(w, n);
@@ -436,6 +447,8 @@ static void step(struct world *w)
         send_sync(w, i);
     } else if (what < 940) {
         deliver(w);
+    } else if (w->has_plans && what < 972 && n->is_up && !n->knows_fenced && below(w, 4) != 0) {
+        send_sync(w, i); /* Too many failures would leave all money presumed. */
     } else if (what < 950 && n->is_up) {
         crash(w, i);
         if (w->mutant == MUTANT_NO_INC) { /* While messages of the life before are under way. */
@@ -458,15 +471,16 @@ static void step(struct world *w)
     }
 }
 
-static void world_init(struct world *w, uint64_t seed, enum mutant mutant)
+static void world_init(struct world *w, uint64_t seed, enum mutant mutant, bool has_plans)
 {
     memset(w, 0, sizeof *w);
+    w->has_plans = has_plans;
     w->mutant = mutant;
     w->every = mutant == MUTANT_NONE && seed % 3 == 0 ? 3 : 0;
     rng_init_seed(&w->rng, seed);
     kit_init(&w->k);
     assert_int_equal(kit_put(&w->k, KIND_TEAM, "t", "{}"), 0);
-    for (char a = 0; a < ACCTS; a++) {
+    for (char a = 0; a < ACCTS && !has_plans; a++) {
         char name[4] = {'b', (char)('0' + a), 0};
         assert_int_equal(kit_put(&w->k, KIND_BUDGET, name,
                                  "{\"match\":{\"team\":\"t\"},\"unit\":\"tokens\",\"limit\":100,"
@@ -478,14 +492,18 @@ static void world_init(struct world *w, uint64_t seed, enum mutant mutant)
         assert_int_equal(kit_member(&w->k, w->nodes[i].name, i + 1), 0);
         register_node(w, i);
     }
+    if (has_plans) {
+        plans_start(w);
+    }
 }
 
-const char *world_run(uint64_t seed, enum mutant mutant, size_t steps, struct world_counts *counts)
+static const char *play(uint64_t seed, enum mutant mutant, bool has_plans, size_t steps,
+                        struct world_counts *counts)
 {
     static struct world w;
     const char *broken;
 
-    world_init(&w, seed, mutant);
+    world_init(&w, seed, mutant, has_plans);
     for (size_t i = 0; i < steps && w.broken == NULL; i++) {
         step(&w);
     }
@@ -496,9 +514,23 @@ const char *world_run(uint64_t seed, enum mutant mutant, size_t steps, struct wo
     for (size_t i = 0; i < w.n_truth; i++) {
         counts->billed += (uint64_t)w.truth[i].billed;
     }
+    counts->borrowed += (uint64_t)w.book.borrowed;
+    counts->carried += (uint64_t)w.book.carried;
+    counts->granted += (uint64_t)w.book.granted;
+    counts->transfers += w.book.n_transfers;
     if (broken == NULL) {
         kit_replay(&w.k);
     }
     kit_deinit(&w.k);
     return broken;
+}
+
+const char *world_run(uint64_t seed, enum mutant mutant, size_t steps, struct world_counts *counts)
+{
+    return play(seed, mutant, false, steps, counts);
+}
+
+const char *world_run_plans(uint64_t seed, size_t steps, struct world_counts *counts)
+{
+    return play(seed, MUTANT_NONE, true, steps, counts);
 }

@@ -19,8 +19,11 @@ enum mutant {
 /* So that a world in which nothing happens does not pass. */
 struct world_counts {
     uint64_t entries, windows, billed;
+    uint64_t borrowed, carried, granted, transfers; /* Only with plans. */
 };
 /* Gives what was broken, or NULL. @counts grow. */
 const char *world_run(uint64_t seed, enum mutant mutant, size_t steps, struct world_counts *counts);
+/* The same with grants, transfers, rollover and a pool (plans.c). */
+const char *world_run_plans(uint64_t seed, size_t steps, struct world_counts *counts);
 
 #endif /* TESTS_UNIT_RAFT_FSM_WORLD_H_ */

@@ -5,6 +5,7 @@
 #include "base/rng.h"
 #include "raft/state/ledger.h"
 #include "tests/unit/raft_state/kit.h"
+#include "tests/unit/raft_state/plan_book.h"
 #include "tests/unit/raft_state/world.h"
 
 #define NODES    3
@@ -66,6 +67,8 @@ struct world {
         i128 cost;
     } bills[8192];
     size_t n_bills;
+    bool has_plans;
+    struct plan_book book;
     const char *broken;
 };
 
@@ -76,5 +79,11 @@ void oracle_bill(struct world *w, const struct slot *s, int64_t t_ms, i128 cost)
 void oracle_check(struct world *w);
 /* and at the end: every interval of a rolling window's length. */
 void oracle_check_intervals(struct world *w);
+
+/* plans.c takes the place of the budgets, the operator and the oracle. */
+void plans_start(struct world *w);
+void plans_step(struct world *w);
+void plans_applied(struct world *w, const struct cmd *c);
+void plans_billed(struct world *w, const struct slot *s, i128 cost);
 
 #endif /* TESTS_UNIT_RAFT_FSM_WORLD_I_H_ */
