@@ -522,6 +522,9 @@ static void carry_write_account(struct jsonw *w, const struct litellm_account *a
     if (a->limit > 0) {
         jsonw_kstr(w, "limit", amount_text(a->limit, 12, amount));
     }
+    if (a->rolls_over) {
+        jsonw_kstr(w, "carry", amount_text(a->carry, 12, amount));
+    }
     if (a->resets_ms > 0) {
         civil_text(a->resets_ms, resets);
         jsonw_kstr(w, "resets_at", resets);

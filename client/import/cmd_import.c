@@ -95,6 +95,13 @@ static void import_print_accounts(const struct litellm_account *a, struct buf *o
     char amount[AMOUNT_TEXT_BYTES];
 
     for (; a != NULL; a = a->next) {
+        if (a->carry > 0) {
+            buf_printf(out,
+                       "  budget %.*s starts without its rolled-over credit; run: quoratectl "
+                       "budget override %.*s +%susd --reason import\n",
+                       SLICE_FMT(a->budget), SLICE_FMT(a->budget),
+                       amount_text(a->carry, 12, amount));
+        }
         (void)amount_text(a->spent, 12, amount);
         if (a->user.n == 0 && a->spent > 0) {
             buf_printf(out,

@@ -113,6 +113,33 @@ struct slice litellm_account_id(struct arena *a, struct slice budget, struct sli
     return slice_str(id);
 }
 
+/* Returns the most that carries, or 0. LiteLLM's cap includes the limit. */
+static i128 limits_rollover(const struct litellm_limits *b)
+{
+    const i128 limit = litellm_amount(b->max_budget), cap = litellm_amount(b->rollover_max);
+
+    return b->duration.n > 0 && limit > 0 && cap < LITELLM_UNLIMITED ? i128_max(0, cap - limit) : 0;
+}
+
+static bool limits_rolls_over(struct litellm *l, const struct litellm_limits *b)
+{
+    const char *every = limits_rollover(b) > 0 ? litellm_window(&l->arena, b->duration) : NULL;
+
+    return every != NULL && !litellm_matches("once rolling*", slice_str(every));
+}
+
+/* If the period @has_ended, LiteLLM has yet to add what that has left. */
+static i128 limits_carry(const struct litellm_limits *b, bool has_ended)
+{
+    const i128 most = limits_rollover(b);
+    i128 credit = b->credit.n > 0 ? i128_min(litellm_amount(b->credit), most) : 0;
+
+    if (has_ended) {
+        credit += litellm_amount(b->max_budget) - (b->spent.n > 0 ? litellm_amount(b->spent) : 0);
+    }
+    return i128_max(0, i128_min(credit, most));
+}
+
 void litellm_add_account(struct litellm *l, struct slice budget, struct slice user,
                          const struct litellm_limits *b, i128 limit)
 {
@@ -123,6 +150,7 @@ void litellm_add_account(struct litellm *l, struct slice budget, struct slice us
     const bool is_repeat =
         !l->is_one_object && l->from->known != NULL && l->from->known->n_live > 0;
     struct litellm_account *a = strmap_get(&l->accounts, id);
+    const bool rolls_over = limits_rolls_over(l, b);
     i128 spent = 0;
 
     if (has_ended || b->spent.n == 0 || amount_parse_number(b->spent, 12, &spent) != 0 ||
@@ -132,9 +160,17 @@ void litellm_add_account(struct litellm *l, struct slice budget, struct slice us
     if (a != NULL) { /* Two spellings of one address share an account. */
         a->spent += spent;
         a->limit = i128_min(a->limit, limit);
-    } else if (spent > 0 || user.n > 0 || (is_repeat && b->spent.n > 0 && !has_ended)) {
+    } else if (spent > 0 || user.n > 0 || rolls_over ||
+               (is_repeat && b->spent.n > 0 && !has_ended)) {
         a = arena_alloc(&l->arena, sizeof *a);
-        *a = (struct litellm_account){NULL, budget, user, spent, has_ended ? 0 : resets_ms, limit};
+        *a = (struct litellm_account){NULL,
+                                      budget,
+                                      user,
+                                      spent,
+                                      has_ended ? 0 : resets_ms,
+                                      limit,
+                                      rolls_over,
+                                      rolls_over ? limits_carry(b, has_ended) : 0};
         (void)strmap_put(&l->accounts, id, a);
         *l->last_account = a;
         l->last_account = &a->next;
@@ -224,6 +260,16 @@ struct slice litellm_add_budget(struct litellm *l, struct slice owner,
     jsonw_kstr(w, "unit", "usd");
     jsonw_kraw(w, "limit", slice_str(amount_text(i128_max(limit, 0), 6, text)));
     limits_put_window(l, every, b->resets_ms);
+    if (limits_rolls_over(l, b)) {
+        jsonw_kobj(w, "rollover");
+        jsonw_kraw(w, "max", slice_str(amount_text(limits_rollover(b), 12, text)));
+        jsonw_obj_end(w);
+    } else if (limits_rollover(b) > 0) {
+        litellm_report(l, LITELLM_NARROWER, "budget", l->open.name,
+                       "nothing rolls over in a rolling window");
+        litellm_differs(l, "rollover_max_budget", SLICE(""),
+                        "it needs a calendar window; the budgets without one are listed below");
+    }
     limits_annotate(l, b);
     if (!litellm_close(l)) {
         return SLICE("");

@@ -61,6 +61,8 @@ struct litellm_account {
     i128 spent;        /* In LiteLLM's current period. It is 0 if that period has ended. */
     int64_t resets_ms; /* The end of that period, or 0 if it is unknown or has none. */
     i128 limit;        /* If positive, the user needs a lasting override to this higher limit. */
+    bool rolls_over;
+    i128 carry; /* What has rolled over into the current period. */
 };
 
 /* A finding about one setting that stops an import, unless it is accepted by name. */

@@ -178,6 +178,7 @@ struct litellm_match { /* The `match` of a budget or limit. Later entries may be
 /* The budget and rate limits of a LiteLLM object. Unset values are "". */
 struct litellm_limits {
     struct slice max_budget, duration, spent;
+    struct slice rollover_max, credit; /* Only users and members have these. */
     struct slice rpm, tpm, parallel;
     int64_t resets_ms;
     yyjson_val *model_budgets, *model_rpm, *model_tpm; /* Objects with a member for each model. */

@@ -385,6 +385,8 @@ void litellm_note_members(struct litellm *l, yyjson_val *object, bool is_metadat
 
         if ((litellm_matches(is_metadata ? metadata_only_columns : metadata_accounted, field) &&
              !is_window) ||
+            (slice_starts(field, SLICE("rollover_")) &&
+             litellm_matches("user member", slice_str(what))) ||
             !metadata_is_lost(l, object, field, v)) {
             continue;
         }

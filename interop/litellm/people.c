@@ -131,6 +131,8 @@ static void people_user(struct litellm *l, yyjson_val *row)
     litellm_annotate(l, id, row);
     litellm_close(l);
     b.id = LITELLM_FORMAT(l, "user/%.*s", SLICE_FMT(id));
+    b.rollover_max = litellm_text(row, "rollover_max_budget");
+    b.credit = litellm_text(row, "rollover_credit");
     if (l->user_budgets_cover_teams) {
         litellm_add_counter(l, id, &m, &b);
     } else if (b.max_budget.n + b.spent.n > 0) {
@@ -150,16 +152,19 @@ static void people_user(struct litellm *l, yyjson_val *row)
 static struct litellm_limits people_member_limits(struct litellm *l, yyjson_val *row)
 {
     yyjson_val *member = litellm_parent(l, LITELLM_MEMBERS, row);
-    const struct litellm_limits usual = litellm_limits_of(
-        l, NULL, litellm_member_default(l, litellm_parent(l, LITELLM_TEAMS, row)));
-    struct litellm_limits b =
-        litellm_limits_of(l, member, litellm_parent(l, LITELLM_BUDGETS, member));
+    yyjson_val *budget = litellm_parent(l, LITELLM_BUDGETS, member);
+    yyjson_val *team_budget = litellm_member_default(l, litellm_parent(l, LITELLM_TEAMS, row));
+    const struct litellm_limits usual = litellm_limits_of(l, NULL, team_budget);
+    struct litellm_limits b = litellm_limits_of(l, member, budget);
 
     if (b.max_budget.n == 0 && litellm_amount(usual.max_budget) > 0) {
         b.max_budget = usual.max_budget;
         b.duration = usual.duration;
         b.resets_ms = usual.resets_ms;
+        budget = team_budget;
     }
+    b.rollover_max = litellm_text(budget, "rollover_max_budget");
+    b.credit = litellm_text(member, "rollover_credit");
     b.model_budgets = yyjson_obj_size(b.model_budgets) > 0 ? b.model_budgets : usual.model_budgets;
     return b;
 }

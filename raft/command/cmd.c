@@ -138,6 +138,11 @@ static void cmd_head_who(char *head, const struct cmd *c)
     }
     if (c->type == CMD_ADJUST && c->adjust.what == CMD_ADJUST_IMPORT) {
         head[CMD_LEVEL_AT] = LEDGER_LEVEL_IMPORT;
+        for (size_t i = 0; i < c->adjust.n_imports; i++) {
+            if (c->adjust.imports[i].has_carry) {
+                head[CMD_LEVEL_AT] = LEVEL_GRANTS;
+            }
+        }
     }
     if (c->type == CMD_ADJUST && c->adjust.what == CMD_ADJUST_SET) {
         head[CMD_LEVEL_AT] = MANAGEMENT_LEVEL;

@@ -172,6 +172,8 @@ struct cmd_import { /* raft/state/ledger_import.h */
     i128 spent;
     i128 limit;        /* A lasting override, or 0. */
     int64_t resets_ms; /* The end of the period that @spent covers, or 0. */
+    bool has_carry;    /* It needs LEVEL_GRANTS. */
+    i128 carry;        /* What has rolled over into that period. */
 };
 /* Which of a lost node's leases count as spent. Those of customers never do. */
 enum cmd_spent { CMD_SPENT_ACTIVE, CMD_SPENT_NONE, CMD_SPENT_ALL };

@@ -249,8 +249,10 @@ static void cmd_read_imports(struct cmd_cursor *c, struct cmd *ret)
         it->spent = cmd_amount(c);
         it->limit = cmd_amount(c);
         it->resets_ms = cmd_i64(c);
+        it->has_carry = fields > 5;
+        it->carry = it->has_carry ? cmd_amount(c) : 0;
         c->bad = c->bad || it->resets_ms < 0;
-        cmd_rest(c, fields, 5);
+        cmd_rest(c, fields, 5 + it->has_carry);
     }
 }
 

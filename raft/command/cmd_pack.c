@@ -264,12 +264,15 @@ static void cmd_pack_adjust(msgpack_packer *k, const struct cmd *c)
         msgpack_pack_array(k, c->adjust.n_imports);
         for (size_t i = 0; i < c->adjust.n_imports; i++) {
             const struct cmd_import *it = &c->adjust.imports[i];
-            msgpack_pack_array(k, 5);
+            msgpack_pack_array(k, 5 + it->has_carry);
             cmd_pack_slice(k, it->budget);
             cmd_pack_slice(k, it->value);
             cmd_pack_i128(k, it->spent);
             cmd_pack_i128(k, it->limit);
             msgpack_pack_int64(k, it->resets_ms);
+            if (it->has_carry) {
+                cmd_pack_i128(k, it->carry);
+            }
         }
     }
 }

@@ -175,8 +175,8 @@ struct audit_view { /* What an operator did to a budget; the last LEDGER_AUDIT_M
     int64_t until_ms;
     struct slice key, reason, who;
 };
-const char *audit_action(const struct audit_view *a);
-i128 audit_signed_amount(const struct audit_view *a); /* A charge or a cut is negative. */
+const char *fsm_audit_action(const struct audit_view *a);
+i128 fsm_audit_amount(const struct audit_view *a); /* A charge or a cut is negative. */
 /* The newest event that the webhook was told. False: there is no such webhook. */
 bool fsm_hook(const struct fsm *f, struct slice name, uint64_t *ret_told);
 /* The same for audit entries. False: the webhook does not get them. */

@@ -58,14 +58,14 @@ int ledger_audit_bind(void *head, struct slice key, struct slice value)
     return record_end(&v);
 }
 
-const char *audit_action(const struct audit_view *a)
+const char *fsm_audit_action(const struct audit_view *a)
 {
     static const char *const names[] = {"", "adjust", "override", "resolve", "grant", "transfer"};
 
     return a->what == AUDIT_OVERRIDE && a->until_ms == 0 ? "override_ended" : names[a->what];
 }
 
-i128 audit_signed_amount(const struct audit_view *a)
+i128 fsm_audit_amount(const struct audit_view *a)
 {
     return a->credit || a->what == AUDIT_OVERRIDE || a->what == AUDIT_RESOLVE ? a->amount
                                                                               : -a->amount;
@@ -419,7 +419,7 @@ static void adjust_note(struct fsm *f, const struct cmd *c, const struct audit_v
     char until[CIVIL_TEXT_BYTES];
     struct fsm_note n;
 
-    if (!fsm_note_begin(f, &n, c, audit_action(a), "budget", a->budget)) {
+    if (!fsm_note_begin(f, &n, c, fsm_audit_action(a), "budget", a->budget)) {
         return;
     }
     adjust_side(&n.w, "before", a->unit, was);
@@ -427,7 +427,7 @@ static void adjust_note(struct fsm *f, const struct cmd *c, const struct audit_v
     jsonw_kslice(&n.w, "budget", a->budget);
     jsonw_kstr(&n.w, "unit", unit_name(a->unit));
     if (!ended) {
-        adjust_amount(&n.w, "amount", a->unit, audit_signed_amount(a));
+        adjust_amount(&n.w, "amount", a->unit, fsm_audit_amount(a));
     }
     if (a->until_ms > 0) {
         civil_text(a->until_ms, until);

@@ -19,6 +19,7 @@ struct import_mark {
     int64_t resets_ms; /* The end of the other gateway's period, or 0. */
     int64_t closed_ms; /* The end of the period before that one. */
     uint32_t wid;      /* The window that was charged last. */
+    bool has_carry;    /* One has been imported. */
 };
 
 static bool import_mark_get(const struct fsm *f, struct slice budget, struct import_mark *ret)
@@ -35,6 +36,7 @@ static bool import_mark_get(const struct fsm *f, struct slice budget, struct imp
         ret->resets_ms = (int64_t)record_var(&r);
         ret->closed_ms = (int64_t)record_var(&r);
         ret->wid = (uint32_t)record_var(&r);
+        ret->has_carry = r.rest.n > 0;
     }
     return rec != NULL;
 }
@@ -42,10 +44,10 @@ static bool import_mark_get(const struct fsm *f, struct slice budget, struct imp
 static void import_mark_put(struct fsm *f, struct slice budget, const struct import_mark *m)
 {
     const struct quota_key k = fsm_quota_key(QUOTA_KEY_IMPORT, 0, budget);
-    const i128 fields[] = {m->spent, m->limit, m->resets_ms, m->closed_ms, m->wid};
+    const i128 fields[] = {m->spent, m->limit, m->resets_ms, m->closed_ms, m->wid, 1};
     char value[ARRAY_LEN(fields) * RECORD_VAR_BYTES], *at = value;
 
-    for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(fields) - !m->has_carry; i++) {
         at = record_put_var(at, (unsigned __int128)fields[i]);
     }
     table_put(&f->tables[FSM_T_QUOTA], quota_key_slice(&k), slice_of(value, (size_t)(at - value)));
@@ -120,7 +122,8 @@ static i128 import_charge(struct fsm *f, struct ledger_at *at, struct import_mar
         return 0;
     }
     if (import_is_reset(f, m, it, at->w.wid)) {
-        *m = (struct import_mark){.limit = m->limit, .closed_ms = m->resets_ms};
+        *m = (struct import_mark){
+            .limit = m->limit, .closed_ms = m->resets_ms, .has_carry = m->has_carry};
     }
     more = i128_max(0, it->spent - m->spent);
     if (more > 0) {
@@ -148,6 +151,22 @@ static void import_override(struct fsm *f, struct ledger_at *at, struct import_m
     m->limit = limit;
 }
 
+/* After the first import, the account earns its own carry. That misses what the other gateway has
+ * spent since, so a later import of a running period can lower it. */
+static void import_carry(struct fsm *f, struct ledger_at *at, struct import_mark *m,
+                         const struct cmd_import *it)
+{
+    i128 *carry = &at->w.terms.carry;
+
+    if (!m->has_carry) {
+        *carry = i128_min(i128_max(*carry, it->carry), at->a.plan.rollover);
+    } else if (it->resets_ms > f->s.now_ms) {
+        *carry = i128_min(*carry, it->carry);
+    }
+    m->has_carry = true;
+    ledger_plan_limit(f, &at->a, &at->w);
+}
+
 static i128 import_account(struct fsm *f, const struct cmd_import *it, const struct spec_budget *b)
 {
     const struct slice name =
@@ -156,7 +175,7 @@ static i128 import_account(struct fsm *f, const struct cmd_import *it, const str
     struct import_mark m;
     i128 more;
 
-    if (it->spent + it->limit == 0 && !import_mark_get(f, name, &m)) {
+    if (it->spent + it->limit == 0 && !it->has_carry && !import_mark_get(f, name, &m)) {
         return 0;
     }
     fsm_each_refresh(f, KIND_BUDGET, name);
@@ -167,6 +186,9 @@ static i128 import_account(struct fsm *f, const struct cmd_import *it, const str
     (void)import_mark_get(f, name, &m);
     ledger_open_present(f, ledger_budget_account(f, name), &at);
     import_override(f, &at, &m, it->limit);
+    if (it->has_carry) {
+        import_carry(f, &at, &m, it);
+    }
     more = import_charge(f, &at, &m, it);
     ledger_save(f, &at);
     import_mark_put(f, name, &m);

@@ -28,6 +28,7 @@ import { checkEachTeam } from '../fixtures/sample-each-team.mjs';
 import { checkRegrouped } from '../fixtures/sample-regrouped.mjs';
 import { checkAuthorizer } from '../fixtures/sample-authorizer.mjs';
 import { checkUsageWebhook } from '../fixtures/sample-usage-webhook.mjs';
+import { checkGrants } from '../fixtures/sample-grants.mjs';
 import { checkPool } from '../fixtures/sample-pool.mjs';
 import { checkRaise } from '../fixtures/sample-raise.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
@@ -351,6 +352,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     if (Number(format) >= 13) await checkEndedSecrets(c);
     if (Number(format) >= 13) await checkRegrouped(c);
     if (said.eachTeam) await checkEachTeam(c);
+    if (said.grants) await checkGrants(c);
     if (said.pool) await checkPool(c);
     if (said.authorizer) await checkAuthorizer(c, said.authorizer);
     if (said.usageSince) await checkUsageWebhook(c, said.usageSince);

@@ -29,12 +29,12 @@ static void audit_row(struct jsonw *w, const struct audit_view *a)
     civil_text(a->t_ms, at);
     jsonw_kstr(w, "at", at);
     jsonw_kslice(w, "who", a->who);
-    jsonw_kstr(w, "what", audit_action(a));
+    jsonw_kstr(w, "what", fsm_audit_action(a));
     jsonw_kstr(w, "kind", "budget");
     jsonw_kslice(w, "name", a->budget);
     jsonw_kslice(w, "budget", a->budget);
     jsonw_kstr(w, "unit", unit_name(a->unit));
-    (void)amount_text(audit_signed_amount(a), unit_decimals(a->unit), amount);
+    (void)amount_text(fsm_audit_amount(a), unit_decimals(a->unit), amount);
     if (!ended) {
         jsonw_kstr(w, "amount", amount);
     }

@@ -780,9 +780,8 @@ static void budget_change(const struct call *c, struct jsonw *w, const struct au
     jsonw_kstr(w, "action",
                e->what == AUDIT_SPENT                          ? (e->credit ? "refund" : "charge")
                : e->what == AUDIT_OVERRIDE && e->until_ms == 0 ? "clear_override"
-                                                               : audit_action(e));
-    budgets_amount(w, "amount", e->what == AUDIT_SPENT ? e->amount : audit_signed_amount(e),
-                   e->unit);
+                                                               : fsm_audit_action(e));
+    budgets_amount(w, "amount", e->what == AUDIT_SPENT ? e->amount : fsm_audit_amount(e), e->unit);
     budgets_time(w, "until", e->until_ms);
     if (c->within.n == 0) {
         jsonw_kslice(w, "who", e->who);

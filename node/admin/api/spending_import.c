@@ -45,6 +45,10 @@ static void spending_run(struct call *c)
     struct errmsg err = {{0}};
 
     for (const struct cmd_import *it = s->items; it < s->items + s->n; it++) {
+        if (it->has_carry && fsm_level(f) < LEVEL_GRANTS) {
+            call_error(c, 409, "conflict", "carry: available once all nodes have been upgraded.");
+            return;
+        }
         if (it->value.n > 0 &&
             account_memory_admit_value(f, SLICE(""), it->value, false, &err) != 0) {
             call_error(c, 409, "conflict",
@@ -68,13 +72,16 @@ static bool spending_read_amount(yyjson_val *v, i128 *ret)
 
 static bool spending_read(struct call *c, yyjson_val *v, struct cmd_import *ret)
 {
-    yyjson_val *limit = yyjson_obj_get(v, "limit");
+    yyjson_val *limit = yyjson_obj_get(v, "limit"), *carry = yyjson_obj_get(v, "carry");
     const char *resets = yyjson_get_str(yyjson_obj_get(v, "resets_at"));
 
     ret->budget = arena_slice(&c->arena, json_slice(yyjson_obj_get(v, "budget")));
     ret->value = arena_slice(&c->arena, json_slice(yyjson_obj_get(v, "value")));
-    return yyjson_obj_size(v) == 2u + (ret->value.n > 0) + (limit != NULL) + (resets != NULL) &&
-           ret->budget.n > 0 && ret->budget.n <= NAME_BYTES_MAX && ret->value.n <= NAME_BYTES_MAX &&
+    ret->has_carry = carry != NULL;
+    return yyjson_obj_size(v) ==
+               2u + (ret->value.n > 0) + (limit != NULL) + (resets != NULL) + ret->has_carry &&
+           (carry == NULL || spending_read_amount(carry, &ret->carry)) && ret->budget.n > 0 &&
+           ret->budget.n <= NAME_BYTES_MAX && ret->value.n <= NAME_BYTES_MAX &&
            spending_read_amount(yyjson_obj_get(v, "spent"), &ret->spent) &&
            (limit == NULL || (spending_read_amount(limit, &ret->limit) && ret->limit > 0)) &&
            (resets == NULL ||
@@ -96,7 +103,7 @@ void spending_import(struct call *c)
         if (!spending_read(c, v, &s->items[i])) {
             call_refuse(c, 400, "invalid_request",
                         "accounts.%zu: expected budget, spent in USD, and optionally a value of at "
-                        "most %d bytes, the time resets_at, and a positive limit.",
+                        "most %d bytes, the time resets_at, a carry, and a positive limit.",
                         i, NAME_BYTES_MAX);
             return;
         }

@@ -230,7 +230,8 @@ static const char *cure_step(const struct req *r, const struct view_budget *b, c
 
 static bool cure_steps_suffice(const struct spec_budget *b, const struct gov_refusal *why)
 {
-    const i128 room = b->limit + b->steps_max - why->limit;
+    /* A node does not know how much of its limit has rolled over. */
+    const i128 room = i128_min(b->steps_max, b->limit + b->rollover + b->steps_max - why->limit);
 
     return why->code == GOV_EXCEEDED && !why->too_large && why->limit >= b->limit && room > 0 &&
            why->need <= why->unspent + room;
@@ -239,7 +240,8 @@ static bool cure_steps_suffice(const struct spec_budget *b, const struct gov_ref
 const char *budget_cure_link(const struct req *r, const struct view_budget *b,
                              const struct gov_refusal *why)
 {
-    if (why->code != GOV_EXCEEDED || why->too_large || why->prepaid || !cure_can_log_in(r, b)) {
+    if (why->code != GOV_EXCEEDED || why->too_large || why->prepaid || why->limit == 0 ||
+        !cure_can_log_in(r, b)) {
         return "";
     }
     if (b->spec.step > 0 && cure_steps_suffice(&b->spec, why)) {
@@ -266,7 +268,8 @@ static const char *cure_visible(const struct req *r, const struct view_budget *b
         changes = arena_printf(r->arena, "%s max_request_share=%s", changes,
                                amount_text(i128_min(100, 110 * c->need / limit + 1), 2, text));
     }
-    if (changes[0] == 0 && limit > why->limit && cure_may_ask(r, b)) {
+    /* No approval raises a limit of 0. */
+    if (changes[0] == 0 && limit > why->limit && why->limit > 0 && cure_may_ask(r, b)) {
         return cure_ask(r, b, limit - why->limit);
     }
     if (limit > why->limit && (s->of.n > 0 || why->limit != s->limit)) {

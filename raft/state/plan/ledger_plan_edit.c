@@ -27,7 +27,7 @@ static bool edit_follows(const struct fsm *f, const struct ledger_account *a,
     return f->s.level >= LEVEL_GRANTS && spec_is_child(a->budget) &&
            fsm_get(f, KIND_BUDGET, edit_parent_name(a->budget), ret_parent) &&
            (ledger_has_plan(a) ||
-            slice_search(ret_parent->spec, SLICE("\"rollover\":")) < ret_parent->spec.n);
+            slice_search(ret_parent->spec, SLICE("rollover")) < ret_parent->spec.n);
 }
 
 static void edit_remove(struct ledger_grants *all, size_t i)

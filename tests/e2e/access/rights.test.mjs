@@ -256,6 +256,8 @@ test('a team admin manages resources within the team, but not those that constra
     [403, 'PUT', 'budgets/ours', budget({ team: 'ours', key: 'app' })],
     [403, 'DELETE', 'limits/ours'],
     [403, 'POST', 'budgets/ours/override'],
+    [403, 'POST', 'budgets/ours/grant'],
+    [403, 'POST', 'budgets/ours/transfer'],
     [403, 'PUT', 'budgets/wide', budget({ user: 'ada' })],
     [403, 'PUT', 'budgets/wide', budget({ team: 'ours', key: 'theirs' })],
     [403, 'PATCH', 'teams/ours', { record_content: false }],

@@ -167,7 +167,7 @@ test('concurrent approvals on all nodes raise a budget once, with events and aud
   const events = (await cluster.admin('GET', 'events?follow=false&after=0')).items.filter((e) => e.request === id);
   assert.deepEqual(events.map((e) => [e.type, e.budget, e.status]), [['budget.requested', 'head/ada', 'pending'], ['budget.request_decided', 'head/ada', 'approved']]);
   assert.deepEqual((await cluster.admin('GET', 'audit')).changes.slice(-3).map((c) => `${c.who} ${c.what} ${c.kind}`),
-    ['key ada create budget_request', 'admin override budget', 'admin approve budget_request']);
+    ['key ada create budget_request', 'admin grant budget', 'admin approve budget_request']);
   assert.equal((await cluster.ctl('audit', 'verify')).code, 0);
 });
 

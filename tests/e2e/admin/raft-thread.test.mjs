@@ -241,6 +241,8 @@ test(`with ${VALUES} users`, { timeout: 3400000 }, async (t) => {
 
   await step('money', async () => {
     await ok('POST', 'budgets/each%2Fu2/override', { limit: '30', until: new Date(Date.now() + 3600000).toISOString(), reason: 'test' });
+    await ok('POST', 'budgets/each%2Fu2/grant', { amount: '+1', reason: 'test' });
+    await ask('POST', 'budgets/each%2Fu2/transfer', { to: 'each/u1', amount: '1', reason: 'test' });
     await ask('POST', 'budgets/each%2Fu2/resolve', { actual: '0', reason: 'test' });
     await ok('PUT', 'budgets/late', { match: MATCH, unit: 'usd', limit: 1000000, window: { every: 'month' }, mode: 'soft' });
     await ok('POST', 'budgets/late/earlier-spending', {});

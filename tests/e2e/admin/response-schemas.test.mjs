@@ -66,6 +66,7 @@ test('responses match their schemas', async (t) => {
       resource('route', 'chat', { targets: [{ provider: 'locked', model: 'any' }], fallbacks: [{ provider: 'sim', model: 'echo' }] }));
     await cluster.admin('POST', 'credit/entries', { type: 'top_up', budget: 'wallet', customer: 'ada', amount: '5', id: 'first' });
     await cluster.admin('POST', 'budgets/few/override', { limit: '2', until: '2099-01-01T00:00:00Z', reason: 'launch' });
+    await cluster.admin('POST', 'budgets/few/grant', { amount: '+1', reason: 'launch' });
     await cluster.admin('POST', 'budgets/sample/adjust', { amount: '-1', reason: 'invoice' });
     await cluster.admin('PATCH', 'teams/sample', { quotas: { keys: 1 } });
     const { secret: unlimited } = await cluster.key({ team: 'sample' });

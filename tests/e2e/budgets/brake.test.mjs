@@ -109,14 +109,12 @@ const cases = {
     assert.match(text, /^(?!.*Ask your operator).*#\/approve.*budget ask small\/xia@corp.example 0\.25 /);
   },
 
-  async 'a new limit warns of the steps that hide it'() {
-    const warningsAt = async (limit) => (await cluster.apply({ kind: 'budget', name: 'brake', spec: { ...BRAKE, limit } })).warnings.filter((w) => w.includes('a step'));
-    assert.deepEqual(await warningsAt(2), []);
-    const warnings = await warningsAt(100);
-    assert.equal(warnings.length, 1);
-    assert.equal((await cluster.ctl(.../keeps the limit 4 .*`quoratectl (.*)`/.exec(warnings[0])[1].split(' '))).code, 0);
-    assert.equal((await cluster.admin('GET', 'budgets/brake%2Fann@corp.example/status')).limit, '100');
-    assert.deepEqual(await warningsAt(1), []);
+  async 'steps come on top of a new limit'() {
+    const limitAt = async (limit) => {
+      await cluster.apply({ kind: 'budget', name: 'brake', spec: { ...BRAKE, limit } });
+      return (await cluster.admin('GET', 'budgets/brake%2Fann@corp.example/status')).limit;
+    };
+    assert.deepEqual([await limitAt(100), await limitAt(1)], ['103', '4']);
     await cluster.caughtUp();
   },
 
@@ -295,9 +293,12 @@ test('without single sign-on, only an admin can raise it', async (t) => {
   assert.match((await c.apply({ kind: 'budget', name: 'brake', spec: BRAKE })).warnings.join(), /self_service, and .*single sign-on/);
   assert.match((await apply({ limit: 0 })).warnings.join(), /self_approve.*single sign-on/);
   const { secret } = await c.key({ team: 'a', user: 'ann@corp.example' }), budget = 'brake/ann@corp.example';
-  assert.match((await chat(c.nodes[0], secret, 'sim/echo')).text, /^(?!.*#\/approve).*budget ask/);
+  assert.match((await chat(c.nodes[0], secret, 'sim/echo')).text, /^(?!.*(#\/approve|budget ask)).*budget override/);
   for (const token of [secret, c.token]) isRefused(await api(token, 'self/approvals', { budget, limit: '2' }), 403, /single sign-on/);
   const asked = await api(secret, 'self/budget_requests', { budget, amount: '2', reason: 'More' });
   assert.equal(asked.approval_url, undefined);
+  await assert.rejects(c.admin('POST', `budget_requests/${asked.id}/approve`, {}), /a limit or override of 0 stops it/);
+  await apply({});
   assert.equal((await c.admin('POST', `budget_requests/${asked.id}/approve`, {})).granted, '2');
+  await c.until('a refusal says how to ask', async () => /^(?!.*#\/approve).*budget ask/.test((await chat(c.nodes[0], secret, 'sim/echo')).text));
 });

@@ -34,6 +34,8 @@ budget status nothing -o json
 budget adjust dollars +0.5usd --reason credit --key k2 -o json
 budget adjust dollars -0.5usd --reason credit -o json
 budget override dollars 20 --until 2h --reason more -o json
+budget override dollars +5 --reason more -o json
+budget transfer dollars nothing 1 --reason move -o json
 budget override dollars --clear --reason less -o json
 limit status -o json
 limit status rate -o json

@@ -173,9 +173,9 @@ test('a conversion that changes where a request goes, or what it costs, stops th
 
 test('credit, and a column without an equivalent, stop the import once for all rows', (t) => {
   const stops = (tables) => differences(runImport(t, [['m', { model: 'gpt-4o' }]], { tables: { VerificationToken: [{ token: 'a'.repeat(64) }], ...tables } }).err);
-  assert.deepEqual(stops({ UserTable: ['a', 'b'].map((user_id) => ({ user_id, max_budget: 100, rollover_max_budget: 150, rollover_credit: 50 })) }).sort(),
-    ['rollover_credit', 'rollover_max_budget']);
-  assert.deepEqual(stops({ TeamTable: [{ team_id: 't' }], UserTable: [{ user_id: 'a' }], TeamMembership: [{ team_id: 't', user_id: 'a', rollover_credit: 5 }] }), ['rollover_credit']);
+  const users = (budget_duration) => ['a', 'b'].map((user_id) => ({ user_id, max_budget: 100, budget_duration, rollover_max_budget: 150, rollover_credit: 50 }));
+  assert.deepEqual([stops({ UserTable: users('1mo') }), stops({ UserTable: users('3d') })], [[], ['rollover_max_budget']]);
+  assert.deepEqual(stops({ TeamTable: [{ team_id: 't', rollover_credit: 5 }] }), ['rollover_credit']);
   assert.deepEqual(stops({ TeamTable: [{ team_id: 't', added_later: 'on' }] }), ['added_later']);
   assert.deepEqual(stops({ UserTable: [{ user_id: 'a', rollover_credit: 0, lens_self_opted_out: 't' }], TeamTable: [{ team_id: 't', soft_budget: 5 }] }), []);
 });

@@ -59,7 +59,7 @@ static int import_all(struct cmd_import *items, size_t n)
 static struct account_view import_ada(int spent, int limit, int64_t resets_ms)
 {
     assert_int_equal(import_all(&(struct cmd_import){SLICE("users"), SLICE("ada"), USD(spent),
-                                                     USD(limit), resets_ms},
+                                                     USD(limit), resets_ms, false, 0},
                                 1),
                      0);
     return kit_view(&kit, "users/ada");
@@ -146,14 +146,16 @@ static void a_charge_by_hand_is_not_repeated(void **state)
     charge.adjust.amount = USD(5);
     assert_int_equal(kit_apply(&kit, &charge), 0);
     assert_int_equal(
-        import_all(&(struct cmd_import){SLICE("team"), SLICE(""), USD(6), 0, MIDNIGHT(1)}, 1), 0);
+        import_all(&(struct cmd_import){SLICE("team"), SLICE(""), USD(6), 0, MIDNIGHT(1), false, 0},
+                   1),
+        0);
     assert_true(kit_view(&kit, "team").posted == USD(6));
 }
 
 static void a_refused_import_charges_nothing(void **state)
 {
-    struct cmd_import items[] = {{SLICE("team"), SLICE(""), 1, 0, 0},
-                                 {SLICE("users"), SLICE(""), 1, 0, 0}};
+    struct cmd_import items[] = {{SLICE("team"), SLICE(""), 1, 0, 0, false, 0},
+                                 {SLICE("users"), SLICE(""), 1, 0, 0, false, 0}};
 
     (void)state;
     assert_int_equal(import_all(items, 2), Q_EINVAL);

@@ -381,6 +381,38 @@ static void an_idle_user_keeps_earning_and_a_new_one_has_earned_nothing(void **s
     assert_int_equal(ledger_budget_account(kit.f, SLICE("e/ada")), 0);
 }
 
+static int import_carry(int carry, int64_t resets_ms)
+{
+    struct cmd_import it = {.budget = SLICE("usd"),
+                            .spent = 1,
+                            .resets_ms = resets_ms,
+                            .has_carry = true,
+                            .carry = carry};
+    struct cmd c = {.type = CMD_ADJUST};
+
+    c.adjust.what = CMD_ADJUST_IMPORT;
+    c.adjust.imports = &it;
+    c.adjust.n_imports = 1;
+    assert_int_equal(kit_apply(&kit, &c), 0);
+    return (int)i128_min(kit_view(&kit, "usd").terms.carry, 1000);
+}
+
+static void only_the_first_import_adds_a_carry(void **state)
+{
+    const int64_t resets_ms = kit.t_ms + HOUR_MS;
+
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "usd",
+                             "{\"limit\":1,\"match\":{\"team\":\"t\"},\"rollover\":{\"max\":1},"
+                             "\"unit\":\"usd\",\"window\":{\"every\":\"day\"}}"),
+                     0);
+    assert_int_equal(import_carry(50, resets_ms), 50);
+    assert_int_equal(import_carry(70, resets_ms), 50);
+    assert_int_equal(import_carry(20, resets_ms), 20);
+    pass(DAY_MS);
+    assert_int_equal(import_carry(20, resets_ms), 1000); /* That dump is from the last period. */
+}
+
 static void setting_the_time_back_takes_back_what_skipped_windows_earned(void **state)
 {
     (void)state;
@@ -453,6 +485,7 @@ int main(void)
         TEST(a_cut_shortens_one_window_and_does_not_carry),
         TEST(only_a_temporary_raise_ends_with_an_edit_and_all_end_with_the_budget),
         TEST(an_idle_user_keeps_earning_and_a_new_one_has_earned_nothing),
+        TEST(only_the_first_import_adds_a_carry),
         TEST(setting_the_time_back_takes_back_what_skipped_windows_earned),
         TEST(readers_see_what_the_ledger_leases),
     };

@@ -33,10 +33,10 @@ struct budget_step budgets_own_step(const struct call *c, const struct self_budg
         return (struct budget_step){
             .refusal = "This key's user is no single sign-on address. Ask an admin."};
     }
-    if (!b->shows_amounts) {
+    (void)budget_own_account(f, b, &a);
+    if (!b->shows_amounts || a.stated == 0) {
         return (struct budget_step){.refusal = "Only an admin can raise this budget."};
     }
-    (void)budget_own_account(f, b, &a);
     return budget_step_next(&b->spec, &a, fsm_now_ms(f));
 }
 

@@ -140,8 +140,8 @@ class Week {
   }
 
   raise() {
-    return this.exhaust(this.company.person('alice'), 'research-day', 5, ({ name, limit }) => this.company.admin.insist('budgets',
-      'quoratectl budget override', { 'per-user/alice 50usd': `${name} ${limit + 5}usd`, '48h': '8h' }));
+    return this.exhaust(this.company.person('alice'), 'research-day', 5, ({ name }) => this.company.admin.insist('budgets',
+      'quoratectl budget override', { 'per-user/alice +50usd': `${name} +5usd`, '48h': '8h' }));
   }
 
   async raiseInPortal() {
