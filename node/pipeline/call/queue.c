@@ -54,29 +54,25 @@ bool call_queue_end_turn(struct call *call)
 
 /* --- a provider's own 429 --- */
 
-int64_t call_queue_delay_ms(const struct call *call, uint64_t queue_ms, int64_t least_ms)
+/* Returns what is left of @queue_ms and of the request's own time. */
+static int64_t queue_left_ms(const struct call *call, uint64_t queue_ms)
 {
-    static const struct call_queue none;
-    const struct call_queue *q = call->queue != NULL ? call->queue : &none;
     struct req *r = call->req;
-    const uint64_t now_us = loop_now_us(r->worker->loop);
-    const int64_t step_ms = QUEUE_FIRST_MS
-                            << (q->n_pauses < QUEUE_DOUBLINGS ? q->n_pauses : QUEUE_DOUBLINGS);
-    int64_t left_ms = (int64_t)queue_ms, ms;
+    const int64_t now_us = (int64_t)loop_now_us(r->worker->loop);
+    int64_t ms = (int64_t)queue_ms;
 
-    if (q->since_us != 0) {
-        left_ms -= ((int64_t)now_us - (int64_t)q->since_us) / 1000;
+    if (call->queue != NULL && call->queue->since_us != 0) {
+        ms -= (now_us - (int64_t)call->queue->since_us) / 1000;
     }
-    if (timer_is_running(&r->deadline)) {
-        left_ms = (int64_t)i128_min(left_ms, (int64_t)r->deadline.at_ms - (int64_t)(now_us / 1000));
-    }
-    least_ms = (int64_t)i128_max(least_ms, QUEUE_FIRST_MS);
-    if (call->byok || least_ms >= left_ms) { /* The queue is for the operator's account. */
-        return -1;
-    }
-    ms = (int64_t)i128_max(least_ms, step_ms) +
-         (int64_t)rng_below(&r->worker->rng, (uint64_t)i128_max(step_ms, least_ms / QUEUE_SPREAD));
-    return (int64_t)i128_min(ms, (least_ms + left_ms) / 2);
+    return timer_is_running(&r->deadline)
+               ? (int64_t)i128_min(ms, (int64_t)r->deadline.at_ms - now_us / 1000)
+               : ms;
+}
+
+/* The queue is for the operator's account. */
+bool call_queue_fits(const struct call *call, uint64_t queue_ms, int64_t least_ms)
+{
+    return !call->byok && i128_max(least_ms, QUEUE_FIRST_MS) < queue_left_ms(call, queue_ms);
 }
 
 int64_t call_queue_pause_ms(const struct call *call, const struct candidate *c)
@@ -84,28 +80,39 @@ int64_t call_queue_pause_ms(const struct call *call, const struct candidate *c)
     const struct req_worker *w = call->req->worker;
     const struct health_record *r = health_find_variant(gov_health(w->gov), c->provider->name,
                                                         c->model, route_variant_of(c), false);
-    const uint64_t now_us = loop_now_us(w->loop);
-    const uint64_t until_us = r != NULL ? atomic_load(&r->cool_until_us) : 0;
+    const uint64_t us =
+        r != NULL ? health_age(loop_now_us(w->loop), atomic_load(&r->cool_until_us)) : 0;
+    const int64_t ms = (int64_t)(us / 1000) + 1;
 
-    return until_us > now_us ? call_queue_delay_ms(call, call_queue_ms(call, c->provider, true),
-                                                   (int64_t)((until_us - now_us) / 1000) + 1)
-                             : -1;
+    return us > 0 && call_queue_fits(call, call_queue_ms(call, c->provider, true), ms) ? ms : -1;
 }
 
-bool call_queue_sleep(struct call *call, uint64_t queue_ms, int64_t ms)
+static int64_t queue_delay_ms(const struct call *call, uint64_t queue_ms, int64_t least_ms)
 {
-    struct call_queue *q = call_queue_of(call);
+    const int64_t step_ms = QUEUE_FIRST_MS << i128_min(call->queue->n_pauses, QUEUE_DOUBLINGS);
+    const uint64_t spread_ms = (uint64_t)i128_max(step_ms, least_ms / QUEUE_SPREAD);
+
+    return (int64_t)i128_min(
+        i128_max(least_ms, step_ms) + rng_below(&call->req->worker->rng, spread_ms),
+        (i128_max(least_ms, QUEUE_FIRST_MS) + queue_left_ms(call, queue_ms)) / 2);
+}
+
+bool call_queue_sleep(struct call *call, uint64_t queue_ms, int64_t least_ms)
+{
     struct req *r = call->req;
     struct req_error full;
 
-    if (!body_memory_queue(r, &q->memory, 0, &full)) {
+    if (!call_queue_fits(call, queue_ms, least_ms)) {
+        return false;
+    }
+    if (!body_memory_queue(r, &call_queue_of(call)->memory, 0, &full)) {
         record_why(r->record, "%s", full.message);
         return false;
     }
     (void)call_queue_end_turn(call);
     call_queue_note(call, loop_now_us(r->worker->loop), queue_ms);
-    q->n_pauses++;
-    backoff_sleep(call, ms, REQ_WAIT_QUEUE);
+    backoff_sleep(call, queue_delay_ms(call, queue_ms, least_ms), REQ_WAIT_QUEUE);
+    call->queue->n_pauses++;
     return true;
 }
 

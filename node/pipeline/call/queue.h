@@ -31,13 +31,13 @@ void call_queue_leave(struct call *call);
 /* Gives back the permits of `turn`. Returns whether there were any. */
 bool call_queue_end_turn(struct call *call);
 
-/* Returns how long to wait after a 429 that names @least_ms, which may be -1. Returns -1 if that
- * does not fit into @queue_ms. */
-int64_t call_queue_delay_ms(const struct call *call, uint64_t queue_ms, int64_t least_ms);
-/* The same for what is left of a pause of the last target @c; -1 also if it has none. */
+/* Whether the wait after a 429 that names @least_ms, which may be -1, fits into @queue_ms. */
+bool call_queue_fits(const struct call *call, uint64_t queue_ms, int64_t least_ms);
+/* Runs the request's current step again after that wait. Returns false if it does not fit, or there
+ * is no room to wait. */
+bool call_queue_sleep(struct call *call, uint64_t queue_ms, int64_t least_ms);
+/* Returns what is left of a pause of the last target @c, or -1 unless it has one that fits. */
 int64_t call_queue_pause_ms(const struct call *call, const struct candidate *c);
-/* Runs the request's current step again after @ms. Returns false if there is no room to wait. */
-bool call_queue_sleep(struct call *call, uint64_t queue_ms, int64_t ms);
 
 /* A step that finds `is_stale` begins with this, and returns any result but STEP_NEXT. */
 enum step_result call_queue_resume(struct call *call);

@@ -107,14 +107,12 @@ static enum step_result route_paused(struct req *r, struct slice model)
 {
     struct call *call = call_of(r);
     uint64_t queue_ms = 0;
-    int64_t delay_ms;
 
     for (size_t i = 0; i < call->plan.n_all; i++) {
         queue_ms = (uint64_t)i128_max(queue_ms,
                                       call_queue_ms(call, call->plan.candidates[i].provider, true));
     }
-    delay_ms = call_queue_delay_ms(call, queue_ms, (int64_t)(call->plan.cool_us / 1000) + 1);
-    if (delay_ms >= 0 && call_queue_sleep(call, queue_ms, delay_ms)) {
+    if (call_queue_sleep(call, queue_ms, (int64_t)(call->plan.cool_us / 1000) + 1)) {
         return STEP_WAIT;
     }
     /* Waiting for the end of the pause adds no load, so it needs no retry budget. */

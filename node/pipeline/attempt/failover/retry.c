@@ -77,42 +77,44 @@ static bool retry_is_lost(struct attempt *a)
 /* Returns the queue in which the request of @a can wait out its 429, or 0. */
 static uint64_t retry_queue_ms(const struct attempt *a, int64_t after_ms)
 {
-    const uint64_t queue_ms = a->upstream.claim == VERDICT_RATE_LIMITED
-                                  ? call_queue_ms(a->call, a->candidate.provider, true)
-                                  : 0;
+    const uint64_t queue_ms = call_queue_ms(a->call, a->candidate.provider, true);
 
-    return queue_ms > 0 && a->upstream.verdict.may_retry && !retry_tools_may_have_run(a) &&
-                   backoff_has_tries(a->call, UINT_MAX) &&
-                   call_queue_delay_ms(a->call, queue_ms, after_ms) >= 0
+    return backoff_has_tries(a->call, UINT_MAX) && call_queue_fits(a->call, queue_ms, after_ms)
                ? queue_ms
                : 0;
 }
 
+static bool retry_has_earlier_queue(const struct call *call)
+{
+    return call->retry != NULL && call->retry->queue_ms > 0 &&
+           call->retry->candidate_index != call->candidate_index;
+}
+
+/* It prefers the target's own queue, then that of an earlier target, and then a plain retry. */
 bool retry_consider(struct attempt *a)
 {
+    const struct attempt_upstream *u = &a->upstream;
+    const bool is_limited = u->claim == VERDICT_RATE_LIMITED;
+    const bool may_wait = (u->verdict.may_retry || is_limited) && !retry_tools_may_have_run(a);
+    const bool may_retry = may_wait && u->verdict.may_retry;
     struct call *call = a->call;
     struct retry next = {call->candidate_index, -1, retry_is_lost(a), 0};
+    bool has_next;
 
-    if (a->upstream.status != 0) {
-        next.after_ms =
-            provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop));
+    if (u->status != 0) {
+        next.after_ms = provider_retry_after_ms(&u->headers, loop_wall_ms(a->worker->loop));
     }
-    next.queue_ms = retry_queue_ms(a, next.after_ms);
-    if (next.queue_ms == 0 && call->retry != NULL && call->retry->queue_ms > 0 &&
-        call->retry->candidate_index != call->candidate_index &&
-        (a->upstream.claim == VERDICT_RATE_LIMITED || a->upstream.verdict.may_retry) &&
-        !retry_tools_may_have_run(a)) {
-        return true; /* An earlier target's queue is still open. */
+    if (is_limited && may_retry && (next.queue_ms = retry_queue_ms(a, next.after_ms)) > 0) {
+        has_next = true;
+    } else if (may_wait && retry_has_earlier_queue(call)) {
+        return true;
+    } else if (next.is_lost) {
+        has_next = backoff_has_tries(call, RETRY_LOST_MAX);
+    } else {
+        has_next = may_retry && backoff_has_tries(call, backoff_limit(call, &a->candidate));
     }
-    call->retry = NULL;
-    if (next.queue_ms == 0 &&
-        (!backoff_has_tries(call,
-                            next.is_lost ? RETRY_LOST_MAX : backoff_limit(call, &a->candidate)) ||
-         (!next.is_lost && (!a->upstream.verdict.may_retry || retry_tools_may_have_run(a))))) {
-        return false;
-    }
-    call->retry = arena_dup(a->req->arena, &next, sizeof next);
-    return true;
+    call->retry = has_next ? arena_dup(a->req->arena, &next, sizeof next) : NULL;
+    return has_next;
 }
 
 void retry_at_once(struct call *call)
@@ -128,8 +130,7 @@ static bool retry_wait(struct call *call, const struct retry *retry, const struc
     int64_t ms;
 
     if (retry->queue_ms > 0) {
-        ms = call_queue_delay_ms(call, retry->queue_ms, retry->after_ms);
-        if (ms < 0 || !call_queue_sleep(call, retry->queue_ms, ms)) {
+        if (!call_queue_sleep(call, retry->queue_ms, retry->after_ms)) {
             return false;
         }
         call->queue->n_retries++;
