@@ -1,11 +1,11 @@
-/* Limits probes. The workers share their results, and the requests of one worker share a probe that
- * is in flight. */
+/* Limits probes. The requests of a node share one that is in flight, and its result. */
 #include "node/pipeline/attempt/failover/probe.h"
 
 #include <pthread.h>
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/net/wakeup.h"
 #include "node/llm/dialect/error_policy.h"
 #include "node/pipeline/attempt/money/sizing.h"
 
@@ -18,10 +18,7 @@ struct probe {
     struct attempt *attempt;
     probe_cb done;
     uint64_t target, wording;
-    struct list link;    /* In probe_flights, or among the waiters of another probe. */
-    struct list waiters; /* Only while it is in flight. */
-    struct loop_task wake;
-    enum probe_result result; /* What a waiter is woken with. */
+    struct timer timer; /* It runs while it waits for another attempt's probe. */
 };
 
 static struct probe_slot {
@@ -30,9 +27,9 @@ static struct probe_slot {
     uint64_t at_us, until_us;
     unsigned n;
     enum probe_result result;
+    const struct probe *flight; /* It has the slot until it lands; or NULL. */
 } probe_slots[PROBE_SLOTS];
 static pthread_mutex_t probe_lock = PTHREAD_MUTEX_INITIALIZER;
-static _Thread_local struct list probe_flights;
 
 /* The hash has a key, because clients choose models and must not forge another target's result.
  * Errors that need different evidence do not share a probe. */
@@ -79,52 +76,63 @@ static bool probe_is_outdated(struct attempt *a, uint64_t at_us)
            atomic_load(&a->credential.current->served_us) > at_us;
 }
 
-/* Returns false if a new probe is needed and allowed. */
-static bool probe_recall(const struct probe *p, enum probe_result *ret)
+static struct probe_slot probe_read(const struct probe *p)
 {
     struct probe_slot s;
 
     pthread_mutex_lock(&probe_lock);
     s = probe_slots[p->target % PROBE_SLOTS];
     pthread_mutex_unlock(&probe_lock);
-    if (s.target != p->target || loop_now_us(p->attempt->worker->loop) >= s.until_us) {
-        return false;
-    }
-    *ret = probe_share(p, s.result, s.wording);
-    if (s.result == PROBE_REJECTED && probe_is_outdated(p->attempt, s.at_us)) {
-        *ret = PROBE_UNKNOWN;
-    }
-    return s.n >= PROBE_PER_WINDOW || (s.wording == p->wording && *ret != PROBE_UNKNOWN);
+    return s.target == p->target ? s : (struct probe_slot){.result = PROBE_UNKNOWN};
 }
 
-static void probe_remember(const struct probe *p, enum probe_result result)
+/* Returns false if a new probe is needed and allowed. */
+static bool probe_recall(const struct probe *p, enum probe_result *ret)
 {
-    const uint64_t now_us = loop_now_us(p->attempt->worker->loop);
+    const struct probe_slot s = probe_read(p);
+
+    if (s.result != PROBE_REJECTED || !probe_is_outdated(p->attempt, s.at_us)) {
+        *ret = probe_share(p, s.result, s.wording);
+    }
+    return loop_now_us(p->attempt->worker->loop) < s.until_us &&
+           (s.n >= PROBE_PER_WINDOW || (s.wording == p->wording && *ret != PROBE_UNKNOWN));
+}
+
+/* Returns false if its target has one in flight. If another target's has the slot, @p has none. */
+static bool probe_take_off(const struct probe *p)
+{
     struct probe_slot *s = &probe_slots[p->target % PROBE_SLOTS];
+    bool is_first;
 
     pthread_mutex_lock(&probe_lock);
-    if (s->target != p->target || now_us >= s->until_us) {
-        *s = (struct probe_slot){.target = p->target, .until_us = now_us + PROBE_WINDOW_US};
+    is_first = s->flight == NULL || s->target != p->target;
+    if (s->flight == NULL) {
+        *s = s->target == p->target ? *s : (struct probe_slot){.target = p->target};
+        s->flight = p;
     }
-    s->n++;
-    s->wording = p->wording;
-    s->at_us = now_us;
-    s->result = result;
     pthread_mutex_unlock(&probe_lock);
+    return is_first;
 }
 
 static enum probe_result probe_land(struct probe *p)
 {
     const enum probe_result result = probe_request_end(p->attempt);
+    const uint64_t now_us = loop_now_us(p->attempt->worker->loop);
+    struct probe_slot *s = &probe_slots[p->target % PROBE_SLOTS];
 
-    probe_remember(p, result);
-    list_remove(&p->link);
-    LIST_EACH_SAFE (it, &p->waiters) {
-        struct probe *waiter = LIST_ENTRY(it, struct probe, link);
-        list_remove(it);
-        waiter->result = probe_share(waiter, result, p->wording);
-        loop_at_turn_end(p->attempt->worker->loop, &waiter->wake);
+    pthread_mutex_lock(&probe_lock);
+    if (s->flight == p) {
+        const bool is_open = now_us < s->until_us;
+
+        *s = (struct probe_slot){.target = p->target,
+                                 .wording = p->wording,
+                                 .at_us = now_us,
+                                 .until_us = is_open ? s->until_us : now_us + PROBE_WINDOW_US,
+                                 .n = is_open ? s->n + 1 : 1,
+                                 .result = result};
     }
+    pthread_mutex_unlock(&probe_lock);
+    wakeup_all();
     return result;
 }
 
@@ -141,29 +149,21 @@ static void probe_on_response(struct whole_fetch *f)
     probe_deliver(p, probe_land(p));
 }
 
-static void probe_on_wake(struct loop_task *t)
+static void probe_on_wake(struct timer *t)
 {
-    struct probe *p = CONTAINER_OF(t, struct probe, wake);
+    struct probe *p = CONTAINER_OF(t, struct probe, timer);
+    const struct probe_slot s = probe_read(p);
 
-    probe_deliver(p, p->result);
-}
-
-static struct probe *probe_find_flight(uint64_t target)
-{
-    if (probe_flights.next == NULL) {
-        list_init(&probe_flights);
+    if (s.flight != NULL) {
+        wakeup_wait(t, loop_now_ms(p->attempt->worker->loop) + PROBE_WINDOW_US / 1000);
+    } else {
+        probe_deliver(p, probe_share(p, s.result, s.wording));
     }
-    LIST_EACH (it, &probe_flights) {
-        if (LIST_ENTRY(it, struct probe, link)->target == target) {
-            return LIST_ENTRY(it, struct probe, link);
-        }
-    }
-    return NULL;
 }
 
 void probe_ask(struct attempt *a, probe_cb done)
 {
-    struct probe *p = arena_alloc(&a->arena, sizeof *p), *flight;
+    struct probe *p = arena_alloc(&a->arena, sizeof *p);
     enum probe_result result = PROBE_UNKNOWN;
 
     ASSERT(a->upstream.probe == NULL && a->upstream.probe_bill == NULL);
@@ -176,34 +176,23 @@ void probe_ask(struct attempt *a, probe_cb done)
         done(a, result);
         return;
     }
-    list_init(&p->link);
-    list_init(&p->waiters);
-    loop_task_init(&p->wake, probe_on_wake);
+    timer_init(&p->timer, a->worker->loop, probe_on_wake);
     a->upstream.probe = &p->request;
-    flight = probe_find_flight(p->target);
-    if (flight != NULL) {
-        list_push_back(&flight->waiters, &p->link);
-    } else {
-        list_push_back(&probe_flights, &p->link);
+    if (probe_take_off(p)) {
         probe_request_send(a);
+    } else {
+        wakeup_wait(&p->timer, WAKEUP_NOW);
     }
-}
-
-bool probe_is_in_flight(const struct attempt *a)
-{
-    return a->upstream.probe != NULL && a->upstream.probe->fetch.fetch != NULL;
 }
 
 void probe_cancel(struct attempt *a)
 {
     struct probe *p = CONTAINER_OF(a->upstream.probe, struct probe, request);
 
-    if (probe_is_in_flight(a)) {
+    if (p->request.fetch.fetch != NULL) {
         whole_fetch_cancel(&p->request.fetch, "the attempt has ended");
         (void)probe_land(p);
-    } else {
-        list_remove(&p->link);
-        loop_task_cancel(&p->wake);
     }
+    timer_stop(&p->timer);
     a->upstream.probe = NULL;
 }

@@ -21,8 +21,6 @@ typedef void (*probe_cb)(struct attempt *a, enum probe_result result);
 
 /* Calls @done with a recent result at once, or with that of a probe later. */
 void probe_ask(struct attempt *a, probe_cb done);
-/* Whether the attempt has sent a probe that has not ended. */
-bool probe_is_in_flight(const struct attempt *a);
 /* Stops the probe, or the wait for another attempt's. No callback follows. */
 void probe_cancel(struct attempt *a);
 

@@ -221,7 +221,7 @@ void probe_request_send(struct attempt *a)
         a->api = &empty_api;
     }
     attempt_send_now(a);
-    ASSERT(a->upstream.probe->defer != NULL || probe_is_in_flight(a));
+    ASSERT(a->upstream.probe->defer != NULL || a->upstream.probe->fetch.fetch != NULL);
     a->api = api;
     a->translation = translation;
     a->call->operation = operation;
