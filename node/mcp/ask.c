@@ -18,7 +18,7 @@ void mcp_note_health(const struct mcp_link *link, const struct mcp_failure *hang
 {
     const struct view_mcp_server *s = link->server;
 
-    if (!view_mcp_breaker_set(s->health, hang != NULL)) {
+    if (!view_mcp_breaker_set(s->health, hang != NULL, loop_now_us(link->loop))) {
         return;
     }
     if (hang != NULL) {

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Tests failover on three nodes when providers have a bad day.
 
-  script/chaos providers [--only STEP]... [--budget AMOUNT] [--seconds N] [--rate N] [--dir DIR]
+  script/chaos providers [--only STEP]... [--budget AMOUNT] [--seconds N] [--rate N] [--previous PROGRAM] [--dir DIR]
 
   --only STEP      run only this incident or load step; may be repeated
   --budget AMOUNT  each incident's budget: 500usd/month (the default) or 5usd/day
   --seconds N      how long the provider of a load step is unhealthy (20; a silence lasts at least 45)
   --rate N         requests per second of a load step, across all nodes (300; at most 20 in a silence)
+  --previous PROGRAM  the first node runs this release, as during an upgrade; it leads unless --previous-follows is given
   --dir DIR        keep all files in DIR, which must not exist; cluster/INCIDENT.txt lists its requests and calls
 
 By default, all incidents run side by side, which takes about four minutes. Each lasts 60 s, at two requests a second from four
@@ -346,6 +347,17 @@ def play_steps(world: World, steps: list[str], options: argparse.Namespace) -> i
     return failed
 
 
+def start(world: World, previous: str | None, previous_follows: bool) -> None:
+    first, second, _ = world.nodes
+    first.program = previous or world.program
+    world.start()
+    if previous is None:
+        world.until_all_features()
+    elif previous_follows:
+        world.client.admin(world.leader(), "POST", "cluster/transfer", {"name": second.name})
+        world.until("an upgraded node leads", lambda: world.find_leader() is second)
+
+
 def main() -> int:
     names = [incident.name for incident in INCIDENTS]
     lists = tuple(textwrap.fill(", ".join(each), 110, break_on_hyphens=False) for each in (names, STEPS))
@@ -354,6 +366,8 @@ def main() -> int:
     parser.add_argument("--budget", choices=[incidents.MONTH, incidents.DAY], default=incidents.MONTH)
     parser.add_argument("--seconds", type=float)
     parser.add_argument("--rate", type=float)
+    parser.add_argument("--previous")
+    parser.add_argument("--previous-follows", action="store_true")
     parser.add_argument("--dir")
     options = parser.parse_args()
     has_load_options = options.seconds is not None or options.rate is not None
@@ -367,8 +381,7 @@ def main() -> int:
     world = World(os.path.join(folder, "cluster"), os.environ["QUORATED"], network=False, volumes=None)
     failed = 0
     try:
-        world.start()
-        world.until_all_features()
+        start(world, options.previous, options.previous_follows)
         failed += asyncio.run(incidents.play(world, chosen, options.budget)) if chosen else 0
         failed += play_steps(world, steps, options) if steps else 0
     finally:

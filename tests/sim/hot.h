@@ -4,7 +4,7 @@
  *              the new leader is cut off, so that the voters come back to other candidates
  *   installs   a snapshot is being written: the disk stalls, and another leader comes with its own
  *   lives      what a life said last arrives when the next one has begun
- *   probes     the power fails while a trial is under way: the next life finds an open breaker
+ *   probes     the power fails during a trial: the next life finds an open breaker
  *
  * How often is a matter of the profile. Nothing here knows of the planted faults. */
 #ifndef TESTS_SIM_HOT_H_

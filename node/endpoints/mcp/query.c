@@ -257,7 +257,7 @@ void mcp_query_start(struct mcp_leg *leg, const struct mcp_question *question)
 {
     struct req *r = leg->x->req;
     const struct view_mcp_server *s = leg->link.server;
-    const uint64_t now_ms = loop_now_ms(r->worker->loop), timeout_ms = s->spec.list_timeout_ms;
+    const uint64_t now_us = loop_now_us(r->worker->loop), timeout_ms = s->spec.list_timeout_ms;
     const struct slice key =
         question->remembers.n > 0 ? query_key(leg, question->remembers, r->arena) : SLICE("");
     const bool is_known = key.n > 0 && view_mcp_remembers(s->health, key);
@@ -271,8 +271,8 @@ void mcp_query_start(struct mcp_leg *leg, const struct mcp_question *question)
     *q = (struct mcp_query){.leg = leg, .key = key, .done = question->done};
     timer_init(&q->timer, r->worker->loop, query_on_timer);
     if (wait != MCP_WAIT_FULL && wait != MCP_WAIT_PROBE && view_mcp_breaker_is_open(s->health)) {
-        sends = wait == MCP_WAIT_NOTICE ||
-                view_mcp_breaker_probe(s->health, now_ms, now_ms + timeout_ms);
+        sends =
+            wait == MCP_WAIT_NOTICE || view_mcp_breaker_probe(s->health, now_us, timeout_ms * 1000);
         wait_ms = is_known || wait == MCP_WAIT_NOTICE ? mcp_patience_ms(s) / 6 : mcp_patience_ms(s);
     }
     if (sends) {

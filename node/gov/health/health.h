@@ -64,8 +64,8 @@ struct health_record {
     _Atomic uint64_t cool_until_us;               /* The end of its pause. */
     _Atomic bool news;                            /* The leader should hear of it at once. */
 
-    _Atomic uint64_t answered_us; /* Its latest output or passed probe; 0 means never. */
-    _Atomic uint64_t served_us;   /* The same without probes. */
+    _Atomic uint64_t answered_us; /* Its latest answer or passed probe; 0 means never. */
+    _Atomic uint64_t served_us;   /* Its latest output. */
     _Atomic uint32_t served_team; /* Whose that was, and when another team was last served. */
     _Atomic uint64_t other_served_us;
     _Atomic uint64_t proven_us[HEALTH_CLASSES]; /* When the newest call with an answer was sent. */

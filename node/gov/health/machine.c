@@ -142,6 +142,7 @@ static void machine_eject(struct health_machine *m, const struct health_event *e
 
     ASSERT(cause != INCIDENT_NONE);
     m->since_us = health_is_ejected(m) ? m->since_us : e->now_us;
+    m->cause_sent_us = e->sent_us;
     m->backoff_us =
         (uint64_t)i128_max(was_unhedged ? MACHINE_UNHEDGED_US : MACHINE_BACKOFF_US,
                            i128_min(is_relapse ? 2 * m->backoff_us : 0,
@@ -398,7 +399,9 @@ void health_decide(struct health_machine *m, const struct health_event *e)
         if (e->was_paused) {
             m->feel_us = e->now_us + (e->input == HEALTH_TRIAL_SENT ? HEALTH_SECOND_US : 0);
         } else if (m->sm.state == HEALTH_TRIAL) {
-            m->next_us = e->now_us + (e->input == HEALTH_TRIAL_SENT ? m->backoff_us : 0);
+            const uint64_t us = e->pause_us != 0 ? e->pause_us : m->backoff_us;
+
+            m->next_us = e->now_us + (e->input == HEALTH_TRIAL_SENT ? us : 0);
         }
         break;
     case HEALTH_TICK:

@@ -60,7 +60,7 @@ struct health_event {
     enum incident_cause cause;
     uint64_t now_us;
     uint64_t sent_us;  /* When the call was sent, or when another node has decided. */
-    uint64_t pause_us; /* An ejection lasts this long, instead of until a probe passes. */
+    uint64_t pause_us; /* If set, how long an ejection or a trial lasts, without a probe. */
     bool is_lost;      /* The strike can cost a client its request, unlike a plain error. */
     bool is_nobodys;   /* No team can provoke the strike. */
     bool is_late;      /* An answer is unusually late, or a failed probe is only usually so. */
@@ -91,6 +91,7 @@ struct health_machine {
     uint64_t counted_us, moved_us, failed_us; /* The latest of each. */
     uint64_t expires_us;                      /* Without further evidence, it is then WELL. */
     uint64_t since_us, back_us;               /* When it was last ejected and restored. */
+    uint64_t cause_sent_us;                   /* When the call that last ejected it was sent. */
     uint64_t wary_until_us;                   /* Until then it may lose calls. */
     uint64_t next_us, backoff_us;             /* For the next probe or trial. */
     uint64_t paused_until_us, feel_us;        /* For a pause, and the next request that tests it. */

@@ -34,8 +34,8 @@ static uint32_t share_age_ms(uint64_t then_us, uint64_t now_us)
 
 /* --- what counts as an incident --- */
 
-/* One team's failures are the target's if nobody else could show otherwise. A probe has the last
- * word on errors, which are easy to provoke. */
+/* One team's failures are the target's if nobody else could show otherwise, even while its
+ * calls hung. A probe has the last word on errors, which are easy to provoke. */
 static bool share_is_only_team(const struct health_record *r, const struct health_machine *m,
                                uint64_t now_us)
 {
@@ -43,7 +43,7 @@ static bool share_is_only_team(const struct health_record *r, const struct healt
                                   ? atomic_load(&r->other_served_us)
                                   : atomic_load(&r->served_us);
 
-    return (other_us == 0 || health_age(other_us, now_us) > SHARE_ALONE_US) &&
+    return (other_us == 0 || health_age(other_us, m->cause_sent_us) > SHARE_ALONE_US) &&
            health_age(m->since_us, now_us) >= SHARE_REPEAT_US &&
            (m->cause != INCIDENT_ERRORS || r->machines->passed_us + SHARE_REPEAT_US < m->since_us ||
             r->machines->passed_us == 0);

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #define USUAL_VALUES 100
+#define USUAL_FEW    20 /* Fewer say little about the slowest calls. */
 
 struct usual { /* Initially zero. */
     _Atomic uint64_t n_added, n_sorted;

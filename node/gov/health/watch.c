@@ -6,6 +6,7 @@
 /* A stream makes progress with this much output, so one limit covers stalls and trickling. */
 #define WATCH_STEP_BYTES 100
 
+#define WATCH_STALL_US   (HEALTH_SECOND_US / 2)   /* No shorter gap hints at a stall. */
 #define WATCH_PROBE_US   (4 * HEALTH_SECOND_US)   /* A silence that a probe should explain. */
 #define WATCH_LATE_US    (10 * HEALTH_SECOND_US)  /* No shorter wait is late. */
 #define WATCH_UNKNOWN_US (30 * HEALTH_SECOND_US)  /* The same for a gap, if none is known. */
@@ -55,6 +56,20 @@ static bool watch_may_teach(const struct health_watch *w, uint64_t now_us)
                                     : w->sent_us >= s.since_us && !s.has_several_strikes;
 }
 
+/* With few values, a long job in any class shows that this one may have some too. */
+struct usual_times health_usual_first(struct health_record *r, uint8_t class)
+{
+    struct usual_times t = usual_times(&r->usual_first[class]);
+
+    if (t.n == 0) { /* A stream begins no later than a whole response arrives. */
+        t = usual_times(&r->usual_first[class & HEALTH_LONG]);
+    }
+    for (size_t i = 0; t.n > 0 && t.n < USUAL_FEW && i < HEALTH_CLASSES; i++) {
+        t.p99_us = (uint64_t)i128_max(t.p99_us, usual_times(&r->usual_first[i]).p99_us);
+    }
+    return t;
+}
+
 /* Returns the time beyond which @u is late, or @unknown_us. */
 static uint64_t watch_late_us(struct usual *u, uint64_t unknown_us)
 {
@@ -83,7 +98,6 @@ void health_watch_on_output(struct health_watch *w, uint64_t now_us)
         atomic_store(&r->served_team, w->of.team);
     }
     atomic_store_explicit(&r->served_us, now_us, memory_order_relaxed);
-    atomic_store_explicit(&r->answered_us, now_us, memory_order_relaxed);
     if (watch_may_teach(w, now_us)) {
         struct usual *u = &r->usual_first[w->of.class];
         /* One that has lost its race may begin an outage, and must not end the next races. */
@@ -94,12 +108,19 @@ void health_watch_on_output(struct health_watch *w, uint64_t now_us)
     }
 }
 
-static void watch_prove(const struct health_watch *w)
+static void watch_raise(_Atomic uint64_t *at_us, uint64_t us)
 {
-    _Atomic uint64_t *proven_us = &w->record->proven_us[w->of.class];
+    if (atomic_load_explicit(at_us, memory_order_relaxed) < us) {
+        atomic_store_explicit(at_us, us, memory_order_relaxed);
+    }
+}
 
-    if (!w->is_light && atomic_load_explicit(proven_us, memory_order_relaxed) < w->sent_us) {
-        atomic_store_explicit(proven_us, w->sent_us, memory_order_relaxed);
+/* An answer dates from its first output, because a hang may have begun since. */
+static void watch_prove(const struct health_watch *w, uint64_t first_us)
+{
+    watch_raise(&w->record->answered_us, first_us);
+    if (!w->is_light) {
+        watch_raise(&w->record->proven_us[w->of.class], w->sent_us);
     }
 }
 
@@ -109,7 +130,7 @@ static void watch_answer(struct health_watch *w, uint64_t now_us)
         return;
     }
     w->is_answered = true;
-    watch_prove(w);
+    watch_prove(w, w->first_us);
     if (!w->is_struck && atomic_load(&w->record->is_uneasy)) {
         struct health_event e = watch_event(w, HEALTH_ANSWER, now_us);
 
@@ -188,7 +209,9 @@ static void watch_look_at_stream(struct health_watch *w, uint64_t now_us)
 static enum health_need watch_need(const struct health_watch *w, uint64_t now_us)
 {
     struct health_record *r = w->record;
-    const uint64_t silence_us = watch_silence_us(w, now_us);
+    /* A stream that trickles is as good as silent. */
+    const uint64_t silence_us =
+        health_age(w->progress_us != 0 ? w->progress_us : w->sent_us, now_us);
     /* Without another target or another waiting call, little depends on a quick probe. */
     const bool is_alone = w->is_last && atomic_load(&r->waiting) <= 1;
     struct usual_times t;
@@ -227,6 +250,18 @@ int health_watch_on_tick(struct health_watch *w, uint64_t bytes, uint64_t now_us
     return (int)watch_need(w, now_us);
 }
 
+bool health_watch_seems_stalled(const struct health_watch *w, uint64_t now_us)
+{
+    const uint64_t gap_us = health_age(w->progress_us, now_us);
+    struct usual_times t;
+
+    if (w->first_us == 0 || w->ignores_silence || gap_us < WATCH_STALL_US) {
+        return false;
+    }
+    t = usual_times(&w->record->usual_gap);
+    return t.n > 0 && gap_us > usual_bound_us(t.p99_us, t.n);
+}
+
 void health_watch_on_pause(struct health_watch *w, uint64_t now_us)
 {
     watch_set_waiting(w, false);
@@ -245,8 +280,7 @@ void health_watch_on_probe_answer(struct health_watch *w, uint64_t now_us)
 {
     usual_add(&w->record->usual_probe, health_age(w->sent_us, now_us));
     if (!w->is_struck) {
-        watch_prove(w);
-        atomic_store(&w->record->answered_us, now_us);
+        watch_prove(w, now_us);
         health_feed(w->record, watch_event(w, HEALTH_PROBE_PASSED, now_us));
     }
 }

@@ -28,6 +28,9 @@ struct health_watch {
     bool is_waiting, is_answered, is_struck, is_counted;
 };
 
+/* Returns the times to the first output that a call of @class can expect. */
+struct usual_times health_usual_first(struct health_record *r, uint8_t class);
+
 /* It has output for the first time. */
 void health_watch_on_output(struct health_watch *w, uint64_t now_us);
 /* Its response is complete. */
@@ -36,6 +39,9 @@ void health_watch_on_answer(struct health_watch *w, uint64_t now_us);
  * size of a stream's output so far. Returns the enum health_need of the call. */
 int health_watch_on_tick(struct health_watch *w, uint64_t bytes, uint64_t now_us);
 void health_watch_on_pause(struct health_watch *w, uint64_t now_us);
+/* Whether, just after its tick, it has made no progress for longer than its target's streams do.
+ * That is long before the strike, so it may be wrong, and only keeps money for a fallback. */
+bool health_watch_seems_stalled(const struct health_watch *w, uint64_t now_us);
 
 struct health_strike {
     enum incident_cause cause;

@@ -8,4 +8,4 @@ q_library(node_gov_view
     models/view_aliases.c models/view_book.c models/view_family.c models/view_free.c models/view_identity.c models/view_models.c
     models/view_names.c models/view_output.c models/view_prices.c models/view_profile.c models/view_rates.c
     people/view_logins.c people/view_logouts.c people/view_people.c people/view_personal.c people/view_user.c
-  LINKS base base_body base_catalogue base_net base_http raft_core node_auth node_credentials node_gov_permit node_guardrails node_pricing node_profile node_quality)
+  LINKS base base_body base_catalogue base_net base_http raft_core node_auth node_credentials node_gov_health node_gov_permit node_guardrails node_pricing node_profile node_quality)

@@ -11,12 +11,13 @@ struct view_mcp_health *view_mcp_health_new(void);
 struct view_mcp_health *view_mcp_health_ref(struct view_mcp_health *h);
 void view_mcp_health_unref(struct view_mcp_health *h);
 
-/* The breaker opens when the server makes a request wait in vain, and closes when it responds. */
-bool view_mcp_breaker_is_open(const struct view_mcp_health *h);
+/* The breaker is a health machine (node/gov/health/machine.h). It opens when the server makes a
+ * request wait in vain, and closes when it responds. */
+bool view_mcp_breaker_is_open(struct view_mcp_health *h);
 /* This also ends the probe. Returns true if the state has changed. */
-bool view_mcp_breaker_set(struct view_mcp_health *h, bool is_open);
-/* Returns true to one caller at a time, whose probe may take until @until_ms. */
-bool view_mcp_breaker_probe(struct view_mcp_health *h, uint64_t now_ms, uint64_t until_ms);
+bool view_mcp_breaker_set(struct view_mcp_health *h, bool is_open, uint64_t now_us);
+/* Returns true to one caller at a time, whose probe may take @timeout_us. */
+bool view_mcp_breaker_probe(struct view_mcp_health *h, uint64_t now_us, uint64_t timeout_us);
 
 /* Returns true if another text, or none, was remembered under @key. */
 bool view_mcp_remember(struct view_mcp_health *h, struct slice key, struct slice text);

@@ -3,14 +3,14 @@
 #include <stdatomic.h>
 
 #include "base/money.h"
+#include "node/gov/health/usual.h"
 
 #define RACE_LEAST_US      2000000
 #define RACE_COLD_US       240000000 /* Without history. */
 #define RACE_COLD_EARLY_US 10000000
-#define RACE_SAMPLES       20 /* With fewer, the margin grows in proportion. */
 #define RACE_CALLS_MAX     3
 
-/* The first answers are the quick ones, so a few of them say little about the slow ones. */
+/* The first answers are the quick ones, so with few of them the margin grows in proportion. */
 static uint64_t race_late_us(const struct race_facts *f)
 {
     const uint64_t us = 2 * f->p99_us;
@@ -20,7 +20,7 @@ static uint64_t race_late_us(const struct race_facts *f)
     }
     return (uint64_t)i128_max(
         i128_max(us, RACE_LEAST_US),
-        i128_min(us * RACE_SAMPLES / (f->n_samples > 0 ? f->n_samples : 1), RACE_COLD_US));
+        i128_min(us * USUAL_FEW / (f->n_samples > 0 ? f->n_samples : 1), RACE_COLD_US));
 }
 
 static uint64_t race_early_us(const struct race_facts *f)

@@ -178,6 +178,28 @@ test('degraded targets', { concurrency: true, timeout: 180_000 }, async (t) => {
       await p.shows('degraded');
     }),
 
+    t.test('one stream that breaks after its first token starts the probes that eject', async () => {
+      const p = await world('breaks');
+      const error = 'data: {"error":{"message":"Overloaded","type":"server_error"}}\n\n';
+      p.fault = ({ body }, r) => (body.stream ? (firstToken(r), r.end(error)) : serverError(r), true);
+      await p.ask(n1, { stream: true });
+      await c.until('it is ejected', async () => (await p.rows(n1))[0].state !== 'ok');
+      assert.equal(await p.ask(n1, { key: bob, stream: true }), 'spare');
+      assert.equal(p.calls.length - p.probes().length, 1);
+    }),
+
+    t.test('a target that is out for 429s gets no trial while its probes get them too', async () => {
+      const p = await world('throttled');
+      const isServedAfter = (n) => async () => await p.ask(n1) === 'spare' && p.probes().length >= n;
+      p.fault = (_, r) => sendJson(r, 429, { error: { message: 'Rate limit reached for requests', type: 'rate_limit_exceeded' } });
+      await c.until('it is ejected', isServedAfter(1));
+      const n = p.calls.length - p.probes().length;
+      await c.until('two more probes have failed', isServedAfter(p.probes().length + 2), 60_000);
+      assert.equal(p.calls.length - p.probes().length, n);
+      p.fault = () => false;
+      await c.until('it is back', async () => await p.ask(n1) === 'throttled', 60_000);
+    }),
+
     t.test('a rejected probe ends no silence', async () => {
       const p = await world('strict', {}, WAITS);
       p.fault = () => true;

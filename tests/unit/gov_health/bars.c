@@ -66,6 +66,9 @@ static const struct bars_day {
     {"streams hang", BAR_PARTIAL, {.faults = {HANG(90, .classes = ~BARS_UNSTREAMED)}}},
     {"tool calls hang", BAR_PARTIAL, {.faults = {HANG(90, .percent = 30, .spares_probes = true)}}},
     {"one connection hangs", BAR_PARTIAL, {.faults = {HANG(90, .percent = 50, .nodes = 1)}}},
+    {"30 % hang, cold start",
+     BAR_PARTIAL,
+     {.faults = {HANG(90, .percent = 30)}, .traits = DAY_COLD}},
     {"hang flaps", BAR_PARTIAL, {.faults = {HANG(180, .flap_s = 20)}}},
     {"half 429, half hang", BAR_PARTIAL, {.faults = {{FAULT_LIMIT, 90, .percent = 50}, HANG(90)}}},
     {"both hang 30 %",
@@ -114,7 +117,7 @@ static const struct bars_day bars_pairs[] = {
     {.name = "pairs, bad fallback"}};
 
 struct bars_sum {
-    unsigned n_runs, n_budgets, n_incidents;
+    unsigned n_runs, n_budgets, n_incidents, n_blamed_first;
     unsigned n_locked, n_locked_large; /* The latter have more than 5 USD. */
     double frozen, worst, highest;     /* Percent of the limit. */
     struct bars_share {
@@ -175,6 +178,7 @@ static void bars_play(struct bars_sum *s, struct day d, unsigned setup, uint64_t
     }
     s->n_runs++;
     s->n_incidents += r.causes != 0;
+    s->n_blamed_first += r.has_blamed_first;
     bars_add(d.has_no_fallback ? &s->lost_alone : &s->lost, true, r.n_lost, r.n_requests);
     bars_add(&s->lost_quick, !d.has_no_fallback && d.load == LOAD_QUICK, r.n_lost - r.n_broken,
              r.n_requests);
@@ -204,16 +208,12 @@ static void bars_print(const char *name, const struct bars_sum *s)
 
 /* The aim is that a cheap day locks nobody out and freezes a mean of 10 %. Two cases miss it. A
  * total hang takes a tenth before anything can be known, and then a floor for each further call.
- * And 5 USD with long jobs can be spent so far that hung calls hold the rest.
- *
- * The aim for the extra bill is 1.5 %, and 3 % at a queue. A node that starts has one race for each
- * team, and cannot yet tell a long job from a late one. A queue that long jobs fill looks like a
- * hang, so the jobs are raced. */
+ * And 5 USD with long jobs can be spent so far that hung calls hold the rest. */
 static void bars_judge(const struct bars_day *d, const struct bars_sum *s)
 {
     const struct fault *f = d->day.faults;
     const bool is_total_hang = f->kind == FAULT_HANG && f->percent == 0 && f->one_in == 0;
-    const bool queues = (d->day.traits & DAY_QUEUE) != 0, is_cold = (d->day.traits & DAY_COLD) != 0;
+    const bool queues = (d->day.traits & DAY_QUEUE) != 0;
 
     if (d->bars & (BAR_HEALTHY | BAR_CHEAP)) {
         bars_expect(d->name, "large budgets locked out", s->n_locked_large, 0);
@@ -226,6 +226,8 @@ static void bars_judge(const struct bars_day *d, const struct bars_sum *s)
     if (d->day.traits & (DAY_GAMER | DAY_TWIN)) {
         bars_expect(d->name, "other budgets locked out", s->n_locked, 0);
         bars_expect(d->name, "% of other teams' requests moved", bars_percent(s->moved), 1);
+        /* At the fallback, the gamer may be the only team, so that nothing speaks against it. */
+        bars_expect(d->name, "runs with an incident at the first target", s->n_blamed_first, 0);
     }
     if (d->bars & (BAR_LOSSLESS | BAR_PARTIAL)) {
         bars_expect(d->name, "% of quick requests lost", bars_percent(s->lost_quick),
@@ -236,10 +238,7 @@ static void bars_judge(const struct bars_day *d, const struct bars_sum *s)
         bars_expect(d->name, "seconds to leave a slow one", s->left_s[LOAD_REASONING], 30);
     }
     if (d->bars & BAR_HEALTHY) {
-        bars_expect(d->name, "% extra bill", bars_percent(s->extra),
-                    queues    ? 5
-                    : is_cold ? 3
-                              : 1.5);
+        bars_expect(d->name, "% extra bill", bars_percent(s->extra), queues ? 3 : 1.5);
         bars_expect(d->name, "runs with an incident", queues ? 0 : s->n_incidents, 0);
         bars_expect(d->name, "% diverted by a budget", bars_percent(s->diverted), 1);
     }
@@ -267,7 +266,7 @@ static unsigned bars_setup(unsigned i)
 
 void bars_check(enum bars_size size)
 {
-    uint64_t seed = size == BARS_LONG ? 1000000 : 0;
+    uint64_t seed = size == BARS_LONG ? 2000000 : 0;
     struct bars_share locked = {0};
     unsigned n_pairs = 0;
     struct bars_sum pairs[ARRAY_LEN(bars_pairs)] = {0};
@@ -278,9 +277,11 @@ void bars_check(enum bars_size size)
             "seconds to leave | extra, diverted, wait, incidents | cut off, by limit\n");
     }
     for (const struct bars_day *d = bars_days; d < bars_days + ARRAY_LEN(bars_days); d++) {
-        /* A few runs in which a queue grows decide its extra bill. */
-        const bool is_noisy = d->bars == BAR_HEALTHY && d->day.traits == DAY_QUEUE;
-        const unsigned n_runs = size == BARS_LONG || is_noisy ? 3 * BARS_SETUPS : BARS_SETUPS / 2;
+        /* A few runs, in which a queue grows or long jobs come first, decide these days. */
+        const bool is_noisy =
+            d->day.traits == DAY_COLD || (d->bars == BAR_HEALTHY && d->day.traits == DAY_QUEUE);
+        const unsigned n_runs =
+            (size == BARS_LONG ? 3u * BARS_SETUPS : BARS_SETUPS / 2u) * (is_noisy ? 20u : 1u);
         struct bars_sum s = {0};
 
         for (unsigned i = 0; i < n_runs; i++) {

@@ -5,14 +5,12 @@
 #include "base/mem.h"
 #include "node/gov/health/blame.h"
 #include "node/gov/health/share.h"
-#include "node/gov/health/stall.h"
 #include "node/policy/routing/route.h"
 #include "tests/unit/gov_health/world.h"
 
 #define STEP_US     (S / 4)
-#define WAIT_US     (60 * S) /* For a budget. */
-#define RETRIES     2        /* At the same target. */
-#define HISTORY     1200     /* Requests before the day. */
+#define RETRIES     2    /* At the same target. */
+#define HISTORY     1200 /* Requests before the day. */
 #define PROBE_LIMIT (2000000 / REGION_NODES)
 
 static uint64_t earlier(uint64_t a, uint64_t b)
@@ -39,9 +37,8 @@ static struct race_facts job_facts(const struct region *g, const struct job *j, 
 {
     struct health_record *r = g->nodes[j->node].records[target];
     const struct health_standing s = health_ask(r, j->of, false, g->now_us);
-    struct usual_times t = usual_times(&r->usual_first[j->of.class]);
+    const struct usual_times t = health_usual_first(r, j->of.class);
 
-    t = t.n > 0 ? t : usual_times(&r->usual_first[j->of.class & HEALTH_LONG]);
     return (struct race_facts){.p80_us = t.p80_us,
                                .p99_us = t.p99_us,
                                .n_samples = t.n,
@@ -215,7 +212,7 @@ static void request_aim(struct region *g, struct job *j, unsigned target, uint64
     j->has_waited = j->is_in_line = false;
     j->next = target;
     j->next_us = g->now_us + delay_us;
-    j->gives_up_us = j->next_us + WAIT_US;
+    j->gives_up_us = j->next_us + RISK_WAIT_MS * 1000ull;
 }
 
 static void request_go_on(struct region *g, struct job *j, bool may_retry)
@@ -250,9 +247,13 @@ static void request_send(struct region *g, struct job *j)
 {
     const struct race_facts facts = job_facts(g, j, j->next);
     const bool is_race = request_open_calls(j) > 0;
-    const struct risk_case c = {
-        .call = {.has_fallback = request_has_next(g, j), .is_rescue = is_race || facts.is_trial},
-        .target = risk_target_of(&facts)};
+    const struct risk_case c = {.call = {.has_fallback = request_has_next(g, j),
+                                         .is_best = j->n_tried < j->n_plan &&
+                                                    j->ways[j->next] <= HEALTH_PROBE &&
+                                                    j->ways[j->plan[j->n_tried]] > HEALTH_PROBE,
+                                         .is_rescue = is_race || facts.is_trial,
+                                         .is_hedge = is_race},
+                                .target = risk_target_of(&facts)};
     struct flight *f = &j->calls[j->n_calls];
     struct risk_verdict v = {.action = RISK_SEND};
 
@@ -263,8 +264,11 @@ static void request_send(struct region *g, struct job *j)
     }
     *f = (struct flight){.watch = job_watch(g, j, j->next), .target = j->next, .limit = j->wanted};
     v = g->day->limit_usd != 0 ? team_admit(g, j, c, f) : v;
-    if (v.action == RISK_HOLD) {
-        (void)probe_if_due(g, j, j->next, HEALTH_NO_PROBE);
+    if (v.action == RISK_HOLD || v.action == RISK_DIVERT) {
+        request_sponsor(g, j);
+    }
+    if (v.action == RISK_DIVERT && j->has_seen_losses) {
+        (void)probe_if_due(g, j, j->next, HEALTH_ROUTINE_PROBE);
     }
     if (v.action == RISK_SEND) {
         f->watch.is_last = j->n_plan == 1 || j->ways[j->next] > HEALTH_PROBE;
@@ -379,7 +383,7 @@ static void call_set_stalled(struct region *g, const struct job *j, struct fligh
         stakes_leave(t, s, STAKE_WITHDRAWN, g->now_us);
     } else if (s->group == NULL) {
         stakes_enter(t, s, (struct stake_key){j->team, f->target}, s->weight, s->sent_us);
-        stakes_update(t, s, s->sent_us + 1, true);
+        stakes_update(t, s, 0, true);
     }
 }
 
@@ -401,7 +405,8 @@ static void call_on_tick(struct region *g, struct job *j, struct flight *f)
         w->probed = need;
     }
     if (w->first_us != 0) {
-        call_set_stalled(g, j, f, g->day->limit_usd != 0 && health_seems_stalled(w, g->now_us));
+        call_set_stalled(g, j, f,
+                         g->day->limit_usd != 0 && health_watch_seems_stalled(w, g->now_us));
         return;
     }
     call_judge_loser(g, j, f);
@@ -419,7 +424,7 @@ static void call_on_tick(struct region *g, struct job *j, struct flight *f)
 static void call_on_output(struct region *g, struct job *j, struct flight *f)
 {
     health_watch_on_output(&f->watch, g->now_us);
-    stakes_leave(g->nodes[j->node].stakes, &f->stake, STAKE_ANSWERED, g->now_us);
+    stakes_leave(g->nodes[j->node].stakes, &f->stake, STAKE_WITHDRAWN, g->now_us);
     if (j->is_done || j->winner != NULL) {
         return;
     }
@@ -458,6 +463,9 @@ static void call_on_end(struct region *g, struct job *j, struct flight *f)
                                                            .is_exact = true});
     } else if (f->fault != FAULT_REJECT) {
         health_watch_on_strike(&f->watch, strike_of(f), g->now_us);
+        if (f == j->winner && !j->is_done && j->n_plan > 1) {
+            (void)probe_if_due(g, j, f->target, HEALTH_ROUTINE_PROBE);
+        }
     }
     call_close(g, j, f);
     if (j->is_done || j->is_pending) {
@@ -564,6 +572,7 @@ static void region_share(struct region *g, unsigned from, struct health_record *
     health_say(r, false, g->now_us, &a, &report);
     for (size_t i = 0; i < report.n_symptoms; i++) {
         g->result.causes |= 1u << report.symptoms[i].cause;
+        g->result.has_blamed_first |= r == g->nodes[from].records[0];
     }
     cell.is_news = true;
     for (unsigned to = 0; to < REGION_NODES && !(g->day->traits & DAY_CUT_OFF); to++) {

@@ -86,10 +86,11 @@ struct day_result {
     uint64_t waited_ms;
     /* Requests whose first call went to the fallback. */
     unsigned n_moved, moved_teams, moved_classes, n_moved_by_node[REGION_NODES];
-    unsigned moved_s;    /* When every node had moved one; 0 if never. */
-    unsigned left_s;     /* From the first bad call until every node diverted; 0 if never. */
-    unsigned returned_s; /* When the last one was moved, after the faults' end. */
-    unsigned causes;     /* A bit for each that was a symptom. */
+    unsigned moved_s;      /* When every node had moved one; 0 if never. */
+    unsigned left_s;       /* From the first bad call until every node diverted; 0 if never. */
+    unsigned returned_s;   /* When the last one was moved, after the faults' end. */
+    unsigned causes;       /* A bit for each that was a symptom. */
+    bool has_blamed_first; /* One was of the first target. */
     int64_t served_cost, extra_cost; /* The latter is that of losers and probes. */
     struct team_result {
         int64_t billed[WORLD_N_]; /* The highest of any window. */

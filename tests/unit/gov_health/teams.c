@@ -112,6 +112,7 @@ struct risk_verdict team_admit(struct region *g, struct job *j, struct risk_case
         known = team_case(g, j, c, ~0u);
         v = risk_judge(&known);
     }
+    j->has_seen_losses = known.stake.n_lost > 0;
     if (v.amount > known.budget.left) {
         return (struct risk_verdict){RISK_SHORT, 0};
     }

@@ -118,10 +118,27 @@ static void stalled_and_trickling_streams_leave_money_for_the_fallback(void **st
             day.gap_ms = 300;
             day.limit_usd = 5;
             r = play(day, seed);
-            assert_in_range(r.n_lost, 1, 30); /* Of 200 during the fault. */
+            assert_in_range(r.n_lost, 1, 12); /* Of 200 during the fault. */
+            assert_in_range(r.teams[0].frozen, 1, 2000000);
+            assert_in_range(r.returned_s, 0, 60);
             assert_int_equal(r.n_lost, r.n_broken);
             assert_false(r.teams[0].is_locked);
         }
+    }
+}
+
+static void calls_that_break_now_and_then_leave_money_for_the_fallback(void **state)
+{
+    (void)state;
+    for (unsigned seed = 1; seed <= 4 * SEEDS; seed++) {
+        struct day day = day_of(1, (struct fault){FAULT_CUT, 60, .percent = 30});
+        struct day_result r;
+
+        day.traits = DAY_BUSY | DAY_COLD;
+        day.limit_usd = 5;
+        r = play(day, seed);
+        assert_int_equal(r.n_lost, 0);
+        assert_in_range(r.teams[0].frozen, 1, 2000000);
     }
 }
 
@@ -254,6 +271,7 @@ int main(void)
         cmocka_unit_test(partial_slow_and_flapping_faults_lose_little),
         cmocka_unit_test(streams_that_stall_are_found_by_probes),
         cmocka_unit_test(stalled_and_trickling_streams_leave_money_for_the_fallback),
+        cmocka_unit_test(calls_that_break_now_and_then_leave_money_for_the_fallback),
         cmocka_unit_test(errors_and_pauses_move_everybody),
         cmocka_unit_test(one_team_moves_only_itself),
         cmocka_unit_test(one_class_moves_only_itself),

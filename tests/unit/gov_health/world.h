@@ -39,6 +39,7 @@ struct job { /* A request, or a pair of probes. */
     uint64_t first_us, whole_us;    /* What a healthy target needs for its output. */
     uint64_t arrived_us, leaves_us, wake_us;
     bool is_probe, is_greeting, is_gamer, is_done, has_second, has_waited, has_surveyed;
+    bool has_seen_losses; /* In the stake that it was last judged by. */
 
     unsigned n_plan, n_tried, plan[WORLD_TARGETS];
     enum health_way ways[WORLD_TARGETS];   /* By target. */

@@ -19,11 +19,13 @@
 #define ALONE_PART  6    /* and all of its open calls. */
 
 #define ROOM_PART  5  /* A call's part of its target's room. */
-#define DOUBT_PART 50 /* Of the limit. */
+#define DOUBT_PART 50 /* Of the limit, */
+#define DRAIN_PART 5  /* and so much leaves a suspect target. */
 #define LOSSES_MIN 3  /* Fewer may be chance, unless probes fail too. */
 
 #define HOUR_MS         3600000
 #define DAY_MS          (24 * HOUR_MS)
+#define RECENT_MS       60000
 #define SILENT_MS       2000
 #define PATIENCE_MS     10000
 #define COLD_OVERDUE_MS 240000
@@ -89,7 +91,7 @@ static bool risk_is_wary(const struct risk_case *c)
 
 /* Where probes cannot tell, only another call shows that the target is back. The pause grows with
  * the outage, so that a long one loses few calls. */
-int64_t risk_pause_left_ms(const struct risk_stake *s)
+static int64_t risk_pause_left_ms(const struct risk_stake *s)
 {
     const i128 ms =
         i128_min(i128_max(PATIENCE_MS, (s->oldest_ms - s->newest_ms) / 2), PAUSE_MS_MAX);
@@ -125,6 +127,16 @@ static bool risk_is_barred(const struct risk_case *c, i128 amount)
             s->lost + amount > c->budget.left / STAKE_PART && risk_pause_left_ms(s) > 0);
 }
 
+/* Each answer empties the stake, so a target that loses only some calls could take the whole budget
+ * before it is ejected. */
+static bool risk_is_draining(const struct risk_case *c)
+{
+    const struct risk_budget *b = &c->budget;
+
+    return c->call.has_fallback && !c->call.is_rescue && c->target.is_suspect &&
+           b->loss_ms < RECENT_MS && b->doubt > b->limit / DRAIN_PART;
+}
+
 /* A target's only call may pass the caps. */
 static bool risk_is_full(const struct risk_case *c, i128 amount)
 {
@@ -150,6 +162,12 @@ static enum risk_action risk_hold(const struct risk_case *c)
                                (t->is_suspect && s->oldest_ms > SILENT_MS) ||
                                s->oldest_ms > i128_max(PATIENCE_MS, 2 * t->p99_ms);
 
+    if (!c->call.is_hedge && s->n_lost > 0 && risk_pause_left_ms(s) > RISK_WAIT_MS) {
+        return RISK_DIVERT; /* In a long outage, the next call is further away than it can wait. */
+    }
+    if (c->call.is_best && !t->is_suspect) {
+        return RISK_HOLD;
+    }
     return c->call.has_fallback && is_in_trouble ? RISK_DIVERT : RISK_HOLD;
 }
 
@@ -201,6 +219,9 @@ struct risk_verdict risk_judge(const struct risk_case *c)
     }
     if (amount > risk_free(c)) {
         return (struct risk_verdict){RISK_SHORT, amount};
+    }
+    if (risk_is_draining(c)) {
+        return (struct risk_verdict){RISK_DIVERT, amount};
     }
     return (struct risk_verdict){!takes_all && risk_is_full(c, amount) ? risk_hold(c) : RISK_SEND,
                                  amount};

@@ -15,6 +15,7 @@
 #define RISK_AMPLE_TOKENS 32768
 #define RISK_WHOLE_PART   20 /* On a healthy day, a worst case within this part is not lowered. */
 #define RISK_NO_LOSS      INT64_MAX
+#define RISK_WAIT_MS      60000 /* For money or an answer. Most turns of an agent end within it. */
 
 /* The output tokens of a team's recent responses from one model. It starts zeroed. */
 struct risk_history {
@@ -30,7 +31,9 @@ struct risk_call {
     i128 ample;  /* At RISK_AMPLE_TOKENS. */
     i128 wanted; /* At its own limit. If that must not change, the three above equal it. */
     bool has_fallback;
+    bool is_best;   /* Every fallback is ejected, and the target is not. */
     bool is_rescue; /* A hedge or a trial, which may use all free money. */
+    bool is_hedge;  /* It can wait for as long as the request's first call is open. */
     bool takes_all; /* A lowered limit has cut off the budget's previous response. */
 };
 
@@ -68,7 +71,7 @@ enum risk_action {
     RISK_SEND,
     RISK_SHORT, /* The amount is not free. The call waits for money, or is refused. */
     RISK_HOLD,  /* The stake is full. The call waits for the target to answer. */
-    RISK_DIVERT /* The same at a target that is in trouble, so the call takes the next one. */
+    RISK_DIVERT /* The same, but a wait is of no use. The call takes the next target, if any. */
 };
 
 struct risk_verdict {
@@ -86,8 +89,6 @@ int64_t risk_weight(i128 amount, i128 left);
 void risk_stake_add(struct risk_stake *to, const struct risk_stake *more);
 /* Returns the age at which a call without output is overdue. */
 int64_t risk_overdue_ms(const struct risk_target *t);
-/* Returns for how long calls still pause, if the losses of @s make them. */
-int64_t risk_pause_left_ms(const struct risk_stake *s);
 
 /* Returns the output limit that no consideration of risk goes below. @thinking is the request's
  * thinking budget, or 0. */

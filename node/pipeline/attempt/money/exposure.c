@@ -1,7 +1,5 @@
 #include "node/pipeline/attempt/money/exposure.h"
 
-#include "node/pipeline/attempt/upstream/target_health.h"
-
 #define EXPOSURE_TICK_MS 500
 #define EXPOSURE_CUT_MS  3600000 /* After so long, the next request is no retry. */
 #define EXPOSURE_NEWS_MS 10000   /* Other nodes hear of an account's losses at most this often. */
@@ -26,15 +24,12 @@ int64_t exposure_floor(const struct attempt *a)
     return risk_floor(&h, a->admission.in.chat->thinking);
 }
 
-struct risk_target exposure_target(const struct attempt *a, uint64_t *ret_answered_us)
+struct risk_target exposure_target(const struct target_health *h)
 {
-    const struct target_health h = target_health_of(a);
-
-    *ret_answered_us = h.answered_us;
-    return (struct risk_target){.p80_ms = (int64_t)((h.p80_us + 999) / 1000),
-                                .p99_ms = (int64_t)((h.p99_us + 999) / 1000),
-                                .is_suspect = h.is_suspect,
-                                .has_failing_probes = h.has_failing_probes};
+    return (struct risk_target){.p80_ms = (int64_t)((h->p80_us + 999) / 1000),
+                                .p99_ms = (int64_t)((h->p99_us + 999) / 1000),
+                                .is_suspect = h->is_suspect,
+                                .has_failing_probes = h->has_failing_probes};
 }
 
 /* --- the stakes --- */
@@ -45,11 +40,11 @@ static void exposure_on_tick(struct timer *t)
     struct exposure *e = CONTAINER_OF(t, struct exposure, tick);
     const struct attempt *a = e->attempt;
     const int64_t age_ms = (int64_t)(loop_now_us(a->worker->loop) - e->sent_us) / 1000;
-    uint64_t answered_us;
-    const struct risk_target target = exposure_target(a, &answered_us);
+    const struct target_health h = target_health_of(a);
+    const struct risk_target target = exposure_target(&h);
 
     for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
-        stakes_update(exposure_stakes(a), &p->stake, answered_us,
+        stakes_update(exposure_stakes(a), &p->stake, h.answered_us,
                       age_ms >= risk_overdue_ms(&target));
     }
     timer_start(t, EXPOSURE_TICK_MS);
@@ -87,9 +82,9 @@ void exposure_set_stalled(struct exposure *e, bool is_stalled)
         struct stakes *t = exposure_stakes(e->attempt);
         struct stake *s = &p->stake;
 
-        if (is_stalled) { /* Its own first token has answered it, but none of the later calls. */
+        if (is_stalled) { /* It is unanswered again, or overdue if a later call has been answered. */
             stakes_enter(t, s, (struct stake_key){p->acct, e->target}, s->weight, s->sent_us);
-            stakes_update(t, s, s->sent_us + 1, true);
+            stakes_update(t, s, 0, true);
         } else {
             stakes_leave(t, s, STAKE_WITHDRAWN, loop_now_us(e->attempt->worker->loop));
         }
@@ -164,7 +159,10 @@ static void exposure_on_output(void *state, const struct chunkq *q)
     struct exposure *e = *(struct exposure **)state;
 
     if (e->sent_us != 0 && q->n_bytes > 0 && e->attempt->upstream.status / 100 == 2) {
-        exposure_leave(e, STAKE_ANSWERED);
+        /* A first token answers no other call. The target's health tells when the stream has. */
+        exposure_leave(e, e->attempt->stream && e->attempt->candidate.health != NULL
+                              ? STAKE_WITHDRAWN
+                              : STAKE_ANSWERED);
         e->is_flowing = true;
     }
     if (e->lowered_acct != 0) {

@@ -4,7 +4,7 @@
 #define NODE_PIPELINE_ATTEMPT_MONEY_EXPOSURE_H_
 
 #include "node/gov/lease/survey/survey.h"
-#include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/upstream/target_health.h"
 
 struct exposure {
     struct attempt *attempt;
@@ -27,8 +27,8 @@ struct exposure {
 void exposure_init(struct exposure *e, struct attempt *a, size_t n_parts);
 /* Returns risk_floor() for the team and the model of @a. */
 int64_t exposure_floor(const struct attempt *a);
-/* Returns the target as the rule sees it, and the time of its last answer. */
-struct risk_target exposure_target(const struct attempt *a, uint64_t *ret_answered_us);
+/* Returns the target as the rule sees it. */
+struct risk_target exposure_target(const struct target_health *h);
 
 /* Notes what @b has left, if it is among the parts. */
 void exposure_set_left(struct exposure *e, const struct view_budget *b, i128 left);
@@ -37,7 +37,7 @@ void exposure_set_left(struct exposure *e, const struct view_budget *b, i128 lef
 void exposure_enter(struct exposure *e);
 void exposure_withdraw(struct exposure *e);
 void exposure_on_reserved(struct exposure *e);
-/* A stream counts as overdue while it makes no progress. The request may be gone. */
+/* A stream is back in the stakes while it makes no progress. The request may be gone. */
 void exposure_set_stalled(struct exposure *e, bool is_stalled);
 /* The request may be gone. */
 void exposure_on_settle(struct exposure *e, const struct gov_actual *actual);

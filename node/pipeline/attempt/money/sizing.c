@@ -9,7 +9,7 @@
 #include "node/pipeline/attempt/failover/failover.h"
 #include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
-#include "node/pipeline/attempt/upstream/target_health.h"
+#include "node/pipeline/attempt/upstream/health_probe.h"
 
 /* Above this part, it does not overtake requests that wait. */
 #define SIZING_IN_LINE 64
@@ -22,7 +22,6 @@
 /* A worker asks the other nodes this often a second only to describe an exhausted budget. */
 #define SIZING_DESCRIPTIONS_MAX 16
 
-#define SIZING_WAIT_MS     60000 /* Most turns of an agent end within this. */
 #define SIZING_WAITERS_MAX 1024
 #define SIZING_NOTICED_US  500000 /* A longer wait shows in the budget's status. */
 /* The first request that waits for a target's answer looks this often. Those behind it are woken
@@ -106,9 +105,8 @@ static struct attempt_sizing *sizing_of(struct attempt *a)
         s->waiter.wake = sizing_wake;
         s->waiter.arrived_us = a->req->record->started_us;
         s->prompt.prefixes = &unread;
-        s->wait_until_ms =
-            loop_now_ms(a->worker->loop) +
-            (client_ms > 0 && client_ms < SIZING_WAIT_MS ? client_ms : SIZING_WAIT_MS);
+        s->wait_until_ms = loop_now_ms(a->worker->loop) +
+                           (client_ms > 0 && client_ms < RISK_WAIT_MS ? client_ms : RISK_WAIT_MS);
         timer_init(&s->timer, a->worker->loop, sizing_on_pause);
     }
     return s;
@@ -337,16 +335,16 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
     const struct attempt *a = s->attempt;
     const struct survey_result *d = &s->demand;
     const struct stake_events events = sizing_events(s);
+    const struct target_health health = target_health_of(a);
     struct admission_room room = {.budget = s->budget,
                                   .floor = exposure_floor(a),
                                   .spares_rate = sizing_spares_rate(a),
                                   .refused = s->refused};
     struct risk_case *c = &room.risk;
-    uint64_t answered_us;
     i128 more;
 
-    c->target = exposure_target(a, &answered_us);
-    c->stake = sizing_own_stake(s, answered_us);
+    c->target = exposure_target(&health);
+    c->stake = sizing_own_stake(s, health.answered_us);
     more = i128_max(0, c->stake.unanswered - s->unanswered);
     c->stake.unanswered = i128_to_i64_sat(c->stake.unanswered + more * d->n_others);
     risk_stake_add(&c->stake, &d->stake);
@@ -359,7 +357,9 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
         .loss_ms =
             events.lost_ms > 0 ? loop_cluster_ms(a->worker->loop) - events.lost_ms : RISK_NO_LOSS};
     c->call.has_fallback = failover_has_next(a->call);
-    c->call.is_rescue = a->call->hedge != NULL || target_health_of(a).is_trial;
+    c->call.is_best = c->call.has_fallback && failover_next_is_worse(a->call);
+    c->call.is_hedge = a->call->hedge != NULL;
+    c->call.is_rescue = c->call.is_hedge || health.is_trial;
     c->call.takes_all = s->races == 0 && (s->cut_acct != 0 || exposure_was_cut(a, events));
     /* After a refusal of what seemed free, the request asks for no more than the floor. */
     c->target.is_suspect = c->target.is_suspect || s->races > 0;
@@ -382,15 +382,15 @@ static enum step_result sizing_survey(struct attempt_sizing *s, i128 enough)
 {
     const struct prefixes *p = s->prompt.prefixes;
     const bool is_in_line = s->joined == s->budget->acct;
-    struct survey_question q = {s->budget, s->exposure.target, .enough = enough};
-    const bool is_failing = exposure_target(s->attempt, &q.answered_us).has_failing_probes;
+    const struct target_health health = target_health_of(s->attempt);
+    const struct survey_question q = {s->budget, s->exposure.target, health.answered_us, enough};
 
     static_assert(PREFIXES_MAX <= SURVEY_IDS_MAX, "one survey asks for all prefixes");
     exposure_withdraw(&s->exposure);
     s->unanswered = sizing_own_stake(s, q.answered_us).unanswered;
     /* Nodes that ask at the same moment then see each other, so only one call goes at a time. A
      * budget that has admitted the request must count it while the next one is asked. */
-    if (is_failing || s->has_fitted) {
+    if (health.has_failing_probes || s->has_fitted) {
         exposure_enter(&s->exposure);
     }
     s->is_watching = is_in_line && s->waiter.is_waiting;
@@ -485,13 +485,12 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
     uint64_t ms = (uint64_t)i128_min(SIZING_FIRST_MS + c->stake.oldest_ms / 32, SURVEY_WAIT_MS);
 
     if (a->call->hedge != NULL) { /* It is of use for as long as the first call is open. */
-        s->wait_until_ms = now_ms + SIZING_WAIT_MS;
+        s->wait_until_ms = now_ms + RISK_WAIT_MS;
     }
-    /* In a long outage, the next call is further away than a request can wait. */
-    if (a->call->hedge == NULL && c->stake.n_lost > 0 &&
-        risk_pause_left_ms(&c->stake) > SIZING_WAIT_MS) {
-        target_health_on_held(a);
-        s->wait_until_ms = now_ms;
+    attempt_health_sponsor(a);
+    /* The calls that could have ejected the target go elsewhere, so probes must do that. */
+    if (action == RISK_DIVERT && c->stake.n_lost > 0 && a->candidate.health != NULL) {
+        (void)health_probe_if_due(a, &a->candidate, HEALTH_ROUTINE_PROBE);
     }
     if (action == RISK_DIVERT || now_ms >= s->wait_until_ms) {
         attempt_upstream_error(a, 502, "no_healthy_upstream",
@@ -500,10 +499,9 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
         a->call->last_error.try_next = true;
         return STEP_REFUSED;
     }
-    target_health_on_held(a);
     sizing_begin_wait(s, line, "an answer to the calls that hold a share of");
     if (survey_ahead(a->worker->gov, line, s->waiter.arrived_us) > 0) {
-        ms = c->call.has_fallback ? SIZING_BEHIND_MS : 2 * SIZING_WAIT_MS;
+        ms = c->call.has_fallback ? SIZING_BEHIND_MS : 2 * RISK_WAIT_MS;
     }
     ms -= rng_below(&a->worker->rng, ms / 2);
     timer_start(&s->timer, (uint64_t)i128_min(ms, s->wait_until_ms - now_ms));

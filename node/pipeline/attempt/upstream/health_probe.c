@@ -83,9 +83,13 @@ static void health_probe_send_second(struct health_probe *p)
     }
 }
 
-/* A rejection shows nothing about the model, and a trial can find out about an account. */
-static bool health_probe_has_failed(const struct verdict *v)
+/* A rejection shows nothing about the model, and a trial can find out about an account. But a
+ * target that is out for 429s needs no trial while even a probe gets one. */
+static bool health_probe_has_failed(const struct health_watch *w, const struct verdict *v)
 {
+    if (v->outcome == VERDICT_RATE_LIMITED) {
+        return health_ask(w->record, w->of, false, w->sent_us).cause == INCIDENT_RATE_LIMITED;
+    }
     return v->fault == VERDICT_FAULT_PROVIDER && !verdict_has(v->outcome, VERDICT_IS_KEY);
 }
 
@@ -107,7 +111,7 @@ static void health_probe_on_end(struct whole_fetch *f)
         outcome.failed = w->is_struck;
         outcome.code = w->is_struck ? "upstream_timeout" : HELD_ROW_UNANSWERED;
         outcome.reason = "It did not complete a health probe.";
-    } else if (health_probe_has_failed(&v)) {
+    } else if (health_probe_has_failed(w, &v)) {
         health_watch_on_probe_strike(w, attempt_health_strike(&v), now_us);
         health_probe_send_second(p);
         outcome.failed = true;

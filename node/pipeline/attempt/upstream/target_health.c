@@ -1,6 +1,5 @@
 #include "node/pipeline/attempt/upstream/target_health.h"
 
-#include "node/pipeline/attempt/upstream/health_probe.h"
 #include "node/pipeline/attempt/upstream/upstream_health.h"
 
 static struct target_health target_read(const struct candidate *c, struct health_scope of,
@@ -8,11 +7,8 @@ static struct target_health target_read(const struct candidate *c, struct health
 {
     struct health_record *r = c->health;
     const struct health_standing s = health_ask(r, of, ignores_silence, now_us);
-    struct usual_times t = usual_times(&r->usual_first[of.class]);
+    const struct usual_times t = health_usual_first(r, of.class);
 
-    if (t.n == 0) { /* A stream begins no later than a whole response arrives. */
-        t = usual_times(&r->usual_first[of.class & HEALTH_LONG]);
-    }
     return (struct target_health){.p80_us = t.p80_us,
                                   .p99_us = t.p99_us,
                                   .n_samples = t.n,
@@ -52,11 +48,6 @@ bool target_health_is_suspect(const struct attempt *a)
            target_health_of(a).is_suspect;
 }
 
-uint64_t target_health_answered_us(const struct attempt *a)
-{
-    return a->candidate.health != NULL ? atomic_load(&a->candidate.health->answered_us) : 0;
-}
-
 void target_health_on_race_lost(struct attempt *a)
 {
     struct health_watch *w = attempt_health_watch(a);
@@ -65,12 +56,5 @@ void target_health_on_race_lost(struct attempt *a)
         health_watch_on_strike(w, (struct health_strike){INCIDENT_HANGING, true, false},
                                loop_now_us(a->worker->loop));
         attempt_health_tell(a->worker, w->record);
-    }
-}
-
-void target_health_on_held(struct attempt *a)
-{
-    if (a->candidate.health != NULL && atomic_load(&a->candidate.health->wants_probe)) {
-        (void)health_probe_if_due(a, &a->candidate, HEALTH_NO_PROBE);
     }
 }

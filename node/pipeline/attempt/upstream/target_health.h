@@ -22,15 +22,11 @@ struct target_health {
 struct target_health target_health_of(const struct attempt *a);
 /* The same for a candidate of @call that has no attempt. */
 struct target_health target_health_of_candidate(const struct call *call, const struct candidate *c);
-/* Two of its members, cheap enough for every request. */
+/* One of its members, cheap enough for every request. */
 bool target_health_is_suspect(const struct attempt *a);
-uint64_t target_health_answered_us(const struct attempt *a);
 
 /* A call that was sent later has had output first. This is a strike. @a may be draining. Do not
  * call it for the loser of a race that the earlier call has won. */
 void target_health_on_race_lost(struct attempt *a);
-/* @a is not sent until its target answers. It sponsors a probe that is due, because the calls that
- * hang there may have no client any more. */
-void target_health_on_held(struct attempt *a);
 
 #endif /* NODE_PIPELINE_ATTEMPT_UPSTREAM_TARGET_HEALTH_H_ */

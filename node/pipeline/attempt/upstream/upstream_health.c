@@ -1,7 +1,6 @@
 #include "node/pipeline/attempt/upstream/upstream_health.h"
 
 #include "base/log.h"
-#include "node/gov/health/stall.h"
 #include "node/gov/view/models/view_names.h"
 #include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/failover/rejection.h"
@@ -173,13 +172,25 @@ static void attempt_health_on_tick(struct timer *t)
     }
     need = (enum health_need)health_watch_on_tick(
         w, a->stream ? chat_answer_output_bytes(a->relay.parser) : 0, now_us);
-    sizing_set_stalled(a, health_seems_stalled(w, now_us));
+    sizing_set_stalled(a, health_watch_seems_stalled(w, now_us));
     attempt_health_tell(a->worker, w->record);
     if (a->call != NULL && (need != HEALTH_NO_PROBE || atomic_load(&w->record->wants_probe)) &&
         health_probe_if_due(a, &a->candidate, need)) {
         w->probed = (int)i128_max(w->probed, need);
     }
     hedge_on_tick(a);
+}
+
+void attempt_health_sponsor(struct attempt *a)
+{
+    const struct route_plan *plan = &a->call->plan;
+
+    for (const struct candidate *c = plan->candidates; c < plan->candidates + plan->n; c++) {
+        if (c->health != NULL && atomic_load(&c->health->wants_probe) &&
+            c->standing != CANDIDATE_SKIPPED) {
+            (void)health_probe_if_due(a, c, HEALTH_NO_PROBE);
+        }
+    }
 }
 
 void attempt_health_begin(struct attempt *a)
@@ -207,12 +218,7 @@ void attempt_health_begin(struct attempt *a)
         timer_init(&h->timer, a->worker->loop, attempt_health_on_tick);
         timer_start(&h->timer, HEALTH_TICK_MS);
     }
-    for (c = plan->candidates; c < plan->candidates + plan->n; c++) {
-        if (c->health != NULL && atomic_load(&c->health->wants_probe) &&
-            c->standing != CANDIDATE_SKIPPED) {
-            (void)health_probe_if_due(a, c, HEALTH_NO_PROBE);
-        }
-    }
+    attempt_health_sponsor(a);
 }
 
 void attempt_health_success(struct attempt *a)
@@ -272,6 +278,11 @@ static void attempt_health_failure(struct attempt *a, struct health_watch *w)
     s.is_nobodys = s.is_nobodys || !a->upstream.sent || a->upstream.drilled;
     atomic_fetch_add(&w->record->bad, 1);
     health_watch_on_strike(w, s, loop_now_us(a->worker->loop));
+    /* No fallback can save a call that has had output, so probes supply the further strikes. */
+    if (w->first_us != 0 && s.is_lost && a->call != NULL && a->call->plan.n > 1 &&
+        !borrow_is_pending(a->req)) {
+        (void)health_probe_if_due(a, &a->candidate, HEALTH_ROUTINE_PROBE);
+    }
 }
 
 void attempt_health_verdict(struct attempt *a)

@@ -11,6 +11,9 @@
 struct health_watch *attempt_health_watch(struct attempt *a);
 /* Returns what @v, which is the provider's fault, is to a machine. */
 struct health_strike attempt_health_strike(const struct verdict *v);
+/* Sends the probes that are due at the request's targets. An attempt that a budget holds back does
+ * that too, because the calls that hang there may have no client any more. */
+void attempt_health_sponsor(struct attempt *a);
 /* Wakes the health manager if @r has news for other nodes. */
 void attempt_health_tell(const struct req_worker *w, struct health_record *r);
 
