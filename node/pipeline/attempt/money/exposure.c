@@ -82,7 +82,7 @@ void exposure_set_stalled(struct exposure *e, bool is_stalled)
         struct stakes *t = exposure_stakes(e->attempt);
         struct stake *s = &p->stake;
 
-        if (is_stalled) { /* It is unanswered again, or overdue if a later call has been answered. */
+        if (is_stalled) { /* It is unanswered again, or overdue after a later answer. */
             stakes_enter(t, s, (struct stake_key){p->acct, e->target}, s->weight, s->sent_us);
             stakes_update(t, s, 0, true);
         } else {
