@@ -126,7 +126,7 @@ async function teamAndKey() {
 async function budget() {
   await open('budgets', 'New budget');
   await field('Team').selectOption('shop');
-  assert.deepEqual(await visibleLabels(), ['Team', 'Key', 'User', 'Limit', 'Unit', 'Resets', 'At the limit', 'Name']);
+  assert.deepEqual(await visibleLabels(), ['Team', 'Key', 'User', 'Separately for each', 'Limit', 'Unit', 'Resets', 'At the limit', 'Name']);
   await field('Limit').fill('2');
   await field('Resets').selectOption({ label: 'Other, such as rolling 24h…' });
   await field('Resets').fill('now and then');
