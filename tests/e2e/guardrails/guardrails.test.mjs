@@ -110,7 +110,7 @@ test('guardrails block, redact and restore content', { timeout: 60000 }, async (
   await t.test('a blocked response ends with an error', async () => {
     const split = (d, stream) => ask(d, 'chat/m', { text: 'hello' }, stream);
     assert.equal((await split(dialects.chat, false)).status, 200);
-    await cluster.apply(guard('said', [{ type: 'list', words: ['you said'] }], { on: ['output'], match: { team: 'a' } }));
+    await cluster.apply(guard('said', [{ type: 'list', words: ['you said '] }], { on: ['output'], match: { team: 'a' } })); // A stray space is ignored.
     await cluster.until('it is known', async () => (await split(dialects.chat, false)).status === 403);
     for (const d of clients) {
       const decoded = await split(d, true);
