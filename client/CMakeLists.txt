@@ -8,6 +8,7 @@ q_library(client
     SOURCES
         args.c cli.c explain.c file.c http.c local.c output.c owned.c prune.c suggest.c table.c terminal.c
         cmd/cmd_adjust.c cmd/cmd_applies.c cmd/cmd_apply.c cmd/cmd_audit.c cmd/cmd_budget.c cmd/cmd_budget_brief.c
+        cmd/cmd_budget_history.c
         cmd/cmd_budget_request.c cmd/cmd_cluster.c cmd/cmd_connect.c cmd/cmd_coverage.c cmd/cmd_diff.c cmd/cmd_doctor.c
         cmd/cmd_events.c cmd/cmd_explain.c cmd/cmd_get.c cmd/cmd_guardrail.c cmd/cmd_health.c cmd/cmd_key.c
         cmd/cmd_limit.c cmd/cmd_login.c cmd/cmd_master_key.c cmd/cmd_mcp.c cmd/cmd_member.c cmd/cmd_model.c

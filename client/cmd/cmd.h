@@ -47,6 +47,7 @@ int cmd_key_list(struct cli *cli);
 int cmd_key_rotate(struct cli *cli);
 int cmd_key_revoke(struct cli *cli);
 int cmd_budget_status(struct cli *cli);
+int cmd_budget_history(struct cli *cli);
 int cmd_cache_purge(struct cli *cli);
 int cmd_cache_misses(struct cli *cli);
 int cmd_prompt_label(struct cli *cli);

@@ -80,6 +80,31 @@ static int budget_get_all(struct cli *cli, yyjson_val **ret, yyjson_val **ret_it
     return scope_list(cli, BUDGET_LIST "?limit=1000", ret, ret_items);
 }
 
+static void budget_show_sources(yyjson_val *row)
+{
+    const char *name = cli_text(row, "name", ""), *carry = cli_text(row, "carry", NULL);
+    const char *granted = cli_text(row, "granted", NULL);
+    yyjson_val *borrow = yyjson_obj_get(row, "borrow");
+
+    if (carry != NULL || granted != NULL) {
+        terminal_printf("\n%s: the limit is %s", name,
+                        cli_text(row, "override", cli_text(row, "stated_limit", "")));
+        if (carry != NULL) {
+            terminal_printf(", plus %s carried over", carry);
+        }
+        if (granted != NULL) {
+            terminal_printf(", %s %s of grants and transfers", granted[0] == '-' ? "less" : "plus",
+                            granted + (granted[0] == '-'));
+        }
+        terminal_printf("\n");
+    }
+    if (strcmp(cli_text(borrow, "borrowed", "0"), "0") != 0) {
+        terminal_printf("\n%s: it has borrowed %s of at most %s from %s\n", name,
+                        cli_text(borrow, "borrowed", ""), cli_text(borrow, "max", ""),
+                        cli_text(borrow, "from", ""));
+    }
+}
+
 /* The limit in the table is the one that holds. */
 static void budget_show_notes(yyjson_val *rows)
 {
@@ -94,6 +119,7 @@ static void budget_show_notes(yyjson_val *rows)
                             cli_text(row, "override", cli_text(row, "limit", "")),
                             cli_text(row, "override_until", ""), cli_text(row, "stated_limit", ""));
         }
+        budget_show_sources(row);
     }
 }
 

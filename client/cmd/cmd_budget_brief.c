@@ -91,10 +91,14 @@ static const char *brief_status(struct arena *a, yyjson_val *status, int64_t now
     const char *ends = brief_wait(a, status, "exhausted_at", now_ms);
     const char *resets = brief_wait(a, status, "resets_at", now_ms);
     const bool is_hard = strcmp(cli_text(status, "mode", "hard"), "hard") == 0;
+    const bool is_spent = strtod(cli_text(status, "left", "1"), NULL) <= 0;
 
     if (yyjson_is_true(yyjson_obj_get(status, "refusing")) ||
-        (is_hard && strtod(cli_text(status, "left", "1"), NULL) <= 0)) {
+        (is_hard && is_spent && !yyjson_is_false(yyjson_obj_get(status, "refusing")))) {
         return "refusing requests";
+    }
+    if (is_hard && is_spent) {
+        return "borrowing";
     }
     if (is_hard && yyjson_obj_get(status, "each") != NULL &&
         yyjson_obj_get(status, "left") == NULL) {
@@ -128,10 +132,38 @@ static const char *brief_refusal(yyjson_val *status)
     return "";
 }
 
+/* Says where the limit comes from, and what a pool adds to it. */
+static const char *brief_sources(struct arena *a, yyjson_val *status)
+{
+    const double granted = brief_number(status, "granted");
+    yyjson_val *borrow = yyjson_obj_get(status, "borrow");
+    const char *notes = "";
+
+    if (brief_number(status, "carry") > 0) {
+        notes = arena_printf(a, "  The limit includes %s that was carried over.\n",
+                             brief_amount(a, status, "carry"));
+    }
+    if (granted != 0) {
+        notes = arena_printf(a, "%s  Grants and transfers have %s the limit by %s.\n", notes,
+                             granted > 0 ? "raised" : "lowered",
+                             brief_format(a, status, granted > 0 ? granted : -granted));
+    }
+    if (brief_number(borrow, "borrowed") > 0) {
+        notes = arena_printf(a, "%s  %s of it is borrowed from %s.\n", notes,
+                             brief_format(a, status, brief_number(borrow, "borrowed")),
+                             cli_text(borrow, "from", ""));
+    }
+    if (brief_number(borrow, "available") > 0 && brief_number(status, "used_percent") >= 80) {
+        notes = arena_printf(a, "%s  It can still borrow %s.\n", notes,
+                             brief_format(a, status, brief_number(borrow, "available")));
+    }
+    return notes;
+}
+
 static const char *brief_notes(struct arena *a, yyjson_val *status, int64_t now_ms)
 {
     const char *overridden = brief_wait(a, status, "override_until", now_ms);
-    const char *notes = brief_refusal(status);
+    const char *notes = arena_printf(a, "%s%s", brief_refusal(status), brief_sources(a, status));
     yyjson_val *forecast = yyjson_obj_get(status, "forecast");
 
     if (overridden != NULL) {

@@ -39,6 +39,28 @@ static void quota_time(struct jsonw *w, const char *key, int64_t at_ms)
     }
 }
 
+/* What can still be borrowed reveals the pool's amounts. */
+static void quota_sources(struct jsonw *w, const struct req *r, const struct gov_quota_line *l)
+{
+    const struct spec_budget *b = &l->budget->spec;
+
+    if (l->carry > 0 || l->granted != 0) {
+        quota_amount(w, "stated_limit", l->stated, b->unit);
+        quota_amount(w, "carry", l->carry, b->unit);
+        quota_amount(w, "granted", l->granted, b->unit);
+    }
+    if (b->borrow.max > 0) {
+        jsonw_kobj(w, "borrow");
+        jsonw_kslice(w, "from", b->borrow.from);
+        quota_amount(w, "max", b->borrow.max, b->unit);
+        quota_amount(w, "borrowed", l->borrowed, b->unit);
+        if (r->caller.key->spec.see_amounts) {
+            quota_amount(w, "available", l->borrowable, b->unit);
+        }
+        jsonw_obj_end(w);
+    }
+}
+
 static void quota_budget(struct jsonw *w, const struct req *r, const struct gov_quota_line *l)
 {
     const struct spec_budget *b = &l->budget->spec;
@@ -72,13 +94,14 @@ static void quota_budget(struct jsonw *w, const struct req *r, const struct gov_
     if (is_shown) {
         quota_amount(w, "limit", l->limit, b->unit);
         quota_amount(w, "remaining", i128_max(0, l->left), b->unit);
+        quota_sources(w, r, l);
     } else {
         jsonw_key(w, "limit");
         jsonw_null(w);
         jsonw_key(w, "remaining");
         jsonw_null(w);
     }
-    jsonw_kbool(w, "exhausted", l->known && l->left <= 0);
+    jsonw_kbool(w, "exhausted", l->known && l->left <= 0 && l->borrowable == 0);
     quota_time(w, "resets_at", l->resets_at_ms);
     jsonw_obj_end(w);
 }

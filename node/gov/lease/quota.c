@@ -57,6 +57,11 @@ static void quota_deliver_ask(struct worker_call *call)
             line->left = child_is_account(a.budget) ? child_tree_funds(fsm_children(f), a.acct).left
                                                     : a.limit - a.posted - a.presumed;
             line->overrun = a.overrun;
+            line->stated = a.stated;
+            line->carry = a.terms.carry;
+            line->granted = a.terms.grants;
+            line->borrowed = a.loan.borrowed;
+            line->borrowable = i128_max(0, i128_min(a.loan.reach, account_left(&a)));
             line->resets_at_ms = a.pending ? 0 : a.resets_at_ms;
         }
     }

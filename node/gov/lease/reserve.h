@@ -193,6 +193,8 @@ struct gov_quota_line {
     bool known;                       /* Its account is there; else what follows is not. */
     i128 limit, left, overrun;        /* left: limit less what is posted and presumed; may be < 0 */
     int64_t resets_at_ms;             /* 0: never, or nothing of it is used. */
+    i128 stated, carry, granted;      /* What `limit` is made of. */
+    i128 borrowed, borrowable;        /* From a pool: so far, and beyond `left`. */
 };
 struct gov_quota;
 typedef void (*gov_quota_cb)(void *owner, const struct gov_quota_line *lines, size_t n);

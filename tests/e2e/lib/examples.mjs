@@ -38,7 +38,7 @@ function shellOf({ line, lang, info, text }) {
     if (!interpreters[lang]) throw new Error(`line ${line}: only python and js blocks can be marked 'run'`);
     return `await_key\n${interpreters[lang]} ${quoted(text)}`;
   }
-  if (lang === 'yaml' && /^kind:/m.test(text)) return `cat > example.yaml ${quoted(text)}quoratectl apply -f example.yaml\n`;
+  if (lang === 'yaml' && /^(- )?kind:/m.test(text)) return `cat > example.yaml ${quoted(text)}quoratectl apply -f example.yaml\n`;
   if (lang === 'json') return `node -e 'JSON.parse(require("fs").readFileSync(0))' ${quoted(text)}`;
   if (lang === 'python') return `python3 -c 'import sys; compile(sys.stdin.read(), "example", "exec")' ${quoted(text)}`;
   if (lang !== 'sh' || info) return '';

@@ -4,10 +4,11 @@ import { apiPath, mayOperate, Remote, Resource, seesAll, term, useApi } from '..
 import { Badge, Button, Card, Facts, Loaded, Notice, Page, Stat, Stats, Time } from '../../design';
 import { amount, exactMoney, link, navigate, percent, relativeTime } from '../../lib';
 import { Coverage, EditorButton, Warnings } from '../resources';
-import { adjust, clearOverride, override, resolve } from './actions';
+import { adjust, clearOverride, grant, override, resolve, transfer } from './actions';
 import { accountLink } from './credit/model';
 import { EditButtons } from './EditButtons';
 import { HistoryChart } from './HistoryChart';
+import { AgainstActual, Grants, Sources } from './plan';
 import { countsCost, describeMatch, matchOf } from './scope';
 import { Spenders } from './Spenders';
 import {
@@ -21,15 +22,19 @@ const exactly = (value: string, unit: string): string => (unit === 'usd' ? exact
 
 function Figures({ budget, isRefusing }: { budget: BudgetStatus; isRefusing: boolean }): JSX.Element {
   const { unit, limit, spent, left, window, forecast, resets_at: resetsAt } = budget;
-  const isOut = Number(left) <= 0 || isRefusing;
+  const isOut = (Number(left) <= 0 && !budget.borrow) || isRefusing;
+  const isChanged = budget.stated_limit !== undefined;
+  const borrows = Number(budget.borrow?.available) > 0 && `Can also borrow ${amount(budget.borrow?.available, unit)}`;
   const otherwise = (forecast?.trend_per_hour ?? forecast?.estimated_total) ? 'Not in this window' : 'Unknown';
   const end = isOut ? 'Now' : (runsOut(budget) ?? otherwise);
   const resets = resetsAt && !window.startsWith('rolling') && `Resets ${relativeTime(resetsAt)}`;
   return (
     <Stats>
       <Stat label="Spent" value={amount(spent, unit)} note={`${percent(shareOf(budget))} of the limit${presumedNote(budget)}`} />
-      <Stat label="Left" value={amount(left, unit)} tone={isRefusing ? 'bad' : undefined} note={resets} />
-      <Stat label="Limit" value={amount(limit, unit)} note={budget.override_until ? 'Overridden' : perWindow(window)} />
+      <Stat label="Left" value={amount(left, unit)} tone={isRefusing ? 'bad' : undefined}
+        note={[resets, borrows].filter(Boolean).join('. ')} />
+      <Stat label="Limit" value={amount(limit, unit)}
+        note={budget.override_until ? 'Overridden' : isChanged ? 'With carry and grants' : perWindow(window)} />
       <Stat
         label="Runs out"
         value={end.replace(/^\w/, (c) => c.toUpperCase())}
@@ -46,11 +51,9 @@ function Terms({ budget, spec }: { budget: BudgetStatus; spec: BudgetSpec }): JS
     <Card title="Settings">
       <Facts
         items={[
-          ['Applies to', describeMatch(matchOf(name, spec) ?? spec.match)],
+          ['Applies to', spec.pool ? 'What other budgets borrow' : describeMatch(matchOf(name, spec) ?? spec.match)],
           ['Counts', unit === 'usd' && seesAll() && (countsCost(spec) ? 'Cost' : 'The amount charged')],
           ['Mode', budget.mode],
-          ['Configured limit', `${amount(budget.stated_limit ?? budget.limit, unit)} ${perWindow(budget.window)}`],
-          ['Override ends', budget.override_until && <Time at={budget.override_until} />],
           [
             budget.window.startsWith('rolling') ? 'Frees up from' : 'Resets',
             budget.resets_at && <Time at={budget.resets_at} />,
@@ -101,19 +104,28 @@ const REFUSING_BECAUSE = {
   reserved: 'calls in flight have reserved what is left',
 };
 
+// A limit of 0 stops grants too.
+const mayGrant = (budget: BudgetStatus): boolean =>
+  mayOperate() && Number(budget.override ?? budget.stated_limit ?? budget.limit) > 0;
+
+// An edit ends an override that has raised the limit, but not one that has lowered it.
 function Refusing({ budget, mayEdit }: { budget: BudgetStatus; mayEdit: boolean }): JSX.Element {
-  const { name, refusing_reason: reason = 'spent' } = budget;
+  const { name, unit, override: held, refusing_reason: reason = 'spent' } = budget;
+  const isHeldDown = held !== undefined && Number(held) <= Number(budget.stated_limit);
   const href = link(['requests'], { filter: term('budget', name) });
   return (
     <Notice
       tone="bad"
       action={
         <div className="row">
-          {mayEdit && <EditorButton small kind="budget" name={name}>Raise the limit</EditorButton>}
+          {isHeldDown && mayOperate() && <Button small onClick={() => clearOverride(budget)}>End the override</Button>}
+          {mayGrant(budget) && <Button small onClick={() => grant(budget)}>Grant more</Button>}
+          {mayEdit && !isHeldDown && <EditorButton small kind="budget" name={name}>Raise the limit</EditorButton>}
           <Button small href={href}>View refused requests</Button>
         </div>
       }>
       This budget is refusing requests, because {REFUSING_BECAUSE[reason]}.
+      {isHeldDown && <> An override holds its limit at {amount(held, unit)} until <Time at={budget.override_until} />.</>}
     </Notice>
   );
 }
@@ -131,43 +143,50 @@ function Doubt({ budget }: { budget: BudgetStatus }): JSX.Element | null {
 }
 
 function Actions({ budget }: { budget: BudgetStatus }): JSX.Element | null {
+  const hasGrants = budget.grants?.some(({ source }) => source === 'operator');
   return !mayOperate() ? null : (
     <>
+      {mayGrant(budget) && <Button onClick={() => grant(budget)}>Add a grant</Button>}
+      {budget.mode === 'hard' && <Button onClick={() => transfer(budget)}>Transfer money</Button>}
       <Button onClick={() => adjust(budget)}>Correct spending</Button>
-      {budget.override_until && <Button onClick={() => clearOverride(budget)}>Clear override</Button>}
+      {(budget.override_until || hasGrants) && (
+        <Button onClick={() => clearOverride(budget)}>Clear {budget.override_until ? 'override' : 'grants'}</Button>
+      )}
       <Button onClick={() => override(budget)}>Override temporarily</Button>
     </>
   );
 }
 
-function SingleBudget({ name, resource }: { name: string; resource: Remote<Resource<BudgetSpec>> }): JSX.Element {
+// `parent` is the budget with `each` of which this is a value, if the user may read it.
+function SingleBudget(props: { name: string; resource: Remote<Resource<BudgetSpec>>; parent?: string }): JSX.Element {
+  const { name, resource, parent } = props;
   const spec = resource.data?.spec;
   const status = useApi<BudgetStatus>(spec ? apiPath(['budgets', name, 'status']) : null, { every: 3000 });
   const past = useApi<History>(status.data ? apiPath(['budgets', name, 'history']) : null);
   const health = status.data && healthOf(status.data);
   const isRefusing = health?.tone === 'bad';
-  const owner = spec?.each && resource.data?.name;
+  const isValue = name.includes('/');
   const history = past.data;
   const match = spec && matchOf(name, spec);
   return (
     <Page
       title={name}
-      parent={{ title: owner || 'Budgets', href: link(owner ? ['budgets', owner] : ['budgets']) }}
+      parent={{ title: parent ?? 'Budgets', href: link(parent ? ['budgets', parent] : ['budgets']) }}
       status={health && <Badge tone={health.tone}>{health.label}</Badge>}
       actions={
         status.data && (
           <>
             <Actions budget={status.data} />
-            {!owner && resource.data && <EditButtons budget={resource.data} />}
+            {resource.data?.name === name && <EditButtons budget={resource.data} />}
           </>
         )
       }>
-      {!owner && spec && <Warnings kind="budget" name={name} />}
+      {!isValue && spec && <Warnings kind="budget" name={name} />}
       <Loaded of={resource.error && !spec ? { error: resource.error } : status}>
         {(budget) =>
           spec && (
             <>
-              {isRefusing && <Refusing budget={budget} mayEdit={!owner && !resource.data?.read_only} />}
+              {isRefusing && <Refusing budget={budget} mayEdit={!isValue && !resource.data?.read_only} />}
               <Doubt budget={budget} />
               <Figures budget={budget} isRefusing={isRefusing} />
               <div className="main-and-aside">
@@ -179,10 +198,15 @@ function SingleBudget({ name, resource }: { name: string; resource: Remote<Resou
                     <Loaded of={past}>{() => null}</Loaded>
                   </Card>
                 )}
-                <Terms budget={budget} spec={spec} />
+                <div className="stack">
+                  <Sources budget={budget} />
+                  <Terms budget={budget} spec={spec} />
+                </div>
               </div>
-              {!owner && <Coverage kind="budget" name={name} />}
+              <Grants budget={budget} />
+              {!isValue && !spec.pool && <Coverage kind="budget" name={name} />}
               {history && match && <Spenders budget={budget} history={history} match={match} countsCost={countsCost(spec)} />}
+              {history && history.windows.length > 0 && <AgainstActual budget={budget} windows={history.windows} />}
               {history && history.windows.length > 0 && <PastWindows windows={history.windows} unit={budget.unit} />}
               {history && history.changes.length > 0 && <Changes changes={history.changes} unit={budget.unit} />}
               <Details budget={budget} />
@@ -198,8 +222,11 @@ export function BudgetScreen({ name }: { name: string }): JSX.Element {
   const resource = useApi<Resource<BudgetSpec>>(apiPath(['budgets', name.split('/')[0] ?? '']), { every: 30_000 });
   const [budget = '', customer] = name.split('/');
   const balance = resource.data?.spec.prepaid && accountLink(budget, customer);
+  // A team's own budget has its exception, and is all that the team may read.
+  const isOfTeam = customer !== undefined && (resource.data ? resource.data.spec.each === 'team' : resource.error !== undefined);
+  const own = useApi<Resource<BudgetSpec>>(isOfTeam ? apiPath(['budgets', name]) : null, { every: 30_000 });
   useEffect(() => { if (balance) navigate(balance, { replace: true }); }, [balance]);
   if (balance) return <Page title={name} />;
   if (resource.data?.spec.each && !name.includes('/')) return <ValuesScreen budget={resource.data} />;
-  return <SingleBudget name={name} resource={resource} />;
+  return <SingleBudget name={name} resource={isOfTeam ? own : resource} parent={customer && resource.data?.name} />;
 }

@@ -36,8 +36,8 @@ function usedCell({ status, health, values }: BudgetEntry): ReactNode {
 // The amounts of a budget with `each` that do not add up are left out.
 const own = (entry: BudgetEntry): BudgetEntry['status'] => (entry.values ? undefined : entry.status);
 
-const scopeOf = ({ match, values }: BudgetEntry): string =>
-  [values && `each ${values.each}`, match && (describeMatch(match) || 'all requests')].filter(Boolean).join(', ');
+const scopeOf = ({ match, values, status }: BudgetEntry): string => (status?.pool ? 'those who borrow'
+  : [values && `each ${values.each}`, match && (describeMatch(match) || 'all requests')].filter(Boolean).join(', '));
 
 const COLUMNS: Column<BudgetEntry>[] = [
   { id: 'name', title: 'Budget', value: (entry) => entry.name },

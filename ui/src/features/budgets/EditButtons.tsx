@@ -7,12 +7,12 @@ import { BudgetSpec } from './status';
 
 // A team admin cannot change a budget of the whole team, and asks an admin instead.
 export function EditButtons({ budget }: { budget: Resource<BudgetSpec> }): JSX.Element | null {
-  const { name, spec: { match, unit = 'usd', mode = 'hard', each, prepaid } } = budget;
+  const { name, spec: { match, unit = 'usd', mode = 'hard', each, prepaid, of } } = budget;
   if (budget.read_only) {
-    const mayAsk = mayManage(match.team) && mode === 'hard' && !each && !prepaid;
+    const mayAsk = typeof match?.team === 'string' && mayManage(match.team) && mode === 'hard' && !each && !prepaid;
     return mayAsk ? <Button variant="primary" onClick={() => askForMore({ name, unit })}>Ask for more</Button> : null;
   }
-  return (
+  return of ? null : (
     <>
       <EditorButton kind="budget" name={name} />
       <DeleteButton kind="budget" name={name} onDeleted={() => navigate(link(['budgets']))} />

@@ -34,7 +34,7 @@ export function ValuesScreen({ budget }: { budget: Resource<BudgetSpec> }): JSX.
   );
   const empty = (
     <Empty title={prefix === '' ? `No ${each} has spent anything in this window` : `No ${each} starts with that`}>
-      Each {each} gets a budget of its own with its first request.
+      Each {each} gets a budget of its own{each !== 'team' && ' with its first request'}.
     </Empty>
   );
   return (
@@ -43,7 +43,7 @@ export function ValuesScreen({ budget }: { budget: Resource<BudgetSpec> }): JSX.
       parent={{ title: 'Budgets', href: link(['budgets']) }}
       status={health && <Badge tone={health.tone}>{health.label}</Badge>}
       actions={<EditButtons budget={budget} />}
-      description={`Applies to ${describeMatch(spec.match)}, separately for each ${each}`}>
+      description={`Applies to ${describeMatch(spec.match) || 'all requests'}, separately for each ${each}`}>
       <Warnings kind="budget" name={name} />
       <Caveats of={matching.error ? matching : all} />
       <Stats>
@@ -51,7 +51,7 @@ export function ValuesScreen({ budget }: { budget: Resource<BudgetSpec> }): JSX.
         <Stat
           label="Limit"
           value={data && amount(data.limit, data.unit)}
-          note={data && `For each ${each}, ${perWindow(data.window)}`}
+          note={data && `For each ${each}, ${perWindow(data.window)}${spec.exceptions ? ', with exceptions' : ''}`}
         />
         <Stat label="In use" value={data && count(data.values)} note="Idle ones included" />
         <Stat

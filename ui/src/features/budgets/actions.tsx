@@ -1,8 +1,9 @@
 // The dialogs with which an operator corrects a budget.
-import { apiPath, call } from '../../api';
+import { apiPath, call, useList } from '../../api';
 import { FormField, openDialog } from '../../design';
 import { amount, currentZone, fromLocalInput, iso, toLocalInput } from '../../lib';
 import { limitForecast } from '../forecast';
+import { Suggesting } from '../resources';
 import { BudgetStatus, NodeCredit } from './status';
 
 const REASON = { name: 'reason', label: 'Reason', required: true, hint: 'Recorded in the audit log.' };
@@ -16,6 +17,53 @@ const amountField = (budget: BudgetStatus, name: string, title: string, signed =
 });
 const post = (budget: BudgetStatus, action: string, body: unknown): Promise<unknown> =>
   call('POST', apiPath(['budgets', budget.name, action]), body);
+
+// With it, a retry after a lost response changes nothing more.
+const newKey = (): string => `dashboard-${crypto.getRandomValues(new Uint32Array(3)).join('-')}`;
+const UNTIL = { name: 'until', label: 'Until', type: 'datetime-local' };
+
+export function grant(budget: BudgetStatus): void {
+  const key = newKey();
+  const hasEnd = budget.window !== 'once' && !budget.window.startsWith('rolling');
+  openDialog({
+    title: `Grant ${budget.name} more`,
+    button: 'Grant',
+    done: 'The grant was made.',
+    text: 'A grant comes on top of the limit, and is spent once. A negative amount takes money away.',
+    fields: [
+      { ...amountField(budget, 'amount', 'Amount', true), placeholder: '500' },
+      { ...UNTIL, required: !hasEnd, hint: `${currentZone()}.${hasEnd ? ' By default, it ends with the window.' : ''}` },
+      REASON,
+    ],
+    run: ({ amount: size = '', until, reason }) => post(budget, 'grant', {
+      amount: size.replace(/^(?=\d)/, '+'), until: until ? iso(fromLocalInput(until)) : undefined, reason, key,
+    }),
+  });
+}
+
+function Recipient({ from, value, onChange }: { from: BudgetStatus; value: string; onChange(name: string): void }): JSX.Element {
+  const all = useList<BudgetStatus>('status/budgets?limit=1000', { every: 0 });
+  const names = (all.data ?? []).filter(({ name, unit, mode, prepaid }) => (
+    name !== from.name && unit === from.unit && mode === 'hard' && !prepaid)).map(({ name }) => name);
+  return <Suggesting required value={value} onChange={onChange} options={names} />;
+}
+
+export function transfer(budget: BudgetStatus): void {
+  const key = newKey();
+  openDialog({
+    title: `Transfer from ${budget.name}`,
+    button: 'Transfer',
+    done: 'The amount was transferred.',
+    text: `It has ${amount(budget.left, budget.unit)} left. The other budget can spend the amount until this one’s window ends.`,
+    fields: [
+      { name: 'to', label: 'To the budget', required: true,
+        control: (value, onChange) => <Recipient from={budget} value={value} onChange={onChange} /> },
+      amountField(budget, 'amount', 'Amount'),
+      REASON,
+    ],
+    run: (values) => post(budget, 'transfer', { ...values, key }),
+  });
+}
 
 export function adjust(budget: BudgetStatus): void {
   openDialog({
@@ -31,23 +79,19 @@ export function adjust(budget: BudgetStatus): void {
   });
 }
 
+// One value of a budget with `each` has no spec of its own to edit, or to forecast with.
 export function override(budget: BudgetStatus): void {
+  const isValue = budget.name.includes('/');
   openDialog({
     title: `Override the limit of ${budget.name}`,
     button: 'Override',
     done: 'The limit was overridden.',
-    preview: budget.override_until ? undefined : limitForecast(budget.name),
-    text: 'The override is temporary. When it ends, the configured limit applies again. To change that one, choose Edit.',
+    preview: budget.override_until || isValue ? undefined : limitForecast(budget.name),
+    text: 'The override is temporary. When it ends, the configured limit applies again.'
+      + (isValue ? '' : ' To change that one, choose Edit.'),
     fields: [
-      { ...amountField(budget, 'limit', 'Limit'), initial: budget.limit },
-      {
-        name: 'until',
-        label: 'Until',
-        type: 'datetime-local',
-        required: true,
-        hint: currentZone(),
-        initial: toLocalInput(Date.now() + OVERRIDE_MS),
-      },
+      { ...amountField(budget, 'limit', 'Limit'), initial: budget.override ?? budget.stated_limit ?? budget.limit },
+      { ...UNTIL, required: true, hint: currentZone(), initial: toLocalInput(Date.now() + OVERRIDE_MS) },
       REASON,
     ],
     run: (values) => post(budget, 'override', { ...values, until: iso(fromLocalInput(values.until ?? '')) }),
@@ -56,10 +100,11 @@ export function override(budget: BudgetStatus): void {
 
 export function clearOverride(budget: BudgetStatus): void {
   openDialog({
-    title: `Clear the override of ${budget.name}`,
+    title: `Clear the ${budget.override_until ? 'override' : 'grants'} of ${budget.name}`,
     button: 'Clear',
     fields: [REASON],
-    text: `The limit returns to ${amount(budget.stated_limit, budget.unit)} immediately.`,
+    text: `The configured limit of ${amount(budget.stated_limit ?? budget.limit, budget.unit)} applies again immediately. `
+      + 'Grants that were made by hand or approved end too. Transfers and the grants in its settings stay.',
     run: (values) => post(budget, 'override', values),
   });
 }
@@ -86,8 +131,7 @@ const BILLED = [
 export function resolve(budget: BudgetStatus): void {
   const { unit, unconfirmed, doubt = '0' } = budget;
   const hasDoubt = Number(doubt) > 0;
-  // A retry after a lost response must not release what has become doubtful since.
-  const key = `dashboard-${crypto.getRandomValues(new Uint32Array(3)).join('-')}`;
+  const key = newKey();
   const effect = ({ billed, actual }: Record<string, string> = {}): string | undefined => {
     if (billed !== 'estimate' && !actual) return undefined;
     const released = Number(doubt) + (billed === 'estimate' ? 0 : Number(unconfirmed) - Number(actual));

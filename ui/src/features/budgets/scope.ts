@@ -2,9 +2,9 @@
 import { condition, term } from '../../api';
 import { BudgetSpec } from './status';
 
-export type Match = Record<string, string>;
+export type Match = Record<string, string | string[]>;
 
-// Returns undefined for a value of `each` that appears in the name only as a hash.
+// Returns undefined for a pool, and for a value of `each` that appears in the name only as a hash.
 export function matchOf(name: string, spec: BudgetSpec): Match | undefined {
   const value = name.slice(name.indexOf('/') + 1);
   if (!spec.each || value === name) return spec.match;
@@ -12,20 +12,21 @@ export function matchOf(name: string, spec: BudgetSpec): Match | undefined {
 }
 
 // Otherwise its dollars are the amount charged.
-export function countsCost({ counts, each, match }: BudgetSpec): boolean {
-  return counts ? counts === 'cost' : !each && Object.keys(match).every((name) => ['provider', 'model'].includes(name));
+export function countsCost({ counts, each, pool, match = {} }: BudgetSpec): boolean {
+  if (counts) return counts === 'cost';
+  return !each && !pool && Object.keys(match).every((name) => ['provider', 'model'].includes(name));
 }
 
-export const describeMatch = (match: Match): string =>
+export const describeMatch = (match: Match = {}): string =>
   Object.entries(match)
-    .map((pair) => pair.join(' '))
+    .map(([name, value]) => `${name} ${[value].flat().join(' or ')}`)
     .join(', ');
 
 // Usage has no sessions, and no names of routes.
 export function usageFilter(match: Match): string[] | undefined {
   const pairs = Object.entries(match);
-  const isKnown = pairs.every(([name]) => name !== 'model' && name !== 'session');
-  return isKnown ? pairs.map(([name, value]) => condition(name, value)) : undefined;
+  const isKnown = pairs.every(([name, value]) => name !== 'model' && name !== 'session' && !Array.isArray(value));
+  return isKnown ? pairs.map(([name, value]) => condition(name, String(value))) : undefined;
 }
 
 const patternTerm = (field: string, pattern: string): string =>
@@ -44,7 +45,8 @@ function modelFilter(pattern: string): string {
 // Records have no organization.
 export function recordFilter(match: Match): string | undefined {
   if ('org' in match) return undefined;
-  return Object.entries(match)
-    .map(([name, value]) => (name === 'model' ? modelFilter(value) : term(name, value)))
-    .join(' ');
+  return Object.entries(match).map(([name, values]) => {
+    const terms = [values].flat().map((value) => (name === 'model' ? modelFilter(value) : term(name, value)));
+    return terms.length > 1 ? `(${terms.join(' or ')})` : terms[0];
+  }).join(' ');
 }

@@ -35,8 +35,27 @@ export interface SpendingForecast {
   rise_per_hour?: string;
 }
 
+export interface Grant {
+  source: 'file' | 'operator' | 'transfer';
+  name?: string;
+  amount: string;
+  left: string;
+  from: string;
+  until: string | null;
+  who?: string;
+  reason?: string;
+}
+
+// Its `limit` includes the carry and the grants, but nothing that is borrowed.
 export interface BudgetStatus extends Terms {
   stated_limit?: string;
+  override?: string;
+  carry?: string;
+  rollover_max?: string;
+  granted?: string;
+  grants?: Grant[];
+  pool?: boolean;
+  borrow?: { from: string; max: string; borrowed: string; available?: string };
   override_until?: string;
   set_aside?: string;
   unconfirmed: string;
@@ -66,8 +85,12 @@ export interface BudgetValues extends Terms {
 }
 
 export interface BudgetSpec {
-  match: Record<string, string>;
+  match?: Record<string, string | string[]>;
   each?: string;
+  // The budget with `each` that has made this one.
+  of?: string;
+  exceptions?: object;
+  pool?: boolean;
   prepaid?: boolean;
   unit?: string;
   counts?: 'charged' | 'cost';

@@ -4,6 +4,7 @@ import { Button, Card, Column, Empty, Meter, Table, Time } from '../../design';
 import { amount, percent, time } from '../../lib';
 import { resolvePresumed } from './actions';
 import { Amount } from './BudgetTable';
+import { signed } from './plan';
 import { BudgetStatus, NodeCredit, shareOf } from './status';
 import { Change, PastWindow } from './useSpending';
 
@@ -12,8 +13,8 @@ function amountColumn<Row>(id: keyof Row & string, title: string, unit: string):
     id,
     title,
     numeric: true,
-    value: (row) => String(row[id]),
-    cell: (row) => <Amount value={String(row[id])} unit={unit} />,
+    value: (row) => String(row[id] ?? 0),
+    cell: (row) => <Amount value={String(row[id] ?? 0)} unit={unit} />,
   };
 }
 
@@ -29,6 +30,8 @@ export function PastWindows({ windows, unit }: { windows: PastWindow[]; unit: st
     { id: 'used', title: 'Used', value: shareOf, cell: used },
     amountColumn('spent', 'Spent', unit),
     amountColumn('limit', 'Limit', unit),
+    ...([['carry', 'Carried in'], ['granted', 'Granted'], ['borrowed', 'Borrowed']] as const)
+      .filter(([id]) => windows.some((row) => row[id])).map(([id, title]) => amountColumn<PastWindow>(id, title, unit)),
   ];
   return (
     <Card title="Earlier windows" flush>
@@ -49,6 +52,8 @@ function describeChange({ action, amount: value, until }: Change, unit: string):
     charge: `Charged ${sum}`,
     refund: `Refunded ${sum}`,
     override: `Limit of ${sum} until ${time(until)}`,
+    grant: `Granted ${signed(value, unit)}${until ? ` until ${time(until)}` : ''}`,
+    transfer: `Transferred ${signed(value, unit)}`,
     clear_override: 'Override cleared',
     resolve: `Resolved as ${sum}`,
   };
@@ -64,7 +69,7 @@ export function Changes({ changes, unit }: { changes: Change[]; unit: string }):
     { id: 'who', title: 'By', value: (row) => row.who },
   ];
   return (
-    <Card title="Adjustments and overrides" flush>
+    <Card title="Changes by hand" flush>
       <Table<(typeof rows)[0]> label="Changes" columns={columns} rows={rows} rowKey={(row) => row.key} />
     </Card>
   );
@@ -85,7 +90,7 @@ export function NodeCredits({ budget }: { budget: BudgetStatus }): JSX.Element {
     ) : undefined;
   const columns: Column<NodeCredit>[] = [
     { id: 'node', title: 'Node', value: (credit) => credit.node },
-    amountColumn('granted', 'Granted', unit),
+    amountColumn('granted', 'Leased', unit),
     amountColumn('settled', 'Spent', unit),
     amountColumn('returned', 'Returned', unit),
     amountColumn('held', 'Held', unit),

@@ -10,6 +10,9 @@ export interface PastWindow {
   ends_at: string;
   limit: string;
   spent: string;
+  carry?: string;
+  granted?: string;
+  borrowed?: string;
 }
 export interface Change {
   at: string;
