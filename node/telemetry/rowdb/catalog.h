@@ -18,7 +18,9 @@ struct catalog_shape {
     uint64_t n_rows;
     bool is_indirect; /* See score_index_is_indirect(). The row has it as its status. */
     struct {          /* What the walk with this number has found. */
-        uint64_t walk, n, min_us[2], max_us[2];
+        uint64_t walk;
+        struct aggregate_cell *cells; /* Of its group in the bucket. */
+        int64_t bucket_us;
         bool passes;
     } seen;
     size_t n;

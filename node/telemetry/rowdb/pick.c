@@ -175,6 +175,7 @@ static bool pick_passes(struct picker *p, struct catalog_shape *s)
     if (s->seen.walk != p->walk) {
         ASSERT(row_read(slice_of(s->bytes, s->n), &p->shape.item.row) == 0);
         s->seen.walk = p->walk;
+        s->seen.cells = NULL;
         s->seen.passes =
             (p->select->all_teams || slice_eq(p->shape.item.row.team, p->select->team)) &&
             pick_matches(p->terms[0], &p->shape);
@@ -390,34 +391,41 @@ void pick_next(struct picker *p, const struct catalog *c, size_t n, struct pick_
 
 /* --- groups --- */
 
+static bool pick_is_value(const struct measure *m)
+{
+    return m->kind >= MEASURE_SUM && m->kind <= MEASURE_MAX && m->operand.field->how == HOW_VALUE;
+}
+
+/* Returns whether the rows of a shape and a bucket are in one group, and add only their numbers. */
+static bool pick_groups_shapes(const struct statement *s)
+{
+    bool does = true;
+
+    for (const struct operand *o = s->group; o < s->group + s->n_group && does; o++) {
+        does = o->field->type == OPERAND_TEXT;
+    }
+    for (const struct measure *m = s->measures; m < s->measures + s->n_measures && does; m++) {
+        does = m->kind == MEASURE_COUNT || pick_is_value(m) ||
+               ((m->kind == MEASURE_MIN || m->kind == MEASURE_MAX) && pick_is_time(&m->operand));
+    }
+    return does;
+}
+
 bool pick_has_groups(const struct picker *p)
 {
     const struct statement *s = p->select->statement;
     const row_tags tags = catalog_tags(s->kind) | PICK_TIMES;
+    const bool has_values = s->kind == ROW_SCORE && !p->has_saturated && pick_groups_shapes(s);
     bool has = s->has_groups && p->is_exact;
 
     for (const struct operand *o = s->group; o < s->group + s->n_group && has; o++) {
         has = pick_has_operand(o, tags);
     }
     for (const struct measure *m = s->measures; m < s->measures + s->n_measures && has; m++) {
-        has = m->kind == MEASURE_COUNT || pick_has_operand(&m->operand, tags);
+        has = m->kind == MEASURE_COUNT || (has_values && pick_is_value(m)) ||
+              pick_has_operand(&m->operand, tags);
     }
     return has;
-}
-
-/* Returns whether the rows of a shape are in one group, which needs only their tally. */
-static bool pick_groups_shapes(const struct statement *s)
-{
-    bool does = !calendar_has_buckets(&s->calendar);
-
-    for (const struct operand *o = s->group; o < s->group + s->n_group && does; o++) {
-        does = o->field->type == OPERAND_TEXT;
-    }
-    for (const struct measure *m = s->measures; m < s->measures + s->n_measures && does; m++) {
-        does = m->kind == MEASURE_COUNT ||
-               ((m->kind == MEASURE_MIN || m->kind == MEASURE_MAX) && pick_is_time(&m->operand));
-    }
-    return does;
 }
 
 struct pick_sum {
@@ -427,9 +435,9 @@ struct pick_sum {
     struct entity entity;
 };
 
-static void pick_add_entry(struct pick_walk *w, const struct catalog_entry *e)
+/* Adds all of @e but its value, and returns the cells of its group. */
+static struct aggregate_cell *pick_add(struct pick_sum *sum, const struct catalog_entry *e)
 {
-    struct pick_sum *sum = CONTAINER_OF(w, struct pick_sum, walk);
     struct row *r = &sum->entity.item.row;
 
     if (sum->shape != e->shape) {
@@ -438,79 +446,76 @@ static void pick_add_entry(struct pick_walk *w, const struct catalog_entry *e)
     }
     r->at_us = e->at_us;
     r->seen_us = e->seen_us;
-    (void)aggregate_add(&sum->aggregate, &sum->entity);
+    return aggregate_add(&sum->aggregate, &sum->entity);
 }
 
-static void pick_tally(struct pick_walk *w, const struct catalog_entry *e)
+static void pick_add_entry(struct pick_walk *w, const struct catalog_entry *e)
 {
-    const uint64_t us[2] = {e->at_us, e->seen_us};
-    struct catalog_shape *s = e->shape;
+    (void)pick_add(CONTAINER_OF(w, struct pick_sum, walk), e);
+}
 
-    (void)w;
-    for (size_t i = 0; i < ARRAY_LEN(us); i++) {
-        s->seen.min_us[i] = s->seen.n == 0 || us[i] < s->seen.min_us[i] ? us[i] : s->seen.min_us[i];
-        s->seen.max_us[i] = s->seen.n == 0 || us[i] > s->seen.max_us[i] ? us[i] : s->seen.max_us[i];
+/* A shape remembers its group for as long as the bucket stays the same. */
+static void pick_add_numbers(struct pick_walk *w, const struct catalog_entry *e)
+{
+    struct pick_sum *sum = CONTAINER_OF(w, struct pick_sum, walk);
+    const struct statement *s = sum->aggregate.statement;
+    const int64_t bucket_us = aggregate_bucket(&sum->aggregate, e->at_us);
+    struct catalog_shape *shape = e->shape;
+    const bool is_first = shape->seen.cells == NULL || shape->seen.bucket_us != bucket_us;
+
+    if (is_first) {
+        shape->seen.cells = pick_add(sum, e);
+        shape->seen.bucket_us = bucket_us;
     }
-    s->seen.n++;
-}
-
-static void pick_add_shape(struct picker *p, struct aggregate *a, const struct catalog_shape *shape)
-{
-    const struct statement *s = a->statement;
-    struct aggregate_cell *cells;
-
-    ASSERT(row_read(slice_of(shape->bytes, shape->n), &p->shape.item.row) == 0);
-    p->shape.item.row.at_us = shape->seen.min_us[0];
-    p->shape.item.row.seen_us = shape->seen.min_us[1];
-    cells = aggregate_add(a, &p->shape);
-    for (size_t i = 0; i < s->n_measures && cells != NULL; i++) {
+    for (size_t i = 0; i < s->n_measures && shape->seen.cells != NULL; i++) {
         const struct measure *m = &s->measures[i];
-        struct aggregate_part rest = {.n = shape->seen.n - 1};
+        struct aggregate_part one = {.n = !is_first};
 
-        if (m->kind != MEASURE_COUNT) {
-            rest.min = rest.max = shape->seen.max_us[m->operand.field->tag == QUERY_TAG_seen_us];
+        if (pick_is_value(m)) {
+            one = (struct aggregate_part){e->value != CATALOG_NO_VALUE, e->value, e->value, e->value};
+            w->picker->has_saturated |= e->value == INT64_MAX || e->value == CATALOG_NO_VALUE + 1;
+        } else if (m->kind != MEASURE_COUNT) {
+            one.min = one.max = m->operand.field->tag == QUERY_TAG_seen_us ? e->seen_us : e->at_us;
         }
-        aggregate_add_part(cells, i, &rest);
+        aggregate_add_part(shape->seen.cells, i, &one);
     }
 }
 
-static void pick_add_shapes(struct picker *p, const struct catalog *c, struct aggregate *a)
+static void pick_count_shapes(struct pick_sum *sum, const struct catalog *c)
+{
+    const struct strmap_entry *e;
+
+    for (size_t at = 0; (e = strmap_next(&c->shapes, &at)) != NULL;) {
+        struct catalog_shape *shape = e->value;
+        struct aggregate_cell *cells = pick_passes(sum->walk.picker, shape)
+                                           ? pick_add(sum, &(struct catalog_entry){.shape = shape})
+                                           : NULL;
+
+        for (size_t i = 0; i < sum->aggregate.statement->n_measures && cells != NULL; i++) {
+            aggregate_add_part(cells, i, &(struct aggregate_part){.n = shape->n_rows - 1});
+        }
+    }
+}
+
+bool pick_groups(struct picker *p, const struct catalog *c, struct buf *out)
 {
     const struct statement *s = p->select->statement;
-    struct pick_walk w = pick_walk_of(p);
-    bool walks = pick_splits_shapes(p);
-    const struct strmap_entry *e;
+    struct pick_sum sum = {.walk = pick_walk_of(p)};
+    bool walks = !pick_groups_shapes(s) || pick_splits_shapes(p) || calendar_has_buckets(&s->calendar);
 
     for (size_t i = 0; i < s->n_measures; i++) {
         walks = walks || s->measures[i].kind != MEASURE_COUNT;
     }
-    for (size_t i = 0; (e = strmap_next(&c->shapes, &i)) != NULL;) {
-        struct catalog_shape *shape = e->value;
-
-        shape->seen.n = !walks && pick_passes(p, shape) ? shape->n_rows : 0;
-    }
+    aggregate_init(&sum.aggregate, s);
+    sum.walk.each = pick_groups_shapes(s) ? pick_add_numbers : pick_add_entry;
     if (walks) {
-        w.each = pick_tally;
-        pick_walk(&w, c);
-    }
-    for (size_t i = 0; (e = strmap_next(&c->shapes, &i)) != NULL;) {
-        if (((const struct catalog_shape *)e->value)->seen.n > 0) {
-            pick_add_shape(p, a, e->value);
-        }
-    }
-}
-
-void pick_groups(struct picker *p, const struct catalog *c, struct buf *out)
-{
-    struct pick_sum sum = {.walk = pick_walk_of(p)};
-
-    aggregate_init(&sum.aggregate, p->select->statement);
-    if (pick_groups_shapes(p->select->statement)) {
-        pick_add_shapes(p, c, &sum.aggregate);
-    } else {
-        sum.walk.each = pick_add_entry;
         pick_walk(&sum.walk, c);
+    } else {
+        pick_count_shapes(&sum, c);
     }
-    aggregate_write(&sum.aggregate, out);
+    if (!p->has_saturated) {
+        aggregate_write(&sum.aggregate, out);
+    }
     aggregate_deinit(&sum.aggregate);
+    return !p->has_saturated;
 }

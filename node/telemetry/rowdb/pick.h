@@ -27,6 +27,7 @@ struct picker {
     int64_t min_value, max_value;
     struct keyset hashes[2]; /* As in an entry. An empty one admits all. */
     bool tests_entries;      /* By their times, values or hashes. */
+    bool has_saturated;
     bool by_arrival[2], descends[2];
     size_t n_sort;
     uint64_t walk;
@@ -49,6 +50,7 @@ uint64_t pick_skip(struct picker *p, const struct catalog *c, uint64_t n, struct
 void pick_next(struct picker *p, const struct catalog *c, size_t n, struct pick_rank *floor,
                struct buf *out);
 bool pick_has_groups(const struct picker *p); /* Whether the entries decide the groups. */
-void pick_groups(struct picker *p, const struct catalog *c, struct buf *out);
+/* Returns false if a value is too large for its entry. pick_has_groups() is then false. */
+bool pick_groups(struct picker *p, const struct catalog *c, struct buf *out);
 
 #endif /* NODE_TELEMETRY_ROWDB_PICK_H_ */

@@ -344,7 +344,9 @@ static int select_run(struct rowdb *db, struct rowdb_select *q, size_t rows, str
         rv = rowdb_read_status(db, rowdb_catalogs_load(db, SELECT_LOAD_FACTOR * rows, err), err);
         if (rv == 0 && pick_has_groups(&s->picker) &&
             rowdb_catalog(db, q->statement->kind) != NULL) {
-            pick_groups(&s->picker, rowdb_catalog(db, q->statement->kind), q->out);
+            if (!pick_groups(&s->picker, rowdb_catalog(db, q->statement->kind), q->out)) {
+                return 1;
+            }
             q->form = ROWDB_GROUPS;
             return 0;
         }

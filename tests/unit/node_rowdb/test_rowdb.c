@@ -562,6 +562,7 @@ static void compare_at_random(struct rng *rng)
     }
     json = arena_printf(&arena, "%s,\"group\":[\"name\",\"code\"],\"measures\":[%s]}", json,
                         ANY_OF(rng, "\"count\"", "\"distinct(received)\"",
+                               "\"avg(value)\",\"count\",\"min(value)\",\"max(value)\"",
                                "\"count\",\"min(start)\",\"max(received)\""));
     assert_string_equal(answer(json, true, NULL), answer(json, false, NULL));
 }
@@ -649,6 +650,33 @@ static void a_statement_reads_only_what_it_returns(void **state)
     buf_deinit(&targets);
 }
 
+static void values_are_summed_without_rows_unless_one_is_too_large(void **state)
+{
+    static const char json[] = "{\"from\":\"scores\",\"group\":\"name\",\"bucket\":\"1m\","
+                               "\"measures\":\"count,sum(value),avg(value),min(value)\"}";
+    struct rng rng;
+
+    (void)state;
+    rng_init_seed(&rng, 1);
+    for (uint64_t i = 1; i <= 300; i++) {
+        add("", arena_u64(&arena, i),
+            (struct row){.name = slice_str(ANY_OF(&rng, "a", "b")),
+                         .code = slice_str(ANY_OF(&rng, "", "x")),
+                         .output = slice_str(ANY_OF(&rng, "-3", "0.25", "true", "good", "9e6")),
+                         .at_us = i * 1000000,
+                         .seen_us = 1});
+    }
+    apply(AUTHORED_PUT, "", 0);
+    for (int has_large = 0; has_large < 2; has_large++) {
+        const char *expected = answer(json, false, NULL);
+
+        assert_string_equal(answer(json, true, NULL), expected);
+        assert_int_equal(n_read > 0, has_large);
+        add("", "large", (struct row){.output = SLICE("1e7"), .at_us = 1, .seen_us = 1});
+        apply(AUTHORED_PUT, "", 0);
+    }
+}
+
 static void only_the_largest_catalog_gives_way_to_the_memory_budget(void **state)
 {
     struct statement s;
@@ -687,6 +715,8 @@ int main(void)
         TEST(a_column_stays_within_its_share_of_the_memory_budget),
         TEST(statements_are_answered_as_from_all_rows),
         TEST(a_statement_reads_only_what_it_returns),
+        TEST(values_are_summed_without_rows_unless_one_is_too_large),
+        TEST(scores_expire_in_bounded_steps),
         TEST(only_the_largest_catalog_gives_way_to_the_memory_budget),
         TEST(scores_expire_in_bounded_steps),
         TEST(reasons_expire_in_bounded_steps_and_revive_no_score),
