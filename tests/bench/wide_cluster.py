@@ -44,6 +44,10 @@ def fill_resources(w: World, n: int) -> None:
     w.file(resources(n))
 
 
+def use_keys(w: World, _: int) -> None:
+    w.crowd(len(w.keys), lambda i: w.complete(key=w.keys[i]))
+
+
 def change(w: World, _: int) -> None:
     w.admin("budgets/t0", budget("t0", "t0", limit=w.rng.randrange(100, 10**6))[2], "PUT")
     w.complete(key=w.keys[0])
@@ -115,6 +119,33 @@ def top_up(w: World, n: int) -> None:
     w.ctl("credit import more.csv")
 
 
+# --- a plan ---
+
+def plan(limit: str) -> Iterator[Resource]:
+    month = {"unit": "usd", "window": {"every": "month"}}
+    yield "budget", "shared", {**month, "pool": True, "limit": 10**6}
+    yield "budget", "teams", {**month, "each": "team", "limit": limit, "rollover": {"max": 100},
+                              "borrow": {"from": "shared", "max": 100}}
+
+
+def fill_plan(w: World, n: int) -> None:
+    """The limit is so low that every team borrows."""
+    w.start()
+    w.fill(item for item in resources(4 * n) if item[0] in ("team", "key"))
+    w.fill(plan("0.000001"))
+    w.file(plan("50"))
+
+
+def grants(w: World, n: int) -> None:
+    for i in range(n):
+        w.admin(f"budgets/teams%2Ft{i}/grant", {"amount": "+5", "reason": w.text(3)})
+
+
+def transfers(w: World, n: int) -> None:
+    for i in range(1, n):
+        w.admin(f"budgets/teams%2Ft{i}/transfer", {"to": f"teams/t{i - 1}", "amount": "1", "reason": w.text(3)})
+
+
 # --- a year ---
 
 def fill_year(w: World, days: int) -> None:
@@ -148,7 +179,7 @@ SCENES = (
     Scene("import", 500, "keys", lambda w, _: w.start(), (
         Row("import litellm", import_litellm, once=True), Row("import litellm again", import_litellm, once=True))),
     Scene("resources", 1600, "resources", fill_resources, (
-        Row("first use of keys", lambda w, _: w.crowd(len(w.keys), lambda i: w.complete(key=w.keys[i])), once=True),
+        Row("first use of keys", use_keys, once=True),
         Row("one change", change, flat=True), command("describe budget t0", flat=True), command("audit"),
         *map(command, ("get budget", "export", "budget status", "limit status", "key list", "coverage", "doctor", "forecast",
                        "usage --by day,team", "statement")),
@@ -161,6 +192,12 @@ SCENES = (
         admin("a page of accounts", "budgets/users/values?limit=50"), command("budget status"),
         Row("credit import", top_up, once=True), command("credit list wallet"), command("credit status", flat=True),
         command("statement --budget wallet -o csv"), Row("start after a kill", partial(restart, kill=True), once=True))),
+    Scene("plan", 100, "teams", fill_plan, (
+        Row("borrowing", use_keys, once=True), Row("grants", grants, once=True), Row("transfers", transfers, once=True),
+        command("budget status"), admin("the pool's status", "budgets/shared/status"),
+        admin("a team's history", "budgets/teams%2Ft0/history", flat=True), command("diff -f cluster.yaml", "diff"),
+        command("apply -f cluster.yaml", "a new limit for all", once=True),
+        Row("a new team", lambda w, _: w.fill([("team", w.word(), {})]), flat=True))),
     Scene("year", 36, "days", fill_year, (
         command("usage --by month,team --since 400d"), command("usage --by day,team,user --since 400d -o csv"),
         command("usage --since 7d", flat=True), command("statement --month {month}", "statement"), command("month list"),

@@ -63,13 +63,11 @@ def fill_archive(w: World, n: int) -> None:
     fill_traces(w, n, f"records: {{clickhouse: 'http://127.0.0.1:{log.read_text().split()[0]}', clickhouse_user: bench, "
                       f"clickhouse_password_file: {w.servers.write('password', 'bench')}}}")
     w.until("ClickHouse has its tables", lambda: w.metrics()["clickhouse_unfinished"] == "0")
-    sent = ""
-    while sent != (sent := w.metrics()["clickhouse_sent_total"]):
-        time.sleep(10)  # Nothing announces the last batch.
+    w.until("all is sent", lambda: int((m := w.metrics())["clickhouse_sent_total"]) >= int(m["records_kept_total"]))
     w.stop()
     shutil.rmtree(w.servers.path("n1-data", "records"))
     w.resume()
-    w.until("ClickHouse has all traces", lambda: w.admin("query?from=traces&total=true&limit=1")["total"] == n // SPANS)
+    w.until("ClickHouse has all traces", lambda: w.admin("query?from=traces&total=true&limit=1")["total"] >= n // SPANS)
 
 
 READS = (
@@ -149,7 +147,7 @@ SCENES = (
         Row("import", partial(import_items, name="again"), once=True))),
     Scene("experiments", 400, "items", fill_experiments, (
         admin("the list", "datasets/d/experiments"),
-        admin("a page of a comparison", "datasets/d/items?limit=50&experiments={ids}"),
+        page("a page of a comparison", "datasets/d/items?limit=50&experiments={ids}&summaries=false", "scores"),
         command("dataset show d {ids}", "a whole comparison", once=True),
         page("Langfuse's list", f"{LANGFUSE}/datasets/d/runs", "sim/echo"),
         page("Phoenix's list", "/v1/datasets/{dataset}/experiments", "sim/echo"),
