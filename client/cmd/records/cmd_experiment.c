@@ -143,13 +143,15 @@ static void experiment_item(struct buf *out, yyjson_val *item, yyjson_val *exper
 
 static int experiment_items(struct cli *cli, const char *dataset, const char *ids)
 {
-    char page[64] = "limit=1000";
+    const char *first = dataset != NULL ? "limit=1000&summaries=false" : "limit=1000";
+    char page[96];
     yyjson_val *item, *root;
     struct buf *out = owned_buf(cli, OUTPUT_BYTES_MAX);
     int rc = CLI_OK;
     size_t i, n;
     const size_t mark = owned_mark(cli);
 
+    (void)snprintf(page, sizeof page, "%s", first);
     for (bool more = true; more;) {
         rc = experiment_call(cli, dataset, ids, page, NULL, &root);
         yyjson_arr_foreach(yyjson_obj_get(root, "items"), i, n, item)
@@ -166,7 +168,7 @@ static int experiment_items(struct cli *cli, const char *dataset, const char *id
         if (!more) {
             experiment_warn(root);
         }
-        (void)snprintf(page, sizeof page, "limit=1000&after=%s", cli_text(root, "next", ""));
+        (void)snprintf(page, sizeof page, "%s&after=%s", first, cli_text(root, "next", ""));
         owned_release(cli, mark);
     }
     return rc;

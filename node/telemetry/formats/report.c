@@ -332,7 +332,14 @@ int report_table(struct jsonw *w, struct row *rows, size_t n, const struct repor
     for (size_t i = 0; i < page->n_ids; i++) {
         report_init(&reports[i], groups_get(&all, page->ids[i]));
         rv = report_is_experiment(&reports[i].all) ? rv : Q_ENOTFOUND;
-        report_summary(w, &reports[i], now_us);
+        if (page->only_names) {
+            jsonw_obj(w);
+            jsonw_kslice(w, "id", reports[i].head.id);
+            jsonw_kslice(w, "name", reports[i].head.name);
+            jsonw_obj_end(w);
+        } else {
+            report_summary(w, &reports[i], now_us);
+        }
     }
     jsonw_arr_end(w);
     n = report_items(rows, n);

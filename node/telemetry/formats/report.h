@@ -26,6 +26,7 @@ struct report_page {
     struct slice ids[REPORT_COLUMNS_MAX]; /* The experiments to compare. */
     size_t n_ids, after, limit;
     size_t n_before, n_behind; /* The items on either side that are not among the rows. */
+    bool only_names;           /* Of the experiments, whose rows may then be only the page's. */
 };
 
 /* Moves the items that are not deleted to the front, oldest first, and returns their count. */

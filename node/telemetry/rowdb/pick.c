@@ -472,7 +472,8 @@ static void pick_add_numbers(struct pick_walk *w, const struct catalog_entry *e)
         struct aggregate_part one = {.n = !is_first};
 
         if (pick_is_value(m)) {
-            one = (struct aggregate_part){e->value != CATALOG_NO_VALUE, e->value, e->value, e->value};
+            one =
+                (struct aggregate_part){e->value != CATALOG_NO_VALUE, e->value, e->value, e->value};
             w->picker->has_saturated |= e->value == INT64_MAX || e->value == CATALOG_NO_VALUE + 1;
         } else if (m->kind != MEASURE_COUNT) {
             one.min = one.max = m->operand.field->tag == QUERY_TAG_seen_us ? e->seen_us : e->at_us;
@@ -501,7 +502,8 @@ bool pick_groups(struct picker *p, const struct catalog *c, struct buf *out)
 {
     const struct statement *s = p->select->statement;
     struct pick_sum sum = {.walk = pick_walk_of(p)};
-    bool walks = !pick_groups_shapes(s) || pick_splits_shapes(p) || calendar_has_buckets(&s->calendar);
+    bool walks =
+        !pick_groups_shapes(s) || pick_splits_shapes(p) || calendar_has_buckets(&s->calendar);
 
     for (size_t i = 0; i < s->n_measures; i++) {
         walks = walks || s->measures[i].kind != MEASURE_COUNT;

@@ -162,6 +162,23 @@ test('quoratectl finds datasets and prompts by the names that SDKs gave them', a
   assert.deepEqual((await experiments(id)).map((e) => e.name), ['faq/answer@1 sim/echo']);
 });
 
+test('without summaries, each page of a comparison has the same runs', async () => {
+  const id = await dataset('paged', ['u', 'v', 'w']), { id: key } = await c.key({ team: 'ours', name: 'pager' });
+  await c.apply({ kind: 'evaluator', name: 'has-v', spec: { type: 'pattern', pattern: 'v' } });
+  await ctl('experiment', 'run', id, '--key', key, '--model', 'sim/echo,sim/lorem', '--evaluator', 'has-v');
+  const own = (await experiments(id)).map((e) => e.id);
+  const { datasetRunId: linked } = await post('dataset-run-items', { runName: 'linked', datasetItemId: 'w', traceId: hex(16) });
+  for (const ids of [own, [own[1]], [linked, own[0]]]) {
+    for (const page of ['limit=2', 'limit=2&after=2', 'after=9', 'id=v']) {
+      const where = `datasets/${id}/items?experiments=${ids}&${page}`, whole = await c.admin('GET', where);
+      assert.ok(whole.items.every((item) => item.runs.at(-1).scores.length === 1));
+      assert.deepEqual(await c.admin('GET', `${where}&summaries=false`),
+        { ...whole, experiments: whole.experiments.map((e) => ({ id: e.id, name: e.name })) });
+    }
+  }
+  await assert.rejects(c.admin('GET', `datasets/${id}/items?experiments=unknown&summaries=false`), /no such experiment/);
+});
+
 test("comments and Phoenix's notes are one list", async () => {
   const id = hex(8);
   await post('comments', { projectId: 'ours', objectType: 'OBSERVATION', objectId: id, content: 'From Langfuse.', authorUserId: 'ada' });

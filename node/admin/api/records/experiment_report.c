@@ -1,28 +1,45 @@
 /* Reports on items and experiments, whoever ran them.
  *
- *   GET datasets/NAME/items        ?limit= &after= &id= &experiments=ID,ID adds their runs
+ *   GET datasets/NAME/items        ?limit= &after= &id= &experiments=ID,ID adds their runs,
+ *                                  and their summaries unless &summaries=false
  *   GET datasets/NAME/experiments  lists them with progress, cost and mean scores
  *   GET experiments/items          ?team= &limit= &after= &experiments=, without a dataset
  *   GET experiments                ?team= lists the experiments without a dataset */
 #include "base/text/split.h"
 #include "node/admin/api/records/experiment_traces.h"
+#include "node/telemetry/model/statement.h"
 #include "node/telemetry/query/paged_query.h"
 #include "node/telemetry/query/row_list.h"
 #include "node/telemetry/store/query.h"
 
 #define SHOW_PAGE_BYTES (16u << 20)
 
+enum show_part { SHOW_EXPERIMENTS, SHOW_RUNS, SHOW_VERDICTS, SHOW_PART_N_ };
+
 struct show { /* In the call's arena. */
     struct letter letter;
     struct trace_query items;
     struct paged_query looks[REPORT_COLUMNS_MAX]; /* For the rows of experiments. */
     size_t n_looks, n_asked;
+    struct show_query { /* Instead, only what the page shows of them. */
+        struct trace_query query;
+        struct show *show;
+    } parts[SHOW_PART_N_];
+    size_t n_parts;
     struct experiment_traces all;
     struct report_page page;
 };
 
+static void show_end_parts(struct show *s)
+{
+    while (s->n_parts > 0) {
+        trace_query_end(&s->parts[--s->n_parts].query);
+    }
+}
+
 static void show_end(struct show *s)
 {
+    show_end_parts(s);
     trace_query_end(&s->items);
     while (s->n_looks > 0) {
         paged_query_end(&s->looks[--s->n_looks]);
@@ -78,6 +95,15 @@ static void show_price_run(const struct call *c, struct row *run)
     }
 }
 
+static void show_add(struct experiment_traces *x, const struct row *r)
+{
+    x->rows[x->n] = *r;
+    if (r->kind == ROW_RUN) {
+        show_price_run(x->call, &x->rows[x->n]);
+    }
+    x->n += r->kind != ROW_ITEM;
+}
+
 static void show_join(struct show *s)
 {
     const struct result *items = &s->items.result;
@@ -87,16 +113,20 @@ static void show_join(struct show *s)
     for (size_t i = 0; i < s->n_looks; i++) {
         n += s->looks[i].n;
     }
+    for (size_t i = 0; i < s->n_parts; i++) {
+        n += s->parts[i].query.result.n_items;
+    }
     x->rows = arena_alloc(&x->call->arena, (n + 1) * sizeof *x->rows);
     for (const struct paged_query *l = s->looks; l < s->looks + s->n_looks; l++) {
         for (size_t i = 0; i < l->n; i++) {
-            x->rows[x->n] = l->rows[i];
-            if (l->rows[i].kind == ROW_RUN) {
-                show_price_run(x->call, &x->rows[x->n]);
-            }
-            x->n += l->rows[i].kind != ROW_ITEM;
+            show_add(x, &l->rows[i]);
         }
         x->incomplete = x->incomplete || l->more;
+    }
+    for (const struct show_query *p = s->parts; p < s->parts + s->n_parts; p++) {
+        for (size_t i = 0; i < p->query.result.n_items; i++) {
+            show_add(x, &p->query.result.items[i].row);
+        }
     }
     x->n = search_unique(x->rows, x->n, &x->call->arena);
     for (size_t i = 0; i < items->n_items; i++) {
@@ -149,6 +179,60 @@ static void show_look(struct show *s)
     buf_deinit(&query);
 }
 
+static void show_find(struct show *s, struct trace_query *q, const struct row_list *l,
+                      void (*done)(struct trace_query *q))
+{
+    struct call *c = s->all.call;
+
+    *q = (struct trace_query){.by = c->api->cfg.finder,
+                              .reply = c->api->mailbox,
+                              .done = done,
+                              .team = s->all.team,
+                              .sees_cost = true, /* show_price_run() decides. */
+                              .client_left = &c->client_left};
+    row_list_begin(q, l);
+}
+
+static void show_find_part(struct show *s, const struct result *parents);
+
+/* Langfuse's experiments have no row of their own, and only all their spans show their runs. */
+static void show_on_part(struct trace_query *q)
+{
+    struct show *s = CONTAINER_OF(q, struct show_query, query)->show;
+    const bool is_first = s->n_parts == SHOW_EXPERIMENTS + 1;
+    const struct result *parents = is_first ? &s->items.result : &q->result;
+
+    if (row_list_trouble(q) != NULL || q->result.next.n > 0 ||
+        (is_first && q->result.n_items < s->page.n_ids)) {
+        show_end_parts(s);
+        show_look(s);
+    } else if (s->n_parts == SHOW_PART_N_ || parents->n_items == 0) {
+        show_join(s);
+    } else {
+        show_find_part(s, parents);
+    }
+}
+
+static void show_find_part(struct show *s, const struct result *parents)
+{
+    static const enum row_kind kinds[] = {ROW_EXPERIMENT, ROW_RUN, ROW_VERDICT};
+    const size_t part = s->n_parts++;
+    struct slice *ids = arena_alloc(&s->all.call->arena, (parents->n_items + 1) * sizeof *ids);
+
+    for (size_t i = 0; i < parents->n_items; i++) {
+        ids[i] = parents->items[i].row.id;
+    }
+    s->parts[part].show = s;
+    show_find(s, &s->parts[part].query,
+              &(struct row_list){.kind = kinds[part],
+                                 .terms = {{"dataset", .value = s->all.dataset},
+                                           {"trace", .values = s->page.ids, .n = s->page.n_ids},
+                                           {"parent", .values = ids, .n = parents->n_items}},
+                                 .sort = "-received",
+                                 .limit = STATEMENT_ITEMS_MAX},
+              show_on_part);
+}
+
 static void show_on_items(struct trace_query *q)
 {
     struct show *s = CONTAINER_OF(q, struct show, items);
@@ -163,7 +247,11 @@ static void show_on_items(struct trace_query *q)
                            ? found->total - s->page.n_before - found->n_items
                            : 0;
     s->page.after = 0;
-    show_look(s);
+    if (s->page.only_names && s->page.n_ids > 0) {
+        show_find_part(s, &(struct result){.n_items = 0});
+    } else {
+        show_look(s);
+    }
 }
 
 static void show_begin(struct letter *l)
@@ -175,20 +263,17 @@ static void show_begin(struct letter *l)
         show_look(s);
         return;
     }
-    s->items = (struct trace_query){.by = c->api->cfg.finder,
-                                    .reply = c->api->mailbox,
-                                    .done = show_on_items,
-                                    .team = s->all.team,
-                                    .client_left = &c->client_left};
-    row_list_begin(&s->items, &(struct row_list){.kind = ROW_ITEM,
-                                                 .terms = {{"dataset", .value = s->all.dataset},
-                                                           {"id", .value = call_param(c, "id")}},
-                                                 .filter = ROW_LIST_KEPT,
-                                                 .sort = "start",
-                                                 .offset = s->page.after,
-                                                 .limit = s->page.limit,
-                                                 .page_bytes = SHOW_PAGE_BYTES,
-                                                 .total = true});
+    show_find(s, &s->items,
+              &(struct row_list){.kind = ROW_ITEM,
+                                 .terms = {{"dataset", .value = s->all.dataset},
+                                           {"id", .value = call_param(c, "id")}},
+                                 .filter = ROW_LIST_KEPT,
+                                 .sort = "start",
+                                 .offset = s->page.after,
+                                 .limit = s->page.limit,
+                                 .page_bytes = SHOW_PAGE_BYTES,
+                                 .total = true},
+              show_on_items);
 }
 
 static bool show_page(struct call *c, struct report_page *page)
@@ -210,6 +295,7 @@ static bool show_page(struct call *c, struct report_page *page)
         return false;
     }
     page->after = at;
+    page->only_names = c->wanted.n > 0 && slice_eq(call_param(c, "summaries"), SLICE("false"));
     return page_limit(c, QUERY_LIMIT, &page->limit);
 }
 

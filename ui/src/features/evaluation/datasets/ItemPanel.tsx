@@ -6,7 +6,7 @@ import { link, setParams } from '../../../lib';
 import { Conversation, Exchange, JsonView, toMessages } from '../../conversation';
 import { RunScores } from './Comparison';
 import { ItemForm } from './ItemForm';
-import { editItem, Experiment, Item, itemPath, Run, titleOf } from './model';
+import { Column, editItem, Item, itemPath, Run, titleOf } from './model';
 
 const close = (): void => setParams({ item: '' });
 
@@ -35,7 +35,7 @@ function RunCard(props: { title: string; team: string; run: Run; baseline?: Run 
 }
 
 /** An item without a dataset exists only in the spans of its runs, and cannot be changed. */
-export function ItemPanel(props: { team: string; dataset?: string; item: Item; experiments: Experiment[] }): JSX.Element {
+export function ItemPanel(props: { team: string; dataset?: string; item: Item; experiments: Column[] }): JSX.Element {
   const { team, dataset: name = '', item } = props;
   // The item as it was when the form opened.
   const [edited, setEdited] = useState<Item>();

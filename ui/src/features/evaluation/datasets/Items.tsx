@@ -79,11 +79,12 @@ export function Pager({ page, first }: { page: ItemPage; first: number }): JSX.E
 export function Items(props: { dataset: Dataset; compared: string[]; every: number }): JSX.Element {
   const { dataset, every } = props;
   const [after, selected] = [useParam('after'), useParam('item')];
-  const params = { limit: PAGE_SIZE, after, experiments: props.compared.join(',') };
+  const runs = { experiments: props.compared.join(','), summaries: 'false' };
+  const params = { limit: PAGE_SIZE, after, ...runs };
   const remote = useApi<ItemPage>(apiPath(['datasets', dataset.name, 'items'], params), { every });
   const listed = remote.data?.items.find(({ id }) => id === selected);
   // An SDK's link may name an item on any page.
-  const own = apiPath(['datasets', dataset.name, 'items'], { id: selected, experiments: params.experiments });
+  const own = apiPath(['datasets', dataset.name, 'items'], { id: selected, ...runs });
   const linked = useApi<ItemPage>(selected && remote.data && !listed ? own : null, { every });
   const item = listed ?? linked.data?.items.find(({ id }) => id === selected);
   return (

@@ -41,14 +41,16 @@ export interface Run {
 export interface ItemContent { input?: unknown; expected?: unknown; metadata?: unknown }
 export interface Item extends ItemContent { id: string; trace: string; runs: (Run | null)[] }
 
+export type Column = Pick<Experiment, 'id' | 'name'>;
+
 export interface ItemPage {
-  experiments: Experiment[];
+  experiments: Column[];
   items: Item[];
   total: number;
   next?: string;
 }
 
-export const titleOf = (experiment: Experiment): string => experiment.name || experiment.id;
+export const titleOf = (experiment: Column): string => experiment.name || experiment.id;
 
 export const itemPath = (dataset: string, id: string): string => apiPath(['datasets', dataset, 'items'], { id });
 
