@@ -23,6 +23,7 @@ static struct {
     struct plan_change first[PLAN_BUDGETS];
     uint64_t accts[PLAN_MEMBERS];
     i128 left[PLAN_MEMBERS];
+    struct account_view pool;
     uint64_t rose_us; /* When a member last had more left than before, or a fault was possible. */
 } plans;
 
@@ -69,6 +70,18 @@ bool plans_draw(const struct fsm *f, struct plan_change *ret)
     return true;
 }
 
+/* INV-P. The bills show a breach only if requests cost nearly their bounds. */
+static void plans_check_pool(const struct fsm *f)
+{
+    const struct account_view was = plans.pool, *is = &plans.pool;
+
+    if (fsm_account_by_budget(f, slice_str(plan_names[PLAN_POOL]), &plans.pool) == 0 &&
+        is->wid == was.wid && account_free(is) < 0 &&
+        is->limit - account_free(is) > was.limit - account_free(&was)) {
+        sim_fail("the pool has lent more than it has");
+    }
+}
+
 void plans_applied(const struct fsm *f, struct slice entry)
 {
     struct account_view v;
@@ -84,6 +97,7 @@ void plans_applied(const struct fsm *f, struct slice entry)
         plan_book_applied(&plans.book, f, &c);
     }
     arena_deinit(&arena);
+    plans_check_pool(f);
     for (int i = 0; i < PLAN_MEMBERS; i++) {
         if (fsm_account_by_budget(f, slice_str(plan_names[i]), &v) == 0) {
             plans.rose_us =
