@@ -81,6 +81,8 @@ static enum decide_next decide_attempt(struct replay_attempt *a, const struct ca
         *ret = decide_deny(a, "invalid_request");
         return DECIDE_SKIP;
     }
+    view_rules_take_teams(&budgets);
+    view_rules_take_teams(&limits);
     *ret = (struct replay_outcome){.provider = provider, .model = to->model};
     decide_scope(a, &budgets, ret);
     replay_aim(a, to);
@@ -176,6 +178,7 @@ static bool decide_near_end(struct replay_attempt *a)
     }
     (void)view_rules_find(a->side->view, a->key, &a->facts, SLICE(""), SLICE(""), KIND_BUDGET,
                           &budgets);
+    view_rules_take_teams(&budgets);
     for (const struct view_rule *it = budgets.v; it < budgets.v + budgets.n; it++) {
         const struct spec_budget *b = &it->of->spec;
 

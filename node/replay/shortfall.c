@@ -72,12 +72,14 @@ void replay_find_shortfalls(struct replay *r)
         for (size_t at = 0; (e = strmap_next(&s->accounts, &at)) != NULL;) {
             struct replay_account *a = e->value;
             const struct spec_window *w = &a->rule.of->spec.window;
+            const struct slice written =
+                a->rule.of->spec.of.n > 0 ? a->rule.of->spec.of : a->rule.of->name;
             struct slice name;
 
             /* Whole days say nothing about a shorter window, and the replay has covered those. */
             if (a->rule.owner != KIND_BUDGET || w->every == WINDOW_HOUR ||
                 (w->every == WINDOW_ROLLING && w->rolling_ms < FORECAST_DAY_MS) ||
-                strmap_get(&r->tightened[KIND_BUDGET], a->rule.of->name) == NULL) {
+                strmap_get(&r->tightened[KIND_BUDGET], written) == NULL) {
                 continue;
             }
             name = replay_account_name(a, &r->batch_arena);

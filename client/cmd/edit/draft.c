@@ -144,6 +144,7 @@ static int draft_check_amount(const struct draft *d, enum kind kind)
 static int draft_add_scoped(struct draft *d, enum kind kind, const char *name, enum draft_verb verb)
 {
     bool has_match = changes_find(&d->changes, kind, "match") != NULL, is_team = false;
+    const struct change *each = changes_find(&d->changes, kind, "each");
     int rc = CLI_OK;
 
     if (name != NULL && verb != DRAFT_CREATE) {
@@ -155,7 +156,7 @@ static int draft_add_scoped(struct draft *d, enum kind kind, const char *name, e
         has_match = true;
         name = NULL;
     }
-    if (!has_match) {
+    if (!has_match && (each == NULL || !slice_eq(each->assign.value, SLICE("team")))) {
         return cli_fail(
             CLI_USAGE,
             "--team, --key, --user or --org is required; for all requests, write 'match={}'");

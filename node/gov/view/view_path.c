@@ -1,8 +1,9 @@
 /* Which budgets an attempt is under.
  *
  * A budget is on the list of the rarest thing that it matches (view_list.c): session, a tag, user,
- * key, team, org, provider, and last a pattern of models or a list of names. What an attempt knows of itself leads to
- * the few lists that can hold budgets of it; each budget on them is then compared as a whole. */
+ * key, team, org, provider, and last a pattern of models or a list of names. What an attempt knows
+ * of itself leads to the few lists that can hold budgets of it; each budget on them is then
+ * compared as a whole. */
 #include "base/check.h"
 #include "node/gov/view/coverage.h"
 #include "node/gov/view/models/view_identity.h"
@@ -548,6 +549,18 @@ struct slice view_each_value(const struct view_budget *b, const struct view_sear
     return SLICE("");
 }
 
+static const struct view_budget *view_child_of_team(const struct view_path *found,
+                                                    const struct view_budget *parent)
+{
+    for (size_t i = 0; i < found->n && match_is_each_team(parent->spec.each); i++) {
+        if (slice_eq(found->budgets[i]->spec.of, parent->name) &&
+            found->budgets[i]->revision >= parent->revision) {
+            return found->budgets[i];
+        }
+    }
+    return NULL;
+}
+
 bool view_rules_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
                      struct slice provider, struct slice model, enum kind kind,
                      struct view_rules *ret)
@@ -569,7 +582,8 @@ bool view_rules_find(const struct view *v, const struct view_key *k, const struc
         const struct view_limit *l = (const void *)found.budgets[i];
 
         if (kind == KIND_LIMIT && l->pub.spec.of.n == 0) {
-            ret->v[ret->n++] = (struct view_rule){&l->pub, l->owner, SLICE(""), l->permits, l->n};
+            ret->v[ret->n++] =
+                (struct view_rule){&l->pub, l->owner, SLICE(""), l->permits, l->n, NULL};
         } else if (found.budgets[i]->spec.of.n == 0) {
             ret->v[ret->n++] = (struct view_rule){found.budgets[i], kind, .value = SLICE("")};
         }
@@ -578,7 +592,9 @@ bool view_rules_find(const struct view *v, const struct view_key *k, const struc
         const struct slice value = view_each_value(s.eaches[i], &s);
 
         if (value.n > 0) {
-            ret->v[ret->n++] = (struct view_rule){s.eaches[i], kind, .value = value};
+            ret->v[ret->n++] =
+                (struct view_rule){s.eaches[i], kind, .value = value,
+                                   .of_team = view_child_of_team(&found, s.eaches[i])};
         }
     }
     return !s.full;

@@ -8,6 +8,19 @@
 
 /* --- what applies to a caller --- */
 
+void view_rules_take_teams(struct view_rules *rules)
+{
+    for (struct view_rule *r = rules->v; r < rules->v + rules->n; r++) {
+        const struct view_limit *l = (const void *)r->of_team;
+
+        if (r->of_team != NULL && r->owner == KIND_LIMIT) {
+            *r = (struct view_rule){&l->pub, KIND_LIMIT, SLICE(""), l->permits, l->n, NULL};
+        } else if (r->of_team != NULL) {
+            *r = (struct view_rule){r->of_team, KIND_BUDGET, .value = SLICE("")};
+        }
+    }
+}
+
 bool view_rules_each(const struct view *v, const struct view_key *k, const struct view_facts *f,
                      enum kind kind, void (*each)(void *arg, enum kind kind, struct slice name),
                      void *arg)

@@ -11,6 +11,7 @@ struct view_rule {
     struct slice value; /* Of `each`, or "". */
     struct permit *const *permits; /* Of a limit without `each`. */
     size_t n_permits;
+    const struct view_budget *of_team; /* With `each: team`: the team's own, or NULL. */
 };
 struct view_rules {
     struct view_rule v[PATH_BUDGETS_MAX + VIEW_EACH_MAX];
@@ -21,6 +22,9 @@ struct view_rules {
 bool view_rules_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
                      struct slice provider, struct slice model, enum kind kind,
                      struct view_rules *ret);
+
+/* Replaces each rule with `each: team` by the team's own, which has its exception. */
+void view_rules_take_teams(struct view_rules *rules);
 
 /* Calls @each with the name of every budget or limit of such requests, whatever their model, and of
  * those that name their user in another team. Returns false if there are more. */

@@ -5,8 +5,7 @@
 bool fsm_each_scope_is_teams(struct slice spec)
 {
     yyjson_doc *doc = NULL;
-    const bool is = slice_search(spec, SLICE("\"each\"")) < spec.n &&
-                    json_parse_raw_numbers(spec, &doc, NULL) == 0 &&
+    const bool is = json_parse_raw_numbers(spec, &doc, NULL) == 0 &&
                     yyjson_equals_str(yyjson_obj_get(yyjson_doc_get_root(doc), "each"), "team");
 
     yyjson_doc_free(doc);

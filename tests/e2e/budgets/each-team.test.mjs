@@ -30,10 +30,10 @@ async function served(secret, model, most = 9) {
   return most;
 }
 
-async function run(command, text) {
+async function run(command, text, ...flags) {
   const file = path.join(c.dir, 'plan.yaml');
   fs.writeFileSync(file, text);
-  const r = await c.ctl(command, '-f', file);
+  const r = await c.ctl(command, '-f', file, ...flags);
   return { ...r, lines: r.err.replaceAll(`${c.dir}/`, '').trim().split('\n') };
 }
 
@@ -159,6 +159,25 @@ test('diff says when a limit exceeds the one above it, whichever of the two chan
   assert.deepEqual(exceeding(await run('diff', department(20000) + below)), ['per-team/ads 25000 20000 dept', 'people 3000 2000 per-team/legal']);
   await run('apply', department(30000) + below);
   assert.deepEqual(exceeding(await run('diff', department(21000))), ['per-team/ads 25000 21000 dept']);
+});
+
+test("a replay judges each team by its exception", async () => {
+  await c.apply(team('large'), team('small'));
+  for (const name of ['large', 'small']) assert.equal(await served(await keyOf(name), undefined, 4), 4);
+  await c.until('all are recorded', async () => (await c.admin('POST', 'query', { from: 'requests', filter: 'team=(large,small)' })).items.length === 8);
+  const match = { team: ['large', 'small'] };
+  for (const rule of [budget('tried', { match, each: 'team', limit: 1, window: { every: 'rolling 24h' }, exceptions: { large: { limit: 99 } } }),
+    { kind: 'limit', name: 'tried', spec: { match, each: 'team', requests_per_day: 1, exceptions: { large: { requests_per_day: 9999 } } } }]) {
+    const { out } = await run('diff', JSON.stringify(rule), '--replay', '1h');
+    assert.match(out, /tried\/small +would have refused (about )?3 /);
+    assert.doesNotMatch(out, /tried\/large/);
+  }
+});
+
+test('the CLI needs no scope beside --each team', async () => {
+  const r = await c.ctl('budget', 'create', 'everyone', '--each', 'team', '--budget', '5usd/week');
+  assert.equal(r.code, 0, r.err);
+  assert.equal((await status('everyone/large')).limit, '5');
 });
 
 test('the stored sample of these rules', async () => {

@@ -40,8 +40,8 @@ enum key_verdict view_personal_source(const struct view *v, const struct view_ke
                                       int64_t now_ms, const struct view_key **ret);
 
 /* Returns whether @user, who holds @k, may see the amounts of a budget that applies to them. A
- * wider budget (an org, several teams, a model, a user named only in a header) reveals what others spend, so it
- * needs `see_amounts`. */
+ * wider budget (an org, several teams, a model, a user named only in a header) reveals what others
+ * spend, so it needs `see_amounts`. */
 static inline bool view_personal_sees(const struct view *v, const struct view_key *k,
                                       struct slice user, const struct spec_budget *b)
 {
