@@ -193,15 +193,16 @@ void fsm_child_hand_over(struct fsm *f, struct slice budget,
     }
 }
 
-/* A value whose user spends only through child keys is idle, and would not follow its budget. */
+/* A value whose user spends only through child keys is idle, and would not follow its budget. A
+ * team's is never idle, and may be an exception to @b. */
 void fsm_child_review_values(struct fsm *f, struct slice name, const struct spec_budget *b)
 {
     const struct slice prefix = slice_str(arena_printf(&f->arena, "%.*s/", SLICE_FMT(name)));
     struct ledger_account a;
 
-    for (struct slice value = prefix; f->s.level >= LEVEL_ONE_BEHAVIOR && !b->prepaid &&
-                                      child_tree_payer_next(fsm_children(f), &value) &&
-                                      slice_starts(value, prefix);) {
+    for (struct slice value = prefix;
+         f->s.level >= LEVEL_ONE_BEHAVIOR && !b->prepaid && !match_is_each_team(b->each) &&
+         child_tree_payer_next(fsm_children(f), &value) && slice_starts(value, prefix);) {
         value = arena_slice(&f->arena, value);
         if (ledger_account(f, ledger_budget_account(f, value), &a) && !a.prepaid) {
             ledger_budget_set(f, value, b);

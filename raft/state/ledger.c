@@ -21,13 +21,25 @@
 
 /* --- windows --- */
 
+void ledger_history_drop_oldest(struct fsm *f, struct ledger_account *a)
+{
+    const struct table_rec *oldest;
+    uint32_t wid;
+
+    record_key_u64(fsm_key(f), a->id);
+    oldest = table_next(&f->tables[FSM_T_HISTORY], buf_slice(&f->key), true);
+    ASSERT(oldest != NULL);
+    wid = ((const struct ledger_window *)table_head(oldest))->wid;
+    buf_add_slice(fsm_key(f), table_key(oldest));
+    (void)table_remove(&f->tables[FSM_T_HISTORY], buf_slice(&f->key));
+    ledger_pool_forget(f, a->id, wid, wid);
+    a->n_history--;
+}
+
 /* A window without held and presumed credit: remembered shortly, its settled leases dropped. */
 static void ledger_close_window(struct fsm *f, struct ledger_account *a,
                                 const struct ledger_window *w)
 {
-    const struct table_rec *oldest;
-    struct buf *k;
-
     ASSERT(w->held == 0 && w->presumed == 0);
     for (struct ledger_lease l = {0}; ledger_lease_next(f, a->id, w->wid, &l);) {
         ASSERT(ledger_out(&l) == 0);
@@ -35,17 +47,7 @@ static void ledger_close_window(struct fsm *f, struct ledger_account *a,
     }
     ledger_history_put(f, a->id, w);
     if (++a->n_history > LEDGER_HISTORY_MAX) {
-        k = fsm_key(f);
-        record_key_u64(k, a->id);
-        oldest = table_next(&f->tables[FSM_T_HISTORY], buf_slice(k), true);
-        ASSERT(oldest != NULL);
-        const uint32_t wid = ((const struct ledger_window *)table_head(oldest))->wid;
-
-        buf_clear(k);
-        buf_add_slice(k, table_key(oldest));
-        (void)table_remove(&f->tables[FSM_T_HISTORY], buf_slice(k));
-        ledger_pool_forget(f, a->id, wid, wid);
-        a->n_history--;
+        ledger_history_drop_oldest(f, a);
     }
 }
 
@@ -305,8 +307,15 @@ static void ledger_forward_late(struct fsm *f, struct ledger_at *at)
 {
     if (at->w.end_ms > f->s.now_ms && at->w.posted > 0 && fsm_rewound_ms(f) > 0 &&
         at->a.every != WINDOW_ROLLING) {
+        const struct pool_payment payment = ledger_pool_follow(f, at);
+
         ledger_carry_over(f, &at->a, &at->w);
         ledger_put_and_find(f, at);
+        if (payment.pool != 0) { /* Otherwise what has moved would look like a refund. */
+            ledger_window_put(f, at->a.id, &at->w);
+            ledger_pool_pay(f, payment);
+            (void)ledger_account_find(f, at->a.id, &at->a, &at->place);
+        }
     }
 }
 
@@ -704,6 +713,12 @@ static bool ledger_keeps_override(const struct fsm *f, const struct ledger_accou
            fsm_budget_rests(f, a->budget);
 }
 
+/* Whether others can still spend money of @a, which a budget of that name must not have again. */
+static bool ledger_backs_others(const struct fsm *f, const struct ledger_account *a)
+{
+    return (a->plan.cuts > 0 && a->plan.next_ms > f->s.now_ms) || ledger_pool_lent(f, a->id) > 0;
+}
+
 /* Whether it is too late for a node to prove what it spent of @w. */
 static bool ledger_is_final(const struct fsm *f, const struct ledger_window *w)
 {
@@ -739,7 +754,7 @@ static void ledger_sweep_account(struct fsm *f, uint64_t acct)
         (void)ledger_open(f, acct, a.cur.wid, &at); /* Its spending belongs to the first window. */
         return;
     }
-    if (a.live || ledger_plan_sweep(f, &a) ||
+    if (a.live || ledger_plan_sweep(f, &a) || ledger_backs_others(f, &a) ||
         (a.cur.end_ms > f->s.now_ms && ledger_keeps_override(f, &a)) || ledger_has_skipped(f, &a)) {
         return;
     }

@@ -217,6 +217,8 @@ uint64_t ledger_budget_account(const struct fsm *f, struct slice name); /* 0: no
 void ledger_name(struct fsm *f, struct slice name, uint64_t id);
 /* Freezes the account @id under another @name. */
 void ledger_account_rename(struct fsm *f, uint64_t id, struct slice name);
+/* Forgets the oldest closed window of @a, which the caller stores. */
+void ledger_history_drop_oldest(struct fsm *f, struct ledger_account *a);
 /* Removes an account that has no earlier windows, with its leases. */
 void ledger_forget(struct fsm *f, const struct ledger_account *a);
 /* What may be granted of the present window @w of @a. A child key's ancestors limit it too. */

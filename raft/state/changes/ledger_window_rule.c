@@ -8,6 +8,7 @@
 
 #include "raft/state/child/child.h"
 #include "raft/state/ledger_loss.h"
+#include "raft/state/plan/ledger_plan.h"
 #include "raft/state/sums.h"
 
 static bool rule_parent(const struct fsm *f, const struct ledger_account *a, struct resource *ret)
@@ -204,6 +205,9 @@ void ledger_window_rule_set(struct fsm *f, struct ledger_account *a, const struc
     may_leave = (rule_length_ms(a) < rule_length_ms(&was) || was.dates.awaits_calendar) &&
                 (was.every != WINDOW_ROLLING || a->every != WINDOW_ROLLING);
     rule_recount(f, a, at_ms, may_leave ? 0 : a->cur.posted);
+    /* Without its calendar, all of it may be left out. */
+    ledger_plan_shorten(f, a, &was.cur,
+                        was.cur.posted - (a->dates.awaits_calendar ? 0 : a->cur.posted));
 }
 
 static int64_t rule_next_end_ms(const struct fsm *f, const struct ledger_account *a)

@@ -95,18 +95,6 @@ static void book_post(struct fsm *f, struct ledger_at *at, const struct book_cha
               f->s.now_ms);
 }
 
-static void book_forget_oldest(struct fsm *f, struct ledger_account *a)
-{
-    const struct table_rec *oldest;
-
-    record_key_u64(fsm_key(f), a->id);
-    oldest = table_next(&f->tables[FSM_T_HISTORY], buf_slice(&f->key), true);
-    ASSERT(oldest != NULL);
-    buf_add_slice(fsm_key(f), table_key(oldest));
-    (void)table_remove(&f->tables[FSM_T_HISTORY], buf_slice(&f->key));
-    a->n_history--;
-}
-
 /* Of a closed window only a record remains, and none if the account was not used in it. */
 static bool book_closed(struct fsm *f, struct ledger_at *at, const struct book_charge *c,
                         struct ledger_window w)
@@ -131,7 +119,7 @@ static bool book_closed(struct fsm *f, struct ledger_at *at, const struct book_c
     (void)ledger_plan_late(f, &at->a, &at->w);
     ledger_history_put(f, at->a.id, &at->w);
     if (at->a.n_history > LEDGER_HISTORY_MAX) {
-        book_forget_oldest(f, &at->a);
+        ledger_history_drop_oldest(f, &at->a);
     }
     ledger_account_put(f, &at->a);
     return true;

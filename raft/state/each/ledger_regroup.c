@@ -16,6 +16,7 @@
 #include "raft/state/each/each_usage.h"
 #include "raft/state/each/ledger_merge.h"
 #include "raft/state/ledger_loss.h"
+#include "raft/state/pool/ledger_pool.h"
 #include "raft/state/quotas/quota_keys.h"
 #include "raft/state/sums.h"
 
@@ -252,7 +253,9 @@ static struct ledger_bucket regroup_take(struct fsm *f, struct ledger_at *at, i1
                                   .doubt = was.doubt - at->w.doubt};
 }
 
-static void regroup_give(struct fsm *f, uint64_t acct, struct ledger_bucket more)
+/* @from is the account without @more. */
+static void regroup_give(struct fsm *f, const struct ledger_at *from, uint64_t acct,
+                         struct ledger_bucket more)
 {
     struct ledger_at at;
 
@@ -261,6 +264,7 @@ static void regroup_give(struct fsm *f, uint64_t acct, struct ledger_bucket more
         more.acct = acct;
         more.no = ledger_bucket_no(&at.a, f->s.now_ms);
         sums_carry(f, &at.a, more);
+        ledger_pool_move(f, from->a.id, &from->w, &at.a, more.posted);
         ledger_account_put(f, &at.a);
     }
 }
@@ -358,7 +362,7 @@ static void regroup_gather_one(struct regroup_pass *p, struct slice budget)
     const bool is_new = fsm_get(p->f, KIND_BUDGET, budget, &r) && r.revision >= p->revision;
 
     if (!is_new && regroup_look(p, budget, &at, &is_open)) {
-        regroup_give(p->f, p->shared, regroup_take(p->f, &at, regroup_spent(p, &at)));
+        regroup_give(p->f, &at, p->shared, regroup_take(p->f, &at, regroup_spent(p, &at)));
     }
     regroup_mark(p->f, REGROUP_FORMER, budget, is_open);
 }
@@ -377,8 +381,10 @@ static void regroup_gather(struct regroup_pass *p)
     }
 }
 
-/* Raises each value to its usage, by no more than @most. Returns the sum of that. */
-static i128 regroup_raise(struct regroup_pass *p, const struct each_usage *used, i128 most)
+/* Raises each value to its usage, by no more than @most. Returns the sum of that, which the caller
+ * takes from the account of which @shared is a copy. */
+static i128 regroup_raise(struct regroup_pass *p, struct ledger_at shared,
+                          const struct each_usage *used, i128 most)
 {
     struct ledger_at at;
     size_t cursor = 0;
@@ -390,7 +396,8 @@ static i128 regroup_raise(struct regroup_pass *p, const struct each_usage *used,
             const i128 own = i128_max(0, regroup_spent(p, &at) - at.w.doubt);
             const i128 more = i128_min(most, i128_max(0, *(const i128 *)e->value - own));
 
-            regroup_give(p->f, at.a.id, (struct ledger_bucket){.posted = more});
+            shared.w.posted -= i128_min(more, shared.w.posted);
+            regroup_give(p->f, &shared, at.a.id, (struct ledger_bucket){.posted = more});
             sum += more;
         }
     }
@@ -414,7 +421,7 @@ static void regroup_spread(struct regroup_pass *p)
     rest -= g->of_none;
     if (rest > 0) {
         each_usage_read(p->f, &p->budget, ledger_window_rule_start_ms(p->f, &at.a), rest, &used);
-        moved = i128_min(rest, regroup_raise(p, &used, rest));
+        moved = i128_min(rest, regroup_raise(p, at, &used, rest));
         ledger_open_present(p->f, p->shared, &at);
         (void)regroup_take(p->f, &at, moved);
         rest -= moved;

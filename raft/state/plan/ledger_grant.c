@@ -38,6 +38,25 @@ bool ledger_grants_add(struct ledger_grants *all, const struct ledger_grant *g)
     return true;
 }
 
+static bool grant_spec_of(struct fsm *f, struct slice budget, struct spec *ret)
+{
+    return fsm_spec_of(f, KIND_BUDGET, slice_of(budget.p, slice_find(budget, '/')), ret);
+}
+
+/* A deleted team's account stays for a while, as do those from before a change of `each`. */
+static bool grant_finds(struct fsm *f, struct slice name, struct account_view *ret,
+                        struct fsm_result *result)
+{
+    struct spec s;
+
+    if (fsm_account_by_budget(f, name, ret) != 0 || child_is_account(name) ||
+        !(ret->live || (fsm_budget_rests(f, name) && grant_spec_of(f, name, &s) &&
+                        s.budget.each.n > 0 && !match_is_each_team(s.budget.each)))) {
+        fsm_result_fail(result, Q_ENOTFOUND, "budget %.*s does not exist", SLICE_FMT(name));
+    }
+    return result->status == 0;
+}
+
 /* Adds @g to @ret, the grants of @v, unless that refuses it. */
 static bool grant_admit(const struct fsm *f, const struct account_view *v,
                         const struct ledger_grant *g, struct ledger_grants *ret,
@@ -70,8 +89,7 @@ static bool grant_can_transfer(struct fsm *f, const struct account_view *v, enum
 {
     struct spec s;
 
-    if (v->mode != SPEC_MODE_HARD || v->prepaid ||
-        !fsm_spec_of(f, KIND_BUDGET, slice_of(v->budget.p, slice_find(v->budget, '/')), &s)) {
+    if (v->mode != SPEC_MODE_HARD || v->prepaid || !grant_spec_of(f, v->budget, &s)) {
         return false;
     }
     *ret = budget_counted(&s.budget);
@@ -90,11 +108,11 @@ static bool grant_check_transfer(struct fsm *f, struct ledger_at *at, const stru
     struct account_view other;
 
     given.is_cut = false;
-    if (fsm_account_by_budget(f, cut->name, &other) != 0 || child_is_account(cut->name) ||
-        !(other.live || fsm_budget_rests(f, cut->name))) {
-        fsm_result_fail(ret, Q_ENOTFOUND, "budget %.*s does not exist", SLICE_FMT(cut->name));
-    } else if (other.acct == v->acct || !grant_can_transfer(f, v, &from) ||
-               !grant_can_transfer(f, &other, &to) || from != to) {
+    if (!grant_finds(f, cut->name, &other, ret)) {
+        return false;
+    }
+    if (other.acct == v->acct || !grant_can_transfer(f, v, &from) ||
+        !grant_can_transfer(f, &other, &to) || from != to) {
         fsm_result_fail(ret, Q_EINVAL,
                         "A transfer needs two hard budgets that are not prepaid, and that have the "
                         "same unit and counts.");
@@ -125,9 +143,10 @@ int64_t ledger_grant_apply(struct fsm *f, struct ledger_at *at, const struct cmd
                              .reason = c->adjust.reason};
     struct ledger_grants all;
     struct account_view v;
-    const int rv = fsm_account_by_id(f, at->a.id, &v);
 
-    ASSERT(rv == 0);
+    if (!grant_finds(f, at->a.budget, &v, ret)) {
+        return 0;
+    }
     g.until_ms = c->adjust.until_ms > 0 ? c->adjust.until_ms : budget_step_end_ms(&v, f->s.now_ms);
     g.until_ms = g.until_ms < FSM_TIME_MS_MAX ? g.until_ms : FSM_TIME_MS_MAX;
     if (grant_admit(f, &v, &g, &all, ret) &&

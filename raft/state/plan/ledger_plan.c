@@ -46,7 +46,26 @@ static i128 plan_take(struct ledger_grant *g, i128 most)
     return part;
 }
 
+/* Makes the grants that have begun by @at_ms pay up to @due, and returns what they have paid. */
+static i128 plan_pay(struct ledger_grants *all, int64_t at_ms, i128 due)
+{
+    i128 paid = 0;
+
+    PLAN_EACH (g, all) {
+        paid += !g->is_cut && g->from_ms <= at_ms ? plan_take(g, due - paid) : 0;
+    }
+    return paid;
+}
+
 /* --- within a window --- */
+
+/* A rolling window has no end, so its grants pay when spending or a transfer leaves it. @w and the
+ * cuts of @a are without @gone. */
+static void plan_expire(const struct ledger_account *a, const struct ledger_window *w,
+                        struct ledger_grants *all, int64_t at_ms, i128 gone)
+{
+    (void)plan_pay(all, at_ms, i128_min(gone, w->posted + gone + a->plan.cuts - a->plan.stated));
+}
 
 /* Money that was transferred, or that a spec has cut from a period, must not come back in it. */
 static bool plan_cut_stays(const struct ledger_account *a, const struct ledger_grant *g)
@@ -60,7 +79,7 @@ static bool plan_cut_stays(const struct ledger_account *a, const struct ledger_g
 static void plan_sum(struct ledger_account *a, struct ledger_window *w, struct ledger_grants *all,
                      int64_t at_ms)
 {
-    i128 excess, given = 0;
+    i128 excess, given = 0, gone = 0;
 
     a->plan.cuts = 0;
     a->plan.next_ms = 0;
@@ -68,12 +87,16 @@ static void plan_sum(struct ledger_account *a, struct ledger_window *w, struct l
         const int64_t next_ms = g->from_ms > at_ms ? g->from_ms : g->until_ms;
 
         if (plan_is_over(g, at_ms)) {
-            g->lapsed += g->is_cut && !plan_cut_stays(a, g) ? ledger_grant_left(g) : 0;
+            const i128 lapses = g->is_cut && !plan_cut_stays(a, g) ? ledger_grant_left(g) : 0;
+
+            g->lapsed += lapses;
+            gone += g->source == GRANT_TRANSFER ? lapses : 0;
         } else if (a->plan.next_ms == 0 || next_ms < a->plan.next_ms) {
             a->plan.next_ms = next_ms;
         }
         a->plan.cuts += g->is_cut && g->from_ms <= at_ms ? ledger_grant_left(g) : 0;
     }
+    plan_expire(a, w, all, at_ms, gone);
     excess = w->posted + w->presumed + a->plan.cuts - a->plan.stated - w->terms.carry;
     PLAN_EACH (g, all) {
         if (!g->is_cut && plan_is_over(g, at_ms)) {
@@ -85,17 +108,6 @@ static void plan_sum(struct ledger_account *a, struct ledger_window *w, struct l
         given += !g->is_cut && g->from_ms <= at_ms ? ledger_grant_left(g) : 0;
     }
     w->terms.grants = given - a->plan.cuts;
-}
-
-/* A rolling window has no end, so its grants pay when spending leaves it. @w is without @gone. */
-static void plan_expire(const struct fsm *f, const struct ledger_account *a,
-                        const struct ledger_window *w, struct ledger_grants *all, i128 gone)
-{
-    i128 due = i128_min(gone, w->posted + gone + a->plan.cuts - a->plan.stated);
-
-    PLAN_EACH (g, all) {
-        due -= !g->is_cut && g->from_ms <= f->s.now_ms ? plan_take(g, due) : 0;
-    }
 }
 
 void ledger_plan_limit(const struct fsm *f, struct ledger_account *a, struct ledger_window *w)
@@ -140,8 +152,33 @@ void ledger_plan_review(struct fsm *f, struct ledger_account *a, i128 gone)
         ledger_plan_end(a, &all);
         ledger_import_forget_limit(f, a->budget);
     }
-    plan_expire(f, a, &a->cur, &all, gone);
+    plan_expire(a, &a->cur, &all, f->s.now_ms, gone);
     ledger_plan_save(f, a, &a->cur, &all);
+}
+
+/* Returns the limit or override that @w had. */
+static i128 plan_stated_of(const struct ledger_account *a, const struct ledger_window *w)
+{
+    return w->limit > 0 ? w->limit - w->terms.carry - w->terms.grants : a->base;
+}
+
+void ledger_plan_shorten(struct fsm *f, struct ledger_account *a, const struct ledger_window *was,
+                         i128 gone)
+{
+    const i128 beyond = was->posted - plan_stated_of(a, was);
+    struct ledger_terms *t = &a->cur.terms;
+    struct ledger_grants all;
+    i128 paid;
+
+    if (!ledger_has_plan(a) || gone <= 0 || beyond <= 0) {
+        return;
+    }
+    ledger_grants_load(f, a, &all);
+    paid = plan_pay(&all, f->s.now_ms, i128_min(gone, beyond - t->carry));
+    ledger_grants_store(f, a, &all);
+    t->grants -= paid;
+    t->carry -= plan_clamp(i128_min(gone - paid, beyond), t->carry);
+    ledger_plan_limit(f, a, &a->cur);
 }
 
 /* --- at a window's end --- */
@@ -295,6 +332,35 @@ bool ledger_plan_late(struct fsm *f, struct ledger_account *a, struct ledger_win
     return true;
 }
 
+/* The grants that ended with @w are gone. If they took more than they gave, that stays taken,
+ * because another budget may have spent it. */
+void ledger_plan_reopen(struct fsm *f, struct ledger_account *a, struct ledger_window *w)
+{
+    const i128 net = w->passed.has_grants
+                         ? w->passed.covered - w->terms.carry - plan_stated_of(a, w)
+                         : w->terms.grants;
+    const struct ledger_grant cut = {.source = GRANT_TRANSFER,
+                                     .is_cut = true,
+                                     .size = plan_clamp(-net, LEDGER_G_MAX),
+                                     .from_ms = f->s.now_ms,
+                                     .until_ms = f->s.now_ms,
+                                     .name = SLICE(""),
+                                     .who = SLICE(""),
+                                     .reason = SLICE("taken before the time was set back")};
+    struct ledger_grants all;
+
+    w->passed.own = w->passed.unused = 0;
+    w->passed.covered += cut.size;
+    (void)ledger_plan_late(f, a, w);
+    w->passed = (struct ledger_passed){.own = 0};
+    w->terms.grants = i128_max(0, w->terms.grants); /* The time may be set back again. */
+    if (cut.size > 0) {
+        ledger_grants_load(f, a, &all);
+        (void)ledger_grants_add(&all, &cut);
+        ledger_plan_save(f, a, &a->cur, &all);
+    }
+}
+
 void ledger_history_amend(struct fsm *f, uint64_t acct, struct ledger_window *w)
 {
     struct ledger_at at;
@@ -345,7 +411,7 @@ void ledger_plan_peek(const struct fsm *f, struct ledger_account *a, struct ledg
     }
     if (gone > 0) {
         sums_amend(f, &a->cur, gone);
-        plan_expire(f, a, &a->cur, ret, gone);
+        plan_expire(a, &a->cur, ret, f->s.now_ms, gone);
         plan_sum(a, &a->cur, ret, f->s.now_ms);
     }
 }

@@ -56,10 +56,16 @@ void ledger_plan_save(struct fsm *f, struct ledger_account *a, struct ledger_win
 void ledger_override_set(struct fsm *f, struct ledger_at *at, i128 limit, int64_t until_ms);
 /* Begins and ends grants that are due. @gone has just left a rolling window. */
 void ledger_plan_review(struct fsm *f, struct ledger_account *a, i128 gone);
+/* The present window was @was, and has become shorter. What its grants and its carry have paid of
+ * @gone, which it no longer counts, is spent for good. */
+void ledger_plan_shorten(struct fsm *f, struct ledger_account *a, const struct ledger_window *was,
+                         i128 gone);
 /* Settles the present window, which is over, and returns the carry of window @wid. */
 i128 ledger_plan_close(struct fsm *f, struct ledger_account *a, uint32_t wid);
 /* The sums of the ended window @w may have changed. Returns whether @a has changed too. */
 bool ledger_plan_late(struct fsm *f, struct ledger_account *a, struct ledger_window *w);
+/* @w has not ended after all, and the present window has taken over its spending. */
+void ledger_plan_reopen(struct fsm *f, struct ledger_account *a, struct ledger_window *w);
 /* Stores a correction of the closed window @w. It may write to the account. */
 void ledger_history_amend(struct fsm *f, uint64_t acct, struct ledger_window *w);
 /* Gives the copy @a the window and terms that opening it would. */

@@ -36,8 +36,23 @@ static void edit_remove(struct ledger_grants *all, size_t i)
     memmove(&all->of[i], &all->of[i + 1], (all->n - i) * sizeof all->of[0]);
 }
 
+/* Returns what the present window has used of @was, if @s moves it out of that window. */
+static i128 edit_postponed(const struct fsm *f, const struct ledger_at *at,
+                           const struct ledger_grant *was, const struct spec_grant *s)
+{
+    const struct ledger_window *w = &at->w;
+    const i128 beyond =
+        w->posted + w->held + w->presumed + at->a.plan.cuts - at->a.plan.stated - w->terms.carry;
+
+    return !was->is_cut && was->from_ms <= f->s.now_ms && s->from_ms > f->s.now_ms &&
+                   (s->from_ms >= w->end_ms || at->a.every == WINDOW_ROLLING)
+               ? i128_max(0, i128_min(beyond, ledger_grant_left(was)))
+               : 0;
+}
+
 /* Makes @s one of @all. If it was there before, it keeps what it has spent. */
-static void edit_declare(const struct fsm *f, struct ledger_grants *all, const struct spec_grant *s)
+static void edit_declare(const struct fsm *f, const struct ledger_at *at, struct ledger_grants *all,
+                         const struct spec_grant *s)
 {
     const bool is_cut = s->amount < 0;
     struct ledger_grant g = {.source = GRANT_FILE,
@@ -56,7 +71,7 @@ static void edit_declare(const struct fsm *f, struct ledger_grants *all, const s
 
         if (was->source == GRANT_FILE && was->is_cut == is_cut && slice_eq(was->name, s->name)) {
             g.from_ms = was->from_ms < f->s.now_ms ? was->from_ms : f->s.now_ms;
-            g.spent = was->spent;
+            g.spent = was->spent + edit_postponed(f, at, was, s);
             g.lapsed = g.lapsed > 0 ? i128_max(0, g.size - g.spent - ledger_grant_left(was)) : 0;
             g.who = was->size == g.size && was->until_ms == g.until_ms ? was->who : g.who;
             edit_remove(all, i);
@@ -84,7 +99,7 @@ void ledger_plan_declare(struct fsm *f, struct ledger_at *at, const struct spec_
         all.of[i].is_revoked |= all.of[i].source == GRANT_FILE;
     }
     for (size_t i = 0; i < b->n_grants; i++) {
-        edit_declare(f, &all, &b->grants[i]);
+        edit_declare(f, at, &all, &b->grants[i]);
     }
     at->a.plan.rollover = b->rollover;
     at->w.terms.carry = i128_min(at->w.terms.carry, b->rollover);

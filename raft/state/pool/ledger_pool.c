@@ -299,6 +299,36 @@ void ledger_pool_amend(struct fsm *f, uint64_t acct, const struct ledger_window 
     }
 }
 
+void ledger_pool_move(struct fsm *f, uint64_t from, const struct ledger_window *w,
+                      const struct ledger_account *to, i128 amount)
+{
+    const struct pool_loan was = pool_loan_get(f, from, w->wid);
+    const struct pool_loan had = pool_loan_get(f, to->id, to->cur.wid);
+    struct pool_loan is = pool_loan_aged(was, pool_promised(w) + amount);
+    struct pool_loan has = pool_loan_aged(had, i128_max(0, pool_promised(&to->cur) - amount));
+    const i128 part = i128_min(is.posted, amount), repayable = i128_min(is.repayable, part);
+
+    if (was.pool == 0) {
+        return;
+    }
+    is.posted -= part;
+    is.repayable -= repayable;
+    is.promised = pool_promised(w);
+    is.linked += amount - part; /* That much of its own amount is used all the same. */
+    pool_loan_put(f, &was, &is);
+    if (has.pool == 0) {
+        has.pool = is.pool;
+        has.pool_wid = is.pool_wid;
+    }
+    if (has.pool == is.pool && has.pool_wid == is.pool_wid && repayable > 0) {
+        has.since_ms = has.repayable > 0 && has.since_ms < is.since_ms ? has.since_ms : is.since_ms;
+        has.repayable += repayable;
+    }
+    has.posted += part;
+    has.promised = pool_promised(&to->cur);
+    pool_loan_put(f, &had, &has);
+}
+
 void ledger_pool_forget(struct fsm *f, uint64_t acct, uint32_t first, uint32_t last)
 {
     struct pool_loan l;

@@ -35,6 +35,7 @@ bool ledger_pool_holder_next(const struct fsm *f, uint64_t pool, struct pool_hol
 
 /* --- for the ledger --- */
 
+struct ledger_account;
 struct ledger_at;
 struct ledger_window;
 /* Returns ledger_room() plus what may be borrowed now, and lets the window's ceiling hold that. */
@@ -59,6 +60,10 @@ void ledger_pool_pay(struct fsm *f, struct pool_payment p);
 void ledger_pool_catch_up(struct fsm *f, uint64_t acct, uint32_t wid);
 /* Repays the pool for a closed window that has got money back. */
 void ledger_pool_amend(struct fsm *f, uint64_t acct, const struct ledger_window *w);
+/* @amount of spending has just moved from @w, a window of the account @from, to the present one of
+ * @to. What a pool has paid of it goes along, so that it is not borrowed again. */
+void ledger_pool_move(struct fsm *f, uint64_t from, const struct ledger_window *w,
+                      const struct ledger_account *to, i128 amount);
 /* Drops the loans of windows @first to @last. What is still out counts as spent. */
 void ledger_pool_forget(struct fsm *f, uint64_t acct, uint32_t first, uint32_t last);
 

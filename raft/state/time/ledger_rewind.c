@@ -5,6 +5,7 @@
 #include "base/plant.h"
 #include "raft/state/each/ledger_raise.h"
 #include "raft/state/plan/ledger_plan.h"
+#include "raft/state/pool/ledger_pool.h"
 #include "raft/state/sums.h"
 #include "raft/state/time/fsm_time.h"
 
@@ -50,21 +51,20 @@ bool ledger_has_skipped(const struct fsm *f, const struct ledger_account *a)
 void ledger_carry_over(struct fsm *f, struct ledger_account *a, struct ledger_window *w)
 {
     struct ledger_account lost = *a;
+    const i128 amount = w->posted;
 
     sums_carry_over(f, PLANTED(rewind_frees_spending) ? &lost : a, w);
+    ledger_pool_move(f, a->id, w, a, amount);
 }
 
-/* @w has not ended after all, so its grants get back what they have paid, and the earliest such
- * window has the carry that is right. */
+/* The earliest window that has not ended after all has the carry that is right. */
 static void rewind_passed(struct fsm *f, struct ledger_account *a, struct ledger_window *w,
                           struct ledger_window *earliest)
 {
     if (w->wid < earliest->wid) {
         *earliest = *w;
     }
-    w->passed.own = w->passed.unused = 0;
-    (void)ledger_plan_late(f, a, w);
-    w->passed = (struct ledger_passed){.own = 0};
+    ledger_plan_reopen(f, a, w);
 }
 
 static void rewind_closed_windows(struct fsm *f, struct ledger_account *a, bool carries,
