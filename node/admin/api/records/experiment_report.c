@@ -228,7 +228,6 @@ static void show_find_part(struct show *s, const struct result *parents)
                                  .terms = {{"dataset", .value = s->all.dataset},
                                            {"trace", .values = s->page.ids, .n = s->page.n_ids},
                                            {"parent", .values = ids, .n = parents->n_items}},
-                                 .sort = "-received",
                                  .limit = STATEMENT_ITEMS_MAX},
               show_on_part);
 }
