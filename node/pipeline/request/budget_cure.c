@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/http/url.h"
 #include "base/jsonw.h"
+#include "base/levels.h"
 #include "node/gov/lease/each/each.h"
 #include "node/gov/view/people/view_personal.h"
 #include "node/pipeline/request/key_cure.h"
@@ -165,10 +166,12 @@ static struct slice cure_customer(const struct req *r, const struct view_budget 
     return SLICE("");
 }
 
-/* Raises one value of a budget with `each`, or replaces an override that hides the limit. */
+/* Raises the amount of @b to @limit for a while. That takes a grant, since carry and grants would
+ * come on top of an absolute override. No grant lifts a stop, though. */
 static const char *cure_override(const struct req *r, const struct view_budget *b,
                                  const struct gov_refusal *why, i128 limit)
 {
+    const bool grants = why->limit > 0 && view_feature_level(r->view) >= LEVEL_GRANTS;
     char reset[CIVIL_TEXT_BYTES];
     const char *until = "30d";
 
@@ -178,8 +181,9 @@ static const char *cure_override(const struct req *r, const struct view_budget *
         civil_text(why->resets_at_ms, reset);
         until = reset;
     }
-    return arena_printf(r->arena, "quoratectl budget override %s %s --until %s --reason %s",
-                        cure_quote(r->arena, b->name), cure_amount(r, why->unit, limit), until,
+    return arena_printf(r->arena, "quoratectl budget override %s %s%s --until %s --reason %s",
+                        cure_quote(r->arena, b->name), grants ? "+" : "",
+                        cure_amount(r, why->unit, grants ? limit - why->limit : limit), until,
                         r->id);
 }
 

@@ -120,8 +120,9 @@ test('an image without a price', async () => {
   await cured(() => send(node, secret, 'POST', '/v1/images/generations', { model: 'openai/painter', prompt: 'A cat' }), /image_usd=PRICE/);
 });
 
-test('an overspent budget, and one with an override', async () => {
-  for (const [change, cure] of [[['adjust', '-50usd'], /limit=57`/], [['override', '1', '--until', '1h'], /budget override/]]) {
+test('an overspent budget, one with an override, and one with a negative grant', async () => {
+  for (const [change, cure] of [[['adjust', '-50usd'], /limit=57`/], [['override', '1', '--until', '1h'], /budget override/],
+    [['override', '-4.5'], /budget override \S+ \+/]]) {
     const { name, secret } = await setUp({ budgets: [usd(5)] });
     assert.equal((await cluster.ctl('budget', change[0], name, ...change.slice(1), '--reason', 'test')).code, 0);
     await cluster.caughtUp();
