@@ -21,7 +21,7 @@ async function failingProvider(t) {
       ? { choices: [{ index: 0, finish_reason: 'stop', message: { role: 'assistant', content: 'hi' } }], usage: { prompt_tokens: 1, completion_tokens: 1 } }
       : { error: { type: 'server_error', message: `${MESSAGES[status]} (call ${provider.calls.length})` } }));
   })));
-  provider.resource = { kind: 'provider', name: 'main', spec: { dialect: 'openai', base_url: `http://127.0.0.1:${port}/v1`, probe_usd_per_day: 0 } };
+  provider.resource = { kind: 'provider', name: 'main', spec: { dialect: 'openai', base_url: `http://127.0.0.1:${port}/v1` } };
   return provider;
 }
 
@@ -67,6 +67,8 @@ test("yesterday's outage", { timeout: 600_000, skip: browserMissing || (!FAKETIM
     main.status = status;
     if (status !== 200) await send('main/m', status);
     if (minute === 0) await sendUntil('the breaker opens', hasEvent('breaker.opened'));
+    // Only probes still reach it. Of an incident's causes, the most specific one names it.
+    if (minute === 5) await sendUntil('a probe is cut', async () => (await c.admin('GET', 'incidents')).items[0]?.cause === 'cut');
     if (minute === 11) await sendUntil('the breaker closes', hasEvent('breaker.closed'));
     for (let i = 0; i < 20; i++) await send(i % 2 ? 'chat' : 'split');
   }
@@ -88,7 +90,7 @@ test("yesterday's outage", { timeout: 600_000, skip: browserMissing || (!FAKETIM
     await card('Outages').getByText(`${failures.length} attempts failed`).waitFor();
     assert.match(await card('Outages').getByRole('listitem').textContent(), new RegExp(`${from} – ${to}`));
     assert.equal(await p.stat('Attempts').textContent(), main.calls.length.toLocaleString('en'));
-    await card('Past incidents').getByText(/^Errors for m in region local\. Traffic went to .*spare\/m \(\d+ requests?\).* It lasted 1\d(\.\d)?\smin/).first().waitFor();
+    await card('Past incidents').getByText(/^Broken connections for m in region local\. Traffic went to .*spare\/m \(\d+ requests?\).* It lasted 1\d(\.\d)?\smin/).first().waitFor();
     await p.shot('outage-week');
   });
 

@@ -93,6 +93,16 @@ static bool health_probe_has_failed(const struct health_watch *w, const struct v
     return v->fault == VERDICT_FAULT_PROVIDER && !verdict_has(v->outcome, VERDICT_IS_KEY);
 }
 
+/* A probe shares the cause of the clients' calls that fail alike. Before the response's head, its
+ * only time limit is that for connecting. */
+static const char *health_probe_code(const struct whole_fetch *f)
+{
+    return f->error == 0 || f->status >= 400
+               ? "upstream_error"
+               : upstream_failure_code(f->error,
+                                       f->status > 0 ? FETCH_STREAMING : FETCH_CONNECTING);
+}
+
 static void health_probe_on_end(struct whole_fetch *f)
 {
     struct health_probe *p = CONTAINER_OF(f, struct health_probe, request.fetch);
@@ -115,7 +125,7 @@ static void health_probe_on_end(struct whole_fetch *f)
         health_watch_on_probe_strike(w, attempt_health_strike(&v), now_us);
         health_probe_send_second(p);
         outcome.failed = true;
-        outcome.code = "upstream_error";
+        outcome.code = health_probe_code(f);
         outcome.reason = "A health probe failed.";
     } else {
         health_watch_on_probe_unclear(w, now_us);

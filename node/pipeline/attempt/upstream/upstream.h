@@ -185,6 +185,8 @@ void attempt_pass_advice(const struct attempt *a, struct req_error *e);
 void attempt_keep_rate_limit(struct attempt *a);
 /* Sets call->last_error from the claim of an error response. */
 void attempt_class_error(struct attempt *a);
+/* Returns the error code of a transport failure. */
+const char *upstream_failure_code(int status, enum fetch_stage stage);
 /* Sets call->last_error from a transport failure. */
 void attempt_failure_error(struct attempt *a, const struct fetch_failure *why);
 

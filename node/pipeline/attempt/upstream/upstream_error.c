@@ -561,19 +561,29 @@ void attempt_class_error(struct attempt *a)
     }
 }
 
+const char *upstream_failure_code(int status, enum fetch_stage stage)
+{
+    if (status == Q_ETIMEDOUT && stage != FETCH_CONNECTING) {
+        return "upstream_timeout";
+    }
+    if (status == Q_ETLS) {
+        return "upstream_tls";
+    }
+    if (status == Q_EPROTO || status == Q_ETOOBIG || stage == FETCH_STREAMING) {
+        return "upstream_bad_response";
+    }
+    return status == Q_EBUSY ? "overloaded" : "upstream_unreachable";
+}
+
 void attempt_failure_error(struct attempt *a, const struct fetch_failure *why)
 {
-    if (why->status == Q_ETIMEDOUT && why->stage != FETCH_CONNECTING) {
-        attempt_upstream_error(a, 504, "upstream_timeout", "%s", why->why);
-    } else if (why->status == Q_ETLS) {
-        attempt_upstream_error(a, 502, "upstream_tls", "%s", why->why);
-    } else if (why->status == Q_EPROTO || why->status == Q_ETOOBIG ||
-               why->stage == FETCH_STREAMING) {
-        attempt_upstream_error(a, 502, "upstream_bad_response", "%s", why->why);
-    } else if (why->status == Q_EBUSY) {
-        attempt_error(a, 503, "overloaded", "This node cannot reach the provider %.*s now: %s.",
+    const char *code = upstream_failure_code(why->status, why->stage);
+
+    if (strcmp(code, "overloaded") == 0) {
+        attempt_error(a, 503, code, "This node cannot reach the provider %.*s now: %s.",
                       SLICE_FMT(a->candidate.provider->name), why->why);
     } else {
-        attempt_upstream_error(a, 502, "upstream_unreachable", "%s", why->why);
+        attempt_upstream_error(a, strcmp(code, "upstream_timeout") == 0 ? 504 : 502, code, "%s",
+                               why->why);
     }
 }
