@@ -189,8 +189,9 @@ static void parts_show_advice(yyjson_val *report, bool has_undivided)
     }
     if (parts_number(report, "cost_usd", 12) > 0) {
         terminal_printf(
-            "\nThe parts add up to %s USD, for the requests that are still in the log.%s\n",
+            "\nThe parts add up to %s USD, for the requests in the log, which begin at %s.%s\n",
             rounded_usd_text(cli_text(report, "cost_usd", ""), usd),
+            cli_text(report, "first_request_at", "an unknown time"),
             yyjson_arr_size(yyjson_obj_get(report, "advice")) > 1 ? " These savings can overlap:"
                                                                   : "");
     }

@@ -298,6 +298,9 @@ void savings_add(struct savings *s, const struct row *request)
     if (request->kind == ROW_EVENT) {
         return;
     }
+    if (s->first_us == 0 || request->at_us < s->first_us) {
+        s->first_us = request->at_us;
+    }
     parts_read(request, s->prices, &parts);
     savings_add_to(s, &s->total, request, &parts);
     if (s->n_group > 0) {

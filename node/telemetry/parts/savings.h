@@ -58,7 +58,8 @@ struct savings {
     struct strmap groups, sums, uses;
     struct buf turns, key;
     struct arena arena;
-    bool is_full; /* Rows were left out for lack of memory. */
+    uint64_t first_us; /* The start of the earliest request. */
+    bool is_full;      /* Rows were left out for lack of memory. */
 };
 
 void savings_init(struct savings *s, enum part_prices prices);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/jsonw.h"
 #include "node/telemetry/model/output.h"
 #include "node/telemetry/parts/savings.h"
@@ -282,11 +283,16 @@ static void savings_write_turns(struct savings *s, struct jsonw *w)
 void savings_write(struct savings *s, const struct result *of, struct buf *out)
 {
     struct result caveats = *of;
+    char first[CIVIL_TEXT_BYTES];
     struct jsonw w;
 
     savings_judge_sessions(s);
     jsonw_init_obj(&w, out);
     jsonw_kbool(&w, "estimated", true);
+    if (s->first_us > 0) { /* The log may begin later than the period. */
+        civil_text((int64_t)(s->first_us / 1000), first);
+        jsonw_kstr(&w, "first_request_at", first);
+    }
     savings_write_parts(&s->total, &w);
     if (s->n_group > 0) {
         savings_write_groups(s, &w);

@@ -140,6 +140,8 @@ test('lists take a team, which grants no access', async () => {
   assert.deepEqual((await cluster.admin('GET', 'usage?team=y')).rows.map((row) => row.team), ['y']);
   await cluster.until('both are recorded', async () => (await cluster.admin('GET', 'usage/parts')).requests === 2);
   assert.equal((await cluster.admin('GET', 'usage/parts?team=y')).requests, 1);
+  const [earliest] = (await cluster.admin('GET', 'query?from=requests&sort=start&limit=1')).items;
+  assert.equal(Date.parse((await cluster.admin('GET', 'usage/parts')).first_request_at), Math.floor(earliest.at_us / 1e6) * 1000);
   const token = await cluster.developer('x');
   assert.deepEqual(await names('keys?team=y', token), []);
   assert.deepEqual(JSON.parse((await send('GET', 'usage?team=y', undefined, { token })).text).rows, []);
