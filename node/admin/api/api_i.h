@@ -330,7 +330,8 @@ void dependents_describe(struct call *c, struct buf *out);
 void preview_run(struct call *c);
 /* budgets.c */
 struct self_budgets;
-void budgets_write_own(struct call *c, const struct self_budgets *own,
+struct budget_report;
+void budgets_write_own(struct budget_report *r, const struct self_budgets *own,
                        struct jsonw *w); /* Raft loop. */
 /* upgrade.c */
 void cluster_time_write(struct consensus *k, struct jsonw *w);

@@ -307,27 +307,44 @@ static void applies_set_facts(struct applies *a, struct slice id, struct slice u
     a->facts.counted = view_user_counted(a->view, &a->key, &a->facts, bound, user, a->arena);
 }
 
-struct status applies_key_status(const struct status_report *r, struct slice id,
-                                 struct arena *arena)
+/* @person is who has logged in with a group's key, or "". */
+static struct status applies_status_of(struct applies *a, struct slice id, struct slice person,
+                                       int64_t now_ms)
 {
-    struct applies a = {.report = &r->budgets, .view = r->view, .arena = arena};
-    const struct view_key *k = view_key_find(r->view, id);
-    struct slice user = SLICE("");
+    const struct view_key *k = view_key_find(a->view, id);
+    struct slice user = person;
     enum key_verdict verdict;
     struct strmap partial;
 
     if (k == NULL) {
         return (struct status){"unknown", "this node has not loaded the key yet"};
     }
-    verdict = applies_set_key(&a, k, r->now_ms, &user);
+    verdict = applies_set_key(a, k, now_ms, &user);
     if (verdict == KEY_OK) {
-        (void)applies_set_team(&a, a.key.spec.team);
-        applies_set_facts(&a, id, user);
+        (void)applies_set_team(a, a->key.spec.team);
+        applies_set_facts(a, person.n > 0 ? SLICE("") : id, user);
         strmap_init(&partial);
-        applies_find_budgets(&a, &partial);
+        applies_find_budgets(a, &partial);
         strmap_deinit(&partial);
     }
-    return applies_status(&a, verdict);
+    return applies_status(a, verdict);
+}
+
+struct status applies_key_status(const struct status_report *r, struct slice id,
+                                 struct arena *arena)
+{
+    struct applies a = {.report = &r->budgets, .view = r->view, .arena = arena};
+
+    return applies_status_of(&a, id, SLICE(""), r->now_ms);
+}
+
+bool applies_key_is_refusing(void *report, struct slice id, struct slice person)
+{
+    const struct budget_report *r = report;
+    const struct self_world world = self_world_of(r->call);
+    struct applies a = {.report = r, .view = world.view, .arena = world.arena};
+
+    return strcmp(applies_status_of(&a, id, person, world.now_ms).state, "refusing") == 0;
 }
 
 /* Describes the requests that the call asks about. On false, the error response has been sent. */

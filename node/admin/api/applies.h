@@ -51,5 +51,7 @@ bool applies_read(const struct applies *a, enum kind k, struct slice name, struc
  * other budgets of an org only once. */
 void applies_find_budgets(struct applies *a, struct strmap *partial);
 void applies_find(struct applies *a);
+/* A personal_key_refuses_fn, whose argument is a struct budget_report. Thread: Raft loop. */
+bool applies_key_is_refusing(void *report, struct slice id, struct slice person);
 
 #endif /* NODE_ADMIN_API_APPLIES_H_ */

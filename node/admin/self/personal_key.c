@@ -212,7 +212,7 @@ static const char *personal_key_status(const struct self_world *w, const struct 
 }
 
 void personal_keys_write(const struct self_world *w, const struct self_caller *who,
-                         struct jsonw *out)
+                         personal_key_refuses_fn *refuses, void *arg, struct jsonw *out)
 {
     const struct personal_keys *own = personal_keys_find(w, who);
     struct self_keys keys;
@@ -220,11 +220,14 @@ void personal_keys_write(const struct self_world *w, const struct self_caller *w
     self_caller_keys(w, who, &keys);
     jsonw_arr(out);
     for (size_t i = 0; i < keys.n; i++) {
+        const bool is_shared = keys.v[i]->spec.oidc_group.n > 0;
+        const struct slice person = is_shared ? who->user : SLICE("");
+
         jsonw_obj(out);
         jsonw_kslice(out, "id", keys.v[i]->id);
-        jsonw_kstr(out, "type", keys.v[i]->spec.oidc_group.n > 0 ? "group" : "issued");
+        jsonw_kstr(out, "type", is_shared ? "group" : "issued");
         jsonw_kslice(out, "team", keys.v[i]->spec.team);
-        jsonw_kstr(out, "status", "active");
+        jsonw_kstr(out, "status", refuses(arg, keys.v[i]->id, person) ? "refusing" : "active");
         personal_key_write_time(out, "expires_at", keys.v[i]->spec.expires_ms);
         jsonw_obj_end(out);
     }
@@ -233,7 +236,8 @@ void personal_keys_write(const struct self_world *w, const struct self_caller *w
         jsonw_kslice(out, "id", k->name);
         jsonw_kstr(out, "type", "personal");
         jsonw_kslice(out, "team", k->spec.team);
-        jsonw_kstr(out, "status", personal_key_status(w, k));
+        jsonw_kstr(out, "status",
+                   refuses(arg, k->name, SLICE("")) ? "refusing" : personal_key_status(w, k));
         jsonw_kslice(out, "label", k->spec.personal.label);
         personal_key_write_time(out, "expires_at", k->spec.expires_ms);
         jsonw_obj_end(out);

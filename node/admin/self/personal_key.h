@@ -37,9 +37,11 @@ struct personal_key_draft {
 struct slice personal_key_spec(const struct self_world *w, const struct self_caller *who,
                                const struct personal_key_draft *d);
 
+/* Returns whether a budget refuses a key. @person is who uses a group's key, and otherwise "". */
+typedef bool personal_key_refuses_fn(void *arg, struct slice id, struct slice person);
 /* Writes a list of the keys that the caller's requests count against, and their personal keys. */
 void personal_keys_write(const struct self_world *w, const struct self_caller *who,
-                         struct jsonw *out);
+                         personal_key_refuses_fn *refuses, void *arg, struct jsonw *out);
 
 /* Returns whether @person has a personal key under any of their names. */
 bool personal_keys_exist(const struct self_world *w, struct slice person);

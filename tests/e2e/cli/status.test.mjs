@@ -71,6 +71,8 @@ test('a status comes from the server', { timeout: 180000 }, async (t) => {
     for (const name of ['ada', personal.id]) await is('key', name, 'blocked', 'the team is blocked');
     await c.apply(team('b', { blocked: false }), budget('ada', { key: 'ada' }, { limit: 0 }));
     await is('key', 'ada', 'refusing', 'the budget ada is refusing');
+    const self = await (await fetch(`http://127.0.0.1:${c.nodes[0].admin}/admin/v1/self`, { headers: { authorization: `Bearer ${own}` } })).json();
+    assert.deepEqual(self.keys.map(({ status }) => status), ['refusing', 'refusing']);
     await c.admin('POST', 'keys/ada/revoke');
     await is('key', personal.id, 'revoked', 'the key that it acts as is revoked');
     await c.until('it is refused', async () => (await ask(personal.secret)).status === 401);

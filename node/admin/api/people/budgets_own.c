@@ -107,15 +107,11 @@ static void budget_own_json(const struct call *c, struct budget_report *r,
     jsonw_obj_end(w);
 }
 
-void budgets_write_own(struct call *c, const struct self_budgets *own, struct jsonw *w)
+void budgets_write_own(struct budget_report *r, const struct self_budgets *own, struct jsonw *w)
 {
-    struct budget_report r;
-
-    budgets_report_begin(&r, c);
     jsonw_arr(w);
     for (size_t i = 0; i < own->n; i++) {
-        budget_own_json(c, &r, &own->v[i], w);
+        budget_own_json(r->call, r, &own->v[i], w);
     }
     jsonw_arr_end(w);
-    budgets_report_end(&r);
 }

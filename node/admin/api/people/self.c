@@ -6,6 +6,7 @@
 #include "base/http/url.h"
 #include "base/wording/cure.h"
 #include "node/admin/api/api_i.h"
+#include "node/admin/api/applies.h"
 #include "node/admin/api/budgets.h"
 #include "node/admin/self/entitlements.h"
 #include "node/admin/self/personal_key.h"
@@ -161,6 +162,7 @@ static void self_run_get(struct call *c)
     const struct self_world world = self_world_of(c);
     const struct table *requests = fsm_budget_requests(world.fsm);
     char since[CIVIL_TEXT_BYTES];
+    struct budget_report report;
     struct jsonw w;
 
     jsonw_init_obj(&w, &c->out);
@@ -179,10 +181,13 @@ static void self_run_get(struct call *c)
     }
     jsonw_arr_end(&w);
     jsonw_key(&w, "budgets");
+    budgets_report_begin(&report, c);
     budgets_write_own(
-        c, self_budgets_find(&world, self_as_customer(&world, c->self, c->credential.claims)), &w);
+        &report, self_budgets_find(&world, self_as_customer(&world, c->self, c->credential.claims)),
+        &w);
     jsonw_key(&w, "keys");
-    personal_keys_write(&world, c->self, &w);
+    personal_keys_write(&world, c->self, applies_key_is_refusing, &report, &w);
+    budgets_report_end(&report);
     self_write_key_policy(&world, c->self, &w);
     jsonw_karr(&w, "budget_requests");
     for (struct budget_request r = {0}; budget_request_next(requests, fsm_now_ms(world.fsm), &r);) {

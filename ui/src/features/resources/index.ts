@@ -12,4 +12,4 @@ export { testProvider, TestResults } from './gateway/health';
 export type { TestResult } from './gateway/health';
 export type { Model } from './gateway/Models';
 export { UserApplies } from './manage/Applies';
-export { statusColumn } from './Status';
+export { StatusBadge, statusColumn } from './Status';

@@ -1,16 +1,15 @@
 import keyIcon from 'icons/key.svg';
 import plus from 'icons/plus-lg.svg';
 import { apiPath, call } from '../../api';
-import { Badge, Button, Column, Empty, FormField, Notice, openDialog, Table, Time } from '../../design';
+import { Button, Column, Empty, FormField, Notice, openDialog, Table, Time } from '../../design';
 import { duration, plural } from '../../lib';
-import { NewSecret } from '../resources';
+import { NewSecret, StatusBadge } from '../resources';
 import { Snippets } from '../setup';
 import { OwnKey, Self, useOwnModels } from './model';
 import { SelfPage } from './SelfPage';
 
 const DAY = 86_400;
 const TYPES = { personal: 'Personal', issued: 'Issued by an admin', group: 'Single sign-on' };
-const STATUSES = { active: 'Active', expired: 'Expired', revoked: 'Revoked', disabled: 'Disabled', blocked: 'Blocked' };
 
 const nameOf = (key: OwnKey): string => key.label || key.id;
 const lifetimeText = (seconds: number): string =>
@@ -49,7 +48,7 @@ function deleteKey(key: OwnKey): void {
     text: 'Programs that use this key stop working at once.',
     button: 'Delete',
     danger: true,
-    confirmWith: key.status === 'active' ? nameOf(key) : undefined,
+    confirmWith: ['active', 'refusing'].includes(key.status) ? nameOf(key) : undefined,
     done: 'The key was deleted.',
     run: () => call('DELETE', apiPath(['self', 'keys', key.id])),
   });
@@ -59,7 +58,7 @@ const COLUMNS: Column<OwnKey>[] = [
   { id: 'name', title: 'Name', value: nameOf },
   {
     id: 'status', title: 'Status', width: 110, value: (key) => key.status,
-    cell: ({ status }) => <Badge tone={status === 'active' ? 'good' : 'neutral'}>{STATUSES[status]}</Badge>,
+    cell: ({ status }) => <StatusBadge of={{ state: status }} />,
   },
   { id: 'type', title: 'Type', value: (key) => TYPES[key.type] },
   { id: 'team', title: 'Team', value: (key) => key.team },

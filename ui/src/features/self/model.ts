@@ -32,7 +32,7 @@ export interface OwnKey {
   id: string;
   type: 'personal' | 'issued' | 'group';
   team: string;
-  status: 'active' | 'expired' | 'revoked' | 'disabled' | 'blocked';
+  status: 'active' | 'refusing' | 'expired' | 'revoked' | 'disabled' | 'blocked';
   label?: string;
   expires_at?: string;
 }
