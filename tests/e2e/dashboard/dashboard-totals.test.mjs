@@ -187,11 +187,15 @@ test("every screen agrees with the mock's bill", { skip: browserMissing, timeout
     assert.deepEqual(costByUser(await exported(), 'User', 'Cost (USD)'), ofUsers(traced));
     for (const user of ['Müller, Jörg', 'racer', 'ann']) {
       const own = seen.filter((request) => request.user === user);
-      await shows(`users/${encodeURIComponent(user)}?since=1h`, () => ({ Cost: ofUsers(traced)[user], Requests: own.length + (user === 'ann' ? 2 : 0) }));
+      await shows(`users/${encodeURIComponent(user)}?since=1h`, () => ({ Cost: ofUsers(traced)[user], Requests: own.length }));
     }
+    await p.sees('and 2 spans');
     assert.equal(await figureOf(p.tab.getByText('for calls that bypassed the gateway')), traced);
     await p.shot('totals-user');
     await shows('sessions?since=1h&filter=user%3Dracer', () => ({ Cost: billOf('racer'), Turns: 1 }));
+    await p.row('racer').getByRole('link').click();
+    await p.sees('A call of Quorate’s own');
+    assert.deepEqual(await p.tab.getByText(/^Turn \d/).allTextContents(), ['Turn 1']);
     await p.go(`overview?since=1h&filter=${encodeURIComponent('trace=aaaa*')}`);
     await p.tab.getByRole('region', { name: 'Top users' }).getByRole('link', { name: 'ann' }).waitFor();
   });

@@ -41,6 +41,12 @@ export interface GridProps<Row> extends RowOptions<Row> {
   selection?: Selection<Row>;
 }
 
+const NUMBER_IN_TEXT = /( )([-+]?\$?\d\S{0,23})(?!\S)/;
+
+// The ellipsis of a text that is too long hides a number whole, because "1…" would read as another amount.
+const withWholeNumbers = (text: string): ReactNode =>
+  text.split(NUMBER_IN_TEXT).map((part, i) => (i % 3 === 2 ? <span key={i} className="uncut">{part}</span> : part));
+
 function Heading<Row>(props: { column: Column<Row>; width?: number; sort: string; onSort?(sort: string): void }): JSX.Element {
   const { column, width, sort, onSort } = props;
   const name = onSort && sortName(column);
@@ -116,7 +122,8 @@ function BodyRow<Row>(props: RowProps<Row>): JSX.Element {
         const shown = column.cell ? column.cell(row) : value;
         const isEmpty = shown === '' || shown === undefined || shown === null;
         const term = !isEmpty && i > 0 && filterParam && column.filter?.(row);
-        let content = isEmpty ? column.value && <span className="muted">{NONE}</span> : shown;
+        let content: ReactNode = isEmpty ? column.value && <span className="muted">{NONE}</span> : shown;
+        if (i > 0 && !column.cell && typeof content === 'string') content = withWholeNumbers(content);
         if (column.numeric) content = <Precision.Provider value={precisions[i]}>{content}</Precision.Provider>;
         if (term) content = <FilterValue term={term} param={filterParam}>{content}</FilterValue>;
         const common = {

@@ -15,7 +15,7 @@ export interface Column<Row> {
   decimals?: Decimals;
   // Pixels. Text columns without a width share the remaining space.
   width?: number;
-  // What such a text column adds to the width below which the table scrolls. The default is 140.
+  // What such a text column adds to the width below which the table scrolls, and the least for the first. The default is 140.
   minWidth?: number;
   // It grows rather than cut a value. So does any column of numbers, amounts, times or statuses.
   isWhole?: boolean;

@@ -34,7 +34,7 @@ function fitWidths<Row>(columns: Column<Row>[], needed: Record<string, number>, 
   }
   // Texts make room, so that the edge of the table does not cut an amount.
   const tight = columns.map((column, i) => (column.numeric || !column.value ? usual[i] ?? 0
-    : Math.min(usual[i] ?? 0, Math.max(needed[column.id] ?? 0, i === 0 ? TEXT_WIDTH : NARROWEST_TEXT, titleWidth(column)))));
+    : Math.min(usual[i] ?? 0, Math.max(needed[column.id] ?? 0, i === 0 ? column.minWidth ?? TEXT_WIDTH : NARROWEST_TEXT, titleWidth(column)))));
   if (sum(tight) <= room) {
     const share = (room - sum(tight)) / (sum(usual) - sum(tight));
     return { widths: tight.map((width, i) => Math.floor(width + share * ((usual[i] ?? 0) - width))), least: 0 };

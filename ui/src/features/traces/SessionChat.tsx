@@ -15,13 +15,16 @@ import { Row, Totals } from './types';
 // A turn can have 8 MiB of content, and a response at most 64 MiB.
 const TURNS_AT_ONCE = 7;
 
+// A lost race adds to the cost, but is no turn.
+const turnsIn = (traces: Totals[]): number => traces.filter((trace) => trace.traces > 0).length;
+
 interface TurnProps { trace: Totals; number: number; messages: Message[]; isUnpriced: boolean }
 
 function Turn({ trace, number, messages, isUnpriced }: TurnProps): JSX.Element {
   return (
     <li className="stack tight">
       <div className="row small">
-        <strong>Turn {number}</strong>
+        <strong>{trace.traces > 0 ? `Turn ${number}` : 'A call of Quorate’s own'}</strong>
         <a className="truncate" href={link(['traces', trace.id], { team: trace.team })}>{nameOf(trace)}</a>
         {trace.errors > 0 && <ErrorsBadge of={trace} />}
         <ScoreBadges scores={trace.scores} />
@@ -31,7 +34,7 @@ function Turn({ trace, number, messages, isUnpriced }: TurnProps): JSX.Element {
           <Money value={costOf(trace)} isUnpriced={isUnpriced} />
         </span>
       </div>
-      {messages.length > 0 ? <Conversation messages={messages} /> : (
+      {messages.length > 0 ? <Conversation messages={messages} /> : trace.traces > 0 && (
         <p className="exchange-value muted">
           {trace.content_hidden ? 'Your role cannot read recorded content.' : `No input or output was recorded. ${trace.content_dropped ?? ''}`.trim()}
         </p>
@@ -88,13 +91,13 @@ export function SessionChat({ session }: { session: Totals }): JSX.Element {
           <>
             <ol className="turns" aria-label="Turns">
               {items.map((trace, i) => (
-                <Turn key={trace.id} trace={trace} number={i + 1} messages={turns[i] ?? []}
+                <Turn key={trace.id} trace={trace} messages={turns[i] ?? []} number={turnsIn(items.slice(0, i + 1))}
                   isUnpriced={unpriced.some((each) => each.id === trace.id)} />
               ))}
             </ol>
             {next && (
               <Button onClick={pages.loadMore}>
-                Show later ({plural(Math.max(1, session.traces - items.length), 'turn')})
+                Show later ({plural(Math.max(1, session.traces - turnsIn(items)), 'turn')})
               </Button>
             )}
           </>

@@ -2,7 +2,7 @@
 import { useContext } from 'react';
 import { allOf, ANSWERED, Query, useGroups, useTimeline } from '../../api';
 import { Card, Caveats, Money, seriesOf, Stat, Stats, TimeChart } from '../../design';
-import { count, duration, linkHere, NONE, Numeric, percent, Period, setParams, useParam } from '../../lib';
+import { count, duration, linkHere, NONE, Numeric, percent, Period, plural, setParams, useParam } from '../../lib';
 import { OwnCalls, RetentionNotice } from '../usage';
 import { HAS_UNPRICED } from './record';
 import { UnpricedRows } from './unpriced';
@@ -29,6 +29,9 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
   const holdsCalls = query.from === 'requests' || query.from === 'records';
   const unpriced = holdsCalls ? ['sum(unpriced)'] : [];
   const totals = useGroups({ ...query, measures: ['count', 'sum(error)', 'sum(cost)', last, ...unpriced] });
+  // Spans may report a request again, or one call twice, so they do not count as requests.
+  const hasSpans = query.from === 'records' && label === 'Requests';
+  const requests = useGroups(hasSpans ? { ...query, filter: [...query.filter ?? [], 'kind=request'], measures: ['count'] } : null);
   const history = useTimeline(period, { ...query, group: ['error'], limit: 2000 });
   const filter = useParam('filter');
   const calls = useGroups(query.from === 'requests'
@@ -46,6 +49,8 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
   const inTotals = useGroups(isInDoubt ? { ...query, filter: [...query.filter ?? [], hasUnpriced], measures: ['count'] }
     : null);
   const withoutPrice = Number(group?.['sum(unpriced)'] ?? inTotals.data?.groups[0]?.count ?? 0);
+  const nRequests = Number(requests.data?.groups[0]?.count ?? 0);
+  const nSpans = Number(group?.count ?? 0) - nRequests;
   const failed = Number(group?.['sum(error)'] ?? 0);
   const part = (error: boolean, name: string, color: string) => ({
     ...seriesOf(history.data?.groups.filter((each) => each.error === error) ?? [], 'count', name),
@@ -61,7 +66,10 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
       <RetentionNotice period={period} />
       <div className="list-summary">
         <Stats>
-          <Stat label={label} value={show('count', count)} />
+          {hasSpans ? (
+            <Stat label={label} value={requests.data ? count(nRequests) : requests.error && NONE}
+              note={requests.data && nSpans > 0 && `and ${plural(nSpans, 'span')}`} />
+          ) : <Stat label={label} value={show('count', count)} />}
           <Stat label={failedLabel} value={show('sum(error)', count)} tone={failed > 0 ? 'bad' : undefined}
             href={failed > 0 && !wantsErrors(filter) ? linkHere({ filter: allOf(filter, 'error=true') }) : undefined}
             note={failed > 0 && percent(failed / Number(group?.count))} />
@@ -73,7 +81,7 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
           )}
         </Stats>
         <Card>
-          <TimeChart label={holdsTraces ? `${label} by first activity` : label} period={history.period} height={96}
+          <TimeChart label={holdsTraces ? `${label} by first activity` : hasSpans ? 'Requests and spans' : label} period={history.period} height={96}
             series={[part(false, 'No errors', '1'), part(true, failedLabel, 'bad')]}
             loading={!history.data && !history.error}
             onSelect={(range, series) => {

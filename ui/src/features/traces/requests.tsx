@@ -119,6 +119,7 @@ export function RequestPage({ name }: { name: string }): JSX.Element {
     <Page title={name} parent={{ title: 'Requests', href: link(['requests']) }}
       status={row && <StatusBadge row={row} />}
       actions={row && <><TraceButton row={row} /><RecordActions row={row} /></>}>
+      <h2 className="visually-hidden">Request</h2>
       <Loaded of={found}>{() => row && !viewer && <Card className="reading"><RecordDetails row={row} /></Card>}</Loaded>
     </Page>
   );

@@ -42,7 +42,7 @@ const CAPABILITIES: Record<string, string> = {
 const sourceOf = ({ source }: Model): string => (source === 'model' ? 'custom' : source ?? 'no price');
 
 const COLUMNS: Column<Model>[] = [
-  { id: 'name', title: 'Model', width: 280, value: (m) => m.name },
+  { id: 'name', title: 'Model', width: 280, minWidth: 210, value: (m) => m.name },
   { id: 'provider', title: 'Provider', hidden: true, value: (m) => m.name.split('/')[0] },
   {
     id: 'state', title: 'Status', width: 84, value: (m) => (m.retired ? 'retired' : m.requests && 'in use'),

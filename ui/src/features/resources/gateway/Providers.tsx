@@ -40,7 +40,7 @@ function History({ period, provider }: { period: Period; provider: string }): JS
       const points = (read: (row: UsageRow) => number): Series['points'] => rows.map((row) => [bucketOf(row), read(row)]);
       return (
         <>
-          <p className="muted">{provider}: {count(total.errors)} of {plural(total.requests, 'request')} failed</p>
+          <p className="muted">{provider}: {count(total.errors)} of {plural(total.requests, 'call')} failed</p>
           <TimeChart label="Calls" period={buckets} series={[
             { label: 'Succeeded', points: points((row) => row.requests - row.errors) },
             { label: 'Failed', color: 'bad', points: points((row) => row.errors) },
@@ -70,7 +70,7 @@ export function Providers(): JSX.Element {
       { id: 'url', title: 'Base URL', width: 250, value: (p) => p.spec.base_url },
       { id: 'region', title: 'Region', width: 100, value: (p) => p.spec.region },
       { id: 'labels', title: 'Labels', hidden: true, value: (p) => p.spec.labels?.join(', ') },
-      { id: 'requests', title: 'Requests', numeric: true, value: requests, cell: (p) => count(requests(p)) },
+      { id: 'requests', title: 'Calls', numeric: true, value: requests, cell: (p) => count(requests(p)) },
       {
         id: 'failed', title: 'Failed', numeric: true, width: 88, value: failed,
         cell: (p) => <span className={failed(p) ? 'text-bad' : undefined}>{percent(failed(p))}</span>,

@@ -55,10 +55,10 @@ const COLUMNS: Column<Change>[] = [
     id: 'what', title: 'Action', width: 100, value: (c) => c.what,
     cell: (c) => <Badge state tone={TONES[c.what]}>{wordsOf(c.what)}</Badge>,
   },
-  { id: 'name', title: 'Name', width: 190, phone: 'half', value: (c) => c.name },
-  { id: 'kind', title: 'Kind', width: 124, value: (c) => wordsOf(c.kind) },
+  { id: 'name', title: 'Name', width: 150, phone: 'half', value: (c) => c.name },
+  { id: 'kind', title: 'Kind', width: 100, value: (c) => wordsOf(c.kind) },
   { id: 'who', title: 'Actor', width: 124, phone: 'line', isWhole: true, value: (c) => c.who },
-  { id: 'change', title: 'Change', value: describe },
+  { id: 'change', title: 'Change', minWidth: 200, value: describe },
   { id: 'reason', title: 'Reason', width: 110, phone: 'none', value: (c) => c.reason },
   { id: 'no', title: 'No.', numeric: true, width: 70, phone: 'none', value: (c) => c.no },
 ];
