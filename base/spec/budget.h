@@ -515,7 +515,8 @@ static const struct field budget_grant_rows[] = {
     {"from", FIELD_TIME, FIELD_AT(spec_grant, from_ms),
      .doc = "When it begins. By default it begins at once."},
     {"until", FIELD_TIME, FIELD_REQUIRED, FIELD_AT(spec_grant, until_ms),
-     .doc = "When what is left of it lapses. A date means the start of that day in UTC."},
+     .doc = "When what is left of it lapses. A date, here or in `from`, means the start of that "
+            "day in the window's time zone, and is stored as that time."},
     {"reason", FIELD_TEXT, FIELD_AT(spec_grant, reason), 512, .doc = "Why it was granted."},
 };
 static const struct field_table budget_grant_table = {

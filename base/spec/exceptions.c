@@ -40,6 +40,10 @@ static void exceptions_read_one(struct field_reader *r, const struct field_at *a
                        "rollover, borrow or alerts, or a rate limit's rates or queue");
         } else if (yyjson_equals_str(key, "borrow") && yyjson_obj_get(value, "from") != NULL) {
             field_fail(r, &here, "all teams of a budget borrow from one pool; set only max here");
+        } else if (field_is_word("rollover borrow", json_slice(key)) &&
+                   (yyjson_is_false(value) ||
+                    slice_eq(field_text(yyjson_obj_get(value, "max")), SLICE("0")))) {
+            field_fail(r, &here, "to turn it off for this team, write `%s: null`", here.name);
         }
     }
 }

@@ -74,6 +74,18 @@ static void field_cause(const struct field *f, yyjson_val *v, struct buf *out)
     }
 }
 
+static void field_required(const struct field_table *t, struct buf *out)
+{
+    const char *joint = " with ";
+
+    for (const struct field *f = t->rows; f < t->rows + t->n; f++) {
+        if ((f->flags & FIELD_REQUIRED) != 0 && f->unless == NULL) {
+            buf_printf(out, "%s`%s`", joint, f->name);
+            joint = " and ";
+        }
+    }
+}
+
 void field_refuse(struct field_reader *r, const struct field_at *at, const struct field *f,
                   yyjson_val *v)
 {
@@ -90,6 +102,9 @@ void field_refuse(struct field_reader *r, const struct field_at *at, const struc
     if (v != NULL && yyjson_is_null(v) && (f->flags & FIELD_REQUIRED) == 0) {
         buf_add_str(&text, ", or remove the line");
     } else if (v != NULL) {
+        if (r->is_new && f->type == FIELD_OBJECT && f->table != NULL && f->values == NULL) {
+            field_required(f->table, &text);
+        }
         field_cause(f, v, &text);
     }
     field_fail(r, at, "%.*s", SLICE_FMT(buf_slice(&text)));
@@ -276,7 +291,7 @@ void field_read_faults(struct field_reader *r, const struct field_at *at,
                        const struct field_table *t, yyjson_val *obj, void *to,
                        void (*fault)(void *arg, const char *text), void *arg)
 {
-    static const struct field object = {.type = FIELD_OBJECT};
+    const struct field object = {.type = FIELD_OBJECT, .table = t};
     yyjson_obj_iter names = yyjson_obj_iter_with(obj);
     const size_t n_names = yyjson_obj_size(obj);
     bool has_faults = false;

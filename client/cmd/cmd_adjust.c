@@ -149,9 +149,35 @@ int cmd_budget_transfer(struct cli *cli)
     return rc;
 }
 
+/* Counts the grants that --clear can end. */
+static size_t grant_count(struct cli *cli, const char *name)
+{
+    yyjson_val *status = NULL, *grant;
+    size_t i, n, count = 0;
+
+    (void)cli_peek(cli, cli_path(cli, "/admin/v1/budgets/%s/status", name), &status);
+    yyjson_arr_foreach(yyjson_obj_get(status, "grants"), i, n, grant)
+    {
+        count += strcmp(cli_text(grant, "source", ""), "operator") == 0;
+    }
+    return count;
+}
+
+/* Says what --clear has done to a budget that had @n_grants. */
+static const char *override_cleared(struct cli *cli, size_t n_grants)
+{
+    if (n_grants == 0) {
+        return "override cleared";
+    }
+    return grant_count(cli, cli->args.words[0]) == 0
+               ? "grants ended"
+               : "override cleared; its grants stay, and another --clear ends them";
+}
+
 int cmd_budget_override(struct cli *cli)
 {
     bool clear = cli_opt(cli, OPT_CLEAR) != NULL;
+    size_t n_grants;
     struct buf *body = owned_buf(cli, CLI_PATH_BYTES_MAX);
     struct jsonw w;
     int rc;
@@ -161,7 +187,7 @@ int cmd_budget_override(struct cli *cli)
     }
     if (clear ? cli->args.n_words != 1 : cli->args.n_words != 2 || !cli_opt(cli, OPT_UNTIL)) {
         return cli_fail(CLI_USAGE, "expected NAME +AMOUNT for a grant, NAME LIMIT --until TIME to "
-                                   "set an override, or NAME --clear to remove both");
+                                   "set an override, or NAME --clear to end one");
     }
     if (!cli_opt(cli, OPT_REASON)) {
         return cli_fail(CLI_USAGE, "--reason is required; the reason is recorded in the audit log");
@@ -178,10 +204,11 @@ int cmd_budget_override(struct cli *cli)
     jsonw_kstr(&w, "reason", cli_opt(cli, OPT_REASON));
     adjust_key(cli, &w);
     jsonw_obj_end(&w);
+    n_grants = clear ? grant_count(cli, cli->args.words[0]) : 0;
     rc = adjust_send(cli, cli->args.words[0], "override", body);
     if (rc == CLI_OK) {
         terminal_printf("budget %s: %s\n", cli->args.words[0],
-                        clear ? "override cleared" : "overridden");
+                        clear ? override_cleared(cli, n_grants) : "overridden");
         override_explain(cli, clear);
         rc = budget_facts_report(cli, cli->args.words[0], BUDGET_CHANGED);
     }

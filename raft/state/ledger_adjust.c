@@ -304,16 +304,19 @@ static void adjust_spent(struct fsm *f, struct ledger_at *at, const struct cmd *
     }
 }
 
+/* Whoever lifts a stop expects the budget to be as it was, so that leaves the grants. */
 static void adjust_override(struct fsm *f, struct ledger_at *at, const struct cmd *c,
                             struct fsm_result *ret)
 {
+    const bool is_overridden = at->a.ovr_until_ms > f->s.now_ms;
+
     if (c->adjust.until_ms != 0 && c->adjust.until_ms <= f->s.now_ms) {
         fsm_result_fail(ret, Q_EINVAL, "budget %.*s: the time until which is past",
                         SLICE_FMT(c->adjust.budget));
         return;
     }
     ledger_override_set(f, at, c->adjust.amount, c->adjust.until_ms);
-    if (c->adjust.until_ms == 0 && !c->adjust.credit) {
+    if (c->adjust.until_ms == 0 && !c->adjust.credit && !is_overridden) {
         ledger_grant_clear(f, at);
     }
 }

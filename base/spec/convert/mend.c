@@ -699,6 +699,81 @@ static bool mend_match(struct jsonw *w, yyjson_val *obj)
     return true;
 }
 
+bool mend_day_start(struct slice text, struct slice zone, int64_t *ret_ms)
+{
+    char date[sizeof "2026-12-31"], name[TZ_NAME_BYTES_MAX + 1];
+    struct errmsg ignored;
+    struct arena arena;
+    struct tz tz;
+    int64_t ms;
+    bool is_known;
+
+    if (!slice_copy_str(text, date, sizeof date) || civil_parse(date, &ms) != 0 ||
+        !tz_find(zone, name)) {
+        return false;
+    }
+    arena_init(&arena, NULL);
+    is_known = tz_load(slice_str(name), &arena, &tz, &ignored) == 0;
+    if (is_known) {
+        *ret_ms = 1000 * tz_from_local_s(&tz, ms / 1000);
+    }
+    arena_deinit(&arena);
+    return is_known;
+}
+
+/* @terms is a budget or one of its exceptions. */
+static void mend_grants(yyjson_mut_doc *doc, yyjson_mut_val *terms, struct slice zone)
+{
+    static const char *const ends[] = {"from", "until"};
+    char utc[CIVIL_TEXT_BYTES];
+    yyjson_mut_val *grant;
+    size_t i, n;
+    int64_t ms;
+
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(terms, "grants"), i, n, grant)
+    {
+        for (size_t k = 0; k < ARRAY_LEN(ends); k++) {
+            yyjson_mut_val *v = yyjson_mut_obj_get(grant, ends[k]);
+
+            if (yyjson_mut_is_str(v) &&
+                mend_day_start(slice_trim(slice_str(yyjson_mut_get_str(v))), zone, &ms)) {
+                civil_text(ms, utc);
+                (void)yyjson_mut_set_str(v, yyjson_mut_get_str(yyjson_mut_strcpy(doc, utc)));
+            }
+        }
+    }
+}
+
+/* The dates of grants are in the window's time zone. Replicas have no zones in common, so they get
+ * times. */
+static bool mend_budget(struct jsonw *w, yyjson_val *obj)
+{
+    const struct slice zone =
+        slice_trim(json_slice(yyjson_obj_get(yyjson_obj_get(obj, "window"), "tz")));
+    yyjson_mut_val *spec, *team, *exception;
+    yyjson_mut_doc *edited;
+    yyjson_doc *dated;
+    size_t i, n;
+
+    if (zone.n == 0 || slice_ieq(zone, SLICE("utc"))) {
+        return mend_match(w, obj);
+    }
+    edited = yyjson_mut_doc_new(NULL);
+    spec = yyjson_val_mut_copy(edited, obj);
+    mend_grants(edited, spec, zone);
+    yyjson_mut_obj_foreach(yyjson_mut_obj_get(spec, "exceptions"), i, n, team, exception)
+    {
+        mend_grants(edited, exception, zone);
+    }
+    dated = yyjson_mut_val_imut_copy(spec, NULL);
+    if (!mend_match(w, yyjson_doc_get_root(dated))) {
+        mend_copy(w, yyjson_doc_get_root(dated));
+    }
+    yyjson_doc_free(dated);
+    yyjson_mut_doc_free(edited);
+    return true;
+}
+
 /* Writes the members that others stand for. Returns false if @json needs none. */
 static bool mend_complete(enum kind kind, struct slice json, struct buf *out)
 {
@@ -706,7 +781,7 @@ static bool mend_complete(enum kind kind, struct slice json, struct buf *out)
                                              yyjson_val * obj) = {[KIND_PROVIDER] = mend_vendor,
                                                                   [KIND_MODEL] = mend_limits,
                                                                   [KIND_WEBHOOK] = mend_slack,
-                                                                  [KIND_BUDGET] = mend_match,
+                                                                  [KIND_BUDGET] = mend_budget,
                                                                   [KIND_LIMIT] = mend_match};
     yyjson_doc *doc;
     struct jsonw w;

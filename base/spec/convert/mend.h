@@ -16,6 +16,9 @@ void mend_json(const struct field_table *t, struct slice json, struct buf *out);
 /* The same of a resource; what one field stands for is put in its place (`vendor`). */
 void mend_resource(enum kind kind, struct slice json, struct buf *out);
 
+/* Whether @text is a date without a time, and @zone is known. *@ret_ms is when it begins there. */
+bool mend_day_start(struct slice text, struct slice zone, int64_t *ret_ms);
+
 /* Returns the vendor whose host @url names, or NULL. */
 const struct vendor *mend_vendor_at(struct slice url);
 /* Returns the dialect that @v, which may be NULL, speaks at @url. */

@@ -136,7 +136,8 @@ static void facts_list(struct cli *cli, yyjson_val *own, yyjson_val *applies, bo
     }
     if (refusing != NULL) {
         const char *name = cli_text(refusing, "name", "");
-        const char *resets = cli_text(refusing, "resets_at", NULL);
+        const bool is_stopped = strcmp(cli_text(refusing, "override", ""), "0") == 0;
+        const char *resets = cli_text(refusing, is_stopped ? "override_until" : "resets_at", NULL);
         const bool needs_override =
             strchr(name, '/') != NULL || yyjson_obj_get(refusing, "override_until") != NULL;
 

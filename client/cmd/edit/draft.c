@@ -156,7 +156,8 @@ static int draft_add_scoped(struct draft *d, enum kind kind, const char *name, e
         has_match = true;
         name = NULL;
     }
-    if (!has_match && (each == NULL || !slice_eq(each->assign.value, SLICE("team")))) {
+    if (!has_match && changes_find(&d->changes, kind, "pool") == NULL &&
+        (each == NULL || !slice_eq(each->assign.value, SLICE("team")))) {
         return cli_fail(
             CLI_USAGE,
             "--team, --key, --user or --org is required; for all requests, write 'match={}'");

@@ -2,6 +2,7 @@
 
 #include "base/arena.h"
 #include "base/clock.h"
+#include "base/json.h"
 #include "raft/state/each/ledger_raise.h"
 #include "raft/state/ledger_loss.h"
 #include "raft/usage/budget_history.h"
@@ -164,6 +165,69 @@ static void spending_overrides(const struct fsm *f, const struct cmd_resource_op
     }
 }
 
+/* Returns the name of a grant in @is that is over, and that @was lacks; or NULL. */
+static const char *spending_lapsed_grant(yyjson_val *was, yyjson_val *is, int64_t now_ms)
+{
+    yyjson_val *grant, *old;
+    size_t i, n, k, n_old;
+    int64_t until_ms;
+
+    yyjson_arr_foreach(yyjson_obj_get(is, "grants"), i, n, grant)
+    {
+        const char *until = yyjson_get_str(yyjson_obj_get(grant, "until"));
+        yyjson_val *name = yyjson_obj_get(grant, "name");
+        bool is_new = true;
+
+        yyjson_arr_foreach(yyjson_obj_get(was, "grants"), k, n_old, old)
+        {
+            is_new = is_new && !yyjson_equals(yyjson_obj_get(old, "name"), name);
+        }
+        if (is_new && until != NULL && civil_parse(until, &until_ms) == 0 && until_ms <= now_ms) {
+            return yyjson_get_str(name);
+        }
+    }
+    return NULL;
+}
+
+/* A file keeps its grants after they end, but a new one that has ended has a wrong date. */
+static const char *spending_lapsed(const struct fsm *f, const struct cmd_resource_op *op,
+                                   struct arena *a)
+{
+    yyjson_doc *old_doc = NULL, *doc = NULL;
+    yyjson_val *was, *is, *team, *exception;
+    const char *name, *text = NULL;
+    struct resource old;
+    size_t i, n;
+
+    if (op->kind != KIND_BUDGET || op->is_delete ||
+        json_parse_raw_numbers(op->spec, &doc, NULL) != 0) {
+        return NULL;
+    }
+    if (fsm_get(f, KIND_BUDGET, op->name, &old)) {
+        (void)json_parse_raw_numbers(old.spec, &old_doc, NULL);
+    }
+    was = yyjson_doc_get_root(old_doc);
+    is = yyjson_doc_get_root(doc);
+    name = spending_lapsed_grant(was, is, fsm_now_ms(f));
+    yyjson_obj_foreach(yyjson_obj_get(is, "exceptions"), i, n, team, exception)
+    {
+        if (name == NULL) {
+            name = spending_lapsed_grant(
+                yyjson_obj_get(yyjson_obj_get(was, "exceptions"), yyjson_get_str(team)), exception,
+                fsm_now_ms(f));
+        }
+    }
+    if (name != NULL) {
+        text = arena_printf(a,
+                            "budget %.*s: the new grant %s has no effect, because its `until` "
+                            "is in the past",
+                            SLICE_FMT(op->name), name);
+    }
+    yyjson_doc_free(old_doc);
+    yyjson_doc_free(doc);
+    return text;
+}
+
 const char **advice_spending(const struct fsm *before, const struct advice_change *change,
                              struct arena *a)
 {
@@ -185,6 +249,11 @@ const char **advice_spending(const struct fsm *before, const struct advice_chang
     }
     room = SPENDING_VALUES_MAX;
     for (size_t i = 0; i < change->n; i++) {
+        const char *lapsed = spending_lapsed(before, &change->ops[i], a);
+
+        if (lapsed != NULL && n++ < SPENDING_WARNINGS_MAX) {
+            texts[n - 1] = lapsed;
+        }
         spending_overrides(before, &change->ops[i], &room, texts, &n, a);
     }
     if (n > SPENDING_WARNINGS_MAX) {

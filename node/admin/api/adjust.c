@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/limits.h"
+#include "base/spec/convert/mend.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/budgets.h"
 #include "raft/command/reason.h"
@@ -31,7 +32,7 @@ struct adjustment {
     struct timer retry; /* Of a transfer, while the leader recalls leases. */
     unsigned n_retries;
     enum cmd_adjust what;
-    struct slice budget, amount, key, reason, node, to; /* In the call's arena. */
+    struct slice budget, amount, key, reason, node, to, until; /* In the call's arena. */
     int64_t until_ms;
     bool is_for_all; /* It raises all values of a budget with `each`. */
     bool is_settled; /* Nothing was presumed of @node when the command was submitted. */
@@ -80,8 +81,8 @@ bool adjust_amount(struct slice text, enum unit u, bool *ret_credit, i128 *ret)
     if (minus || slice_starts(text, SLICE("+"))) {
         text = slice_of(text.p + 1, text.n - 1);
     }
-    if (slice_ends(text, unit)) {
-        text.n -= unit.n;
+    if (text.n > unit.n && slice_ieq(slice_of(text.p + text.n - unit.n, unit.n), unit)) {
+        text = slice_trim(slice_of(text.p, text.n - unit.n));
     }
     *ret_credit = !minus;
     if (u != UNIT_USD && slice_find(text, '.') < text.n) {
@@ -147,7 +148,8 @@ static void adjust_run(struct call *c)
     if ((a->what == CMD_ADJUST_GRANT || a->what == CMD_ADJUST_TRANSFER) &&
         fsm_level(consensus_fsm(k)) < LEVEL_GRANTS) {
         call_error(c, 409, "conflict",
-                   "Grants and transfers are available once all nodes have been upgraded.");
+                   "Grants and transfers are available once all nodes have been upgraded "
+                   "(after `quoratectl cluster finalize`, if the feature level is held).");
         return;
     }
     if (a->what == CMD_ADJUST_TRANSFER && fsm_account_by_budget(consensus_fsm(k), a->to, &v) != 0) {
@@ -182,9 +184,22 @@ static void adjust_on_retry(struct timer *t)
 static void adjust_start(struct call *c)
 {
     struct adjustment *a = CALL_STATE(c, adjustment);
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct resource b;
+    struct spec s;
 
     a->call = c;
-    a->to = fsm_each_read_name(consensus_fsm(c->api->cfg.consensus), a->to, &c->arena);
+    a->to = fsm_each_read_name(f, a->to, &c->arena);
+    if (a->what == CMD_ADJUST_TRANSFER && slice_eq(a->to, a->budget)) {
+        call_error(c, 400, "invalid_request", "to: expected another budget than %.*s itself.",
+                   SLICE_FMT(a->to));
+        return;
+    }
+    if (a->until.n > 0 &&
+        fsm_get(f, KIND_BUDGET, slice_of(a->budget.p, slice_find(a->budget, '/')), &b) &&
+        spec_parse(KIND_BUDGET, b.name, b.spec, &c->arena, &s, NULL) == 0) {
+        (void)mend_day_start(a->until, s.budget.window.tz, &a->until_ms);
+    }
     timer_init(&a->retry, c->api->cfg.finder->confirmer->loop, adjust_on_retry);
     adjust_run(c);
 }
@@ -194,6 +209,7 @@ static bool adjust_read(struct call *c, struct adjustment *a, const char *amount
 {
     const struct slice until = call_member(c, "until");
 
+    a->until = until;
     a->amount = call_member(c, amount);
     a->key = call_member(c, "key");
     a->reason = call_member(c, "reason");
@@ -254,7 +270,7 @@ void adjust_post(struct call *c)
     adjust_begin(c, CMD_ADJUST_SPENT, "amount");
 }
 
-/* Without `until`, the override and operators' grants end. */
+/* Without `until`, the override ends, or if there is none, operators' grants. */
 void adjust_override(struct call *c)
 {
     adjust_begin(c, CMD_ADJUST_OVERRIDE, "limit");

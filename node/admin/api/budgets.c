@@ -75,20 +75,29 @@ bool budgets_has_each(struct call *c, const struct resource *b, struct spec *ret
 
 void budgets_not_found(struct call *c, struct slice name)
 {
+    const struct slice parent = slice_of(name.p, slice_find(name, '/'));
     struct resource b;
     struct spec spec;
 
-    if (fsm_get(consensus_fsm(c->api->cfg.consensus), KIND_BUDGET, name, &b) &&
-        subtree_shows(c, KIND_BUDGET, name) && budgets_has_each(c, &b, &spec)) {
+    if (!fsm_get(consensus_fsm(c->api->cfg.consensus), KIND_BUDGET, parent, &b) ||
+        !subtree_shows(c, KIND_BUDGET, parent) || !budgets_has_each(c, &b, &spec)) {
+        call_error(c, 404, "not_found",
+                   "Budget %.*s not found. `quoratectl budget status` lists them.",
+                   SLICE_FMT(name));
+    } else if (parent.n < name.n) {
+        call_error(c, 404, "not_found",
+                   "Budget %.*s not found. %.*s has one for each %.*s %s; `quoratectl budget "
+                   "status` lists them.",
+                   SLICE_FMT(name), SLICE_FMT(parent), SLICE_FMT(spec.budget.each),
+                   match_is_each_team(spec.budget.each) ? "that it matches"
+                                                        : "from the first request on");
+    } else {
         call_error(c, 404, "not_found",
                    "Budget %.*s is separate for each %.*s. Name one as %.*s/VALUE; "
                    "`quoratectl budget status` lists those in use, and `budget override "
                    "--all` raises all of them.",
                    SLICE_FMT(name), SLICE_FMT(spec.budget.each), SLICE_FMT(name));
-        return;
     }
-    call_error(c, 404, "not_found", "Budget %.*s not found. `quoratectl get budgets` lists them.",
-               SLICE_FMT(name));
 }
 
 /* The account of a deleted budget lives on for a while, but is not shown. */
@@ -305,7 +314,9 @@ void budgets_write_limit(const struct account_view *a, struct jsonw *w)
         budgets_amount(w, "override", a->stated, a->unit);
         budgets_time(w, "override_until", a->override_until_ms);
     }
-    budget_terms_json(&a->terms, a->unit, w);
+    if (a->stated > 0) { /* A limit of 0 includes nothing. */
+        budget_terms_json(&a->terms, a->unit, w);
+    }
 }
 
 /* As in the audit log, a team reads no authors and reasons, and no other budget's name. */

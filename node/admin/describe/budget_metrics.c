@@ -6,11 +6,12 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/money.h"
+#include "raft/state/each/fsm_each_scope.h"
 
 static const struct {
     const char *name, *help;
 } budget_metrics_gauges[] = {
-    {"limit", "A budget's limit in its unit, including an override."},
+    {"limit", "A budget's limit in its unit, including an override, carry and grants."},
     {"spent", "What has been spent in a budget's current window."},
     {"doubt", "The part of what is spent that providers might have billed beyond the cost."},
     {"presumed", "Leases of unreachable nodes that count as spent."},
@@ -61,15 +62,29 @@ void budget_metrics_print_loss(const struct credit_budget *b, bool is_first, str
                amount_text(b->loss, 12, text));
 }
 
+/* Whether the value @name is a team's. *@parent is the budget of the last one that was. */
+static bool budget_metrics_is_teams(const struct fsm *f, struct slice name, struct slice *parent)
+{
+    struct resource r;
+
+    name.n = slice_find(name, '/');
+    if (!slice_eq(name, *parent) && fsm_get(f, KIND_BUDGET, name, &r) &&
+        fsm_each_scope_is_teams(r.spec)) {
+        *parent = r.name;
+    }
+    return slice_eq(name, *parent);
+}
+
 void budget_metrics_scrape(const struct fsm *f, struct buf *out)
 {
     struct account_view *accounts = mem_zalloc((BUDGET_METRICS_MAX + 1) * sizeof *accounts);
+    struct slice parent = SLICE("");
     char space[NAME_BYTES_MAX + 1];
     size_t n = 0;
 
     for (struct resource r = {.name = SLICE("")};
          n <= BUDGET_METRICS_MAX && fsm_next(f, KIND_BUDGET, &r);) {
-        if (spec_is_child(r.name)) {
+        if (spec_is_child(r.name) && !budget_metrics_is_teams(f, r.name, &parent)) {
             r.name = fsm_each_past(r.name, space);
         } else if (fsm_account_by_budget(f, r.name, &accounts[n]) == 0) {
             accounts[n++].budget = r.name;

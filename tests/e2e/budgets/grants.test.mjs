@@ -45,7 +45,11 @@ test('a grant lets requests through, once, and follows the limit', async () => {
   await ctl('budget override one -4 --until 1h --reason less');
   const { limit, granted, grants } = await status('one');
   assert.deepEqual([limit, granted, grants.map((g) => [g.amount, g.reason])], ['8', '-2', [['-4', 'less'], ['2', 'launch']]]);
-  await ctl('budget override one --clear --reason over');
+  assert.match(await ctl('budget override one 0 --until 2100-01-01T00:00:00Z --reason stop'), /refuses requests until 2100-01-01/);
+  assert.doesNotMatch(await ctl('budget status one'), /of grants/);
+  assert.match(await ctl('budget override one --clear --reason calm'), /override cleared; its grants stay/);
+  assert.equal((await status('one')).limit, '8');
+  assert.match(await ctl('budget override one --clear --reason over'), /grants ended/);
   assert.equal((await status('one')).limit, '10');
   await assert.rejects(c.admin('POST', 'budgets/one/override', { limit: '+5', until: '2100-01-01T00:00:00Z', reason: 'r' }), /without a sign/);
   await ctl('budget override one 0 --until 1h --reason stop');
@@ -60,6 +64,7 @@ test('a transfer recalls idle leases, and is safe to repeat', async () => {
   assert.match(await ctl('budget transfer from to 998 --reason r', 1), /only 997 requests/);
   assert.match(await ctl('budget transfer from other 1 --reason r', 1), /same unit/);
   assert.match(await ctl('budget transfer from nobody 1 --reason r', 1), /nobody not found/);
+  assert.match(await ctl('budget transfer from from 1 --reason r', 1), /another budget than from itself/);
   for (let i = 0; i < 2; i++) await c.until('the leases are back', async () => (await c.ctl(...'budget transfer from to 997 --reason r --key k'.split(' '))).code === 0);
   assert.deepEqual([(await status('from')).limit, (await status('to')).limit], ['3', '998']);
   await refuse(secret);
@@ -97,6 +102,43 @@ test('a file declares dated grants, which only an admin may', async () => {
   const r = await fetch(`http://127.0.0.1:${c.nodes[0].admin}/admin/v1/budgets/own`, { method: 'PUT', headers: { authorization: `Bearer ${token}` },
     body: JSON.stringify(budget('dated', 1, { each: 'user', grants: [grant] }).spec) });
   assert.match(await r.text(), /Only an admin can create or change a budget with grants/);
+});
+
+const forTeams = (name, more) => budget(name, 10, { each: 'team', unit: 'usd', window: { every: 'month' }, ...more });
+
+test("a date is one in the budget's time zone", async () => {
+  const grants = [{ name: 'g', amount: 1, from: '2090-01-01', until: '2090-07-01' }];
+  const spec = forTeams('west', { match: { team: ['west', 'coast'] }, window: { every: 'month', tz: 'america/los_angeles' },
+    grants, exceptions: { coast: { grants } } });
+  const times = async (name) => (await status(name)).grants.map((g) => [g.from, g.until]);
+  fs.writeFileSync(at('west.yaml'), JSON.stringify(spec));
+  await c.apply(team('west'), team('coast'));
+  await ctl(`apply -f ${at('west.yaml')}`);
+  for (const name of ['west/west', 'west/coast']) assert.deepEqual(await times(name), [['2090-01-01T08:00:00Z', '2090-07-01T07:00:00Z']]);
+  assert.match(await ctl(`diff -f ${at('west.yaml')}`), /0 of 1 would change/);
+  await ctl('set budget west grants.0.until=2090-02-01');
+  await ctl('budget override west/west +5USD --until 2091-01-01 --reason r');
+  await ctl('budget override west/west +5 --until 2092-01-01T00:00:00Z --reason r');
+  assert.deepEqual((await times('west/west')).map(([, until]) => until), ['2090-02-01T08:00:00Z', '2091-01-01T08:00:00Z', '2092-01-01T00:00:00Z']);
+});
+
+test("each team's budget has gauges, and its mistakes are named", async () => {
+  const lapsed = { exceptions: { seen: { grants: [{ name: 'typo', amount: 1, until: '2020-01-01' }] } } };
+  assert.match((await c.apply(team('seen'), forTeams('seen', lapsed))).warnings.join(), /the new grant typo has no effect/);
+  assert.doesNotMatch(JSON.stringify(await c.apply(forTeams('seen', { ...lapsed, limit: 11 }))), /typo has no effect/);
+  await c.apply(budget('seen-keys', 5, { match: { team: 'seen' }, each: 'key' }));
+  await serve(await keyOf('seen'), 0);
+  const metrics = await (await fetch(`http://127.0.0.1:${c.nodes[0].admin}/admin/v1/metrics`, { headers: { authorization: `Bearer ${c.token}` } })).text();
+  assert.deepEqual(metrics.match(/^quorate_budget_limit\{budget="seen.*/gm), ['quorate_budget_limit{budget="seen/seen",unit="usd",mode="hard"} 11']);
+  assert.match(await ctl('budget override seen/sen +1 --reason r', 1), /seen has one for each team that it matches/);
+  assert.match(await ctl('budget override seen-keys/new +1 --reason r', 1), /for each key from the first request on/);
+  await assert.rejects(c.apply(forTeams('seen', { borrow: 'reserve' })), /borrow: expected an object with `from` and `max`/);
+  await assert.rejects(c.apply(forTeams('seen', { exceptions: { seen: { rollover: { max: 0 } } } })), /write `rollover: null`/);
+});
+
+test('a pool is created without a match', async () => {
+  await ctl('budget create reserve --pool --budget 5usd/month');
+  assert.equal((await status('reserve')).pool, true);
 });
 
 test("an import keeps LiteLLM's rollover and its credit, once", async () => {

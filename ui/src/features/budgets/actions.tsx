@@ -104,7 +104,8 @@ export function clearOverride(budget: BudgetStatus): void {
     button: 'Clear',
     fields: [REASON],
     text: `The configured limit of ${amount(budget.stated_limit ?? budget.limit, budget.unit)} applies again immediately. `
-      + 'Grants that were made by hand or approved end too. Transfers and the grants in its settings stay.',
+      + (budget.override_until ? 'Grants stay on top of it.'
+        : 'Grants that were made by hand or approved end. Transfers and the grants in its settings stay.'),
     run: (values) => post(budget, 'override', values),
   });
 }
