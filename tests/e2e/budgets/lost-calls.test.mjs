@@ -45,6 +45,17 @@ test('lost calls', { timeout: 240_000 }, async (t) => {
     assert.equal((await p.status('team')).doubt, '0');
   });
 
+  await t.test('streams that break after their first token pause further calls, like other losses', async () => {
+    const p = await world('cut', { team: { limit: 20 } }, NO_PROBES);
+    p.fault = 'cut';
+    for (let n = 1; n <= 3; n++) {
+      await p.ask(0, { stream: true });
+      await p.shows('team', (s) => s.spent > n * 0.99);
+    }
+    await p.ask(0, { stream: true, signal: AbortSignal.timeout(1000) });
+    assert.equal(p.calls.length, 3);
+  });
+
   await t.test('lost_calls: estimate ignores a tenth, and apply says so', async () => {
     const said = await addLostCalls(t, c);
     await checkLostCalls(c, said);

@@ -13,6 +13,7 @@ export const FAULTS = {
   answer: (call) => call.answer(),
   hang() {},
   stall: (call) => call.begin(),
+  cut: (call) => { call.begin(); setImmediate(call.close); },
   reset: (call) => call.reset(),
   resetReused: (call) => (call.isReused ? call.reset() : call.answer()),
   closeReused: (call) => (call.isReused ? call.close() : call.answer()),

@@ -195,6 +195,17 @@ static void exposure_note_loss(const struct exposure *e)
     }
 }
 
+/* The first token has ended the stream's stake, so it has to return in order to count as lost. */
+static void exposure_lose_stream(struct exposure *e)
+{
+    exposure_set_stalled(e, true);
+    e->is_flowing = e->is_stalled = false;
+    for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
+        stakes_leave(exposure_stakes(e->attempt), &p->stake, STAKE_LOST,
+                     loop_now_us(e->attempt->worker->loop));
+    }
+}
+
 void exposure_on_settle(struct exposure *e, const struct gov_actual *actual)
 {
     const struct attempt *a = e->attempt;
@@ -207,6 +218,9 @@ void exposure_on_settle(struct exposure *e, const struct gov_actual *actual)
         return;
     }
     if (is_lost) {
+        if (e->is_flowing && a->upstream.verdict.fault == VERDICT_FAULT_PROVIDER) {
+            exposure_lose_stream(e);
+        }
         exposure_leave(e, STAKE_LOST);
         exposure_note_loss(e);
     } else if (!actual->is_estimate && actual->output_tokens > 0 && !actual->error) {
