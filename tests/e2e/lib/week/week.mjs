@@ -1,47 +1,66 @@
 // Lives through a week, and checks what a user would. Each day has its morning at once, and lasts until its events are over.
 import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { seeded } from '../respell.mjs';
+import { billed, Books } from './books.mjs';
 import { Clients } from './clients.mjs';
 import { Company } from './company.mjs';
+import { EXCUSES, outcomeOf } from './outcomes.mjs';
+import { Outages } from './vendors.mjs';
 
-const DAYS = 7;
-const LOST_SHARE = 0.01; // Of all requests, beyond the losses that the manual predicts.
 const NOTICE_MS = 150000; // The manual says 10 to 30 seconds.
 const ESSAYS_MAX = 400;
-const BATCH = 40; // Together, their worst cases exceed the team's day.
+const BATCH = 16; // Together, the script's worst cases are most of the team's day, and the nightly job exceeds its model's rate limit.
+const ROUNDING_USD = 2e-6;
 
-export const FULL = {
-  incidents: [['openai', 'hangs'], ['openai', 'errors'], ['openai', 'resets'], ['openai', '504 pages'], ['openai', 'stalls'],
-    ['openai', 'cuts'], ['anthropic', 'hangs']].map(([vendor, fault]) => ({ vendor, fault })),
-  troubles: ['killLeader', 'killFollower', 'breakLeadersLink', 'breakFollowersLink'],
-  chores: ['refund', 'raise', 'offboard', 'raiseInPortal', 'offboardInPortal'],
-  agents: ['ada@example.com', 'ben@example.com'],
-};
-export const SHORT = {
-  incidents: FULL.incidents.slice(0, 1),
-  troubles: ['killLeader', 'breakLeadersLink'],
-  chores: FULL.chores,
-  agents: [],
-  isBesideOthers: true, // On a shared machine, an election or a write can take any time. So clients outwait a 503.
-};
+export const HANG = { vendor: 'openai', fault: 'hangs' };
+const INCIDENTS = [HANG, ...['errors', 'resets', '504 pages', 'stalls', 'cuts'].map((fault) => ({ ...HANG, fault })), { ...HANG, vendor: 'anthropic' }];
+// Each of these is a method of Week.
+const OVERLAPS = ['throttleModel', 'throttleModel', 'failOtherVendor', 'failAuthorizer'];
+const TROUBLES = ['killLeader', 'killFollower', 'breakLeadersLink', 'breakFollowersLink'];
+const CHORES = ['refund', 'raise', 'raiseInPortal', 'sprint', 'runBatch', 'offboard', 'revoke'];
 
-// The lists are paired from their beginnings, so that even a short week has its events on the same days.
-function planDays({ incidents, troubles, chores }, random) {
-  const shuffle = (list) => list.map((item) => [random(), item]).sort(([a], [b]) => a - b).map(([, item]) => item);
-  const [i, t, c] = [incidents, troubles, chores].map(shuffle);
-  return shuffle(Array.from({ length: DAYS }, (_, n) => ({ incident: i[n], trouble: t[n], chore: c[n], isTroubleEarly: random() < 0.5 })));
+// Each day has an incident and a chore, and most have a second fault and a trouble of the cluster.
+function planWeek(random) {
+  const shuffle = (list) => INCIDENTS.map((_, n) => [random(), list[n]]).sort(([a], [b]) => a - b).map(([, item]) => item);
+  const [i, o, t, c] = [INCIDENTS, OVERLAPS, TROUBLES, CHORES].map(shuffle);
+  const days = i.map((incident, n) => ({ incident, overlap: o[n], trouble: t[n], chores: [c[n]], isTroubleEarly: random() < 0.5 }));
+  return c[0] === 'sprint' ? days.reverse() : days; // On the first day, nothing has rolled over.
 }
 
-const describe = ({ incident, trouble, chore }) => [incident && `${incident.vendor} ${incident.fault}`, trouble, chore].filter(Boolean).join(', ') || 'quiet';
+// settleMs is the time until the accounts must be right on a calm evening.
+export const FULL = { plan: planWeek, agents: ['ada', 'ben'], callsPerSecond: 25, settleMs: 20000 };
+// On a shared machine, an election, a write or a recall of money can take any time. So clients outwait a 5xx, and the amount
+// at which a runaway is first refused is not checked. A stall makes bursts, so only the model of batches has a rate limit.
+export const SHORT = {
+  plan: () => [{ chores: ['runBatch', 'offboard'], trouble: 'killLeader' }, { chores: ['sprint', 'raiseInPortal'] },
+    { incident: HANG, overlap: 'throttleModel', trouble: 'breakLeadersLink', chores: ['revoke'] }],
+  agents: [], callsPerSecond: Infinity, settleMs: NOTICE_MS, isBesideOthers: true,
+};
+
+const describe = ({ incident, overlap, trouble, chores }) => [incident && `${incident.vendor} ${incident.fault}`, overlap, trouble, ...chores]
+  .filter(Boolean).join(', ');
 
 class Week {
-  kills = []; // {node, day, before: the number of requests by then}
+  crashes = new Outages(); // {node}
+  troubles = new Outages();
   unnamedLinks = 0;
+  // What the evenings have found.
+  unusable = [];
+  invented = [];
+  uncounted = [];
+  #runaways = new Map(); // Today's, with their budgets.
 
-  constructor(company, clients) { Object.assign(this, { company, clients, cluster: company.cluster, vendors: company.vendors }); }
+  constructor(company, clients, contents) {
+    const { cluster, vendors, authorizer } = company;
+    Object.assign(this, { company, clients, cluster, vendors, authorizer, books: new Books(company, clients.requests), contents,
+      isBesideOthers: contents.isBesideOthers });
+  }
 
   // What does not happen in time is reported by the checks at the end, so that one fault does not hide the others.
-  hope(what, fn, ms = NOTICE_MS) { return this.cluster.until(what, fn, ms).catch(() => false); }
+  hope(what, fn, ms = NOTICE_MS) {
+    return this.cluster.until(what, fn, ms).catch(({ message }) => console.log(`# day ${this.vendors.day}: ${message.split('\n')[0]}`));
+  }
 
   // Includes a node that is restarting or cut off.
   allKnow() { return this.hope('all nodes know of it', () => this.cluster.caughtUp(this.cluster.nodes).then(() => true)); }
@@ -53,7 +72,8 @@ class Week {
   }
 
   notices(ending) {
-    return [...this.company.messages.values()].filter(({ type }) => new RegExp(`^(incident|breaker)\\.${ending}$`).test(type));
+    return [...this.company.messages.values()].filter(({ type }) => new RegExp(`^(incident|breaker)\\.${ending}$`).test(type))
+      .map(({ text, day }) => ({ vendor: /openai|anthropic/.exec(text)?.[0], day }));
   }
 
   // --- troubles of the cluster ---
@@ -65,16 +85,19 @@ class Week {
 
   async kill(node) {
     const { company, clients, cluster } = this, id = clients.requests.length;
-    const person = company.people.find((p) => !p.vendor && !p.team && !p.isLeaving && !p.isBroke);
     let hasEnded = false;
-    clients.ask(person, { node, stream: true, isSlow: true }).then(() => { hasEnded = true; });
-    await this.hope('a stream has begun', async () => hasEnded || this.vendors.begun.has(id) || this.vendors.calls().some((call) => call.id === id));
+    clients.ask(company.person('sam') ?? company.person('bob'), { node, stream: true, isSlow: true }).then(() => { hasEnded = true; });
+    await this.hope('a stream has begun', async () => hasEnded || this.vendors.calls().some((call) => call.id === id && !call.isLost));
     company.serving = cluster.nodes.filter((n) => n !== node);
-    this.kills.push({ node, day: this.vendors.day, before: clients.requests.length });
-    company.crashDay = this.vendors.day;
+    const end = this.crashes.begin({ node }), recently = performance.now() - (this.isBesideOthers ? 30000 : 2000);
+    for (const r of clients.requests.filter(({ nodes }) => nodes.includes(node))) {
+      r.wasNearCrash ||= !(r.ended < recently);
+      r.wasUnansweredInCrash ||= !r.ended && !r.isSlow;
+    }
     await cluster.kill(node);
     await cluster.leader();
     await this.work(15);
+    end();
     cluster.run(node);
     await cluster.ready([node]);
     company.serving = [...cluster.nodes];
@@ -100,125 +123,188 @@ class Week {
   async breakLeadersLink() { await this.breakLink(...await this.leaderFirst()); }
   async breakFollowersLink() { await this.breakLink(...(await this.leaderFirst()).slice(1)); }
 
-  // --- the admin's chores ---
+  async suffer(trouble) {
+    const end = this.troubles.begin();
+    await this[trouble]();
+    await this.allKnow();
+    end();
+  }
 
-  // Three loops of @person ask for the longest responses, until something stops each.
-  async runAway(person) {
+  // --- faults beside the day's incident ---
+
+  // The 429 comes first, and must not keep the gateway from noticing the incident.
+  async throttleModel(begin) {
+    const end = this.vendors.outages.begin({ vendor: 'openai', fault: 'throttles' });
+    this.clients.ask(this.company.person('nightly'));
+    await this.hope('the model gets a 429', async () => this.vendors.limited.has(`openai on day ${this.vendors.day}`));
+    await begin();
+    end();
+  }
+
+  async failOtherVendor(begin, { vendor }) {
+    await begin();
+    const end = this.vendors.outages.begin({ vendor: vendor === 'openai' ? 'anthropic' : 'openai', fault: 'errors' });
+    await this.work(15);
+    end();
+  }
+
+  async failAuthorizer(begin) {
+    const end = this.authorizer.outages.begin();
+    await Promise.all([begin(), this.work(75)]); // Its decisions are cached for ten seconds.
+    end();
+  }
+
+  // --- the admin's chores, and the users' ---
+
+  // Three loops of @name ask for long responses, until something stops each.
+  async runAway(name, budgetName) {
+    const budget = this.company.budget(budgetName);
+    this.#runaways.set(name, budget);
+    budget.runawaySince[this.vendors.day] ??= performance.now();
     await Promise.all([1, 2, 3].map(async () => {
-      for (let n = 0; n < ESSAYS_MAX; n++) {
-        const { outcome } = await this.clients.ask(person, { stream: false, isEssay: true });
-        if (outcome !== 'served') return;
-      }
+      for (let n = 0; n < ESSAYS_MAX; n++) if (!(await this.clients.ask(this.company.person(name), { stream: false, isEssay: true })).isServed) return;
     }));
   }
 
-  // @person exhausts the budget @name, and @grant gives it @usd more.
-  async exhaust(person, name, usd, grant) {
-    const budget = this.company.budget(name), covered = this.company.people.filter(budget.covers);
-    budget.runawayDay = this.vendors.day;
-    await this.runAway(person);
-    for (const p of covered) p.isBroke = true;
-    await grant(budget);
-    budget.more[this.vendors.day] = usd;
-    await this.allKnow(); // A short request may be served from what was left before.
-    await this.everyNode(`serves ${person.name} again`, person, 'served');
-    for (const p of covered) p.isBroke = false;
+  // @name exhausts a budget, and @give adds more.usd to it.
+  async exhaust(name, budgetName, more, give) {
+    const budget = this.company.budget(budgetName), { day } = this.vendors;
+    await this.runAway(name, budgetName);
+    await give(budget);
+    await this.allKnow();
+    budget.more.push({ day, lastDay: day, known: performance.now(), ...more });
+    await this.everyNode(`serves ${name} again`, name, (request) => request.isServed);
   }
 
-  // Waits until a change has reached the nodes.
-  everyNode(what, person, outcome) {
+  // Waits until a change has reached the nodes, which takes ten seconds for an authorizer's.
+  everyNode(what, name, isRight) {
     return Promise.all(this.company.serving.map((node) => this.hope(`${node.name} ${what}`,
-      async () => !this.company.serving.includes(node) || (await this.clients.ask(person, { node })).outcome === outcome)));
+      async () => !this.company.serving.includes(node) || isRight(await this.clients.ask(this.company.person(name), { node })) || sleep(1000))));
   }
 
-  async refund() {
-    const person = this.company.person(this.vendors.incident?.vendor === 'anthropic' ? 'fay@example.com' : 'eve@example.com');
-    const name = `developer-day/${person.name}`;
-    await this.exhaust(person, name, 20, () => this.company.admin.insist('budgets', 'quoratectl budget adjust',
-      { 'research-month -20usd': `${name} +20usd --key refund` }));
-    await this.runAway(person);
+  refund() {
+    return this.exhaust('fay', 'developer-day/fay', { usd: 3, isRefund: true },
+      ({ name }) => this.company.insist(`budget adjust ${name} +3usd --key refund --reason loop`));
   }
 
   raise() {
-    return this.exhaust(this.company.person('alice'), 'research-day', 5, ({ name }) => this.company.admin.insist('budgets',
-      'quoratectl budget override', { 'per-user/alice +50usd': `${name} +5usd`, '48h': '8h' }));
+    return this.exhaust('alice', 'research-day', { usd: 3 },
+      ({ name }) => this.company.insist(`budget override ${name} +3usd --key raise --reason demo`));
   }
 
-  async raiseInPortal() {
-    const person = this.company.person('quinn');
-    await this.exhaust(person, 'the key of quinn', 2, ({ limit }) => this.company.portal('/key/update', { key: person.key, max_budget: limit + 2 }));
-    await this.runAway(person);
-    for (let day = this.vendors.day; day < DAYS; day++) this.company.budget('the key of quinn').more[day] = 2;
+  raiseInPortal() {
+    return this.exhaust('quinn', 'the key of quinn', { usd: 1, lastDay: Infinity },
+      ({ limit }) => this.company.portal('/key/update', { key: this.company.person('quinn').key, max_budget: limit + 1 }));
   }
 
-  async leave(person, command) {
+  // One team stops at the most that it may borrow, and the other at the end of the pool.
+  async sprint() {
+    for (const team of ['red', 'blue']) await this.runAway(team, `labs/${team}`);
+  }
+
+  // The job does not retry, so only the queue can get it past the vendor's rate limit.
+  runBatch() {
+    const retries = this.isBesideOthers || this.plan.trouble ? undefined : 0;
+    return Promise.all(Array.from({ length: BATCH }, () => this.clients.ask(this.company.person('nightly'), { retries })));
+  }
+
+  async leave(name, command) {
+    const person = this.company.person(name);
     person.isLeaving = true;
-    await command();
-    await this.everyNode(`refuses ${person.name}`, person, 'gone');
+    await command(person);
+    await this.everyNode(`refuses ${name}`, name, ({ status }) => [401, 403].includes(status));
     await this.allKnow();
     person.hasLeft = true;
   }
 
-  offboard() {
-    const person = this.company.person('leo@example.com');
-    return this.leave(person, () => this.company.admin.insist('access', 'quoratectl token delete alice', { 'alice@corp.example': person.name }));
+  async offboard() {
+    await this.leave('leo', () => this.company.insist('token delete leo'));
+    await this.leave('rae', ({ key }) => this.company.portal('/key/block', { key }));
   }
 
-  offboardInPortal() {
-    const person = this.company.person('rae');
-    return this.leave(person, () => this.company.portal('/key/block', { key: person.key }));
-  }
+  revoke() { return this.leave('tia', ({ key }) => this.authorizer.users.delete(key)); }
 
   // --- a day ---
 
   // The user of an agent whose vendor is down stops it at @signal.
   async job(name, signal) {
-    const request = this.clients.note(this.company.person(name)), isDown = request.person.vendor === this.vendors.incident?.vendor;
-    request.nodes = this.cluster.nodes;
-    request.isJob = true;
-    request.text = await this.company.runAgent(request.person, request.id, isDown ? signal : undefined);
-    request.outcome = request.text === null ? 'served' : isDown ? 'excused' : 'lost';
+    const person = this.company.person(name), request = this.clients.note(person);
+    Object.assign(request, { sent: request.began, nodes: this.cluster.nodes, isJob: true });
+    const text = await this.company.runAgent(person, request.id, this.vendors.faultOf(person.model) && signal);
+    Object.assign(request, { ended: performance.now(), isServed: text === null, hasGivenUp: text !== null, text });
   }
 
-  async live(day, { incident, trouble, chore, isTroubleEarly }, agents) {
-    const { clients, vendors } = this, evening = new AbortController();
-    const hasFallback = (request) => !request.person.vendor && !vendors.begun.has(request.id);
+  // Resolves to the function that ends the incident, once Slack has heard of it.
+  async beginIncident(incident) {
+    const end = this.vendors.outages.begin(incident), { day } = this.vendors;
+    this.onIncident();
+    await this.hope('Slack hears of the incident', async () => this.notices('opened').some((m) => m.day === day && m.vendor === incident.vendor));
+    return end;
+  }
+
+  async live(plan) {
+    const { clients, vendors, contents: { agents } } = this, { incident, overlap, trouble, chores, isTroubleEarly } = this.plan = plan;
+    const evening = new AbortController(), begun = Promise.withResolvers(), noticed = Promise.withResolvers();
+    const begin = () => this.beginIncident(incident).then(noticed.resolve);
+    this.onIncident = begun.resolve;
     await clients.rollCall();
     clients.startWork();
-    vendors.incident = incident;
+    const faults = incident && (overlap ? this[overlap](begin, incident) : begin());
+    if (incident) await begun.promise;
     const jobs = agents.map((name) => this.job(name, evening.signal));
-    const notice = incident && this.hope('Slack hears of the incident', async () => this.notices('opened').some((m) => m.day === day));
-    await Promise.all([notice, chore && this[chore](), trouble && Promise.resolve(isTroubleEarly || notice).then(() => this[trouble]())]);
+    await Promise.all([faults, ...chores.map((chore) => this[chore]()),
+      trouble && Promise.resolve(incident && !isTroubleEarly && noticed.promise).then(() => this.suffer(trouble))]);
     if (incident) {
       // Those with a fallback must be served while the incident lasts, although the script begins a batch.
-      clients.isAnnounced = true;
       for (let n = 0; n < BATCH; n++) clients.ask(this.company.person('script'));
-      await this.work(30);
-      await clients.ended(hasFallback);
-      vendors.incident = null;
-      clients.isAnnounced = false;
+      await this.work(BATCH + 30);
+      await clients.ended((request) => request.person.targets.length > 1 && !vendors.begun.has(request.id));
+      (await noticed.promise)();
     }
     evening.abort();
     await Promise.all(jobs);
-    // The calls that hang are still open.
-    await Promise.all([clients.rollCall(), ...agents.map((name) => this.job(name))]);
-    vendors.dropHeld();
-    if (incident) { // The dropped calls are its last symptom, which must be reported before it can count as over.
-      await clients.ended();
+    if (incident) {
+      await Promise.all([clients.rollCall(), ...agents.map((name) => this.job(name))]); // The calls that hang are still open.
+      vendors.dropHeld();
+      await clients.ended(); // The dropped calls are its last symptom, which must be reported before it can count as over.
       await this.work(25);
     }
-    await this.hope('the provider has recovered', async () => {
-      const { items } = await this.cluster.admin('GET', 'health');
-      return items.every((target) => target.state === 'ok') && !await this.hasSymptoms();
+    await this.hope('the providers have recovered', async () => {
+      const [health, incidents] = await Promise.all(['health', 'incidents'].map((what) => this.cluster.admin('GET', what)));
+      return health.items.every((target) => target.state === 'ok') && incidents.items.every(({ until }) => until);
     });
     clients.stopWork();
     await clients.ended();
     await vendors.simulator.idle();
   }
 
-  async hasSymptoms() {
-    const { items } = await this.cluster.admin('GET', 'incidents');
-    return items.some((incident) => !incident.until);
+  // Runaways go on until nothing is left. After an incident the script is one, so that lost calls decide whether its budget holds.
+  async useUp(day, { incident }) {
+    if (incident) this.#runaways.set('script', this.company.budget('research-day'));
+    for (const [name, budget] of this.#runaways) {
+      const isEmpty = await this.hope(`${budget.name} is used up`,
+        () => this.runAway(name, budget.name).then(() => this.books.isEmpty(budget, day)), this.contents.settleMs);
+      if (!isEmpty) this.unusable.push(`${budget.name} on day ${day}: ${this.books.left(budget, day, this.books.worst).toFixed(4)} USD`);
+    }
+    this.#runaways.clear();
+  }
+
+  // A budget counts at least the bill, and at most what its calls may have cost.
+  async audit(day) {
+    let rows = [];
+    await this.hope('the budgets agree with the bill', async () => {
+      rows = await Promise.all(this.company.budgets.filter((b) => !b.isUnnamed).map(async (budget) => {
+        const { spent } = await this.cluster.admin('GET', `budgets/${encodeURIComponent(budget.name)}/status`);
+        const refunded = budget.more.reduce((usd, more) => usd + (more.isRefund && more.day === day ? more.usd : 0), 0);
+        const counted = Number(spent) + refunded, [least, most] = [billed, this.books.worst].map((measure) => this.books.spent(budget, day, measure));
+        return { isLow: !(counted >= least - ROUNDING_USD), isHigh: !(counted <= most + ROUNDING_USD),
+          text: `${budget.name} on day ${day}: ${counted.toFixed(6)} USD counted, ${least.toFixed(6)} billed, at most ${most.toFixed(6)}` };
+      }));
+      return !rows.some((row) => row.isLow || row.isHigh);
+    }, this.contents.settleMs);
+    assert.ok(rows.length > 0, 'the status of a budget cannot be read');
+    this.uncounted.push(...rows.filter((row) => row.isLow).map((row) => row.text));
+    this.invented.push(...rows.filter((row) => row.isHigh).map((row) => row.text));
   }
 
   async night(day) {
@@ -228,78 +314,110 @@ class Week {
 
   // --- the checks ---
 
-  // Returns how the confirmed usage differs from the bill. A killed node lacks the usage of its calls in flight, which may be
-  // of the day before, as that was only seconds ago. A call is not completed if its client has given up, or it has lost a race.
+  // Returns how the confirmed usage differs from the bill of the calls that were not lost.
   async usageFaults() {
-    const { company, clients, vendors } = this, calls = vendors.calls(), faults = [];
-    const { rows } = await this.cluster.admin('GET', `usage?group_by=user,day&since=${company.dateOf(0)}`);
-    const mayBeUnreported = ({ id, day }) => clients.requests[id].hasGivenUp
-      || calls.filter((call) => call.id === id && (call.usd > 0 || vendors.stalledDays.has(day))).length > 1
-      || this.kills.some((kill) => day >= kill.day - 1 && id < kill.before && clients.requests[id].nodes.includes(kill.node));
-    this.unreported = 0;
+    const { company, books } = this, calls = this.vendors.calls().filter((call) => !call.isLost), faults = [];
+    const { rows } = await this.cluster.admin('GET', `usage?group_by=user,team,day&since=${company.dateOf(0)}`);
     for (const { name } of company.people) {
-      for (let day = 0; day < DAYS; day++) {
+      for (let day = 0; day < this.vendors.day; day++) {
         const own = calls.filter((call) => call.person === name && call.day === day), sum = (list) => list.reduce((usd, call) => usd + call.usd, 0);
-        const row = rows.find((r) => r.user === name && r.day.startsWith(company.dateOf(day)));
-        const confirmed = row ? row.cost_usd - row.unconfirmed_usd : 0, missing = sum(own) - confirmed;
-        this.unreported += missing;
-        if (missing < -2e-6 || missing > sum(own.filter(mayBeUnreported)) + 2e-6) {
+        const confirmed = rows.filter((r) => (r.user || r.team) === name && r.day.startsWith(company.dateOf(day)))
+          .reduce((usd, r) => usd + (r.cost_usd - r.unconfirmed_usd), 0);
+        const missing = sum(own) - confirmed;
+        if (missing < -ROUNDING_USD || missing > sum(own.filter((call) => books.mayBeLost(call))) + ROUNDING_USD) {
           faults.push(`${name} on day ${day}: ${confirmed.toFixed(6)} USD confirmed, ${sum(own).toFixed(6)} billed`);
         }
       }
     }
     return faults;
   }
+
+  // Returns the days on which a vendor had the wrong number of incidents. A 429, a second fault or a stall may cause one too.
+  noticeFaults(days) {
+    const { limited, stalledDays } = this.vendors;
+    return days.flatMap(({ incident, overlap }, day) => ['openai', 'anthropic'].flatMap((vendor) => {
+      const n = this.notices('opened').filter((m) => m.vendor === vendor && m.day === day).length, what = `${vendor} on day ${day}`;
+      const least = Number(incident?.vendor === vendor), most = least || overlap === 'failOtherVendor' || limited.has(what) ? 1 : 0;
+      return n < least || (n > most && !stalledDays.has(day) && !stalledDays.has(day - 1)) ? [`${what}: ${n}`] : [];
+    }));
+  }
 }
 
+export const CHECKS = {
+  served: 'every request that could be served was served',
+  excused: 'few requests could not be served',
+  exceeded: 'no hard budget was exceeded, and none counted less than the bill',
+  invented: 'no budget counted more than its calls could have cost',
+  lockedOut: 'nobody with money was locked out, and runaways could use all of theirs',
+  intruded: 'nobody who had left was served',
+  usage: "each user's confirmed usage equals the bill of their completed calls",
+  notices: 'each incident was announced once, and so was its end',
+};
+
+// The vendors of odd seeds bill lost calls.
 export async function liveWeek(t, seed, contents) {
-  const random = seeded(seed), days = planDays(contents, random);
-  const company = await Company.start(t), clients = new Clients(company, random, contents.isBesideOthers), week = new Week(company, clients);
+  const random = seeded(seed), days = contents.plan(random);
+  const company = await Company.start(t, { ...contents, days: days.length, billsLostCalls: seed % 2 === 1 });
+  const clients = new Clients(company, random, contents.isBesideOthers), { requests } = clients, week = new Week(company, clients, contents);
   t.after(() => clients.stopWork());
+  const having = (outcome) => requests.filter((r) => r.outcome === outcome);
+  const seconds = ({ began, ended }) => Math.round((ended - began) / 1000);
+  const list = (some) => `${some.length} of ${requests.length} requests:\n${some.slice(0, 12).map((r) => `${r.person.name} at ${r.nodes.map((n) => n.name)} `
+    + `on day ${r.day} (${describe(days[r.day])}) after ${seconds(r)} s: ${r.status} ${r.heldUpBy ?? r.text}`).join('\n')}`;
+  const none = (outcome) => assert.ok(having(outcome).length === 0, list(having(outcome)));
+  const tally = (some) => Object.entries(Object.groupBy(some, (r) => r.outcome)).map(([outcome, { length }]) => `${length} ${outcome}`).join(', ');
+
   for (const [day, plan] of days.entries()) {
     const began = performance.now();
-    await week.live(day, plan, contents.agents);
+    await week.live(plan);
+    await week.useUp(day, plan);
+    await week.audit(day);
     await week.night(day);
-    const served = clients.requests.filter((r) => r.day === day && r.outcome === 'served' && !r.person.vendor);
-    t.diagnostic(`seed ${seed}, day ${day} (${Math.round((performance.now() - began) / 1000)} s): ${describe(plan)}; `
-      + `the longest wait with a fallback was ${Math.max(...served.map((r) => r.seconds))} s`);
+    const today = requests.filter((r) => r.day === day);
+    for (const request of today) request.outcome = outcomeOf(request, week);
+    const [slowest] = today.filter((r) => r.isServed && r.person.targets.length > 1).sort((a, b) => seconds(b) - seconds(a));
+    // A diagnostic would appear only when the week is over.
+    console.log(`# seed ${seed}, day ${day} (${seconds({ began, ended: performance.now() })} s): ${describe(plan)}; ${tally(today)}; `
+      + `the longest wait with a fallback was ${slowest.person.name}'s, ${seconds(slowest)} s`);
   }
-  const { requests } = clients, having = (outcome) => requests.filter((r) => r.outcome === outcome);
-  const list = (some) => `${some.length} of ${requests.length} requests:\n${some.slice(0, 12)
-    .map((r) => `${r.person.name} at ${r.nodes.map((n) => n.name)} on day ${r.day} (${describe(days[r.day])}): ${r.text}`).join('\n')}`;
 
-  await t.test('few requests were lost', () => {
-    assert.ok(having('lost').length <= LOST_SHARE * requests.length, list(having('lost')));
-    assert.ok(!having('lost').some((r) => r.isJob), list(having('lost').filter((r) => r.isJob)));
+  await t.test(CHECKS.served, () => none('lost'));
+
+  await t.test(CHECKS.excused, () => {
+    for (const [cause, { most }] of Object.entries(EXCUSES)) {
+      for (const some of Object.values(Object.groupBy(having(cause), (r) => r.day))) assert.ok(some.length <= most, `${cause} for ${list(some)}`);
+    }
   });
 
-  await t.test('no hard budget was exceeded', () => {
-    assert.deepEqual(company.budgets.flatMap((budget) => days.map((_, day) => ({ budget: budget.name, day, ...company.account(budget, day) })))
-      .filter(({ allowed, billed }) => billed > allowed + 1e-9), []);
-    assert.ok(having('exhausted').length > 0);
+  await t.test(CHECKS.exceeded, () => {
+    assert.deepEqual(company.budgets.flatMap((budget) => days.map((_, day) => ({ budget: budget.name, day, left: week.books.left(budget, day, billed) })))
+      .filter(({ left }) => left < -1e-9), []);
+    assert.deepEqual(week.uncounted, []);
+    assert.ok(having('exhausted').length > 0 && company.vendors.calls().some((call) => call.isLost));
   });
 
-  await t.test('nobody with money was locked out, and nobody who had left was served', () => {
-    assert.ok(having('locked out').length === 0, list(having('locked out')));
-    assert.ok(having('intruded').length === 0, list(having('intruded')));
+  await t.test(CHECKS.invented, () => assert.deepEqual(week.invented, []));
+
+  await t.test(CHECKS.lockedOut, () => {
+    none('locked out');
+    assert.deepEqual(week.unusable, []);
   });
 
-  await t.test("each user's confirmed usage equals the bill of their completed calls", async () => {
-    await week.cluster.until('usage is complete', async () => (await week.usageFaults()).length === 0).catch(() => {});
+  await t.test(CHECKS.intruded, () => none('intruded'));
+
+  await t.test(CHECKS.usage, async () => {
+    await week.hope('usage is complete', async () => (await week.usageFaults()).length === 0, contents.settleMs);
     assert.deepEqual(await week.usageFaults(), []);
   });
 
-  await t.test('each incident was announced once, and so was its end', () => {
-    const expected = days.flatMap(({ incident }, day) => (incident ? [`${incident.vendor} on day ${day}`] : []));
-    const vendorOf = ({ text }) => /openai|anthropic/.exec(text)?.[0], all = JSON.stringify([...company.messages.values()], null, 1);
-    const isExplained = (m) => [m.day - 1, m.day].some((day) => company.vendors.stalledDays.has(day)) && vendorOf(m) !== days[m.day]?.incident?.vendor;
-    assert.deepEqual(week.notices('opened').filter((m) => !isExplained(m)).map((m) => `${vendorOf(m)} on day ${m.day}`), expected, all);
-    assert.deepEqual(week.notices('closed').map(vendorOf).sort(), week.notices('opened').map(vendorOf).sort(), all);
+  await t.test(CHECKS.notices, () => {
+    const all = JSON.stringify([...company.messages.values()].filter(({ type }) => !type.startsWith('budget.')), null, 1);
+    const vendorsOf = (ending) => week.notices(ending).map(({ vendor }) => vendor).sort();
+    assert.deepEqual(week.noticeFaults(days), [], all);
+    assert.deepEqual(vendorsOf('closed'), vendorsOf('opened'), all);
     assert.equal(week.unnamedLinks, 0, 'cluster status has not named a failed link');
   });
 
-  const counts = ['served', 'exhausted', 'gone', 'excused', 'lost', 'locked out'].map((outcome) => `${having(outcome).length} ${outcome}`);
-  t.diagnostic(`seed ${seed}: ${counts.join(', ')}; ${having('served').filter((r) => r.tries > 1).length} served after a retry; `
-    + `${company.vendors.bill(() => true).toFixed(2)} USD billed, of which killed nodes did not confirm ${week.unreported.toFixed(4)}`);
-  if (having('lost').length > 0) t.diagnostic(`lost ${list(having('lost'))}`);
+  const bill = (calls) => calls.reduce((usd, call) => usd + call.usd, 0).toFixed(2), lost = company.vendors.calls().filter((call) => call.isLost);
+  t.diagnostic(`seed ${seed}: ${tally(requests)}; ${bill(company.vendors.calls())} USD billed, of which ${bill(lost)} for ${lost.length} lost calls`);
 }
