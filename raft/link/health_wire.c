@@ -190,7 +190,7 @@ int wire_read_health(struct slice body, struct arena *a, struct health_report *r
     for (size_t i = 0; i < ret->n; i++) {
         struct health_cell *c = &ret->cells[i];
         uint64_t flags;
-        c->cell = arena_slice(a, read_bin(&list, NAME_BYTES_MAX));
+        c->cell = health_read_name(&list, a);
         c->good = (uint32_t)read_u64(&list, HEALTH_COUNTS_MAX);
         c->bad = (uint32_t)read_u64(&list, HEALTH_COUNTS_MAX);
         health_skip(&list, 1);
@@ -199,7 +199,7 @@ int wire_read_health(struct slice body, struct arena *a, struct health_report *r
         flags = read_u64(&list, CELL_UNUSED | CELL_OVER | CELL_NEWS);
         c->cool_over = (flags & CELL_OVER) != 0;
         c->is_news = (flags & CELL_NEWS) != 0;
-        list.bad = list.bad || c->cell.n == 0 || slice_find(c->cell, 0) < c->cell.n;
+        list.bad = list.bad || c->cell.n == 0;
     }
     read_end(&f.r, &list);
     if (f.r.i < f.r.n) {

@@ -1,9 +1,10 @@
 #include "raft/policy/health_policy.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/mem.h"
+#include "base/money.h"
 #include "base/strmap.h"
 
 #define HEALTH_FORGET_MS 60000 /* A cell that nobody tells of. */
@@ -99,42 +100,32 @@ static void health_turn(struct health_seen *s, uint64_t now_ms)
     }
 }
 
-/* Where the node is among those of the cell, or would be. */
-static size_t health_place(const struct health_known *k, uint64_t raft_id)
+static int health_by_raft_id(const void *a, const void *b)
 {
-    size_t low = 0, high = k->n;
+    const struct health_seen *x = a, *y = b;
 
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (k->nodes[mid].raft_id < raft_id) {
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return low;
+    return (x->raft_id > y->raft_id) - (x->raft_id < y->raft_id);
 }
 
 static struct health_seen *health_find(const struct health_known *k, uint64_t raft_id)
 {
-    size_t at = health_place(k, raft_id);
+    const struct health_seen key = {.raft_id = raft_id};
 
-    return at < k->n && k->nodes[at].raft_id == raft_id ? &k->nodes[at] : NULL;
+    return k->n > 0 ? bsearch(&key, k->nodes, k->n, sizeof key, health_by_raft_id) : NULL;
 }
 
 static struct health_seen *health_node(struct health_known *k, uint64_t raft_id)
 {
     struct health_seen *s = health_find(k, raft_id);
-    size_t at;
 
-    if (s != NULL) {
-        return s;
+    if (s == NULL) {
+        k->nodes = mem_realloc(k->nodes, (k->n + 1) * sizeof *k->nodes);
+        for (s = &k->nodes[k->n++]; s > k->nodes && s[-1].raft_id > raft_id; s--) {
+            *s = s[-1];
+        }
+        *s = (struct health_seen){.raft_id = raft_id};
     }
-    at = health_place(k, raft_id);
-    k->nodes = mem_realloc(k->nodes, (k->n + 1) * sizeof *k->nodes);
-    memmove(&k->nodes[at + 1], &k->nodes[at], (k->n++ - at) * sizeof *k->nodes);
-    k->nodes[at] = (struct health_seen){.raft_id = raft_id};
-    return &k->nodes[at];
+    return s;
 }
 
 /* Finds each node's member, and drops the nodes that have left. */
@@ -222,18 +213,16 @@ static void health_propose(struct health_policy *p, struct breaker_op op)
 
 /* --- what is told --- */
 
-static void health_tell(struct health_policy *p, const struct health_report *r, struct slice but)
+/* Tells the nodes of @region, or else all, except for the one called @but. */
+static void health_tell(struct health_policy *p, const struct health_report *r,
+                        const struct slice *region, struct slice but)
 {
-    for (const struct member *m = NULL; r->n > 0 && (m = fsm_node_next(p->f, m)) != NULL;) {
-        if (!slice_eq(m->name, but)) {
+    for (const struct member *m = NULL;
+         r->n + r->n_moves > 0 && (m = fsm_node_next(p->f, m)) != NULL;) {
+        if (!slice_eq(m->name, but) && (region == NULL || slice_eq(m->region, *region))) {
             p->ops->tell(p->arg, m->name, r);
         }
     }
-}
-
-static uint32_t health_capped(uint64_t n)
-{
-    return n < HEALTH_COUNTS_MAX ? (uint32_t)n : HEALTH_COUNTS_MAX;
 }
 
 /* @sign is -1 to take it out again. @s may be NULL. */
@@ -331,9 +320,9 @@ static void health_share(struct health_policy *p, uint64_t now_ms)
         if (says || k->told) {
             r.cells[r.n++] = (struct health_cell){
                 .cell = slice_of(e->key, e->key_n),
-                .good = health_capped(sum.good),
-                .bad = health_capped(sum.bad),
-                .waiting = health_capped(sum.waiting),
+                .good = (uint32_t)i128_min(sum.good, HEALTH_COUNTS_MAX),
+                .bad = (uint32_t)i128_min(sum.bad, HEALTH_COUNTS_MAX),
+                .waiting = (uint32_t)i128_min(sum.waiting, HEALTH_COUNTS_MAX),
                 .cool_ms = k->cool_until_ms > now_ms ? (uint32_t)(k->cool_until_ms - now_ms) : 0};
         }
         k->told = says;
@@ -444,22 +433,11 @@ static void health_hear_cell(struct health_policy *p, const struct member *m,
     }
 }
 
-static void health_pass_moves(struct health_policy *p, const struct member *from,
-                              const struct health_report *r)
-{
-    const struct health_report moves = {
-        .node = SLICE(""), .moves = r->moves, .n_moves = r->n_moves};
-
-    for (const struct member *m = NULL; r->n_moves > 0 && (m = fsm_node_next(p->f, m)) != NULL;) {
-        if (!slice_eq(m->name, from->name) && slice_eq(m->region, from->region)) {
-            p->ops->tell(p->arg, m->name, &moves);
-        }
-    }
-}
-
 void health_policy_hear(struct health_policy *p, const struct health_report *r, uint64_t now_ms)
 {
     const struct member *m = fsm_member(p->f, r->node);
+    const struct health_report moves = {
+        .node = SLICE(""), .moves = r->moves, .n_moves = r->n_moves};
     struct health_report cool = {.node = SLICE("")};
     bool over = false;
 
@@ -471,9 +449,9 @@ void health_policy_hear(struct health_policy *p, const struct health_report *r, 
         health_hear_cell(p, m, &r->cells[i], &cool, now_ms);
         over = over || r->cells[i].cool_over;
     }
-    health_pass_moves(p, m, r);
+    health_tell(p, &moves, &m->region, m->name);
     /* Who told it knows; but what was shared before a pause was over may reach it after that. */
-    health_tell(p, &cool, over ? SLICE("") : r->node);
+    health_tell(p, &cool, NULL, over ? SLICE("") : r->node);
     mem_free(cool.cells);
 }
 

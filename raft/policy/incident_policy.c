@@ -139,7 +139,7 @@ static struct incident_watch *incident_of_cell(struct incident_policy *p, struct
 static void incident_hear_diversion(struct incident_policy *p, const struct health_symptom *s,
                                     uint64_t now_ms)
 {
-    struct incident_watch *w = incident_of_cell(p, s->cell, now_ms);
+    struct incident_watch *w = s->to.n > 0 ? incident_of_cell(p, s->cell, now_ms) : NULL;
 
     for (size_t n = 0; w != NULL && n < INCIDENT_DESTINATIONS_MAX; n++) {
         if (w->uncounted[n].n_requests == 0 || slice_eq(slice_str(w->uncounted[n].target), s->to)) {
@@ -172,9 +172,6 @@ void incident_policy_hear(struct incident_policy *p, const struct health_report 
     for (size_t i = 0; i < r->n_symptoms; i++) {
         const struct health_symptom *s = &r->symptoms[i];
 
-        if (s->cause == INCIDENT_NONE && s->to.n == 0) {
-            continue;
-        }
         if (s->cause == INCIDENT_NONE) {
             incident_hear_diversion(p, s, now_ms);
             continue;

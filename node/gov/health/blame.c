@@ -1,6 +1,5 @@
 #include "node/gov/health/blame.h"
 
-#include "base/check.h"
 #include "base/mem.h"
 #include "base/money.h"
 

@@ -18,7 +18,8 @@
  * While it is OUT, routes prefer other targets. A team's machine waits for no probe, only for a
  * while. In TRIAL, it gets one hedged request at a time, and a timely answer is a win. So are
  * another node's recovery, and 20 s without a strike after a win. A 429 with a retry time is OUT
- * for that long, and needs no trial. Any state ends in WELL after ten minutes without evidence.
+ * for that long. Its end, a passed check, and the recovery of what only other nodes saw fail, lead
+ * from OUT straight to SUSPECT. Any state ends in WELL after ten minutes without evidence.
  *
  * A machine has a scope, and ejects only for strikes that nothing narrower explains:
  *

@@ -57,7 +57,7 @@ static bool watch_may_teach(const struct health_watch *w, uint64_t now_us)
 }
 
 /* With few values, a long job in any class shows that this one may have some too. */
-struct usual_times health_usual_first(struct health_record *r, uint8_t class)
+static struct usual_times watch_usual_first(struct health_record *r, uint8_t class)
 {
     struct usual_times t = usual_times(&r->usual_first[class]);
 
@@ -68,6 +68,21 @@ struct usual_times health_usual_first(struct health_record *r, uint8_t class)
         t.p99_us = (uint64_t)i128_max(t.p99_us, usual_times(&r->usual_first[i]).p99_us);
     }
     return t;
+}
+
+struct target_health health_of_target(struct health_record *r, struct health_scope of,
+                                      bool ignores_silence, uint64_t now_us)
+{
+    const struct health_standing s = health_ask(r, of, ignores_silence, now_us);
+    const struct usual_times t = watch_usual_first(r, of.class);
+
+    return (struct target_health){.p80_us = t.p80_us,
+                                  .p99_us = t.p99_us,
+                                  .n_samples = t.n,
+                                  .answered_us = atomic_load(&r->answered_us),
+                                  .is_suspect = s.is_suspect,
+                                  .is_out = s.cause != INCIDENT_NONE,
+                                  .has_failing_probes = s.has_lost_probes};
 }
 
 /* Returns the time beyond which @u is late, or @unknown_us. */

@@ -28,8 +28,19 @@ struct health_watch {
     bool is_waiting, is_answered, is_struck, is_counted;
 };
 
-/* Returns the times to the first output that a call of @class can expect. */
-struct usual_times health_usual_first(struct health_record *r, uint8_t class);
+struct target_health {
+    /* Percentiles of the last 100 times to the first output on this node; 0 without history. */
+    uint64_t p80_us, p99_us;
+    unsigned n_samples;   /* One is history enough: a race allows for how few they are. */
+    uint64_t answered_us; /* Its latest answer or passed probe on this node; 0 means never. */
+    bool is_suspect;      /* It has had a strike or has been out within the last 60 s. */
+    bool is_out;          /* It is ejected. That includes the time of its trials. */
+    bool is_trial;        /* This call is to find out whether it is back. */
+    bool has_failing_probes;
+};
+/* Leaves @is_trial to the caller. */
+struct target_health health_of_target(struct health_record *r, struct health_scope of,
+                                      bool ignores_silence, uint64_t now_us);
 
 /* It has output for the first time. */
 void health_watch_on_output(struct health_watch *w, uint64_t now_us);

@@ -8,7 +8,6 @@
 #include "node/gov/lease/reserve.h"
 #include "node/http/client/whole.h"
 #include "node/policy/routing/provider_get.h"
-#include "node/policy/routing/route.h"
 
 #define CHECKER_TICK_MS 1000
 

@@ -1,9 +1,6 @@
 #include "node/policy/routing/race.h"
 
-#include <stdatomic.h>
-
 #include "base/money.h"
-#include "node/gov/health/usual.h"
 
 #define RACE_LEAST_US      2000000
 #define RACE_COLD_US       240000000 /* Without history. */
@@ -13,29 +10,32 @@
 /* The first answers are the quick ones, so with few of them the margin grows in proportion. */
 static uint64_t race_late_us(const struct race_facts *f)
 {
-    const uint64_t us = 2 * f->p99_us;
+    const uint64_t us = 2 * f->target.p99_us;
 
     if (us == 0) {
         return RACE_COLD_US;
     }
     return (uint64_t)i128_max(
         i128_max(us, RACE_LEAST_US),
-        i128_min(us * USUAL_FEW / (f->n_samples > 0 ? f->n_samples : 1), RACE_COLD_US));
+        i128_min(us * USUAL_FEW / (f->target.n_samples > 0 ? f->target.n_samples : 1),
+                 RACE_COLD_US));
 }
 
 static uint64_t race_early_us(const struct race_facts *f)
 {
-    return f->p80_us > 0 ? (uint64_t)i128_max(f->p80_us, RACE_LEAST_US) : RACE_COLD_EARLY_US;
+    return f->target.p80_us > 0 ? (uint64_t)i128_max(f->target.p80_us, RACE_LEAST_US)
+                                : RACE_COLD_EARLY_US;
 }
 
 uint64_t race_loses_after_us(const struct race_facts *f)
 {
-    return f->is_out || f->is_trial || f->p99_us == 0 ? 0 : race_late_us(f);
+    return f->target.is_out || f->target.is_trial || f->target.p99_us == 0 ? 0 : race_late_us(f);
 }
 
 enum race_move race_decide(const struct race_facts *f)
 {
-    const bool is_out = f->is_out || f->is_trial, is_wary = is_out || f->is_suspect;
+    const bool is_out = f->target.is_out || f->target.is_trial,
+               is_wary = is_out || f->target.is_suspect;
 
     if (f->n_earlier + 1 >= RACE_CALLS_MAX || (f->is_shielded && !is_out)) {
         return RACE_WAIT;
@@ -44,11 +44,12 @@ enum race_move race_decide(const struct race_facts *f)
         return RACE_WAIT; /* Two slow calls on a calm day are a long job. */
     }
     /* A repeat that hangs too would use up the race that is needed once the target is back. */
-    if (f->next == RACE_TO_SAME && (!is_wary || f->has_failing_probes || f->is_silent)) {
+    if (f->next == RACE_TO_SAME && (!is_wary || f->target.has_failing_probes || f->is_silent)) {
         return RACE_WAIT;
     }
     /* A target can be out for errors or a rate limit, while its long jobs go on well. */
-    if (!f->has_failing_probes && f->waited_us < (is_wary ? race_early_us(f) : race_late_us(f))) {
+    if (!f->target.has_failing_probes &&
+        f->waited_us < (is_wary ? race_early_us(f) : race_late_us(f))) {
         return RACE_WAIT;
     }
     if (is_out && f->next == RACE_TO_WELL) {

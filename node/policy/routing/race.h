@@ -13,8 +13,7 @@
 #ifndef NODE_POLICY_ROUTING_RACE_H_
 #define NODE_POLICY_ROUTING_RACE_H_
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "node/gov/health/watch.h"
 
 /* In hundredths of a race. */
 enum { RACE_ANSWER = 1, RACE_PRICE = 100, RACE_WIN = 300, RACE_ALLOWANCE_MAX = 1000 };
@@ -26,9 +25,7 @@ struct race_allowance {
 /* What is known about the latest call of a request, which has no output. */
 struct race_facts {
     uint64_t waited_us;
-    uint64_t p80_us, p99_us; /* Of its target's times to the first output; 0 without history. */
-    unsigned n_samples;      /* Of those times. */
-    bool is_suspect, is_out, is_trial, has_failing_probes;
+    struct target_health target;
     bool is_silent; /* Since it was sent, the target has answered no call and no probe. */
     /* The wait may be an own server's queue, or a guardrail that the next target lacks. */
     bool is_shielded;

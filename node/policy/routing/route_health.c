@@ -1,28 +1,14 @@
 /* Candidates that answer come first; one that is asked to show whether it does again goes before
  * them: should it fail, the next is there. */
-#include "base/check.h"
 #include "node/gov/health/blame.h"
 #include "node/policy/routing/route_i.h"
 
 enum route_rank { RANK_TRIED, RANK_FINE, RANK_ILL, RANK_SILENT, RANK_COOLING };
 
-static enum route_rank route_rank(const struct candidate *c)
-{
-    switch (c->way) {
-    case HEALTH_PROBE:
-        return RANK_TRIED;
-    case HEALTH_FINE:
-        return RANK_FINE;
-    case HEALTH_ILL:
-        return RANK_ILL;
-    case HEALTH_SILENT:
-    case HEALTH_DEGRADED:
-        return RANK_SILENT;
-    case HEALTH_COOLING:
-        return RANK_COOLING;
-    }
-    UNREACHABLE();
-}
+static const enum route_rank route_ranks[] = {
+    [HEALTH_PROBE] = RANK_TRIED,     [HEALTH_FINE] = RANK_FINE,
+    [HEALTH_ILL] = RANK_ILL,         [HEALTH_SILENT] = RANK_SILENT,
+    [HEALTH_DEGRADED] = RANK_SILENT, [HEALTH_COOLING] = RANK_COOLING};
 
 /* By rank; the order of the strategy stays within one. Returns where the first one is now. */
 static size_t route_sort(struct route_plan *p)
@@ -32,7 +18,7 @@ static size_t route_sort(struct route_plan *p)
     for (size_t i = 1; i < p->n; i++) {
         struct candidate c = p->candidates[i];
         size_t at = i;
-        for (; at > 0 && route_rank(&p->candidates[at - 1]) > route_rank(&c); at--) {
+        for (; at > 0 && route_ranks[p->candidates[at - 1].way] > route_ranks[c.way]; at--) {
             p->candidates[at] = p->candidates[at - 1];
         }
         p->candidates[at] = c;

@@ -32,26 +32,19 @@ static struct health_watch job_watch(const struct region *g, const struct job *j
         .record = g->nodes[j->node].records[target], .of = j->of, .sent_us = g->now_us};
 }
 
-/* What the pipeline's target_health.c reads. */
 static struct race_facts job_facts(const struct region *g, const struct job *j, unsigned target)
 {
-    struct health_record *r = g->nodes[j->node].records[target];
-    const struct health_standing s = health_ask(r, j->of, false, g->now_us);
-    const struct usual_times t = health_usual_first(r, j->of.class);
+    struct race_facts f = {
+        .target = health_of_target(g->nodes[j->node].records[target], j->of, false, g->now_us)};
 
-    return (struct race_facts){.p80_us = t.p80_us,
-                               .p99_us = t.p99_us,
-                               .n_samples = t.n,
-                               .is_suspect = s.is_suspect,
-                               .is_out = s.cause != INCIDENT_NONE,
-                               .is_trial = j->ways[target] == HEALTH_PROBE,
-                               .has_failing_probes = s.has_lost_probes};
+    f.target.is_trial = j->ways[target] == HEALTH_PROBE;
+    return f;
 }
 
 static struct risk_target risk_target_of(const struct race_facts *f)
 {
-    return (struct risk_target){(int64_t)f->p80_us / 1000, (int64_t)f->p99_us / 1000, f->is_suspect,
-                                f->has_failing_probes};
+    return (struct risk_target){(int64_t)f->target.p80_us / 1000, (int64_t)f->target.p99_us / 1000,
+                                f->target.is_suspect, f->target.has_failing_probes};
 }
 
 static struct health_strike strike_of(const struct flight *f)
@@ -196,9 +189,11 @@ static enum race_next request_next(const struct region *g, const struct job *j)
 {
     const struct race_facts f = j->n_tried < j->n_plan
                                     ? job_facts(g, j, j->plan[j->n_tried])
-                                    : (struct race_facts){.has_failing_probes = true};
+                                    : (struct race_facts){.target.has_failing_probes = true};
 
-    return f.has_failing_probes ? RACE_TO_SAME : f.is_out ? RACE_TO_OUT : RACE_TO_WELL;
+    return f.target.has_failing_probes ? RACE_TO_SAME
+           : f.target.is_out           ? RACE_TO_OUT
+                                       : RACE_TO_WELL;
 }
 
 static bool request_has_next(const struct region *g, const struct job *j)
@@ -251,14 +246,15 @@ static void request_send(struct region *g, struct job *j)
                                          .is_best = j->n_tried < j->n_plan &&
                                                     j->ways[j->next] <= HEALTH_PROBE &&
                                                     j->ways[j->plan[j->n_tried]] > HEALTH_PROBE,
-                                         .is_rescue = is_race || facts.is_trial,
+                                         .is_rescue = is_race || facts.target.is_trial,
                                          .is_hedge = is_race},
                                 .target = risk_target_of(&facts)};
     struct flight *f = &j->calls[j->n_calls];
     struct risk_verdict v = {.action = RISK_SEND};
 
     ASSERT(j->n_calls < WORLD_CALLS);
-    if (j->has_waited && facts.is_out && !facts.is_trial && request_next(g, j) == RACE_TO_WELL) {
+    if (j->has_waited && facts.target.is_out && !facts.target.is_trial &&
+        request_next(g, j) == RACE_TO_WELL) {
         request_go_on(g, j, false);
         return;
     }
@@ -287,7 +283,7 @@ static void request_send(struct region *g, struct job *j)
         }
 
     } else {
-        if (facts.is_trial) {
+        if (facts.target.is_trial) {
             health_feed(f->watch.record, (struct health_event){.input = HEALTH_TRIAL_UNSENT,
                                                                .of = j->of,
                                                                .now_us = g->now_us});
@@ -356,7 +352,7 @@ static void call_race(struct region *g, struct job *j, struct flight *f, struct 
     facts.is_silent = atomic_load(&f->watch.record->answered_us) < f->watch.sent_us;
     for (const struct flight *e = j->calls; e < f; e++) {
         if (e->is_open && facts.n_earlier++ == 0) {
-            facts.first_is_suspect = job_facts(g, j, e->target).is_suspect;
+            facts.first_is_suspect = job_facts(g, j, e->target).target.is_suspect;
         }
     }
     move = race_decide(&facts);

@@ -21,9 +21,9 @@
 static struct race_facts usual(uint64_t waited_s)
 {
     return (struct race_facts){.waited_us = waited_s * S,
-                               .p80_us = 3 * S,
-                               .p99_us = 5 * S,
-                               .n_samples = HISTORY,
+                               .target.p80_us = 3 * S,
+                               .target.p99_us = 5 * S,
+                               .target.n_samples = HISTORY,
                                .next = RACE_TO_WELL};
 }
 
@@ -39,40 +39,41 @@ static void a_call_is_raced_when_it_is_late(void **state)
     (void)state;
     MOVE(RACE_WAIT, 9, 0);
     MOVE(RACE_LATE, 10, 0);
-    MOVE(RACE_WAIT, 1, f.p99_us = 1000);
-    MOVE(RACE_LATE, 2, f.p99_us = 1000);
-    MOVE(RACE_WAIT, 49, f.n_samples = 4);
-    MOVE(RACE_LATE, 50, f.n_samples = 4);
-    MOVE(RACE_WAIT, 239, f.p99_us = f.p80_us = 0);
-    MOVE(RACE_LATE, 240, f.p99_us = f.p80_us = 0);
-    MOVE(RACE_WAIT, 399, f.p99_us = 200 * S);
+    MOVE(RACE_WAIT, 1, f.target.p99_us = 1000);
+    MOVE(RACE_LATE, 2, f.target.p99_us = 1000);
+    MOVE(RACE_WAIT, 49, f.target.n_samples = 4);
+    MOVE(RACE_LATE, 50, f.target.n_samples = 4);
+    MOVE(RACE_WAIT, 239, f.target.p99_us = f.target.p80_us = 0);
+    MOVE(RACE_LATE, 240, f.target.p99_us = f.target.p80_us = 0);
+    MOVE(RACE_WAIT, 399, f.target.p99_us = 200 * S);
 }
 
 static void trouble_shortens_the_wait(void **state)
 {
     (void)state;
-    MOVE(RACE_WAIT, 2, f.is_suspect = true);
-    MOVE(RACE_EARLY, 3, f.is_suspect = true);
-    MOVE(RACE_WAIT, 2, f.is_out = true);
-    MOVE(RACE_FREE, 3, f.is_out = true);
-    MOVE(RACE_FREE, 3, f.is_trial = true);
-    MOVE(RACE_FREE, 0, f.is_out = f.has_failing_probes = true);
-    MOVE(RACE_LATE, 3, f.is_out = true, f.next = RACE_TO_OUT);
+    MOVE(RACE_WAIT, 2, f.target.is_suspect = true);
+    MOVE(RACE_EARLY, 3, f.target.is_suspect = true);
+    MOVE(RACE_WAIT, 2, f.target.is_out = true);
+    MOVE(RACE_FREE, 3, f.target.is_out = true);
+    MOVE(RACE_FREE, 3, f.target.is_trial = true);
+    MOVE(RACE_FREE, 0, f.target.is_out = f.target.has_failing_probes = true);
+    MOVE(RACE_LATE, 3, f.target.is_out = true, f.next = RACE_TO_OUT);
 }
 
 static void some_calls_wait_for_evidence(void **state)
 {
     (void)state;
-    MOVE(RACE_WAIT, 500, f.is_shielded = f.is_suspect = true);
-    MOVE(RACE_FREE, 3, f.is_shielded = f.is_out = true);
+    MOVE(RACE_WAIT, 500, f.is_shielded = f.target.is_suspect = true);
+    MOVE(RACE_FREE, 3, f.is_shielded = f.target.is_out = true);
     MOVE(RACE_WAIT, 500, f.next = RACE_TO_SAME);
-    MOVE(RACE_LATE, 10, f.next = RACE_TO_SAME, f.is_suspect = true);
-    MOVE(RACE_WAIT, 500, f.next = RACE_TO_SAME, f.is_out = f.has_failing_probes = true);
-    MOVE(RACE_WAIT, 500, f.next = RACE_TO_SAME, f.is_suspect = f.is_silent = true);
+    MOVE(RACE_LATE, 10, f.next = RACE_TO_SAME, f.target.is_suspect = true);
+    MOVE(RACE_WAIT, 500, f.next = RACE_TO_SAME,
+         f.target.is_out = f.target.has_failing_probes = true);
+    MOVE(RACE_WAIT, 500, f.next = RACE_TO_SAME, f.target.is_suspect = f.is_silent = true);
     MOVE(RACE_LATE, 10, f.is_silent = true);
     MOVE(RACE_WAIT, 500, f.n_earlier = 1);
     MOVE(RACE_LATE, 10, f.n_earlier = 1, f.first_is_suspect = true);
-    MOVE(RACE_WAIT, 500, f.n_earlier = 2, f.first_is_suspect = f.is_out = true);
+    MOVE(RACE_WAIT, 500, f.n_earlier = 2, f.first_is_suspect = f.target.is_out = true);
 }
 
 static unsigned pay_all(struct race_allowance *a, enum race_move move)
@@ -134,14 +135,14 @@ static int by_value(const void *a, const void *b)
 
 static struct race_facts facts_of(const uint64_t *times, unsigned n_times)
 {
-    struct race_facts f = {.n_samples = n_times < HISTORY ? n_times : HISTORY,
+    struct race_facts f = {.target.n_samples = n_times < HISTORY ? n_times : HISTORY,
                            .next = RACE_TO_WELL};
     uint64_t sorted[HISTORY] = {0};
 
-    memcpy(sorted, times, f.n_samples * sizeof *times);
-    qsort(sorted, f.n_samples, sizeof *sorted, by_value);
-    f.p80_us = sorted[f.n_samples * 80 / 100];
-    f.p99_us = sorted[f.n_samples * 99 / 100];
+    memcpy(sorted, times, f.target.n_samples * sizeof *times);
+    qsort(sorted, f.target.n_samples, sizeof *sorted, by_value);
+    f.target.p80_us = sorted[f.target.n_samples * 80 / 100];
+    f.target.p99_us = sorted[f.target.n_samples * 99 / 100];
     return f;
 }
 
@@ -162,7 +163,7 @@ static double play(struct day d, uint64_t seed, double *ret_lost)
         uint64_t served_us = own_us;
 
         /* One early strike begins a minute of suspicion on every day. */
-        f.is_suspect = i < suspect_until || (i >= HISTORY && i < HISTORY + 60);
+        f.target.is_suspect = i < suspect_until || (i >= HISTORY && i < HISTORY + 60);
         while (f.waited_us < own_us && !race_pay(&allowance, race_decide(&f))) {
             f.waited_us += S;
         }

@@ -10,6 +10,7 @@
 #include "node/pipeline/attempt/failover/rejection.h"
 #include "node/pipeline/attempt/failover/retry.h"
 #include "node/pipeline/attempt/upstream/target_health.h"
+#include "node/pipeline/attempt/upstream/upstream_health.h"
 #include "node/pipeline/call/backoff.h"
 #include "node/pipeline/request/record/held_row.h"
 #include "node/policy/routing/race.h"
@@ -109,11 +110,19 @@ static bool hedge_has_no_output(const struct attempt *a)
            chat_answer_output_bytes(parser) == 0;
 }
 
+static struct target_health hedge_health_of(const struct call *call, const struct candidate *c)
+{
+    return c->health != NULL
+               ? health_of_target(c->health, call_health_scope(call), route_ignores_silence(c),
+                                  loop_now_us(call->req->worker->loop))
+               : (struct target_health){0};
+}
+
 static bool hedge_may_follow(const struct call *call, uint8_t entry, const struct candidate *c)
 {
     const struct route_plan *p = &call->plan;
 
-    return !target_health_of_candidate(call, c).has_failing_probes &&
+    return !hedge_health_of(call, c).has_failing_probes &&
            status_lists_allow(p->statuses, p->n_statuses, entry, c->entry, FAILOVER_STATUS_TIMEOUT);
 }
 
@@ -130,7 +139,7 @@ static enum race_next hedge_next(const struct attempt *a)
 
     for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
         if (route_is_within_limits(p, c, NULL) && hedge_may_follow(call, entry, c)) {
-            return target_health_of_candidate(call, c).is_out ? RACE_TO_OUT : RACE_TO_WELL;
+            return hedge_health_of(call, c).is_out ? RACE_TO_OUT : RACE_TO_WELL;
         }
     }
     return RACE_TO_SAME;
@@ -233,13 +242,7 @@ static struct race_facts hedge_facts(const struct attempt *a)
     const struct view_provider *p = a->candidate.provider;
     const struct target_health t = target_health_of(a);
     struct race_facts f = {.waited_us = loop_now_us(a->worker->loop) - a->upstream.sent_us,
-                           .p80_us = t.p80_us,
-                           .p99_us = t.p99_us,
-                           .n_samples = t.n_samples,
-                           .is_suspect = t.is_suspect,
-                           .is_out = t.is_out,
-                           .is_trial = t.is_trial,
-                           .has_failing_probes = t.has_failing_probes,
+                           .target = t,
                            .is_silent = t.answered_us < a->upstream.sent_us,
                            .is_shielded = (p->is_own_server && p->biller == NULL) ||
                                           a->race.is_guarded || route_sets_guardrail(&a->candidate),
@@ -263,7 +266,7 @@ static void hedge_judge_loser(struct attempt *a)
     if (a->race.has_lost && loop_now_us(a->worker->loop) >= a->race.loses_us) {
         a->race.has_lost = false;
         race_earn(a->race.allowance, RACE_WIN);
-        target_health_on_race_lost(a);
+        attempt_health_on_race_lost(a);
     }
 }
 

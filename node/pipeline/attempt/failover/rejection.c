@@ -3,7 +3,6 @@
 #include "node/llm/dialect/error_feature.h"
 #include "node/pipeline/attempt/failover/failover.h"
 #include "node/pipeline/attempt/failover/probe.h"
-#include "node/pipeline/attempt/money/bound.h"
 #include "node/pipeline/attempt/upstream/upstream_health.h"
 
 /* --- evidence --- */

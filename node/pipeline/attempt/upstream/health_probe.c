@@ -2,7 +2,6 @@
 
 #include "base/metrics.h"
 #include "node/gov/permit/permit_class.h"
-#include "node/gov/view/models/view_output.h"
 #include "node/gov/view/models/view_profile.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_permits.h"

@@ -285,6 +285,17 @@ static void attempt_health_failure(struct attempt *a, struct health_watch *w)
     }
 }
 
+void attempt_health_on_race_lost(struct attempt *a)
+{
+    struct health_watch *w = attempt_health_watch(a);
+
+    if (w != NULL) {
+        health_watch_on_strike(w, (struct health_strike){INCIDENT_HANGING, true, false},
+                               loop_now_us(a->worker->loop));
+        attempt_health_tell(a->worker, w->record);
+    }
+}
+
 void attempt_health_verdict(struct attempt *a)
 {
     const struct verdict *v = &a->upstream.verdict;

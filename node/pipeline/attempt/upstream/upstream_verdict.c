@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "base/metrics.h"
 #include "node/http/client/whole.h"
-#include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/attempt.h"
 
 static bool verdict_has_type(const struct attempt *a, struct slice type)
