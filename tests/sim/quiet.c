@@ -1,10 +1,11 @@
 /* What nodes ask of the simulator's own clients, faults and operator, for worlds that bring their
- * own load: there are none. In the place of children.c, client.c, hot.c and operator.c. */
+ * own load: there are none. In the place of children.c, client.c, hot.c, operator.c and plans.c. */
 #include "base/mem.h"
 #include "tests/sim/children/children.h"
 #include "tests/sim/client.h"
 #include "tests/sim/hot.h"
 #include "tests/sim/operator.h"
+#include "tests/sim/plans.h"
 
 struct node_client {
     char none;
@@ -71,4 +72,17 @@ bool operator_has_asked(const struct sim_node *n)
 {
     (void)n;
     return false;
+}
+
+void plans_applied(const struct fsm *f, struct slice entry)
+{
+    (void)f;
+    (void)entry;
+}
+
+void plans_billed(uint64_t acct, uint32_t wid, i128 cost)
+{
+    (void)acct;
+    (void)wid;
+    (void)cost;
 }

@@ -31,7 +31,7 @@
 #define EVENTS_PART_MAX     64
 #define EVENTS_LIST_MAX     1000
 #define EVENTS_BEAT_MS      10000
-#define EVENTS_DEAD_MS      20000 /* A client whose machine acknowledges nothing for so long is gone. */
+#define EVENTS_DEAD_MS      20000 /* A client that acknowledges nothing for so long is gone. */
 
 struct follower {
     struct call *call;

@@ -148,13 +148,13 @@ static void test_a_budget_that_no_default_request_fits(void **state)
 #define BUDGET(match, more) "{\"match\":{" match "},\"window\":{\"every\":\"day\"}," more "}"
 #define USD(limit)          "\"clamp\":false,\"unit\":\"usd\",\"limit\":" limit
     static const char *const cases[][2] = {
-        {BUDGET("\"team\":\"t\"", USD("5")), "USD; remove its clamp: false"},
+        {BUDGET("\"model\":\"gpt-4o\"", USD("0.2")), ""},
         {BUDGET("\"model\":\"gpt-4o\"", USD("0.1")),
          "the budget b rejects a request to o/gpt-4o without max_tokens even while it is unused, "
          "because that reserves at least 0.16 USD"},
         {BUDGET("\"model\":\"gpt-4o\"", "\"clamp\":false,\"unit\":\"tokens\",\"limit\":9000"),
          "16384 tokens"},
-        {BUDGET("\"model\":\"gpt-4o\"", USD("0.2")), ""},
+        {BUDGET("\"team\":\"t\"", USD("5")), "USD; remove its clamp: false"},
         {BUDGET("\"team\":\"t\"", USD("500")), ""},
         {BUDGET("\"team\":\"t\"", "\"unit\":\"usd\",\"limit\":5"), ""},
         {BUDGET("\"team\":\"t\"", USD("5") ",\"mode\":\"soft\""), ""},
