@@ -364,7 +364,7 @@ async function gatewayScreens() {
   await p.shot('route');
 
   await p.go('providers?of=broken');
-  await p.sees(/broken: ([1-9]) of \1 requests? failed/);
+  await p.sees(/broken: ([1-9]) of \1 calls? failed/);
   await p.isUsable('providers');
   await p.shot('providers');
   await p.row('broken').getByRole('rowheader').getByRole('link').click();

@@ -34,6 +34,9 @@ test("a budget's plan", { skip, timeout: 500000 }, async (t) => {
     assert.deepEqual(await p.chartValues('Budget against actual'), [
       [`Jan ${YEAR}`, 'Spent of its own $4,000.00', 'Limit $5,000.00'], ['This window', 'Spent of its own $0.00', 'Limit $5,700.00']]);
     await p.isUsable('a budget with a plan');
+    await p.tab.setViewportSize({ width: 390, height: 900 });
+    await p.tab.waitForFunction(() => document.documentElement.scrollWidth <= 390);
+    await p.tab.setViewportSize({ width: 1440, height: 900 });
     await p.shot('budget-plan');
   });
 

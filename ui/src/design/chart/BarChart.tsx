@@ -1,6 +1,6 @@
 // Stacked bars and lines. The pointer or the arrow keys show a bar's values; a click or Enter drills down.
 import type { BarElement } from 'chart.js';
-import { KeyboardEvent, MouseEvent, useRef, useState } from 'react';
+import { KeyboardEvent, MouseEvent, useEffect, useRef, useState } from 'react';
 import { compact } from '../../lib';
 import { classes } from '../classes';
 import type { Drawing, Drawn } from './drawing';
@@ -62,6 +62,12 @@ export function BarChart<One extends Bars>(props: BarChartProps<One>): JSX.Eleme
   const { label, labels, series: all, format = compact, height = 200, onSelect } = props;
   const canvas = useRef<HTMLCanvasElement>(null);
   const [index, setIndex] = useState(-1);
+  // In a narrower window, the tooltip would stay beyond the edge.
+  useEffect(() => {
+    const hide = (): void => setIndex(-1);
+    addEventListener('resize', hide);
+    return () => removeEventListener('resize', hide);
+  }, []);
   const [hidden, setHidden] = useState<string[]>([]);
 
   const series = all.filter((each) => !hidden.includes(each.label));

@@ -41,7 +41,7 @@ export function Grants({ budget: { grants = [], unit } }: { budget: BudgetStatus
   const figure = (id: 'amount' | 'left', title: string): Column<Grant> => (
     { id, title, numeric: true, value: (row) => row[id], cell: (row) => <Amount value={row[id]} unit={unit} /> });
   const columns: Column<Grant>[] = [
-    { id: 'name', title: 'Grant', value: describeGrant },
+    { id: 'name', title: 'Grant', width: 240, value: describeGrant },
     figure('amount', 'Amount'),
     figure('left', 'In this window'),
     { id: 'from', title: 'From', width: 132, value: (row) => row.from, cell: (row) => <Time at={row.from} /> },
