@@ -349,10 +349,12 @@ int authored_new(const struct authored_cfg *cfg, struct authored **ret, struct e
 
     arena_init(&arena, NULL);
     authored_db_cfg(cfg->data_dir, cfg->master_key, &arena, &db_cfg);
+    db_cfg.erasures = erasures_new(FSM_ERASURES_BYTES_MAX);
     rv = rowdb_open(&db_cfg, &db, err);
     mem_wipe(db_cfg.key, sizeof db_cfg.key);
     arena_deinit(&arena);
     if (rv != 0) {
+        erasures_free(db_cfg.erasures);
         return rv;
     }
     a = *ret = mem_zalloc(sizeof *a);
@@ -362,7 +364,7 @@ int authored_new(const struct authored_cfg *cfg, struct authored **ret, struct e
     a->heartbeat = heartbeat_new(HEARTBEAT_AUTHORED, clock_system());
     crypto_derive(cfg->master_key, "quorate erasures v1", a->erased_key);
     crypto_derive(cfg->master_key, "quorate pseudonyms v1", a->pseudonym_key);
-    a->erasures = erasures_new(FSM_ERASURES_BYTES_MAX);
+    a->erasures = db_cfg.erasures;
     list_init(&a->waiting);
     authored_writes_init(a);
     timer_init(&a->tick, cfg->loop, authored_on_tick);

@@ -240,3 +240,31 @@ void batch_begin(struct query_run *r, run_step then)
     batch_fetch(r, (struct scan_request){.op = SCAN_FETCH, .flags = by_driver ? SCAN_BY_DRIVER : 0},
                 &r->batch, batch_on_traces);
 }
+
+static void batch_on_requests(struct query_run *r)
+{
+    struct slice rest = buf_slice(&r->rows), bytes;
+    struct row row;
+
+    while (row_next(&rest, &bytes) == 1 && row_read(bytes, &row) == 0) {
+        pass_add(r, tangle_trace(&row));
+        archive_note(r, &row);
+    }
+    if (r->rows.full) {
+        run_warn(r, RUN_TOO_LARGE);
+    }
+    buf_clear(&r->rows);
+    keyset_clear(&r->partners);
+    batch_begin(r, r->after_batch);
+}
+
+void batch_begin_with_requests(struct query_run *r, run_step then)
+{
+    r->after_batch = then;
+    if (r->partners.n == 0) {
+        batch_begin(r, then);
+        return;
+    }
+    batch_fetch(r, (struct scan_request){.op = SCAN_PARTNERS, .until_us = UINT64_MAX}, &r->partners,
+                batch_on_requests);
+}

@@ -253,7 +253,6 @@ void loader_scores(struct query_run *r, uint64_t since_us, bool only_values, run
                               .asks_indirect = r->loader.has_summaries,
                               .page_bytes = r->query->page_bytes,
                               .since_us = first_us > r->team_since_us ? first_us : r->team_since_us,
-                              .erasures = authored_erasures(r->by->authored),
                               .is_over = loader_is_over,
                               .out = &r->score_rows};
     score_index_deinit(&r->scores);

@@ -69,13 +69,18 @@ static void pass_add_written(struct query_run *r, struct slice traces)
     }
 }
 
-static void pass_on_batch(struct query_run *r)
+void pass_add_joined(struct query_run *r)
 {
-    run_adapt(r, RUN_SEEDS_MIN);
     buf_clear(&r->keys);
     keyset_write(&r->joined, &r->keys);
     keyset_clear(&r->joined);
     pass_add_written(r, buf_slice(&r->keys));
+}
+
+static void pass_on_batch(struct query_run *r)
+{
+    run_adapt(r, RUN_SEEDS_MIN);
+    pass_add_joined(r);
     if ((pass_is_certain(r) && r->batch.n == 0) || run_is_over(r)) {
         keyset_clear(&r->batch);
         r->after_pass(r);

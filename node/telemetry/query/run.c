@@ -269,6 +269,22 @@ static void run_collect(struct query_run *r)
                counts_apart ? run_count : run_on_collected);
 }
 
+/* A score may name a request in place of its trace, which only the request's row then tells. */
+static void run_want_trace(struct query_run *r, const struct row *score)
+{
+    const struct slice ids[] = {score->trace, score->parent};
+
+    if (score->trace.n > 0) {
+        pass_add(r, tangle_trace(score));
+        archive_note(r, score);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(ids); i++) {
+        if (slice_starts(ids[i], SLICE("req_"))) {
+            (void)keyset_add(&r->partners, tangle_key(score->team, ids[i]));
+        }
+    }
+}
+
 /* Scores are all in memory. Their traces are read only for trace.FIELD. */
 static void run_collect_scores(struct query_run *r)
 {
@@ -276,16 +292,17 @@ static void run_collect_scores(struct query_run *r)
     const struct score_cell *cells = score_index_cells(&r->scores, &n);
     struct row score;
 
+    r->assembly.joined = &r->joined;
+    pass_add_joined(r);
     while (r->statement.needs.needs_trace && r->n_completed < n &&
-           r->batch.n < SCAN_SEEDS_MAX / 8 && !run_is_over(r)) {
+           r->batch.n + r->partners.n < SCAN_SEEDS_MAX / 8 && !run_is_over(r)) {
         score_index_row(&cells[r->n_completed++], &score);
-        if (score.trace.n > 0 && statement_covers(&r->statement, score.at_us)) {
-            pass_add(r, tangle_trace(&score));
-            archive_note(r, &score);
+        if (statement_covers(&r->statement, score.at_us)) {
+            run_want_trace(r, &score);
         }
     }
-    if (r->batch.n > 0) {
-        batch_begin(r, run_collect_scores);
+    if (r->batch.n + r->partners.n > 0) {
+        batch_begin_with_requests(r, run_collect_scores);
         return;
     }
     if (r->status == 0) {

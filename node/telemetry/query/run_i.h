@@ -231,6 +231,7 @@ uint64_t refresh_backlog(struct query_run *r); /* The rows that it would have to
 void pass_begin(struct query_run *r, struct collector *c, uint64_t flags, run_step then);
 bool pass_nodes_sum(const struct query_run *r);     /* Whether the nodes can compute groups. */
 void pass_add(struct query_run *r, uint64_t trace); /* To r->batch, unless it has been visited. */
+void pass_add_joined(struct query_run *r);          /* Does that for r->joined, and empties it. */
 
 /* --- warmup.c, joiner.c --- */
 void warmup_run(struct query_run *r); /* Runs the query of struct warmup. */
@@ -256,6 +257,8 @@ void rated_begin(struct query_run *r); /* After @r has ended. Thread: that of th
 /* --- batch.c --- */
 /* Reads the traces in r->batch with the fields in r->tags, assembles them, and empties r->batch. */
 void batch_begin(struct query_run *r, run_step then);
+/* The same, after adding the traces of the requests in r->partners, by their tangle_request(). */
+void batch_begin_with_requests(struct query_run *r, run_step then);
 
 /* --- finished.c --- */
 /* Collects the traces of r->batch for which the archive has a current summary, and removes them

@@ -5,10 +5,10 @@
 #include "base/capacity/memory_budget.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "node/telemetry/model/operand.h"
 #include "node/telemetry/model/score_index.h"
 #include "node/telemetry/model/tangle.h"
 #include "node/telemetry/rowdb/rowdb_i.h"
+#include "node/telemetry/store/erasures.h"
 
 #define CATALOG_SHARE      8   /* Of the memory budget. */
 #define CATALOG_SLOT_BYTES 128 /* What a shape costs in the hash table and the allocator. */
@@ -40,11 +40,11 @@ static size_t catalog_shape_cost(const struct catalog_shape *s)
     return sizeof *s + 2 * s->n + CATALOG_SLOT_BYTES;
 }
 
-static struct catalog_shape *catalog_hold(struct catalog *c, const char *group, const struct row *r)
+static struct catalog_shape *catalog_hold(struct catalog *c, const char *group, const struct row *r,
+                                          uint64_t traits)
 {
     const row_tags tags = catalog_tags(r->kind);
-    struct row shared = {.kind = r->kind,
-                         .status = r->kind == ROW_SCORE && score_index_is_indirect(r)};
+    struct row shared = {.kind = r->kind, .status = traits};
     struct catalog_shape *s;
     struct slice bytes;
     struct buf encoded;
@@ -63,7 +63,7 @@ static struct catalog_shape *catalog_hold(struct catalog *c, const char *group, 
         memcpy(s->group, group, sizeof s->group);
         memcpy(s->bytes, bytes.p, bytes.n);
         s->n = bytes.n;
-        s->is_indirect = shared.status != 0;
+        s->traits = traits;
         (void)strmap_put(&c->shapes, bytes, s);
         c->bytes += catalog_shape_cost(s);
     }
@@ -87,7 +87,8 @@ bool catalog_has_indirect(const struct catalog *c, const char *group)
     for (size_t i = 0; (e = strmap_next(&c->shapes, &i)) != NULL;) {
         const struct catalog_shape *s = e->value;
 
-        if (s->is_indirect && (group == NULL || memcmp(s->group, group, sizeof s->group) == 0)) {
+        if ((s->traits & CATALOG_INDIRECT) != 0 &&
+            (group == NULL || memcmp(s->group, group, sizeof s->group) == 0)) {
             return true;
         }
     }
@@ -193,20 +194,25 @@ static void catalog_tidy(struct catalog *c, size_t at)
     }
 }
 
-static int64_t catalog_value(const struct row *r)
+int64_t catalog_number(i128 number)
 {
-    const struct value v = operand_mixed(r->kind == ROW_SCORE ? r->output : SLICE(""));
-
-    return v.type == VALUE_NUMBER ? i128_to_i64_sat(i128_max(v.number, CATALOG_NO_VALUE + 1))
-                                  : CATALOG_NO_VALUE;
+    return i128_to_i64_sat(i128_max(number, CATALOG_NO_VALUE + 1));
 }
 
-void catalog_add(struct catalog *c, const char *key, const struct row *r)
+void catalog_add(struct catalog *c, const char *key, const struct row *r, bool is_erased)
 {
-    struct catalog_entry e = {
-        tangle_start_us(r),        r->seen_us,
-        catalog_id(r->id),         .shape = catalog_hold(c, key, r),
-        .value = catalog_value(r), .hashes = {catalog_hash(r->ran), catalog_hash(r->parent)}};
+    const struct value v = operand_mixed(r->kind == ROW_SCORE ? r->output : SLICE(""));
+    const uint64_t traits =
+        (r->kind == ROW_SCORE && score_index_is_indirect(r) ? CATALOG_INDIRECT : 0) |
+        (v.type == VALUE_TEXT && v.text.n > 0 ? CATALOG_TEXT : 0) |
+        (is_erased ? CATALOG_ERASED : 0);
+    struct catalog_entry e = {tangle_start_us(r),
+                              r->seen_us,
+                              catalog_id(r->id),
+                              .shape = catalog_hold(c, key, r, traits),
+                              .value = v.type == VALUE_NUMBER ? catalog_number(v.number)
+                                                              : CATALOG_NO_VALUE,
+                              .hashes = {catalog_hash(r->ran), catalog_hash(r->parent)}};
     size_t at = 0;
     const size_t chunk = c->n_chunks > 0 ? catalog_find(c, e.at_us, key, &at) : 0;
     struct catalog_chunk *k = c->n_chunks > 0 ? c->chunks[chunk] : catalog_open(c, 0);
@@ -320,7 +326,7 @@ static void catalog_enter(struct rowdb *db, struct slice key, const struct row *
     if (c != NULL) {
         const uint64_t bytes = c->bytes;
 
-        catalog_add(c, key.p + 1, r);
+        catalog_add(c, key.p + 1, r, erasures_cover(db->cfg.erasures, r));
         if (c->bytes > bytes) {
             catalog_limit(db);
         }

@@ -6,6 +6,7 @@
 #define NODE_TELEMETRY_ROWDB_CATALOG_H_
 
 #include "base/strmap.h"
+#include "node/telemetry/model/operand.h"
 #include "node/telemetry/store/query.h"
 
 #define CATALOG_CHUNK_ENTRIES 256
@@ -13,11 +14,16 @@
 #define CATALOG_ROW_BYTES     16
 #define CATALOG_NO_VALUE      INT64_MIN
 
+/* The traits of a shape. */
+#define CATALOG_INDIRECT 1u /* See score_index_is_indirect(). */
+#define CATALOG_TEXT     2u /* The score's value is a text. */
+#define CATALOG_ERASED   4u /* The row arrived before an erasure, but was committed after it. */
+
 struct catalog_shape {
     char group[CATALOG_GROUP_BYTES];
     uint64_t n_rows;
-    bool is_indirect; /* See score_index_is_indirect(). The row has it as its status. */
-    struct {          /* What the walk with this number has found. */
+    uint64_t traits; /* The row has them as its status. */
+    struct {         /* What the walk with this number has found. */
         uint64_t walk;
         struct aggregate_cell *cells; /* Of its group in the bucket. */
         int64_t bucket_us;
@@ -53,6 +59,7 @@ struct catalog {
 row_tags catalog_tags(uint64_t kind); /* The fields of a shape. */
 /* Returns a number that orders ids as their bytes do, except that it may be equal for two. */
 uint64_t catalog_id(struct slice id);
+int64_t catalog_number(i128 number); /* Saturates it, as in an entry. */
 static inline uint32_t catalog_hash(struct slice text)
 {
     return text.n > 0 ? (uint32_t)slice_hash(text, 0) : 0;
@@ -60,7 +67,7 @@ static inline uint32_t catalog_hash(struct slice text)
 bool catalog_has_indirect(const struct catalog *c, const char *group); /* NULL means any. */
 
 /* @key is the group and the row, as in the row's key. */
-void catalog_add(struct catalog *c, const char *key, const struct row *r);
+void catalog_add(struct catalog *c, const char *key, const struct row *r, bool is_erased);
 void catalog_remove(struct catalog *c, const char *key, const struct row *r);
 void catalog_remove_group(struct catalog *c, const char *group);
 void catalog_clear(struct catalog *c); /* Also initializes one that is all zeros. */

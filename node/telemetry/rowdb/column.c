@@ -51,7 +51,7 @@ void rowdb_column_put(struct rowdb *db, struct slice key, const struct row *r)
     s = strmap_remove(&db->column.scores, key);
     column_count(db, -column_cost(s));
     mem_free(s);
-    if (r == NULL || r->kind != ROW_SCORE || erasures_cover(db->column.erasures, r)) {
+    if (r == NULL || r->kind != ROW_SCORE || erasures_cover(db->cfg.erasures, r)) {
         return;
     }
     buf_init(&value, ROWDB_VALUE_BYTES);
@@ -148,7 +148,6 @@ int rowdb_column_step(struct rowdb *db, struct rowdb_select *q, size_t rows, str
     if (db->column.is_too_large) {
         return Q_ETOOBIG;
     }
-    db->column.erasures = q->erasures;
     db->column.ticks = COLUMN_IDLE_TICKS;
     rv = rv == 0 && db->kv != NULL && db->column.next.n > 0 ? column_fill(db, rows, err) : rv;
     rowdb_group_id(db, q->team, SLICE(""), group);

@@ -110,6 +110,12 @@ void pick_init(struct picker *p, const struct rowdb_select *q, uint64_t walk)
     pick_take_terms(p, s);
     p->is_ordered = !s->has_groups && !q->takes_all && !s->needs.needs_trace &&
                     s->n_local == s->n_terms && s->n_sort <= ARRAY_LEN(p->descends);
+    if (p->is_ordered && s->kind == ROW_SCORE && s->n_sort == 1 &&
+        s->sort[0].operand.field->how == HOW_VALUE) {
+        p->by_value = true;
+        p->value_descends = s->sort[0].descends;
+        return;
+    }
     for (size_t i = 0; i < s->n_sort && p->is_ordered; i++) {
         p->is_ordered = pick_is_time(&s->sort[i].operand);
     }
@@ -118,6 +124,7 @@ void pick_init(struct picker *p, const struct rowdb_select *q, uint64_t walk)
         p->descends[i] = s->sort[i].descends;
         p->n_sort = i + 1;
     }
+    p->by_start = !p->by_arrival[0];
 }
 
 /* --- ranks --- */
@@ -137,10 +144,54 @@ static int pick_compare(const void *a, const void *b)
     return pick_order(a, b);
 }
 
+/* An entry has neither a text nor a number that saturates, so each of these kinds is one rank. */
+static struct pick_rank pick_rank_value(const struct picker *p, int64_t value, bool is_text,
+                                        uint64_t at_us, uint64_t id)
+{
+    const uint64_t lead = (uint64_t)value ^ 1ull << 63 ^ -(uint64_t)p->value_descends;
+
+    if (is_text) {
+        return (struct pick_rank){{p->value_descends ? 0 : 2}};
+    }
+    if (value == CATALOG_NO_VALUE) {
+        return (struct pick_rank){{3, 0, ~at_us, id}};
+    }
+    return value == INT64_MAX || value == CATALOG_NO_VALUE + 1
+               ? (struct pick_rank){{1, lead}}
+               : (struct pick_rank){{1, lead, ~at_us, id}};
+}
+
+/* See key_add_list() in model/sort_key.c. */
+static struct pick_rank pick_value_cursor(const struct picker *p, struct slice key)
+{
+    const uint64_t flip = -(uint64_t)p->value_descends;
+    const bool has_value = key.n > 1 && key.p[0] == 0;
+    const size_t head = has_value ? 2 : 1;
+    struct slice rest = slice_of(key.p + head, key.n - head);
+    int64_t value = CATALOG_NO_VALUE;
+    uint64_t v[2], start = 0;
+
+    if (has_value && ((uint8_t)key.p[1] ^ (uint8_t)flip) != 1) {
+        return pick_rank_value(p, value, true, 0, 0);
+    }
+    if (has_value && row_numbers(&rest, v, 2)) {
+        const uint64_t high = be64toh(htole64(v[0])) ^ flip ^ 1ull << 63;
+
+        value =
+            catalog_number((i128)((unsigned __int128)high << 64 | (be64toh(htole64(v[1])) ^ flip)));
+    }
+    (void)row_numbers(&rest, &start, 1);
+    return pick_rank_value(p, value, false, ~be64toh(htole64(start)), catalog_id(rest));
+}
+
 static struct pick_rank pick_rank(const struct picker *p, const struct catalog_entry *e)
 {
     struct pick_rank rank = {{0, 0, ~e->at_us, e->id}};
 
+    if (p->by_value) {
+        return pick_rank_value(p, e->value, (e->shape->traits & CATALOG_TEXT) != 0, e->at_us,
+                               e->id);
+    }
     for (size_t i = 0; i < p->n_sort; i++) {
         rank.v[i] = (p->by_arrival[i] ? e->seen_us : e->at_us) ^ -(uint64_t)p->descends[i];
     }
@@ -153,6 +204,9 @@ struct pick_rank pick_cursor(const struct picker *p)
     struct pick_rank rank = {{0}};
     uint64_t v;
 
+    if (p->by_value) {
+        return pick_value_cursor(p, rest);
+    }
     for (size_t i = 0; i <= p->n_sort && row_numbers(&rest, &v, 1); i++) {
         rank.v[i < p->n_sort ? i : 2] = be64toh(htole64(v));
     }
@@ -177,6 +231,7 @@ static bool pick_passes(struct picker *p, struct catalog_shape *s)
         s->seen.walk = p->walk;
         s->seen.cells = NULL;
         s->seen.passes =
+            (s->traits & CATALOG_ERASED) == 0 &&
             (p->select->all_teams || slice_eq(p->shape.item.row.team, p->select->team)) &&
             pick_matches(p->terms[0], &p->shape);
     }
@@ -300,7 +355,7 @@ uint64_t pick_skip(struct picker *p, const struct catalog *c, uint64_t n, struct
 {
     struct pick_walk w = pick_walk_of(p);
 
-    if (n == 0 || p->by_arrival[0]) {
+    if (n == 0 || !p->by_start) {
         return 0;
     }
     w.max = n + 1;
@@ -347,7 +402,7 @@ static void pick_cut(struct pick_gather *g)
     }
     g->out->n = kept * sizeof *v;
     g->room = 2 * kept;
-    if (!g->walk.picker->by_arrival[0]) {
+    if (g->walk.picker->by_start) {
         pick_walk_to(&g->walk, g->bar.v[0]);
     }
 }
@@ -357,7 +412,7 @@ static void pick_gather(struct pick_walk *w, const struct catalog_entry *e)
     struct pick_gather *g = CONTAINER_OF(w, struct pick_gather, walk);
     struct pick one = {.rank = pick_rank(w->picker, e)};
 
-    if (pick_order(&one.rank, &g->floor) < 0 || pick_order(&one.rank, &g->bar) > 0) {
+    if (pick_order(&one.rank, &g->bar) > 0 || pick_order(&one.rank, &g->floor) < 0) {
         return;
     }
     memcpy(one.row.key, e->shape->group, CATALOG_GROUP_BYTES);
@@ -375,7 +430,7 @@ void pick_next(struct picker *p, const struct catalog *c, size_t n, struct pick_
 
     memset(&g.bar, UINT8_MAX, sizeof g.bar);
     g.walk.each = pick_gather;
-    if (!p->by_arrival[0]) {
+    if (p->by_start) {
         pick_walk_from(&g.walk, floor->v[0]);
     }
     buf_clear(out);

@@ -8,8 +8,8 @@
 #include "node/telemetry/rowdb/catalog.h"
 #include "node/telemetry/rowdb/rowdb.h"
 
-/* The beginning of a sort key (model/sort_key.h): two sorted times, the start, and the id. Only
- * their rows can order two entries of the same rank. */
+/* The beginning of a sort key (model/sort_key.h): two sorted times or a score's value, the start,
+ * and the id. Only their rows can order two entries of the same rank. */
 struct pick_rank {
     uint64_t v[4];
 };
@@ -29,6 +29,8 @@ struct picker {
     bool tests_entries;      /* By their times, values or hashes. */
     bool has_saturated;
     bool by_arrival[2], descends[2];
+    bool by_value, value_descends; /* The walk then begins with the newest, which win ties. */
+    bool by_start;                 /* The ranks begin with the order of the catalog. */
     size_t n_sort;
     uint64_t walk;
     struct entity shape, times;

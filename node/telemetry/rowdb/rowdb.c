@@ -286,6 +286,11 @@ static int rowdb_apply_now(struct rowdb *db, const struct authored_change *c, st
     struct buf rows;
     int rv = rowdb_skip_now(db, c->seq - 1, err);
 
+    if (c->what == AUTHORED_ERASE && c->seq <= db->seq) {
+        /* The log is being replayed, and rows may have been loaded before this was known. */
+        rowdb_column_clear(db);
+        rowdb_catalogs_clear(db);
+    }
     if (rv != 0 || c->seq <= db->seq) {
         return rv;
     }

@@ -16,6 +16,7 @@
 #define ROWDB_PAGE_BYTES_MAX (3u << 20)
 #define ROWDB_KEY_BYTES      24
 
+struct erasures;
 struct rowdb;
 struct rowdb_cfg {
     const char *dir; /* Created by the first change. */
@@ -23,6 +24,8 @@ struct rowdb_cfg {
     size_t page_bytes; /* A page ends with the row that reaches this size. */
     /* rowdb_salvage(), or NULL if the store that replaces a damaged one starts empty. */
     int (*salvage)(struct rowdb *db, const char *damaged, struct errmsg *err);
+    /* Statements leave out the rows that these cover. It may be NULL, and outlasts the store. */
+    struct erasures *erasures;
 };
 /* Fills the empty store with the rows that can be read in the directory @damaged. */
 int rowdb_salvage(struct rowdb *db, const char *damaged, struct errmsg *err);
@@ -125,7 +128,6 @@ enum rowdb_form {
     ROWDB_GROUPS, /* From aggregate_write(). */
     ROWDB_VALUES  /* A column of model/score_index.h, with the scores that the statement reads. */
 };
-struct erasures;
 struct statement;
 struct rowdb_selection;
 struct rowdb_select {
@@ -140,7 +142,6 @@ struct rowdb_select {
     bool asks_indirect;   /* For `has_indirect`. */
     size_t page_bytes;    /* Unless it is 0, a page may end once it has this size. */
     uint64_t since_us;    /* The earliest arrival. */
-    struct erasures *erasures;               /* It must last until the store's last change. */
     bool (*is_over)(struct rowdb_select *q); /* Optional. It is asked between steps. */
     struct buf *out;
     /* The outcome. */

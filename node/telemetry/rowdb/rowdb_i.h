@@ -101,7 +101,6 @@ struct rowdb {
         unsigned ticks;        /* How long it stays unused; 0 if it is not kept. */
         uint64_t bytes;
         bool is_too_large; /* It was dropped, and is tried again when the ticks have run out. */
-        struct erasures *erasures;
     } column;
     struct {
         struct catalog of[ROW_MEDIA]; /* By kind. */

@@ -40,7 +40,7 @@ static int select_read(struct rowdb *db, struct rowdb_select *q, const struct ro
     int rv = rowdb_get(db, q->selection->view, k, &r, err);
 
     q->n_read++;
-    if (rv != 0 || r.row.seen_us < q->since_us || erasures_cover(q->erasures, &r.row)) {
+    if (rv != 0 || r.row.seen_us < q->since_us || erasures_cover(db->cfg.erasures, &r.row)) {
         return rv;
     }
     *ret_bytes = r.bytes;

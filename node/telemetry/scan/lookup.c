@@ -1,3 +1,5 @@
+#include <endian.h>
+
 #include "base/mem.h"
 #include "node/telemetry/scan/scan_i.h"
 
@@ -9,9 +11,21 @@ void lookup_begin(struct scan *c)
 {
     const bool is_match = c->request.op == SCAN_AGGREGATE || c->request.op == SCAN_SEEDS;
     struct slice keys = is_match ? c->request.tangle : c->request.keys;
+    const struct predicate *driver = c->statement.driver;
     unsigned log = LOOKUP_LOG_MIN;
     uint64_t key;
 
+    c->names_traces = c->request.op == SCAN_SEEDS &&
+                      (c->request.flags & (SCAN_JOINED | SCAN_ALL_TEAMS)) == 0 && driver != NULL &&
+                      driver->operand.field->how == HOW_TRACE;
+    if (c->names_traces) {
+        uint64_t *named = arena_alloc(&c->arena, (driver->n_values + 1) * sizeof *named);
+
+        for (size_t i = 0; i < driver->n_values; i++) {
+            named[i] = htole64(tangle_key(c->request.team, driver->values[i].text));
+        }
+        keys = slice_of((const char *)named, driver->n_values * sizeof *named);
+    }
     keyset_add_written(&c->keys, keys);
     while ((1ull << log) < c->keys.n * LOOKUP_BITS_PER_KEY) {
         log++;
@@ -48,16 +62,19 @@ void lookup_keep(struct scan *c, uint32_t at, bool is_key)
     s->n = kept;
 }
 
-static bool lookup_has_any(const struct scan *c, uint32_t at, size_t n)
+static bool lookup_has_any(const struct scan *c, const uint64_t *keys, size_t n)
 {
-    const uint64_t *keys = columns_numbers(c->selection.columns, at);
-
     for (size_t i = 0; i < n; i++) {
         if (lookup_has(c, keys[i])) {
             return true;
         }
     }
     return false;
+}
+
+bool lookup_has_trace(const struct scan *c, const struct columns *t)
+{
+    return lookup_has_any(c, columns_numbers(t, t->traces_at), t->n);
 }
 
 /* A server that gives every response the same id would otherwise make all its rows partners. */
@@ -93,7 +110,7 @@ static void lookup_keep_partners(struct scan *c)
     struct selection *s = &c->selection;
     const struct columns *t = s->columns;
     const uint64_t *requests = columns_numbers(t, t->requests_at);
-    const bool has_minute = lookup_has_any(c, t->minutes_at, t->n_minutes);
+    const bool has_minute = lookup_has_any(c, columns_numbers(t, t->minutes_at), t->n_minutes);
     size_t kept = 0;
 
     selection_view(s, TANGLE_LINK_TAGS);
@@ -128,7 +145,7 @@ bool lookup_rows(struct scan *c, struct scan_range *range)
     struct selection *s = &c->selection;
     const struct column *positions = &s->columns->v[COLUMNS_POSITION];
 
-    if (c->request.op == SCAN_FETCH && !lookup_has_any(c, s->columns->traces_at, s->columns->n)) {
+    if (c->request.op == SCAN_FETCH && !lookup_has_trace(c, s->columns)) {
         return true;
     }
     if (c->request.op == SCAN_FETCH) {

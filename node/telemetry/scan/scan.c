@@ -9,6 +9,7 @@
 #define SCAN_STEP_US     5000
 #define SCAN_MS          1000 /* Then the caller gets what there is, and asks for the rest. */
 #define SCAN_BLOOM_TERMS 64
+#define SCAN_FEW_TRACES  4 /* With more, too many blocks pass their Bloom filter in vain. */
 #define SCAN_OWNERS      8192
 
 static struct slice scan_id(const uint64_t *segment)
@@ -78,13 +79,18 @@ static bool scan_bloom_has(struct slice bloom, unsigned tag, struct slice value)
     return bloom_may_match(bloom, &q);
 }
 
-/* Returns whether the block's Bloom filter rules out the driver, where that is the quicker test. */
+/* Returns whether the block's traces or its Bloom filter rule out the driver, where that is the
+ * quicker test. */
 static bool scan_rules_out(struct scan *c, struct store *s, const struct walk_block *b)
 {
     const struct predicate *p = c->statement.driver;
     const struct columns *t = b->cached;
     struct head h = {.bloom = t != NULL ? columns_bloom(t) : SLICE("")};
 
+    if (t != NULL && p != NULL && p->n_values > SCAN_FEW_TRACES &&
+        (c->names_traces || c->request.op == SCAN_FETCH)) {
+        return !lookup_has_trace(c, t);
+    }
     if (p == NULL || p->n_values > SCAN_BLOOM_TERMS ||
         (c->request.op != SCAN_SEEDS && c->request.op != SCAN_AGGREGATE &&
          (c->request.flags & SCAN_BY_DRIVER) == 0) ||

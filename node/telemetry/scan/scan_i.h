@@ -39,6 +39,7 @@ struct scan {
     struct keymap responses; /* How many rows each response key has returned. */
     uint64_t *bits;          /* A bit for each key, to spare most lookups in `keys`. */
     unsigned bits_shift;
+    bool names_traces; /* `keys` has the traces of the statement's driver. */
 };
 
 /* Each of these begins a new selection. */
@@ -60,6 +61,7 @@ void match_aggregate(struct scan *c);
 void match_seeds(struct scan *c);
 
 void lookup_begin(struct scan *c);
+bool lookup_has_trace(const struct scan *c, const struct columns *t); /* One that is in `keys`. */
 /* Keeps the rows whose number in the array at @at is, or is not, one of the request's keys. */
 void lookup_keep(struct scan *c, uint32_t at, bool is_key);
 /* Returns false, after narrowing @range to the rows that are left, if the response is full. */

@@ -60,6 +60,11 @@ test('scores as a column', async (t) => {
     const { groups } = await query(sums);
     assert.deepEqual(groups, (await query({ ...sums, filter: `${sums.filter} id=*` })).groups); // Ids are only on disk.
     assert.equal(groups.reduce((sum, x) => sum + Number(x['sum(value)']), 0), values.reduce((a, b) => a + b));
+    // A score has its trace's fields even if it names only a request.
+    const named = calls.filter((x) => x.value !== undefined && (x.to.traceId || x.of.includes('requests')));
+    const bySession = await query({ from: 'scores', group: 'trace.session', measures: 'count', limit: 100,
+      filter: ['team=app', { field: 'trace.session', op: 'in', value: named.map((x) => x.session) }] });
+    assert.deepEqual(bySession.groups.map((x) => `${x['trace.session']} ${x.count}`).sort(), named.map((x) => `${x.session} 1`).sort());
     const sessions = await query({ from: 'sessions', filter: 'any(score.good<2)', measures: 'count' });
     assert.equal(sessions.groups[0].count, calls.filter((x) => x.value < 2).length);
   }

@@ -240,7 +240,7 @@ static struct rowdb *open_store(const char *dir)
 {
     struct rowdb *db;
 
-    assert_int_equal(rowdb_open(&(struct rowdb_cfg){dir, {7}, 150, NULL}, &db, &err), 0);
+    assert_int_equal(rowdb_open(&(struct rowdb_cfg){dir, {7}, 150, NULL, NULL}, &db, &err), 0);
     return db;
 }
 

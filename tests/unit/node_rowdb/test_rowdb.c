@@ -19,19 +19,21 @@
 #include "node/telemetry/model/score_index.h"
 #include "node/telemetry/model/statement.h"
 #include "node/telemetry/rowdb/reasons.h"
+#include "node/telemetry/store/erasures.h"
 #include "storage/kv.h"
 #include "tests/unit/node_rowdb/search.h"
 #include "tests/unit/scratch.h"
 
 static char root[SCRATCH_DIR_BYTES], dir[SCRATCH_PATH_BYTES];
 static struct rowdb *db;
+static struct erasures *erasures;
 static struct buf batch;
 static struct arena arena;
 static struct errmsg err;
 
 static int open_with(uint8_t key)
 {
-    return rowdb_open(&(struct rowdb_cfg){dir, {key}, 4096, NULL}, &db, &err);
+    return rowdb_open(&(struct rowdb_cfg){dir, {key}, 4096, NULL, erasures}, &db, &err);
 }
 
 static void reopen(void)
@@ -47,6 +49,7 @@ static int setup(void **state)
     (void)snprintf(dir, sizeof dir, "%s/authored", root);
     buf_init(&batch, CMD_BYTES_MAX);
     arena_init(&arena, NULL);
+    erasures = erasures_new(4096);
     return open_with(1);
 }
 
@@ -54,6 +57,7 @@ static int teardown(void **state)
 {
     (void)state;
     rowdb_close(db);
+    erasures_free(erasures);
     buf_deinit(&batch);
     arena_deinit(&arena);
     return !scratch_remove(root);
@@ -522,33 +526,37 @@ static void change_at_random(struct rng *rng, const char *dataset)
         const unsigned no = (unsigned)rng_below(rng, 900) + (dataset[0] == 'e' ? 900 : 0);
 
         add(dataset, arena_printf(&arena, no % 2 ? "%u" : "a-long-prefix-%u", no),
-            (struct row){
-                .team = slice_str(ANY_OF(rng, "t", "t", "t", "u")),
-                .trace = dataset[0] != 0 ? SLICE("") : slice_str(arena_u64(&arena, no % 9)),
-                .name = slice_str(ANY_OF(rng, "a", "a", "b")),
-                .code = slice_str(ANY_OF(rng, "", "", "", "ARCHIVED")),
-                .output =
-                    slice_str(ANY_OF(rng, "0", "1", "true", "0.5", "-1e18", "1e18", "good", "")),
-                .ran = slice_str(ANY_OF(rng, "", "x", "y")),
-                .at_us = 1000 * (1 + rng_below(rng, 30)),
-                .seen_us = 1000 * (1 + rng_below(rng, 5))});
+            (struct row){.team = slice_str(ANY_OF(rng, "t", "t", "t", "u")),
+                         .trace =
+                             dataset[0] != 0 ? SLICE("") : slice_str(arena_u64(&arena, no % 9)),
+                         .name = slice_str(ANY_OF(rng, "a", "a", "b")),
+                         .code = slice_str(ANY_OF(rng, "", "", "", "ARCHIVED")),
+                         .output = slice_str(ANY_OF(rng, "0", "1", "true", "0.5", "-0.5", "-1e18",
+                                                    "1e18", "2e18", "good", "bad", "")),
+                         .ran = slice_str(ANY_OF(rng, "", "x", "y")),
+                         .at_us = 1000 * (1 + rng_below(rng, 30)),
+                         .seen_us = 1000 * (1 + rng_below(rng, 5))});
     }
     apply(AUTHORED_PUT, dataset, 0);
 }
 
 static void compare_at_random(struct rng *rng)
 {
+    const bool by_value = rng_below(rng, 3) == 0;
     const char *json = arena_printf(
-        &arena, "{\"from\":\"%s\",\"filter\":[%s]%s", ANY_OF(rng, "scores", "item"),
+        &arena, "{\"from\":\"%s\",\"filter\":[%s]%s",
+        by_value ? "scores" : ANY_OF(rng, "scores", "item"),
         ANY_OF(rng, "", "\"name=a\"", "\"value=1\"", "\"value<1\"", "\"value>0 value<=1\"",
                "\"value>=0.5\"", "\"value=good\"", "\"experiment=x\"", "\"comment=*\"",
                "\"dataset=d not code=ARCHIVED\"", "\"trace=3 name=b\"", "\"received>=3\"",
                "\"id=1 or id=3 or name=b\"", "\"name=c\""),
         ANY_OF(rng, "", "", ",\"since\":7,\"until\":22"));
-    const char *page = arena_printf(&arena, "%s,\"sort\":[%s],\"total\":%s,\"limit\":%s", json,
-                                    ANY_OF(rng, "\"start\"", "\"-start\"",
-                                           "\"-start\",\"-received\"", "\"received\"", "\"name\""),
-                                    ANY_OF(rng, "true", "false"), ANY_OF(rng, "1", "7", "40"));
+    const char *page =
+        arena_printf(&arena, "%s,\"sort\":[%s],\"total\":%s,\"limit\":%s", json,
+                     by_value ? ANY_OF(rng, "\"value\"", "\"-value\"")
+                              : ANY_OF(rng, "\"start\"", "\"-start\"", "\"-start\",\"-received\"",
+                                       "\"received\"", "\"name\""),
+                     ANY_OF(rng, "true", "false"), ANY_OF(rng, "1", "7", "40"));
     const char *offsets[] = {"0", ANY_OF(rng, "1", "30", "290", "5000")};
     struct slice next;
 
@@ -595,7 +603,7 @@ static void statements_are_answered_as_from_all_rows(void **state)
             apply(AUTHORED_DROP, "e", 0);
             apply(AUTHORED_EXPIRE, "t", 3000);
         }
-        for (int i = 0; i < 10; i++) {
+        for (int i = 0; i < 15; i++) {
             compare_at_random(&rng);
         }
     }
@@ -640,6 +648,10 @@ static void a_statement_reads_only_what_it_returns(void **state)
         answer("{\"from\":\"scores\",\"filter\":\"value>2997\",\"total\":true}", true, NULL),
         "2 : 2998 2999");
     assert_int_equal(n_read, 2);
+    assert_non_null(
+        strstr(answer("{\"from\":\"scores\",\"sort\":\"-value\",\"limit\":2}", true, NULL),
+               ": 2999 2998"));
+    assert_int_equal(n_read, 3);
 
     buf_init(&targets, 100);
     rowdb_add_target(&targets, QUERY_TAG_trace, SLICE("t"), SLICE("7"));
@@ -648,6 +660,54 @@ static void a_statement_reads_only_what_it_returns(void **state)
     assert_int_equal(rowdb_select_step(db, &q, 100, &err), 0);
     assert_int_equal(q.n_read, 3);
     buf_deinit(&targets);
+}
+
+static void pages_by_value_follow_each_other(void **state)
+{
+    struct rng rng;
+
+    (void)state;
+    rng_init_seed(&rng, 2);
+    change_at_random(&rng, "");
+    for (int descends = 0; descends < 2; descends++) {
+        struct slice next = SLICE("");
+
+        do {
+            const char *page = arena_printf(
+                &arena, "{\"from\":\"scores\",\"sort\":\"%s\",\"limit\":3,\"cursor\":\"%.*s\"}",
+                descends ? "-value" : "value", SLICE_FMT(next));
+
+            assert_string_equal(answer(page, true, &next), answer(page, false, NULL));
+        } while (next.n > 0);
+    }
+}
+
+static void a_score_that_is_committed_after_its_erasure_is_not_counted(void **state)
+{
+    static const char page[] = "{\"from\":\"scores\",\"total\":true}";
+    static const char sums[] = "{\"from\":\"scores\",\"measures\":\"count,sum(value)\"}";
+    const struct authored_change replayed = {.seq = 1, .what = AUTHORED_ERASE};
+    struct buf things;
+
+    (void)state;
+    buf_init(&things, 100);
+    erasure_add_thing(&things, ERASE_TRACE, SLICE("x"));
+    erasures_add(erasures, &(struct erasure){1, 10, SLICE("t"), buf_slice(&things)});
+    assert_string_equal(answer(page, true, NULL), "0 :");
+    add("", "before", (struct row){.trace = SLICE("x"), .output = SLICE("2"), .seen_us = 10});
+    add("", "after", (struct row){.trace = SLICE("x"), .output = SLICE("1"), .seen_us = 11});
+    apply(AUTHORED_PUT, "", 0);
+    for (int i = 0; i < 2; i++) {
+        assert_string_equal(answer(page, true, NULL), "1 : after");
+        assert_string_equal(answer(sums, true, NULL), "0 : 1 1000000000000");
+        reopen();
+    }
+    /* After a start, the rows may be loaded before the log has brought the erasure again. */
+    assert_string_equal(answer(page, true, NULL), "1 : after");
+    erasures_add(erasures, &(struct erasure){2, 11, SLICE("t"), buf_slice(&things)});
+    assert_int_equal(rowdb_apply(db, &replayed, &err), 0);
+    assert_string_equal(answer(page, true, NULL), "0 :");
+    buf_deinit(&things);
 }
 
 static void values_are_summed_without_rows_unless_one_is_too_large(void **state)
@@ -715,6 +775,8 @@ int main(void)
         TEST(a_column_stays_within_its_share_of_the_memory_budget),
         TEST(statements_are_answered_as_from_all_rows),
         TEST(a_statement_reads_only_what_it_returns),
+        TEST(pages_by_value_follow_each_other),
+        TEST(a_score_that_is_committed_after_its_erasure_is_not_counted),
         TEST(values_are_summed_without_rows_unless_one_is_too_large),
         TEST(scores_expire_in_bounded_steps),
         TEST(only_the_largest_catalog_gives_way_to_the_memory_budget),
