@@ -35,6 +35,7 @@ struct policy *policy_new(const struct fsm *f, const struct policy_ops *ops, voi
     list_init(&p->pending);
     list_init(&p->waiting);
     list_init(&p->returns);
+    list_init(&p->borrowers);
     list_init(&p->tickets);
     strmap_init(&p->accts);
     strmap_init(&p->nodes);
@@ -136,6 +137,7 @@ static void policy_grant_now(struct policy *p, const struct account_view *v, str
     g->flags |= policy_demand_waits(p, v->acct, node) ? SYNC_EXHAUSTED : 0u;
     g->flags |= lease.revoked > 0 ? SYNC_REVOKED : 0u;
     g->keep = policy_is_gateway(p, node) ? 0 : policy_ample(p, v);
+    policy_pool_note(p, v);
 }
 
 /* One or two grants for an item: of an earlier window its G and SYNC_ROLLED, and the present
@@ -557,6 +559,9 @@ void policy_tell_budget(struct policy *p, struct slice budget, uint64_t now_ms)
 
     if (fsm_account_by_budget(p->f, budget, &v) != 0) {
         return;
+    }
+    if (v.is_pool) {
+        policy_pool_note_all(p, v.acct);
     }
     if (v.is_pool && account_free(&v) < 0) {
         policy_pool_press(p, v.acct, 0, now_ms);

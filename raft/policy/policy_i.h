@@ -70,6 +70,7 @@ struct policy_acct {
     int64_t n_active;        /* Nodes that have lately asked for it or spent it. */
     struct list link;        /* In policy.waiting while waiters is not empty. */
     struct list got_back;    /* In policy.returns while returned is not 0. */
+    struct list short_link;  /* In policy.borrowers once a node has heard that its pool is short. */
     i128 proposed, returned; /* returned: by the SYNCs of the batch being made. */
     uint64_t proposed_ms, recall_ms;
     const struct account_policy *policy; /* In a tree, `proposed` includes what is below it. */
@@ -106,7 +107,7 @@ struct policy {
     bool is_in_flight; /* No batch has been applied since. */
     bool has_returns;  /* That batch returns credit. */
     bool is_awaited;   /* A request waits for the next batch. */
-    struct list pending, waiting, returns;
+    struct list pending, waiting, returns, borrowers;
     size_t n_pending;
     int64_t n_members; /* As of the entry members_index. */
     uint64_t members_index;
@@ -165,7 +166,10 @@ i128 policy_pool_trim(struct policy *p, const struct account_view *v, const stru
 void policy_pool_press(struct policy *p, uint64_t acct, uint64_t except, uint64_t now_ms);
 /* Does that if @member lacks what the others hold. It takes any account. */
 void policy_pool_recall(struct policy *p, uint64_t member, i128 lacks, uint64_t now_ms);
-void policy_pool_tell(struct policy *p, uint64_t pool); /* policy_tell_account() for its members. */
+/* A node hears what @v has left. It takes any account. */
+void policy_pool_note(struct policy *p, const struct account_view *v);
+void policy_pool_note_all(struct policy *p, uint64_t pool); /* The pool may have shrunk. */
+void policy_pool_tell(struct policy *p, uint64_t pool);     /* Tells the members that were noted. */
 
 /* policy_credit.c */
 bool policy_credit_is_first_request(const struct cmd *c);

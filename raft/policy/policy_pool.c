@@ -62,16 +62,53 @@ void policy_pool_recall(struct policy *p, uint64_t member, i128 lacks, uint64_t 
     }
 }
 
-void policy_pool_tell(struct policy *p, uint64_t pool)
+/* What returns to a pool changes nothing for a member that could borrow up to its cap already. */
+static bool policy_pool_is_short(const struct policy *p, const struct account_view *v)
+{
+    return v->loan.pool != 0 && v->loan.reach_now < ledger_pool_terms(p->f, v->budget).max;
+}
+
+static void policy_pool_add(struct policy *p, struct policy_acct *a)
+{
+    if (a != NULL && list_empty(&a->short_link)) {
+        list_push_back(&p->borrowers, &a->short_link);
+    }
+}
+
+void policy_pool_note(struct policy *p, const struct account_view *v)
+{
+    if (policy_pool_is_short(p, v)) {
+        policy_pool_add(p, strmap_get(&p->accts, slice_of((const char *)&v->acct, sizeof v->acct)));
+    }
+}
+
+void policy_pool_note_all(struct policy *p, uint64_t pool)
 {
     struct account_view v;
     struct strmap_entry *e;
 
     for (size_t i = 0; (e = strmap_next(&p->accts, &i)) != NULL;) {
-        const struct policy_acct *a = e->value;
+        struct policy_acct *a = e->value;
 
         if (fsm_account_by_id(p->f, a->id, &v) == 0 && v.loan.pool == pool) {
+            policy_pool_add(p, a);
+        }
+    }
+}
+
+void policy_pool_tell(struct policy *p, uint64_t pool)
+{
+    LIST_EACH_SAFE (it, &p->borrowers) {
+        const struct policy_acct *a = LIST_ENTRY(it, struct policy_acct, short_link);
+        struct account_view v;
+
+        if (fsm_account_by_id(p->f, a->id, &v) != 0 || v.loan.pool == 0) {
+            list_remove(it);
+        } else if (v.loan.pool == pool) {
             policy_tell_account(p, a->id);
+            if (!policy_pool_is_short(p, &v)) {
+                list_remove(it);
+            }
         }
     }
 }

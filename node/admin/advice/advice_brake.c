@@ -45,6 +45,10 @@ void advice_steps(struct advice *a, struct slice name, const char *cure)
     if (!advice_read(a, KIND_BUDGET, name, &s) || s.budget.step == 0) {
         return;
     }
+    if (s.budget.limit == 0) {
+        advice_sayf(a, "budget %.*s: a limit of 0 also stops self_approve; set a small limit",
+                    SLICE_FMT(name));
+    }
     advice_unbound_key(a, name, &s.budget.match);
     if (!advice_read(a, KIND_SETTING, SLICE(SETTING_SELF_SERVICE), &s) || !s.setting.enabled) {
         cure = arena_printf(&a->arena, "enable the setting self_service%s%s",

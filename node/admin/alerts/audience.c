@@ -43,6 +43,16 @@ static bool audience_follows(const struct spec_webhook *w, enum event_what what,
     return does && (w->events >> (what - 1) & 1) != 0;
 }
 
+/* Whether events of the budget @name, whose spec is @b, can be those of @team. */
+static bool audience_is_of(struct audience *a, struct slice name, const struct spec_budget *b,
+                           struct slice team)
+{
+    if (match_is_each_team(b->each)) {
+        return fsm_get(a->f, KIND_BUDGET, fsm_each_name(a->arena, name, team), NULL);
+    }
+    return slice_eq(team, b->match.team) || b->match.team.n + b->match.org.n == 0;
+}
+
 const char *audience_warning(struct audience *a, struct slice name)
 {
     const char *why = "no webhook takes its events";
@@ -58,8 +68,8 @@ const char *audience_warning(struct audience *a, struct slice name)
 
         if (s.alert.budget.n > 0
                 ? audience_follows(w, EVENT_ALERT, s.alert.budget) &&
-                      (w->team.n == 0 || slice_eq(w->team, watched.budget.match.team) ||
-                       watched.budget.match.team.n + watched.budget.match.org.n == 0)
+                      (w->team.n == 0 ||
+                       audience_is_of(a, s.alert.budget, &watched.budget, w->team))
                 : audience_follows(w, EVENT_FIRING, name) && slice_eq(w->team, s.alert.team) &&
                       (s.alert.webhook.n == 0 || slice_eq(s.alert.webhook, k->name))) {
             return NULL;

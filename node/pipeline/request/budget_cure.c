@@ -237,8 +237,8 @@ static bool cure_steps_suffice(const struct spec_budget *b, const struct gov_ref
     /* A node does not know how much of its limit has rolled over. */
     const i128 room = i128_min(b->steps_max, b->limit + b->rollover + b->steps_max - why->limit);
 
-    return why->code == GOV_EXCEEDED && !why->too_large && why->limit >= b->limit && room > 0 &&
-           why->need <= why->unspent + room;
+    return why->code == GOV_EXCEEDED && !why->too_large && why->limit > 0 &&
+           why->limit >= b->limit && room > 0 && why->need <= why->unspent + room;
 }
 
 const char *budget_cure_link(const struct req *r, const struct view_budget *b,

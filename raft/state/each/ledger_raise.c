@@ -69,6 +69,25 @@ struct account_view ledger_raise_unused(const struct fsm *f, struct slice budget
                                  .override_until_ms = all.until_ms};
 }
 
+/* Whether @a is of a team that an exception has stopped. */
+static bool raise_skips(const struct fsm *f, const struct ledger_account *a)
+{
+    const struct slice parent = slice_of(a->budget.p, slice_find(a->budget, '/'));
+    struct arena arena;
+    struct resource r;
+    struct spec s;
+    bool skips;
+
+    if (a->base > 0 || f->s.level < LEVEL_EACH_TEAM || !fsm_get(f, KIND_BUDGET, parent, &r)) {
+        return false;
+    }
+    arena_init(&arena, NULL);
+    skips = spec_parse(KIND_BUDGET, parent, r.spec, &arena, &s, NULL) == 0 &&
+            s.budget.excepted.n > 0 && s.budget.limit > 0;
+    arena_deinit(&arena);
+    return skips;
+}
+
 struct ledger_override ledger_raise_limit(const struct fsm *f, const struct ledger_account *a)
 {
     const bool has_own = f->s.now_ms < a->ovr_until_ms;
@@ -80,10 +99,11 @@ struct ledger_override ledger_raise_limit(const struct fsm *f, const struct ledg
         return own;
     }
     all = raise_of(f, a->budget);
+    if (all.until_ms == 0 || raise_skips(f, a)) {
+        return own;
+    }
     /* A team's exception may be higher. */
-    return all.until_ms > 0 && ((!has_own && f->s.level < LEVEL_EACH_TEAM) || all.limit > own.limit)
-               ? all
-               : own;
+    return (!has_own && f->s.level < LEVEL_EACH_TEAM) || all.limit > own.limit ? all : own;
 }
 
 struct ledger_override ledger_raise_of(const struct fsm *f, struct slice budget,

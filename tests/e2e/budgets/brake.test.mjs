@@ -109,6 +109,14 @@ const cases = {
     assert.match(text, /^(?!.*Ask your operator).*#\/approve.*budget ask small\/xia@corp.example 0\.25 /);
   },
 
+  async 'a limit of 0 offers no step, and is warned of'() {
+    const { warnings } = await cluster.apply({ kind: 'team', name: 'stopped', spec: {} },
+      { kind: 'budget', name: 'stopped', spec: { ...BRAKE, match: { team: 'stopped' }, limit: 0 } });
+    const { secret } = await cluster.key({ team: 'stopped', user: 'zoe@corp.example' });
+    assert.match((await chat(cluster.nodes[0], secret, 'p/m')).text, /^(?!.*(#\/approve|budget ask)).*budget override/);
+    assert.match(warnings.join(), /a limit of 0 also stops self_approve/);
+  },
+
   async 'steps come on top of a new limit'() {
     const limitAt = async (limit) => {
       await cluster.apply({ kind: 'budget', name: 'brake', spec: { ...BRAKE, limit } });

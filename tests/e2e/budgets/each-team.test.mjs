@@ -118,6 +118,15 @@ test("a team's admin reads the team's own part, and sets up neither", async () =
   }
 });
 
+test("a team's webhook is the audience of an alert on a budget for each team", async () => {
+  const warnings = async (name) => (await c.apply({ kind: 'alert', name: 'half', spec: { budget: 'teams', thresholds: [50] } },
+    { kind: 'webhook', name: 'own', spec: { url: `${c.gatewayUrl(node)}/hook`, secret: { value: 'signs-the-events' }, team: name, names: 'teams/*' } })).warnings?.join() ?? '';
+  assert.match(await warnings('one'), /nobody is notified/);
+  await warnings('ads');
+  assert.deepEqual((await c.admin('GET', 'status/alerts')).warnings, []);
+  for (const where of ['alerts/half', 'webhooks/own']) await c.admin('DELETE', where);
+});
+
 test('a list of resources can use anchors, and a bomb is refused', async () => {
   const r = await run('apply', `- &first {kind: team, name: anchor-a, spec: &spec {org: eng}}
 - {<<: *first, name: anchor-b}

@@ -63,6 +63,62 @@ static void test_a_change_by_hand_is_told_at_once(void **state)
     assert_true(kit_view(&b->k, "b").held == 10);
 }
 
+static uint64_t watched; /* An account. */
+static size_t n_told;
+static i128 told_left;
+
+static void count_told(const struct sync_reply *r)
+{
+    if (r->n_grants > 0 && r->grants[0].acct == watched) {
+        n_told++;
+        told_left = r->grants[0].left;
+    }
+}
+
+/* Returns how many replies about the watched account a grant to @budget causes. */
+static size_t replies_after_grant(struct bench *b, const char *budget, int amount)
+{
+    struct cmd c = {.type = CMD_ADJUST};
+
+    c.adjust.what = CMD_ADJUST_GRANT;
+    c.adjust.budget = slice_str(budget);
+    c.adjust.credit = amount > 0;
+    c.adjust.amount = amount > 0 ? amount : -amount;
+    assert_int_equal(kit_apply(&b->k, &c), 0);
+    n_told = 0;
+    policy_applied(b->p, b->k.index, &c, b->now_ms);
+    return n_told;
+}
+
+static void test_a_repayment_is_told_only_to_members_that_lacked_it(void **state)
+{
+#define HOURLY "\"unit\":\"tokens\",\"limit\":1000,\"window\":{\"every\":\"hour\"}}"
+    static const char member[] =
+        "{\"match\":{\"team\":\"t\"},\"borrow\":{\"from\":\"p\",\"max\":100}," HOURLY;
+    struct bench *b = *state;
+
+    bench_commit(b);
+    bench_raise_level(b);
+    assert_int_equal(kit_put(&b->k, KIND_BUDGET, "p", "{\"pool\":true," HOURLY), 0);
+    assert_int_equal(kit_put(&b->k, KIND_BUDGET, "b", member), 0);
+    assert_int_equal(kit_put(&b->k, KIND_BUDGET, "c", member), 0);
+    watched = kit_view(&b->k, "c").acct;
+    b->replied = count_told;
+    bench_send(b, "n1", 1, bench_item(b, 0, 0, 1100, 1100));
+    bench_turn(b);
+    bench_send(b, "n1", 2, bench_item(b, 1100, 0, 0, 0));
+    bench_send(b, "n2", 1,
+               (struct sync_item){.acct = watched, .wid = kit_view(&b->k, "c").wid, .ask = 1});
+    bench_turn(b);
+    assert_true(kit_view(&b->k, "p").posted == 100);
+    assert_int_equal(replies_after_grant(b, "b", 10), 0);
+    assert_int_equal(replies_after_grant(b, "p", -850), 1);
+    assert_true(told_left == 1000 + 60);
+    assert_int_equal(replies_after_grant(b, "b", 50), 1);
+    assert_true(told_left == 1000 + 100);
+    assert_int_equal(replies_after_grant(b, "b", 10), 0);
+}
+
 static void test_the_refund_of_a_job_is_told_at_once(void **state)
 {
     struct bench *b = *state;
@@ -587,6 +643,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(test_the_leader_gives_calendars),
         T(test_a_change_by_hand_is_told_at_once),
+        T(test_a_repayment_is_told_only_to_members_that_lacked_it),
         T(test_the_refund_of_a_job_is_told_at_once),
         T(test_a_change_reaches_a_node_that_opened_an_account_without_credit),
         T(test_a_lost_batch_does_not_stall_the_budget),

@@ -172,6 +172,32 @@ static void a_deleted_team_neither_gives_nor_takes(void **state)
     assert_int_equal(books_adjust(&b, "b/u", CMD_ADJUST_GRANT, true, USD, ""), Q_ENOTFOUND);
 }
 
+static void a_raise_of_all_teams_leaves_a_stopped_one_stopped(void **state)
+{
+    static const char teams[] =
+        "\"each\":\"team\"," BORROWS "\"exceptions\":{\"t\":{\"limit\":0}},";
+    struct cmd c = {.type = CMD_ADJUST};
+
+    (void)state;
+    assert_int_equal(kit_put(&b.k, KIND_TEAM, "u", "{}"), 0);
+    put("b", teams, 10, "day");
+    put("none", "\"each\":\"team\",", 0, "day");
+    c.adjust.what = CMD_ADJUST_OVERRIDE;
+    c.adjust.amount = 20 * USD;
+    c.adjust.until_ms = b.k.t_ms + HOUR_MS;
+    c.adjust.budget = SLICE("b");
+    assert_int_equal(kit_apply(&b.k, &c), 0);
+    c.adjust.budget = SLICE("none");
+    assert_int_equal(kit_apply(&b.k, &c), 0);
+    assert_int_equal(spend("b/t", 100), 0);
+    assert_int_equal(spend("b/u", 100), 20 + 30);
+    assert_int_equal(spend("none/t", 100), 20); /* A raise of a limit of 0 can mean nothing else. */
+    c.adjust.budget = SLICE("b/t");
+    c.adjust.amount = 5 * USD;
+    assert_int_equal(kit_apply(&b.k, &c), 0);
+    assert_int_equal(usd(view("b/t").limit), 5);
+}
+
 static void an_edit_takes_nothing_from_an_exception_that_has_child_keys(void **state)
 {
     static const char teams[] =
@@ -372,6 +398,7 @@ int main(void)
         TEST(a_rolling_window_transfers_a_grant_once),
         TEST(what_was_transferred_outlasts_its_budget),
         TEST(a_deleted_team_neither_gives_nor_takes),
+        TEST(a_raise_of_all_teams_leaves_a_stopped_one_stopped),
         TEST(an_edit_takes_nothing_from_an_exception_that_has_child_keys),
         TEST(a_pool_pays_once_for_what_a_change_of_each_moves),
         TEST(a_pool_pays_once_when_the_time_is_set_back),

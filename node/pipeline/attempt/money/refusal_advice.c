@@ -125,7 +125,7 @@ static const char *advice_more_money(const struct attempt *a, const struct gov_r
     if (why->too_large) {
         return " Ask your operator to raise max_request_share.";
     }
-    if (b->spec.step > 0) { /* The link or the cure says who can raise it. */
+    if (b->spec.step > 0 && why->limit > 0) { /* The link or the cure says who can raise it. */
         return "";
     }
     return why->prepaid ? " Add credit." : " Ask your operator to raise the budget.";
