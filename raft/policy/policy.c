@@ -23,6 +23,8 @@
 #define POLICY_ITEM_BYTES 96
 #define POLICY_CELL_BYTES 104 /* And its texts. */
 #define POLICY_RETRY_MS   50
+#define POLICY_TIMED_MAX \
+    1024 /* Accounts that one tick tells. All users' grants may end together. */
 
 struct policy *policy_new(const struct fsm *f, const struct policy_ops *ops, void *arg)
 {
@@ -36,6 +38,7 @@ struct policy *policy_new(const struct fsm *f, const struct policy_ops *ops, voi
     list_init(&p->waiting);
     list_init(&p->returns);
     list_init(&p->borrowers);
+    list_init(&p->timed);
     list_init(&p->tickets);
     strmap_init(&p->accts);
     strmap_init(&p->nodes);
@@ -127,6 +130,22 @@ static bool policy_current(const struct policy *p, struct slice node, uint32_t i
     return m != NULL && m->inc == inc && inc > 0 && !m->fenced;
 }
 
+/* Notes that the amount of @acct changes at @at_ms, unless that is 0. Before a distant time, a
+ * node will have reported again or been forgotten. */
+static void policy_expect(struct policy *p, uint64_t acct, int64_t at_ms)
+{
+    const int64_t in_ms = at_ms - fsm_now_ms(p->f);
+    struct policy_acct *a = in_ms > 0 && in_ms <= 2 * (int64_t)POLICY_FORGET_MS
+                                ? strmap_get(&p->accts, slice_of((const char *)&acct, sizeof acct))
+                                : NULL;
+
+    if (a != NULL && (list_empty(&a->timed_link) || at_ms < a->changes_ms)) {
+        a->changes_ms = at_ms;
+        list_remove(&a->timed_link);
+        list_push_back(&p->timed, &a->timed_link);
+    }
+}
+
 static void policy_grant_now(struct policy *p, const struct account_view *v, struct slice node,
                              uint32_t inc, struct sync_grant *g)
 {
@@ -138,6 +157,8 @@ static void policy_grant_now(struct policy *p, const struct account_view *v, str
     g->flags |= lease.revoked > 0 ? SYNC_REVOKED : 0u;
     g->keep = policy_is_gateway(p, node) ? 0 : policy_ample(p, v);
     policy_pool_note(p, v);
+    policy_expect(p, v->acct, v->override_until_ms);
+    policy_expect(p, v->acct, v->changes_at_ms);
 }
 
 /* One or two grants for an item: of an earlier window its G and SYNC_ROLLED, and the present
@@ -654,6 +675,21 @@ void policy_applied(struct policy *p, uint64_t index, const struct cmd *c, uint6
     policy_schedule_applied(p, c, now_ms);
 }
 
+/* A quiet node reports rarely, and would go on spending a grant or an override that has ended. */
+static void policy_tell_timed(struct policy *p)
+{
+    size_t n = 0;
+
+    LIST_EACH_SAFE (it, &p->timed) {
+        const struct policy_acct *a = LIST_ENTRY(it, struct policy_acct, timed_link);
+
+        if (a->changes_ms <= fsm_now_ms(p->f) && n++ < POLICY_TIMED_MAX) {
+            list_remove(it);
+            policy_tell_account(p, a->id);
+        }
+    }
+}
+
 void policy_tick(struct policy *p, uint64_t now_ms)
 {
     policy_be_ready(p, now_ms);
@@ -664,6 +700,7 @@ void policy_tick(struct policy *p, uint64_t now_ms)
         policy_arm(p, POLICY_BATCH_MS, now_ms);
     }
     policy_forget_old(p, now_ms);
+    policy_tell_timed(p);
     policy_credit_tick(p, now_ms);
     policy_calendars(p, now_ms);
 }

@@ -57,6 +57,7 @@ struct policy_acct *policy_acct(struct policy *p, uint64_t id)
         list_init(&a->link);
         list_init(&a->got_back);
         list_init(&a->short_link);
+        list_init(&a->timed_link);
         (void)strmap_put(&p->accts, policy_acct_key(&id), a);
     }
     return a;
@@ -120,6 +121,7 @@ void policy_acct_free(struct policy *p, struct policy_acct *a)
     list_remove(&a->link);
     list_remove(&a->got_back);
     list_remove(&a->short_link);
+    list_remove(&a->timed_link);
     policy_entry_free(a, sizeof *a);
 }
 

@@ -71,6 +71,8 @@ struct policy_acct {
     struct list link;        /* In policy.waiting while waiters is not empty. */
     struct list got_back;    /* In policy.returns while returned is not 0. */
     struct list short_link;  /* In policy.borrowers once a node has heard that its pool is short. */
+    struct list timed_link;  /* In policy.timed until its amount changes, */
+    int64_t changes_ms;      /* at this time of the ledger. */
     i128 proposed, returned; /* returned: by the SYNCs of the batch being made. */
     uint64_t proposed_ms, recall_ms;
     const struct account_policy *policy; /* In a tree, `proposed` includes what is below it. */
@@ -107,7 +109,7 @@ struct policy {
     bool is_in_flight; /* No batch has been applied since. */
     bool has_returns;  /* That batch returns credit. */
     bool is_awaited;   /* A request waits for the next batch. */
-    struct list pending, waiting, returns, borrowers;
+    struct list pending, waiting, returns, borrowers, timed;
     size_t n_pending;
     int64_t n_members; /* As of the entry members_index. */
     uint64_t members_index;

@@ -119,6 +119,35 @@ static void test_a_repayment_is_told_only_to_members_that_lacked_it(void **state
     assert_int_equal(replies_after_grant(b, "b", 10), 0);
 }
 
+static void test_the_end_of_a_grant_or_an_override_is_told_once(void **state)
+{
+    struct bench *b = *state;
+    struct cmd c = {.type = CMD_ADJUST};
+
+    bench_commit(b);
+    bench_raise_level(b);
+    c.adjust.budget = SLICE("b");
+    c.adjust.credit = true;
+    c.adjust.amount = 5000;
+    for (int i = 1; i <= 2; i++) {
+        c.adjust.what = i == 1 ? CMD_ADJUST_GRANT : CMD_ADJUST_OVERRIDE;
+        c.adjust.until_ms = b->k.t_ms + i * 3000ll;
+        assert_int_equal(kit_apply(&b->k, &c), 0);
+    }
+    bench_send(b, "n1", 1, bench_item(b, 0, 0, 10, 10));
+    bench_turn(b);
+    watched = b->acct;
+    b->replied = count_told;
+    n_told = 0;
+    for (size_t s = 1; s <= 8; s++) {
+        b->k.t_ms += 1000;
+        assert_int_equal(kit_apply(&b->k, &(struct cmd){.type = CMD_TICK}), 0);
+        policy_tick(b->p, b->now_ms += 1000);
+        assert_int_equal(n_told, s / 3);
+        assert_true(s < 3 || told_left == (s < 6 ? 5000 : 1000));
+    }
+}
+
 static void test_the_refund_of_a_job_is_told_at_once(void **state)
 {
     struct bench *b = *state;
@@ -644,6 +673,7 @@ int main(void)
         T(test_the_leader_gives_calendars),
         T(test_a_change_by_hand_is_told_at_once),
         T(test_a_repayment_is_told_only_to_members_that_lacked_it),
+        T(test_the_end_of_a_grant_or_an_override_is_told_once),
         T(test_the_refund_of_a_job_is_told_at_once),
         T(test_a_change_reaches_a_node_that_opened_an_account_without_credit),
         T(test_a_lost_batch_does_not_stall_the_budget),
