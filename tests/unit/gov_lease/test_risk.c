@@ -171,6 +171,19 @@ static void after_a_cut_a_call_gets_all_that_is_free(void **state)
     assert_true(risk_judge(&c).amount == c.call.floor);
 }
 
+static void doubt_sends_no_call_to_an_ejected_fallback(void **state)
+{
+    struct risk_case c = lone_call(5 * USD, 0, 4096, 128000);
+
+    (void)state;
+    c.budget.doubt = c.budget.limit / 4;
+    c.budget.loss_ms = 1000;
+    c.target.is_suspect = c.call.has_fallback = true;
+    assert_int_equal(risk_judge(&c).action, RISK_DIVERT);
+    c.call.is_best = true;
+    assert_int_equal(risk_judge(&c).action, RISK_SEND);
+}
+
 static void the_floor_covers_the_last_hundred_outputs(void **state)
 {
     static uint32_t outputs[5000];
@@ -283,6 +296,7 @@ int main(void)
         cmocka_unit_test(a_stake_stays_small_and_leaves_money_for_the_fallback),
         cmocka_unit_test(an_ample_budget_lowers_nothing_and_asks_nobody),
         cmocka_unit_test(after_a_cut_a_call_gets_all_that_is_free),
+        cmocka_unit_test(doubt_sends_no_call_to_an_ejected_fallback),
         cmocka_unit_test(the_floor_covers_the_last_hundred_outputs),
         cmocka_unit_test(no_outage_locks_a_budget_out),
         cmocka_unit_test(an_answer_ends_the_stake_of_earlier_calls),

@@ -128,12 +128,12 @@ static bool risk_is_barred(const struct risk_case *c, i128 amount)
 }
 
 /* Each answer empties the stake, so a target that loses only some calls could take the whole budget
- * before it is ejected. */
+ * before it is ejected. An ejected fallback would take more, and may have caused the doubt. */
 static bool risk_is_draining(const struct risk_case *c)
 {
     const struct risk_budget *b = &c->budget;
 
-    return c->call.has_fallback && !c->call.is_rescue && c->target.is_suspect &&
+    return c->call.has_fallback && !c->call.is_best && !c->call.is_rescue && c->target.is_suspect &&
            b->loss_ms < RECENT_MS && b->doubt > b->limit / DRAIN_PART;
 }
 
