@@ -10,8 +10,10 @@ const ERRORS = { 'errors': /Internal server error/, 'throttles': /upstream_rate_
 function isVendorsFault(request, { vendors }) {
   const outages = vendors.outages.between(request.hasGivenUp ? request.began : request.sent, request.ended), { targets } = request.person;
   const own = outages.filter((outage) => targets.some((target) => hits(outage, target)));
+  // Of several errors, a client gets the most useful.
+  const gotOwn429 = vendors.refused.has(request.id) && ERRORS.throttles.test(request.text);
   return targets.every((target) => own.some((outage) => hits(outage, target)))
-    && (request.hasGivenUp || request.isJob || own.some(({ fault }) => (ERRORS[fault] ?? BROKEN).test(request.text)));
+    && (request.hasGivenUp || request.isJob || gotOwn429 || own.some(({ fault }) => (ERRORS[fault] ?? BROKEN).test(request.text)));
 }
 
 // `most` is for one day. Without a model, people send two batches and a few requests each, and then give up.

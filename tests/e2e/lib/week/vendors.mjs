@@ -62,6 +62,7 @@ export class Vendors {
   outages = new Outages();
   begun = new Set(); // The ids of requests whose stream a vendor has begun and then lost.
   slow = new Set(); // The ids of requests whose stream takes some seconds.
+  refused = new Set(); // The ids of requests that have got a 429.
   limited = new Set(); // Has "VENDOR on day DAY" if it has sent a 429 then.
   stalledDays = new Set(); // On a busy machine, this process may stand still. Both vendors then really hang.
   #responses = new WeakMap();
@@ -110,12 +111,13 @@ export class Vendors {
   #respond(call) {
     const { vendor, model, body, headers } = call, res = this.#responses.get(headers), text = JSON.stringify(body);
     const fault = this.faultOf(`${vendor}/${model}`), seconds = this.#admit(model, fault);
+    const [, person, number, isEssay] = MARK.exec(text) ?? [], id = Number(number), script = { text: ANSWER, searches: 0 };
     if (seconds > 0) {
+      this.refused.add(id);
       this.limited.add(`${vendor} on day ${this.day}`);
       res.setHeader('retry-after', seconds);
       return { status: 429 };
     }
-    const [, person, number, isEssay] = MARK.exec(text) ?? [], id = Number(number), script = { text: ANSWER, searches: 0 };
     if (person && fault !== 'errors') this.#facts.set(body, { person, id, day: this.day, isLost: Boolean(fault), most: worstCase(call, text.length) });
     this.#spoil(res, fault);
     if (body.stream && ['stalls', 'cuts'].includes(fault)) this.begun.add(id);
