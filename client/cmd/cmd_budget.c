@@ -70,14 +70,23 @@ static int budget_get_one(struct cli *cli, const char *name, yyjson_val **ret)
     return rc;
 }
 
-/* Each page is of one moment. */
-static int budget_get_all(struct cli *cli, yyjson_val **ret, yyjson_val **ret_items)
+/* Each page is of one moment. @parent is as for scope_budgets(). */
+static int budget_get_all(struct cli *cli, const char *parent, yyjson_val **ret_items)
 {
-    if (cli_is_brief(cli) && !cli_opt(cli, OPT_ALL)) {
-        return scope_list(cli, BUDGET_LIST "?each=true&limit=1000&values=" BUDGET_VALUES_OF_EACH,
-                          ret, ret_items);
-    }
-    return scope_list(cli, BUDGET_LIST "?limit=1000", ret, ret_items);
+    const bool folds = cli_is_brief(cli) && !cli_opt(cli, OPT_ALL);
+
+    return scope_budgets(cli,
+                         folds ? BUDGET_LIST "?each=true&limit=1000&values=" BUDGET_VALUES_OF_EACH
+                               : BUDGET_LIST "?limit=1000",
+                         parent, ret_items);
+}
+
+static bool budget_is_for_each_team(struct cli *cli, const char *name)
+{
+    yyjson_val *budget = NULL;
+
+    (void)cli_peek(cli, cli_path(cli, "/admin/v1/budgets/%s", name), &budget);
+    return yyjson_equals_str(table_at(budget, "spec.each"), "team");
 }
 
 static void budget_show_sources(yyjson_val *row)
@@ -166,20 +175,21 @@ static void budget_show(struct cli *cli, yyjson_val *rows, bool one)
     }
 }
 
-/* @clear: the screen, once there is something new to show on it. */
-static int budget_status_once(struct cli *cli, bool clear)
+/* @clear: the screen, once there is something new to show on it. With @parent, it lists the values
+ * of that budget. */
+static int budget_status_once(struct cli *cli, const char *parent, bool clear)
 {
     const size_t mark = owned_mark(cli);
-    bool one = cli->args.n_words == 1;
-    yyjson_val *doc = NULL, *items = NULL;
+    const bool one = cli->args.n_words == 1 && parent == NULL;
+    yyjson_val *rows = NULL;
     const int rc =
-        one ? budget_get_one(cli, cli->args.words[0], &doc) : budget_get_all(cli, &doc, &items);
+        one ? budget_get_one(cli, cli->args.words[0], &rows) : budget_get_all(cli, parent, &rows);
 
     if (rc == CLI_OK) {
         if (clear) {
             terminal_control(stdout, "\033[H\033[2J");
         }
-        budget_show(cli, one ? doc : items, one);
+        budget_show(cli, rows, one);
     }
     if (rc == CLI_OK || rc == CLI_REFUSED) { /* A budget with `each` has no status of its own. */
         cmd_coverage_notes(cli, "budget");
@@ -192,6 +202,7 @@ int cmd_budget_status(struct cli *cli)
 {
     bool watch = cli_opt(cli, OPT_WATCH);
     bool clear = watch && cli->args.output == OUTPUT_TABLE && isatty(STDOUT_FILENO);
+    const char *parent = NULL;
     bool is_team = false;
     int rc = CLI_OK;
 
@@ -205,20 +216,24 @@ int cmd_budget_status(struct cli *cli)
     if (!watch && cli->args.n_words == 1 && cli_is_brief(cli)) {
         rc = budget_await_report(cli);
     }
-    rc = rc != CLI_OK ? rc : budget_status_once(cli, clear);
+    rc = rc != CLI_OK ? rc : budget_status_once(cli, parent, clear);
     cli->probes = false;
-    if (rc == CLI_NO_MATCH) { /* Unless the name is a team's, the second call reports the error. */
+    if (rc == CLI_NO_MATCH && budget_is_for_each_team(cli, cli->args.words[0])) {
+        parent = cli->args.words[0];
+        rc = budget_status_once(cli, parent, clear);
+    } else if (rc == CLI_NO_MATCH) {
+        /* Unless the name is a team's, the second call reports the error. */
         rc = scope_is_team(cli, KIND_BUDGET, cli->args.words[0], &is_team);
         if (is_team) {
             cli->args.value[OPT_TEAM] = cli->args.words[--cli->args.n_words];
         }
-        rc = rc != CLI_OK ? rc : budget_status_once(cli, clear);
+        rc = rc != CLI_OK ? rc : budget_status_once(cli, parent, clear);
     }
     /* Until Ctrl-C, or until the reader of the pipe has gone. A node that is down for a while is
      * waited for; a refusal ends the watch. */
     while (watch && (rc == CLI_OK || rc == CLI_UNREACHABLE) && !ferror(stdout)) {
         (void)poll(NULL, 0, BUDGET_WATCH_MS);
-        rc = budget_status_once(cli, clear);
+        rc = budget_status_once(cli, parent, clear);
     }
     return rc;
 }

@@ -62,17 +62,13 @@ static int history_write_budget(struct cli *cli, struct jsonw *w, yyjson_val *st
 /* A budget with `each` stands for all its values. Prepaid credit has no windows. */
 static int history_write_all(struct cli *cli, struct jsonw *w, const char *parent)
 {
-    yyjson_val *doc = NULL, *items = NULL, *status;
-    int rc = scope_list(cli, "/admin/v1/status/budgets?limit=1000", &doc, &items);
+    yyjson_val *items = NULL, *status;
+    int rc = scope_budgets(cli, "/admin/v1/status/budgets?limit=1000", parent, &items);
     size_t i, n;
 
     yyjson_arr_foreach(items, i, n, status)
     {
-        struct slice name = slice_str(cli_text(status, "name", ""));
-
-        name.n = slice_find(name, '/');
-        if (rc == CLI_OK && !yyjson_is_true(yyjson_obj_get(status, "prepaid")) &&
-            (parent == NULL || slice_eq(name, slice_str(parent)))) {
+        if (rc == CLI_OK && !yyjson_is_true(yyjson_obj_get(status, "prepaid"))) {
             rc = history_write_budget(cli, w, status);
         }
     }

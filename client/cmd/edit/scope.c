@@ -193,3 +193,33 @@ int scope_list(struct cli *cli, const char *path, yyjson_val **ret, yyjson_val *
 {
     return cli_pages(cli, cli_param(cli, path, "team", cli_opt(cli, OPT_TEAM)), ret, ret_items);
 }
+
+int scope_budgets(struct cli *cli, const char *path, const char *parent, yyjson_val **ret_items)
+{
+    const char *team = cli_opt(cli, OPT_TEAM);
+    yyjson_val *doc = NULL, *items = NULL, *item;
+    const int rc = scope_list(cli, path, &doc, &items);
+    yyjson_mut_doc *copy;
+    yyjson_mut_val *values;
+    size_t i, n;
+
+    *ret_items = items;
+    if (rc == CLI_OK && team != NULL && yyjson_arr_size(items) == 0) {
+        return cli_get(cli, cli_path(cli, "/admin/v1/teams/%s", team), &doc);
+    }
+    if (rc != CLI_OK || parent == NULL) {
+        return rc;
+    }
+    copy = owned_mut_doc(cli);
+    values = yyjson_mut_arr(copy);
+    yyjson_arr_foreach(items, i, n, item)
+    {
+        const struct slice name = slice_str(cli_text(item, "name", ""));
+
+        if (slice_eq(slice_of(name.p, slice_find(name, '/')), slice_str(parent))) {
+            (void)yyjson_mut_arr_append(values, yyjson_val_mut_copy(copy, item));
+        }
+    }
+    *ret_items = owned_doc(cli, yyjson_mut_val_imut_copy(values, NULL));
+    return CLI_OK;
+}

@@ -16,5 +16,8 @@ int scope_name(struct cli *cli, struct changes *c, enum kind kind, const char **
 void scope_warn_of_move(struct cli *cli, enum kind kind, const char *key, const char *team);
 /* Fetches all pages of @path, which has a query. With --team, it fetches only that team's items. */
 int scope_list(struct cli *cli, const char *path, yyjson_val **ret, yyjson_val **ret_items);
+/* The same for the status of budgets: of all, or of the values of @parent unless that is NULL. It
+ * fails if the team does not exist. */
+int scope_budgets(struct cli *cli, const char *path, const char *parent, yyjson_val **ret_items);
 
 #endif /* CLIENT_CMD_EDIT_SCOPE_H_ */

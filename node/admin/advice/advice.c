@@ -414,6 +414,8 @@ static void advice_op(struct advice *a, const struct cmd_resource_op *op)
         advice_shares_check(a->f, op, advice_on_warning, a);
     } else if (op->kind == KIND_MODEL) {
         advice_own_model(a, op->name);
+    } else if (op->kind == KIND_LIMIT && !op->is_delete) {
+        advice_shares_check(a->f, op, advice_on_warning, a);
     } else if (op->kind == KIND_BUDGET && !op->is_delete) {
         advice_budget(a, op->name);
     } else if (op->kind == KIND_PROMPT) {

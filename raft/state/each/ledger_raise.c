@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/spec/exceptions.h"
 #include "raft/state/quotas/quota_keys.h"
 #include "raft/state/sums.h"
 
@@ -73,18 +74,26 @@ struct account_view ledger_raise_unused(const struct fsm *f, struct slice budget
 static bool raise_skips(const struct fsm *f, const struct ledger_account *a)
 {
     const struct slice parent = slice_of(a->budget.p, slice_find(a->budget, '/'));
+    yyjson_val *exceptions, *team, *patch;
+    yyjson_doc *doc = NULL;
     struct arena arena;
     struct resource r;
-    struct spec s;
-    bool skips;
+    bool skips = false;
+    size_t i, n;
 
-    if (a->base > 0 || f->s.level < LEVEL_EACH_TEAM || !fsm_get(f, KIND_BUDGET, parent, &r)) {
+    if (a->base > 0 || f->s.level < LEVEL_EACH_TEAM || !fsm_get(f, KIND_BUDGET, parent, &r) ||
+        json_parse(r.spec, &doc, NULL) != 0) {
         return false;
     }
     arena_init(&arena, NULL);
-    skips = spec_parse(KIND_BUDGET, parent, r.spec, &arena, &s, NULL) == 0 &&
-            s.budget.excepted.n > 0 && s.budget.limit > 0;
+    exceptions = yyjson_obj_get(yyjson_doc_get_root(doc), EXCEPTIONS);
+    yyjson_obj_foreach(exceptions, i, n, team, patch)
+    {
+        skips = skips || (yyjson_obj_get(patch, "limit") != NULL &&
+                          slice_eq(fsm_each_name(&arena, parent, json_slice(team)), a->budget));
+    }
     arena_deinit(&arena);
+    yyjson_doc_free(doc);
     return skips;
 }
 

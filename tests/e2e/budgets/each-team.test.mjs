@@ -189,6 +189,19 @@ test('the CLI needs no scope beside --each team', async () => {
   assert.equal((await status('everyone/large')).limit, '5');
 });
 
+test('the CLI lists the teams of a budget in a pipe too, and refuses a team that does not exist', async () => {
+  await c.apply(team('bare'), budget('pair', { match: { team: ['one', 'two'] }, each: 'team', limit: 7 }));
+  await c.admin('DELETE', 'budgets/everyone');
+  assert.match((await c.ctl('budget', 'status', 'pair')).out, /^NAME .*\npair\/one .*\npair\/two .*\n$/);
+  assert.deepEqual(JSON.parse((await c.ctl('budget', 'status', 'pair', '-o', 'json')).out).map((b) => b.name), ['pair/one', 'pair/two']);
+  for (const verb of ['status', 'history']) {
+    const r = await c.ctl('budget', verb, '--team', 'nosuch');
+    assert.deepEqual([r.code, r.out], [1, '']);
+    assert.match(r.err, /The team nosuch does not exist/);
+    assert.equal((await c.ctl('budget', verb, '--team', 'bare')).code, 0);
+  }
+});
+
 test('the stored sample of these rules', async () => {
   await addEachTeam(c);
   await checkEachTeam(c);

@@ -103,8 +103,20 @@ test('a status comes from the server', { timeout: 180000 }, async (t) => {
     const secret = await keyOf({ team: 'judged' });
     await c.apply({ kind: 'prompt', name: 'rubric', spec: { model: 'up/m', messages: [{ role: 'user', content: '{{output}}' }] } },
       { kind: 'evaluator', name: 'judge', spec: { prompt: 'rubric', key: 'app', team: 'judged', percent: 100 } });
+    const other = await keyOf({ team: 'a' });
+    // A client's record of the same name says nothing about the evaluator.
+    const report = async (type, from, body) => {
+      const batch = [{ id: type, type, timestamp: new Date().toISOString(), body: { id: type, traceId: 'other', ...body } }];
+      const r = await fetch(`${c.gatewayUrl(c.nodes[0])}/api/public/ingestion`, { method: 'POST',
+        headers: { authorization: `Bearer ${other}`, 'content-type': 'application/json' }, body: JSON.stringify({ batch }) });
+      assert.deepEqual((await r.json()).errors, []);
+      await c.until(`the ${type} is recorded`, async () => (await c.admin('POST', 'query', { from, filter: `team=a name="${body.name}"` })).items.length > 0);
+    };
+    await report('event-create', 'records', { name: 'evaluator failed', level: 'ERROR', startTime: new Date().toISOString(), metadata: { evaluator: 'judge' } });
     await is('evaluator', 'judge', 'ok');
     await ask(secret);
+    await is('evaluator', 'judge', 'failing', 'its latest sample got no score');
+    await report('score-create', 'scores', { name: 'judge', value: 1 });
     await is('evaluator', 'judge', 'failing', 'its latest sample got no score');
     verdict = '{"score": 1, "reason": "Fine."}';
     await ask(secret);

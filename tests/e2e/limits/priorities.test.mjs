@@ -198,6 +198,17 @@ test('shares that cannot work are refused or reported', async () => {
   assert.match(warnings.join('\n'), /its shares have no effect, because it has no limit.*\n.*the team chekout does not exist/);
 });
 
+test('a limit that lists several providers is reported as undivided, whichever of the two changes', async () => {
+  const warnings = async (...resources) => (await cluster.apply(...resources)).warnings?.join('\n') ?? '';
+  const east = (concurrency) => provider('east', { concurrency, shares: [BATCH] });
+  const limit = (name, match) => ({ kind: 'limit', name, spec: { match, concurrency: 4 } });
+  const undivided = /provider east: its shares do not divide the limit both, which lists several providers/;
+  await cluster.apply(east(4), provider('west'));
+  assert.match(await warnings(limit('both', { provider: ['west', 'east'] })), undivided);
+  assert.match(await warnings(east(5)), undivided);
+  assert.doesNotMatch(await warnings(limit('alone', { provider: 'east' }), limit('batch', { provider: ['west', 'east'], team: 'batch' })), /do not divide/);
+});
+
 test('the status names a node whose figures are missing', async () => {
   await cluster.kill(cluster.nodes[0]);
   const { items: [limit] } = await cluster.admin('GET', 'status/limits?name=gpu&stale=true', undefined, cluster.nodes[2]);

@@ -181,7 +181,10 @@ static void a_raise_of_all_teams_leaves_a_stopped_one_stopped(void **state)
     (void)state;
     assert_int_equal(kit_put(&b.k, KIND_TEAM, "u", "{}"), 0);
     put("b", teams, 10, "day");
-    put("none", "\"each\":\"team\",", 0, "day");
+    put("none",
+        "\"each\":\"team\"," BORROWS
+        "\"exceptions\":{\"t\":{\"borrow\":null},\"u\":{\"limit\":0}},",
+        0, "day");
     c.adjust.what = CMD_ADJUST_OVERRIDE;
     c.adjust.amount = 20 * USD;
     c.adjust.until_ms = b.k.t_ms + HOUR_MS;
@@ -192,6 +195,7 @@ static void a_raise_of_all_teams_leaves_a_stopped_one_stopped(void **state)
     assert_int_equal(spend("b/t", 100), 0);
     assert_int_equal(spend("b/u", 100), 20 + 30);
     assert_int_equal(spend("none/t", 100), 20); /* A raise of a limit of 0 can mean nothing else. */
+    assert_int_equal(spend("none/u", 100), 0);
     c.adjust.budget = SLICE("b/t");
     c.adjust.amount = 5 * USD;
     assert_int_equal(kit_apply(&b.k, &c), 0);

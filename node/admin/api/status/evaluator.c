@@ -4,12 +4,14 @@
 #include "node/admin/api/status/status.h"
 #include "node/telemetry/query/cluster_query.h"
 
-#define EVALUATOR_FAILURES                                                                  \
-    "{\"from\":\"records\",\"filter\":\"name=\\\"evaluator failed\\\"\",\"since\":\"24h\"," \
-    "\"group\":[\"metadata.evaluator\",\"code\"],\"measures\":[\"max(start)\"],\"limit\":10000}"
-#define EVALUATOR_SCORES                                                                         \
-    "{\"from\":\"scores\",\"since\":\"24h\",\"group\":[\"name\"],\"measures\":[\"max(start)\"]," \
-    "\"limit\":10000}"
+/* What a client reports has its key, and a person's score its author. An evaluator has neither. */
+#define EVALUATOR_FAILURES                                                          \
+    "{\"from\":\"records\",\"filter\":\"name=\\\"evaluator failed\\\" not key=*\"," \
+    "\"since\":\"24h\",\"group\":[\"metadata.evaluator\",\"code\"],"                \
+    "\"measures\":[\"max(start)\"],\"limit\":10000}"
+#define EVALUATOR_SCORES                                                            \
+    "{\"from\":\"scores\",\"filter\":\"not key=* not author=*\",\"since\":\"24h\"," \
+    "\"group\":[\"name\"],\"measures\":[\"max(start)\"],\"limit\":10000}"
 
 struct evaluator_search {
     struct trace_query query;
