@@ -169,8 +169,8 @@ class Demo:
         return Decimal(status["spent"]) - Decimal(status["doubt"])
 
     def logged(self) -> tuple[int, Decimal]:
-        """Returns the number and the cost of the team's rows in the request log."""
-        output = self.cluster.ctl("query requests team=agents --measure count,sum(cost) -o json")
+        """Returns the number and the cost of the team's rows in the request log, with those of lost races."""
+        output = self.cluster.ctl("query requests team=agents name!=internal --measure count,sum(cost) -o json")
         [group] = json.loads(output)
         return group["count"], Decimal(group["sum(cost)"])
 
