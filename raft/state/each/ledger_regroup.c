@@ -253,8 +253,8 @@ static struct ledger_bucket regroup_take(struct fsm *f, struct ledger_at *at, i1
                                   .doubt = was.doubt - at->w.doubt};
 }
 
-/* @from is the account without @more. */
-static void regroup_give(struct fsm *f, const struct ledger_at *from, uint64_t acct,
+/* @from still counts @moved of what it has given, @more included. */
+static void regroup_give(struct fsm *f, const struct ledger_at *from, i128 moved, uint64_t acct,
                          struct ledger_bucket more)
 {
     struct ledger_at at;
@@ -264,7 +264,7 @@ static void regroup_give(struct fsm *f, const struct ledger_at *from, uint64_t a
         more.acct = acct;
         more.no = ledger_bucket_no(&at.a, f->s.now_ms);
         sums_carry(f, &at.a, more);
-        ledger_pool_move(f, from->a.id, &from->w, &at.a, more.posted);
+        ledger_pool_move(f, from->a.id, &from->w, moved, &at.a, more.posted);
         ledger_account_put(f, &at.a);
     }
 }
@@ -362,7 +362,7 @@ static void regroup_gather_one(struct regroup_pass *p, struct slice budget)
     const bool is_new = fsm_get(p->f, KIND_BUDGET, budget, &r) && r.revision >= p->revision;
 
     if (!is_new && regroup_look(p, budget, &at, &is_open)) {
-        regroup_give(p->f, &at, p->shared, regroup_take(p->f, &at, regroup_spent(p, &at)));
+        regroup_give(p->f, &at, 0, p->shared, regroup_take(p->f, &at, regroup_spent(p, &at)));
     }
     regroup_mark(p->f, REGROUP_FORMER, budget, is_open);
 }
@@ -382,8 +382,8 @@ static void regroup_gather(struct regroup_pass *p)
 }
 
 /* Raises each value to its usage, by no more than @most. Returns the sum of that, which the caller
- * takes from the account of which @shared is a copy. */
-static i128 regroup_raise(struct regroup_pass *p, struct ledger_at shared,
+ * takes from @shared. */
+static i128 regroup_raise(struct regroup_pass *p, const struct ledger_at *shared,
                           const struct each_usage *used, i128 most)
 {
     struct ledger_at at;
@@ -396,9 +396,8 @@ static i128 regroup_raise(struct regroup_pass *p, struct ledger_at shared,
             const i128 own = i128_max(0, regroup_spent(p, &at) - at.w.doubt);
             const i128 more = i128_min(most, i128_max(0, *(const i128 *)e->value - own));
 
-            shared.w.posted -= i128_min(more, shared.w.posted);
-            regroup_give(p->f, &shared, at.a.id, (struct ledger_bucket){.posted = more});
             sum += more;
+            regroup_give(p->f, shared, sum, at.a.id, (struct ledger_bucket){.posted = more});
         }
     }
     return sum;
@@ -421,7 +420,7 @@ static void regroup_spread(struct regroup_pass *p)
     rest -= g->of_none;
     if (rest > 0) {
         each_usage_read(p->f, &p->budget, ledger_window_rule_start_ms(p->f, &at.a), rest, &used);
-        moved = i128_min(rest, regroup_raise(p, at, &used, rest));
+        moved = i128_min(rest, regroup_raise(p, &at, &used, rest));
         ledger_open_present(p->f, p->shared, &at);
         (void)regroup_take(p->f, &at, moved);
         rest -= moved;

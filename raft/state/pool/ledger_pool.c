@@ -299,12 +299,13 @@ void ledger_pool_amend(struct fsm *f, uint64_t acct, const struct ledger_window 
     }
 }
 
-void ledger_pool_move(struct fsm *f, uint64_t from, const struct ledger_window *w,
+void ledger_pool_move(struct fsm *f, uint64_t from, const struct ledger_window *w, i128 moved,
                       const struct ledger_account *to, i128 amount)
 {
+    const i128 kept = pool_promised(w) - i128_min(moved, w->posted);
     const struct pool_loan was = pool_loan_get(f, from, w->wid);
     const struct pool_loan had = pool_loan_get(f, to->id, to->cur.wid);
-    struct pool_loan is = pool_loan_aged(was, pool_promised(w) + amount);
+    struct pool_loan is = pool_loan_aged(was, kept + amount);
     struct pool_loan has = pool_loan_aged(had, i128_max(0, pool_promised(&to->cur) - amount));
     const i128 part = i128_min(is.posted, amount), repayable = i128_min(is.repayable, part);
 
@@ -313,7 +314,7 @@ void ledger_pool_move(struct fsm *f, uint64_t from, const struct ledger_window *
     }
     is.posted -= part;
     is.repayable -= repayable;
-    is.promised = pool_promised(w);
+    is.promised = kept;
     is.linked += amount - part; /* That much of its own amount is used all the same. */
     pool_loan_put(f, &was, &is);
     if (has.pool == 0) {

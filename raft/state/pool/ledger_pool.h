@@ -61,8 +61,9 @@ void ledger_pool_catch_up(struct fsm *f, uint64_t acct, uint32_t wid);
 /* Repays the pool for a closed window that has got money back. */
 void ledger_pool_amend(struct fsm *f, uint64_t acct, const struct ledger_window *w);
 /* @amount of spending has just moved from @w, a window of the account @from, to the present one of
- * @to. What a pool has paid of it goes along, so that it is not borrowed again. */
-void ledger_pool_move(struct fsm *f, uint64_t from, const struct ledger_window *w,
+ * @to. What a pool has paid of it goes along, so that it is not borrowed again. @w still counts
+ * @moved of the spending that has left it. */
+void ledger_pool_move(struct fsm *f, uint64_t from, const struct ledger_window *w, i128 moved,
                       const struct ledger_account *to, i128 amount);
 /* Drops the loans of windows @first to @last. What is still out counts as spent. */
 void ledger_pool_forget(struct fsm *f, uint64_t acct, uint32_t first, uint32_t last);

@@ -54,7 +54,7 @@ void ledger_carry_over(struct fsm *f, struct ledger_account *a, struct ledger_wi
     const i128 amount = w->posted;
 
     sums_carry_over(f, PLANTED(rewind_frees_spending) ? &lost : a, w);
-    ledger_pool_move(f, a->id, w, a, amount);
+    ledger_pool_move(f, a->id, w, 0, a, amount);
 }
 
 /* The earliest window that has not ended after all has the carry that is right. */
