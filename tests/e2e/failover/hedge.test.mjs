@@ -27,7 +27,7 @@ async function mock(t, name) {
     const job = { text, closed: new Promise((ok) => { r.on('close', ok); }),
       begin: () => r.write(event({ content: 'first ' })),
       answer: () => head() && r.end(body.stream ? `${event(message, { usage: USAGE })}data: [DONE]\n\n` : JSON.stringify({ ...whole, usage: USAGE })),
-      fail: (status, code) => r.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify({ error: { message: 'It is down.', code } })),
+      fail: (status, code, headers) => r.writeHead(status, { 'content-type': 'application/json', ...headers }).end(JSON.stringify({ error: { message: 'It is down.', code } })),
       cut: () => q.socket.resetAndDestroy() };
     everyCall.push(job);
     if (!text.includes('"Hi"')) p.jobs.push(job);
@@ -177,6 +177,30 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       const job = await w.begin(n1, { model: 'twice-only' });
       (await w.job('a', 2)).answer();
       assert.equal((await job.result).from, 'a');
+    }),
+
+    t.test('a fallback that hangs is raced back to a target that may be retried', async () => {
+      async function fallen(name, status, headers, route) {
+        const w = await world(name, { route });
+        await c.apply(...w.b.resources({ prices: 'openai' })); // Only the fallback can be raced for being late.
+        await c.caughtUp();
+        w.a.passesProbes = w.b.holds = true;
+        const job = await w.begin(n1), failedAt = performance.now();
+        job.fail(status, undefined, headers);
+        return { w, job, failedAt, fallback: await w.job('b') };
+      }
+      async function returns(name, status, seconds) {
+        const { w, job, failedAt } = await fallen(name, status, seconds && { 'retry-after': seconds });
+        (await w.job('a', 1)).answer();
+        assert.ok(performance.now() - failedAt >= 1000 * (seconds ?? 0));
+        assert.deepEqual([(await job.result).from, w.a.jobs.length, w.b.jobs.length], ['a', 2, 1]);
+      }
+      const stay = [await fallen('no-retry', 500, {}, { retries: { last_target: 0 } }), await fallen('much-later', 503, { 'retry-after': 3600 })];
+      await Promise.all([returns('erred', 500), returns('throttled', 429, 1), returns('paused', 503, 20)]);
+      for (const { w, job, fallback } of stay) {
+        fallback.answer();
+        assert.deepEqual([(await job.result).from, w.a.jobs.length], ['b', 1]);
+      }
     }),
 
     t.test('without a fallback, a call that hung is repeated once its target is back', async () => {

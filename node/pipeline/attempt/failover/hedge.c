@@ -145,6 +145,17 @@ static enum race_next hedge_next(const struct attempt *a)
     return RACE_TO_SAME;
 }
 
+/* Returns a target that has failed the request earlier and may be retried now, or NULL. */
+static const struct candidate *hedge_way_back(const struct attempt *a)
+{
+    const struct call *call = a->call;
+    const struct candidate *c = retry_overdue(call, call->retry);
+    const uint8_t entry = call->hedge != NULL ? call->hedge->entry : a->candidate.entry;
+
+    return c != NULL && !hedge_health_of(call, c).is_out && hedge_may_follow(call, entry, c) ? c
+                                                                                             : NULL;
+}
+
 /* Otherwise it would take the money that calls which hang have just released, and hang too. */
 bool hedge_skips(struct attempt *a)
 {
@@ -204,7 +215,9 @@ static void hedge_record(struct attempt *a, const char *what)
     a->upstream.code = a->upstream.reason = NULL;
 }
 
-static void hedge_begin(struct attempt *a, const struct race_facts *f, enum race_move move)
+/* @again is the target to call a second time, or NULL for the next one. */
+static void hedge_begin(struct attempt *a, const struct race_facts *f, enum race_move move,
+                        const struct candidate *again)
 {
     struct call *call = a->call;
     struct req *r = a->req;
@@ -231,8 +244,8 @@ static void hedge_begin(struct attempt *a, const struct race_facts *f, enum race
     attempt_stand_by(a, s);
     call->hedge->payer = move != RACE_FREE ? a->race.allowance : NULL;
     call->hedge->calls = r->record->calls;
-    if (f->next == RACE_TO_SAME) {
-        retry_at_once(call);
+    if (again != NULL) {
+        retry_at_once(call, again);
     }
     hedge_try(call->hedge);
 }
@@ -273,6 +286,7 @@ static void hedge_judge_loser(struct attempt *a)
 void hedge_on_tick(struct attempt *a)
 {
     struct call *call = a->call;
+    const struct candidate *again = NULL;
     struct race_facts f;
     enum race_move move;
 
@@ -284,6 +298,11 @@ void hedge_on_tick(struct attempt *a)
         return;
     }
     f = hedge_facts(a);
+    if (f.next == RACE_TO_SAME && (again = hedge_way_back(a)) != NULL) {
+        f.next = RACE_TO_WELL;
+    } else if (f.next == RACE_TO_SAME) {
+        again = &call->plan.candidates[call->candidate_index];
+    }
     move = race_decide(&f);
     if (move == RACE_WAIT ||
         (f.next == RACE_TO_SAME && !backoff_has_tries(call, backoff_limit(call, &a->candidate)))) {
@@ -294,7 +313,7 @@ void hedge_on_tick(struct attempt *a)
         record_why(a->req->record, "It was not hedged, because it has state at the provider, runs "
                                    "in the background or has hosted tools that act.");
     } else if (race_pay(hedge_allowance(a), move)) {
-        hedge_begin(a, &f, move);
+        hedge_begin(a, &f, move, again);
     }
 }
 

@@ -16,6 +16,7 @@ struct retry {
     int64_t after_ms;  /* The delay that the provider has named, or -1. */
     bool is_lost;      /* The target works, so the retry needs neither a delay nor the budget. */
     uint64_t queue_ms; /* Not 0: it waits in this queue, which needs no budget either. */
+    uint64_t failed_ms;
 };
 
 /* The spent parts of the budgets. Targets whose hashes collide share one. */
@@ -98,7 +99,8 @@ bool retry_consider(struct attempt *a)
     const bool may_wait = (u->verdict.may_retry || is_limited) && !retry_tools_may_have_run(a);
     const bool may_retry = may_wait && u->verdict.may_retry;
     struct call *call = a->call;
-    struct retry next = {call->candidate_index, -1, retry_is_lost(a), 0};
+    struct retry next = {call->candidate_index, -1, retry_is_lost(a), 0,
+                         loop_now_ms(a->worker->loop)};
     bool has_next;
 
     if (u->status != 0) {
@@ -117,9 +119,24 @@ bool retry_consider(struct attempt *a)
     return has_next;
 }
 
-void retry_at_once(struct call *call)
+const struct candidate *retry_overdue(const struct call *call, const struct retry *retry)
 {
-    const struct retry next = {call->candidate_index, -1, true, 0};
+    const struct candidate *c;
+
+    if (retry == NULL || retry->candidate_index == call->candidate_index ||
+        (int64_t)(loop_now_ms(call->req->worker->loop) - retry->failed_ms) <= retry->after_ms) {
+        return NULL;
+    }
+    c = &call->plan.candidates[retry->candidate_index];
+    if (c->standing != CANDIDATE_TRIED || !backoff_has_tries(call, backoff_limit(call, c))) {
+        return NULL;
+    }
+    return c;
+}
+
+void retry_at_once(struct call *call, const struct candidate *c)
+{
+    const struct retry next = {(unsigned)(c - call->plan.candidates), -1, true, 0, 0};
 
     call->retry = arena_dup(call->req->arena, &next, sizeof next);
 }

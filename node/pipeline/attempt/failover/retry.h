@@ -12,8 +12,11 @@
 void retry_earn(const struct candidate *c);
 /* Notes and returns whether the target of @a, which has been called and failed, may be retried. */
 bool retry_consider(struct attempt *a);
-/* Notes that the current target is to be called again, without a delay or the retry budget. */
-void retry_at_once(struct call *call);
+/* Returns the target of @retry, which may be NULL, if the request has since moved on to another,
+ * has a try left, and has outlasted the delay that the provider named. Otherwise returns NULL. */
+const struct candidate *retry_overdue(const struct call *call, const struct retry *retry);
+/* Notes that @c is to be called again, without a delay or the retry budget. */
+void retry_at_once(struct call *call, const struct candidate *c);
 /* If it returns true, the failover step runs again after a delay, with that target. */
 bool retry_start(struct call *call);
 
