@@ -259,11 +259,32 @@ static void no_outage_locks_a_budget_out(void **state)
 
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(losses_ms); i++) {
-        assert_in_range(outage(5 * USD, 0, losses_ms[i], 60000, true), 1, 70);
+        assert_in_range(outage(5 * USD, 0, losses_ms[i], 60000, true), 1, 40);
+        assert_in_range(outage(5 * USD, 0, losses_ms[i], 600000, true), 1, 55);
         assert_in_range(outage(50 * USD, USD / 2, losses_ms[i], 3 * 3600000, true), 1, 80);
         assert_in_range(outage(500 * USD, 0, losses_ms[i], 3 * 3600000, false), 1, 40);
     }
     assert_in_range(outage(20 * USD, USD / 4, 100, 60000, true), 1, 33);
+}
+
+/* Probes may fail although calls would not, and may be off. */
+static void a_call_tests_the_target_although_no_probe_passes(void **state)
+{
+    struct risk_case c = lone_call(5 * USD, 0, 10240, 64000);
+
+    (void)state;
+    c.target.is_suspect = c.target.has_failing_probes = true;
+    assert_int_equal(risk_judge(&c).action, RISK_SEND);
+    c.stake = (struct risk_stake){.lost = USD, .n_lost = 3, .oldest_ms = 11000, .newest_ms = 10000};
+    assert_int_equal(risk_judge(&c).action, RISK_HOLD);
+    c.target.has_failing_probes = false;
+    assert_int_equal(risk_judge(&c).action, RISK_SEND);
+    c.target.has_failing_probes = true;
+    c.stake.oldest_ms = c.stake.newest_ms = RISK_WAIT_MS - 5000;
+    assert_int_equal(risk_judge(&c).action, RISK_SEND);
+    c.stake.oldest_ms = 24 * 3600000;
+    c.stake.newest_ms = 15 * 60000;
+    assert_int_equal(risk_judge(&c).action, RISK_SEND);
 }
 
 static void an_answer_ends_the_stake_of_earlier_calls(void **state)
@@ -299,6 +320,7 @@ int main(void)
         cmocka_unit_test(doubt_sends_no_call_to_an_ejected_fallback),
         cmocka_unit_test(the_floor_covers_the_last_hundred_outputs),
         cmocka_unit_test(no_outage_locks_a_budget_out),
+        cmocka_unit_test(a_call_tests_the_target_although_no_probe_passes),
         cmocka_unit_test(an_answer_ends_the_stake_of_earlier_calls),
     };
 

@@ -29,6 +29,7 @@
 #define SILENT_MS       2000
 #define PATIENCE_MS     10000
 #define COLD_OVERDUE_MS 240000
+#define PROBED_PAUSE_MS 45000 /* A request that waits for RISK_WAIT_MS outlasts it. */
 #define PAUSE_MS_MAX    900000
 
 /* --- the floor --- */
@@ -99,6 +100,17 @@ static int64_t risk_pause_left_ms(const struct risk_stake *s)
     return (int64_t)i128_max(0, ms - s->newest_ms);
 }
 
+/* While probes fail, the first one that passes ends the pause at no cost to the budget. A call only
+ * covers the case that probes fail for a reason of their own, so it can be rare. */
+static bool risk_is_pausing(const struct risk_case *c)
+{
+    const struct risk_stake *s = &c->stake;
+    const i128 ms = i128_max(PROBED_PAUSE_MS, 2 * (i128)(s->oldest_ms - s->newest_ms));
+
+    return c->target.has_failing_probes ? s->newest_ms < i128_min(ms, PAUSE_MS_MAX)
+                                        : risk_pause_left_ms(s) > 0;
+}
+
 static i128 risk_free(const struct risk_case *c)
 {
     return i128_max(0, c->budget.left - c->budget.held);
@@ -124,7 +136,7 @@ static bool risk_is_barred(const struct risk_case *c, i128 amount)
 
     return (is_failing && s->unanswered > 0) ||
            (s->n_lost >= (is_failing ? 1 : LOSSES_MIN) &&
-            s->lost + amount > c->budget.left / STAKE_PART && risk_pause_left_ms(s) > 0);
+            s->lost + amount > c->budget.left / STAKE_PART && risk_is_pausing(c));
 }
 
 /* Each answer empties the stake, so a target that loses only some calls could take the whole budget

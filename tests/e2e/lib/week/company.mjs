@@ -128,7 +128,7 @@ export class Company {
     for (const [name, model] of [['alice', 'code'], ['bob', 'chat'], ['carol', 'writer'], ['script', ASTRA], ['nightly', `openai/${BATCH_MODEL}`]]) {
       this.#hire(name, 'research', model, { headers: { 'x-quorate-user': name } });
     }
-    this.#limit('research-day', 'research', 10, 'day');
+    this.#limit('research-day', 'research', 5, 'day');
     this.#limit('per-user', 'research', 200, 'month', 'user');
   }
 
