@@ -2,8 +2,8 @@
  * level has reached the feature's (raft/state/levels/fsm_level.h). The spec tables also give levels
  * to fields.
  *
- * Levels 1 to 12 are released, and so closed: log entries are replayed by the rules of their level,
- * and older programs must understand all of theirs. Anything new belongs to level 13. */
+ * Levels 1 to 13 are released, and so closed: log entries are replayed by the rules of their level,
+ * and older programs must understand all of theirs. Anything new belongs to level 14. */
 #ifndef BASE_LEVELS_H_
 #define BASE_LEVELS_H_
 

@@ -3,6 +3,6 @@
 #ifndef BASE_VERSION_VERSION_H_
 #define BASE_VERSION_VERSION_H_
 
-#define QUORATE_VERSION "0.8.0-dev"
+#define QUORATE_VERSION "0.8.0"
 
 #endif /* BASE_VERSION_VERSION_H_ */

@@ -121,7 +121,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: quorate}
       containers:
         - name: quorated
-          image: quorate:0.8.0-dev
+          image: quorate:0.8.0
           args: [--config, /etc/quorate/nodes/$(POD_NAME).yaml]
           env:
             - name: POD_NAME
