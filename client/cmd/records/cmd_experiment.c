@@ -189,11 +189,11 @@ int cmd_experiment_show(struct cli *cli)
 
 static int experiment_end(struct cli *cli, bool deletes)
 {
-    const char *team = cli_opt(cli, OPT_TEAM) != NULL ? cli_opt(cli, OPT_TEAM) : "";
-    const char *path = cli_path(cli,
-                                deletes ? "/admin/v1/datasets/%s/experiments?id=%s&team=%s"
-                                        : "/admin/v1/datasets/%s/experiments/stop?id=%s&team=%s",
-                                cli->args.words[0], cli->args.words[1], team);
+    const char *call = cli_path(cli,
+                                deletes ? "/admin/v1/datasets/%s/experiments?id=%s"
+                                        : "/admin/v1/datasets/%s/experiments/stop?id=%s",
+                                cli->args.words[0], cli->args.words[1]);
+    const char *path = cli_param(cli, call, "team", cli_opt(cli, OPT_TEAM));
     yyjson_val *doc = NULL;
     const int rc = path == NULL ? cli_fail(CLI_USAGE, "the arguments are too long")
                                 : cli_call(cli, deletes ? "DELETE" : "POST", path, NULL, &doc);

@@ -330,11 +330,11 @@ int cmd_trace(struct cli *cli)
 {
     const bool is_table = cli->args.output == OUTPUT_TABLE;
     yyjson_val *doc = NULL;
-    const char *path =
-        cli_path(cli,
-                 is_table ? "/admin/v1/traces/%s?with=spans,scores&team=%s"
-                          : "/admin/v1/traces/%s?with=spans,scores,content&team=%s",
-                 cli->args.words[0], cli_opt(cli, OPT_TEAM) != NULL ? cli_opt(cli, OPT_TEAM) : "");
+    const char *call = cli_path(cli,
+                                is_table ? "/admin/v1/traces/%s?with=spans,scores"
+                                         : "/admin/v1/traces/%s?with=spans,scores,content",
+                                cli->args.words[0]);
+    const char *path = cli_param(cli, call, "team", cli_opt(cli, OPT_TEAM));
     int rc;
 
     rc = path == NULL ? cli_fail(CLI_USAGE, "the ID is too long") : cli_get(cli, path, &doc);

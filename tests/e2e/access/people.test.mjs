@@ -171,7 +171,7 @@ const cases = {
     const tokens = (await w.cluster.admin('GET', 'tokens')).items.filter((x) => x.name.startsWith('ada'));
     assert.deepEqual(tokens.map((x) => [x.name, x.created_by, x.for]), [['ada-own', 'admin', 'ada@corp.example'], ['ada-scim', 'ada@corp.example', undefined],
       ['ada-scripts', 'ada@corp.example', undefined], ['ada-second', 'ada-scripts', undefined]]);
-    assert.match((await w.cluster.ctl('key', 'list')).out, /^ada-app .* ada-scripts$/m);
+    assert.match((await w.cluster.ctl('key', 'list')).out, /^ada-app .* ada-scripts +active /m);
     const staying = (name) => ({ issued_keys: [], disabled_keys: [`${name}-issued`], created_keys: [`${name}-app`, `${name}-group`], created_tokens: ['scim', 'scripts', 'second'].map((x) => `${name}-${x}`) });
 
     const user = await w.provision((scim) => scim.create('ada@corp.example', { active: false })), entry = await entryOf(user);

@@ -42,7 +42,7 @@ test('an export larger than one revision can be applied again', { timeout: 60000
 
   // A schema error is refused before anything changes. A later failure reports how much was applied.
   const good = fs.readFileSync(file, 'utf8');
-  fs.writeFileSync(file, `${good}---\n{kind: webhook, name: w, spec: {colour: red}}\n`);
+  fs.writeFileSync(file, `${good}---\n{kind: webhook, name: w, spec: {url: 'http://127.0.0.1:1', secret: {value: a-long-random-text}, colour: red}}\n`);
   assert.match((await run(c, 'apply', '-f', file)).err, /^quoratectl: [^\n]*all\.yaml:\d+: webhook w: spec\.colour[^\n]*\n$/);
   fs.writeFileSync(file, `${good}---\n{kind: key, name: zz, spec: {team: nobody}}\n`);
   const { code, err } = await run(c, 'apply', '-f', file);

@@ -1,4 +1,4 @@
-// Checks whose requests the budgets in docs/guides/company-budget.md cover.
+// Checks whose requests the budget in docs/guides/company-budget.md covers, and an org's.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -17,6 +17,8 @@ test("the company's budget covers every key, and an org's only the keys of its t
     assert.equal(code, 0, err);
   }
   await c.apply({ kind: 'team', name: 'without-org', spec: {} },
+    { kind: 'org', name: 'labs', spec: {} }, { kind: 'team', name: 'robotics', spec: { org: 'labs' } },
+    { kind: 'budget', name: 'labs', spec: { match: { org: 'labs' }, unit: 'usd', limit: 5000, window: { every: 'month' } } },
     { kind: 'route', name: 'chat', spec: { targets: [{ provider: 'sim', model: 'echo' }] } });
   const keys = [await c.key({ team: 'robotics' }), await c.key({ team: 'without-org' }), await c.key({})];
 

@@ -32,14 +32,15 @@ test('with a quorum', async (t) => {
 
   await t.test('a full quota or an invalid value is reported, and a hard budget beside it holds', async () => {
     await c.apply(team('full', { quotas: { each_values: 2 } }), budget('full-trial', { team: 'full' }, { each: 'user', mode: 'shadow' }),
-      budget('hard', { team: 'full' }, { each: 'key', limit: 4 }));
+      budget('full-tags', { team: 'full' }, { each: 'tag.job', mode: 'shadow' }), budget('hard', { team: 'full' }, { each: 'key', limit: 4 }));
     const [first, second] = [await c.key({ team: 'full' }), await c.key({ team: 'full' })];
-    assert.deepEqual([await ask(c, first, 'a'), await ask(c, first, 'b'), await ask(c, first, '\xff')], [200, 200, 200]);
+    const headers = { 'x-quorate-metadata': JSON.stringify({ job: 'a\0b' }) };
+    assert.deepEqual([await ask(c, first, 'a'), await ask(c, first, 'b'), await ask(c, first, 'a', { headers })], [200, 200, 200]);
     const statuses = [];
     for (const user of 'cdefg') statuses.push(await ask(c, second, user));
     assert.deepEqual(statuses, [200, 200, 200, 200, 429]);
     await shows(c, 'quota_full', 'full-trial', 4);
-    await shows(c, 'invalid_value', 'full-trial', 1);
+    await shows(c, 'invalid_value', 'full-tags', 1);
   });
 
   await t.test('too many of them give way to the rules that refuse', async () => {

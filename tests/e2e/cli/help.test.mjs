@@ -72,7 +72,7 @@ test('both binaries report the version that the deployment examples use', async 
 });
 
 // These examples need more nodes, another product's server or a real provider. Other tests run their commands.
-const needsMore = [/^webhook test /, /^experiment show /, /^(login (--url|revoke) |logout$|token print$)/, /^cluster (promote|demote|remove|replace|settle) /, /^import (langfuse|helicone) /, /^provider (add openai|discover)$/, /^mcp (test|tools|approve|login) /, /^run /, /^models$/, /^reconcile /, /^prices (approve|reject) /, /^budget (resolve|ask|approve|decline) /];
+const needsMore = [/^webhook test /, /^experiment (show|stop|delete) /, /^(login (--url|revoke) |logout$|token print$)/, /^cluster (promote|demote|remove|replace|settle) /, /^import (langfuse|helicone) /, /^provider (add openai|discover)$/, /^mcp (test|tools|approve|login) /, /^run /, /^models$/, /^reconcile /, /^prices (approve|reject) /, /^budget (resolve|ask|approve|decline) /];
 // These need a stopped node, so they run last.
 const needsStop = /^(snapshot restore|cluster recover) /;
 

@@ -153,7 +153,8 @@ test('the cluster runs evaluators and experiments', { timeout: 240000 }, async (
       const { ids: [id] } = await c.admin('POST', 'datasets/words/experiments', { key: 'app', variants: [{ model: `v/${verb}` }] });
       const state = async () => (await c.admin('GET', 'datasets/words/experiments')).items.find((e) => e.id === id);
       await c.until('four of six items have begun', async () => begun.size === 4);
-      assert.equal((await c.ctl('experiment', verb, 'words', id)).code, 0);
+      const { code, err } = await c.ctl('experiment', verb, 'words', id);
+      assert.deepEqual([code, err], [0, '']);
       gate.resolve();
       await some(`model=${verb}`, 4);
       if (verb === 'stop') {

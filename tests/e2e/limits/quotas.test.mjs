@@ -150,8 +150,9 @@ test('each team has its own room in a budget with `each` that covers an organiza
     assert.deepEqual([status, body.error.code], [429, 'budget_exceeded']);
     assert.match(body.error.message, /^This service cannot take more [^.]*\. Quota each_values reached: .* raise quotas\.each_values /);
   }
-  const latin1 = await as(b, 'Jos\xe9');
-  assert.deepEqual([latin1.status, /must be UTF-8/.test(latin1.body.error.message)], [400, true]);
+  await cluster.apply({ kind: 'budget', name: 'jobs', spec: { match: { org: 'o' }, each: 'tag.job', unit: 'requests', limit: 9, window: { every: 'day' } } });
+  const invalid = await send(b, CHAT, chat('hi'), { headers: { 'x-quorate-metadata': JSON.stringify({ job: 'a\0b' }) } });
+  assert.deepEqual([invalid.status, /must be UTF-8/.test(invalid.body.error.message)], [400, true]);
   assert.equal((await as(b, 'b1')).status, 200);
 });
 

@@ -126,7 +126,7 @@ test("without a quorum, the dashboard and top show one node's view and the unrea
   await p.sees('The cluster has no quorum.');
   for (const screen of ['traces', 'sessions', 'traces/ab', 'sessions/ab']) {
     await p.go(screen);
-    assert.match(await p.tab.locator('main').textContent(), /Records may be missing/, screen);
+    assert.match(await p.tab.locator('main').textContent(), /No records from n\d, n\d\./, screen);
   }
   assert.match((await three.ctl('top')).out, new RegExp(`${leader.name} .*away`));
 });
