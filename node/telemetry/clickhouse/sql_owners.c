@@ -72,7 +72,7 @@ bool sql_owners(const struct sql_scope *s, const struct sql_groups *q, const str
     static const char *const texts[OWNER_TEXTS] = {"`user`", "environment", "project"};
     static const char *const sums[OWNER_AT] = {
         "input_tokens",   "output_tokens", "cached_tokens", SQL_COST,
-        SQL_GATEWAY_COST, SQL_N_TRACES,    SQL_SPANS,       (SQL_N_TRACES " * " SQL_ERRORS),
+        SQL_GATEWAY_COST, (SQL_N_TRACES),  SQL_SPANS,       (SQL_N_TRACES " * " SQL_ERRORS),
         (SQL_LIST_COST),  (SQL_CHARGED)};
     const struct statement *t = s->statement;
     bool fits;

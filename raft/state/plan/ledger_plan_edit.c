@@ -7,6 +7,7 @@
 #include "raft/state/each/fsm_each_scope.h"
 #include "raft/state/each/ledger_raise.h"
 #include "raft/state/ledger_import.h"
+#include "raft/state/ledger_loss.h"
 #include "raft/state/plan/ledger_plan.h"
 #include "raft/state/quotas/quota_keys.h"
 

@@ -243,7 +243,9 @@ static void a_late_charge_reduces_the_carry(void **state)
     late.wid = kit_view(&kit, "a").wid;
     pass(kit_view(&kit, "a").ends_at_ms - kit.t_ms);
     assert_int_equal(limit_of("a"), 200);
-    assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_BATCH, .batch = {&sync, 1}}), 0);
+    assert_int_equal(
+        kit_apply(&kit, &(struct cmd){.type = CMD_BATCH, .batch = {.syncs = &sync, .n_syncs = 1}}),
+        0);
     assert_int_equal(limit_of("a"), 170);
 }
 

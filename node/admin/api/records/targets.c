@@ -133,7 +133,7 @@ void queries_write_targets(const struct row *r, bool shows_texts, struct jsonw *
     yyjson_val *one;
     size_t i, n;
 
-    if (r->kind == ROW_ATTEMPT || r->kind >= ROW_TRACE || w->out->full ||
+    if (r->kind >= ROW_TRACE || w->out->full ||
         (r->failures.n + r->diverted_from.n == 0 && r->attempts <= 1)) {
         return;
     }

@@ -9,6 +9,7 @@
 #include "base/jsonw.h"
 #include "node/gov/view/view_ranking.h"
 #include "node/policy/routing/route_quality.h"
+#include "node/telemetry/model/statement.h"
 #include "node/telemetry/query/trace_query.h"
 #include "raft/state/conditions/fsm_ranking.h"
 
