@@ -367,7 +367,7 @@ describe('stored samples', { concurrency: 4 }, () => {
 });
 
 test('the samples of all releases are there, each with its hash', () => {
-  const released = ['1', '6', '7', '8', '9', '10', '11', '12'];
+  const released = ['1', '6', '7', '8', '9', '10', '11', '12', '13'];
   assert.deepEqual(released.filter((format) => !formats.includes(format)), []);
   assert.deepEqual(released.filter((format) => !samplesOf('backup').includes(format)), []);
   const [, newest] = /#define CMD_LEVEL (\d+)/.exec(fs.readFileSync(path.join(FIXTURES, '../../base/levels.h'), 'utf8'));
