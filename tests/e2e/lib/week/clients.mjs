@@ -19,7 +19,7 @@ const APIS = {
 const mayRetry = ({ status, headers }) => headers['x-should-retry'] !== 'false' && (status === 0 || status === 429 || status >= 500);
 
 export class Clients {
-  // {id, person, day, began, ended, nodes, isServed}, and of the last try {sent, status, text}. outcomes.mjs judges them.
+  // {id, person, day, began, ended, nodes, isServed}, and of the last try {sent, status, recordId, text}.
   requests = [];
   #open = new Map();
 
@@ -57,7 +57,7 @@ export class Clients {
     } while (nodes.length <= retries && mayRetry(response) && !(request.isEssay && /budget_reserved/.test(response.text)));
     const isServed = response.status === 200 && api.end.test(response.text);
     return Object.assign(request, { ended: performance.now(), isServed, hasGivenUp: signal.aborted && !isServed, wasLeaving: person.isLeaving,
-      status: response.status, text: response.text.replaceAll(/^:.*|\n/gm, '').slice(-600) });
+      status: response.status, recordId: response.headers['x-request-id'], text: response.text.replaceAll(/^:.*|\n/gm, '').slice(-600) });
   }
 
   // Everybody sends a request to every node.

@@ -375,6 +375,9 @@ export async function liveWeek(t, seed, contents) {
     await week.night(day);
     const today = requests.filter((r) => r.day === day);
     for (const request of today) request.outcome = outcomeOf(request, week);
+    for (const { recordId } of today.filter((r) => ['lost', 'locked out'].includes(r.outcome) && r.recordId).slice(0, 3)) {
+      console.log(await company.ctl(['explain', recordId]).catch(({ message }) => message));
+    }
     const [slowest] = today.filter((r) => r.isServed && r.person.targets.length > 1).sort((a, b) => seconds(b) - seconds(a));
     // A diagnostic would appear only when the week is over.
     console.log(`# seed ${seed}, day ${day} (${seconds({ began, ended: performance.now() })} s): ${describe(plan)}; ${tally(today)}; `
