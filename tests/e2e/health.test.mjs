@@ -120,6 +120,25 @@ test('one node is asked for a pause, and all make it', { timeout: 120000 }, asyn
   assert.equal((await state('a/m')).pause_ms, 0);
 });
 
+test('a short pause of the fallback is waited out while the first target is ejected, and a long one is not', { timeout: 120000 }, async (t) => {
+  const { cluster, a, b, ask, state } = await world(t);
+  const [n1] = cluster.nodes;
+  const pause = async (seconds) => {
+    b.mode = () => 429;
+    b.headers = { 'retry-after': seconds };
+    assert.equal((await ask(n1, 'b/m')).status, 429);
+    b.mode = () => 200;
+  };
+  a.mode = () => 500;
+  await cluster.until('its breaker is open', async () => (await ask(n1)) && (await state('a/m')).open_in.length === 1);
+  const ejected = a.seen;
+  await pause('4');
+  assert.deepEqual([(await ask(n1)).from, a.seen], ['b', ejected]);
+  await pause('50');
+  assert.equal((await ask(n1)).status, 500);
+  assert.ok(a.seen > ejected);
+});
+
 test('however a request ends, how its provider answered is told once', { timeout: 120000 }, async (t) => {
   const cluster = await Cluster.start({ nodes: 1 });
   t.after(() => cluster.stop());

@@ -15,6 +15,7 @@
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_terms.h"
 
+#define ROUTE_PATIENCE_MS     5000 /* A longer wait is worse than a call that may well fail. */
 #define ROUTE_TRACE_BYTES_MAX 4096
 
 void call_pin_target(struct call *call, struct candidate c)
@@ -103,15 +104,31 @@ static enum step_result route_nobody(struct req *r, struct slice model)
                     SLICE_FMT(model));
 }
 
-static enum step_result route_paused(struct req *r, struct slice model)
+/* Returns the longest queue of the first @n candidates. */
+static uint64_t route_queue_ms(const struct call *call, size_t n)
 {
-    struct call *call = call_of(r);
     uint64_t queue_ms = 0;
 
-    for (size_t i = 0; i < call->plan.n_all; i++) {
+    for (size_t i = 0; i < n; i++) {
         queue_ms = (uint64_t)i128_max(queue_ms,
                                       call_queue_ms(call, call->plan.candidates[i].provider, true));
     }
+    return queue_ms;
+}
+
+/* Whether route_paused() can wait out a short pause. */
+static bool route_is_patient(const struct call *call)
+{
+    return call->plan.n > 1 &&
+           (backoff_has_tries(call, backoff_limit(call, call->plan.candidates)) ||
+            call_queue_fits(call, route_queue_ms(call, call->plan.n), ROUTE_PATIENCE_MS));
+}
+
+static enum step_result route_paused(struct req *r, struct slice model)
+{
+    struct call *call = call_of(r);
+    const uint64_t queue_ms = route_queue_ms(call, call->plan.n_all);
+
     if (call_queue_sleep(call, queue_ms, (int64_t)(call->plan.cool_us / 1000) + 1)) {
         return STEP_WAIT;
     }
@@ -475,6 +492,7 @@ static enum step_result call_route(struct req *r)
         return STEP_REFUSED;
     }
     found = call->plan.n > 0;
+    call->plan.patience_ms = route_is_patient(call) ? ROUTE_PATIENCE_MS : 0;
     route_order(call, &q);
     if (q.notes != NULL) {
         call->route_trace = route_trace_line(r, q.notes);

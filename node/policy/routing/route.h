@@ -105,7 +105,8 @@ struct route_plan {
     struct route_affinity affinity;
     uint32_t caller; /* The team and the class of call_health_scope(); 0 in a preview. */
     uint8_t class;
-    uint64_t cool_us;   /* If all candidates are rate limited, the time until one recovers. */
+    uint32_t patience_ms; /* A pause up to this is better than an ejected candidate. */
+    uint64_t cool_us;   /* If it must wait for a rate limit, the time until a candidate recovers. */
     struct slice unmet; /* A required label that excluded a target, or "". */
 };
 
@@ -152,8 +153,9 @@ int route_plan(const struct route_request *q, struct arena *a, struct route_plan
 void route_identify(const struct route_request *q, struct route_affinity *ret);
 
 /* Moves healthy candidates to the front and omits those that are cooling down. If all are, and
- * other requests are already probing them, @p becomes empty and cool_us is set. Returns where the
- * first candidate is now, which can be beyond p->n. */
+ * other requests are already probing them, @p becomes empty and cool_us is set. So it does if the
+ * rest are ejected, and a pause ends within patience_ms. Returns where the first candidate is now,
+ * which can be beyond p->n. */
 size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us);
 /* Whether a route that leads to @c has `silence: ignore`. */
 bool route_ignores_silence(const struct candidate *c);

@@ -125,6 +125,31 @@ static size_t route_all_cool(struct route_plan *p, uint64_t now_us)
     return 0;
 }
 
+/* Empties the sorted @p if its best candidate is ejected, and a pause is about to end. */
+static bool route_outwaits(struct route_plan *p, uint64_t now_us)
+{
+    const enum route_rank best = route_ranks[p->candidates[0].way];
+    uint64_t soonest_us = UINT64_MAX;
+
+    if (best != RANK_ILL && best != RANK_SILENT) {
+        return false;
+    }
+    for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+        if (c->way == HEALTH_COOLING && !atomic_load(&c->health->is_ejected)) {
+            const struct health_standing s = health_ask(c->health, route_scope(p), false, now_us);
+
+            soonest_us =
+                (uint64_t)i128_min(soonest_us, i128_max(1, (i128)s.cool_until_us - now_us));
+        }
+    }
+    if (soonest_us > p->patience_ms * UINT64_C(1000)) {
+        return false;
+    }
+    p->n = 0;
+    p->cool_us = soonest_us;
+    return true;
+}
+
 /* The candidate at @first has lost its place. Its incident shows where the request goes instead. */
 static void route_note_diversion(const struct route_plan *p, struct health *h, size_t first,
                                  uint64_t now_us)
@@ -156,6 +181,9 @@ size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us)
     }
     was_home = p->candidates[0].is_home && p->candidates[0].way != HEALTH_FINE;
     first = route_sort(p);
+    if (route_outwaits(p, now_us)) {
+        return 0;
+    }
     route_note_diversion(p, h, first, now_us);
     if (was_home && !p->candidates[0].is_home) {
         p->candidates[0].why = "because the conversation's target is failing or paused";
