@@ -1,5 +1,5 @@
 # Quorate: a distributed gateway for LLM providers. See README.md; presets in CMakePresets.json.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 3.22...4.4)
 project(quorate LANGUAGES C)
 
 file(STRINGS base/version/version.h Q_VERSION REGEX "^#define QUORATE_VERSION ")
@@ -19,7 +19,7 @@ include(CMakeDependentOption)
 cmake_dependent_option(Q_UNITY "compile each directory as one unit (cmake/Unity.cmake)" ON "NOT Q_CLIENT_ONLY" OFF)
 set(Q_PORTABLE "" CACHE PATH "link statically, with the libraries in this folder; set by script/portable")
 
-set(CMAKE_C_STANDARD 11)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)

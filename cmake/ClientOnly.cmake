@@ -1,4 +1,4 @@
-# Q_CLIENT_ONLY: builds and installs quoratectl alone, with any C11 compiler that has GNU extensions.
+# Q_CLIENT_ONLY: builds and installs quoratectl alone, with any C23 compiler that has GNU extensions.
 include(GNUInstallDirs)
 
 if(APPLE)

@@ -96,6 +96,10 @@ if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
         # It takes yyjson's checks for NULL as a sign that an object's members are at address zero.
         list(APPEND Q_FLAGS --param=min-pagesize=0)
     endif()
+    if(CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
+        # Otherwise an initializer may clear only the first member of a union.
+        list(APPEND Q_FLAGS -fzero-init-padding-bits=unions)
+    endif()
     if(Q_WERROR)
         list(APPEND Q_FLAGS -Werror)
     endif()

@@ -8,7 +8,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 
 build() {
-    aarch64-linux-gnu-gcc -std=gnu11 -O2 -static -I. -Wall -Wextra -Wconversion -Werror -D_GNU_SOURCE \
+    aarch64-linux-gnu-gcc -std=gnu2x -O2 -static -I. -Wall -Wextra -Wconversion -Werror -D_GNU_SOURCE \
         -ffunction-sections -Wl,--gc-sections "$@"
 }
 build -o "$dir/nh" base/keys/nh.c tests/unit/base/test_nh.c

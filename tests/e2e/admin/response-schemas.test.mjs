@@ -1,10 +1,10 @@
 // Ajv validates real responses against the node's own OpenAPI description, in which no object may have further members.
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import Ajv from 'ajv';
 import { Cluster } from '../lib/cluster.mjs';
 import { provider } from '../lib/provider.mjs';
 import { sampleName, sampleSpecs } from '../lib/sample-specs.mjs';
+import { validator } from '../lib/schemas/validator.mjs';
 
 // The published objects are open, so that a generated client accepts the members of later versions.
 const closed = (api) => JSON.parse(JSON.stringify(api).replaceAll('"#/components/', '"api#/components/'),
@@ -18,9 +18,9 @@ test('responses match their schemas', async (t) => {
     return on === known;
   });
   const api = closed(await cluster.admin('GET', 'openapi.json'));
-  const ajv = new Ajv({ allErrors: true, unknownFormats: 'ignore', validateSchema: false, inlineRefs: false, logger: false });
+  const ajv = validator({ allErrors: true });
   ajv.addSchema({ components: api.components }, 'api');
-  const problems = (schema, json) => ajv.validate(schema, json) ? [] : ajv.errors.map((e) => `${e.dataPath} ${e.message} ${JSON.stringify(e.params)}`);
+  const problems = (schema, json) => ajv.validate(schema, json) ? [] : ajv.errors.map((e) => `${e.instancePath} ${e.message} ${JSON.stringify(e.params)}`);
   const schemaOf = (route) => api.paths[`/admin/v1/${route}`].get.responses['2XX'].content['application/json'].schema;
   // A name in braces is the value of the path's parameter.
   async function get(where, token = cluster.token) {

@@ -3,7 +3,7 @@
 // The descriptions are not in this repository, and the vendors' packages do not contain them.
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
-import Ajv from 'ajv';
+import { validator } from '../schemas/validator.mjs';
 
 const yaml = createRequire(import.meta.url)('/usr/share/nodejs/js-yaml'); // The dashboard is built with it.
 const METHODS = ['get', 'post', 'put', 'patch', 'delete'];
@@ -24,7 +24,7 @@ export function description(file) {
   const text = fs.readFileSync(file, 'utf8');
   const spec = file.endsWith('.json') ? JSON.parse(text) : yaml.load(text, { schema: yaml.CORE_SCHEMA });
   const operations = new Map(Object.entries(spec.paths).flatMap(([where, item]) => METHODS.filter((m) => item[m]).map((m) => [`${m.toUpperCase()} ${where}`, item[m]])));
-  const ajv = new Ajv({ allErrors: true, unknownFormats: 'ignore', validateSchema: false, inlineRefs: false, logger: false });
+  const ajv = validator({ allErrors: true });
   const absolute = (schema) => JSON.parse(JSON.stringify(draft7(schema)).replaceAll('"#/components/', '"spec#/components/'));
   ajv.addSchema({ components: draft7(spec.components) }, 'spec');
   return {

@@ -1,10 +1,10 @@
 // Checks responses and events against the Open Responses specification, if QUORATE_TEST_DATA has it.
 import fs from 'node:fs';
-import Ajv from 'ajv';
 import { outsideData } from '../outside.mjs';
+import { validator } from './validator.mjs';
 
 export const { file, missing } = outsideData('open-responses-openapi.json');
-const ajv = new Ajv({ unknownFormats: 'ignore', validateSchema: false, inlineRefs: false, logger: false });
+const ajv = validator();
 const events = new Map();
 
 if (!missing) {
