@@ -1,5 +1,7 @@
 """Runs one step with a directory, ports and a deadline of its own, and ends whatever it leaves running."""
 import contextlib
+import ctypes
+import errno
 import functools
 import os
 import re
@@ -82,10 +84,11 @@ def processes_with(marker: str) -> list[int]:
 
 
 def has_ended(pid: int, seconds: float) -> bool:
-    try:
-        fd = os.pidfd_open(pid)
-    except ProcessLookupError:
-        return True
+    # A Python that was built for old kernels lacks os.pidfd_open().
+    if (fd := ctypes.CDLL(None, use_errno=True).pidfd_open(pid, 0)) < 0:
+        if (error := ctypes.get_errno()) == errno.ESRCH:
+            return True
+        raise OSError(error, os.strerror(error))
     try:
         return bool(select.select([fd], [], [], max(0, seconds))[0])
     finally:
