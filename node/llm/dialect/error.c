@@ -189,7 +189,8 @@ void dialect_error_body(enum dialect d, const struct dialect_error *e, struct bu
 struct slice dialect_default_settings(void)
 {
     static const char defaults[] =
-        "{\"background\":false,\"frequency_penalty\":0,\"instructions\":null,\"metadata\":{},"
+        "{\"access_programs\":null,"
+        "\"background\":false,\"frequency_penalty\":0,\"instructions\":null,\"metadata\":{},"
         "\"max_output_tokens\":null,\"max_tool_calls\":null,\"parallel_tool_calls\":true,"
         "\"presence_penalty\":0,\"previous_response_id\":null,\"prompt_cache_key\":null,"
         "\"reasoning\":null,\"safety_identifier\":null,\"store\":false,\"temperature\":1,"

@@ -75,6 +75,7 @@ static void responses_identity(const struct translate *t, struct jsonw *w)
 
 static void responses_settings(const struct translate *t, struct jsonw *w)
 {
+    jsonw_kraw(w, "access_programs", SLICE("null")); /* Only OpenAI's own models have one. */
     jsonw_kbool(w, "background", false);
     jsonw_kslice(w, "model", t->model);
     jsonw_items(w, t->echo);
