@@ -126,7 +126,9 @@ static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type,
                        : media_image_tokens(p->dialect, p->images, data));
         return true;
     }
+    /* Audio from another source has no known length, whatever else the part holds. */
     if (slice_eq(type, SLICE("input_audio"))) {
+        audio = prompt_has(part, "audio_url") || prompt_has(part, "file_id") ? NULL : audio;
         data = prompt_head(p, json_slice(yyjson_obj_get(audio, "data")), false);
         prompt_add(p, data, media_audio_tokens(json_slice(yyjson_obj_get(audio, "format")), data));
         return true;
@@ -193,7 +195,8 @@ static void prompt_object(struct prompt *p, yyjson_val *obj)
     if (prompt_is_text(obj, type)) {
         p->cites = true;
     } else if (prompt_is_media(kind, type, obj) || slice_eq(type, SLICE("url")) ||
-               slice_eq(type, SLICE("item_reference"))) {
+               slice_eq(type, SLICE("item_reference")) ||
+               slice_eq(type, SLICE("video_read_call_output"))) {
         p->unbounded = true;
         p->remote = p->remote || !slice_eq(type, SLICE("item_reference"));
     }

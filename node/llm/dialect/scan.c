@@ -64,14 +64,21 @@ static const char *const chat_deep_keys[] = {"image_url",
 #define CHAT_DEEP_REASONING (ARRAY_LEN(chat_deep_keys) - 1)
 /* The last type of each list is no such part, nor is the one before it in the Responses API. */
 static const char *const chat_deep_types_openai[] = {
-    "image_url",    "input_image", "input_audio", "file",  "input_file", "video_url",
-    "document_url", "audio_url",   "audio",       "video", "mcp"};
+    "image_url",    "input_image", "input_audio", "file",  "input_file",  "video_url",
+    "document_url", "audio_url",   "audio",       "video", "input_video", "mcp"};
 static const char *const chat_deep_types_anthropic[] = {
     "image", "document", "container_upload", "search_result", "url", "file",
     "audio", "video",    "tool_definition"};
-static const char *const chat_deep_types_responses[] = {
-    "input_image",    "input_audio", "input_file",          "audio",
-    "item_reference", "mcp",         "configuration_update"};
+static const char *const chat_deep_types_responses[] = {"input_image",
+                                                        "input_audio",
+                                                        "input_file",
+                                                        "audio",
+                                                        "input_video",
+                                                        "input_video_reference",
+                                                        "video_read_call_output",
+                                                        "item_reference",
+                                                        "mcp",
+                                                        "configuration_update"};
 
 static const struct chat_deep_types {
     const char *const *names;

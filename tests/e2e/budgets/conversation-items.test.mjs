@@ -149,6 +149,21 @@ test('conversation items', { timeout: 60000 }, async (t) => {
     assert.deepEqual(sent.tools.map((tool) => tool.name), ['b']);
   });
 
+  await t.test('a reference to an undefined tool is reported', async () => {
+    const tools = [fn('a'), { type: 'namespace', name: 'g', description: '', tools: [fn('x')] }, search, { type: 'apply_patch' }];
+    const ignored = async (reference) => (await served(toClaude([update({ tools: { replace: [{ reference }] } })], { tools }))).ignored;
+    for (const tool of tools) assert.equal(await ignored({ type: tool.type, name: tool.name }), null, tool.type);
+    for (const tool of [fn('b'), { type: 'file_search' }]) assert.equal(await ignored(tool), 'input[].tools.reference');
+  });
+
+  await t.test('audio in a data URL reaches another model', async () => {
+    const audio = (more) => responses('chat/m')([{ role: 'user', content: [{ type: 'input_audio', audio_url: 'data:audio/mpeg;base64,AAAA', ...more }] }]);
+    await cluster.apply({ kind: 'provider', name: 'chat', spec: { dialect: 'openai', base_url: `${mock.url}/v1`, probe_usd_per_day: 0 } });
+    await cluster.caughtUp();
+    assert.match(JSON.stringify((await served(audio())).sent.messages), /"input_audio":\{"data":"AAAA","format":"mp3"\}/);
+    assert.match((await send(audio({ format: { type: 'audio/pcm', sample_rate: 8000 } }))).text, /raw PCM/);
+  });
+
   await t.test("one of OpenAI's hosted tools is refused for another model, unless it has expired", async () => {
     const code = { type: 'code_interpreter', container: { type: 'auto' } }, mcp = (label) => ({ type: 'mcp', server_label: label });
     const remove = (...tools) => update({ tools: { remove: tools } });

@@ -26,7 +26,9 @@ function shapeOf(checker, type, parents) {
   if (type.flags & F.StringLike || (type.isIntersection() && type.types.some((t) => t.flags & F.String))) return { kind: 'string' };
   if (parents.includes(type)) return { kind: 'any' };
   if (checker.isArrayType(type)) return { kind: 'array', of: shapeOf(checker, checker.getTypeArguments(type)[0], [...parents, type]) };
-  const fields = checker.getPropertiesOfType(type).filter((p) => p.flags & ts.SymbolFlags.Property).map((p) => ({
+  // A field declared as `name?: never` must be absent.
+  const isField = (p) => p.flags & ts.SymbolFlags.Property && !(checker.getTypeOfSymbol(p).flags & F.Undefined);
+  const fields = checker.getPropertiesOfType(type).filter(isField).map((p) => ({
     name: p.name,
     required: !(p.flags & ts.SymbolFlags.Optional),
     nullable: checker.isTypeAssignableTo(checker.getNullType(), checker.getTypeOfSymbol(p)),

@@ -12,6 +12,7 @@ import { loadShapes, minimal, probes } from '../lib/sdk-types.mjs';
 
 const page = path.resolve(import.meta.dirname, '../../../docs/reference/compatibility.md');
 const { png, pdf, schema } = samples;
+const wav = 'data:audio/wav;base64,UklGRiQAAABXQVZF';
 const user = { role: 'user', content: 'Hello' };
 const WORD = 'alpha', OTHER = 'omega';
 // A string that is unique to its path, so that it can be changed alone.
@@ -39,6 +40,8 @@ const apis = {
   responses: {
     type: ['openai/resources/responses/responses', 'ResponseCreateParamsNonStreaming'],
     samples: [[/(image|file)_url$/, 'https://example.org/a.png'], [/\{input_image\}$/, { type: 'input_image', image_url: `data:image/png;base64,${png}` }], [/\{input_file\}$/, { type: 'input_file', file_data: pdf }],
+      // Audio needs exactly one source, though the type of a tool's output makes both optional.
+      [/audio_url$/, wav], [/output\[\]\.\{input_audio\}$/, { type: 'input_audio', audio_url: wav }],
       [/file_data$/, 'JVBERi0xLjcK'], [/\{image_generation_call\}\.result$/, png], [/arguments$/, '{"a":1}'], [/(parameters|schema)$/, schema], [/^tool_choice.*tools\[\]$/, { type: 'function', name: 'weather' }], [/^tool_choice.*name$/, 'weather'], [/^max_/, 300], [/^top_p$/, 0.5]],
     complete(body) {
       const [item] = list(body.input), { call_id, type } = item ?? {};
@@ -88,15 +91,16 @@ const apis = {
 
 // These fields and values may leave the provider's request as it is, for the reason given.
 const equivalent = [
-  ['it states the default', /(format\.\{text\}\.type=text|caller\.\{direct\}\.type=direct|\{custom\}\.type=custom|mode=(AUTO|MODE_UNSPECIFIED)|type=approximate|execution=client|\{local\}\.type=local|responseModalities\[\])$/],
+  ['it states the default', /(format\.\{text\}\.type=text|caller\.\{direct\}\.type=direct|\{custom\}\.type=custom|input\[\]\.\{message\}\.type=message|mode=(AUTO|MODE_UNSPECIFIED)|type=approximate|execution=client|\{local\}\.type=local|responseModalities\[\])$/],
   ['it is the only kind of mark', />bedrock cache_control\.type/],
   ['it only decides which marks a long prompt gets', />(messages|bedrock|chat) prompt_cache_options\.mode/],
   ['the provider gets no tools instead', />bedrock tool_choice\.\{none\}/],
-  ['the provider always enforces the schema', />(gemini|messages) \w+(\.format)?\.\{json_schema\}.*strict=/],
+  ['the provider always enforces the schema', />(gemini|messages) (input\[\]\.\{configuration_update\}\.)?\w+(\.format)?\.\{json_schema\}.*strict=/],
   ['it shapes the response that the gateway writes', /stream_options\.include_usage|^responses>\w+ metadata$/],
   ['the gateway itself stores the response', /^responses>\w+ store=/],
   ['the model never reads it', /input\[\]\.\{\w+\}\.id$|systemInstruction\.\{Content\}\.role$|schema\}?\.name$/],
-  ['it is another name for the same thing', /\.role=(system|developer)$|\.type=web_search\w*$/],
+  ['it is another name for the same thing', /\.role=(system|developer)$|\.type=web_search\w*$| service_tier=(priority|fast)$/],
+  ['it only names the call to the clock, which is reported', /\{clock_call_output\}\.call_id$/],
   ['the provider finds the type in the bytes', /\{image\}\.source\.\{base64\}\.media_type=|fileData\.(mimeType|displayName)$/],
   ['reasoning goes back only to the vendor that produced it', /\{(thinking|redacted_thinking|reasoning)\}\.|\.thought(=|Signature)/],
   ['the provider caches prompts without marks', />(chat|responses|gemini) .*(cache_control|prompt_cache_breakpoint)\./],
@@ -146,7 +150,8 @@ class Walk {
     assert.deepEqual([status, ignored], [200, []]);
     for (const probe of probes(shape, { sample, skip: skipped })) {
       if (this.settled.some((member) => probe.path.startsWith(member))) continue;
-      this.outcomes.set(probe.path, await this.judge(probe));
+      // Members of a union can share a tag, and so a path. One must not hide the failure of another.
+      if (!/^(silent|invalid)/.test(this.outcomes.get(probe.path))) this.outcomes.set(probe.path, await this.judge(probe));
       this.settled.push(...[await this.settles(probe)].filter(Boolean));
     }
     return this.outcomes;

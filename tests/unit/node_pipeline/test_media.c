@@ -156,8 +156,8 @@ static int64_t bound_of(enum dialect d, const char *messages, const char *more)
     struct chunkq body;
     char text[4096];
     int64_t bound;
-    int n =
-        snprintf(text, sizeof text, "{\"model\":\"gpt-4o\",\"messages\":[%s]%s}", messages, more);
+    int n = snprintf(text, sizeof text, "{\"model\":\"gpt-4o\",\"%s\":[%s]%s}",
+                     d == DIALECT_RESPONSES ? "input" : "messages", messages, more);
 
     assert_true(n > 0 && (size_t)n < sizeof text);
     chunkq_init(&body);
@@ -241,6 +241,22 @@ static void test_links_to_recordings(void **state)
          USER("{\"audio\":{\"source\":{\"s3Location\":{\"uri\":\"s3://b/a\"}}}}")},
         {DIALECT_BEDROCK, true,
          USER("{\"video\":{\"source\":{\"s3Location\":{\"uri\":\"s3://b/a\"}}}}")},
+        {DIALECT_OPENAI, true,
+         USER("{\"type\":\"input_video\",\"video_url\":{\"url\":\"https://localhost/a\"}}")},
+        {DIALECT_RESPONSES, true,
+         USER("{\"type\":\"input_video\",\"video_url\":\"https://localhost/a\"}")},
+        {DIALECT_RESPONSES, true, USER("{\"type\":\"input_video_reference\",\"file_id\":\"f\"}")},
+        {DIALECT_RESPONSES, true, USER("{\"type\":\"input_video_reference\",\"video_id\":\"v\"}")},
+        {DIALECT_RESPONSES, true, "{\"type\":\"video_read_call_output\",\"id\":\"v\"}"},
+        {DIALECT_RESPONSES, true, USER("{\"type\":\"input_audio\",\"file_id\":\"f\"}")},
+        {DIALECT_RESPONSES, true,
+         "{\"type\":\"function_call_output\",\"output\":[{\"type\":\"input_audio\","
+         "\"file_id\":\"f\"}]}"},
+        {DIALECT_RESPONSES, true,
+         USER("{\"type\":\"input_audio\",\"audio_url\":\"data:audio/ogg;base64,AAAA\"}")},
+        {DIALECT_RESPONSES, true,
+         USER("{\"type\":\"input_audio\",\"file_id\":\"f\","
+              "\"input_audio\":{\"format\":\"mp3\",\"data\":\"AAAA\"}}")},
         {DIALECT_OPENAI, false,
          USER("{\"type\":\"audio\",\"url\":\"data:audio/wav;base64,AAAA\"}")},
         {DIALECT_OPENAI, false, USER("{\"type\":\"audio\",\"data\":\"AAAA\"}")},

@@ -110,6 +110,7 @@ static const struct {
      false},
     {DIALECT_RESPONSES, "{'type':'input_image','image_url':'data:image/png;base64,$@'}", true},
     {DIALECT_RESPONSES, "{'type':'input_file','file_data':'data:application/pdf;base64,@'}", true},
+    {DIALECT_RESPONSES, "{'type':'input_audio','audio_url':'data:audio/wav;base64,@'}", true},
 };
 
 static const char *const models[] = {"claude-opus-4-5", "gpt-5.4", "gemini-3-pro", "deepseek-v4"};

@@ -63,6 +63,33 @@ static const struct conv_tool *deferred_change_of(const struct deferred_changes 
     return change != NULL ? change : latest->all;
 }
 
+/* A reference to a tool that the request does not define can change nothing. */
+static void deferred_report_undefined(struct conv *c)
+{
+    struct strmap defined;
+
+    strmap_init(&defined);
+    for (struct conv_tool *t = c->tools; t != NULL; t = t->next) {
+        (void)strmap_put(&defined, t->name, t);
+        (void)strmap_put(&defined, t->group.n > 0 ? t->group : t->name, t);
+    }
+    if (c->search.field != NULL) {
+        (void)strmap_put(&defined, SLICE("web_search"), c);
+    }
+    for (struct conv_tool *t = c->tool_changes; t != NULL; t = t->next) {
+        if (t->description.n > 0) { /* It defines one of OpenAI's hosted tools. */
+            (void)strmap_put(&defined, t->name, t);
+        }
+    }
+    for (const struct conv_tool *t = c->tool_changes; t != NULL; t = t->next) {
+        if (t->deferred && strmap_get(&defined, t->name.n > 0 ? t->name : t->group) == NULL) {
+            conv_ignore(c, "input[].tools.reference");
+            break;
+        }
+    }
+    strmap_deinit(&defined);
+}
+
 /* The latest change decides, even for a tool that the model has called or a search has found. */
 static void deferred_withdraw(struct conv *c)
 {
@@ -147,6 +174,7 @@ void conv_load_tools(struct conv *c)
     bool has_deferred = false, has_loaded = false, shows_all;
 
     if (c->tool_changes != NULL) {
+        deferred_report_undefined(c);
         deferred_withdraw(c);
         has_loaded = true; /* The client decides which tools are within reach. */
     }

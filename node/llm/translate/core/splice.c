@@ -39,7 +39,8 @@ static bool splice_is_likely_base64(enum dialect d, const struct body_long_strin
     if (d == DIALECT_GEMINI) {
         return false;
     }
-    if (slice_eq(s->key, SLICE("url")) || slice_eq(s->key, SLICE("image_url"))) {
+    if (slice_eq(s->key, SLICE("url")) || slice_eq(s->key, SLICE("image_url")) ||
+        slice_eq(s->key, SLICE("audio_url"))) {
         return body_starts(s->value, SLICE(SPLICE_DATA_URL));
     }
     return slice_is_among(s->key, keys, ARRAY_LEN(keys)) ||

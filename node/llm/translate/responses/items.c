@@ -76,9 +76,33 @@ static int responses_read_file(struct conv *c, struct conv_part *p, yyjson_val *
 
 static int responses_read_audio(struct conv *c, struct conv_part *p, yyjson_val *part)
 {
-    return openai_read_audio_data(c, p, take_peek(c, part, "input_audio"))
-               ? 0
-               : responses_bad_part(c, p, "an object with data and format", "input_audio");
+    yyjson_val *audio = take_peek(c, part, "input_audio");
+    struct slice mime;
+
+    if (audio != NULL) { /* This is the form of Chat Completions. */
+        return openai_read_audio_data(c, p, audio)
+                   ? 0
+                   : responses_bad_part(c, p, "an object with data and format", "input_audio");
+    }
+    if (take_str(c, part, "file_id").n > 0) {
+        return settings_refuse_file_id(c, p);
+    }
+    if (!conv_read_url(p, take_str(c, part, "audio_url")) || p->data.n == 0) {
+        return responses_bad_part(c, p, "base64-encoded audio (data:audio/wav;base64,...)",
+                                  "audio_url");
+    }
+    mime = take_str(c, take_peek(c, part, "format"), "type");
+    p->mime = mime.n > 0 ? mime : p->mime;
+    /* Other APIs have no field for the sample rate. */
+    return slice_eq(p->mime, SLICE("audio/pcm"))
+               ? settings_refuse_part(c, p, "it does not accept raw PCM audio; send a WAV file")
+               : 0;
+}
+
+static int responses_read_video(struct conv *c, struct conv_part *p, yyjson_val *part)
+{
+    (void)take_value(c, part);
+    return settings_refuse_part(c, p, "only OpenAI models can read a video reference");
 }
 
 static const struct responses_part {
@@ -93,6 +117,7 @@ static const struct responses_part {
     {"input_image", CONV_IMAGE, responses_read_image},
     {"input_file", CONV_FILE, responses_read_file},
     {"input_audio", CONV_AUDIO, responses_read_audio},
+    {"input_video_reference", CONV_FILE, responses_read_video},
 };
 
 /* @within is the enclosing tool result, or NULL for a part of a message. */
