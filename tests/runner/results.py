@@ -27,10 +27,10 @@ def count_plain(output: str) -> Count | None:
 
 
 def count_ctest(output: str) -> Count | None:
-    found = re.search(r"^\d+% tests passed, (\d+) tests failed out of (\d+)$", output, re.M)
+    found = re.search(r"^\d+% tests passed(?:, (\d+) tests failed)? out of (\d+)$", output, re.M)
     if not found:
         return None
-    failed, skipped = int(found[1]), output.count("***Skipped")
+    failed, skipped = int(found[1] or 0), output.count("***Skipped")
     within = sum(int(n) for n in re.findall(r"^\[  SKIPPED \] .*?(\d+) test\(s\)$", output, re.M))  # tests/suites/unit.sh
     return Count(int(found[2]) - failed - skipped, failed, skipped + within)
 

@@ -152,6 +152,7 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual(judge("count", 1, "3 passed, 0 failed\n")[0], Count(3, 1))
         self.assertEqual(judge("count", 0, "3 passed, 0 failed\ncrashed\n")[0], Count(0, 1))
         self.assertEqual(judge("count", 0, "0 passed, 0 failed\n")[0], Count(0, 1))
+        self.assertEqual(judge("ctest", 0, "100% tests passed out of 76\n")[0], Count(76, 0, 0))  # CMake 4.4
         self.assertEqual(judge("ctest", 8, "***Skipped\n60% tests passed, 2 tests failed out of 5\n")[0], Count(2, 2, 1))
         self.assertEqual(judge("unittest", 1, "Ran 5 tests in 1s\n\nFAILED (failures=1, errors=1)\n")[0], Count(3, 2))
 
