@@ -74,7 +74,7 @@ for (const name of samplesOf('cluster')) {
       });
     }
 
-    await restartFromSnapshots(c, lastOldIndex);
+    await restartFromSnapshots(c, parseInt(name, 10) < 13 ? lastOldIndex : -1); // Only a rise forces a snapshot.
     assert.equal(await checkMoney(c, said), spent);
     await checkResources(c, said, parseInt(name, 10));
     const statuses = [await statusAs(c, said.key, 'ANN@example.com'), await statusAs(c, said.key, 'Ann@example.com'), await statusAs(c, said.key, 'ann@example.com')];

@@ -154,7 +154,7 @@ static void test_a_budget_that_no_default_request_fits(void **state)
          "because that reserves at least 0.16 USD"},
         {BUDGET("\"model\":\"gpt-4o\"", "\"clamp\":false,\"unit\":\"tokens\",\"limit\":9000"),
          "16384 tokens"},
-        {BUDGET("\"team\":\"t\"", USD("500")), ""},
+        {BUDGET("\"team\":\"rich\"", USD("500")), ""},
         {BUDGET("\"team\":\"t\"", USD("5")), "USD; remove its clamp: false"},
         {BUDGET("\"team\":\"t\"", "\"unit\":\"usd\",\"limit\":5"), ""},
         {BUDGET("\"team\":\"t\"", USD("5") ",\"mode\":\"soft\""), ""},
@@ -167,6 +167,7 @@ static void test_a_budget_that_no_default_request_fits(void **state)
     kit_start(&k);
     put(&k, KIND_PROVIDER, "o", OPENAI "}");
     put(&k, KIND_TEAM, "t", "{}");
+    put(&k, KIND_TEAM, "rich", "{}");
     put(&k, KIND_TEAM, "short", "{\"max_output_tokens\":1000}");
     put(&k, KIND_TEAM, "cheap", "{\"models\":[\"o/gpt-4o*\"]}");
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
