@@ -43,7 +43,8 @@ static void history_clear(void *h, const struct dialog_part *p)
         history_replace(h, p->value, HISTORY_STRING);
     } else if (!body_is_given(type)) {
         history_replace(h, p->value, "{\"text\":" HISTORY_STRING "}");
-    } else if (body_starts(type, SLICE("input_")) && !body_is(type, SLICE("input_audio"))) {
+    } else if (body_starts(type, SLICE("input_")) &&
+               !body_is_given(body_get(p->value, "input_audio"))) { /* That is Chat's form. */
         history_replace(h, p->value, "{\"type\":\"input_text\",\"text\":" HISTORY_STRING "}");
     } else {
         history_replace(h, p->value, "{\"type\":\"text\",\"text\":" HISTORY_STRING "}");

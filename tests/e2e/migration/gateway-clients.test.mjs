@@ -191,7 +191,7 @@ test("OpenRouter's SDK gets the cost, pages of models and typed errors", async (
   assert.equal(parts.at(-1).usage.cost, COST);
   for (const [i, model] of ['none', 'shop/rejects', 'shop/capped'].entries()) {
     await assert.rejects(router.chat.send({ chatRequest: { model, messages } }), { name: ERRORS[i] });
-    await assert.rejects(router.responses.send({ responsesRequest: { model, input: 'hi' } }), { name: ERRORS[i] });
+    await assert.rejects(router.responses.send({ responsesRequest: { model, input: 'hi' } }), { name: new RegExp(`^(Responses)?${ERRORS[i]}$`) });
   }
   const ids = async (query) => (await ask('ada', `/api/v1/models${query}`)).json.data.map((m) => m.id);
   assert.deepEqual(await ids('?offset=1&limit=2'), (await ids('')).slice(1, 3));

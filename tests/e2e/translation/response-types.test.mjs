@@ -15,7 +15,7 @@ const DIALECTS = {
   chat: {
     type: ['openai/resources/chat/completions', 'ChatCompletion'],
     skip: any(/^usage|\.logprobs/,
-      /^(id|created|object|service_tier|system_fingerprint)|\.(index|role)$/), // The envelope, which the gateway writes itself.
+      /^(id|created|object|service_tier|system_fingerprint|metadata)|\.(index|role)$/), // The envelope, which the gateway writes itself.
   },
   responses: {
     type: ['openai/resources/responses/responses', 'Response'],
@@ -23,6 +23,7 @@ const DIALECTS = {
     skip: any(/^(?!$|output$|output\[|status|incomplete|error|model$|moderation)|\.logprobs/, // The envelope repeats the request.
       /^output\[\]\.\{(?!message|reasoning|function_call\}|custom_tool_call\})[^}]*\}\.(?!type$)/, // Hosted tools are reported whole.
       /\{web_search_call\}|\{url_citation\}\.\w+_index/, // A search arrives as citations, which Messages attaches to blocks.
+      /\}\.async(=|$)/, // This needs a tool that a translated request cannot have.
       /\{reasoning\}\.content|\{message\}\.type/, // The raw reasoning is used only if there is no summary.
       /\}\.(id|role|status|phase|caller|namespace)$|(content|summary)\[\].*\.type$/), // Labels of items and parts.
   },

@@ -70,6 +70,10 @@ static void test_a_refused_turn_loses_its_content(void **state)
         {"{'type':'function_call_output','output':'x'},{'content':[{'type':'input_image'}]}",
          "{'type':'function_call_output','output':" NOTE
          "},{'content':[{'type':'input_text','text':" NOTE "}]}"},
+        {"{'content':[{'type':'input_audio','audio_url':'x'}]}",
+         "{'content':[{'type':'input_text','text':" NOTE "}]}"},
+        {"{'content':[{'type':'input_audio','input_audio':{}}]}",
+         "{'content':[{'type':'text','text':" NOTE "}]}"},
         {"{'parts':[{'functionResponse':{'name':'f','response':{'x':1}}},{'inlineData':{}}]}",
          "{'parts':[{'functionResponse':{'name':'f','response':{'output':" NOTE "}}},{'text':" NOTE
          "}]}"}};

@@ -25,24 +25,20 @@ function recorder(port, path) {
   };
 }
 
-function before(object, method, action) {
-  const original = object[method];
-  object[method] = (...args) => {
-    action(args[0]);
-    return original.apply(object, args);
-  };
-}
-
+const fetches = new WeakMap();
 subscribe('undici:request:headers', ({ request, response }) => {
-  const record = response.statusCode === 200 && recorder(Number(new URL(request.origin).port), request.path);
-  if (!record) return;
-  before(request, 'onData', record);
-  before(request, 'onComplete', () => record(null));
+  if (response.statusCode === 200) fetches.set(request, recorder(Number(new URL(request.origin).port), request.path));
 });
+subscribe('undici:request:bodyChunkReceived', ({ request, chunk }) => fetches.get(request)?.(chunk));
+subscribe('undici:request:trailers', ({ request }) => fetches.get(request)?.(null));
 
 subscribe('http.client.response.finish', ({ request, response }) => {
-  const record = response.statusCode === 200 && recorder(response.socket.remotePort, request.path);
-  if (record) before(response, 'push', record);
+  const record = response.statusCode === 200 && recorder(response.socket.remotePort, request.path), { push } = response;
+  if (!record) return;
+  response.push = (...args) => {
+    record(args[0]);
+    return push.apply(response, args);
+  };
 });
 
 // Watches the ports for which `hasPort` holds. The result stops that, and resolves to {checked, faults}.
