@@ -63,11 +63,13 @@ test('retries of the last target', async (t) => {
   ]));
 
   await t.test('requests wait for retry-after, also those that arrive during the pause', async () => {
-    const r = await route(['a'], { a: inTurn(limited('1')) }, TWICE), first = r.ask();
+    const r = await route(['a'], { a: inTurn(limited('1')) }, TWICE), began = performance.now();
+    const first = r.ask().then((response) => ({ ...response, ms: performance.now() - began }));
     await cluster.until('it is refused', async () => tried(r) !== '');
-    const all = await Promise.all([first, ...Array.from({ length: 12 }, (_, i) => r.ask({ node: i % 3 }))]), { headers } = all[0];
+    const all = await Promise.all([first, ...Array.from({ length: 12 }, (_, i) => r.ask({ node: i % 3 }))]), { headers, ms } = all[0];
     assert.deepEqual(new Set(all.map(({ status }) => status)), new Set([200]));
-    assert.deepEqual([headers['x-quorate-attempts'], headers['x-quorate-wait-reason'], headers['x-quorate-wait-us'] >= 990000], ['2', 'retry', true]);
+    assert.ok(ms >= 1000, `${ms} ms`); // The pause runs from the 429, and x-quorate-wait-us only from when the node began to wait.
+    assert.deepEqual([headers['x-quorate-attempts'], headers['x-quorate-wait-reason'], headers['x-quorate-wait-us'] > 0], ['2', 'retry', true]);
   });
 
   await t.test('a client that leaves ends its wait', async () => {
