@@ -157,6 +157,8 @@ void route_identify(const struct route_request *q, struct route_affinity *ret);
  * rest are ejected, and a pause ends within patience_ms. Returns where the first candidate is now,
  * which can be beyond p->n. */
 size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us);
+/* Appends the candidates that route_by_health() has omitted, and that are well again. */
+void route_readmit(struct route_plan *p, uint64_t now_us);
 /* Whether a route that leads to @c has `silence: ignore`. */
 bool route_ignores_silence(const struct candidate *c);
 /* Whether @c, which has a health record, is ejected for more than the team of @p. */

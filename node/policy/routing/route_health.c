@@ -201,6 +201,21 @@ size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us)
     return first;
 }
 
+void route_readmit(struct route_plan *p, uint64_t now_us)
+{
+    for (size_t i = p->n; i < p->n_all; i++) {
+        struct candidate c = p->candidates[i];
+
+        if (c.health != NULL) {
+            (void)route_ask_way(p, &c, now_us);
+        }
+        if (c.way == HEALTH_FINE) {
+            p->candidates[i] = p->candidates[p->n];
+            p->candidates[p->n++] = c;
+        }
+    }
+}
+
 void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_us)
 {
     for (size_t i = 0; i < p->n; i++) {

@@ -203,6 +203,22 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       }
     }),
 
+    t.test('a fallback that hangs is raced back to a target whose pause has ended', async () => {
+      const w = await world('resumed');
+      await c.apply(...w.b.resources({ prices: 'openai' }));
+      await c.caughtUp();
+      w.a.passesProbes = true;
+      const first = await w.begin(n1);
+      first.fail(429, undefined, { 'retry-after': 15 });
+      assert.equal((await first.result).from, 'b');
+      w.b.holds = true;
+      const result = w.ask(n1);
+      await w.job('b', 1);
+      assert.equal(w.a.jobs.length, 1);
+      (await w.job('a', 1)).answer();
+      assert.equal((await result).from, 'a');
+    }),
+
     t.test('without a fallback, a call that hung is repeated once its target is back', async () => {
       await Promise.all([['back', {}], ['direct', { model: 'direct-a/m', stream: true }]].map(async ([name, body]) => {
         const w = await world(name, alone), job = await w.begin(n1, body);

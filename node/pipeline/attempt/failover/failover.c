@@ -258,7 +258,8 @@ bool failover_after_error(struct attempt *a)
         return false;
     }
     p = &a->call->plan;
-    for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+    /* Those that are cooling down may yet be readmitted. */
+    for (struct candidate *c = p->candidates; c < p->candidates + p->n_all; c++) {
         if ((c->standing == CANDIDATE_IF_TOO_LONG && claim == VERDICT_TOO_LONG) ||
             (c->standing == CANDIDATE_IF_FILTERED && claim == VERDICT_BLOCKED)) {
             c->standing =

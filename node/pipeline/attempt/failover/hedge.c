@@ -297,6 +297,7 @@ void hedge_on_tick(struct attempt *a)
     if (call == NULL || a->race.must_wait || borrow_is_pending(a->req) || !hedge_applies(a)) {
         return;
     }
+    route_readmit(&call->plan, loop_now_us(a->worker->loop));
     f = hedge_facts(a);
     if (f.next == RACE_TO_SAME && (again = hedge_way_back(a)) != NULL) {
         f.next = RACE_TO_WELL;
