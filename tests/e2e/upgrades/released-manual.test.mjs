@@ -19,6 +19,8 @@ import { FIXTURES, rise, unpack } from '../lib/stored.mjs';
 const EXCEPTIONS = [
   { line: /^quoratectl recommend\b.*$/gm, step: 'recommend' },
 ];
+// The fields that an upgrade step removes from users' files.
+const REMOVED_FIELDS = ['broken_streams', 'lost_calls'];
 
 const root = path.resolve(here, '../..'), options = { skip, timeout: 480000 };
 const [commit, version] = fs.readFileSync(path.join(FIXTURES, 'interface.txt'), 'utf8').split(/\s/, 2);
@@ -38,6 +40,7 @@ test('each exception is an example that the changelog gives a step for', () => {
     assert.ok(examples.match(line), `no example matches ${line}`);
     assert.match(steps, new RegExp(`\`[^\`]*\\b${step}\\b[^\`]*\``), `no upgrade step names \`${step}\``);
   }
+  for (const field of REMOVED_FIELDS) assert.match(steps, new RegExp(`Remove [^.]*\`${field}\``));
 });
 
 describe(`the manual of ${version}`, { concurrency: 2 }, () => {
@@ -60,11 +63,12 @@ describe(`the manual of ${version}`, { concurrency: 2 }, () => {
   }
 });
 
-// Returns the file that the release's own CLI writes.
+// Returns the file that the release's own CLI writes, after the upgrade steps.
 function exportAsReleased(c, ...flags) {
   const file = path.join(c.dir, `exported${flags.length}.yaml`);
-  fs.writeFileSync(file, execFileSync(path.join(path.dirname(released), 'quoratectl'), ['export', ...flags,
-    '--endpoint', `http://127.0.0.1:${c.nodes[0].admin}`, '--token-file', path.join(c.dir, 'admin.token')], { stdio: 'pipe' }));
+  const text = execFileSync(path.join(path.dirname(released), 'quoratectl'), ['export', ...flags,
+    '--endpoint', `http://127.0.0.1:${c.nodes[0].admin}`, '--token-file', path.join(c.dir, 'admin.token')], { stdio: 'pipe', encoding: 'utf8' });
+  fs.writeFileSync(file, text.replace(new RegExp(`^ +(${REMOVED_FIELDS.join('|')}): .*\n`, 'gm'), ''));
   return file;
 }
 
