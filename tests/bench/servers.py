@@ -174,7 +174,8 @@ class Servers:
     def certify(self, *names: str) -> None:
         """ca.pem, and NAME.pem and NAME.key of each."""
         self.openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", "ca.key")
-        self.openssl("req", "-x509", "-new", "-key", "ca.key", "-subj", "/CN=bench", "-days", "999", "-out", "ca.pem")
+        self.openssl("req", "-x509", "-new", "-key", "ca.key", "-subj", "/CN=bench", "-days", "999", "-out", "ca.pem",
+                     "-addext", "keyUsage=critical,keyCertSign,cRLSign")
         for name in names:
             self.openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", f"{name}.key")
             self.openssl("req", "-new", "-key", f"{name}.key", "-subj", f"/CN={name}", "-out", f"{name}.csr")

@@ -124,7 +124,8 @@ class World:
             subprocess.run(["openssl", *args], cwd=self.folder, check=True, stderr=subprocess.DEVNULL, env=env)
 
         openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", "ca.key")
-        openssl("req", "-x509", "-new", "-key", "ca.key", "-subj", "/CN=chaos-ca", "-days", "60", "-out", "ca.pem")
+        openssl("req", "-x509", "-new", "-key", "ca.key", "-subj", "/CN=chaos-ca", "-days", "60", "-out", "ca.pem",
+                "-addext", "keyUsage=critical,keyCertSign,cRLSign")
         for n in self.all_nodes:
             identity = "quorate-gateway" if n.is_gateway else n.name
             with open(os.path.join(self.folder, "ext"), "w", encoding="utf-8") as f:

@@ -52,6 +52,7 @@ test('the three-region guide gives a cluster that fails over between regions', {
   const startNode = (name) => start(name, quorated, '--config', `${name}.yaml`);
 
   shell(block('sh', 'certify').replace('/usr/share/quorate', path.join(root, 'packaging')), top);
+  shell('openssl verify -x509_strict -CAfile ca.pem eu1.pem', dir); // Python 3.13 and later verify in this way.
   for (const name of NAMES) {
     const config = block('yaml', 'name: eu1').replace(/^(?! *join:).*/gm, (line) => line.replaceAll('eu1', name)).replace('region: eu', `region: ${name.slice(0, 2)}`)
       .replace('/var/lib/quorate', path.join(top, name)).replace(/0\.0\.0\.0:(\d+)/g, (_, port) => address(name, port));
