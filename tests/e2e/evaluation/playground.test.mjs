@@ -2,13 +2,18 @@
 import assert from 'node:assert';
 import { once } from 'node:events';
 import http from 'node:http';
+import { text as textOf } from 'node:stream/consumers';
 import test, { after, before } from 'node:test';
 import { Cluster } from '../lib/cluster.mjs';
+import { isHealthProbe } from '../lib/provider.mjs';
 
 const chunk = (delta, more = {}) => `data: ${JSON.stringify({ id: 'c', object: 'chat.completion.chunk', model: 'm', choices: [{ index: 0, delta }], ...more })}\n\n`;
 const USAGE = chunk({}, { choices: [{ index: 0, delta: {}, finish_reason: 'stop' }], usage: { prompt_tokens: 10, completion_tokens: 20, total_tokens: 30 } });
 const HELLO = { model: 'sim/echo', stream: true, max_tokens: 50, messages: [{ role: 'user', content: 'Hello' }] };
-const provider = http.createServer();
+// A stream that is cut starts probes, which must not pass for the next test's call.
+const provider = http.createServer(async (q, r) => {
+  if (!isHealthProbe(await textOf(q).catch(() => ''))) provider.emit('call', q, r);
+});
 const tokens = {}, secrets = {};
 let cluster;
 
@@ -20,7 +25,7 @@ const recorded = (id) => cluster.until('it is recorded', async () => (await clus
 
 // Starts a call of the mock provider, which has sent its first word when this returns.
 async function begin(options) {
-  const arrived = once(provider, 'request');
+  const arrived = once(provider, 'call');
   const response = play('key=ours', { ...HELLO, model: 'mock/m' }, options);
   const [, upstream] = await arrived;
   upstream.writeHead(200, { 'content-type': 'text/event-stream', 'set-cookie': 'a=b' }).write(chunk({ role: 'assistant', content: 'First' }));

@@ -3,10 +3,11 @@
 import assert from 'node:assert';
 import { on, once } from 'node:events';
 import http from 'node:http';
+import { text as textOf } from 'node:stream/consumers';
 import test from 'node:test';
 import WebSocket from 'ws';
 import { listen, metric } from '../lib/chat.mjs';
-import { provider, world } from '../lib/provider.mjs';
+import { isHealthProbe, provider, world } from '../lib/provider.mjs';
 
 const KB = 1024;
 const SIZES = [2 * KB, 150 * KB, 700 * KB];
@@ -63,7 +64,10 @@ test('large events, cache hits and lists', { timeout: 540000 }, async (t) => {
     '/v2/chat': cohere,
     '/mcp': list,
   });
-  const manual = http.createServer();
+  // A stream that is cut starts probes, which must not pass for the next test's call.
+  const manual = http.createServer(async (q, r) => {
+    if (!isHealthProbe(await textOf(q).catch(() => ''))) manual.emit('call', q, r);
+  });
   const manualUrl = `http://127.0.0.1:${await listen(t, manual)}`;
   // Keep-alives are so frequent that they fall due while other threads work.
   const { cluster, url } = await world(t, { claude: { dialect: 'anthropic', base_url: p.url }, google: { dialect: 'gemini', base_url: p.url },
@@ -151,8 +155,7 @@ test('large events, cache hits and lists', { timeout: 540000 }, async (t) => {
 
   await atEachSize('a large event arrives before the error of a stream that is cut after it', async (bytes) => {
     const reply = send(responses('manual/m', EMAIL), 'checked');
-    const [q, r] = await once(manual, 'request');
-    await once(q.resume(), 'end');
+    const [q, r] = await once(manual, 'call');
     r.writeHead(200, { 'content-type': 'text/event-stream' });
     const preview = named('response.image_generation_call.partial_image', { output_index: 0, partial_image_b64: image(bytes) });
     r.write(responseEvents('1 end')[0] + named('response.output_text.delta', { output_index: 0, content_index: 0, delta: 'Hi.' }) + preview,
@@ -166,7 +169,7 @@ test('large events, cache hits and lists', { timeout: 540000 }, async (t) => {
     const drained = () => metric(cluster, cluster.nodes[0], 'upstream_drained_total');
     const before = await drained(), leave = new AbortController();
     const reply = send(responses('manual/m', 'Hi'), 'open', { signal: leave.signal });
-    const [, r] = await once(manual, 'request');
+    const [, r] = await once(manual, 'call');
     leave.abort();
     await reply;
     await cluster.until('the attempt drains', async () => await drained() > before);
@@ -179,7 +182,7 @@ test('large events, cache hits and lists', { timeout: 540000 }, async (t) => {
 
   await t.test('a response and its items belong to their team after events of several megabytes', async () => {
     const reply = ask(responses('manual/m', 'Draw.'));
-    const [, r] = await once(manual, 'request');
+    const [, r] = await once(manual, 'call');
     const response = { id: 'resp_drawn', object: 'response', instructions: filler(2000 * KB), output: [] };
     r.writeHead(200, { 'content-type': 'text/event-stream' }).end([named('response.created', { response }), ': it\'s "drawing\n\n',
       named('response.output_item.done', { output_index: 0, item: { id: 'ig_drawn', type: 'image_generation_call', result: image(2000 * KB) } }),
@@ -188,7 +191,7 @@ test('large events, cache hits and lists', { timeout: 540000 }, async (t) => {
     const mention = (team) => send(responses('native/m', [{ type: 'item_reference', id: 'ig_drawn' }], { stream: false }), team);
     await cluster.until('another team is refused', async () => (await mention('checked')).status === 404);
     assert.equal((await mention('open')).status, 200);
-    manual.once('request', (_, again) => again.writeHead(200, { 'content-type': 'application/json' }).end('{"id":"resp_drawn"}'));
+    manual.once('call', (_, again) => again.writeHead(200, { 'content-type': 'application/json' }).end('{"id":"resp_drawn"}'));
     await cluster.until('the team can retrieve it', async () => (await fetch(`${url}/v1/responses/resp_drawn`, { headers: { 'x-api-key': keys.open } })).ok);
   });
 
