@@ -485,8 +485,9 @@ bool resources_prepare(struct call *c, struct cmd_resource_op *op)
 {
     if (!resource_check_form(c, op)) {
         call_error(c, 400, "invalid_request", "%s", c->change.faults[0]);
+        return false; /* The worker may have freed the call by now. */
     }
-    return c->change.n_faults == 0;
+    return true;
 }
 
 /* Older members could not decode a command that names a kind above the cluster's level. */
