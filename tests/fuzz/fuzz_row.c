@@ -132,7 +132,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         q = (struct query){.limit = 10};
     }
     ASSERT(q.limit >= 1 && q.limit <= QUERY_LIMIT_MAX);
-    sql_list(&q, &out);
+    sql_list(&q, (struct query_targets){0}, &out);
     fuzz_head(bytes, &q, fuzz_rows(bytes, &q, &out));
     fuzz_segments(bytes);
     fuzz_erasures(bytes, &out);

@@ -204,7 +204,7 @@ static void clickhouse_query(struct records_archive *archive, struct records_que
     if (a->is_statement) { /* An empty one asks whether rows have been lost. */
         delivery_audit(c, &sql);
     } else {
-        sql_list(&k->query, &sql);
+        sql_list(&k->query, a->targets, &sql);
     }
     clickhouse_send(k, buf_slice(&sql));
     buf_deinit(&sql);

@@ -11,6 +11,7 @@
 /* These keep a statement within the default limits of the parser. */
 #define SQL_ERASURES_MAX 200
 #define SQL_ERASE_BYTES  (32u << 10)
+#define SQL_TARGET_BYTES (2u << 20)
 
 static const struct sql_column {
     const char *name;
@@ -386,13 +387,54 @@ void sql_select(row_tags tags, struct buf *out)
     }
 }
 
-void sql_list(const struct query *q, struct buf *out)
+/* Any version of a score may name the target, and all are needed to merge them. */
+static void sql_targets(struct query q, struct query_targets targets, struct buf *out)
+{
+    static const unsigned tags[] = {QUERY_TAG_trace, QUERY_TAG_parent, QUERY_TAG_session};
+    struct slice team, id;
+    uint64_t tag;
+
+    q.before_us = 0;
+    buf_add_str(out, " AND id IN (SELECT id FROM " SQL_TABLE);
+    sql_where(&q, out);
+    buf_add_str(out, " AND (0");
+    for (size_t i = 0; i < ARRAY_LEN(tags); i++) {
+        size_t n = 0;
+
+        for (struct slice rest = targets.list;
+             row_varint(&rest, &tag) && row_text(&rest, &team) && row_text(&rest, &id);) {
+            if (tag == tags[i] && n++ == 0) {
+                buf_add_str(out, " OR ");
+                sql_field(tags[i], out);
+                buf_add_str(out, " IN (");
+            }
+            if (tag == tags[i]) {
+                buf_add_str(out, n > 1 ? ", " : "");
+                sql_text(id, out);
+            }
+        }
+        buf_add_str(out, n > 0 ? ")" : "");
+    }
+    buf_add_u8(out, ')');
+    if (targets.with_indirect) { /* Must stay equivalent to score_index_is_indirect(). */
+        buf_add_str(out, " UNION ALL SELECT id FROM " SQL_TABLE);
+        sql_where(&q, out);
+        buf_add_str(out, " AND (trace = '' AND parent != '' OR startsWith(trace, 'req_') OR "
+                         "startsWith(parent, 'req_')) ORDER BY seen_us, id LIMIT 1");
+    }
+    buf_add_u8(out, ')');
+}
+
+void sql_list(const struct query *q, struct query_targets targets, struct buf *out)
 {
     const row_tags content = QUERY_BIT(input) | QUERY_BIT(output) | QUERY_BIT(events);
 
     sql_select(q->content ? ROW_TAGS_ALL : ~content, out);
     buf_add_str(out, " FROM " SQL_TABLE);
     sql_where(q, out);
+    if (targets.list.n > 0 && targets.list.n < SQL_TARGET_BYTES) {
+        sql_targets(*q, targets, out);
+    }
     buf_printf(out,
                " ORDER BY seen_us DESC, id DESC LIMIT 1 BY " SQL_KEY " LIMIT %zu FORMAT RowBinary",
                q->limit);

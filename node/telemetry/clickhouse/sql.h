@@ -43,7 +43,8 @@ void sql_retain(const char *table, const struct retention *rules, uint64_t keep_
                 struct buf *out);
 /* Adds a command to that ALTER, which does what row_content_strip() does to new rows. */
 void sql_content_strip(const struct retention *rules, struct buf *out);
-void sql_list(const struct query *q, struct buf *out); /* rowbinary_list() reads the result. */
+/* rowbinary_list() reads the result. It may have more rows than @targets names. */
+void sql_list(const struct query *q, struct query_targets targets, struct buf *out);
 
 /* Returns how long rows, or their @content, are retained under @rule, which may be NULL. */
 uint64_t sql_keep_s(const struct retention_rule *rule, uint64_t keep_ms, bool content);

@@ -1,6 +1,7 @@
 #include "node/telemetry/query/cluster_query.h"
 
 #include "base/check.h"
+#include "node/telemetry/model/score_index.h"
 #include "node/telemetry/replication/replication.h"
 #include "node/telemetry/store/coverage.h"
 #include "node/telemetry/store/erasures.h"
@@ -99,6 +100,7 @@ static void cluster_query_hide_erased(struct cluster_query *f)
     size_t n = 0;
 
     for (size_t i = 0; i < f->page.n; i++) {
+        f->has_indirect = f->has_indirect || score_index_is_indirect(&f->page.rows[i]);
         if (!erasures_cover(erasures, &f->page.rows[i])) {
             f->page.rows[n++] = f->page.rows[i];
         }
@@ -150,7 +152,7 @@ static void cluster_query_part_done(struct cluster_query *f)
         cluster_query_list_missing(f);
         cluster_query_list_lost(f);
     }
-    if (f->scope == AUTHORED_NONE) {
+    if (f->scope == AUTHORED_NONE || f->is_answered) {
         cluster_query_finish(f);
         return;
     }
@@ -224,6 +226,7 @@ static void cluster_query_ask_here(struct cluster_query *f)
         f->pending++;
         records_query_init(&f->archive, f->query, f->by->raft_mailbox, cluster_query_on_archive);
         f->archive.to_archive = true;
+        f->archive.targets = f->targets;
         records_query(f->by->records, &f->archive);
     }
     if (f->scope == AUTHORED_ALL) {
@@ -297,6 +300,23 @@ void cluster_query_select(struct cluster_query *f, const struct cluster_query_en
 {
     *f = (struct cluster_query){.by = by, .limit = QUERY_LIMIT_MAX, .reply = reply, .done = done};
     f->authored = (struct authored_read){.select = select, .more_pages = true};
+    if (select != NULL) {
+        f->targets = (struct query_targets){select->targets, select->asks_indirect};
+    }
+    cluster_query_send(f, query);
+}
+
+void cluster_query_next(struct cluster_query *f, struct slice query, bool is_answered)
+{
+    const struct cluster_query last = *f;
+
+    *f = (struct cluster_query){.by = last.by,
+                                .limit = last.limit,
+                                .reply = last.reply,
+                                .done = last.done,
+                                .targets = last.targets,
+                                .is_answered = is_answered};
+    f->authored = (struct authored_read){.view = last.view, .more_pages = true};
     cluster_query_send(f, query);
 }
 

@@ -43,6 +43,7 @@ struct cluster_query {
     struct slice lost[MEMBERS_MAX];   /* The nodes whose rows from the queried period are lost. */
     size_t n_missing, n_lost;
     bool unavailable;   /* The query is for scores or dataset rows, and no node has all of them. */
+    bool has_indirect;  /* score_index_is_indirect() holds for a row, or for one that is erased. */
     uint64_t view;      /* For cluster_query_page(). */
     struct arena arena; /* Holds the results. */
     /* Internal. */
@@ -53,7 +54,8 @@ struct cluster_query {
     struct peer_query nodes[MEMBERS_MAX];
     size_t n, pending;
     enum authored_scope scope;
-    bool authored_only;
+    bool authored_only, is_answered;
+    struct query_targets targets;
     struct authored_read authored;
 };
 /* @query must have passed query_read(), and @limit is its limit. */
@@ -65,10 +67,14 @@ void cluster_query_begin(struct cluster_query *f, const struct cluster_query_env
 void cluster_query_page(struct cluster_query *f, const struct cluster_query_env *by,
                         struct slice query, uint64_t view, struct mailbox *reply,
                         void (*done)(struct cluster_query *f));
-/* Does the same for the first page, with the `select` of struct authored_read. */
+/* Does the same for the first page, with the `select` of struct authored_read. If that has targets,
+ * the archive may return only their scores. */
 void cluster_query_select(struct cluster_query *f, const struct cluster_query_env *by,
                           struct slice query, struct rowdb_select *select, struct mailbox *reply,
                           void (*done)(struct cluster_query *f));
+/* Fetches a further page of that, after cluster_query_end(). With @is_answered, the store's rows
+ * are already in `select`, so only the archive is asked. */
+void cluster_query_next(struct cluster_query *f, struct slice query, bool is_answered);
 void cluster_query_end(struct cluster_query *f);
 
 #endif /* NODE_TELEMETRY_QUERY_CLUSTER_QUERY_H_ */

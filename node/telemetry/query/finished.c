@@ -5,21 +5,6 @@
 
 #define FINISHED_BYTES (16u << 20) /* Beyond this, further traces are assembled. */
 
-/* A summary does not know the ids of its spans and requests, by which a score may name it. */
-static bool finished_finds_scores(const struct query_run *r)
-{
-    size_t n;
-    const struct score_cell *cells = score_index_cells(&r->scores, &n);
-    bool does = r->loader.select.form == ROWDB_NOTHING || !r->loader.select.has_indirect;
-    struct row score;
-
-    for (size_t i = 0; i < n && does; i++) {
-        score_index_row(&cells[i], &score);
-        does = !score_index_is_indirect(&score);
-    }
-    return does;
-}
-
 static bool finished_suffices(const struct query_run *r)
 {
     const struct statement *s = &r->statement;
@@ -125,9 +110,10 @@ static void finished_collect(struct query_run *r)
     r->after_summaries(r);
 }
 
+/* A summary does not know the ids of its spans and requests, by which a score may name it. */
 static void finished_on_scores(struct query_run *r)
 {
-    if (finished_finds_scores(r)) {
+    if (!r->loader.select.has_indirect) {
         finished_collect(r);
     } else {
         r->after_summaries(r);

@@ -38,10 +38,10 @@ static void loader_on_page(struct cluster_query *f)
     struct loader *l = &r->loader;
     const struct statement *s = &r->statement;
     const bool lists = loader_lists(r);
-    const uint64_t view = f->view;
     bool more = f->page.next_us > 0;
 
-    if (l->select.form != ROWDB_NOTHING && (more || f->page.n > 0)) { /* The archive has more. */
+    /* The archive has more. Its rows merge with those of targets, but not with a page or groups. */
+    if (l->select.form != ROWDB_NOTHING && l->select.targets.n == 0 && (more || f->page.n > 0)) {
         l->select.form = ROWDB_NOTHING;
         buf_clear(l->rows);
         cluster_query_end(f);
@@ -57,6 +57,9 @@ static void loader_on_page(struct cluster_query *f)
                 lists && loader_is_after_cursor(s, &e) && e.item.row.seen_us > f->page.next_us;
         }
     }
+    l->select.has_indirect = l->select.has_indirect || f->has_indirect;
+    l->has_all =
+        l->select.targets.n > 0 && l->select.form == ROWDB_NOTHING && !f->archive.to_archive;
     /* Rows come in the order of such a page, so those that follow cannot enter it. */
     more = more && l->n_certain <= s->offset + s->limit;
     for (size_t i = 0; i < f->n_missing; i++) {
@@ -75,8 +78,7 @@ static void loader_on_page(struct cluster_query *f)
     if (l->rows->full || (more && l->query.full)) {
         run_warn(r, RUN_TOO_LARGE);
     } else if (more && !run_is_over(r)) {
-        cluster_query_page(f, r->by, buf_slice(&l->query), view, r->engine->mailbox,
-                           loader_on_page);
+        cluster_query_next(f, buf_slice(&l->query), l->select.form != ROWDB_NOTHING);
         return;
     }
     l->then(r);
@@ -194,7 +196,6 @@ static void loader_on_scores(struct query_run *r)
         r->statement.offset -= q->skipped;
         r->statement.limit = q->limit > 0 ? q->limit : r->statement.limit;
     }
-    r->loader.has_all = q->targets.n > 0 && q->form == ROWDB_NOTHING;
     r->after_load(r);
 }
 

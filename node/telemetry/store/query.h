@@ -36,6 +36,11 @@ struct query {
     size_t limit;
 };
 
+struct query_targets {  /* Narrows a query of scores to those that name some traces or sessions. */
+    struct slice list;  /* From rowdb_add_target(). If it is empty, all scores match. */
+    bool with_indirect; /* One for which score_index_is_indirect() holds matches too. */
+};
+
 /* Parses the percent-encoded @text, and decodes values into @a. On Q_EINVAL, @err names the
  * parameter. */
 int query_read(struct slice text, struct arena *a, struct query *ret, struct errmsg *err);

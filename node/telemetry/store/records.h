@@ -11,7 +11,7 @@
 #define NODE_TELEMETRY_STORE_RECORDS_H_
 
 #include "base/net/mailbox.h"
-#include "node/telemetry/store/row.h"
+#include "node/telemetry/store/query.h"
 
 /* The most bytes of rows per call between nodes, so that heartbeats on the link are not delayed. */
 #define RECORDS_PART_BYTES (256u << 10)
@@ -96,6 +96,7 @@ struct records_query {
     bool to_archive;
     bool is_statement; /* `query` is SQL for the archive, and `result` is its response. */
     bool is_patient;   /* The archive has just responded, so a delay is no outage. */
+    struct query_targets targets; /* For the archive. They must outlast the query. */
     struct mailbox *reply;
     void (*done)(struct records_query *a); /* Called on the loop of `reply`. */
     int status;                            /* On Q_EINVAL, `err` has the reason. */

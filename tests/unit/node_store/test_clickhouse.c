@@ -30,7 +30,7 @@ static uint64_t shape_with(struct slice v)
     struct buf sql;
 
     buf_init(&sql, 1u << 20);
-    sql_list(&q, &sql);
+    sql_list(&q, (struct query_targets){0}, &sql);
     for (size_t i = 0; i < sql.n; i += sql.p[i] == '\\' ? 4 : 1) {
         hash = sql.p[i] == '\\' ? hash : hash * 31 + (uint8_t)sql.p[i];
     }
