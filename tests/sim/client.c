@@ -159,7 +159,10 @@ static void client_on_answer(struct sim_event *e)
     if (q->ending != CLIENT_GONE) {
         probes_answered(&q->probe, c->node, c->worker);
     }
-    if (q->r->inc <= c->node->workers[c->worker]->closed_inc) {
+    if (q->r->inc <= c->node->workers[c->worker]->closed_inc && !gov_is_for_customer(q->r)) {
+        sim_say("a request that costs %lld ends late", (long long)a.cost.amount[UNIT_USD]);
+        q->r->dims.at[USAGE_PROVIDER] = SLICE(MONEY_LATE);
+        c->node->late_pusd += a.cost.amount[UNIT_USD];
         money_ended_late(a.cost.amount[UNIT_USD]);
     }
     gov_settle(c->node->workers[c->worker], q->r, &a);

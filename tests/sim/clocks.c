@@ -12,7 +12,6 @@
 #include "base/mem.h"
 #include "raft/cluster/consensus_i.h"
 #include "raft/state/usage.h"
-#include "raft/usage/usage_scan.h"
 #include "tests/sim/check.h"
 #include "tests/sim/money.h"
 #include "tests/sim/node.h"
@@ -201,6 +200,7 @@ static void clocks_correct(void)
 static void clocks_crash(struct sim_node *n)
 {
     clocks.has_crashed = true;
+    n->late_pusd = 0; /* Such usage waits in memory for the next incarnation. */
     sim_count(SIM_crash_process);
     node_crash(n, false, "killed");
     node_start_in(n, sim_between(&sim.rng_fault, 100 * SIM_MS, 3 * SIM_S));
@@ -306,15 +306,12 @@ static i128 clocks_cost(struct slice budget)
 static i128 clocks_used(void)
 {
     const uint32_t next_hour = (uint32_t)(clocks_true_ms() / 3600000) + 1;
-    struct usage_scan *scan = usage_scan_new(check_reference(), 0, next_hour + USAGE_HOURS_EARLY);
-    struct usage_row row;
-    i128 sum = 0;
+    i128 late = 0;
 
-    while (usage_scan_next(scan, &row)) {
-        sum += row.sums.cost_pusd;
+    for (unsigned i = 0; i < sim.n_nodes; i++) {
+        late += sim.nodes[i]->late_pusd;
     }
-    usage_scan_free(scan);
-    return sum;
+    return money_used(check_reference(), next_hour + USAGE_HOURS_EARLY, late);
 }
 
 static char clocks_why[SIM_TEXT];

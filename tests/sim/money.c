@@ -302,17 +302,21 @@ static i128 money_charged(const struct fsm *f, uint64_t acct, i128 *presumed)
     return sum;
 }
 
-/* What usage says was spent, by whatever user, model, node. */
-static i128 money_used(const struct fsm *f)
+i128 money_used(const struct fsm *f, uint32_t hour, i128 late_least)
 {
-    struct usage_scan *scan = usage_scan_new(f, 0, UINT32_MAX);
+    struct usage_scan *scan = usage_scan_new(f, 0, hour);
     struct usage_row row;
-    i128 sum = 0;
+    i128 sum = 0, late = 0;
 
     while (usage_scan_next(scan, &row)) {
-        sum += row.sums.cost_pusd;
+        *(slice_eq(row.dims.at[USAGE_PROVIDER], SLICE(MONEY_LATE)) ? &late : &sum) +=
+            row.sums.cost_pusd;
     }
     usage_scan_free(scan);
+    if (late < late_least || late > money.late) {
+        sim_fail("usage counts %lld for late requests, which cost %lld", (long long)late,
+                 (long long)money.late);
+    }
     return sum;
 }
 
@@ -322,7 +326,7 @@ static i128 money_used(const struct fsm *f)
  * posted. */
 static bool money_is_used(const struct fsm *f, char *why, size_t cap)
 {
-    i128 org = 0, presumed = 0, used = money_used(f);
+    i128 org = 0, presumed = 0, used = money_used(f, UINT32_MAX, 0);
 
     for (struct ledger_account a = {0}; ledger_account_next(f, &a);) {
         i128 presumed_of = 0, posted = money_charged(f, a.id, &presumed_of);
@@ -331,7 +335,7 @@ static bool money_is_used(const struct fsm *f, char *why, size_t cap)
             presumed = presumed_of;
         }
     }
-    if ((money.presumed || used >= org) && used <= org + presumed + money.late) {
+    if ((money.presumed || used >= org) && used <= org + presumed) {
         return true;
     }
     (void)snprintf(why, cap, "posted %lld, presumed %lld, usage says %lld",

@@ -39,6 +39,7 @@ struct sim_node {
     unsigned vote_for;  /* and to whom. */
     uint64_t led_term;  /* The last term in which it sent entries, and its life then. */
     uint32_t led_life;
+    i128 late_pusd; /* Of money_ended_late(), since clocks.c last killed it. */
     struct rng entropy;
     struct list listeners, streams;
     struct list loops;
