@@ -147,7 +147,7 @@ static yyjson_mut_val *merge_field(struct merge *m, const char *name, yyjson_mut
     const bool is_secret = strcmp(name, MERGE_SECRET) == 0;
     const bool has_value = is_secret && yyjson_mut_obj_get(wanted, "value") != NULL;
     uint32_t was = 0, is = merge_digest(wanted);
-    yyjson_mut_val *result = wanted;
+    yyjson_mut_val *result = wanted, *zone = NULL;
     char head[NAME_BYTES_MAX], *end = NULL;
     const char *entry;
     bool is_ours;
@@ -159,6 +159,12 @@ static yyjson_mut_val *merge_field(struct merge *m, const char *name, yyjson_mut
     (void)snprintf(head, sizeof head, " %s=", name);
     if ((entry = strstr(m->before, head)) != NULL) {
         was = (uint32_t)strtoul(entry + strlen(head), &end, 16);
+    }
+    /* The cluster adds its zone to a window that has none, which is no operator's change. */
+    if (strcmp(name, "window") == 0 && merge_digest(live) != was &&
+        yyjson_mut_obj_get(wanted, "tz") == NULL) {
+        live = yyjson_mut_val_mut_copy(m->doc, live);
+        zone = yyjson_mut_obj_remove_key(live, "tz");
     }
     is_ours = merge_digest(live) != was || (end != NULL && *end == '!');
     if (is_secret && !has_value && live != NULL) { /* Its variable is not set this time. */
@@ -178,6 +184,12 @@ static yyjson_mut_val *merge_field(struct merge *m, const char *name, yyjson_mut
         buf_printf(&m->after, "%s%" PRIx32 "%s", head,
                    has_value && is != merge_digest(live) ? MERGE_UNSEALED : is,
                    is_shared ? "!" : "");
+    }
+    if (zone != NULL &&
+        !litellm_matches("once rolling*",
+                         slice_str(merge_text(yyjson_mut_obj_get(result, "every"))))) {
+        result = yyjson_mut_val_mut_copy(m->doc, result);
+        merge_put(m->doc, result, "tz", zone);
     }
     return result;
 }

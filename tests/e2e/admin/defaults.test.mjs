@@ -104,6 +104,20 @@ test('a budget gets the reporting zone once, and no file moves its window', asyn
   assert.deepEqual(await zones('new'), [undefined]);
 });
 
+test('a repeated import changes a window that has got the reporting zone', async (t) => {
+  const c = await Cluster.start({ nodes: 1 }), { save } = toolsOf(c);
+  t.after(() => c.stop());
+  await c.apply(reporting(ZONE));
+  const config = save('config.yaml', 'model_list: []');
+  for (const [duration, window] of [['1d', { every: 'day', tz: ZONE }], ['7d', { every: 'week', tz: ZONE }], ['48h', { every: 'rolling 48h' }]]) {
+    const dump = `COPY public."LiteLLM_TeamTable" (team_id, team_alias, max_budget, budget_duration) FROM stdin;\nt1\tshop\t5\t${duration}\n\\.\n`;
+    const { code, err } = await c.ctl('import', 'litellm', config, '--db', save('dump.sql', dump), '--apply', '--allow-wider');
+    assert.equal(code, 0, err);
+    assert.doesNotMatch(err, /keeps what was set here/);
+    assert.deepEqual((await c.admin('GET', 'budgets')).items.map(({ spec }) => spec.window), [window], err);
+  }
+});
+
 test('teams from before the upgrade keep the text of their spans, and guardrails redact it', async (t) => {
   const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '12' } }), { ctl, file, specOf } = toolsOf(c);
   t.after(() => c.stop());
