@@ -196,7 +196,11 @@ int cmd_key_rotate(struct cli *cli)
     rc = key_post(cli, "rotate", body, &doc);
     if (rc == CLI_OK) {
         key_show(cli, doc);
-        terminal_eprintf("The old secret stays valid for %s.\n", overlap);
+        if (strpbrk(overlap, "123456789") == NULL) {
+            terminal_eprintf("All old secrets are now invalid.\n");
+        } else {
+            terminal_eprintf("The old secret stays valid for %s.\n", overlap);
+        }
         cli_warn(doc);
     }
     return rc;

@@ -73,7 +73,7 @@ test('what stays open', { timeout: 120000 }, async (t) => {
 
   await t.test('a rotation ends the stream of the old secret', async () => {
     const stream = await notifications((await cluster.key({ name: 'rotated', team: 'a' })).secret);
-    assert.equal((await cluster.ctl('key', 'rotate', 'rotated', '--overlap', '0s')).code, 0);
+    assert.match((await cluster.ctl('key', 'rotate', 'rotated', '--overlap', '0s')).err, /^All old secrets are now invalid/m);
     await ended(stream);
   });
 
