@@ -196,7 +196,8 @@ SCENES = (
         Row("MCP tools/list", partial(tools, calls=False), n=5, unit="servers"))),
     Scene("traffic", 1, "", fill, (
         many("plain", 300, []), many("cache", 300, [route("exact", cache={})], model="exact"),
-        many("semantic cache", 300, [route("similar", cache={"similar": {"embeddings": "sim/embed"}})], model="similar"),
+        # A lookup compares at most 1,024 entries, so its cost stops growing there.
+        many("semantic cache", 1000, [route("similar", cache={"similar": {"embeddings": "sim/embed"}})], model="similar"),
         Row("queue", lambda w, n: calls(w, n, [QUEUED], "queued/m", n), once=True, n=100, unit="waiting"),
         many("authorizer", 300, [AUTHORIZER], key="own_{}"),
         Row("streams at once", streams, once=True, n=50, unit="streams"),
