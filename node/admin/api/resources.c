@@ -429,12 +429,48 @@ void resources_find_faults(struct call *c, const bool *is_invalid)
     fsm_find_faults(plan_fsm(c), &cmd, is_invalid, resource_on_state_fault, c);
 }
 
+/* A budget of 0.7.0 has `broken_streams` until the upgrade is final, and an edit of another field
+ * carries it along. Returns the spec to check: @op's, without that field if it is as @stored. */
+static struct slice resource_to_check(struct call *c, const struct cmd_resource_op *op,
+                                      struct slice stored)
+{
+    static const char gone[] = "broken_streams";
+    struct slice checked = op->spec;
+    yyjson_doc *was, *is;
+
+    if (op->kind != KIND_BUDGET || slice_search(stored, SLICE(gone)) == stored.n ||
+        json_parse_raw_numbers(stored, &was, NULL) != 0) {
+        return checked;
+    }
+    if (json_parse_raw_numbers(op->spec, &is, NULL) == 0) {
+        yyjson_val *spec = yyjson_doc_get_root(is), *name, *value;
+        struct jsonw_object out;
+        size_t i, n;
+
+        if (yyjson_equals(yyjson_obj_get(yyjson_doc_get_root(was), gone),
+                          yyjson_obj_get(spec, gone))) {
+            (void)jsonw_begin(&out);
+            yyjson_obj_foreach(spec, i, n, name, value)
+            {
+                if (!yyjson_equals_str(name, gone)) {
+                    jsonw_key_slice(&out.w, json_slice(name));
+                    spec_write(&out.w, value);
+                }
+            }
+            checked = jsonw_finish(&out, &c->arena);
+        }
+        yyjson_doc_free(is);
+    }
+    yyjson_doc_free(was);
+    return checked;
+}
+
 /* Seals secrets, keeps what "sealed:..." stands for, and checks the form. Returns false if it has
  * added to change.faults. */
 static bool resource_check_form(struct call *c, struct cmd_resource_op *op)
 {
     struct resource_of_call of = {c, op};
-    bool is_sealed = false;
+    struct slice checked = SLICE(""); /* Empty until the spec is sealed. */
     const struct fsm *f = plan_fsm(c);
     struct resource found;
     const struct resource *old = fsm_get(f, op->kind, op->name, &found) ? &found : NULL;
@@ -461,9 +497,9 @@ static bool resource_check_form(struct call *c, struct cmd_resource_op *op)
                              &sealed, &err);
     if (rv == 0) {
         op->spec = arena_slice(&c->arena, buf_slice(&sealed));
-        is_sealed = true;
+        checked = resource_to_check(c, op, stored);
         resource_warn_sorted(c, op, written);
-        rv = spec_parse_new(op->kind, op->name, op->spec, &c->arena, &spec, &err);
+        rv = spec_parse_new(op->kind, op->name, checked, &c->arena, &spec, &err);
         rv = rv != 0 ? rv : resource_check(c, op->name, &spec, &err);
         rv = rv != 0 ? rv : fsm_compatibility_check(op, &spec, &err);
         /* While some members run an older version, they would refuse what the others take. */
@@ -475,8 +511,8 @@ static bool resource_check_form(struct call *c, struct cmd_resource_op *op)
     if (rv != 0) {
         resource_on_field_fault(&of, err.text);
     }
-    if (rv != 0 && is_sealed) {
-        spec_find_faults(op->kind, op->name, op->spec, resource_on_field_fault, &of);
+    if (rv != 0 && checked.n > 0) {
+        spec_find_faults(op->kind, op->name, checked, resource_on_field_fault, &of);
     }
     return rv == 0;
 }

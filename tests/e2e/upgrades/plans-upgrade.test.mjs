@@ -1,6 +1,7 @@
 // While nodes of the last release remain, nothing of a budget's plan is proposed, and approvals are overrides.
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { succeeded } from '../lib/backup.mjs';
 import { hasRisen, haveOneState, restartAs, startReleased } from '../lib/released.mjs';
 
 const budget = (name, more) => ({ kind: 'budget', name, spec: { match: { team: 'a' }, unit: 'usd', limit: 10, window: { every: 'once' }, ...more } });
@@ -45,4 +46,34 @@ test('plans wait for the last old node', { timeout: 240000 }, async (t) => {
   await hasRisen(c);
   assert.deepEqual(await approve(), [14, 12, 2]);
   await haveOneState(c);
+});
+
+test('a budget that has broken_streams can be changed during a hold', { timeout: 240000 }, async (t) => {
+  const c = await startReleased(t, { nodes: 1 }), [n] = c.nodes, GONE = /broken_streams: no longer exists/;
+  const ctl = async (line) => succeeded(await c.ctl(...line.split(' ')));
+  const stored = async () => {
+    const { spec } = await c.admin('GET', 'budgets/a-day');
+    return [Number(spec.limit), spec.broken_streams];
+  };
+  const old = (name, more) => budget(name, { window: { every: 'day' }, lost_calls: 'estimate', broken_streams: 'ended', ...more });
+  await hasRisen(c);
+  await c.apply({ kind: 'team', name: 'a', spec: {} }, old('a-day'));
+  await ctl('cluster hold');
+  await restartAs(c, n);
+  await c.ready();
+
+  await ctl('team update a --budget 0usd/day');
+  assert.deepEqual(await stored(), [0, 'ended']);
+  await c.apply(old('a-day'));
+  await ctl('alert create late --budget a-day --at 90%');
+  await ctl('set budget a-day limit=7');
+  assert.deepEqual(await stored(), [7, 'ended'], 'a rollback finds the field');
+  await assert.rejects(c.apply(old('a-day', { limit: 'much' })), (e) => /spec\.limit/.test(e.message) && !GONE.test(e.message));
+  await assert.rejects(c.apply(old('a-day', { broken_streams: 'running' })), GONE);
+  await assert.rejects(c.apply(old('other')), GONE);
+
+  await c.until('the upgrade is final', async () => (await c.finalize()).code === 0);
+  await hasRisen(c);
+  assert.deepEqual(await stored(), [7, undefined]);
+  await assert.rejects(c.apply(old('a-day')), GONE);
 });
