@@ -136,8 +136,11 @@ uint64_t *body_memo_keys(const struct body_memo *m, const struct body_parts *p,
             key = memo_add_part(m, key, &r, part);
         }
         keys[i] = key | 1ull << 63; /* An empty slot then matches no key. */
-        /* The table is larger than a core's cache, so each lookup would wait for memory. */
-        __builtin_prefetch(m->sets[key % MEMO_SETS]);
+    }
+    /* Each lookup would miss the cache and the TLB. In a loop of their own, the misses overlap. */
+#pragma GCC unroll 8
+    for (size_t i = 0; i < p->n; i++) {
+        __builtin_prefetch(m->sets[keys[i] % MEMO_SETS]);
     }
     return keys;
 }
