@@ -1,7 +1,7 @@
 #include "base/slice.h"
 
 #if defined(__SSE2__)
-#include <emmintrin.h>
+#include <immintrin.h>
 #endif
 
 #include <assert.h>
@@ -11,6 +11,7 @@
 
 #define SLICE_SHORT_NEEDLE_BYTES 32 /* This bounds the comparisons for each byte of a text. */
 #define SLICE_FEW_PLACES         16 /* Trying so many is quicker than memmem(). */
+#define SLICE_LONG_TEXT_BYTES    1024
 
 static char slice_lower(char c)
 {
@@ -97,6 +98,28 @@ static size_t slice_search_short(struct slice s, struct slice needle)
         }
     }
 }
+
+/* The same with AVX2, for a long text. JSON repeats itself, so two bytes would often match. */
+__attribute__((target("avx2"))) static size_t slice_search_long(struct slice s, struct slice needle)
+{
+    const size_t middle = needle.n / 2, last = needle.n - 1;
+    const __m256i head = _mm256_set1_epi8(needle.p[0]), tail = _mm256_set1_epi8(needle.p[last]);
+    const __m256i inner = _mm256_set1_epi8(needle.p[middle]);
+    const char *p = s.p, *end = s.p + s.n - last - sizeof head - SLICE_VECTOR_BYTES;
+
+    for (; p <= end; p += sizeof head) {
+        unsigned m = (unsigned)_mm256_movemask_epi8(
+            _mm256_cmpeq_epi8(head, _mm256_loadu_si256((const void *)p)) &
+            _mm256_cmpeq_epi8(inner, _mm256_loadu_si256((const void *)(p + middle))) &
+            _mm256_cmpeq_epi8(tail, _mm256_loadu_si256((const void *)(p + last))));
+        for (; __builtin_expect(m != 0, 0); m &= m - 1) {
+            if (memcmp(p + __builtin_ctz(m), needle.p, last) == 0) {
+                return (size_t)(p - s.p) + (size_t)__builtin_ctz(m);
+            }
+        }
+    }
+    return (size_t)(p - s.p) + slice_search_short(slice_of(p, s.n - (size_t)(p - s.p)), needle);
+}
 #endif
 
 size_t slice_search(struct slice s, struct slice needle)
@@ -117,7 +140,9 @@ size_t slice_search(struct slice s, struct slice needle)
 #if defined(__SSE2__)
     static_assert(SLICE_FEW_PLACES >= SLICE_VECTOR_BYTES, "the text has room for a vector");
     if (needle.n > 1 && needle.n <= SLICE_SHORT_NEEDLE_BYTES) {
-        return slice_search_short(s, needle);
+        return s.n >= SLICE_LONG_TEXT_BYTES && __builtin_cpu_supports("avx2")
+                   ? slice_search_long(s, needle)
+                   : slice_search_short(s, needle);
     }
 #endif
     at = memmem(s.p, s.n, needle.p, needle.n);

@@ -54,7 +54,8 @@ static void search_finds_the_first_match(void **state)
     (void)state;
     rng_init_seed(&r, 2);
     for (unsigned round = 0; round < 20000; round++) {
-        const size_t n = 1 + rng_below(&r, 120), m = 1 + rng_below(&r, round % 2 == 0 ? 6 : 36);
+        const size_t n = 1 + rng_below(&r, 120) + (round % 5 < 2 ? 1000 : 0);
+        const size_t m = 1 + rng_below(&r, round % 2 == 0 ? 6 : 36);
         char *text = random_text(&r, n, 3), *needle = random_text(&r, m, 3);
         const char *first;
         if (m <= n && round % 3 > 0) {
