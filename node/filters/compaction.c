@@ -182,7 +182,8 @@ static bool compaction_begin_edit(struct req *r, struct body_edit *e)
     struct body_parts items;
 
     body_parts_init(&items, input);
-    if (body_type(input) != BODY_ARRAY || compaction_next(&items, 0) == items.n) {
+    if (body_type(input) != BODY_ARRAY || !body_may_have(request, "compaction*") ||
+        compaction_next(&items, 0) == items.n) {
         return false;
     }
     body_edit_init(e, request);
