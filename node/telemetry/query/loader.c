@@ -133,39 +133,61 @@ static void loader_add_terms(struct query_run *r, row_tags tags)
     }
 }
 
-/* The record stores and the archive may have several versions of a score. The newest come first. */
+struct loader_version {
+    struct slice bytes;
+    uint64_t seen_us;
+    struct loader_version *newer;
+};
+
+/* Returns the bytes of the row that @v and its newer versions make. */
+static struct slice loader_merge(struct query_run *r, const struct loader_version *v)
+{
+    struct row merged, row;
+
+    if (v->newer == NULL) {
+        return v->bytes;
+    }
+    (void)row_read(v->bytes, &merged);
+    while ((v = v->newer) != NULL && row_read(v->bytes, &row) == 0) {
+        row_merge(&row, &merged, &r->arena);
+        merged = row;
+    }
+    buf_clear(&r->keys);
+    row_add(&r->keys, &merged);
+    return arena_slice(&r->arena, slice_of(r->keys.p + 4, r->keys.n - 4));
+}
+
+/* The stores and the archive may have several versions of a score, and either may have the newest. */
 static void loader_index_rows(struct query_run *r)
 {
-    struct strmap latest; /* Maps the identity of a row to its bytes. */
+    struct strmap oldest; /* By the identity of a row. Most rows are older than those before. */
     const struct strmap_entry *e;
-    struct slice bytes, *newer;
-    struct row row, merged;
+    struct slice bytes;
+    struct row row;
 
-    strmap_init(&latest);
+    strmap_init(&oldest);
     for (struct slice rest = buf_slice(&r->score_rows);
          row_next(&rest, &bytes) == 1 && row_read(bytes, &row) == 0;) {
         const uint64_t id[] = {tangle_key(row.team, row.trace), tangle_key(row.team, row.id),
                                ROW_IS_PERMANENT(row.kind) ? rest.n : 0};
+        const struct slice key = slice_of((const char *)id, sizeof id);
+        struct loader_version *first = strmap_get(&oldest, key), **at = &first;
 
-        newer = strmap_get(&latest, slice_of((const char *)id, sizeof id));
-        if (newer != NULL && row_read(*newer, &merged) == 0) {
-            row_merge(&merged, &row, &r->arena);
-            buf_clear(&r->keys);
-            row_add(&r->keys, &merged);
-            bytes = arena_slice(&r->arena, slice_of(r->keys.p + 4, r->keys.n - 4));
+        while (*at != NULL && (*at)->seen_us < row.seen_us) {
+            at = &(*at)->newer;
         }
-        (void)strmap_put(&latest, slice_of((const char *)id, sizeof id),
-                         arena_dup(&r->arena, &bytes, sizeof bytes));
+        *at = arena_dup(&r->arena, &(struct loader_version){bytes, row.seen_us, *at}, sizeof **at);
+        (void)strmap_put(&oldest, key, first);
     }
-    for (size_t i = 0; (e = strmap_next(&latest, &i)) != NULL;) {
+    for (size_t i = 0; (e = strmap_next(&oldest, &i)) != NULL;) {
         struct score_cell cell;
 
-        newer = e->value;
-        (void)row_read(*newer, &row);
-        cell = score_index_cell(&row, *newer);
+        bytes = loader_merge(r, e->value);
+        (void)row_read(bytes, &row);
+        cell = score_index_cell(&row, bytes);
         score_index_add(&r->scores, &cell);
     }
-    strmap_deinit(&latest);
+    strmap_deinit(&oldest);
 }
 
 static bool loader_wants_traces(const struct query_run *r)

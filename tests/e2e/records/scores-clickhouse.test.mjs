@@ -1,6 +1,7 @@
 // Tests that a cluster finds the scores that only ClickHouse has, and reads no more of them than a page shows.
 import assert from 'node:assert';
 import test from 'node:test';
+import { restore } from '../lib/backup.mjs';
 import { chdbMissing, startEngine, untilMigrated } from '../lib/clickhouse.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { post, teamsWithKeys } from '../lib/records.mjs';
@@ -54,4 +55,18 @@ test('a new cluster reads the scores of an earlier one by their targets', { time
   const page = async (filter) => (await read(`query?from=traces&with=scores&filter=${encodeURIComponent(filter)}`))[0].items.map(names);
   assert.deepEqual(await page('team=dev session=chat'), [['later', 'part', 'whole']]);
   assert.deepEqual(await page('team=loose id=o*'), [['bare']]);
+});
+
+test('after a restore, a score has the value that ClickHouse got later', { timeout: 600000, skip: chdbMissing }, async (t) => {
+  const engine = await startEngine(t);
+  engine.up = true;
+  const { c, ingest } = await start(t, engine), backup = `${c.dir}/backup`;
+  await ingest('dev', [...trace('judged'), score('mark', { traceId: 'judged' })]);
+  assert.equal((await c.ctl('snapshot', 'save', backup)).code, 0);
+  await ingest('dev', [score('mark', { traceId: 'judged', value: 2 })]);
+  await c.until('all is sent', async () => await engine.hasFinished(1) &&
+    await engine.sql("SELECT count() > 0 FROM gateway.quorate_records WHERE kind = 11 AND output = '2'") === '1', WAIT_MS);
+  await restore(c, backup);
+  const { scores } = await c.until('it is complete', () => c.admin('GET', 'traces/judged').then((r) => !r.partial && r), WAIT_MS);
+  assert.deepEqual(scores.map((s) => s.output), ['2']);
 });
