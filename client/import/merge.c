@@ -161,10 +161,12 @@ static yyjson_mut_val *merge_field(struct merge *m, const char *name, yyjson_mut
         was = (uint32_t)strtoul(entry + strlen(head), &end, 16);
     }
     /* The cluster adds its zone to a window that has none, which is no operator's change. */
-    if (strcmp(name, "window") == 0 && merge_digest(live) != was &&
-        yyjson_mut_obj_get(wanted, "tz") == NULL) {
-        live = yyjson_mut_val_mut_copy(m->doc, live);
-        zone = yyjson_mut_obj_remove_key(live, "tz");
+    if (strcmp(name, "window") == 0) {
+        yyjson_mut_val *bare = yyjson_mut_val_mut_copy(m->doc, live);
+
+        zone = yyjson_mut_obj_remove_key(bare, "tz");
+        zone = merge_digest(bare) == was ? zone : NULL;
+        live = zone != NULL ? bare : live;
     }
     is_ours = merge_digest(live) != was || (end != NULL && *end == '!');
     if (is_secret && !has_value && live != NULL) { /* Its variable is not set this time. */
@@ -185,7 +187,7 @@ static yyjson_mut_val *merge_field(struct merge *m, const char *name, yyjson_mut
                    has_value && is != merge_digest(live) ? MERGE_UNSEALED : is,
                    is_shared ? "!" : "");
     }
-    if (zone != NULL &&
+    if (zone != NULL && yyjson_mut_obj_get(result, "tz") == NULL &&
         !litellm_matches("once rolling*",
                          slice_str(merge_text(yyjson_mut_obj_get(result, "every"))))) {
         result = yyjson_mut_val_mut_copy(m->doc, result);

@@ -108,8 +108,9 @@ test('a repeated import changes a window that has got the reporting zone', async
   const c = await Cluster.start({ nodes: 1 }), { save } = toolsOf(c);
   t.after(() => c.stop());
   await c.apply(reporting(ZONE));
-  const config = save('config.yaml', 'model_list: []');
-  for (const [duration, window] of [['1d', { every: 'day', tz: ZONE }], ['7d', { every: 'week', tz: ZONE }], ['48h', { every: 'rolling 48h' }]]) {
+  for (const [duration, window, timezone] of [['1d', { every: 'day', tz: ZONE }], ['7d', { every: 'week', tz: ZONE }],
+    ['48h', { every: 'rolling 48h' }], ['1d', { every: 'day', tz: ZONE }], ['7d', { every: 'week', tz: 'Europe/Paris' }, 'Europe/Paris']]) {
+    const config = save('config.yaml', JSON.stringify({ model_list: [], litellm_settings: { timezone } }));
     const dump = `COPY public."LiteLLM_TeamTable" (team_id, team_alias, max_budget, budget_duration) FROM stdin;\nt1\tshop\t5\t${duration}\n\\.\n`;
     const { code, err } = await c.ctl('import', 'litellm', config, '--db', save('dump.sql', dump), '--apply', '--allow-wider');
     assert.equal(code, 0, err);
