@@ -128,6 +128,9 @@ static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type,
     }
     /* Audio from another source has no known length, whatever else the part holds. */
     if (slice_eq(type, SLICE("input_audio"))) {
+        p->remote = p->remote ||
+                    (prompt_has(part, "audio_url") &&
+                     !slice_starts(json_slice(yyjson_obj_get(part, "audio_url")), SLICE("data:")));
         audio = prompt_has(part, "audio_url") || prompt_has(part, "file_id") ? NULL : audio;
         data = prompt_head(p, json_slice(yyjson_obj_get(audio, "data")), false);
         prompt_add(p, data, media_audio_tokens(json_slice(yyjson_obj_get(audio, "format")), data));

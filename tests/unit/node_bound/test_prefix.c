@@ -105,6 +105,8 @@ static void a_count_holds_only_for_the_same_beginning(void **state)
          ASK("", SOURCE("document", "'type':'url','url':'u'") "," HI), NONE},
         {ASK("", SOURCE("image", "'type':'url','url':'u'")),
          ASK("", SOURCE("image", "'type':'url','url':'u'") "," HI), NONE},
+        {ASK("", USER("[{'type':'input_audio','audio_url':'u'}]")),
+         ASK("", USER("[{'type':'input_audio','audio_url':'u'}]") "," HI), NONE},
         {ASK("'container':'c',", HI), ASK("'container':'c',", HI "," HI), NONE},
         /* The count was taken after the provider had dropped some of the prompt. */
         {ASK("'context_management':{'edits':[{'type':'clear_tool_uses_1'}]},", HI),
