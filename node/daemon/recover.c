@@ -248,9 +248,10 @@ static void recover_say_next(const struct config *c, const struct fsm *f)
                  "nodes join it with `cluster.join`\nand EMPTY data directories; with their old "
                  "ones they are rejected. Gateways join it by themselves.\nBudget that the "
                  "old nodes leased counts as spent "
-                 "until its window ends. Settle it for each old node,\n"
-                 "including an earlier %s:\n"
-                 "  quoratectl cluster settle NAME --reason restore\n",
+                 "until its window ends. Charge what was really spent with\n"
+                 "`quoratectl budget adjust`, and then free the leases of each old node, including "
+                 "an earlier %s:\n"
+                 "  quoratectl cluster settle NAME --spent none --reason restore\n",
                  c->name, c->name);
     recover_say_credit(f);
 }
