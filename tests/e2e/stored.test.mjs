@@ -134,7 +134,10 @@ async function checkResourcesAndMoney(c, said, format) {
   assert.deepEqual(money(parents(says.budgets)), money(parents(said.budgets)));
   // Only the list shows the former shared account of a budget that has gained `each`.
   const named = said.budgets.items.filter(({ name }) => name !== 'regrouped'), items = [];
-  for (const { name } of named) items.push(await c.admin('GET', `budgets/${encodeURIComponent(name)}/status`));
+  while (items.length < named.length) { // A sample has thousands, and on a busy machine each round trip waits for a core.
+    const some = named.slice(items.length, items.length + 32);
+    items.push(...await Promise.all(some.map(({ name }) => c.admin('GET', `budgets/${encodeURIComponent(name)}/status`))));
+  }
   assert.deepEqual(money({ items }), money({ items: named }));
   holds(used(said.usage), used(says.usage), 'usage');
   const changes = said.audit.changes ?? said.audit.items; // Format 1 audited only budgets.
