@@ -64,8 +64,8 @@ def resources(url: str, size: int) -> list[dict[str, Any]]:
         "aws": {"dialect": "anthropic", "base_url": f"{url}/model", "aws_region": "us-east-1",
                 "api_key": {"value": f"AKIA{'A' * 16}:{'s' * 40}"}}}
     price = {"input_usd_per_mtok": 1, "output_usd_per_mtok": 1, "max_output_tokens": 8000, "max_input_tokens": 10**8}
-    # A turn reserves about a millionth of a dollar for each byte.
-    limits = {"plain": 10**6, "external": 10**6, "targeted": 10**6, "small": size / 10**4, "tight": round(size * 0.9 / 10**6, 2)}
+    # A turn reserves about a millionth of a dollar for each byte. A slow target may hold a tenth of a budget.
+    limits = {"plain": 10**6, "external": 10**6, "targeted": 10**6, "small": size / 2000, "tight": round(size * 0.9 / 10**6, 2)}
     made: list[tuple[str, str, dict[str, Any]]] = [("team", "free", {})]
     for name, spec in providers.items():
         made += [("provider", name, {"api_key": {"value": "k"}, "reasoning_bounded": True, **spec}),
@@ -136,7 +136,7 @@ def rows(size: int) -> dict[str, Row]:
         "screenshot": claude("same/m", image=True),
         "only screenshots": edited(claude("same/m", most=50_000),
                                    first={"role": "user", "content": screenshot(random.Random(1)) * (size // 200_000)}),
-        "budget of 100 turns": claude("same/m", "small"),
+        "budget of 500 turns": claude("same/m", "small"),
         "budget that needs a token count": claude("same/m", "tight"),
         "guardrails": claude("same/m", "guarded"),
         "guardrail of a provider": claude("same/m", "targeted"),
