@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "node/telemetry/model/score_index.h"
 #include "node/telemetry/replication/replication.h"
+#include "node/telemetry/rowdb/rowdb.h"
 #include "node/telemetry/store/coverage.h"
 #include "node/telemetry/store/erasures.h"
 #include "node/telemetry/store/peer_calls.h"
