@@ -157,7 +157,7 @@ static struct slice loader_merge(struct query_run *r, const struct loader_versio
     return arena_slice(&r->arena, slice_of(r->keys.p + 4, r->keys.n - 4));
 }
 
-/* The stores and the archive may have several versions of a score, and either may have the newest. */
+/* The stores and the archive may have versions of a score, and either may have the newest. */
 static void loader_index_rows(struct query_run *r)
 {
     struct strmap oldest; /* By the identity of a row. Most rows are older than those before. */
