@@ -137,6 +137,7 @@ void chat_scan_free(struct chat_scan *s)
     if (s != NULL) {
         jsonscan_free(s->json);
         jsonscan_free(s->config);
+        jsonscan_free(s->extras);
         mem_free(s);
     }
 }
@@ -145,7 +146,7 @@ struct chat_scan *chat_scan_split(struct chat_scan *s)
 {
     struct chat_scan *rest = mem_dup(s, sizeof *s);
 
-    s->json = s->config = NULL;
+    s->json = s->config = s->extras = NULL;
     return rest;
 }
 
@@ -159,6 +160,9 @@ void chat_scan_reset(struct chat_scan *s)
     jsonscan_reset(s->json);
     if (s->config != NULL) {
         jsonscan_reset(s->config);
+    }
+    if (s->extras != NULL) {
+        jsonscan_reset(s->extras);
     }
     s->facts = (struct chat_facts){0};
     s->error[0] = s->unknown_items[0] = 0;
@@ -374,20 +378,16 @@ static int64_t chat_count_in(const struct jsonscan_value *v, const char *name)
                : 0;
 }
 
-/* {"thinking": {"type": "enabled", "budget_tokens": 2048}}, and what OpenRouter makes of it. Where
- * that is no less than the output's bound it is of several answers, and has nothing to do with it.
- */
-static void chat_scan_thinking(struct chat_scan *s)
+/* A budget of the output limit or more covers several responses, and does not bear on it. */
+void scan_thinking(struct chat_facts *f, const struct jsonscan_value *own,
+                   const struct jsonscan_value *other, const char *other_name)
 {
-    struct chat_facts *f = &s->facts;
-    int64_t own = chat_count_in(chat_get(s, FIELD_THINKING), "budget_tokens");
-    int64_t other = chat_count_in(chat_get(s, FIELD_REASONING), "max_tokens");
+    const int64_t a = chat_count_in(own, "budget_tokens"), b = chat_count_in(other, other_name);
 
-    f->thinking = own > other ? own : other;
+    f->thinking = a > b ? a : b;
     if (f->max_output >= 0 && f->thinking >= f->max_output) {
         f->thinking = 0;
     }
-    f->predicts = s->dialect == DIALECT_OPENAI && scan_given(s, FIELD_PREDICTION);
 }
 
 /* {"include_usage": true, ...}; everything else of it is the provider's business. */
@@ -577,7 +577,8 @@ int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret)
     }
     f->stream = stream->kind == JSONSCAN_TRUE;
     f->n_tools = chat_get(s, FIELD_TOOLS)->n_items + chat_get(s, FIELD_FUNCTIONS)->n_items;
-    chat_scan_thinking(s);
+    scan_thinking(f, chat_get(s, FIELD_THINKING), chat_get(s, FIELD_REASONING), "max_tokens");
+    f->predicts = s->dialect == DIALECT_OPENAI && scan_given(s, FIELD_PREDICTION);
     scan_tier(s);
     chat_scan_passes(s);
     chat_scan_items(s);

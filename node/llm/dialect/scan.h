@@ -61,6 +61,7 @@ struct chat_scan {
     bool plain;  /* The request has no messages and no output to limit. */
     bool legacy; /* This is OpenAI's legacy Completions API, with a `prompt`. */
     struct jsonscan *config;
+    struct jsonscan *extras; /* Bedrock's object for the model's own fields; otherwise NULL. */
     size_t n_deep_types;
     struct chat_facts facts;
     char error[160]; /* A validation error, as opposed to a JSON syntax error. */
@@ -75,6 +76,10 @@ bool chat_is_plain(const char *text, size_t n);
 
 /* Absent and null are the same: not given. */
 bool scan_given(const struct chat_scan *s, enum chat_field f);
+
+/* Sets facts.thinking from `budget_tokens` in @own and @other_name in @other. */
+void scan_thinking(struct chat_facts *f, const struct jsonscan_value *own,
+                   const struct jsonscan_value *other, const char *other_name);
 
 /* scan_tier.c */
 void scan_tier(struct chat_scan *s);

@@ -9,7 +9,14 @@
 #include "node/llm/dialect/scan.h"
 
 /* Google accepts two spellings of a name. They occupy an even index and the next one. */
-enum path_field { PATH_CONFIG = 0, PATH_CACHED = 2, PATH_TIER = 4, PATH_TURNS = 6, PATH_TOOLS };
+enum path_field {
+    PATH_CONFIG = 0,
+    PATH_CACHED = 2,
+    PATH_TIER = 4,
+    PATH_TURNS = 6,
+    PATH_TOOLS,
+    PATH_EXTRAS /* Only Bedrock has it. */
+};
 enum path_config { CONFIG_MAX_OUTPUT = 0, CONFIG_N = 2 };
 
 struct path_names {
@@ -22,9 +29,18 @@ static const char *const gemini_fields[] = {
 static const char *const gemini_config[] = {"maxOutputTokens", "max_output_tokens",
                                             "candidateCount", "candidate_count"};
 /* Fields that Bedrock lacks get names that no request contains. */
-static const char *const bedrock_fields[] = {"inferenceConfig", "\1", "\2",       "\3",
-                                             "serviceTier",     "\5", "messages", "toolConfig"};
+static const char *const bedrock_fields[] = {"inferenceConfig",
+                                             "\1",
+                                             "\2",
+                                             "\3",
+                                             "serviceTier",
+                                             "\5",
+                                             "messages",
+                                             "toolConfig",
+                                             "additionalModelRequestFields"};
 static const char *const bedrock_config[] = {"maxTokens", "\1", "\2", "\3"};
+/* Claude takes its thinking budget under either name. */
+static const char *const bedrock_extras[] = {"thinking", "reasoning_config"};
 static const struct path_names path_gemini = {gemini_fields, gemini_config,
                                               ARRAY_LEN(gemini_fields), ARRAY_LEN(gemini_config)};
 static const struct path_names path_bedrock = {
@@ -46,6 +62,10 @@ void scan_path_init(struct chat_scan *s)
     s->json = jsonscan_new(s->path->fields, s->path->n_fields, path_media, ARRAY_LEN(path_media),
                            NULL, 0);
     s->config = jsonscan_new(s->path->config, s->path->n_config, NULL, 0, NULL, 0);
+    if (s->dialect == DIALECT_BEDROCK) {
+        s->extras = jsonscan_new(bedrock_extras, ARRAY_LEN(bedrock_extras), NULL, 0, NULL, 0);
+        jsonscan_ignore_spelling(s->extras, UINT64_MAX);
+    }
 }
 
 /* Returns the value under whichever spelling was sent. */
@@ -70,19 +90,20 @@ static int path_bad(struct chat_scan *s, const char *name, const char *expected)
     return Q_EINVAL;
 }
 
-/* Feeds the second scanner those bytes of a chunk that lie within the configuration object. */
-static int path_feed_config(struct chat_scan *s, const struct jsonscan_value *v, const char *p,
-                            size_t base, size_t n)
+/* Feeds @inner those of the latest @n bytes that lie within the object @field. */
+static int path_feed_object(struct chat_scan *s, struct jsonscan *inner, unsigned field,
+                            const char *p, size_t n)
 {
+    const struct jsonscan_value *v = jsonscan_get(s->json, field);
+    size_t base = (size_t)s->facts.body_bytes - n;
     size_t from = v->at > base ? v->at : base;
     size_t to = v->end > 0 && v->end < base + n ? v->end : base + n;
 
     if (v->kind != JSONSCAN_OBJECT || from >= to) {
         return 0;
     }
-    if (jsonscan_feed(s->config, p + (from - base), to - from) != 0) {
-        (void)path_bad(s, s->path->fields[PATH_CONFIG],
-                       "given only once and have no duplicate members");
+    if (jsonscan_feed(inner, p + (from - base), to - from) != 0) {
+        (void)path_bad(s, s->path->fields[field], "given only once and have no duplicate members");
         return Q_EPROTO;
     }
     return 0;
@@ -90,13 +111,12 @@ static int path_feed_config(struct chat_scan *s, const struct jsonscan_value *v,
 
 int scan_path_feed(struct chat_scan *s, const char *p, size_t n)
 {
-    size_t base = (size_t)s->facts.body_bytes - n;
     int rv = jsonscan_feed(s->json, p, n);
 
     for (unsigned i = 0; i < 2 && rv == 0; i++) {
-        rv = path_feed_config(s, jsonscan_get(s->json, PATH_CONFIG + i), p, base, n);
+        rv = path_feed_object(s, s->config, PATH_CONFIG + i, p, n);
     }
-    return rv;
+    return rv == 0 && s->extras != NULL ? path_feed_object(s, s->extras, PATH_EXTRAS, p, n) : rv;
 }
 
 /* Also accepts a string, which is how Google's JSON writes 64-bit integers. */
@@ -176,6 +196,7 @@ int scan_path_end(struct chat_scan *s)
     f->long_cache = jsonscan_deep(s->json, PATH_TTL) > 0;
     if (s->dialect == DIALECT_BEDROCK) {
         path_bedrock_tier(f, jsonscan_get(s->json, PATH_TIER));
+        scan_thinking(f, jsonscan_get(s->extras, 0), jsonscan_get(s->extras, 1), "budget_tokens");
     } else {
         scan_tier_name(f, path_either(s->json, PATH_TIER));
     }

@@ -126,11 +126,42 @@ static void test_split_keeps_the_facts(void **state)
     chat_scan_free(s);
 }
 
+/* The padding makes the object too large to be captured. One scan is reused, as a worker's is. */
+static void test_bedrock_thinking(void **state)
+{
+    static const struct {
+        const char *member;
+        int64_t thinking;
+    } members[] = {{"\"thinking\":{\"type\":\"enabled\",\"budget_tokens\":2000}", 2000},
+                   {"\"top_k\":5", 0},
+                   {"\"reasoning_config\":{\"type\":\"enabled\",\"budget_tokens\":1024}", 1024},
+                   {"\"reasoning_config\":\"high\"", 0},
+                   {"\"thinking\":{\"budget_tokens\":3000}", 0}};
+    struct chat_scan *s = chat_scan_new(DIALECT_BEDROCK);
+    const struct chat_facts *f;
+    char body[1024];
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(members); i++) {
+        (void)snprintf(body, sizeof body,
+                       "{\"additionalModelRequestFields\":{\"pad\":\"%600s\",%s},\"messages\":[],"
+                       "\"inferenceConfig\":{\"maxTokens\":3000}}",
+                       "", members[i].member);
+        for (size_t piece = 1; piece <= strlen(body); piece++) {
+            assert_int_equal(scan(s, body, piece, &f), 0);
+            assert_int_equal(f->thinking, members[i].thinking);
+            chat_scan_reset(s);
+        }
+    }
+    chat_scan_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_read_and_bounded),
         cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_bedrock_thinking),
         cmocka_unit_test(test_split_keeps_the_facts),
     };
 
