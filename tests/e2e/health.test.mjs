@@ -11,7 +11,7 @@ import { refusesList } from './lib/provider.mjs';
 
 // Answers as it is told to, and counts clients' requests apart from health probes.
 async function provider(t) {
-  const p = { mode: () => 200, seen: 0, probes: 0, headers: {} };
+  const p = { mode: () => 200, seen: 0, probes: 0, headers: {}, delayMs: 0 };
   const server = http.createServer((req, res) => {
     if (refusesList(req, res)) return;
     json(req).then(({ messages }) => {
@@ -21,7 +21,7 @@ async function provider(t) {
           usage: { prompt_tokens: 1, completion_tokens: 1, total_tokens: 2 } }
         : { error: { message: 'no', type: 'server_error', code: null } };
       res.writeHead(status, { 'content-type': 'application/json', ...(status === 429 ? p.headers : {}) });
-      res.end(JSON.stringify(body));
+      setTimeout(() => res.end(JSON.stringify(body)), p.delayMs);
     }, () => res.destroy());
   });
   await new Promise((ok) => server.listen(0, '127.0.0.1', ok));
@@ -137,6 +137,30 @@ test('a short pause of the fallback is waited out while the first target is ejec
   await pause('50');
   assert.equal((await ask(n1)).status, 500);
   assert.ok(a.seen > ejected);
+});
+
+test('a request that meets a rate limit itself waits too, rather than call an ejected target', { timeout: 120000 }, async (t) => {
+  const { cluster, a, b, ask, state } = await world(t);
+  const [n1] = cluster.nodes;
+  const limitOnce = (seconds) => {
+    const first = b.seen + 1;
+    b.mode = () => (b.seen === first ? 429 : 200);
+    b.headers = { 'retry-after': seconds };
+  };
+  a.mode = () => 500;
+  await cluster.until('its breaker is open', async () => (await ask(n1)) && (await state('a/m')).open_in.length === 1);
+  const ejected = a.seen;
+  limitOnce('2');
+  assert.deepEqual([(await ask(n1)).from, a.seen], ['b', ejected]);
+
+  await cluster.apply({ kind: 'limit', name: 'b', spec: { match: { provider: 'b' }, concurrency: 1, queue: '1m' } });
+  await cluster.caughtUp();
+  b.delayMs = 500;
+  assert.deepEqual([(await Promise.all([1, 2, 3].map(() => ask(n1)))).map((r) => r.from), a.seen], [['b', 'b', 'b'], ejected]);
+
+  limitOnce('50');
+  assert.notEqual((await ask(n1)).status, 200);
+  assert.ok(a.seen > ejected, 'a long pause is not waited out');
 });
 
 test('however a request ends, how its provider answered is told once', { timeout: 120000 }, async (t) => {

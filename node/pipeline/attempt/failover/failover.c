@@ -459,6 +459,9 @@ static void failover_next(struct call *call)
         strcmp(call->last_error.code, "upstream_timeout") == 0) {
         failover_apply_statuses(call, FAILOVER_STATUS_TIMEOUT);
     }
+    if (failover_next_is_worse(call) && retry_outwaits(call)) {
+        return;
+    }
     if (last != NULL && last->failed && last->number == r->record->attempts) {
         failover_divert(call, failover_pick(call, !skipped));
     }

@@ -17,6 +17,7 @@ struct retry {
     bool is_lost;      /* The target works, so the retry needs neither a delay nor the budget. */
     uint64_t queue_ms; /* Not 0: it waits in this queue, which needs no budget either. */
     uint64_t failed_ms;
+    bool is_limited;
 };
 
 /* The spent parts of the budgets. Targets whose hashes collide share one. */
@@ -99,8 +100,11 @@ bool retry_consider(struct attempt *a)
     const bool may_wait = (u->verdict.may_retry || is_limited) && !retry_tools_may_have_run(a);
     const bool may_retry = may_wait && u->verdict.may_retry;
     struct call *call = a->call;
-    struct retry next = {call->candidate_index, -1, retry_is_lost(a), 0,
-                         loop_now_ms(a->worker->loop)};
+    struct retry next = {.candidate_index = call->candidate_index,
+                         .after_ms = -1,
+                         .is_lost = retry_is_lost(a),
+                         .failed_ms = loop_now_ms(a->worker->loop),
+                         .is_limited = is_limited};
     bool has_next;
 
     if (u->status != 0) {
@@ -136,7 +140,7 @@ const struct candidate *retry_overdue(const struct call *call, const struct retr
 
 void retry_at_once(struct call *call, const struct candidate *c)
 {
-    const struct retry next = {(unsigned)(c - call->plan.candidates), -1, true, 0, 0};
+    const struct retry next = {(unsigned)(c - call->plan.candidates), -1, .is_lost = true};
 
     call->retry = arena_dup(call->req->arena, &next, sizeof next);
 }
@@ -187,4 +191,19 @@ bool retry_start(struct call *call)
     c->why = "as a retry";
     c->way = c->way == HEALTH_FINE ? HEALTH_FINE : HEALTH_ILL; /* Its turn as a trial is over. */
     return true;
+}
+
+bool retry_outwaits(struct call *call)
+{
+    struct retry *retry = call->retry;
+
+    if (retry == NULL || !retry->is_limited || retry->after_ms > call->plan.patience_ms ||
+        call->plan.candidates[retry->candidate_index].way != HEALTH_FINE) {
+        return false;
+    }
+    if (retry_start(call)) {
+        return true;
+    }
+    call->retry = retry; /* A hedge may still come back. */
+    return false;
 }

@@ -1,5 +1,5 @@
-/* Retries the target that has failed last, when no other remains. Each target has a retry budget on
- * the node, so that retries cannot multiply the load of an outage. Thread: worker. */
+/* Retries the target that has failed last, when no better one remains. Each target has a retry
+ * budget on the node, so that retries cannot multiply the load of an outage. Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_FAILOVER_RETRY_H_
 #define NODE_PIPELINE_ATTEMPT_FAILOVER_RETRY_H_
 
@@ -19,5 +19,7 @@ const struct candidate *retry_overdue(const struct call *call, const struct retr
 void retry_at_once(struct call *call, const struct candidate *c);
 /* If it returns true, the failover step runs again after a delay, with that target. */
 bool retry_start(struct call *call);
+/* The same, but only if the target works, and has asked for a short pause. */
+bool retry_outwaits(struct call *call);
 
 #endif /* NODE_PIPELINE_ATTEMPT_FAILOVER_RETRY_H_ */

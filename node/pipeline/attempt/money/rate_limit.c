@@ -124,7 +124,8 @@ static void attempt_limits_queue(struct attempt *a)
 {
     struct call *call = a->call;
     struct permit_hold *h = &a->permits;
-    const bool is_last = call->plan.n == 1 || !failover_has_next(call);
+    const bool is_last =
+        call->plan.n == 1 || !failover_has_next(call) || failover_next_is_worse(call);
 
     h->queue_ms = call_queue_ms(call, a->candidate.provider, is_last);
     h->queues = is_last ? QUEUES_ALL : QUEUES_OF_CALLER;
