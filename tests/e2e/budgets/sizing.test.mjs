@@ -127,7 +127,7 @@ test('a request that has no output limit to lower waits too', async () => {
   assert.deepEqual([(await first).status, (await vectors.response).status], [200, 200]);
 });
 
-test('the wait ends with a refusal that names what is reserved, and never with a lower limit', async () => {
+test("a wait that the client's deadline shortens ends with a refusal that names what is reserved, not with a lower limit", async () => {
   for (const clamp of [true, false]) {
     const key = await team({ limit: 1, clamp }), first = ask(key, 'xai/dear', 'hold', { max_tokens: 4000 });
     await arrived(1);

@@ -171,6 +171,24 @@ static void after_a_cut_a_call_gets_all_that_is_free(void **state)
     assert_true(risk_judge(&c).amount == c.call.floor);
 }
 
+static void after_its_wait_a_call_gets_the_rest(void **state)
+{
+    struct risk_case c = lone_call(USD, 0, 4096, 128000);
+
+    (void)state;
+    c.budget.held = USD - 1000 * TOKEN;
+    c.stake.unanswered = USD / 2;
+    assert_int_equal(risk_judge(&c).action, RISK_SHORT);
+    c.call.takes_rest = true;
+    assert_true(risk_judge(&c).action == RISK_SEND && risk_judge(&c).amount == 1000 * TOKEN);
+    c.budget.held = USD - 255 * TOKEN;
+    assert_int_equal(risk_judge(&c).action, RISK_SHORT);
+    c.budget.held = USD - 1000 * TOKEN;
+    c.stake.unanswered = 0;
+    c.target.has_failing_probes = true;
+    assert_int_equal(risk_judge(&c).action, RISK_SHORT);
+}
+
 static void doubt_sends_no_call_to_an_ejected_fallback(void **state)
 {
     struct risk_case c = lone_call(5 * USD, 0, 4096, 128000);
@@ -317,6 +335,7 @@ int main(void)
         cmocka_unit_test(a_stake_stays_small_and_leaves_money_for_the_fallback),
         cmocka_unit_test(an_ample_budget_lowers_nothing_and_asks_nobody),
         cmocka_unit_test(after_a_cut_a_call_gets_all_that_is_free),
+        cmocka_unit_test(after_its_wait_a_call_gets_the_rest),
         cmocka_unit_test(doubt_sends_no_call_to_an_ejected_fallback),
         cmocka_unit_test(the_floor_covers_the_last_hundred_outputs),
         cmocka_unit_test(no_outage_locks_a_budget_out),

@@ -216,13 +216,15 @@ struct risk_verdict risk_judge(const struct risk_case *c)
     const struct risk_call *k = &c->call;
     const i128 most = i128_min(c->budget.left, c->budget.most);
     const bool takes_all = k->takes_all && !c->target.has_failing_probes;
+    const bool takes_rest =
+        k->takes_rest && !c->target.has_failing_probes && risk_free(c) >= k->least;
     i128 amount = risk_size(c);
 
     ASSERT(k->least <= k->floor && k->floor <= k->wanted && k->ample <= k->wanted);
     if (takes_all) {
         amount = i128_max(amount, i128_min(k->wanted, risk_free(c)));
     }
-    amount = i128_min(amount, most);
+    amount = i128_min(amount, takes_rest ? i128_min(most, risk_free(c)) : most);
     if (amount < k->least) {
         return (struct risk_verdict){RISK_SHORT, k->wanted};
     }
@@ -235,8 +237,8 @@ struct risk_verdict risk_judge(const struct risk_case *c)
     if (risk_is_draining(c)) {
         return (struct risk_verdict){RISK_DIVERT, amount};
     }
-    return (struct risk_verdict){!takes_all && risk_is_full(c, amount) ? risk_hold(c) : RISK_SEND,
-                                 amount};
+    return (struct risk_verdict){
+        !takes_all && !takes_rest && risk_is_full(c, amount) ? risk_hold(c) : RISK_SEND, amount};
 }
 
 bool risk_is_local(const struct risk_case *c, struct risk_verdict v)

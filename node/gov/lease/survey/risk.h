@@ -31,10 +31,11 @@ struct risk_call {
     i128 ample;  /* At RISK_AMPLE_TOKENS. */
     i128 wanted; /* At its own limit. If that must not change, the three above equal it. */
     bool has_fallback;
-    bool is_best;   /* Every fallback is ejected, and the target is not. */
-    bool is_rescue; /* A hedge or a trial, which may use all free money. */
-    bool is_hedge;  /* It can wait for as long as the request's first call is open. */
-    bool takes_all; /* A lowered limit has cut off the budget's previous response. */
+    bool is_best;    /* Every fallback is ejected, and the target is not. */
+    bool is_rescue;  /* A hedge or a trial, which may use all free money. */
+    bool is_hedge;   /* It can wait for as long as the request's first call is open. */
+    bool takes_all;  /* A lowered limit has cut off the budget's previous response. */
+    bool takes_rest; /* It has waited for RISK_WAIT_MS, and less than the floor is free. */
 };
 
 struct risk_budget {

@@ -525,6 +525,7 @@ static void survey_finish(struct survey *s, i128 left)
     if (fsm_account_by_id(consensus_fsm(s->call.gov->consensus), s->acct, &v) == 0) {
         s->result.limit = v.limit;
         s->result.doubt = v.doubt;
+        s->result.lent = v.loan.reach - v.loan.reach_now;
     }
     s->result.left = left;
     worker_call_return(&s->call);

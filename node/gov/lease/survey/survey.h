@@ -22,6 +22,7 @@
 struct survey_result {
     i128 left; /* The limit minus what is spent, even if the ledger has not heard of it yet. */
     i128 busy; /* The part of it that is reserved. */
+    i128 lent; /* The part that other members of its pool have leased, in use or not. */
     i128 limit, doubt;
     int64_t holders, seekers; /* See enum survey_role. */
     int64_t n_others;         /* The nodes that have replied, */

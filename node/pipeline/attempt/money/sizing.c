@@ -30,6 +30,8 @@
 #define SIZING_BEHIND_MS 2000
 /* For so long after a loss, a lease may not know of its doubt. */
 #define SIZING_LOSS_MS 60000
+/* While other members hold its pool, it asks the leader this often, who recalls what is idle. */
+#define SIZING_RECALL_MS 3000
 
 static i128 sizing_need(const struct attempt_sizing *s)
 {
@@ -328,6 +330,15 @@ static struct risk_stake sizing_own_stake(const struct attempt_sizing *s, uint64
                       loop_now_us(w->loop));
 }
 
+/* A wait that the client's deadline has shortened does not show that the holders hang. */
+static bool sizing_has_waited_out(const struct attempt_sizing *s)
+{
+    const uint64_t now_ms = loop_now_ms(s->attempt->worker->loop);
+
+    return s->has_waited && now_ms >= s->wait_until_ms &&
+           now_ms >= s->waiter.arrived_us / 1000 + RISK_WAIT_MS;
+}
+
 /* Joins s->demand with what this node knows now. A burst may have come since the survey, and the
  * other nodes are then taken to have had one too. */
 static struct admission_room sizing_room(const struct attempt_sizing *s)
@@ -339,7 +350,10 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
     struct admission_room room = {.budget = s->budget,
                                   .floor = exposure_floor(a),
                                   .spares_rate = sizing_spares_rate(a),
+                                  .is_last = sizing_has_waited_out(s),
                                   .refused = s->refused};
+    /* Only a refusal shows that other members use their leases. */
+    const bool is_lent = room.is_last || loop_now_ms(a->worker->loop) < s->recall_ms;
     struct risk_case *c = &room.risk;
     i128 more;
 
@@ -352,7 +366,7 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
         .limit = d->limit,
         .doubt = d->doubt,
         .left = s->budget->spec.share_millionth > 0 ? d->left : sizing_left(s),
-        .held = d->busy + more,
+        .held = d->busy + more + (is_lent ? d->lent : 0),
         .most = sizing_left(s),
         .loss_ms =
             events.lost_ms > 0 ? loop_cluster_ms(a->worker->loop) - events.lost_ms : RISK_NO_LOSS};
@@ -705,6 +719,7 @@ enum step_result sizing_after_refusal(struct attempt *a, const struct gov_refusa
     s->has_begun = s->is_notable = true;
     s->has_fitted = false;
     s->refusals++;
+    s->recall_ms = loop_now_ms(a->worker->loop) + SIZING_RECALL_MS;
     s->why = *why;
     s->refused = sizing_need(s);
     return STEP_AGAIN;
