@@ -185,7 +185,7 @@ struct admission_room { /* What one hard budget has for the attempt. */
     struct risk_case risk; /* Without the amounts of the call. */
     int64_t floor;         /* See risk_floor(). */
     bool spares_rate;      /* An added limit counts against the vendor's rate limits. */
-    bool is_last;          /* It has waited so long that the holders seem to hang. */
+    int64_t waited_for;    /* The output limit for which it has waited in vain, or 0. */
     i128 refused;          /* The amount that the ledger has just refused, or 0. */
 };
 

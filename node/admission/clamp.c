@@ -82,8 +82,10 @@ struct risk_case clamp_case(const struct admission *x, const struct admission_ro
         k->least = clamp_need_at(x, b, clamp_useful(x));
         k->floor = i128_max(k->least, clamp_need_at(x, b, room->floor));
         k->ample = clamp_need_at(x, b, RISK_AMPLE_TOKENS);
-        k->takes_rest = room->is_last && admission_need_for(x, b, x->facts.prompt, room->floor) >
-                                             c.budget.left - c.budget.held;
+        k->takes_rest = room->waited_for > 0 &&
+                        admission_need_for(x, b, x->facts.prompt,
+                                           (int64_t)i128_min(room->waited_for, room->floor)) >
+                            c.budget.left - c.budget.held;
     }
     return c;
 }

@@ -27,7 +27,7 @@ INPUTS(admission_input,
 
 INPUTS(admission_room,
        RECORDED(budget), RECORDED(risk), RECORDED(floor), RECORDED(spares_rate),
-       NOTED(is_last, other_refusals), NOTED(refused, other_refusals))
+       NOTED(waited_for, other_refusals), NOTED(refused, other_refusals))
 
 INPUTS(fitness_target,
        RECORDED(view), RECORDED(provider), RECORDED(model), RECORDED(dialect), RECORDED(price))

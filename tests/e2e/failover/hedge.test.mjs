@@ -402,6 +402,37 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
       assert.equal((await waits.result).from, 'b');
     }),
 
+    t.test('a hedge takes the rest of a budget only once the first target is ejected', async () => {
+      // The first call reserves about 0.0023 USD, which leaves the hedge less than half of its tokens.
+      async function raced(name) {
+        const w = await slow(name);
+        await c.apply({ kind: 'team', name: `${name}-other`, spec: {} },
+          { kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', limit: (w.warm + 0.0035).toFixed(6), window: { every: 'once' } } });
+        const { secret } = await c.key({ team: `${name}-other` });
+        await c.caughtUp();
+        const job = await w.begin(n1, { max_tokens: 1000 });
+        await c.until('the hedge waits', async () => (await c.admin('GET', `budgets/${name}/status`)).refusing_reason);
+        return { w, job, secret };
+      }
+      async function isOnlySlow() {
+        const { w, job } = await raced('long');
+        await new Promise((ok) => { setTimeout(ok, 70_000); }); // Nothing shows that a call was not sent.
+        job.answer();
+        assert.deepEqual([(await job.result).from, w.b.jobs.length], ['a', 0]);
+      }
+      async function hangs() {
+        const { w, job, secret } = await raced('stuck');
+        w.a.passesProbes = false;
+        await c.until('the calls of another team have ejected it', async () => {
+          await w.ask(n1, {}, { secret, deadline: 5000 });
+          return (await c.admin('GET', 'health')).items.some((i) => i.name === 'stuck-a/m' && i.state === 'silent');
+        });
+        assert.equal((await job.result).from, 'b');
+        assert.match(w.b.jobs.at(-1).text, /"max_(completion_)?tokens":\d{3}\b/);
+      }
+      await Promise.all([isOnlySlow(), hangs()]);
+    }),
+
     t.test('a hedge needs no second slot, and fills the cache for those that wait', async () => {
       const w = await world('slots', { route: { cache: { ttl: '1h' } }, more: [{ kind: 'limit', name: 'slots', spec: { match: { team: 'slots' }, concurrency: 2 } }] });
       const job = await w.begin(n1, { temperature: 0 }), same = w.ask(n1, { temperature: 0 });

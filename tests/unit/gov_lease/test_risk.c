@@ -181,6 +181,8 @@ static void after_its_wait_a_call_gets_the_rest(void **state)
     assert_int_equal(risk_judge(&c).action, RISK_SHORT);
     c.call.takes_rest = true;
     assert_true(risk_judge(&c).action == RISK_SEND && risk_judge(&c).amount == 1000 * TOKEN);
+    c.stake.oldest_ms = 5000;
+    assert_int_equal(risk_judge(&c).action, RISK_HOLD);
     c.budget.held = USD - 255 * TOKEN;
     assert_int_equal(risk_judge(&c).action, RISK_SHORT);
     c.budget.held = USD - 1000 * TOKEN;

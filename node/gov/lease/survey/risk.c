@@ -237,8 +237,11 @@ struct risk_verdict risk_judge(const struct risk_case *c)
     if (risk_is_draining(c)) {
         return (struct risk_verdict){RISK_DIVERT, amount};
     }
-    return (struct risk_verdict){
-        !takes_all && !takes_rest && risk_is_full(c, amount) ? risk_hold(c) : RISK_SEND, amount};
+    /* Requests that are only asking the leader are a young stake, which must not bar the rest. */
+    if (takes_all || (takes_rest && !risk_is_wary(c)) || !risk_is_full(c, amount)) {
+        return (struct risk_verdict){RISK_SEND, amount};
+    }
+    return (struct risk_verdict){risk_hold(c), amount};
 }
 
 bool risk_is_local(const struct risk_case *c, struct risk_verdict v)

@@ -35,7 +35,7 @@ struct risk_call {
     bool is_rescue;  /* A hedge or a trial, which may use all free money. */
     bool is_hedge;   /* It can wait for as long as the request's first call is open. */
     bool takes_all;  /* A lowered limit has cut off the budget's previous response. */
-    bool takes_rest; /* It has waited for RISK_WAIT_MS, and less than the floor is free. */
+    bool takes_rest; /* It has waited for RISK_WAIT_MS, and its floor is still not free. */
 };
 
 struct risk_budget {

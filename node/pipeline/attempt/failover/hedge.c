@@ -131,6 +131,18 @@ bool hedge_may_use(const struct call *call, const struct candidate *c)
     return hedge_may_follow(call, call->hedge->entry, c);
 }
 
+bool hedge_may_be_answered(const struct call *call)
+{
+    LIST_EACH (it, &call->hedge->standbys) {
+        const struct attempt *a = LIST_ENTRY(it, struct standby, link)->attempt;
+
+        if (a != NULL && !target_health_of(a).is_out) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum race_next hedge_next(const struct attempt *a)
 {
     const struct call *call = a->call;

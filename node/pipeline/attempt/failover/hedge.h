@@ -30,6 +30,8 @@ bool hedge_skips(struct attempt *a);
 
 /* Whether the request may also go to @c. */
 bool hedge_may_use(const struct call *call, const struct candidate *c);
+/* Whether a standby waits at a target that is not ejected, and so may be only slow. */
+bool hedge_may_be_answered(const struct call *call);
 /* The current candidate was refused with call->last_error, and nothing was sent. */
 void hedge_on_refused(struct call *call);
 /* Makes the call idle, and returns STEP_WAIT. */

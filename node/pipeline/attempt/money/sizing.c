@@ -330,13 +330,16 @@ static struct risk_stake sizing_own_stake(const struct attempt_sizing *s, uint64
                       loop_now_us(w->loop));
 }
 
-/* A wait that the client's deadline has shortened does not show that the holders hang. */
+/* A wait that the client's deadline has shortened does not show that the holders hang. And a short
+ * response must not win the race against a slow, whole one. */
 static bool sizing_has_waited_out(const struct attempt_sizing *s)
 {
     const uint64_t now_ms = loop_now_ms(s->attempt->worker->loop);
+    const struct call *call = s->attempt->call;
 
     return s->has_waited && now_ms >= s->wait_until_ms &&
-           now_ms >= s->waiter.arrived_us / 1000 + RISK_WAIT_MS;
+           now_ms >= s->waiter.arrived_us / 1000 + RISK_WAIT_MS &&
+           (call->hedge == NULL || !hedge_may_be_answered(call));
 }
 
 /* Joins s->demand with what this node knows now. A burst may have come since the survey, and the
@@ -347,13 +350,14 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
     const struct survey_result *d = &s->demand;
     const struct stake_events events = sizing_events(s);
     const struct target_health health = target_health_of(a);
+    const bool has_waited_out = sizing_has_waited_out(s);
     struct admission_room room = {.budget = s->budget,
                                   .floor = exposure_floor(a),
                                   .spares_rate = sizing_spares_rate(a),
-                                  .is_last = sizing_has_waited_out(s),
+                                  .waited_for = has_waited_out ? s->wanted_output : 0,
                                   .refused = s->refused};
     /* Only a refusal shows that other members use their leases. */
-    const bool is_lent = room.is_last || loop_now_ms(a->worker->loop) < s->recall_ms;
+    const bool is_lent = has_waited_out || loop_now_ms(a->worker->loop) < s->recall_ms;
     struct risk_case *c = &room.risk;
     i128 more;
 
