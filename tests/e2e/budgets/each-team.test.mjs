@@ -47,7 +47,9 @@ test('each team has its own budget, which comes and goes with the team and follo
   assert.deepEqual(body.budgets.map((b) => [b.name, b.scope, b.limit]), [['teams/search', 'org eng, team search', '4']]);
 
   await c.apply(teams({ ads: { limit: 5 } }), team('legal', 'eng'), team('search'));
-  assert.deepEqual([await served(search), await served(ads), await served(legal)], [9, 3, 2]);
+  // The node refuses an exhausted budget by the leader's last answer, until the next one comes. This takes one of the three.
+  await c.until('the node knows the higher limit', async () => (await ask(ads)).status === 200);
+  assert.deepEqual([await served(search), await served(ads), await served(legal)], [9, 2, 2]);
   await c.admin('POST', 'budgets/teams/override', { all: true, limit: '3', until: '2100-01-01T00:00:00Z', reason: 'launch' });
   assert.deepEqual([(await status('teams/ads')).limit, (await status('teams/legal')).limit], ['5', '3']);
 
