@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "base/jsonw.h"
 #include "node/gov/view/people/view_personal.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_permits.h"
