@@ -109,6 +109,7 @@ class Execution:
         self.step, self.root, self.slot, self.show = step, root, slot, show
         self.directory = scratch / step.name
         self.log = root / "build/test" / f"{step.name}.log"
+        self.output = bytearray()  # Another run in this checkout deletes the log.
         self.id = uuid.uuid4().hex
         self.progress = ""
         self.process: subprocess.Popen[bytes] | None = None
@@ -143,6 +144,7 @@ class Execution:
         with pipe, self.log.open("wb", buffering=0) as log:
             for line in pipe:
                 log.write(line)
+                self.output += line
                 text = line.decode(errors="replace").rstrip()
                 if found := NINJA_PROGRESS.match(text):
                     self.progress = found[0]
@@ -188,7 +190,7 @@ class Execution:
         reader.join(GRACE_SECONDS)
         shutil.rmtree(self.directory, ignore_errors=True)
 
-        output = self.log.read_text(errors="replace")
+        output = self.output.decode(errors="replace")
         count, reason = judge(self.step.result, process.returncode, output)
         if problems and count.failed == 0:
             count += Count(failed=1)

@@ -212,6 +212,11 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual(self.shown[0], "[sample] FAIL first")
         self.assertEqual(self.shown[-1], "[sample]   | what the node logged")
 
+    def test_a_step_counts_although_its_log_is_deleted(self):
+        log = self.root / "build/test/sample.log"
+        step = plan.Step("sample", f"until rm '{log}'; do sleep 0.1; done; echo '2 passed, 0 failed'", timeout=120)
+        self.assertEqual(self.run_steps(step)["sample"].count, Count(2))
+
     def test_a_hung_test_is_named_when_it_is_ended(self):
         # The test sends the signal itself, so this does not depend on how quickly Node starts.
         outcome = self.run_e2e("""
