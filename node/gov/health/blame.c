@@ -250,6 +250,7 @@ static void blame_weigh(const struct health_machine *m, uint64_t now_us, struct 
     const bool is_first = s->cause == INCIDENT_NONE;
 
     s->is_suspect |= now_us < m->wary_until_us || health_is_ejected(m);
+    s->has_lost_calls |= m->lost_bits != 0;
     if (!health_is_ejected(m)) {
         s->has_several_strikes |= __builtin_popcount(m->lost_bits) >= BLAME_SEVERAL;
         s->since_us = is_first ? (uint64_t)i128_max(s->since_us, m->back_us) : s->since_us;

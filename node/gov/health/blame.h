@@ -35,7 +35,7 @@ struct health_standing {
     enum incident_cause cause; /* Why it is ejected, or INCIDENT_NONE. */
     uint64_t since_us;         /* When that began, or else when it last came back. */
     uint64_t cool_until_us;
-    bool is_suspect, has_several_strikes;
+    bool is_suspect, has_lost_calls, has_several_strikes;
     bool is_shared; /* It is ejected for more than this team. */
     bool is_due;    /* The next request should test it. */
     bool has_lost_probes;

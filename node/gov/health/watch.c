@@ -82,7 +82,8 @@ struct target_health health_of_target(struct health_record *r, struct health_sco
                                   .answered_us = atomic_load(&r->answered_us),
                                   .is_suspect = s.is_suspect,
                                   .is_out = s.cause != INCIDENT_NONE,
-                                  .has_failing_probes = s.has_lost_probes};
+                                  .has_failing_probes = s.has_lost_probes,
+                                  .has_lost_calls = s.has_lost_calls};
 }
 
 /* Returns the time beyond which @u is late, or @unknown_us. */

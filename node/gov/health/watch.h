@@ -37,6 +37,7 @@ struct target_health {
     bool is_out;          /* It is ejected. That includes the time of its trials. */
     bool is_trial;        /* This call is to find out whether it is back. */
     bool has_failing_probes;
+    bool has_lost_calls; /* Among its last 32 on this node, and since it was last out. */
 };
 /* Leaves @is_trial to the caller. */
 struct target_health health_of_target(struct health_record *r, struct health_scope of,

@@ -9,8 +9,9 @@ import { Cluster } from '../lib/cluster.mjs';
 import { refusesList } from '../lib/provider.mjs';
 
 // A prompt "#12" gets so many tokens, within its limit. "#hold" waits for its release, and "#break" loses its connection.
-// Anything else is a probe, which is rejected, or lost at the provider that is down.
-const asked = [], down = { name: null, probes: 0 };
+// "#flaky" gets an error at the provider that errs, and elsewhere loses its connection. Anything else is a probe, which is rejected,
+// or lost at the provider that is down.
+const asked = [], down = { name: null, probes: 0 }, errs = { name: null, times: 0 };
 const vendor = http.createServer(async (q, r) => {
   if (refusesList(q, r)) return;
   const body = await json(q), what = /^#(\w+)/.exec(body.messages?.[0].content)?.[1], limit = body.max_tokens ?? body.max_completion_tokens;
@@ -22,8 +23,10 @@ const vendor = http.createServer(async (q, r) => {
   if (!what) return void reply(400, { error: { message: 'Not this.' } });
   const release = () => reply(200, { model: body.model, choices: [{ index: 0, finish_reason: 'stop', message: { role: 'assistant', content: 'Hi' } }],
     usage: { prompt_tokens: 5, completion_tokens: Math.min(Number(what) || 1, limit ?? Infinity) } });
-  asked.push({ what, limit, release, url: q.url });
-  if (what === 'break') r.destroy();
+  const isErring = q.url.startsWith(`/${errs.name}/`);
+  asked.push({ what, limit, release, lose: () => r.destroy(), url: q.url });
+  if (what === 'flaky' && isErring && errs.times-- > 0) reply(500, { error: { message: 'Internal server error' } });
+  else if (what === 'break' || (what === 'flaky' && !isErring)) r.destroy();
   else if (what !== 'hold') release();
 });
 await new Promise((ok) => { vendor.listen(0, '127.0.0.1', ok); });
@@ -44,8 +47,8 @@ async function team(budget, providerSpec = { dialect: 'openai' }) {
   const { secret } = await cluster.key({ team: name });
   await cluster.caughtUp();
   asked.length = 0;
-  const ask = (node, what, { user, to = `${name}/m`, ...more } = {}) => send(node, secret, 'POST', '/v1/chat/completions',
-    { model: to, messages: [{ role: 'user', content: `#${what}` }], ...more }, user ? { 'x-quorate-user': user } : {});
+  const ask = (node, what, { user, to = `${name}/m`, headers = {}, ...more } = {}) => send(node, secret, 'POST', '/v1/chat/completions',
+    { model: to, messages: [{ role: 'user', content: `#${what}` }], ...more }, user ? { 'x-quorate-user': user } : headers);
   async function limit(...request) {
     const r = await ask(...request);
     assert.equal(r.status, 200, JSON.stringify(r.body));
@@ -110,12 +113,22 @@ test('unanswered calls hold a small share, and the others wait for an answer ins
   assert.ok(held().every((q) => q.url.startsWith(`/${t.name}/`)));
 });
 
-test('while probes fail, calls under a hard budget go one at a time, and others as before', async () => {
-  const t = await team({ limit: 1e6 }), soft = await team({ limit: 1e6, mode: 'soft' }), small = { to: 'lone', max_tokens: 10 };
-  await cluster.apply({ kind: 'route', name: 'lone', spec: { hedge: 'never', retries: { last_target: 0 }, targets: [{ provider: t.name, model: 'm' }] } });
+const route = (name, [target, ...fallbacks], more) => ({ kind: 'route', name, spec: { hedge: 'never', ...more,
+  targets: [{ provider: target.name, model: 'm' }], ...fallbacks.length > 0 && { fallbacks: fallbacks.map((f) => ({ provider: f.name, model: 'm' })) } } });
+const small = { to: 'lone', max_tokens: 10 };
+
+// The rich team @t loses calls on the route "lone" until its provider's probes fail.
+async function takeDown(t) {
+  await cluster.apply(route('lone', [t], { retries: { last_target: 0 } }));
   await cluster.caughtUp();
-  down.name = t.name;
+  Object.assign(down, { name: t.name, probes: 0 });
   await cluster.until('probes keep failing', async () => (await t.ask(a, 'break', small)).status >= 500 && down.probes >= 3);
+  asked.length = 0;
+}
+
+test('while probes fail, calls under a hard budget go one at a time, and others as before', async () => {
+  const t = await team({ limit: 1e6 }), soft = await team({ limit: 1e6, mode: 'soft' });
+  await takeDown(t);
   const before = await waits(), held = () => asked.filter((q) => q.what === 'hold'), all = [];
   for (let i = 0; i < 3; i++) all.push(t.ask(a, 'hold', small));
   await cluster.until('each is sent or waits', async () => held().length > 0 && held().length + await waits() - before >= 3);
@@ -124,6 +137,44 @@ test('while probes fail, calls under a hard budget go one at a time, and others 
   await cluster.until('the others are sent', async () => held().length === 3);
   for (let i = 0; i < all.length; i++) (await cluster.until('the next is sent', async () => held()[i])).release();
   assert.deepEqual((await Promise.all(all)).map((r) => r.status), Array(5).fill(200));
+});
+
+test("requests that have waited at the company's budget still lose only a share of their team's", async () => {
+  const rich = await team({ limit: 1e6 }), poor = await team({ limit: 5 }), all = [];
+  await cluster.apply({ kind: 'budget', name: 'company', spec: { match: { team: [rich.name, poor.name] }, unit: 'usd', window: 'once', limit: 1e6 } });
+  await takeDown(rich);
+  const holder = rich.ask(a, 'hold', small), { lose } = await cluster.until('it is sent', async () => asked[0]), before = await waits();
+  for (let i = 0; i < 10; i++) {
+    all.push(poor.ask(a, 'break', { to: 'lone', headers: { 'x-quorate-timeout-ms': '12000' } }));
+    await cluster.until('it waits', async () => await waits() - before > i);
+  }
+  lose();
+  await Promise.all([holder, ...all]);
+  assert.ok(asked.filter((q) => q.what === 'break').length <= 1, `${asked.map((q) => q.limit)}`);
+});
+
+test('a request goes back to a target that gave an error, rather than wait for one that loses calls', async () => {
+  const rich = await team({ limit: 1e6 }), t = await team({ limit: 5 });
+  await cluster.apply(route('both', [t, rich]));
+  await takeDown(rich);
+  const before = await waits();
+  for (const tried of [[t, rich, t], [t, t]]) { // After one loss, the budget bars the fallback.
+    Object.assign(errs, { name: t.name, times: 1 });
+    asked.length = 0;
+    assert.equal((await t.ask(a, 'flaky', { to: 'both' })).status, 200);
+    assert.deepEqual(asked.map((q) => q.url.split('/')[1]), tried.map(({ name }) => name));
+  }
+  assert.equal(await waits(), before);
+});
+
+test('doubt does not send a request from a target with errors to the one that has lost the calls', async () => {
+  const t = await team({ limit: 5 }), losing = await team({ limit: 5 }), once = { retries: { last_target: 0 } };
+  await cluster.apply(route('erring', [t], once), route('losing', [losing], once), route('both', [t, losing]));
+  await cluster.caughtUp();
+  Object.assign(errs, { name: t.name, times: 5 });
+  for (const [to, n] of [['losing', 3], ['erring', 5]]) for (let i = 0; i < n; i++) assert.ok((await t.ask(a, 'flaky', { to })).status >= 500);
+  assert.equal((await t.ask(a, 1, { to: 'both', headers: { 'x-quorate-timeout-ms': '12000' } })).status, 200);
+  assert.ok(asked.at(-1).url.startsWith(`/${t.name}/`));
 });
 
 test('after a loss that puts 2 % in doubt, all nodes send the floor', async () => {

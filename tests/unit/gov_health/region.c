@@ -44,7 +44,8 @@ static struct race_facts job_facts(const struct region *g, const struct job *j, 
 static struct risk_target risk_target_of(const struct race_facts *f)
 {
     return (struct risk_target){(int64_t)f->target.p80_us / 1000, (int64_t)f->target.p99_us / 1000,
-                                f->target.is_suspect, f->target.has_failing_probes};
+                                f->target.is_suspect, f->target.has_failing_probes,
+                                f->target.has_lost_calls};
 }
 
 static struct health_strike strike_of(const struct flight *f)
@@ -242,13 +243,12 @@ static void request_send(struct region *g, struct job *j)
 {
     const struct race_facts facts = job_facts(g, j, j->next);
     const bool is_race = request_open_calls(j) > 0;
-    const struct risk_case c = {.call = {.has_fallback = request_has_next(g, j),
-                                         .is_best = j->n_tried < j->n_plan &&
-                                                    j->ways[j->next] <= HEALTH_PROBE &&
-                                                    j->ways[j->plan[j->n_tried]] > HEALTH_PROBE,
-                                         .is_rescue = is_race || facts.target.is_trial,
-                                         .is_hedge = is_race},
-                                .target = risk_target_of(&facts)};
+    const struct risk_case c = {
+        .call = {.has_fallback = request_has_next(g, j),
+                 .is_best = j->n_tried < j->n_plan && j->ways[j->plan[j->n_tried]] > HEALTH_PROBE,
+                 .is_rescue = is_race || facts.target.is_trial,
+                 .is_hedge = is_race},
+        .target = risk_target_of(&facts)};
     struct flight *f = &j->calls[j->n_calls];
     struct risk_verdict v = {.action = RISK_SEND};
 

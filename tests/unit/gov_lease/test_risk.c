@@ -191,7 +191,7 @@ static void after_its_wait_a_call_gets_the_rest(void **state)
     assert_int_equal(risk_judge(&c).action, RISK_SHORT);
 }
 
-static void doubt_sends_no_call_to_an_ejected_fallback(void **state)
+static void doubt_diverts_only_from_losses_to_a_working_fallback(void **state)
 {
     struct risk_case c = lone_call(5 * USD, 0, 4096, 128000);
 
@@ -199,9 +199,42 @@ static void doubt_sends_no_call_to_an_ejected_fallback(void **state)
     c.budget.doubt = c.budget.limit / 4;
     c.budget.loss_ms = 1000;
     c.target.is_suspect = c.call.has_fallback = true;
+    assert_int_equal(risk_judge(&c).action, RISK_SEND); /* Its errors have cost nothing. */
+    c.target.has_lost_calls = true;
     assert_int_equal(risk_judge(&c).action, RISK_DIVERT);
     c.call.is_best = true;
     assert_int_equal(risk_judge(&c).action, RISK_SEND);
+}
+
+/* Nodes that cannot reach each other, and models of one vendor, each begin with an empty stake. */
+static void many_stakes_leave_some_of_the_budget(void **state)
+{
+    const i128 limit = 5 * USD;
+    i128 doubt = 0;
+
+    (void)state;
+    for (int stakes = 0; stakes < 12; stakes++) {
+        struct risk_stake stake = {0};
+
+        for (struct risk_verdict v = {RISK_SEND}; v.action == RISK_SEND;) {
+            struct risk_case c = lone_call(limit - doubt, 0, 10240, 64000);
+
+            c.budget.limit = limit;
+            c.budget.doubt = doubt;
+            c.budget.loss_ms = doubt > 0 ? 0 : RISK_NO_LOSS;
+            c.target.is_suspect = doubt > 0;
+            c.stake = stake;
+            v = risk_judge(&c);
+            assert_int_not_equal(v.action, RISK_SHORT);
+            if (v.action == RISK_SEND) {
+                doubt += v.amount;
+                stake.lost += risk_weight(v.amount, c.budget.left);
+                stake.n_lost++;
+            }
+        }
+        assert_true(stakes > 3 || doubt < limit * 3 / 5);
+    }
+    assert_true(limit - doubt >= 256 * TOKEN);
 }
 
 static void the_floor_covers_the_last_hundred_outputs(void **state)
@@ -252,6 +285,8 @@ static int outage(i128 limit, i128 prompt, int64_t loss_ms, int64_t length_ms, b
         }
         c = lone_call(limit - doubt, prompt, 10240, 64000);
         c.budget.held = held;
+        c.budget.limit = limit;
+        c.budget.doubt = doubt;
         c.stake = stakes_sum(t, key, 0, now_us);
         c.target.has_failing_probes = has_probes && ms >= 7000;
         c.target.is_suspect = n_lost > 0 || c.target.has_failing_probes;
@@ -281,6 +316,7 @@ static void no_outage_locks_a_budget_out(void **state)
     for (size_t i = 0; i < ARRAY_LEN(losses_ms); i++) {
         assert_in_range(outage(5 * USD, 0, losses_ms[i], 60000, true), 1, 40);
         assert_in_range(outage(5 * USD, 0, losses_ms[i], 600000, true), 1, 55);
+        assert_in_range(outage(5 * USD, 0, losses_ms[i], 3 * 3600000, true), 1, 80);
         assert_in_range(outage(50 * USD, USD / 2, losses_ms[i], 3 * 3600000, true), 1, 80);
         assert_in_range(outage(500 * USD, 0, losses_ms[i], 3 * 3600000, false), 1, 40);
     }
@@ -338,7 +374,8 @@ int main(void)
         cmocka_unit_test(an_ample_budget_lowers_nothing_and_asks_nobody),
         cmocka_unit_test(after_a_cut_a_call_gets_all_that_is_free),
         cmocka_unit_test(after_its_wait_a_call_gets_the_rest),
-        cmocka_unit_test(doubt_sends_no_call_to_an_ejected_fallback),
+        cmocka_unit_test(doubt_diverts_only_from_losses_to_a_working_fallback),
+        cmocka_unit_test(many_stakes_leave_some_of_the_budget),
         cmocka_unit_test(the_floor_covers_the_last_hundred_outputs),
         cmocka_unit_test(no_outage_locks_a_budget_out),
         cmocka_unit_test(a_call_tests_the_target_although_no_probe_passes),

@@ -20,8 +20,8 @@
 
 #define ROOM_PART  5  /* A call's part of its target's room. */
 #define DOUBT_PART 50 /* Of the limit, */
-#define DRAIN_PART 5  /* and so much leaves a suspect target. */
-#define LOSSES_MIN 3  /* Fewer may be chance, unless probes fail too. */
+#define DRAIN_PART 5  /* and so much is a drain. */
+#define LOSSES_MIN 3  /* Fewer may be chance, unless probes fail too, or much is in doubt. */
 
 #define HOUR_MS         3600000
 #define DAY_MS          (24 * HOUR_MS)
@@ -101,14 +101,17 @@ static int64_t risk_pause_left_ms(const struct risk_stake *s)
 }
 
 /* While probes fail, the first one that passes ends the pause at no cost to the budget. A call only
- * covers the case that probes fail for a reason of their own, so it can be rare. */
+ * covers the case that probes fail for a reason of their own, so it can be rare. A budget that has
+ * lost more than it has left keeps the rest for targets that work. */
 static bool risk_is_pausing(const struct risk_case *c)
 {
     const struct risk_stake *s = &c->stake;
     const i128 ms = i128_max(PROBED_PAUSE_MS, 2 * (i128)(s->oldest_ms - s->newest_ms));
 
-    return c->target.has_failing_probes ? s->newest_ms < i128_min(ms, PAUSE_MS_MAX)
-                                        : risk_pause_left_ms(s) > 0;
+    if (!c->target.has_failing_probes) {
+        return risk_pause_left_ms(s) > 0;
+    }
+    return s->newest_ms < i128_min(ms, PAUSE_MS_MAX) || c->budget.doubt > c->budget.left;
 }
 
 static i128 risk_free(const struct risk_case *c)
@@ -127,6 +130,14 @@ static i128 risk_room(const struct risk_case *c)
     return c->call.is_rescue ? risk_free(c) : (risk_free(c) - risk_staked(c)) / 2;
 }
 
+/* A stake covers one target, and only the nodes that reply. The ledger's doubt covers them all. */
+static bool risk_is_draining(const struct risk_case *c)
+{
+    const struct risk_budget *b = &c->budget;
+
+    return c->target.is_suspect && b->loss_ms < RECENT_MS && b->doubt > b->limit / DRAIN_PART;
+}
+
 /* A failing target gets one call at a time, and after losses not even that. This holds for every
  * kind of call. */
 static bool risk_is_barred(const struct risk_case *c, i128 amount)
@@ -135,18 +146,16 @@ static bool risk_is_barred(const struct risk_case *c, i128 amount)
     const bool is_failing = c->target.has_failing_probes;
 
     return (is_failing && s->unanswered > 0) ||
-           (s->n_lost >= (is_failing ? 1 : LOSSES_MIN) &&
+           (s->n_lost >= (is_failing || risk_is_draining(c) ? 1 : LOSSES_MIN) &&
             s->lost + amount > c->budget.left / STAKE_PART && risk_is_pausing(c));
 }
 
 /* Each answer empties the stake, so a target that loses only some calls could take the whole budget
  * before it is ejected. An ejected fallback would take more, and may have caused the doubt. */
-static bool risk_is_draining(const struct risk_case *c)
+static bool risk_prefers_fallback(const struct risk_case *c)
 {
-    const struct risk_budget *b = &c->budget;
-
-    return c->call.has_fallback && !c->call.is_best && !c->call.is_rescue && c->target.is_suspect &&
-           b->loss_ms < RECENT_MS && b->doubt > b->limit / DRAIN_PART;
+    return c->call.has_fallback && !c->call.is_best && !c->call.is_rescue &&
+           c->target.has_lost_calls && risk_is_draining(c);
 }
 
 /* A target's only call may pass the caps. */
@@ -208,7 +217,9 @@ static i128 risk_size(const struct risk_case *c)
         amount = i128_min(amount, b->left / (is_whole ? WHOLE_PART : STAKE_PART) -
                                       c->stake.unanswered - c->stake.lost);
     }
-    return i128_min(k->wanted, i128_max(amount, i128_max(k->floor, b->left / TRIFLE_PART)));
+    amount = i128_min(k->wanted, i128_max(amount, i128_max(k->floor, b->left / TRIFLE_PART)));
+    /* The floor must not give the last of the money to a call that is likely to be lost. */
+    return risk_is_draining(c) ? i128_min(amount, i128_max(k->least, b->left / 2)) : amount;
 }
 
 struct risk_verdict risk_judge(const struct risk_case *c)
@@ -234,7 +245,7 @@ struct risk_verdict risk_judge(const struct risk_case *c)
     if (amount > risk_free(c)) {
         return (struct risk_verdict){RISK_SHORT, amount};
     }
-    if (risk_is_draining(c)) {
+    if (risk_prefers_fallback(c)) {
         return (struct risk_verdict){RISK_DIVERT, amount};
     }
     /* Requests that are only asking the leader are a young stake, which must not bar the rest. */

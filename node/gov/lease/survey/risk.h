@@ -31,7 +31,7 @@ struct risk_call {
     i128 ample;  /* At RISK_AMPLE_TOKENS. */
     i128 wanted; /* At its own limit. If that must not change, the three above equal it. */
     bool has_fallback;
-    bool is_best;    /* Every fallback is ejected, and the target is not. */
+    bool is_best;    /* Every fallback is ejected, so none is better than the target. */
     bool is_rescue;  /* A hedge or a trial, which may use all free money. */
     bool is_hedge;   /* It can wait for as long as the request's first call is open. */
     bool takes_all;  /* A lowered limit has cut off the budget's previous response. */
@@ -59,6 +59,7 @@ struct risk_stake {
 struct risk_target {
     int64_t p80_ms, p99_ms; /* Of its times to the first output; 0 without history. */
     bool is_suspect, has_failing_probes;
+    bool has_lost_calls; /* Of any budget. A target that only returns errors has none. */
 };
 
 struct risk_case {

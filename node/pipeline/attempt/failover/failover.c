@@ -88,12 +88,17 @@ bool failover_has_next(const struct call *call)
     return false;
 }
 
-bool failover_next_is_worse(const struct call *call)
+bool failover_next_is_out(const struct call *call)
 {
     const struct candidate *next = failover_pick(call, false);
 
-    return next != NULL && next->way > HEALTH_PROBE &&
-           call->plan.candidates[call->candidate_index].way <= HEALTH_PROBE;
+    return next != NULL && next->way > HEALTH_PROBE;
+}
+
+bool failover_next_is_worse(const struct call *call)
+{
+    return call->plan.candidates[call->candidate_index].way <= HEALTH_PROBE &&
+           failover_next_is_out(call);
 }
 
 static struct health_record *failover_health_of(const struct call *call, const struct candidate *c)

@@ -15,7 +15,9 @@ void failover_on_attempt_end(struct call *call, enum attempt_end end);
 bool failover_try_next(struct call *call, bool is_retry);
 /* Whether a candidate remains that may be tried if the current one is skipped. */
 bool failover_has_next(const struct call *call);
-/* Whether the next candidate is ejected, and the current one is not. */
+/* Whether there is a next candidate, and it is ejected. */
+bool failover_next_is_out(const struct call *call);
+/* The same, unless the current one is ejected too. */
 bool failover_next_is_worse(const struct call *call);
 /* The request leaves the failing target of @a for the next one, which its incident will show. */
 void failover_note_diversion(const struct attempt *a);

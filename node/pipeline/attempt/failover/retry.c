@@ -18,6 +18,7 @@ struct retry {
     uint64_t queue_ms; /* Not 0: it waits in this queue, which needs no budget either. */
     uint64_t failed_ms;
     bool is_limited;
+    struct retry *earlier; /* That of the target before, in case this one cannot be sent. */
 };
 
 /* The spent parts of the budgets. Targets whose hashes collide share one. */
@@ -107,6 +108,10 @@ bool retry_consider(struct attempt *a)
                          .is_limited = is_limited};
     bool has_next;
 
+    if (call->retry != NULL) {
+        next.earlier = call->retry->candidate_index != call->candidate_index ? call->retry
+                                                                             : call->retry->earlier;
+    }
     if (u->status != 0) {
         next.after_ms = provider_retry_after_ms(&u->headers, loop_wall_ms(a->worker->loop));
     }
@@ -185,6 +190,7 @@ bool retry_start(struct call *call)
         return false;
     }
     call->candidate_index = retry->candidate_index;
+    call->retry = retry_overdue(call, retry->earlier) != NULL ? retry->earlier : NULL;
     call->retry_after_min_s = -1; /* The delays that were named will have passed. */
     call->retry_after_ms = 0;
     c->standing = CANDIDATE_OPEN;

@@ -29,7 +29,8 @@ struct risk_target exposure_target(const struct target_health *h)
     return (struct risk_target){.p80_ms = (int64_t)((h->p80_us + 999) / 1000),
                                 .p99_ms = (int64_t)((h->p99_us + 999) / 1000),
                                 .is_suspect = h->is_suspect,
-                                .has_failing_probes = h->has_failing_probes};
+                                .has_failing_probes = h->has_failing_probes,
+                                .has_lost_calls = h->has_lost_calls};
 }
 
 /* --- the stakes --- */

@@ -8,6 +8,7 @@
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/attempt/failover/failover.h"
 #include "node/pipeline/attempt/failover/hedge.h"
+#include "node/pipeline/attempt/failover/retry.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/upstream/health_probe.h"
 
@@ -375,7 +376,7 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
         .loss_ms =
             events.lost_ms > 0 ? loop_cluster_ms(a->worker->loop) - events.lost_ms : RISK_NO_LOSS};
     c->call.has_fallback = failover_has_next(a->call);
-    c->call.is_best = c->call.has_fallback && failover_next_is_worse(a->call);
+    c->call.is_best = c->call.has_fallback && failover_next_is_out(a->call);
     c->call.is_hedge = a->call->hedge != NULL;
     c->call.is_rescue = c->call.is_hedge || health.is_trial;
     c->call.takes_all = s->races == 0 && (s->cut_acct != 0 || exposure_was_cut(a, events));
@@ -467,7 +468,7 @@ static void sizing_begin_wait(struct attempt_sizing *s, uint64_t line, const cha
     if (loop_now_us(a->worker->loop) - s->waiter.arrived_us >= SIZING_NOTICED_US) {
         gov_budget_waits(a->worker->gov, s->budget);
     }
-    s->has_waited = true;
+    s->has_waited = s->is_outdated = true;
     s->has_fitted = false;
     s->refused = 0;
     s->races = 0;
@@ -493,6 +494,13 @@ static enum step_result sizing_pause(struct attempt_sizing *s)
     return req_wait(a->req, REQ_WAIT_BUDGET);
 }
 
+/* A target that has failed the request earlier may be back long before one that loses calls. */
+static bool sizing_goes_back(const struct attempt *a, const struct risk_case *c)
+{
+    return !c->call.is_hedge && (c->stake.n_lost > 0 || c->target.has_failing_probes) &&
+           retry_overdue(a->call, a->call->retry) != NULL;
+}
+
 /* An answer, a probe or the time can end this wait, on any node, so the first in line polls. It
  * does so less often the longer the target is silent, and at another moment on each node. */
 static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_case *c,
@@ -510,7 +518,7 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
     if (action == RISK_DIVERT && c->stake.n_lost > 0 && a->candidate.health != NULL) {
         (void)health_probe_if_due(a, &a->candidate, HEALTH_ROUTINE_PROBE);
     }
-    if (action == RISK_DIVERT || now_ms >= s->wait_until_ms) {
+    if (action == RISK_DIVERT || now_ms >= s->wait_until_ms || sizing_goes_back(a, c)) {
         attempt_upstream_error(a, 502, "no_healthy_upstream",
                                "it has not answered earlier calls, and a hard budget may risk only "
                                "a small share there");
@@ -591,6 +599,21 @@ static bool sizing_must_yield(const struct attempt_sizing *s)
             (d->need_ahead > 0 && sizing_need(s) + d->need_ahead > d->left - d->busy));
 }
 
+/* A request that waits is in no stake. So any number can pass one budget, gather at the next, and
+ * then go to a failing target together, unless the first has another turn. */
+static void sizing_on_fitted(struct attempt_sizing *s)
+{
+    struct exposure *e = &s->exposure;
+
+    if (s->is_outdated && target_health_is_suspect(s->attempt)) {
+        for (size_t i = 0; i < e->n_parts; i++) {
+            e->parts[i].is_sized = e->parts[i].budget == s->budget;
+        }
+    }
+    s->is_outdated = false;
+    s->has_fitted = true;
+}
+
 /* Returns STEP_AGAIN once the request fits this budget. */
 static enum step_result sizing_decide(struct attempt_sizing *s)
 {
@@ -640,7 +663,7 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
             survey_wait(a->worker->gov, &s->waiter, s->budget->acct, sizing_need(s));
         }
         exposure_set_left(&s->exposure, s->budget, c.budget.left);
-        s->has_fitted = true;
+        sizing_on_fitted(s);
         return STEP_AGAIN;
     }
     return sizing_refuse(s);

@@ -49,6 +49,7 @@ struct attempt_sizing {
     bool is_notable;   /* Its prompt's count is worth remembering. */
     bool has_surveyed; /* Other nodes have been asked for that count. */
     bool has_fitted;   /* A budget before @budget has room for it. */
+    bool is_outdated;  /* It has waited since the budgets before @budget had their turn. */
     struct exposure exposure;
     enum {
         SIZING_NOTHING,  /* The next budget has its turn, or the bound goes to the ledger. */
