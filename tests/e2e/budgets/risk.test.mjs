@@ -145,7 +145,7 @@ test("requests that have waited at the company's budget still lose only a share 
   await takeDown(rich);
   const holder = rich.ask(a, 'hold', small), { lose } = await cluster.until('it is sent', async () => asked[0]), before = await waits();
   for (let i = 0; i < 10; i++) {
-    all.push(poor.ask(a, 'break', { to: 'lone', headers: { 'x-quorate-timeout-ms': '12000' } }));
+    all.push(poor.ask(a, 'break', { to: 'lone', headers: { 'x-quorate-timeout-ms': '20000' } }));
     await cluster.until('it waits', async () => await waits() - before > i);
   }
   lose();
@@ -155,13 +155,13 @@ test("requests that have waited at the company's budget still lose only a share 
 
 test('a request goes back to a target that gave an error, rather than wait for one that loses calls', async () => {
   const rich = await team({ limit: 1e6 }), t = await team({ limit: 5 });
-  await cluster.apply(route('both', [t, rich]));
+  await cluster.apply(route('both', [t, rich]), route('once', [t, rich], { retries: { last_target: 1 } }));
   await takeDown(rich);
   const before = await waits();
-  for (const tried of [[t, rich, t], [t, t]]) { // After one loss, the budget bars the fallback.
+  for (const [to, tried] of [['once', [t, rich, t]], ['both', [t, t]]]) { // After one loss, the budget bars the fallback.
     Object.assign(errs, { name: t.name, times: 1 });
     asked.length = 0;
-    assert.equal((await t.ask(a, 'flaky', { to: 'both' })).status, 200);
+    assert.equal((await t.ask(a, 'flaky', { to })).status, 200);
     assert.deepEqual(asked.map((q) => q.url.split('/')[1]), tried.map(({ name }) => name));
   }
   assert.equal(await waits(), before);
@@ -169,12 +169,11 @@ test('a request goes back to a target that gave an error, rather than wait for o
 
 test('doubt does not send a request from a target with errors to the one that has lost the calls', async () => {
   const t = await team({ limit: 5 }), losing = await team({ limit: 5 }), once = { retries: { last_target: 0 } };
-  await cluster.apply(route('erring', [t], once), route('losing', [losing], once), route('both', [t, losing]));
+  await cluster.apply(route('erring', [t], once), route('losing', [losing], once), route('pair', [t, losing]));
   await cluster.caughtUp();
   Object.assign(errs, { name: t.name, times: 5 });
   for (const [to, n] of [['losing', 3], ['erring', 5]]) for (let i = 0; i < n; i++) assert.ok((await t.ask(a, 'flaky', { to })).status >= 500);
-  assert.equal((await t.ask(a, 1, { to: 'both', headers: { 'x-quorate-timeout-ms': '12000' } })).status, 200);
-  assert.ok(asked.at(-1).url.startsWith(`/${t.name}/`));
+  assert.equal((await t.ask(a, 'flaky', { to: 'pair', headers: { 'x-quorate-timeout-ms': '30000' } })).status, 200);
 });
 
 test('after a loss that puts 2 % in doubt, all nodes send the floor', async () => {

@@ -161,7 +161,7 @@ static enum race_next hedge_next(const struct attempt *a)
 static const struct candidate *hedge_way_back(const struct attempt *a)
 {
     const struct call *call = a->call;
-    const struct candidate *c = retry_overdue(call, call->retry);
+    const struct candidate *c = retry_overdue(call);
     const uint8_t entry = call->hedge != NULL ? call->hedge->entry : a->candidate.entry;
 
     return c != NULL && !hedge_health_of(call, c).is_out && hedge_may_follow(call, entry, c) ? c

@@ -18,7 +18,7 @@ struct retry {
     uint64_t queue_ms; /* Not 0: it waits in this queue, which needs no budget either. */
     uint64_t failed_ms;
     bool is_limited;
-    struct retry *earlier; /* That of the target before, in case this one cannot be sent. */
+    struct retry *earlier; /* That of the target before, or NULL. */
 };
 
 /* The spent parts of the budgets. Targets whose hashes collide share one. */
@@ -128,19 +128,26 @@ bool retry_consider(struct attempt *a)
     return has_next;
 }
 
-const struct candidate *retry_overdue(const struct call *call, const struct retry *retry)
+bool retry_is_for_earlier(const struct call *call)
 {
-    const struct candidate *c;
+    const struct retry *retry = call->retry;
 
-    if (retry == NULL || retry->candidate_index == call->candidate_index ||
-        (int64_t)(loop_now_ms(call->req->worker->loop) - retry->failed_ms) <= retry->after_ms) {
-        return NULL;
-    }
-    c = &call->plan.candidates[retry->candidate_index];
-    if (c->standing != CANDIDATE_TRIED || !backoff_has_tries(call, backoff_limit(call, c))) {
-        return NULL;
-    }
-    return c;
+    return retry != NULL && retry->candidate_index != call->candidate_index &&
+           (int64_t)(loop_now_ms(call->req->worker->loop) - retry->failed_ms) > retry->after_ms;
+}
+
+/* Returns the target of @retry, if the request has a try left for it. */
+static const struct candidate *retry_target(const struct call *call, const struct retry *retry)
+{
+    const struct candidate *c = &call->plan.candidates[retry->candidate_index];
+
+    return c->standing == CANDIDATE_TRIED && backoff_has_tries(call, backoff_limit(call, c)) ? c
+                                                                                             : NULL;
+}
+
+const struct candidate *retry_overdue(const struct call *call)
+{
+    return retry_is_for_earlier(call) ? retry_target(call, call->retry) : NULL;
 }
 
 void retry_at_once(struct call *call, const struct candidate *c)
@@ -179,18 +186,22 @@ static bool retry_wait(struct call *call, const struct retry *retry, const struc
 bool retry_start(struct call *call)
 {
     const struct retry *retry = call->retry;
+    struct retry *spare;
     struct candidate *c;
 
     if (retry == NULL) {
         return false;
     }
+    /* A retry that is not sent leaves its try to the target before. */
+    spare = retry->earlier != NULL && retry_target(call, retry->earlier) != NULL ? retry->earlier
+                                                                                 : NULL;
     call->retry = NULL;
     c = &call->plan.candidates[retry->candidate_index];
     if (!retry_wait(call, retry, c)) {
         return false;
     }
     call->candidate_index = retry->candidate_index;
-    call->retry = retry_overdue(call, retry->earlier) != NULL ? retry->earlier : NULL;
+    call->retry = spare;
     call->retry_after_min_s = -1; /* The delays that were named will have passed. */
     call->retry_after_ms = 0;
     c->standing = CANDIDATE_OPEN;

@@ -12,9 +12,11 @@
 void retry_earn(const struct candidate *c);
 /* Notes and returns whether the target of @a, which has been called and failed, may be retried. */
 bool retry_consider(struct attempt *a);
-/* Returns the target of @retry, which may be NULL, if the request has since moved on to another,
- * has a try left, and has outlasted the delay that the provider named. Otherwise returns NULL. */
-const struct candidate *retry_overdue(const struct call *call, const struct retry *retry);
+/* Whether the request has moved on from a target that retry_start() would call again, and has
+ * outlasted the delay that its provider named. */
+bool retry_is_for_earlier(const struct call *call);
+/* Returns that target if the request has a try left, and otherwise NULL. */
+const struct candidate *retry_overdue(const struct call *call);
 /* Notes that @c is to be called again, without a delay or the retry budget. */
 void retry_at_once(struct call *call, const struct candidate *c);
 /* If it returns true, the failover step runs again after a delay, with that target. */

@@ -128,7 +128,6 @@ static void sizing_aim_at(struct attempt_sizing *s, const struct view_budget *b)
         s->wanted_output = s->attempt->admission.facts.output;
         s->wanted_for = s->attempt->admission.lowered_for;
     }
-    sizing_join(s, b->acct);
 }
 
 /* Neither a remedy nor a wait helps such a request, so the other nodes need not be asked. */
@@ -294,12 +293,17 @@ static bool sizing_aim_at_next(struct attempt_sizing *s)
             tightest = p;
         }
     }
-    if (tightest != NULL) {
-        tightest->is_sized = true;
-        sizing_aim_at(s, tightest->budget);
-        s->needs = SIZING_GUESS;
+    if (tightest == NULL) {
+        return false;
     }
-    return tightest != NULL;
+    /* It keeps its place in a stake's line. The next in it would bar this one merely by asking. */
+    if (!s->waiter.is_waiting || s->joined == s->budget->acct) {
+        sizing_join(s, tightest->budget->acct);
+    }
+    tightest->is_sized = true;
+    sizing_aim_at(s, tightest->budget);
+    s->needs = SIZING_GUESS;
+    return true;
 }
 
 /* --- what is known --- */
@@ -313,7 +317,7 @@ static i128 sizing_left(const struct attempt_sizing *s)
     if (b->spec.share_millionth > 0) {
         left = i128_min(left, survey_room(s->attempt->worker->gov, b));
     }
-    return s->refusals > 0 && s->why.code == GOV_EXCEEDED ? i128_min(left, s->why.left) : left;
+    return s->refused_by == b && s->why.code == GOV_EXCEEDED ? i128_min(left, s->why.left) : left;
 }
 
 static struct stake_events sizing_events(const struct attempt_sizing *s)
@@ -494,13 +498,6 @@ static enum step_result sizing_pause(struct attempt_sizing *s)
     return req_wait(a->req, REQ_WAIT_BUDGET);
 }
 
-/* A target that has failed the request earlier may be back long before one that loses calls. */
-static bool sizing_goes_back(const struct attempt *a, const struct risk_case *c)
-{
-    return !c->call.is_hedge && (c->stake.n_lost > 0 || c->target.has_failing_probes) &&
-           retry_overdue(a->call, a->call->retry) != NULL;
-}
-
 /* An answer, a probe or the time can end this wait, on any node, so the first in line polls. It
  * does so less often the longer the target is silent, and at another moment on each node. */
 static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_case *c,
@@ -508,6 +505,10 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
 {
     struct attempt *a = s->attempt;
     const uint64_t now_ms = loop_now_ms(a->worker->loop), line = sizing_stake_line(s);
+    /* A target that has failed the request earlier may be back long before one that is barred. */
+    const bool has_way_back =
+        !c->call.has_fallback && !c->call.is_hedge && retry_is_for_earlier(a->call);
+    const bool is_barred = c->target.has_failing_probes || c->stake.unanswered == 0;
     uint64_t ms = (uint64_t)i128_min(SIZING_FIRST_MS + c->stake.oldest_ms / 32, SURVEY_WAIT_MS);
 
     if (a->call->hedge != NULL) { /* It is of use for as long as the first call is open. */
@@ -518,7 +519,7 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
     if (action == RISK_DIVERT && c->stake.n_lost > 0 && a->candidate.health != NULL) {
         (void)health_probe_if_due(a, &a->candidate, HEALTH_ROUTINE_PROBE);
     }
-    if (action == RISK_DIVERT || now_ms >= s->wait_until_ms || sizing_goes_back(a, c)) {
+    if (action == RISK_DIVERT || now_ms >= s->wait_until_ms || (has_way_back && is_barred)) {
         attempt_upstream_error(a, 502, "no_healthy_upstream",
                                "it has not answered earlier calls, and a hard budget may risk only "
                                "a small share there");
@@ -527,7 +528,7 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
     }
     sizing_begin_wait(s, line, "an answer to the calls that hold a share of");
     if (survey_ahead(a->worker->gov, line, s->waiter.arrived_us) > 0) {
-        ms = c->call.has_fallback ? SIZING_BEHIND_MS : 2 * RISK_WAIT_MS;
+        ms = c->call.has_fallback || has_way_back ? SIZING_BEHIND_MS : 2 * RISK_WAIT_MS;
     }
     ms -= rng_below(&a->worker->rng, ms / 2);
     timer_start(&s->timer, (uint64_t)i128_min(ms, s->wait_until_ms - now_ms));
@@ -742,12 +743,14 @@ enum step_result sizing_after_refusal(struct attempt *a, const struct gov_refusa
     }
     s = sizing_of(a);
     sizing_aim_at(s, b);
+    sizing_join(s, b->acct);
     s->needs = SIZING_SURVEY;
     s->has_begun = s->is_notable = true;
     s->has_fitted = false;
     s->refusals++;
     s->recall_ms = loop_now_ms(a->worker->loop) + SIZING_RECALL_MS;
     s->why = *why;
+    s->refused_by = b;
     s->refused = sizing_need(s);
     return STEP_AGAIN;
 }

@@ -79,10 +79,11 @@ struct attempt_sizing {
     struct stake_events cut;
 
     unsigned refusals;
-    uint64_t recall_ms;     /* Until then, it takes all leases of its pool to be in use. */
-    unsigned races;         /* Refusals in a row of what the survey had found to be free. */
-    i128 refused;           /* The amount that it refused; 0 if a retry may succeed anyway. */
-    struct gov_refusal why; /* The latest. It is not initialized before the first. */
+    uint64_t recall_ms; /* Until then, it takes all leases of its pool to be in use. */
+    unsigned races;     /* Refusals in a row of what the survey had found to be free. */
+    i128 refused;       /* The amount that it refused; 0 if a retry may succeed anyway. */
+    const struct view_budget *refused_by; /* That of @why, or NULL. */
+    struct gov_refusal why;               /* The latest. It is not initialized before the first. */
 };
 
 /* --- sizing.c --- */
