@@ -216,7 +216,7 @@ static void many_stakes_leave_some_of_the_budget(void **state)
     for (int stakes = 0; stakes < 12; stakes++) {
         struct risk_stake stake = {0};
 
-        for (struct risk_verdict v = {RISK_SEND}; v.action == RISK_SEND;) {
+        for (struct risk_verdict v = {.action = RISK_SEND}; v.action == RISK_SEND;) {
             struct risk_case c = lone_call(limit - doubt, 0, 10240, 64000);
 
             c.budget.limit = limit;
