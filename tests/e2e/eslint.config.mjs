@@ -12,7 +12,10 @@ export default [
   {
     languageOptions: { globals: Object.fromEntries([...NODE, ...BROWSER].map((name) => [name, 'readonly'])) },
     linterOptions: { reportUnusedDisableDirectives: 'error' },
-    rules: { 'no-unused-vars': ['error', { varsIgnorePattern: '^_$' }] },
+    rules: {
+      'no-unused-vars': ['error', { varsIgnorePattern: '^_$' }],
+      'no-restricted-properties': ['error', { property: 'resetAndDestroy', message: 'It can keep Node from exiting. Use lib/reset.mjs.' }],
+    },
   },
   ...ts.configs.strict.map((config) => ({ ...config, files: ['**/*.ts', '**/*.tsx'] })),
   { files: ['**/*.ts', '**/*.tsx'], rules: { 'no-undef': 'off' } }, // The compiler knows better.

@@ -14,6 +14,7 @@ import { agentsMissing } from '../lib/agents/computer.mjs';
 import { programs, run } from '../lib/agents/programs.mjs';
 import { allFeatures } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
+import { reset } from '../lib/reset.mjs';
 import { post } from '../lib/vendors/client.mjs';
 import { listsMissing, Simulator } from '../lib/vendors/simulator.mjs';
 
@@ -27,7 +28,7 @@ const AGENTS = {
 };
 const FAULTS = {
   'hangs': () => {},
-  'resets': (res) => setTimeout(() => res.socket?.resetAndDestroy(), 300),
+  'resets': (res) => setTimeout(() => reset(res.socket), 300),
   '504 pages': (res) => setTimeout(() => res.writeHead(504, { 'content-type': 'text/html' }).end('<h1>504 Gateway Time-out</h1>'), 15000),
 };
 

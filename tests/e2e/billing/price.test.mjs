@@ -4,6 +4,7 @@ import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
 import { Cluster } from '../lib/cluster.mjs';
+import { reset } from '../lib/reset.mjs';
 
 const json = { 'content-type': 'application/json' };
 
@@ -133,7 +134,7 @@ test('requests are priced as their provider bills them', { timeout: 240000 }, as
 
   await t.test('a request that may have been processed is unconfirmed and can be resolved', async () => {
     const hard = await team({ limit: 5, mode: 'hard' });
-    provider.answer = (req) => req.socket.resetAndDestroy();
+    provider.answer = (req) => reset(req.socket);
     await ask(hard.key, 'o/m');
     provider.answer = openai({ prompt_tokens: M, completion_tokens: 0 });
     await ask(hard.key, 'o/m');

@@ -8,6 +8,7 @@ import { listen, metric, teamKey } from '../lib/chat.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { refusesList } from '../lib/provider.mjs';
 import { Receiver } from '../lib/receiver.mjs';
+import { reset } from '../lib/reset.mjs';
 
 const USAGE = { prompt_tokens: 8, completion_tokens: 1, total_tokens: 9 }, COST = 0.00001;
 const event = (delta, more) => `data: ${JSON.stringify({ choices: [{ index: 0, delta, finish_reason: more ? 'stop' : null }], ...more })}\n\n`;
@@ -28,7 +29,7 @@ async function mock(t, name) {
       begin: () => r.write(event({ content: 'first ' })),
       answer: () => head() && r.end(body.stream ? `${event(message, { usage: USAGE })}data: [DONE]\n\n` : JSON.stringify({ ...whole, usage: USAGE })),
       fail: (status, code, headers) => r.writeHead(status, { 'content-type': 'application/json', ...headers }).end(JSON.stringify({ error: { message: 'It is down.', code } })),
-      cut: () => q.socket.resetAndDestroy() };
+      cut: () => reset(q.socket) };
     everyCall.push(job);
     if (!text.includes('"Hi"')) p.jobs.push(job);
     if (!p.holds || (p.passesProbes && text.includes('"Hi"'))) job.answer();

@@ -7,6 +7,7 @@ import { listen, teamKey } from '../lib/chat.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { browserMissing, Page } from '../lib/page.mjs';
 import { refusesList } from '../lib/provider.mjs';
+import { reset } from '../lib/reset.mjs';
 
 const USAGE = { prompt_tokens: 8, completion_tokens: 1, total_tokens: 9 };
 const event = (delta, more) => `data: ${JSON.stringify({ choices: [{ index: 0, delta, finish_reason: more ? 'stop' : null }], ...more })}\n\n`;
@@ -26,7 +27,7 @@ async function mock(t, name) {
     const answer = () => r.end(body.stream ? `${event(message, { usage: USAGE })}data: [DONE]\n\n`
       : JSON.stringify({ choices: [{ index: 0, finish_reason: 'stop', message }], usage: USAGE }));
     if (isProbe) p.probes.push(body);
-    if (p.holds(isProbe)) p.held.push({ isProbe, answer, cut: () => q.socket.resetAndDestroy() });
+    if (p.holds(isProbe)) p.held.push({ isProbe, answer, cut: () => reset(q.socket) });
     else answer();
   }));
   p.resources = (spec) => [

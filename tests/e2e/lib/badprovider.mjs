@@ -1,6 +1,7 @@
 // A provider that misbehaves in the way that the model's name says. It keeps what it was sent.
 import http from 'node:http';
 import { isHealthProbe, refusesList } from './provider.mjs';
+import { reset } from './reset.mjs';
 
 const chunk = (delta, finish = null) => `data: ${JSON.stringify({ id: 'c', object: 'chat.completion.chunk', created: 0, model: 'm', choices: [{ index: 0, delta, finish_reason: finish }] })}\n\n`;
 const usage = { prompt_tokens: 3, completion_tokens: 2, total_tokens: 5 };
@@ -60,7 +61,7 @@ const ways = {
   limited: (req, res) => refuse(res, 429, { message: 'slow down', code: 'rate_limit_exceeded' }, { 'retry-after': '7' }),
   'no-credit': (req, res) => refuse(res, 429, { message: 'pay', code: 'insufficient_quota' }),
   garbage: (req) => req.socket.end('HTTP/1.1 200 OK\r\nbad header\r\n\r\n'),
-  resets: (req) => req.socket.resetAndDestroy(),
+  resets: (req) => reset(req.socket),
   smuggles: (req) => req.socket.end('HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: 2\r\ntransfer-encoding: chunked\r\n\r\n{}'),
   'huge-head': (req) => req.socket.end(`HTTP/1.1 200 OK\r\nx: ${'a'.repeat(200000)}\r\n\r\n`),
   'not-sse': (req, res) => res.writeHead(200, sse).end('{"this":"is no stream"}'),

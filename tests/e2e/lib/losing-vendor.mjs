@@ -3,6 +3,7 @@ import http from 'node:http';
 import { json } from 'node:stream/consumers';
 import { listen } from './chat.mjs';
 import { refusesList } from './provider.mjs';
+import { reset } from './reset.mjs';
 
 // With 1,000 output tokens, a call reserves a little over 1 USD. Its estimate is less than a cent.
 export const MODEL = { input_usd_per_mtok: 1, output_usd_per_mtok: 1000, max_output_tokens: 1000, reasoning_bounded: true };
@@ -26,7 +27,7 @@ function callOf(body, q, r) {
   return {
     isProbe: body.messages[0].content === 'Hi', 
     begin,
-    reset: () => q.socket.resetAndDestroy(),
+    reset: () => reset(q.socket),
     close: () => q.socket.end(),
     closed: new Promise((resolve) => { r.on('close', resolve); }),
     refuse: (status, error) => r.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify({ error })),

@@ -14,6 +14,7 @@ import { Client } from '../lib/mcp-client.mjs';
 import { mcpServer } from '../lib/mcp-server.mjs';
 import { isHealthProbe } from '../lib/provider.mjs';
 import { teamsWithKeys } from '../lib/records.mjs';
+import { reset } from '../lib/reset.mjs';
 
 const LIMIT_MIB = 256, FILLER = Buffer.alloc(33 * MIB, 'a');
 const skip = /[at]san/.test(binary) && 'a sanitizer multiplies the memory';
@@ -108,7 +109,7 @@ for (const [count, bytes] of [[30, 20 * MIB], [700, 400e3]]) {
     assert.equal(await metric('upstream_failures_total'), 0, 'the provider is not blamed');
 
     await c.until('every call has reached the provider', async () => open.length === count);
-    for (const r of open) r.socket?.resetAndDestroy();
+    for (const r of open) reset(r.socket);
     await Promise.all(calls);
     await checkMemory();
     const charged = (user) => c.until('it is settled', async () => {
@@ -133,7 +134,7 @@ test('a flood that follows another stays within the budget', { skip }, async (t)
   await setImmediate();
   n.process.kill('SIGCONT');
   await c.until('room is made', async () => await metric('memory_evicted_total') >= COUNT / 2);
-  for (const r of Object.values(open).flat()) r.socket?.resetAndDestroy();
+  for (const r of Object.values(open).flat()) reset(r.socket);
   await Promise.all(calls);
   await checkMemory();
 });
@@ -151,7 +152,7 @@ test('unfinished events of an MCP server stay within the budget', { skip }, asyn
   const calls = Array.from({ length: 30 }, () => client.call(tool));
   assert.match(JSON.stringify(await Promise.race(calls)), /too little free memory/);
   await c.until('every call has reached the server', async () => open.length === calls.length);
-  for (const r of open) r.socket?.resetAndDestroy();
+  for (const r of open) reset(r.socket);
   await Promise.all(calls);
   await checkMemory();
 });

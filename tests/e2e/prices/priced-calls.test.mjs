@@ -5,6 +5,7 @@ import http from 'node:http';
 import test from 'node:test';
 import { allFeatures } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
+import { reset } from '../lib/reset.mjs';
 
 const TEAMS = ['plain', 'crowd', 'outcomes', 'tokens', 'shop', 'limited'];
 const SEARCH = { method: 'POST', path: '/search', price_usd: 0.01, teams: TEAMS };
@@ -15,7 +16,7 @@ test('calls with a fixed price', { timeout: 180000 }, async (t) => {
   const server = http.createServer((q, r) => q.resume().on('end', () => {
     const outcome = q.headers['x-outcome'] ?? '200';
     seen.push(`${q.method} ${q.url}`);
-    if (outcome === 'reset') return q.socket.resetAndDestroy();
+    if (outcome === 'reset') return reset(q.socket);
     if (outcome === 'hold') return held.push(r);
     if (outcome === 'html') return r.writeHead(200, { 'content-type': 'text/html' }).end('<p>A page</p>');
     return r.writeHead(Number(outcome), { 'content-type': 'application/json' })

@@ -1,4 +1,5 @@
 // The week's vendors: the simulator with rate limits and faults, and a record of each call.
+import { reset } from '../reset.mjs';
 import { listed, tierFactor } from '../vendors/bill.mjs';
 import { publishedLists } from '../vendors/lists.mjs';
 import { Simulator } from '../vendors/simulator.mjs';
@@ -25,7 +26,7 @@ const FAULTS = {
   'hangs': (res) => replace(res, () => {}),
   'errors': (res) => replace(res, () => res.writeHead(500, { 'content-type': 'application/json' })
     .end('{"error": {"type": "api_error", "message": "Internal server error"}}')),
-  'resets': (res) => replace(res, () => res.socket?.resetAndDestroy()),
+  'resets': (res) => replace(res, () => reset(res.socket)),
   '504 pages': (res) => replace(res, () => res.writeHead(504, { 'content-type': 'text/html' }).end('<h1>504 Gateway Time-out</h1>')),
   'stalls': (res) => sendPart(res),
   'cuts': (res) => sendPart(res, () => res.destroy()),
