@@ -11,7 +11,7 @@ import { refusesList } from '../lib/provider.mjs';
 // A prompt "#12" gets so many tokens, within its limit. "#hold" waits for its release, and "#break" loses its connection.
 // "#flaky" gets an error at the provider that errs, and elsewhere loses its connection. Anything else is a probe, which is rejected,
 // or lost at the provider that is down.
-const asked = [], down = { name: null, probes: 0 }, errs = { name: null, times: 0 };
+const asked = [], down = { name: null, probes: 0 }, errs = { name: null, times: 0, seconds: 0 };
 const vendor = http.createServer(async (q, r) => {
   if (refusesList(q, r)) return;
   const body = await json(q), what = /^#(\w+)/.exec(body.messages?.[0].content)?.[1], limit = body.max_tokens ?? body.max_completion_tokens;
@@ -25,8 +25,10 @@ const vendor = http.createServer(async (q, r) => {
     usage: { prompt_tokens: 5, completion_tokens: Math.min(Number(what) || 1, limit ?? Infinity) } });
   const isErring = q.url.startsWith(`/${errs.name}/`);
   asked.push({ what, limit, release, lose: () => r.destroy(), url: q.url });
-  if (what === 'flaky' && isErring && errs.times-- > 0) reply(500, { error: { message: 'Internal server error' } });
-  else if (what === 'break' || (what === 'flaky' && !isErring)) r.destroy();
+  if (what === 'flaky' && isErring && errs.times-- > 0) {
+    if (errs.seconds) r.setHeader('retry-after', errs.seconds);
+    reply(errs.seconds ? 503 : 500, { error: { message: 'Internal server error' } });
+  } else if (what === 'break' || (what === 'flaky' && !isErring)) r.destroy();
   else if (what !== 'hold') release();
 });
 await new Promise((ok) => { vendor.listen(0, '127.0.0.1', ok); });
@@ -165,6 +167,33 @@ test('a request goes back to a target that gave an error, rather than wait for o
     assert.deepEqual(asked.map((q) => q.url.split('/')[1]), tried.map(({ name }) => name));
   }
   assert.equal(await waits(), before);
+});
+
+// Returns a team whose route "both" has a fallback that its budget bars.
+async function withBarredFallback(context) {
+  const rich = await team({ limit: 1e6 }), t = await team({ limit: 5 });
+  await cluster.apply(route('both', [t, rich]));
+  await takeDown(rich);
+  await t.ask(a, 'break', { to: 'lone' });
+  asked.length = 0;
+  context.after(() => { errs.seconds = 0; });
+  return t;
+}
+
+test("the wait at a barred fallback counts towards the first target's Retry-After", async (context) => {
+  const t = await withBarredFallback(context), startedAt = performance.now();
+  Object.assign(errs, { name: t.name, times: 1, seconds: 31 }); // That is more than retries may wait.
+  assert.equal((await t.ask(a, 'flaky', { to: 'both' })).status, 200);
+  assert.ok(performance.now() - startedAt >= 31_000);
+});
+
+test('a request goes back from any place in the line at a barred fallback', async (context) => {
+  const t = await withBarredFallback(context), before = await waits();
+  const first = t.ask(a, 'break', { to: 'lone', headers: { 'x-quorate-timeout-ms': '15000' } });
+  await cluster.until('it waits', async () => await waits() > before);
+  Object.assign(errs, { name: t.name, times: 1, seconds: 1 });
+  assert.equal((await Promise.race([first, t.ask(a, 'flaky', { to: 'both' })])).status, 200);
+  await first;
 });
 
 test('doubt does not send a request from a target with errors to the one that has lost the calls', async () => {

@@ -87,10 +87,9 @@ static uint64_t retry_queue_ms(const struct attempt *a, int64_t after_ms)
                : 0;
 }
 
-static bool retry_has_earlier_queue(const struct call *call)
+bool retry_is_for_earlier(const struct call *call)
 {
-    return call->retry != NULL && call->retry->queue_ms > 0 &&
-           call->retry->candidate_index != call->candidate_index;
+    return call->retry != NULL && call->retry->candidate_index != call->candidate_index;
 }
 
 /* It prefers the target's own queue, then that of an earlier target, and then a plain retry. */
@@ -109,15 +108,14 @@ bool retry_consider(struct attempt *a)
     bool has_next;
 
     if (call->retry != NULL) {
-        next.earlier = call->retry->candidate_index != call->candidate_index ? call->retry
-                                                                             : call->retry->earlier;
+        next.earlier = retry_is_for_earlier(call) ? call->retry : call->retry->earlier;
     }
     if (u->status != 0) {
         next.after_ms = provider_retry_after_ms(&u->headers, loop_wall_ms(a->worker->loop));
     }
     if (is_limited && may_retry && (next.queue_ms = retry_queue_ms(a, next.after_ms)) > 0) {
         has_next = true;
-    } else if (may_wait && retry_has_earlier_queue(call)) {
+    } else if (may_wait && retry_is_for_earlier(call) && call->retry->queue_ms > 0) {
         return true;
     } else if (next.is_lost) {
         has_next = backoff_has_tries(call, RETRY_LOST_MAX);
@@ -128,12 +126,15 @@ bool retry_consider(struct attempt *a)
     return has_next;
 }
 
-bool retry_is_for_earlier(const struct call *call)
+/* Returns what is left of the provider's delay. It is negative once that has passed. */
+static int64_t retry_delay_ms(const struct call *call, const struct retry *retry)
 {
-    const struct retry *retry = call->retry;
+    return retry->after_ms - (int64_t)(loop_now_ms(call->req->worker->loop) - retry->failed_ms);
+}
 
-    return retry != NULL && retry->candidate_index != call->candidate_index &&
-           (int64_t)(loop_now_ms(call->req->worker->loop) - retry->failed_ms) > retry->after_ms;
+bool retry_is_due(const struct call *call)
+{
+    return retry_is_for_earlier(call) && retry_delay_ms(call, call->retry) < 0;
 }
 
 /* Returns the target of @retry, if the request has a try left for it. */
@@ -147,7 +148,7 @@ static const struct candidate *retry_target(const struct call *call, const struc
 
 const struct candidate *retry_overdue(const struct call *call)
 {
-    return retry_is_for_earlier(call) ? retry_target(call, call->retry) : NULL;
+    return retry_is_due(call) ? retry_target(call, call->retry) : NULL;
 }
 
 void retry_at_once(struct call *call, const struct candidate *c)
@@ -163,13 +164,13 @@ static bool retry_wait(struct call *call, const struct retry *retry, const struc
     int64_t ms;
 
     if (retry->queue_ms > 0) {
-        if (!call_queue_sleep(call, retry->queue_ms, retry->after_ms)) {
+        if (!call_queue_sleep(call, retry->queue_ms, retry_delay_ms(call, retry))) {
             return false;
         }
         call->queue->n_retries++;
         return true;
     }
-    ms = retry->is_lost ? 0 : backoff_delay_ms(call, retry->after_ms);
+    ms = retry->is_lost ? 0 : backoff_delay_ms(call, retry_delay_ms(call, retry));
     if (ms < 0) {
         return false;
     }

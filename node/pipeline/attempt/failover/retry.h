@@ -12,10 +12,11 @@
 void retry_earn(const struct candidate *c);
 /* Notes and returns whether the target of @a, which has been called and failed, may be retried. */
 bool retry_consider(struct attempt *a);
-/* Whether the request has moved on from a target that retry_start() would call again, and has
- * outlasted the delay that its provider named. */
+/* Whether the request has moved on from a target that retry_start() would call again. */
 bool retry_is_for_earlier(const struct call *call);
-/* Returns that target if the request has a try left, and otherwise NULL. */
+/* Whether it has also outlasted the delay that this target's provider named. */
+bool retry_is_due(const struct call *call);
+/* Returns that target if it is due and the request has a try left, and otherwise NULL. */
 const struct candidate *retry_overdue(const struct call *call);
 /* Notes that @c is to be called again, without a delay or the retry budget. */
 void retry_at_once(struct call *call, const struct candidate *c);

@@ -505,7 +505,8 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
 {
     struct attempt *a = s->attempt;
     const uint64_t now_ms = loop_now_ms(a->worker->loop), line = sizing_stake_line(s);
-    /* A target that has failed the request earlier may be back long before one that is barred. */
+    /* A target that has failed the request earlier may be back long before one that is barred. If
+     * no retry is left for it, a prompt error lets the client's own retry go there. */
     const bool has_way_back =
         !c->call.has_fallback && !c->call.is_hedge && retry_is_for_earlier(a->call);
     const bool is_barred = c->target.has_failing_probes || c->stake.unanswered == 0;
@@ -519,7 +520,8 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
     if (action == RISK_DIVERT && c->stake.n_lost > 0 && a->candidate.health != NULL) {
         (void)health_probe_if_due(a, &a->candidate, HEALTH_ROUTINE_PROBE);
     }
-    if (action == RISK_DIVERT || now_ms >= s->wait_until_ms || (has_way_back && is_barred)) {
+    if (action == RISK_DIVERT || now_ms >= s->wait_until_ms ||
+        (has_way_back && is_barred && retry_is_due(a->call))) {
         attempt_upstream_error(a, 502, "no_healthy_upstream",
                                "it has not answered earlier calls, and a hard budget may risk only "
                                "a small share there");
