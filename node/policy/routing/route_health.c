@@ -125,6 +125,19 @@ static size_t route_all_cool(struct route_plan *p, uint64_t now_us)
     return 0;
 }
 
+uint64_t route_short_pause_us(const struct route_plan *p, const struct candidate *c,
+                              uint64_t now_us)
+{
+    uint64_t us;
+
+    if (c->way != HEALTH_COOLING || atomic_load(&c->health->is_ejected)) {
+        return UINT64_MAX;
+    }
+    us = (uint64_t)i128_max(
+        1, (i128)health_ask(c->health, route_scope(p), false, now_us).cool_until_us - now_us);
+    return us <= p->patience_ms * UINT64_C(1000) ? us : UINT64_MAX;
+}
+
 /* Empties the sorted @p if its best candidate is ejected, and a pause is about to end. */
 static bool route_outwaits(struct route_plan *p, uint64_t now_us)
 {
@@ -135,14 +148,9 @@ static bool route_outwaits(struct route_plan *p, uint64_t now_us)
         return false;
     }
     for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        if (c->way == HEALTH_COOLING && !atomic_load(&c->health->is_ejected)) {
-            const struct health_standing s = health_ask(c->health, route_scope(p), false, now_us);
-
-            soonest_us =
-                (uint64_t)i128_min(soonest_us, i128_max(1, (i128)s.cool_until_us - now_us));
-        }
+        soonest_us = (uint64_t)i128_min(soonest_us, route_short_pause_us(p, c, now_us));
     }
-    if (soonest_us > p->patience_ms * UINT64_C(1000)) {
+    if (soonest_us == UINT64_MAX) {
         return false;
     }
     p->n = 0;
@@ -201,6 +209,15 @@ size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us)
     return first;
 }
 
+void route_admit(struct route_plan *p, struct candidate *omitted)
+{
+    struct candidate c = *omitted;
+
+    c.way = HEALTH_FINE;
+    *omitted = p->candidates[p->n];
+    p->candidates[p->n++] = c;
+}
+
 void route_readmit(struct route_plan *p, uint64_t now_us)
 {
     for (size_t i = p->n; i < p->n_all; i++) {
@@ -210,8 +227,7 @@ void route_readmit(struct route_plan *p, uint64_t now_us)
             (void)route_ask_way(p, &c, now_us);
         }
         if (c.way == HEALTH_FINE) {
-            p->candidates[i] = p->candidates[p->n];
-            p->candidates[p->n++] = c;
+            route_admit(p, &p->candidates[i]);
         }
     }
 }

@@ -72,6 +72,21 @@ test('retries of the last target', async (t) => {
     assert.deepEqual([headers['x-quorate-attempts'], headers['x-quorate-wait-reason'], headers['x-quorate-wait-us'] > 0], ['2', 'retry', true]);
   });
 
+  await t.test('a fallback with a short pause is the last resort', async () => {
+    const TIMEOUT = { status: 504, body: '<html>Timeout</html>', headers: { 'content-type': 'text/html' } };
+    // The first request leaves the fallback paused.
+    async function second(error, seconds, more) {
+      const r = await route(['a', 'b'], { a: (call) => (call.isProbe ? null : error), b: inTurn(limited(seconds)) }, { retries: { last_target: 1 } });
+      assert.equal((await r.ask({ model: `b/${r.name}` })).status, 429);
+      return `${(await r.ask(more)).status} ${tried(r)}`;
+    }
+    assert.equal(await second(TIMEOUT, '3'), '200 b a b');
+    assert.equal(await second(TIMEOUT, '3', { stream: true }), '200 b a b');
+    assert.equal(await second(refusal('The guardrail is down.', 503), '3'), '503 b a');
+    assert.equal(await second({ ...BUSY, headers: { 'x-should-retry': 'false' } }, '3'), '200 b a b');
+    assert.equal(await second(TIMEOUT, '50'), '502 b a');
+  });
+
   await t.test('a client that leaves ends its wait', async () => {
     const r = await route(['a'], { a: limited('25') }, TWICE), leaving = new AbortController(), asked = r.ask({ signal: leaving.signal });
     await cluster.until('it is paused', async () => (await cluster.admin('GET', 'health', undefined, cluster.nodes[0])).items.some(({ name, state }) => name === `a/${r.name}` && state === 'paused'));

@@ -136,6 +136,26 @@ bool failover_may_retry(const struct call *call)
     return failover_pick(call, true) != NULL;
 }
 
+/* Returns the omitted candidate whose short pause ends first, or NULL. A client's list of statuses
+ * has not been applied to such candidates. */
+static struct candidate *failover_pick_paused(const struct call *call, uint64_t *ret_us)
+{
+    const struct route_plan *p = &call->plan;
+    struct candidate *best = NULL;
+
+    *ret_us = UINT64_MAX;
+    for (struct candidate *c = p->candidates + p->n; c < p->candidates + p->n_all; c++) {
+        const uint64_t us = route_short_pause_us(p, c, loop_now_us(call->req->worker->loop));
+
+        if (us < *ret_us && call->hedge == NULL && route_is_within_limits(p, c, NULL) &&
+            (p->n_statuses == 0 || c->entry == p->candidates[call->candidate_index].entry)) {
+            *ret_us = us;
+            best = c;
+        }
+    }
+    return best;
+}
+
 void failover_give_up(struct call *call)
 {
     if (failover_pick(call, false) != NULL && !failover_may_retry(call)) {
@@ -258,6 +278,7 @@ bool failover_after_error(struct attempt *a)
 {
     enum verdict_outcome claim = a->upstream.claim;
     const struct route_plan *p;
+    uint64_t pause_us;
 
     if (a->req == NULL) {
         return false;
@@ -280,7 +301,8 @@ bool failover_after_error(struct attempt *a)
     if (a->upstream.status >= 300) {
         failover_apply_statuses(a->call, a->upstream.status);
     }
-    return failover_may_retry(a->call) || retry_consider(a);
+    return failover_may_retry(a->call) || retry_consider(a) ||
+           failover_pick_paused(a->call, &pause_us) != NULL;
 }
 
 bool failover_after_content_filter(struct attempt *a)
@@ -448,6 +470,22 @@ bool failover_try_next(struct call *call, bool is_retry)
     return true;
 }
 
+/* The last resort is a target that was paused when the request arrived, and is about to be back. */
+static bool failover_outwaits(struct call *call)
+{
+    uint64_t us;
+    struct candidate *c = failover_pick_paused(call, &us);
+    const int64_t ms = c != NULL ? backoff_delay_ms(call, (int64_t)(us / 1000) + 1) : -1;
+
+    if (ms < 0) {
+        return false;
+    }
+    call->candidate_index = (unsigned)call->plan.n;
+    route_admit(&call->plan, c);
+    (void)backoff_wait(call, ms);
+    return true;
+}
+
 static void failover_next(struct call *call)
 {
     struct req *r = call->req;
@@ -470,7 +508,8 @@ static void failover_next(struct call *call)
     if (last != NULL && last->failed && last->number == r->record->attempts) {
         failover_divert(call, failover_pick(call, !skipped));
     }
-    if (!failover_try_next(call, !skipped) && !retry_start(call)) {
+    if (!failover_try_next(call, !skipped) && !retry_start(call) &&
+        (skipped || !failover_outwaits(call))) {
         failover_give_up(call);
         failover_fail(call);
     }
