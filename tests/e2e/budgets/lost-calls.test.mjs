@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { addLostCalls, checkLostCalls } from '../../fixtures/sample-lost-calls.mjs';
+import { metric } from '../lib/chat.mjs';
 import { allFeatures, closeConnections } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
 import { ESTIMATE, losingVendor } from '../lib/losing-vendor.mjs';
@@ -54,6 +55,19 @@ test('lost calls', { timeout: 240_000 }, async (t) => {
     }
     await p.ask(0, { stream: true, signal: AbortSignal.timeout(1000) });
     assert.equal(p.calls.length, 3);
+  });
+
+  await t.test('streams that break after later calls were answered pause nothing', async () => {
+    const p = await world('back', { team: { limit: 20 } }, NO_PROBES), streams = [];
+    p.fault = 'stall';
+    for (let i = 0; i < 3; i++) streams.push(await p.begin(0, { stream: true }));
+    p.fault = 'answer';
+    assert.equal(await p.ask(), 200);
+    for (const stream of streams) stream.close();
+    await p.shows('team', (s) => s.spent > 3 * 0.99);
+    const waits = await metric(c, c.nodes[0], 'budget_waits_total');
+    assert.equal(await p.ask(), 200);
+    assert.equal(await metric(c, c.nodes[0], 'budget_waits_total'), waits);
   });
 
   await t.test('lost_calls: estimate ignores a tenth, and apply says so', async () => {

@@ -85,7 +85,7 @@ void exposure_set_stalled(struct exposure *e, bool is_stalled)
 
         if (is_stalled) { /* It is unanswered again, or overdue after a later answer. */
             stakes_enter(t, s, (struct stake_key){p->acct, e->target}, s->weight, s->sent_us);
-            stakes_update(t, s, 0, true);
+            stakes_update(t, s, target_health_of(e->attempt).answered_us, true);
         } else {
             stakes_leave(t, s, STAKE_WITHDRAWN, loop_now_us(e->attempt->worker->loop));
         }
