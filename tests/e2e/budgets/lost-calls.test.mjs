@@ -57,10 +57,23 @@ test('lost calls', { timeout: 240_000 }, async (t) => {
     assert.equal(p.calls.length, 3);
   });
 
+  await t.test('so do streams that flow side by side until they break', async () => {
+    const p = await world('flowing', { team: { limit: 20 } }, NO_PROBES);
+    p.fault = 'cutLate';
+    await Promise.all([1, 2, 3].map(() => p.ask(0, { stream: true })));
+    await p.shows('team', (s) => s.spent > 3 * 0.99);
+    await p.ask(0, { stream: true, signal: AbortSignal.timeout(1000) });
+    assert.equal(p.calls.length, 3);
+  });
+
   await t.test('streams that break after later calls were answered pause nothing', async () => {
     const p = await world('back', { team: { limit: 20 } }, NO_PROBES), streams = [];
     p.fault = 'stall';
-    for (let i = 0; i < 3; i++) streams.push(await p.begin(0, { stream: true }));
+    for (let i = 0; i < 3; i++) {
+      const { promise: hasBegun, resolve: onText } = Promise.withResolvers();
+      streams.push(await p.begin(0, { stream: true, onText }));
+      await hasBegun;
+    }
     p.fault = 'answer';
     assert.equal(await p.ask(), 200);
     for (const stream of streams) stream.close();

@@ -1,6 +1,7 @@
 // A provider that loses calls as a test says, with a team, its budgets and a client of its own.
 import http from 'node:http';
 import { json } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { listen } from './chat.mjs';
 import { refusesList } from './provider.mjs';
 import { reset } from './reset.mjs';
@@ -15,6 +16,7 @@ export const FAULTS = {
   hang() {},
   stall: (call) => call.begin(),
   cut: (call) => { call.begin(); setImmediate(call.close); },
+  cutLate: async (call) => { await call.flow(3000); call.close(); },
   reset: (call) => call.reset(),
   resetReused: (call) => (call.isReused ? call.reset() : call.answer()),
   closeReused: (call) => (call.isReused ? call.close() : call.answer()),
@@ -27,6 +29,10 @@ function callOf(body, q, r) {
   return {
     isProbe: body.messages[0].content === 'Hi', 
     begin,
+    async flow(ms) {
+      begin();
+      for (let left = ms; left > 0; left -= 200) r.write(event({ content: await sleep(200, 'word '.repeat(25)) }));
+    },
     reset: () => reset(q.socket),
     close: () => q.socket.end(),
     closed: new Promise((resolve) => { r.on('close', resolve); }),

@@ -73,6 +73,14 @@ static void exposure_leave(struct exposure *e, enum stake_end end)
     }
 }
 
+/* A stream that flows is itself an answer, so only one since its last progress counts. */
+static uint64_t exposure_later_answer_us(const struct attempt *a)
+{
+    const uint64_t answered_us = target_health_of(a).answered_us;
+
+    return answered_us > a->upstream.health.watch.progress_us ? answered_us : 0;
+}
+
 void exposure_set_stalled(struct exposure *e, bool is_stalled)
 {
     if (!e->is_flowing || e->is_stalled == is_stalled) {
@@ -85,7 +93,7 @@ void exposure_set_stalled(struct exposure *e, bool is_stalled)
 
         if (is_stalled) { /* It is unanswered again, or overdue after a later answer. */
             stakes_enter(t, s, (struct stake_key){p->acct, e->target}, s->weight, s->sent_us);
-            stakes_update(t, s, target_health_of(e->attempt).answered_us, true);
+            stakes_update(t, s, exposure_later_answer_us(e->attempt), true);
         } else {
             stakes_leave(t, s, STAKE_WITHDRAWN, loop_now_us(e->attempt->worker->loop));
         }
