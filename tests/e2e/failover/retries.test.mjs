@@ -75,8 +75,8 @@ test('retries of the last target', async (t) => {
   await t.test('a fallback with a short pause is the last resort', async () => {
     const TIMEOUT = { status: 504, body: '<html>Timeout</html>', headers: { 'content-type': 'text/html' } };
     // The first request leaves the fallback paused.
-    async function second(error, seconds, more) {
-      const r = await route(['a', 'b'], { a: (call) => (call.isProbe ? null : error), b: inTurn(limited(seconds)) }, { retries: { last_target: 1 } });
+    async function second(error, seconds, more, attempts) {
+      const r = await route(['a', 'b'], { a: (call) => (call.isProbe ? null : error), b: inTurn(limited(seconds)) }, { retries: { last_target: 1, attempts } });
       assert.equal((await r.ask({ model: `b/${r.name}` })).status, 429);
       return `${(await r.ask(more)).status} ${tried(r)}`;
     }
@@ -85,6 +85,7 @@ test('retries of the last target', async (t) => {
     assert.equal(await second(refusal('The guardrail is down.', 503), '3'), '503 b a');
     assert.equal(await second({ ...BUSY, headers: { 'x-should-retry': 'false' } }, '3'), '200 b a b');
     assert.equal(await second(TIMEOUT, '50'), '502 b a');
+    assert.match(await second(BUSY, '5', {}, 2), /^(503 b a a|200 b a b)$/); // On a slow machine, the pause may be over.
   });
 
   await t.test('a client that leaves ends its wait', async () => {

@@ -1,5 +1,6 @@
 #include "node/pipeline/attempt/failover/failover.h"
 
+#include <limits.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -58,18 +59,22 @@ static bool failover_is_open(const struct call *call, const struct candidate *c,
            (call->hedge == NULL || hedge_may_use(call, c));
 }
 
+static bool failover_affords(const struct call *call, const struct candidate *c)
+{
+    return call->req->worker->retry_debt + RETRY_COST <= RETRY_BURST * RETRY_COST ||
+           failover_is_free(call, c);
+}
+
 /* Returns the next candidate, or NULL. With @budgeted, the retry budget must cover it. */
 static struct candidate *failover_pick(const struct call *call, bool budgeted)
 {
     const struct route_plan *p = &call->plan;
-    bool affords =
-        !budgeted || call->req->worker->retry_debt + RETRY_COST <= RETRY_BURST * RETRY_COST;
     struct candidate *best = NULL;
 
     for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
         if ((best == NULL || (c->way == HEALTH_FINE &&
                               failover_likeness(call, c) < failover_likeness(call, best))) &&
-            failover_is_open(call, c, NULL) && (affords || failover_is_free(call, c))) {
+            failover_is_open(call, c, NULL) && (!budgeted || failover_affords(call, c))) {
             best = c;
         }
     }
@@ -144,10 +149,15 @@ static struct candidate *failover_pick_paused(const struct call *call, uint64_t 
     struct candidate *best = NULL;
 
     *ret_us = UINT64_MAX;
+    if (call->hedge != NULL || !backoff_has_tries(call, UINT_MAX)) {
+        return NULL;
+    }
     for (struct candidate *c = p->candidates + p->n; c < p->candidates + p->n_all; c++) {
         const uint64_t us = route_short_pause_us(p, c, loop_now_us(call->req->worker->loop));
+        struct candidate later = *c;
 
-        if (us < *ret_us && call->hedge == NULL && route_is_within_limits(p, c, NULL) &&
+        later.way = HEALTH_FINE;
+        if (us < *ret_us && route_is_within_limits(p, c, NULL) && failover_affords(call, &later) &&
             (p->n_statuses == 0 || c->entry == p->candidates[call->candidate_index].entry)) {
             *ret_us = us;
             best = c;
@@ -480,8 +490,10 @@ static bool failover_outwaits(struct call *call)
     if (ms < 0) {
         return false;
     }
-    call->candidate_index = (unsigned)call->plan.n;
     route_admit(&call->plan, c);
+    c = &call->plan.candidates[call->plan.n - 1];
+    call->req->worker->retry_debt += failover_is_free(call, c) ? 0 : RETRY_COST;
+    (void)failover_move(call, c);
     (void)backoff_wait(call, ms);
     return true;
 }
