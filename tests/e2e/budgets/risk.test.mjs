@@ -89,6 +89,17 @@ test("after a limit has cut off a response, that budget's next request gets all 
   assert.ok(await t.limit(a, 1, ada) < 16000, 'only one request gets it');
 });
 
+// One lost call or killed node would otherwise use up the whole raise.
+test('after a response that was cut off for lack of money, a raise is not risked on one call', async () => {
+  const t = await team({ limit: 0.2 });
+  near(await t.limit(a, 99999), 5000);
+  await cluster.apply({ kind: 'budget', name: t.name, spec: { match: { team: t.name }, unit: 'usd', window: { every: 'once' }, limit: 5.2 } });
+  await cluster.caughtUp();
+  for (const node of cluster.nodes) assert.ok(await t.limit(node, 1) < 16000, `${asked.at(-1).limit} tokens`);
+  await t.limit(b, 99999);
+  assert.ok(await t.limit(c, 1) > 100000, 'a retry that is cut off again gets all that fits');
+});
+
 test('a response is cached unless its lowered limit has cut it off', async () => {
   const t = await team({ limit: 20 });
   await cluster.apply({ kind: 'route', name: 'cached', spec: { targets: [{ provider: t.name, model: 'm' }], cache: { ttl: '1h' } } });

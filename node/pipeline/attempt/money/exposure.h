@@ -20,6 +20,7 @@ struct exposure {
     uint64_t sent_us;
     bool is_flowing, is_stalled; /* Its output has ended its stake; a stall has renewed it. */
     struct timer tick;
+    int64_t floor;         /* exposure_floor() when the attempt was sized. */
     uint64_t lowered_acct; /* 0 unless a response may still be cut off by a lowered limit. */
 };
 

@@ -655,6 +655,7 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
         s->cut = sizing_events(s);
     }
     s->needs = SIZING_NOTHING;
+    s->exposure.floor = room.floor;
     if (s->refused == 0 || sizing_need(s) < s->refused ||
         (can_wait &&
          (s->why.code == GOV_RESERVED ||
