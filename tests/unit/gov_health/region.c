@@ -246,8 +246,7 @@ static void request_send(struct region *g, struct job *j)
     const struct risk_case c = {
         .call = {.has_fallback = request_has_next(g, j),
                  .is_best = j->n_tried < j->n_plan && j->ways[j->plan[j->n_tried]] > HEALTH_PROBE,
-                 .is_rescue = is_race || facts.target.is_trial,
-                 .is_hedge = is_race},
+                 .is_rescue = is_race || facts.target.is_trial},
         .target = risk_target_of(&facts)};
     struct flight *f = &j->calls[j->n_calls];
     struct risk_verdict v = {.action = RISK_SEND};

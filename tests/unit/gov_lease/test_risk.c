@@ -269,7 +269,7 @@ static int outage(i128 limit, i128 prompt, int64_t loss_ms, int64_t length_ms, b
     } calls[1000];
     const struct stake_key key = {1, 2};
     struct stakes *t = stakes_new();
-    size_t n = 0, n_lost = 0, n_refused = 0;
+    size_t n = 0, n_lost = 0;
     i128 held = 0, doubt = 0;
 
     for (int64_t ms = 0; ms < length_ms + loss_ms; ms += 100) {
@@ -291,18 +291,15 @@ static int outage(i128 limit, i128 prompt, int64_t loss_ms, int64_t length_ms, b
         c.target.has_failing_probes = has_probes && ms >= 7000;
         c.target.is_suspect = n_lost > 0 || c.target.has_failing_probes;
         v = risk_judge(&c);
-        /* Requests are refused without a wait only after two minutes without an answer. */
-        assert_true(v.action != RISK_DIVERT || ms > 120000);
-        c.call.is_hedge = true;
-        assert_int_not_equal(risk_judge(&c).action, RISK_DIVERT);
-        n_refused += v.action == RISK_DIVERT;
+        /* However long the outage, the next probe or another team's call may end it. */
+        assert_int_not_equal(v.action, RISK_DIVERT);
         if (v.action == RISK_SEND && ms < length_ms) {
             assert_true(n < ARRAY_LEN(calls));
             stakes_enter(t, &calls[n].stake, key, risk_weight(v.amount, limit - doubt), now_us);
             held += calls[n++].amount = v.amount;
         }
     }
-    assert_true(n > 0 && n_lost == n && (n_refused > 0 || length_ms < 3600000));
+    assert_true(n > 0 && n_lost == n);
     assert_int_equal(stakes_sum(t, key, UINT64_MAX, UINT32_MAX).n_lost, 0);
     stakes_free(t);
     return (int)(100 * doubt / limit);

@@ -92,12 +92,12 @@ static bool risk_is_wary(const struct risk_case *c)
 
 /* Where probes cannot tell, only another call shows that the target is back. The pause grows with
  * the outage, so that a long one loses few calls. */
-static int64_t risk_pause_left_ms(const struct risk_stake *s)
+static bool risk_is_too_soon(const struct risk_stake *s)
 {
     const i128 ms =
         i128_min(i128_max(PATIENCE_MS, (s->oldest_ms - s->newest_ms) / 2), PAUSE_MS_MAX);
 
-    return (int64_t)i128_max(0, ms - s->newest_ms);
+    return s->newest_ms < ms;
 }
 
 /* While probes fail, the first one that passes ends the pause at no cost to the budget. A call only
@@ -109,7 +109,7 @@ static bool risk_is_pausing(const struct risk_case *c)
     const i128 ms = i128_max(PROBED_PAUSE_MS, 2 * (i128)(s->oldest_ms - s->newest_ms));
 
     if (!c->target.has_failing_probes) {
-        return risk_pause_left_ms(s) > 0;
+        return risk_is_too_soon(s);
     }
     return s->newest_ms < i128_min(ms, PAUSE_MS_MAX) || c->budget.doubt > c->budget.left;
 }
@@ -170,7 +170,7 @@ static bool risk_is_full(const struct risk_case *c, i128 amount)
     if (c->call.has_fallback && amount > risk_room(c)) {
         return true;
     }
-    return s->unanswered > 0 && risk_pause_left_ms(s) > 0 &&
+    return s->unanswered > 0 && risk_is_too_soon(s) &&
            amount + s->unanswered + s->lost > c->budget.left / (is_wary ? STAKE_PART : BURST_PART);
 }
 
@@ -183,9 +183,6 @@ static enum risk_action risk_hold(const struct risk_case *c)
                                (t->is_suspect && s->oldest_ms > SILENT_MS) ||
                                s->oldest_ms > i128_max(PATIENCE_MS, 2 * t->p99_ms);
 
-    if (!c->call.is_hedge && s->n_lost > 0 && risk_pause_left_ms(s) > RISK_WAIT_MS) {
-        return RISK_DIVERT; /* In a long outage, the next call is further away than it can wait. */
-    }
     if (c->call.is_best && !t->is_suspect) {
         return RISK_HOLD;
     }

@@ -33,7 +33,6 @@ struct risk_call {
     bool has_fallback;
     bool is_best;    /* Every fallback is ejected, so none is better than the target. */
     bool is_rescue;  /* A hedge or a trial, which may use all free money. */
-    bool is_hedge;   /* It can wait for as long as the request's first call is open. */
     bool takes_all;  /* A lowered limit has cut off the budget's previous response. */
     bool takes_rest; /* It has waited for RISK_WAIT_MS, and its floor is still not free. */
 };
@@ -73,7 +72,7 @@ enum risk_action {
     RISK_SEND,
     RISK_SHORT, /* The amount is not free. The call waits for money, or is refused. */
     RISK_HOLD,  /* The stake is full. The call waits for the target to answer. */
-    RISK_DIVERT /* The same, but a wait is of no use. The call takes the next target, if any. */
+    RISK_DIVERT /* The same, but a wait is of no use. The call takes the next target. */
 };
 
 struct risk_verdict {

@@ -381,8 +381,7 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
             events.lost_ms > 0 ? loop_cluster_ms(a->worker->loop) - events.lost_ms : RISK_NO_LOSS};
     c->call.has_fallback = failover_has_next(a->call);
     c->call.is_best = c->call.has_fallback && failover_next_is_out(a->call);
-    c->call.is_hedge = a->call->hedge != NULL;
-    c->call.is_rescue = c->call.is_hedge || health.is_trial;
+    c->call.is_rescue = a->call->hedge != NULL || health.is_trial;
     c->call.takes_all = s->races == 0 && (s->cut_acct != 0 || exposure_was_cut(a, events));
     /* After a refusal of what seemed free, the request asks for no more than the floor. */
     c->target.is_suspect = c->target.is_suspect || s->races > 0;
@@ -508,7 +507,7 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
     /* A target that has failed the request earlier may be back long before one that is barred. If
      * no retry is left for it, a prompt error lets the client's own retry go there. */
     const bool has_way_back =
-        !c->call.has_fallback && !c->call.is_hedge && retry_is_for_earlier(a->call);
+        !c->call.has_fallback && a->call->hedge == NULL && retry_is_for_earlier(a->call);
     const bool is_barred = c->target.has_failing_probes || c->stake.unanswered == 0;
     uint64_t ms = (uint64_t)i128_min(SIZING_FIRST_MS + c->stake.oldest_ms / 32, SURVEY_WAIT_MS);
 
