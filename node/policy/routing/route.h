@@ -160,8 +160,8 @@ size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us);
 /* Returns the rest of the pause of @c if that is within patience_ms, and otherwise UINT64_MAX. */
 uint64_t route_short_pause_us(const struct route_plan *p, const struct candidate *c,
                               uint64_t now_us);
-/* Appends a candidate that route_by_health() has omitted, as a healthy one. */
-void route_admit(struct route_plan *p, struct candidate *omitted);
+/* Appends a candidate that route_by_health() has omitted, as a healthy one. Returns its place. */
+struct candidate *route_admit(struct route_plan *p, struct candidate *omitted);
 /* Appends all such candidates that are well again. */
 void route_readmit(struct route_plan *p, uint64_t now_us);
 /* Whether a route that leads to @c has `silence: ignore`. */

@@ -209,13 +209,14 @@ size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us)
     return first;
 }
 
-void route_admit(struct route_plan *p, struct candidate *omitted)
+struct candidate *route_admit(struct route_plan *p, struct candidate *omitted)
 {
     struct candidate c = *omitted;
 
     c.way = HEALTH_FINE;
     *omitted = p->candidates[p->n];
-    p->candidates[p->n++] = c;
+    p->candidates[p->n] = c;
+    return &p->candidates[p->n++];
 }
 
 void route_readmit(struct route_plan *p, uint64_t now_us)
@@ -227,7 +228,7 @@ void route_readmit(struct route_plan *p, uint64_t now_us)
             (void)route_ask_way(p, &c, now_us);
         }
         if (c.way == HEALTH_FINE) {
-            route_admit(p, &p->candidates[i]);
+            (void)route_admit(p, &p->candidates[i]);
         }
     }
 }

@@ -6,16 +6,12 @@
 #include "base/check.h"
 #include "base/http/status_lists.h"
 #include "base/metrics.h"
-#include "node/llm/dialect/finish.h"
-#include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/failover/rejection.h"
 #include "node/pipeline/attempt/failover/retry.h"
 #include "node/pipeline/call/backoff.h"
 #include "node/pipeline/call/queue.h"
 #include "node/policy/routing/route_terms.h"
-
-#define FILTERED_LOOK_BYTES (16u << 10)
 
 /* --- choosing the next candidate --- */
 
@@ -29,27 +25,6 @@ static bool failover_is_free(const struct call *call, const struct candidate *c)
 
     return call->last_error.unusable || t.all == 0 || rejection_is_current(call) ||
            (c->way == HEALTH_FINE && !t.same_provider && (t.all == 1 || t.in_group == 0));
-}
-
-/* How much a candidate has in common with the one that has rejected the request. Less is better. */
-enum failover_likeness { LIKE_NOTHING, LIKE_VENDOR_AND_MODEL, LIKE_PROVIDER, LIKE_TARGET };
-
-static enum failover_likeness failover_likeness(const struct call *call, const struct candidate *c)
-{
-    const struct candidate *was = call->rejection != NULL ? call->rejection->latest : NULL;
-    bool same_model;
-
-    if (was == NULL) {
-        return LIKE_NOTHING;
-    }
-    same_model =
-        slice_eq(c->model, was->model) && slice_eq(route_variant_of(c), route_variant_of(was));
-    if (c->provider == was->provider) {
-        return same_model ? LIKE_TARGET : LIKE_PROVIDER;
-    }
-    return same_model && c->provider->vendor != NULL && c->provider->vendor == was->provider->vendor
-               ? LIKE_VENDOR_AND_MODEL
-               : LIKE_NOTHING;
 }
 
 static bool failover_is_open(const struct call *call, const struct candidate *c,
@@ -73,7 +48,7 @@ static struct candidate *failover_pick(const struct call *call, bool budgeted)
 
     for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
         if ((best == NULL || (c->way == HEALTH_FINE &&
-                              failover_likeness(call, c) < failover_likeness(call, best))) &&
+                              rejection_likeness(call, c) < rejection_likeness(call, best))) &&
             failover_is_open(call, c, NULL) && (!budgeted || failover_affords(call, c))) {
             best = c;
         }
@@ -175,96 +150,6 @@ void failover_give_up(struct call *call)
     }
 }
 
-/* --- what a provider's refusal means for the other targets --- */
-
-/* Returns the context window in tokens, or 0 if it is not known. */
-static int64_t failover_context_window(const struct attempt *a, const struct candidate *c)
-{
-    const struct spec_model *m =
-        view_model_find(a->view, c->provider->name, c->model, loop_cluster_ms(a->worker->loop));
-
-    return m != NULL ? m->max_input_tokens : 0;
-}
-
-static bool failover_is_larger(const struct attempt *a, const struct candidate *c)
-{
-    int64_t own = failover_context_window(a, &a->candidate), other = failover_context_window(a, c);
-
-    return own > 0 && other > 0 ? other > own : !slice_eq(c->model, a->candidate.model);
-}
-
-static bool failover_allows_filtered(const struct attempt *a)
-{
-    const struct view_route *route = a->candidate.route;
-
-    return route != NULL && route->spec.filtered == SPEC_FILTERED_NEXT;
-}
-
-bool failover_is_blocked(const struct attempt *a)
-{
-    return a->upstream.claim == VERDICT_BLOCKED && !failover_allows_filtered(a);
-}
-
-static bool failover_route_lists(const struct view_route *route, int status, struct slice body)
-{
-    const struct spec_failover_on *on = &route->spec.failover_on;
-    bool listed = false;
-
-    for (size_t i = 0; i < on->n_statuses && !listed; i++) {
-        listed = on->statuses[i] == status;
-    }
-    for (size_t i = 0; i < on->n_patterns && !listed; i++) {
-        listed = error_matches(body, on->patterns[i]);
-    }
-    return listed;
-}
-
-bool failover_is_listed(const struct attempt *a, int status, struct slice body)
-{
-    const struct route_chain own = {a->candidate.route, a->candidate.outer};
-
-    for (const struct route_chain *r = &own; a->req != NULL && r != NULL; r = r->outer) {
-        if (r->route != NULL && failover_route_lists(r->route, status, body)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Routes and clients can list a target twice. */
-static bool failover_repeats_timeout(const struct attempt *a, const struct candidate *c)
-{
-    return a->upstream.verdict.has_timed_out && c->provider == a->candidate.provider &&
-           slice_eq(c->model, a->candidate.model) &&
-           slice_eq(route_variant_of(c), route_variant_of(&a->candidate));
-}
-
-/* Whether @c may serve the request that the provider of @a has refused. */
-static bool failover_may_help(const struct attempt *a, const struct candidate *c)
-{
-    enum verdict_outcome claim = a->upstream.claim;
-
-    if (a->upstream.evidence == EVIDENCE_TOOLS_RAN || failover_repeats_timeout(a, c)) {
-        return false;
-    }
-    if (a->call->plan.any_error && c->entry != a->candidate.entry) {
-        return true;
-    }
-    if (claim == VERDICT_BLOCKED) {
-        return failover_allows_filtered(a);
-    }
-    if (a->upstream.listed_error) {
-        return true;
-    }
-    if (upstream_must_stay(&a->upstream)) {
-        return false;
-    }
-    if (claim == VERDICT_INVALID) {
-        return c->entry == a->candidate.entry && failover_likeness(a->call, c) != LIKE_TARGET;
-    }
-    return claim != VERDICT_TOO_LONG || failover_is_larger(a, c);
-}
-
 /* A client that lists statuses wants its other models only after one of them. Candidates behind one
  * that may follow stay open, because the status of that one decides about them. */
 static void failover_apply_statuses(struct call *call, int status)
@@ -286,50 +171,17 @@ static void failover_apply_statuses(struct call *call, int status)
 
 bool failover_after_error(struct attempt *a)
 {
-    enum verdict_outcome claim = a->upstream.claim;
-    const struct route_plan *p;
     uint64_t pause_us;
 
     if (a->req == NULL) {
         return false;
     }
-    p = &a->call->plan;
-    /* Those that are cooling down may yet be readmitted. */
-    for (struct candidate *c = p->candidates; c < p->candidates + p->n_all; c++) {
-        if ((c->standing == CANDIDATE_IF_TOO_LONG && claim == VERDICT_TOO_LONG) ||
-            (c->standing == CANDIDATE_IF_FILTERED && claim == VERDICT_BLOCKED)) {
-            c->standing =
-                a->upstream.evidence == EVIDENCE_TOOLS_RAN ? CANDIDATE_SKIPPED : CANDIDATE_OPEN;
-        } else if (c->standing == CANDIDATE_OPEN && !failover_may_help(a, c)) {
-            c->standing = CANDIDATE_SKIPPED;
-        }
-    }
-    /* A missing feature uses up no retry, but a client's own limit counts every call. */
-    if (a->upstream.evidence == EVIDENCE_FEATURE && p->attempts_max == 0) {
-        p->candidates[a->call->candidate_index].standing = CANDIDATE_SKIPPED;
-    }
+    failover_rule_out(a);
     if (a->upstream.status >= 300) {
         failover_apply_statuses(a->call, a->upstream.status);
     }
     return failover_may_retry(a->call) || retry_consider(a) ||
            failover_pick_paused(a->call, &pause_us) != NULL;
-}
-
-bool failover_after_content_filter(struct attempt *a)
-{
-    char *flat;
-
-    if (!failover_allows_filtered(a) || a->req == NULL || !failover_may_retry(a->call) ||
-        (a->stream && chat_answer_content_sent(a->relay.parser))) {
-        return false;
-    }
-    if (a->stream && a->translation.translator != NULL) {
-        return translate_is_filtered(a->translation.translator) && !rejection_has_hosted_tools(a);
-    }
-    flat = arena_alloc(&a->arena, FILTERED_LOOK_BYTES);
-    return finish_is_filtered_in(
-               slice_of(flat, chunkq_peek(&a->relay.hold, 0, flat, FILTERED_LOOK_BYTES))) &&
-           !rejection_has_hosted_tools(a);
 }
 
 /* --- the step --- */
@@ -467,6 +319,13 @@ static void failover_fail(struct call *call)
     }
 }
 
+/* With @is_retry, the retry budget pays for the move. */
+static void failover_go(struct call *call, const struct candidate *c, bool is_retry)
+{
+    call->req->worker->retry_debt += is_retry && !failover_is_free(call, c) ? RETRY_COST : 0;
+    (void)failover_move(call, c);
+}
+
 bool failover_try_next(struct call *call, bool is_retry)
 {
     const struct candidate *next = failover_pick(call, is_retry);
@@ -474,8 +333,7 @@ bool failover_try_next(struct call *call, bool is_retry)
     if (next == NULL) {
         return false;
     }
-    call->req->worker->retry_debt += !is_retry || failover_is_free(call, next) ? 0 : RETRY_COST;
-    (void)failover_move(call, next);
+    failover_go(call, next, is_retry);
     req_resume(call->req, STEP_AGAIN);
     return true;
 }
@@ -490,10 +348,7 @@ static bool failover_outwaits(struct call *call)
     if (ms < 0) {
         return false;
     }
-    route_admit(&call->plan, c);
-    c = &call->plan.candidates[call->plan.n - 1];
-    call->req->worker->retry_debt += failover_is_free(call, c) ? 0 : RETRY_COST;
-    (void)failover_move(call, c);
+    failover_go(call, route_admit(&call->plan, c), true);
     (void)backoff_wait(call, ms);
     return true;
 }

@@ -26,6 +26,15 @@ bool failover_may_retry(const struct call *call);
 /* After an error response: rules out the candidates that would not help, and returns whether
  * another may be tried. */
 bool failover_after_error(struct attempt *a);
+/* The call ends with an error. Records it if only the retry budget prevented another attempt. */
+void failover_give_up(struct call *call);
+/* Whether another target may be tried after a step of an attempt has returned STEP_REFUSED. */
+bool failover_allows_next(const struct req_error *refusal);
+
+/* --- failover_errors.c --- */
+
+/* After an error response: closes the candidates that would not help, and opens those for it. */
+void failover_rule_out(const struct attempt *a);
 /* Whether the `failover_on` of a route that leads to the target has @status, which may be 0, or
  * the error @body. */
 bool failover_is_listed(const struct attempt *a, int status, struct slice body);
@@ -34,9 +43,5 @@ bool failover_is_blocked(const struct attempt *a);
 /* Whether the held response is a content filter's refusal, and the route wants another target to be
  * tried. */
 bool failover_after_content_filter(struct attempt *a);
-/* The call ends with an error. Records it if only the retry budget prevented another attempt. */
-void failover_give_up(struct call *call);
-/* Whether another target may be tried after a step of an attempt has returned STEP_REFUSED. */
-bool failover_allows_next(const struct req_error *refusal);
 
 #endif /* NODE_PIPELINE_ATTEMPT_FAILOVER_FAILOVER_H_ */

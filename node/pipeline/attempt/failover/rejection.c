@@ -285,6 +285,24 @@ bool rejection_is_current(const struct call *call)
            call->rejection->latest == &call->plan.candidates[call->candidate_index];
 }
 
+enum rejection_likeness rejection_likeness(const struct call *call, const struct candidate *c)
+{
+    const struct candidate *was = call->rejection != NULL ? call->rejection->latest : NULL;
+    bool same_model;
+
+    if (was == NULL) {
+        return LIKE_NOTHING;
+    }
+    same_model =
+        slice_eq(c->model, was->model) && slice_eq(route_variant_of(c), route_variant_of(was));
+    if (c->provider == was->provider) {
+        return same_model ? LIKE_TARGET : LIKE_PROVIDER;
+    }
+    return same_model && c->provider->vendor != NULL && c->provider->vendor == was->provider->vendor
+               ? LIKE_VENDOR_AND_MODEL
+               : LIKE_NOTHING;
+}
+
 /* --- when another credential or target serves it --- */
 
 static void rejection_blame_credential(const struct attempt *a, const struct rejection *first,

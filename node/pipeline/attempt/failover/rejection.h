@@ -22,6 +22,9 @@ struct rejection {
     const struct candidate *accuser;
 };
 
+/* How much a candidate has in common with the one that has rejected the request. Less is better. */
+enum rejection_likeness { LIKE_NOTHING, LIKE_VENDOR_AND_MODEL, LIKE_PROVIDER, LIKE_TARGET };
+
 /* Sets a->upstream.evidence from the error in a->upstream, without a probe. */
 void rejection_judge(struct attempt *a);
 /* Probes the target if that can change the outcome, and then calls @done, possibly at once. */
@@ -39,6 +42,7 @@ bool rejection_is_final(const struct attempt *a);
 enum best_error_kind rejection_kind(const struct attempt *a);
 /* Whether the call's current candidate has refused it. */
 bool rejection_is_current(const struct call *call);
+enum rejection_likeness rejection_likeness(const struct call *call, const struct candidate *c);
 /* @a has served a request that was refused before. */
 void rejection_on_success(struct attempt *a);
 
