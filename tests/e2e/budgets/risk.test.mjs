@@ -90,15 +90,28 @@ test("after a limit has cut off a response, that budget's next request gets all 
 });
 
 // One lost call or killed node would otherwise use up the whole raise.
-test('after a response that was cut off for lack of money, a raise is not risked on one call', async () => {
-  const t = await team({ limit: 0.2 });
-  near(await t.limit(a, 99999), 5000);
-  await cluster.apply({ kind: 'budget', name: t.name, spec: { match: { team: t.name }, unit: 'usd', window: { every: 'once' }, limit: 5.2 } });
-  await cluster.caughtUp();
-  for (const node of cluster.nodes) assert.ok(await t.limit(node, 1) < 16000, `${asked.at(-1).limit} tokens`);
-  await t.limit(b, 99999);
-  assert.ok(await t.limit(c, 1) > 100000, 'a retry that is cut off again gets all that fits');
-});
+for (const [what, limit, useUp] of [
+  ['below the floor', 0.2, async (t) => near(await t.limit(a, 99999), 5000)],
+  ['with all that fits', 1, async (t) => {
+    assert.equal(await t.limit(a, 99999), 10240);
+    near(await t.limit(b, 99999), 14760);
+  }],
+  ['before its retry was refused', 1, async (t) => {
+    assert.equal(await t.limit(a, 99999), 10240);
+    for (const tokens of [7300, 7300]) await t.limit(a, tokens, { max_tokens: tokens });
+    assert.equal((await t.ask(a, 1)).status, 429);
+  }],
+]) {
+  test(`a raise is not risked on one call after a response was cut off ${what}`, async () => {
+    const t = await team({ limit });
+    await useUp(t);
+    await cluster.apply({ kind: 'budget', name: t.name, spec: { match: { team: t.name }, unit: 'usd', window: { every: 'once' }, limit: limit + 5 } });
+    await cluster.caughtUp();
+    for (const node of cluster.nodes) assert.ok(await t.limit(node, 1) < 20000, `${asked.at(-1).limit} tokens`);
+    await t.limit(b, 99999);
+    assert.ok(await t.limit(c, 1) > 100000, 'a retry that is cut off again gets all that fits');
+  });
+}
 
 test('a response is cached unless its lowered limit has cut it off', async () => {
   const t = await team({ limit: 20 });

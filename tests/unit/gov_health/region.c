@@ -261,9 +261,9 @@ static void request_send(struct region *g, struct job *j)
     v = g->day->limit_usd != 0 ? team_admit(g, j, c, f) : v;
     if (v.action == RISK_HOLD || v.action == RISK_DIVERT) {
         request_sponsor(g, j);
-    }
-    if (v.action == RISK_DIVERT && j->has_seen_losses) {
-        (void)probe_if_due(g, j, j->next, HEALTH_ROUTINE_PROBE);
+        if (j->wants_probe) {
+            (void)probe_if_due(g, j, j->next, HEALTH_ROUTINE_PROBE);
+        }
     }
     if (v.action == RISK_SEND) {
         f->watch.is_last = j->n_plan == 1 || j->ways[j->next] > HEALTH_PROBE;

@@ -112,8 +112,9 @@ struct risk_verdict team_admit(struct region *g, struct job *j, struct risk_case
         known = team_case(g, j, c, ~0u);
         v = risk_judge(&known);
     }
-    j->has_seen_losses = known.stake.n_lost > 0;
+    j->wants_probe = risk_wants_probe(&known, v.action);
     if (v.amount > known.budget.left) {
+        t->cut_us = 0;
         return (struct risk_verdict){RISK_SHORT, 0};
     }
     if (v.action == RISK_SEND && t->line_us == g->now_us && !c.call.is_rescue &&
@@ -125,6 +126,7 @@ struct risk_verdict team_admit(struct region *g, struct job *j, struct risk_case
         return v;
     }
     f->is_lowered = v.amount < c.call.wanted;
+    f->leaves_more = f->is_lowered && risk_leaves_more(&known, v.amount);
     if (f->is_lowered) {
         f->limit = (int64_t)((v.amount - c.call.prompt) * 80 /
                              vendor_price(g, j->next, 80ll * PRICE_OUTPUT));
@@ -176,7 +178,7 @@ void team_settle(struct region *g, const struct job *j, struct flight *f)
     }
     t->lost_us = is_lost ? g->now_us : t->lost_us;
     if (f->has_usage) {
-        t->cut_us = f->is_lowered && f->tokens >= f->limit - f->limit / 10 ? g->now_us : t->cut_us;
+        t->cut_us = f->leaves_more && f->tokens >= f->limit - f->limit / 10 ? g->now_us : t->cut_us;
         team_learn(g, j, f);
     }
 }

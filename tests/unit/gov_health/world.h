@@ -29,7 +29,7 @@ struct flight { /* A call or a probe. */
     uint64_t first_us, end_us, tick_us; /* When its output begins, it ends, and it is looked at. */
     uint64_t loses_us;
     int64_t limit, tokens, cost, worst;
-    bool is_open, is_trial, is_lowered, has_usage, has_lost, trickles;
+    bool is_open, is_trial, is_lowered, leaves_more, has_usage, has_lost, trickles;
 };
 
 struct job { /* A request, or a pair of probes. */
@@ -39,7 +39,7 @@ struct job { /* A request, or a pair of probes. */
     uint64_t first_us, whole_us;    /* What a healthy target needs for its output. */
     uint64_t arrived_us, leaves_us, wake_us;
     bool is_probe, is_greeting, is_gamer, is_done, has_second, has_waited, has_surveyed;
-    bool has_seen_losses; /* In the stake that it was last judged by. */
+    bool wants_probe; /* By the stake that it was last judged by. */
 
     unsigned n_plan, n_tried, plan[WORLD_TARGETS];
     enum health_way ways[WORLD_TARGETS];   /* By target. */

@@ -340,6 +340,20 @@ static void a_call_tests_the_target_although_no_probe_passes(void **state)
     assert_int_equal(risk_judge(&c).action, RISK_SEND);
 }
 
+/* The target is no longer ejected, so nothing else probes it. */
+static void a_call_that_old_losses_hold_asks_for_a_probe(void **state)
+{
+    struct risk_case c = lone_call(5 * USD, 0, 10240, 64000);
+
+    (void)state;
+    c.stake = (struct risk_stake){.lost = USD, .n_lost = 3, .oldest_ms = 600000, .newest_ms = 1000};
+    assert_int_equal(risk_judge(&c).action, RISK_HOLD);
+    assert_true(risk_wants_probe(&c, RISK_HOLD));
+    c.stake.oldest_ms = 2000; /* A probe that passed would cut each short pause shorter. */
+    assert_false(risk_wants_probe(&c, RISK_HOLD));
+    assert_true(risk_wants_probe(&c, RISK_DIVERT));
+}
+
 static void an_answer_ends_the_stake_of_earlier_calls(void **state)
 {
     const struct stake_key key = {1, 2};
@@ -376,6 +390,7 @@ int main(void)
         cmocka_unit_test(the_floor_covers_the_last_hundred_outputs),
         cmocka_unit_test(no_outage_locks_a_budget_out),
         cmocka_unit_test(a_call_tests_the_target_although_no_probe_passes),
+        cmocka_unit_test(a_call_that_old_losses_hold_asks_for_a_probe),
         cmocka_unit_test(an_answer_ends_the_stake_of_earlier_calls),
     };
 

@@ -261,3 +261,15 @@ bool risk_is_local(const struct risk_case *c, struct risk_verdict v)
            c->stake.unanswered + v.amount <= left / LOCAL_PART &&
            c->budget.held + v.amount <= left / ALONE_PART;
 }
+
+/* The calls that could have ejected the target go elsewhere, so probes must do that. Old losses can
+ * outlast the ejection and its probes, such as when another node has seen the recovery. */
+bool risk_wants_probe(const struct risk_case *c, enum risk_action action)
+{
+    return c->stake.n_lost > 0 && (action == RISK_DIVERT || c->stake.oldest_ms > RISK_WAIT_MS);
+}
+
+bool risk_leaves_more(const struct risk_case *c, i128 amount)
+{
+    return c->budget.left - amount > amount - c->call.prompt;
+}

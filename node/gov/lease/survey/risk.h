@@ -84,6 +84,11 @@ struct risk_verdict risk_judge(const struct risk_case *c);
 /* Whether a node may act on @v although @c has only its own calls. It then takes so little that
  * several nodes together still hold a small share. */
 bool risk_is_local(const struct risk_case *c, struct risk_verdict v);
+/* Whether a call that is held or diverted should have its target probed. */
+bool risk_wants_probe(const struct risk_case *c, enum risk_action action);
+/* Whether a longer response fits after a call of @amount has reached its limit. Otherwise a cut is
+ * no reason for takes_all, which could then only risk the whole of a raise on one call. */
+bool risk_leaves_more(const struct risk_case *c, i128 amount);
 
 /* Returns what a call of @amount adds to a stake. One large call does not keep all others out. */
 int64_t risk_weight(i128 amount, i128 left);

@@ -186,11 +186,8 @@ void exposure_on_reserved(struct exposure *e)
     struct exposure **state = response_filter_add(a, &filter, sizeof(struct exposure *));
 
     *state = e;
-    /* A cut below the floor does not show that the floor is too low. If it counted, the first call
-     * after a raise would risk all of the new money. */
-    e->lowered_acct = a->admission.lowered_for != NULL && a->admission.facts.output >= e->floor
-                          ? a->admission.lowered_for->acct
-                          : 0;
+    e->lowered_acct =
+        a->admission.lowered_for != NULL && e->leaves_more ? a->admission.lowered_for->acct : 0;
     exposure_enter(e);
     timer_start(&e->tick, EXPOSURE_TICK_MS);
 }

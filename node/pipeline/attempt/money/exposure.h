@@ -19,8 +19,8 @@ struct exposure {
     size_t n_parts;
     uint64_t sent_us;
     bool is_flowing, is_stalled; /* Its output has ended its stake; a stall has renewed it. */
+    bool leaves_more;            /* risk_leaves_more() for the budget that has lowered its limit. */
     struct timer tick;
-    int64_t floor;         /* exposure_floor() when the attempt was sized. */
     uint64_t lowered_acct; /* 0 unless a response may still be cut off by a lowered limit. */
 };
 
@@ -45,7 +45,7 @@ void exposure_on_settle(struct exposure *e, const struct gov_actual *actual);
 
 /* Whether the account's next request should get all that fits. */
 bool exposure_was_cut(const struct attempt *a, struct stake_events events);
-/* This request has got it. */
+/* This request has got it, or nothing fits. */
 void exposure_use_cut(const struct attempt *a, uint64_t acct, struct stake_events events);
 
 #endif /* NODE_PIPELINE_ATTEMPT_MONEY_EXPOSURE_H_ */

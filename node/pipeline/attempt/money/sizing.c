@@ -515,8 +515,7 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
         s->wait_until_ms = now_ms + RISK_WAIT_MS;
     }
     attempt_health_sponsor(a);
-    /* The calls that could have ejected the target go elsewhere, so probes must do that. */
-    if (action == RISK_DIVERT && c->stake.n_lost > 0 && a->candidate.health != NULL) {
+    if (risk_wants_probe(c, action) && a->candidate.health != NULL) {
         (void)health_probe_if_due(a, &a->candidate, HEALTH_ROUTINE_PROBE);
     }
     if (action == RISK_DIVERT || now_ms >= s->wait_until_ms ||
@@ -642,6 +641,9 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
     action = risk_judge(&c).action;
     if (sizing_need(s) > left) { /* No wait makes it fit, so nobody should wait behind it. */
         survey_stop_waiting(a->worker->gov, &s->waiter);
+        if (exposure_was_cut(a, sizing_events(s))) { /* The turn must not last until a raise. */
+            exposure_use_cut(a, s->budget->acct, sizing_events(s));
+        }
     } else if (action == RISK_HOLD || action == RISK_DIVERT) {
         return sizing_hold(s, &c, action);
     } else if (can_wait && (action == RISK_SHORT || sizing_must_yield(s))) {
@@ -654,7 +656,9 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
         s->cut = sizing_events(s);
     }
     s->needs = SIZING_NOTHING;
-    s->exposure.floor = room.floor;
+    if (a->admission.lowered_for == s->budget) {
+        s->exposure.leaves_more = risk_leaves_more(&c, sizing_need(s));
+    }
     if (s->refused == 0 || sizing_need(s) < s->refused ||
         (can_wait &&
          (s->why.code == GOV_RESERVED ||
