@@ -85,6 +85,9 @@ test("after a limit has cut off a response, that budget's next request gets all 
   assert.equal(await t.limit(a, 99999, ada), 12500);
   assert.ok(await t.limit(b, 1, { user: 'bob' }) < 16000);
   assert.equal(await t.limit(c, 1, { ...ada, max_tokens: 1000 }), 1000, 'a request with a low limit leaves the turn to the next');
+  await cluster.apply(model(`${t.name}/dear`, { input_usd_per_mtok: 500 }));
+  await cluster.caughtUp();
+  assert.equal((await t.ask(b, `1 ${'x'.repeat(20000)}`, { ...ada, to: `${t.name}/dear` })).status, 429, 'so does one whose prompt is too dear');
   near(await t.limit(b, 1, ada), 112500);
   assert.ok(await t.limit(a, 1, ada) < 16000, 'only one request gets it');
 });

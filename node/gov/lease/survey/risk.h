@@ -86,7 +86,7 @@ struct risk_verdict risk_judge(const struct risk_case *c);
 bool risk_is_local(const struct risk_case *c, struct risk_verdict v);
 /* Whether a call that is held or diverted should have its target probed. */
 bool risk_wants_probe(const struct risk_case *c, enum risk_action action);
-/* Whether a longer response fits after a call of @amount has reached its limit. Otherwise a cut is
+/* Whether a longer response may fit after a call of @amount has reached its limit. If not, a cut is
  * no reason for takes_all, which could then only risk the whole of a raise on one call. */
 bool risk_leaves_more(const struct risk_case *c, i128 amount);
 

@@ -142,7 +142,7 @@ bool exposure_was_cut(const struct attempt *a, struct stake_events events)
 
 void exposure_use_cut(const struct attempt *a, uint64_t acct, struct stake_events events)
 {
-    survey_tell_events(a->worker->gov, acct, (struct stake_events){.cut = events.cut + 1});
+    survey_tell_events(a->worker->gov, acct, (struct stake_events){.cut = events.cut | 1});
 }
 
 /* This comes before the client has the response, so that its retry finds the mark. */

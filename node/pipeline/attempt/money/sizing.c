@@ -641,7 +641,8 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
     action = risk_judge(&c).action;
     if (sizing_need(s) > left) { /* No wait makes it fit, so nobody should wait behind it. */
         survey_stop_waiting(a->worker->gov, &s->waiter);
-        if (exposure_was_cut(a, sizing_events(s))) { /* The turn must not last until a raise. */
+        /* If no long response fits any more, a retry's turn must not last until a raise. */
+        if (c.budget.left < c.call.floor - c.call.prompt && exposure_was_cut(a, sizing_events(s))) {
             exposure_use_cut(a, s->budget->acct, sizing_events(s));
         }
     } else if (action == RISK_HOLD || action == RISK_DIVERT) {
