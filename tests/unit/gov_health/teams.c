@@ -114,7 +114,7 @@ struct risk_verdict team_admit(struct region *g, struct job *j, struct risk_case
     }
     j->wants_probe = risk_wants_probe(&known, v.action);
     if (v.amount > known.budget.left) {
-        t->cut_us = 0;
+        t->cut_us = known.budget.left < c.call.floor - c.call.prompt ? 0 : t->cut_us;
         return (struct risk_verdict){RISK_SHORT, 0};
     }
     if (v.action == RISK_SEND && t->line_us == g->now_us && !c.call.is_rescue &&
