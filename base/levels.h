@@ -7,7 +7,7 @@
 #ifndef BASE_LEVELS_H_
 #define BASE_LEVELS_H_
 
-#define CMD_LEVEL 13 /* The highest level that this program knows. */
+#define CMD_LEVEL 14 /* The highest level that this program knows. */
 /* Below this level, a node opens stored data and takes part in consensus, so that the level can
  * rise. It serves no request, and changes nothing else. See fsm_is_served(). */
 #define LEVEL_SERVED 12
@@ -136,5 +136,8 @@
 #define LEVEL_GRANTS       13 /* Budgets have grants and rollover, and their windows' history. */
 #define LEVEL_POOLS        13 /* A budget can borrow from a shared pool. */
 #define LEVEL_EACH_TEAM    13 /* Budgets can count for each team, and match lists. */
+
+/* --- Level 14 --- */
+#define LEVEL_HEALTHY_DAY 14 /* Nodes share hints and usual times, and races have more terms. */
 
 #endif /* BASE_LEVELS_H_ */
