@@ -343,6 +343,14 @@ enum step_result attempt_start(struct call *call, struct candidate c)
     (void)slice_copy_str(c.provider->name, r->record->provider, sizeof r->record->provider);
     (void)slice_copy_str(a->candidate.model, r->record->model, sizeof r->record->model);
     call->attempt = a;
+    a->terms = (struct attempt_terms){
+        .has_fallback = failover_has_next(call),
+        .is_best = failover_next_is_out(call),
+        .is_race = call->hedge != NULL,
+        .rival_may_answer = call->hedge != NULL && hedge_may_be_answered(call),
+        .wait_until_ms = loop_now_ms(r->worker->loop) +
+                         (r->timeout_ms > 1 && r->timeout_ms / 2 < RISK_WAIT_MS ? r->timeout_ms / 2
+                                                                                : RISK_WAIT_MS)};
     next = attempt_walk(a, STEP_AGAIN);
     if (next != STEP_WAIT) {
         call->attempt = NULL;

@@ -52,6 +52,16 @@ struct attempt_race {
     bool must_wait;  /* Its request cannot be hedged. */
 };
 
+/* What budgets and rate limits know of the rest of the plan. The scheduler keeps it current until
+ * the request is sent. */
+struct attempt_terms {
+    bool has_fallback;      /* Another candidate could take the request. */
+    bool is_best;           /* There is one, but it is ejected. */
+    bool is_race;           /* An earlier call of the request is still open. */
+    bool rival_may_answer;  /* That call's target is not ejected, so it may be only slow. */
+    uint64_t wait_until_ms; /* It may wait for a budget until then, by loop_now_ms(). */
+};
+
 typedef enum step_result (*attempt_fn)(struct attempt *a);
 
 struct attempt {
@@ -87,6 +97,7 @@ struct attempt {
     struct attempt_delivery delivery;
     struct attempt_estimate estimate;
     struct attempt_race race;
+    struct attempt_terms terms;
     struct response_filter_link *filters; /* The most recently added comes first. */
 
     bool must_drain;         /* Closing the connection would not stop the provider's work. */
