@@ -148,6 +148,12 @@ enum step_result attempt_start(struct call *call, struct candidate c);
 void attempt_resume(struct attempt *a, enum step_result next);
 /* Frees @a and reports the outcome to its call, if it still has one. */
 void attempt_finish(struct attempt *a, enum attempt_end end);
+/* Frees @a, which has been settled, and tells nobody. */
+void attempt_free(struct attempt *a);
+/* The request stops waiting for @a: its time so far is the provider's, and no overhead. */
+void attempt_count_time(struct attempt *a);
+/* Tells the call how a repaired request has ended; see prepare/repair.h. */
+void attempt_end_repair(const struct attempt *a);
 /* Frees @a, which has waited for its permits and has got them, and has its call start it anew. */
 void attempt_withdraw(struct attempt *a);
 /* Settles the attempt with @charge, unless it has been settled, and calls attempt_finish(). */

@@ -1,0 +1,196 @@
+#include "node/pipeline/attempt/drain.h"
+
+#include "base/metrics.h"
+#include "node/pipeline/attempt/failover/failover.h"
+#include "node/pipeline/attempt/failover/hedge.h"
+#include "node/pipeline/attempt/money/closing.h"
+#include "node/pipeline/attempt/money/cost.h"
+#include "node/pipeline/attempt/money/recount.h"
+#include "node/pipeline/attempt/part_facts.h"
+#include "node/pipeline/attempt/upstream/late_outcome.h"
+#include "node/pipeline/request/offload/pure_job.h"
+
+/* Keep-alives defeat the idle timeout, so a drain also ends when its request is this old. A model
+ * that writes 40 tokens a second finishes 128,000 tokens in that time. */
+#define DRAIN_AGE_MS_MAX 3600000
+
+/* Returns whether a response filter, such as the cache, still needs the response. */
+static bool attempt_is_wanted(struct attempt *a)
+{
+    bool wanted = false;
+
+    RESPONSE_FILTER_EACH (it, a, on_client_gone) {
+        wanted = it->filter->on_client_gone(it->state) || wanted;
+    }
+    return wanted;
+}
+
+/* Ends a drain early. Unless that stops the billing, the unread rest is in doubt. */
+static void attempt_give_up(struct attempt *a)
+{
+    enum attempt_charge charge = a->must_drain ? CHARGE_BOUND : attempt_cut_charge(a);
+
+    if (a->upstream.probe != NULL) {
+        charge = CHARGE_NOTHING; /* The request was refused. */
+    }
+    attempt_upstream_cancel(a);
+    attempt_settle(a, charge, a->worker->idle_cb != NULL); /* A shutdown is our failure. */
+    attempt_finish(a, ATTEMPT_CUT);
+}
+
+/* A drain normally ends with the response or with the provider's timeouts. */
+void attempt_drain_check(struct timer *t)
+{
+    struct attempt *a = CONTAINER_OF(t, struct attempt, drain_timer);
+    uint64_t age_ms = (loop_now_us(a->worker->loop) - a->upstream.sent_us) / 1000;
+    bool delays_shutdown = a->worker->idle_cb != NULL;
+
+    if (!attempt_is_wanted(a) && (delays_shutdown || a->upstream.sent_us == 0 ||
+                                  age_ms >= DRAIN_AGE_MS_MAX || closing_is_better(a))) {
+        attempt_give_up(a);
+        return;
+    }
+    timer_start(t, DRAIN_AFTER_CLIENT_MS);
+}
+
+static void attempt_drain(struct attempt *a)
+{
+    struct req_worker *w = a->worker;
+
+    if (a->sm.state != ATTEMPT_DRAINING) {
+        sm_move(&a->sm, ATTEMPT_DRAINING);
+    }
+    list_push_back(&w->drains, &a->link);
+    w->n_drains++;
+    metric_inc(METRIC_upstream_drained_total);
+    timer_start(&a->drain_timer, DRAIN_AFTER_CLIENT_MS);
+    chunkq_consume(&a->relay.hold, a->relay.hold.n_bytes);
+    attempt_on_writable(a);
+    relay_borrow_drain(a); /* This may free @a. */
+    if (w->n_drains > DRAIN_FETCHES_MAX) {
+        attempt_give_up(LIST_FIRST(&w->drains, struct attempt, link));
+    }
+}
+
+void attempt_drain_or_close(struct attempt *a, bool unsent)
+{
+    if (a->upstream.probe != NULL) { /* Other requests may be waiting for its result. */
+        a->must_drain = true;
+        attempt_drain(a);
+        return;
+    }
+    /* Reading on would not change the cost. */
+    if (unsent || attempt_is_free(a) || a->reservation.open == NULL) {
+        attempt_upstream_cancel(a);
+        attempt_settle(a, CHARGE_NOTHING, false);
+        attempt_free(a);
+        return;
+    }
+    if (attempt_is_wanted(a) || relay_borrow_is_last(a) || !closing_is_better(a)) {
+        attempt_drain(a);
+        return;
+    }
+    attempt_upstream_cancel(a);
+    attempt_settle(a, attempt_cut_charge(a), false);
+    attempt_free(a);
+}
+
+void attempt_cancel_unsent(struct attempt *a)
+{
+    if (a->step->cancel != NULL) {
+        a->step->cancel(a);
+    }
+    if (a->reservation.open != NULL) {
+        attempt_settle(a, CHARGE_NOTHING, false);
+    }
+    attempt_free(a);
+}
+
+void attempt_detach(struct attempt *a)
+{
+    const struct record_call *calls = a->req->record->calls;
+    bool unsent = a->upstream.delayed || a->upstream.signing != NULL ||
+                  (a->upstream.fetch != NULL && fetch_sent_us(a->upstream.fetch) == 0);
+
+    pure_job_cancel_read(a->req);
+    borrow_cancel(a->req);
+    if (a->sm.state == ATTEMPT_RESERVING) {
+        late_outcome_on_unsent(a->req);
+        attempt_cancel_unsent(a);
+        return;
+    }
+    if (a->sm.state == ATTEMPT_RELAYING && a->stream && a->reservation.open != NULL &&
+        attempt_stream_has_failed(a)) { /* The client has left because of the provider's error. */
+        a->req->record->client_left = false;
+        attempt_conclude(a, VERDICT_END_CUT, NULL);
+        attempt_read_error_event(a);
+        attempt_record_stream_error(a);
+    }
+    attempt_verdict_on_client_gone(a);
+    late_outcome_begin(a);
+    attempt_fees_late(a);
+    /* Many clients disconnect after the final event, and need no estimate. */
+    if (a->reservation.open != NULL && !attempt_is_free(a) && !attempt_has_result(a)) {
+        estimate_read_request(a);
+    }
+    if (a->reservation.open != NULL && !unsent && !a->relay.discards && !a->upstream.has_rival) {
+        part_facts_begin(a);
+    }
+    req_late_cost_begin(&a->late, a->req);
+    a->late.rival =
+        a->upstream.has_rival && a->req->record->calls != calls ? a->req->record->calls : NULL;
+    /* The response is complete, and only a filter or another thread was still working on it. */
+    if (a->relay.reviewer != NULL || relay_borrow_is_for_client(a)) {
+        (void)attempt_is_wanted(a);
+        a->req = NULL;
+        a->call = NULL;
+        if (a->reservation.open != NULL) {
+            attempt_settle(a, attempt_end_charge(a), false);
+        }
+        attempt_free(a);
+        return;
+    }
+    attempt_bound_late(a);
+    closing_on_client_gone(a);
+    if (a->reservation.open != NULL && a->reservation.sizing != NULL && !attempt_is_free(a) &&
+        !chat_answer_content_sent(a->relay.parser)) {
+        recount_begin(a);
+    }
+    a->req = NULL;
+    a->call = NULL;
+    if (a->standby != NULL) {
+        sm_move(&a->sm, ATTEMPT_DRAINING);
+    } else {
+        attempt_drain_or_close(a, unsent);
+    }
+}
+
+void attempt_on_cancel(struct req *r, struct attempt *a)
+{
+    late_outcome_on_cancel(r, a);
+    if (a != NULL) {
+        attempt_detach(a);
+    }
+}
+
+void attempt_abandon(struct attempt *a, enum attempt_end end)
+{
+    struct standby *standby = a->standby;
+    struct call *call = a->call;
+
+    a->relay.discards = true;
+    chunkq_deinit(&a->relay.piece);
+    (void)attempt_is_wanted(a);
+    if (call != NULL) {
+        call->retry = NULL;
+        attempt_count_time(a);
+        attempt_end_repair(a);
+        attempt_detach(a);
+        failover_on_attempt_end(call, end);
+    } else if (standby != NULL) {
+        attempt_stand_down(a);
+        hedge_on_standby_end(standby);
+    } else if (closing_is_better(a)) {
+        attempt_give_up(a);
+    }
+}
