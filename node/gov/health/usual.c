@@ -1,5 +1,11 @@
 #include "node/gov/health/usual.h"
 
+#include "base/money.h"
+
+#define USUAL_LEAST_US      2000000   /* No shorter wait is late, or early. */
+#define USUAL_COLD_US       240000000 /* These two apply without a value. */
+#define USUAL_COLD_EARLY_US 10000000
+
 #define USUAL_LAG 4 /* Many calls can wait at once, so a full list is not sorted for each. */
 #define USUAL_TOP (USUAL_VALUES / 5) /* The percentiles are among the largest fifth. */
 
@@ -43,6 +49,23 @@ struct usual_times usual_times(struct usual *u)
     return (struct usual_times){atomic_load(&u->p80_ms) * 1000ull,
                                 atomic_load(&u->p95_ms) * 1000ull,
                                 atomic_load(&u->p99_ms) * 1000ull, n};
+}
+
+/* The first answers are the quick ones, so with few of them the margin grows in proportion. */
+uint64_t usual_late_us(struct usual_times t)
+{
+    const uint64_t us = 2 * t.p99_us;
+
+    if (t.n == 0) {
+        return USUAL_COLD_US;
+    }
+    return (uint64_t)i128_max(i128_max(us, USUAL_LEAST_US),
+                              i128_min(us * USUAL_FEW / t.n, USUAL_COLD_US));
+}
+
+uint64_t usual_early_us(struct usual_times t)
+{
+    return t.n > 0 ? (uint64_t)i128_max(t.p80_us, USUAL_LEAST_US) : USUAL_COLD_EARLY_US;
 }
 
 void usual_forget(struct usual *u)

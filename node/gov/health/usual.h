@@ -32,6 +32,10 @@ static inline uint64_t usual_bound_us(uint64_t us, unsigned n)
 {
     return n > 0 ? us + us * 4 / n : 0;
 }
+/* The one meaning of "late": twice the p99, with a margin while the values are few. */
+uint64_t usual_late_us(struct usual_times t);
+/* What takes longer is merely slower than most, which matters once there is other evidence. */
+uint64_t usual_early_us(struct usual_times t);
 void usual_forget(struct usual *u);
 
 #endif /* NODE_GOV_HEALTH_USUAL_H_ */

@@ -29,8 +29,10 @@ struct health_watch {
 };
 
 struct target_health {
-    /* Percentiles of the last 100 times to the first output on this node; 0 without history. */
+    /* Percentiles of the last 100 times to the first output; 0 without history. A usual call has
+     * its first output, or without streaming its response, within the first. */
     uint64_t p80_us, p99_us;
+    uint64_t late_us, early_us; /* See usual_late_us() and usual_early_us(). Neither is ever 0. */
     unsigned n_samples;   /* One is history enough: a race allows for how few they are. */
     uint64_t answered_us; /* Its latest answer or passed probe on this node; 0 means never. */
     bool is_suspect;      /* It has had a strike or has been out within the last 60 s. */
@@ -39,7 +41,7 @@ struct target_health {
     bool has_failing_probes;
     bool has_lost_calls; /* Among its last 32 on this node, and since it was last out. */
 };
-/* Leaves @is_trial to the caller. */
+/* Leaves @is_trial to the caller. @r is NULL for a target of which nothing is known. */
 struct target_health health_of_target(struct health_record *r, struct health_scope of,
                                       bool ignores_silence, uint64_t now_us);
 

@@ -116,8 +116,9 @@ bool permit_hold_is_guaranteed(const struct permit_hold *h);
 bool permit_hold_renew(struct permit_hold *h, struct permit_refusal *why);
 /* The request leaves now; also when it leaves once more. */
 void permit_hold_sent(struct permit_hold *h);
-/* Gives back the concurrency slots of the caller's own limits, for a request that has been sent. */
+/* Gives back the concurrency slots of the caller's own limits. */
 void permit_hold_free_slots(struct permit_hold *h);
+bool permit_hold_has_slots(const struct permit_hold *h);
 /* @cost: what was used, per unit; NULL: nothing, and it counts as not sent. A hold of nothing is
  * fine. */
 void permit_hold_end(struct permit_hold *h, const struct bound *cost);

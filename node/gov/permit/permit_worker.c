@@ -663,17 +663,37 @@ static int64_t hold_kept(const struct permit_hold *h, size_t i, const struct bou
     return permit_unit(p->meter) == UNIT_REQUESTS ? h->amounts[i] : hold_used(h, i, cost);
 }
 
+static size_t hold_n_taken(const struct permit_hold *h)
+{
+    return h->step == HOLD_TAKEN || h->step == HOLD_SENT ? h->path.n : 0;
+}
+
+static bool hold_is_callers_slot(const struct permit *p)
+{
+    struct slice name;
+
+    return p->meter == METER_CONCURRENCY && permit_owner(p, &name) == KIND_LIMIT;
+}
+
+bool permit_hold_has_slots(const struct permit_hold *h)
+{
+    for (size_t i = 0; i < hold_n_taken(h); i++) {
+        if (hold_is_callers_slot(h->path.permits[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void permit_hold_free_slots(struct permit_hold *h)
 {
     struct permit_hold slots = {.desk = h->desk, .step = h->step, .team = h->team};
-    const size_t n = h->step == HOLD_SENT ? h->path.n : 0;
-    struct slice name;
+    const size_t n = hold_n_taken(h);
 
     h->path.n -= n;
     for (size_t i = 0; i < n; i++) {
         struct permit *p = h->path.permits[i];
-        struct permit_hold *to =
-            p->meter == METER_CONCURRENCY && permit_owner(p, &name) == KIND_LIMIT ? &slots : h;
+        struct permit_hold *to = hold_is_callers_slot(p) ? &slots : h;
 
         to->amounts[to->path.n] = h->amounts[i];
         to->buckets[to->path.n] = h->buckets[i];

@@ -1,7 +1,7 @@
 q_library(node_attempt
   PARTS failover money prepare relay upstream
   SOURCES
-    attempt.c cache_facts.c drain.c gate.c part_facts.c target_cure.c
+    attempt.c cache_facts.c drain.c gate.c part_facts.c phase.c target_cure.c
     failover/best_error.c failover/failover.c failover/failover_errors.c failover/hedge.c failover/issuer.c
     failover/probe.c failover/probe_request.c failover/rejection.c failover/rejection_event.c failover/retry.c
     money/added_limit.c money/bound.c money/bound_tools.c money/closing.c money/cost.c money/cost_model.c

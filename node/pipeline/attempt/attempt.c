@@ -204,8 +204,7 @@ void attempt_free(struct attempt *a)
     req_late_cost_end(&a->late, w);
     sm_move(&a->sm, ATTEMPT_DONE);
     if (!list_empty(&a->link)) {
-        list_remove(&a->link);
-        w->n_drains--;
+        drain_end(a);
     }
     timer_stop(&a->drain_timer);
     view_unref(a->view);

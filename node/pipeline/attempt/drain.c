@@ -7,12 +7,66 @@
 #include "node/pipeline/attempt/money/cost.h"
 #include "node/pipeline/attempt/money/recount.h"
 #include "node/pipeline/attempt/part_facts.h"
+#include "node/pipeline/attempt/phase.h"
 #include "node/pipeline/attempt/upstream/late_outcome.h"
 #include "node/pipeline/request/offload/pure_job.h"
 
 /* Keep-alives defeat the idle timeout, so a drain also ends when its request is this old. A model
  * that writes 40 tokens a second finishes 128,000 tokens in that time. */
 #define DRAIN_AGE_MS_MAX 3600000
+
+/* --- how many there are --- */
+
+/* Closing a drain would leave its cost in doubt, so their number is bounded by sending fewer calls.
+ * A team may have the first number at a target, or the second once its worker has many. */
+#define DRAIN_TEAM_MAX     256
+#define DRAIN_TEAM_CROWDED 16
+#define DRAIN_SLOTS        8192
+
+/* The node's drains. A team's at a target count in two slots, and the lower count is taken, so that
+ * a collision of hashes hardly ever blocks another team. */
+static _Atomic uint32_t drain_total, drain_counts[2][DRAIN_SLOTS];
+
+static uint64_t drain_hash(uint32_t team, const struct candidate *c)
+{
+    return slice_hash(c->model, slice_hash(c->provider->name, team));
+}
+
+static _Atomic uint32_t *drain_slot(uint64_t hash, unsigned row)
+{
+    return &drain_counts[row][(hash >> 32 * row) % DRAIN_SLOTS];
+}
+
+static void drain_count(struct attempt *a, int change)
+{
+    const uint64_t hash = drain_hash(a->upstream.health.watch.of.team, &a->candidate);
+
+    a->worker->n_drains += (size_t)change;
+    drain_total += (uint32_t)change;
+    *drain_slot(hash, 0) += (uint32_t)change;
+    *drain_slot(hash, 1) += (uint32_t)change;
+}
+
+bool drain_is_full(const struct call *call, const struct candidate *c)
+{
+    uint32_t most;
+    uint64_t hash;
+
+    if (atomic_load_explicit(&drain_total, memory_order_relaxed) < DRAIN_TEAM_MAX) {
+        return false;
+    }
+    most = call->req->worker->n_drains < DRAIN_FETCHES_MAX ? DRAIN_TEAM_MAX : DRAIN_TEAM_CROWDED;
+    hash = drain_hash(call_health_scope(call).team, c);
+    return *drain_slot(hash, 0) >= most && *drain_slot(hash, 1) >= most;
+}
+
+void drain_end(struct attempt *a)
+{
+    list_remove(&a->link);
+    drain_count(a, -1);
+}
+
+/* --- reading on --- */
 
 /* Returns whether a response filter, such as the cache, still needs the response. */
 static bool attempt_is_wanted(struct attempt *a)
@@ -61,15 +115,13 @@ static void attempt_drain(struct attempt *a)
         sm_move(&a->sm, ATTEMPT_DRAINING);
     }
     list_push_back(&w->drains, &a->link);
-    w->n_drains++;
+    drain_count(a, 1);
+    phase_check(a, PHASE_READING);
     metric_inc(METRIC_upstream_drained_total);
     timer_start(&a->drain_timer, DRAIN_AFTER_CLIENT_MS);
     chunkq_consume(&a->relay.hold, a->relay.hold.n_bytes);
     attempt_on_writable(a);
     relay_borrow_drain(a); /* This may free @a. */
-    if (w->n_drains > DRAIN_FETCHES_MAX) {
-        attempt_give_up(LIST_FIRST(&w->drains, struct attempt, link));
-    }
 }
 
 void attempt_drain_or_close(struct attempt *a, bool unsent)
@@ -126,6 +178,7 @@ void attempt_detach(struct attempt *a)
         attempt_read_error_event(a);
         attempt_record_stream_error(a);
     }
+    permit_hold_free_slots(&a->permits);
     attempt_verdict_on_client_gone(a);
     late_outcome_begin(a);
     attempt_fees_late(a);
@@ -160,6 +213,7 @@ void attempt_detach(struct attempt *a)
     a->call = NULL;
     if (a->standby != NULL) {
         sm_move(&a->sm, ATTEMPT_DRAINING);
+        phase_check(a, PHASE_STANDING);
     } else {
         attempt_drain_or_close(a, unsent);
     }

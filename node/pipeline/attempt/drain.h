@@ -13,5 +13,11 @@ void attempt_cancel_unsent(struct attempt *a);
 void attempt_drain_or_close(struct attempt *a, bool unsent);
 /* The callback of attempt.drain_timer. */
 void attempt_drain_check(struct timer *t);
+/* @a, which is draining, is being freed. */
+void drain_end(struct attempt *a);
+
+/* Whether so many calls of the team of @call are draining at @c that it must send no more there.
+ * Nobody is told when that ends, so a request that waits must ask again. */
+bool drain_is_full(const struct call *call, const struct candidate *c);
 
 #endif /* NODE_PIPELINE_ATTEMPT_DRAIN_H_ */

@@ -6,9 +6,11 @@ struct target_health target_health_of(const struct attempt *a)
 {
     const struct health_watch *w = &a->upstream.health.watch;
     struct health_scope of = a->call != NULL ? call_health_scope(a->call) : w->of;
-    struct target_health t = {0};
+    struct target_health t;
 
-    if (a->candidate.health != NULL) {
+    if (a->candidate.health == NULL) {
+        t = health_of_target(NULL, of, false, 0);
+    } else {
         of.credential = attempt_health_account(a->candidate.provider, a->credential.current);
         t = health_of_target(a->candidate.health, of,
                              a->call != NULL ? route_ignores_silence(&a->candidate)

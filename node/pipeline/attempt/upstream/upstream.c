@@ -14,6 +14,7 @@
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover/probe.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
+#include "node/pipeline/attempt/phase.h"
 #include "node/pipeline/attempt/prepare/output_limit.h"
 #include "node/pipeline/request/offload/pure_job.h"
 #include "node/pipeline/request/own_token.h"
@@ -608,6 +609,7 @@ static enum step_result attempt_send(struct attempt *a)
     }
     attempt_prepare_response(a);
     sm_move(&a->sm, ATTEMPT_SENDING);
+    phase_check(a, PHASE_SERVING);
     attempt_health_begin(a);
     attempt_wait_begin(a);
     if (p->spec.drill.until_ms == 0 || !attempt_drill(a)) {

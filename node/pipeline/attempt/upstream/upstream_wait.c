@@ -69,7 +69,6 @@ void attempt_wait_on_late(struct attempt *a, const struct fetch_failure *why)
     a->upstream.has_expired = true;
     if (a->call != NULL) { /* The client neither pays nor waits for the rest. */
         a->upstream.has_rival = true;
-        permit_hold_free_slots(&a->permits);
     }
     attempt_abandon(a, has_begun ? ATTEMPT_CUT : ATTEMPT_FAILED);
 }
