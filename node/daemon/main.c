@@ -59,6 +59,7 @@
 #include "node/gov/access_log.h"
 #include "node/gov/coverage_report.h"
 #include "node/gov/health/health.h"
+#include "node/gov/health/hints.h"
 #include "node/gov/health/placement.h"
 #include "node/gov/key_labels.h"
 #include "node/gov/lease/live/live.h"
@@ -198,6 +199,9 @@ static void node_on_called(void *arg, const struct consensus_called *q)
         struct node *n = arg;
         placement_sender_called(gov_health_of(n->gov)->placements, n->consensus, q,
                                 loop_now_ms(n->loop));
+    } else if (q->what == ASK_HINTS) {
+        struct node *n = arg;
+        hints_called(gov_health_of(n->gov)->hints, n->consensus, q, loop_now_ms(n->loop));
     } else if (q->what == ASK_SHARES) {
         share_report_called(((struct node *)arg)->gov, q);
     } else if (q->what == ASK_COVERAGE) {

@@ -3,6 +3,8 @@ q_library(node_gov_health
           distance.c
           health.c
           health_manager.c
+          hints.c
+          hints_sender.c
           machine.c
           placement.c
           placement_sender.c

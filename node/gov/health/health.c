@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/health/blame.h"
+#include "node/gov/health/hints.h"
 #include "node/gov/health/placement.h"
 
 #define HEALTH_OWN_US 2000000 /* Others' latency replaces an older one of our own. */
@@ -17,6 +18,7 @@ struct health *health_new(void)
 
     static_assert(HEALTH_SLOTS >= 2 * HEALTH_CELLS_MAX, "a search ends");
     h->placements = placements_new();
+    h->hints = hints_new();
     h->n_nodes = 1;
     return h;
 }
@@ -35,6 +37,7 @@ void health_free(struct health *h)
         health_record_free(atomic_load(&h->slots[i]));
     }
     placements_free(h->placements);
+    hints_free(h->hints);
     mem_free(h);
 }
 

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "node/gov/health/hints.h"
 #include "node/gov/health/placement.h"
 #include "node/gov/health/share.h"
 #include "node/gov/health/watch.h"
@@ -113,6 +114,7 @@ static void health_on_timer(struct timer *t)
 
 void health_manager_soon(struct health_manager *m)
 {
+    hints_send(m->health->hints, m->consensus);
     placement_sender_wake(m->sender, m->consensus);
     if (m->timer.at_ms > loop_now_ms(m->loop) + HEALTH_SOON_MS) {
         timer_start(&m->timer, HEALTH_SOON_MS);

@@ -46,6 +46,7 @@ static void conversation_end_step(struct conversation_reader *r)
     } else {
         c->steps[c->n] = slice_hash(text, c->steps[c->n - 1]);
     }
+    c->first_turn = c->has_replies ? c->first_turn : c->steps[c->n];
     c->n++;
     r->text_bytes += r->n;
     r->n = 0;

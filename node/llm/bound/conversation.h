@@ -20,6 +20,7 @@ struct conversation {
     size_t n;              /* 0 if the request has no text of the user's. */
     struct sip_id opening; /* Of the first step. It reveals nothing to those without the key. */
     uint64_t steps[CONVERSATION_STEPS_MAX]; /* Each is a hash of all text up to its end. */
+    uint64_t first_turn;                    /* The last of them before a reply, or 0. */
     bool has_replies;                       /* A reply follows the opening. */
     bool ends_within_turn; /* The last step is the unfinished rest of a long turn. */
     size_t system_bytes;   /* Of the JSON of the system prompt before the opening. */
