@@ -64,6 +64,8 @@ void chat_answer_begin(struct chat_answer *a, bool stream, bool hide_usage, int6
     a->observers = NULL;
     a->stop = NULL;
     a->skim.saw_error = false;
+    a->skim.reason = FINISH_NONE;
+    a->skim.has_call = false;
     a->skim.refusals = (struct skim_refusals){0};
     a->tally = NULL;
     a->cost_member = NULL;

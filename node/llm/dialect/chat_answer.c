@@ -56,6 +56,11 @@ bool chat_answer_is_done(const struct chat_answer *a)
     return a->terminal_seen;
 }
 
+enum finish_kind chat_answer_finish(const struct chat_answer *a)
+{
+    return a->skim.reason == FINISH_STOP && a->skim.has_call ? FINISH_TOOL_CALLS : a->skim.reason;
+}
+
 bool chat_answer_is_between(const struct chat_answer *a)
 {
     return !a->passing;

@@ -18,6 +18,7 @@
 #include "base/chunkq.h"
 #include "base/err.h"
 #include "base/slice.h"
+#include "node/llm/dialect/finish.h"
 #include "node/llm/dialect/observe.h"
 #include "node/llm/dialect/usage.h"
 
@@ -196,6 +197,8 @@ bool chat_answer_is_empty(const struct chat_answer *a);
 bool chat_answer_terminal_seen(const struct chat_answer *a);
 /* Streams: the final event has come, so not even usage can follow. */
 bool chat_answer_is_done(const struct chat_answer *a);
+/* Why the model has ended. Of several choices, one that has reached its limit counts. */
+enum finish_kind chat_answer_finish(const struct chat_answer *a);
 /* Streams: what has been appended ends with a whole event. */
 bool chat_answer_is_between(const struct chat_answer *a);
 /* Streams: how much has been appended of a long event that is not complete yet. */

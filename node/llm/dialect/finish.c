@@ -93,6 +93,20 @@ enum finish_kind finish_classify_value(struct body reason)
     return finish_classify(text);
 }
 
+const char *finish_name(enum finish_kind kind)
+{
+    static const char *const names[] = {[FINISH_STOP] = "stop",
+                                        [FINISH_SEQUENCE] = "stop_sequence",
+                                        [FINISH_LENGTH] = "length",
+                                        [FINISH_TOOL_CALLS] = "tool_calls",
+                                        [FINISH_FILTERED] = "content_filter",
+                                        [FINISH_PAUSED] = "paused",
+                                        [FINISH_FAILED] = "error",
+                                        [FINISH_UNKNOWN] = "other"};
+
+    return names[kind];
+}
+
 static bool finish_is_filtered(void *arg, struct body reason)
 {
     (void)arg;

@@ -21,6 +21,8 @@ enum finish_kind {
  * either case. */
 enum finish_kind finish_classify(struct slice reason);
 enum finish_kind finish_classify_value(struct body reason);
+/* Returns the name of @kind in records, or NULL for FINISH_NONE. */
+const char *finish_name(enum finish_kind kind);
 /* Whether the JSON or the events in @text, which may be cut off, report a refusal. */
 bool finish_is_filtered_in(struct slice text);
 

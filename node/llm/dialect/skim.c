@@ -44,6 +44,11 @@ enum skim_place {
     SKIM_FEEDBACK,    /* Gemini, of the prompt: has a reason why there is no answer. */
     SKIM_PREDICTIONS, /* Vertex AI's embeddings, and the objects on the way to their counts. */
     SKIM_FINISH,
+    SKIM_REASON,  /* The finish reason of a whole response. */
+    SKIM_STOP,    /* The same in Anthropic's message_delta, whose strings count as output. */
+    SKIM_STATUS,  /* Of the Responses API. */
+    SKIM_DETAILS, /* Its `incomplete_details`. */
+    SKIM_CALL_ID,
     SKIM_INDEX,
     SKIM_COUNT,
     SKIM_VARIES, /* Nobody asks, and it differs in every event of a stream. */
@@ -109,6 +114,7 @@ static enum skim_place skim_root_member(struct slice key)
         return slice_eq(key, SLICE("x_groq"))   ? SKIM_MESSAGE
                : slice_eq(key, SLICE("object")) ? SKIM_OBJECT
                : slice_eq(key, SLICE("output")) ? SKIM_ITEMS
+               : slice_eq(key, SLICE("status")) ? SKIM_STATUS
                                                 : SKIM_OTHER;
     case 7:
         return slice_eq(key, SLICE("choices"))   ? SKIM_CHOICES
@@ -120,11 +126,13 @@ static enum skim_place skim_root_member(struct slice key)
     case 10:
         return slice_eq(key, SLICE("candidates"))   ? SKIM_CHOICES
                : slice_eq(key, SLICE("tool_usage")) ? SKIM_HOSTED
+               : slice_eq(key, SLICE("stopReason")) ? SKIM_REASON
                                                     : SKIM_OTHER;
     case 11:
         return slice_eq(key, SLICE("obfuscation"))   ? SKIM_VARIES
                : slice_eq(key, SLICE("serviceTier")) ? SKIM_TIER_OBJECT
                : slice_eq(key, SLICE("predictions")) ? SKIM_PREDICTIONS
+               : slice_eq(key, SLICE("stop_reason")) ? SKIM_REASON
                                                      : SKIM_OTHER;
     case 12:
         return slice_eq(key, SLICE("service_tier"))   ? SKIM_TIER
@@ -139,6 +147,8 @@ static enum skim_place skim_root_member(struct slice key)
         return slice_eq(key, SLICE("promptFeedback")) ? SKIM_FEEDBACK : SKIM_OTHER;
     case 15:
         return slice_eq(key, SLICE("sequence_number")) ? SKIM_VARIES : SKIM_OTHER;
+    case 18:
+        return slice_eq(key, SLICE("incomplete_details")) ? SKIM_DETAILS : SKIM_OTHER;
     case 19:
         return slice_eq(key, SLICE("inputTextTokenCount")) ? SKIM_COUNT : SKIM_OTHER;
     default:
@@ -187,6 +197,7 @@ static enum skim_place skim_item_member(struct slice key)
            : slice_eq(key, SLICE("container_id")) ? SKIM_WORD + HOSTED_CONTAINER
            : slice_eq(key, SLICE("action"))       ? SKIM_ACTION
            : slice_eq(key, SLICE("environment"))  ? SKIM_ENVIRONMENT
+           : slice_eq(key, SLICE("call_id"))      ? SKIM_CALL_ID
                                                   : SKIM_OTHER;
 }
 
@@ -229,13 +240,17 @@ static enum skim_place skim_member(enum skim_place in, struct slice key)
     case SKIM_TIER_OBJECT:
         return skim_billing_member(in, key);
     case SKIM_RESPONSE:
-        return slice_eq(key, SLICE("usage"))          ? SKIM_USAGE
-               : slice_eq(key, SLICE("error"))        ? SKIM_ERROR
-               : slice_eq(key, SLICE("model"))        ? SKIM_MODEL
-               : slice_eq(key, SLICE("output"))       ? SKIM_ITEMS
-               : slice_eq(key, SLICE("service_tier")) ? SKIM_TIER
-               : slice_eq(key, SLICE("tool_usage"))   ? SKIM_HOSTED
-                                                      : SKIM_OTHER;
+        return slice_eq(key, SLICE("usage"))                ? SKIM_USAGE
+               : slice_eq(key, SLICE("error"))              ? SKIM_ERROR
+               : slice_eq(key, SLICE("model"))              ? SKIM_MODEL
+               : slice_eq(key, SLICE("output"))             ? SKIM_ITEMS
+               : slice_eq(key, SLICE("service_tier"))       ? SKIM_TIER
+               : slice_eq(key, SLICE("tool_usage"))         ? SKIM_HOSTED
+               : slice_eq(key, SLICE("status"))             ? SKIM_STATUS
+               : slice_eq(key, SLICE("incomplete_details")) ? SKIM_DETAILS
+                                                            : SKIM_OTHER;
+    case SKIM_DETAILS:
+        return slice_eq(key, SLICE("reason")) ? SKIM_REASON : SKIM_OTHER;
     case SKIM_ITEM:
     case SKIM_EVENT_ITEM:
         return skim_item_member(key);
@@ -276,6 +291,10 @@ static enum skim_place skim_member(enum skim_place in, struct slice key)
     case SKIM_CHOICES:
     case SKIM_INDEX:
     case SKIM_FINISH:
+    case SKIM_REASON:
+    case SKIM_STOP:
+    case SKIM_STATUS:
+    case SKIM_CALL_ID:
     case SKIM_VARIES:
     case SKIM_LABEL:
     case SKIM_OBJECT:
@@ -422,6 +441,16 @@ static bool skim_category_is_free(struct slice category)
     return slice_is_among(category, names, ARRAY_LEN(names));
 }
 
+static void skim_note_reason(struct skim *s, struct slice text)
+{
+    const enum finish_kind kind = finish_classify(text);
+
+    if (kind != FINISH_NONE && s->reason != FINISH_LENGTH &&
+        (kind != FINISH_UNKNOWN || s->next != SKIM_STATUS)) {
+        s->reason = kind;
+    }
+}
+
 /* @text: its first bytes at least; @n: its length; @end: where it ends. */
 static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t end)
 {
@@ -433,9 +462,10 @@ static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t 
             (slice_eq(text, SLICE("data")) || slice_eq(text, SLICE("url")))) {
             s->has_media = true;
         } else if (s->next == SKIM_OUTPUT && s->depth == 2) { /* Deeper keys may be a tool's. */
-            s->next = slice_eq(text, SLICE("stop_details")) ? SKIM_REFUSAL
-                      : slice_eq(text, SLICE("trigger"))    ? SKIM_TRIGGER
-                                                            : SKIM_OUTPUT;
+            s->next = slice_eq(text, SLICE("stop_details"))  ? SKIM_REFUSAL
+                      : slice_eq(text, SLICE("trigger"))     ? SKIM_TRIGGER
+                      : slice_eq(text, SLICE("stop_reason")) ? SKIM_STOP
+                                                             : SKIM_OUTPUT;
         }
         return;
     }
@@ -455,6 +485,14 @@ static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t 
         s->is_text = s->is_text || slice_eq(text, SLICE("text"));
     } else if (s->next == SKIM_FINISH) {
         s->finish = n > 0; /* Some write "" for null. */
+        skim_note_reason(s, text);
+    } else if (s->next == SKIM_STOP) {
+        s->output_bytes += n;
+        skim_note_reason(s, text);
+    } else if (s->next == SKIM_REASON || (s->next == SKIM_STATUS && n > 0 && text.p[0] != 'i')) {
+        skim_note_reason(s, text); /* Neither "in_progress" nor "incomplete" is a reason. */
+    } else if (s->next == SKIM_CALL_ID) {
+        s->has_call = true;
     } else if (s->next == SKIM_TYPE) {
         skim_set_type(s, text);
     } else if (s->next == SKIM_OBJECT && s->type[0] == 0 && text.n > 0 && text.p[0] != 'c') {

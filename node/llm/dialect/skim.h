@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "node/llm/dialect/escapes.h"
+#include "node/llm/dialect/finish.h"
 #include "node/llm/dialect/shape.h"
 #include "node/llm/dialect/usage.h"
 
@@ -53,6 +54,8 @@ struct skim {
     bool has_tools;             /* Something in it was passed to @hosted. */
     bool has_media;             /* Its output has an image, audio or encrypted data. */
     bool saw_error;             /* Here or in an earlier event: skim_begin() leaves it. */
+    enum finish_kind reason;    /* skim_begin() leaves this too, and the next. */
+    bool has_call;              /* Responses API: an item is a call for the client. */
     struct skim_refusals refusals;
     struct shape_gaps gaps; /* What may differ in another event that means the same. */
 

@@ -80,6 +80,7 @@ struct req_cost {
     uint64_t saved_pusd, saved_markup_pusd; /* As in a row. */
     uint64_t usage_facts;                   /* As in a row. */
     bool is_unpriced;                       /* The price is not known, so @pusd is too low. */
+    bool is_twice;                          /* Another call has taken this one's place. */
 };
 
 /* A cost that becomes known only after the client has left. The request's row waits for it, so that

@@ -176,6 +176,8 @@ static const char *sql_formula(const struct operand_field *f)
         return "toUInt64(saved_pusd - saved_markup_pusd)";
     case HOW_CACHE_LOSS:
         return "toUInt64(`position` - miss_markup_pusd)";
+    case HOW_PAID_TWICE:
+        return "toUInt64(twice_pusd - twice_markup_pusd)";
     case HOW_END:
         return "(" SQL_START " + total_us)";
     case HOW_HOUR:
@@ -227,6 +229,8 @@ void sql_operand(const struct sql_scope *s, const struct operand *o, struct buf 
         buf_add_str(out, sql_formula(o->field));
     } else if (sql_flag_of(how) != 0) {
         sql_flag(sql_flag_of(how), out);
+    } else if (operand_mark(o) != 0) {
+        buf_printf(out, "(bitAnd(marks, %u) != 0)", operand_mark(o));
     } else if (sql_operand_is_list(o)) {
         sql_json_values(s, o, out);
     } else if (how == HOW_KIND || how == HOW_TYPE) {

@@ -126,6 +126,7 @@ void operand_as_charged(struct operand *o)
     static const struct operand_field charged[] = {
         CHARGED("gateway_cost", AMOUNT, CALLS | TOTALS, HOW_GATEWAY_CHARGED, cost_pusd),
         CHARGED("cache_savings", AMOUNT, CALLS, HOW_MEMBER, saved_pusd),
+        CHARGED("paid_twice", AMOUNT, CALLS, HOW_MEMBER, twice_pusd),
         CHARGED("unpriced", BOOLEAN, CALLS, HOW_UNCHARGED, flags),
         CHARGED("cache_loss", AMOUNT, CALLS, HOW_MEMBER, position)};
 #undef CHARGED
@@ -181,6 +182,8 @@ static row_tags operand_own_tags(const struct operand *o)
         return own | QUERY_BIT(saved_markup_pusd);
     case HOW_CACHE_LOSS:
         return own | QUERY_BIT(miss_markup_pusd);
+    case HOW_PAID_TWICE:
+        return own | QUERY_BIT(twice_markup_pusd);
     case HOW_END:
         return own | QUERY_BIT(at_us);
     case HOW_ERROR:
@@ -353,6 +356,14 @@ uint64_t operand_number(const struct operand *o, const struct entity *e)
         return row_cache_savings(r);
     case HOW_CACHE_LOSS:
         return row_cache_loss(r);
+    case HOW_PAID_TWICE:
+        return row_paid_twice(r);
+    case HOW_CUT_OFF:
+    case HOW_REPEATED:
+    case HOW_DELAYED:
+    case HOW_MOVED:
+    case HOW_REJOINED:
+        return (r->marks & operand_mark(o)) != 0;
     case HOW_END:
         return operand_add(r->at_us, r->total_us);
     case HOW_HOUR:

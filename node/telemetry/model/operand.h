@@ -80,6 +80,12 @@ enum operand_how {
     HOW_TRACED_COST,
     HOW_CACHE_SAVINGS,
     HOW_CACHE_LOSS,
+    HOW_PAID_TWICE,
+    HOW_CUT_OFF, /* These five are in the order of enum mark. */
+    HOW_REPEATED,
+    HOW_DELAYED,
+    HOW_MOVED,
+    HOW_REJOINED,
     HOW_END,
     HOW_HOUR,
     HOW_DAY,
@@ -157,6 +163,12 @@ struct value operand_mixed(struct slice text);
 static inline bool operand_is_number(const struct operand *o)
 {
     return o->field->type >= OPERAND_COUNT;
+}
+
+/* Returns the enum mark that the field tests, or 0. */
+static inline unsigned operand_mark(const struct operand *o)
+{
+    return o->field->tag == QUERY_TAG_marks ? 1u << (o->field->how - HOW_CUT_OFF) : 0;
 }
 
 static inline int operand_decimals(const struct operand *o)

@@ -196,6 +196,10 @@ void record_json(const struct record *r, struct buf *out)
     jsonw_kstr(&w, "code", r->code);
     jsonw_kstr(&w, "chosen", r->chosen != NULL ? r->chosen : "");
     jsonw_kstr(&w, "why", r->why);
+    if (r->finish_reason != NULL) {
+        jsonw_kstr(&w, "finish_reason", r->finish_reason);
+    }
+    mark_write(&w, r->marks);
     jsonw_ku64(&w, "attempts", r->attempts);
     jsonw_kbool(&w, "stream", r->stream);
     jsonw_kbool(&w, "client_left", r->client_left);
@@ -204,6 +208,9 @@ void record_json(const struct record *r, struct buf *out)
     jsonw_kstr(&w, "cost_usd", amount_text(r->cost_pusd, 12, cost));
     jsonw_kstr(&w, "list_cost_usd", amount_text(r->cost_pusd + r->discount_pusd, 12, cost));
     jsonw_kstr(&w, "charged_usd", amount_text(record_charged(r), 12, cost));
+    if (r->twice_pusd > 0) {
+        jsonw_kstr(&w, "paid_twice_usd", amount_text(r->twice_pusd, 12, cost));
+    }
     if (r->reserved_pusd > 0) {
         jsonw_kstr(&w, "reserved_usd", amount_text(r->reserved_pusd, 12, cost));
     }

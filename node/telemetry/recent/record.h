@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "base/money.h"
 #include "base/slice.h"
+#include "node/telemetry/store/marks.h"
 
 #define RECORD_RING      4096 /* Records kept per worker; the oldest is overwritten. */
 #define RECORD_ID_BYTES  32
@@ -67,6 +68,10 @@ struct record {
     uint64_t total_us, first_byte_us, overhead_us;
     uint64_t wait_us;        /* How long it was deliberately held. */
     const char *wait_reason; /* Static; NULL if it has not waited. */
+    const char *finish_reason; /* Static; NULL unless the client got a model's response. */
+    unsigned marks;            /* Of enum mark. */
+    /* The parts of @cost_pusd and @markup_pusd for calls whose responses were not served. */
+    int64_t twice_pusd, twice_markup_pusd;
 };
 
 /* A client is only ever told this amount. */

@@ -9,6 +9,7 @@
 #include "base/jsonw.h"
 #include "base/money.h"
 #include "node/telemetry/store/foreign_lists.h"
+#include "node/telemetry/store/marks.h"
 #include "node/telemetry/store/query.h"
 #include "node/telemetry/store/row_body.h"
 
@@ -570,6 +571,8 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     row_json_text(w, "chosen", r->chosen);
     row_json_text(w, "diverted_from", r->diverted_from);
     row_json_text(w, "diverted_reason", r->diverted_reason);
+    row_json_text(w, "finish_reason", r->finish_reason);
+    mark_write(w, r->marks);
     jsonw_kslice(w, "why", r->why);
     jsonw_ku64(w, "attempts", r->attempts);
     if (r->kind == ROW_ATTEMPT) {
@@ -599,6 +602,9 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     }
     if (r->reserved_pusd > 0) {
         jsonw_kstr(w, "reserved_usd", amount_text((i128)r->reserved_pusd, 12, cost));
+    }
+    if (row_paid_twice(r) > 0) {
+        jsonw_kstr(w, "paid_twice_usd", amount_text(row_paid_twice(r), 12, cost));
     }
     if (row_cache_savings(r) > 0) {
         jsonw_kstr(w, "cache_savings_usd", amount_text(row_cache_savings(r), 12, cost));

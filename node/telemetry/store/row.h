@@ -168,6 +168,11 @@ static inline uint64_t row_cache_savings(const struct row *r)
     return r->saved_pusd - r->saved_markup_pusd;
 }
 
+static inline uint64_t row_paid_twice(const struct row *r)
+{
+    return r->twice_pusd - r->twice_markup_pusd;
+}
+
 static inline uint64_t row_cache_loss(const struct row *r)
 {
     return r->ROW_MISS_PUSD - r->miss_markup_pusd;
@@ -188,7 +193,7 @@ static inline void row_as_charged(struct row *r)
     }
     r->cost_pusd += r->markup_pusd;
     r->discount_pusd = r->markup_pusd = r->saved_markup_pusd = r->miss_markup_pusd = 0;
-    r->setting_markup_pusd = 0;
+    r->setting_markup_pusd = r->twice_markup_pusd = 0;
 }
 
 /* Whether the user of @r gives way to that of @other, a row of the same trace. */

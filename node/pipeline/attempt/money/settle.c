@@ -310,7 +310,8 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
                             .cache_write_tokens = actual->cache_write_tokens,
                             .output_tokens = actual->output_tokens,
                             .usage_facts = settle_usage_facts(a, u, actual),
-                            .is_unpriced = actual->is_unpriced};
+                            .is_unpriced = actual->is_unpriced,
+                            .is_twice = a->upstream.has_rival};
 
     if (actual->cached_tokens > 0 && u != NULL) {
         cost.saved_pusd = cost_discount_pusd(a, u, COUNTED_CHARGED);
@@ -321,6 +322,12 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
         exported_note_usage(a->req, u);
     }
     if (a->req != NULL) {
+        struct record *rec = a->req->record;
+
+        if (rec->attempts > 1 && !cost.is_twice) { /* It has replaced all earlier calls. */
+            rec->twice_pusd = i128_to_i64_sat(rec->cost_pusd);
+            rec->twice_markup_pusd = i128_to_i64_sat(rec->markup_pusd);
+        }
         req_add_cost(a->req, &cost);
         if (cost.is_unpriced && cost.markup_pusd == 0) {
             covered_note_budgets(a->req, UNIT_USD, COVERAGE_UNPRICED);

@@ -148,6 +148,9 @@ static void attempt_show_output(struct attempt *a, const struct chunkq *q)
 
 void attempt_show_last_output(struct attempt *a, const struct chunkq *q)
 {
+    if (a->req != NULL && call_generates_text(a->call)) {
+        a->req->record->finish_reason = finish_name(chat_answer_finish(a->relay.parser));
+    }
     attempt_show_output(a, q);
     RESPONSE_FILTER_EACH (it, a, on_complete) {
         it->filter->on_complete(it->state);

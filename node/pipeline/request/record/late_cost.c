@@ -24,6 +24,10 @@ void req_add_cost(struct req *r, const struct req_cost *cost)
     r->record->cost_pusd += cost->pusd;
     r->record->discount_pusd += cost->discount_pusd;
     r->record->markup_pusd += cost->markup_pusd;
+    if (cost->is_twice) {
+        r->record->twice_pusd += i128_to_i64_sat(cost->pusd);
+        r->record->twice_markup_pusd += i128_to_i64_sat(cost->markup_pusd);
+    }
     r->record->unpriced = cost->is_unpriced; /* A failure does not hide its fallback's cost. */
     r->record->input_tokens += cost->input_tokens;
     r->record->output_tokens += cost->output_tokens;
@@ -61,6 +65,7 @@ void req_late_cost_add(struct req_late_cost *l, const struct req_cost *cost)
     l->cost.saved_pusd += cost->saved_pusd;
     l->cost.saved_markup_pusd += cost->saved_markup_pusd;
     l->cost.is_unpriced = l->cost.is_unpriced || cost->is_unpriced;
+    l->cost.is_twice = cost->is_twice;
 }
 
 static void req_late_cost_pass_on(struct req_late_cost *l)
@@ -151,6 +156,10 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
         row.cost_pusd = (uint64_t)i128_to_i64_sat(row.cost_pusd + l->cost.pusd);
         row.discount_pusd += (uint64_t)i128_to_i64_sat(l->cost.discount_pusd);
         row.markup_pusd += (uint64_t)i128_to_i64_sat(l->cost.markup_pusd);
+        if (l->cost.is_twice) {
+            row.twice_pusd += (uint64_t)i128_to_i64_sat(l->cost.pusd + l->cost.markup_pusd);
+            row.twice_markup_pusd += (uint64_t)i128_to_i64_sat(l->cost.markup_pusd);
+        }
         row.flags |= l->cost.is_unpriced ? ROW_UNPRICED : 0;
         row.input_tokens += l->cost.input_tokens;
         row.output_tokens += l->cost.output_tokens;

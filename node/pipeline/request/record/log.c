@@ -400,6 +400,7 @@ static void row_name_diversion(struct req *r, struct row *row)
         !(slice_eq(row->provider, provider) && slice_eq(row->model, model))) {
         row->diverted_from = slice_str(arena_printf(r->arena, "%s/%s", provider.p, model.p));
         row->diverted_reason = slice_str(first->code);
+        row->marks |= MARK_MOVED;
     }
 }
 
@@ -449,6 +450,7 @@ static void row_write(struct req *r, struct list *rivals)
                       .findings = rec->findings,
                       .status = (uint64_t)rec->status,
                       .attempts = rec->attempts,
+                      .marks = rec->marks,
                       .flags =
                           (rec->stream ? ROW_STREAM : 0) | (rec->client_left ? ROW_CLIENT_LEFT : 0),
                       .input_tokens = rec->input_tokens,
@@ -478,6 +480,13 @@ static void row_write(struct req *r, struct list *rivals)
                       .overhead_us = rec->overhead_us};
     struct buf meta;
 
+    if (rec->finish_reason != NULL) {
+        row.finish_reason = slice_str(rec->finish_reason);
+    }
+    if (rec->attempts > 1) {
+        row.twice_pusd = (uint64_t)(rec->twice_pusd + rec->twice_markup_pusd);
+        row.twice_markup_pusd = (uint64_t)rec->twice_markup_pusd;
+    }
     if (rec->wait_us > 0) {
         row.wait_us = rec->wait_us;
         row.wait_reason = slice_str(rec->wait_reason);

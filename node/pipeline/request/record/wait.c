@@ -18,6 +18,11 @@ enum step_result req_wait(struct req *r, enum req_wait_reason reason)
         w->longest = w->us[w->current - 1] > longest_us ? w->current : w->longest;
         r->record->wait_us += now_us - w->since_us;
         r->record->wait_reason = names[w->longest];
+        if (w->us[REQ_WAIT_QUEUE - 1] + w->us[REQ_WAIT_RATE_LIMIT - 1] +
+                w->us[REQ_WAIT_BUDGET - 1] + w->us[REQ_WAIT_RETRY - 1] >=
+            MARK_DELAY_US) {
+            r->record->marks |= MARK_DELAYED;
+        }
     }
     w->since_us = now_us;
     w->current = reason;
