@@ -115,10 +115,11 @@ void buf_printf(struct buf *b, const char *fmt, ...)
     }
     /* One more for the 0 that vsnprintf writes; it is not counted. */
     b->cap += cap < SIZE_MAX;
-    to = b->is_borrowed ? b->p + b->n : buf_reserve(b, n + 1);
+    b->alloc += b->is_borrowed; /* buf_over() has left this byte. */
+    to = buf_reserve(b, n + 1);
     b->cap = cap;
     /* The extra byte must not count as room: appends that fit in `alloc` do not check the cap. */
-    b->alloc = b->alloc > b->cap ? b->cap : b->alloc;
+    b->alloc = MIN(b->alloc, b->cap);
     if (n < sizeof usual) {
         memcpy(to, usual, n + 1);
     } else {

@@ -12,7 +12,7 @@
 #include "base/slice.h"
 
 struct buf {
-    char *p;
+    char *p COUNTED_BY(alloc);
     size_t n;
     size_t alloc;
     size_t cap; /* Most bytes ever held. */

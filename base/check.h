@@ -9,15 +9,17 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/lang.h"
+
 /* Prints the failed fact and the last trace events to stderr, then aborts. Thread: any. */
-_Noreturn void check_failed(const char *file, int line, const char *fact);
+[[noreturn]] void check_failed(const char *file, int line, const char *fact);
 
 #define ASSERT(fact)  ((fact) ? (void)0 : check_failed(__FILE__, __LINE__, #fact))
 #define UNREACHABLE() check_failed(__FILE__, __LINE__, "unreachable")
 
 /* The struct that embeds @ptr as its @member. */
-#define CONTAINER_OF(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
+#define CONTAINER_OF(ptr, type, member) ((type *)(void *)((char *)(ptr) - offsetof(type, member)))
 
-#define ARRAY_LEN(a) (sizeof(a) / sizeof((a)[0]))
+#define ARRAY_LEN(a) countof(a)
 
 #endif /* BASE_CHECK_H_ */

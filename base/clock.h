@@ -99,9 +99,9 @@ int64_t civil_to_ms(const struct civil *c);
 #define CIVIL_TEXT_BYTES 32
 void civil_text(int64_t unix_ms, char *out);
 /* Parses RFC 3339 in UTC ("Z") or "YYYY-MM-DD"; Q_EINVAL otherwise. */
-int civil_parse(const char *text, int64_t *ret_unix_ms);
+[[nodiscard]] int civil_parse(const char *text, int64_t *ret_unix_ms);
 /* The same and the rest of RFC 3339, as programs write it: "2026-11-24T10:15:00.123+01:00". For
  * what people ask, not for what replicas must read alike. */
-int civil_parse_any(const char *text, int64_t *ret_unix_ms);
+[[nodiscard]] int civil_parse_any(const char *text, int64_t *ret_unix_ms);
 
 #endif /* BASE_CLOCK_H_ */

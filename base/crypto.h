@@ -36,7 +36,8 @@ bool crypto_equal(const void *a, const void *b, size_t n); /* Constant time. */
  * rotation, the cipher's key depends on @key and the active master key. */
 void crypto_seal(const uint8_t key[32], struct slice aad, struct slice plain, struct buf *out);
 /* Q_EPERM when the key, the aad or the bytes are wrong. */
-int crypto_open(const uint8_t key[32], struct slice aad, struct slice sealed, struct buf *out);
+[[nodiscard]] int crypto_open(const uint8_t key[32], struct slice aad, struct slice sealed,
+                              struct buf *out);
 
 /* The process's ring of master keys. Callers derive their keys from the first master key, which is
  * slot 0, and the ring adds the later ones: crypto_seal() uses the active slot, and crypto_open()
@@ -46,8 +47,8 @@ int crypto_open(const uint8_t key[32], struct slice aad, struct slice sealed, st
 unsigned crypto_ring_add(const uint8_t master[MASTER_KEY_BYTES]);
 void crypto_ring_activate(unsigned slot);
 /* As crypto_open(), but only with the active slot or a later one. */
-int crypto_open_recent(const uint8_t key[32], struct slice aad, struct slice sealed,
-                       struct buf *out);
+[[nodiscard]] int crypto_open_recent(const uint8_t key[32], struct slice aad, struct slice sealed,
+                                     struct buf *out);
 /* Returns true if @sealed opens with the active slot. */
 bool crypto_ring_is_current(const uint8_t key[32], struct slice aad, struct slice sealed);
 
@@ -58,12 +59,12 @@ void crypto_public_key(const uint8_t private_key[32], uint8_t ret[PUBLIC_KEY_BYT
 int crypto_seal_for(const uint8_t public_key[PUBLIC_KEY_BYTES], struct slice aad,
                     struct slice plain, struct buf *out);
 /* Q_EPERM: it is for somebody else, for another place, or damaged. */
-int crypto_open_for(const uint8_t private_key[32], struct slice aad, struct slice sealed,
-                    struct buf *out);
+[[nodiscard]] int crypto_open_for(const uint8_t private_key[32], struct slice aad,
+                                  struct slice sealed, struct buf *out);
 
 /* RSASSA-PKCS1-v1_5 with SHA-256, which JWTs call RS256, appended to @out. Q_EINVAL: @pem is no
  * private key of RSA. */
-int crypto_sign_rs256(struct slice pem, struct slice data, struct buf *out);
+[[nodiscard]] int crypto_sign_rs256(struct slice pem, struct slice data, struct buf *out);
 
 /* SipHash-2-4: a MAC for short values and for tables that outsiders fill, a hundred times faster
  * than HMAC. */
@@ -90,7 +91,7 @@ void crypto_bulk_hash_end(struct bulk_hash *h, uint8_t out[BULK_HASH_BYTES]);
 uint32_t crypto_crc32(struct slice data); /* IEEE, as zlib. */
 uint32_t crypto_crc32c(uint32_t crc, const void *p, size_t n);
 void hex_encode(const void *p, size_t n, char *out); /* 2n + 1 bytes. */
-int hex_decode(struct slice text, void *out, size_t n);
+[[nodiscard]] int hex_decode(struct slice text, void *out, size_t n);
 /* "%2F" in a URL; what is no escape stays as it is. In the arena. */
 struct slice percent_decode(struct arena *a, struct slice text);
 /* Base62, big endian, fixed width, for key ids and secrets. */
@@ -99,8 +100,8 @@ void base62_random(char *out, size_t n_chars); /* Adds the final 0. */
 void base62_rng(struct rng *r, char *out, size_t n_chars);
 void base62_u32(uint32_t v, char out[7]); /* Six characters. */
 void base64_encode(struct slice data, struct buf *out);
-int base64_decode(struct slice text, struct buf *out);
-void base64url_encode(struct slice data, struct buf *out); /* "-_", without padding. */
-int base64url_decode(struct slice text, struct buf *out);  /* Without padding. */
+[[nodiscard]] int base64_decode(struct slice text, struct buf *out);
+void base64url_encode(struct slice data, struct buf *out);              /* "-_", without padding. */
+[[nodiscard]] int base64url_decode(struct slice text, struct buf *out); /* Without padding. */
 
 #endif /* BASE_CRYPTO_H_ */

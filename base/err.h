@@ -45,7 +45,7 @@ enum err_code {
 /* "not found", ... ; never NULL. Thread: any. */
 const char *err_str(int code);
 /* The code of a negative errno or libuv status (they share values on Linux). */
-int err_from_errno(int errno_positive);
+[[nodiscard]] int err_from_errno(int errno_positive);
 
 #define ERRMSG_BYTES_MAX 512
 

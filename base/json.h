@@ -21,6 +21,11 @@
 /* Parses strict JSON; refuses depth over JSON_DEPTH_MAX and duplicate keys in any object.
  * Gives a document to free with yyjson_doc_free(). Q_EPROTO with line and column in @err. */
 int json_parse(struct slice text, yyjson_doc **ret, struct errmsg *err);
+/* For SCOPED(). */
+static inline void json_doc_release(yyjson_doc **doc)
+{
+    yyjson_doc_free(*doc);
+}
 /* Whether @text, which need not be valid, nests no more than @max levels deep. */
 bool json_depth_ok(struct slice text, unsigned max);
 /* Each escape of half a surrogate pair becomes \ufffd: JavaScript writes them when it has cut a
@@ -34,7 +39,7 @@ int json_parse_loose_raw(struct slice text, yyjson_doc **ret);
 /* The same in place: @text, with JSON_ROOM bytes behind it, is changed, and what the document has
  * of strings and numbers begins where it stood. */
 #define JSON_ROOM YYJSON_PADDING_SIZE
-int json_parse_in_place(char *text, size_t n, yyjson_doc **ret);
+[[nodiscard]] int json_parse_in_place(char *text, size_t n, yyjson_doc **ret);
 struct slice json_slice(const yyjson_val *str); /* Of a string value; empty otherwise. */
 /* The exact text of a number as a slice needs the raw flag: parses with numbers kept as raw text,
  * so that

@@ -10,7 +10,7 @@
 #define CMD_LEVEL 14 /* The highest level that this program knows. */
 /* Below this level, a node opens stored data and takes part in consensus, so that the level can
  * rise. It serves no request, and changes nothing else. See fsm_is_served(). */
-#define LEVEL_SERVED 12
+#define LEVEL_SERVED 13
 
 /* --- Level 2 --- */
 #define CMD_LEVEL_UNIT      2 /* A budget's unit may change while nothing is spent. */

@@ -13,6 +13,14 @@ void *mem_dup(const void *p, size_t n);
 char *mem_strdup(const char *s);
 char *mem_strndup(const char *p, size_t n); /* Adds the final 0. */
 void mem_free(void *p);                     /* NULL is fine. */
+/* For SCOPED(): frees what the pointer at @variable points to. */
+static inline void mem_release(void *variable)
+{
+    void *p;
+
+    __builtin_memcpy(&p, variable, sizeof p);
+    mem_free(p);
+}
 /* Overwrites before freeing; for secrets. */
 void mem_free_secret(void *p, size_t n);
 /* Overwrites in a way that the compiler keeps. */

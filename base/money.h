@@ -16,9 +16,9 @@ typedef __int128 i128;
 
 /* "12.5" with @decimals 12 -> 12500000000000. More digits than @decimals round up (away from zero).
  * Q_EINVAL: not a decimal number; Q_ETOOBIG: above 2^100. */
-int amount_parse(struct slice text, int decimals, i128 *ret);
+[[nodiscard]] int amount_parse(struct slice text, int decimals, i128 *ret);
 /* The same of a JSON number, which may have an exponent: "1.25e-05". */
-int amount_parse_number(struct slice text, int decimals, i128 *ret);
+[[nodiscard]] int amount_parse_number(struct slice text, int decimals, i128 *ret);
 /* 12500000000000 with @decimals 12 -> "12.5". Trailing zeros are cut. Returns @out. */
 char *amount_text(i128 v, int decimals, char out[AMOUNT_TEXT_BYTES]);
 

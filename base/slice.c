@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <endian.h>
+#include <stdckdint.h>
 
 #include "base/err.h"
 
@@ -262,7 +263,7 @@ int scan_u64(struct slice s, uint64_t max, uint64_t *ret)
     }
     for (size_t i = 0; i < s.n; i++) {
         uint64_t d = (uint64_t)(unsigned char)s.p[i] - '0';
-        if (d > 9 || __builtin_mul_overflow(v, 10, &v) || __builtin_add_overflow(v, d, &v)) {
+        if (d > 9 || ckd_mul(&v, v, 10) || ckd_add(&v, v, d)) {
             return Q_EPROTO;
         }
     }

@@ -10,17 +10,16 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/lang.h"
+
 struct slice {
-    const char *p;
+    const char *p COUNTED_BY(n);
     size_t n;
 };
 
 #define SLICE(literal) ((struct slice){(literal), sizeof(literal) - 1})
 /* The same for a static table. */
-#define SLICE_INIT(literal)            \
-    {                                  \
-        (literal), sizeof(literal) - 1 \
-    }
+#define SLICE_INIT(literal) {(literal), sizeof(literal) - 1}
 /* For printf's "%.*s". */
 #define SLICE_FMT(s) (int)(s).n, (s).p
 
@@ -174,7 +173,7 @@ uint64_t slice_hash(struct slice s, uint64_t seed);
 /* Cuts up to @delim (not included, removed from @s). Q_EPROTO when there is no @delim in the first
  * @max+1
  * bytes. */
-int scan_token(struct slice *s, char delim, size_t max, struct slice *ret_token);
+[[nodiscard]] int scan_token(struct slice *s, char delim, size_t max, struct slice *ret_token);
 /* Cuts the next of words that are separated by spaces; empty: none are left. */
 struct slice scan_word(struct slice *rest);
 /* @v in decimal digits: the end of @out, not terminated. */
@@ -183,8 +182,8 @@ struct slice slice_u64(uint64_t v, char out[SLICE_U64_BYTES]);
 /* Writes the same digits from @to on, and returns their end. */
 char *slice_put_u64(char *to, uint64_t v);
 /* A whole slice as a decimal number without sign; Q_EPROTO when empty, above @max or not digits. */
-int scan_u64(struct slice s, uint64_t max, uint64_t *ret);
-int scan_i64(struct slice s, int64_t min, int64_t max, int64_t *ret);
+[[nodiscard]] int scan_u64(struct slice s, uint64_t max, uint64_t *ret);
+[[nodiscard]] int scan_i64(struct slice s, int64_t min, int64_t max, int64_t *ret);
 /* "90d", "10m", "250ms", "3s", "2h" -> milliseconds. Q_EINVAL otherwise. */
 int scan_duration_ms(struct slice s, uint64_t *ret_ms);
 /* "32MiB", "64KiB", "1000" -> bytes. Q_EINVAL otherwise. */

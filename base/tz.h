@@ -29,10 +29,12 @@ struct tz {
 /* "Europe/Paris": letters, digits, _ + - and / between parts. */
 bool tz_name_ok(struct slice name);
 /* In @arena. Q_EPROTO with a sentence. */
-int tz_parse(struct slice file, struct arena *arena, struct tz *ret, struct errmsg *err);
+[[nodiscard]] int tz_parse(struct slice file, struct arena *arena, struct tz *ret,
+                           struct errmsg *err);
 /* From the zone files of the system ($TZDIR or /usr/share/zoneinfo); "UTC" needs none.
  * Q_ENOTFOUND. */
-int tz_load(struct slice name, struct arena *arena, struct tz *ret, struct errmsg *err);
+[[nodiscard]] int tz_load(struct slice name, struct arena *arena, struct tz *ret,
+                          struct errmsg *err);
 /* The name as the zone files spell it: "europe/berlin" gives "Europe/Berlin". False: no such zone.
  */
 bool tz_find(struct slice name, char out[TZ_NAME_BYTES_MAX + 1]);

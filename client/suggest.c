@@ -5,11 +5,6 @@
 
 #include "base/spec/spec.h"
 
-static unsigned suggest_min(unsigned a, unsigned b)
-{
-    return a < b ? a : b;
-}
-
 static bool suggest_same(char a, char b)
 {
     return tolower((unsigned char)a) == tolower((unsigned char)b);
@@ -26,11 +21,11 @@ static unsigned suggest_distance(struct slice a, struct slice b)
                 d[i][j] = i + j;
                 continue;
             }
-            d[i][j] = suggest_min(suggest_min(d[i - 1][j], d[i][j - 1]) + 1,
-                                  d[i - 1][j - 1] + !suggest_same(a.p[i - 1], b.p[j - 1]));
+            d[i][j] = MIN(MIN(d[i - 1][j], d[i][j - 1]) + 1,
+                          d[i - 1][j - 1] + (suggest_same(a.p[i - 1], b.p[j - 1]) ? 0u : 1u));
             if (i > 1 && j > 1 && suggest_same(a.p[i - 1], b.p[j - 2]) &&
                 suggest_same(a.p[i - 2], b.p[j - 1])) {
-                d[i][j] = suggest_min(d[i][j], d[i - 2][j - 2] + 1);
+                d[i][j] = MIN(d[i][j], d[i - 2][j - 2] + 1);
             }
         }
     }
@@ -56,8 +51,8 @@ void suggest_offer(struct suggest *s, struct slice candidate)
         return;
     }
     distance = suggest_distance(typed, name);
-    is_close = distance <= suggest_min((unsigned)typed.n / 3, 2) ||
-               (typed.n >= 3 && slice_starts(name, typed));
+    is_close =
+        distance <= MIN((unsigned)typed.n / 3, 2) || (typed.n >= 3 && slice_starts(name, typed));
     if (is_close && (s->best[0] == 0 || distance < s->distance)) {
         s->distance = distance;
         (void)slice_copy_str(candidate, s->best, sizeof s->best);

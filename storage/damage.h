@@ -10,9 +10,9 @@
 
 /* Frees RocksDB's message @why, which may be NULL, and copies it to @err. Returns 0, Q_ECORRUPT for
  * a damaged, unreadable or missing file, or Q_EIO. */
-int damage_status(char *why, struct errmsg *err);
+[[nodiscard]] int damage_status(char *why, struct errmsg *err);
 /* Returns Q_ECORRUPT for damage that RocksDB would pass over when it opens @dir. */
-int damage_check(const char *dir, struct errmsg *err);
+[[nodiscard]] int damage_check(const char *dir, struct errmsg *err);
 /* Rebuilds the list of tables from the files that can be read. Values that a lost table had
  * replaced or deleted come back. Returns false if that fails, or was interrupted before. */
 bool damage_repair(const rocksdb_options_t *options, const char *dir);

@@ -66,7 +66,8 @@ struct db_run {
 void db_run(struct db *db, struct db_run *r);
 
 /* Q_ENOTFOUND when absent. Appends the value to @out. */
-int db_get(struct db *db, enum db_cf cf, struct slice key, struct buf *out, struct errmsg *err);
+[[nodiscard]] int db_get(struct db *db, enum db_cf cf, struct slice key, struct buf *out,
+                         struct errmsg *err);
 /* Ascending from @from while the callback returns true. Checksums are verified; Q_ECORRUPT names
  * the place. */
 int db_scan(struct db *db, enum db_cf cf, struct slice from,

@@ -38,7 +38,7 @@ struct db {
 };
 
 /* Opens RocksDB in db->dir and the mark beside it. */
-int db_open_files(struct db *db, struct errmsg *err);
+[[nodiscard]] int db_open_files(struct db *db, struct errmsg *err);
 void db_close_files(struct db *db);
 /* Everything that was written is durable: the mark learns of it. Ends the process when it cannot.
  */

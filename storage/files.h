@@ -32,11 +32,11 @@ bool files_is_volume(const char *dir);
 /* Deletes a file, or a directory with all that is in it. */
 void files_remove(const char *path);
 /* Moves the files of @dir, without its subdirectories, into the new directory @to. */
-int files_move(const char *dir, const char *to);
+[[nodiscard]] int files_move(const char *dir, const char *to);
 /* Creates a file that takes @bytes of disk space. */
-int files_allocate(const char *path, uint64_t bytes);
+[[nodiscard]] int files_allocate(const char *path, uint64_t bytes);
 /* Replaces the file atomically and durably. */
-int files_save(const char *path, struct slice bytes);
-int files_load(const char *path, struct buf *out);
+[[nodiscard]] int files_save(const char *path, struct slice bytes);
+[[nodiscard]] int files_load(const char *path, struct buf *out);
 
 #endif /* STORAGE_FILES_H_ */

@@ -14,7 +14,7 @@ struct kv_iter;
 
 bool kv_exists(const char *dir);
 /* Renames the closed store @dir to @to, and replaces a store that is there. */
-int kv_move(const char *dir, const char *to, struct errmsg *err);
+[[nodiscard]] int kv_move(const char *dir, const char *to, struct errmsg *err);
 void kv_destroy(const char *dir); /* Deletes a closed store, if there is one. */
 
 int kv_open(const char *dir, struct kv **ret, struct errmsg *err); /* Creates it if necessary. */
@@ -38,8 +38,8 @@ void kv_snapshot_free(struct kv *kv, struct kv_snapshot *s);
 
 /* In the reading functions, @at is NULL for the latest state. */
 /* Appends the value to @out, or returns Q_ENOTFOUND. */
-int kv_get(struct kv *kv, const struct kv_snapshot *at, struct slice key, struct buf *out,
-           struct errmsg *err);
+[[nodiscard]] int kv_get(struct kv *kv, const struct kv_snapshot *at, struct slice key,
+                         struct buf *out, struct errmsg *err);
 struct kv_iter *kv_iter_new(struct kv *kv, const struct kv_snapshot *at);
 /* Moves to the first key with @prefix that is not below @from. Returns false if there is none. */
 bool kv_iter_seek(struct kv_iter *it, struct slice prefix, struct slice from);

@@ -33,11 +33,11 @@ struct mark {
 };
 
 /* Q_ENOTFOUND: none. Q_ECORRUPT: neither slot can be read. */
-int mark_read(const char *dir, struct mark *ret, struct errmsg *err);
+[[nodiscard]] int mark_read(const char *dir, struct mark *ret, struct errmsg *err);
 /* For writing; creates it when it is missing. Leaves the numbers as they are. */
-int mark_open(const char *dir, struct mark *m, struct errmsg *err);
-void mark_write(struct mark *m); /* Survives the process. */
-int mark_sync(struct mark *m);   /* Survives the machine. An errno's code. */
+[[nodiscard]] int mark_open(const char *dir, struct mark *m, struct errmsg *err);
+void mark_write(struct mark *m);             /* Survives the process. */
+[[nodiscard]] int mark_sync(struct mark *m); /* Survives the machine. An errno's code. */
 void mark_close(struct mark *m);
 
 #endif /* STORAGE_MARK_H_ */

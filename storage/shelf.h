@@ -41,18 +41,18 @@ bool shelf_has_aside(const char *dir);
 void shelf_drop_aside(const char *dir);
 /* Opens what was moved aside. Walks from old to new skip what cannot be read, and reads of such
  * values return Q_ECORRUPT. */
-int shelf_open_aside(const char *dir, const uint8_t key[32], uint64_t unit, struct shelf **ret,
-                     struct errmsg *err);
+[[nodiscard]] int shelf_open_aside(const char *dir, const uint8_t key[32], uint64_t unit,
+                                   struct shelf **ret, struct errmsg *err);
 
 /* --- writing and reading --- */
 
 /* @no grows by one from call to call; the first of a new tail is any. */
 int shelf_add(struct shelf *s, uint64_t no, struct slice bytes, bool sync, struct errmsg *err);
 /* Everything that was added is on the disk. */
-int shelf_sync(struct shelf *s, struct errmsg *err);
+[[nodiscard]] int shelf_sync(struct shelf *s, struct errmsg *err);
 /* As a block is stored: 5 to 8 times smaller. */
 void shelf_pack(struct shelf *s, struct slice plain, struct buf *out);
-int shelf_unpack(struct shelf *s, struct slice packed, struct buf *out);
+[[nodiscard]] int shelf_unpack(struct shelf *s, struct slice packed, struct buf *out);
 
 /* The next three functions collect changes, and shelf_commit() writes all of them or none. Reads do
  * not see them until then. */
@@ -75,7 +75,8 @@ int shelf_notes(struct shelf *s, shelf_each each, void *arg, struct errmsg *err)
 int shelf_read_note(struct shelf *s, uint64_t id, struct buf *out, struct errmsg *err);
 int shelf_head(struct shelf *s, uint64_t at, struct buf *out, struct errmsg *err);
 int shelf_packed(struct shelf *s, uint64_t at, struct buf *out, struct errmsg *err);
-int shelf_block(struct shelf *s, uint64_t at, struct buf *out, struct errmsg *err); /* Unpacked. */
+[[nodiscard]] int shelf_block(struct shelf *s, uint64_t at, struct buf *out,
+                              struct errmsg *err); /* Unpacked. */
 /* Frees the disk space of the blocks from @from to @to that were removed or replaced. */
 void shelf_reclaim(struct shelf *s, uint64_t from, uint64_t to);
 

@@ -64,7 +64,7 @@ bool jsonscan_unknown_types(const struct jsonscan *s, char ret[JSONSCAN_UNKNOWN_
 void jsonscan_free(struct jsonscan *s);
 void jsonscan_reset(struct jsonscan *s); /* For reuse from a free list. */
 /* 0, or Q_EPROTO with jsonscan_error() ("offset 17: expected a comma or }"). */
-int jsonscan_feed(struct jsonscan *s, const char *p, size_t n);
+[[nodiscard]] int jsonscan_feed(struct jsonscan *s, const char *p, size_t n);
 /* Passes over @n bytes of a string that another scan has validated. Returns false if they are
  * needed, and must be fed. Once it returns true, it does so for the rest of the string. */
 bool jsonscan_skip_text(struct jsonscan *s, size_t n);
@@ -73,7 +73,7 @@ bool jsonscan_skip_text(struct jsonscan *s, size_t n);
 void jsonscan_feed_edit(struct jsonscan *s, const struct jsonscan *before,
                         const struct body_edit *e, const struct chunkq *body);
 /* After the last byte: Q_EPROTO when the object is not complete or not an object. */
-int jsonscan_end(struct jsonscan *s);
+[[nodiscard]] int jsonscan_end(struct jsonscan *s);
 const char *jsonscan_error(const struct jsonscan *s);
 const struct jsonscan_value *jsonscan_get(const struct jsonscan *s, size_t field_no);
 /* Has the JSONSCAN_LENGTH_BIT() of each top-level key that is no field, which saves lookups. */
@@ -103,10 +103,11 @@ static inline struct body jsonscan_captured(const struct jsonscan_value *v)
 }
 /* Unescapes a captured string into @out (final 0 added); Q_EPROTO when not a string, not captured,
  * or too long for @cap. */
-int jsonscan_string(const struct jsonscan_value *v, char *out, size_t cap, size_t *ret_n);
+[[nodiscard]] int jsonscan_string(const struct jsonscan_value *v, char *out, size_t cap,
+                                  size_t *ret_n);
 /* A captured number that is a non-negative integer, also written as 1.0; Q_EPROTO otherwise or when
  * above @max. */
-int jsonscan_u64(const struct jsonscan_value *v, uint64_t max, uint64_t *ret);
+[[nodiscard]] int jsonscan_u64(const struct jsonscan_value *v, uint64_t max, uint64_t *ret);
 
 /* How many bytes from @p are neither quote, backslash nor control: the inside of a string. */
 size_t jsonscan_plain_run(const char *p, size_t n);

@@ -53,7 +53,7 @@ static inline uint8_t jsonscan_word_hash(struct slice word)
 
 /* What a key may be: one that is counted, or the name of users' data that starts with a letter. */
 #define SCAN_NOTABLE_COUNTED      1u
-#define SCAN_NOTABLE_DATA(letter) (1u << ((letter)&31))
+#define SCAN_NOTABLE_DATA(letter) (1u << ((letter) & 31))
 
 /* The capture of a value that is too long as it is written. */
 struct jsonscan_squeeze {
@@ -124,7 +124,7 @@ struct jsonscan {
 };
 
 /* Q_EPROTO: "offset 17: expected " and @expected. */
-int jsonscan_fail(struct jsonscan *s, const char *expected);
+[[nodiscard]] int jsonscan_fail(struct jsonscan *s, const char *expected);
 void jsonscan_note_type(struct jsonscan *s, struct slice text, unsigned depth);
 void jsonscan_index_value(struct jsonscan *s, size_t end);
 /* An element of a top-level array has ended before @end, and the next one starts at @at. */

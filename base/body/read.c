@@ -385,7 +385,7 @@ static inline bool read_plain_string(const struct body *v, struct slice *ret)
         return false;
     }
     *ret = slice_of(piece.p + 1, scan_plain_run(piece.p + 1, piece.n - 1));
-    return ret->n + 1 < piece.n && ret->p[ret->n] == '"';
+    return ret->n + 1 < piece.n && piece.p[ret->n + 1] == '"';
 }
 
 struct slice body_string(struct body v, struct arena *a)

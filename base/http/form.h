@@ -17,6 +17,6 @@ struct form_part {
 struct slice form_boundary(struct slice content_type);
 /* Cuts the next part of @rest, which begins with the whole body. Q_ENOTFOUND after the last one;
  * Q_EPROTO when it is none. */
-int form_parse(struct slice *rest, struct slice boundary, struct form_part *ret);
+[[nodiscard]] int form_parse(struct slice *rest, struct slice boundary, struct form_part *ret);
 
 #endif /* BASE_HTTP_FORM_H_ */

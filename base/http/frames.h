@@ -26,6 +26,6 @@ struct frames {
 void frames_init(struct frames *f);
 void frames_deinit(struct frames *f);
 /* Slices are valid during the call. Q_EPROTO, and for ever after: these are no frames. */
-int frames_feed(struct frames *f, const char *p, size_t n, frames_cb cb, void *arg);
+[[nodiscard]] int frames_feed(struct frames *f, const char *p, size_t n, frames_cb cb, void *arg);
 
 #endif /* BASE_HTTP_FRAMES_H_ */

@@ -7,6 +7,6 @@
 
 /* gzip or zlib. Appends to @out: Q_ETOOBIG when there is more than its cap, whatever the sender
  * says of it; Q_EPROTO. */
-int gunzip(struct slice packed, struct buf *out);
+[[nodiscard]] int gunzip(struct slice packed, struct buf *out);
 
 #endif /* BASE_HTTP_GUNZIP_H_ */

@@ -59,7 +59,7 @@ void h1_begin(struct h1 *p, struct arena *arena, bool no_body);
 int64_t h1_parse(struct h1 *p, struct block *block, const char *s, size_t n);
 /* The connection has ended: 0 when that ends the message properly (close-delimited response) or
  * nothing was begun; else Q_EPROTO (truncated). */
-int h1_eof(struct h1 *p);
+[[nodiscard]] int h1_eof(struct h1 *p);
 bool h1_idle(const struct h1 *p); /* No byte of a message has been seen since h1_begin(). */
 const char *h1_error(const struct h1 *p);
 /* Returns the memory that the parser has for headers that arrive in pieces. */

@@ -28,7 +28,7 @@ void headers_reserve(struct headers *h, size_t n)
 /* What a name may consist of, in lower case; 0: nothing else. */
 static const char header_lower[256] = {
 #define SAME(c) [c] = (c)
-#define BOTH(c) [c] = (c), [(c)-32] = (c)
+#define BOTH(c) [c] = (c), [(c) - 32] = (c)
     SAME('!'), SAME('#'), SAME('$'), SAME('%'), SAME('&'), SAME('\''), SAME('*'), SAME('+'),
     SAME('-'), SAME('.'), SAME('^'), SAME('_'), SAME('`'), SAME('|'),  SAME('~'), SAME('0'),
     SAME('1'), SAME('2'), SAME('3'), SAME('4'), SAME('5'), SAME('6'),  SAME('7'), SAME('8'),

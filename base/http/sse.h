@@ -41,7 +41,7 @@ void sse_init(struct sse *s, size_t max_event_bytes);
 void sse_deinit(struct sse *s);
 /* Calls @cb for each event that is complete; slices are valid during the call. Q_ETOOBIG when an
  * event passes the maximum, and for ever after. */
-int sse_feed(struct sse *s, const char *p, size_t n, sse_cb cb, void *arg);
+[[nodiscard]] int sse_feed(struct sse *s, const char *p, size_t n, sse_cb cb, void *arg);
 /* Lets a callback keep the data of its event without a copy. Returns the memory that holds it, for
  * mem_free(), or NULL if it lies in the piece that is being fed. That memory may be as large as any
  * earlier line, so data of up to @copy_bytes_max gives NULL too. Not for comments. */

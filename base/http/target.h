@@ -17,7 +17,7 @@ struct target {
 
 /* "/path?query", "http://host/path?query" or "*"; Q_EPROTO otherwise. Parts lie in @text or in
  * @arena. */
-int target_parse(struct slice text, struct arena *arena, struct target *ret);
+[[nodiscard]] int target_parse(struct slice text, struct arena *arena, struct target *ret);
 
 /* A Host header: "host", "host:port", "[v6]:port" or nothing. */
 bool target_host_ok(struct slice host);

@@ -7,6 +7,6 @@
 
 /* Appends the content of all frames to @out. Returns Q_ETOOBIG if that exceeds the buffer's cap,
  * whatever the frames announce, and Q_EPROTO if they are damaged or cut off. */
-int unzstd(struct slice packed, struct buf *out);
+[[nodiscard]] int unzstd(struct slice packed, struct buf *out);
 
 #endif /* BASE_HTTP_UNZSTD_H_ */

@@ -4,7 +4,7 @@
 
 #include "base/ip/ip.h"
 
-enum forwarded_result {
+enum [[nodiscard]] forwarded_result {
     FORWARDED_TRUSTED, /* Every entry is a trusted proxy. An earlier line may have the client. */
     FORWARDED_FOUND,
     FORWARDED_UNKNOWN /* A trusted proxy wrote something other than an address. */

@@ -26,8 +26,8 @@ typedef int (*master_keys_unwrap_cb)(const struct master_keys_wrapped *w, uint8_
                                      struct errmsg *err);
 
 /* Parses the contents of a file, which it may change. Errors never quote them. */
-int master_keys_parse(struct buf *file, master_keys_unwrap_cb unwrap, struct master_keys *ret,
-                      struct errmsg *err);
+[[nodiscard]] int master_keys_parse(struct buf *file, master_keys_unwrap_cb unwrap,
+                                    struct master_keys *ret, struct errmsg *err);
 int master_keys_read(const char *file, master_keys_unwrap_cb unwrap, struct master_keys *ret,
                      struct errmsg *err);
 /* Writes the first 16 digits of the SHA-256 of the key in hexadecimal. Deployment scripts compare

@@ -11,7 +11,7 @@ struct certs { /* PEM. */
     struct buf cert, key; /* For DNS:@name, localhost and 127.0.0.1; server and client. */
 };
 /* P-256, ten years. Q_ETLS with what OpenSSL says; nothing to free then. Thread: any. */
-int certs_make(const char *name, struct certs *ret, struct errmsg *err);
+[[nodiscard]] int certs_make(const char *name, struct certs *ret, struct errmsg *err);
 void certs_deinit(struct certs *c); /* The keys are wiped. */
 
 /* The Unix times at which the first and the last certificate of a PEM file expire. Both are 0 if
@@ -23,7 +23,8 @@ struct certs_expiry certs_expiry(const char *file);
 
 /* Fails with the reason if a peer that trusts @ca_file would now refuse the chain in @file from a
  * TLS client, or with @is_server also from a TLS server. */
-int certs_verify(const char *file, const char *ca_file, bool is_server, struct errmsg *err);
+[[nodiscard]] int certs_verify(const char *file, const char *ca_file, bool is_server,
+                               struct errmsg *err);
 /* Whether the first certificate of @file has @name among its alternative names. */
 bool certs_have_name(const char *file, const char *name);
 

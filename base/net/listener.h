@@ -26,7 +26,7 @@ void listener_fade(struct listener *l);
 void listener_close(struct listener *l); /* Frees itself; no callback after this returns. */
 
 /* "host:port" -> parts; "[v6]:port" too. @host_cap bytes at @host. */
-int addr_split(const char *addr, char *host, size_t host_cap, uint16_t *ret_port);
+[[nodiscard]] int addr_split(const char *addr, char *host, size_t host_cap, uint16_t *ret_port);
 /* Loopback literal or localhost. */
 bool addr_is_loopback(const char *host);
 /* localhost, or an address (no name) that is not of the public internet. */

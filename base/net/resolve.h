@@ -20,7 +20,7 @@ struct resolve {
 };
 
 /* Returns Q_EINVAL, without a callback, if @addr is not HOST:PORT. */
-int resolve_start(struct resolve *r, struct loop *l, const char *addr);
+[[nodiscard]] int resolve_start(struct resolve *r, struct loop *l, const char *addr);
 void resolve_cancel(struct resolve *r); /* Harmless if none is under way. */
 
 #endif /* BASE_NET_RESOLVE_H_ */

@@ -58,7 +58,8 @@ bool tls_cert_has_name(X509 *cert, const char *name);
  * queue. */
 BIO *tls_read_file(const char *file);
 /* "h2,http/1.1" as on the wire into @out[TLS_ALPN_BYTES_MAX]. */
-int tls_alpn_wire(const char *list, unsigned char *out, unsigned *ret_n, struct errmsg *err);
+[[nodiscard]] int tls_alpn_wire(const char *list, unsigned char *out, unsigned *ret_n,
+                                struct errmsg *err);
 
 /* A connection: ciphertext is given in, plain text comes out, and the other way round. It never
  * touches a socket.
@@ -86,14 +87,14 @@ void tlsio_free(struct tlsio *t);
 /* Before the handshake of a client: offers @alpn instead of the context's protocols. */
 void tlsio_offer(struct tlsio *t, const char *alpn);
 /* 0: done; Q_EAGAIN: more ciphertext is needed; Q_ETLS: an alert is in out. */
-int tlsio_handshake(struct tlsio *t, struct errmsg *err);
+[[nodiscard]] int tlsio_handshake(struct tlsio *t, struct errmsg *err);
 bool tlsio_is_shaking(const struct tlsio *t); /* The handshake has begun, and is not complete. */
 /* Whether a server has the beginning of one of the messages that may be large. */
 bool tlsio_is_inside_message(const struct tlsio *t);
 /* 0: *ret_n > 0 bytes; Q_EAGAIN; Q_EOF after close_notify; Q_ETLS. */
 int tlsio_read(struct tlsio *t, char *p, size_t cap, size_t *ret_n, struct errmsg *err);
 /* One record of @n <= 16384 bytes. 0 or Q_ETLS. */
-int tlsio_write(struct tlsio *t, const char *p, size_t n, struct errmsg *err);
+[[nodiscard]] int tlsio_write(struct tlsio *t, const char *p, size_t n, struct errmsg *err);
 /* Appends close_notify. */
 void tlsio_shutdown(struct tlsio *t);
 struct slice tlsio_alpn(const struct tlsio *t);

@@ -13,6 +13,6 @@ void tunnel_cancel(struct tunnel *t);
 
 /* Returns the status of the proxy's response, Q_EAGAIN if its head is incomplete, or Q_EPROTO. The
  * client speaks first in a tunnel, so nothing may follow the head of a 2xx response. */
-int tunnel_response_parse(struct slice bytes);
+[[nodiscard]] int tunnel_response_parse(struct slice bytes);
 
 #endif /* BASE_NET_TUNNEL_H_ */

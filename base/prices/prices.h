@@ -27,7 +27,7 @@ struct prices_count {
 
 /* Appends a JSON array of resources to @out. @today is a date such as "2026-12-18". Returns
  * Q_EINVAL if the file is in neither format. */
-int prices_parse(struct slice json, const char *today, struct buf *out, struct prices_count *ret,
-                 struct errmsg *err);
+[[nodiscard]] int prices_parse(struct slice json, const char *today, struct buf *out,
+                               struct prices_count *ret, struct errmsg *err);
 
 #endif /* BASE_PRICES_PRICES_H_ */

@@ -9,9 +9,7 @@
 
 #define ADMIN_SET "admin_set"
 
-#define ADMIN_SET_ROW                                                                       \
-    {                                                                                       \
-        ADMIN_SET, FIELD_TEXT, FIELD_HIDDEN, .max = SPEC_BYTES_MAX, .read = managed_by_read \
-    }
+#define ADMIN_SET_ROW \
+    {ADMIN_SET, FIELD_TEXT, FIELD_HIDDEN, .max = SPEC_BYTES_MAX, .read = managed_by_read}
 
 #endif /* BASE_SPEC_ADMIN_SET_H_ */

@@ -25,14 +25,13 @@ struct slice annotations_get(const struct spec_annotations *a, const char *name)
 void annotations_read_field(struct field_reader *r, const struct field_at *at,
                             const struct field *f, yyjson_val *v, void *to);
 
-#define ANNOTATIONS_ROW(...)                                                                    \
-    {                                                                                           \
-        ANNOTATIONS, FIELD_MAP,                                                                 \
-            .read = annotations_read_field,                                                     \
-            .values = "at most 32 names with texts, 16 KiB in all",                             \
-            .doc = "Notes for people and tools, such as an id in another system. They are not " \
-                   "secret, and only LiteLLM's ids have any effect.",                           \
-            __VA_ARGS__                                                                         \
-    }
+#define ANNOTATIONS_ROW(...)                                                             \
+    {ANNOTATIONS,                                                                        \
+     FIELD_MAP,                                                                          \
+     .read = annotations_read_field,                                                     \
+     .values = "at most 32 names with texts, 16 KiB in all",                             \
+     .doc = "Notes for people and tools, such as an id in another system. They are not " \
+            "secret, and only LiteLLM's ids have any effect.",                           \
+     __VA_ARGS__}
 
 #endif /* BASE_SPEC_ANNOTATIONS_H_ */

@@ -22,11 +22,14 @@ void exceptions_read(struct field_reader *r, const struct field_at *at, const st
 void exceptions_check(struct field_reader *r, const struct field_at *at,
                       const struct field_table *t, yyjson_val *spec, void *to, size_t size);
 
-#define EXCEPTIONS_ROW(type, text)                                                                \
-    {                                                                                             \
-        EXCEPTIONS, FIELD_MAP, FIELD_PATCHES, FIELD_AT(type, excepted),                           \
-            .read = exceptions_read, .level = LEVEL_EACH_TEAM,                                    \
-            .values = "at most 500 teams, each with the fields that differ for it", .doc = (text) \
-    }
+#define EXCEPTIONS_ROW(type, text)                                           \
+    {EXCEPTIONS,                                                             \
+     FIELD_MAP,                                                              \
+     FIELD_PATCHES,                                                          \
+     FIELD_AT(type, excepted),                                               \
+     .read = exceptions_read,                                                \
+     .level = LEVEL_EACH_TEAM,                                               \
+     .values = "at most 500 teams, each with the fields that differ for it", \
+     .doc = (text)}
 
 #endif /* BASE_SPEC_EXCEPTIONS_H_ */

@@ -12,10 +12,8 @@ struct spec_federation {
 };
 
 #ifdef SPEC_TABLES
-#define FEDERATION_ROW(name, text)                                                         \
-    {                                                                                      \
-#name, FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_federation, name), 256, .doc = text \
-    }
+#define FEDERATION_ROW(name, text) \
+    {#name, FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_federation, name), 256, .doc = text}
 
 static const struct field federation_rows[] = {
     FEDERATION_ROW(service_account_id, "The service account at the vendor. OpenAI requires it."),

@@ -193,7 +193,7 @@ bool field_matters(const struct field *f, const struct field_table *t, yyjson_va
     struct slice when, name, value;
     const struct field *other;
     size_t eq;
-    bool not ;
+    bool not;
 
     if (f->when == NULL) {
         return true;
@@ -202,15 +202,15 @@ bool field_matters(const struct field *f, const struct field_table *t, yyjson_va
     eq = slice_find(when, '=');
     ASSERT(eq + 1 < when.n);
     name = slice_of(when.p, eq);
-    not = when.p[eq + 1] == '!';
-    when = slice_of(when.p + eq + 1 + not, when.n - eq - 1 - not );
+    not= when.p[eq + 1] == '!';
+    when = slice_of(when.p + eq + 1 + not, when.n - eq - 1 - not);
     other = field_find(t, name);
     ASSERT(other != NULL);
     value = json_slice(yyjson_obj_get(obj, other->name));
     if (value.n == 0 && other->otherwise != NULL) {
         value = slice_str(other->otherwise);
     }
-    return field_one_of(when, value) != not ;
+    return field_one_of(when, value) != not;
 }
 
 /* "clamp: false" and "ca: ''" ask for nothing. */

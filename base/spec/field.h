@@ -115,16 +115,10 @@ struct field_table {
     void (*check)(struct field_reader *r, const struct field_at *at, yyjson_val *obj, void *to);
 };
 #define FIELD_AT(type, member) .at = offsetof(struct type, member)
-#define FIELD_NOT_YET(text)                 \
-    {                                       \
-        .name = (text), .type = FIELD_LATER \
-    }
+#define FIELD_NOT_YET(text)    {.name = (text), .type = FIELD_LATER}
 /* The same; @way: what to do meanwhile. */
-#define FIELD_INSTEAD(text, way)                           \
-    {                                                      \
-        .name = (text), .type = FIELD_LATER, .effect = way \
-    }
-#define FIELD_ROWS(array) .rows = (array), .n = sizeof(array) / sizeof((array)[0])
+#define FIELD_INSTEAD(text, way) {.name = (text), .type = FIELD_LATER, .effect = way}
+#define FIELD_ROWS(array)        .rows = (array), .n = sizeof(array) / sizeof((array)[0])
 
 /* Returns whether @word is one of @words, which are separated by spaces. */
 bool field_is_word(const char *words, struct slice word);
@@ -150,12 +144,14 @@ void field_read_ranges(struct field_reader *r, const struct field_at *at, const 
                        yyjson_val *v, void *to);
 extern const struct field field_range;
 /* The row of a `struct ip_ranges`. */
-#define FIELD_RANGES_ROW(text, type, member, ...)                                   \
-    {                                                                               \
-        text, FIELD_LIST, FIELD_AT(type, member),                                   \
-            .read = field_read_ranges, .item = &field_range,                        \
-            .values = "a list of at most 256 addresses or CIDR ranges", __VA_ARGS__ \
-    }
+#define FIELD_RANGES_ROW(text, type, member, ...)                \
+    {text,                                                       \
+     FIELD_LIST,                                                 \
+     FIELD_AT(type, member),                                     \
+     .read = field_read_ranges,                                  \
+     .item = &field_range,                                       \
+     .values = "a list of at most 256 addresses or CIDR ranges", \
+     __VA_ARGS__}
 /* A scalar of @text alone, as a default is written. False: @f does not take it. */
 bool field_scalar(const struct field *f, struct slice text, struct arena *arena, void *to);
 /* Whether @v has the JSON type that @f is read from: "600" is no number. */

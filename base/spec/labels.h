@@ -23,19 +23,23 @@ void labels_read_wanted(struct field_reader *r, const struct field_at *at, const
 struct slice labels_lacking(const struct spec_labels *wanted, struct slice region,
                             const struct spec_labels *a, const struct spec_labels *b);
 
-#define LABELS_ROW(type, text)                                                             \
-    {                                                                                      \
-        "labels", FIELD_LIST, .read = labels_read, FIELD_AT(type, labels), .item = &label, \
-                              .values = "a list of at most 16 names", .doc = text          \
-    }
-#define LABELS_WANTED_ROW(type)                                                              \
-    {                                                                                        \
-        "require_targets", FIELD_LIST,                                                       \
-            .read = labels_read_wanted, FIELD_AT(type, require), .item = &label,             \
-            .values = "a list of at most 16 labels, or region.<r>",                          \
-            .doc = "Labels that a target must have to serve these requests, such as zdr or " \
-                   "region.eu-* for data residency."                                         \
-    }
+#define LABELS_ROW(type, text)               \
+    {"labels",                               \
+     FIELD_LIST,                             \
+     .read = labels_read,                    \
+     FIELD_AT(type, labels),                 \
+     .item = &label,                         \
+     .values = "a list of at most 16 names", \
+     .doc = text}
+#define LABELS_WANTED_ROW(type)                                                       \
+    {"require_targets",                                                               \
+     FIELD_LIST,                                                                      \
+     .read = labels_read_wanted,                                                      \
+     FIELD_AT(type, require),                                                         \
+     .item = &label,                                                                  \
+     .values = "a list of at most 16 labels, or region.<r>",                          \
+     .doc = "Labels that a target must have to serve these requests, such as zdr or " \
+            "region.eu-* for data residency."}
 
 /* Whether a team's @residency lets a node in @region store its data. */
 static inline bool spec_labels_has_region(const struct spec_labels *residency, struct slice region)

@@ -18,12 +18,10 @@ static void managed_by_read(struct field_reader *r, const struct field_at *at,
     field_value(r, at, f, v, &unused);
 }
 
-#define MANAGED_BY_ROW                                                                       \
-    {                                                                                        \
-        MANAGED_BY, FIELD_TEXT, .max = MANAGED_BY_BYTES_MAX, .read = managed_by_read,        \
-                                .doc = "The owner whose `apply --prune` deletes it when it " \
-                                       "leaves their files. Empty: none."                    \
-    }
+#define MANAGED_BY_ROW                                                             \
+    {MANAGED_BY, FIELD_TEXT, .max = MANAGED_BY_BYTES_MAX, .read = managed_by_read, \
+     .doc = "The owner whose `apply --prune` deletes it when it "                  \
+            "leaves their files. Empty: none."}
 #endif
 
 #endif /* BASE_SPEC_MANAGED_BY_H_ */

@@ -90,23 +90,17 @@ const struct spec_model *spec_model_in_tier(const struct spec_model *m, enum spe
 
 #define MODEL_PUSD_MAX ((int64_t)1 << 53)
 /* Dollars for a million tokens -> pico-dollars for one, rounded up. */
-#define MODEL_PRICE(name, needed, member, text)                                        \
-    {                                                                                  \
-        name, FIELD_DECIMAL, .max = MODEL_PUSD_MAX, .unset = -1, .decimals = 6,        \
-                             FIELD_AT(spec_model, member), .unit = "usd", .doc = text, \
-                             .flags = needed                                           \
-    }
+#define MODEL_PRICE(name, needed, member, text)                  \
+    {name,          FIELD_DECIMAL, .max = MODEL_PUSD_MAX,        \
+     .unset = -1,   .decimals = 6, FIELD_AT(spec_model, member), \
+     .unit = "usd", .doc = text,   .flags = needed}
 /* Prices of what is cheaper or dearer than the rest of its kind. */
-#define MODEL_SPECIAL(name, member, text)                                                          \
-    {                                                                                              \
-        name, FIELD_DECIMAL, 0, FIELD_AT(spec_model, member), MODEL_PUSD_MAX, 0, 6, .unit = "usd", \
-                                                                                    .doc = text    \
-    }
-#define MODEL_UNIT(name, member, text)                                               \
-    {                                                                                \
-        name, FIELD_DECIMAL, 0, FIELD_AT(spec_model, member), MODEL_PUSD_MAX, 0, 12, \
-            .unit = "usd", .doc = text                                               \
-    }
+#define MODEL_SPECIAL(name, member, text)                                              \
+    {name, FIELD_DECIMAL, 0,          FIELD_AT(spec_model, member), MODEL_PUSD_MAX, 0, \
+     6,    .unit = "usd", .doc = text}
+#define MODEL_UNIT(name, member, text)                                                 \
+    {name, FIELD_DECIMAL, 0,          FIELD_AT(spec_model, member), MODEL_PUSD_MAX, 0, \
+     12,   .unit = "usd", .doc = text}
 #define MODEL_SPECIALS(price)                                                                   \
     MODEL_SPECIAL(                                                                              \
         "cache_write_1h_usd_per_mtok", price.cache_write_long_pusd,                             \
@@ -132,16 +126,12 @@ const struct spec_model *spec_model_in_tier(const struct spec_model *m, enum spe
             "The price per million tokens read from a cache that the request asked for."),      \
         MODEL_SPECIAL("citation_usd_per_mtok", price.citation_pusd,                             \
                       "The price per million citation tokens.")
-#define MODEL_TIMES(name, member, text)                                                      \
-    {                                                                                        \
-        name, FIELD_DECIMAL, 0, FIELD_AT(spec_model, member), 1000ll * SPEC_TIMES_ONE, 0, 9, \
-            .doc = text                                                                      \
-    }
+#define MODEL_TIMES(name, member, text)                                                \
+    {name, FIELD_DECIMAL, 0, FIELD_AT(spec_model, member), 1000ll * SPEC_TIMES_ONE, 0, \
+     9,    .doc = text}
 
-#define MODEL_DISCOUNT(name, member, text)                                                      \
-    {                                                                                           \
-        name, FIELD_DECIMAL, 0, FIELD_AT(spec_model, member), SPEC_TIMES_ONE, 0, 9, .doc = text \
-    }
+#define MODEL_DISCOUNT(name, member, text) \
+    {name, FIELD_DECIMAL, 0, FIELD_AT(spec_model, member), SPEC_TIMES_ONE, 0, 9, .doc = text}
 
 static const struct field model_long_rows[] = {
     {"above_tokens", FIELD_COUNT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_model, long_above),

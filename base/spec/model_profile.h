@@ -42,7 +42,7 @@ static void model_read_set(struct field_reader *r, const struct field_at *at, co
         .values = "a field of the provider's own and its value, such as thinking.type=enabled"
 #define MODEL_SET(words)                                               \
     FIELD_LIST, .read = model_read_set, .values = "a list of: " words, \
-                .item = &(const struct field)                          \
+        .item = &(const struct field)                                  \
     {                                                                  \
         "", FIELD_WORD, .values = words                                \
     }

@@ -3,14 +3,10 @@
 #include "base/check.h"
 #include "base/limits.h"
 
-#define NODE_TEXT(name, type, flags, member, text)                                      \
-    {                                                                                   \
-        name, FIELD_##type, (flags) | FIELD_CSTR, FIELD_AT(config, member), .doc = text \
-    }
-#define NODE_SECTION(name, flags, section, text)                         \
-    {                                                                    \
-        name, FIELD_OBJECT, flags, .table = &node_##section, .doc = text \
-    }
+#define NODE_TEXT(name, type, flags, member, text) \
+    {name, FIELD_##type, (flags) | FIELD_CSTR, FIELD_AT(config, member), .doc = text}
+#define NODE_SECTION(name, flags, section, text) \
+    {name, FIELD_OBJECT, flags, .table = &node_##section, .doc = text}
 #define NODE_TABLE(section) \
     static const struct field_table node_##section = {FIELD_ROWS(node_##section##_rows)}
 
@@ -254,7 +250,6 @@ static const struct field node_oidc_rows[] = {
     NODE_TEXT("ca", FILE, 0, oidc_ca,
               "The CA certificates for verifying issuers, instead of the system's trust store."),
     /* HTTPS is always required. Files that ask for it stay valid. */
-    {"require_https", FIELD_BOOL, FIELD_HIDDEN, FIELD_AT(config, oidc_require_https)},
     NODE_TEXT(
         "admin_group", TEXT, FIELD_FILLED, oidc_admin_group,
         "The group whose members are admins, with full access. * means everyone who can log in."),

@@ -5,6 +5,10 @@
 #include "base/ip/ip.h"
 #include "base/spec/field.h"
 
+enum consensus_preset : int;
+enum export_names : int;
+enum log_level : int;
+
 #define CONFIG_BODIES_BYTES    (1u << 30)
 #define CONFIG_CACHE_BYTES     (256u << 20)
 #define CONFIG_RESPONSES_BYTES (64u << 20)
@@ -72,7 +76,7 @@ struct config {
     const char *oidc_operator_group, *oidc_analyst_group, *oidc_team_admin_prefix;
     const char *oidc_developer_prefix;
     struct config_texts oidc_audiences;
-    bool oidc_userinfo, oidc_require_https;
+    bool oidc_userinfo;
     const char *oidc_ca;
     struct config_issuer *oidc_issuers;
     size_t n_oidc_issuers;
@@ -88,8 +92,8 @@ struct config {
     struct config_confinement confinement;
     const char *secrets_env_prefix, *secrets_dir; /* NULL: defaults. */
     int64_t workers;                              /* 0: one a core. */
-    int preset;                                   /* enum consensus_preset */
-    int64_t election_ms, heartbeat_ms;            /* 0: the preset's. */
+    enum consensus_preset preset;
+    int64_t election_ms, heartbeat_ms; /* 0: the preset's. */
     bool prefer_leader;
     enum { CONFIG_JOURNAL_STRICT, CONFIG_JOURNAL_WATERMARK } journal;
     uint64_t body_bytes_max, drain_ms, stale_ms;
@@ -116,9 +120,9 @@ struct config {
     uint64_t traces_interval_ms;
     int traces_json; /* Else protobuf. */
     int traces_conventions;
-    int traces_names;  /* enum export_names */
+    enum export_names traces_names;
     uint64_t disk_low; /* Bytes; 0: 64 MiB, or a tenth of a smaller disk. */
-    int log_level;     /* enum log_level */
+    enum log_level log_level;
 };
 
 extern const struct field_table node_table;

@@ -86,23 +86,15 @@ bool spec_object_is_for(struct slice customer, struct slice attributes);
 struct slice spec_object_text(const struct spec_object *o, struct arena *a); /* As JSON. */
 
 #ifdef SPEC_TABLES
-#define OBJECT_COUNT(type, member)                                                   \
-    {                                                                                \
-#member, FIELD_COUNT, FIELD_HIDDEN, FIELD_AT(type, member), OBJECT_COUNT_MAX \
-    }
-#define OBJECT_TEXT(type, member, most)                                 \
-    {                                                                   \
-#member, FIELD_TEXT, FIELD_HIDDEN, FIELD_AT(type, member), most \
-    }
-#define OBJECT_PART(type, member, rows)                                               \
-    {                                                                                 \
-#member, FIELD_OBJECT, FIELD_HIDDEN, FIELD_AT(type, member), .table = &(rows) \
-    }
+#define OBJECT_COUNT(type, member) \
+    {#member, FIELD_COUNT, FIELD_HIDDEN, FIELD_AT(type, member), OBJECT_COUNT_MAX}
+#define OBJECT_TEXT(type, member, most) \
+    {#member, FIELD_TEXT, FIELD_HIDDEN, FIELD_AT(type, member), most}
+#define OBJECT_PART(type, member, rows) \
+    {#member, FIELD_OBJECT, FIELD_HIDDEN, FIELD_AT(type, member), .table = &(rows)}
 
-#define OBJECT_TARIFF(type, member, form, most)                   \
-    {                                                             \
-#member, form, FIELD_HIDDEN, FIELD_AT(type, member), most \
-    }
+#define OBJECT_TARIFF(type, member, form, most) \
+    {#member, form, FIELD_HIDDEN, FIELD_AT(type, member), most}
 
 static const struct field survey_rows[] = {
     {"extent", FIELD_WORD, FIELD_HIDDEN, FIELD_AT(spec_survey, extent),

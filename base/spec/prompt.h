@@ -145,12 +145,9 @@ static const struct field prompt_message = {"", FIELD_MAP, .values = "a message"
         {"note",       FIELD_TEXT,                                                                 \
          FIELD_FILLED, FIELD_AT(type, member note),                                                \
          512,          .doc = "A note on what changed in this version (commit message)."},         \
-    {                                                                                              \
-        "chat", FIELD_BOOL, FIELD_AT(type, member chat),                                           \
-            .otherwise = "false",                                                                  \
-            .doc = "Returns the prompt to SDKs as a chat prompt rather than a text prompt, even "  \
-                   "if it has only one message."                                                   \
-    }
+        {"chat", FIELD_BOOL, FIELD_AT(type, member chat), .otherwise = "false",                    \
+         .doc = "Returns the prompt to SDKs as a chat prompt rather than a text prompt, even "     \
+                "if it has only one message."}
 
 static const struct field prompt_text_rows[] = {PROMPT_ROWS(spec_prompt_text, )};
 static const struct field_table prompt_text_table = {.doc = "A version of a prompt.",

@@ -85,12 +85,14 @@ static inline bool spec_is_alias(struct slice name)
 static const struct field route_alias = {"", FIELD_TEXT, FIELD_FILLED,
                                          .max = ROUTE_ALIAS_BYTES_MAX};
 
-#define ROUTE_ALIASES_ROW(type, member, text)                    \
-    {                                                            \
-#member, FIELD_LIST, FIELD_AT(type, member),             \
-            .read = route_read_aliases, .item = &route_alias,    \
-            .values = "a list of at most 256 names", .doc = text \
-    }
+#define ROUTE_ALIASES_ROW(type, member, text) \
+    {#member,                                 \
+     FIELD_LIST,                              \
+     FIELD_AT(type, member),                  \
+     .read = route_read_aliases,              \
+     .item = &route_alias,                    \
+     .values = "a list of at most 256 names", \
+     .doc = text}
 
 static void route_read_aliases(struct field_reader *r, const struct field_at *at,
                                const struct field *f, yyjson_val *v, void *to)
@@ -246,11 +248,14 @@ static void route_read_targets(struct field_reader *r, const struct field_at *at
     }
 }
 
-#define ROUTE_TIMEOUT(name, member, usual, text)                                            \
-    {                                                                                       \
-        name, FIELD_DURATION, FIELD_FILLED | FIELD_ELSEWHERE, FIELD_AT(spec_route, member), \
-            86400000, .otherwise = usual, .doc = text                                       \
-    }
+#define ROUTE_TIMEOUT(name, member, usual, text) \
+    {name,                                       \
+     FIELD_DURATION,                             \
+     FIELD_FILLED | FIELD_ELSEWHERE,             \
+     FIELD_AT(spec_route, member),               \
+     86400000,                                   \
+     .otherwise = usual,                         \
+     .doc = text}
 
 static const struct field route_timeout_rows[] = {
     ROUTE_TIMEOUT("connect", connect_ms, "3s", "The time limit for connecting to the provider."),

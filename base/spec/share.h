@@ -199,15 +199,17 @@ static const struct field_table share_table = {
     .check = share_check};
 static const struct field share_item = {.type = FIELD_OBJECT, .table = &share_table};
 
-#define SHARES_ROW(type)                                                                          \
-    {                                                                                             \
-        "shares", FIELD_LIST, FIELD_AT(type, shares),                                             \
-            .read = shares_read, .item = &share_item, .values = "a list of at most 16 shares",    \
-            .doc = "Divides this provider's limits by team, key or tag: its own rates, which "    \
-                   "cover all its api_keys together, learned limits, and limits that match only " \
-                   "this provider or a model at it. The first matching share applies; requests "  \
-                   "that match none belong to `other`, with priority 5 and no guarantee."         \
-    }
+#define SHARES_ROW(type)                                                                   \
+    {"shares",                                                                             \
+     FIELD_LIST,                                                                           \
+     FIELD_AT(type, shares),                                                               \
+     .read = shares_read,                                                                  \
+     .item = &share_item,                                                                  \
+     .values = "a list of at most 16 shares",                                              \
+     .doc = "Divides this provider's limits by team, key or tag: its own rates, which "    \
+            "cover all its api_keys together, learned limits, and limits that match only " \
+            "this provider or a model at it. The first matching share applies; requests "  \
+            "that match none belong to `other`, with priority 5 and no guarantee."}
 #endif
 
 #endif /* BASE_SPEC_SHARE_H_ */

@@ -50,7 +50,7 @@ enum kind {
         KIND_N_
 };
 /* "provider" <-> KIND_PROVIDER; accepts "Provider" and "providers" too. */
-int kind_parse(struct slice name, enum kind *ret);
+[[nodiscard]] int kind_parse(struct slice name, enum kind *ret);
 const char *kind_name(enum kind k);   /* "provider" */
 const char *kind_plural(enum kind k); /* "providers" */
 const char *kind_names(void);         /* "provider model route ..." */
@@ -58,7 +58,7 @@ const struct field_table *kind_table(enum kind k);
 
 /* 1 to NAME_BYTES_MAX letters, digits, '.', '_' and '-'; a model's has more, as has that of a
  * route, which stands for one, and a user's may be an e-mail address. */
-int spec_check_name(enum kind kind, struct slice name, struct errmsg *err);
+[[nodiscard]] int spec_check_name(enum kind kind, struct slice name, struct errmsg *err);
 
 #include "base/spec/alert.h"
 #include "base/spec/authorizer.h"
@@ -101,8 +101,8 @@ int spec_parse(enum kind kind, struct slice name, struct slice json, struct aren
 int spec_parse_new(enum kind kind, struct slice name, struct slice json, struct arena *arena,
                    struct spec *ret, struct errmsg *err);
 /* Q_EINVAL when a member of a cluster at feature level @level would refuse it. */
-int spec_check_level(enum kind kind, struct slice name, struct slice json, int level,
-                     struct errmsg *err);
+[[nodiscard]] int spec_check_level(enum kind kind, struct slice name, struct slice json, int level,
+                                   struct errmsg *err);
 /* Whether only a request of one key, of one team's or of one org's keys can come under it, whatever
  * else it says of itself; else the match is open to all. */
 bool spec_match_is_bound(const struct spec_match *m);

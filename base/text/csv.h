@@ -10,7 +10,7 @@
 /* Replaces the contents of @out with the next field. *@ret_last is set at the end of a row. Returns
  * Q_ENOTFOUND at the end of the table, or Q_EPROTO for an unclosed quote or text after a closing
  * one. With a newline as the @separator, each row is one field. */
-int csv_next_by(struct slice *rest, char separator, struct buf *out, bool *ret_last);
+[[nodiscard]] int csv_next_by(struct slice *rest, char separator, struct buf *out, bool *ret_last);
 /* Returns a field without the apostrophe that csv_add_text() may have added. */
 struct slice csv_unguard(struct slice field);
 

@@ -16,7 +16,7 @@ void text_decoder_init(struct text_decoder *d);
 void text_decoder_deinit(struct text_decoder *d);
 /* Appends the characters that @bytes complete. A byte order mark stays, as U+FEFF. Returns Q_EPROTO
  * for any other encoding or format, with the cause. */
-int text_decoder_feed(struct text_decoder *d, struct slice bytes, bool is_last, struct buf *out,
-                      struct errmsg *err);
+[[nodiscard]] int text_decoder_feed(struct text_decoder *d, struct slice bytes, bool is_last,
+                                    struct buf *out, struct errmsg *err);
 
 #endif /* BASE_TEXT_TEXT_DECODER_H_ */

@@ -14,6 +14,6 @@ void textfile_mend(struct buf *file);
 /* Reads the file @name into @space, which the caller wipes, and returns its text without the
  * surrounding whitespace. Q_ENOTFOUND: it cannot be read, see errno. Q_ETOOBIG: it has @size bytes
  * or more. On failure @ret is "". */
-int textfile_read(const char *name, char *space, size_t size, struct slice *ret);
+[[nodiscard]] int textfile_read(const char *name, char *space, size_t size, struct slice *ret);
 
 #endif /* BASE_TEXT_TEXTFILE_H_ */

@@ -26,7 +26,7 @@ enum fileread_kind {
 void fileread_start(void);
 void fileread_never_block(void);
 /* Appends as much as fits into @out. Returns 0, or an error code with errno set. */
-int fileread_get(enum fileread_kind kind, const char *path, struct buf *out);
+[[nodiscard]] int fileread_get(enum fileread_kind kind, const char *path, struct buf *out);
 /* Counts the reads that ended after their caller had gone on with something else. When it changes,
  * whatever was built from files should be built again. */
 uint64_t fileread_late_changes(void);

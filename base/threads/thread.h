@@ -13,7 +13,7 @@
 
 /* Runs @run(@arg) on a new thread called @name, of which 15 bytes are kept. The caller must call
  * thread_join(). Returns Q_EBUSY, and runs nothing, if the system refuses another thread. */
-int thread_start(pthread_t *ret, const char *name, void (*run)(void *arg), void *arg);
+[[nodiscard]] int thread_start(pthread_t *ret, const char *name, void (*run)(void *arg), void *arg);
 void thread_join(pthread_t thread);
 
 /* The same for a job that nobody joins. It may never finish, as when it reads from a hung disk, so

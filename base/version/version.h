@@ -3,6 +3,6 @@
 #ifndef BASE_VERSION_VERSION_H_
 #define BASE_VERSION_VERSION_H_
 
-#define QUORATE_VERSION "0.8.0"
+#define QUORATE_VERSION "0.9.0-dev"
 
 #endif /* BASE_VERSION_VERSION_H_ */

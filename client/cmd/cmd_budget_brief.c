@@ -205,7 +205,7 @@ static struct brief_row brief_row(struct arena *a, yyjson_val *status, int64_t n
     return (struct brief_row){{cli_text(status, "name", ""), brief_amount(a, status, "spent"),
                                brief_limit(a, status),
                                yyjson_obj_get(status, "used_percent") == NULL ? ""
-                               : used > 999                                   ? ">999%"
+                               : used > 999 ? ">999%"
                                             : arena_printf(a, "%.0f%%", used),
                                brief_status(a, status, now_ms)},
                               brief_notes(a, status, now_ms)};

@@ -88,7 +88,7 @@ struct item_stack {
     struct stacked_item {
         struct stacked_item *newer;
         struct slice json;
-    } * oldest;
+    } *oldest;
 };
 
 static int langfuse_item(struct import *l, yyjson_val *one, void *arg)

@@ -491,7 +491,7 @@ void forecast_warn(yyjson_val *report)
             forecast_add_name(&f, " ", yyjson_obj_get(d, "name"));
         }
         buf_add_u8(&f.out, '\n');
-        left -= (uint64_t)i128_min(left, requests);
+        left -= MIN(left, requests);
     }
     if (left > 0) {
         buf_add_str(&f.out, "  and ");

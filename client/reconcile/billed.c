@@ -55,8 +55,7 @@ unsigned billed_day(const struct billed *b, int64_t ms)
 {
     const i128 inside_ms = i128_max(b->start_ms, i128_min(ms, b->end_ms - 1));
 
-    return (unsigned)i128_min(inside_ms / BILLED_DAY_MS - b->start_ms / BILLED_DAY_MS,
-                              BILLED_DAYS - 1);
+    return (unsigned)MIN(inside_ms / BILLED_DAY_MS - b->start_ms / BILLED_DAY_MS, BILLED_DAYS - 1);
 }
 
 static struct slice billed_shorten(struct slice name)

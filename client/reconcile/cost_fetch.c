@@ -161,7 +161,7 @@ static int cost_fetch_page(struct cost_fetcher *f, struct http_call *c)
             return cost_fetch_fail(f, c);
         }
         wait_ms = c->retry_after_s > 0 ? 1000 * c->retry_after_s : backoff_ms;
-        backoff_ms = (int64_t)i128_min(2 * (i128)backoff_ms, COST_FETCH_BACKOFF_MS);
+        backoff_ms = (int64_t)MIN(2 * (i128)backoff_ms, COST_FETCH_BACKOFF_MS);
         if (wait_ms > 2000) {
             (void)cli_fail(CLI_OK, "%s is busy; waiting %lld seconds", f->url,
                            (long long)(wait_ms / 1000));

@@ -424,7 +424,7 @@ static void focus_bill_cover(struct billed *bill, const struct focus_row_times *
     const int64_t last_ms = t->end_ms > t->start_ms ? t->end_ms - 1 : t->start_ms;
     const i128 days = last_ms / BILLED_DAY_MS - t->period_start_ms / BILLED_DAY_MS + 1;
 
-    bill->n_days_covered = (unsigned)i128_max(bill->n_days_covered, i128_min(days, BILLED_DAYS));
+    bill->n_days_covered = (unsigned)MAX(bill->n_days_covered, MIN(days, BILLED_DAYS));
 }
 
 static int focus_bill_on_row(void *arg, const struct csv_stream_row *row, struct errmsg *err)

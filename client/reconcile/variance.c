@@ -448,7 +448,7 @@ void variance_explain(struct billed *bill, const struct recorded *ledger,
 
     w.n_days_settled =
         options->settled_ms < bill->end_ms ? billed_day(bill, options->settled_ms) : w.n_days;
-    w.n_days_settled = (unsigned)i128_min(w.n_days_settled, bill->n_days_covered);
+    w.n_days_settled = MIN(w.n_days_settled, bill->n_days_covered);
     memcpy(w.presumed_days, ledger->presumed_days, sizeof w.presumed_days);
     strmap_init(&w.models);
     strmap_init(&w.lines);

@@ -135,7 +135,7 @@ static void priorities_round(struct litellm *l, const i128 *weights)
     (void)priorities_number(l, litellm_look(l, l->config, SETTINGS ".saturation_threshold"),
                             &saturation);
     usual = (usual * 100 + WHOLE / 2) / WHOLE;
-    p->default_percent = (int)i128_min(usual, 100 - given);
+    p->default_percent = (int)MIN(usual, 100 - given);
     if (p->default_percent < usual) {
         litellm_note(l,
                      SETTINGS ".default_priority: keys without a priority are guaranteed only "

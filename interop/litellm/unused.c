@@ -268,7 +268,7 @@ static void unused_walk(struct litellm *l, const char *path, struct slice owner,
         name = name.n > 0 ? name : litellm_text(child, "guardrail_name");
         unused_walk(l,
                     name.n > 0 && strcmp(path, "model_list") == 0 ? ""
-                    : name.n > 0                                  ? path
+                    : name.n > 0 ? path
                                  : arena_printf(a, "%.400s[%zu]", path, i),
                     name.n > 0 ? name : owner, child);
     }

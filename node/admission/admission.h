@@ -78,7 +78,7 @@ struct admission { /* It starts zeroed, and the caller sets the first four membe
     const struct view_budget *lowered_for; /* The output limit was lowered to fit it; or NULL. */
 };
 
-enum admission_verdict {
+enum [[nodiscard]] admission_verdict {
     ADMISSION_OK,
     /* The target is not described well enough. */
     ADMISSION_NO_PRICE,

@@ -114,7 +114,7 @@ static void bound_default_output(struct admission *x)
     }
     /* The bound would leave little of a small window, and a refusal is cheap at an own server. */
     if (x->in.to.provider->biller == NULL) {
-        prompt = (int64_t)i128_min(prompt, admission_likely_prompt(x));
+        prompt = MIN(prompt, admission_likely_prompt(x));
     }
     limit = view_output_limit(x->in.to.price, prompt) + f->thinking;
     if (x->facts.output < 0 || limit < x->facts.output) {
@@ -234,12 +234,10 @@ struct bound admission_bound_as_sent(const struct admission *soft, struct chat_t
     }
     f->prompt = (f->prompt >= 0 ? f->prompt : chat_prompt_bound(x.in.chat)) + tools->hidden_tokens;
     f->output = f->output >= 0 ? f->output : view_output_limit(m, 0);
-    f->output = (int64_t)i128_min(i128_max(0, f->output), ADMISSION_OUTPUT_MAX);
-    f->choices =
-        (int64_t)i128_min(i128_max(i128_max(1, f->choices), x.in.chat->n), ADMISSION_CHOICES_MAX);
+    f->output = MIN(MAX(0, f->output), ADMISSION_OUTPUT_MAX);
+    f->choices = MIN(MAX(MAX(1, f->choices), x.in.chat->n), ADMISSION_CHOICES_MAX);
     if (x.in.generates_text) {
-        f->reasoning =
-            (int64_t)i128_max(0, view_output_reasoning(x.in.to.provider, x.in.to.model, m));
+        f->reasoning = MAX(0, view_output_reasoning(x.in.to.provider, x.in.to.model, m));
     }
     f->fees = admission_fees(&x) + billing_highest_fee(x.in.to.provider->biller, api);
     if (x.in.chat->compacts) {

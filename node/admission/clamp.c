@@ -35,8 +35,7 @@ int64_t clamp_affordable(const struct admission *x, const struct spec_budget *b,
 
 int64_t clamp_useful(const struct admission *x)
 {
-    return (int64_t)i128_max(i128_min(x->facts.output, CLAMP_USEFUL_TOKENS),
-                             x->in.chat->thinking + 1);
+    return MAX(MIN(x->facts.output, CLAMP_USEFUL_TOKENS), x->in.chat->thinking + 1);
 }
 
 bool clamp_is_allowed(const struct admission *x, const struct view_budget *b)
@@ -82,10 +81,10 @@ struct risk_case clamp_case(const struct admission *x, const struct admission_ro
         k->least = clamp_need_at(x, b, clamp_useful(x));
         k->floor = i128_max(k->least, clamp_need_at(x, b, room->floor));
         k->ample = clamp_need_at(x, b, RISK_AMPLE_TOKENS);
-        k->takes_rest = room->waited_for > 0 &&
-                        admission_need_for(x, b, x->facts.prompt,
-                                           (int64_t)i128_min(room->waited_for, room->floor)) >
-                            c.budget.left - c.budget.held;
+        k->takes_rest =
+            room->waited_for > 0 &&
+            admission_need_for(x, b, x->facts.prompt, MIN(room->waited_for, room->floor)) >
+                c.budget.left - c.budget.held;
     }
     return c;
 }
@@ -106,7 +105,7 @@ int64_t clamp_limit(const struct admission *x, const struct admission_room *room
     }
     if (room->spares_rate && !c.call.takes_all &&
         (limit < x->facts.output || admission_adds_limit(x))) {
-        limit = (int64_t)i128_min(limit, room->floor);
+        limit = MIN(limit, room->floor);
     }
     return limit;
 }

@@ -12,8 +12,8 @@ struct facts {
 };
 
 enum {
-#define WORD(word)    FACT_BEFORE_##word = 64 * (word)-1,
-#define X(name, bits) FACT_FIRST_##name, FACT_LAST_##name = FACT_FIRST_##name + (bits)-1,
+#define WORD(word)    FACT_BEFORE_##word = 64 * (word) - 1,
+#define X(name, bits) FACT_FIRST_##name, FACT_LAST_##name = FACT_FIRST_##name + (bits) - 1,
 #include "node/admission/facts.def"
 #undef X
 #undef WORD

@@ -41,14 +41,8 @@ static unsigned parameters_mime(struct body v)
 }
 
 /* A PLAIN member is among the scanner's facts, or no translation refuses it. */
-#define NAME(text)             \
-    {                          \
-        text, sizeof(text) - 1 \
-    }
-#define PLAIN(text)           \
-    {                         \
-        NAME(text), .bits = 0 \
-    }
+#define NAME(text)  {text, sizeof(text) - 1}
+#define PLAIN(text) {NAME(text), .bits = 0}
 static const struct parameter {
     struct slice name;
     unsigned bits;

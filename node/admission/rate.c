@@ -16,7 +16,7 @@ int64_t admission_choices(const struct admission *x)
 {
     const int64_t n = x->in.chat->n;
 
-    return n > 1 ? (int64_t)i128_min(n, ADMISSION_CHOICES_MAX) : 1;
+    return n > 1 ? MIN(n, ADMISSION_CHOICES_MAX) : 1;
 }
 
 int64_t admission_worst_input(const struct admission *x)
@@ -29,7 +29,7 @@ int64_t admission_worst_output(const struct admission *x)
     const int64_t limit = x->facts.output;
 
     return admission_choices(x) *
-           (limit >= 0 ? (int64_t)i128_min(limit, ADMISSION_OUTPUT_MAX) : RATE_OUTPUT_GUESS);
+           (limit >= 0 ? MIN(limit, ADMISSION_OUTPUT_MAX) : RATE_OUTPUT_GUESS);
 }
 
 static int64_t rate_likely_input(const struct admission *x, int64_t text_bytes)
@@ -42,7 +42,7 @@ static int64_t rate_likely_input(const struct admission *x, int64_t text_bytes)
         return admission_worst_input(x);
     }
     if (x->in.chat->refers) {
-        text = (int64_t)i128_min(text_bytes, bytes);
+        text = MIN(text_bytes, bytes);
         tokens = LIKELY_MEDIA_TOKENS + (bytes - text) / LIKELY_MEDIA_BYTES_PER_TOKEN;
     }
     tokens += text / LIKELY_BYTES_PER_TOKEN;
@@ -92,7 +92,7 @@ void admission_count_limit(const struct admission *x, int64_t limit, struct perm
         e->requested = 0;
         return;
     }
-    output = limit >= 0 ? admission_choices(x) * (int64_t)i128_min(limit, ADMISSION_OUTPUT_MAX)
+    output = limit >= 0 ? admission_choices(x) * MIN(limit, ADMISSION_OUTPUT_MAX)
                         : rate_likely_output(x);
     e->requested = rule == BILLING_RATE_LARGER ? output : e->input + output;
     e->is_kept = rule != BILLING_RATE_HELD;

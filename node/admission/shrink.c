@@ -33,8 +33,7 @@ void admission_meter(struct admission *x, uint64_t usual_tokens)
 {
     const i128 bytes = (i128)usual_tokens * LIKELY_BYTES_PER_TOKEN;
 
-    x->first_piece =
-        (int64_t)i128_min(i128_max(bytes, METER_AHEAD), METER_AHEAD_MAX) + CANCEL_MARGIN_TOKENS;
+    x->first_piece = (int64_t)MIN(MAX(bytes, METER_AHEAD), METER_AHEAD_MAX) + CANCEL_MARGIN_TOKENS;
     admission_set_output(x, x->facts.output);
 }
 

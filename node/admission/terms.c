@@ -55,7 +55,7 @@ struct price_terms admission_terms(const struct admission *x, const struct spec_
     } else if ((p->named[NAMED_TIER] != NULL || m->named[NAMED_TIER] != NULL) && f->tier_open &&
                !x->tier_pinned && terms_has_default_tier(x)) {
         const int64_t standard = price_times_most(m, USAGE_TIER_STANDARD, f->may_be_us);
-        times = (int64_t)i128_max(times, named_times_most(p, asked, NULL, standard));
+        times = MAX(times, named_times_most(p, asked, NULL, standard));
     }
     return (struct price_terms){
         .times = times, .media = f->media, .brief = !f->long_cache && !x->in.is_passthrough};

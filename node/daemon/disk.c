@@ -31,11 +31,6 @@ struct disk_turned {
     struct node *node;
 };
 
-static uint64_t disk_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t disk_above(uint64_t free_bytes, uint64_t threshold)
 {
     return free_bytes > threshold ? free_bytes - threshold : 0;
@@ -71,14 +66,14 @@ static void disk_turn(struct node *n, bool low, uint64_t free_bytes, uint64_t li
 /* Datasets and scores cannot be evicted, so the space for compacting them is always kept free. */
 static void disk_divide(struct node *n, struct files_space v, uint64_t limit)
 {
-    const uint64_t headroom = disk_min(v.size_bytes / 10, DISK_HEADROOM_MAX);
+    const uint64_t headroom = MIN(v.size_bytes / 10, DISK_HEADROOM_MAX);
     const uint64_t floor = limit + headroom / 2;
     struct disk_watch *d = &n->disk;
     char authored[FILES_PATH_BYTES];
     uint64_t compaction;
 
     (void)snprintf(authored, sizeof authored, "%s/authored", n->cfg.data_dir);
-    compaction = disk_min(files_bytes(authored), DISK_COMPACTION_MAX);
+    compaction = MIN(files_bytes(authored), DISK_COMPACTION_MAX);
     atomic_store(&d->floor_bytes, floor);
     atomic_store(&d->reserve_bytes, limit + headroom + compaction);
     atomic_store(&d->is_tight, v.free_bytes < floor);
@@ -90,7 +85,7 @@ static void disk_look(struct node *n)
 {
     const struct files_space v = files_space(n->cfg.data_dir);
     const uint64_t limit =
-        n->cfg.disk_low > 0 ? n->cfg.disk_low : disk_min(v.size_bytes / 10, DISK_LOW_DEFAULT);
+        n->cfg.disk_low > 0 ? n->cfg.disk_low : MIN(v.size_bytes / 10, DISK_LOW_DEFAULT);
     const bool low = atomic_load(&n->disk_low);
 
     metric_set(METRIC_disk_free_bytes, (int64_t)v.free_bytes);

@@ -104,11 +104,7 @@ static void node_on_fatal(void *arg, const char *why);
 
 static enum readiness node_upgrade_state(struct node *n)
 {
-    if (!announce_is_unserved(n->consensus)) {
-        return READINESS_READY;
-    }
-    return fsm_level(consensus_fsm(n->consensus)) < LEVEL_SERVED ? READINESS_UNFINALIZED
-                                                                 : READINESS_UNCORRECTED;
+    return announce_is_unserved(n->consensus) ? READINESS_UNFINALIZED : READINESS_READY;
 }
 
 static void node_on_applied(void *arg)

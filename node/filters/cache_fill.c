@@ -234,7 +234,7 @@ void cache_fill_begin(struct attempt *a)
     f->entry = c->fill;
     c->fill = NULL;
     f->semantic = c->semantic != NULL ? cache_semantic_copy(a, c->semantic) : NULL;
-    f->ttl_ms = (uint64_t)i128_min(i128_min(c->spec->ttl_ms, record_policy_keep_ms(a->req)),
-                                   guardrails_filter_cache_ms(a->req));
+    f->ttl_ms = MIN(MIN(c->spec->ttl_ms, record_policy_keep_ms(a->req)),
+                    guardrails_filter_cache_ms(a->req));
     f->allows_tools = c->spec->tools;
 }

@@ -205,13 +205,12 @@ static void call_submit(struct child_call *c)
 {
     const struct cmd cmd = {.type = CMD_CHILD, .child = buf_slice(&c->body)};
 
-    c->submit = (struct submit){
-        .deadline_ms =
-            loop_now_ms(c->call.gov->loop) +
-            (uint64_t)i128_max(CALL_SUBMIT_MS, c->call.gov->shared.permits.leader_wait_ms),
-        .needs_leader = true,
-        .follows_hooks = true,
-        .cb = call_on_submitted};
+    c->submit = (struct submit){.deadline_ms =
+                                    loop_now_ms(c->call.gov->loop) +
+                                    MAX(CALL_SUBMIT_MS, c->call.gov->shared.permits.leader_wait_ms),
+                                .needs_leader = true,
+                                .follows_hooks = true,
+                                .cb = call_on_submitted};
     propose(c->call.gov->consensus, &c->submit, &cmd, PROPOSE_ANONYMOUS);
 }
 

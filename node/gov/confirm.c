@@ -72,7 +72,7 @@ static void confirm_on_view(struct waitlist_entry *e, bool has_view)
         confirm_finish(w, has_view ? Q_ECANCELED : Q_EBUSY);
         return;
     }
-    timer_start(&w->timer, (uint64_t)i128_max(1, (i128)w->until_ms - loop_now_ms(g->loop)));
+    timer_start(&w->timer, (uint64_t)MAX(1, (i128)w->until_ms - loop_now_ms(g->loop)));
     LIST_EACH (it, &g->workers) {
         struct confirm_letter *l = mem_alloc(sizeof *l);
         *l = (struct confirm_letter){{.deliver = confirm_on_worker}, w, w->by->mailbox};

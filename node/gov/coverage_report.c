@@ -77,7 +77,7 @@ void coverage_report_called(struct gov *g, const struct consensus_called *q)
 
 static uint64_t coverage_decode_value(struct record_reader *in)
 {
-    return (uint64_t)i128_min(record_u64(in), COVERAGE_VALUE_MAX);
+    return MIN(record_u64(in), COVERAGE_VALUE_MAX);
 }
 
 static void coverage_decode_count(struct record_reader *in, struct coverage_count *sum)
@@ -93,7 +93,7 @@ static void coverage_decode_row(struct record_reader *in, struct coverage_row *r
     const uint64_t age_ms = coverage_decode_value(in);
     struct slice model;
 
-    sum->age_ms = (uint64_t)i128_max(sum->age_ms, age_ms);
+    sum->age_ms = MAX(sum->age_ms, age_ms);
     if (row->n_nodes++ == 0 || age_ms < row->least_age_ms) {
         row->least_age_ms = age_ms;
     }

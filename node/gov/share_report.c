@@ -145,7 +145,7 @@ bool share_report_add(struct share_report *r, struct slice reply)
         for (size_t i = 0; i < SHARE_FIGURES; i++) {
             const i128 more = record_u64(&in);
             if (n > 0) {
-                row->figures[i] = (int64_t)i128_min(row->figures[i] + more, REPORT_FIGURE_MAX);
+                row->figures[i] = (int64_t)MIN(row->figures[i] + more, REPORT_FIGURE_MAX);
             }
         }
     }

@@ -20,7 +20,7 @@ struct download {
     struct download_list {
         struct slice vendor;
         struct spec_pricelist list;
-    } * lists;
+    } *lists;
     size_t n_lists;
     unsigned omitted;     /* Prices that do not fit into their vendor's resource. */
     struct slice unknown; /* Kinds of price that this version does not know. */

@@ -15,10 +15,8 @@ static const struct diff_token {
     int parent; /* The row whose price applies if this one is not stated. */
     enum price_kind kind;
 } diff_tokens[] = {
-#define TOKEN(name, member, parent, kind)                                                      \
-    {                                                                                          \
-        name "_usd_per_mtok", offsetof(struct spec_price, member), DIFF_##parent, PRICE_##kind \
-    }
+#define TOKEN(name, member, parent, kind) \
+    {name "_usd_per_mtok", offsetof(struct spec_price, member), DIFF_##parent, PRICE_##kind}
     TOKEN("input", input_pusd, INPUT, COUNTED),
     TOKEN("output", output_pusd, OUTPUT, COUNTED),
     TOKEN("cache_read", cache_read_pusd, INPUT, COUNTED),
@@ -46,10 +44,8 @@ static const struct diff_field {
     int decimals; /* A multiplier has 9. */
     enum price_kind kind;
 } diff_fields[] = {
-#define FIELD(name, member, decimals, kind)                               \
-    {                                                                     \
-        name, offsetof(struct spec_model, member), decimals, PRICE_##kind \
-    }
+#define FIELD(name, member, decimals, kind) \
+    {name, offsetof(struct spec_model, member), decimals, PRICE_##kind}
     FIELD("request_usd", request_pusd, 12, COUNTED),
     FIELD("character_usd", character_pusd, 12, UNCOUNTED),
     FIELD("input_audio_second_usd", input_second_pusd, 12, UNCOUNTED),

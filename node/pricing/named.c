@@ -32,7 +32,7 @@ void named_apply(const struct spec_provider *p, const struct spec_model *m, stru
 {
     i128 sum = 0;
 
-    u->odd_times = (int64_t)i128_max(0, named_find(p, m, NAMED_TIER, u->odd_tier));
+    u->odd_times = MAX(0, named_find(p, m, NAMED_TIER, u->odd_tier));
     if (u->odd_times > 0 && u->tier != USAGE_TIER_BATCH && u->tier != USAGE_TIER_FAST) {
         u->tier = USAGE_TIER_STANDARD; /* It replaces the tier that was asked for. */
     }

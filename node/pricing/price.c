@@ -14,11 +14,6 @@ static int64_t price_or(int64_t own, int64_t otherwise)
     return own > 0 ? own : otherwise;
 }
 
-static int64_t price_greater(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* Returns the price of one token in a bucket. A bucket without its own price uses that of its
  * general kind. */
 static int64_t price_bucket(const struct spec_price *p, enum usage_bucket b)
@@ -122,11 +117,9 @@ static int64_t price_times_of(const struct spec_model *m, const struct chat_usag
 
 int64_t price_times_most(const struct spec_model *m, enum usage_tier tier, bool may_be_us)
 {
-    const int64_t times =
-        price_greater(price_times(m, USAGE_TIER_STANDARD, may_be_us), SPEC_TIMES_ONE);
+    const int64_t times = MAX(price_times(m, USAGE_TIER_STANDARD, may_be_us), SPEC_TIMES_ONE);
 
-    return tier == USAGE_TIER_STANDARD ? times
-                                       : price_greater(times, price_times(m, tier, may_be_us));
+    return tier == USAGE_TIER_STANDARD ? times : MAX(times, price_times(m, tier, may_be_us));
 }
 
 /* Returns the next context-length tier that a prompt of @input tokens reaches, or NULL. */
@@ -336,7 +329,7 @@ i128 price_of_text(const struct spec_model *m, int64_t tokens)
 
 i128 price_speech_tokens(const struct spec_model *m, uint64_t ms)
 {
-    const int64_t token = price_greater(m->price.output_audio_pusd, m->price.output_pusd);
+    const int64_t token = MAX(m->price.output_audio_pusd, m->price.output_pusd);
 
     if (token <= 0 || m->output_second_pusd <= 0) {
         return -1;
@@ -427,24 +420,23 @@ enum usage_tier price_tier_between(const struct spec_model *m, enum usage_tier t
 /* These return the highest price of a bucket. One without its own price has that of its kind. */
 static int64_t price_dearest_input(const struct spec_price *p, const struct price_terms *t)
 {
-    int64_t max = price_greater(p->input_pusd, p->cache_write_pusd);
+    int64_t max = MAX(p->input_pusd, p->cache_write_pusd);
 
-    max = price_greater(max, price_greater(p->cache_read_pusd, p->cache_read_explicit_pusd));
-    max = price_greater(max, price_greater(p->cache_read_audio_pusd, p->cache_read_image_pusd));
-    max = t->brief ? max : price_greater(max, p->cache_write_long_pusd);
-    return t->media ? price_greater(price_greater(max, p->input_video_pusd),
-                                    price_greater(p->input_audio_pusd, p->input_image_pusd))
-                    : max;
+    max = MAX(max, MAX(p->cache_read_pusd, p->cache_read_explicit_pusd));
+    max = MAX(max, MAX(p->cache_read_audio_pusd, p->cache_read_image_pusd));
+    max = t->brief ? max : MAX(max, p->cache_write_long_pusd);
+    return t->media
+               ? MAX(MAX(max, p->input_video_pusd), MAX(p->input_audio_pusd, p->input_image_pusd))
+               : max;
 }
 
 /* A model chooses the kind of its output, so this does not depend on the request. */
 static int64_t price_dearest_output(const struct spec_price *p)
 {
-    const int64_t media = price_greater(p->output_audio_pusd, p->output_image_pusd);
+    const int64_t media = MAX(p->output_audio_pusd, p->output_image_pusd);
 
     static_assert(BUCKET_N_ == 15, "a new bucket needs its place in the dearest prices");
-    return price_greater(price_greater(p->output_pusd, p->reasoning_pusd),
-                         price_greater(media, p->output_video_pusd));
+    return MAX(MAX(p->output_pusd, p->reasoning_pusd), MAX(media, p->output_video_pusd));
 }
 
 /* Finds the highest input and output prices among the tiers that @input tokens can reach. */
@@ -455,8 +447,8 @@ static void price_worst(const struct spec_model *m, const struct price_terms *t,
 
     *ret_in = *ret_out = 0;
     for (; p != NULL; p = price_longer(&m, input > 0 ? (uint64_t)input : 0)) {
-        *ret_in = price_greater(*ret_in, price_dearest_input(p, t));
-        *ret_out = price_greater(*ret_out, price_dearest_output(p));
+        *ret_in = MAX(*ret_in, price_dearest_input(p, t));
+        *ret_out = MAX(*ret_out, price_dearest_output(p));
     }
 }
 

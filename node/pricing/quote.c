@@ -98,8 +98,8 @@ static struct price_terms quote_held_terms(const struct quote_facts *f,
     for (int tier = USAGE_TIER_STANDARD; tier <= USAGE_TIER_BALANCED; tier++) {
         for (int in_us = 0; in_us < 2; in_us++) {
             if (price_times_most(p->listed, (enum usage_tier)tier, in_us) == f->terms.times) {
-                terms.times = (int64_t)i128_max(
-                    terms.times, price_times_most(p->held, (enum usage_tier)tier, in_us));
+                terms.times =
+                    MAX(terms.times, price_times_most(p->held, (enum usage_tier)tier, in_us));
             }
         }
     }
@@ -228,10 +228,10 @@ struct bound quote_allowance_used(const struct quote_facts *f, const struct quot
     struct bound covered;
 
     ASSERT(allows != ALLOWANCE_NONE);
-    used.prompt = (int64_t)i128_min(f->prompt, cost->amount[UNIT_INPUT_TOKENS]);
+    used.prompt = (int64_t)MIN(f->prompt, cost->amount[UNIT_INPUT_TOKENS]);
     used.metered = true;
     used.metered_output =
-        (int64_t)i128_min((i128)f->choices * f->output, cost->amount[UNIT_OUTPUT_TOKENS]);
+        (int64_t)MIN((i128)f->choices * f->output, cost->amount[UNIT_OUTPUT_TOKENS]);
     covered = quote(&used, &approved, (struct quote_policy){allows, nothing});
     return quote_excess(cost, &covered);
 }

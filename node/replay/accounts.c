@@ -56,7 +56,7 @@ static int64_t accounts_began_ms(struct replay *r, const struct spec *s, int64_t
     }
     for (int m = 0; m < METER_N_; m++) {
         if (rates->of[m] >= 0) {
-            longest_ms = (int64_t)i128_max(longest_ms, permit_window_ms((enum meter)m));
+            longest_ms = MAX(longest_ms, permit_window_ms((enum meter)m));
         }
     }
     return now_ms - longest_ms;
@@ -81,7 +81,7 @@ uint64_t replay_lead_in_us(struct replay *r, const struct fsm *f)
             arena_deinit(&arena);
         }
     }
-    return (uint64_t)i128_max(0, i128_max(first_ms, since_ms - ACCOUNTS_LEAD_IN_MS)) * 1000;
+    return (uint64_t)MAX(0, MAX(first_ms, since_ms - ACCOUNTS_LEAD_IN_MS)) * 1000;
 }
 
 /* --- budgets --- */
@@ -249,7 +249,7 @@ static void accounts_cool(const struct replay_side *s, struct replay_account *a)
         bool goes_on = is_due || atomic_load(&p->debt) > 0;
 
         for (uint64_t us = a->used_us; goes_on;) {
-            us = (uint64_t)i128_min(s->now_us, us + p->window_us + 2 * p->bucket_us);
+            us = MIN(s->now_us, us + p->window_us + 2 * p->bucket_us);
             goes_on = permit_cool(p, us) && us < s->now_us;
         }
     }
@@ -298,7 +298,7 @@ struct replay_account *replay_account(struct replay_side *s, const struct view_r
 {
     const uintptr_t id = (uintptr_t)rule->of;
     char bytes[sizeof id + NAME_BYTES_MAX];
-    const size_t n = (size_t)i128_min(rule->value.n, NAME_BYTES_MAX);
+    const size_t n = MIN(rule->value.n, NAME_BYTES_MAX);
     struct replay_account *a;
 
     memcpy(bytes, &id, sizeof id);

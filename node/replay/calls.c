@@ -103,17 +103,17 @@ static void calls_read_tags(struct replay *r, struct slice meta, struct view_fac
 /* Providers can report any number, and sums of these must not overflow. */
 static uint64_t calls_count(i128 n)
 {
-    return (uint64_t)i128_min(n, INT32_MAX);
+    return (uint64_t)MIN(n, INT32_MAX);
 }
 
 static struct replay_usage calls_usage(const struct row *row)
 {
     struct replay_usage u = {.input = calls_count(row->input_tokens),
                              .output = calls_count(row->output_tokens),
-                             .total_us = (uint64_t)i128_max(0, (i128)row->total_us - row->wait_us)};
+                             .total_us = (uint64_t)MAX(0, (i128)row->total_us - row->wait_us)};
 
-    u.cached = (uint64_t)i128_min(row->cached_tokens, u.input);
-    u.written = (uint64_t)i128_min(row->cache_write_tokens, u.input - u.cached);
+    u.cached = MIN(row->cached_tokens, u.input);
+    u.written = MIN(row->cache_write_tokens, u.input - u.cached);
     u.bytes =
         calls_count(row->request_bytes > 0 ? row->request_bytes : u.input * LIKELY_BYTES_PER_TOKEN);
     return u;
@@ -180,7 +180,7 @@ static void calls_mark_skipped(struct replay *r, const struct row *row, enum rep
 
     if (why == REPLAY_NOTE_tool_calls) {
         calls_read_tags(r, row->meta, &c.facts);
-        c.cost_pusd = (uint64_t)i128_max(row->cost_pusd, row->reserved_pusd);
+        c.cost_pusd = MAX(row->cost_pusd, row->reserved_pusd);
         replay_reach(r, KIND_MCP_SERVER,
                      slice_of(row->model.p, slice_search(row->model, SLICE("__"))));
         replay_tally_unknown(r, &c, replay_unreplayed_tool_call(r, &c, calls_was_refused(row)));

@@ -317,7 +317,7 @@ static struct decide_chance decide_probe_others(struct replay_attempt *a)
         }
         a->unknown |= o.is_unpriced ? REPLAY_UNKNOWN(unpriced) : 0;
         if (draws->n <= DECIDE_FEW_DRAWS && o.pusd + o.more_pusd > most.pusd) {
-            most = (struct decide_chance){(int64_t)i128_max(most.ppm, ppm), o.pusd + o.more_pusd};
+            most = (struct decide_chance){MAX(most.ppm, ppm), o.pusd + o.more_pusd};
         }
     }
     return most;

@@ -131,8 +131,7 @@ static int reader_ask(struct replay_reader *k, struct replay *r, struct reader_p
 static int reader_walk(struct replay_reader *k, struct replay *r, struct reader_part *p)
 {
     const uint64_t width = p->start.to - p->start.from;
-    const uint64_t n =
-        (uint64_t)i128_min(i128_min(width, READER_PARTS_MAX), p->n * 3 / 2 / READER_BATCH + 1);
+    const uint64_t n = MIN(MIN(width, READER_PARTS_MAX), p->n * 3 / 2 / READER_BATCH + 1);
     int rv = 0;
 
     if (p->n == 0) {
@@ -164,10 +163,9 @@ int replay_reader_sample(void *reader, uint64_t *since_us, uint64_t until_us)
 
     k->is_sample = true;
     while (n < READER_SAMPLE / 2 && fits + 1 < too_long) {
-        const uint64_t ms =
-            too_long <= longest
-                ? (fits + too_long) / 2
-                : (uint64_t)i128_min(longest, i128_max(READER_NEWEST_MS, fits * READER_GROWTH));
+        const uint64_t ms = too_long <= longest
+                                ? (fits + too_long) / 2
+                                : MIN(longest, MAX(READER_NEWEST_MS, fits * READER_GROWTH));
         struct reader_part p = {.start = {end - ms, end}};
         const int rv = reader_ask(k, NULL, &p, true);
 

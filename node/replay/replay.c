@@ -209,8 +209,7 @@ int replay_run(struct replay *r, struct errmsg *err)
     if (rv != 0) {
         return rv == Q_ENOTFOUND ? 0 : rv;
     }
-    since_us = (uint64_t)i128_min(replay_lead_in_us(r, r->cfg.present),
-                                  replay_lead_in_us(r, r->cfg.proposed));
+    since_us = MIN(replay_lead_in_us(r, r->cfg.present), replay_lead_in_us(r, r->cfg.proposed));
     since_us = r->cfg.sample != NULL ? r->cfg.since_us : since_us;
     replay_find_guardrails(r);
     rv = replay_pass(r, since_us, r->cfg.is_until_now);

@@ -161,7 +161,7 @@ static bool reserve_count(struct replay_attempt *a)
     }
     if (!has_counter) {
         a->bound = a->bound == BOUND_EXACT ? BOUND_LACKS_PROMPT : a->bound;
-        a->most_prompt = (int64_t)i128_max(a->most_prompt, loose);
+        a->most_prompt = MAX(a->most_prompt, loose);
     }
     if (admission_needs_bound(x)) {
         admission_requote(x);
@@ -259,7 +259,7 @@ static void reserve_end_permits(struct replay_attempt *a, struct reserve_permits
             f->used -= (int64_t)a->cached;
         }
         if (likely.is_kept) {
-            f->used = (int64_t)i128_max(f->used, permit_estimate_requested(f->permit, &likely));
+            f->used = MAX(f->used, permit_estimate_requested(f->permit, &likely));
         }
         f->bucket = permit_send(f->permit, f->amount, a->side->now_us);
         if (f->used != f->amount || f->permit->meter == METER_CONCURRENCY) {

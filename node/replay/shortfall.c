@@ -56,7 +56,7 @@ static void shortfall_judge(struct replay *r, struct slice name, const struct re
                               sizeof *found);
             (void)strmap_put(&r->tally.shortfalls, b->name, found);
         }
-        found->at_ms = (int64_t)i128_min(found->at_ms, at_ms);
+        found->at_ms = MIN(found->at_ms, at_ms);
         found->accounts++;
     }
 }
@@ -68,7 +68,7 @@ void replay_find_shortfalls(struct replay *r)
 
     strmap_init(&present);
     for (struct replay_side *s = r->sides; s < r->sides + 2; s++) {
-        replay_advance(s, (uint64_t)i128_max(s->now_us, r->cfg.until_us - 1));
+        replay_advance(s, MAX(s->now_us, r->cfg.until_us - 1));
         for (size_t at = 0; (e = strmap_next(&s->accounts, &at)) != NULL;) {
             struct replay_account *a = e->value;
             const struct spec_window *w = &a->rule.of->spec.window;

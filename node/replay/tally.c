@@ -252,7 +252,7 @@ static uint64_t tally_shifted(const struct replay_difference *refused,
                      : i128_min(lost, *won);
         }
     }
-    return (uint64_t)i128_min(n, admitted->requests);
+    return (uint64_t)MIN(n, admitted->requests);
 }
 
 static void tally_deduct(struct replay_tally *t, struct replay_difference *d, uint64_t n)

@@ -113,7 +113,7 @@ static uint64_t announce_memory(const struct consensus *c)
 {
     const bool has_budget = !c->cfg.gateway && memory_budget_bytes() < INT64_MAX;
 
-    return has_budget && fsm_level(c->fsm) >= LEVEL_SERVED ? memory_budget_bytes() : 0;
+    return has_budget && fsm_is_served(c->fsm) ? memory_budget_bytes() : 0;
 }
 
 static bool announce_is_said(struct consensus *c, const struct member *m)

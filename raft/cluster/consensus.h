@@ -30,7 +30,7 @@ struct consensus;
 
 #define CONSENSUS_LAST_COPY 1 /* db_note(): this node is the only voter. */
 
-enum consensus_preset { CONSENSUS_LAN, CONSENSUS_WAN, CONSENSUS_TEST };
+enum consensus_preset : int { CONSENSUS_LAN, CONSENSUS_WAN, CONSENSUS_TEST };
 #define CONSENSUS_ELECTION_MS_MIN  100
 #define CONSENSUS_ELECTION_MS_MAX  60000
 #define CONSENSUS_HEARTBEAT_MS_MIN 10

@@ -509,7 +509,7 @@ void members_forget(struct consensus *c);
 void autopilot_duty(struct consensus *c);
 void autopilot_make_room(struct consensus *c); /* For a server that wants to join. */
 /* seeds.c */
-enum seeds_result { SEEDS_ADDRESS, SEEDS_WAIT, SEEDS_END };
+enum [[nodiscard]] seeds_result { SEEDS_ADDRESS, SEEDS_WAIT, SEEDS_END };
 /* After SEEDS_WAIT, join_timer is started when there is more. After SEEDS_END, the next round
  * begins. */
 enum seeds_result seeds_next(struct consensus *c, const char **ret_addr);

@@ -32,6 +32,10 @@
 #include "raft/command/spec.h"
 #include "raft/command/sync.h"
 
+enum authored_op : uint32_t;
+enum budget_request_status : uint32_t;
+enum event_what : uint32_t;
+
 enum cmd_type {
     CMD_NOOP = 1,      /* A barrier; it also moves ledger time. */
     CMD_RESOURCES = 2, /* Atomic puts and deletes. */
@@ -225,18 +229,18 @@ struct cmd_condition { /* raft/state/conditions/fsm_condition.h */
     uint64_t revision; /* Of the resource that was observed; 0 for any. */
     struct slice key;
     bool active;
-    uint32_t event;       /* The enum event_what to emit if this is a change; 0 for none. */
-    struct slice details; /* A JSON object, whose members become members of the event. */
+    enum event_what event; /* To emit if this is a change; 0 for none. */
+    struct slice details;  /* A JSON object, whose members become members of the event. */
 };
 
 /* As `what`: the user approves the step that raises `budget` to the limit `amount`. */
 #define CMD_BUDGET_STEP 100
-struct cmd_budget_request { /* raft/state/approvals/fsm_budget_request.c */
-    uint32_t what;          /* The enum budget_request_status that the request is to have. */
-    uint64_t id;            /* 0 for a new request. */
-    struct slice budget;    /* Of a new request. For a budget with `each`, the parent, */
-    struct slice value;     /* and the value whose share is meant. */
-    i128 amount;            /* In an approval, 0 grants what was asked for. */
+struct cmd_budget_request {          /* raft/state/approvals/fsm_budget_request.c */
+    enum budget_request_status what; /* The status that the request is to have. */
+    uint64_t id;                     /* 0 for a new request. */
+    struct slice budget;             /* Of a new request. For a budget with `each`, the parent, */
+    struct slice value;              /* and the value whose share is meant. */
+    i128 amount;                     /* In an approval, 0 grants what was asked for. */
     struct slice reason;
 };
 
@@ -404,7 +408,7 @@ struct cmd {
             struct slice name, value;
         } each;
         struct {
-            uint32_t what; /* enum authored_op, which describes the other fields. */
+            enum authored_op what; /* It describes the other fields. */
             struct slice name, rows;
             uint64_t number;
         } authored;

@@ -49,7 +49,7 @@ struct breaker_op {
 #define BREAKER_KEY_BYTES (2 * NAME_BYTES_MAX + 1)
 
 /* The values of cmd.authored.what. They are part of the log's format. */
-enum authored_op {
+enum authored_op : uint32_t {
     AUTHORED_PUT = 1,  /* Stores `rows`. `name` is their dataset, or empty for scores. */
     AUTHORED_IMPORT,   /* The same for migrated rows, which may be old versions or repeats. */
     AUTHORED_EXPIRE,   /* Deletes the scores of the team `name` from before the time `number`. */

@@ -146,7 +146,7 @@ struct wire_links {
     struct wire_sighting {
         uint64_t by, of;
         enum wire_reach reach;
-    } * of;
+    } *of;
     size_t n;
 };
 struct wire_ballot {

@@ -320,9 +320,9 @@ static void health_share(struct health_policy *p, uint64_t now_ms)
         if (says || k->told) {
             r.cells[r.n++] = (struct health_cell){
                 .cell = slice_of(e->key, e->key_n),
-                .good = (uint32_t)i128_min(sum.good, HEALTH_COUNTS_MAX),
-                .bad = (uint32_t)i128_min(sum.bad, HEALTH_COUNTS_MAX),
-                .waiting = (uint32_t)i128_min(sum.waiting, HEALTH_COUNTS_MAX),
+                .good = (uint32_t)MIN(sum.good, HEALTH_COUNTS_MAX),
+                .bad = (uint32_t)MIN(sum.bad, HEALTH_COUNTS_MAX),
+                .waiting = (uint32_t)MIN(sum.waiting, HEALTH_COUNTS_MAX),
                 .cool_ms = k->cool_until_ms > now_ms ? (uint32_t)(k->cool_until_ms - now_ms) : 0};
         }
         k->told = says;

@@ -45,19 +45,9 @@ struct allot {
     uint64_t now_ms;
 };
 
-static int64_t allot_min(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t allot_max(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static int64_t allot_excess(int64_t a, int64_t over)
 {
-    return allot_max(a - over, 0);
+    return MAX(a - over, 0);
 }
 
 static int64_t *allot_by_node(struct allot *a)
@@ -86,9 +76,9 @@ static int64_t allot_fill(const int64_t *want, int64_t *got, size_t n, int64_t l
         if (lacking == 0) {
             break;
         }
-        part = allot_max(left / lacking, 1);
+        part = MAX(left / lacking, 1);
         for (size_t i = 0; i < n; i++) {
-            const int64_t more = allot_min(allot_min(part, left), allot_excess(want[i], got[i]));
+            const int64_t more = MIN(MIN(part, left), allot_excess(want[i], got[i]));
             got[i] += more;
             left -= more;
         }
@@ -152,7 +142,7 @@ static void allot_add_node(struct allot *a, size_t node, int64_t floor)
         c->sum.used += k->used;
         c->sum.need += need;
         c->sum.ahead += k->ahead;
-        c->sum.largest = allot_max(c->sum.largest, k->largest);
+        c->sum.largest = MAX(c->sum.largest, k->largest);
         wanted += k->used + need + k->ahead;
         growing = k->ahead > 0 && (growing == NULL || c < growing) ? c : growing;
     }
@@ -195,10 +185,10 @@ static int64_t allot_pace(const struct allot *a, struct permit_pace *pace, int64
     for (const struct allot_class *c = a->classes; c < a->classes + a->n; c++) {
         borrowed += allot_excess(c->sum.used, c->entitled);
         wanted += allot_excess(allot_demand(c) + c->sum.ahead, c->sum.guaranteed);
-        least = allot_demand(c) > c->entitled ? allot_max(least, c->sum.largest) : least;
+        least = allot_demand(c) > c->entitled ? MAX(least, c->sum.largest) : least;
     }
-    least = allot_min(lendable, allot_max(least, borrowed));
-    most = allot_min(lendable, allot_max(least, wanted));
+    least = MIN(lendable, MAX(least, borrowed));
+    most = MIN(lendable, MAX(least, wanted));
     pace->released += (i128)lendable * i128_min(a->now_ms - pace->at_ms, ALLOT_PACE_MS);
     pace->released = i128_max(pace->released, (i128)least * window_ms);
     pace->released = i128_min(pace->released, (i128)most * window_ms);
@@ -209,14 +199,14 @@ static int64_t allot_pace(const struct allot *a, struct permit_pace *pace, int64
 /* Meets the guarantees and sets `withheld`. Returns what is left for borrowers. */
 static int64_t allot_guarantees(struct allot *a, struct permit_pace *pace, int64_t window_ms)
 {
-    int64_t left = allot_max(a->usable, 0), idle = 0, hundredths = 0;
+    int64_t left = MAX(a->usable, 0), idle = 0, hundredths = 0;
 
     for (struct allot_class *c = a->classes; c < a->classes + a->n; c++) {
         const int64_t unused = allot_excess(c->sum.guaranteed, allot_demand(c));
-        c->entitled = allot_min(c->sum.guaranteed - unused, left);
+        c->entitled = MIN(c->sum.guaranteed - unused, left);
         left -= c->entitled;
         idle += unused;
-        hundredths += allot_min(c->sum.guaranteed * c->sum.unlent, unused * 100);
+        hundredths += MIN(c->sum.guaranteed * c->sum.unlent, unused * 100);
     }
     /* Rounding only the sum keeps several small shares from idling a slot each. */
     a->withheld = (hundredths + 50) / 100;
@@ -251,11 +241,11 @@ static bool allot_within_reach(struct allot *a)
     bool lacks = false;
 
     for (const struct allot_class *c = a->classes; c < a->classes + a->n; c++) {
-        left -= allot_max(c->sum.used, c->entitled);
+        left -= MAX(c->sum.used, c->entitled);
     }
     for (struct allot_class *c = a->classes; c < a->classes + a->n; c++) {
-        const int64_t has = allot_max(c->sum.used, c->entitled);
-        c->gets = allot_min(c->due, has + allot_max(left, 0));
+        const int64_t has = MAX(c->sum.used, c->entitled);
+        c->gets = MIN(c->due, has + MAX(left, 0));
         left -= allot_excess(c->gets, has);
         lacks = lacks || c->gets < c->due;
     }
@@ -269,11 +259,11 @@ static void allot_waiting(const struct allot *a, struct allot_class *c, size_t n
                           int64_t *more, int64_t *unused)
 {
     const struct permit_demand *d = a->nodes[node];
-    const int64_t need = allot_min(d->need, c->demand[node] - c->used[node]);
-    const int64_t room = allot_min(most - c->used[node], *more + *unused);
+    const int64_t need = MIN(d->need, c->demand[node] - c->used[node]);
+    const int64_t room = MIN(most - c->used[node], *more + *unused);
 
     if (need > 0 && room > *more && d->pressure != PERMIT_QUEUEING) {
-        const int64_t gets = allot_max(room >= need ? need : room - room % d->size, *more);
+        const int64_t gets = MAX(room >= need ? need : room - room % d->size, *more);
         *unused -= gets - *more;
         *more = gets;
     }
@@ -286,10 +276,9 @@ static int64_t allot_paced_room(const struct allot *a, const struct allot_class 
     int64_t room = a->usable - a->withheld;
 
     for (const struct allot_class *other = a->classes; other < a->classes + a->n; other++) {
-        room -= other != c ? allot_max(other->sum.used, other->gets) : 0;
+        room -= other != c ? MAX(other->sum.used, other->gets) : 0;
     }
-    return a->window_ms == ALLOT_SLOW_MS && c->sum.used >= c->sum.guaranteed ? allot_max(room, 0)
-                                                                             : 0;
+    return a->window_ms == ALLOT_SLOW_MS && c->sum.used >= c->sum.guaranteed ? MAX(room, 0) : 0;
 }
 
 /* If teams compete, what is unused, and at least one request's worth, goes to the nodes of those
@@ -298,7 +287,7 @@ static int64_t allot_paced_room(const struct allot *a, const struct allot_class 
 static bool allot_by_teams(struct allot *a, struct allot_class *c)
 {
     struct permit_division d = {.id = c->sum.id,
-                                .amount = allot_max(c->gets - c->sum.used, c->sum.largest),
+                                .amount = MAX(c->gets - c->sum.used, c->sum.largest),
                                 .step = c->sum.largest,
                                 .room = allot_paced_room(a, c),
                                 .given = allot_by_node(a),
@@ -309,10 +298,10 @@ static bool allot_by_teams(struct allot *a, struct allot_class *c)
         return false;
     }
     for (size_t i = 0; i < a->n_nodes; i++) {
-        want[i] = d.given[i] > 0 ? allot_min(c->used[i] + d.given[i], c->demand[i]) : 0;
+        want[i] = d.given[i] > 0 ? MIN(c->used[i] + d.given[i], c->demand[i]) : 0;
         paced += d.need[i] > 0 ? c->used[i] + d.given[i] : c->demand[i];
     }
-    c->gets = d.is_paced ? allot_min(c->gets, paced) : c->gets;
+    c->gets = d.is_paced ? MIN(c->gets, paced) : c->gets;
     left = allot_fill(want, c->allotted, a->n_nodes, c->gets);
     for (size_t i = 0; i < a->n_nodes; i++) {
         if (d.given[i] == 0 && (d.need[i] == 0 || a->window_ms < ALLOT_SLOW_MS)) {
@@ -335,7 +324,7 @@ static void allot_spread(struct allot *a, struct allot_class *c)
     if (!is_by_teams) {
         for (size_t turn = 0; turn < a->n_nodes; turn++) {
             const size_t i = (first + turn) % a->n_nodes;
-            c->allotted[i] = allot_min(allot_min(c->demand[i], c->sum.largest), left);
+            c->allotted[i] = MIN(MIN(c->demand[i], c->sum.largest), left);
             left -= c->allotted[i];
         }
         (void)allot_fill(c->demand, c->allotted, a->n_nodes, left);
@@ -348,7 +337,7 @@ static void allot_spread(struct allot *a, struct allot_class *c)
     for (size_t turn = 0; turn < a->n_nodes; turn++) {
         const size_t i = (first + turn) % a->n_nodes;
         const int64_t has = c->used[i] + more[i];
-        c->allotted[i] = allot_min(allot_max(c->allotted[i], more[i] > 0 ? has : 0), has + unused);
+        c->allotted[i] = MIN(MAX(c->allotted[i], more[i] > 0 ? has : 0), has + unused);
         unused -= allot_excess(c->allotted[i], has);
     }
 }
@@ -359,7 +348,7 @@ static void allot_assure(struct allot *a, struct allot_class *c)
     int64_t *kept = allot_by_node(a);
 
     for (size_t i = 0; i < a->n_nodes; i++) {
-        kept[i] = allot_min(c->allotted[i], c->used[i]);
+        kept[i] = MIN(c->allotted[i], c->used[i]);
     }
     (void)allot_fill(kept, c->assured, a->n_nodes, c->entitled);
     (void)allot_fill(c->allotted, c->assured, a->n_nodes, c->entitled - c->sum.used);
@@ -373,7 +362,7 @@ static int64_t allot_holding(const struct allot *a, size_t node, enum allot_part
     int64_t sum = a->unclassed[node];
 
     for (const struct allot_class *c = a->classes; c < a->classes + a->n; c++) {
-        sum += allot_max(c->used[node], (part == ALLOT_ASSURED ? c->assured : c->allotted)[node]);
+        sum += MAX(c->used[node], (part == ALLOT_ASSURED ? c->assured : c->allotted)[node]);
     }
     return sum;
 }
@@ -387,7 +376,7 @@ static bool allot_grant(struct allot *a, enum allot_part part, int64_t *avail, i
     for (size_t i = 0; i < a->n_nodes; i++) {
         struct permit_demand *d = a->nodes[i];
         const int64_t lacks = allot_excess(allot_holding(a, i, part), d->has + d->grant);
-        const int64_t more = allot_min(lacks, allot_excess(*avail, spared));
+        const int64_t more = MIN(lacks, allot_excess(*avail, spared));
         if (allot_is_fresh(a, i)) {
             d->grant += more;
             *avail -= more;
@@ -419,7 +408,7 @@ static int64_t allot_room(struct allot *a, struct allot_class *c, int64_t left,
     int64_t sum = 0;
 
     for (size_t i = 0; i < a->n_nodes && c->gets >= allot_demand(c); i++) {
-        const int64_t more = allot_min(c->ahead[i], allot_max(left, 0) / (int64_t)a->n_nodes);
+        const int64_t more = MIN(c->ahead[i], MAX(left, 0) / (int64_t)a->n_nodes);
         c->ahead[i] -= more;
         c->allotted[i] += more;
         c->assured[i] += part == ALLOT_ASSURED ? more : 0;
@@ -434,10 +423,10 @@ static void allot_rooms(struct allot *a)
     int64_t left = a->usable;
 
     for (const struct allot_class *c = a->classes; c < a->classes + a->n; c++) {
-        left -= allot_max(c->sum.used, c->gets);
+        left -= MAX(c->sum.used, c->gets);
     }
     for (struct allot_class *c = a->classes; c < a->classes + a->n; c++) {
-        const int64_t own = allot_min(c->sum.guaranteed - c->gets, allot_min(a->withheld, left));
+        const int64_t own = MIN(c->sum.guaranteed - c->gets, MIN(a->withheld, left));
         const int64_t placed = allot_room(a, c, own, ALLOT_ASSURED);
         a->withheld -= placed;
         left -= placed;
@@ -473,10 +462,10 @@ static void allot_write(struct allot *a, size_t node)
         if (c == NULL) {
             continue;
         }
-        d->is_changed = d->is_changed || n >= d->n_allotments || to->id != c->sum.id ||
-                        to->standing != allot_standing(c) ||
-                        allot_min(to->allotted, c->demand[node]) !=
-                            allot_min(c->allotted[node], c->demand[node]);
+        d->is_changed =
+            d->is_changed || n >= d->n_allotments || to->id != c->sum.id ||
+            to->standing != allot_standing(c) ||
+            MIN(to->allotted, c->demand[node]) != MIN(c->allotted[node], c->demand[node]);
         *to = (struct permit_allotment){c->sum.id, c->assured[node], c->allotted[node],
                                         allot_standing(c)};
         n++;

@@ -22,16 +22,6 @@ struct split {
     int64_t left; /* Not in use, and not given out yet. Debts can make it negative. */
 };
 
-static int64_t split_min(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t split_max(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static bool split_is_before(const struct permit_demand *a, const struct permit_demand *b)
 {
     const bool a_runs = a->used >= a->size, b_runs = b->used >= b->size;
@@ -66,13 +56,13 @@ static int64_t split_fair(struct split *s, int64_t left, int64_t floor)
     }
     for (size_t i = 0; i < s->n; i++) {
         struct permit_demand *d = s->all[i];
-        const int64_t up = split_min(split_max(split_min(d->want, floor) - d->fair, 0), left);
+        const int64_t up = MIN(MAX(MIN(d->want, floor) - d->fair, 0), left);
         d->fair += up;
         left -= up;
-        more += split_max(d->want - d->fair, 0);
+        more += MAX(d->want - d->fair, 0);
     }
     for (size_t i = 0; i < s->n && more > 0; i++) {
-        const int64_t want = split_max(s->all[i]->want - s->all[i]->fair, 0);
+        const int64_t want = MAX(s->all[i]->want - s->all[i]->fair, 0);
         const int64_t gets = more <= left ? want : (int64_t)((i128)want * left / more);
         s->all[i]->fair += gets;
         left -= gets;
@@ -83,7 +73,7 @@ static int64_t split_fair(struct split *s, int64_t left, int64_t floor)
 
 static void split_raise(struct split *s, struct permit_demand *d, int64_t to)
 {
-    const int64_t more = split_max(split_min(to - d->target, s->left), 0);
+    const int64_t more = MAX(MIN(to - d->target, s->left), 0);
 
     d->target += more;
     s->left -= more;
@@ -93,7 +83,7 @@ static void split_raise(struct split *s, struct permit_demand *d, int64_t to)
 
 static void split_serve(struct split *s, struct permit_demand *d, int64_t most)
 {
-    const int64_t room = split_min(most, d->target + s->left) - d->used;
+    const int64_t room = MIN(most, d->target + s->left) - d->used;
 
     split_raise(s, d, d->used + (room >= d->need ? d->need : room - room % d->size));
     d->served = d->target;
@@ -126,7 +116,7 @@ static void split_serve_all(struct split *s)
         }
     }
     for (size_t i = 0; i < s->n_line; i++) {
-        s->line[i]->due = s->line[i]->target + split_max(s->left, 0);
+        s->line[i]->due = s->line[i]->target + MAX(s->left, 0);
     }
 }
 
@@ -135,7 +125,7 @@ static void split_serve_all(struct split *s)
 /* Less than one request's worth is of no use. */
 static void split_grow(struct split *s, struct permit_demand *d, int64_t to)
 {
-    if (split_min(to, d->target + s->left) - d->used >= d->size) {
+    if (MIN(to, d->target + s->left) - d->used >= d->size) {
         split_raise(s, d, to);
     }
 }
@@ -146,13 +136,13 @@ static void split_rest(struct split *s, int64_t floor, int64_t spare)
     int64_t wanting = 0;
 
     for (size_t i = 0; i < s->n; i++) {
-        split_grow(s, s->all[i], split_min(s->all[i]->fair, floor));
+        split_grow(s, s->all[i], MIN(s->all[i]->fair, floor));
         wanting += s->all[i]->want > 0;
     }
     /* Wants are never still, so without a margin permits would go to and fro without end. */
     for (size_t i = 0; i < s->n; i++) {
         struct permit_demand *d = s->all[i];
-        split_raise(s, d, split_min(d->has, d->fair + d->fair / SPLIT_STILL));
+        split_raise(s, d, MIN(d->has, d->fair + d->fair / SPLIT_STILL));
     }
     for (size_t i = 0; i < s->n; i++) {
         split_grow(s, s->all[i], s->all[i]->fair);
@@ -187,7 +177,7 @@ static void split_cap(struct split *s)
     /* A busy node reuses a permit at once, so others get one only by waiting for it. */
     for (size_t i = 0; i < s->n_line && is_contested; i++) {
         if (split_is_owed(s->line[i])) {
-            s->line[i]->due = split_max(s->line[i]->due, s->line[i]->fair);
+            s->line[i]->due = MAX(s->line[i]->due, s->line[i]->fair);
         }
     }
 }
@@ -196,12 +186,12 @@ static void split_grant(struct split *s, int64_t avail)
 {
     for (size_t i = 0; i < s->n; i++) {
         struct permit_demand *d = s->all[i];
-        d->grant = split_max(split_min(d->served - d->has, avail), 0);
+        d->grant = MAX(MIN(d->served - d->has, avail), 0);
         avail -= d->grant;
     }
     for (size_t i = 0; i < s->n; i++) {
         struct permit_demand *d = s->all[i];
-        const int64_t more = split_max(split_min(d->target - d->has - d->grant, avail), 0);
+        const int64_t more = MAX(MIN(d->target - d->has - d->grant, avail), 0);
         d->grant += more;
         avail -= more;
         /* A part of a request, or a little more than enough, is not worth a log entry. */
@@ -224,13 +214,13 @@ void permit_split(struct permit_demand **all, size_t n, const struct permit_supp
     for (size_t i = 0; i < n; i++) {
         struct permit_demand *d = all[i];
         /* A node that uses the pool should have its floor, in case the leader goes. */
-        d->want = d->want > 0 ? split_max(d->want, supply->floor) : 0;
+        d->want = d->want > 0 ? MAX(d->want, supply->floor) : 0;
         d->fair = 0;
         d->served = d->target = d->due = d->used;
         s.left -= d->used;
     }
     split_line_up(&s);
-    spare = split_fair(&s, split_max(supply->usable, 0), supply->floor);
+    spare = split_fair(&s, MAX(supply->usable, 0), supply->floor);
     split_serve_all(&s);
     split_rest(&s, supply->floor, supply->window_ms <= SPLIT_SPARE_MS ? spare : 0);
     split_cap(&s);

@@ -66,7 +66,7 @@ struct permit_teams permit_teams_gather(struct permit_demand **nodes, size_t n, 
         *e->told = (struct permit_team){
             .id = e->here.id,
             .team = e->here.team,
-            .served = (int64_t)i128_min(*e->sum - e->here.served, PERMIT_TEAM_MOST)};
+            .served = (int64_t)MIN(*e->sum - e->here.served, PERMIT_TEAM_MOST)};
     }
     return all;
 }
@@ -109,7 +109,7 @@ static bool teams_is_ahead(const struct permit_teams *all, const struct permit_d
 bool permit_teams_divide(const struct permit_teams *all, struct permit_division *d)
 {
     const i128 room = (i128)d->room * PERMIT_TEAM_SCALE;
-    const int64_t step = (int64_t)i128_max(d->step, d->amount / TEAMS_STEPS + 1);
+    const int64_t step = MAX(d->step, d->amount / TEAMS_STEPS + 1);
     struct permit_teams_entry *next = teams_neediest(all, d->id);
     i128 pace = room * TEAMS_PACE / 100 / PERMIT_TEAM_BURST;
     const i128 *last = NULL;
@@ -127,7 +127,7 @@ bool permit_teams_divide(const struct permit_teams *all, struct permit_division 
     }
     for (int64_t left = d->amount; n_teams > 1 && left > 0 && next != NULL;
          next = teams_neediest(all, d->id)) {
-        const int64_t part = (int64_t)i128_min(i128_min(step, left), next->here.need);
+        const int64_t part = MIN(MIN(step, left), next->here.need);
         const i128 scaled = (i128)part * PERMIT_TEAM_SCALE;
 
         if (room > 0 && pace <= 0 && *next->sum >= room / n_teams && teams_is_ahead(all, d, next)) {
@@ -139,8 +139,8 @@ bool permit_teams_divide(const struct permit_teams *all, struct permit_division 
         d->given[next->node] += part;
         next->is_given = true;
         next->here.need -= part;
-        next->here.served = (int64_t)i128_min(next->here.served + scaled, PERMIT_TEAM_MOST);
-        next->here.burst = (int64_t)i128_min(next->here.burst + scaled, PERMIT_TEAM_MOST);
+        next->here.served = (int64_t)MIN(next->here.served + scaled, PERMIT_TEAM_MOST);
+        next->here.burst = (int64_t)MIN(next->here.burst + scaled, PERMIT_TEAM_MOST);
         *next->sum += scaled;
     }
     for (size_t i = 0; i < all->n && n_teams > 1 && room > 0; i++) {

@@ -10,7 +10,7 @@ static uint64_t policy_inherited_silence(const struct policy *p, struct slice na
     if (m == NULL || m->heard_ms == 0 || m->heard_ms > p->inherited_ms) {
         return 0;
     }
-    return (uint64_t)i128_min(p->inherited_ms - m->heard_ms, POLICY_FENCE_MS - POLICY_ALIVE_MS);
+    return (uint64_t)MIN(p->inherited_ms - m->heard_ms, POLICY_FENCE_MS - POLICY_ALIVE_MS);
 }
 
 struct policy_node *policy_node(struct policy *p, struct slice name, uint64_t now_ms)

@@ -198,7 +198,7 @@ struct backup_outcome fsm_backup_outcome(const struct fsm *f, struct slice name)
 struct cmd_master_key fsm_master_key(const struct fsm *f);
 /* Users' logins at MCP servers, for raft/state/mcp/mcp_logins.h. */
 const struct table *fsm_mcp_logins(const struct fsm *f);
-enum event_what {
+enum event_what : uint32_t {
     EVENT_ALERT = 1,
     EVENT_SOFT_EXCEEDED = 2,
     EVENT_OVERRUN = 3,

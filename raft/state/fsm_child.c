@@ -507,7 +507,7 @@ static struct child child_draft(struct fsm *f, const struct child_cmd *cmd,
     c.path[c.n_path++] = f->s.acct_next + 1;
     c.terms = cmd->terms;
     c.terms.can &= parent->terms.can;
-    c.terms.depth = (uint8_t)i128_min(c.terms.depth, parent->terms.depth - 1);
+    c.terms.depth = (uint8_t)MIN(c.terms.depth, parent->terms.depth - 1);
     if (c.n_path > 1) { /* What has no bound could overrun the parent. */
         c.terms.allowance = parent->terms.allowance > 0 ? c.terms.allowance : 0;
         c.terms.allows_all = c.terms.allows_all && parent->terms.allows_all;
@@ -599,7 +599,7 @@ static bool child_note_top_up(struct fsm *f, const struct child_cmd *cmd, struct
         return false;
     }
     memcpy(all + ONE, c->top_ups.p, c->top_ups.n);
-    c->top_ups = slice_of(all, (size_t)i128_min(ONE + c->top_ups.n, ONE * CHILD_TOP_UPS_KEPT));
+    c->top_ups = slice_of(all, MIN(ONE + c->top_ups.n, ONE * CHILD_TOP_UPS_KEPT));
     return true;
 }
 

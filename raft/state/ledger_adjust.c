@@ -622,7 +622,7 @@ static bool adjust_hold_next(const struct fsm *f, struct slice *holds, const str
             ret->back = amount - used[unit];
             ret->paid_ms = fsm_level(f) >= CMD_LEVEL_REFUNDS && child_is_account(line) &&
                                    !child_is_account(ret->account.budget)
-                               ? (int64_t)i128_min(acct, FSM_TIME_MS_MAX)
+                               ? (int64_t)MIN(acct, FSM_TIME_MS_MAX)
                                : 0;
             ret->has_outlasted_tree = ret->paid_ms > 0;
             ret->is_aside = false;
@@ -918,7 +918,7 @@ void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource
     if (!adjust_job_ends(f, old, now, &was)) {
         return;
     }
-    from_ms = (int64_t)i128_max(0, i128_min(was.object.job.at_ms, old->changed_ms) - JOB_SYNC_MS);
+    from_ms = (int64_t)MAX(0, i128_min(was.object.job.at_ms, old->changed_ms) - JOB_SYNC_MS);
     payers = adjust_job_payers(f, was.object.job.holds, text);
     counted.requests = is_lost ? was.object.job.bound.requests : counted.requests;
     billed = counted;

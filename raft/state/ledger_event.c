@@ -73,7 +73,7 @@ uint64_t fsm_event_last(const struct fsm *f)
  * restore. The least step covers a clock that is wrong. */
 void fsm_event_skip_lost(struct fsm *f, int64_t now_ms)
 {
-    f->s.event_next = (uint64_t)i128_max(now_ms, (i128)f->s.event_next + EVENT_SKIP_MIN);
+    f->s.event_next = (uint64_t)MAX(now_ms, (i128)f->s.event_next + EVENT_SKIP_MIN);
 }
 
 bool fsm_event_gap(const struct fsm *f, uint64_t after, struct event_gap *ret)
@@ -281,7 +281,7 @@ void ledger_event_rearm(const struct ledger_account *a, struct ledger_window *w)
 {
     for (unsigned i = 0; w->marks != 0 && i < a->n_alerts; i++) {
         if (!event_is_used(w, (i128)9 * a->alerts[i])) {
-            w->marks &= (uint8_t) ~(1u << i);
+            w->marks &= (uint8_t)~(1u << i);
         }
     }
     if ((w->marks & EVENT_SOFT_BIT) != 0 && !event_is_used(w, (i128)9 * EVENT_WHOLE)) {
@@ -573,7 +573,7 @@ void fsm_hook_set_usage(struct fsm *f, struct slice name, bool wants_usage)
 
 void fsm_hook_node_failed(struct fsm *f, int64_t heard_ms)
 {
-    const uint64_t us = (uint64_t)i128_max(heard_ms - HOOK_UNSTORED_MS, 0) * 1000;
+    const uint64_t us = (uint64_t)MAX(heard_ms - HOOK_UNSTORED_MS, 0) * 1000;
 
     for (struct resource r = {0}; fsm_next(f, KIND_WEBHOOK, &r);) {
         struct hook_place p = {.segment = HOOK_PLACE_FAILURES};

@@ -33,7 +33,7 @@ void ledger_repair_refunds(struct fsm *f)
         const uint64_t acct = ledger_budget_account(f, heir.n > 0 ? heir : e.budget);
 
         if (ledger_account(f, acct, &at.a) && repair_is_due(f, &e, &at.a)) {
-            const int64_t at_ms = (int64_t)i128_min(e.t_ms, f->s.now_ms);
+            const int64_t at_ms = MIN(e.t_ms, f->s.now_ms);
 
             ledger_open_present(f, acct, &at);
             sums_unmark(f, &at, e.amount, heir.n > 0 ? f->s.now_ms : at_ms); /* Merging redates. */

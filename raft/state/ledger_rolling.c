@@ -177,6 +177,6 @@ void ledger_bucket_restore(struct fsm *f, struct ledger_account *a, struct ledge
                            int64_t gone_ms)
 {
     b.acct = a->id;
-    b.no = (int64_t)i128_max(0, ledger_bucket_no(a, gone_ms - a->rolling_ms) - 1);
+    b.no = MAX(0, ledger_bucket_no(a, gone_ms - a->rolling_ms) - 1);
     sums_carry(f, a, b);
 }

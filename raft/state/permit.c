@@ -73,16 +73,6 @@ static bool permit_may_get(const struct fsm *f, const struct permit_op *op)
     return m != NULL && !m->removed && m->pub.inc == op->inc && op->inc > 0 && !m->pub.fenced;
 }
 
-static int64_t permit_least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t permit_most(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* A pool whose limit is gone stays until nobody holds any of it. */
 static void permit_pool_tidy(struct fsm *f, struct slice key)
 {
@@ -120,16 +110,16 @@ static void permit_apply_share(struct fsm *f, const struct permit_pool *p,
                     : (struct permit_share){.node = m->node, .inc = op->inc, .epoch = f->s.applied};
     s.pool = op->pool;
     if (old != NULL) {
-        int64_t back = permit_least(op->R, s.G) - s.R;
+        int64_t back = MIN(op->R, s.G) - s.R;
         back = back > 0 ? back : 0;
         s.R += back;
         avail += p->live && permit_may_get(f, op) ? back : 0;
-        s.floor = permit_least(s.floor, s.G - s.R);
+        s.floor = MIN(s.floor, s.G - s.R);
     }
     if (avail > 0 && op->g > 0) {
         int64_t floor;
-        s.G += PLANTED(permits_unclipped) ? op->g : permit_least(avail, op->g);
-        floor = permit_least(op->floor, s.G - s.R);
+        s.G += PLANTED(permits_unclipped) ? op->g : MIN(avail, op->g);
+        floor = MIN(op->floor, s.G - s.R);
         s.floor = floor > s.floor ? floor : s.floor;
     }
     ASSERT(old == NULL || (s.G >= old->G && s.R >= old->R));
@@ -137,14 +127,14 @@ static void permit_apply_share(struct fsm *f, const struct permit_pool *p,
         permit_share_change(f, &s);
     }
     /* Only a limit that has been lowered is below the sum of its shares, which then cannot rise. */
-    ASSERT(permit_held(f, p->key) <= permit_most(held, p->limit) || PLANTED(permits_unclipped));
+    ASSERT(permit_held(f, p->key) <= MAX(held, p->limit) || PLANTED(permits_unclipped));
 }
 
 /* This is about what the leader's policy would grant, so that no second entry follows. */
 static int64_t permit_first_share(const struct fsm *f, const struct permit_pool *p, int64_t request)
 {
     const int64_t avail = p->limit - permit_held(f, p->key);
-    int64_t share = permit_most(permit_floor(f, p->limit), PERMIT_OPEN_REQUESTS * request);
+    int64_t share = MAX(permit_floor(f, p->limit), PERMIT_OPEN_REQUESTS * request);
 
     if (avail < request) {
         return 0;
@@ -159,7 +149,7 @@ void permit_open(struct fsm *f, struct slice limit, struct slice node, uint32_t 
 {
     char bytes[PERMIT_KEY_BYTES];
 
-    tokens = permit_most(permit_least(tokens, PERMIT_MAX), 0);
+    tokens = MAX(MIN(tokens, PERMIT_MAX), 0);
     for (int m = 0; m < METER_N_; m++) {
         const struct slice key = permit_key(bytes, KIND_LIMIT, (enum meter)m, limit);
         const struct permit_pool *p = permit_pool_get(f, key);
@@ -214,7 +204,7 @@ static void permit_apply_move(struct fsm *f, const struct permit_op *op)
             old = NULL; /* The table has changed: from the beginning. */
         }
     }
-    moved = permit_least(moved, op->g);
+    moved = MIN(moved, op->g);
     if (moved == 0) {
         return;
     }
@@ -223,7 +213,7 @@ static void permit_apply_move(struct fsm *f, const struct permit_op *op)
     s.node = m->node;
     s.pool = op->pool;
     s.G += moved;
-    s.floor = permit_least(s.floor > op->floor ? s.floor : op->floor, s.G - s.R);
+    s.floor = MIN(s.floor > op->floor ? s.floor : op->floor, s.G - s.R);
     permit_share_change(f, &s);
 }
 

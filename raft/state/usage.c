@@ -105,11 +105,6 @@ void usage_put(struct fsm *f, enum fsm_table t, const struct usage_cell *c)
     fsm_put(f, t);
 }
 
-static uint64_t usage_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 bool usage_is_late(const struct fsm *f, uint32_t hour)
 {
     return (int64_t)hour < f->s.now_ms / 3600000 - USAGE_HOURS_LATE &&
@@ -191,13 +186,13 @@ static i128 usage_merge_cell(struct fsm *f, struct usage_cell *c)
         const i128 list_pusd = i128_max(usage_sums_list(&s), usage_sums_list(&old->sums));
         const i128 charged_pusd = i128_max(usage_sums_charged(&s), usage_sums_charged(&old->sums));
         before = usage_sums_spent(&old->sums);
-        s.rated_requests = usage_max(s.rated_requests, old->sums.rated_requests);
-        s.requests = usage_max(s.requests, old->sums.requests);
-        s.errors = usage_max(s.errors, old->sums.errors);
-        s.input_tokens = usage_max(s.input_tokens, old->sums.input_tokens);
-        s.cached_tokens = usage_max(s.cached_tokens, old->sums.cached_tokens);
-        s.output_tokens = usage_max(s.output_tokens, old->sums.output_tokens);
-        s.cache_write_tokens = usage_max(s.cache_write_tokens, old->sums.cache_write_tokens);
+        s.rated_requests = MAX(s.rated_requests, old->sums.rated_requests);
+        s.requests = MAX(s.requests, old->sums.requests);
+        s.errors = MAX(s.errors, old->sums.errors);
+        s.input_tokens = MAX(s.input_tokens, old->sums.input_tokens);
+        s.cached_tokens = MAX(s.cached_tokens, old->sums.cached_tokens);
+        s.output_tokens = MAX(s.output_tokens, old->sums.output_tokens);
+        s.cache_write_tokens = MAX(s.cache_write_tokens, old->sums.cache_write_tokens);
         s.cache_write_pusd = i128_max(s.cache_write_pusd, old->sums.cache_write_pusd);
         s.tool_fees_pusd = i128_max(s.tool_fees_pusd, old->sums.tool_fees_pusd);
         s.cost_pusd = i128_max(s.cost_pusd, old->sums.cost_pusd);
@@ -253,7 +248,7 @@ struct usage_caps usage_caps_of(const struct fsm *f)
     const i128 at_rest = i128_min(n_rows / 3, USAGE_ROWS_MAX);
 
     return (struct usage_caps){(size_t)at_rest,
-                               (size_t)i128_min((n_rows - 2 * at_rest) / 2, USAGE_CELLS_OPEN_MAX)};
+                               (size_t)MIN((n_rows - 2 * at_rest) / 2, USAGE_CELLS_OPEN_MAX)};
 }
 
 bool usage_known(const struct fsm *f, struct slice node, uint32_t inc, const struct sync_cell *c,
@@ -310,8 +305,8 @@ void usage_job(struct fsm *f, uint32_t node, const struct spec_object *o, const 
         .hour = (uint32_t)(f->s.now_ms / 3600000),
         .node = node,
         .worker = UINT32_MAX, /* No worker's, whose reports would be merged with it. */
-        .dims = {{j->org, j->team, j->key, j->user, o->model, o->provider, j->tags,
-                  b->tier, [USAGE_PAYERS] = payers}},
+        .dims = {{j->org, j->team, j->key, j->user, o->model, o->provider, j->tags, b->tier,
+                  [USAGE_PAYERS] = payers}},
         .sums = {(uint64_t)b->requests, 0, (uint64_t)b->input_tokens, (uint64_t)b->cached_tokens,
                  (uint64_t)b->output_tokens, b->pusd, (uint64_t)b->cache_write_tokens,
                  b->cache_write_pusd, b->tool_fees_pusd, b->discount_pusd,

@@ -77,7 +77,7 @@ static void state_put_all(void)
 
 static void state_put(enum kind kind, const char *name, const char *spec)
 {
-    char(*text)[TEXT_BYTES] = s.text[s.n_ops];
+    char (*text)[TEXT_BYTES] = s.text[s.n_ops];
 
     (void)snprintf(text[0], TEXT_BYTES, "%s", name);
     (void)snprintf(text[1], TEXT_BYTES, "%s", spec);

@@ -275,10 +275,7 @@ static void clocks_round(void)
 /* --- money --- */
 
 static const struct cmd_resource_op clocks_budgets[] = {
-#define X(id, window)                                                           \
-    {                                                                           \
-        false, KIND_BUDGET, SLICE_INIT(id), SLICE_INIT(CLOCKS_SPEC(window)), -1 \
-    }
+#define X(id, window) {false, KIND_BUDGET, SLICE_INIT(id), SLICE_INIT(CLOCKS_SPEC(window)), -1}
     X("c-once", "{\"every\":\"once\"}"),
     X("c-day", "{\"every\":\"day\"}"),
     X("c-month", "{\"every\":\"month\"}"),

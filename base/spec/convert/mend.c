@@ -777,12 +777,12 @@ static bool mend_budget(struct jsonw *w, yyjson_val *obj)
 /* Writes the members that others stand for. Returns false if @json needs none. */
 static bool mend_complete(enum kind kind, struct slice json, struct buf *out)
 {
-    static bool (*const completers[KIND_N_])(struct jsonw * w,
-                                             yyjson_val * obj) = {[KIND_PROVIDER] = mend_vendor,
-                                                                  [KIND_MODEL] = mend_limits,
-                                                                  [KIND_WEBHOOK] = mend_slack,
-                                                                  [KIND_BUDGET] = mend_budget,
-                                                                  [KIND_LIMIT] = mend_match};
+    static bool (*const completers[KIND_N_])(struct jsonw *w,
+                                             yyjson_val *obj) = {[KIND_PROVIDER] = mend_vendor,
+                                                                 [KIND_MODEL] = mend_limits,
+                                                                 [KIND_WEBHOOK] = mend_slack,
+                                                                 [KIND_BUDGET] = mend_budget,
+                                                                 [KIND_LIMIT] = mend_match};
     yyjson_doc *doc;
     struct jsonw w;
     bool changed;

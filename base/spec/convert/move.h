@@ -14,7 +14,8 @@
 
 void move_key_text(const uint8_t seal_key[32], char out[MOVE_KEY_TEXT_BYTES]);
 /* Q_EINVAL: not one, or mistyped. */
-int move_key_parse(struct slice text, uint8_t ret[PUBLIC_KEY_BYTES], struct errmsg *err);
+[[nodiscard]] int move_key_parse(struct slice text, uint8_t ret[PUBLIC_KEY_BYTES],
+                                 struct errmsg *err);
 
 /* Appends "moved:...". @place: what it is for. */
 int move_seal(const uint8_t public_key[PUBLIC_KEY_BYTES], struct slice place, struct slice plain,

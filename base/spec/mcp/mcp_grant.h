@@ -20,12 +20,14 @@ static inline bool mcp_is_exclusion(struct slice pattern)
     return pattern.n > 0 && pattern.p[0] == '!';
 }
 
-#define MCP_GRANT_ROW(type, text)                                                            \
-    {                                                                                        \
-        "tools", FIELD_LIST, .read = mcp_read_patterns, FIELD_AT(type, tools),               \
-                             .item = &mcp_grant_pattern,                                     \
-                             .values = "a list of at most 256 servers or tools", .doc = text \
-    }
+#define MCP_GRANT_ROW(type, text)                        \
+    {"tools",                                            \
+     FIELD_LIST,                                         \
+     .read = mcp_read_patterns,                          \
+     FIELD_AT(type, tools),                              \
+     .item = &mcp_grant_pattern,                         \
+     .values = "a list of at most 256 servers or tools", \
+     .doc = text}
 
 #ifdef SPEC_TABLES
 static void mcp_read_patterns(struct field_reader *r, const struct field_at *at,

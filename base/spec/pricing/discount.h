@@ -17,11 +17,9 @@ struct spec_discounts {
 };
 
 #ifdef SPEC_TABLES
-#define DISCOUNT_ROW(type, needed, text)                                                         \
-    {                                                                                            \
-        "discount_percent", FIELD_DECIMAL, needed, FIELD_AT(type, discount_ppm), SPEC_PPM, 0, 4, \
-            .unit = "percent", .doc = text                                                       \
-    }
+#define DISCOUNT_ROW(type, needed, text)                                                      \
+    {"discount_percent", FIELD_DECIMAL, needed, FIELD_AT(type, discount_ppm), SPEC_PPM, 0, 4, \
+     .unit = "percent",  .doc = text}
 
 static const struct field discount_rows[] = {
     {"model", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_discount, model),

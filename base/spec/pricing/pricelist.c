@@ -21,14 +21,8 @@ static const struct pricelist_word {
     size_t at;
     int decimals;
 } pricelist_words[] = {
-#define PRICE(key, member)                                \
-    {                                                     \
-        key, true, offsetof(struct spec_price, member), 6 \
-    }
-#define MODEL(key, member, decimals)                              \
-    {                                                             \
-        key, false, offsetof(struct spec_model, member), decimals \
-    }
+#define PRICE(key, member)           {key, true, offsetof(struct spec_price, member), 6}
+#define MODEL(key, member, decimals) {key, false, offsetof(struct spec_model, member), decimals}
     PRICE("in", input_pusd),
     PRICE("out", output_pusd),
     PRICE("read", cache_read_pusd),

@@ -27,7 +27,8 @@ struct spec_model;
 
 /* What the words after a name say. @in_region: the provider is asked at the address of a region.
  * Further lengths and later prices are in @arena. Q_EINVAL when it makes no sense. */
-int pricelist_read(struct slice text, bool in_region, struct arena *arena, struct spec_model *ret);
+[[nodiscard]] int pricelist_read(struct slice text, bool in_region, struct arena *arena,
+                                 struct spec_model *ret);
 /* Appends the words for what @m costs now, which pricelist_read() reads with @in_region. Limits
  * and later prices are left out, so equal prices have equal words. */
 void pricelist_write(const struct spec_model *m, struct buf *out);

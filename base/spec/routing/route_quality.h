@@ -72,13 +72,16 @@ static void route_quality_check(struct field_reader *r, const struct field_at *a
 static const struct field route_quality_name = {"", FIELD_TEXT, FIELD_FILLED,
                                                 .max = ROUTE_QUALITY_NAME_BYTES};
 
-#define ROUTE_QUALITY_NUMBER(member, ...)                                            \
-    {                                                                                \
-#member, FIELD_DECIMAL, FIELD_SIGNED, FIELD_AT(spec_quality, member),        \
-            ROUTE_QUALITY_NUMBER_MAX, ROUTE_QUALITY_NONE,                            \
-            .decimals = ROUTE_QUALITY_DECIMALS,                                      \
-            .values = "a decimal number such as 0.8 or -1, no exponent", __VA_ARGS__ \
-    }
+#define ROUTE_QUALITY_NUMBER(member, ...)                         \
+    {#member,                                                     \
+     FIELD_DECIMAL,                                               \
+     FIELD_SIGNED,                                                \
+     FIELD_AT(spec_quality, member),                              \
+     ROUTE_QUALITY_NUMBER_MAX,                                    \
+     ROUTE_QUALITY_NONE,                                          \
+     .decimals = ROUTE_QUALITY_DECIMALS,                          \
+     .values = "a decimal number such as 0.8 or -1, no exponent", \
+     __VA_ARGS__}
 
 static const struct field route_quality_rows[] = {
     {"score", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_quality, score),

@@ -69,10 +69,8 @@ static void when_check(struct field_reader *r, const struct field_at *at, yyjson
     }
 }
 
-#define WHEN_TEXT(name, member, text)                                                            \
-    {                                                                                            \
-        name, FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_when, member), NAME_BYTES_MAX, .doc = text \
-    }
+#define WHEN_TEXT(name, member, text) \
+    {name, FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_when, member), NAME_BYTES_MAX, .doc = text}
 
 static const struct field when_rows[] = {
     WHEN_TEXT("team", team, "Matches the key's team, by name or by a pattern such as research-*."),

@@ -168,7 +168,7 @@ uint64_t budgets_percent(const struct account_view *a)
 {
     i128 used = i128_min(a->posted + a->presumed, (i128)1 << 110);
 
-    return a->limit <= 0 ? (used > 0 ? 100 : 0) : (uint64_t)i128_min(used * 100 / a->limit, 999999);
+    return a->limit <= 0 ? (used > 0 ? 100 : 0) : (uint64_t)MIN(used * 100 / a->limit, 999999);
 }
 
 static void budget_burn(const struct fsm *f, struct jsonw *w, const struct account_view *a)
@@ -273,8 +273,8 @@ int64_t budgets_changed_ms(const struct budget_report *r, const struct account_v
     struct resource own = {.changed_ms = 0};
 
     (void)fsm_get(r->fsm, KIND_BUDGET, slice_of(name.p, slice_find(name, '/')), &own);
-    return (int64_t)i128_max(i128_max(own.changed_ms, budget_history_start_ms(r->fsm, a)),
-                             budget_noted(&r->changed, name, 0));
+    return (int64_t)MAX(MAX(own.changed_ms, budget_history_start_ms(r->fsm, a)),
+                        budget_noted(&r->changed, name, 0));
 }
 
 /* The balance is the one on statements. The ledger has @left, which can be negative. */

@@ -16,9 +16,7 @@
 static bool call_needs_upgrade(const struct call *c, const struct fsm *f)
 {
     const bool is_cure =
-        (slice_starts(c->path, SLICE("cluster/")) && !slice_eq(c->path, SLICE("cluster/hold"))) ||
-        (fsm_level(f) >= LEVEL_SERVED &&
-         slice_eq(c->path, SLICE("settings/" SETTING_COMPATIBILITY)));
+        slice_starts(c->path, SLICE("cluster/")) && !slice_eq(c->path, SLICE("cluster/hold"));
     uint8_t uuid[16], check[32];
 
     return !fsm_is_served(f) && fsm_cluster(f, uuid, check) && !is_cure &&
@@ -33,8 +31,7 @@ static void call_on_turn(struct team_pace *p, bool late)
     if (late) {
         call_error(c, 503, "overloaded", TEAM_PACE_BUSY);
     } else if (call_needs_upgrade(c, f)) {
-        call_error(c, 503, "not_ready", "%s",
-                   fsm_level(f) < LEVEL_SERVED ? UNSERVED_LEVEL : UNSERVED_SETTING);
+        call_error(c, 503, "not_ready", UNSERVED_LEVEL);
     } else {
         c->run(c);
     }

@@ -45,7 +45,7 @@ static uint64_t coverage_applied(const struct coverage_figures *f)
     for (size_t i = 0; i < COVERAGE_REASONS; i++) {
         n -= f->skipped[i].n;
     }
-    return (uint64_t)i128_max(n, 0);
+    return (uint64_t)MAX(n, 0);
 }
 
 static bool coverage_has_gap(const struct coverage_figures *f)

@@ -253,7 +253,7 @@ static void limit_summary_json(struct limit_list *l, const struct fsm *f)
     jsonw_kslice(w, "each", s->spec.limit.each);
     jsonw_kstr(w, "rate", permit_meter_name(s->meter));
     jsonw_ki64(w, "limit", s->spec.limit.rates.of[s->meter]);
-    jsonw_ki64(w, "held", (int64_t)i128_min(s->held, INT64_MAX));
+    jsonw_ki64(w, "held", (int64_t)MIN(s->held, INT64_MAX));
     jsonw_ku64(w, "values", s->n);
     jsonw_karr(w, "items");
     for (size_t i = 0; i < s->n_top; i++) {

@@ -71,7 +71,7 @@ static void replays_on_progress(struct timer *t)
     jsonw_init_obj(&w, &line);
     jsonw_kobj(&w, "progress");
     jsonw_ku64(&w, "done", done);
-    jsonw_ku64(&w, "total", (uint64_t)i128_max(done, atomic_load(&j->reader.total)));
+    jsonw_ku64(&w, "total", MAX(done, atomic_load(&j->reader.total)));
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
     replays_send(j->call, &line);

@@ -192,10 +192,10 @@ struct slice personal_key_spec(const struct self_world *w, const struct self_cal
 
 const char *personal_key_state(enum key_verdict v)
 {
-    static const char *const states[] = {
-        [KEY_OK] = "active",           [KEY_MALFORMED] = "unknown", [KEY_UNKNOWN] = "unknown",
-        [KEY_EXPIRED] = "expired",     [KEY_REVOKED] = "revoked",   [KEY_DISABLED] = "disabled",
-        [KEY_TEAM_BLOCKED] = "blocked"};
+    static const char *const states[] = {[KEY_OK] = "active",           [KEY_MALFORMED] = "unknown",
+                                         [KEY_UNKNOWN] = "unknown",     [KEY_EXPIRED] = "expired",
+                                         [KEY_REVOKED] = "revoked",     [KEY_DISABLED] = "disabled",
+                                         [KEY_TEAM_BLOCKED] = "blocked"};
 
     return states[v];
 }

@@ -37,7 +37,7 @@ void bill_deinit(struct bill *b)
 static void bill_add(int64_t *to, i128 more)
 {
     ASSERT(more >= 0);
-    *to = (int64_t)i128_min(*to + more, OBJECT_COUNT_MAX);
+    *to = (int64_t)MIN(*to + more, OBJECT_COUNT_MAX);
 }
 
 static void bill_add_total(struct spec_bill *sum, const struct bound *total)
@@ -216,7 +216,7 @@ static void bill_totals(struct bill *b, yyjson_val *usage, yyjson_val *done)
 {
     const i128 n =
         yyjson_get_uint(done) > 0 ? yyjson_get_uint(done) : i128_max(1, b->of->work.requests);
-    const int64_t requests = (int64_t)i128_min(n, INT32_MAX);
+    const int64_t requests = (int64_t)MIN(n, INT32_MAX);
     const struct spec_model *m = b->prices.listed;
     struct chat_usage u = {.known = false};
 

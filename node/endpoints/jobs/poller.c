@@ -70,7 +70,7 @@ static void poller_rest(struct polled *j)
     int64_t most = j->object.job.kind == JOB_BATCH ? POLLER_BATCH_MS : POLLER_PAUSE_MS;
 
     j->due_ms = loop_now_ms(j->poller->cfg.loop) +
-                (uint64_t)i128_max(POLLER_TICK_MS, i128_min(poller_age_ms(j) / 20, most));
+                (uint64_t)MAX(POLLER_TICK_MS, MIN(poller_age_ms(j) / 20, most));
     bill_deinit(&j->bill);
     view_unref(j->view);
     j->view = NULL;

@@ -149,7 +149,7 @@ static void tracker_estimate(struct tracker *j)
     if (o->job.kind == JOB_VIDEO) {
         u->cost_pusd = i128_to_i64_sat(price_of_video(a->price, o->work.seconds, o->work.pixels));
     } else {
-        const int64_t n = (int64_t)i128_max(1, i128_min(o->work.requests, BATCH_REQUESTS_MAX));
+        const int64_t n = MAX(1, MIN(o->work.requests, BATCH_REQUESTS_MAX));
         const struct quote_prices listed = {.listed = a->price};
         u->tier = USAGE_TIER_BATCH;
         unreported_usage(o, n, NULL, u);
@@ -253,8 +253,7 @@ static struct spec_work tracker_work_of(const struct chat_facts *f)
     return (struct spec_work){.requests = 1,
                               .input_tokens = f->refers ? 0 : (int64_t)f->body_bytes,
                               .open_inputs = f->refers,
-                              .output_tokens =
-                                  (int64_t)i128_min(i128_max(0, f->max_output), INT32_MAX),
+                              .output_tokens = MIN(MAX(0, f->max_output), INT32_MAX),
                               .open_outputs = f->max_output <= 0};
 }
 
@@ -321,8 +320,7 @@ static const char *tracker_add_reasoning(const struct attempt *a, struct spec_wo
         return "its file was counted by an older version, so its hidden reasoning has no bound; "
                "upload the file again";
     }
-    w->output_tokens =
-        (int64_t)i128_min(w->output_tokens + (i128)w->choices * tokens, OBJECT_COUNT_MAX);
+    w->output_tokens = (int64_t)MIN(w->output_tokens + (i128)w->choices * tokens, OBJECT_COUNT_MAX);
     return NULL;
 }
 

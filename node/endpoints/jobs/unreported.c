@@ -45,7 +45,7 @@ void unreported_usage(const struct spec_object *of, int64_t requests, yyjson_val
         input = i128_min(input, bound->input_tokens);
         output = i128_min(output, bound->output_tokens);
     }
-    tokens[BUCKET_INPUT] = (uint64_t)i128_min(input, OBJECT_COUNT_MAX);
+    tokens[BUCKET_INPUT] = (uint64_t)MIN(input, OBJECT_COUNT_MAX);
     tokens[BUCKET_OUTPUT] = (uint64_t)output;
     usage_supply(ret, tokens);
 }

@@ -48,7 +48,7 @@ static void media_take_audio(struct media_work *w, struct slice name, struct sli
         w->characters += utf8_count(value);
     } else if (slice_eq(name, SLICE("speed")) && amount_parse_number(value, 2, &percent) == 0 &&
                percent < (w->speed_percent > 0 ? (i128)w->speed_percent : 100)) {
-        w->speed_percent = (uint64_t)i128_max(percent, MEDIA_SPEED_PERCENT_MIN);
+        w->speed_percent = (uint64_t)MAX(percent, MEDIA_SPEED_PERCENT_MIN);
     } else if (slice_eq(name, SLICE("response_format"))) {
         w->is_pcm = slice_eq(value, SLICE("pcm"));
     } else if (slice_starts(name, SLICE("chunking_strategy"))) {

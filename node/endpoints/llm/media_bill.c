@@ -41,11 +41,6 @@ struct media_bill {
     char start[RESPONSE_START_BYTES];
 };
 
-static uint64_t bill_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static uint64_t bill_seconds(uint64_t ms)
 {
     return (ms + 999) / 1000;
@@ -70,14 +65,14 @@ static uint64_t bill_image_tokens(const struct media_work *w, struct slice model
 {
     static const uint64_t pixels_per_token[] = {252, 993, 3855}, grids[] = {96, 48, 33};
     const uint64_t pixels = w->width > 0 ? w->width * w->height : IMAGE_PIXELS;
-    const uint64_t long_side = bill_max(w->width, w->height), grid = grids[w->quality];
+    const uint64_t long_side = MAX(w->width, w->height), grid = grids[w->quality];
     const uint64_t short_grid =
         long_side > 0 ? (grid * (w->width + w->height - long_side) + long_side - 1) / long_side
                       : grid;
     const bool is_first = slice_search(model, SLICE("gpt-image-1")) < model.n;
 
-    return bill_max(pixels / pixels_per_token[w->quality],
-                    is_first ? 0 : grid * short_grid * (2000000 + pixels) / 4000000) +
+    return MAX(pixels / pixels_per_token[w->quality],
+               is_first ? 0 : grid * short_grid * (2000000 + pixels) / 4000000) +
            1 + IMAGE_PARTIAL_TOKENS * w->partial_images;
 }
 
@@ -97,7 +92,7 @@ static struct bill_most bill_most_speech(const struct attempt *a, const struct m
 {
     const uint64_t limit = a->price != NULL ? (uint64_t)a->price->max_output_tokens : 0;
     const uint64_t ms = bill_speech_ms(w, SPEECH_BYTES_PER_SECOND);
-    const uint64_t tokens = bill_max(SPEECH_TOKENS_MIN, bill_seconds(ms) * AUDIO_TOKENS_PER_SECOND);
+    const uint64_t tokens = MAX(SPEECH_TOKENS_MIN, bill_seconds(ms) * AUDIO_TOKENS_PER_SECOND);
     const uint64_t output = limit > 0 ? limit : tokens;
 
     return (struct bill_most){
@@ -109,16 +104,16 @@ static struct bill_most bill_most_speech(const struct attempt *a, const struct m
 /* Without chunks, the model's limits apply to the whole request. */
 static struct bill_most bill_most_transcription(const struct attempt *a, const struct media_work *w)
 {
-    const uint64_t seconds = bill_max(bill_seconds(w->audio.ms_max), TRANSCRIPT_SECONDS_MIN);
+    const uint64_t seconds = MAX(bill_seconds(w->audio.ms_max), TRANSCRIPT_SECONDS_MIN);
     const uint64_t context = a->price != NULL ? (uint64_t)a->price->max_input_tokens : 0;
     const uint64_t limit = a->price != NULL ? (uint64_t)a->price->max_output_tokens : 0;
     const uint64_t input = w->text_bytes + seconds * AUDIO_TOKENS_PER_SECOND;
     const uint64_t output = seconds * TRANSCRIPT_TOKENS_PER_SECOND;
 
-    return (struct bill_most){
-        .input = context == 0 || w->is_chunked ? bill_max(input, context) : context,
-        .output = limit == 0 || w->is_chunked ? bill_max(output, limit) : limit,
-        .units = {.input_ms = 1000 * seconds}};
+    return (struct bill_most){.input =
+                                  context == 0 || w->is_chunked ? MAX(input, context) : context,
+                              .output = limit == 0 || w->is_chunked ? MAX(output, limit) : limit,
+                              .units = {.input_ms = 1000 * seconds}};
 }
 
 static bool bill_has_text(const struct spec_model *m)
@@ -213,16 +208,15 @@ static void bill_transcription(const struct media_bill *b, struct chat_usage *u,
 
     u->estimated = bill_is_by_token(a) ? !u->known : ms == 0;
     ms = ms > 0 ? ms : 1000 * bill_seconds(w->audio.ms > 0 ? w->audio.ms : w->audio.ms_max);
-    u->units.input_ms = bill_max(ms, bill_minimum_ms(a));
+    u->units.input_ms = MAX(ms, bill_minimum_ms(a));
     if (u->known && u->parts[0].tokens[BUCKET_INPUT_AUDIO] == 0) {
         usage_reclassify(u, BUCKET_INPUT, BUCKET_INPUT_AUDIO);
     }
     if (bill_is_by_token(a)) {
         const struct bill_most most = bill_most_transcription(a, w);
-        tokens[BUCKET_INPUT_AUDIO] = (uint64_t)i128_min(
-            most.input, w->text_bytes + bill_seconds(ms) * AUDIO_TOKENS_PER_SECOND);
-        tokens[BUCKET_OUTPUT] =
-            (uint64_t)i128_min(most.output, b->is_whole ? b->n_bytes : most.output);
+        tokens[BUCKET_INPUT_AUDIO] =
+            MIN(most.input, w->text_bytes + bill_seconds(ms) * AUDIO_TOKENS_PER_SECOND);
+        tokens[BUCKET_OUTPUT] = MIN(most.output, b->is_whole ? b->n_bytes : most.output);
     }
 }
 
@@ -251,7 +245,7 @@ static void bill_speech(const struct media_bill *b, struct chat_usage *u,
         const i128 priced = m != NULL ? price_speech_tokens(m, ms) : -1;
         const i128 n = priced >= 0 ? priced : (i128)bill_seconds(ms) * AUDIO_TOKENS_PER_SECOND;
         tokens[BUCKET_INPUT] = most.input;
-        tokens[BUCKET_OUTPUT_AUDIO] = (uint64_t)i128_min(n, most.output);
+        tokens[BUCKET_OUTPUT_AUDIO] = (uint64_t)MIN(n, most.output);
         u->estimated = true;
     }
 }
@@ -284,18 +278,16 @@ static const struct chat_usage *bill_likely(const struct media_bill *b,
         (tokens[BUCKET_INPUT] + LIKELY_BYTES_PER_TOKEN - 1) / LIKELY_BYTES_PER_TOKEN;
     tokens[BUCKET_INPUT_IMAGE] =
         tokens[BUCKET_INPUT_IMAGE] / IMAGE_INPUT_TOKENS * IMAGE_INPUT_USUAL;
-    tokens[BUCKET_OUTPUT] =
-        (uint64_t)i128_min(tokens[BUCKET_OUTPUT], b->n_bytes / LIKELY_BYTES_PER_TOKEN);
+    tokens[BUCKET_OUTPUT] = MIN(tokens[BUCKET_OUTPUT], b->n_bytes / LIKELY_BYTES_PER_TOKEN);
     if (verdict_is_billed_refusal(&b->attempt->upstream.verdict)) {
         /* Its prompt may have been blocked, so the output is doubt. */
         tokens[BUCKET_OUTPUT] = tokens[BUCKET_OUTPUT_IMAGE] = tokens[BUCKET_OUTPUT_AUDIO] = 0;
     }
     if (b->work.kind == MEDIA_TRANSCRIPTION && !has_duration) {
-        u->units.input_ms =
-            bill_max(u->units.input_ms / AUDIO_RATE_USUAL, bill_minimum_ms(b->attempt));
+        u->units.input_ms = MAX(u->units.input_ms / AUDIO_RATE_USUAL, bill_minimum_ms(b->attempt));
     }
     if (b->attempt->dialect != DIALECT_GEMINI) {
-        tokens[BUCKET_INPUT_AUDIO] = (uint64_t)i128_min(
+        tokens[BUCKET_INPUT_AUDIO] = (uint64_t)MIN(
             tokens[BUCKET_INPUT_AUDIO], (i128)bill_seconds(u->units.input_ms) * AUDIO_TOKENS_USUAL);
     }
     usage_supply(u, tokens);

@@ -5,7 +5,7 @@
 #include "node/auth/oidc.h"
 #include "node/endpoints/oauth/visit.h"
 
-enum provider_verdict {
+enum [[nodiscard]] provider_verdict {
     PROVIDER_CONFIRMED,
     PROVIDER_REFUSED,
     VERDICT_FAILED /* It says nothing about the person, and a retry may succeed. */

@@ -312,7 +312,7 @@ static void renew_await(struct renewal *r)
     const i128 until_ms = i128_min(free_ms, r->visit->sealer.now_ms + RENEW_WAIT_MS);
 
     r->store.cb = renew_on_changed;
-    gov_login_await(&r->store, (uint64_t)i128_max(0, until_ms - renew_now_ms(r)) + 1);
+    gov_login_await(&r->store, (uint64_t)MAX(0, until_ms - renew_now_ms(r)) + 1);
 }
 
 static void renew_take_step(struct renewal *r, enum rotation_step step)

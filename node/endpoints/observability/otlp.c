@@ -124,12 +124,15 @@ static void otlp_cancel(struct req *r)
     intake_cancel(r->ctx);
 }
 
-#define OTLP_HANDLER(item)                                                               \
-    {                                                                                    \
-        .basic_auth = true, .unlogged = true, .data = &(const struct otlp_signal){item}, \
-        .check = intake_check, .run = otlp_run, .refuse_body = ingest_refuse_body,       \
-        .send_error = otlp_grpc_send_error, .cancel = otlp_cancel                        \
-    }
+#define OTLP_HANDLER(item)                      \
+    {.basic_auth = true,                        \
+     .unlogged = true,                          \
+     .data = &(const struct otlp_signal){item}, \
+     .check = intake_check,                     \
+     .run = otlp_run,                           \
+     .refuse_body = ingest_refuse_body,         \
+     .send_error = otlp_grpc_send_error,        \
+     .cancel = otlp_cancel}
 
 const struct handler otlp_traces_handler = OTLP_HANDLER(otlp_span);
 const struct handler otlp_metrics_handler = OTLP_HANDLER(otlp_metric);

@@ -524,10 +524,8 @@ static enum step_result keys_top_up(struct req *r)
 }
 
 /* A key that may no longer delegate can still read and revoke what it has created. */
-#define KEYS_HANDLER(...)                                                                  \
-    {                                                                                      \
-        .has_dialect = true, .dialect = DIALECT_OPENAI, .cancel = keys_cancel, __VA_ARGS__ \
-    }
+#define KEYS_HANDLER(...) \
+    {.has_dialect = true, .dialect = DIALECT_OPENAI, .cancel = keys_cancel, __VA_ARGS__}
 
 const struct handler child_key_create_handler =
     KEYS_HANDLER(.check = keys_may_delegate, .run = keys_create);

@@ -152,7 +152,7 @@ static void blame_summarize(struct health_record *r)
         }
     }
     ms->n = n;
-    ms->own_pause_us = (uint64_t)i128_min(ms->own_pause_us, ms->parts[0].machine.paused_until_us);
+    ms->own_pause_us = MIN(ms->own_pause_us, ms->parts[0].machine.paused_until_us);
     atomic_store(&r->is_uneasy, is_uneasy);
     atomic_store(&r->diverts, diverts);
     atomic_store(&r->wants_probe, wants_probe);
@@ -253,7 +253,7 @@ static void blame_weigh(const struct health_machine *m, uint64_t now_us, struct 
     s->has_lost_calls |= m->lost_bits != 0;
     if (!health_is_ejected(m)) {
         s->has_several_strikes |= __builtin_popcount(m->lost_bits) >= BLAME_SEVERAL;
-        s->since_us = is_first ? (uint64_t)i128_max(s->since_us, m->back_us) : s->since_us;
+        s->since_us = is_first ? MAX(s->since_us, m->back_us) : s->since_us;
         return;
     }
     if (is_first || (!s->is_shared && m->scope.team == 0)) {
@@ -280,7 +280,7 @@ static struct health_standing blame_ask(struct health_machines *ms, struct healt
             continue;
         }
         if (now_us < m->paused_until_us) {
-            s.cool_until_us = (uint64_t)i128_max(s.cool_until_us, m->paused_until_us);
+            s.cool_until_us = MAX(s.cool_until_us, m->paused_until_us);
             may_feel = may_feel && now_us >= m->feel_us;
         }
         if (!ignores_silence || !health_is_quiet(m->cause)) {
@@ -432,8 +432,7 @@ uint64_t health_probe_deadline_us(struct health_record *r, uint64_t now_us)
     const uint64_t usual_us = blame_usual_probe_us(r), good_us = atomic_load(&r->all_good_us);
 
     if (usual_us != 0) {
-        return (uint64_t)i128_min(i128_max(2 * usual_us, BLAME_DEADLINE_US_MIN),
-                                  BLAME_DEADLINE_US_MAX);
+        return MIN(MAX(2 * usual_us, BLAME_DEADLINE_US_MIN), BLAME_DEADLINE_US_MAX);
     }
     /* The nodes that it has served know better how long it takes. */
     return good_us != 0 && health_age(good_us, now_us) < BLAME_DEADLINE_US_MAX

@@ -129,7 +129,7 @@ static enum incident_cause machine_cause(const struct health_machine *m)
 
 static uint64_t machine_eighth_us(const struct health_machine *m, uint64_t now_us)
 {
-    return (uint64_t)i128_min(health_age(m->since_us, now_us) / 8, MACHINE_EIGHTH_US);
+    return MIN(health_age(m->since_us, now_us) / 8, MACHINE_EIGHTH_US);
 }
 
 static void machine_eject(struct health_machine *m, const struct health_event *e,
@@ -143,10 +143,9 @@ static void machine_eject(struct health_machine *m, const struct health_event *e
     ASSERT(cause != INCIDENT_NONE);
     m->since_us = health_is_ejected(m) ? m->since_us : e->now_us;
     m->cause_sent_us = e->sent_us;
-    m->backoff_us =
-        (uint64_t)i128_max(was_unhedged ? MACHINE_UNHEDGED_US : MACHINE_BACKOFF_US,
-                           i128_min(is_relapse ? 2 * m->backoff_us : 0,
-                                    i128_max(MACHINE_DOUBLED_US, machine_eighth_us(m, e->now_us))));
+    m->backoff_us = MAX(was_unhedged ? MACHINE_UNHEDGED_US : MACHINE_BACKOFF_US,
+                        MIN(is_relapse ? 2 * m->backoff_us : 0,
+                            MAX(MACHINE_DOUBLED_US, machine_eighth_us(m, e->now_us))));
     machine_move(m, HEALTH_OUT, e->now_us);
     m->cause = cause;
     m->n_results = 0;
@@ -255,7 +254,7 @@ static void machine_on_other_probe(struct health_machine *m, const struct health
 
 static void machine_end_pause(struct health_machine *m, uint64_t now_us)
 {
-    m->paused_until_us = (uint64_t)i128_min(m->paused_until_us, now_us);
+    m->paused_until_us = MIN(m->paused_until_us, now_us);
     m->free_until_us = now_us + HEALTH_FREE_MS * 1000ull;
     m->n_results = 0;
 }
@@ -307,7 +306,7 @@ static void machine_on_pause(struct health_machine *m, const struct health_event
     }
     m->n_paused += !e->is_heard;
     m->expires_us = e->now_us + MACHINE_UNUSED_US;
-    m->paused_until_us = (uint64_t)i128_max(m->paused_until_us, e->now_us + e->pause_us);
+    m->paused_until_us = MAX(m->paused_until_us, e->now_us + e->pause_us);
 }
 
 /* --- what has been decided elsewhere --- */

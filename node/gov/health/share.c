@@ -29,7 +29,7 @@ void health_add_symptom(struct health_report *report, struct arena *a, struct he
 
 static uint32_t share_age_ms(uint64_t then_us, uint64_t now_us)
 {
-    return (uint32_t)i128_min(health_age(then_us, now_us) / 1000, UINT32_MAX);
+    return (uint32_t)MIN(health_age(then_us, now_us) / 1000, UINT32_MAX);
 }
 
 /* --- what counts as an incident --- */
@@ -131,7 +131,7 @@ static void share_say_diverted(struct health_record *r, bool has_incident, uint6
 
 static uint32_t share_take(_Atomic uint32_t *n)
 {
-    return (uint32_t)i128_min(atomic_load(n) != 0 ? atomic_exchange(n, 0) : 0, HEALTH_COUNTS_MAX);
+    return MIN(atomic_load(n) != 0 ? atomic_exchange(n, 0) : 0, HEALTH_COUNTS_MAX);
 }
 
 static struct health_cell share_cell(struct health_record *r, uint64_t now_us)

@@ -136,7 +136,7 @@ static bool cover_fill(struct gov_worker *w, struct reservation *r, size_t i)
         cover_set_lack(w, c, 0);
         return false;
     }
-    part = s != NULL ? (int64_t)i128_min(c->lacks, atomic_load(&s->avail)) : 0;
+    part = s != NULL ? MIN(c->lacks, atomic_load(&s->avail)) : 0;
     if (part > 0 && (c->slot == NULL ? slot_take(s, part) : slot_take_more(s, part))) {
         c->slot = s;
         c->amount += part;
@@ -219,7 +219,7 @@ void cover_look(struct gov_worker *w)
             lacks = r->step == RESERVATION_PARKED || cover_call(w, r, seen) || lacks;
         }
     }
-    w->cover_ms = lacks ? (uint64_t)i128_min(2 * w->cover_ms + 1, COVER_RETRY_MS_MAX) : 0;
+    w->cover_ms = lacks ? MIN(2 * w->cover_ms + 1, COVER_RETRY_MS_MAX) : 0;
     if (lacks) {
         timer_start(&w->cover_timer, w->cover_ms);
     }

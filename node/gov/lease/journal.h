@@ -98,7 +98,7 @@ struct journal_reader {
     size_t finals_alloc, cells_alloc, charges_alloc;
     struct journal_marked {
         i128 mark, settled;
-    } * marked;      /* For each final, the sums of its records W and T. */
+    } *marked;       /* For each final, the sums of its records W and T. */
     uint32_t *index; /* A hash table of 2 * finals_alloc places in the finals, counted from 1. */
     bool bad;
     char bad_type;

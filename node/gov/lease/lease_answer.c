@@ -58,7 +58,7 @@ void lease_follow_time(struct gov *g)
             struct slot *s = lease_cur(LIST_ENTRY(it, struct gacct, active));
             const int64_t ends_ms = s != NULL ? atomic_load(&s->resets_at_ms) : 0;
             const uint64_t ends_us =
-                loop_now_us(g->loop) + (uint64_t)i128_max(0, ends_ms - ledger_ms) * 1000;
+                loop_now_us(g->loop) + (uint64_t)MAX(0, ends_ms - ledger_ms) * 1000;
 
             if (ends_ms > 0 && ends_us < atomic_load(&s->deadline_us)) {
                 atomic_store(&s->deadline_us, ends_us);

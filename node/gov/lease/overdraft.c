@@ -193,10 +193,10 @@ static bool overdraft_open(struct gov *g, struct gacct *a, i128 amount)
     room = i128_min(amount - overdraft_close_others(g, a, s),
                     window.left - overdraft_lease_use(g, s, false));
     atomic_store(&s->overdraft.ceiling,
-                 (int64_t)i128_min(overdraft_booked(g, s) + i128_max(0, room), SLOT_OUT_MAX));
+                 (int64_t)MIN(overdraft_booked(g, s) + i128_max(0, room), SLOT_OUT_MAX));
     atomic_store(&s->overdraft.until_us,
                  loop_now_us(g->loop) +
-                     (uint64_t)i128_min(OVERDRAFT_CEILING_MS, window.ends_in_ms) * 1000);
+                     (uint64_t)MIN(OVERDRAFT_CEILING_MS, window.ends_in_ms) * 1000);
     return true;
 }
 
@@ -464,7 +464,7 @@ int64_t overdraft_undo(struct reservation *r, size_t i, int64_t most)
     if (d == NULL) {
         return 0;
     }
-    back = (int64_t)i128_min(most, d->amount - d->journaled);
+    back = MIN(most, d->amount - d->journaled);
     d->amount -= back;
     is_all = d->amount == 0 && !d->is_journaled;
     if (d->charge != NULL) {

@@ -40,8 +40,8 @@ struct gov_shared {
     _Atomic uint32_t usage_backlog;  /* Cells and notes that the manager has yet to report. */
     _Atomic uint32_t usage_untold;   /* The first hour of which the ledger has yet to hear here. */
     _Atomic uint32_t sizes_x8[GOV_SIZES]; /* Output tokens, by key and model; 0: not known. */
-    _Atomic uint32_t
-        contenders[GOV_SURVEY_BUCKETS][2]; /* Large requests, by account and enum survey_role. */
+    _Atomic uint32_t contenders[GOV_SURVEY_BUCKETS]
+                               [2]; /* Large requests, by account and enum survey_role. */
     pthread_mutex_t lines_lock;
     struct list lines
         [GOV_SURVEY_BUCKETS]; /* Of struct survey_waiter, by account and in order of arrival. */

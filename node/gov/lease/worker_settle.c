@@ -292,14 +292,14 @@ static void worker_describe_job(const struct reservation *r, struct arena *a, st
     ret->user = d.at[USAGE_USER];
     ret->tags = d.at[USAGE_TAGS];
     ret->at_ms = loop_cluster_ms(r->worker->loop);
-    ret->bound = (struct spec_bill){.pusd = (int64_t)i128_min(cost, OBJECT_COUNT_MAX),
-                                    .discount_pusd =
-                                        (int64_t)i128_min(of[UNIT_USD] - cost, OBJECT_COUNT_MAX),
-                                    .charged_pusd = (int64_t)i128_min(charged, OBJECT_COUNT_MAX),
-                                    .is_rated = r->is_rated,
-                                    .requests = (int64_t)of[UNIT_REQUESTS],
-                                    .input_tokens = (int64_t)of[UNIT_INPUT_TOKENS],
-                                    .output_tokens = (int64_t)of[UNIT_OUTPUT_TOKENS]};
+    ret->bound =
+        (struct spec_bill){.pusd = (int64_t)MIN(cost, OBJECT_COUNT_MAX),
+                           .discount_pusd = (int64_t)MIN(of[UNIT_USD] - cost, OBJECT_COUNT_MAX),
+                           .charged_pusd = (int64_t)MIN(charged, OBJECT_COUNT_MAX),
+                           .is_rated = r->is_rated,
+                           .requests = (int64_t)of[UNIT_REQUESTS],
+                           .input_tokens = (int64_t)of[UNIT_INPUT_TOKENS],
+                           .output_tokens = (int64_t)of[UNIT_OUTPUT_TOKENS]};
 }
 
 static void worker_add_hold(struct arena *a, struct spec_job *job, enum counted unit, uint64_t acct,

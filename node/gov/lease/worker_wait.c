@@ -103,12 +103,12 @@ uint64_t worker_extension_ms(struct reservation *r, bool is_answered, uint64_t n
         return 0;
     }
     if (is_answered) {
-        return was_unanswered ? (uint64_t)i128_min(WORKER_RECALL_MS, left_ms) : 0;
+        return was_unanswered ? MIN(WORKER_RECALL_MS, left_ms) : 0;
     }
     /* Nothing helps a request whose budget was spent when it arrived. */
     if (worker_spent_within(w, r, now_us - r->parked_us + WORKER_SILENCE_US) != NULL ||
         (!overdraft_await(r) && gov_leader_is_overdue(w))) {
         return 0;
     }
-    return (uint64_t)i128_min(WORKER_POLL_MS, left_ms);
+    return MIN(WORKER_POLL_MS, left_ms);
 }

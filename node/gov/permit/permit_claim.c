@@ -149,7 +149,7 @@ void permit_classes_free(struct permit_classes *all)
 
 static int64_t claim_amount(i128 n)
 {
-    return (int64_t)i128_min(i128_max(n, 0), PERMIT_MAX);
+    return (int64_t)MIN(MAX(n, 0), PERMIT_MAX);
 }
 
 static void claim_turn_period(const struct permit *p, struct permit_classes *all, uint64_t now_us)

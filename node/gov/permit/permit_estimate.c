@@ -48,8 +48,7 @@ static int64_t estimate_within(const struct permit *pool, int64_t input, int64_t
     if (limit == 0 || input > limit) {
         return input + output;
     }
-    return input + (int64_t)i128_min(output, (limit - input + ESTIMATE_OUTPUT_PARTS - 1) /
-                                                 ESTIMATE_OUTPUT_PARTS);
+    return input + MIN(output, (limit - input + ESTIMATE_OUTPUT_PARTS - 1) / ESTIMATE_OUTPUT_PARTS);
 }
 
 /* A budget may yet lower the limit, so a request is not refused for good because of it. */
@@ -61,8 +60,7 @@ int64_t permit_estimate_requested(const struct permit *p, const struct permit_es
         !permit_is_providers(pool)) {
         return 0;
     }
-    return (int64_t)i128_min(e->requested,
-                             atomic_load_explicit(&pool->limit, memory_order_relaxed));
+    return MIN(e->requested, atomic_load_explicit(&pool->limit, memory_order_relaxed));
 }
 
 int64_t permit_estimate_amount(const struct permit *p, const struct bound *worst,
@@ -76,8 +74,7 @@ int64_t permit_estimate_amount(const struct permit *p, const struct bound *worst
         return most;
     }
     if (permit_estimates(pool)) {
-        return (int64_t)i128_max(estimate_within(pool, e->input, e->output),
-                                 permit_estimate_requested(p, e));
+        return MAX(estimate_within(pool, e->input, e->output), permit_estimate_requested(p, e));
     }
     /* A provider serves such a request, although its model could write more than its rate. */
     if (e->is_open_ended && most > atomic_load_explicit(&pool->limit, memory_order_relaxed) &&
@@ -137,7 +134,7 @@ void permit_set_estimates(struct permit *p, bool is_on)
 /* `free` falls first, so that a repayment on another thread never sees too much room. */
 void permit_owe(struct permit *p, int64_t n, uint64_t now_us)
 {
-    n = (int64_t)i128_min(n, PERMIT_MAX - atomic_load(&p->debt));
+    n = MIN(n, PERMIT_MAX - atomic_load(&p->debt));
     if (n > 0) {
         atomic_fetch_sub(&p->free, n);
         atomic_fetch_add(&p->debt, n);
@@ -166,5 +163,5 @@ uint64_t permit_debt_us(const struct permit *p)
     const int64_t limit = atomic_load_explicit(&p->limit, memory_order_relaxed);
     const int64_t windows = limit > 0 ? atomic_load(&p->debt) / limit : 0;
 
-    return (uint64_t)i128_min(windows, DEBT_WINDOWS_MAX) * p->window_us;
+    return (uint64_t)MIN(windows, DEBT_WINDOWS_MAX) * p->window_us;
 }

@@ -18,7 +18,7 @@ static i128 team_own(const struct permit_tally *t)
 
 static int64_t team_amount(i128 n)
 {
-    return (int64_t)i128_min(n / TEAM_FINER, PERMIT_TEAM_MOST);
+    return (int64_t)MIN(n / TEAM_FINER, PERMIT_TEAM_MOST);
 }
 
 static void team_rank(const struct permit_tally *t)

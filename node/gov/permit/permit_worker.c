@@ -237,7 +237,7 @@ void permit_hold_refusal(const struct permit_hold *h, struct permit_refusal *ret
                                    .retry_ms = next_us > 0 ? next_us / 1000 + 1 : HOLD_RETRY_MS};
     ret->too_large = ret->asked > ret->limit;
     ret->remaining = atomic_load(&p->free) + atomic_load(&p->elsewhere);
-    ret->remaining = (int64_t)i128_max(i128_min(ret->remaining, ret->asked - 1), 0);
+    ret->remaining = MAX(MIN(ret->remaining, ret->asked - 1), 0);
     if (!ret->too_large) {
         atomic_store_explicit(&p->refused, true, memory_order_relaxed);
     }
@@ -647,8 +647,7 @@ static int64_t hold_used(const struct permit_hold *h, size_t i, const struct bou
         used = permit_estimate_used(h->path.permits[i], used, &h->estimate);
     }
     return h->estimate.is_kept
-               ? (int64_t)i128_max(used,
-                                   permit_estimate_requested(h->path.permits[i], &h->estimate))
+               ? MAX(used, permit_estimate_requested(h->path.permits[i], &h->estimate))
                : used;
 }
 

@@ -313,7 +313,7 @@ void view_models_each(const struct view *v,
 
 /* The key check: "qk-<id>-<secret><crc32>" against the view, or a text that was brought from
  * another gateway by its hash. Equal cost for unknown, revoked and wrong. */
-enum key_verdict {
+enum [[nodiscard]] key_verdict {
     KEY_OK,
     KEY_MALFORMED,
     KEY_UNKNOWN,

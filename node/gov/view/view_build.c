@@ -436,7 +436,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
                     ? view_table_ref(old->routes)
                     : view_build_routes(f, v->providers, v->models, v->limits, routes);
     v->guards = SHARED(guards, guards) ? view_table_ref(old->guards)
-                : b->is_offline        ? view_table_new(guards)
+                : b->is_offline ? view_table_new(guards)
                                 : view_build_guards(f, old != NULL ? old->guards : NULL, guards);
     v->members =
         SHARED(members, members) ? view_table_ref(old->members) : view_build_members(f, members);

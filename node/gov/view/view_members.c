@@ -26,8 +26,10 @@ static void member_url(const struct member *m, struct url *ret)
         memset(ret, 0, sizeof *ret);
         return;
     }
-    while (host.n > 0 && host.p[--host.n] != ':') {
+    while (host.n > 0 && host.p[host.n - 1] != ':') {
+        host.n--;
     }
+    host.n -= host.n > 0;
     if (host.n > 2 && host.p[0] == '[') {
         host = slice_of(host.p + 1, host.n - 2);
     }

@@ -631,10 +631,10 @@ static bool scope_changed_budgets(struct view_follow *s)
 
 void view_follow_begin(struct view_follow *s, struct fsm *f)
 {
-    static bool (*const first[])(struct view_follow * s) = {
+    static bool (*const first[])(struct view_follow *s) = {
         scope_first_keys,   view_child_follow,      scope_first_teams,   scope_first_budgets,
         scope_first_limits, scope_first_guardrails, scope_first_prompts, NULL};
-    static bool (*const next[])(struct view_follow * s) = {
+    static bool (*const next[])(struct view_follow *s) = {
         scope_changed_keys, view_child_follow, scope_touched_teams, scope_changed_budgets, NULL};
 
     ASSERT(s->f == NULL);

@@ -484,7 +484,7 @@ static void h2_exchange_abort(struct exchange *e)
 /* The handler has accepted: who asked is told to go on. */
 static void h2_exchange_wants_body(struct exchange *e)
 {
-    static const nghttp2_nv go_on = {(uint8_t *)(uintptr_t) ":status", (uint8_t *)(uintptr_t) "100",
+    static const nghttp2_nv go_on = {(uint8_t *)(uintptr_t)":status", (uint8_t *)(uintptr_t)"100",
                                      7, 3, NGHTTP2_NV_FLAG_NONE};
     struct h2_stream *st = h2_stream_of(e);
 

@@ -29,11 +29,6 @@ static bool duration_has(struct slice s, size_t at, struct slice magic)
     return at <= s.n && slice_starts(slice_of(s.p + at, s.n - at), magic);
 }
 
-static uint64_t duration_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Rounds up. Returns 0 if the rate is 0. */
 static uint64_t duration_ms(uint64_t count, uint64_t per_second)
 {
@@ -76,7 +71,7 @@ static struct duration duration_wav(struct slice s, uint64_t n_bytes)
     for (size_t at = 12; at + 8 <= s.n;) {
         const uint64_t size = duration_le(s, at + 4, 4), rest = n_bytes - at - 8;
         if (duration_has(s, at, SLICE("data"))) {
-            return (struct duration){duration_ms(size > 0 ? duration_min(size, rest) : rest, rate),
+            return (struct duration){duration_ms(size > 0 ? MIN(size, rest) : rest, rate),
                                      duration_ms(rest, rate)};
         }
         if (rate == 0 && duration_has(s, at, SLICE("fmt "))) {
@@ -103,7 +98,7 @@ static size_t duration_id3(struct slice s)
     for (size_t i = 6; i < 10; i++) {
         size = size << 7 | (duration_be(s, i, 1) & 0x7f);
     }
-    return (size_t)duration_min(10 + size, s.n);
+    return (size_t)MIN(10 + size, s.n);
 }
 
 /* Returns the size of the layer III frame at @at and adds its duration to *@ns, or returns 0. */
@@ -198,13 +193,13 @@ static uint64_t duration_webm_clusters(struct slice s)
         return 0;
     }
     return duration_be(s, at + 2, n) +
-           duration_min(duration_ms(s.n - at, BYTES_PER_SECOND_MIN), WEBM_CLUSTER_MS_MAX);
+           MIN(duration_ms(s.n - at, BYTES_PER_SECOND_MIN), WEBM_CLUSTER_MS_MAX);
 }
 
 /* WebM's timestamps are in milliseconds. */
 static uint64_t duration_webm(struct slice s)
 {
-    const struct slice head = slice_of(s.p, (size_t)duration_min(s.n, WEBM_HEAD_BYTES));
+    const struct slice head = slice_of(s.p, (size_t)MIN(s.n, WEBM_HEAD_BYTES));
     const uint64_t wide = duration_be(head, slice_search(head, SLICE("\x44\x89\x88")) + 3, 8);
     const uint32_t narrow =
         (uint32_t)duration_be(head, slice_search(head, SLICE("\x44\x89\x84")) + 3, 4);
@@ -238,7 +233,7 @@ struct duration duration_of_file(struct slice file)
         return d;
     }
     d.ms = duration_mp3(file, &at);
-    rest_ms = duration_ms(file.n - duration_min(at, file.n), BYTES_PER_SECOND_MIN);
+    rest_ms = duration_ms(file.n - MIN(at, file.n), BYTES_PER_SECOND_MIN);
     if (d.ms > 0) { /* Decoders skip damage, so frames that are followed by much else are a part. */
         return (struct duration){at + (file.n - start) / 10 >= file.n ? d.ms : 0, d.ms + rest_ms};
     }
@@ -259,5 +254,5 @@ uint64_t duration_of_stream(struct slice start, uint64_t n_bytes)
     first += duration_mp3_frame(start, first, &ns);
     at = first;
     ms = duration_mp3(start, &at);
-    return ms > 0 ? duration_min(ms * (n_bytes - first) / (at - first), DURATION_MS_MAX) : 0;
+    return ms > 0 ? MIN(ms * (n_bytes - first) / (at - first), DURATION_MS_MAX) : 0;
 }

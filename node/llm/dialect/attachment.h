@@ -24,7 +24,7 @@ struct attachment_encoding {
     bool is_windows_1252; /* With units of one byte that are not UTF-8. */
 };
 
-enum attachment_result {
+enum [[nodiscard]] attachment_result {
     ATTACHMENT_TEXT,
     ATTACHMENT_BINARY,
     ATTACHMENT_INVALID /* It might be text, but its data cannot be decoded. */

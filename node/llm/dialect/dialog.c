@@ -31,9 +31,9 @@ enum dialog_place {
 /* It is inlined, so that only comparisons with the words that have all of @place remain. */
 static inline __attribute__((always_inline)) unsigned dialog_find(unsigned place, struct slice s)
 {
-#define X(places, word, meaning)                                                                 \
-    if (((places)&place) == place && (place & SUFFIX ? slice_ends : slice_eq)(s, SLICE(word))) { \
-        return DIALOG_##meaning;                                                                 \
+#define X(places, word, meaning)                                                                   \
+    if (((places) & place) == place && (place & SUFFIX ? slice_ends : slice_eq)(s, SLICE(word))) { \
+        return DIALOG_##meaning;                                                                   \
     }
 #include "node/llm/dialect/dialog.def"
 #undef X

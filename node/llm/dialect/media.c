@@ -142,18 +142,13 @@ static int64_t image_squares(int64_t w, int64_t h, int64_t side)
     return ((w + side - 1) / side) * ((h + side - 1) / side);
 }
 
-static int64_t image_min(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* The short side is scaled to 768 pixels and the long side to at most 2048. OpenAI's guide is
  * ambiguous about enlarging small images, so the bound assumes that it does. */
 static int64_t image_tiles(int64_t w, int64_t h)
 {
-    int64_t short_side = image_min(w, h), long_side = w > h ? w : h;
+    int64_t short_side = MIN(w, h), long_side = w > h ? w : h;
 
-    long_side = image_min((long_side * 768 + short_side - 1) / short_side, 2048);
+    long_side = MIN((long_side * 768 + short_side - 1) / short_side, 2048);
     return image_squares(768, long_side, 512);
 }
 
@@ -174,8 +169,8 @@ static int64_t image_by_tile(enum media_images images, int64_t tiles)
 /* The extra token allows for OpenAI's rounding. */
 static int64_t image_by_patch(int64_t patches)
 {
-    int64_t small = (image_min(patches, OPENAI_PATCHES_MAX) * 246 + 99) / 100;
-    int64_t newest = (image_min(patches, OPENAI_PATCHES_NEWEST_MAX) * 12 + 9) / 10 + 1;
+    int64_t small = (MIN(patches, OPENAI_PATCHES_MAX) * 246 + 99) / 100;
+    int64_t newest = (MIN(patches, OPENAI_PATCHES_NEWEST_MAX) * 12 + 9) / 10 + 1;
 
     return small > newest ? small : newest;
 }
@@ -189,7 +184,7 @@ int64_t media_image_tokens(enum dialect d, enum media_images images, struct slic
     bool known = image_size_of_base64(base64, &w, &h);
 
     if (d == DIALECT_ANTHROPIC) {
-        return known ? image_min(image_squares(w, h, 27) + 16, ANTHROPIC_MAX) : ANTHROPIC_MAX;
+        return known ? MIN(image_squares(w, h, 27) + 16, ANTHROPIC_MAX) : ANTHROPIC_MAX;
     }
     if (d == DIALECT_GEMINI) {
         by_tile = known ? GEMINI_TILE * image_squares(w, h, 768) : -1;

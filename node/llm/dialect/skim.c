@@ -604,8 +604,8 @@ static size_t skim_new_string(struct skim *s, const char *p, size_t i, size_t n,
 /* Returns the index of the next quote, bracket or comma from @i on, or @n. */
 static size_t skim_next_mark(const char *p, size_t i, size_t n)
 {
-    static const bool is_mark[256] = {
-        ['"'] = true, ['{'] = true, ['['] = true, ['}'] = true, [']'] = true, [','] = true};
+    static const bool is_mark[256] = {['"'] = true, ['{'] = true, ['['] = true,
+                                      ['}'] = true, [']'] = true, [','] = true};
 
     while (i < n && !is_mark[(unsigned char)p[i]]) {
         i++;

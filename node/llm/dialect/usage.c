@@ -54,15 +54,10 @@ static inline __attribute__((always_inline)) bool usage_count_either(
     return usage_count(u, obj, name, ret) || usage_count(u, obj, other, ret);
 }
 
-static uint64_t usage_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Takes up to @n tokens out of *@rest into bucket @b. */
 static void usage_split(struct usage_told *t, enum usage_bucket b, uint64_t n, uint64_t *rest)
 {
-    t->tokens[b] = usage_min(n, *rest);
+    t->tokens[b] = MIN(n, *rest);
     *rest -= t->tokens[b];
 }
 
@@ -235,16 +230,16 @@ static void usage_openai_details(struct chat_usage *u, yyjson_val *obj, bool nes
 static void usage_split_input(struct usage_told *t, const uint64_t details[DETAIL_N_],
                               uint64_t cached_audio, uint64_t cached_image, uint64_t *prompt)
 {
-    cached_audio = usage_min(cached_audio, details[DETAIL_READ]);
+    cached_audio = MIN(cached_audio, details[DETAIL_READ]);
     usage_split(t, BUCKET_CACHE_READ_AUDIO, cached_audio, prompt);
-    cached_image = usage_min(cached_image, details[DETAIL_READ] - cached_audio);
+    cached_image = MIN(cached_image, details[DETAIL_READ] - cached_audio);
     usage_split(t, BUCKET_CACHE_READ_IMAGE, cached_image, prompt);
     usage_split(t, BUCKET_CACHE_READ, details[DETAIL_READ] - cached_audio - cached_image, prompt);
     usage_split(t, BUCKET_CACHE_WRITE, details[DETAIL_WRITE], prompt);
     usage_split(t, BUCKET_INPUT_AUDIO,
-                details[DETAIL_AUDIO] - usage_min(cached_audio, details[DETAIL_AUDIO]), prompt);
+                details[DETAIL_AUDIO] - MIN(cached_audio, details[DETAIL_AUDIO]), prompt);
     usage_split(t, BUCKET_INPUT_IMAGE,
-                details[DETAIL_IMAGE] - usage_min(cached_image, details[DETAIL_IMAGE]), prompt);
+                details[DETAIL_IMAGE] - MIN(cached_image, details[DETAIL_IMAGE]), prompt);
     usage_split(t, BUCKET_INPUT_VIDEO, details[DETAIL_VIDEO], prompt);
     t->tokens[BUCKET_INPUT] = *prompt;
 }
@@ -272,7 +267,7 @@ static void usage_openai_input(struct chat_usage *u, yyjson_val *usage, uint64_t
         /* OpenRouter creates a Gemini cache and reads it at once, and counts its tokens as both. */
         d.of[DETAIL_WRITE] = 0;
     } else if (cached > 0 && (cached > prompt || cached == *extra || usage_is_anthropic(usage))) {
-        *extra -= usage_min(*extra, cached);
+        *extra -= MIN(*extra, cached);
         prompt += cached;
     }
     if (d.cached != NULL) {
@@ -390,7 +385,7 @@ void usage_read_openai(struct chat_usage *u, yyjson_val *usage)
     }
     research = is_plain ? 0 : usage_openai_research(u, usage);
     if (research > 0) {
-        extra -= usage_min(extra, research);
+        extra -= MIN(extra, research);
         completion += research;
         reasoning = research;
     }
@@ -421,7 +416,7 @@ static void usage_anthropic_writes(struct chat_usage *u, yyjson_val *usage, cons
     if (split && brief + lasting > 0) {
         u->write_told = true;
     } else {
-        lasting = usage_min(old[BUCKET_CACHE_WRITE_LONG], all);
+        lasting = MIN(old[BUCKET_CACHE_WRITE_LONG], all);
     }
     t->tokens[BUCKET_CACHE_WRITE_LONG] = lasting;
     t->tokens[BUCKET_CACHE_WRITE] = all > brief + lasting ? all - lasting : brief;
@@ -542,7 +537,7 @@ static void usage_gemini_input(struct chat_usage *u, yyjson_val *usage, uint64_t
     const uint64_t video = usage_gemini_modality(u, all, "VIDEO");
 
     (void)usage_gemini_modality(u, all, "TEXT"); /* This spares usage_find_counters() a search. */
-    details[DETAIL_VIDEO] = video - usage_min(video, usage_gemini_modality(u, cached, "VIDEO"));
+    details[DETAIL_VIDEO] = video - MIN(video, usage_gemini_modality(u, cached, "VIDEO"));
     (void)usage_count(u, usage, "cachedContentTokenCount", &details[DETAIL_READ]);
     usage_split_input(t, details, usage_gemini_modality(u, cached, "AUDIO"),
                       usage_gemini_modality(u, cached, "IMAGE"), &prompt);

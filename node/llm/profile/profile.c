@@ -21,13 +21,7 @@ static const struct profile_family {
     const char *family;
     struct slice mark;
 } profile_families[] = {
-#define MARK(family, mark)         \
-    {                              \
-        family,                    \
-        {                          \
-            mark, sizeof(mark) - 1 \
-        }                          \
-    }
+#define MARK(family, mark) {family, {mark, sizeof(mark) - 1}}
     MARK("claude", "claude"),     MARK("gemini", "gemini"),     MARK("gemma", "gemma"),
     MARK("gpt-oss", "gpt-oss"),   MARK("gpt", "gpt-"),          MARK("gpt", "chatgpt-"),
     MARK("codex", "codex"),       MARK("nova", "amazon-nova"),  MARK("llama", "llama"),

@@ -128,7 +128,7 @@ static struct slice challenge_word(struct slice *rest, const char *ends)
 {
     struct slice word = slice_of(rest->p, 0);
 
-    while (word.n < rest->n && (word.p[word.n] == 0 || strchr(ends, word.p[word.n]) == NULL)) {
+    while (word.n < rest->n && (rest->p[word.n] == 0 || strchr(ends, rest->p[word.n]) == NULL)) {
         word.n++;
     }
     *rest = slice_of(rest->p + word.n, rest->n - word.n);

@@ -101,10 +101,8 @@ struct call {
     .data = (api_), .run = call_start, .send_error = call_send_error, \
     .on_wait = call_keepalive_start, .headers = call_headers, .end = call_end
 /* A handler that serves @api_ to clients that use @dialect_. */
-#define CALL_HANDLER(dialect_, api_)                                           \
-    {                                                                          \
-        .has_dialect = true, .dialect = (dialect_), CALL_HANDLER_MEMBERS(api_) \
-    }
+#define CALL_HANDLER(dialect_, api_) \
+    {.has_dialect = true, .dialect = (dialect_), CALL_HANDLER_MEMBERS(api_)}
 
 enum step_result call_start(struct req *r);
 bool call_send_error(struct req *r);

@@ -12,10 +12,7 @@
 struct limit_names {
     struct slice limit, remaining, reset;
 };
-#define NAMES(limit, remaining, reset)                              \
-    {                                                               \
-        SLICE_INIT(limit), SLICE_INIT(remaining), SLICE_INIT(reset) \
-    }
+#define NAMES(limit, remaining, reset) {SLICE_INIT(limit), SLICE_INIT(remaining), SLICE_INIT(reset)}
 #define OPENAI(unit) \
     NAMES("x-ratelimit-limit-" unit, "x-ratelimit-remaining-" unit, "x-ratelimit-reset-" unit)
 #define ANTHROPIC(unit)                                                                   \

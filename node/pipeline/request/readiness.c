@@ -15,7 +15,6 @@ static const struct {
     [READINESS_DISK_LOW] = {"disk low", "The disk of this node is nearly full."},
     [READINESS_DISK_STALLED] = {"disk stalled", "The disk of this node is stalled."},
     [READINESS_UNFINALIZED] = {"upgrading", UNSERVED_LEVEL},
-    [READINESS_UNCORRECTED] = {"upgrading", UNSERVED_SETTING},
     [READINESS_NO_LEADER] = {"no leader", "This node has no contact with a leader."},
     [READINESS_COPYING] = {"copying", "This node is still copying data from the other servers."},
     [READINESS_WAITING] = {"waiting", "The cluster cannot lose another server yet. Run "

@@ -21,7 +21,6 @@ enum readiness {
     READINESS_DISK_STALLED,
     /* The cluster is too old for this version (fsm_is_served()). */
     READINESS_UNFINALIZED,
-    READINESS_UNCORRECTED,
     /* Only for a probe that asks for a quorum. */
     READINESS_NO_LEADER,
     READINESS_COPYING,

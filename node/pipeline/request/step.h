@@ -14,7 +14,7 @@ struct req;
 struct req_error;
 
 /* What a step returns from run(), or passes to req_resume() or attempt_resume() after waiting. */
-enum step_result {
+enum [[nodiscard]] step_result {
     STEP_NEXT,      /* Run the next step. */
     STEP_AGAIN,     /* Run the current step again. */
     STEP_REFUSED,   /* Fail with the error that req_fail() or attempt_error() has set. */

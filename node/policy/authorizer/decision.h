@@ -11,7 +11,7 @@
 #define DECISION_MODEL_BYTES   256
 #define DECISION_MESSAGE_BYTES 400
 
-enum decision_verdict {
+enum [[nodiscard]] decision_verdict {
     DECISION_FAILED, /* There is none, for the reason in `message`. */
     DECISION_ALLOWED,
     DECISION_REFUSED,

@@ -38,7 +38,7 @@ struct cache_source {
 struct cache_entry;
 struct cache_reader;
 
-enum cache_get_result { CACHE_FILL, CACHE_READ };
+enum [[nodiscard]] cache_get_result { CACHE_FILL, CACHE_READ };
 /* Looks up @key. With @fresh, a stored response is discarded, but one in flight is still joined. On
  * CACHE_FILL the caller must fill *@ret_fill. On CACHE_READ it gets *@ret_reader, and @on_update is
  * called through @m when there is more to read, never from inside a call. */

@@ -16,7 +16,7 @@ struct clean_cache {
      * is the time at which the entry expires, or 0. */
     struct clean_slot {
         _Atomic uint64_t v[2];
-    } * ids;
+    } *ids;
     char room[CLEAN_CACHE_SLOTS * sizeof(struct clean_slot) + HUGE_PAGE_BYTES];
 };
 

@@ -81,7 +81,7 @@ bool doc_is_content(const struct doc_text *t);
 /* The same for a request, where a prompt or a tool result can also be a plain string. */
 bool doc_is_prose(const struct doc_text *t);
 
-enum doc_result { DOC_UNCHANGED, DOC_CHANGED, DOC_BLOCKED, DOC_INVALID };
+enum [[nodiscard]] doc_result { DOC_UNCHANGED, DOC_CHANGED, DOC_BLOCKED, DOC_INVALID };
 /* Appends the edited document to @out if the result is DOC_CHANGED, and nothing otherwise. */
 enum doc_result doc_edit(struct doc_edit *e, struct slice json, struct buf *out);
 /* The same in place. @tree is NULL for invalid JSON. A blocked one may be partly edited. */

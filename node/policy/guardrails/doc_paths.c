@@ -2,10 +2,8 @@
 
 #include "base/check.h"
 
-#define PATH(dialect, path, text, may_be_signed)                             \
-    {                                                                        \
-        DIALECT_##dialect, SLICE_INIT(path), SLICE_INIT(text), may_be_signed \
-    }
+#define PATH(dialect, path, text, may_be_signed) \
+    {DIALECT_##dialect, SLICE_INIT(path), SLICE_INIT(text), may_be_signed}
 #define DELTA(path, text, may_be_signed) PATH(OPENAI, "choices[].delta." path, text, may_be_signed)
 
 static const struct doc_path doc_paths[] = {

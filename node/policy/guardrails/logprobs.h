@@ -19,7 +19,7 @@ struct logprobs_hold {
     bool is_mixed; /* They continue a text whose end was held back, so they cannot stay intact. */
 };
 
-enum logprobs_verdict { LOGPROBS_UNDECIDED, LOGPROBS_CLEAN, LOGPROBS_REDACTED };
+enum [[nodiscard]] logprobs_verdict { LOGPROBS_UNDECIDED, LOGPROBS_CLEAN, LOGPROBS_REDACTED };
 
 void logprobs_init(struct logprobs_hold *h);
 void logprobs_deinit(struct logprobs_hold *h);

@@ -49,10 +49,10 @@ bool litellm_key_owns(const struct spec_budget *b)
 
 void litellm_key_write_budget(struct jsonw *w, const struct litellm_key_budget *b)
 {
-    static const char *const durations[] = {
-        [WINDOW_ONCE] = "",     [WINDOW_HOUR] = "1h",   [WINDOW_DAY] = "1d",
-        [WINDOW_WEEK] = "7d",   [WINDOW_MONTH] = "1mo", [WINDOW_QUARTER] = "3mo",
-        [WINDOW_YEAR] = "12mo", [WINDOW_ROLLING] = ""};
+    static const char *const durations[] = {[WINDOW_ONCE] = "",     [WINDOW_HOUR] = "1h",
+                                            [WINDOW_DAY] = "1d",    [WINDOW_WEEK] = "7d",
+                                            [WINDOW_MONTH] = "1mo", [WINDOW_QUARTER] = "3mo",
+                                            [WINDOW_YEAR] = "12mo", [WINDOW_ROLLING] = ""};
     const enum window_every every = b->spec != NULL ? b->spec->window.every : WINDOW_ONCE;
     char rolling[SLICE_U64_BYTES + 2] = "";
 

@@ -28,10 +28,10 @@ void openrouter_key_fill(struct jsonw *w, const char *names, const char *json)
 void openrouter_key_write(struct jsonw *w, const struct litellm_key_budget *b,
                           const struct openrouter_usage *u)
 {
-    static const char *const resets[] = {
-        [WINDOW_ONCE] = NULL,     [WINDOW_HOUR] = "hourly",    [WINDOW_DAY] = "daily",
-        [WINDOW_WEEK] = "weekly", [WINDOW_MONTH] = "monthly",  [WINDOW_QUARTER] = "quarterly",
-        [WINDOW_YEAR] = "yearly", [WINDOW_ROLLING] = "rolling"};
+    static const char *const resets[] = {[WINDOW_ONCE] = NULL,       [WINDOW_HOUR] = "hourly",
+                                         [WINDOW_DAY] = "daily",     [WINDOW_WEEK] = "weekly",
+                                         [WINDOW_MONTH] = "monthly", [WINDOW_QUARTER] = "quarterly",
+                                         [WINDOW_YEAR] = "yearly",   [WINDOW_ROLLING] = "rolling"};
     const bool is_hard = b->spec != NULL && b->spec->mode == SPEC_MODE_HARD;
 
     litellm_key_write_usd(w, "limit", is_hard ? b->limit : -1);

@@ -59,7 +59,12 @@ struct review_query {
     void *owner;
 };
 
-enum review_verdict { REVIEW_ALLOWED, REVIEW_REWRITTEN, REVIEW_REFUSED, REVIEW_FAILED };
+enum [[nodiscard]] review_verdict {
+    REVIEW_ALLOWED,
+    REVIEW_REWRITTEN,
+    REVIEW_REFUSED,
+    REVIEW_FAILED
+};
 
 /* Returns NULL if there is nothing to send. If that is because a check which may refuse cannot be
  * made, q->guard->blocked_by is set. */

@@ -330,7 +330,7 @@ static bool annotations_store(struct annotations_call *c)
 
 static void annotations_go_on(struct annotations_call *c)
 {
-    static bool (*const stages[])(struct annotations_call * c) = {
+    static bool (*const stages[])(struct annotations_call *c) = {
         annotations_find_queue,       annotations_take_queue,   annotations_find_rows,
         annotations_take_rows,        annotations_find_configs, annotations_read_body,
         annotations_find_namesakes,   annotations_check_name,   annotations_find_repeats,

@@ -316,7 +316,7 @@ static void read_check_known(struct reader *r)
 
 void annotations_parse(struct annotations_call *c)
 {
-    static void (*const readers[ROW_KIND_N_])(struct reader * r) = {
+    static void (*const readers[ROW_KIND_N_])(struct reader *r) = {
         [ROW_SCORE_CONFIG] = read_config,   [ROW_QUEUE] = read_queue,
         [ROW_QUEUE_ITEM] = read_item,       [ROW_COMMENT] = read_comment,
         [ROW_ASSIGNMENT] = read_assignment, [ROW_SCORE] = read_score,

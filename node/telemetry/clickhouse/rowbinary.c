@@ -58,7 +58,7 @@ bool rowbinary_next(struct slice *body, row_tags tags, struct row *r)
 
 #define GET_TEXT(to)         row_text(&s, to)
 #define GET_NUM(to)          row_numbers(&s, to, 1)
-#define X(tag, type, member) ok = ok && ((tags >> (tag)&1) == 0 || GET_##type(&r->member));
+#define X(tag, type, member) ok = ok && ((tags >> (tag) & 1) == 0 || GET_##type(&r->member));
 #include "node/telemetry/store/row.def"
 #undef X
     *body = ok ? s : *body;

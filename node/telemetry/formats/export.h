@@ -14,7 +14,7 @@
 /* The same for the targets that were not tried because of their health. */
 #define EXPORT_SKIPPED "quorate.skipped"
 
-enum export_names { EXPORT_GEN_AI, EXPORT_OPENINFERENCE, EXPORT_LANGFUSE };
+enum export_names : int { EXPORT_GEN_AI, EXPORT_OPENINFERENCE, EXPORT_LANGFUSE };
 
 struct export_cfg {
     uint64_t percent;   /* The share of successful traces to export; failures always are. */

@@ -13,11 +13,6 @@
 #define COMPACTION_PERCENT   75
 #define ESTIMATE_ERROR_TIMES 2 /* How far a count that is estimated from bytes may be off. */
 
-static uint64_t cause_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t cause_bytes(const struct turn_block *blocks, size_t n)
 {
     uint64_t bytes = 0;
@@ -67,7 +62,7 @@ static size_t cause_compare_system(const struct turn *a, const struct turn *b)
 static size_t cause_compare_messages(const struct turn *earlier, const struct turn *now)
 {
     return cause_compare(turn_messages(earlier), earlier->n_messages, turn_messages(now),
-                         cause_min(now->n_messages, earlier->n_messages));
+                         MIN(now->n_messages, earlier->n_messages));
 }
 
 static bool cause_has_same_tool_set(const struct turn *a, const struct turn *b)
@@ -170,7 +165,7 @@ static uint64_t cause_expected(const struct turn *earlier, const struct turn *no
         tokens = cause_tokens_of(now, turn_n_head(now));
     } else {
         const size_t old = relation == RELATION_EDITS ? cause_old_messages(earlier, now) : 0;
-        const size_t n = old > 0 ? old : cause_min(earlier->n_messages, now->n_messages);
+        const size_t n = old > 0 ? old : MIN(earlier->n_messages, now->n_messages);
         const uint64_t bytes = cause_bytes(now->blocks, turn_n_head(now) + n);
         const uint64_t before = cause_bytes(earlier->blocks, turn_n_blocks(earlier));
         /* What has been removed is no loss. Smaller differences come from marks that moved. */
@@ -179,12 +174,12 @@ static uint64_t cause_expected(const struct turn *earlier, const struct turn *no
         }
     }
     if (cause_needs_marks(earlier) && cause_cached(earlier) + cause_cached(now) > 0) {
-        tokens = cause_min(tokens, cause_cached(earlier));
+        tokens = MIN(tokens, cause_cached(earlier));
     }
     if (cause_needs_marks(now) && cause_cached(now) > 0) {
-        tokens = cause_min(tokens, cause_cached(now));
+        tokens = MIN(tokens, cause_cached(now));
     }
-    return cause_min(tokens, now->facts.input_tokens);
+    return MIN(tokens, now->facts.input_tokens);
 }
 
 /* --- why --- */
@@ -291,11 +286,11 @@ void cause_find(const struct turn *earlier, const struct turn *now, enum cause_r
                 struct turn_verdict *ret)
 {
     const uint64_t expected = cause_expected(earlier, now, relation);
-    const uint64_t read = now->facts.read_tokens, missed = expected - cause_min(expected, read);
+    const uint64_t read = now->facts.read_tokens, missed = expected - MIN(expected, read);
     bool found;
 
     *ret = (struct turn_verdict){.cause = CAUSE_NONE};
-    if (missed <= expected / SLACK_SHARE || missed < cause_min(SLACK_TOKENS, expected / 2 + 1)) {
+    if (missed <= expected / SLACK_SHARE || missed < MIN(SLACK_TOKENS, expected / 2 + 1)) {
         return;
     }
     found = cause_uncached(earlier, now, expected, ret);

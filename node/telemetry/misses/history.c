@@ -282,7 +282,7 @@ static void history_judge_new(const struct history *h, const struct history_sear
     }
     e = history_varied(h, s);
     new->variants = e != NULL ? e->variants + 1 : 1;
-    if (new->variants >= HISTORY_VARIANTS_MIN && history_precedes(e, s->turn)) {
+    if (new->variants >= HISTORY_VARIANTS_MIN &&history_precedes(e, s->turn)) {
         cause_find(e->turn, s->turn, RELATION_VARIES, ret);
     }
     if (ret->cause != CAUSE_SYSTEM_CHANGED && ret->cause != CAUSE_TOOLS_CHANGED) {

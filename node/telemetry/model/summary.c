@@ -10,11 +10,6 @@ struct branch {
     struct tally below; /* What its descendants count. */
 };
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static struct tally summary_counted(const struct entity *e)
 {
     const struct row *r = &e->item.row;
@@ -61,10 +56,10 @@ static void branch_settle(struct branch *b)
         (pairing_is_call(r) && has_tokens && !is_equal)) {
         return;
     }
-    b->record->repeated = (struct tally){.input = smaller(r->input_tokens, below->input),
-                                         .output = smaller(r->output_tokens, below->output),
-                                         .cached = smaller(r->cached_tokens, below->cached),
-                                         .traced_pusd = smaller(row_cost(r), below_pusd)};
+    b->record->repeated = (struct tally){.input = MIN(r->input_tokens, below->input),
+                                         .output = MIN(r->output_tokens, below->output),
+                                         .cached = MIN(r->cached_tokens, below->cached),
+                                         .traced_pusd = MIN(row_cost(r), below_pusd)};
     r->flags &= is_covered ? ~(uint64_t)ROW_UNPRICED : UINT64_MAX;
     if (has_tokens && is_covered && r->cost_pusd == 0 && below_pusd > 0) {
         b->record->repeated.traced_pusd = row_cost(r); /* It is an estimate for the same tokens. */
@@ -232,7 +227,7 @@ void summary_make(const struct row *own, struct entity *const *records, size_t n
         const struct row *r = &records[i]->item.row;
         const uint64_t ends_us = operand_add(r->at_us, r->total_us);
 
-        t->at_us = smaller(t->at_us, r->at_us);
+        t->at_us = MIN(t->at_us, r->at_us);
         t->seen_us = r->seen_us > t->seen_us ? r->seen_us : t->seen_us;
         end_us = ends_us > end_us ? ends_us : end_us;
         ret->n_traces |= !operand_is_own_call(r);

@@ -49,7 +49,8 @@ static struct catalog_shape *catalog_hold(struct catalog *c, const char *group, 
     struct slice bytes;
     struct buf encoded;
 
-#define SHARE_TEXT(tag, member) shared.member = (tags >> (tag)&1) != 0 ? r->member : shared.member;
+#define SHARE_TEXT(tag, member) \
+    shared.member = (tags >> (tag) & 1) != 0 ? r->member : shared.member;
 #define SHARE_NUM(tag, member)
 #define X(tag, type, member) SHARE_##type(tag, member)
 #include "node/telemetry/store/row.def"

@@ -131,9 +131,9 @@ static void lookup_add(struct scan *c, struct row *r)
 
 #define DROP_TEXT(member) r->member.n = 0
 #define DROP_NUM(member)  r->member = 0
-#define X(tag, type, member)      \
-    if ((tags >> (tag)&1) == 0) { \
-        DROP_##type(member);      \
+#define X(tag, type, member)        \
+    if ((tags >> (tag) & 1) == 0) { \
+        DROP_##type(member);        \
     }
 #include "node/telemetry/store/row.def"
 #undef X

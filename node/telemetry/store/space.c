@@ -26,16 +26,6 @@ struct space_look {
     uint64_t free_bytes, reserve_bytes;
 };
 
-static uint64_t space_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static uint64_t space_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t space_less(uint64_t a, uint64_t b)
 {
     return a > b ? a - b : 0;
@@ -55,8 +45,8 @@ static void space_set_limit(struct records *r, uint64_t sample, bool is_urgent)
 
     p->samples[p->n_samples++ % ARRAY_LEN(p->samples)] = sample;
     for (size_t i = 0; i < ARRAY_LEN(p->samples); i++) {
-        p->samples[i] = is_urgent ? space_min(p->samples[i], sample) : p->samples[i];
-        limit = space_max(limit, p->samples[i]);
+        p->samples[i] = is_urgent ? MIN(p->samples[i], sample) : p->samples[i];
+        limit = MAX(limit, p->samples[i]);
     }
     metric_add(METRIC_records_limit_bytes, (int64_t)limit - (int64_t)p->limit);
     p->limit = limit;
@@ -70,16 +60,16 @@ static struct space_look space_measure(struct records *r)
     struct space_look look = {.free_bytes = v.size_bytes > 0 ? v.free_bytes : UINT64_MAX};
     uint64_t limit = r->cfg.bytes_max > 0 ? r->cfg.bytes_max : INT64_MAX;
 
-    p->floor_bytes = space_max(is_shared ? atomic_load(r->cfg.floor_bytes) : 0, SHELF_ROOM_BYTES);
-    look.reserve_bytes = space_max(is_shared ? atomic_load(r->cfg.reserve_bytes) : 0,
-                                   p->floor_bytes + SPACE_MARGIN_BYTES);
+    p->floor_bytes = MAX(is_shared ? atomic_load(r->cfg.floor_bytes) : 0, SHELF_ROOM_BYTES);
+    look.reserve_bytes =
+        MAX(is_shared ? atomic_load(r->cfg.reserve_bytes) : 0, p->floor_bytes + SPACE_MARGIN_BYTES);
     if (space_less(look.free_bytes, look.reserve_bytes) < limit) {
-        const uint64_t least = space_min(v.size_bytes / SPACE_LEAST_SHARE + 1, SPACE_LEAST_BYTES);
+        const uint64_t least = MIN(v.size_bytes / SPACE_LEAST_SHARE + 1, SPACE_LEAST_BYTES);
         const uint64_t room =
             space_less(files_bytes(r->cfg.dir) + look.free_bytes, look.reserve_bytes);
-        limit = space_min(limit, space_max(room, least));
+        limit = MIN(limit, MAX(room, least));
     }
-    limit = space_max(space_less(limit, p->ballast_bytes), space_min(limit / 2, SPACE_LEAST_BYTES));
+    limit = MAX(space_less(limit, p->ballast_bytes), MIN(limit / 2, SPACE_LEAST_BYTES));
     space_set_limit(r, limit, look.free_bytes < look.reserve_bytes);
     return look;
 }

@@ -11,12 +11,12 @@
 #define BUDGET_REQUESTS_DAY_MAX  10   /* Of one requester within 24 hours. */
 #define BUDGET_REQUEST_KEEP_MS   (30 * 86400000ll) /* Since it was made or decided. */
 
-enum budget_request_status { /* The numbers are stored. */
-                             BUDGET_REQUEST_PENDING,
-                             BUDGET_REQUEST_APPROVED,
-                             BUDGET_REQUEST_DECLINED,
-                             BUDGET_REQUEST_WITHDRAWN,
-                             BUDGET_REQUEST_STATUS_N_
+enum budget_request_status : uint32_t { /* The numbers are stored. */
+                                        BUDGET_REQUEST_PENDING,
+                                        BUDGET_REQUEST_APPROVED,
+                                        BUDGET_REQUEST_DECLINED,
+                                        BUDGET_REQUEST_WITHDRAWN,
+                                        BUDGET_REQUEST_STATUS_N_
 };
 const char *budget_request_status_name(enum budget_request_status s);
 

@@ -24,7 +24,7 @@
 #define CHILD_ACCOUNT_MARK          '@'      /* Begins an account's name, and never a budget's. */
 #define CHILD_LOGIN_PREFIX          "login:" /* A key's name has no colon. */
 
-enum child_right {
+enum child_right : uint8_t {
     CHILD_CAN_READ = 1,
     CHILD_CAN_PROMPTS = 2,
     CHILD_CAN_DELETE = 4,
@@ -40,7 +40,7 @@ struct child_terms {
     struct slice name;
     struct slice models, tools; /* They apply in addition to those of its ancestors. */
     bool has_tools;             /* An empty list of tools allows none. */
-    uint8_t can;                /* Bits of enum child_right. */
+    enum child_right can;       /* A set. */
     uint8_t depth;              /* The levels that it may create below itself. */
     bool set_aside, clamp;
     i128 allowance;

@@ -65,7 +65,7 @@ static void doubt_drop_month(struct doubt_notes *d, size_t i)
 static void doubt_fit_months(struct doubt_notes *d, i128 doubt)
 {
     for (size_t i = d->n_months; i-- > 0;) {
-        d->months[i].amount = (int64_t)i128_min(d->months[i].amount, doubt);
+        d->months[i].amount = (int64_t)MIN(d->months[i].amount, doubt);
         doubt -= d->months[i].amount;
         if (d->months[i].amount == 0) {
             doubt_drop_month(d, i);
@@ -89,8 +89,8 @@ static void doubt_date(struct doubt_notes *d, i128 amount, int64_t now_ms)
         d->months[d->n_months++] = (struct doubt_month){now_ms, now_ms, 0};
     }
     last = &d->months[d->n_months - 1];
-    last->first_ms = (int64_t)i128_min(last->first_ms, now_ms); /* The time can be set back. */
-    last->last_ms = (int64_t)i128_max(last->last_ms, now_ms);
+    last->first_ms = MIN(last->first_ms, now_ms); /* The time can be set back. */
+    last->last_ms = MAX(last->last_ms, now_ms);
     last->amount = i128_to_i64_sat(last->amount + amount);
 }
 
@@ -103,7 +103,7 @@ void ledger_doubt_free_period(struct fsm *f, struct ledger_at *at, int64_t from_
     doubt_fit_months(d, at->w.doubt);
     for (struct doubt_month *m = d->months; m < d->months + d->n_months; m++) {
         if (m->first_ms >= from_ms && m->last_ms < to_ms) {
-            const int64_t stays = (int64_t)i128_min(m->amount, kept);
+            const int64_t stays = (int64_t)MIN(m->amount, kept);
 
             freed += m->amount - stays;
             kept -= stays;

@@ -76,7 +76,7 @@ static int64_t each_unheard_ms(const struct fsm *f)
          rec = table_next(t, table_key(rec), false)) {
         const struct fsm_member *m = table_head(rec);
         if (m->pub.may_resume && f->s.now_ms - m->pub.heard_ms < EACH_CUT_OFF_MS) {
-            last_ms = (int64_t)i128_max(last_ms, m->pub.heard_ms + EACH_UNHEARD_MS);
+            last_ms = MAX(last_ms, m->pub.heard_ms + EACH_UNHEARD_MS);
         }
     }
     return last_ms;
@@ -297,7 +297,7 @@ static void each_sweep(struct fsm *f, enum kind kind, size_t n_due)
         struct each_turn turn = are_customers ? each_pressed_turn : usual;
 
         if (n_due > 0) {
-            turn.looks = (size_t)i128_min(turn.looks, (EACH_TICK_LOOKS + n_due - 1) / n_due);
+            turn.looks = MIN(turn.looks, (EACH_TICK_LOOKS + n_due - 1) / n_due);
             turn.changes = (EACH_TICK_CHANGES + n_due - 1) / n_due;
         }
         if (each_is_due(f, kind, name)) {

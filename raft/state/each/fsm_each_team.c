@@ -149,7 +149,7 @@ uint64_t fsm_each_team_limit(const struct fsm *f, struct slice team)
 
 static uint64_t each_team_kept_max(uint64_t limit)
 {
-    return (uint64_t)i128_max(10 * (i128)limit, i128_min(100 * (i128)limit, EACH_TEAM_KEPT));
+    return (uint64_t)MAX(10 * (i128)limit, MIN(100 * (i128)limit, EACH_TEAM_KEPT));
 }
 
 bool fsm_each_team_keeps_most(const struct fsm *f, struct slice budget, struct slice team)
@@ -179,7 +179,7 @@ uint64_t fsm_quota_each_room(const struct fsm *f, struct slice budget, struct sl
     const uint64_t n =
         fsm_each_team_count(f, KIND_BUDGET, budget, fsm_each_team_of(f, team), EACH_LIVE);
 
-    return (uint64_t)i128_max(0, (i128)fsm_each_team_limit(f, team) - n);
+    return (uint64_t)MAX(0, (i128)fsm_each_team_limit(f, team) - n);
 }
 
 void fsm_each_team_check(const struct fsm *f, const struct cmd *c, bool is_new,

@@ -50,7 +50,7 @@ bool book_charge_read(struct record_reader *r, struct book_charge *ret)
     unit = record_u8(r);
     ret->unit = unit < UNIT_N_ ? (enum unit)unit : UNIT_USD;
     ret->id = record_var_amount(r);
-    ret->at_ms = (int64_t)i128_min(record_var_amount(r), FSM_TIME_MS_MAX);
+    ret->at_ms = (int64_t)MIN(record_var_amount(r), FSM_TIME_MS_MAX);
     ret->spent = record_var_amount(r);
     ret->estimated = record_var_amount(r);
     ret->doubt = record_var_amount(r);

@@ -206,7 +206,7 @@ static void merge_forward(struct fsm *f, const struct spec_budget *parent, struc
         ledger_move_spent(f, ledger_budget_account(f, from), v.acct);
     }
     if (v.every != WINDOW_ONCE) {
-        end_ms = (int64_t)i128_max(v.ends_at_ms, f->s.now_ms + v.rolling_ms);
+        end_ms = MAX(v.ends_at_ms, f->s.now_ms + v.rolling_ms);
     }
     merge_link_put(f, from, to, end_ms + LEDGER_LATE_MS);
 }

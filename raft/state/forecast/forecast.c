@@ -41,8 +41,8 @@ void forecast_pace_add(struct forecast_pace *p, int64_t trend_ms, int64_t dt_ms,
 
         p->recent.sum = forecast_fade(p->recent.sum + more, FORECAST_RECENT_TAU_MS, dt_ms);
         p->recent.us = forecast_fade(p->recent.us + dt_us, FORECAST_RECENT_TAU_MS, dt_ms);
-        p->busy_ms = (uint16_t)i128_min(p->busy_ms + i128_min(dt_ms, more > 0 ? most_ms : 0),
-                                        FORECAST_RECENT_MS);
+        p->busy_ms =
+            (uint16_t)MIN(p->busy_ms + i128_min(dt_ms, more > 0 ? most_ms : 0), FORECAST_RECENT_MS);
     }
 }
 
@@ -82,7 +82,7 @@ void forecast_days_add(struct forecast_days *d, int64_t end_ms, int64_t now_ms, 
         for (int i = FORECAST_DAYS - 1; i >= 0; i--) {
             d->spent[i] = i >= passed ? d->spent[i - passed] : 0;
         }
-        d->n = (uint8_t)i128_min(d->n + passed, FORECAST_DAYS);
+        d->n = (uint8_t)MIN(d->n + passed, FORECAST_DAYS);
     }
     if (amount > 0 && d->spent[0] == 0 && forecast_active_day(d) == 0) {
         d->n = 1; /* Idle weeks say nothing about new traffic. */
@@ -128,7 +128,7 @@ struct forecast forecast_from_days(const struct forecast_input *in, struct forec
     for (int i = 1; i < n; i++) {
         sum += d.spent[i];
     }
-    d.spent[n] = (int64_t)i128_max(d.spent[n], sum / (n - 1)); /* The first day is partial. */
+    d.spent[n] = (int64_t)MAX(d.spent[n], sum / (n - 1)); /* The first day is partial. */
     n -= n > 7 ? n % 7 : 0;
     sum = 0;
     for (int i = 1; i <= n; i++) {
@@ -143,8 +143,7 @@ struct forecast forecast_from_days(const struct forecast_input *in, struct forec
     }
     for (int64_t day = 0, at_ms = in->now_ms; at_ms < end_ms; day++) {
         const i128 rate = n < 7 ? sum : weekday_per_ms[day % 7];
-        const int64_t next_ms =
-            (int64_t)i128_min(end_ms, d.today_minute * 60000ll + (day + 1) * FORECAST_DAY_MS);
+        const int64_t next_ms = MIN(end_ms, d.today_minute * 60000ll + (day + 1) * FORECAST_DAY_MS);
         const i128 more = rate * (next_ms - at_ms);
 
         if (left > 0 && needed <= left && left < needed + more) {
@@ -168,7 +167,7 @@ void forecast_add_rise(struct forecast *f, const struct forecast_input *in, i128
                                         i128_max(per_hour, 1);
 
     f->rise_ph = per_hour;
-    f->rise_until_ms = in->now_ms + (int64_t)i128_min(forecast_rest_ms(in), in->trend_ms / 2);
+    f->rise_until_ms = in->now_ms + (int64_t)MIN(forecast_rest_ms(in), in->trend_ms / 2);
     if (in->left > 0 && at_ms < f->rise_until_ms &&
         (f->runs_out_ms == 0 || at_ms < f->runs_out_ms) &&
         !forecast_is_sustainable(in, per_hour * in->scale)) {

@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "raft/state/fsm_i.h"
-#include "raft/state/levels/fsm_compatibility.h"
 #include "raft/state/levels/fsm_rise.h"
 
 uint32_t fsm_level(const struct fsm *f)
@@ -25,7 +24,7 @@ uint32_t fsm_level_members(const struct fsm *f)
 
 bool fsm_is_served(const struct fsm *f)
 {
-    return f->s.level >= LEVEL_SERVED && fsm_compatibility(f) == COMPATIBILITY_NEWEST;
+    return f->s.level >= LEVEL_SERVED;
 }
 
 /* --- holds --- */

@@ -9,7 +9,7 @@
 #include "raft/command/cmd.h"
 #include "raft/state/fsm.h"
 
-/* Whether this version serves the cluster, which needs LEVEL_SERVED and every correction. If not,
+/* Whether this version serves the cluster, which needs LEVEL_SERVED. If not,
  * base/wording/unserved.h says what to do. */
 bool fsm_is_served(const struct fsm *f);
 

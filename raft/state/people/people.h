@@ -39,7 +39,7 @@ struct people_token {
 /* For cmd_person.token. */
 struct slice people_token_encode(const struct people_token *t, struct arena *a);
 
-enum people_verdict {
+enum [[nodiscard]] people_verdict {
     PEOPLE_ADMITTED,
     PEOPLE_LOCKED_OUT,
     PEOPLE_OUTDATED /* One of its names has changed hands since it was issued. */

@@ -47,7 +47,7 @@ static struct slice import_subject_of(const struct people *p, struct slice alias
     if (people_link_get(p, subject, ret)) {
         return subject;
     }
-    while (subject.n > 0 && subject.p[--subject.n] != '@') {
+    while (subject.n > 0 && alias.p[--subject.n] != '@') {
     }
     return people_link_get(p, subject, ret) ? subject : SLICE("");
 }

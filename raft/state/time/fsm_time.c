@@ -329,7 +329,7 @@ static void time_rewind(struct fsm *f, const struct cmd *c)
 
     f->s.now_ms = r.to_ms;
     buf_add_u8(fsm_key(f), TIME_REWOUND);
-    buf_add_u64le(fsm_value(f), (uint64_t)i128_min(rewound_ms, TIME_REWOUND_MS_MAX));
+    buf_add_u64le(fsm_value(f), (uint64_t)MIN(rewound_ms, TIME_REWOUND_MS_MAX));
     buf_add_u64le(&f->value, (uint64_t)r.to_ms);
     fsm_put(f, FSM_T_TIME);
     time_note_former(f, &r);

@@ -145,8 +145,8 @@ static void log_from_two_threads(void)
               LOG_SLICE("cut", SLICE("a\nb")));
     memset(big, 'x', sizeof big - 1);
     LOG_WARN("long", LOG_STR("a", big), LOG_STR("b", big), LOG_STR("c", big), LOG_U64("last", 1));
-    (void)pthread_create(&t, NULL, log_lines, (void *)(uintptr_t) "one");
-    (void)log_lines((void *)(uintptr_t) "two");
+    (void)pthread_create(&t, NULL, log_lines, (void *)(uintptr_t)"one");
+    (void)log_lines((void *)(uintptr_t)"two");
     (void)pthread_join(t, NULL);
 }
 

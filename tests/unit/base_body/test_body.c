@@ -23,7 +23,7 @@ struct writer {
 static void write_space(struct writer *w)
 {
     while (rng_below(&w->rng, 4) == 0) {
-        buf_add_u8(&w->out, (uint8_t) " \t\r\n"[rng_below(&w->rng, 4)]);
+        buf_add_u8(&w->out, (uint8_t)" \t\r\n"[rng_below(&w->rng, 4)]);
     }
 }
 

@@ -291,11 +291,7 @@ static void flush_sends_at_once(void **state)
     pair_deinit(&p);
 }
 
-#define BOTH(f)                                        \
-    {#f "_plain", f, NULL, NULL, NULL},                \
-    {                                                  \
-#f "_tls", f, NULL, NULL, (void *)(uintptr_t)1 \
-    }
+#define BOTH(f) {#f "_plain", f, NULL, NULL, NULL}, {#f "_tls", f, NULL, NULL, (void *)(uintptr_t)1}
 
 int main(void)
 {

@@ -111,7 +111,7 @@ static void test_paths_are_completed_by_one_name(void **state)
 
 static void test_schemas_are_json(void **state)
 {
-    void (*const add[])(struct buf * out) = {schema_add_cluster, schema_add_node};
+    void (*const add[])(struct buf *out) = {schema_add_cluster, schema_add_node};
 
     (void)state;
     for (unsigned i = 0; i < 2; i++) {

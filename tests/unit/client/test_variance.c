@@ -12,7 +12,7 @@
 
 #define NOVEMBER_MS 1793491200000
 #define MILLION     1000000
-#define USD(n)      ((i128)(n)*PUSD_PER_USD)
+#define USD(n)      ((i128)(n) * PUSD_PER_USD)
 
 static struct billed bill;
 static struct recorded ledger;

@@ -227,7 +227,7 @@ static void test_usage_after_a_pause_arrives_with_its_spend(void **state)
 #define T(name)                                       \
     {#name "_strict", name, setup, teardown, NULL},   \
     {                                                 \
-#name "_watermark", name, setup, teardown, &n \
+        #name "_watermark", name, setup, teardown, &n \
     }
 
 int main(void)

@@ -313,7 +313,7 @@ static struct slice encode(struct slice text, yyjson_write_flag flags)
 
 static void test_a_phrase_is_found_however_it_is_escaped(void **state)
 {
-    static const char *const letters[][2] = {{"a", "A"}, {"n", "N"},   {"ö", "Ö"}, {"в", "В"},
+    static const char *const letters[][2] = {{"a", "A"}, {"n", "N"},   {"ö", "Ö"},   {"в", "В"},
                                              {"ς", "Σ"}, {"退", "退"}, {"😀", "😀"}, {"\"", "\""},
                                              {"/", "/"}, {"\n", " "},  {"ÿ", "Ÿ"}};
     struct rng g;

@@ -14,10 +14,7 @@
 #include "node/llm/dialect/media.h"
 #include "node/llm/profile/profile.h"
 
-#define BYTES(text)            \
-    {                          \
-        text, sizeof(text) - 1 \
-    }
+#define BYTES(text) {text, sizeof(text) - 1}
 
 static const struct slice heads[] = {
     BYTES("\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\2\x80\0\0\1\xe0"),

@@ -370,7 +370,7 @@ static void begin_quiet(unsigned n_nodes)
     settle();
 }
 
-static struct world_node *other_holder(size_t row, const struct world_node * not )
+static struct world_node *other_holder(size_t row, const struct world_node * not)
 {
     world_scan();
     return &world.nodes[__builtin_ctz(world.rows[row].holders & ~(1u << (not -world.nodes)))];

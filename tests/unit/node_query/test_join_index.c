@@ -16,20 +16,12 @@
 #define REQUEST   0x300u
 #define START     0x400u
 
-#define SPANS(key_, sum)                                               \
-    {                                                                  \
-        NOTE_SPANS, (key_), .segment = SEGMENT, .value = (sum), .n = 1 \
-    }
+#define SPANS(key_, sum) {NOTE_SPANS, (key_), .segment = SEGMENT, .value = (sum), .n = 1}
 /* A revision of two rows at @at. */
-#define REVISION(key_, second, sum, at)                                                   \
-    {NOTE_JOINED, (key_), (second)*SECOND_US, .segment = SEGMENT, .value = (at), .n = 2}, \
-    {                                                                                     \
-        NOTE_SUMMARY, (key_), (second)*SECOND_US, .value = (sum), .n = 2                  \
-    }
-#define CLAIM(key_, second)                                         \
-    {                                                               \
-        NOTE_CLAIM, (key_), (second)*SECOND_US, REQUEST, .value = 1 \
-    }
+#define REVISION(key_, second, sum, at)                                                     \
+    {NOTE_JOINED, (key_), (second) * SECOND_US, .segment = SEGMENT, .value = (at), .n = 2}, \
+        {NOTE_SUMMARY, (key_), (second) * SECOND_US, .value = (sum), .n = 2}
+#define CLAIM(key_, second) {NOTE_CLAIM, (key_), (second) * SECOND_US, REQUEST, .value = 1}
 
 static void add(struct join_index *x, const struct scan_note *notes, size_t n)
 {

@@ -464,10 +464,7 @@ static void test_response_is_restored(void **state)
     arena_deinit(&a);
 }
 
-#define TABLE(cases)                         \
-    {                                        \
-#cases, check_all, NULL, NULL, cases \
-    }
+#define TABLE(cases) {#cases, check_all, NULL, NULL, cases}
 
 int main(void)
 {

@@ -197,7 +197,7 @@ static void test_a_pause_that_is_over_does_not_come_back(void **state)
 static void test_thousands_of_models_fail(void **state)
 {
     struct health_cell *cells = mem_zalloc(HEALTH_CELLS_MAX * sizeof *cells);
-    char(*names)[NAME_BYTES_MAX] = mem_zalloc((size_t)HEALTH_CELLS_MAX * NAME_BYTES_MAX);
+    char (*names)[NAME_BYTES_MAX] = mem_zalloc((size_t)HEALTH_CELLS_MAX * NAME_BYTES_MAX);
     struct health_report r = {.cells = cells, .n = HEALTH_CELLS_MAX}, got;
     uint64_t now_ms = 100000;
     struct health_policy *p;

@@ -10,7 +10,7 @@
 
 #define DAY_MS      86400000ll
 #define MIDNIGHT(n) ((KIT_T0 / DAY_MS + (n)) * DAY_MS)
-#define USD(n)      ((i128)(n)*PUSD_PER_USD)
+#define USD(n)      ((i128)(n) * PUSD_PER_USD)
 #define BUDGET(each, every)                                                                   \
     "{" each                                                                                  \
     "\"limit\":20,\"match\":{\"team\":\"t\"},\"unit\":\"usd\",\"window\":{\"every\":\"" every \

@@ -70,7 +70,7 @@ static void begin_at(uint32_t level)
 static int setup(void **state)
 {
     (void)state;
-    begin_at(LEVEL_SERVED); /* Spellings are still apart, and the rise merges them. */
+    begin_at(COMPATIBILITY_LEVEL_2); /* Spellings are still apart, and the rise merges them. */
     return 0;
 }
 

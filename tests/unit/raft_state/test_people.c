@@ -22,7 +22,7 @@ static int setup(void **state)
     arena_init(&arena, NULL);
     rng_init_seed(&rng, 1);
     kit_start(&kit);
-    kit_raise_level_to(&kit, LEVEL_SERVED); /* The setting can still change. */
+    kit_raise_level_to(&kit, COMPATIBILITY_LEVEL_2); /* The setting can still change. */
     return 0;
 }
 
@@ -157,7 +157,7 @@ static void test_what_a_token_shows_is_learned_and_then_known(void **state)
         }
         kit_finish(&kit);
         kit_start(&kit);
-        kit_raise_level_to(&kit, LEVEL_SERVED); /* The setting can still change. */
+        kit_raise_level_to(&kit, COMPATIBILITY_LEVEL_2); /* The setting can still change. */
     }
     (void)state;
     assert_true(n_admitted > 500);

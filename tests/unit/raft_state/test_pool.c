@@ -79,10 +79,10 @@ static void refund(const char *name, int usd)
     assert_int_equal(books_adjust(&b, name, CMD_ADJUST_SPENT, true, usd * USD, ""), 0);
 }
 
-#define assert_pool(spent, leased)                       \
-    do {                                                 \
-        assert_int_equal(view("p").posted, (spent)*USD); \
-        assert_int_equal(view("p").held, (leased)*USD);  \
+#define assert_pool(spent, leased)                         \
+    do {                                                   \
+        assert_int_equal(view("p").posted, (spent) * USD); \
+        assert_int_equal(view("p").held, (leased) * USD);  \
     } while (0)
 
 static void doubt_and_a_lost_nodes_lease_repay_the_pool(void **state)

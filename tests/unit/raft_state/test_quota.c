@@ -30,7 +30,7 @@ static int setup_upgraded(void **state)
 {
     (void)state;
     kit_start(&kit);
-    kit_raise_level_to(&kit, LEVEL_SERVED);
+    kit_raise_level_to(&kit, COMPATIBILITY_LEVEL_2);
     return 0;
 }
 

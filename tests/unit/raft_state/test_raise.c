@@ -19,7 +19,7 @@ static int setup(void **state)
 {
     (void)state;
     kit_start(&kit);
-    kit_raise_level_to(&kit, LEVEL_SERVED); /* The setting can still change. */
+    kit_raise_level_to(&kit, COMPATIBILITY_LEVEL_2); /* The setting can still change. */
     assert_int_equal(kit_put(&kit, KIND_SETTING, "compatibility", "{\"level\":0}"), 0);
     assert_int_equal(kit_put(&kit, KIND_BUDGET, "users", USERS(20)), 0);
     return 0;

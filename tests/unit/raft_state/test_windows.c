@@ -101,10 +101,7 @@ static void check_fill(struct spec_window w, const char *zone, const char *now, 
         const char *const want_[] = {__VA_ARGS__};                             \
         check_fill((struct spec_window)w, zone, now, ARRAY_LEN(want_), want_); \
     } while (0)
-#define W(...)      \
-    {               \
-        __VA_ARGS__ \
-    }
+#define W(...) {__VA_ARGS__}
 
 static void test_days_have_23_and_25_hours(void **state)
 {

@@ -94,15 +94,15 @@ static void activity_write_sums(struct jsonw *w, const struct usage_sums *s, boo
 {
     const size_t skip = is_total ? 0 : sizeof "total_" - 1;
 
-    litellm_key_write_usd(w, &"total_spend"[skip], s -> cost_pusd);
-    jsonw_ku64(w, &"total_prompt_tokens"[skip], s -> input_tokens);
-    jsonw_ku64(w, &"total_completion_tokens"[skip], s -> output_tokens);
-    jsonw_ku64(w, &"total_cache_read_input_tokens"[skip], s -> cached_tokens);
-    jsonw_ku64(w, &"total_cache_creation_input_tokens"[skip], s -> cache_write_tokens);
-    jsonw_ku64(w, &"total_api_requests"[skip], s -> requests);
+    litellm_key_write_usd(w, &"total_spend"[skip], s->cost_pusd);
+    jsonw_ku64(w, &"total_prompt_tokens"[skip], s->input_tokens);
+    jsonw_ku64(w, &"total_completion_tokens"[skip], s->output_tokens);
+    jsonw_ku64(w, &"total_cache_read_input_tokens"[skip], s->cached_tokens);
+    jsonw_ku64(w, &"total_cache_creation_input_tokens"[skip], s->cache_write_tokens);
+    jsonw_ku64(w, &"total_api_requests"[skip], s->requests);
     jsonw_ku64(w, &"total_successful_requests"[skip],
-               s -> requests > s -> errors ? s -> requests - s -> errors : 0);
-    jsonw_ku64(w, &"total_failed_requests"[skip], s -> errors);
+               s->requests > s->errors ? s->requests - s->errors : 0);
+    jsonw_ku64(w, &"total_failed_requests"[skip], s->errors);
     jsonw_ku64(w, "total_tokens", s->input_tokens + s->output_tokens);
 }
 

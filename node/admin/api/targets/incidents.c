@@ -15,7 +15,7 @@ static bool incidents_has_served(const struct call *c, struct slice provider,
 {
     struct clock *clock = loop_clock(c->api->cfg.loop);
     const int64_t began_ms = clock_cluster_ms(clock) - (int64_t)(clock_mono_us(clock) / 1000);
-    const int64_t from_ms = (int64_t)i128_max(s->since_ms, s->until_ms - HEALTH_WINDOW_S * 1000);
+    const int64_t from_ms = MAX(s->since_ms, s->until_ms - HEALTH_WINDOW_S * 1000);
     const bool is_any_model = s->model.n == 0 || slice_eq(s->model, SLICE("*"));
     const struct health_record *r;
 

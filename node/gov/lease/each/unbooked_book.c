@@ -32,7 +32,7 @@ void unbooked_drop(struct unbooked *u, struct charge *c)
 {
     unbooked_owe(c->debt, 0, -c->pub.spent);
     c->debt->ceiling = i128_max(0, c->debt->ceiling - c->pub.spent); /* The ledger has it now. */
-    c->debt->until_us = (uint64_t)i128_min(c->debt->until_us, loop_now_us(u->gov->loop));
+    c->debt->until_us = MIN(c->debt->until_us, loop_now_us(u->gov->loop));
     list_remove(&c->link);
     list_remove(&c->of_debt);
     u->n_charges--;
@@ -218,7 +218,7 @@ void unbooked_start(struct gov *g)
 
     if (u->inc == 0) {
         const i128 next = (i128_max(last, u->sent) >> 64) + 1;
-        u->inc = (uint32_t)i128_min(i128_max(g->meta.registered, next), UINT32_MAX);
+        u->inc = (uint32_t)MIN(MAX(g->meta.registered, next), UINT32_MAX);
     }
     unbooked_book(g);
 }
@@ -239,7 +239,7 @@ static void unbooked_on_drain(struct timer *t)
 {
     struct unbooked *u = CONTAINER_OF(t, struct unbooked, drain_timer);
     const uint64_t now_ms = loop_now_ms(u->gov->loop);
-    void (*done)(struct gov * g) = u->drained;
+    void (*done)(struct gov *g) = u->drained;
 
     unbooked_look(u->gov);
     if ((!list_empty(&u->charges) || u->batch != NULL) && now_ms < u->drain_until_ms) {

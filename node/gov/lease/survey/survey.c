@@ -70,7 +70,7 @@ struct survey {
         struct survey_peer *next;
         uint64_t raft_id;
         struct survey_spent spent;
-    } * peers;
+    } *peers;
 };
 
 /* --- this node --- */

@@ -157,9 +157,10 @@ static struct slice identity_without_revision(struct slice name, bool has_maker)
     if ((has_maker && slice_glob(SLICE("*-v?"), name)) || slice_glob(SLICE("gpt-oss-*b-?"), name) ||
         slice_glob(SLICE("nova-*-v?"), name) || slice_ends(name, SLICE("-maas")) ||
         slice_glob(SLICE("claude-*-default"), name)) {
-        do {
+        while (name.p[name.n - 1] != '-') {
             name.n--;
-        } while (name.p[name.n] != '-');
+        }
+        name.n--;
     }
     return name;
 }

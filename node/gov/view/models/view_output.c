@@ -9,16 +9,6 @@
 #define OUTPUT_DEFAULT_MAX   32768
 #define OUTPUT_DEFAULT_PARTS 8
 
-static int64_t view_output_min(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t view_output_max(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 struct slice view_output_name(struct slice model, const struct spec_model *m)
 {
     size_t slash = m != NULL ? slice_find(m->same_as, '/') : 0;
@@ -44,9 +34,8 @@ int64_t view_output_reasoning(const struct view_provider *p, struct slice model,
     if (tokens >= 0) {
         return tokens;
     }
-    return m != NULL && m->max_input_tokens > 0
-               ? view_output_max(m->max_input_tokens, m->max_output_tokens)
-               : -1;
+    return m != NULL && m->max_input_tokens > 0 ? MAX(m->max_input_tokens, m->max_output_tokens)
+                                                : -1;
 }
 
 bool view_output_is_uncovered(const struct view_provider *p, struct slice model,
@@ -71,16 +60,15 @@ int64_t view_output_limit(const struct spec_model *m, int64_t prompt)
 {
     int64_t context = m != NULL ? m->max_input_tokens : 0;
     int64_t own = m != NULL ? m->max_output_tokens : 0;
-    int64_t share = view_output_min(context / OUTPUT_DEFAULT_PARTS + 1, OUTPUT_DEFAULT_MAX);
+    int64_t share = MIN(context / OUTPUT_DEFAULT_PARTS + 1, OUTPUT_DEFAULT_MAX);
 
     if (own <= 0) {
-        return context <= 0
-                   ? OUTPUT_DEFAULT_MIN
-                   : view_output_max(share, view_output_min(context - prompt, OUTPUT_DEFAULT_MIN));
+        return context <= 0 ? OUTPUT_DEFAULT_MIN
+                            : MAX(share, MIN(context - prompt, OUTPUT_DEFAULT_MIN));
     }
     /* A model without a separate limit is given the whole window, or in lists most of it. */
     if (own == context || (m->source.n > 0 && own > context / 2 && own < context)) {
-        return view_output_min(own, view_output_max(share, context - prompt));
+        return MIN(own, MAX(share, context - prompt));
     }
     return own;
 }

@@ -10,8 +10,8 @@ const struct format format_responses = {.read = responses_read,
                                         .encode_document = responses_encode_document,
                                         .needs_whole_parts = true};
 
-static const char *const responses_phases[] = {
-    [CONV_PHASE_COMMENTARY] = "commentary", [CONV_PHASE_FINAL] = "final_answer"};
+static const char *const responses_phases[] = {[CONV_PHASE_COMMENTARY] = "commentary",
+                                               [CONV_PHASE_FINAL] = "final_answer"};
 
 enum conv_phase responses_phase_of(struct slice name)
 {

@@ -185,7 +185,7 @@ static int64_t probe_output_limit(const struct attempt *a)
     if (a->api->output != CALL_OUTPUT_TEXT) {
         return 0;
     }
-    return a->admission.hard ? (int64_t)i128_min(least, a->admission.facts.output) : least;
+    return a->admission.hard ? MIN(least, a->admission.facts.output) : least;
 }
 
 /* The attempt poses as the probe for a moment, to get the same path, credential and signature. */

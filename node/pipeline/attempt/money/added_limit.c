@@ -57,8 +57,8 @@ static int64_t added_limit_recall(const struct attempt *a, int64_t limit)
         return limit;
     }
     if (s.window > 0 && !a->translation.facts->refers) { /* The bytes of media say nothing. */
-        limit = (int64_t)i128_min(limit, i128_max(s.window - admission_likely_prompt(&a->admission),
-                                                  s.window / ADDED_WINDOW_PARTS));
+        limit = MIN(limit, MAX(s.window - admission_likely_prompt(&a->admission),
+                               s.window / ADDED_WINDOW_PARTS));
     }
     return s.ceiling > 0 && s.ceiling < limit ? s.ceiling : limit;
 }

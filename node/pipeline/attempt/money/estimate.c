@@ -8,16 +8,6 @@
 #define ESTIMATE_AUDIO_BYTES      3200 /* A token: 50 ms of 16-bit samples at 24 kHz, in base64. */
 #define ESTIMATE_CACHEABLE_TOKENS 1024 /* Few vendors cache a shorter prompt. */
 
-static uint64_t estimate_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t estimate_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static uint64_t estimate_text(uint64_t bytes)
 {
     return (bytes + LIKELY_BYTES_PER_TOKEN - 1) / LIKELY_BYTES_PER_TOKEN;
@@ -38,12 +28,12 @@ static void estimate_from_earlier(struct attempt_estimate *e, struct gauge g)
     if (!was.refers || bytes < was.request_bytes) {
         e->prompt = was.tokens * bytes / was.request_bytes;
     } else {
-        e->prompt = was.tokens +
-                    estimate_min(g.tokens - g.repeated, estimate_text(bytes - was.request_bytes));
+        e->prompt =
+            was.tokens + MIN(g.tokens - g.repeated, estimate_text(bytes - was.request_bytes));
     }
-    e->cached = estimate_min(was.tokens, e->prompt * was.cached / was.tokens);
+    e->cached = MIN(was.tokens, e->prompt * was.cached / was.tokens);
     if (was.cached > 0) {
-        e->cached = estimate_max(e->cached, estimate_min(g.repeated, was.tokens));
+        e->cached = MAX(e->cached, MIN(g.repeated, was.tokens));
     }
 }
 
@@ -82,7 +72,7 @@ void estimate_read_request(struct attempt *a)
     e->refers = f->refers;
     e->prompt = e->gauged = g.tokens;
     e->cached = g.repeated;
-    e->choices = (uint64_t)i128_max(f->n, 1);
+    e->choices = (uint64_t)MAX(f->n, 1);
     e->tier = f->tier == USAGE_TIER_STANDARD ? f->likely_tier : USAGE_TIER_STANDARD;
     if (e->turn.key == 0) {
         e->turn = earlier_turn_of(a);
@@ -97,11 +87,11 @@ static void estimate_set_prompt(const struct attempt *a, uint64_t prompt, uint64
                                 uint64_t tokens[BUCKET_N_])
 {
     if (a->admission.facts.prompt >= 0) {
-        prompt = estimate_min(prompt, (uint64_t)a->admission.facts.prompt);
+        prompt = MIN(prompt, (uint64_t)a->admission.facts.prompt);
     }
     if (prompt >= ESTIMATE_CACHEABLE_TOKENS && a->price != NULL &&
         a->price->price.cache_read_pusd >= 0) {
-        tokens[BUCKET_CACHE_READ] = estimate_min(cached, prompt);
+        tokens[BUCKET_CACHE_READ] = MIN(cached, prompt);
     }
     tokens[BUCKET_INPUT] = prompt - tokens[BUCKET_CACHE_READ];
 }
@@ -113,10 +103,10 @@ static uint64_t estimate_within_limit(const struct attempt *a, uint64_t output)
     const struct quote_facts *f = &a->admission.facts;
 
     if (f->metered) {
-        return estimate_min(output, (uint64_t)f->metered_output);
+        return MIN(output, (uint64_t)f->metered_output);
     }
     if (f->output >= 0 && a->admission.limit_rule != LIMIT_OMITTED) {
-        return (uint64_t)i128_min(output, (i128)f->output * estimate_max(a->estimate.choices, 1));
+        return (uint64_t)MIN(output, (i128)f->output * MAX(a->estimate.choices, 1));
     }
     return output;
 }
@@ -144,7 +134,7 @@ static void estimate_set_output(const struct attempt *a, uint64_t told, uint64_t
 
     /* A count from the start of a stream says nothing of its output. */
     if (2 * told < text + audio) {
-        tokens[BUCKET_OUTPUT] += text - estimate_min(text, told);
+        tokens[BUCKET_OUTPUT] += text - MIN(text, told);
         tokens[BUCKET_OUTPUT_AUDIO] += estimate_within_limit(a, text + audio) - text;
     }
 }
@@ -189,7 +179,7 @@ void estimate_usage(struct attempt *a, struct chat_usage *ret)
     } else if (ret->total_only && !ret->odd) {
         /* Hidden reasoning is what the prompt cannot account for. */
         const uint64_t total = ret->input_tokens;
-        estimate_set_prompt(a, total - estimate_min(total, seen), e->cached, tokens);
+        estimate_set_prompt(a, total - MIN(total, seen), e->cached, tokens);
         tokens[BUCKET_OUTPUT] =
             estimate_within_limit(a, total - tokens[BUCKET_INPUT] - tokens[BUCKET_CACHE_READ]);
     } else {
@@ -207,7 +197,7 @@ void estimate_delivered(struct attempt *a, struct chat_usage *ret)
     if (!estimate_begin(a, ret, tokens) || e->supplied != NULL) {
         /* Any other request may have put the prompt into the provider's cache. */
         memset(tokens, 0, sizeof tokens);
-        estimate_set_prompt(a, estimate_min(e->prompt, e->gauged), UINT64_MAX, tokens);
+        estimate_set_prompt(a, MIN(e->prompt, e->gauged), UINT64_MAX, tokens);
     } else if (a->delivery.text_bytes >= chat_answer_prose_bytes(a->relay.parser)) {
         told = tokens[BUCKET_OUTPUT];
     }

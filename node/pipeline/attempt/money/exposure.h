@@ -15,7 +15,7 @@ struct exposure {
         i128 left; /* The latest figure. */
         bool is_sized;
         struct stake stake;
-    } * parts;
+    } *parts;
     size_t n_parts;
     uint64_t sent_us;
     bool is_flowing, is_stalled; /* Its output has ended its stake; a stall has renewed it. */

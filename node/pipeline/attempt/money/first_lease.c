@@ -43,7 +43,7 @@ static int64_t first_lease_output(const struct req *r, const struct spec_model *
     if (!call_generates_text(call_of(r))) {
         return 0;
     }
-    return limit >= 0 ? (int64_t)i128_min(limit, INT32_MAX) : view_output_limit(listed, prompt);
+    return limit >= 0 ? MIN(limit, INT32_MAX) : view_output_limit(listed, prompt);
 }
 
 static i128 first_lease_with_slack(i128 amount)

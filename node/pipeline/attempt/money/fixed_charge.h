@@ -24,7 +24,7 @@ struct fixed_charge {
     struct reservation *pending, *open;
 };
 
-enum fixed_outcome {
+enum [[nodiscard]] fixed_outcome {
     FIXED_REJECTED,   /* It was not sent, or was refused without any work. It costs nothing. */
     FIXED_CONTINUED,  /* Another request will complete it, and be charged in its place. */
     FIXED_COMPLETE,   /* The price is charged. */

@@ -77,9 +77,8 @@ int64_t attempt_meter_unreserved(const struct attempt *a)
     if (a->reservation.meter_wait_until_ms == 0 && a->reservation.meter_generated == 0) {
         return 0;
     }
-    return (int64_t)i128_max(
-        0, i128_min(attempt_output_seen(a) + CANCEL_MARGIN_TOKENS, meter_total(a)) -
-               a->admission.facts.metered_output);
+    return (int64_t)MAX(0, i128_min(attempt_output_seen(a) + CANCEL_MARGIN_TOKENS, meter_total(a)) -
+                               a->admission.facts.metered_output);
 }
 
 /* A nearly exhausted budget may still have room for a smaller piece. */
@@ -158,9 +157,8 @@ static const struct response_error *meter_cut(struct attempt *a)
 static bool meter_covers_wait(struct attempt *a, int64_t seen)
 {
     const int64_t total = meter_total(a);
-    const int64_t so_far = (int64_t)i128_min(seen + meter_output_unread(a), total);
-    const int64_t most =
-        (int64_t)i128_min(seen + METER_WAIT_MS * HIDDEN_TOKENS_PER_SECOND / 1000, total);
+    const int64_t so_far = MIN(seen + meter_output_unread(a), total);
+    const int64_t most = MIN(seen + METER_WAIT_MS * HIDDEN_TOKENS_PER_SECOND / 1000, total);
 
     if (so_far > a->admission.facts.metered_output && a->reservation.meter_short_ms == 0) {
         meter_raise(a, most);

@@ -149,8 +149,7 @@ bool rate_bound(struct attempt *a, struct bound *ret)
         a->permits.estimate = rate_estimate(a);
     }
     if (counts_limit && sizing_expects_floor(a)) {
-        admission_count_limit(&a->admission,
-                              (int64_t)i128_min(exposure_floor(a), a->admission.facts.output),
+        admission_count_limit(&a->admission, MIN(exposure_floor(a), a->admission.facts.output),
                               &a->permits.estimate);
     }
     return true;

@@ -60,7 +60,7 @@ static struct bound worst_of_seen(const struct attempt *a, const struct chat_usa
 
     if (u->total_only) { /* Hidden reasoning is what the prompt cannot account for. */
         i128 total = u->input_tokens;
-        output = (int64_t)i128_min(total, i128_max(output, total - input));
+        output = (int64_t)MIN(total, MAX(output, total - input));
         input = (int64_t)total - output;
     }
     return worst_quote(
@@ -112,9 +112,9 @@ static int64_t worst_within_limit(const struct attempt *a, i128 output)
 {
     const struct admission *r = &a->admission;
 
-    return (int64_t)i128_min(output, r->hard && r->limit_rule != LIMIT_OMITTED
-                                         ? r->facts.choices * (r->facts.output + r->facts.reasoning)
-                                         : INT32_MAX);
+    return (int64_t)MIN(output, r->hard && r->limit_rule != LIMIT_OMITTED
+                                    ? r->facts.choices * (r->facts.output + r->facts.reasoning)
+                                    : INT32_MAX);
 }
 
 /* Returns a bound on the output of a stream that has stopped. */
@@ -136,7 +136,7 @@ static struct bound worst_of_broken(const struct attempt *a, const struct chat_u
     cost_of_usage(a, partial, &known);
     return worst_quote(
         a, (struct quote_unreported){&known.cost, (int64_t)partial->input_tokens,
-                                     (int64_t)i128_max(most, (int64_t)partial->output_tokens),
+                                     MAX(most, (int64_t)partial->output_tokens),
                                      .ran_further = charge == CHARGE_BOUND || r->hosted != NULL});
 }
 
@@ -188,7 +188,7 @@ struct bound worst_until_break(const struct attempt *a)
     const i128 output = seen + f->choices * (CANCEL_MARGIN_TOKENS + worst_output_lost(a));
     struct gov_actual known = {.error = false};
     struct quote_unreported u = {
-        .output = (int64_t)i128_max(told, worst_within_limit(a, output)),
+        .output = (int64_t)MAX(told, worst_within_limit(a, output)),
         .ran_further = a->admission.hosted != NULL || f->other_models || f->tool_runs > 0 ||
                        f->further.amount[UNIT_USD] + f->further.amount[UNIT_TOKENS] > 0 ||
                        a->admission.margin != NULL || (a->price != NULL && a->price->routes)};

@@ -77,8 +77,8 @@ void attempt_on_writable(struct attempt *a);
 /* Makes the error that a chat observer or response filter returns to end the response. The client
  * gets it as a status, or as an event if the response has begun. @message is static or in the
  * attempt's arena. */
-struct response_error *attempt_stop_error(struct attempt *a, int http, const char *code,
-                                          const char *message) __attribute__((warn_unused_result));
+[[nodiscard]] struct response_error *attempt_stop_error(struct attempt *a, int http,
+                                                        const char *code, const char *message);
 /* The error for a response that cannot be parsed or translated. */
 extern const struct response_error attempt_malformed;
 /* Ends the response with @e and frees the attempt. Only a filter's review needs to call it. */

@@ -42,7 +42,7 @@ static struct credential_sets credential_sort(const struct attempt *a, bool may_
         } else if (s.way == HEALTH_COOLING) {
             sets.resting |= 1u << i;
             sets.soonest = s.cool_until_us < soonest_us ? i : sets.soonest;
-            soonest_us = (uint64_t)i128_min(soonest_us, s.cool_until_us);
+            soonest_us = MIN(soonest_us, s.cool_until_us);
         } else if (s.way != HEALTH_FINE && !route_ignores_silence(&a->candidate)) {
             sets.failing |= 1u << i;
         }

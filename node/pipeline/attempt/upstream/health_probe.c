@@ -60,7 +60,7 @@ static void health_probe_finish(struct health_probe *p, bool is_error)
         const i128 worst_pusd = a->late.cost.pusd + (bill != NULL ? bill->doubt_pusd : 0);
 
         health_count_probe(a->candidate.health, attempt_wall_ms(a),
-                           (int64_t)i128_max(0, worst_pusd - HEALTH_PROBE_PUSD_MIN));
+                           (int64_t)MAX(0, worst_pusd - HEALTH_PROBE_PUSD_MIN));
         a->worker->late_bytes += a->late.row.n; /* The row is stored with the attempt's cost. */
     } else {
         buf_deinit(&a->late.row);
@@ -160,7 +160,7 @@ static uint64_t health_probe_deadline(const struct attempt *a, uint64_t now_us)
     if (!provider->is_own_server || provider->biller != NULL) {
         return us;
     }
-    return (uint64_t)i128_max(us, is_idle ? HEALTH_PROBE_COLD_US : HEALTH_PROBE_OWN_US);
+    return MAX(us, is_idle ? HEALTH_PROBE_COLD_US : HEALTH_PROBE_OWN_US);
 }
 
 static void health_probe_on_tick(struct timer *t)

@@ -111,7 +111,7 @@ void attempt_health_pause(struct attempt *a, uint64_t credential, int64_t ms)
                                              .of = {credential, 0, HEALTH_ANY_CLASS},
                                              .cause = INCIDENT_RATE_LIMITED,
                                              .now_us = loop_now_us(a->worker->loop),
-                                             .pause_us = (uint64_t)i128_min(ms, ms_max) * 1000,
+                                             .pause_us = (uint64_t)MIN(ms, ms_max) * 1000,
                                              .is_exact = true});
         attempt_health_tell(a->worker, r);
     }

@@ -33,7 +33,7 @@ static void loan_on_done(void *loan)
 {
     const struct loan *l = loan;
     const struct borrow b = l->borrow;
-    void (*end)(struct req * r) = l->end;
+    void (*end)(struct req *r) = l->end;
     struct req *r = l->req;
 
     borrow_cancel(r);

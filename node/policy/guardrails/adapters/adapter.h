@@ -37,7 +37,7 @@ struct adapter_span {
     struct slice with; /* The service's replacement. With a NULL pointer, it gets a placeholder. */
 };
 
-enum adapter_outcome {
+enum [[nodiscard]] adapter_outcome {
     ADAPTER_ERROR, /* The response is unusable. */
     ADAPTER_PASS,
     ADAPTER_FOUND,  /* The check's action decides what happens to the spans. */

@@ -12,7 +12,7 @@
 
 /* --- numbering plans --- */
 
-enum phone_form {
+enum phone_form : uint8_t {
     PHONE_BARE = 1,    /* A national number without a prefix. */
     PHONE_MOBILE = 2,  /* The same, in a range for mobile phones. */
     PHONE_PREFIXED = 4 /* With the national prefix, which is mostly 0. */
@@ -21,7 +21,7 @@ enum phone_form {
 static const struct phone_region {
     char code[3];
     uint16_t start;
-    uint8_t written_bare; /* enum phone_form */
+    enum phone_form written_bare;
 } phone_regions[] = {
 #define REGION(code, start, written_bare) {code, start, written_bare},
 #include "node/policy/guardrails/detect/phone_plans.def"
@@ -38,7 +38,7 @@ static const struct phone_country {
 };
 
 static const struct {
-    uint8_t accepts; /* enum phone_form */
+    enum phone_form accepts;
     uint16_t next[10];
 } phone_states[] = {
 #define STATE(accepts, ...) {accepts, {__VA_ARGS__}},

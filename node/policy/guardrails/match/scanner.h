@@ -8,7 +8,7 @@ struct hs_scratch;
 struct scanner_spans {
     struct scanner_span {
         size_t from, to;
-    } * v;
+    } *v;
     size_t n, alloc, at;
     struct slice words; /* The text if only whole words may match, otherwise empty. */
 };

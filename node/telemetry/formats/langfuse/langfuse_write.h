@@ -33,7 +33,7 @@ enum langfuse_group {
 #undef X
 };
 #define LANGFUSE_BIT(id)         (1u << LANGFUSE_GROUP_##id)
-#define LANGFUSE_HAS(fields, id) (((fields)&LANGFUSE_BIT(id)) != 0)
+#define LANGFUSE_HAS(fields, id) (((fields) & LANGFUSE_BIT(id)) != 0)
 #define LANGFUSE_ALL             (~0u)
 
 void langfuse_write_word(struct jsonw *w, struct slice word); /* A value, in upper case. */
