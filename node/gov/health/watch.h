@@ -33,11 +33,11 @@ struct target_health {
      * its first output, or without streaming its response, within the first. */
     uint64_t p80_us, p99_us;
     uint64_t late_us, early_us; /* See usual_late_us() and usual_early_us(). Neither is ever 0. */
-    unsigned n_samples;   /* One is history enough: a race allows for how few they are. */
-    uint64_t answered_us; /* Its latest answer or passed probe on this node; 0 means never. */
-    bool is_suspect;      /* It has had a strike or has been out within the last 60 s. */
-    bool is_out;          /* It is ejected. That includes the time of its trials. */
-    bool is_trial;        /* This call is to find out whether it is back. */
+    unsigned n_samples;         /* One is history enough: a race allows for how few they are. */
+    uint64_t answered_us;       /* Its latest answer or passed probe on this node; 0 means never. */
+    bool is_suspect;            /* It has had a strike or has been out within the last 60 s. */
+    bool is_out;                /* It is ejected. That includes the time of its trials. */
+    bool is_trial;              /* This call is to find out whether it is back. */
     bool has_failing_probes;
     bool has_lost_calls; /* Among its last 32 on this node, and since it was last out. */
 };

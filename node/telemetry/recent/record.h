@@ -66,8 +66,8 @@ struct record {
     int64_t reserved_pusd;  /* What the last attempt reserved, as it would be charged. */
     int64_t lowered_output; /* Its output limit, if the gateway has lowered that; otherwise 0. */
     uint64_t total_us, first_byte_us, overhead_us;
-    uint64_t wait_us;        /* How long it was deliberately held. */
-    const char *wait_reason; /* Static; NULL if it has not waited. */
+    uint64_t wait_us;          /* How long it was deliberately held. */
+    const char *wait_reason;   /* Static; NULL if it has not waited. */
     const char *finish_reason; /* Static; NULL unless the client got a model's response. */
     unsigned marks;            /* Of enum mark. */
     /* The parts of @cost_pusd and @markup_pusd for calls whose responses were not served. */
