@@ -30,6 +30,7 @@ struct spec_prompt_cache { /* Zero leaves the choice to an outer route or to the
     enum { SPEC_MARKS_INHERIT, SPEC_MARKS_TRANSLATED, SPEC_MARKS_ALWAYS, SPEC_MARKS_NEVER } marks;
     enum { SPEC_TTL_INHERIT, SPEC_TTL_5M, SPEC_TTL_1H } ttl;
 };
+enum spec_hedge { SPEC_HEDGE_INHERIT, SPEC_HEDGE_NEVER, SPEC_HEDGE_CONFIRMED, SPEC_HEDGE_ANY };
 struct spec_route {
     struct spec_targets targets, fallbacks;
     enum {
@@ -50,7 +51,7 @@ struct spec_route {
     enum { SPEC_FILTERED_REFUSE, SPEC_FILTERED_NEXT } filtered;
     enum { SPEC_REJECTED_NEXT, SPEC_REJECTED_REFUSE, SPEC_REJECTED_ANY } rejected;
     enum { SPEC_SILENCE_AVOID, SPEC_SILENCE_IGNORE } silence;
-    enum { SPEC_HEDGE_INHERIT, SPEC_HEDGE_NEVER, SPEC_HEDGE_CONFIRMED } hedge;
+    enum spec_hedge hedge;
     struct spec_failover_on failover_on;
     struct spec_cache cache;
     struct spec_prompt_cache prompt_cache;
@@ -385,11 +386,13 @@ static const struct field route_rows[] = {
          "What happens when a target accepts requests but responds to none: avoid probes it, and "
          "prefers other targets if the probe waits too. ignore keeps using it, as for a busy "
          "server of your own, and also applies to nested routes."},
-    {"hedge", FIELD_WORD, FIELD_AT(spec_route, hedge), .values = "inherit never confirmed",
-     .otherwise = "inherit",
-     .doc = "With confirmed, a request whose call is unusually late also goes to the next target, "
-            "and the first output wins. Both calls may be billed. inherit follows an outer route, "
-            "and otherwise means confirmed."},
+    {"hedge", FIELD_WORD, FIELD_AT(spec_route, hedge), .values = "inherit never confirmed any",
+     .otherwise = "inherit", .level = LEVEL_HEALTHY_DAY, .newer = "any",
+     .doc = "With confirmed, a request whose call is unusually late also goes to another host of "
+            "its model, and the first output wins. Another model gets it only if the target is "
+            "failing, or the client is about to time out. any prefers a quick answer from any "
+            "model. Both calls may be billed. inherit follows an outer route, and otherwise means "
+            "confirmed."},
     {"failover_on", FIELD_OBJECT, FIELD_AT(spec_route, failover_on), .table = &failover_on_table,
      .doc = "Further errors that mean that a target cannot serve the request, in addition to the "
             "built-in ones. After one of them, the request fails over."},
