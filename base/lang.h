@@ -15,7 +15,7 @@
 /* Marks a member that points to @count items. The sanitizers then check each index, and
  * _FORTIFY_SOURCE each copy. So raise @count before you touch the new items. Clang wants @count to
  * be declared first. */
-#ifdef __clang__
+#if __GNUC__ < 16 /* Clang says 4. */
 #define COUNTED_BY(count)
 #else
 #define COUNTED_BY(count) __attribute__((counted_by(count)))
