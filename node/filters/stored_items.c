@@ -614,7 +614,8 @@ static void stored_on_event(void *arg, const struct sse_event *e)
     if (s->is_over || e->is_comment || (s->id.n > 0 && !is_item && !is_last)) {
         return;
     }
-    if (body_may_have(body_of_text(e->data), "*" STORED_ID_MARK "*")) {
+    /* A restarted stream can go on with a provider's own items. */
+    if (s->id.n > 0 || body_may_have(body_of_text(e->data), "*" STORED_ID_MARK "*")) {
         (void)json_parse_loose_raw(e->data, &doc);
     }
     event = yyjson_doc_get_root(doc);

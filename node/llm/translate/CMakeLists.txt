@@ -15,4 +15,5 @@ q_library(node_translate
           gemini/decode.c gemini/contents.c gemini/contents_write.c gemini/format.c gemini/partial.c gemini/request.c gemini/request_write.c gemini/schema.c gemini/citations.c gemini/encode.c gemini/tools.c
           interactions/input.c interactions/request.c interactions/response.c
           bedrock/decode.c bedrock/blocks.c bedrock/request.c
+          seam/seam.c seam/seam_join.c
   LINKS base base_http node_dialect node_profile)

@@ -168,6 +168,9 @@ void call_end(struct req *r)
         (void)call_queue_end_turn(call);
         ASSERT(call->queue->memory.bytes == 0);
     }
+    if (call->seam != NULL) {
+        seam_free(call->seam);
+    }
     r->body.scan = NULL;
     call_scan_release(r->worker, r->dialect, call->scan);
 }

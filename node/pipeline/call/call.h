@@ -10,6 +10,7 @@
 
 #include "base/body/body.h"
 #include "node/llm/bound/conversation.h"
+#include "node/llm/translate/seam/seam.h"
 #include "node/pipeline/call/api.h"
 #include "node/pipeline/request/req.h"
 #include "node/policy/routing/route.h"
@@ -94,6 +95,7 @@ struct call {
     int64_t retry_after_ms;        /* The shortest pause that a provider has named; 0 if none. */
 
     struct call_keepalive keepalive;
+    struct seam *seam; /* Follows a stream that may be restarted (attempt/relay/restart.h). */
 };
 
 /* The members of a struct handler that serves @api_, a pointer to a struct call_api. */
@@ -222,6 +224,11 @@ bool call_use_own_key(struct call *call, const struct view_provider *p);
 
 /* --- the response (output.c) --- */
 
+/* Whether the client's stream has begun with an earlier response, which the next one continues. */
+static inline bool call_is_restarted(const struct call *call)
+{
+    return call->seam != NULL && seam_is_restarted(call->seam);
+}
 /* Runs the filters' output() hooks and the API's stream encoding on bytes for the client. */
 void call_filter_output(struct call *call, struct chunkq *q, enum filter_output part);
 /* The same for a complete JSON response. It frees the tree of @doc. */

@@ -57,6 +57,9 @@ void call_encode_stream(struct call *call, struct chunkq *piece, bool end)
 
 void call_filter_output(struct call *call, struct chunkq *q, enum filter_output part)
 {
+    if (call->seam != NULL) {
+        seam_pass(call->seam, q);
+    }
     for (unsigned stage = 0; call->req->filters != NULL && stage < STAGE_N_; stage++) {
         FILTER_EACH (it, call->req, output) {
             if (it->filter->stage == stage) {
@@ -91,7 +94,7 @@ bool call_filters_output(const struct call *call)
     FILTER_EACH (it, call->req, document) {
         return true;
     }
-    return call->api->encode_stream != NULL;
+    return call->api->encode_stream != NULL || call->seam != NULL;
 }
 
 void call_abort_stream(struct call *call, const struct dialect_error *e, struct slice event)
@@ -112,6 +115,10 @@ void call_abort_stream(struct call *call, const struct dialect_error *e, struct 
         dialect_error_event(r->dialect, &shaped, &b);
     }
     chunkq_add_copy(&q, b.p, b.n);
+    if (call_is_restarted(call)) {
+        seam_drop_unfinished(call->seam);
+        seam_pass(call->seam, &q);
+    }
     call_encode_stream(call, &q, true);
     (void)exchange_send(r->exchange, &q);
     chunkq_deinit(&q);

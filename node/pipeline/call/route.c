@@ -4,6 +4,7 @@
 #include "node/gov/view/models/view_names.h"
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/call/backoff.h"
+#include "node/pipeline/call/broken.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/call/queue.h"
 #include "node/pipeline/call/restricted.h"
@@ -420,6 +421,9 @@ static void route_order(struct call *call, const struct route_request *q)
     /* An interaction is translated in any case, and the compatible API has no hosted tools. */
     if (call->api->always_translates) {
         route_prefer_gemini_api(&call->plan);
+    }
+    if (call->plan.n > 1 && call_may_have_hint(call, HINT_BROKEN)) {
+        broken_avoid(call);
     }
     call->plan.caller = of.team;
     call->plan.class = of.class;

@@ -10,6 +10,7 @@
 #include "node/pipeline/attempt/money/cost.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/relay/response_id.h"
+#include "node/pipeline/attempt/relay/restart.h"
 #include "node/pipeline/request/own_token.h"
 #include "node/pipeline/request/record/exported.h"
 #include "node/pipeline/request/record/last_prompt.h"
@@ -90,6 +91,7 @@ void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
 {
     struct req *r = a->req;
     const uint64_t now_us = loop_now_us(a->worker->loop);
+    const bool is_continued = call_is_restarted(a->call);
     struct header room[RESPONSE_HEADERS_USUAL]; /* A stream would keep these for its whole life. */
     struct headers h = {.arena = r->arena, .v = room, .alloc = ARRAY_LEN(room)};
 
@@ -120,14 +122,18 @@ void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
         attempt_fixed_cost_headers(a, &h);
     }
     if (a->upstream.status < 300) {
-        response_id_note(a);
+        if (!is_continued) {
+            response_id_note(a);
+        }
         if (a->dialect == DIALECT_RESPONSES) {
             a->estimate.stored_key = earlier_turn_stored(a, r->log.response_key);
         }
     }
     r->responded = true;
     r->record->status = a->upstream.status;
-    r->record->first_byte_us = now_us - exchange_started_us(r->exchange);
+    if (!is_continued) {
+        r->record->first_byte_us = now_us - exchange_started_us(r->exchange);
+    }
     if (!r->head_sent) {
         exchange_respond(r->exchange, a->upstream.status, &h, length);
     }
@@ -165,6 +171,25 @@ const struct response_error *attempt_edit_piece(struct attempt *a)
     return NULL;
 }
 
+/* A committed stream needs only the request's facts, unless attempt_bound_late() measures media. */
+static void attempt_release_scan(struct attempt *a, enum dialect d, struct chat_scan *scan)
+{
+    if (scan != NULL && a->stream && !a->translation.facts->refers) {
+        last_prompt_note(a->req);
+        last_prompt_note_preview(a->req);
+        call_scan_release(a->worker, d, chat_scan_split(scan));
+    }
+}
+
+static void attempt_release_scans(struct attempt *a)
+{
+    a->relay.keeps_scan = a->call->seam != NULL && restart_needs_scan(a);
+    if (!a->relay.keeps_scan) {
+        attempt_release_scan(a, a->req->dialect, a->call->scan);
+        attempt_release_scan(a, a->dialect, a->translation.own_scan);
+    }
+}
+
 static void attempt_send_piece(struct attempt *a, const struct response_error *unused)
 {
     (void)unused;
@@ -172,6 +197,9 @@ static void attempt_send_piece(struct attempt *a, const struct response_error *u
     if (a->call == NULL || a->relay.piece.n_bytes == 0) {
         chunkq_deinit(&a->relay.piece);
         return;
+    }
+    if (a->relay.keeps_scan) {
+        attempt_release_scans(a);
     }
     a->call->keepalive.output_ms = loop_now_ms(a->worker->loop);
     if (!exchange_send(a->req->exchange, &a->relay.piece) && !a->relay.paused) {
@@ -269,6 +297,7 @@ void attempt_on_head(struct attempt *a, int status, const struct headers *h)
         a->estimate.turn = earlier_turn_of(a);
     }
     a->upstream.status = status;
+    a->upstream.silent_ticks = 0;
     headers_init(&a->upstream.headers, &a->arena);
     headers_copy(&a->upstream.headers, h);
     a->upstream.claim = verdict_claim(p->name, status, SLICE(""));
@@ -307,7 +336,7 @@ static bool attempt_error_first(const struct attempt *a)
 static bool attempt_is_due(const struct attempt *a)
 {
     if (a->stream || a->relay.raw) {
-        return !a->relay.hold_stream &&
+        return !a->relay.hold_stream && !restart_holds_end(a) &&
                (a->relay.raw || chat_answer_content_sent(a->relay.parser) ||
                 chat_answer_terminal_seen(a->relay.parser));
     }
@@ -322,16 +351,6 @@ static void attempt_on_filtered(struct attempt *a)
     attempt_conclude(a, VERDICT_END_FILTERED, NULL);
     attempt_upstream_error(a, 502, "no_healthy_upstream", "its content filter blocked the request");
     attempt_done(a, attempt_end_charge(a), ATTEMPT_FAILED);
-}
-
-/* A committed stream needs only the request's facts, unless attempt_bound_late() measures media. */
-static void attempt_release_scan(struct attempt *a, enum dialect d, struct chat_scan *scan)
-{
-    if (scan != NULL && a->stream && !a->translation.facts->refers) {
-        last_prompt_note(a->req);
-        last_prompt_note_preview(a->req);
-        call_scan_release(a->worker, d, chat_scan_split(scan));
-    }
 }
 
 static void attempt_peek(struct attempt *a)
@@ -352,11 +371,10 @@ static void attempt_peek(struct attempt *a)
             attempt_on_filtered(a);
             return;
         }
-        if (a->stream && attempt_on_empty(a)) {
+        if (a->stream && (attempt_on_empty(a) || restart_on_commit(a))) {
             return;
         }
-        attempt_release_scan(a, a->req->dialect, a->call->scan);
-        attempt_release_scan(a, a->dialect, a->translation.own_scan);
+        attempt_release_scans(a);
         attempt_commit(a, &attempt_piece_step);
     } else if (a->relay.hold.n_bytes > HOLD_BYTES_MAX) {
         attempt_on_stopped(a, attempt_stop_error(a, 502, "upstream_bad_response",
@@ -403,8 +421,9 @@ static void attempt_bad_body(struct attempt *a)
     }
     if (a->sm.state == ATTEMPT_RELAYING) {
         enum attempt_charge charge = attempt_cut_charge(a);
-        attempt_abort(a, 502, "upstream_bad_response", "The provider's stream is malformed.");
-        attempt_done(a, charge, ATTEMPT_CUT);
+        attempt_done(
+            a, charge,
+            restart_or_abort(a, attempt_malformed.message, "The provider's stream is malformed."));
         return;
     }
     attempt_unusable_error(a);
@@ -507,6 +526,15 @@ void attempt_on_parsed(struct attempt *a, const struct response_error *e)
         attempt_on_stopped(a, e);
         return;
     }
+    if (a->sm.state == ATTEMPT_RELAYING &&
+        (a->relay.keeps_scan || chat_answer_may_have_error(a->relay.parser)) &&
+        restart_intercepts(a)) {
+        return;
+    }
+    if (a->relay.last.n_bytes > 0) { /* What was held back comes first. */
+        chunkq_move(&a->relay.last, &a->relay.piece);
+        chunkq_move(&a->relay.piece, &a->relay.last);
+    }
     switch ((enum attempt_state)a->sm.state) {
     case ATTEMPT_PEEKING:
         (a->relay.n_held_pieces++ < HOLD_PIECES_USUAL ? chunkq_move : chunkq_move_compact)(
@@ -542,8 +570,7 @@ static void attempt_on_cut(struct attempt *a, const struct fetch_failure *failur
         return;
     }
     if (a->sm.state == ATTEMPT_RELAYING) {
-        attempt_abort(a, 502, "upstream_bad_response", "The provider's stream was cut off.");
-        attempt_done(a, charge, ATTEMPT_CUT);
+        attempt_done(a, charge, restart_or_abort(a, why, "The provider's stream was cut off."));
         return;
     }
     attempt_upstream_error(a, 502, "upstream_bad_response", "%s", why);
@@ -720,7 +747,8 @@ void attempt_on_fail(struct attempt *a, const struct fetch_failure *why)
 {
     a->relay.is_broken = why->status == Q_ERESET; /* On a timeout, it is this side that closes. */
     a->upstream.was_stale = why->was_stale;
-    if ((a->sm.state == ATTEMPT_RELAYING || a->relay.may_be_empty) &&
+    if ((a->sm.state == ATTEMPT_RELAYING || a->relay.may_be_empty ||
+         (a->stream && restart_holds_end(a))) &&
         chat_answer_terminal_seen(a->relay.parser)) {
         attempt_on_end(a); /* An unclean close after the final event is a success. */
         return;

@@ -36,7 +36,7 @@ struct attempt_relay {
     /* With @keeps_untranslated, a copy of @hold as the translator got it, so after the screen. */
     struct chunkq untranslated;
     bool truncated;            /* @hold lacks some of the body. */
-    struct chunkq last;        /* The end of a relayed response, while filters review it. */
+    struct chunkq last;        /* The end of a relayed response, while it is held or reviewed. */
     bool offloaded;            /* A step is on another thread, or is waiting (relay_borrow.c). */
     bool paused;               /* The client is slow, so the provider is not being read. */
     bool discards;             /* The rest is read only for its usage, and no filter sees it. */
@@ -49,6 +49,7 @@ struct attempt_relay {
     size_t counted_bytes;   /* The memory of a complete response (fetch_memory.h). */
     unsigned n_held_pieces; /* In @hold. */
 
+    bool keeps_scan;  /* The request's parser is kept beyond the commit point, for a restart. */
     bool is_broken;   /* The provider's side has ended the response early. */
     bool has_paused;  /* Output may have piled up unread. */
     uint64_t read_ms; /* When a Messages stream under a hard budget was last read before that. */
@@ -57,6 +58,7 @@ struct attempt_relay {
     bool keeps_untranslated;
     bool hold_document; /* A JSON response is held until it is complete, however large. */
     bool hold_stream;   /* A stream is held until it is complete and has been reviewed. */
+    bool holds_end;     /* So is the end of one that reaches its output limit; see restart.h. */
 
     /* Set by a filter whose error only rejects the content, so that the usage is still read. */
     const struct response_error *block;

@@ -139,7 +139,7 @@ size_t attempt_output_work(const struct attempt *a, const struct chunkq *q)
     const size_t bytes = completed > q->n_bytes ? completed : q->n_bytes;
 
     return borrow_is_large(bytes) && a->stream && call_filters_output(a->call) &&
-                   (completed > q->n_bytes || attempt_reads_events(a))
+                   (completed > q->n_bytes || attempt_reads_events(a) || a->relay.keeps_scan)
                ? bytes
                : 0;
 }

@@ -31,6 +31,7 @@ static void attempt_fetch_body(struct fetch *f, struct block *block, const char 
 {
     struct attempt *a = fetch_owner(f);
 
+    a->upstream.silent_ticks = 0;
     if (a->stream && n <= KEEPALIVE_BYTES_MAX) {
         attempt_wait_keepalive(a, slice_of(p, n));
     }

@@ -51,6 +51,8 @@ struct attempt_upstream {
     struct timer first_timer; /* Limits the wait for the first content. */
     bool was_paused;          /* It has fired while the relay was offloaded. */
     bool kept_alive;          /* The provider has sent a keep-alive. */
+    bool saw_ejection;        /* Its target has been ejected as silent since its last output. */
+    uint32_t silent_ticks;    /* Those of health since the provider's last byte. */
 
     bool sent;
     uint64_t sent_us;           /* When the request was sent; 0 until then. */
@@ -126,6 +128,8 @@ void attempt_upstream_end(struct attempt *a);
 void attempt_wait_begin(struct attempt *a);
 /* A route's timeout has expired, and the call is still open. This may free the attempt. */
 void attempt_wait_on_late(struct attempt *a, const struct fetch_failure *why);
+/* Ends a stream that has stalled. Returns true if so, and @a may then have been freed. */
+bool attempt_wait_on_tick(struct attempt *a, bool is_up_to_provider);
 /* Passes on a keep-alive in @piece, which has just arrived from the provider. */
 void attempt_wait_keepalive(struct attempt *a, struct slice piece);
 

@@ -165,6 +165,9 @@ static void attempt_health_on_tick(struct timer *t)
     enum health_need need;
 
     timer_start(t, HEALTH_TICK_MS);
+    if (attempt_wait_on_tick(a, attempt_health_is_up_to_provider(a))) {
+        return;
+    }
     if (!attempt_health_is_up_to_provider(a) || attempt_health_watch(a) == NULL) {
         health_watch_on_pause(w, now_us);
         sizing_set_stalled(a, false);
