@@ -15,7 +15,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 
-#define JSONSCAN_FIELDS_MAX 34
+#define JSONSCAN_FIELDS_MAX 36
 /* Values up to this size are captured; longer ones have only offsets. */
 #define JSONSCAN_SMALL_BYTES 512
 

@@ -25,6 +25,12 @@ static void health_post(struct consensus *c, enum mail_kind kind, const struct h
         m->health.moves[i] = r->moves[i];
         m->health.moves[i].cell = arena_slice(&m->arena, r->moves[i].cell);
     }
+    m->health.usuals = arena_alloc(&m->arena, (r->n_usuals + 1) * sizeof *r->usuals);
+    for (size_t i = 0; i < r->n_usuals; i++) {
+        m->health.usuals[i] = r->usuals[i];
+        m->health.usuals[i].cell = arena_slice(&m->arena, r->usuals[i].cell);
+        m->health.usuals[i].asker = arena_slice(&m->arena, r->usuals[i].asker);
+    }
 }
 
 static bool health_send(struct consensus *c, raft_id to, enum wire_type type,

@@ -1,4 +1,4 @@
-/* What nodes and the leader tell each other of providers, as frames. A frame has up to six lists,
+/* What nodes and the leader tell each other of providers, as frames. A frame has up to seven lists,
  * and readers skip those that they do not know. The zeros stand for fields that only nodes of
  * feature level 12 use, and mean "nothing" to them. */
 #include "raft/link/wire.h"
@@ -11,6 +11,7 @@
 #define SYMPTOM_FIELDS 11
 #define SYMPTOM_UNUSED 4
 #define MOVE_FIELDS    5
+#define USUAL_FIELDS   6
 #define MORE_ERRORS    3 /* From this number on, a leader of feature level 12 opens a breaker. */
 
 enum { CELL_UNUSED = 1, CELL_OVER = 2, CELL_NEWS = 4 };
@@ -149,12 +150,43 @@ static void health_read_moves(struct reader *r, struct arena *a, struct health_r
     read_end(r, &list);
 }
 
+static void health_pack_usuals(struct packer *k, const struct health_report *m)
+{
+    pack_array(k, (uint32_t)m->n_usuals * USUAL_FIELDS);
+    for (size_t i = 0; i < m->n_usuals; i++) {
+        pack_bin(k, m->usuals[i].cell);
+        pack_bin(k, m->usuals[i].asker);
+        pack_u64(k, m->usuals[i].class);
+        pack_u64(k, m->usuals[i].n);
+        pack_u64(k, m->usuals[i].p80_ms);
+        pack_u64(k, m->usuals[i].p99_ms);
+    }
+}
+
+static void health_read_usuals(struct reader *r, struct arena *a, struct health_report *m)
+{
+    struct reader list = read_array(r, HEALTH_USUALS_MAX * USUAL_FIELDS);
+
+    m->n_usuals = list.n / USUAL_FIELDS;
+    m->usuals = arena_zalloc(a, (m->n_usuals + 1) * sizeof *m->usuals);
+    for (size_t i = 0; i < m->n_usuals; i++) {
+        m->usuals[i].cell = health_read_name(&list, a);
+        m->usuals[i].asker = health_read_name(&list, a);
+        m->usuals[i].class = (uint8_t)read_u64(&list, UINT8_MAX);
+        m->usuals[i].n = (uint32_t)read_u64(&list, UINT32_MAX);
+        m->usuals[i].p80_ms = (uint32_t)read_u64(&list, UINT32_MAX);
+        m->usuals[i].p99_ms = (uint32_t)read_u64(&list, UINT32_MAX);
+    }
+    read_end(r, &list);
+}
+
 void wire_health(struct buf *out, enum wire_type type, const struct health_report *m)
 {
-    const bool has_trouble = m->n_symptoms + m->n_moves > 0;
+    const bool has_usuals = m->n_usuals > 0;
+    const bool has_trouble = m->n_symptoms + m->n_moves > 0 || has_usuals;
     struct packer k;
 
-    pack_begin(&k, out, (uint8_t)type, has_trouble ? 7 : 4);
+    pack_begin(&k, out, (uint8_t)type, has_usuals ? 8 : has_trouble ? 7 : 4);
     pack_bin(&k, m->node);
     pack_array(&k, (uint32_t)m->n * CELL_FIELDS);
     for (size_t i = 0; i < m->n; i++) {
@@ -173,6 +205,9 @@ void wire_health(struct buf *out, enum wire_type type, const struct health_repor
         health_pack_zeros(&k, m->n * UNUSED_FIELDS);
         health_pack_symptoms(&k, m);
         health_pack_moves(&k, m);
+    }
+    if (has_usuals) {
+        health_pack_usuals(&k, m);
     }
     pack_end(&k);
 }
@@ -217,6 +252,9 @@ int wire_read_health(struct slice body, struct arena *a, struct health_report *r
     }
     if (f.r.i < f.r.n) {
         health_read_moves(&f.r, a, ret);
+    }
+    if (f.r.i < f.r.n) {
+        health_read_usuals(&f.r, a, ret);
     }
     return frame_close(&f);
 }

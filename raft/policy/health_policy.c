@@ -218,7 +218,7 @@ static void health_tell(struct health_policy *p, const struct health_report *r,
                         const struct slice *region, struct slice but)
 {
     for (const struct member *m = NULL;
-         r->n + r->n_moves > 0 && (m = fsm_node_next(p->f, m)) != NULL;) {
+         r->n + r->n_moves + r->n_usuals > 0 && (m = fsm_node_next(p->f, m)) != NULL;) {
         if (!slice_eq(m->name, but) && (region == NULL || slice_eq(m->region, *region))) {
             p->ops->tell(p->arg, m->name, r);
         }
@@ -433,6 +433,24 @@ static void health_hear_cell(struct health_policy *p, const struct member *m,
     }
 }
 
+/* Questions go to the region of their sender @m, and answers to the node that has asked. */
+static void health_pass_usuals(struct health_policy *p, const struct member *m,
+                               const struct health_report *r)
+{
+    struct health_report on = {.node = SLICE(""), .usuals = r->usuals, .n_usuals = r->n_usuals};
+
+    if (r->usuals[0].n > 0) {
+        p->ops->tell(p->arg, r->usuals[0].asker, &on);
+        return;
+    }
+    on.usuals = mem_dup(r->usuals, r->n_usuals * sizeof *r->usuals);
+    for (size_t i = 0; i < on.n_usuals; i++) {
+        on.usuals[i].asker = m->name;
+    }
+    health_tell(p, &on, &m->region, m->name);
+    mem_free(on.usuals);
+}
+
 void health_policy_hear(struct health_policy *p, const struct health_report *r, uint64_t now_ms)
 {
     const struct member *m = fsm_member(p->f, r->node);
@@ -450,6 +468,9 @@ void health_policy_hear(struct health_policy *p, const struct health_report *r, 
         over = over || r->cells[i].cool_over;
     }
     health_tell(p, &moves, &m->region, m->name);
+    if (r->n_usuals > 0) {
+        health_pass_usuals(p, m, r);
+    }
     /* Who told it knows; but what was shared before a pause was over may reach it after that. */
     health_tell(p, &cool, NULL, over ? SLICE("") : r->node);
     mem_free(cool.cells);

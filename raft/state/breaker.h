@@ -85,6 +85,7 @@ void breaker_drop_provider(struct fsm *f, struct slice provider);
 #define HEALTH_JITTER_MS    20    /* Two pauses whose ends are so close are the same. */
 #define HEALTH_FREE_MS      10000 /* After a pause that was over too soon the next is doubted. */
 #define HEALTH_SYMPTOMS_MAX 1024  /* In one message, and as many moves. */
+#define HEALTH_USUALS_MAX   256   /* In one message. */
 #define HEALTH_COUNTS_MAX   1000000u
 
 enum health_verdict { HEALTH_UNCHECKED, HEALTH_UP, HEALTH_DOWN }; /* Of active checks. */
@@ -105,8 +106,8 @@ struct health_cell {
 /* A node has ejected or restored some of a cell's calls. The leader tells its region. */
 struct health_move {
     struct slice cell;
-    uint64_t credential; /* These two are as in struct health_scope. */
-    uint8_t class;
+    uint64_t credential;       /* As in struct health_scope. */
+    uint8_t class;             /* Its number between nodes; see share.c. */
     enum incident_cause cause; /* INCIDENT_NONE if it is back. */
     uint32_t age_ms;           /* Nodes share no clock. */
 };
@@ -119,6 +120,13 @@ struct health_symptom {
     struct slice to;     /* The cell that has got them, or "". */
     uint32_t n_diverted; /* Since the last message. */
 };
+/* A node's times to the first output for one class, or with @n of 0 the question for all of them. */
+struct health_usual {
+    struct slice cell;
+    struct slice asker; /* The leader names it when it passes the question on. */
+    uint8_t class;      /* As in struct health_scope. */
+    uint32_t n, p80_ms, p99_ms;
+};
 struct health_report {
     struct slice node; /* Who tells; "" from the leader. */
     struct health_cell *cells;
@@ -127,6 +135,8 @@ struct health_report {
     size_t n_symptoms;
     struct health_move *moves;
     size_t n_moves;
+    struct health_usual *usuals; /* Only questions, or only the answers for one node. */
+    size_t n_usuals;
 };
 
 #endif /* RAFT_BREAKER_H_ */

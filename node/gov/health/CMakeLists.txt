@@ -10,5 +10,6 @@ q_library(node_gov_health
           placement_sender.c
           share.c
           usual.c
+          usual_share.c
           watch.c
   LINKS base base_net raft_core)

@@ -6,6 +6,7 @@
 #include "node/gov/health/hints.h"
 #include "node/gov/health/placement.h"
 #include "node/gov/health/share.h"
+#include "node/gov/health/usual_share.h"
 #include "node/gov/health/watch.h"
 #include "raft/state/levels/fsm_level.h"
 
@@ -44,11 +45,14 @@ static void health_report(struct health_manager *m)
                    atomic_load(&r->diverted_us) != 0 &&
                        incident_of_target(f, breaker_provider(cell), breaker_model(cell), &unused),
                    loop_now_us(m->loop), &arena, &report);
+        if (fsm_level(f) >= LEVEL_HEALTHY_DAY) {
+            usual_share_ask(r, loop_now_us(m->loop), &arena, &report);
+        }
     }
     if (m->report_credentials != NULL) {
         m->report_credentials(m, &arena, &report);
     }
-    if (report.n + report.n_symptoms + report.n_moves > 0 && fsm_is_served(f)) {
+    if (report.n + report.n_symptoms + report.n_moves + report.n_usuals > 0 && fsm_is_served(f)) {
         (void)consensus_health(m->consensus, &report);
     }
     arena_deinit(&arena);
@@ -123,7 +127,16 @@ void health_manager_soon(struct health_manager *m)
 
 void health_manager_hear(struct health_manager *m, const struct health_report *report)
 {
+    struct health_report reply = {.node = slice_str(m->name)};
+    struct arena arena;
+
     health_hear(m->health, report, loop_now_us(m->loop));
+    arena_init(&arena, NULL);
+    usual_share_hear(m->health, report, &arena, &reply);
+    if (reply.n_usuals > 0 && m->consensus != NULL) {
+        (void)consensus_health(m->consensus, &reply);
+    }
+    arena_deinit(&arena);
 }
 
 void health_manager_applied(struct health_manager *m)

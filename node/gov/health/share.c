@@ -32,6 +32,21 @@ static uint32_t share_age_ms(uint64_t then_us, uint64_t now_us)
     return (uint32_t)MIN(health_age(then_us, now_us) / 1000, UINT32_MAX);
 }
 
+/* Between nodes, 4 means any class, as it does to those of feature level 13. They ignore higher
+ * numbers, so the hard classes follow it. */
+static const uint8_t share_classes[HEALTH_ANY_CLASS + 1] = {0, 1, 2, 3, 5, 6, 7, 8, 4};
+
+/* Returns more than HEALTH_ANY_CLASS for a number that is unknown. */
+static uint8_t share_class_of(uint8_t number)
+{
+    uint8_t class = 0;
+
+    while (class <= HEALTH_ANY_CLASS && share_classes[class] != number) {
+        class ++;
+    }
+    return class;
+}
+
 /* --- what counts as an incident --- */
 
 /* One team's failures are the target's if nobody else could show otherwise, even while its
@@ -96,7 +111,7 @@ static void share_say_part(const struct health_record *r, const struct health_pa
         report->n_moves < HEALTH_SYMPTOMS_MAX && breaker_model(cell).n > 0) {
         report->moves = share_grow(a, report->moves, report->n_moves, sizeof *report->moves);
         report->moves[report->n_moves++] = (struct health_move){
-            cell, m->scope.credential, m->scope.class,
+            cell, m->scope.credential, share_classes[m->scope.class],
             health_is_ejected(m) ? m->cause : INCIDENT_NONE, share_age_ms(p->told_us, now_us)};
     }
 }
@@ -226,12 +241,13 @@ void health_hear(struct health *h, const struct health_report *report, uint64_t 
     }
     for (size_t i = 0; i < report->n_moves; i++) {
         const struct health_move *m = &report->moves[i];
+        const uint8_t class = share_class_of(m->class);
 
-        if (m->class <= HEALTH_ANY_CLASS &&
+        if (class <= HEALTH_ANY_CLASS &&
             (r = health_find_cell(h, m->cell, health_has_room(h))) != NULL) {
             health_feed(r, (struct health_event){
                                .input = m->cause != INCIDENT_NONE ? HEALTH_EJECT : HEALTH_RESTORE,
-                               .of = {m->credential, 0, m->class},
+                               .of = {m->credential, 0, class},
                                .cause = m->cause,
                                .now_us = now_us,
                                .sent_us = health_age(m->age_ms * 1000ull, now_us),

@@ -34,7 +34,7 @@ static void usual_sort(struct usual *u, unsigned n)
     atomic_store(&u->p99_ms, top[usual_rank(n, 99)]);
 }
 
-struct usual_times usual_times(struct usual *u)
+struct usual_times usual_own_times(struct usual *u)
 {
     const uint64_t n_added = atomic_load(&u->n_added), n_new = n_added - atomic_load(&u->n_sorted);
     const unsigned n = n_added < USUAL_VALUES ? (unsigned)n_added : USUAL_VALUES;
@@ -49,6 +49,41 @@ struct usual_times usual_times(struct usual *u)
     return (struct usual_times){atomic_load(&u->p80_ms) * 1000ull,
                                 atomic_load(&u->p95_ms) * 1000ull,
                                 atomic_load(&u->p99_ms) * 1000ull, n};
+}
+
+static struct usual_times usual_heard(const struct usual *u)
+{
+    const uint64_t p99_us = atomic_load(&u->heard_p99_ms) * 1000ull;
+
+    return (struct usual_times){atomic_load(&u->heard_p80_ms) * 1000ull, p99_us, p99_us,
+                                atomic_load(&u->heard_n)};
+}
+
+/* The tail of the whole is no longer than the longer of the two. */
+static struct usual_times usual_merge(struct usual_times a, struct usual_times b)
+{
+    if (a.n == 0 || b.n == 0) {
+        return b.n == 0 ? a : b;
+    }
+    return (struct usual_times){(a.p80_us * a.n + b.p80_us * b.n) / (a.n + b.n),
+                                MAX(a.p95_us, b.p95_us), MAX(a.p99_us, b.p99_us),
+                                MIN(a.n + b.n, USUAL_VALUES)};
+}
+
+struct usual_times usual_times(struct usual *u)
+{
+    const struct usual_times own = usual_own_times(u);
+
+    return own.n < USUAL_FEW ? usual_merge(own, usual_heard(u)) : own;
+}
+
+void usual_hear(struct usual *u, struct usual_times t, bool is_first)
+{
+    const struct usual_times all = is_first ? t : usual_merge(usual_heard(u), t);
+
+    atomic_store(&u->heard_p80_ms, (uint32_t)(all.p80_us / 1000));
+    atomic_store(&u->heard_p99_ms, (uint32_t)(all.p99_us / 1000));
+    atomic_store(&u->heard_n, all.n);
 }
 
 /* The first answers are the quick ones, so with few of them the margin grows in proportion. */
@@ -72,4 +107,5 @@ void usual_forget(struct usual *u)
 {
     atomic_store(&u->n_added, 0);
     atomic_store(&u->n_sorted, 0);
+    atomic_store(&u->heard_n, 0);
 }

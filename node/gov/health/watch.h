@@ -26,6 +26,7 @@ struct health_watch {
     uint64_t gap_us;                  /* The longest time without progress. */
     int probed;                       /* The highest enum health_need that a probe has met. */
     bool is_waiting, is_answered, is_struck, is_counted;
+    bool has_left; /* Its client has left it without output. */
 };
 
 struct target_health {
@@ -65,6 +66,9 @@ struct health_strike {
 void health_watch_on_strike(struct health_watch *w, struct health_strike s, uint64_t now_us);
 /* Its client has given up. The call may go on. */
 void health_watch_on_left(struct health_watch *w, uint64_t now_us);
+/* Returns the enum health_need of a call whose client is leaving. No request may be left to ask for
+ * a probe later, so a shorter silence is enough. */
+int health_watch_last_need(struct health_watch *w, uint64_t now_us);
 void health_watch_end(struct health_watch *w);
 
 /* The probe that @w stands for has been completed. It passes unless it has had a strike. */

@@ -45,6 +45,7 @@ struct chat_facts {
         max_output;
     /* What the request sets aside for thinking: the output's bound must be above it. 0: none. */
     int64_t thinking;
+    bool is_hard;  /* It asks for high reasoning effort, or has a large thinking budget. */
     bool predicts; /* OpenAI's `prediction`, which forbids max_completion_tokens. */
     int64_t n;     /* Choices; 1 when absent. */
     uint64_t body_bytes;

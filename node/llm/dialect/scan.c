@@ -378,6 +378,34 @@ static int64_t chat_count_in(const struct jsonscan_value *v, const char *name)
                : 0;
 }
 
+#define CHAT_HARD_TOKENS 8192 /* A larger thinking budget is more than medium effort. */
+
+void scan_effort(struct chat_facts *f, struct body effort, struct body budget)
+{
+    char space[8];
+    const struct slice word = body_string_in(effort, space, sizeof space);
+    uint64_t tokens;
+
+    f->is_hard = f->is_hard || slice_ieq(word, SLICE("high")) || slice_eq(word, SLICE("xhigh")) ||
+                 slice_eq(word, SLICE("max")) ||
+                 (body_u64(budget, UINT64_MAX, &tokens) && tokens > CHAT_HARD_TOKENS);
+}
+
+static void chat_scan_effort(struct chat_scan *s)
+{
+    const struct jsonscan_value *word = chat_get(s, FIELD_REASONING_EFFORT),
+                                *object = chat_get(s, s->dialect == DIALECT_ANTHROPIC
+                                                          ? FIELD_OUTPUT_CONFIG
+                                                          : FIELD_REASONING);
+
+    if (word->captured) {
+        scan_effort(&s->facts, jsonscan_captured(word), (struct body){0});
+    }
+    if (object->captured) {
+        scan_effort(&s->facts, body_get(jsonscan_captured(object), "effort"), (struct body){0});
+    }
+}
+
 /* A budget of the output limit or more covers several responses, and does not bear on it. */
 void scan_thinking(struct chat_facts *f, const struct jsonscan_value *own,
                    const struct jsonscan_value *other, const char *other_name)
@@ -385,6 +413,7 @@ void scan_thinking(struct chat_facts *f, const struct jsonscan_value *own,
     const int64_t a = chat_count_in(own, "budget_tokens"), b = chat_count_in(other, other_name);
 
     f->thinking = a > b ? a : b;
+    f->is_hard = f->thinking > CHAT_HARD_TOKENS;
     if (f->max_output >= 0 && f->thinking >= f->max_output) {
         f->thinking = 0;
     }
@@ -578,6 +607,7 @@ int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret)
     f->stream = stream->kind == JSONSCAN_TRUE;
     f->n_tools = chat_get(s, FIELD_TOOLS)->n_items + chat_get(s, FIELD_FUNCTIONS)->n_items;
     scan_thinking(f, chat_get(s, FIELD_THINKING), chat_get(s, FIELD_REASONING), "max_tokens");
+    chat_scan_effort(s);
     f->predicts = s->dialect == DIALECT_OPENAI && scan_given(s, FIELD_PREDICTION);
     scan_tier(s);
     chat_scan_passes(s);

@@ -26,6 +26,8 @@
     X(FALLBACKS, "fallbacks")                         \
     X(THINKING, "thinking")                           \
     X(REASONING, "reasoning")                         \
+    X(REASONING_EFFORT, "reasoning_effort")           \
+    X(OUTPUT_CONFIG, "output_config")                 \
     X(PREDICTION, "prediction")                       \
     X(WEB_SEARCH_OPTIONS, "web_search_options")       \
     X(PREVIOUS_RESPONSE_ID, "previous_response_id")   \
@@ -80,6 +82,9 @@ bool scan_given(const struct chat_scan *s, enum chat_field f);
 /* Sets facts.thinking from `budget_tokens` in @own and @other_name in @other. */
 void scan_thinking(struct chat_facts *f, const struct jsonscan_value *own,
                    const struct jsonscan_value *other, const char *other_name);
+
+/* Sets facts.is_hard if @effort, a word, or @budget, a number of tokens, asks for much reasoning. */
+void scan_effort(struct chat_facts *f, struct body effort, struct body budget);
 
 /* scan_tier.c */
 void scan_tier(struct chat_scan *s);

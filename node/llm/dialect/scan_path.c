@@ -17,7 +17,11 @@ enum path_field {
     PATH_TOOLS,
     PATH_EXTRAS /* Only Bedrock has it. */
 };
-enum path_config { CONFIG_MAX_OUTPUT = 0, CONFIG_N = 2 };
+enum path_config {
+    CONFIG_MAX_OUTPUT = 0,
+    CONFIG_N = 2,
+    CONFIG_THINKING = 4 /* Only Gemini has it. */
+};
 
 struct path_names {
     const char *const *fields, *const *config;
@@ -27,7 +31,8 @@ static const char *const gemini_fields[] = {
     "generationConfig", "generation_config", "cachedContent", "cached_content",
     "serviceTier",      "service_tier",      "contents",      "tools"};
 static const char *const gemini_config[] = {"maxOutputTokens", "max_output_tokens",
-                                            "candidateCount", "candidate_count"};
+                                            "candidateCount",  "candidate_count",
+                                            "thinkingConfig",  "thinking_config"};
 /* Fields that Bedrock lacks get names that no request contains. */
 static const char *const bedrock_fields[] = {"inferenceConfig",
                                              "\1",
@@ -157,6 +162,16 @@ static void path_bedrock_tier(struct chat_facts *f, const struct jsonscan_value 
     }
 }
 
+static void path_gemini_effort(struct chat_facts *f, const struct jsonscan_value *thinking)
+{
+    const struct body v = jsonscan_captured(thinking);
+
+    if (thinking->captured) {
+        scan_effort(f, body_get(v, "thinkingLevel"), body_get(v, "thinkingBudget"));
+        scan_effort(f, body_get(v, "thinking_level"), body_get(v, "thinking_budget"));
+    }
+}
+
 int scan_path_end(struct chat_scan *s)
 {
     struct chat_facts *f = &s->facts;
@@ -199,6 +214,7 @@ int scan_path_end(struct chat_scan *s)
         scan_thinking(f, jsonscan_get(s->extras, 0), jsonscan_get(s->extras, 1), "budget_tokens");
     } else {
         scan_tier_name(f, path_either(s->json, PATH_TIER));
+        path_gemini_effort(f, path_either(s->config, CONFIG_THINKING));
     }
     return rv;
 }

@@ -384,8 +384,11 @@ struct health_scope call_health_scope_of(const struct call *call)
     }
     return (struct health_scope){
         .team = (uint32_t)slice_hash(name, 0) | 1,
-        .class = (uint8_t)((f->stream ? HEALTH_STREAMED : 0) |
-                           (f->body_bytes >= HEALTH_LONG_BYTES ? HEALTH_LONG : 0))};
+        .class =
+            (uint8_t)((f->stream ? HEALTH_STREAMED : 0) |
+                      (f->body_bytes >= HEALTH_LONG_BYTES ? HEALTH_LONG : 0) |
+                      (f->is_hard && view_feature_level(r->view) >= LEVEL_HEALTHY_DAY ? HEALTH_HARD
+                                                                                      : 0))};
 }
 
 static inline __attribute__((always_inline)) struct route_request route_request_of(struct req *r)
