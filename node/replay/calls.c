@@ -33,10 +33,17 @@ static bool calls_was_refused(const struct row *row)
     return slice_eq(row->code, SLICE("unsupported_parameter")) && row->failures.n > 0;
 }
 
+/* Its client has left, and its usage is in the row of a late cost. */
+static bool calls_was_left(const struct row *row)
+{
+    return (row->flags & ROW_CLIENT_LEFT) != 0 && row->code.n == 0 && row->provider.n > 0 &&
+           (row->input_tokens | row->output_tokens | row->cost_pusd) == 0;
+}
+
 static bool calls_lacks_usage(const struct row *row)
 {
     /* A timeout has an estimated cost, although nothing was served. */
-    return (row->status >= 500 && row->output_tokens == 0) ||
+    return calls_was_left(row) || (row->status >= 500 && row->output_tokens == 0) ||
            ((row->status >= 400 || row->code.n > 0) &&
             (row->input_tokens | row->output_tokens | row->cost_pusd) == 0);
 }
@@ -53,7 +60,7 @@ static enum replay_note calls_why_skipped(const struct replay *r, const struct r
     if (k == NULL || (r->cfg.team.n > 0 && !slice_eq(k->spec.team, r->cfg.team))) {
         return REPLAY_NOTE_former_keys;
     }
-    if (!calls_lacks_usage(row)) {
+    if (!calls_lacks_usage(row) || calls_was_left(row)) {
         return REPLAY_NOTE_N_;
     }
     if (row->budget.n > 0 && fsm_account_by_budget(r->cfg.present, row->budget, &account) == 0 &&
@@ -200,8 +207,8 @@ void replay_add(struct replay *r, const struct row *row)
     replay_set_covered(r, row->at_us);
     if ((row->model_asked.n == 0 && (row->flags & ROW_CALLED) != 0 &&
          slice_eq(row->name, SLICE(RECORD_INTERNAL))) ||
-        (row->attempts == 0 && slice_eq(row->name, SLICE(RECORD_RACE)))) {
-        return; /* Neither a health probe nor the loser of a race is part of the traffic. */
+        (row->attempts == 0 && record_is_late_cost(row->name))) {
+        return; /* Neither a health probe nor a late cost is a request. */
     }
     if (why != REPLAY_NOTE_N_ && row->at_us >= r->cfg.since_us) {
         calls_mark_skipped(r, row, why);

@@ -50,8 +50,8 @@ static void usage_event_tags(struct jsonw *w, struct slice meta)
 
 void usage_event_item(struct jsonw *w, const struct row *r, bool sees_cost)
 {
-    const size_t own = slice_search(r->id, SLICE("." RECORD_RACE));
-    const bool is_late = own < r->id.n && slice_eq(r->name, SLICE(RECORD_RACE));
+    const size_t own = slice_find(r->id, '.');
+    const bool is_late = own < r->id.n && record_is_late_cost(r->name);
 
     jsonw_obj(w);
     jsonw_kslice(w, "id", r->id);

@@ -202,6 +202,12 @@ static void conn_h1_taken(struct conn *c, struct fetch *f, size_t n)
     (void)n;
 }
 
+static bool conn_h1_is_sending(const struct conn *c, const struct fetch *f)
+{
+    (void)f;
+    return stream_unsent(c->stream) > 0;
+}
+
 static void conn_h1_on_drain(struct conn *c)
 {
     (void)c;
@@ -237,6 +243,7 @@ const struct conn_ops conn_h1_ops = {.take = conn_h1_take,
                                      .release = conn_h1_release,
                                      .pause = conn_h1_pause,
                                      .taken = conn_h1_taken,
+                                     .is_sending = conn_h1_is_sending,
                                      .on_read = conn_h1_on_read,
                                      .on_eof = conn_h1_on_eof,
                                      .on_drain = conn_h1_on_drain,

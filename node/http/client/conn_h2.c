@@ -221,6 +221,12 @@ static void conn_h2_release(struct conn *c, struct fetch *f)
     }
 }
 
+static bool conn_h2_is_sending(const struct conn *c, const struct fetch *f)
+{
+    (void)c;
+    return f->call != NULL && h2_call_is_sending(f->call);
+}
+
 static void conn_h2_pause(struct conn *c, struct fetch *f, bool paused)
 {
     (void)c; /* The window stays shut: see conn_h2_taken(). */
@@ -265,6 +271,7 @@ const struct conn_ops conn_h2_ops = {.take = conn_h2_take,
                                      .release = conn_h2_release,
                                      .pause = conn_h2_pause,
                                      .taken = conn_h2_taken,
+                                     .is_sending = conn_h2_is_sending,
                                      .on_read = conn_h2_on_read,
                                      .on_eof = conn_h2_on_eof,
                                      .on_drain = conn_h2_on_drain,

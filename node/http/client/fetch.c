@@ -66,19 +66,6 @@ static void fetch_on_fail_task(struct loop_task *t)
     fetch_finish(f, &f->failure);
 }
 
-/* Once more, with the same body. */
-static void fetch_resubmit(struct fetch *f)
-{
-    f->reused = false;
-    f->stage = FETCH_CONNECTING;
-    f->sent_us = 0;
-    chunkq_consume(&f->body, f->body.n_bytes);
-    chunkq_share(&f->body, &f->resend);
-    fetch_detach(f);
-    timer_start(&f->stage_timer, f->timeouts.connect_ms);
-    pool_submit(f->pool, f);
-}
-
 /* The keep-alive race: the other side closed while our request was on its way. That shows within a
  * round trip. After a later close the request may have been processed and billed, so the caller
  * must learn of it. */
@@ -104,6 +91,23 @@ static void fetch_fail(struct fetch *f, int status, bool maybe_processed, const 
     }
     timer_stop(&f->total_timer);
     loop_at_turn_end(f->upstream->loop, &f->fail_task); /* Never from inside a call of ours. */
+}
+
+/* Once more, with the same body. */
+static void fetch_resubmit(struct fetch *f)
+{
+    if (f->has_forgotten_body) {
+        fetch_fail(f, Q_ERESET, false, "it did not take the request");
+        return;
+    }
+    f->reused = false;
+    f->stage = FETCH_CONNECTING;
+    f->sent_us = 0;
+    chunkq_consume(&f->body, f->body.n_bytes);
+    chunkq_share(&f->body, &f->resend);
+    fetch_detach(f);
+    timer_start(&f->stage_timer, f->timeouts.connect_ms);
+    pool_submit(f->pool, f);
 }
 
 void fetch_failed(struct fetch *f, int status, const char *why)
@@ -412,6 +416,18 @@ void fetch_pause(struct fetch *f)
 bool fetch_has_ended(const struct fetch *f)
 {
     return f->after != FETCH_AFTER_NOTHING;
+}
+
+bool fetch_is_incomplete(const struct fetch *f)
+{
+    return f->stage == FETCH_CONNECTING ||
+           (f->stage == FETCH_SENT && f->conn != NULL && f->conn->ops->is_sending(f->conn, f));
+}
+
+void fetch_forget_body(struct fetch *f)
+{
+    f->has_forgotten_body = true;
+    chunkq_consume(&f->resend, f->resend.n_bytes);
 }
 
 void fetch_resume(struct fetch *f)

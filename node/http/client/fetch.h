@@ -116,6 +116,11 @@ void fetch_pause(struct fetch *f);
 void fetch_resume(struct fetch *f);
 /* Whether nothing more can arrive, and only callbacks are left. */
 bool fetch_has_ended(const struct fetch *f);
+/* Whether a part of the request has yet to leave, and no response has begun. Canceling it then
+ * ensures that the other side never gets all of it. */
+bool fetch_is_incomplete(const struct fetch *f);
+/* Frees the copy of the body. Instead of being sent again, the fetch then fails as unprocessed. */
+void fetch_forget_body(struct fetch *f);
 /* No callback follows; the connection is closed (h1) or the stream reset (h2). May be called inside
  * on_head/on_body, then it takes effect when that returns. */
 void fetch_cancel(struct fetch *f);

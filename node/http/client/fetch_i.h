@@ -82,7 +82,8 @@ struct conn_ops { /* Of a protocol. */
     /* @f leaves; when its answer is not complete it is abandoned. */
     void (*release)(struct conn *c, struct fetch *f);
     void (*pause)(struct conn *c, struct fetch *f, bool paused);
-    void (*taken)(struct conn *c, struct fetch *f, size_t n); /* Bytes of the body. */
+    void (*taken)(struct conn *c, struct fetch *f, size_t n);        /* Bytes of the body. */
+    bool (*is_sending)(const struct conn *c, const struct fetch *f); /* Some request is left. */
     void (*on_read)(struct conn *c, struct block *block, const char *p, size_t n);
     void (*on_eof)(struct conn *c);
     void (*on_drain)(struct conn *c);
@@ -138,7 +139,7 @@ struct fetch {
     struct headers headers;
     struct chunkq body, resend; /* resend: the same bytes, for the one automatic resend. */
     uint64_t body_n;
-    bool has_body;
+    bool has_body, has_forgotten_body;
     struct fetch_timeouts timeouts;
     struct timer stage_timer, total_timer;
     enum fetch_stage stage;

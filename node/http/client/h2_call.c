@@ -247,3 +247,8 @@ void h2_call_close(struct h2_call *call, uint32_t code)
         c->ops->on_fail(owner, &failure);
     }
 }
+
+bool h2_call_is_sending(const struct h2_call *call)
+{
+    return call->body.n_bytes > 0;
+}

@@ -82,5 +82,7 @@ struct h2_call *h2_call_new(struct h2_client *c, const struct h2_request *r, voi
 void h2_call_taken(struct h2_call *call, size_t n);
 /* Nobody wants the answer: the stream is reset, no callback follows. */
 void h2_call_drop(struct h2_call *call);
+/* Whether a part of the request's body is in no frame yet. */
+bool h2_call_is_sending(const struct h2_call *call);
 
 #endif /* NODE_HTTP_CLIENT_H2_CLIENT_H_ */

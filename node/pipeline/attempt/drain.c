@@ -8,7 +8,9 @@
 #include "node/pipeline/attempt/money/recount.h"
 #include "node/pipeline/attempt/part_facts.h"
 #include "node/pipeline/attempt/phase.h"
+#include "node/pipeline/attempt/prepare/memory.h"
 #include "node/pipeline/attempt/upstream/late_outcome.h"
+#include "node/pipeline/attempt/upstream/upstream_health.h"
 #include "node/pipeline/request/offload/pure_job.h"
 
 /* Keep-alives defeat the idle timeout, so a drain also ends when its request is this old. A model
@@ -107,21 +109,39 @@ void attempt_drain_check(struct timer *t)
     timer_start(t, DRAIN_AFTER_CLIENT_MS);
 }
 
+/* The count of the request's memory ends with the request, so its prompt must not stay. */
+static void drain_forget_prompt(struct attempt *a)
+{
+    if (a->upstream.fetch != NULL) {
+        fetch_forget_body(a->upstream.fetch);
+    }
+    attempt_drop_early(a);
+    attempt_translate_forget(a);
+    attempt_memory_forget(a);
+}
+
 static void attempt_drain(struct attempt *a)
 {
-    struct req_worker *w = a->worker;
-
     if (a->sm.state != ATTEMPT_DRAINING) {
         sm_move(&a->sm, ATTEMPT_DRAINING);
     }
-    list_push_back(&w->drains, &a->link);
-    drain_count(a, 1);
+    drain_forget_prompt(a);
     phase_check(a, PHASE_READING);
+    list_push_back(&a->worker->drains, &a->link);
+    drain_count(a, 1);
     metric_inc(METRIC_upstream_drained_total);
     timer_start(&a->drain_timer, DRAIN_AFTER_CLIENT_MS);
     chunkq_consume(&a->relay.hold, a->relay.hold.n_bytes);
     attempt_on_writable(a);
-    relay_borrow_drain(a); /* This may free @a. */
+    /* Many clients disconnect after the final event. Their cost belongs into their own record, so
+     * the end of the body is not awaited. Both ways may free @a. */
+    if (a->upstream.fetch != NULL && !a->relay.offloaded && !a->relay.discards &&
+        attempt_has_result(a)) {
+        attempt_upstream_cancel(a);
+        attempt_on_end(a);
+    } else {
+        relay_borrow_drain(a);
+    }
 }
 
 void attempt_drain_or_close(struct attempt *a, bool unsent)
@@ -131,6 +151,7 @@ void attempt_drain_or_close(struct attempt *a, bool unsent)
         attempt_drain(a);
         return;
     }
+    unsent = unsent || (a->upstream.fetch != NULL && fetch_is_incomplete(a->upstream.fetch));
     /* Reading on would not change the cost. */
     if (unsent || attempt_is_free(a) || a->reservation.open == NULL) {
         attempt_upstream_cancel(a);
@@ -158,11 +179,22 @@ void attempt_cancel_unsent(struct attempt *a)
     attempt_free(a);
 }
 
+/* They lie in a scan, which another request will use. */
+static void drain_keep_facts(struct attempt *a)
+{
+    const struct chat_facts *facts = a->translation.facts;
+
+    a->translation.facts = arena_dup(&a->arena, facts, sizeof *facts);
+    if (a->admission.in.chat == facts) {
+        a->admission.in.chat = a->translation.facts;
+    }
+}
+
 void attempt_detach(struct attempt *a)
 {
     const struct record_call *calls = a->req->record->calls;
     bool unsent = a->upstream.delayed || a->upstream.signing != NULL ||
-                  (a->upstream.fetch != NULL && fetch_sent_us(a->upstream.fetch) == 0);
+                  (a->upstream.fetch != NULL && fetch_is_incomplete(a->upstream.fetch));
 
     pure_job_cancel_read(a->req);
     borrow_cancel(a->req);
@@ -190,8 +222,9 @@ void attempt_detach(struct attempt *a)
         part_facts_begin(a);
     }
     req_late_cost_begin(&a->late, a->req);
-    a->late.rival =
-        a->upstream.has_rival && a->req->record->calls != calls ? a->req->record->calls : NULL;
+    a->late.call = a->req->record->calls != calls ? a->req->record->calls : NULL;
+    a->late.has_rival = a->upstream.has_rival;
+    drain_keep_facts(a);
     /* The response is complete, and only a filter or another thread was still working on it. */
     if (a->relay.reviewer != NULL || relay_borrow_is_for_client(a)) {
         (void)attempt_is_wanted(a);
@@ -223,6 +256,7 @@ void attempt_on_cancel(struct req *r, struct attempt *a)
 {
     late_outcome_on_cancel(r, a);
     if (a != NULL) {
+        attempt_health_on_left(a);
         attempt_detach(a);
     }
 }

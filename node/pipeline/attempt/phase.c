@@ -15,4 +15,7 @@ void phase_check(const struct attempt *a, enum phase phase)
     }
     ASSERT(a->reservation.pending == NULL && h->step != HOLD_PARKED);
     ASSERT(phase == PHASE_SERVING || !permit_hold_has_slots(h));
+    ASSERT(phase != PHASE_READING ||
+           (a->translation.body->n_bytes == 0 && a->translation.scan == NULL &&
+            a->upstream.early == NULL && a->upstream.signing == NULL));
 }

@@ -117,6 +117,14 @@ struct translate *translation_job_take(struct translation_job *j, struct chunkq 
     return translator;
 }
 
+void translation_job_forget_bodies(struct translation_job *j)
+{
+    body_edit_deinit(&j->request.edit);
+    body_clone_free(j->job.json);
+    j->job.json = (struct body){0};
+    chunkq_consume(&j->job.body, j->job.body.n_bytes);
+}
+
 size_t translation_job_bytes(const struct translation_job *j)
 {
     return j->job.arena.used_bytes;

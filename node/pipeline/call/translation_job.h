@@ -24,6 +24,8 @@ const struct translate_error *translation_job_error(const struct translation_job
  * translator lives in the job's memory. */
 struct translate *translation_job_take(struct translation_job *j, struct chunkq *out,
                                        struct chat_scan **ret_scan);
+/* Frees the bodies of a job whose result has been taken. The translator stays usable. */
+void translation_job_forget_bodies(struct translation_job *j);
 /* Returns the memory that a complete job holds besides the bodies. */
 size_t translation_job_bytes(const struct translation_job *j);
 /* @done is not called after this. */

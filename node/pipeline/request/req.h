@@ -83,19 +83,18 @@ struct req_cost {
     bool is_twice;                          /* Another call has taken this one's place. */
 };
 
-/* A cost that becomes known only after the client has left. The request's row waits for it, so that
- * the request log agrees with the ledger. It belongs to the attempt, and starts zeroed. */
+/* The cost of a call that has let go of its request. If the request is logged first, the cost gets
+ * a row of its own, because stored rows never change. It belongs to the attempt, and starts zeroed. */
 struct req_late_cost {
-    struct req *req;          /* Set until the request is logged. */
-    struct buf row;           /* From then on, its encoded row, */
-    struct miss_watch *watch; /* and the request's watch, if it had one. */
-    /* Set if another call serves the client instead; valid until the request is logged. If that
-     * has a response, its row does not wait, and this cost gets a row of its own. */
-    const struct record_call *rival;
+    struct req *req; /* Set until the request is logged, and so long are these valid: */
+    const struct record_call *call; /* NULL if it is the request's only one. */
+    struct list peers;              /* A ring of those of one request. */
+    bool has_rival;                 /* Another call may serve the client instead. */
+
+    struct buf row;           /* From then on, its row without the cost, */
+    struct miss_watch *watch; /* and the request's watch, if that is to divide the cost. */
+    uint64_t number;          /* Of the record in the worker's ring that gets the cost, or 0. */
     struct req_cost cost;
-    uint64_t number;   /* Of its record in the worker's ring, or 0. */
-    bool has_failed;   /* So the request has failed too, if its client left without a response. */
-    struct list peers; /* A ring of those of one request. The last one to end stores the row. */
 };
 
 /* The content of a response for the record, in one of two forms. It is decoded only when the row is
@@ -347,7 +346,7 @@ void req_send_error(struct req *r);
 /* Completes the record and writes it to the request log. */
 void req_write_log(struct req *r);
 void req_add_cost(struct req *r, const struct req_cost *cost);
-/* Makes the row of @r wait for req_late_cost_end(), which adds the cost and stores it. */
+/* req_late_cost_end() adds the cost to @r if that is still open, and otherwise stores its row. */
 void req_late_cost_begin(struct req_late_cost *l, struct req *r);
 void req_late_cost_add(struct req_late_cost *l, const struct req_cost *cost);
 void req_late_cost_end(struct req_late_cost *l, struct req_worker *w);

@@ -118,7 +118,7 @@ struct req_worker {
     struct list open;   /* Requests. */
     struct list drains; /* Attempts whose client has disconnected, oldest first. */
     size_t n_open, n_drains;
-    size_t late_bytes;   /* Of the rows that wait for the cost of those attempts. */
+    size_t late_bytes;   /* Of the rows whose content another thread is cutting. */
     size_t watch_bytes;  /* Of the bodies that wait for their fingerprint; see miss_watch.h. */
     size_t n_background; /* Sessions and calls to other threads, which can outlive a request. */
     size_t n_callbacks;  /* Those of them that redeem a code at the identity provider. */

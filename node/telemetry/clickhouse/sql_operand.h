@@ -7,7 +7,7 @@
 #define SQL_START        "if(at_us > 0, at_us, seen_us)"
 #define SQL_TRACE        "if(trace != '', trace, id)"
 #define SQL_ERROR        "(status >= 400 OR code NOT IN ('', 'warning'))"
-#define SQL_OWN_CALL     "(kind % 64 = 0 AND source = '' AND name IN ('internal', 'race'))"
+#define SQL_OWN_CALL     "(kind % 64 = 0 AND source = '' AND name IN ('internal', 'race', 'late'))"
 #define SQL_COST         "if(cost_pusd > 0, cost_pusd, estimated_pusd)"
 #define SQL_GATEWAY_COST "multiIf(kind >= 64, gateway_pusd, kind = 0 AND source = '', cost_pusd, 0)"
 #define SQL_LIST_COST    "toUInt64(" SQL_COST " + discount_pusd)"

@@ -241,10 +241,12 @@ bool operand_is_usage(const struct operand *o)
 
 /* --- single values --- */
 
-/* These are RECORD_INTERNAL and RECORD_RACE. A request takes the name of a span that it joins. */
+/* These are RECORD_INTERNAL, RECORD_RACE and RECORD_LATE. A request takes the name of a span that
+ * it joins. */
 bool operand_is_own_call(const struct row *r)
 {
-    return (slice_eq(r->name, SLICE("internal")) || slice_eq(r->name, SLICE("race"))) &&
+    return (slice_eq(r->name, SLICE("internal")) || slice_eq(r->name, SLICE("race")) ||
+            slice_eq(r->name, SLICE("late"))) &&
            r->source.n == 0 &&
            (r->kind == ROW_JOINED + ROW_REQUEST ||
             (r->kind == ROW_REQUEST && (r->flags & PAIRING_JOINED) == 0));

@@ -21,7 +21,13 @@
 #define RECORD_WHY_BYTES 512
 
 #define RECORD_INTERNAL "internal" /* The name of the row of a request that the node made itself. */
+#define RECORD_LATE     "late"     /* That of the row with a cost that came after its request. */
 #define RECORD_RACE     "race" /* That of the row with the cost of a call that has lost a race. */
+
+static inline bool record_is_late_cost(struct slice name)
+{
+    return slice_eq(name, SLICE(RECORD_RACE)) || slice_eq(name, SLICE(RECORD_LATE));
+}
 
 struct record_attempt { /* One that another followed. */
     struct record_attempt *next;

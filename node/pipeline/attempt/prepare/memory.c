@@ -48,3 +48,13 @@ static enum step_result attempt_memory(struct attempt *a)
 }
 
 const struct attempt_step attempt_memory_step = {"memory", .run = attempt_memory};
+
+void attempt_memory_forget(struct attempt *a)
+{
+    struct attempt_memory *m = response_filter_state(a, &attempt_memory_filter);
+
+    if (m != NULL) {
+        body_hold_release(&m->hold, m->worker);
+        body_hold_set(&m->hold, a->arena.used_bytes + attempt_translation_bytes(a));
+    }
+}

@@ -451,6 +451,18 @@ int attempt_translate_stream(struct attempt *a, struct chunkq *out, bool end)
     return rv;
 }
 
+void attempt_translate_forget(struct attempt *a)
+{
+    struct attempt_translation *t = &a->translation;
+
+    translate_drop_body(a);
+    t->scan = t->own_scan = NULL;
+    t->body = &t->own_body;
+    if (translate_job_of(a) != NULL) {
+        translation_job_forget_bodies(translate_job_of(a));
+    }
+}
+
 void attempt_translate_end(struct attempt *a)
 {
     translate_free(a->translation.translator);

@@ -56,6 +56,8 @@ int attempt_unpack(struct attempt *a, const char *p, size_t n, struct chunkq *ou
 int attempt_unpack_end(struct attempt *a, struct chunkq *out);
 /* Converts events of a stream to the client's dialect, in place. */
 int attempt_translate_stream(struct attempt *a, struct chunkq *out, bool end);
+/* Frees the request's body in all its forms. Only its facts and the translator remain. */
+void attempt_translate_forget(struct attempt *a);
 void attempt_translate_end(struct attempt *a);
 
 #endif /* NODE_PIPELINE_ATTEMPT_PREPARE_TRANSLATION_H_ */

@@ -61,7 +61,6 @@ static void health_probe_finish(struct health_probe *p, bool is_error)
 
         health_count_probe(a->candidate.health, attempt_wall_ms(a),
                            (int64_t)MAX(0, worst_pusd - HEALTH_PROBE_PUSD_MIN));
-        a->worker->late_bytes += a->late.row.n; /* The row is stored with the attempt's cost. */
     } else {
         buf_deinit(&a->late.row);
     }
@@ -504,7 +503,10 @@ bool health_probe_if_due(struct attempt *sponsor, const struct candidate *c, enu
     struct health_order o;
 
     of.credential = own != HEALTH_NO_PROBE ? sponsor->upstream.health.watch.of.credential : 0;
-    own = has_stake || c->route != NULL ? own : HEALTH_NO_PROBE;
+    /* Unless its client leaves, for then it shows nothing until the call times out. */
+    if (!has_stake && c->route == NULL && !sponsor->upstream.health.watch.has_left) {
+        own = HEALTH_NO_PROBE;
+    }
     o = health_probe_order(c->health, of, own, now_us);
     if (o.need == HEALTH_NO_PROBE || (o.is_recovery && !has_stake) || sponsor->worker->leaving) {
         return false;

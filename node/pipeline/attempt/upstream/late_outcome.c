@@ -30,14 +30,22 @@ static bool late_target_is_failing(const struct attempt *a)
     return r != NULL && !health_is_fine(r, loop_now_us(a->worker->loop));
 }
 
-/* An attempt that is closed now never shows whether waiting would have helped. */
-static bool late_is_overdue(const struct attempt *a)
+/* The request is logged before its call has an outcome, so this judges by what is known now. A call
+ * that is closed never shows whether waiting would have helped, so it need not be late. */
+static bool late_seems_lost(const struct attempt *a)
 {
     const struct health_record *r = a->candidate.health;
-    const uint64_t now_us = loop_now_us(a->worker->loop);
+    const uint64_t now_us = loop_now_us(a->worker->loop), waited_us = now_us - a->upstream.sent_us;
+    const struct target_health t = target_health_of(a);
 
-    return a->upstream.sent && now_us >= a->upstream.sent_us + LATE_PATIENT_US &&
-           (r == NULL || !health_is_serving(r, now_us)) && closing_is_better(a);
+    if (!a->upstream.sent) {
+        return false;
+    }
+    if (t.is_suspect && t.answered_us < a->upstream.sent_us) {
+        return true;
+    }
+    return waited_us >= LATE_PATIENT_US && (r == NULL || !health_is_serving(r, now_us)) &&
+           (waited_us >= t.late_us || closing_is_better(a));
 }
 
 static bool late_has_met_failure(const struct req *r, const struct attempt *a)
@@ -54,7 +62,7 @@ static bool late_has_met_failure(const struct req *r, const struct attempt *a)
         return r->log.avoided != NULL || late_target_is_failing(a);
     }
     return !chat_answer_content_sent(a->relay.parser) &&
-           (late_target_is_failing(a) || late_is_overdue(a));
+           (late_target_is_failing(a) || late_seems_lost(a));
 }
 
 /* Whether other calls have held the money that it needs. */
@@ -74,13 +82,13 @@ void late_outcome_on_cancel(struct req *r, const struct attempt *a)
         return;
     }
     if (late_has_met_failure(r, a)) {
-        record_why(rec, HELD_ROW_REQUEST_REASON);
+        record_why(rec, "The client left without a response from a failing provider.");
     } else if (late_has_waited_for_money(r, a)) {
         record_why(rec, "The client left while the request waited for its budget.");
     } else {
         return;
     }
-    (void)slice_copy_str(SLICE(HELD_ROW_REQUEST_UNANSWERED), rec->code, sizeof rec->code);
+    (void)slice_copy_str(SLICE("upstream_unanswered"), rec->code, sizeof rec->code);
 }
 
 void late_outcome_on_unsent(struct req *r)
@@ -161,7 +169,6 @@ void late_outcome_end(struct attempt *a)
     struct late_outcome *l = a->upstream.late;
 
     late_outcome_judge(a, &l->outcome);
-    a->late.has_failed = l->outcome.failed || late_target_is_failing(a);
     l->outcome.end_us = loop_now_us(a->worker->loop) - l->started_us;
     if (a->late.req != NULL) {
         l->outcome.next = l->call->next; /* late_outcome_cancel() may have changed it. */

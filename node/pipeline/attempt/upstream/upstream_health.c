@@ -184,6 +184,21 @@ static void attempt_health_on_tick(struct timer *t)
     hedge_on_tick(a);
 }
 
+void attempt_health_on_left(struct attempt *a)
+{
+    struct health_watch *w = &a->upstream.health.watch;
+    enum health_need need;
+
+    if (!a->upstream.health.is_watched || !attempt_health_is_up_to_provider(a) ||
+        upstream_has_error(&a->upstream) || w->record == NULL) {
+        return;
+    }
+    need = (enum health_need)health_watch_last_need(w, loop_now_us(a->worker->loop));
+    if (need != HEALTH_NO_PROBE) {
+        (void)health_probe_if_due(a, &a->candidate, need);
+    }
+}
+
 void attempt_health_sponsor(struct attempt *a)
 {
     const struct route_plan *plan = &a->call->plan;

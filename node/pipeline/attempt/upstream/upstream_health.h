@@ -13,6 +13,8 @@ struct health_watch *attempt_health_watch(struct attempt *a);
 struct health_strike attempt_health_strike(const struct verdict *v);
 /* A call that was sent later has had output first. This is a strike. @a may be draining. */
 void attempt_health_on_race_lost(struct attempt *a);
+/* The client of @a is leaving, or its deadline has passed. If @a is silent, a probe follows. */
+void attempt_health_on_left(struct attempt *a);
 /* Sends the probes that are due at the request's targets. An attempt that a budget holds back does
  * that too, because the calls that hang there may have no client any more. */
 void attempt_health_sponsor(struct attempt *a);

@@ -9,10 +9,6 @@
 #define HELD_ROW_UNANSWERED "unanswered"
 /* The end of an entry in req_log.avoided that stands for no attempt. */
 #define HELD_ROW_NEVER_US UINT64_MAX
-/* The code and the reason of a request whose client left without a response from a failing
- * provider. */
-#define HELD_ROW_REQUEST_UNANSWERED "upstream_unanswered"
-#define HELD_ROW_REQUEST_REASON     "The client left without a response from a failing provider."
 
 void held_row_init(struct buf *held, const struct row *row);
 /* The slices of @ret point into @held. Thread: any. */

@@ -1,7 +1,5 @@
-/* Adds the costs of attempts to a request's record. A cost that becomes known after the client has
- * left goes to the record in the ring, and to the row that log.c has held back for it. */
-#include <stdio.h>
-
+/* Adds the costs of attempts to a request's record. A cost that becomes known after the request was
+ * logged goes to the row that log.c has prepared for it. */
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/record/held_row.h"
 #include "node/pipeline/request/record/miss_watch.h"
@@ -68,43 +66,7 @@ void req_late_cost_add(struct req_late_cost *l, const struct req_cost *cost)
     l->cost.is_twice = cost->is_twice;
 }
 
-static void req_late_cost_pass_on(struct req_late_cost *l)
-{
-    struct req_late_cost *next = LIST_FIRST(&l->peers, struct req_late_cost, peers);
-
-    if (l->req == NULL) {
-        req_late_cost_add(next, &l->cost);
-    } else { /* The next one may get a row of its own. */
-        l->cost.is_unpriced = l->cost.is_unpriced || l->req->record->unpriced;
-        req_add_cost(l->req, &l->cost);
-    }
-    next->has_failed = next->has_failed || l->has_failed;
-    next->number = next->number != 0 ? next->number : l->number;
-    if (l->row.n > 0) {
-        next->row = l->row;
-    }
-    if (l->req != NULL) {
-        l->req->log.late = next;
-    }
-    list_remove(&l->peers);
-}
-
-static void row_add_why(struct row *row, const char *sentence, char *why, size_t size)
-{
-    (void)snprintf(why, size, "%.*s%s%s", SLICE_FMT(row->why), row->why.n > 0 ? " " : "", sentence);
-    row->why = slice_str(why);
-}
-
-static void row_set_unanswered(struct row *row, char *why, size_t size)
-{
-    if ((row->flags & ROW_CLIENT_LEFT) != 0 && row->first_byte_us == 0 && row->code.n == 0) {
-        row_add_why(row, HELD_ROW_REQUEST_REASON, why, size);
-        row->code = SLICE(HELD_ROW_REQUEST_UNANSWERED);
-        row->route_targets = SLICE("");
-    }
-}
-
-/* `explain` reads the ring, so it must get what the held row gets. */
+/* The ring has no records for late costs, and `explain` reads it. */
 static void req_late_cost_amend(const struct req_late_cost *l, struct record_ring *ring)
 {
     struct record rec;
@@ -118,27 +80,49 @@ static void req_late_cost_amend(const struct req_late_cost *l, struct record_rin
     rec.unpriced = rec.unpriced || l->cost.is_unpriced;
     rec.input_tokens += l->cost.input_tokens;
     rec.output_tokens += l->cost.output_tokens;
-    if (l->has_failed && rec.client_left && rec.first_byte_us == 0 && rec.code[0] == 0) {
-        (void)slice_copy_str(SLICE(HELD_ROW_REQUEST_UNANSWERED), rec.code, sizeof rec.code);
-        record_why(&rec, HELD_ROW_REQUEST_REASON);
-    }
     record_ring_replace(ring, l->number, &rec);
+}
+
+static void req_late_cost_fill(const struct req_cost *cost, struct row *row)
+{
+    const struct facts held = {.words[FACTS_USAGE] = row->usage_facts};
+
+    row->usage_facts = held_row_usage_facts(cost->usage_facts, FACT(&held, inferred_tags));
+    row->cost_pusd = (uint64_t)i128_to_i64_sat(cost->pusd);
+    row->discount_pusd = (uint64_t)i128_to_i64_sat(cost->discount_pusd);
+    row->markup_pusd = (uint64_t)i128_to_i64_sat(cost->markup_pusd);
+    if (cost->is_twice) {
+        row->twice_pusd = (uint64_t)i128_to_i64_sat(cost->pusd + cost->markup_pusd);
+        row->twice_markup_pusd = (uint64_t)i128_to_i64_sat(cost->markup_pusd);
+    }
+    row->flags |= cost->is_unpriced ? ROW_UNPRICED : 0;
+    row->input_tokens = cost->input_tokens;
+    row->output_tokens = cost->output_tokens;
+    row->cached_tokens = cost->cached_tokens;
+    row->cache_write_tokens = cost->cache_write_tokens;
+    row->saved_pusd = cost->saved_pusd;
+    row->saved_markup_pusd = cost->saved_markup_pusd;
+}
+
+/* A probe's row is its whole record. The others are only stored for their amounts. */
+static bool req_late_cost_is_worth_storing(const struct req_cost *cost, const struct row *row)
+{
+    return slice_eq(row->name, SLICE(RECORD_INTERNAL)) || cost->pusd != 0 ||
+           cost->markup_pusd != 0 || cost->input_tokens + cost->output_tokens != 0;
 }
 
 void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
 {
-    char why[sizeof l->req->record->why + sizeof HELD_ROW_REQUEST_REASON];
     struct row row;
     struct buf out;
 
-    if (l->peers.next != NULL && !list_empty(&l->peers)) {
-        req_late_cost_pass_on(l);
-        return;
-    }
     if (l->req != NULL) {
         l->cost.is_unpriced = l->cost.is_unpriced || l->req->record->unpriced;
         req_add_cost(l->req, &l->cost);
-        l->req->log.late = NULL;
+        l->req->log.late =
+            list_empty(&l->peers) ? NULL : LIST_FIRST(&l->peers, struct req_late_cost, peers);
+        list_remove(&l->peers);
+        return;
     }
     if (l->number != 0) {
         req_late_cost_amend(l, &w->records);
@@ -147,29 +131,8 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
         return;
     }
     buf_init(&out, 0);
-    if ((l->rival == NULL || l->cost.pusd != 0 || l->cost.input_tokens != 0) &&
-        held_row_decode(&l->row, &row)) {
-        const struct facts held = {.words[FACTS_USAGE] = row.usage_facts};
-
-        row.usage_facts = held_row_usage_facts(
-            req_usage_facts(row.cost_pusd, row.usage_facts, &l->cost), FACT(&held, inferred_tags));
-        row.cost_pusd = (uint64_t)i128_to_i64_sat(row.cost_pusd + l->cost.pusd);
-        row.discount_pusd += (uint64_t)i128_to_i64_sat(l->cost.discount_pusd);
-        row.markup_pusd += (uint64_t)i128_to_i64_sat(l->cost.markup_pusd);
-        if (l->cost.is_twice) {
-            row.twice_pusd += (uint64_t)i128_to_i64_sat(l->cost.pusd + l->cost.markup_pusd);
-            row.twice_markup_pusd += (uint64_t)i128_to_i64_sat(l->cost.markup_pusd);
-        }
-        row.flags |= l->cost.is_unpriced ? ROW_UNPRICED : 0;
-        row.input_tokens += l->cost.input_tokens;
-        row.output_tokens += l->cost.output_tokens;
-        row.cached_tokens += l->cost.cached_tokens;
-        row.cache_write_tokens += l->cost.cache_write_tokens;
-        row.saved_pusd += l->cost.saved_pusd;
-        row.saved_markup_pusd += l->cost.saved_markup_pusd;
-        if (l->has_failed) {
-            row_set_unanswered(&row, why, sizeof why);
-        }
+    if (held_row_decode(&l->row, &row) && req_late_cost_is_worth_storing(&l->cost, &row)) {
+        req_late_cost_fill(&l->cost, &row);
         if (l->watch != NULL) {
             records_out_init_long(&out);
             row_add(&out, &row);
@@ -181,6 +144,5 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
         miss_watch_expect_row(l->watch);
         miss_watch_add_row(l->watch, &out);
     }
-    w->late_bytes -= l->row.n;
     buf_deinit(&l->row);
 }

@@ -22,8 +22,8 @@
 #include "node/telemetry/store/row_body.h"
 
 #define META_BYTES (16u << 10)
-#define LATE_BYTES \
-    memory_scaled(64u << 20) /* Beyond this, a worker's waiting rows lose their content. */
+/* What a worker's rows may hold while another thread cuts their content. */
+#define ROW_JOBS_BYTES memory_scaled(32u << 20)
 
 /* Returns the first @n bytes of @q in one piece. */
 static struct slice row_join(const struct chunkq *q, size_t n, struct arena *a)
@@ -95,20 +95,6 @@ static bool row_content(struct req *r, struct row *row)
     return false;
 }
 
-static void row_hold(struct req *r, struct row *row, struct buf *out)
-{
-    const bool has_room = r->worker->late_bytes < LATE_BYTES;
-
-    buf_init(out, ROW_LONG_BYTES_MAX);
-    row->flags |= r->log.with_content && !has_room ? ROW_CUT : 0;
-    if (r->log.with_content && has_room && row_content(r, row)) {
-        row_add_with_body(out, row, &r->body.data);
-    } else {
-        row_add(out, row);
-    }
-    r->worker->late_bytes += out->n;
-}
-
 /* A row whose long content is shortened and encoded on another thread. */
 struct row_job {
     struct pure_job job;
@@ -173,13 +159,12 @@ static void row_job_start(struct req *r, struct row *row)
     }
 }
 
-/* Such jobs leave half of the room to the rows that wait for a cost. */
 static bool row_needs_job(const struct req *r)
 {
     const size_t input = r->body.data.n_bytes, output = row_output_bytes(&r->log.output);
 
     return (input > ROW_LONG_TEXT_BYTES_MAX || output > THRESHOLD_PARSE_BYTES) &&
-           r->worker->late_bytes + input + output <= LATE_BYTES / 2;
+           r->worker->late_bytes + input + output <= ROW_JOBS_BYTES;
 }
 
 static void row_send_to_watch(struct req *r, struct row *row)
@@ -200,9 +185,7 @@ static void row_send(struct req *r, struct row *row)
 {
     struct records_out *out = &r->worker->rows;
 
-    if (r->log.late != NULL) {
-        row_hold(r, row, &r->log.late->row);
-    } else if (r->log.with_content && row_needs_job(r)) {
+    if (r->log.with_content && row_needs_job(r)) {
         row_job_start(r, row);
     } else if (r->log.watch != NULL && miss_watch_wants_row(r->log.watch)) {
         row_send_to_watch(r, row);
@@ -312,31 +295,49 @@ static struct row row_of_call(const struct row *request, const struct record_cal
                         .at_us = request->at_us + c->start_us};
 }
 
-static const char *row_rival_id(const struct req *r, const struct req_late_cost *l)
+/* The calls that are still open when a request is logged are its late costs. */
+static bool late_is_race(const struct req *r, const struct req_late_cost *l)
 {
-    return arena_printf(r->arena, "%s.race%u", r->record->id, l->rival->number);
+    return l->has_rival && r->responded;
 }
 
-/* Stored rows never change, so the cost of a call that has lost a race needs one of its own. */
-static void row_hold_rival(struct req *r, const struct row *request, struct slice meta,
-                           struct req_late_cost *l)
+static struct record_call late_call(const struct req *r, const struct req_late_cost *l)
 {
-    struct row row = row_of_call(request, l->rival, meta);
+    return l->call != NULL ? *l->call
+                           : (struct record_call){.provider = r->record->provider,
+                                                  .model = r->record->model,
+                                                  .number = r->record->attempts};
+}
 
-    row.id = slice_str(row_rival_id(r, l));
+static const char *late_id(const struct req *r, const struct req_late_cost *l)
+{
+    return arena_printf(r->arena, "%s.%s%u", r->record->id,
+                        late_is_race(r, l) ? RECORD_RACE : RECORD_LATE, late_call(r, l).number);
+}
+
+static void row_hold_late(struct req *r, const struct row *request, struct slice meta,
+                          struct req_late_cost *l)
+{
+    const struct record_call call = late_call(r, l);
+    struct row row = row_of_call(request, &call, meta);
+
+    row.id = slice_str(late_id(r, l));
     row.trace = request->trace;
-    row.name = SLICE(RECORD_RACE);
+    row.name = slice_str(late_is_race(r, l) ? RECORD_RACE : RECORD_LATE);
     row.status = 200;
     row.total_us = request->total_us;
     row.flags |= request->flags & (ROW_USER_OF_BODY | ROW_USER_COUNTED | ROW_USER_IS_OWNER);
+    row.usage_facts =
+        held_row_usage_facts(0, req_counted(r)->n_tags - r->caller.attribution.n_tags);
     row.why = slice_str(arena_printf(
-        r->arena, "This is the cost of a call that lost the race for %s, or timed out.",
+        r->arena,
+        late_is_race(r, l) ? "This is the cost of a call that lost the race for %s, or timed out."
+                           : "This is the cost of a call that was still open when %s ended.",
         r->record->id));
     held_row_init(&l->row, &row);
-    r->worker->late_bytes += l->row.n;
 }
 
-static void row_write_calls(struct req *r, const struct row *request, struct list *rivals)
+static void row_write_calls(struct req *r, const struct row *request, struct list *late)
 {
     struct buf meta;
 
@@ -344,8 +345,8 @@ static void row_write_calls(struct req *r, const struct row *request, struct lis
     if (req_counted(r)->n_tags > 0) {
         row_meta(r, false, &meta);
     }
-    LIST_EACH (it, rivals) {
-        row_hold_rival(r, request, buf_slice(&meta), LIST_ENTRY(it, struct req_late_cost, peers));
+    LIST_EACH (it, late) {
+        row_hold_late(r, request, buf_slice(&meta), LIST_ENTRY(it, struct req_late_cost, peers));
     }
     for (const struct record_call *c = r->record->calls; c != NULL; c = c->next) {
         struct row row = row_of_call(request, c, buf_slice(&meta));
@@ -432,7 +433,7 @@ static void row_add_evidence(struct req *r, struct row *row)
     }
 }
 
-static void row_write(struct req *r, struct list *rivals)
+static void row_write(struct req *r, struct list *late)
 {
     const struct record *rec = r->record;
     const uint64_t usage_facts = held_row_usage_facts(
@@ -520,8 +521,8 @@ static void row_write(struct req *r, struct list *rivals)
     row.flags |= r->log.is_own_list ? ROW_OWN_LIST : 0;
     row_add_evidence(r, &row);
     row.flags |= rec->is_one_call && rec->attempts == 1 ? ROW_CALLED : 0;
-    if (rec->calls != NULL) {
-        row_write_calls(r, &row, rivals);
+    if (rec->calls != NULL || !list_empty(late)) {
+        row_write_calls(r, &row, late);
     }
     if (req_counted(r)->n_tags == 0 && rec->earlier == NULL && r->log.avoided == NULL) {
         row_send(r, &row);
@@ -584,39 +585,33 @@ static bool req_is_unlogged(const struct req *r)
     return r->endpoint->handler->unlogged || (r->log.only_errors && r->record->code[0] == 0);
 }
 
-/* Lets go of the calls that are still open. Those that have lost a race go to @rivals, and the
- * request's row waits for the others. */
-static void req_part_from_calls(struct req *r, struct list *rivals)
+/* Lets go of the calls that are still open, and moves their costs to the empty list @late. */
+static void req_part_from_calls(struct req *r, struct list *late)
 {
-    struct list open;
+    struct miss_watch *watch = r->log.watch;
 
-    list_init(&open);
-    list_push_back(&r->log.late->peers, &open); /* The ring gets a head. */
+    list_push_back(&r->log.late->peers, late); /* The ring gets a head. */
     r->log.late = NULL;
-    while (!list_empty(&open)) {
-        struct req_late_cost *l = LIST_FIRST(&open, struct req_late_cost, peers);
+    LIST_EACH (it, late) {
+        struct req_late_cost *l = LIST_ENTRY(it, struct req_late_cost, peers);
 
-        list_remove(&l->peers);
         l->req = NULL;
-        if (l->rival != NULL && r->responded) {
-            record_why(r->record, "What the call to %s costs is logged as %s.", l->rival->provider,
-                       row_rival_id(r, l));
-            list_push_back(rivals, &l->peers);
+        record_why(r->record, "What the call to %s costs is logged as %s.",
+                   late_call(r, l).provider, late_id(r, l));
+        if (late_is_race(r, l)) {
             continue;
         }
-        l->rival = NULL;
-        l->watch = r->log.watch;
-        if (r->log.late != NULL) {
-            list_push_back(&r->log.late->peers, &l->peers);
+        l->number = req_is_unlogged(r) ? 0 : r->worker->records.n + 1;
+        if (!l->has_rival && miss_watch_defer(watch)) {
+            l->watch = watch;
         }
-        r->log.late = l;
     }
 }
 
 void req_write_log(struct req *r)
 {
     struct record *rec = r->record;
-    struct list rivals;
+    struct list late;
 
     req_wait_end(r);
     rec->total_us = loop_now_us(r->worker->loop) - rec->started_us;
@@ -639,15 +634,9 @@ void req_write_log(struct req *r)
         (void)slice_copy_str(arena_slice(r->arena, utf8_cut(why, sizeof rec->why - 1)), rec->why,
                              sizeof rec->why);
     }
-    list_init(&rivals);
+    list_init(&late);
     if (r->log.late != NULL) {
-        req_part_from_calls(r, &rivals);
-    }
-    if (r->log.late != NULL) {
-        r->log.late->number = req_is_unlogged(r) ? 0 : r->worker->records.n + 1;
-        if (r->log.watch != NULL) {
-            r->log.watch->is_late = true;
-        }
+        req_part_from_calls(r, &late);
     }
     if (!req_is_unlogged(r)) {
         if (rec->status >= 400 && r->caller.key != NULL && r->caller.key->child != NULL) {
@@ -658,10 +647,10 @@ void req_write_log(struct req *r)
         }
         record_ring_add(&r->worker->records, rec);
         if (r->worker->rows.to != NULL) {
-            row_write(r, &rivals);
+            row_write(r, &late);
         }
     }
-    while (!list_empty(&rivals)) {
-        list_remove(rivals.next);
+    while (!list_empty(&late)) {
+        list_remove(late.next);
     }
 }

@@ -183,6 +183,15 @@ bool miss_watch_wants_row(const struct miss_watch *w)
     return w != NULL && (w->known.bill != NULL || watch_may_have_missed(w));
 }
 
+bool miss_watch_defer(struct miss_watch *w)
+{
+    if (w == NULL || w->is_late || w->is_settled || w->known.bill != NULL) {
+        return false;
+    }
+    w->is_late = true;
+    return true;
+}
+
 void miss_watch_expect_row(struct miss_watch *w)
 {
     w->is_late = false;

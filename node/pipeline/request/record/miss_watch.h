@@ -15,7 +15,7 @@ struct miss_watch {
     bool is_settled;             /* The attempt has succeeded, and its facts are complete. */
     struct misses_request known; /* Only its prices and its bill. */
     enum divide_hidden hidden;
-    bool is_late; /* The row awaits a cost. The watch then lives until miss_watch_expect_row(). */
+    bool is_late; /* See miss_watch_defer(). */
 
     /* The rest is internal. */
     struct req_worker *worker;
@@ -33,6 +33,9 @@ uint64_t miss_watch_hash(const struct miss_watch *w, struct slice text, uint64_t
 
 /* Whether the row must wait for its parts, or for the verdict on a possible miss. */
 bool miss_watch_wants_row(const struct miss_watch *w);
+/* Keeps @w, which may be NULL, for the row of a late cost, until miss_watch_expect_row(). Returns
+ * false if another row needs it. */
+bool miss_watch_defer(struct miss_watch *w);
 /* Promises one call of miss_watch_add_row(), which may come after the request has ended. */
 void miss_watch_expect_row(struct miss_watch *w);
 void miss_watch_add_row(struct miss_watch *w, struct buf *row); /* From records_out_init_long(). */
