@@ -1,7 +1,7 @@
-/* The leader's part in health. It adds up what nodes tell, passes pauses on to all nodes, and moves
- * and questions about usual times to the sender's region, picks who runs active checks, and keeps the circuit breakers in step with
- * the nodes. It judges no target itself. Soft state, lost with leadership. Time is the leader's
- * monotonic milliseconds. Thread: raft. */
+/* The leader's part in health. It adds up what nodes tell, and passes pauses on to all nodes, and
+ * moves and questions about usual times to the sender's region. It picks who runs active checks,
+ * and keeps the circuit breakers in step with the nodes. It judges no target itself. Soft state,
+ * lost with leadership. Time is the leader's monotonic milliseconds. Thread: raft. */
 #ifndef RAFT_HEALTH_POLICY_H_
 #define RAFT_HEALTH_POLICY_H_
 

@@ -120,7 +120,7 @@ struct health_symptom {
     struct slice to;     /* The cell that has got them, or "". */
     uint32_t n_diverted; /* Since the last message. */
 };
-/* A node's times to the first output for one class, or with @n of 0 the question for all of them. */
+/* A node's times to the first output for one class, or if @n is 0 the question for them. */
 struct health_usual {
     struct slice cell;
     struct slice asker; /* The leader names it when it passes the question on. */

@@ -4,6 +4,7 @@
 #define NODE_GOV_HEALTH_USUAL_H_
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #define USUAL_VALUES 100

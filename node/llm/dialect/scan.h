@@ -83,7 +83,7 @@ bool scan_given(const struct chat_scan *s, enum chat_field f);
 void scan_thinking(struct chat_facts *f, const struct jsonscan_value *own,
                    const struct jsonscan_value *other, const char *other_name);
 
-/* Sets facts.is_hard if @effort, a word, or @budget, a number of tokens, asks for much reasoning. */
+/* Sets facts.is_hard if the word @effort, or @budget in tokens, asks for much reasoning. */
 void scan_effort(struct chat_facts *f, struct body effort, struct body budget);
 
 /* scan_tier.c */

@@ -83,8 +83,8 @@ struct req_cost {
     bool is_twice;                          /* Another call has taken this one's place. */
 };
 
-/* The cost of a call that has let go of its request. If the request is logged first, the cost gets
- * a row of its own, because stored rows never change. It belongs to the attempt, and starts zeroed. */
+/* The cost of a call that has let go of its request. If the request is logged first, it gets a row
+ * of its own, because stored rows never change. It belongs to the attempt, and starts zeroed. */
 struct req_late_cost {
     struct req *req; /* Set until the request is logged, and so long are these valid: */
     const struct record_call *call; /* NULL if it is the request's only one. */
