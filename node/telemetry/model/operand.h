@@ -81,7 +81,7 @@ enum operand_how {
     HOW_CACHE_SAVINGS,
     HOW_CACHE_LOSS,
     HOW_PAID_TWICE,
-    HOW_CUT_OFF, /* These five are in the order of enum mark. */
+    HOW_CUT_OFF, /* These five are in the order of enum row_mark. */
     HOW_REPEATED,
     HOW_DELAYED,
     HOW_MOVED,
@@ -165,7 +165,7 @@ static inline bool operand_is_number(const struct operand *o)
     return o->field->type >= OPERAND_COUNT;
 }
 
-/* Returns the enum mark that the field tests, or 0. */
+/* Returns the enum row_mark that the field tests, or 0. */
 static inline unsigned operand_mark(const struct operand *o)
 {
     return o->field->tag == QUERY_TAG_marks ? 1u << (o->field->how - HOW_CUT_OFF) : 0;

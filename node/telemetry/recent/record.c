@@ -199,7 +199,7 @@ void record_json(const struct record *r, struct buf *out)
     if (r->finish_reason != NULL) {
         jsonw_kstr(&w, "finish_reason", r->finish_reason);
     }
-    mark_write(&w, r->marks);
+    marks_write(&w, r->marks);
     jsonw_ku64(&w, "attempts", r->attempts);
     jsonw_kbool(&w, "stream", r->stream);
     jsonw_kbool(&w, "client_left", r->client_left);

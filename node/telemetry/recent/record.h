@@ -75,7 +75,7 @@ struct record {
     uint64_t wait_us;          /* How long it was deliberately held. */
     const char *wait_reason;   /* Static; NULL if it has not waited. */
     const char *finish_reason; /* Static; NULL unless the client got a model's response. */
-    unsigned marks;            /* Of enum mark. */
+    unsigned marks;            /* Of enum row_mark. */
     /* The parts of @cost_pusd and @markup_pusd for calls whose responses were not served. */
     int64_t twice_pusd, twice_markup_pusd;
 };

@@ -6,7 +6,7 @@
 #include "base/jsonw.h"
 
 /* The values are part of the disk format. */
-enum mark {
+enum row_mark {
     MARK_CUT_OFF = 1,  /* The client's response ends at an output limit that the gateway has set. */
     MARK_REPEATED = 2, /* It was sent again after a call had begun to respond, or was raced. */
     MARK_DELAYED = 4,  /* It waited for money, a permit or a retry, for MARK_DELAY_US or more. */
@@ -26,7 +26,7 @@ static inline const char *mark_name(unsigned bit)
 }
 
 /* Writes a member that is true for each of @marks. */
-static inline void mark_write(struct jsonw *w, uint64_t marks)
+static inline void marks_write(struct jsonw *w, uint64_t marks)
 {
     for (unsigned bit = 0; bit < MARK_N_; bit++) {
         if ((marks >> bit & 1) != 0) {

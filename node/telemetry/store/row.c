@@ -572,7 +572,7 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     row_json_text(w, "diverted_from", r->diverted_from);
     row_json_text(w, "diverted_reason", r->diverted_reason);
     row_json_text(w, "finish_reason", r->finish_reason);
-    mark_write(w, r->marks);
+    marks_write(w, r->marks);
     jsonw_kslice(w, "why", r->why);
     jsonw_ku64(w, "attempts", r->attempts);
     if (r->kind == ROW_ATTEMPT) {
