@@ -27,7 +27,7 @@ static_assert(DIALECT_GEMINI == 3 && USAGE_TIER_BALANCED == 6 && USAGE_TIER_WIND
     NOT(predicts) NOT(prompts) NOT(litellm) NOT(thread) NOT(begins_thread) NOT(background) \
     NOT(mcp_tools) NOT(audio) NOT(inline_tools) NOT(n_fallbacks) \
     /* No refusal and no price depends on these. */ \
-    NOT(include_usage) NOT(named) NOT(may_name_user) NOT(thoughts)
+    NOT(include_usage) NOT(named) NOT(may_name_user) NOT(thoughts) NOT(is_hard)
 #define FACTS_OF_TOOLS(KEPT, NOT) \
     KEPT(bool, built_in) KEPT(bool, hosted) KEPT(bool, unlimited) KEPT(bool, only_cached_search) \
     KEPT(bool, google_search) KEPT(bool, search_options) KEPT(bool, pro_search) \
