@@ -10,7 +10,10 @@
  *
  * An interaction also has ID/summary, the members that it has apart from its steps.
  * Each begins with its origin, so that it is not found once its user or trace has been erased, nor
- * by another customer. */
+ * by another customer.
+ *
+ * A restarted stream can begin with the id of a response that a provider stores, and end with that
+ * of another. FIRST_ID/successor has the second id, which replaces the first in later requests. */
 #include "node/filters/stored_items.h"
 
 #include "base/body/body.h"
@@ -31,6 +34,7 @@
 
 #define READS_MAX 20000 /* The most values that one request may need. */
 #define PREVIOUS  "previous_response_id"
+#define SUCCESSOR "/successor"
 
 /* A read can outlive its request, so it is on the heap. */
 struct stored_read {
@@ -73,6 +77,7 @@ struct stored_items {
     struct slice wanted;       /* The request id of the next earlier response, if there is one. */
     struct stored_turn *turns; /* The earliest comes first. */
     struct stored_owner *owners;
+    struct slice successor; /* The id that replaces that of the previous response, as JSON. */
 
     /* What is stored with the response: the request's own items, or else its whole body. */
     struct chunkq input, body;
@@ -82,11 +87,22 @@ struct stored_items {
     struct slice id;   /* The request id within the response's id, once it is known to be stored. */
     bool is_over;      /* The response has been stored, or is not to be. */
     bool is_stored;
+    bool has_successor; /* Its stream has gone on under another id. */
 };
 
 /* --- reading --- */
 
 static void stored_on_read(void *owner, struct slice value);
+
+static void stored_start_read(struct stored_items *s, struct slice name, enum item_reach reach)
+{
+    struct req *r = s->req;
+
+    s->read = mem_dup(&(struct stored_read){r->worker, s, name}, sizeof *s->read);
+    r->worker->n_background++;
+    item_store_get(r->worker->items, req_owner(r), name, reach, r->worker->mailbox, stored_on_read,
+                   s->read);
+}
 
 /* Returns a stored value. If it has not been read yet, this starts to read it and returns NULL. */
 static const struct stored_value *stored_value(struct stored_items *s, struct slice id,
@@ -97,10 +113,7 @@ static const struct stored_value *stored_value(struct stored_items *s, struct sl
     const struct stored_value *value = strmap_get(&s->values, name);
 
     if (value == NULL) {
-        s->read = mem_dup(&(struct stored_read){r->worker, s, name}, sizeof *s->read);
-        r->worker->n_background++;
-        item_store_get(r->worker->items, req_owner(r), name, r->worker->mailbox, stored_on_read,
-                       s->read);
+        stored_start_read(s, name, ITEM_ANYWHERE);
     }
     return value;
 }
@@ -341,12 +354,18 @@ static bool stored_split(struct slice name, struct slice text, struct stored_val
     return true;
 }
 
+static enum step_result stored_begin(struct req *r);
+
 static enum step_result stored_accept(struct stored_items *s, struct slice name, struct slice value)
 {
     struct req *r = s->req;
     struct stored_value *read = arena_alloc(r->arena, sizeof *read);
     struct slice customer;
 
+    if (slice_ends(name, SLICE(SUCCESSOR))) {
+        s->successor = arena_slice(r->arena, value);
+        return borrow_step(r, r->body.data.n_bytes, stored_begin, req_resume);
+    }
     value = stored_items_open(r, value, &customer);
     stored_note_owner(s, customer);
     s->bytes += value.n;
@@ -387,6 +406,15 @@ static void stored_cancel(struct req *r)
     }
 }
 
+static bool stored_use_successor(const struct stored_items *s)
+{
+    struct body_edit e;
+    const struct slice settings = body_edit_begin(&e, req_body(s->req), BODY_SETTINGS);
+
+    body_edit_replace(&e, body_get(body_of_text(settings), PREVIOUS), s->successor);
+    return call_edit_end(call_of(s->req), &e, true);
+}
+
 /* Returns STEP_AGAIN if there is something to expand. Ids that a provider made are left for it to
  * resolve. */
 static enum step_result stored_begin(struct req *r)
@@ -397,6 +425,9 @@ static enum step_result stored_begin(struct req *r)
     bool refers = false;
     size_t i, n;
 
+    if (s->successor.n > 0 && !stored_use_successor(s)) {
+        return STEP_REFUSED;
+    }
     if (!body_may_have(req_body(r), "*" STORED_ID_MARK "*")) {
         return STEP_NEXT;
     }
@@ -492,6 +523,15 @@ static enum step_result stored_run(struct req *r)
     sse_init(&s->events, UPSTREAM_JSON_BYTES_MAX);
     buf_init(&s->output, ITEM_VALUE_BYTES_MAX - 2);
     call_of(r)->stores_items = true;
+    if (call_of(r)->facts->state) {
+        const struct slice previous = body_string(body_get(req_body(r), PREVIOUS), r->arena);
+
+        if (previous.n > 0 && stored_id_request(previous).n == 0) {
+            stored_start_read(s, slice_str(arena_join(r->arena, previous, SLICE(SUCCESSOR))),
+                              ITEM_HERE);
+            return STEP_WAIT;
+        }
+    }
     return borrow_step(r, r->body.data.n_bytes, stored_begin, req_resume);
 }
 
@@ -646,11 +686,34 @@ static void stored_on_document(void *state, struct body_document *doc)
     }
 }
 
+/* Nothing has been read since the provider's id. If translation has made the second, the response
+ * is stored here. */
+static void stored_follow_restart(struct stored_items *s, const struct seam *seam)
+{
+    struct req *r = s->req;
+    struct slice first, second;
+
+    if (!seam_changes_id(seam, &first, &second)) {
+        return;
+    }
+    first = body_string(body_of_text(first), r->arena);
+    item_store_spread(r->worker->items, req_owner(r),
+                      slice_str(arena_join(r->arena, first, SLICE(SUCCESSOR))), s->keep_ms, second);
+    s->has_successor = true;
+    s->id = arena_slice(r->arena, stored_id_request(body_string(body_of_text(second), r->arena)));
+    s->is_over = s->id.n == 0;
+    sse_deinit(&s->events);
+    sse_init(&s->events, UPSTREAM_JSON_BYTES_MAX);
+}
+
 static void stored_on_output(void *state, struct chunkq *q, enum filter_output part)
 {
     struct stored_items *s = state;
 
     (void)part;
+    if (call_of(s->req)->seam != NULL && !s->has_successor) {
+        stored_follow_restart(s, call_of(s->req)->seam);
+    }
     if (call_of(s->req)->facts->stream) {
         for (const struct chunk *c = q->first; c != NULL && !s->is_over; c = c->next) {
             (void)sse_feed(&s->events, c->p, c->n, stored_on_event, s);

@@ -93,9 +93,9 @@ class Call:
     def event(self, data: object) -> None:
         self.chunk(f"data: {json.dumps(data)}\n\n")
 
-    def say(self, text: str) -> None:
+    def say(self, text: str, member: str = "content") -> None:
         self.billed_tokens = (self.billed_tokens or 0) + len(text.split())
-        self.event(self.envelope([{"index": 0, "delta": {"role": "assistant", "content": text}}]))
+        self.event(self.envelope([{"index": 0, "delta": {"role": "assistant", member: text}}]))
 
     def envelope(self, choices: list[object]) -> dict[str, object]:
         kind = "chat.completion.chunk" if self.streams else "chat.completion"
@@ -149,12 +149,12 @@ def late(seconds: float, probe_seconds: float) -> Fault:
     return fault
 
 
-def after_a_token(then: Fault, otherwise: Fault) -> Fault:
+def after_a_token(then: Fault, otherwise: Fault, member: str = "content") -> Fault:
     """`otherwise` is how the same fault looks without streaming."""
     async def fault(c: Call) -> None:
         if c.streams:
             c.begin()
-            c.say("word ")
+            c.say("word ", member)
             await c.pause(0.2)
         await (then if c.streams else otherwise)(c)
     return fault
@@ -288,6 +288,7 @@ INCIDENTS = [
     Incident("overloaded-30", some(0.3, status(503, OVERLOADED)), must_move=False, hits_all=False),
     Incident("error-event", error_first, streams=True),
     Incident("late-error-event", after_a_token(error_event, status(500, OVERLOADED)), streams=True),
+    Incident("reasoning-breaks", after_a_token(reset, reset, "reasoning_content"), streams=True, may_lose=False),
     Incident("cut-30", some(0.3, after_a_token(reset, reset)), must_move=False, streams=True, hits_all=False),
     Incident("key-revoked", status(401, error("invalid_api_key", "Incorrect API key provided")),
              part="credential", replaces_key=True, hits_all=False),

@@ -4,7 +4,7 @@ import hooks from 'eslint-plugin-react-hooks';
 import ts from 'typescript-eslint';
 
 const NODE = ['process', 'console', 'Buffer', 'URL', 'URLSearchParams', 'fetch', 'performance', 'setTimeout', 'clearTimeout', 'setInterval', 'clearInterval',
-  'setImmediate', 'queueMicrotask', 'TextEncoder', 'TextDecoder', 'TextDecoderStream', 'AbortController', 'AbortSignal', 'Headers', 'Request', 'Response', 'FormData', 'Blob', 'structuredClone', 'crypto'];
+  'setImmediate', 'queueMicrotask', 'TextEncoder', 'TextDecoder', 'TextDecoderStream', 'TransformStream', 'AbortController', 'AbortSignal', 'Headers', 'Request', 'Response', 'FormData', 'Blob', 'structuredClone', 'crypto'];
 const BROWSER = ['document', 'location', 'globalThis', 'requestAnimationFrame']; // What tests run in a page.
 
 export default [

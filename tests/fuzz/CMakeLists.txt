@@ -72,6 +72,7 @@ q_fuzz(span_query JSON SOURCES telemetry/fuzz_span_query.c LINKS node_phoenix_fo
 q_fuzz(spans JSON SOURCES fuzz_spans.c LINKS base base_http node_formats node_phoenix_formats)
 q_fuzz(scim JSON SOURCES fuzz_scim.c LINKS node_scim)
 q_fuzz(spec JSON SOURCES fuzz_spec.c LINKS raft_core)
+q_fuzz(seam SOURCES fuzz_seam.c LINKS base base_http node_translate)
 q_fuzz(splice JSON SOURCES fuzz_splice.c ../unit/node_translate/splice_kit.c ../unit/node_translate/skeleton_kit.c LINKS node_translate)
 q_fuzz(sse SOURCES fuzz_sse.c LINKS base base_http)
 q_fuzz(text SOURCES fuzz_text.c LINKS base)

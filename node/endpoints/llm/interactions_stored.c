@@ -34,8 +34,8 @@ static enum step_result kept_read(struct req *r, const char *part)
     k->read = mem_dup(&(struct kept_read){r->worker, r}, sizeof *k->read);
     r->worker->n_background++;
     item_store_get(r->worker->items, req_owner(r),
-                   slice_str(arena_join(r->arena, k->id, slice_str(part))), r->worker->mailbox,
-                   kept_on_read, k->read);
+                   slice_str(arena_join(r->arena, k->id, slice_str(part))), ITEM_ANYWHERE,
+                   r->worker->mailbox, kept_on_read, k->read);
     return STEP_WAIT;
 }
 

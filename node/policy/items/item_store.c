@@ -220,15 +220,14 @@ static struct item_put *put_new(struct item_store *s, struct slice team, struct 
     return p;
 }
 
-/* Any node that has read the value may have a copy. Without its first piece, the others are not
- * found. */
-static void delete_deliver(struct letter *l)
+/* The value is a whole piece. */
+static void spread_deliver(struct letter *l)
 {
     struct item_put *p = CONTAINER_OF(l, struct item_put, letter);
     struct item_store *s = p->store;
     struct item_entry e = {.team = slice_str(p->name.team),
                            .until_ms = loop_cluster_ms(s->cfg.loop) + (int64_t)p->keep_ms,
-                           .value = slice_of("", 1)};
+                           .value = slice_of(p->value, p->n)};
     const struct fsm *f = consensus_fsm(s->cfg.consensus);
 
     name_key(&p->name, 0, e.key);
@@ -238,15 +237,28 @@ static void delete_deliver(struct letter *l)
             store_send(s, &e, m->raft_id);
         }
     }
+    mem_free(p->value);
     mem_free(p);
 }
 
-void item_store_delete(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms)
+void item_store_spread(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms,
+                       struct slice value)
 {
     struct item_put *p = put_new(s, team, name, keep_ms);
 
-    p->letter.deliver = delete_deliver;
+    ASSERT(value.n <= PIECE_BYTES);
+    p->letter.deliver = spread_deliver;
+    p->n = 1 + value.n;
+    p->value = mem_zalloc(p->n);
+    (void)slice_put(p->value + 1, value);
     mailbox_send(s->cfg.mailbox, &p->letter);
+}
+
+/* Any node that has read the value may have a copy. Without its first piece, the others are not
+ * found. */
+void item_store_delete(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms)
+{
+    item_store_spread(s, team, name, keep_ms, SLICE(""));
 }
 
 void item_store_put(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms,
@@ -416,6 +428,7 @@ struct item_get {
     struct letter letter;
     struct item_store *store;
     struct item_name name;
+    enum item_reach reach;
     size_t piece;
     struct buf value;
     struct mailbox *reply;
@@ -455,16 +468,20 @@ static void get_next_piece(struct item_get *g)
     uint8_t key[ITEM_KEY_BYTES];
 
     name_key(&g->name, g->piece++, key);
-    search_start(g->store, key, true, get_on_piece, g);
+    search_start(g->store, key, g->reach == ITEM_ANYWHERE, get_on_piece, g);
 }
 
 void item_store_get(struct item_store *s, struct slice team, struct slice name,
-                    struct mailbox *reply, item_store_cb cb, void *owner)
+                    enum item_reach reach, struct mailbox *reply, item_store_cb cb, void *owner)
 {
     struct item_get *g = mem_alloc(sizeof *g);
 
-    *g = (struct item_get){
-        .letter.deliver = get_deliver, .store = s, .reply = reply, .cb = cb, .owner = owner};
+    *g = (struct item_get){.letter.deliver = get_deliver,
+                           .store = s,
+                           .reach = reach,
+                           .reply = reply,
+                           .cb = cb,
+                           .owner = owner};
     name_init(&g->name, team, name);
     buf_init(&g->value, ITEM_VALUE_BYTES_MAX);
     get_next_piece(g);

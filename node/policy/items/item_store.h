@@ -33,15 +33,19 @@ bool item_store_on_called(struct item_store *s, const struct consensus_called *q
 void item_store_put(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms,
                     struct buf *value);
 
-/* Replaces the value with an empty one on every node that can be reached, for @keep_ms. Thread:
- * any. */
+/* Stores a short @value on every node that can be reached. Thread: any. */
+void item_store_spread(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms,
+                       struct slice value);
+/* Replaces the value with an empty one in that way, for @keep_ms. Thread: any. */
 void item_store_delete(struct item_store *s, struct slice team, struct slice name,
                        uint64_t keep_ms);
 
 /* @value is empty if nothing was found. It is valid during the call. */
 typedef void (*item_store_cb)(void *owner, struct slice value);
+/* A value that is usually missing is spread, so that no search for it waits for other nodes. */
+enum item_reach { ITEM_ANYWHERE, ITEM_HERE };
 /* Calls @cb once, through @reply, which must stay open until then. Thread: any. */
 void item_store_get(struct item_store *s, struct slice team, struct slice name,
-                    struct mailbox *reply, item_store_cb cb, void *owner);
+                    enum item_reach reach, struct mailbox *reply, item_store_cb cb, void *owner);
 
 #endif /* NODE_POLICY_ITEMS_ITEM_STORE_H_ */

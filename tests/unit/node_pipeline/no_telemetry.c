@@ -15,7 +15,13 @@ void item_store_put(struct item_store *s, struct slice team, struct slice name, 
 }
 
 void item_store_get(struct item_store *s, struct slice team, struct slice name,
-                    struct mailbox *reply, item_store_cb cb, void *owner)
+                    enum item_reach reach, struct mailbox *reply, item_store_cb cb, void *owner)
+{
+    UNREACHABLE();
+}
+
+void item_store_spread(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms,
+                       struct slice value)
 {
     UNREACHABLE();
 }

@@ -27,6 +27,7 @@ struct seam *seam_new(enum dialect d, struct slice request_id, bool follows_call
     s->follows_calls = follows_calls;
     sse_init(&s->events, UPSTREAM_JSON_BYTES_MAX);
     buf_init(&s->id, SEAM_ID_BYTES_MAX);
+    buf_init(&s->second_id, SEAM_ID_BYTES_MAX);
     buf_init(&s->item_id, SEAM_ID_BYTES_MAX);
     buf_init(&s->items, SEAM_KEPT_BYTES_MAX);
     buf_init(&s->lists[SEAM_SUMMARY], SEAM_KEPT_BYTES_MAX);
@@ -43,6 +44,7 @@ void seam_free(struct seam *s)
     }
     sse_deinit(&s->events);
     buf_deinit(&s->id);
+    buf_deinit(&s->second_id);
     buf_deinit(&s->item_id);
     buf_deinit(&s->items);
     buf_deinit(&s->lists[SEAM_SUMMARY]);
@@ -352,7 +354,7 @@ static void seam_read_responses(struct seam *s, struct slice type, struct body e
         seam_read_part(s, type, event);
     } else if (slice_eq(type, SLICE("response.created")) && seam_keeps(s)) {
         seam_note_id(s, body_get(event, "response.id"));
-        s->is_stored = body_type(body_get(event, "response.store")) == BODY_TRUE;
+        s->is_stored = body_type(body_get(event, "response.store")) != BODY_FALSE;
     } else if (slice_eq(type, SLICE("response.completed")) ||
                slice_eq(type, SLICE("response.incomplete")) ||
                (slice_ends(type, SLICE(".delta")) && (!is_part || !s->is_restarted))) {
@@ -425,12 +427,21 @@ bool seam_can_restart(const struct seam *s)
 
 bool seam_is_stored_by_provider(const struct seam *s)
 {
-    return s->is_stored && slice_search(buf_slice(&s->id), s->request_id) == s->id.n;
+    return s->is_stored && s->id.n > 0 && slice_search(buf_slice(&s->id), s->request_id) == s->id.n;
 }
 
 bool seam_is_restarted(const struct seam *s)
 {
     return s->is_restarted;
+}
+
+bool seam_changes_id(const struct seam *s, struct slice *ret_first, struct slice *ret_second)
+{
+    if (s->second_id.n > 0) {
+        *ret_first = buf_slice(&s->id);
+        *ret_second = buf_slice(&s->second_id);
+    }
+    return s->second_id.n > 0;
 }
 
 void seam_drop_unfinished(struct seam *s)

@@ -4,8 +4,9 @@
 
 #include "base/check.h"
 
-/* What translation gives to reasoning that no vendor has signed, in both APIs. */
-#define JOIN_UNSIGNED "quorate-other:"
+/* The signature that translation gives to reasoning which no vendor has signed. */
+#define JOIN_UNSIGNED        "quorate-other:"
+#define JOIN_UNSIGNED_BASE64 "cXVvcmF0ZS1vdGhlcjo="
 
 /* --- events --- */
 
@@ -68,6 +69,25 @@ static void join_close_block(struct seam *s)
     join_close_event(s, &w, join_open_event(s, &w, "content_block_stop"));
 }
 
+/* Only a signature ends Gemini's thoughts. Without it, they would count as part of the next ones,
+ * and break their signature. */
+static void join_close_thoughts(struct seam *s)
+{
+    struct jsonw w;
+    size_t from;
+
+    join_begin(s, SLICE(""), &w);
+    from = s->out.n;
+    jsonw_obj(&w);
+    jsonw_kraw(&w, "candidates",
+               SLICE("[{\"index\":0,\"content\":{\"role\":\"model\",\"parts\":[{\"text\":\"\","
+                     "\"thought\":true,\"thoughtSignature\":\"" JOIN_UNSIGNED_BASE64 "\"}]}}]"));
+    if (s->id.n > 0) {
+        jsonw_kraw(&w, "responseId", buf_slice(&s->id));
+    }
+    join_close_event(s, &w, from);
+}
+
 /* Ends the open part's text, or else the part. */
 static void join_close_part(struct seam *s, bool is_text)
 {
@@ -118,15 +138,18 @@ static void join_close_item(struct seam *s)
     join_close_event(s, &w, from);
 }
 
-void seam_restart(struct seam *s)
+void seam_restart(struct seam *s, bool takes_id)
 {
     ASSERT(seam_can_restart(s));
-    if (s->open != SEAM_NOTHING) {
+    if (s->dialect == DIALECT_GEMINI) {
+        join_close_thoughts(s);
+    } else if (s->open != SEAM_NOTHING) {
         (s->dialect == DIALECT_RESPONSES ? join_close_item : join_close_block)(s);
     }
     s->open = SEAM_NOTHING;
     s->shift = s->n_blocks;
     s->is_restarted = true;
+    s->takes_id = takes_id;
     seam_drop_unfinished(s);
 }
 
@@ -279,12 +302,12 @@ static void join_value(struct seam *s, struct jsonw *w, struct body v, enum join
     } else if (type == BODY_STRING && place == JOIN_ITEM_ID) {
         join_item_id(s, w, seam_json(s, v));
     } else if (place == JOIN_ID && s->id.n > 0) {
-        jsonw_raw(w, buf_slice(&s->id));
+        jsonw_raw(w, buf_slice(s->second_id.n > 0 ? &s->second_id : &s->id));
     } else if (place == JOIN_INDEX && body_u64(v, UINT32_MAX, &index)) {
         jsonw_u64(w, index + s->shift);
     } else if (place == JOIN_SEQUENCE) {
         jsonw_u64(w, s->n_events++);
-    } else if (place == JOIN_STORE) {
+    } else if (place == JOIN_STORE && !s->takes_id) {
         jsonw_bool(w, s->is_stored);
     } else {
         jsonw_raw(w, seam_json(s, v));
@@ -302,6 +325,10 @@ static bool join_skips(struct seam *s, struct body event)
                            INT64_MAX, &s->input_counts[i]);
         }
         return true;
+    }
+    if (s->takes_id && s->second_id.n == 0 && body_is(type, SLICE("response.created")) &&
+        body_type(body_get(event, "response.id")) == BODY_STRING && body_is_valid(s->data)) {
+        buf_add_slice(&s->second_id, seam_json(s, body_get(event, "response.id")));
     }
     return body_is(type, SLICE("response.created")) || body_is(type, SLICE("response.queued")) ||
            body_is(type, SLICE("response.in_progress"));

@@ -30,13 +30,21 @@ bool restart_is_harmless(const struct attempt *a)
            !rejection_has_acting_tools(a);
 }
 
-/* Whether the stream could go on with another response. The id of one that a provider stores would
- * lead to the abandoned one. */
+/* Whether the id that the client has got leads to the abandoned response at its provider. */
+static bool restart_needs_new_id(const struct attempt *a)
+{
+    return seam_is_stored_by_provider(a->call->seam) &&
+           body_type(body_get(req_body(a->req), "store")) != BODY_FALSE;
+}
+
+/* Whether the stream could go on with another response. Only the gateway's own store can lead from
+ * one id to the other. */
 static bool restart_has_seam(const struct attempt *a)
 {
     const struct seam *seam = a->call->seam;
 
-    return seam != NULL && seam_can_restart(seam) && !seam_is_stored_by_provider(seam);
+    return seam != NULL && seam_can_restart(seam) &&
+           (a->call->stores_items || !restart_needs_new_id(a));
 }
 
 bool restart_is_possible(const struct attempt *a)
@@ -56,7 +64,7 @@ void restart_begin(struct attempt *a)
     struct req *r = a->req;
 
     ASSERT(a->sm.state == ATTEMPT_RELAYING);
-    seam_restart(a->call->seam);
+    seam_restart(a->call->seam, restart_needs_new_id(a));
     chunkq_deinit(&a->relay.piece);
     chunkq_deinit(&a->relay.last);
     r->responded = false;
