@@ -64,6 +64,9 @@ struct admission { /* It starts zeroed, and the caller sets the first four membe
 
     bool clamps_all;  /* The output limit may be lowered also for budgets without `clamp`. */
     bool tier_pinned; /* The provider is told to use its standard service tier. */
+    /* After a lowered limit has cut off a response, the caller may set these two. */
+    bool takes_all;       /* It gets all that is free, less the fallback's half. */
+    int64_t least_output; /* It is not sent with a lower limit; or 0. */
     enum admission_limit_rule limit_rule;
     /* Whoever changes one of these three calls admission_requote(). */
     struct quote_facts facts;
@@ -183,9 +186,7 @@ bool admission_allow_unbounded(struct admission *x, enum allowance kind);
 struct admission_room { /* What one hard budget has for the attempt. */
     const struct view_budget *budget;
     struct risk_case risk; /* Without the amounts of the call. */
-    int64_t floor;         /* See risk_floor(). */
-    bool spares_rate;      /* An added limit counts against the vendor's rate limits. */
-    int64_t waited_for;    /* The output limit for which it has waited in vain, or 0. */
+    int64_t rate_output;   /* See admission_rate_output(). */
     i128 refused;          /* The amount that the ledger has just refused, or 0. */
 };
 
@@ -201,8 +202,9 @@ bool admission_can_shrink(const struct admission *x, const struct view_budget *b
 bool admission_is_smallest(const struct admission *x);
 /* Whether the prompt is worth showing to the provider's token counter. */
 bool admission_wants_count(const struct admission *x, const struct admission_room *room);
-/* Pins the tier, takes the allowance and lowers the output limit, as far as that is needed. */
-void admission_shrink(struct admission *x, const struct admission_room *room);
+/* Pins the tier, takes the allowance and lowers the output limit, as far as that is needed.
+ * Returns what the rule then says. */
+enum risk_action admission_shrink(struct admission *x, const struct admission_room *room);
 
 /* --- clamp.c --- */
 
@@ -210,8 +212,8 @@ void admission_shrink(struct admission *x, const struct admission_room *room);
 bool clamp_is_allowed(const struct admission *x, const struct view_budget *b);
 /* Returns room->risk with the amounts of the attempt as it is now. */
 struct risk_case clamp_case(const struct admission *x, const struct admission_room *room);
-/* Returns the output limit that the rule gives it, which is never above the present one. */
-int64_t clamp_limit(const struct admission *x, const struct admission_room *room);
+/* Lowers the output limit to what the rule gives it, and returns when it may be sent. */
+enum risk_action clamp_apply(struct admission *x, const struct admission_room *room);
 /* Whether a lowered limit has ended a response of @output_tokens. */
 bool clamp_has_cut(const struct admission *x, uint64_t output_tokens);
 /* Returns the output limit that @amount of @b pays for, or -1 if no limit would help. */
@@ -219,6 +221,8 @@ int64_t clamp_affordable(const struct admission *x, const struct spec_budget *b,
                          i128 amount);
 /* Returns the lowest limit that is worth sending. It leaves room for text after reasoning. */
 int64_t clamp_useful(const struct admission *x);
+/* Returns the limit below which only a lack of money takes it. */
+int64_t clamp_floor(const struct admission *x);
 
 /* --- rate.c --- */
 
@@ -228,9 +232,9 @@ int64_t admission_worst_input(const struct admission *x);
 int64_t admission_worst_output(const struct admission *x);
 /* Returns how the vendor's rate limits count the output limit. */
 enum billing_rate admission_rate_rule(const struct admission *x);
-/* Whether a limit that a budget adds should be the floor, because the vendor counts it. @has_rate
- * says that a token rate of the provider is known. */
-bool admission_spares_rate(const struct admission *x, bool has_rate);
+/* Returns the highest limit that a budget may add, if the vendor counts that against its token
+ * rate; or else 0. @rate is the provider's lowest, or 0 if none is known. */
+int64_t admission_rate_output(const struct admission *x, int64_t rate);
 /* Returns the output limit that the provider gets, or -1. */
 int64_t admission_sent_limit(const struct admission *x);
 /* Adds to @e what the vendor counts for the output limit @limit, which may be -1. */

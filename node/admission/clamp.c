@@ -35,7 +35,15 @@ int64_t clamp_affordable(const struct admission *x, const struct spec_budget *b,
 
 int64_t clamp_useful(const struct admission *x)
 {
-    return MAX(MIN(x->facts.output, CLAMP_USEFUL_TOKENS), x->in.chat->thinking + 1);
+    const int64_t least = MAX(CLAMP_USEFUL_TOKENS, x->least_output);
+
+    return MAX(MIN(x->facts.output, least), x->in.chat->thinking + 1);
+}
+
+int64_t clamp_floor(const struct admission *x)
+{
+    return i128_to_i64_sat(
+        i128_max(RISK_FLOOR_TOKENS + i128_max(0, x->in.chat->thinking), x->least_output));
 }
 
 bool clamp_is_allowed(const struct admission *x, const struct view_budget *b)
@@ -68,6 +76,11 @@ static i128 clamp_need_at(const struct admission *x, const struct spec_budget *b
                : wanted;
 }
 
+static bool clamp_may_lower(const struct admission *x, const struct view_budget *b)
+{
+    return clamp_is_allowed(x, b) && admission_can_shrink(x, b) && !clamp_has_no_field(x);
+}
+
 struct risk_case clamp_case(const struct admission *x, const struct admission_room *room)
 {
     const struct spec_budget *b = &room->budget->spec;
@@ -75,37 +88,39 @@ struct risk_case clamp_case(const struct admission *x, const struct admission_ro
     struct risk_call *k = &c.call;
 
     k->prompt = k->least = k->floor = k->ample = k->wanted = admission_need(x, b);
-    if (clamp_is_allowed(x, room->budget) && admission_can_shrink(x, room->budget) &&
-        !clamp_has_no_field(x)) {
+    if (clamp_may_lower(x, room->budget)) {
         k->prompt = clamp_need_at(x, b, 0);
         k->least = clamp_need_at(x, b, clamp_useful(x));
-        k->floor = i128_max(k->least, clamp_need_at(x, b, room->floor));
+        k->floor = i128_max(k->least, clamp_need_at(x, b, clamp_floor(x)));
         k->ample = clamp_need_at(x, b, RISK_AMPLE_TOKENS);
-        k->takes_rest =
-            room->waited_for > 0 &&
-            admission_need_for(x, b, x->facts.prompt, MIN(room->waited_for, room->floor)) >
-                c.budget.left - c.budget.held;
     }
     return c;
 }
 
-int64_t clamp_limit(const struct admission *x, const struct admission_room *room)
+static void clamp_lower(struct admission *x, const struct view_budget *b, int64_t limit)
 {
+    ASSERT(limit < x->facts.output);
+    x->lowered_for = b;
+    admission_set_output(x, limit);
+}
+
+enum risk_action clamp_apply(struct admission *x, const struct admission_room *room)
+{
+    const struct view_budget *b = room->budget;
     const struct risk_case c = clamp_case(x, room);
-    const i128 amount = risk_judge(&c).amount;
-    int64_t limit = x->facts.output;
+    const struct risk_verdict v = risk_judge(&c);
+    int64_t fits;
 
-    if (clamp_has_no_field(x)) {
-        return limit;
+    if (room->rate_output > 0 && room->rate_output < x->facts.output && clamp_may_lower(x, b) &&
+        (v.amount < c.call.wanted || admission_adds_limit(x))) {
+        clamp_lower(x, b, room->rate_output);
+        return clamp_apply(x, room);
     }
-    if (amount < c.call.wanted) {
-        const int64_t fits = clamp_bisect(x, &room->budget->spec, x->facts.prompt, amount, limit);
-
-        limit = fits >= clamp_useful(x) ? fits : limit; /* Otherwise the ledger refuses it. */
+    if (v.amount < c.call.wanted) {
+        fits = clamp_bisect(x, &b->spec, x->facts.prompt, v.amount, x->facts.output);
+        if (fits >= clamp_useful(x)) { /* Otherwise the ledger refuses it. */
+            clamp_lower(x, b, fits);
+        }
     }
-    if (room->spares_rate && !c.call.takes_all &&
-        (limit < x->facts.output || admission_adds_limit(x))) {
-        limit = MIN(limit, room->floor);
-    }
-    return limit;
+    return v.action;
 }

@@ -12,6 +12,9 @@
 #define LIKELY_MEDIA_TOKENS          1600 /* An image, or what a request only refers to. */
 #define LIKELY_MEDIA_BYTES_PER_TOKEN 256
 
+#define RATE_ADDED_PART 20 /* Of a vendor's token rate, an added limit takes this part, */
+#define RATE_ALL_PART   2  /* and after a cut this one. */
+
 int64_t admission_choices(const struct admission *x)
 {
     const int64_t n = x->in.chat->n;
@@ -70,11 +73,15 @@ enum billing_rate admission_rate_rule(const struct admission *x)
 }
 
 /* Accounts at the vendor with BILLING_RATE_LARGER have rates of millions, except the newest. */
-bool admission_spares_rate(const struct admission *x, bool has_rate)
+int64_t admission_rate_output(const struct admission *x, int64_t rate)
 {
     const enum billing_rate rule = x->in.is_open_ended ? admission_rate_rule(x) : BILLING_RATE_USED;
 
-    return rule == BILLING_RATE_LARGER ? has_rate : rule != BILLING_RATE_USED;
+    if (rule == BILLING_RATE_USED || (rate == 0 && (rule == BILLING_RATE_LARGER || x->takes_all))) {
+        return 0;
+    }
+    rate = rate > 0 ? rate / (x->takes_all ? RATE_ALL_PART : RATE_ADDED_PART) : RISK_AMPLE_TOKENS;
+    return MAX(rate, clamp_floor(x));
 }
 
 int64_t admission_sent_limit(const struct admission *x)

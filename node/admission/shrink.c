@@ -13,7 +13,6 @@
  *
  * Say that a bound is 12 USD, of which 6 are for a priority tier that nobody asked for, and 5 USD
  * are left. Step 1 makes it 6, step 2 has no tools to act on, and step 3 lowers the limit. */
-#include "base/check.h"
 #include "node/admission/admission.h"
 #include "node/pricing/guess.h"
 
@@ -121,10 +120,9 @@ static bool shrink_is_whole(const struct admission *x, const struct admission_ro
     return v.action == RISK_SEND && shrink_fits(room, c.call.wanted, v.amount);
 }
 
-void admission_shrink(struct admission *x, const struct admission_room *room)
+enum risk_action admission_shrink(struct admission *x, const struct admission_room *room)
 {
     const struct spec_budget *b = &room->budget->spec;
-    int64_t limit;
 
     if (b->unit == UNIT_USD && !shrink_is_whole(x, room)) {
         admission_pin_tier(x);
@@ -135,10 +133,5 @@ void admission_shrink(struct admission *x, const struct admission_room *room)
         admission_allow(x, ALLOWANCE_TOOLS);
         admission_set_output(x, x->facts.output);
     }
-    limit = clamp_is_allowed(x, room->budget) ? clamp_limit(x, room) : x->facts.output;
-    ASSERT(limit <= x->facts.output);
-    if (limit < x->facts.output) {
-        x->lowered_for = room->budget;
-        admission_set_output(x, limit);
-    }
+    return clamp_apply(x, room);
 }

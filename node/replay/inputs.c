@@ -26,8 +26,7 @@ INPUTS(admission_input,
        UNKNOWN(limit_is_optional, reservation), RECORDED(has_priority_header))
 
 INPUTS(admission_room,
-       RECORDED(budget), RECORDED(risk), RECORDED(floor), RECORDED(spares_rate),
-       NOTED(waited_for, other_refusals), NOTED(refused, other_refusals))
+       RECORDED(budget), RECORDED(risk), RECORDED(rate_output), NOTED(refused, other_refusals))
 
 INPUTS(fitness_target,
        RECORDED(view), RECORDED(provider), RECORDED(model), RECORDED(dialect), RECORDED(price))

@@ -283,21 +283,19 @@ static void reserve_shrink(struct replay_attempt *a, const struct replay_account
     const struct view_budget *b = account->rule.of;
     struct admission *x = &a->admission;
 
-    if (admission_can_shrink(x, b)) { /* As at a healthy target, for a team without a history. */
-        const struct admission_room room = {
-            .budget = b,
-            .risk.budget = {.limit = b->spec.limit,
-                            .left = b->spec.limit - account->spent,
-                            .held = account->held,
-                            .most = reserve_room(account),
-                            .loss_ms = RISK_NO_LOSS},
-            .floor = risk_floor(&(struct risk_history){0}, x->in.chat->thinking),
-            .spares_rate = admission_spares_rate(x, false)};
+    if (admission_can_shrink(x, b)) { /* As at a healthy target. */
+        const struct admission_room room = {.budget = b,
+                                            .risk.budget = {.limit = b->spec.limit,
+                                                            .left = b->spec.limit - account->spent,
+                                                            .held = account->held,
+                                                            .most = reserve_room(account),
+                                                            .loss_ms = RISK_NO_LOSS},
+                                            .rate_output = admission_rate_output(x, 0)};
 
         if (admission_wants_count(x, &room)) {
             (void)reserve_count(a);
         }
-        admission_shrink(x, &room);
+        (void)admission_shrink(x, &room);
     }
 }
 

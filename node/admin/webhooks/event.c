@@ -77,8 +77,8 @@ static void event_doubt_advice(const struct event_view *e, struct jsonw *w)
         jsonw_kstr(
             w, "effect",
             condition_has(e->details, "output_limits", SLICE("lowered"))
-                ? "For an hour after each lost call, output limits are lowered to what recent "
-                  "responses have needed, and for a day to at most 32,768 tokens."
+                ? "While doubt exceeds a tenth of what is left, output limits are lowered for ten "
+                  "minutes after each lost call."
                 : "Output limits do not change.");
     }
     jsonw_kstr(w, "command",

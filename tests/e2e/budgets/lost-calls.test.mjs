@@ -38,7 +38,7 @@ test('lost calls', { timeout: 240_000 }, async (t) => {
     for (const name of ['team', 'fixed', 'users/ada']) await p.shows(name, inDoubt(p.calls.length));
     const [event, ...more] = await events('plain-team');
     assert.deepEqual([more, event.limit, event.output_limits], [[], '100', 'lowered']);
-    assert.match(event.effect, /an hour after each lost call/);
+    assert.match(event.effect, /ten minutes after each lost call/);
     assert.equal((await events('plain-fixed'))[0].effect, 'Output limits do not change.');
     assert.deepEqual([(await events('plain-users/ada')).length, await events('plain-soft')], [1, []]);
     assert.match((await c.ctl('events', '--since', '0')).err.replace(/\s+/g, ' '), /counts [\d.]+ usd of doubt.* run: quoratectl budget resolve/);

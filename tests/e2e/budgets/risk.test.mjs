@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import http from 'node:http';
 import { json } from 'node:stream/consumers';
 import test, { after } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { metric } from '../lib/chat.mjs';
 import { allFeatures, closeConnections, send } from '../lib/children.mjs';
 import { Cluster } from '../lib/cluster.mjs';
@@ -58,11 +59,13 @@ async function team(budget, providerSpec = { dialect: 'openai' }) {
   }
   return { name, ask, limit };
 }
+const route = (name, [target, ...fallbacks], more) => ({ kind: 'route', name, spec: { hedge: 'never', ...more,
+  targets: [{ provider: target.name, model: 'm' }], ...fallbacks.length > 0 && { fallbacks: fallbacks.map((f) => ({ provider: f.name, model: 'm' })) } } });
 const near = (got, wanted) => assert.ok(got <= wanted && got > wanted * 0.99, `${got} is not ${wanted}`);
 const waits = async () => (await Promise.all(cluster.nodes.map((n) => metric(cluster, n, 'budget_waits_total')))).reduce((x, y) => x + y);
 
 test('the limit follows what is left, and is reported', async () => {
-  for (const [limit, tokens] of [[1, 10240], [5, 12500], [20, 32768], [50, 62500], [103, 128000]]) {
+  for (const [limit, tokens] of [[1, 4096], [5, 15625], [20, 32768], [50, 62500], [103, 128000]]) {
     const t = await team({ limit });
     for (const node of cluster.nodes) near(await t.limit(node, 1), tokens);
     const { headers } = await t.ask(a, 1, { max_tokens: 128000 });
@@ -71,50 +74,94 @@ test('the limit follows what is left, and is reported', async () => {
   assert.equal(await (await team({ limit: 6, clamp: false })).limit(a, 1), 128000);
 });
 
-test('the floor follows what responses need, on all nodes', async () => {
-  const t = await team({ limit: 1.5 });
-  for (let i = 0; i < 20; i++) assert.equal(await t.limit(a, 1), 10240);
-  assert.equal(await t.limit(a, 3600), 4096);
-  assert.equal(await t.limit(a, 1), 4500);
-  assert.equal(await t.limit(b, 9000), 10240);
-  await cluster.until('the other node has heard of it', async () => await t.limit(a, 1) === 11250);
-});
-
-test("after a limit has cut off a response, that budget's next request gets all that fits", async () => {
-  const t = await team({ limit: 5, each: 'user' }), ada = { user: 'ada' };
-  assert.equal(await t.limit(a, 99999, ada), 12500);
-  assert.ok(await t.limit(b, 1, { user: 'bob' }) < 16000);
-  assert.equal(await t.limit(c, 1, { ...ada, max_tokens: 1000 }), 1000, 'a request with a low limit leaves the turn to the next');
-  await cluster.apply(model(`${t.name}/dear`, { input_usd_per_mtok: 500 }));
+test('a raise is not risked on one call after a response was cut off', async () => {
+  const t = await team({ limit: 1 });
+  await t.limit(a, 99999);
+  await cluster.apply({ kind: 'budget', name: t.name, spec: { match: { team: t.name }, unit: 'usd', window: { every: 'once' }, limit: 6 } });
   await cluster.caughtUp();
-  assert.equal((await t.ask(b, `1 ${'x'.repeat(20000)}`, { ...ada, to: `${t.name}/dear` })).status, 429, 'so does one whose prompt is too dear');
-  near(await t.limit(b, 1, ada), 112500);
-  assert.ok(await t.limit(a, 1, ada) < 16000, 'only one request gets it');
+  for (const node of cluster.nodes) assert.ok(await t.limit(node, 1) < 20000, `${asked.at(-1).limit} tokens`);
 });
 
-// One lost call or killed node would otherwise use up the whole raise.
-for (const [what, limit, useUp] of [
-  ['below the floor', 0.2, async (t) => near(await t.limit(a, 99999), 5000)],
-  ['with all that fits', 1, async (t) => {
-    assert.equal(await t.limit(a, 99999), 10240);
-    near(await t.limit(b, 99999), 14760);
-  }],
-  ['before its retry was refused', 1, async (t) => {
-    assert.equal(await t.limit(a, 99999), 10240);
-    for (const tokens of [7300, 7300]) await t.limit(a, tokens, { max_tokens: tokens });
-    assert.equal((await t.ask(a, 1)).status, 429);
-  }],
-]) {
-  test(`a raise is not risked on one call after a response was cut off ${what}`, async () => {
-    const t = await team({ limit });
-    await useUp(t);
-    await cluster.apply({ kind: 'budget', name: t.name, spec: { match: { team: t.name }, unit: 'usd', window: { every: 'once' }, limit: limit + 5 } });
-    await cluster.caughtUp();
-    for (const node of cluster.nodes) assert.ok(await t.limit(node, 1) < 20000, `${asked.at(-1).limit} tokens`);
-    await t.limit(b, 99999);
-    assert.ok(await t.limit(c, 1) > 100000, 'a retry that is cut off again gets all that fits');
-  });
+// Starts a request, and returns once it has been sent or waits.
+async function begin(start) {
+  const count = async () => asked.length + await waits(), before = await count(), response = start();
+  await cluster.until('it is sent or waits', async () => await count() > before);
+  return { response };
 }
+
+test('open calls lower a limit only to 32,768 tokens', async () => {
+  const t = await team({ limit: 100 }), all = [];
+  for (let i = 0; i < 12; i++) {
+    all.push((await begin(() => t.ask(cluster.nodes[i % 3], 'hold'))).response);
+    await t.limit(cluster.nodes[i % 3], 1); // Its answer empties the stake.
+  }
+  const held = asked.filter((q) => q.what === 'hold');
+  near(held[0].limit, 125000);
+  assert.deepEqual([held.length, held.at(-1).limit, Math.min(...asked.map((q) => q.limit))], [12, 32768, 32768]);
+  for (const q of held) q.release();
+  await Promise.all(all);
+});
+
+test('a request that does not fit takes 4,096 tokens after a while, and an agent waits on for its whole limit', async () => {
+  const t = await team({ limit: 20 }), agent = { 'user-agent': 'claude-cli/2.1.0 (external, cli)', 'x-claude-code-session-id': 'one' };
+  await cluster.apply(model(`${t.name}/dear`, { output_usd_per_mtok: 19000 }));
+  await cluster.caughtUp();
+  const holder = await begin(() => t.ask(a, 'hold', { to: `${t.name}/dear`, max_tokens: 1000 }));
+  const impatient = await begin(() => t.ask(b, 1)), patient = await begin(() => t.ask(c, 2, { headers: agent }));
+  assert.equal((await impatient.response).headers['x-quorate-max-tokens'], '4096');
+  await sleep(3000); // By now the agent has waited as long.
+  assert.deepEqual(asked.map((q) => q.what), ['hold', '1']);
+  asked[0].release();
+  await holder.response;
+  assert.equal((await patient.response).headers['x-quorate-max-tokens'], '32768');
+});
+
+test('with a fallback, half of the free money stays', async () => {
+  const t = await team({ limit: 0.2 }), spare = await team({ limit: 1 });
+  await cluster.apply(route('halved', [t, spare]));
+  await cluster.caughtUp();
+  near(await t.limit(a, 1, { to: 'halved' }), 2500);
+  assert.equal(await t.limit(a, 1), 4096);
+  const poor = await team({ limit: 0.015 }); // Half of that pays for no useful limit.
+  near(await poor.limit(a, 1, { to: 'halved' }), 375);
+});
+
+test("a request that another budget cannot pay is refused at once, and does not wait in this one's line", async () => {
+  const t = await team({ limit: 0.2 });
+  await cluster.apply({ kind: 'budget', name: `${t.name}-calls`, spec: { match: { team: t.name }, unit: 'requests', window: 'once', limit: 1, each: 'user' } });
+  await cluster.caughtUp();
+  await t.limit(a, 1, { user: 'ada' });
+  const holder = await begin(() => t.ask(a, 'hold', { user: 'bob' })), before = await waits();
+  assert.equal((await t.ask(a, 1, { user: 'ada' })).body.error.code, 'budget_exceeded');
+  assert.equal(await waits(), before);
+  asked.at(-1).release();
+  await holder.response;
+});
+
+// Returns teams with @own USD each, which borrow from one pool and call the first one's provider.
+async function members(n, own, usd) {
+  const from = `pool${teams}`, all = [];
+  await cluster.apply({ kind: 'budget', name: from, spec: { pool: true, unit: 'usd', window: 'once', limit: usd } });
+  for (let i = 0; i < n; i++) all.push(await team({ limit: own, borrow: { from, max: usd } }));
+  return { all, to: `${all[0].name}/m` };
+}
+
+test("the unanswered calls of a pool's members together hold a third of it, unless they pay themselves", async () => {
+  for (const [own, sent] of [[0.001, (n) => n >= 1 && n <= 5], [10, (n) => n === 8]]) {
+    const { all, to } = await members(8, own, 20), responses = [];
+    for (const [i, t] of all.entries()) responses.push((await begin(() => t.ask(cluster.nodes[i % 3], 'hold', { to }))).response);
+    assert.ok(sent(asked.length), `${asked.length} calls of 1.31 USD`);
+    for (let i = 0; i < all.length; i++) (await cluster.until('the next is sent', async () => asked[i])).release();
+    assert.deepEqual((await Promise.all(responses)).map((r) => r.status), Array(8).fill(200));
+  }
+});
+
+test("what some members have lost of a pool lowers the others' limits, on all nodes", async () => {
+  const { all } = await members(3, 0.001, 20);
+  for (const node of cluster.nodes) assert.equal(await all[2].limit(node, 1), 32768);
+  for (const i of [0, 1]) assert.ok((await all[i].ask(cluster.nodes[i], 'break')).status >= 500);
+  for (const node of cluster.nodes) await cluster.until('the limit has fallen', async () => await all[2].limit(node, 1) < 5000);
+});
 
 test('a response is cached unless its lowered limit has cut it off', async () => {
   const t = await team({ limit: 20 });
@@ -142,8 +189,6 @@ test('unanswered calls hold a small share, and the others wait for an answer ins
   assert.ok(held().every((q) => q.url.startsWith(`/${t.name}/`)));
 });
 
-const route = (name, [target, ...fallbacks], more) => ({ kind: 'route', name, spec: { hedge: 'never', ...more,
-  targets: [{ provider: target.name, model: 'm' }], ...fallbacks.length > 0 && { fallbacks: fallbacks.map((f) => ({ provider: f.name, model: 'm' })) } } });
 const small = { to: 'lone', max_tokens: 10 };
 
 // The rich team @t loses calls on the route "lone" until its provider's probes fail.
@@ -169,7 +214,7 @@ test('while probes fail, calls under a hard budget go one at a time, and others 
 });
 
 test("requests that have waited at the company's budget still lose only a share of their team's", async () => {
-  const rich = await team({ limit: 1e6 }), poor = await team({ limit: 5 }), all = [];
+  const rich = await team({ limit: 1e6 }), poor = await team({ limit: 3 }), all = [];
   await cluster.apply({ kind: 'budget', name: 'company', spec: { match: { team: [rich.name, poor.name] }, unit: 'usd', window: 'once', limit: 1e6 } });
   await takeDown(rich);
   const holder = rich.ask(a, 'hold', small), { lose } = await cluster.until('it is sent', async () => asked[0]), before = await waits();
@@ -183,7 +228,7 @@ test("requests that have waited at the company's budget still lose only a share 
 });
 
 test('a request goes back to a target that gave an error, rather than wait for one that loses calls', async () => {
-  const rich = await team({ limit: 1e6 }), t = await team({ limit: 5 });
+  const rich = await team({ limit: 1e6 }), t = await team({ limit: 3 });
   await cluster.apply(route('both', [t, rich]), route('once', [t, rich], { retries: { last_target: 1 } }));
   await takeDown(rich);
   const before = await waits();
@@ -198,7 +243,7 @@ test('a request goes back to a target that gave an error, rather than wait for o
 
 // Returns a team whose route "both" has a fallback that its budget bars.
 async function withBarredFallback(context) {
-  const rich = await team({ limit: 1e6 }), t = await team({ limit: 5 });
+  const rich = await team({ limit: 1e6 }), t = await team({ limit: 3 });
   await cluster.apply(route('both', [t, rich]));
   await takeDown(rich);
   await t.ask(a, 'break', { to: 'lone' });
@@ -232,14 +277,14 @@ test('doubt does not send a request from a target with errors to the one that ha
   assert.equal((await t.ask(a, 'flaky', { to: 'pair', headers: { 'x-quorate-timeout-ms': '30000' } })).status, 200);
 });
 
-test('after a loss that puts 2 % in doubt, all nodes send the floor', async () => {
-  const t = await team({ limit: 50 }), other = await team({ limit: 50 }), to = `${other.name}/m`;
+test('once a tenth is in doubt, all nodes send the floor', async () => {
+  const t = await team({ limit: 10 }), other = await team({ limit: 10 }), to = `${other.name}/m`;
   assert.ok((await t.ask(a, 'break')).status >= 500);
-  for (const node of cluster.nodes) await cluster.until('the limit has fallen', async () => await t.limit(node, 1, { to }) === 10240);
-  near(await other.limit(a, 1), 62500);
+  for (const node of cluster.nodes) await cluster.until('the limit has fallen', async () => await t.limit(node, 1, { to }) === 4096);
+  near(await other.limit(a, 1), 31250);
 });
 
-test('a limit that bounds nothing is not sent, and a vendor that counts one gets the floor', async () => {
+test('a limit that bounds nothing is not sent, and a vendor that counts one gets a small part of its rate', async () => {
   const rich = await team({ limit: 2000 }, as('azure')), poor = await team({ limit: 20 }, as('azure')), listed = `${rich.name}/gpt-5.4`;
   await cluster.apply({ kind: 'model', name: `${rich.name}/named`, spec: { same_as: 'azure/gpt-5.4' } },
     { kind: 'model', name: `${rich.name}/short`, spec: { same_as: 'azure/gpt-5.4', max_output_tokens: 500 } });
@@ -247,9 +292,12 @@ test('a limit that bounds nothing is not sent, and a vendor that counts one gets
   assert.equal(await rich.limit(a, 1, { to: listed }), undefined);
   assert.equal(await rich.limit(a, 1, { to: `${rich.name}/named` }), undefined);
   assert.equal(await rich.limit(a, 1, { to: `${rich.name}/short` }), 500);
-  assert.equal(await rich.limit(a, 1), 10240, 'nothing shows that this model stops by itself');
-  assert.equal(await poor.limit(a, 1, { to: listed }), 10240);
+  assert.equal(await rich.limit(a, 1), 32768, 'nothing shows that this model stops by itself');
+  assert.equal(await poor.limit(a, 1, { to: listed }), 32768);
   assert.equal(await poor.limit(a, 1, { to: listed, max_tokens: 20000 }), 20000);
+  for (const [vendor, rate, tokens] of [['azure', 200_000, 10_000], ['azure', 2e6, 100_000], ['azure', 30_000, 4096], ['openai', 400_000, 20_000]]) {
+    assert.equal(await (await team({ limit: 2000 }, { ...as(vendor), tokens_per_minute: rate })).limit(a, 1), tokens, `${vendor} at ${rate}`);
+  }
 });
 
 test("a provider's rate keeps what its vendor keeps", async () => {

@@ -32,7 +32,7 @@ const provider = (name) => ({ kind: 'provider', name, spec: { behaves_as: name, 
   allow_private: true, api_key: { value: 'mock-credential' }, probe_usd_per_day: 0 } }); // A probe would count as a call.
 const model = (name, spec) => ({ kind: 'model', name, spec: { input_usd_per_mtok: 0, max_output_tokens: 128000, ...spec } });
 await cluster.apply(provider('xai'), provider('openrouter'),
-  model('xai/plain', { output_usd_per_mtok: 20, reasoning_bounded: true }), // The first floor costs 0.2 USD.
+  model('xai/plain', { output_usd_per_mtok: 20, reasoning_bounded: true }), // The floor costs 0.08 USD.
   model('xai/dear', { output_usd_per_mtok: 200, reasoning_bounded: true }), // 4,000 tokens cost 0.8 USD, and are never lowered.
   model('xai/thinker', { output_usd_per_mtok: 6, max_input_tokens: 500000 }), // Its reasoning may cost 3 USD.
   model('xai/fee', { output_usd_per_mtok: 0, request_usd: 3, reasoning_bounded: true }),
@@ -91,16 +91,16 @@ test('the length of a link to audio does not bound its cost', async () => {
   refused(await hear(`http://127.0.0.1:${server.address().port}/hour.wav`), 429, /whole context/);
 });
 
-test('other requests never push a limit below the floor, and a lowered limit is named', async () => {
-  const key = await team({ limit: 1, clamp: true });
-  const first = ask(key, 'xai/dear', 'hold', { max_tokens: 4000 });
+test('a request waits for its limit, and a lowered limit is named', async () => {
+  const key = await team({ limit: 0.88, clamp: true });
+  const first = ask(key, 'xai/dear', 'hold', { max_tokens: 4096 });
   await arrived(1);
-  const second = await inLine(() => ask(key, 'xai/plain', 'second')); // 10,000 tokens would fit beside the first.
+  const second = await inLine(() => ask(key, 'xai/plain', 'second')); // 3,000 tokens would fit beside the first.
   assert.equal((await ask(key, 'xai/plain', 'small', { max_tokens: 10 })).status, 200, 'a tiny request passes the line');
   asked[0].release();
   const [whole, lowered] = await Promise.all([first, second.response]), { limit } = asked.find((a) => a.text === 'second');
   assert.equal(whole.headers['x-quorate-max-tokens'], undefined);
-  assert.equal(limit, 10240);
+  assert.ok(limit > 5400 && limit <= 5500, `${limit} tokens`);
   assert.equal(lowered.headers['x-quorate-max-tokens'], String(limit));
   const record = await recordOf(lowered);
   assert.match(record.why, new RegExp(`lowered to ${limit} tokens to fit the budget \\w+\\.$`));

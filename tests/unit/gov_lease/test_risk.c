@@ -18,10 +18,10 @@ static i128 worst(i128 prompt, int64_t tokens, int64_t wanted)
     return prompt + i128_min(tokens, wanted) * TOKEN;
 }
 
-static struct risk_case lone_call(i128 left, i128 prompt, int64_t floor, int64_t wanted)
+static struct risk_case lone_call(i128 left, i128 prompt, int64_t wanted)
 {
     return (struct risk_case){
-        .call = {prompt, worst(prompt, 256, wanted), worst(prompt, floor, wanted),
+        .call = {prompt, worst(prompt, 256, wanted), worst(prompt, RISK_FLOOR_TOKENS, wanted),
                  worst(prompt, RISK_AMPLE_TOKENS, wanted), .wanted = worst(prompt, wanted, wanted)},
         .budget = {.limit = left, .left = left, .most = left, .loss_ms = RISK_NO_LOSS}};
 }
@@ -40,13 +40,12 @@ static struct risk_case any_case(struct rng *r)
 {
     static const int64_t limits[] = {2, 5, 20, 50, 500}, wanted[] = {1000, 32000, 128000};
     const i128 limit = limits[below(r, 5)] * USD, left = limit - below(r, limit * 9 / 10);
-    struct risk_case c = lone_call(left, below(r, USD / 2), 4096 + below(r, 2) * below(r, 30000),
-                                   wanted[below(r, 3)]);
+    struct risk_case c = lone_call(left, below(r, USD / 2), wanted[below(r, 3)]);
 
     c.budget.limit = limit;
     c.budget.held = below(r, 2) * below(r, left);
-    c.budget.doubt = below(r, 2) * below(r, limit / 20);
-    c.budget.loss_ms = below(r, 2 * 3600000);
+    c.budget.doubt = below(r, 2) * below(r, limit / 10);
+    c.budget.loss_ms = below(r, 2 * RISK_TROUBLE_MS);
     c.stake.unanswered = below(r, 2) * below(r, c.budget.held / 4 + 1);
     c.stake.overdue = below(r, 2) * below(r, c.budget.held / 4 + 1);
     c.stake.oldest_ms = c.stake.newest_ms = c.stake.unanswered > 0 ? below(r, 9000) : 0;
@@ -56,53 +55,68 @@ static struct risk_case any_case(struct rng *r)
     return c;
 }
 
-/* The limit in tokens, as long as the money is there. */
-static double stated_limit(const struct risk_case *c)
+/* The limit in tokens, as long as the money is there and no fallback needs its half. */
+static int64_t stated_limit(const struct risk_case *c)
 {
-    const double left = (double)c->budget.left, prompt = (double)c->call.prompt;
-    const double free = left - (double)c->budget.held, unanswered = (double)c->stake.unanswered;
-    const double stake = unanswered + (c->call.has_fallback ? (double)c->stake.overdue : 0);
-    const double room = c->call.is_rescue ? free : (free - stake) / 2;
-    const double floor = (double)tokens_of(c, c->call.floor);
-    const double cap = 0.05 * left / TOKEN > 32768 ? 0.05 * left / TOKEN : 32768;
-    const bool is_ample = c->call.wanted <= c->budget.left / RISK_WHOLE_PART;
-    const double taken = is_ample ? unanswered : (double)c->budget.held;
-    const double tenth = (0.1 * left - taken - prompt) / TOKEN;
-    double tokens = (double)tokens_of(c, c->call.wanted);
+    const int64_t left = (int64_t)(c->budget.left / TOKEN),
+                  held = (int64_t)(c->budget.held / TOKEN);
+    const int64_t prompt = (int64_t)(c->call.prompt / TOKEN);
+    const i128 bad = c->stake.overdue + (c->budget.loss_ms < 600000 ? c->budget.doubt : 0);
+    int64_t tokens = MAX(4096, MIN(left / 100 - prompt, 32768));
 
-    tokens = tokens < 0.2 * (room - prompt) / TOKEN ? tokens : 0.2 * (room - prompt) / TOKEN;
-    tokens = tokens < cap ? tokens : cap;
-    if ((double)c->budget.doubt > 0.02 * (double)c->budget.limit) {
-        tokens = tokens < 32768 ? tokens : 32768;
-        tokens = c->budget.loss_ms < 3600000 ? floor : tokens;
+    if (!c->target.is_suspect && bad <= c->budget.left / 10) {
+        const int64_t beyond = MIN(left / 20, left / 4 - held - prompt);
+        const int64_t calm = MIN(MAX(32768, beyond), left / 8);
+
+        tokens = MAX(tokens, calm);
     }
-    tokens = c->target.is_suspect ? floor : tokens;
-    tokens = c->call.is_rescue || tokens < tenth ? tokens : tenth;
-    return tokens > floor ? tokens : floor;
+    return MIN(tokens, tokens_of(c, c->call.wanted));
 }
 
 static void the_limit_is_as_stated(void **state)
 {
-    unsigned n = 0;
     struct rng r;
 
     (void)state;
     rng_init_seed(&r, 1);
     for (int i = 0; i < N_SEED; i++) {
-        const struct risk_case c = any_case(&r);
-        const struct risk_verdict v = risk_judge(&c);
-        const double got = (double)tokens_of(&c, v.amount), stated = stated_limit(&c);
+        struct risk_case c = any_case(&r);
 
-        if (c.call.floor > c.budget.left) {
-            continue;
-        }
-        assert_true(got >= stated - 1 && v.amount <= c.call.wanted);
-        if (c.call.wanted > c.budget.left / RISK_WHOLE_PART || c.target.is_suspect) {
-            assert_true(got <= stated + 1);
-            n++;
+        c.call.has_fallback = c.call.is_rescue = false;
+        if (c.call.floor + c.call.prompt + c.budget.left / 8 <= c.budget.left &&
+            c.stake.overdue + c.budget.doubt <= c.budget.left / 3) {
+            assert_in_range(tokens_of(&c, risk_judge(&c).amount), stated_limit(&c) - 2,
+                            stated_limit(&c) + 2);
         }
     }
-    assert_true(n > N_SEED / 2);
+}
+
+static void half_stays_for_a_fallback_which_refuses_and_delays_nothing(void **state)
+{
+    unsigned n_lowered = 0;
+    struct rng r;
+
+    (void)state;
+    rng_init_seed(&r, 5);
+    for (int i = 0; i < N_SEED; i++) {
+        struct risk_case c = any_case(&r);
+        const i128 free = c.budget.left - c.budget.held;
+        struct risk_verdict alone, v;
+
+        c.call.is_rescue = c.call.has_fallback = c.target.is_suspect = false;
+        c.call.takes_all = below(&r, 4) == 0;
+        alone = risk_judge(&c);
+        c.call.has_fallback = true;
+        v = risk_judge(&c);
+        assert_int_equal(v.action, alone.action);
+        if (v.action == RISK_SEND && 2 * c.call.least <= free) {
+            assert_true(v.amount == i128_min(alone.amount, free / 2));
+            n_lowered += v.amount < alone.amount;
+        } else {
+            assert_true(v.amount == alone.amount);
+        }
+    }
+    assert_true(n_lowered > 1000);
 }
 
 static void a_stake_stays_small_and_leaves_money_for_the_fallback(void **state)
@@ -116,17 +130,15 @@ static void a_stake_stays_small_and_leaves_money_for_the_fallback(void **state)
         struct risk_case c = any_case(&r);
         const struct risk_verdict v = risk_judge(&c);
         const i128 free = c.budget.left - c.budget.held, staked = c.stake.unanswered + v.amount;
-        const bool is_wary = c.target.is_suspect || c.stake.oldest_ms > 2000;
 
         n[v.action]++;
         assert_true((v.action == RISK_SHORT) == (v.amount > free));
-        assert_true(v.action != RISK_DIVERT ||
-                    (c.call.has_fallback && (is_wary || c.stake.overdue > 0)));
+        assert_true(v.action != RISK_DIVERT || (c.call.has_fallback && c.target.is_suspect));
         if (c.call.is_rescue || c.stake.unanswered + c.stake.overdue == 0) {
             assert_true(v.action == RISK_SEND || v.action == RISK_SHORT);
         } else if (v.action == RISK_SEND && c.stake.unanswered > 0) {
-            assert_true(staked <= c.budget.left / (is_wary ? 10 : 3));
-            assert_true(!c.call.has_fallback || free - v.amount >= staked);
+            assert_true(staked <= c.budget.left / (c.stake.oldest_ms > 2000 ? 10 : 3));
+            assert_true(!c.call.has_fallback || !c.target.is_suspect || free - v.amount >= staked);
         }
         c.target.has_failing_probes = true;
         assert_true(c.stake.unanswered == 0 || risk_judge(&c).action != RISK_SEND);
@@ -145,44 +157,67 @@ static void an_ample_budget_lowers_nothing_and_asks_nobody(void **state)
     for (int i = 0; i < N_SEED; i++) {
         const i128 prompt = below(&r, USD), whole = worst(prompt, 128000, 128000);
         struct risk_case c =
-            lone_call(whole * 20 + below(&r, 2) * below(&r, 1000 * USD), prompt, 4096, 128000);
+            lone_call(whole * 20 + below(&r, 2) * below(&r, 1000 * USD), prompt, 128000);
         struct risk_verdict v = risk_judge(&c);
 
         assert_true(v.amount == whole && risk_is_local(&c, v));
-        c.budget.doubt = c.budget.limit / 10;
-        c.budget.loss_ms = 24 * 3600000;
+        c.budget.doubt = c.budget.limit;
+        c.budget.loss_ms = RISK_TROUBLE_MS;
         assert_true(risk_judge(&c).amount == whole);
-        c.budget.limit = c.budget.left = c.budget.most = 4096 * whole;
+        c.budget.left = c.budget.most = 100 * whole;
         c.target.is_suspect = true;
-        assert_true(risk_judge(&c).amount == whole);
+        assert_true(risk_judge(&c).amount == c.call.ample);
     }
 }
 
 static void after_a_cut_a_call_gets_all_that_is_free(void **state)
 {
-    struct risk_case c = lone_call(5 * USD, 0, 4096, 128000);
+    struct risk_case c = lone_call(5 * USD, 0, 128000);
 
     (void)state;
     c.budget.held = c.stake.unanswered = USD / 2;
     c.target.is_suspect = c.call.takes_all = true;
     assert_true(risk_judge(&c).action == RISK_SEND && risk_judge(&c).amount == 9 * USD / 2);
+    c.call.has_fallback = true;
+    c.call.wait = RISK_PATIENT;
+    assert_true(risk_judge(&c).action == RISK_SEND && risk_judge(&c).amount == 9 * USD / 4);
     c.stake.unanswered = 0;
     c.target.has_failing_probes = true;
     assert_true(risk_judge(&c).amount == c.call.floor);
 }
 
+static void a_waiting_call_takes_the_floor_after_10_s_and_an_agent_after_60(void **state)
+{
+    struct risk_case c = lone_call(20 * USD, 0, 128000);
+
+    (void)state;
+    c.budget.held = 19 * USD;
+    for (int64_t ms = 0; ms <= 70000; ms += 500) {
+        for (int is_agent = 0; is_agent < 2; is_agent++) {
+            const bool is_weary = ms >= (is_agent ? 60000 : 10000);
+
+            c.call.wait = risk_wait_after(ms, is_agent);
+            assert_int_equal(risk_judge(&c).action, is_weary ? RISK_SEND : RISK_SHORT);
+            assert_true(risk_judge(&c).amount == (is_weary ? c.call.floor : c.call.ample));
+        }
+    }
+    c.budget.held = 18 * USD;
+    assert_true(risk_judge(&c).amount == c.call.ample); /* It fits at last. */
+    c.call.wait = RISK_PATIENT;
+    c.call.has_fallback = true;
+    assert_true(risk_judge(&c).amount == c.call.ample);
+}
+
 static void after_its_wait_a_call_gets_the_rest(void **state)
 {
-    struct risk_case c = lone_call(USD, 0, 4096, 128000);
+    struct risk_case c = lone_call(USD, 0, 128000);
 
     (void)state;
     c.budget.held = USD - 1000 * TOKEN;
     c.stake.unanswered = USD / 2;
     assert_int_equal(risk_judge(&c).action, RISK_SHORT);
-    c.call.takes_rest = true;
+    c.call.wait = RISK_WAITED_OUT;
     assert_true(risk_judge(&c).action == RISK_SEND && risk_judge(&c).amount == 1000 * TOKEN);
-    c.stake.oldest_ms = 5000;
-    assert_int_equal(risk_judge(&c).action, RISK_HOLD);
     c.budget.held = USD - 255 * TOKEN;
     assert_int_equal(risk_judge(&c).action, RISK_SHORT);
     c.budget.held = USD - 1000 * TOKEN;
@@ -191,9 +226,9 @@ static void after_its_wait_a_call_gets_the_rest(void **state)
     assert_int_equal(risk_judge(&c).action, RISK_SHORT);
 }
 
-static void doubt_diverts_only_from_losses_to_a_working_fallback(void **state)
+static void doubt_diverts_only_from_a_target_that_loses_calls(void **state)
 {
-    struct risk_case c = lone_call(5 * USD, 0, 4096, 128000);
+    struct risk_case c = lone_call(5 * USD, 0, 128000);
 
     (void)state;
     c.budget.doubt = c.budget.limit / 4;
@@ -202,8 +237,6 @@ static void doubt_diverts_only_from_losses_to_a_working_fallback(void **state)
     assert_int_equal(risk_judge(&c).action, RISK_SEND); /* Its errors have cost nothing. */
     c.target.has_lost_calls = true;
     assert_int_equal(risk_judge(&c).action, RISK_DIVERT);
-    c.call.is_best = true;
-    assert_int_equal(risk_judge(&c).action, RISK_SEND);
 }
 
 /* Nodes that cannot reach each other, and models of one vendor, each begin with an empty stake. */
@@ -217,7 +250,7 @@ static void many_stakes_leave_some_of_the_budget(void **state)
         struct risk_stake stake = {0};
 
         for (struct risk_verdict v = {.action = RISK_SEND}; v.action == RISK_SEND;) {
-            struct risk_case c = lone_call(limit - doubt, 0, 10240, 64000);
+            struct risk_case c = lone_call(limit - doubt, 0, 64000);
 
             c.budget.limit = limit;
             c.budget.doubt = doubt;
@@ -228,35 +261,13 @@ static void many_stakes_leave_some_of_the_budget(void **state)
             assert_int_not_equal(v.action, RISK_SHORT);
             if (v.action == RISK_SEND) {
                 doubt += v.amount;
-                stake.lost += risk_weight(v.amount, c.budget.left);
+                stake.lost += (int64_t)v.amount;
                 stake.n_lost++;
             }
         }
         assert_true(stakes > 3 || doubt < limit * 3 / 5);
     }
     assert_true(limit - doubt >= 256 * TOKEN);
-}
-
-static void the_floor_covers_the_last_hundred_outputs(void **state)
-{
-    static uint32_t outputs[5000];
-    struct risk_history h = {0};
-    struct rng r;
-
-    (void)state;
-    rng_init_seed(&r, 4);
-    for (size_t n = 0; n < ARRAY_LEN(outputs); n++) {
-        int64_t least = n < 20 ? 10240 : 4096, most = least;
-
-        for (size_t age = 1; age <= n && age < 200; age++) {
-            most = (int64_t)i128_max(most, outputs[n - age] * 5 / 4);
-            least = age <= 100 ? most : least;
-        }
-        assert_in_range(risk_floor(&h, 0), least, most);
-        outputs[n] = (uint32_t)below(&r, below(&r, 150) == 0 ? 60000 : 1000);
-        risk_history_add(&h, outputs[n]);
-    }
-    assert_int_equal(risk_floor(&(struct risk_history){.n = 20}, 30000), 34096);
 }
 
 /* A request comes every 100 ms, and each call that is sent is lost after @loss_ms. Probes begin to
@@ -283,7 +294,7 @@ static int outage(i128 limit, i128 prompt, int64_t loss_ms, int64_t length_ms, b
             held -= calls[n_lost].amount;
             doubt += calls[n_lost].amount;
         }
-        c = lone_call(limit - doubt, prompt, 10240, 64000);
+        c = lone_call(limit - doubt, prompt, 64000);
         c.budget.held = held;
         c.budget.limit = limit;
         c.budget.doubt = doubt;
@@ -295,7 +306,7 @@ static int outage(i128 limit, i128 prompt, int64_t loss_ms, int64_t length_ms, b
         assert_int_not_equal(v.action, RISK_DIVERT);
         if (v.action == RISK_SEND && ms < length_ms) {
             assert_true(n < ARRAY_LEN(calls));
-            stakes_enter(t, &calls[n].stake, key, risk_weight(v.amount, limit - doubt), now_us);
+            stakes_enter(t, &calls[n].stake, key, (int64_t)v.amount, now_us);
             held += calls[n++].amount = v.amount;
         }
     }
@@ -323,7 +334,7 @@ static void no_outage_locks_a_budget_out(void **state)
 /* Probes may fail although calls would not, and may be off. */
 static void a_call_tests_the_target_although_no_probe_passes(void **state)
 {
-    struct risk_case c = lone_call(5 * USD, 0, 10240, 64000);
+    struct risk_case c = lone_call(5 * USD, 0, 64000);
 
     (void)state;
     c.target.is_suspect = c.target.has_failing_probes = true;
@@ -343,15 +354,14 @@ static void a_call_tests_the_target_although_no_probe_passes(void **state)
 /* The target is no longer ejected, so nothing else probes it. */
 static void a_call_that_old_losses_hold_asks_for_a_probe(void **state)
 {
-    struct risk_case c = lone_call(5 * USD, 0, 10240, 64000);
+    struct risk_case c = lone_call(5 * USD, 0, 64000);
 
     (void)state;
     c.stake = (struct risk_stake){.lost = USD, .n_lost = 3, .oldest_ms = 600000, .newest_ms = 1000};
     assert_int_equal(risk_judge(&c).action, RISK_HOLD);
-    assert_true(risk_wants_probe(&c, RISK_HOLD));
+    assert_true(risk_wants_probe(&c.stake));
     c.stake.oldest_ms = 2000; /* A probe that passed would cut each short pause shorter. */
-    assert_false(risk_wants_probe(&c, RISK_HOLD));
-    assert_true(risk_wants_probe(&c, RISK_DIVERT));
+    assert_false(risk_wants_probe(&c.stake));
 }
 
 static void an_answer_ends_the_stake_of_earlier_calls(void **state)
@@ -384,10 +394,11 @@ int main(void)
         cmocka_unit_test(a_stake_stays_small_and_leaves_money_for_the_fallback),
         cmocka_unit_test(an_ample_budget_lowers_nothing_and_asks_nobody),
         cmocka_unit_test(after_a_cut_a_call_gets_all_that_is_free),
+        cmocka_unit_test(half_stays_for_a_fallback_which_refuses_and_delays_nothing),
+        cmocka_unit_test(a_waiting_call_takes_the_floor_after_10_s_and_an_agent_after_60),
         cmocka_unit_test(after_its_wait_a_call_gets_the_rest),
-        cmocka_unit_test(doubt_diverts_only_from_losses_to_a_working_fallback),
+        cmocka_unit_test(doubt_diverts_only_from_a_target_that_loses_calls),
         cmocka_unit_test(many_stakes_leave_some_of_the_budget),
-        cmocka_unit_test(the_floor_covers_the_last_hundred_outputs),
         cmocka_unit_test(no_outage_locks_a_budget_out),
         cmocka_unit_test(a_call_tests_the_target_although_no_probe_passes),
         cmocka_unit_test(a_call_that_old_losses_hold_asks_for_a_probe),

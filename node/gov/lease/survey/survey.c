@@ -2,10 +2,10 @@
  *
  * Both messages are lists of 64-bit little-endian words. The question is the account and two words
  * for each id, and then a word that is 1 if the asker waits in line. The reply is busy, holders,
- * seekers, an unused word, a count for each id, and the members of survey_spent and survey_first.
+ * seekers, a pool's doubt, a count for each id, and the members of survey_spent and survey_first.
  *
  * A last id that has SURVEY_STAKE_TAG names a target, and the age of its last answer. The reply
- * then ends with the members of risk_stake and stake_events, unless it is from an older node. */
+ * then ends with the members of risk_stake, the time of the last loss, and an unused word. */
 #include "node/gov/lease/survey/survey.h"
 
 #include "base/check.h"
@@ -24,8 +24,10 @@
 #define SURVEY_SPENT_WORDS 4
 #define SURVEY_FIRST_WORDS 2
 #define SURVEY_STAKE_WORDS 8
-#define SURVEY_STAKE_TAG   0x7374616bu /* The upper half of a word, whose lower is milliseconds. */
-#define SURVEY_NEWS_WORDS  4           /* An account or a history, stake_events, and an output. */
+#define SURVEY_STAKE_TAG   0x7374616bu  /* The upper half of a word, whose lower is milliseconds. */
+#define SURVEY_NEWS_WORDS  4            /* An account, the time of its loss, and two unused ones. */
+#define SURVEY_NEWS_MS     10000        /* Other nodes hear of its losses at most this often. */
+#define SURVEY_POOL        (1ull << 61) /* No account has this bit. */
 /* A waiter asks again within this time, even after a slow survey and a wait for the leader. */
 #define SURVEY_REMOTE_US 2500000
 /* Ages are shortened by this part, which is more than two clocks can drift apart. */
@@ -54,9 +56,9 @@ struct survey {
     struct worker_call call;
     survey_cb cb;
     void *owner;
-    uint64_t acct;
-    uint64_t arrived_us; /* Of the asker; 0 if it has no place in a line. */
-    bool is_waiting;     /* The asker is in this node's line. */
+    uint64_t acct, member; /* They differ if the first is the pool of the second. */
+    uint64_t arrived_us;   /* Of the asker; 0 if it has no place in a line. */
+    bool is_waiting;       /* The asker is in this node's line. */
     size_t n_ids;
     struct sip_id ids[SURVEY_IDS_MAX];
     struct survey_result result;
@@ -270,18 +272,35 @@ struct stakes *survey_stakes(struct gov_worker *w)
     return w->shared->stakes;
 }
 
-void survey_guess(struct gov_worker *w, const struct view_budget *b, const struct sip_id *ids,
-                  size_t n_ids, struct survey_result *ret)
+uint64_t survey_pool(const struct view_budget *b)
+{
+    return SURVEY_POOL | slice_hash(b->spec.borrow.from, 0) % SURVEY_POOL;
+}
+
+static struct risk_stake survey_of_pool(struct gov_shared *shared, uint64_t pool)
+{
+    return stakes_sum(shared->stakes, (struct stake_key){pool, STAKE_OF_POOL}, 0,
+                      clock_mono_us(shared->clock));
+}
+
+void survey_guess(struct gov_worker *w, const struct view_budget *b, uint64_t acct,
+                  const struct sip_id *ids, size_t n_ids, struct survey_result *ret)
 {
     const struct slot *s = atomic_load_explicit(&view_budget_acct(b)->cur, memory_order_acquire);
 
-    *ret = (struct survey_result){
-        .left = b->spec.limit + b->spec.borrow.max,
-        .limit = b->spec.limit,
-        .holders = atomic_load(survey_counter(w->shared, b->acct, SURVEY_HOLDER))};
+    *ret = (struct survey_result){.left = b->spec.limit + b->spec.borrow.max,
+                                  .reach = b->spec.borrow.max,
+                                  .limit = b->spec.limit,
+                                  .holders =
+                                      atomic_load(survey_counter(w->shared, acct, SURVEY_HOLDER))};
     if (s != NULL && worker_slot_usable(w, s) && slot_left(s, &ret->left)) {
         ret->limit = atomic_load(&s->limit);
+        ret->reach = atomic_load(&s->reach);
         ret->doubt = atomic_load(&s->window_doubt);
+    }
+    if (acct != b->acct) {
+        ret->left = ret->limit = i128_min(ret->left, ret->reach);
+        ret->doubt = survey_of_pool(w->shared, acct).lost;
     }
     ret->left = overdraft_room(w, b, ret->left);
     for (size_t i = 0; i < n_ids; i++) {
@@ -316,6 +335,11 @@ static void survey_here(struct gov *g, uint64_t acct, const struct sip_id *ids, 
         const i128 taken = mark_taken(g, s) + slot_over(s);
         *ret_spent = (struct survey_spent){s->wid, s->inc, slot_used(s), (uint64_t)s->heard};
         ret->busy = i128_max(0, (int64_t)((uint64_t)taken - ret_spent->used));
+    } else if (acct / SURVEY_POOL == 1) {
+        const struct risk_stake pool = survey_of_pool(&g->shared, acct);
+
+        ret->busy = pool.unanswered;
+        ret->doubt = pool.lost;
     }
     for (size_t i = 0; i < n_ids; i++) {
         ret->tokens[i] = counts_get(&g->shared.counts, ids[i], loop_now_ms(g->loop));
@@ -347,9 +371,9 @@ static void survey_write_stake(struct gov *g, uint64_t acct, struct sip_id id, s
     const uint64_t now_us = clock_mono_us(g->shared.clock), age_us = (id.v[1] & UINT32_MAX) * 1000;
     const struct risk_stake s = stakes_sum(g->shared.stakes, (struct stake_key){acct, id.v[0]},
                                            now_us > age_us ? now_us - age_us : 0, now_us);
-    const struct stake_events e = stakes_events(g->shared.stakes, acct, (struct stake_events){0});
-    const int64_t words[SURVEY_STAKE_WORDS] = {s.unanswered, s.lost,      s.n_lost,  s.overdue,
-                                               s.oldest_ms,  s.newest_ms, e.lost_ms, e.cut};
+    const int64_t lost_ms = stakes_last_loss(g->shared.stakes, acct, 0);
+    const int64_t words[SURVEY_STAKE_WORDS] = {s.unanswered, s.lost,      s.n_lost, s.overdue,
+                                               s.oldest_ms,  s.newest_ms, lost_ms};
 
     for (size_t i = 0; i < SURVEY_STAKE_WORDS; i++) {
         buf_add_u64le(out, (uint64_t)i128_min(words[i], SURVEY_SUM_MAX));
@@ -364,7 +388,7 @@ static void survey_read_stake(struct survey *s, struct slice reply)
         w[i] = (int64_t)i128_max(0, survey_figure(reply, reply.n / 8 - SURVEY_STAKE_WORDS + i));
     }
     risk_stake_add(&s->result.stake, &(struct risk_stake){w[0], w[1], w[2], w[3], w[4], w[5]});
-    (void)stakes_events(s->call.gov->shared.stakes, s->acct, (struct stake_events){w[6], w[7]});
+    (void)stakes_last_loss(s->call.gov->shared.stakes, s->acct, w[6]);
 }
 
 void survey_called(struct gov *g, const struct consensus_called *q)
@@ -392,7 +416,7 @@ void survey_called(struct gov *g, const struct consensus_called *q)
     buf_add_u64le(&reply, (uint64_t)i128_min(here.busy, SURVEY_SUM_MAX));
     buf_add_u64le(&reply, (uint64_t)here.holders);
     buf_add_u64le(&reply, (uint64_t)here.seekers);
-    buf_add_u64le(&reply, 0);
+    buf_add_u64le(&reply, (uint64_t)i128_min(here.doubt, SURVEY_SUM_MAX));
     for (size_t i = 0; i < n_ids; i++) {
         buf_add_u64le(&reply, (uint64_t)here.tokens[i]);
     }
@@ -435,29 +459,16 @@ static void survey_deliver_news(struct worker_call *call)
     worker_call_return(call);
 }
 
-static void survey_tell(struct gov_worker *w, uint64_t id, struct stake_events e, uint64_t tokens)
+void survey_tell_loss(struct gov_worker *w, uint64_t acct)
 {
-    struct survey_news *n = worker_call_new(w, sizeof *n);
-    const uint64_t words[] = {id, (uint64_t)e.lost_ms, (uint64_t)e.cut, tokens};
+    const int64_t now_ms = loop_cluster_ms(w->loop);
+    struct survey_news *n;
 
-    memcpy(n->words, words, sizeof n->words);
-    worker_call_start(&n->call, survey_deliver_news, NULL);
-}
-
-void survey_tell_events(struct gov_worker *w, uint64_t acct, struct stake_events e)
-{
-    survey_tell(w, acct, stakes_events(w->shared->stakes, acct, e), 0);
-}
-
-void survey_note_output(struct gov_worker *w, uint64_t id, uint64_t tokens)
-{
-    struct risk_history h = stakes_history(w->shared->stakes, id);
-    struct risk_history alone = {.n = UINT32_MAX, .high = (uint32_t)i128_min(tokens, UINT32_MAX)};
-
-    h.n = alone.n; /* Other nodes may have enough history for a lower floor than this one's. */
-    stakes_history_add(w->shared->stakes, id, tokens);
-    if (risk_floor(&alone, 0) > risk_floor(&h, 0)) {
-        survey_tell(w, id, (struct stake_events){0}, alone.high);
+    if (now_ms - stakes_last_loss(w->shared->stakes, acct, 0) > SURVEY_NEWS_MS) {
+        n = worker_call_new(w, sizeof *n);
+        n->words[0] = acct;
+        n->words[1] = (uint64_t)stakes_last_loss(w->shared->stakes, acct, now_ms);
+        worker_call_start(&n->call, survey_deliver_news, NULL);
     }
 }
 
@@ -466,13 +477,7 @@ void survey_told(struct gov *g, const struct consensus_called *q)
     if (g->consensus == NULL || q->body.n != 8 * SURVEY_NEWS_WORDS) {
         return;
     }
-    if (survey_word(q->body, 3) > 0) {
-        stakes_history_add(g->shared.stakes, survey_word(q->body, 0), survey_word(q->body, 3));
-    } else {
-        (void)stakes_events(
-            g->shared.stakes, survey_word(q->body, 0),
-            (struct stake_events){survey_figure(q->body, 1), survey_figure(q->body, 2)});
-    }
+    (void)stakes_last_loss(g->shared.stakes, survey_word(q->body, 0), survey_figure(q->body, 1));
     consensus_answer(g->consensus, q, 0, SLICE(""));
 }
 
@@ -485,13 +490,22 @@ static void survey_reply(struct worker_call *call)
     s->cb(s->owner, &s->result);
 }
 
+/* Finds the account that @s asks about. */
+static bool survey_account(const struct survey *s, struct account_view *ret)
+{
+    const struct fsm *f = consensus_fsm(s->call.gov->consensus);
+
+    return fsm_account_by_id(f, s->member, ret) == 0 &&
+           (s->acct == s->member || fsm_account_by_id(f, ret->loan.pool, ret) == 0);
+}
+
 static i128 survey_left(const struct survey *s)
 {
     const struct fsm *f = consensus_fsm(s->call.gov->consensus);
     struct account_view v;
     i128 left;
 
-    if (fsm_account_by_id(f, s->acct, &v) != 0) {
+    if (!survey_account(s, &v)) {
         return INT64_MAX;
     }
     left = child_is_account(v.budget) ? child_tree_funds(fsm_children(f), v.acct).left
@@ -511,10 +525,9 @@ static i128 survey_left(const struct survey *s)
 /* Whether the budget has enough even if all leases have been spent. */
 static bool survey_is_certain(const struct survey *s)
 {
-    const struct fsm *f = consensus_fsm(s->call.gov->consensus);
     struct account_view v;
 
-    return s->enough > 0 && fsm_account_by_id(f, s->acct, &v) == 0 &&
+    return s->enough > 0 && s->acct == s->member && survey_account(s, &v) &&
            survey_left(s) - (account_left(&v) - account_free(&v)) >= s->enough;
 }
 
@@ -522,9 +535,10 @@ static void survey_finish(struct survey *s, i128 left)
 {
     struct account_view v;
 
-    if (fsm_account_by_id(consensus_fsm(s->call.gov->consensus), s->acct, &v) == 0) {
+    if (survey_account(s, &v)) {
         s->result.limit = v.limit;
-        s->result.doubt = v.doubt;
+        s->result.doubt += v.doubt;
+        s->result.reach = v.loan.reach;
         s->result.lent = v.loan.reach - v.loan.reach_now;
     }
     s->result.left = left;
@@ -565,6 +579,7 @@ static bool survey_on_reply(struct broadcast *b, uint64_t raft_id, struct slice 
     r->busy += survey_figure(reply, 0);
     r->holders += survey_figure(reply, 1);
     r->seekers += survey_figure(reply, 2);
+    r->doubt += i128_max(0, survey_figure(reply, 3));
     r->n_others++;
     for (size_t i = s->n_skipped; i < s->n_ids; i++) {
         int64_t tokens = survey_figure(reply, SURVEY_FIGURES + i - s->n_skipped);
@@ -650,7 +665,8 @@ struct survey *survey_start(struct gov_worker *w, const struct survey_question *
     s->n_ids = n_ids;
     memcpy(s->ids, ids, n_ids * sizeof *ids);
     if (q != NULL) {
-        s->acct = q->budget->acct;
+        s->acct = q->acct;
+        s->member = q->budget->acct;
         s->target = q->target;
         s->answered_us = q->answered_us;
         s->enough = q->enough;

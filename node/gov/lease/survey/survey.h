@@ -20,9 +20,10 @@
 #define SURVEY_RENEW_MS 1000
 
 struct survey_result {
-    i128 left; /* The limit minus what is spent, even if the ledger has not heard of it yet. */
-    i128 busy; /* The part of it that is reserved. */
-    i128 lent; /* The part that other members of its pool have leased, in use or not. */
+    i128 left;  /* The limit minus what is spent, even if the ledger has not heard of it yet. */
+    i128 busy;  /* The part of it that is reserved. */
+    i128 lent;  /* The part that other members of its pool have leased, in use or not. */
+    i128 reach; /* How far its pool lets it go beyond its limit. @left includes the rest of that. */
     i128 limit, doubt;
     int64_t holders, seekers; /* See enum survey_role. */
     int64_t n_others;         /* The nodes that have replied, */
@@ -48,11 +49,15 @@ struct survey_waiter {
 
 struct survey_question {
     const struct view_budget *budget;
+    uint64_t acct;                /* Its own, or survey_pool() to ask about that instead. */
     uint64_t target, answered_us; /* As in stakes_sum(). */
     /* If the budget has so much left whatever other nodes have done with their leases, they are not
      * asked. With 0 they always are. */
     i128 enough;
 };
+
+/* Returns a number that stands for the pool of @b in place of an account, also in stakes.h. */
+uint64_t survey_pool(const struct view_budget *b);
 
 struct survey;
 typedef void (*survey_cb)(void *owner, const struct survey_result *result);
@@ -61,9 +66,10 @@ typedef void (*survey_cb)(void *owner, const struct survey_result *result);
 struct survey *survey_start(struct gov_worker *w, const struct survey_question *q,
                             const struct survey_waiter *asker, const struct sip_id *ids,
                             size_t n_ids, survey_cb cb, void *owner);
-/* Returns at once what this worker knows, which does not include `busy`. */
-void survey_guess(struct gov_worker *w, const struct view_budget *b, const struct sip_id *ids,
-                  size_t n_ids, struct survey_result *ret);
+/* Returns at once what this worker knows, which does not include `busy`. @acct is as in struct
+ * survey_question. Of a pool, it knows only as much as @b may borrow. */
+void survey_guess(struct gov_worker *w, const struct view_budget *b, uint64_t acct,
+                  const struct sip_id *ids, size_t n_ids, struct survey_result *ret);
 void survey_cancel(struct survey *s);
 
 /* Only requests that are large for a budget are counted. */
@@ -92,10 +98,8 @@ bool survey_is_ample(struct gov_worker *w, const struct view_budget *b, i128 eno
 struct counts *survey_counts(struct gov_worker *w);
 struct stakes *survey_stakes(struct gov_worker *w);
 
-/* Merges @e into this node's stakes, and soon into those of the others. */
-void survey_tell_events(struct gov_worker *w, uint64_t acct, struct stake_events e);
-/* Adds a response to the history @id. Other nodes hear of one that raises the floor. */
-void survey_note_output(struct gov_worker *w, uint64_t id, uint64_t tokens);
+/* Notes a lost call of @acct in this node's stakes, and soon in those of the others. */
+void survey_tell_loss(struct gov_worker *w, uint64_t acct);
 
 /* Wakes this node's first waiter for @acct. Thread: any. */
 void survey_wake(struct gov *g, uint64_t acct);

@@ -13,9 +13,6 @@
 #include "node/http/client/whole.h"
 #include "node/pipeline/attempt/attempt.h"
 
-#define PROBE_PROMPT_TOKENS     8    /* The greeting in a usual chat template. */
-#define PROBE_PROMPT_TOKENS_MAX 1024 /* Some hosts add a system prompt. */
-
 enum probe_result { PROBE_UNKNOWN, PROBE_SERVED, PROBE_REJECTED };
 typedef void (*probe_cb)(struct attempt *a, enum probe_result result);
 
@@ -25,14 +22,6 @@ void probe_ask(struct attempt *a, probe_cb done);
 void probe_cancel(struct attempt *a);
 
 /* --- probe_request.c --- */
-
-/* What the provider may bill for a probe. */
-struct probe_bill {
-    int64_t output_limit;
-    struct chat_usage usage;
-    bool has_timed_out; /* Its error says that the model may have run. */
-    i128 doubt_pusd;    /* Set by the settlement. */
-};
 
 struct probe_request {
     struct whole_fetch fetch; /* The caller sets its `done`. */

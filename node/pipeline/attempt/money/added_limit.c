@@ -4,7 +4,6 @@
 #include <stdatomic.h>
 
 #include "base/check.h"
-#include "node/pipeline/attempt/failover/rejection.h"
 #include "node/pipeline/attempt/prepare/output_limit.h"
 #include "node/pipeline/attempt/prepare/repair.h"
 

@@ -1,243 +1,198 @@
 #include "node/pipeline/attempt/money/exposure.h"
 
 #define EXPOSURE_TICK_MS 500
-#define EXPOSURE_CUT_MS  3600000 /* After so long, the next request is no retry. */
-#define EXPOSURE_NEWS_MS 10000   /* Other nodes hear of an account's losses at most this often. */
 
-static struct stakes *exposure_stakes(const struct attempt *a)
+static struct stakes *exposure_stakes(const struct exposure *e)
 {
-    return survey_stakes(a->worker->gov);
+    return survey_stakes(e->attempt->worker->gov);
 }
 
-static uint64_t exposure_history_id(const struct attempt *a)
+static uint64_t exposure_now_us(const struct exposure *e)
 {
-    const struct view_key *key = a->req->caller.key;
-
-    return slice_hash(a->candidate.model,
-                      slice_hash(key->spec.team.n > 0 ? key->spec.team : key->id, 0));
+    return loop_now_us(e->attempt->worker->loop);
 }
 
-int64_t exposure_floor(const struct attempt *a)
+static void exposure_update(struct exposure *e, uint64_t answered_us, bool is_overdue)
 {
-    const struct risk_history h = stakes_history(exposure_stakes(a), exposure_history_id(a));
-
-    return risk_floor(&h, a->admission.in.chat->thinking);
+    for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
+        if (p->stake.group != NULL) {
+            stakes_update(exposure_stakes(e), &p->stake, answered_us, is_overdue);
+        }
+    }
 }
-
-struct risk_target exposure_target(const struct target_health *h)
-{
-    return (struct risk_target){.p80_ms = (int64_t)((h->p80_us + 999) / 1000),
-                                .p99_ms = (int64_t)((h->p99_us + 999) / 1000),
-                                .is_suspect = h->is_suspect,
-                                .has_failing_probes = h->has_failing_probes,
-                                .has_lost_calls = h->has_lost_calls};
-}
-
-/* --- the stakes --- */
 
 /* Other nodes' requests learn of this node's probes only through its stakes. */
 static void exposure_on_tick(struct timer *t)
 {
     struct exposure *e = CONTAINER_OF(t, struct exposure, tick);
-    const struct attempt *a = e->attempt;
-    const int64_t age_ms = (int64_t)(loop_now_us(a->worker->loop) - e->sent_us) / 1000;
-    const struct target_health h = target_health_of(a);
-    const struct risk_target target = exposure_target(&h);
+    const struct target_health h = target_health_of(e->attempt);
 
-    for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
-        stakes_update(exposure_stakes(a), &p->stake, h.answered_us,
-                      age_ms >= risk_overdue_ms(&target));
-    }
+    exposure_update(e, h.answered_us,
+                    risk_is_overdue(exposure_now_us(e) - e->sent_us,
+                                    h.is_suspect ? h.early_us : h.late_us, e->is_agent));
     timer_start(t, EXPOSURE_TICK_MS);
 }
 
-void exposure_init(struct exposure *e, struct attempt *a, size_t n_parts)
+/* --- before the call --- */
+
+void exposure_add(struct exposure *e, struct attempt *a, const struct view_budget *b, i128 room)
 {
-    e->attempt = a;
-    e->target = slice_hash(a->candidate.model, slice_hash(a->candidate.provider->name, 0));
-    e->history = exposure_history_id(a);
-    e->parts = arena_zalloc(&a->arena, n_parts * sizeof *e->parts);
-    timer_init(&e->tick, a->worker->loop, exposure_on_tick);
+    const struct exposure_part part = {b, b->acct, room, .counted = budget_counted(&b->spec)};
+
+    if (e->n_parts == 0) {
+        e->attempt = a;
+        e->target = slice_hash(a->candidate.model, slice_hash(a->candidate.provider->name, 0));
+        e->parts = arena_alloc(&a->arena, 2 * a->req->budgets.n * sizeof part);
+        e->is_agent = a->req->caller.agent != NULL;
+        timer_init(&e->tick, a->worker->loop, exposure_on_tick);
+    }
+    e->parts[e->n_parts++] = part;
+    if (b->spec.borrow.max > 0) {
+        e->parts[e->n_parts++] = (struct exposure_part){b, survey_pool(b), room, .own = INT64_MAX,
+                                                        .counted = part.counted};
+    }
+}
+
+void exposure_set_own(struct exposure *e, const struct view_budget *b, i128 own)
+{
+    for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
+        if (p->budget == b && p->acct != b->acct) {
+            p->own = i128_max(0, own);
+        }
+    }
+}
+
+/* Each part returns with the weight and the time that it had. */
+static void exposure_return(struct exposure *e)
+{
+    for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
+        if (p->stake.group == NULL && p->stake.weight > 0) {
+            stakes_enter(exposure_stakes(e), &p->stake, (struct stake_key){p->acct, e->target},
+                         p->stake.weight, e->sent_us);
+        }
+    }
 }
 
 static void exposure_leave(struct exposure *e, enum stake_end end)
 {
-    if (e->sent_us == 0) {
-        return;
-    }
-    e->sent_us = 0;
-    timer_stop(&e->tick);
     for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
-        stakes_leave(exposure_stakes(e->attempt), &p->stake, end,
-                     loop_now_us(e->attempt->worker->loop));
-    }
-}
-
-/* A stream that flows is itself an answer, so only one since its last progress counts. */
-static uint64_t exposure_later_answer_us(const struct attempt *a)
-{
-    const uint64_t answered_us = target_health_of(a).answered_us;
-
-    return answered_us > a->upstream.health.watch.progress_us ? answered_us : 0;
-}
-
-void exposure_set_stalled(struct exposure *e, bool is_stalled)
-{
-    if (!e->is_flowing || e->is_stalled == is_stalled) {
-        return;
-    }
-    e->is_stalled = is_stalled;
-    for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
-        struct stakes *t = exposure_stakes(e->attempt);
-        struct stake *s = &p->stake;
-
-        if (is_stalled) { /* It is unanswered again, or overdue after a later answer. */
-            stakes_enter(t, s, (struct stake_key){p->acct, e->target}, s->weight, s->sent_us);
-            stakes_update(t, s, exposure_later_answer_us(e->attempt), true);
-        } else {
-            stakes_leave(t, s, STAKE_WITHDRAWN, loop_now_us(e->attempt->worker->loop));
-        }
+        stakes_leave(exposure_stakes(e), &p->stake, end, exposure_now_us(e));
     }
 }
 
 void exposure_withdraw(struct exposure *e)
 {
-    if (e->is_stalled) {
-        exposure_set_stalled(e, false);
+    if (e->sent_us == 0) {
+        return;
     }
+    e->sent_us = 0;
     e->is_flowing = false;
-    exposure_leave(e, STAKE_WITHDRAWN);
-}
-
-void exposure_set_left(struct exposure *e, const struct view_budget *b, i128 left)
-{
-    for (size_t i = 0; i < e->n_parts; i++) {
-        e->parts[i].left = e->parts[i].budget == b ? left : e->parts[i].left;
+    timer_stop(&e->tick);
+    for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
+        stakes_leave(exposure_stakes(e), &p->stake, STAKE_WITHDRAWN, exposure_now_us(e));
+        stakes_leave(exposure_stakes(e), &p->of_pool, STAKE_WITHDRAWN, exposure_now_us(e));
     }
 }
 
 void exposure_enter(struct exposure *e)
 {
-    const struct attempt *a = e->attempt;
-
     if (e->n_parts == 0) {
         return;
     }
     exposure_withdraw(e);
-    e->sent_us = loop_now_us(a->worker->loop);
+    e->sent_us = exposure_now_us(e);
     for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
-        stakes_enter(exposure_stakes(a), &p->stake, (struct stake_key){p->acct, e->target},
-                     risk_weight(admission_need(&a->admission, &p->budget->spec), p->left),
-                     e->sent_us);
+        p->stake.weight =
+            i128_to_i64_sat(admission_need(&e->attempt->admission, &p->budget->spec) - p->own);
     }
-}
-
-/* --- a limit that was too low --- */
-
-bool exposure_was_cut(const struct attempt *a, struct stake_events events)
-{
-    return events.cut > 0 && events.cut % 2 == 0 &&
-           loop_cluster_ms(a->worker->loop) - events.cut / 2 < EXPOSURE_CUT_MS;
-}
-
-void exposure_use_cut(const struct attempt *a, uint64_t acct, struct stake_events events)
-{
-    survey_tell_events(a->worker->gov, acct, (struct stake_events){.cut = events.cut | 1});
-}
-
-/* This comes before the client has the response, so that its retry finds the mark. */
-static void exposure_check_cut(struct exposure *e, uint64_t output_tokens)
-{
-    const struct attempt *a = e->attempt;
-
-    if (e->lowered_acct != 0 && clamp_has_cut(&a->admission, output_tokens)) {
-        const struct stake_events was =
-            stakes_events(exposure_stakes(a), e->lowered_acct, (struct stake_events){0});
-        const i128 cut = i128_max(2 * (i128)loop_cluster_ms(a->worker->loop), (was.cut | 1) + 1);
-
-        survey_tell_events(a->worker->gov, e->lowered_acct,
-                           (struct stake_events){.cut = (int64_t)cut});
-        e->lowered_acct = 0;
-    }
+    exposure_return(e);
 }
 
 /* --- the response --- */
 
+/* The target's health tells when a stream has become an answer. */
 static void exposure_on_output(void *state, const struct chunkq *q)
 {
     struct exposure *e = *(struct exposure **)state;
+    const struct attempt *a = e->attempt;
 
-    if (e->sent_us != 0 && q->n_bytes > 0 && e->attempt->upstream.status / 100 == 2) {
-        /* A first token answers no other call. The target's health tells when the stream has. */
-        exposure_leave(e, e->attempt->stream && e->attempt->candidate.health != NULL
-                              ? STAKE_WITHDRAWN
-                              : STAKE_ANSWERED);
+    if (!e->is_flowing && e->sent_us != 0 && q->n_bytes > 0 && a->upstream.status / 100 == 2) {
         e->is_flowing = true;
+        timer_stop(&e->tick);
+        if (!a->stream || a->candidate.health == NULL) {
+            exposure_leave(e, STAKE_ANSWERED);
+        }
     }
-    if (e->lowered_acct != 0) {
-        exposure_check_cut(e, chat_answer_usage(e->attempt->relay.parser)->output_tokens);
-    }
+}
+
+static void exposure_count_at_pool(struct exposure *e, struct exposure_part *p, i128 amount)
+{
+    stakes_enter(exposure_stakes(e), &p->of_pool, (struct stake_key){p->acct, STAKE_OF_POOL},
+                 (int64_t)amount, exposure_now_us(e));
 }
 
 void exposure_on_reserved(struct exposure *e)
 {
     static const struct response_filter filter = {.on_output = exposure_on_output};
-    struct attempt *a = e->attempt;
-    struct exposure **state = response_filter_add(a, &filter, sizeof(struct exposure *));
+    struct exposure **state = response_filter_add(e->attempt, &filter, sizeof(struct exposure *));
 
     *state = e;
-    e->lowered_acct =
-        a->admission.lowered_for != NULL && e->leaves_more ? a->admission.lowered_for->acct : 0;
     exposure_enter(e);
+    for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
+        if (p->acct != p->budget->acct && p->stake.weight > 0) {
+            exposure_count_at_pool(e, p, p->stake.weight);
+        }
+    }
     timer_start(&e->tick, EXPOSURE_TICK_MS);
 }
 
-static void exposure_note_loss(const struct exposure *e)
+void exposure_set_stalled(struct exposure *e, bool is_stalled)
 {
-    const struct attempt *a = e->attempt;
-    const int64_t now_ms = loop_cluster_ms(a->worker->loop);
+    const struct health_watch *w;
+    uint64_t answered_us;
 
-    for (const struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
-        if (now_ms - stakes_events(exposure_stakes(a), p->acct, (struct stake_events){0}).lost_ms >
-            EXPOSURE_NEWS_MS) {
-            survey_tell_events(a->worker->gov, p->acct, (struct stake_events){.lost_ms = now_ms});
-        }
+    if (!e->is_flowing) {
+        return;
+    }
+    w = &e->attempt->upstream.health.watch;
+    if (is_stalled) { /* It was an answer itself, so only one since its last progress counts. */
+        answered_us = target_health_of(e->attempt).answered_us;
+        exposure_return(e);
+        exposure_update(e, answered_us > w->progress_us ? answered_us : 0, true);
+    } else if (w->is_answered) {
+        exposure_leave(e, STAKE_WITHDRAWN);
     }
 }
 
-/* The first token has ended the stream's stake, so it has to return in order to count as lost. */
-static void exposure_lose_stream(struct exposure *e)
+static void exposure_on_lost(struct exposure *e, const struct doubt *doubt)
 {
-    exposure_set_stalled(e, true);
-    e->is_flowing = e->is_stalled = false;
+    const bool is_targets =
+        !e->is_flowing || e->attempt->upstream.verdict.fault == VERDICT_FAULT_PROVIDER;
+
+    exposure_set_stalled(e, is_targets);
+    exposure_leave(e, is_targets ? STAKE_LOST : STAKE_WITHDRAWN);
     for (struct exposure_part *p = e->parts; p < e->parts + e->n_parts; p++) {
-        stakes_leave(exposure_stakes(e->attempt), &p->stake, STAKE_LOST,
-                     loop_now_us(e->attempt->worker->loop));
+        if (p->of_pool.group != NULL && doubt->of[p->counted] > 0) {
+            stakes_leave(exposure_stakes(e), &p->of_pool, STAKE_WITHDRAWN, exposure_now_us(e));
+            exposure_count_at_pool(e, p, i128_min(p->stake.weight, doubt->of[p->counted]));
+            stakes_leave(exposure_stakes(e), &p->of_pool, STAKE_LOST, exposure_now_us(e));
+        }
+        if (p->stake.weight > 0) {
+            survey_tell_loss(e->attempt->worker->gov, p->acct);
+        }
     }
 }
 
 void exposure_on_settle(struct exposure *e, const struct gov_actual *actual)
 {
-    const struct attempt *a = e->attempt;
     bool is_lost = false;
 
-    for (size_t i = 0; i < ARRAY_LEN(actual->doubt.of); i++) {
+    for (size_t i = 0; i < countof(actual->doubt.of); i++) {
         is_lost = is_lost || actual->doubt.of[i] > 0;
     }
-    if (e->n_parts == 0) {
-        return;
-    }
-    if (is_lost) {
-        if (e->is_flowing && a->upstream.verdict.fault == VERDICT_FAULT_PROVIDER) {
-            exposure_lose_stream(e);
-        }
-        exposure_leave(e, STAKE_LOST);
-        exposure_note_loss(e);
+    if (is_lost && e->n_parts > 0) {
+        exposure_on_lost(e, &actual->doubt);
     } else if (!actual->is_estimate && actual->output_tokens > 0 && !actual->error) {
         exposure_leave(e, STAKE_ANSWERED);
-        exposure_check_cut(e, actual->output_tokens);
-        survey_note_output(a->worker->gov, e->history,
-                           actual->output_tokens /
-                               (uint64_t)i128_max(1, a->admission.facts.choices));
     }
 }

@@ -1,5 +1,11 @@
-/* Keeps an attempt in the stakes of its budgets (node/gov/lease/survey/stakes.h), and tells them
- * how it ends: with an answer, lost, or cut off by a lowered limit. Thread: worker. */
+/* Keeps an attempt in the stakes of its budgets (node/gov/lease/survey/stakes.h):
+ *
+ *   from its sizing     until its target answers it or a later call. A first token is no answer.
+ *   late or stalled     it is overdue; a stream that had been an answer returns for that.
+ *   ended in doubt      it is lost.
+ *
+ * A pool has a stake of its own, in which the attempt counts with what its member must borrow.
+ * Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_MONEY_EXPOSURE_H_
 #define NODE_PIPELINE_ATTEMPT_MONEY_EXPOSURE_H_
 
@@ -8,44 +14,33 @@
 
 struct exposure {
     struct attempt *attempt;
-    uint64_t target, history; /* Their ids in the stakes. */
+    uint64_t target; /* Its id in the stakes. */
     struct exposure_part {
         const struct view_budget *budget; /* Not valid once the request is gone. */
-        uint64_t acct;
-        i128 left; /* The latest figure. */
+        uint64_t acct;                    /* That of the budget, or of its pool. */
+        i128 room;                        /* survey_room(), before the first budget's turn. */
+        i128 own;                         /* What the member pays without its pool. */
+        enum counted counted;
         bool is_sized;
-        struct stake stake;
+        struct stake stake, of_pool; /* The latter is at STAKE_OF_POOL. */
     } *parts;
     size_t n_parts;
-    uint64_t sent_us;
-    bool is_flowing, is_stalled; /* Its output has ended its stake; a stall has renewed it. */
-    bool leaves_more;            /* risk_leaves_more() for the budget that has lowered its limit. */
+    uint64_t sent_us; /* 0 unless it has entered. */
+    bool is_agent, is_flowing;
     struct timer tick;
-    uint64_t lowered_acct; /* 0 unless a response may still be cut off by a lowered limit. */
 };
 
-/* Makes room for @n_parts, which the caller appends. */
-void exposure_init(struct exposure *e, struct attempt *a, size_t n_parts);
-/* Returns risk_floor() for the team and the model of @a. */
-int64_t exposure_floor(const struct attempt *a);
-/* Returns the target as the rule sees it. */
-struct risk_target exposure_target(const struct target_health *h);
-
-/* Notes what @b has left, if it is among the parts. */
-void exposure_set_left(struct exposure *e, const struct view_budget *b, i128 left);
+/* Adds a part for @b, and one for its pool. */
+void exposure_add(struct exposure *e, struct attempt *a, const struct view_budget *b, i128 room);
+/* Notes what @b has free without its pool. Until then, nothing counts there. */
+void exposure_set_own(struct exposure *e, const struct view_budget *b, i128 own);
 /* Counts the attempt with its present bound. That comes before the reservation, because the
  * requests of a burst would otherwise all find the stake empty. */
 void exposure_enter(struct exposure *e);
 void exposure_withdraw(struct exposure *e);
 void exposure_on_reserved(struct exposure *e);
-/* A stream is back in the stakes while it makes no progress. The request may be gone. */
+/* These two follow the response. The request may be gone. */
 void exposure_set_stalled(struct exposure *e, bool is_stalled);
-/* The request may be gone. */
 void exposure_on_settle(struct exposure *e, const struct gov_actual *actual);
-
-/* Whether the account's next request should get all that fits. */
-bool exposure_was_cut(const struct attempt *a, struct stake_events events);
-/* This request has got it, or nothing fits. */
-void exposure_use_cut(const struct attempt *a, uint64_t acct, struct stake_events events);
 
 #endif /* NODE_PIPELINE_ATTEMPT_MONEY_EXPOSURE_H_ */

@@ -128,6 +128,23 @@ static bool rate_tighten(struct attempt *a)
 
 /* --- the attempt --- */
 
+int64_t rate_bound_added_output(const struct attempt *a)
+{
+    const struct permit_path *path = &a->req->limits;
+    int64_t rate = 0;
+
+    for (size_t i = 0; i < path->n; i++) {
+        const struct permit *p = path->permits[i];
+
+        if (permit_unit(p->meter) == UNIT_TOKENS && permit_is_providers(p)) {
+            const int64_t limit = atomic_load_explicit(&p->limit, memory_order_relaxed);
+
+            rate = rate == 0 || limit < rate ? limit : rate;
+        }
+    }
+    return admission_rate_output(&a->admission, rate);
+}
+
 bool rate_bound(struct attempt *a, struct bound *ret)
 {
     const struct permit_path *path = &a->req->limits;
@@ -148,9 +165,12 @@ bool rate_bound(struct attempt *a, struct bound *ret)
     if (estimates) {
         a->permits.estimate = rate_estimate(a);
     }
-    if (counts_limit && sizing_expects_floor(a)) {
-        admission_count_limit(&a->admission, MIN(exposure_floor(a), a->admission.facts.output),
-                              &a->permits.estimate);
+    if (counts_limit && is_open_ended && sizing_expects_limit(a)) {
+        const int64_t added = rate_bound_added_output(a);
+
+        if (added > 0 && added < a->admission.facts.output) {
+            admission_count_limit(&a->admission, added, &a->permits.estimate);
+        }
     }
     return true;
 }

@@ -12,5 +12,7 @@ bool rate_bound(struct attempt *a, struct bound *ret);
 void rate_bound_observe(struct attempt *a);
 /* Returns the sentence that says what would make a request fit that is too large for a rate. */
 const char *rate_bound_advice(const struct attempt *a, const struct permit_refusal *why);
+/* Returns admission_rate_output() for the provider's token rates. */
+int64_t rate_bound_added_output(const struct attempt *a);
 
 #endif /* NODE_PIPELINE_ATTEMPT_MONEY_RATE_BOUND_H_ */

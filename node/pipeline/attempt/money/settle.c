@@ -7,7 +7,6 @@
 #include "base/plant.h"
 #include "node/llm/dialect/items.h"
 #include "node/pipeline/attempt/cache_facts.h"
-#include "node/pipeline/attempt/failover/probe.h"
 #include "node/pipeline/attempt/money/closing.h"
 #include "node/pipeline/attempt/money/cost.h"
 #include "node/pipeline/attempt/money/fixed_charge.h"

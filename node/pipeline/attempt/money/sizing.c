@@ -6,9 +6,7 @@
 #include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/refused.h"
 #include "node/gov/view/view_child.h"
-#include "node/pipeline/attempt/failover/failover.h"
-#include "node/pipeline/attempt/failover/hedge.h"
-#include "node/pipeline/attempt/failover/retry.h"
+#include "node/pipeline/attempt/money/rate_bound.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/upstream/health_probe.h"
 
@@ -18,6 +16,7 @@
 #define SIZING_NOTABLE 1024
 /* Below this part, it is a trifle: over a thousand would have to hang to fill a stake. */
 #define SIZING_TRIFLE       16384
+#define SIZING_LARGER_PART  4 /* A repeat is worth it if it gets this part more. */
 #define SIZING_RACES_MAX    4
 #define SIZING_REFUSALS_MAX 64
 /* A worker asks the other nodes this often a second only to describe an exhausted budget. */
@@ -34,22 +33,26 @@
 /* While other members hold its pool, it asks the leader this often, who recalls what is idle. */
 #define SIZING_RECALL_MS 3000
 
+static i128 sizing_need_of(const struct attempt_sizing *s, const struct view_budget *b)
+{
+    return admission_need(&s->attempt->admission, &b->spec);
+}
+
 static i128 sizing_need(const struct attempt_sizing *s)
 {
-    return admission_need(&s->attempt->admission, &s->budget->spec);
+    return sizing_need_of(s, s->budget);
 }
 
 /* --- start and end --- */
 
-static size_t sizing_ahead(const struct attempt *a, const struct view_budget *b)
+static size_t sizing_ahead(const struct attempt_sizing *s, uint64_t line)
 {
-    return survey_ahead(a->worker->gov, b->acct, a->req->record->started_us);
+    return survey_ahead(s->attempt->worker->gov, line, s->waiter.arrived_us);
 }
 
-/* Another node's line is known only through a survey, so any waiter there calls for one. */
-static bool sizing_may_be_behind(const struct attempt *a, const struct view_budget *b)
+static bool sizing_is_at_pool(const struct attempt_sizing *s)
 {
-    return sizing_ahead(a, b) > 0 || survey_has_remote_waiters(a->worker->gov, b->acct);
+    return s->acct != s->budget->acct;
 }
 
 static void sizing_leave(struct attempt_sizing *s)
@@ -74,7 +77,7 @@ static void sizing_join(struct attempt_sizing *s, uint64_t line)
 /* Those who wait for a target must not hold up the budget's requests to others. */
 static uint64_t sizing_stake_line(const struct attempt_sizing *s)
 {
-    return (s->exposure.target ^ s->budget->acct) | 1ull << 63;
+    return (s->exposure.target ^ s->acct) | 1ull << 63;
 }
 
 static void sizing_on_pause(struct timer *t)
@@ -99,7 +102,6 @@ static struct attempt_sizing *sizing_of(struct attempt *a)
 {
     static const struct prefixes unread;
     struct attempt_sizing *s = a->reservation.sizing;
-    uint64_t client_ms = a->req->timeout_ms / 2;
 
     if (s == NULL) {
         s = a->reservation.sizing = arena_alloc(&a->arena, sizeof *s);
@@ -108,8 +110,7 @@ static struct attempt_sizing *sizing_of(struct attempt *a)
         s->waiter.wake = sizing_wake;
         s->waiter.arrived_us = a->req->record->started_us;
         s->prompt.prefixes = &unread;
-        s->wait_until_ms = loop_now_ms(a->worker->loop) +
-                           (client_ms > 0 && client_ms < RISK_WAIT_MS ? client_ms : RISK_WAIT_MS);
+        s->began_ms = loop_now_ms(a->worker->loop);
         timer_init(&s->timer, a->worker->loop, sizing_on_pause);
     }
     return s;
@@ -121,13 +122,15 @@ struct attempt_sizing *sizing_for_limits(struct attempt *a)
 }
 
 /* What was given up for another budget stays given up. */
-static void sizing_aim_at(struct attempt_sizing *s, const struct view_budget *b)
+static void sizing_aim_at(struct attempt_sizing *s, const struct view_budget *b, uint64_t acct)
 {
-    if (s->budget != b) {
-        s->budget = b;
+    if (s->acct != acct) {
         s->wanted_output = s->attempt->admission.facts.output;
         s->wanted_for = s->attempt->admission.lowered_for;
+        s->asked_output = MAX(s->asked_output, s->wanted_output);
     }
+    s->budget = b;
+    s->acct = acct;
 }
 
 /* Neither a remedy nor a wait helps such a request, so the other nodes need not be asked. */
@@ -149,30 +152,43 @@ static bool sizing_may_lower(const struct attempt *a, const struct view_budget *
     return clamp_is_allowed(&a->admission, b) && admission_can_shrink(&a->admission, b);
 }
 
-static bool sizing_spares_rate(const struct attempt *a)
-{
-    const struct permit_path *limits = &a->req->limits;
-    bool has_rate = false;
-
-    for (size_t i = 0; i < limits->n && !has_rate; i++) {
-        has_rate = permit_unit(limits->permits[i]->meter) == UNIT_TOKENS &&
-                   permit_is_providers(limits->permits[i]);
-    }
-    return admission_spares_rate(&a->admission, has_rate);
-}
-
-bool sizing_expects_floor(const struct attempt *a)
+bool sizing_expects_limit(const struct attempt *a)
 {
     const struct view_path *path = &a->req->budgets;
 
-    for (size_t i = 0; i < path->n && a->admission.in.is_open_ended; i++) {
+    for (size_t i = 0; i < path->n; i++) {
         if (sizing_may_lower(a, path->budgets[i]) &&
             (admission_adds_limit(&a->admission) ||
              sizing_is_above(a, path->budgets[i], RISK_WHOLE_PART))) {
-            return sizing_spares_rate(a);
+            return true;
         }
     }
     return false;
+}
+
+int64_t sizing_larger_output(const struct attempt *a)
+{
+    const struct view_path *path = &a->req->budgets;
+    const struct admission *x = &a->admission;
+    int64_t larger = x->facts.output + x->facts.output / SIZING_LARGER_PART;
+    struct survey_result known;
+
+    if (x->lowered_for == NULL || a->reservation.sizing == NULL) {
+        return 0;
+    }
+    larger = MIN(larger, a->reservation.sizing->asked_output);
+    for (size_t i = 0; i < path->n; i++) {
+        const struct view_budget *b = path->budgets[i];
+        const i128 need = admission_need_for(x, &b->spec, x->facts.prompt, larger);
+
+        survey_guess(a->worker->gov, b, b->acct, NULL, 0, &known);
+        if (admission_can_shrink(x, b) &&
+            (need > survey_room(a->worker->gov, b) ||
+             need * (a->terms.has_fallback ? 2 : 1) > known.left - admission_need(x, &b->spec))) {
+            return 0;
+        }
+    }
+    return larger;
 }
 
 void sizing_on_reserved(struct attempt *a)
@@ -186,17 +202,19 @@ void sizing_on_reserved(struct attempt *a)
                    "The output limit was lowered to %lld tokens to fit the budget %.*s.",
                    (long long)a->admission.facts.output, SLICE_FMT(a->admission.lowered_for->name));
     }
-    if (s->cut_acct != 0) {
-        exposure_use_cut(a, s->cut_acct, s->cut);
-    }
     if (s->exposure.n_parts > 0) {
         exposure_on_reserved(&s->exposure);
     }
     sizing_leave(s);
-    s->held = arena_alloc(&a->arena, path->n * sizeof *s->held);
-    for (; s->n_held < path->n; s->n_held++) {
-        s->held[s->n_held] = path->budgets[s->n_held]->acct;
-        survey_join(a->worker->gov, s->held[s->n_held], SURVEY_HOLDER);
+    s->held = arena_alloc(&a->arena, 2 * path->n * sizeof *s->held);
+    for (const struct view_budget *const *b = path->budgets; b < path->budgets + path->n; b++) {
+        s->held[s->n_held++] = (*b)->acct;
+        if ((*b)->spec.borrow.max > 0) {
+            s->held[s->n_held++] = survey_pool(*b);
+        }
+    }
+    for (size_t i = 0; i < s->n_held; i++) {
+        survey_join(a->worker->gov, s->held[i], SURVEY_HOLDER);
     }
 }
 
@@ -250,8 +268,8 @@ static void sizing_begin(struct attempt *a)
     const struct view_path *path = &a->req->budgets;
     const struct admission *x = &a->admission;
     const bool is_failing = target_health_is_suspect(a) && target_health_of(a).has_failing_probes;
-    const bool needs_floor =
-        x->in.is_open_ended && admission_adds_limit(x) && sizing_spares_rate(a);
+    const bool spares_rate =
+        x->in.is_open_ended && admission_adds_limit(x) && rate_bound_added_output(a) > 0;
 
     for (size_t i = 0; i < path->n; i++) {
         const struct view_budget *b = path->budgets[i];
@@ -261,16 +279,12 @@ static void sizing_begin(struct attempt *a)
         const i128 room = need > 0 ? survey_room(a->worker->gov, b) : 0;
         struct attempt_sizing *s;
 
-        if (need == 0 || (need * SIZING_TRIFLE <= room && !is_failing && !needs_floor) ||
+        if (need == 0 || (need * SIZING_TRIFLE <= room && !is_failing && !spares_rate) ||
             (need > room && (!admission_can_shrink(x, b) || admission_is_smallest(x)))) {
             continue; /* The ledger refuses the latter, unless this node's figure is old. */
         }
         s = sizing_of(a);
-        if (s->exposure.n_parts == 0) {
-            exposure_init(&s->exposure, a, path->n);
-        }
-        s->exposure.parts[s->exposure.n_parts++] =
-            (struct exposure_part){.budget = b, .acct = b->acct, .left = room};
+        exposure_add(&s->exposure, a, b, room);
         s->is_notable =
             s->is_notable || (need * SIZING_NOTABLE > room && admission_can_shrink(x, b));
     }
@@ -285,10 +299,9 @@ static bool sizing_aim_at_next(struct attempt_sizing *s)
 
     for (size_t i = 0; i < e->n_parts; i++) {
         struct exposure_part *p = &e->parts[i];
-        const double share = (double)admission_need(&s->attempt->admission, &p->budget->spec) /
-                             (double)i128_max(1, p->left);
+        const double share = (double)sizing_need_of(s, p->budget) / (double)i128_max(1, p->room);
 
-        if (!p->is_sized && share > most) {
+        if (!p->is_sized && p->own < sizing_need_of(s, p->budget) && share > most) {
             most = share;
             tightest = p;
         }
@@ -297,11 +310,12 @@ static bool sizing_aim_at_next(struct attempt_sizing *s)
         return false;
     }
     /* It keeps its place in a stake's line. The next in it would bar this one merely by asking. */
-    if (!s->waiter.is_waiting || s->joined == s->budget->acct) {
-        sizing_join(s, tightest->budget->acct);
+    if (!s->waiter.is_waiting || s->joined == s->acct) {
+        sizing_join(s, tightest->acct);
     }
     tightest->is_sized = true;
-    sizing_aim_at(s, tightest->budget);
+    sizing_aim_at(s, tightest->budget, tightest->acct);
+    s->own = tightest->own;
     s->needs = SIZING_GUESS;
     return true;
 }
@@ -314,37 +328,36 @@ static i128 sizing_left(const struct attempt_sizing *s)
     const struct view_budget *b = s->budget;
     i128 left = s->demand.left;
 
+    if (sizing_is_at_pool(s)) {
+        return left + s->own;
+    }
     if (b->spec.share_millionth > 0) {
         left = i128_min(left, survey_room(s->attempt->worker->gov, b));
     }
     return s->refused_by == b && s->why.code == GOV_EXCEEDED ? i128_min(left, s->why.left) : left;
 }
 
-static struct stake_events sizing_events(const struct attempt_sizing *s)
-{
-    return stakes_events(survey_stakes(s->attempt->worker->gov), s->budget->acct,
-                         (struct stake_events){0});
-}
-
 static struct risk_stake sizing_own_stake(const struct attempt_sizing *s, uint64_t answered_us)
 {
     const struct req_worker *w = s->attempt->worker;
 
-    return stakes_sum(survey_stakes(w->gov),
-                      (struct stake_key){s->budget->acct, s->exposure.target}, answered_us,
-                      loop_now_us(w->loop));
+    return stakes_sum(survey_stakes(w->gov), (struct stake_key){s->acct, s->exposure.target},
+                      answered_us, loop_now_us(w->loop));
 }
 
 /* A wait that the client's deadline has shortened does not show that the holders hang. And a short
  * response must not win the race against a slow, whole one. */
-static bool sizing_has_waited_out(const struct attempt_sizing *s)
+static enum risk_wait sizing_wait(const struct attempt_sizing *s)
 {
-    const uint64_t now_ms = loop_now_ms(s->attempt->worker->loop);
-    const struct call *call = s->attempt->call;
+    const struct attempt *a = s->attempt;
+    const uint64_t now_ms = loop_now_ms(a->worker->loop);
+    const bool is_over = now_ms >= a->terms.wait_until_ms;
+    const uint64_t since_ms = is_over ? s->waiter.arrived_us / 1000 : s->began_ms;
+    const enum risk_wait wait =
+        s->has_waited ? risk_wait_after((int64_t)(now_ms - since_ms), a->req->caller.agent != NULL)
+                      : RISK_FRESH;
 
-    return s->has_waited && now_ms >= s->wait_until_ms &&
-           now_ms >= s->waiter.arrived_us / 1000 + RISK_WAIT_MS &&
-           (call->hedge == NULL || !hedge_may_be_answered(call));
+    return (wait == RISK_WAITED_OUT ? a->terms.rival_may_answer : is_over) ? RISK_WEARY : wait;
 }
 
 /* Joins s->demand with what this node knows now. A burst may have come since the survey, and the
@@ -353,20 +366,21 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
 {
     const struct attempt *a = s->attempt;
     const struct survey_result *d = &s->demand;
-    const struct stake_events events = sizing_events(s);
+    const int64_t lost_ms = stakes_last_loss(survey_stakes(a->worker->gov), s->acct, 0);
     const struct target_health health = target_health_of(a);
-    const bool has_waited_out = sizing_has_waited_out(s);
-    struct admission_room room = {.budget = s->budget,
-                                  .floor = exposure_floor(a),
-                                  .spares_rate = sizing_spares_rate(a),
-                                  .waited_for = has_waited_out ? s->wanted_output : 0,
-                                  .refused = s->refused};
+    const enum risk_wait wait = sizing_wait(s);
     /* Only a refusal shows that other members use their leases. */
-    const bool is_lent = has_waited_out || loop_now_ms(a->worker->loop) < s->recall_ms;
+    const bool is_lent = wait == RISK_WAITED_OUT || loop_now_ms(a->worker->loop) < s->recall_ms;
+    struct admission_room room = {
+        .budget = s->budget, .rate_output = rate_bound_added_output(a), .refused = s->refused};
     struct risk_case *c = &room.risk;
     i128 more;
 
-    c->target = exposure_target(&health);
+    /* After a refusal of what seemed free, the request asks for no more than the floor. */
+    c->target = (struct risk_target){.p80_ms = (int64_t)((health.p80_us + 999) / 1000),
+                                     .is_suspect = health.is_suspect || s->races > 0,
+                                     .has_failing_probes = health.has_failing_probes,
+                                     .has_lost_calls = health.has_lost_calls};
     c->stake = sizing_own_stake(s, health.answered_us);
     more = i128_max(0, c->stake.unanswered - s->unanswered);
     c->stake.unanswered = i128_to_i64_sat(c->stake.unanswered + more * d->n_others);
@@ -374,17 +388,15 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
     c->budget = (struct risk_budget){
         .limit = d->limit,
         .doubt = d->doubt,
-        .left = s->budget->spec.share_millionth > 0 ? d->left : sizing_left(s),
+        .left =
+            s->budget->spec.share_millionth > 0 && !sizing_is_at_pool(s) ? d->left : sizing_left(s),
         .held = d->busy + more + (is_lent ? d->lent : 0),
         .most = sizing_left(s),
-        .loss_ms =
-            events.lost_ms > 0 ? loop_cluster_ms(a->worker->loop) - events.lost_ms : RISK_NO_LOSS};
-    c->call.has_fallback = failover_has_next(a->call);
-    c->call.is_best = c->call.has_fallback && failover_next_is_out(a->call);
-    c->call.is_rescue = a->call->hedge != NULL || health.is_trial;
-    c->call.takes_all = s->races == 0 && (s->cut_acct != 0 || exposure_was_cut(a, events));
-    /* After a refusal of what seemed free, the request asks for no more than the floor. */
-    c->target.is_suspect = c->target.is_suspect || s->races > 0;
+        .loss_ms = lost_ms > 0 ? loop_cluster_ms(a->worker->loop) - lost_ms : RISK_NO_LOSS};
+    c->call = (struct risk_call){.wait = wait,
+                                 .has_fallback = a->terms.has_fallback,
+                                 .is_rescue = a->terms.is_race || health.is_trial,
+                                 .takes_all = a->admission.takes_all && s->races == 0};
     return room;
 }
 
@@ -403,9 +415,10 @@ static void sizing_on_survey(void *owner, const struct survey_result *result)
 static enum step_result sizing_survey(struct attempt_sizing *s, i128 enough)
 {
     const struct prefixes *p = s->prompt.prefixes;
-    const bool is_in_line = s->joined == s->budget->acct;
+    const bool is_in_line = s->joined == s->acct;
     const struct target_health health = target_health_of(s->attempt);
-    const struct survey_question q = {s->budget, s->exposure.target, health.answered_us, enough};
+    const struct survey_question q = {s->budget, s->acct, s->exposure.target, health.answered_us,
+                                      enough};
 
     static_assert(PREFIXES_MAX <= SURVEY_IDS_MAX, "one survey asks for all prefixes");
     exposure_withdraw(&s->exposure);
@@ -424,8 +437,8 @@ static enum step_result sizing_survey(struct attempt_sizing *s, i128 enough)
 /* A small request does not wait for those in line. */
 static bool sizing_passes_line(const struct attempt_sizing *s)
 {
-    return s->attempt->call->hedge != NULL || (s->refusals == 0 && !s->has_waited &&
-                                               sizing_need(s) * SIZING_IN_LINE <= s->demand.left);
+    return s->attempt->terms.is_race || (s->refusals == 0 && !s->has_waited &&
+                                         sizing_need(s) * SIZING_IN_LINE <= s->demand.left);
 }
 
 /* Returns STEP_AGAIN if this node can decide alone, and otherwise starts a survey. The ledger
@@ -439,16 +452,19 @@ static enum step_result sizing_guess(struct attempt_sizing *s)
     struct risk_case c;
 
     exposure_withdraw(&s->exposure);
-    survey_guess(a->worker->gov, s->budget, p->ids, p->n, &s->demand);
+    survey_guess(a->worker->gov, s->budget, s->acct, p->ids, p->n, &s->demand);
     s->unanswered = INT64_MAX;
     room = sizing_room(s);
     c = clamp_case(&a->admission, &room);
     c.budget.held = s->demand.busy = s->demand.holders * i128_min(risk_judge(&c).amount, INT64_MAX);
     v = risk_judge(&c);
-    if (!risk_is_local(&c, v) || (!sizing_passes_line(s) && sizing_may_be_behind(a, s->budget))) {
+    /* Another node's line is known only through a survey, and so is its part of a pool's doubt. */
+    if (!risk_is_local(&c, v) || (sizing_is_at_pool(s) && c.budget.loss_ms < RISK_TROUBLE_MS) ||
+        (!sizing_passes_line(s) &&
+         (sizing_ahead(s, s->acct) > 0 || survey_has_remote_waiters(a->worker->gov, s->acct)))) {
         return sizing_survey(s, 0);
     }
-    if (c.call.floor < c.call.wanted &&
+    if (c.call.floor < c.call.wanted && !sizing_is_at_pool(s) &&
         (c.budget.loss_ms < SIZING_LOSS_MS ||
          !survey_is_ample(a->worker->gov, s->budget, SIZING_LARGE * v.amount))) {
         return sizing_survey(s, c.budget.left / 2);
@@ -484,10 +500,10 @@ static void sizing_begin_wait(struct attempt_sizing *s, uint64_t line, const cha
 static enum step_result sizing_pause(struct attempt_sizing *s)
 {
     struct attempt *a = s->attempt;
-    const uint64_t left_ms = s->wait_until_ms - loop_now_ms(a->worker->loop);
+    const uint64_t left_ms = a->terms.wait_until_ms - loop_now_ms(a->worker->loop);
 
-    sizing_begin_wait(s, s->budget->acct, "requests in flight to release");
-    if (sizing_ahead(a, s->budget) > 0) {
+    sizing_begin_wait(s, s->acct, "requests in flight to release");
+    if (sizing_ahead(s, s->acct) > 0) {
         timer_start(&s->timer, left_ms);
     } else if (s->is_watching) {
         timer_start(&s->timer, (uint64_t)i128_min(left_ms, SURVEY_RENEW_MS));
@@ -504,22 +520,13 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
 {
     struct attempt *a = s->attempt;
     const uint64_t now_ms = loop_now_ms(a->worker->loop), line = sizing_stake_line(s);
-    /* A target that has failed the request earlier may be back long before one that is barred. If
-     * no retry is left for it, a prompt error lets the client's own retry go there. */
-    const bool has_way_back =
-        !c->call.has_fallback && a->call->hedge == NULL && retry_is_for_earlier(a->call);
-    const bool is_barred = c->target.has_failing_probes || c->stake.unanswered == 0;
     uint64_t ms = (uint64_t)i128_min(SIZING_FIRST_MS + c->stake.oldest_ms / 32, SURVEY_WAIT_MS);
 
-    if (a->call->hedge != NULL) { /* It is of use for as long as the first call is open. */
-        s->wait_until_ms = now_ms + RISK_WAIT_MS;
-    }
     attempt_health_sponsor(a);
-    if (risk_wants_probe(c, action) && a->candidate.health != NULL) {
+    if (risk_wants_probe(&c->stake) && a->candidate.health != NULL) {
         (void)health_probe_if_due(a, &a->candidate, HEALTH_ROUTINE_PROBE);
     }
-    if (action == RISK_DIVERT || now_ms >= s->wait_until_ms ||
-        (has_way_back && is_barred && retry_is_due(a->call))) {
+    if (action == RISK_DIVERT || now_ms >= a->terms.wait_until_ms) {
         attempt_upstream_error(a, 502, "no_healthy_upstream",
                                "it has not answered earlier calls, and a hard budget may risk only "
                                "a small share there");
@@ -527,16 +534,17 @@ static enum step_result sizing_hold(struct attempt_sizing *s, const struct risk_
         return STEP_REFUSED;
     }
     sizing_begin_wait(s, line, "an answer to the calls that hold a share of");
-    if (survey_ahead(a->worker->gov, line, s->waiter.arrived_us) > 0) {
-        ms = c->call.has_fallback || has_way_back ? SIZING_BEHIND_MS : 2 * RISK_WAIT_MS;
+    if (sizing_ahead(s, line) > 0) {
+        ms = a->terms.has_fallback ? SIZING_BEHIND_MS : 2 * RISK_WAIT_MS;
     }
     ms -= rng_below(&a->worker->rng, ms / 2);
-    timer_start(&s->timer, (uint64_t)i128_min(ms, s->wait_until_ms - now_ms));
+    timer_start(&s->timer, (uint64_t)i128_min(ms, a->terms.wait_until_ms - now_ms));
     return req_wait(a->req, REQ_WAIT_BUDGET);
 }
 
 /* Applies the remedies. Returns false if the step has to wait for one. */
-static bool sizing_shrink(struct attempt_sizing *s, const struct admission_room *room)
+static bool sizing_shrink(struct attempt_sizing *s, const struct admission_room *room,
+                          enum risk_action *ret)
 {
     struct admission *x = &s->attempt->admission;
     const bool was_pinned = x->tier_pinned;
@@ -551,7 +559,7 @@ static bool sizing_shrink(struct attempt_sizing *s, const struct admission_room 
         sizing_prompt_apply(s);
         admission_requote(x);
     }
-    admission_shrink(x, room);
+    *ret = admission_shrink(x, room);
     if (x->tier_pinned && !was_pinned) {
         record_why(s->attempt->req->record,
                    "service_tier was set to default to fit the budget %.*s.",
@@ -596,7 +604,7 @@ static bool sizing_must_yield(const struct attempt_sizing *s)
     const struct survey_result *d = &s->demand;
 
     return !sizing_passes_line(s) &&
-           (sizing_ahead(s->attempt, s->budget) > 0 ||
+           (sizing_ahead(s, s->acct) > 0 ||
             (d->need_ahead > 0 && sizing_need(s) + d->need_ahead > d->left - d->busy));
 }
 
@@ -608,11 +616,35 @@ static void sizing_on_fitted(struct attempt_sizing *s)
 
     if (s->is_outdated && target_health_is_suspect(s->attempt)) {
         for (size_t i = 0; i < e->n_parts; i++) {
-            e->parts[i].is_sized = e->parts[i].budget == s->budget;
+            e->parts[i].is_sized = e->parts[i].acct == s->acct;
         }
+    }
+    if (s->budget->spec.borrow.max > 0 && !sizing_is_at_pool(s)) {
+        exposure_set_own(e, s->budget, s->demand.left - s->demand.reach - s->demand.busy);
     }
     s->is_outdated = false;
     s->has_fitted = true;
+}
+
+/* Whether a budget cannot pay even the lowest limit, so that no wait at this one helps. */
+static bool sizing_is_doomed(const struct attempt_sizing *s)
+{
+    const struct attempt *a = s->attempt;
+    const struct admission *x = &a->admission;
+    const struct view_path *path = &a->req->budgets;
+
+    for (size_t i = 0; i < path->n; i++) {
+        const struct view_budget *b = path->budgets[i];
+        const bool is_other = b != s->budget && b->spec.mode == SPEC_MODE_HARD;
+        const i128 room = is_other ? i128_max(0, survey_room(a->worker->gov, b)) : 0;
+
+        if (is_other && sizing_need_of(s, b) > room &&
+            (!sizing_may_lower(a, b) ||
+             admission_need_for(x, &b->spec, x->facts.prompt, clamp_useful(x)) > room)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns STEP_AGAIN once the request fits this budget. */
@@ -620,57 +652,42 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
 {
     struct attempt *a = s->attempt;
     const bool can_wait = clamp_is_allowed(&a->admission, s->budget) &&
-                          loop_now_ms(a->worker->loop) < s->wait_until_ms &&
+                          loop_now_ms(a->worker->loop) < a->terms.wait_until_ms &&
                           s->demand.seekers <= SIZING_WAITERS_MAX;
     const i128 left = sizing_left(s);
     struct admission_room room;
     enum risk_action action;
-    struct risk_case c;
 
     exposure_withdraw(&s->exposure);
     room = sizing_room(s);
     if (s->refusals == SIZING_REFUSALS_MAX) {
         return sizing_refuse(s);
     }
-    if (admission_can_shrink(&a->admission, s->budget) && !sizing_is_hopeless(a, s->budget, left) &&
-        !sizing_shrink(s, &room)) {
+    if (!admission_can_shrink(&a->admission, s->budget) || sizing_is_hopeless(a, s->budget, left)) {
+        action = clamp_apply(&a->admission, &room);
+    } else if (!sizing_shrink(s, &room, &action)) {
         s->needs = SIZING_SURVEY;
         return STEP_WAIT;
     }
-    c = clamp_case(&a->admission, &room);
-    action = risk_judge(&c).action;
-    if (sizing_need(s) > left) { /* No wait makes it fit, so nobody should wait behind it. */
+    /* The ledger refuses what no wait makes fit, and nobody should wait behind it. */
+    if (sizing_need(s) > left || sizing_is_doomed(s)) {
         survey_stop_waiting(a->worker->gov, &s->waiter);
-        /* If no long response fits any more, a retry's turn must not last until a raise. */
-        if (c.budget.left < c.call.floor - c.call.prompt && exposure_was_cut(a, sizing_events(s))) {
-            exposure_use_cut(a, s->budget->acct, sizing_events(s));
-        }
     } else if (action == RISK_HOLD || action == RISK_DIVERT) {
-        return sizing_hold(s, &c, action);
+        return sizing_hold(s, &room.risk, action);
     } else if (can_wait && (action == RISK_SHORT || sizing_must_yield(s))) {
         return sizing_pause(s);
     }
-    /* A request that the floor would not have cut off leaves the turn to the next. */
-    if (c.call.takes_all && s->cut_acct == 0 && s->wanted_output > room.floor &&
-        sizing_may_lower(a, s->budget)) {
-        s->cut_acct = s->budget->acct;
-        s->cut = sizing_events(s);
-    }
     s->needs = SIZING_NOTHING;
-    if (a->admission.lowered_for == s->budget) {
-        s->exposure.leaves_more = risk_leaves_more(&c, sizing_need(s));
-    }
-    if (s->refused == 0 || sizing_need(s) < s->refused ||
+    if (s->refused == 0 || sizing_is_at_pool(s) || sizing_need(s) < s->refused ||
         (can_wait &&
          (s->why.code == GOV_RESERVED ||
           (s->why.code == GOV_UNAVAILABLE && sizing_need(s) <= left)) &&
          s->races++ < SIZING_RACES_MAX)) {
         /* Nodes that hold leases need not ask the leader, so their requests would keep passing. */
-        if (s->refused != 0 && can_wait && sizing_need(s) <= left) {
-            sizing_join(s, s->budget->acct);
-            survey_wait(a->worker->gov, &s->waiter, s->budget->acct, sizing_need(s));
+        if (s->refused != 0 && can_wait && !sizing_is_at_pool(s) && sizing_need(s) <= left) {
+            sizing_join(s, s->acct);
+            survey_wait(a->worker->gov, &s->waiter, s->acct, sizing_need(s));
         }
-        exposure_set_left(&s->exposure, s->budget, c.budget.left);
         sizing_on_fitted(s);
         return STEP_AGAIN;
     }
@@ -691,9 +708,6 @@ enum step_result sizing_run(struct attempt *a)
         return STEP_NEXT;
     }
     s->has_begun = true;
-    if (s->has_waited && hedge_skips(a)) {
-        return STEP_REFUSED;
-    }
     if (s->is_notable && admission_has_long_prompt(&a->admission) && !sizing_prompt_read(s)) {
         return STEP_WAIT;
     }
@@ -749,7 +763,7 @@ enum step_result sizing_after_refusal(struct attempt *a, const struct gov_refusa
         return STEP_REFUSED;
     }
     s = sizing_of(a);
-    sizing_aim_at(s, b);
+    sizing_aim_at(s, b, b->acct);
     sizing_join(s, b->acct);
     s->needs = SIZING_SURVEY;
     s->has_begun = s->is_notable = true;

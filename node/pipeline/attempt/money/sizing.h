@@ -8,8 +8,9 @@
  *   4. `hosted_tool_allowance`
  *   5. with `clamp`: a lower output limit, and a wait for the requests that hold the budget
  *
- * It goes through all budgets for which the request is more than a trifle, the tightest first. It
- * asks the other nodes only if it takes a large part of one, or its target is in trouble.
+ * It goes through all budgets for which the request is more than a trifle, the tightest first, and
+ * through the pool of each that must borrow for it. It asks the other nodes only if it takes a
+ * large part of one, or its target is in trouble. Of the rest of the plan it knows only a->terms.
  *
  * Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_MONEY_SIZING_H_
@@ -58,6 +59,8 @@ struct attempt_sizing {
         SIZING_DECISION, /* @demand is fresh. */
     } needs;
     const struct view_budget *budget; /* The one that it must fit. */
+    uint64_t acct;                    /* Its account, or that of its pool. */
+    i128 own;                         /* What a pool's member has free without the pool. */
     uint64_t joined;                  /* The line in which it counts as a seeker; or 0. */
     uint64_t *held;                   /* The accounts of which it counts as a holder. */
     size_t n_held;
@@ -66,17 +69,15 @@ struct attempt_sizing {
     int64_t unanswered; /* This node's stake when the survey began. */
     struct sizing_prompt prompt;
 
+    int64_t asked_output; /* The output limit before any budget has lowered it. */
     /* The output limit and the reason for it, before any share of @budget was taken. */
     int64_t wanted_output;
     const struct view_budget *wanted_for;
     struct survey_waiter waiter;
     bool has_waited;
-    uint64_t wait_until_ms;
+    uint64_t began_ms;
     bool is_watching; /* Its last survey left watches, and none has woken it yet. */
     struct timer timer;
-
-    uint64_t cut_acct; /* It gets all that fits, because of @cut of this account; usually 0. */
-    struct stake_events cut;
 
     unsigned refusals;
     uint64_t recall_ms; /* Until then, it takes all leases of its pool to be in use. */
@@ -90,8 +91,8 @@ struct attempt_sizing {
 
 /* Returns the state for rate_bound.c, which tightens the prompt before sizing_run(). */
 struct attempt_sizing *sizing_for_limits(struct attempt *a);
-/* Whether a budget is likely to add the floor as the output limit, to spare the vendor's rate. */
-bool sizing_expects_floor(const struct attempt *a);
+/* Whether a budget is likely to add an output limit to a request that has none. */
+bool sizing_expects_limit(const struct attempt *a);
 /* Returns STEP_NEXT when the bound should be reserved. After STEP_WAIT, the current step is run
  * again. */
 enum step_result sizing_run(struct attempt *a);
@@ -99,6 +100,9 @@ enum step_result sizing_run(struct attempt *a);
 enum step_result sizing_after_refusal(struct attempt *a, const struct gov_refusal *why);
 /* The reservation has been granted. Only for an attempt that has a struct attempt_sizing. */
 void sizing_on_reserved(struct attempt *a);
+/* For a response that a lowered limit has cut off, and that is not settled yet. Returns a clearly
+ * larger limit that all budgets could then pay, or 0. */
+int64_t sizing_larger_output(const struct attempt *a);
 /* Says whether the attempt's stream seems to have stalled. The request may be gone. */
 void sizing_set_stalled(struct attempt *a, bool is_stalled);
 /* Cancels whatever is pending, and stops counting the attempt as a seeker or holder. */

@@ -2,7 +2,6 @@
 
 #include "node/gov/view/models/view_output.h"
 #include "node/gov/view/models/view_profile.h"
-#include "node/pipeline/attempt/failover/probe.h"
 #include "node/pipeline/attempt/money/cost.h"
 #include "node/pipeline/attempt/money/sizing.h"
 

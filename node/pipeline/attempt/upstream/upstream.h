@@ -36,6 +36,17 @@ struct upstream_health {
     bool in_flight;  /* It counts toward the target's number of open requests. */
 };
 
+#define PROBE_PROMPT_TOKENS     8    /* A probe's greeting in a usual chat template. */
+#define PROBE_PROMPT_TOKENS_MAX 1024 /* Some hosts add a system prompt. */
+
+/* What the provider may bill for a probe. */
+struct probe_bill {
+    int64_t output_limit;
+    struct chat_usage usage;
+    bool has_timed_out; /* Its error says that the model may have run. */
+    i128 doubt_pusd;    /* Set by the settlement. */
+};
+
 struct attempt_upstream {
     struct fetch *fetch;
     struct sim *sim;
