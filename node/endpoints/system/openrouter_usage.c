@@ -1,4 +1,6 @@
 /* OpenRouter's routes with which a key reads its own spending: in total, and for one request. */
+#include <stdio.h>
+
 #include "base/clock.h"
 #include "base/mem.h"
 #include "node/endpoints/system/key_info.h"
@@ -149,9 +151,48 @@ static void generation_write(struct jsonw *w, const struct row *r)
         "null");
 }
 
-static enum step_result generation_respond(struct req *r, const struct trace_query *q)
+/* The cost of a response whose client has left is in a second row. */
+struct generation {
+    struct key_report report;
+    char late_id[2 * RECORD_ID_BYTES]; /* Set once the request's own row has named that, */
+    struct row request;                /* whose numbers are then kept here. */
+};
+
+/* Returns true if the cost must be looked up in another turn. */
+static bool generation_awaits_cost(struct generation *g, const struct trace_query *q)
 {
+    const struct row *row = q->status == 0 && q->result.n_items > 0 ? &q->result.items->row : NULL;
+
+    if (row == NULL || g->late_id[0] != 0 || row->output_tokens > 0) {
+        return false;
+    }
+    (void)snprintf(g->late_id, sizeof g->late_id, "%.*s." RECORD_LATE "%u", SLICE_FMT(row->id),
+                   (unsigned)row->attempts);
+    if (slice_search(row->why, slice_str(g->late_id)) >= row->why.n) {
+        g->late_id[0] = 0;
+    }
+    g->request = *row;
+    return g->late_id[0] != 0;
+}
+
+static struct row generation_row(const struct generation *g, struct row row)
+{
+    if (g->late_id[0] != 0) {
+        row.id.n = slice_find(row.id, '.');
+        row.at_us = g->request.at_us;
+        row.flags = g->request.flags;
+        row.first_byte_us = g->request.first_byte_us;
+        row.cost_pusd += g->request.cost_pusd;
+        row.markup_pusd += g->request.markup_pusd;
+    }
+    return row;
+}
+
+static enum step_result generation_respond(struct req *r, const struct generation *g)
+{
+    const struct trace_query *q = &g->report.query;
     struct jsonw w;
+    struct row row;
     struct buf out;
 
     if (q->status != 0 || (q->result.n_items == 0 && q->result.can_improve)) {
@@ -163,11 +204,12 @@ static enum step_result generation_respond(struct req *r, const struct trace_que
             r, 404, "not_found",
             "This key has no recorded response with that id. A new one takes a moment.");
     }
+    row = generation_row(g, q->result.items->row);
     buf_init(&out, KEY_REPORT_BYTES_MAX);
     jsonw_init_obj(&w, &out);
     jsonw_kobj(&w, "data");
     jsonw_kslice(&w, "id", generation_id(r));
-    generation_write(&w, &q->result.items->row);
+    generation_write(&w, &row);
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
     return key_report_respond(r, &out);
@@ -175,25 +217,31 @@ static enum step_result generation_respond(struct req *r, const struct trace_que
 
 static void generation_on_done(struct trace_query *q)
 {
-    struct key_report *p = CONTAINER_OF(q, struct key_report, query);
+    struct generation *g = CONTAINER_OF(q, struct generation, report.query);
+    struct key_report *p = &g->report;
+    const bool goes_on = p->req != NULL && generation_awaits_cost(g, q);
 
-    if (p->req != NULL) {
-        req_resume(p->req, generation_respond(p->req, q));
+    if (p->req != NULL && !goes_on) {
+        req_resume(p->req, generation_respond(p->req, g));
     }
     trace_query_end(q);
-    key_report_end_turn(p, 0);
+    key_report_end_turn(p, goes_on ? 1 : 0);
 }
 
 static void generation_on_turn(struct key_report *p)
 {
+    const struct generation *g = CONTAINER_OF(p, struct generation, report);
     struct req *r = p->req;
     struct jsonw_object o;
 
     jsonw_kstr(jsonw_begin(&o), "from", "requests");
     jsonw_ku64(&o.w, "limit", 1);
     jsonw_kstr(&o.w, "filter",
-               arena_printf(r->arena, "key=\"%.*s\" response_hash=%s", SLICE_FMT(r->caller.key->id),
-                            arena_u64(r->arena, row_response_key(generation_id(r)))));
+               g->late_id[0] != 0
+                   ? arena_printf(r->arena, "id=\"%s\"", g->late_id)
+                   : arena_printf(r->arena, "key=\"%.*s\" response_hash=%s",
+                                  SLICE_FMT(r->caller.key->id),
+                                  arena_u64(r->arena, row_response_key(generation_id(r)))));
     p->query.done = generation_on_done;
     trace_query_begin(&p->query, jsonw_finish(&o, r->arena));
 }
@@ -204,7 +252,7 @@ static enum step_result generation_run(struct req *r)
         return req_fail(r, 400, "invalid_request", "Pass the id of a response as `id`.");
     }
     return own_key_is_held(r)
-               ? key_report_begin(r, mem_alloc(sizeof(struct key_report)), generation_on_turn)
+               ? key_report_begin(r, mem_zalloc(sizeof(struct generation)), generation_on_turn)
                : STEP_REFUSED;
 }
 

@@ -121,14 +121,16 @@ test('the record of a request has the cost that was charged after its client lef
     leave.abort();
     await cluster.until('the node has seen the client leave', () => logged(r.headers.get('x-request-id')));
     upstream.end(`${event({ choices: [{ index: 0, delta: {}, finish_reason: 'stop' }] })}${event({ usage: { prompt_tokens: 100, completion_tokens: 400 } })}data: [DONE]\n\n`);
-    let record, charged;
+    let record, late, charged;
     await cluster.until('it is recorded and counted', async () => {
-      [record] = (await cluster.admin('POST', 'query', { from: 'requests', filter: `provider=${name}`, with: ['content'] })).items;
+      const { items } = await cluster.admin('POST', 'query', { from: 'requests', filter: `provider=${name}`, with: ['content'] });
+      record = items.find((item) => item.name !== 'late');
+      late = name === 'drained' ? items.find((item) => item.name === 'late') : record;
       [charged] = (await cluster.admin('GET', `usage?by=provider&filter=provider=${name}`)).rows;
-      return record && charged;
+      return record && late && charged;
     });
     assert.ok(name === 'drained' ? charged.cost_usd === '0.5' : Number(charged.cost_usd) > 0, charged.cost_usd);
-    assert.deepEqual([record.cost_usd, record.output_tokens, record.client_left], [charged.cost_usd, charged.output_tokens, true], name);
+    assert.deepEqual([late.cost_usd, late.output_tokens, record.client_left], [charged.cost_usd, charged.output_tokens, true], name);
     assert.match(JSON.stringify(record.input), /Hello/);
   }
 });

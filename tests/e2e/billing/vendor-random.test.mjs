@@ -61,19 +61,28 @@ describe('random traffic under small hard budgets', { skip: listsMissing, concur
       { signal: request.leaving.signal, leaveAfter: request.fault === 'leave' ? 2 : undefined });
   }
 
-  // Adds what each request was charged and billed. A record is written when its request has been settled.
+  // Adds what each request was charged and billed. The cost of a call that has outlasted its request is in a row of its own.
   async function settle(team, requests) {
-    const records = await cluster.until('every request has a record', async () => {
-      const { items } = await cluster.admin('POST', 'query', { from: 'requests', filter: `team=${team}`, limit: 2 * REQUESTS });
-      return requests.every((request) => items.some((item) => item.session === request.reference)) && items;
+    const rows = async () => Map.groupBy((await cluster.admin('POST', 'query', { from: 'requests', filter: `team=${team}`, limit: 4 * REQUESTS })).items,
+      (item) => item.session);
+    await cluster.until('every request has a record', async () => {
+      const records = await rows();
+      return requests.every((request) => records.has(request.reference));
     }, 120000);
     await simulator.idle();
     const entries = Map.groupBy(simulator.log, (entry) => (entry.reference ??= referenceOf(entry.body)));
     for (const request of requests) {
       request.attempts = (entries.get(request.reference) ?? []).filter((entry) => !entry.refusal);
       request.bill = sum(request.attempts.map((entry) => entry.usd));
-      request.charge = Number(records.find((record) => record.session === request.reference).cost_usd ?? 0);
     }
+    await cluster.until('the late costs have followed', async () => {
+      const records = await rows();
+      return requests.every((request) => {
+        const own = records.get(request.reference);
+        request.charge = sum(own.map((record) => Number(record.cost_usd ?? 0)));
+        return request.bill === 0 || own.length > 1 || !/is logged as/.test(own[0].why);
+      });
+    }, 120000);
   }
 
   const show = ({ reference, path, body, fault, charge, bill, attempts }) => `${reference} ${path} ${fault ?? ''}: charged ${charge}, billed ${bill} for ` +

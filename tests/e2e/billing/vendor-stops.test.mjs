@@ -96,8 +96,8 @@ describe('responses that are stopped', { skip: listsMissing }, () => {
       call.response = await call.ended;
     });
     const records = async () => (await cluster.admin('POST', 'query', { from: 'requests', filter: `team=${team}`, limit: 1000 })).items;
-    // The cost of a call that has outlasted a route's timeout is in a row of its own.
-    await cluster.until('every call has a record', async () => (await records()).filter(({ name }) => name !== 'race').length === calls.length, 60000);
+    // The cost of a call that has outlasted its request is in a row of its own.
+    await cluster.until('every call has a record', async () => (await records()).filter(({ name }) => name !== 'race' && name !== 'late').length === calls.length, 60000);
     await simulator.idle();
     await cluster.until('the statements agree with the records', async () => {
       const { items } = await cluster.admin('GET', `statements?team=${team}&by=user&cost=true`), rows = await records();
@@ -105,7 +105,7 @@ describe('responses that are stopped', { skip: listsMissing }, () => {
         const statement = items.find(({ value }) => value === call.user);
         Object.assign(call, { cost: Number(statement?.cost_usd ?? 0), charged: Number(statement?.total_usd ?? 0) });
         const own = rows.filter(({ user }) => user === call.user);
-        const isBilled = call.stop === 'route timeout' && call.options.model !== `hasty${MODELS.indexOf(CANCELS)}`
+        const isBilled = own.some(({ why }) => /is logged as/.test(why))
           && simulator.bill((entry) => referenceOf(entry.body) === call.user) > 0;
         return call.cost === own.reduce((sum, row) => sum + Number(row.cost_usd ?? 0), 0) && (call.cost > 0 || !isBilled);
       });

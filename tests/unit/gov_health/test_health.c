@@ -9,6 +9,8 @@
 
 #include "base/check.h"
 #include "node/gov/health/blame.h"
+#include "node/gov/health/share.h"
+#include "node/gov/health/usual_share.h"
 #include "node/gov/health/watch.h"
 #include "node/policy/routing/route.h"
 
@@ -241,6 +243,102 @@ static void test_sums_grow_old(void **state)
     health_free(h);
 }
 
+/* To a node of feature level 13, the class 4 is the whole target, and higher ones mean nothing. */
+static void test_classes_keep_their_numbers_between_nodes(void **state)
+{
+    (void)state;
+    for (uint8_t class = 0; class <= HEALTH_ANY_CLASS; class ++) {
+        struct health *from = health_new(), *to = health_new();
+        struct health_record *r = health_find(from, P, M, true);
+        struct health_report report = {.cells = &(struct health_cell){}};
+        SCOPED(arena_deinit) struct arena a = {};
+
+        health_feed(r, (struct health_event){HEALTH_EJECT,
+                                             {.class = class},
+                                             INCIDENT_STALLED,
+                                             .now_us = NOW,
+                                             .sent_us = NOW,
+                                             .is_exact = true});
+        health_say(r, false, NOW, &a, &report);
+        assert_int_equal(report.n_moves, 1);
+        assert_true(class == HEALTH_ANY_CLASS ? report.moves->class == 4
+                    : class < HEALTH_HARD     ? report.moves->class == class
+                                              : report.moves->class > 4);
+        health_hear(to, &report, NOW);
+        for (uint8_t call = 0; call < HEALTH_CLASSES; call++) {
+            const struct health_scope of = {.team = 1, .class = call};
+
+            assert_int_equal(health_of_target(health_find(to, P, M, false), of, false, NOW).is_out,
+                             class == call || class == HEALTH_ANY_CLASS);
+        }
+        health_free(from);
+        health_free(to);
+    }
+}
+
+/* A call waits at the first of @nodes. Returns what that node then knows. */
+static struct target_health ask_others(struct health *nodes[3], uint64_t now_us, size_t n_questions)
+{
+    struct health_record *r = health_find(nodes[0], P, M, true);
+    struct health_watch w = {.record = r, .of = CALL, .sent_us = now_us - SECOND};
+    SCOPED(arena_deinit) struct arena a = {};
+    struct health_report question = {};
+
+    (void)health_watch_on_tick(&w, 0, now_us);
+    health_watch_end(&w);
+    usual_share_ask(r, now_us, &a, &question);
+    assert_int_equal(question.n_usuals, n_questions);
+    for (size_t i = 1; i < 3; i++) {
+        struct health_report answer = {}, none = {};
+
+        usual_share_hear(nodes[i], &question, &a, &answer);
+        usual_share_hear(nodes[0], &answer, &a, &none);
+        assert_int_equal(none.n_usuals, 0);
+    }
+    return health_of_target(r, CALL, false, now_us);
+}
+
+static void test_nodes_share_few_times_and_count_each_once(void **state)
+{
+    struct health *nodes[] = {health_new(), health_new(), health_new()};
+    struct usual *own = &health_find(nodes[0], P, M, true)->usual_first[0];
+    struct target_health t;
+
+    (void)state;
+    assert_int_equal(ask_others(nodes, NOW, 1).late_us, 240 * SECOND);
+    for (size_t i = 0; i < countof(nodes); i++) {
+        usual_add(&health_find(nodes[i], P, M, true)->usual_first[0], (i + 1) * SECOND - 1);
+    }
+    assert_int_equal(ask_others(nodes, NOW + SECOND, 0).n_samples, 1);
+    for (uint64_t s = 10; s <= 30; s += 10) {
+        t = ask_others(nodes, NOW + s * SECOND, 1);
+        assert_true(t.n_samples == 3 && t.p99_us == 3 * SECOND && t.late_us == 40 * SECOND);
+    }
+    for (int i = 0; i < USUAL_FEW; i++) {
+        usual_add(own, SECOND - 1);
+    }
+    assert_int_equal(ask_others(nodes, NOW + 60 * SECOND, 0).late_us, 2 * SECOND);
+    for (size_t i = 0; i < countof(nodes); i++) {
+        health_free(nodes[i]);
+    }
+}
+
+static void test_leaving_a_silent_call_asks_for_a_probe_and_is_no_strike(void **state)
+{
+    struct health *h = health_new();
+    struct health_watch w = {health_find(h, P, M, true), CALL, NOW, .is_last = true};
+
+    (void)state;
+    assert_int_equal(health_watch_on_tick(&w, 0, NOW + 3 * SECOND), HEALTH_NO_PROBE);
+    assert_int_equal(health_watch_last_need(&w, NOW + SECOND), HEALTH_NO_PROBE);
+    assert_int_equal(health_watch_last_need(&w, NOW + 3 * SECOND), HEALTH_ROUTINE_PROBE);
+    health_watch_on_left(&w, NOW + 500 * SECOND);
+    assert_false(w.is_struck);
+    health_watch_on_output(&w, NOW + 3 * SECOND);
+    assert_int_equal(health_watch_last_need(&w, NOW + 9 * SECOND), HEALTH_NO_PROBE);
+    health_free(h);
+}
+
 /* --- routes --- */
 
 static const struct view_provider providers[] = {
@@ -387,6 +485,9 @@ int main(void)
         cmocka_unit_test(test_one_clients_429_do_not_stop_the_others),
         cmocka_unit_test(test_trickling_is_a_strike_and_usual_pauses_are_none),
         cmocka_unit_test(test_sums_grow_old),
+        cmocka_unit_test(test_classes_keep_their_numbers_between_nodes),
+        cmocka_unit_test(test_nodes_share_few_times_and_count_each_once),
+        cmocka_unit_test(test_leaving_a_silent_call_asks_for_a_probe_and_is_no_strike),
         cmocka_unit_test(test_who_answers_comes_first),
         cmocka_unit_test(test_all_want_a_pause),
         cmocka_unit_test(test_threads_share_one_record_a_model),

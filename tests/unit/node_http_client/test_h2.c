@@ -245,6 +245,47 @@ static void refuse_always(struct site_conn *c, uint32_t id)
     site_u32(c, H2_RST, id, REFUSED);
 }
 
+static struct block *forgotten;
+
+static void forget_and_refuse(struct site_conn *c, uint32_t id)
+{
+    struct got *g = c->site->arg;
+
+    assert_false(fetch_is_incomplete(g->f));
+    assert_false(block_is_exclusive(forgotten));
+    fetch_forget_body(g->f);
+    assert_true(block_is_exclusive(forgotten));
+    site_u32(c, H2_RST, id, REFUSED);
+}
+
+static void a_forgotten_body_is_freed_and_never_sent_again(void **state)
+{
+    struct fetch_request q = {.method = SLICE("POST"), .target = SLICE("/")};
+    struct block *block = block_new(10);
+    struct chunkq body;
+    struct got g = {0};
+    struct site w;
+
+    (void)state;
+    site_init(&w, NULL, true);
+    w.on_request = forget_and_refuse;
+    w.arg = &g;
+    memset(block->data, 'b', 10);
+    chunkq_init(&body);
+    chunkq_add(&body, block, block->data, 10);
+    q.body = &body;
+    forgotten = block;
+    got_start(&w, &g, &q);
+    assert_true(fetch_is_incomplete(g.f));
+    site_run(&w);
+    got_expect_fail(&g, Q_ERESET, FETCH_SENT, false);
+    assert_int_equal(w.n_requests, 1);
+    block_unref(block);
+    chunkq_deinit(&body);
+    got_deinit(&g);
+    site_deinit(&w);
+}
+
 static void what_was_not_processed_is_sent_again(void **state)
 {
     void (*const ways[])(struct site_conn *, uint32_t) = {goaway_below, refuse_it};
@@ -323,6 +364,7 @@ int main(void)
         cmocka_unit_test(heads_have_limits),
         cmocka_unit_test(goaway_lets_ours_finish),
         cmocka_unit_test(what_was_not_processed_is_sent_again),
+        cmocka_unit_test(a_forgotten_body_is_freed_and_never_sent_again),
         cmocka_unit_test(refused_too_often_is_told_as_not_processed),
         cmocka_unit_test(a_warm_connection_that_dies_is_replaced),
     };

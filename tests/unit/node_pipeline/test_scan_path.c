@@ -157,12 +157,53 @@ static void test_bedrock_thinking(void **state)
     chat_scan_free(s);
 }
 
+#define THINKS(member) "\"generationConfig\":{\"thinkingConfig\":{" member "}}"
+
+static void test_hard_questions(void **state)
+{
+    static const struct {
+        enum dialect dialect;
+        bool is_hard;
+        const char *member;
+    } rows[] = {
+        {DIALECT_OPENAI, true, "\"reasoning_effort\":\"high\""},
+        {DIALECT_OPENAI, true, "\"reasoning_effort\":\"xhigh\""},
+        {DIALECT_OPENAI, false, "\"reasoning_effort\":\"medium\""},
+        {DIALECT_OPENAI, false, "\"reasoning_effort\":{}"},
+        {DIALECT_OPENAI, true, "\"reasoning\":{\"max_tokens\":20000}"},
+        {DIALECT_RESPONSES, true, "\"reasoning\":{\"summary\":\"auto\",\"effort\":\"high\"}"},
+        {DIALECT_RESPONSES, false, "\"reasoning\":{\"effort\":\"low\"}"},
+        {DIALECT_ANTHROPIC, true, "\"max_tokens\":9,\"output_config\":{\"effort\":\"max\"}"},
+        {DIALECT_ANTHROPIC, true, "\"max_tokens\":9,\"thinking\":{\"budget_tokens\":8193}"},
+        {DIALECT_ANTHROPIC, false, "\"max_tokens\":9,\"thinking\":{\"budget_tokens\":8192}"},
+        {DIALECT_GEMINI, true, THINKS("\"thinkingLevel\":\"HIGH\"")},
+        {DIALECT_GEMINI, true, THINKS("\"thinking_budget\":24576")},
+        {DIALECT_GEMINI, false, THINKS("\"thinkingBudget\":-1")}};
+    const struct chat_facts *f;
+    char body[256];
+
+    (void)state;
+    for (size_t i = 0; i < countof(rows); i++) {
+        struct chat_scan *s = chat_scan_new(rows[i].dialect);
+        const int n = snprintf(body, sizeof body,
+                               "{\"model\":\"m\",\"messages\":[],\"input\":[],\"contents\":[],%s}",
+                               rows[i].member);
+
+        assert_true(rows[i].dialect != DIALECT_GEMINI || chat_scan_path(s, SLICE("m"), false));
+        assert_int_equal(chat_scan_feed(s, body, (size_t)n), 0);
+        assert_int_equal(chat_scan_end(s, &f), 0);
+        if (f->is_hard != rows[i].is_hard) {
+            fail_msg("%s", body);
+        }
+        chat_scan_free(s);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_read_and_bounded),
-        cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_bedrock_thinking),
+        cmocka_unit_test(test_read_and_bounded),      cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_bedrock_thinking),      cmocka_unit_test(test_hard_questions),
         cmocka_unit_test(test_split_keeps_the_facts),
     };
 

@@ -22,6 +22,7 @@ struct desk { /* What the policy sends and submits. */
         unsigned n;
         struct health_cell cell;
         size_t n_moves;
+        struct health_usual usual;
     } to[4];
 };
 
@@ -34,6 +35,7 @@ static void desk_tell(void *arg, struct slice node, const struct health_report *
     d->to[i].n++;
     d->to[i].cell = r->n > 0 ? r->cells[0] : d->to[i].cell;
     d->to[i].n_moves = r->n_moves;
+    d->to[i].usual = r->n_usuals > 0 ? r->usuals[0] : d->to[i].usual;
 }
 
 static void desk_submit(void *arg, struct slice cmd)
@@ -140,6 +142,25 @@ static void test_moves_stay_in_their_region(void **state)
     p = desk_begin(&d, &k);
     health_policy_hear(p, &(struct health_report){SLICE("n1"), .moves = &move, .n_moves = 1}, 5000);
     assert_true(d.to[1].n == 0 && d.to[2].n_moves == 1 && d.to[3].n == 0);
+    desk_end(&d, p);
+}
+
+static void test_usual_times_are_asked_in_the_region_and_told_to_the_asker(void **state)
+{
+    struct health_usual u = {.cell = CELL, .asker = SLICE("")};
+    struct health_policy *p;
+    struct desk d;
+    struct kit k;
+
+    (void)state;
+    begin(&k);
+    p = desk_begin(&d, &k);
+    health_policy_hear(p, &(struct health_report){SLICE("n1"), .usuals = &u, .n_usuals = 1}, 5000);
+    assert_true(d.to[1].n == 0 && d.to[2].n == 1 && d.to[3].n == 0);
+    u = d.to[2].usual;
+    u.n = 1;
+    health_policy_hear(p, &(struct health_report){SLICE("n2"), .usuals = &u, .n_usuals = 1}, 5000);
+    assert_true(d.to[1].usual.n == 1 && d.to[2].n == 1 && d.to[3].n == 0);
     desk_end(&d, p);
 }
 
@@ -297,7 +318,10 @@ static void test_reports_travel(void **state)
          .checks = true,
          .verdict = HEALTH_DOWN}};
     struct health_move move = {CELL, UINT64_MAX, 3, INCIDENT_STALLED, 9};
-    struct health_report r = {SLICE("n1"), cells, 2, .moves = &move, .n_moves = 1}, got;
+    struct health_usual usual = {CELL, SLICE("n2"), 7, 10, 11, 12};
+    struct health_report r = {SLICE("n1"),      cells,        2, .moves = &move, .n_moves = 1,
+                              .usuals = &usual, .n_usuals = 1},
+                         got;
     struct wire_frame f;
     struct arena a;
     struct buf b;
@@ -324,6 +348,9 @@ static void test_reports_travel(void **state)
     assert_true(got.n_moves == 1 && slice_eq(got.moves->cell, CELL) && got.moves->class == 3);
     assert_true(got.moves->credential == UINT64_MAX && got.moves->age_ms == 9);
     assert_int_equal(got.moves->cause, INCIDENT_STALLED);
+    assert_true(got.n_usuals == 1 && slice_eq(got.usuals->asker, usual.asker));
+    assert_true(slice_eq(got.usuals->cell, CELL) && got.usuals->class == 7 && got.usuals->n == 10);
+    assert_true(got.usuals->p80_ms == 11 && got.usuals->p99_ms == 12);
     for (size_t n = 0; n < f.body.n; n++) {
         assert_int_not_equal(wire_read_health(slice_of(f.body.p, n), &a, &got), 0);
     }
@@ -414,6 +441,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_breaker_follows_the_nodes_of_its_region),
         cmocka_unit_test(test_moves_stay_in_their_region),
+        cmocka_unit_test(test_usual_times_are_asked_in_the_region_and_told_to_the_asker),
         cmocka_unit_test(test_a_lost_429_is_said_again),
         cmocka_unit_test(test_a_pause_that_is_over_does_not_come_back),
         cmocka_unit_test(test_thousands_of_models_fail),

@@ -87,6 +87,7 @@ function Outcome({ row }: { row: Row }): JSX.Element {
     <>
       <StatusBadge row={row} />
       {row.name === 'race' && isRequest(row) && <Badge>Lost race</Badge>}
+      {row.name === 'late' && isRequest(row) && <Badge>Late cost</Badge>}
       {!note && row.attempts > 1 && <Badge tone="warn">{plural(row.attempts, 'attempt')}</Badge>}
       {note && <span className="muted outcome" title={note}>{row.code === 'error' ? note : causeOf(row.code)}</span>}
     </>

@@ -19,6 +19,7 @@ function whyNoContent(row: Row): JSX.Element {
   if (row.content_dropped) return <>They were sent, but not stored. {row.content_dropped}</>;
   if (!isRequest(row)) return <>The application sent none with this span, or they have expired.</>;
   if (row.name === 'race') return <>This is only the cost of a call that lost a race. Its request has the content.</>;
+  if (row.name === 'late') return <>This is only the cost of a call that went on after its request. That request has the content.</>;
   if (row.attempts === 0 || isRefused(row)) return <>This request did not reach a provider, so its content was not recorded.</>;
   return <>The team did not have <code>record_content</code> turned on, or the content has expired.</>;
 }
