@@ -252,6 +252,11 @@ bool operand_is_own_call(const struct row *r)
             (r->kind == ROW_REQUEST && (r->flags & PAIRING_JOINED) == 0));
 }
 
+bool operand_is_late_cost(const struct row *r)
+{
+    return operand_is_own_call(r) && !slice_eq(r->name, SLICE("internal"));
+}
+
 bool operand_has_error(const struct item *item)
 {
     return item->n_errors > 0 || (operand_is_error(&item->row) && !operand_is_own_call(&item->row));

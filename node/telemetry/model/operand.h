@@ -149,6 +149,8 @@ bool operand_is_usage(const struct operand *o);
 /* Returns whether @r is a call of the gateway's own: a probe, a call for an evaluator, experiment
  * or guardrail, or the cost of a lost race. It reads OPERAND_OWN_CALL. */
 bool operand_is_own_call(const struct row *r);
+/* Of those, whether it is only the cost of a call that has ended after its request. */
+bool operand_is_late_cost(const struct row *r);
 bool operand_has_error(const struct item *item); /* The field `error`. */
 
 struct slice operand_text(const struct operand *o, const struct entity *e);

@@ -244,7 +244,7 @@ static void savings_add_to(struct savings *s, struct savings_group *g, const str
         slice_hash(r->team, r->session.n > 0 ? slice_hash(r->session, 0)
                                              : slice_hash(r->key, slice_hash(r->user, 1)));
 
-    g->requests++;
+    g->requests += !operand_is_late_cost(r);
     g->unpriced += savings_is_unpriced(s, r);
     g->pusd += savings_amount(s, r);
     for (const struct part *p = parts->v; p < parts->v + parts->n; p++) {
