@@ -24,7 +24,7 @@ test('a call whose client has left', async (t) => {
     const send = ({ text = 'hold', model = `${name}/m`, stream, signal }) => fetch(`${w.url}/v1/chat/completions`, { method: 'POST', signal,
       headers: { authorization, 'x-quorate-user': 'ann' }, body: JSON.stringify({ model, stream, max_tokens: 5, messages: [{ role: 'user', content: text }] }) });
     // Sends @n requests, and leaves when the provider has them. A stream is left once its client has all that @begin writes.
-    async function leave({ n = 1, begin, ...options } = {}) {
+    async function leave({ n = 1, begin, ready, ...options } = {}) {
       const leaving = new AbortController(), before = held.length, left = await w.metric('client_aborted_total');
       const asked = Array.from({ length: n }, () => send({ ...options, stream: begin !== undefined, signal: leaving.signal }).catch(() => {}));
       await c.until('the provider has them', async () => held.length === before + n);
@@ -33,6 +33,7 @@ test('a call whose client has left', async (t) => {
         const reader = (await asked[0]).body.getReader();
         for (let text = ''; !text.includes(begin.includes('[DONE]') ? '[DONE]' : 'First');) text += Buffer.from((await reader.read()).value);
       }
+      await ready?.();
       leaving.abort();
       await c.until('the gateway has noticed', async () => await w.metric('client_aborted_total') === left + n);
       return held.at(-1);
@@ -65,7 +66,7 @@ test('a call whose client has left', async (t) => {
     res.end(REST);
     const late = await p.row('name=late');
     assert.deepEqual([late.id, late.user, late.key, late.provider, late.output_tokens, Number(late.cost_usd)], [`${id}.late1`, 'ann', row.key, 'logged', 5, COST]);
-    const [sums] = (await p.query('', { measures: 'count,sum(cost)' })).groups;
+    const [sums] = (await p.query('user=ann', { measures: 'count,sum(cost)' })).groups;
     assert.deepEqual([sums.count, Number(sums['sum(cost)'])], [1, COST]);
     const item = (name) => c.until('a webhook gets it', async () => billing.got.flatMap((g) => g.body.items).find((i) => i.id === name));
     assert.deepEqual([await item(id), await item(late.id)].map((i) => [i.type, i.request_id, Number(i.cost_usd)]), [['request', id, 0], ['correction', id, COST]]);
@@ -85,6 +86,14 @@ test('a call whose client has left', async (t) => {
     assert.equal((await p.ask('hangs/m', { headers: { 'x-quorate-timeout-ms': '3000' } })).status, 504);
     assert.equal((await p.row('error=true')).code, 'deadline_exceeded');
     await c.until('it is silent', async () => (await c.admin('GET', 'health')).items.some((i) => i.name === 'hangs/m' && i.state === 'silent'), 60_000);
+    for (const { res } of p.held) res.destroy();
+  });
+
+  await t.test('has failed if several calls are silent, and nobody has been answered', async () => {
+    const p = await world('crowd');
+    const silent = async () => (await c.admin('GET', 'health')).items.some((i) => i.name === 'crowd/m' && i.waiting >= 3);
+    await p.leave({ n: 3, ready: () => c.until('they are silent', silent) });
+    await c.until('all are errors', async () => (await p.query('error=true code=upstream_unanswered')).items.length === 3);
     for (const { res } of p.held) res.destroy();
   });
 

@@ -122,7 +122,7 @@ test('clients', async (t) => {
     assert.equal((await row('impatient')).code || '', '');
     says('pears')(res, q);
     const failures = await w.metric('upstream_failures_total');
-    fails(503)((await leave('p/m', { user: 'first' })).res);
+    (await leave('p/m', { user: 'first' })).res.destroy();
     await w.cluster.until('it has failed', async () => await w.metric('upstream_failures_total') > failures);
     const lost = await leave('p/m', { user: 'lost', ready: () => new Promise((ok) => { setTimeout(ok, 1100); }) }); // A briefer wait is no evidence.
     assert.equal((await row('lost')).code, 'upstream_unanswered');

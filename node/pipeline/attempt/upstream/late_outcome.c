@@ -7,6 +7,7 @@
 /* Without other evidence, a client that leaves sooner is taken to be impatient. */
 #define LATE_PATIENT_US 20000000
 #define LATE_WAITED_US  1000000
+#define LATE_CROWD      3 /* So many silent calls at once are hardly all long jobs. */
 
 /* The request's arena may be on loan for a later attempt when the outcome becomes known. */
 struct late_texts {
@@ -41,7 +42,9 @@ static bool late_seems_lost(const struct attempt *a)
     if (!a->upstream.sent) {
         return false;
     }
-    if (t.is_suspect && t.answered_us < a->upstream.sent_us) {
+    if (r != NULL && t.answered_us < a->upstream.sent_us &&
+        (t.is_suspect || (atomic_load(&r->waiting) >= LATE_CROWD &&
+                          (t.n_samples == 0 || waited_us >= t.late_us)))) {
         return true;
     }
     return waited_us >= LATE_PATIENT_US && (r == NULL || !health_is_serving(r, now_us)) &&
