@@ -404,7 +404,7 @@ void health_probe_save(struct health_record *r, uint64_t now_us)
     pthread_mutex_unlock(&r->machines->lock);
 }
 
-/* Until a probe has been timed, it is taken to be as quick as the quickest class of calls. */
+/* Until a probe has been timed, it is taken to be as quick as the quickest class of calls here. */
 static uint64_t blame_usual_probe_us(struct health_record *r)
 {
     const struct usual_times probe = usual_times(&r->usual_probe);
@@ -414,7 +414,7 @@ static uint64_t blame_usual_probe_us(struct health_record *r)
         return usual_bound_us(probe.p95_us, probe.n);
     }
     for (size_t class = 0; class < HEALTH_CLASSES; class ++) {
-        const struct usual_times t = usual_times(&r->usual_first[class]);
+        const struct usual_times t = usual_own_times(&r->usual_first[class]);
         /* Gaps are measured in ticks, and the first one may have no progress. */
         const uint64_t flow_us =
             class & HEALTH_STREAMED

@@ -57,7 +57,7 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
   const begin = (r) => { open = stream(r); r.write(WORDS); };
   const draining = (n) => c.until('the client has left', async () => (await (await fetch(`http://127.0.0.1:${c.nodes[0].admin}/metrics`)).text())
     .includes(`\nquorate_upstream_drained_total ${n}\n`));
-  const left = (user) => c.until('the request is recorded', async () => (await c.admin('GET', 'requests')).items.find((r) => r.provider === user));
+  const left = (user) => c.until('the request is recorded', async () => (await c.admin('GET', 'requests')).items.find((r) => r.provider === user && r.name !== 'late'));
 
   // Each expects what the customer is charged, our cost, and what a hard budget that is not prepaid has counted.
   await run('served', (r) => document(r, { content: 'Hi' }), ['0.2', '0.1', '0.2']);
@@ -95,13 +95,16 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
   await draining(4);
   open.end(END);
 
-  // Both attempts outlive the request, whose record waits for them.
+  // Both attempts outlive the request, so each cost has a row.
   const waiting = [];
   await run('impatient', (r) => waiting.push(r), ['0.4', '0.2', '0.4'], { model: 'both', headers: { 'x-litellm-timeout': '1' } });
   await draining(6);
   for (const r of waiting.reverse()) document(r, { content: 'Hi' });
-  const late = await c.until('it is stored', async () => (await c.admin('POST', 'query', { from: 'requests', filter: 'user=impatient' })).items[0]);
-  assert.equal(Number(late.cost_usd), 0.2);
+  const late = await c.until('they are stored', async () => {
+    const { items } = await c.admin('POST', 'query', { from: 'requests', filter: 'user=impatient name=late' });
+    return items.length === 2 && items;
+  });
+  assert.deepEqual(late.map((row) => `${row.id.split('.')[1]} ${row.provider} ${row.cost_usd}`).sort(), ['late1 first 0.1', 'late2 failover 0.1']);
 
   const guardedBy = async (name, check) => {
     await c.apply({ kind: 'guardrail', name, spec: { asked: true, on: ['output'], checks: [check] } });

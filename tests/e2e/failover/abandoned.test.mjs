@@ -5,7 +5,7 @@ import net from 'node:net';
 import test from 'node:test';
 import { listen } from '../lib/chat.mjs';
 import { Receiver } from '../lib/receiver.mjs';
-import { says, targets } from '../lib/targets.mjs';
+import { fails, says, targets } from '../lib/targets.mjs';
 
 const PRICE = { input_usd_per_mtok: 1000, output_usd_per_mtok: 1000, max_output_tokens: 1000, reasoning_bounded: true }, COST = 0.015;
 const event = (more) => `data: ${JSON.stringify({ id: 'chatcmpl-left', choices: [], ...more })}\n\n`;
@@ -14,6 +14,7 @@ const REST = `${event({ choices: [{ index: 0, delta: {}, finish_reason: 'stop' }
 
 test('a call whose client has left', async (t) => {
   const w = await targets(t), c = w.cluster;
+  const isSilent = async (name, n) => (await c.admin('GET', 'health')).items.some((i) => i.name === `${name}/m` && i.waiting >= n);
 
   // A team with a provider of the same name, which keeps the calls that say "hold" in `held`, and probes too if `hangs`.
   async function world(name, { api, provider, more = [], hangs = false } = {}) {
@@ -89,10 +90,18 @@ test('a call whose client has left', async (t) => {
     for (const { res } of p.held) res.destroy();
   });
 
+  await t.test('has failed if its target has just lost a call, and has answered nobody since', async () => {
+    const p = await world('lost'), failures = await w.metric('upstream_failures_total');
+    fails(504)((await p.leave()).res);
+    await c.until('it has failed', async () => await w.metric('upstream_failures_total') > failures);
+    const { res } = await p.leave({ ready: () => c.until('it is silent', () => isSilent('lost', 1)) });
+    await p.row('code=upstream_unanswered');
+    res.destroy();
+  });
+
   await t.test('has failed if several calls are silent, and nobody has been answered', async () => {
     const p = await world('crowd');
-    const silent = async () => (await c.admin('GET', 'health')).items.some((i) => i.name === 'crowd/m' && i.waiting >= 3);
-    await p.leave({ n: 3, ready: () => c.until('they are silent', silent) });
+    await p.leave({ n: 3, ready: () => c.until('they are silent', () => isSilent('crowd', 3)) });
     await c.until('all are errors', async () => (await p.query('error=true code=upstream_unanswered')).items.length === 3);
     for (const { res } of p.held) res.destroy();
   });

@@ -117,16 +117,10 @@ test('clients', async (t) => {
     for (const stream of [false, true]) await (await leave('own/m', { stream })).closed;
   });
 
-  await t.test('a request without a response has failed only if its provider is known to be failing', async () => {
+  await t.test('a request whose client is only impatient has not failed', async () => {
     const { res, q } = await leave('p/m', { user: 'impatient' });
     assert.equal((await row('impatient')).code || '', '');
     says('pears')(res, q);
-    const failures = await w.metric('upstream_failures_total');
-    (await leave('p/m', { user: 'first' })).res.destroy();
-    await w.cluster.until('it has failed', async () => await w.metric('upstream_failures_total') > failures);
-    const lost = await leave('p/m', { user: 'lost', ready: () => new Promise((ok) => { setTimeout(ok, 1100); }) }); // A briefer wait is no evidence.
-    assert.equal((await row('lost')).code, 'upstream_unanswered');
-    says('pears')(lost.res, lost.q);
   });
 
   await t.test('it names no provider that it was still waiting for', async () => {
