@@ -23,6 +23,7 @@ static struct slice embeddings_flat(const struct chunkq *q, struct buf *space)
 struct batches {
     struct attempt *a;
     size_t n, done;
+    size_t *sums;    /* The bytes of the first 0 to @n. A drain no longer has the body. */
     uint64_t tokens; /* The usage of the batches that are done. */
     bool unmetered;  /* One of them reported no usage. */
     bool joined;     /* The latest response has been added to the earlier ones. */
@@ -45,7 +46,8 @@ static bool batches_settle(void *state, enum attempt_charge *charge)
 {
     struct batches *b = state;
     struct attempt *a = b->a;
-    size_t served = b->done + (*charge != CHARGE_NOTHING), bytes = 0, all = 0;
+    const size_t served = b->done + (*charge != CHARGE_NOTHING), bytes = b->sums[served],
+                 all = b->sums[b->n];
     const struct chat_usage *u = served > 0 ? chat_answer_usage(a->relay.parser) : NULL;
     struct jsonw_object usage;
 
@@ -58,11 +60,6 @@ static bool batches_settle(void *state, enum attempt_charge *charge)
         answer_usage_told(a->relay.parser, jsonw_finish(&usage, &a->arena));
         *charge = CHARGE_USAGE;
         return false;
-    }
-    for (size_t i = 0; i < b->n; i++) {
-        const size_t n = batches_bytes(b, i);
-        all += n;
-        bytes += i < served ? n : 0;
     }
     a->admission.facts.prompt = a->admission.facts.prompt * (int64_t)bytes / (int64_t)all;
     estimate_read_request(a);
@@ -98,6 +95,10 @@ bool llm_embeddings_write_body(struct attempt *a, struct chunkq *out)
         b = response_filter_add(a, &batches_filter, sizeof *b);
         b->a = a;
         b->n = embed_batches(a->translation.translator);
+        b->sums = arena_zalloc(&a->arena, (b->n + 1) * sizeof *b->sums);
+        for (size_t i = 0; i < b->n; i++) {
+            b->sums[i + 1] = b->sums[i] + batches_bytes(b, i);
+        }
     }
     embed_write_batch(a->translation.translator, a->translation.body, b->done, out);
     return true;
