@@ -154,25 +154,24 @@ static void generation_write(struct jsonw *w, const struct row *r)
 /* The cost of a response whose client has left is in a second row. */
 struct generation {
     struct key_report report;
-    char late_id[2 * RECORD_ID_BYTES]; /* Set once the request's own row has named that, */
-    struct row request;                /* whose numbers are then kept here. */
+    char late_id[2 * RECORD_ID_BYTES]; /* Set once the request's own row has no usage. */
+    struct row request;                /* That row. Only its numbers stay valid. */
 };
 
-/* Returns true if the cost must be looked up in another turn. */
+/* Returns true if the cost must be looked up in another turn. A response that has begun and was
+ * closed has at least an estimate of its tokens. */
 static bool generation_awaits_cost(struct generation *g, const struct trace_query *q)
 {
     const struct row *row = q->status == 0 && q->result.n_items > 0 ? &q->result.items->row : NULL;
 
-    if (row == NULL || g->late_id[0] != 0 || row->output_tokens > 0) {
+    if (row == NULL || g->late_id[0] != 0 || row->input_tokens + row->output_tokens > 0 ||
+        row->attempts == 0 || ((row->flags & ROW_CLIENT_LEFT) == 0 && row->code.n == 0)) {
         return false;
     }
     (void)snprintf(g->late_id, sizeof g->late_id, "%.*s." RECORD_LATE "%u", SLICE_FMT(row->id),
                    (unsigned)row->attempts);
-    if (slice_search(row->why, slice_str(g->late_id)) >= row->why.n) {
-        g->late_id[0] = 0;
-    }
     g->request = *row;
-    return g->late_id[0] != 0;
+    return true;
 }
 
 static struct row generation_row(const struct generation *g, struct row row)
