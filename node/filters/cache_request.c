@@ -164,7 +164,7 @@ static uint64_t cache_key_plan(const struct route_plan *p)
 {
     uint64_t sum = 0;
 
-    for (const struct candidate *c = p->candidates; c < p->candidates + p->n_all; c++) {
+    for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
         const struct route_chain own = {c->route, c->outer};
         uint64_t hash = c->target != NULL ? (uint64_t)(c->target - c->route->targets) : 0;
 

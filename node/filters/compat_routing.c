@@ -223,7 +223,7 @@ static int routing_plan(struct req *r, struct compat_options *h, const struct ro
     struct route_plan all = {0};
     size_t slash = slice_find(q->model, '/');
 
-    call->client_tries = h->retries >= 0 ? (unsigned)h->retries + 1 : 0;
+    call->schedule.client_tries = h->retries >= 0 ? (unsigned)h->retries + 1 : 0;
     if (!routing_is_custom(h)) {
         int rv = route_plan(q, r->arena, &call->plan);
         routing_limit(h, q, 0, &call->plan);
@@ -259,7 +259,6 @@ static int routing_plan(struct req *r, struct compat_options *h, const struct ro
     all.any_error = !h->balanced;
     all.statuses = h->statuses;
     all.n_statuses = h->n_statuses;
-    all.n_all = all.n;
     call->plan = all;
     return 0;
 }
@@ -287,7 +286,6 @@ static int routing_plan_near_end(struct req *r, struct compat_options *h,
         }
     }
     one.n = n;
-    one.n_all = n;
     routing_limit(h, q, 0, &one);
     call->plan = one;
     return 0;

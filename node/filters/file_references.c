@@ -288,7 +288,7 @@ static enum step_result references_restrict_plan(void *state)
                         "the model %s.",
                         SLICE_FMT(provider), call->facts->model);
     }
-    call->plan.n = call->plan.n_all = n;
+    call->plan.n = n;
     return STEP_NEXT;
 }
 

@@ -10,6 +10,7 @@
 #include "node/gov/view/view_permits.h"
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_terms.h"
+#include "node/policy/routing/schedule.h"
 #include "node/replay/attempt.h"
 
 #define DECIDE_FEW_DRAWS 30
@@ -330,9 +331,9 @@ static void decide_try_plan(struct replay_attempt *a, struct replay_outcome *out
 
     for (struct candidate *to = p->candidates; to < p->candidates + p->n && next != DECIDE_STOP;
          to++) {
-        if (route_is_within_limits(p, to, NULL)) {
+        if (to->standing == CANDIDATE_OPEN && schedule_allows(p, to, NULL, 0)) {
             next = decide_attempt(a, to, false, outcome);
-            to->standing = next == DECIDE_SKIP ? CANDIDATE_SKIPPED : CANDIDATE_TRIED;
+            to->is_tried = next != DECIDE_SKIP;
         }
     }
 }

@@ -6,6 +6,7 @@
 #include "base/prices/prices.h"
 #include "base/spec/spec.h"
 #include "node/llm/profile/profile.h"
+#include "node/llm/profile/same_model.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -45,6 +46,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     for (int d = 0; d < DIALECT_N_; d++) {
         profile_find(NULL, (enum dialect)d, text, &profile);
     }
+    ASSERT(same_model_names(text, text));
+    ASSERT(same_model_names(text, SLICE("gpt-4o")) == same_model_names(SLICE("gpt-4o"), text));
     arena_deinit(&arena);
     buf_init(&out, 16u << 20);
     if (prices_parse(text, "2026-12-18", &out, &count, &err) == 0) {

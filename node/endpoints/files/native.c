@@ -118,7 +118,7 @@ static void native_pin_priced(struct call *call, const struct view_provider *p,
     call->api = &native_priced_api;
     native_of(call)->pusd = c->pusd;
     call->billing = BILLING_FIXED;
-    call->client_tries = 1; /* A retry might be billed too. */
+    call->schedule.client_tries = 1; /* A retry might be billed too. */
     r->coverage.lacks_model = false;
     passthrough_set_facts(
         call, arena_printf(r->arena, "%s %.*s", priced_call_method(c), SLICE_FMT(c->path)));

@@ -68,14 +68,16 @@ struct permit_hold {
     enum { QUEUES_NONE, QUEUES_OF_CALLER, QUEUES_ALL } queues;
     /* All queues count from when it first waited. The caller sets it for an earlier attempt. */
     uint64_t since_us;
-    uint64_t lined_ms; /* The queue that it is in, or was in last; 0 if it was in none. */
+    uint64_t leaves_us; /* Set by the caller: it is in no queue after that; 0: no such time. */
+    uint64_t lined_ms;  /* The queue that it is in, or was in last; 0 if it was in none. */
     struct permit_hold
         *turn;     /* Set by the caller: what it took at the head of its line; or NULL. */
     uint64_t team; /* Set by the caller: whose line that is. */
     struct permit_line *line; /* NULL: in none. */
     struct permit_desk *desk;
     enum { HOLD_NONE, HOLD_PARKED, HOLD_TAKEN, HOLD_SENT } step;
-    bool has_classes;                /* Set by the caller: the path is from permit_class_path(). */
+    bool is_returned; /* Set by the caller: it has ended unsent, and will ask again. */
+    bool has_classes; /* Set by the caller: the path is from permit_class_path(). */
     struct permit_estimate estimate; /* Set by the caller. */
     int64_t cache_reads;             /* Set by the caller with the usage, and so is */
     bool vendor_exempts;             /* whether the provider's own limits leave them out. */
@@ -106,6 +108,11 @@ enum permit_taken { PERMIT_TAKEN, PERMIT_PARKED, PERMIT_REFUSED };
 enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
                                    const struct permit_path *path, const struct bound *bound,
                                    uint64_t park_ms, struct permit_refusal *why);
+/* The same for the path and the amounts of a hold that has ended. */
+enum permit_taken permit_hold_ask(struct permit_hold *h, uint64_t park_ms,
+                                  struct permit_refusal *why);
+/* Sets `leaves_us`, also of a hold that is in a queue. */
+void permit_hold_leave_by(struct permit_hold *h, uint64_t us);
 void permit_hold_cancel(struct permit_hold *h); /* A parked one: no cb follows. */
 /* Whether @h, which is parked, is in a queue or may yet enter one. */
 bool permit_hold_may_queue(const struct permit_hold *h);

@@ -62,7 +62,8 @@ static bool line_is_in_time(const struct permit_hold *h, uint64_t queue_ms)
     const uint64_t next_us =
         p->of_class != NULL ? 0 : permit_hold_next_us(p, now_us, h->amounts[h->short_of]);
 
-    return now_us + next_us < (h->since_us != 0 ? h->since_us : now_us) + queue_ms * 1000;
+    return now_us + next_us < (h->since_us != 0 ? h->since_us : now_us) + queue_ms * 1000 &&
+           (h->leaves_us == 0 || now_us + next_us < h->leaves_us);
 }
 
 bool permit_line_admits(const struct permit_hold *h)
@@ -194,8 +195,16 @@ static void line_wait_until(struct permit_hold *h, uint64_t until_us)
 {
     const uint64_t now_us = permit_hold_now_us(h->desk);
 
-    h->until_us = until_us;
-    timer_start(&h->timer, until_us > now_us ? (until_us - now_us + 999) / 1000 : 0);
+    h->until_us = h->leaves_us != 0 ? MIN(until_us, h->leaves_us) : until_us;
+    timer_start(&h->timer, h->until_us > now_us ? (h->until_us - now_us + 999) / 1000 : 0);
+}
+
+void permit_hold_leave_by(struct permit_hold *h, uint64_t us)
+{
+    h->leaves_us = MAX(us, 1u);
+    if (h->step == HOLD_PARKED && h->line != NULL) {
+        line_wait_until(h, h->until_us);
+    }
 }
 
 void permit_line_enter(struct permit_hold *h)

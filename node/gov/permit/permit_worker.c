@@ -533,12 +533,8 @@ enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
                                    const struct permit_path *path, const struct bound *bound,
                                    uint64_t park_ms, struct permit_refusal *why)
 {
-    bool behind;
-
     h->desk = d;
     h->path = *path;
-    h->step = HOLD_NONE;
-    h->short_of = 0;
     for (size_t i = 0; i < path->n; i++) {
         struct permit *p = path->permits[i];
         h->amounts[i] = h->estimate.is_set ? permit_estimate_amount(p, bound, &h->estimate)
@@ -548,8 +544,20 @@ enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
             permit_hold_wake(d, p);
         }
     }
-    for (size_t i = 0; i < path->n; i++) {
-        if (h->amounts[i] > atomic_load_explicit(&path->permits[i]->limit, memory_order_relaxed)) {
+    return permit_hold_ask(h, park_ms, why);
+}
+
+enum permit_taken permit_hold_ask(struct permit_hold *h, uint64_t park_ms,
+                                  struct permit_refusal *why)
+{
+    struct permit_desk *d = h->desk;
+    bool behind;
+
+    h->step = HOLD_NONE;
+    h->short_of = 0;
+    for (size_t i = 0; i < h->path.n; i++) {
+        if (h->amounts[i] >
+            atomic_load_explicit(&h->path.permits[i]->limit, memory_order_relaxed)) {
             h->short_of = i;
             permit_hold_refusal(h, why);
             return PERMIT_REFUSED;

@@ -2,8 +2,9 @@ q_library(node_attempt
   PARTS failover money prepare relay upstream
   SOURCES
     attempt.c cache_facts.c drain.c gate.c part_facts.c phase.c target_cure.c
-    failover/best_error.c failover/failover.c failover/failover_errors.c failover/hedge.c failover/issuer.c
-    failover/probe.c failover/probe_request.c failover/rejection.c failover/rejection_event.c failover/retry.c
+    failover/best_error.c failover/failover.c failover/failover_errors.c failover/failover_facts.c
+    failover/hedge.c failover/issuer.c
+    failover/probe.c failover/probe_request.c failover/rejection.c failover/rejection_event.c
     money/added_limit.c money/bound.c money/bound_tools.c money/closing.c money/cost.c money/cost_model.c
     money/delivery.c money/earlier_turn.c money/estimate.c money/exposure.c money/fees.c money/first_lease.c money/fixed_charge.c
     money/headline.c money/margin.c money/meter.c money/off_peak.c money/rate_bound.c money/rate_limit.c money/rating.c

@@ -9,7 +9,6 @@
 #include "node/pipeline/attempt/drain.h"
 #include "node/pipeline/attempt/failover/failover.h"
 #include "node/pipeline/attempt/failover/hedge.h"
-#include "node/pipeline/attempt/failover/retry.h"
 #include "node/pipeline/attempt/money/cost.h"
 #include "node/pipeline/attempt/money/rating.h"
 #include "node/pipeline/attempt/money/recount.h"
@@ -245,6 +244,10 @@ static enum step_result attempt_walk(struct attempt *a, enum step_result next)
         chat_scan_trim(a->req->body.scan);
         chat_scan_trim(a->translation.own_scan);
     }
+    if (next == STEP_WAIT && a->req != NULL && !borrow_is_pending(a->req) &&
+        (a->call->queue != NULL || a->req->log.waits.current != REQ_WAIT_NONE)) {
+        failover_on_wait(a);
+    }
     if (next != STEP_WAIT && a->reservation.open != NULL) { /* The request will not be sent. */
         attempt_settle(a, CHARGE_NOTHING, next == STEP_REFUSED);
     }
@@ -258,6 +261,10 @@ void attempt_resume(struct attempt *a, enum step_result next)
     }
     switch (attempt_walk(a, next)) {
     case STEP_REFUSED:
+        if (a->is_withdrawn) {
+            attempt_withdraw(a);
+            break;
+        }
         attempt_finish(a, failover_allows_next(&a->call->last_error) ? ATTEMPT_FAILED
                                                                      : ATTEMPT_REFUSED);
         break;
@@ -333,15 +340,11 @@ enum step_result attempt_start(struct call *call, struct candidate c)
     (void)slice_copy_str(c.provider->name, r->record->provider, sizeof r->record->provider);
     (void)slice_copy_str(a->candidate.model, r->record->model, sizeof r->record->model);
     call->attempt = a;
-    a->terms = (struct attempt_terms){
-        .has_fallback = failover_has_next(call),
-        .is_best = failover_next_is_out(call),
-        .is_race = call->hedge != NULL,
-        .rival_may_answer = call->hedge != NULL && hedge_may_be_answered(call),
-        .wait_until_ms = loop_now_ms(r->worker->loop) +
-                         (r->timeout_ms > 1 && r->timeout_ms / 2 < RISK_WAIT_MS ? r->timeout_ms / 2
-                                                                                : RISK_WAIT_MS)};
+    a->terms = failover_terms(call);
     next = attempt_walk(a, STEP_AGAIN);
+    if (next == STEP_REFUSED) {
+        failover_on_refusal(a);
+    }
     if (next != STEP_WAIT) {
         call->attempt = NULL;
         attempt_end_repair(a);
@@ -355,10 +358,12 @@ void attempt_finish(struct attempt *a, enum attempt_end end)
     struct standby *standby = a->standby;
     struct call *call = a->call;
 
-    if (call != NULL && (a->sm.state == ATTEMPT_RESERVING || call->last_error.unusable)) {
-        call->plan.candidates[call->candidate_index].standing = CANDIDATE_SKIPPED;
-    } else if (call != NULL && end == ATTEMPT_FAILED) {
-        (void)retry_consider(a);
+    if (call != NULL && (end == ATTEMPT_FAILED || end == ATTEMPT_REFUSED)) {
+        if (a->sm.state == ATTEMPT_RESERVING || call->last_error.unusable) {
+            failover_on_refusal(a);
+        } else if (end == ATTEMPT_FAILED) {
+            failover_on_failure(a);
+        }
     }
     attempt_end_repair(a);
     attempt_free(a);
@@ -373,12 +378,22 @@ void attempt_withdraw(struct attempt *a)
 {
     struct call *call = a->call;
 
-    ASSERT(a->permits.step == HOLD_TAKEN && call->queue->turn == NULL);
-    call->queue->turn = arena_dup(call->req->arena, &a->permits, sizeof a->permits);
+    ASSERT(call_queue_of(call)->turn == NULL);
+    if (a->permits.step == HOLD_TAKEN) {
+        call->queue->turn = arena_dup(call->req->arena, &a->permits, sizeof a->permits);
+        a->permits.step = HOLD_NONE;
+    }
+    call_queue_leave(call);
     call->queue->is_stale = call->queue->is_again = true;
-    call->plan.candidates[call->candidate_index].standing = CANDIDATE_OPEN;
+    call->repairs = a->translation.plan != NULL
+                        ? arena_dup(call->req->arena, a->translation.plan, sizeof *call->repairs)
+                        : NULL;
+    if (call->repairs == NULL && call_queue_is_paused(call, &a->candidate)) {
+        schedule_on_withdrawal(&call->schedule);
+    } else {
+        call->schedule.again = call->schedule.current;
+    }
     call->attempt = NULL;
-    a->permits.step = HOLD_NONE;
     attempt_free(a);
     req_resume(call->req, STEP_AGAIN);
 }

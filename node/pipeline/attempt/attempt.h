@@ -44,9 +44,12 @@ enum attempt_end {
 
 /* See failover/hedge.h. */
 struct attempt_race {
-    struct race_allowance *allowance; /* Set once it has been raced. */
-    uint64_t loses_us;                /* From then on, a lost race counts. */
+    struct extra_allowance allowance; /* Set once it has been raced. */
+    uint64_t loses_us;                /* From then on, a lost race counts, */
+    uint64_t wins_within_us;          /* if the winner has needed no longer than this. */
+    uint64_t joined_us;               /* While it waits for another's call: when that was sent. */
     bool has_lost;                    /* It has lost one that has not counted yet. */
+    bool has_waited;                  /* For a budget. */
     bool has_earned;
     bool is_guarded; /* Its target has a guardrail of its own. */
     bool must_wait;  /* Its request cannot be hedged. */
@@ -55,11 +58,12 @@ struct attempt_race {
 /* What budgets and rate limits know of the rest of the plan. The scheduler keeps it current until
  * the request is sent. */
 struct attempt_terms {
-    bool has_fallback;      /* Another candidate could take the request. */
-    bool is_best;           /* There is one, but it is ejected. */
-    bool is_race;           /* An earlier call of the request is still open. */
-    bool rival_may_answer;  /* That call's target is not ejected, so it may be only slow. */
-    uint64_t wait_until_ms; /* It may wait for a budget until then, by loop_now_ms(). */
+    bool has_fallback;       /* Another candidate could take the request. */
+    bool is_last;            /* No other is as good, so it may wait in the provider's queue. */
+    bool is_race;            /* An earlier call of the request is still open. */
+    bool rival_may_answer;   /* That call's target is not ejected, so it may be only slow. */
+    uint64_t wait_until_ms;  /* It may wait for a budget until then, by loop_now_ms(). */
+    uint64_t queue_until_us; /* After that, its client would not wait for a usual call. */
 };
 
 typedef enum step_result (*attempt_fn)(struct attempt *a);
@@ -100,6 +104,7 @@ struct attempt {
     struct attempt_terms terms;
     struct response_filter_link *filters; /* The most recently added comes first. */
 
+    bool is_withdrawn;       /* Its refusal only means attempt_withdraw(). */
     bool must_drain;         /* Closing the connection would not stop the provider's work. */
     struct standby *standby; /* Set while it may get its request back; see hedge.h. */
     struct list link;        /* In worker->drains while it is draining. */
@@ -154,7 +159,7 @@ void attempt_free(struct attempt *a);
 void attempt_count_time(struct attempt *a);
 /* Tells the call how a repaired request has ended; see prepare/repair.h. */
 void attempt_end_repair(const struct attempt *a);
-/* Frees @a, which has waited for its permits and has got them, and has its call start it anew. */
+/* Frees @a, which has waited, and has its call start it anew. It keeps any permits for that. */
 void attempt_withdraw(struct attempt *a);
 /* Settles the attempt with @charge, unless it has been settled, and calls attempt_finish(). */
 void attempt_done(struct attempt *a, enum attempt_charge charge, enum attempt_end end);

@@ -129,7 +129,7 @@ static void cache_facts_price_setting(const struct attempt *a, const struct spec
 static bool cache_facts_is_diverted(const struct attempt *a)
 {
     const struct route_plan *p = &a->call->plan;
-    bool is = a->call->candidate_index > 0 || p->n < p->n_all ||
+    bool is = a->call->candidate_index > 0 ||
               (p->affinity.placement != 0 && p->affinity.is_warm && !a->candidate.is_home);
 
     for (size_t i = 0; i < p->n && !is; i++) {

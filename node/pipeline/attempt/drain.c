@@ -270,7 +270,6 @@ void attempt_abandon(struct attempt *a, enum attempt_end end)
     chunkq_deinit(&a->relay.piece);
     (void)attempt_is_wanted(a);
     if (call != NULL) {
-        call->retry = NULL;
         attempt_count_time(a);
         attempt_end_repair(a);
         attempt_detach(a);

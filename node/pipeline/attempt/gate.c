@@ -38,7 +38,7 @@ static bool gate_is_planned(const struct attempt *a, struct slice model)
 {
     const struct route_plan *p = &a->call->plan;
 
-    for (size_t i = 0; i < p->n_all; i++) {
+    for (size_t i = 0; i < p->n; i++) {
         if (p->candidates[i].provider == a->candidate.provider &&
             slice_eq(p->candidates[i].model, model)) {
             return true;

@@ -13,7 +13,7 @@
 #include "node/llm/translate/seam/seam.h"
 #include "node/pipeline/call/api.h"
 #include "node/pipeline/request/req.h"
-#include "node/policy/routing/route.h"
+#include "node/policy/routing/schedule.h"
 
 /* See keepalive.c. */
 struct call_keepalive {
@@ -81,14 +81,13 @@ struct call {
     /* The state of failover.c. */
     struct attempt *attempt; /* The attempt in flight, or NULL. */
     struct hedge *hedge;     /* Set while earlier ones are standbys; see hedge.h. */
-    unsigned candidate_index;
-    unsigned client_tries;       /* One more than the retries that the client allows; 0 if unset. */
-    struct backoff *backoff;     /* See backoff.h; usually NULL. */
-    struct call_queue *queue;    /* See queue.h; usually NULL. */
-    struct retry *retry;         /* See retry.h; NULL unless a target may be retried. */
-    struct repair_plan *repairs; /* If set, the same target gets a changed request next. */
-    struct rejection *rejection; /* See attempt/failover/rejection.h; usually NULL. */
-    struct req_error last_error; /* Why the latest attempt failed. */
+    struct schedule schedule;
+    unsigned candidate_index;      /* That of schedule.current, or 0. */
+    uint64_t money_until_ms;       /* When the current attempt stops waiting for a budget. */
+    struct call_queue *queue;      /* See queue.h; NULL until the call waits. */
+    struct repair_plan *repairs;   /* If set, the same target gets a changed request next. */
+    struct rejection *rejection;   /* See attempt/failover/rejection.h; usually NULL. */
+    struct req_error last_error;   /* Why the latest attempt failed. */
     struct best_error *best_error; /* See best_error.h; NULL until an attempt fails. */
     const char *offered_error;     /* The message of the error that was last offered there. */
     int64_t retry_after_min_s;     /* The shortest Retry-After of all attempts; -1 if none. */

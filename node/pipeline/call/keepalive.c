@@ -3,7 +3,7 @@
  * After a period of silence the client gets the head of the response, and then a comment or a ping
  * after each further period. This is not the commit point: other targets can still be tried. But
  * from then on a failure is reported as an error event instead of a status, which SDKs do not
- * retry. So the gateway retries for them (backoff.c), and sends no head while the request waits to
+ * retry. So the gateway retries for them (schedule.h), and sends no head while the request waits to
  * be admitted. */
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/offload/borrow.h"

@@ -186,7 +186,7 @@ const struct restriction *restricted_prune(struct call *call, struct route_notes
         record_why(r->record, "Targets that are not known to honor %s were skipped.",
                    restricted_name(call, cause));
     }
-    p->n = p->n_all = n;
+    p->n = n;
     return n == 0 ? cause : NULL;
 }
 

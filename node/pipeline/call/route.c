@@ -1,14 +1,10 @@
 /* The route step turns the model's name into an ordered list of candidates. The strategies
  * themselves are in node/policy/routing. */
-#include "base/metrics.h"
 #include "node/gov/view/models/view_names.h"
 #include "node/gov/view/view_child.h"
-#include "node/pipeline/call/backoff.h"
 #include "node/pipeline/call/broken.h"
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/call/queue.h"
 #include "node/pipeline/call/restricted.h"
-#include "node/pipeline/call/skipped.h"
 #include "node/pipeline/request/authorized.h"
 #include "node/pipeline/request/egress.h"
 #include "node/pipeline/request/own_token.h"
@@ -16,13 +12,14 @@
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_terms.h"
 
-#define ROUTE_PATIENCE_MS     5000 /* A longer wait is worse than a call that may well fail. */
 #define ROUTE_TRACE_BYTES_MAX 4096
+
+static struct extra_calls route_extra_calls;
 
 void call_pin_target(struct call *call, struct candidate c)
 {
-    call->plan = (struct route_plan){
-        .candidates = arena_dup(call->req->arena, &c, sizeof c), .n = 1, .n_all = 1};
+    call->plan =
+        (struct route_plan){.candidates = arena_dup(call->req->arena, &c, sizeof c), .n = 1};
 }
 
 static const struct conversation *route_read_conversation(void *arg, size_t steps_max)
@@ -103,52 +100,6 @@ static enum step_result route_nobody(struct req *r, struct slice model)
                     "No target of the route %.*s matches this request. Send "
                     "x-quorate-route-trace: 1 to see why.",
                     SLICE_FMT(model));
-}
-
-/* Returns the longest queue of the first @n candidates. */
-static uint64_t route_queue_ms(const struct call *call, size_t n)
-{
-    uint64_t queue_ms = 0;
-
-    for (size_t i = 0; i < n; i++) {
-        queue_ms = (uint64_t)i128_max(queue_ms,
-                                      call_queue_ms(call, call->plan.candidates[i].provider, true));
-    }
-    return queue_ms;
-}
-
-/* Whether route_paused() can wait out a short pause. */
-static bool route_is_patient(const struct call *call)
-{
-    return call->plan.n > 1 &&
-           (backoff_has_tries(call, backoff_limit(call, call->plan.candidates)) ||
-            call_queue_fits(call, route_queue_ms(call, call->plan.n), ROUTE_PATIENCE_MS));
-}
-
-static enum step_result route_paused(struct req *r, struct slice model)
-{
-    struct call *call = call_of(r);
-    const uint64_t queue_ms = route_queue_ms(call, call->plan.n_all);
-
-    if (call_queue_sleep(call, queue_ms, (int64_t)(call->plan.cool_us / 1000) + 1)) {
-        return STEP_WAIT;
-    }
-    /* Waiting for the end of the pause adds no load, so it needs no retry budget. */
-    if (backoff_has_tries(call, backoff_limit(call, call->plan.candidates))) {
-        const int64_t ms = backoff_delay_ms(call, (int64_t)(call->plan.cool_us / 1000) + 1);
-        if (ms >= 0) {
-            return backoff_wait(call, ms);
-        }
-    }
-    metric_inc(METRIC_pause_refused_total);
-    (void)req_fail(r, 429, "upstream_rate_limited",
-                   "Every provider of %.*s is cooling down after a rate limit. Retry "
-                   "later.",
-                   SLICE_FMT(model));
-    call->retry_after_ms = (int64_t)((call->plan.cool_us + 999) / 1000);
-    r->error.retry_after_s = (call->retry_after_ms + 999) / 1000;
-    r->error.should_retry = 1;
-    return STEP_REFUSED;
 }
 
 /* --- bring your own key --- */
@@ -259,7 +210,6 @@ static void route_keep_allowed(struct call *call, struct slice name)
         record_why(call->req->record, "The key may not use the budget's cheaper route %.*s.",
                    SLICE_FMT(name));
     }
-    p->n_all = p->n;
 }
 
 /* Plans the cheaper route of @b, and returns whether that can serve the request. The gateway's own
@@ -354,19 +304,6 @@ static bool route_restrict(struct req *r, struct route_notes *notes)
     return true;
 }
 
-static void route_record_avoided(struct req *r, const struct candidate *c, uint64_t now_us)
-{
-    call_note_avoided(call_of(r), c);
-    if (c->way == HEALTH_SILENT || c->way == HEALTH_DEGRADED) {
-        record_why(r->record, "%s/%s %s, so other targets came first.", r->log.avoided->provider,
-                   r->log.avoided->model,
-                   c->way == HEALTH_SILENT ? "is silent"
-                   : route_is_out_for_all(&call_of(r)->plan, c, now_us)
-                       ? "is degraded"
-                       : "has been failing for this team");
-    }
-}
-
 /* A key without a team is its own, together with its child keys. */
 struct health_scope call_health_scope_of(const struct call *call)
 {
@@ -415,7 +352,7 @@ static inline __attribute__((always_inline)) struct route_request route_request_
         .rng = &r->worker->rng};
 }
 
-/* Orders the candidates by their health, which may leave none. */
+/* Orders the candidates by their health. */
 static void route_order(struct call *call, const struct route_request *q)
 {
     const struct health_scope of = call_health_scope_of(call);
@@ -430,14 +367,9 @@ static void route_order(struct call *call, const struct route_request *q)
     }
     call->plan.caller = of.team;
     call->plan.class = of.class;
-    if (call->byok) {
-        call->plan.n_all = call->plan.n; /* Cooldowns apply to the operator's account only. */
-    } else {
-        const size_t first = route_by_health(&call->plan, gov_health(r->worker->gov), q->now_us);
-
-        if (first > 0) {
-            route_record_avoided(r, &call->plan.candidates[first], q->now_us);
-        }
+    if (!call->byok) { /* Pauses apply to the operator's account only. */
+        call->schedule.health = gov_health(r->worker->gov);
+        route_by_health(&call->plan, call->schedule.health, q->now_us);
     }
 }
 
@@ -455,7 +387,7 @@ bool call_plan_cheaper(struct call *call, const struct view_budget *b)
     if (route_plan_cheaper(r, &q, b) && route_restrict(r, NULL)) {
         route_order(call, &q);
         call->routing = CALL_NEAR_END;
-        if (call->plan.n > 0 && call->plan.route != present.route) {
+        if (call->plan.route != present.route) {
             call->cheaper = arena_dup(r->arena, &call->plan, sizeof call->plan);
         }
     }
@@ -468,12 +400,14 @@ static enum step_result call_route(struct req *r)
 {
     struct call *call = call_of(r);
     struct route_request q = route_request_of(r);
-    bool found;
     int rv;
 
     FACT_SET(&r->log.facts, is_steered,
              call->plan.n > 0 || call->object != NULL || call->issuer != NULL ||
                  call->n_route_tags > 0 || q.alias.n > 0);
+    call->schedule.plan = &call->plan;
+    call->schedule.extra = &route_extra_calls;
+    call->schedule.worker = (uint32_t)((uintptr_t)r->worker / alignof(max_align_t));
     if (call->plan.n > 0) {
         return STEP_NEXT; /* The target is pinned. */
     }
@@ -498,32 +432,14 @@ static enum step_result call_route(struct req *r)
     if (!route_restrict(r, q.notes)) {
         return STEP_REFUSED;
     }
-    found = call->plan.n > 0;
-    call->plan.patience_ms = route_is_patient(call) ? ROUTE_PATIENCE_MS : 0;
+    if (call->plan.n > 0) { /* Restrictions may have left only a fallback for one kind of error. */
+        call->plan.candidates[0].standing = CANDIDATE_OPEN;
+    }
     route_order(call, &q);
     if (q.notes != NULL) {
         call->route_trace = route_trace_line(r, q.notes);
     }
-    if (call->plan.n == 0) {
-        return found ? route_paused(r, q.model) : route_nobody(r, q.model);
-    }
-    /* Each routed request pays back a little of the retry budget; see failover.c. */
-    r->worker->retry_debt -= r->worker->retry_debt > 0;
-    return STEP_NEXT;
+    return call->plan.n > 0 ? STEP_NEXT : route_nobody(r, q.model);
 }
 
-static enum step_result route_run(struct req *r)
-{
-    struct call_queue *queue = call_of(r)->queue;
-
-    if (queue != NULL && queue->is_stale) {
-        const enum step_result next = call_queue_resume(call_of(r));
-        if (next != STEP_NEXT) {
-            return next;
-        }
-        queue->plan_view = NULL;
-    }
-    return call_route(r);
-}
-
-const struct req_step call_route_step = {"route", .run = route_run, .cancel = backoff_cancel};
+const struct req_step call_route_step = {"route", .run = call_route};

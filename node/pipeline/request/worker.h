@@ -110,7 +110,6 @@ struct req_worker {
     /* State that model calls share. */
     struct req_spares scans[DIALECT_N_];   /* Request parsers (struct chat_scan). */
     struct req_spares answers[DIALECT_N_]; /* Response parsers (struct chat_answer). */
-    unsigned retry_debt;                   /* The spent part of the retry budget; see failover.c. */
     uint64_t too_many_us;              /* When "too many budgets" was last logged; 0 if never. */
     uint64_t described_s, n_described; /* Refusals of budgets in that second; see sizing.c. */
 

@@ -1,6 +1,6 @@
 /* Resolves a model name to an ordered list of candidates. The name is `provider/model` or a route,
- * whose targets may be routes themselves. The order is decided once per request, and the pipeline
- * fails over down the list. Randomness comes from the caller, and there is no I/O. Thread: worker.
+ * whose targets may be routes themselves. The order is decided once per request, and the scheduler
+ * works down the list. Randomness comes from the caller, and there is no I/O. Thread: worker.
  *
  *     route.c          walks the route tree and builds the plan
  *     route_order.c    load-balancing strategies
@@ -8,7 +8,8 @@
  *     route_affinity.c keeps a conversation with its prompt cache
  *     route_when.c     target conditions and required labels
  *     route_health.c   reorders the plan by health
- *     route_explain.c  describes the decision for people */
+ *     route_explain.c  describes the decision for people
+ *     schedule.c       decides which candidate is next, and when */
 #ifndef NODE_POLICY_ROUTING_ROUTE_H_
 #define NODE_POLICY_ROUTING_ROUTE_H_
 
@@ -29,13 +30,24 @@ struct route_chain {
     const struct route_chain *outer;
 };
 
-/* Where a candidate stands in failover. */
-enum candidate_standing {
+/* schedule.h has the moves between these, and what each block means. */
+enum candidate_standing : uint8_t {
     CANDIDATE_OPEN,
+    CANDIDATE_BLOCKED,
+    CANDIDATE_RUNNING,
+    CANDIDATE_CLOSED,
     CANDIDATE_IF_TOO_LONG, /* It opens when a provider finds the prompt too long. */
-    CANDIDATE_IF_FILTERED, /* It opens when a content filter refuses the request. */
-    CANDIDATE_TRIED,       /* The request was sent to it, or is being sent. */
-    CANDIDATE_SKIPPED
+    CANDIDATE_IF_FILTERED  /* It opens when a content filter refuses the request. */
+};
+enum candidate_block : uint8_t {
+    BLOCK_NEVER, /* No time makes it ready. */
+    BLOCK_PAUSE,
+    BLOCK_BACKOFF,
+    BLOCK_LOST,
+    BLOCK_SPILL,
+    BLOCK_PERMIT,
+    BLOCK_MONEY,
+    BLOCK_CROWD
 };
 
 struct candidate {
@@ -54,13 +66,37 @@ struct candidate {
     /* Candidates of one group share their retries. Group 0 holds the targets of the requested
      * model, and each fallback is another group. */
     uint16_t group;
-    uint8_t retries; /* Those of its group, except for group 0. */
-    uint8_t entry;   /* The position of @named in the client's own list of models. */
-    enum candidate_standing standing;
+    uint8_t retries;              /* Those of its group, except for group 0. */
+    uint8_t entry;                /* The position of @named in the client's own list of models. */
     uint32_t client_timeout_ms;   /* How long the client waits for the first content; 0 if unset. */
     struct health_record *health; /* NULL if nothing is known. */
     enum health_way way;
+
+    /* The scheduler's state. */
+    enum candidate_standing standing;
+    enum candidate_block block;
+    bool is_tried;
+    bool is_claimed;       /* This request may test whether it is back. */
+    bool is_paid;          /* An allowance has paid for its next call. */
+    uint8_t refused_after; /* So many calls of the request had failed when it was refused. */
+    uint64_t ready_us;
+    uint64_t key; /* Of its allowances; 0 until that is needed. */
+    /* What schedule_refresh() has found. */
+    bool is_out, has_failing_probes, affords_retry;
+    uint64_t usual_us;
+    /* What the scheduler's caller has found. */
+    bool is_crowded;
+    bool is_other;    /* Its model is neither that of the open call nor an earlier choice. */
+    bool is_unlisted; /* The client does not want it after a timeout of the open call. */
+    uint8_t likeness; /* How much it resembles a target that has rejected the request. */
+    uint64_t queue_us;
 };
+
+/* Whether it may yet get the request. */
+static inline bool candidate_is_live(const struct candidate *c)
+{
+    return c->standing == CANDIDATE_OPEN || c->standing == CANDIDATE_BLOCKED;
+}
 
 /* What keeps the requests of one conversation together. Each key is the same on every node, and is
  * 0 if it is not in use. */
@@ -91,7 +127,7 @@ static inline struct slice route_variant_of(const struct candidate *c)
 struct route_plan {
     struct candidate *candidates; /* In the order to try. */
     size_t n;
-    size_t n_all; /* Includes the candidates omitted because they are cooling down. */
+    size_t preferred; /* Where the strategy's first choice is, once health has had its say. */
     const struct view_route *route; /* The requested route; NULL for `provider/model`. */
     unsigned retries_max;  /* Attempts after the first in group 0; a health probe adds one. */
     unsigned attempts_max; /* Attempts in all groups together; 0 if there is no limit. */
@@ -105,12 +141,10 @@ struct route_plan {
     struct route_affinity affinity;
     uint32_t caller; /* The team and the class of call_health_scope(); 0 in a preview. */
     uint8_t class;
-    uint32_t patience_ms; /* A pause up to this is better than an ejected candidate. */
-    uint64_t cool_us;   /* If it must wait for a rate limit, the time until a candidate recovers. */
     struct slice unmet; /* A required label that excluded a target, or "". */
 };
 
-#define ROUTE_RETRIES_DEFAULT 2
+#define ROUTE_RETRIES_DEFAULT 2               /* As in the SDKs of OpenAI and Anthropic. */
 #define ROUTE_WHY_FALLBACK    "as a fallback" /* A replay looks for this in records. */
 
 struct conversation;
@@ -152,23 +186,17 @@ int route_plan(const struct route_request *q, struct arena *a, struct route_plan
 /* Sets the conversation's key. route_plan() does this only for routes that need it. */
 void route_identify(const struct route_request *q, struct route_affinity *ret);
 
-/* Moves healthy candidates to the front and omits those that are cooling down. If all are, and
- * other requests are already probing them, @p becomes empty and cool_us is set. So it does if the
- * rest are ejected, and a pause ends within patience_ms. Returns where the first candidate is now,
- * which can be beyond p->n. */
-size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us);
-/* Returns the rest of the pause of @c if that is within patience_ms, and otherwise UINT64_MAX. */
-uint64_t route_short_pause_us(const struct route_plan *p, const struct candidate *c,
-                              uint64_t now_us);
-/* Appends a candidate that route_by_health() has omitted, as a healthy one. Returns its place. */
-struct candidate *route_admit(struct route_plan *p, struct candidate *omitted);
-/* Appends all such candidates that are well again. */
-void route_readmit(struct route_plan *p, uint64_t now_us);
+/* Moves healthy candidates to the front, and blocks those that are paused. It may claim a trial, or
+ * the test of a pause if all are paused. */
+void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us);
+/* The request goes to @to instead of @from, which the incident of that one will show. */
+void route_note_diversion(struct health *h, const struct candidate *from,
+                          const struct candidate *to, uint64_t now_us);
 /* Whether a route that leads to @c has `silence: ignore`. */
 bool route_ignores_silence(const struct candidate *c);
 /* Whether @c, which has a health record, is ejected for more than the team of @p. */
 bool route_is_out_for_all(const struct route_plan *p, const struct candidate *c, uint64_t now_us);
-/* Gives the same order for a dry run: it claims no probe and omits no candidate. */
+/* Gives the same order for a dry run: it claims and blocks nothing. */
 void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_us);
 
 /* Returns the timeouts for @c. Those that a nested route sets override the outer route's. */

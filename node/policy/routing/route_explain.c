@@ -54,7 +54,7 @@ void route_explain(const struct route_plan *p, struct route_notes *n)
     struct route_notes excluded = *n;
 
     n->n = 0;
-    for (size_t i = 0; i < p->n_all; i++) {
+    for (size_t i = 0; i < p->n; i++) {
         const struct candidate *c = &p->candidates[i];
         const char *name = arena_printf(n->arena, "%.*s/%.*s%.*s", SLICE_FMT(c->provider->name),
                                         SLICE_FMT(c->model), SLICE_FMT(route_variant_of(c)));

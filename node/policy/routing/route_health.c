@@ -80,6 +80,8 @@ static bool route_ask_way(const struct route_plan *p, struct candidate *c, uint6
         health_ask(c->health, route_scope(p), route_ignores_silence(c), now_us);
 
     c->way = s.way;
+    c->is_out = s.cause != INCIDENT_NONE;
+    c->ready_us = s.cool_until_us;
     return s.is_due && s.way != HEALTH_COOLING;
 }
 
@@ -97,139 +99,72 @@ static bool route_ask_ways(struct route_plan *p, struct health *h, uint64_t now_
         if (route_ask_way(p, c, now_us) && !tries && route_may_probe(p, c, now_us) &&
             health_claim(c->health, route_scope(p), route_ignores_silence(c), now_us)) {
             c->way = HEALTH_PROBE;
-            tries = true;
+            c->is_out = false;
+            c->is_claimed = tries = true;
+        }
+        if (c->way == HEALTH_COOLING && c->standing == CANDIDATE_OPEN) {
+            c->standing = CANDIDATE_BLOCKED;
+            c->block = BLOCK_PAUSE;
         }
     }
     return troubled;
 }
 
-/* Every one has said "too many requests": some request finds out whether that is over. Returns
- * where the first candidate is now. */
-static size_t route_all_cool(struct route_plan *p, uint64_t now_us)
+/* Every one has said "too many requests": some request finds out whether that is over. */
+static void route_test_pause(struct route_plan *p, uint64_t now_us)
 {
-    uint64_t soonest_us = UINT64_MAX;
-
-    for (size_t i = 0; i < p->n; i++) {
-        struct candidate c = p->candidates[i];
-        uint64_t until_us = atomic_load(&c.health->cool_until_us);
-        if (health_claim(c.health, route_scope(p), route_ignores_silence(&c), now_us)) {
-            p->candidates[i] = p->candidates[0];
-            p->candidates[0] = c;
-            p->n = 1;
-            return i;
+    for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+        if (c->standing == CANDIDATE_BLOCKED &&
+            health_claim(c->health, route_scope(p), route_ignores_silence(c), now_us)) {
+            c->standing = CANDIDATE_OPEN;
+            c->is_claimed = true;
+            return;
         }
-        soonest_us = until_us < soonest_us ? until_us : soonest_us;
     }
-    p->n = 0;
-    p->cool_us = soonest_us > now_us ? soonest_us - now_us : 1;
-    return 0;
 }
 
-uint64_t route_short_pause_us(const struct route_plan *p, const struct candidate *c,
-                              uint64_t now_us)
+static struct health_record *route_record_or_new(struct health *h, const struct candidate *c)
 {
-    uint64_t us;
-
-    if (c->way != HEALTH_COOLING || atomic_load(&c->health->is_ejected)) {
-        return UINT64_MAX;
-    }
-    us = (uint64_t)i128_max(
-        1, (i128)health_ask(c->health, route_scope(p), false, now_us).cool_until_us - now_us);
-    return us <= p->patience_ms * UINT64_C(1000) ? us : UINT64_MAX;
+    return c->health != NULL ? c->health
+                             : health_find_variant(h, c->provider->name, c->model,
+                                                   route_variant_of(c), health_has_room(h));
 }
 
-/* Empties the sorted @p if its best candidate is ejected, and a pause is about to end. */
-static bool route_outwaits(struct route_plan *p, uint64_t now_us)
+void route_note_diversion(struct health *h, const struct candidate *from,
+                          const struct candidate *to, uint64_t now_us)
 {
-    const enum route_rank best = route_ranks[p->candidates[0].way];
-    uint64_t soonest_us = UINT64_MAX;
+    struct health_record *left, *next;
 
-    if (best != RANK_ILL && best != RANK_SILENT) {
-        return false;
-    }
-    for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        soonest_us = (uint64_t)i128_min(soonest_us, route_short_pause_us(p, c, now_us));
-    }
-    if (soonest_us == UINT64_MAX) {
-        return false;
-    }
-    p->n = 0;
-    p->cool_us = soonest_us;
-    return true;
-}
-
-/* The candidate at @first has lost its place. Its incident shows where the request goes instead. */
-static void route_note_diversion(const struct route_plan *p, struct health *h, size_t first,
-                                 uint64_t now_us)
-{
-    const struct candidate *from = &p->candidates[first], *to = &p->candidates[0];
-    struct health_record *r = to->health;
-
-    if (first == 0 || from->way == HEALTH_FINE || from->health == NULL) {
+    if (from->provider->spec.dialect == SPEC_DIALECT_SIM) {
         return;
     }
-    if (r == NULL) {
-        r = health_find_variant(h, to->provider->name, to->model, route_variant_of(to),
-                                health_has_room(h));
-    }
-    if (r != NULL) {
-        atomic_store(&from->health->avoided_us, now_us);
-        health_divert(from->health, r, now_us);
+    left = route_record_or_new(h, from);
+    next = route_record_or_new(h, to);
+    if (left != NULL && next != NULL && left != next) {
+        if (!from->is_tried) {
+            atomic_store(&left->avoided_us, now_us);
+        }
+        health_divert(left, next, now_us);
     }
 }
 
-size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us)
+void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us)
 {
     bool was_home;
-    size_t first;
 
-    p->n_all = p->n;
     if (!route_ask_ways(p, h, now_us)) {
-        return 0;
+        return;
     }
     was_home = p->candidates[0].is_home && p->candidates[0].way != HEALTH_FINE;
-    first = route_sort(p);
-    if (route_outwaits(p, now_us)) {
-        return 0;
-    }
-    route_note_diversion(p, h, first, now_us);
+    p->preferred = route_sort(p);
     if (was_home && !p->candidates[0].is_home) {
         p->candidates[0].why = "because the conversation's target is failing or paused";
     }
-    if (p->n > 0 && p->candidates[0].way == HEALTH_COOLING) {
-        return route_all_cool(p, now_us);
-    }
-    while (p->n > 0 && p->candidates[p->n - 1].way == HEALTH_COOLING) {
-        p->n--; /* It would say no. */
-    }
-    if (p->n > 1 && p->candidates[0].way == HEALTH_PROBE) {
+    if (p->candidates[0].way == HEALTH_COOLING) {
+        route_test_pause(p, now_us);
+    } else if (p->n > 1 && p->candidates[0].way == HEALTH_PROBE) {
         p->retries_max++; /* Who finds out for the others gets an answer too. */
         p->attempts_max += p->attempts_max > 0;
-    }
-    return first;
-}
-
-struct candidate *route_admit(struct route_plan *p, struct candidate *omitted)
-{
-    struct candidate c = *omitted;
-
-    c.way = HEALTH_FINE;
-    *omitted = p->candidates[p->n];
-    p->candidates[p->n] = c;
-    return &p->candidates[p->n++];
-}
-
-void route_readmit(struct route_plan *p, uint64_t now_us)
-{
-    for (size_t i = p->n; i < p->n_all; i++) {
-        struct candidate c = p->candidates[i];
-
-        if (c.health != NULL) {
-            (void)route_ask_way(p, &c, now_us);
-        }
-        if (c.way == HEALTH_FINE) {
-            (void)route_admit(p, &p->candidates[i]);
-        }
     }
 }
 
@@ -243,5 +178,4 @@ void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_u
         }
     }
     (void)route_sort(p);
-    p->n_all = p->n;
 }

@@ -1,8 +1,10 @@
 #include "node/policy/routing/route_terms.h"
 
 #include "node/gov/view/models/view_names.h"
+#include "node/gov/view/models/view_profile.h"
 #include "node/gov/view/models/view_rates.h"
 #include "node/llm/dialect/error_class.h"
+#include "node/llm/profile/same_model.h"
 
 /* The name that the client asked for counts only if the operator's route chose the model. */
 static const struct spec_rate *terms_find_rate(const struct candidate *c,
@@ -79,16 +81,33 @@ struct spec_prompt_cache route_prompt_cache(const struct candidate *to)
     return s;
 }
 
-bool route_hedges(const struct candidate *at)
+enum spec_hedge route_hedge(const struct candidate *at)
 {
     const struct route_chain own = {at->route, at->outer};
 
+    if ((at->route == NULL && at->outer == NULL) || route_ignores_silence(at)) {
+        return SPEC_HEDGE_NEVER;
+    }
     for (const struct route_chain *r = &own; r != NULL; r = r->outer) {
         if (r->route != NULL && r->route->spec.hedge != SPEC_HEDGE_INHERIT) {
-            return r->route->spec.hedge == SPEC_HEDGE_CONFIRMED && !route_ignores_silence(at);
+            return r->route->spec.hedge;
         }
     }
-    return (at->route != NULL || at->outer != NULL) && !route_ignores_silence(at);
+    return SPEC_HEDGE_CONFIRMED;
+}
+
+/* A deployment can have any name, so its resource may say which model it is. */
+static struct slice terms_model(const struct view *v, const struct candidate *c)
+{
+    const struct slice same_as = view_same_as(v, c->provider->name, c->model);
+
+    return same_as.n > 0 ? same_as : c->model;
+}
+
+bool route_is_same_model(const struct view *v, const struct candidate *a, const struct candidate *b)
+{
+    return slice_eq(route_variant_of(a), route_variant_of(b)) &&
+           same_model_names(terms_model(v, a), terms_model(v, b));
 }
 
 bool route_sets_guardrail(const struct candidate *c)
@@ -104,36 +123,4 @@ bool route_sets_guardrail(const struct candidate *c)
         sets = sets || error_matches_any(p->headers[i].key, names);
     }
     return sets;
-}
-
-struct route_tally route_tally(const struct route_plan *p, const struct candidate *c,
-                               const struct candidate *without)
-{
-    struct route_tally t = {0};
-
-    for (const struct candidate *was = p->candidates; was < p->candidates + p->n; was++) {
-        if (was->standing == CANDIDATE_TRIED && was != without) {
-            t.all++;
-            t.in_group += was->group == c->group;
-            /* Another service tier has capacity of its own. */
-            t.same_provider =
-                t.same_provider || (was->provider == c->provider &&
-                                    slice_eq(route_variant_of(was), route_variant_of(c)));
-        }
-    }
-    return t;
-}
-
-/* Retries are counted for each group, so the first attempt at a fallback is not a retry. */
-bool route_is_within_limits(const struct route_plan *p, const struct candidate *c,
-                            const struct candidate *without)
-{
-    struct route_tally t;
-
-    if (c->standing != CANDIDATE_OPEN || c == without) {
-        return false;
-    }
-    t = route_tally(p, c, without);
-    return t.in_group <= (c->group == 0 ? p->retries_max : c->retries) &&
-           (p->attempts_max == 0 || t.all < p->attempts_max);
 }

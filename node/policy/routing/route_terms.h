@@ -20,21 +20,12 @@ void route_keep_listed(struct route_plan *p, const struct view *v, const struct 
 /* Returns the value that the route's target sets for the field @name. It may be absent. */
 struct body route_parameter(const struct candidate *to, struct slice name);
 struct spec_prompt_cache route_prompt_cache(const struct candidate *to);
-/* Whether a request that hangs at @at may be hedged. */
-bool route_hedges(const struct candidate *at);
+/* Returns how a request that hangs at @at may be raced, which is never SPEC_HEDGE_INHERIT. */
+enum spec_hedge route_hedge(const struct candidate *at);
+/* Whether @a and @b are hosts of one model, with the same settings. */
+bool route_is_same_model(const struct view *v, const struct candidate *a,
+                         const struct candidate *b);
 /* Whether a parameter of the target or a header of its provider selects a vendor's guardrail. */
 bool route_sets_guardrail(const struct candidate *c);
-
-/* What has been sent so far that matters to one candidate. */
-struct route_tally {
-    unsigned all, in_group;
-    bool same_provider;
-};
-
-/* These two treat the candidate @without as if it had been skipped. It may be NULL. */
-struct route_tally route_tally(const struct route_plan *p, const struct candidate *c,
-                               const struct candidate *without);
-bool route_is_within_limits(const struct route_plan *p, const struct candidate *c,
-                            const struct candidate *without);
 
 #endif /* NODE_POLICY_ROUTING_ROUTE_TERMS_H_ */

@@ -356,8 +356,10 @@ static void assert_order(const struct route_plan *p, const char *names)
 {
     char got[4] = "";
 
-    for (size_t i = 0; i < p->n; i++) {
-        got[i] = p->candidates[i].provider->name.p[0];
+    for (size_t i = 0, n = 0; i < p->n; i++) {
+        if (p->candidates[i].standing == CANDIDATE_OPEN) {
+            got[n++] = p->candidates[i].provider->name.p[0];
+        }
     }
     assert_string_equal(got, names);
 }
@@ -367,7 +369,7 @@ static struct route_plan plan_at(struct health *h, struct candidate *space, uint
     struct route_plan p = plan_of(space);
 
     p.caller = CALL.team;
-    (void)route_by_health(&p, h, now_us);
+    route_by_health(&p, h, now_us);
     return p;
 }
 
@@ -410,14 +412,12 @@ static void test_all_want_a_pause(void **state)
         pause_for(health_find(h, providers[i].name, M, true), (9 - 2 * i) * SECOND, NOW);
     }
     p = plan_at(h, space, NOW);
-    assert_int_equal(p.n, 0);
-    assert_int_equal(p.cool_us, 5 * SECOND);
-    for (size_t i = 0; i < 3; i++) { /* A second later each is asked by one. */
+    assert_order(&p, "");
+    assert_int_equal(p.candidates[2].ready_us, NOW + 5 * SECOND);
+    for (size_t i = 0; i < 4; i++) { /* A second later each is asked by one. */
         p = plan_at(h, space, NOW + SECOND);
-        assert_int_equal(p.n, 1);
-        assert_true(p.candidates[0].provider == &providers[i]);
+        assert_order(&p, (const char *[]){"a", "b", "c", ""}[i]);
     }
-    assert_int_equal(plan_at(h, space, NOW + SECOND).n, 0);
     health_free(h);
 }
 

@@ -9,6 +9,7 @@
 #include "base/rng.h"
 #include "node/gov/view/models/view_profile.h"
 #include "node/gov/view/view_i.h"
+#include "node/llm/profile/same_model.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define CHAT     DIALECT_OPENAI
@@ -323,6 +324,38 @@ static void an_invalid_profile_is_refused_by_name(void **state)
     }
 }
 
+static void hosts_of_one_model_are_told_from_other_models(void **state)
+{
+    /* Names are of one model if they are in one row. */
+    static const char *const names[][6] = {
+        {"claude-sonnet-4-5", "anthropic/claude-sonnet-4.5", "us." SONNET,
+         "claude-sonnet-4-5@20250929", ARN "inference-profile/us-gov." SONNET},
+        {"claude-sonnet-4", "claude-sonnet-4-20250514"},
+        {"gpt-4o-2024-08-06", "openai/gpt-4o-2024-08-06"},
+        {"gpt-4o-2024-05-13"},
+        {"gpt-4o-mini"},
+        {"gpt-4.1", "gpt-4.1-2025-04-14"},
+        {"gpt-5.1"},
+        {"gpt-oss-120b", "openai.gpt-oss-120b-1:0", "openai/gpt-oss-120b"},
+        {"meta-llama/Llama-3.3-70B-Instruct", "llama-3.3-70b-instruct"},
+        {"ft:gpt-4.1:acme::one"},
+        {"ft:gpt-4.1:acme::two"},
+        {"acme/"},
+        {"other/"}};
+    const size_t width = countof(names[0]), n = countof(names) * width;
+
+    (void)state;
+    for (size_t i = 0; i < n * n; i++) {
+        const size_t x = i / n, y = i % n;
+        const char *a = names[x / width][x % width], *b = names[y / width][y % width];
+
+        if (a != NULL && b != NULL &&
+            same_model_names(slice_str(a), slice_str(b)) != (x / width == y / width)) {
+            fail_msg("%s and %s", a, b);
+        }
+    }
+}
+
 #define IN_A_VIEW(test) cmocka_unit_test_setup_teardown(test, world_begin, world_end)
 
 int main(void)
@@ -330,6 +363,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rules_follow_the_vendors_documents),
         cmocka_unit_test(every_platforms_spelling_finds_the_family),
+        cmocka_unit_test(hosts_of_one_model_are_told_from_other_models),
         cmocka_unit_test(every_rule_is_valid),
         cmocka_unit_test(a_shown_profile_reads_back),
         cmocka_unit_test(an_invalid_profile_is_refused_by_name),

@@ -8,3 +8,4 @@ q_test(node_mooncake LONG SOURCES test_mooncake.c talk.c fixture.c ${kit} LINKS 
 q_test(node_quality SOURCES test_quality.c ranking.c talk.c fixture.c ${kit} LINKS node_routing)
 q_test(node_quality_learning LONG SOURCES test_quality_learning.c ranking.c fixture.c ${kit} LINKS node_routing)
 q_test(node_race SOURCES test_race.c LINKS node_routing)
+q_test(node_schedule SOURCES test_schedule.c LINKS node_routing)

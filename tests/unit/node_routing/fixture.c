@@ -105,10 +105,12 @@ const char *fixture_plan(struct fixture *w, const char *model)
     q.now_us = now_us;
     assert_int_equal(route_plan(&q, &w->arena, &w->plan), 0);
     route_by_health(&w->plan, w->health, now_us);
+    names[0] = 0;
     for (size_t i = 0; i < w->plan.n; i++) {
-        names[i] = w->plan.candidates[i].provider->name.p[0];
+        if (w->plan.candidates[i].standing == CANDIDATE_OPEN) {
+            strncat(names, w->plan.candidates[i].provider->name.p, 1);
+        }
     }
-    names[w->plan.n] = 0;
     return names;
 }
 

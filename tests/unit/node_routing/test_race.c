@@ -9,6 +9,8 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "node/gov/health/usual.h"
+#include "node/policy/routing/extra_calls.h"
 #include "node/policy/routing/race.h"
 
 #define S       1000000ull
@@ -27,11 +29,30 @@ static struct race_facts usual(uint64_t waited_s)
                                .next = RACE_TO_WELL};
 }
 
-#define MOVE(expected, waited_s, ...)                \
-    do {                                             \
-        struct race_facts f = usual(waited_s);       \
-        (void)(__VA_ARGS__);                         \
-        assert_int_equal(race_decide(&f), expected); \
+/* Derives the times at which a call is early and late from the percentiles in @f. */
+static enum race_move decide(struct race_facts *f, int n_left)
+{
+    const struct usual_times t = {f->target.p80_us, f->target.p99_us, f->target.p99_us,
+                                  f->target.n_samples};
+
+    f->target.late_us = usual_late_us(t);
+    f->target.early_us = usual_early_us(t);
+    return race_decide(f, n_left);
+}
+
+static bool pay(struct extra_allowance a, struct race_facts *f)
+{
+    const enum race_move move = decide(f, extra_left(a));
+
+    extra_add(a, move == RACE_LATE || move == RACE_EARLY ? -1 : 0);
+    return move != RACE_WAIT;
+}
+
+#define MOVE(expected, waited_s, ...)              \
+    do {                                           \
+        struct race_facts f = usual(waited_s);     \
+        (void)(__VA_ARGS__);                       \
+        assert_int_equal(decide(&f, 2), expected); \
     } while (0)
 
 static void a_call_is_raced_when_it_is_late(void **state)
@@ -43,8 +64,8 @@ static void a_call_is_raced_when_it_is_late(void **state)
     MOVE(RACE_LATE, 2, f.target.p99_us = 1000);
     MOVE(RACE_WAIT, 49, f.target.n_samples = 4);
     MOVE(RACE_LATE, 50, f.target.n_samples = 4);
-    MOVE(RACE_WAIT, 239, f.target.p99_us = f.target.p80_us = 0);
-    MOVE(RACE_LATE, 240, f.target.p99_us = f.target.p80_us = 0);
+    MOVE(RACE_WAIT, 239, f.target.n_samples = 0);
+    MOVE(RACE_LATE, 240, f.target.n_samples = 0);
     MOVE(RACE_WAIT, 399, f.target.p99_us = 200 * S);
 }
 
@@ -76,11 +97,14 @@ static void some_calls_wait_for_evidence(void **state)
     MOVE(RACE_WAIT, 500, f.n_earlier = 2, f.first_is_suspect = f.target.is_out = true);
 }
 
-static unsigned pay_all(struct race_allowance *a, enum race_move move)
+static unsigned pay_all(struct extra_allowance a, enum race_move move)
 {
+    struct race_facts f = usual(move == RACE_LATE ? 10 : 3);
     unsigned n = 0;
 
-    while (n < 100 && race_pay(a, move)) {
+    f.target.is_suspect = true;
+    f.target.is_out = move == RACE_FREE;
+    while (n < 100 && pay(a, &f)) {
         n++;
     }
     return n;
@@ -88,21 +112,23 @@ static unsigned pay_all(struct race_allowance *a, enum race_move move)
 
 static void the_allowance_is_earned_and_bounded(void **state)
 {
-    struct race_allowance a = {0};
+    _Atomic int gained = 0;
+    const struct extra_allowance a = {&gained, EXTRA_RACE};
 
     (void)state;
-    assert_int_equal(pay_all(&a, RACE_EARLY), 0);
-    assert_int_equal(pay_all(&a, RACE_LATE), 1);
-    assert_int_equal(pay_all(&a, RACE_FREE), 100);
-    race_earn(&a, 99 * RACE_ANSWER);
-    assert_int_equal(pay_all(&a, RACE_LATE), 0);
-    race_earn(&a, RACE_ANSWER);
-    assert_int_equal(pay_all(&a, RACE_LATE), 1);
-    race_earn(&a, RACE_WIN);
-    assert_int_equal(pay_all(&a, RACE_EARLY), 2);
-    race_earn(&a, 50 * RACE_WIN);
-    assert_int_equal(pay_all(&a, RACE_WAIT), 0);
-    assert_int_equal(pay_all(&a, RACE_LATE), 10);
+    assert_int_equal(pay_all(a, RACE_EARLY), 0);
+    assert_int_equal(pay_all(a, RACE_LATE), 1);
+    assert_int_equal(pay_all(a, RACE_FREE), 100);
+    for (int i = 0; i < 99; i++) {
+        extra_earn(a);
+    }
+    assert_int_equal(pay_all(a, RACE_LATE), 0);
+    extra_earn(a);
+    assert_int_equal(pay_all(a, RACE_LATE), 1);
+    extra_add(a, RACE_REWARD);
+    assert_int_equal(pay_all(a, RACE_EARLY), 2);
+    extra_add(a, 50 * RACE_REWARD);
+    assert_int_equal(pay_all(a, RACE_LATE), 10);
 }
 
 /* --- days of one call a second, on which nothing ejects the target --- */
@@ -149,7 +175,8 @@ static struct race_facts facts_of(const uint64_t *times, unsigned n_times)
 /* Returns the share of calls that were raced, and sets that which waited more than 30 s. */
 static double play(struct day d, uint64_t seed, double *ret_lost)
 {
-    struct race_allowance allowance = {0};
+    _Atomic int gained = 0;
+    const struct extra_allowance allowance = {&gained, EXTRA_RACE};
     unsigned n_times = 0, n_raced = 0, n_lost = 0, suspect_until = 0;
     uint64_t times[HISTORY];
     struct rng rng;
@@ -164,7 +191,7 @@ static double play(struct day d, uint64_t seed, double *ret_lost)
 
         /* One early strike begins a minute of suspicion on every day. */
         f.target.is_suspect = i < suspect_until || (i >= HISTORY && i < HISTORY + 60);
-        while (f.waited_us < own_us && !race_pay(&allowance, race_decide(&f))) {
+        while (f.waited_us < own_us && !pay(allowance, &f)) {
             f.waited_us += S;
         }
         if (f.waited_us < own_us) {
@@ -174,13 +201,13 @@ static double play(struct day d, uint64_t seed, double *ret_lost)
             served_us = other_us < own_us ? other_us : own_us;
         }
         if (served_us < own_us && (d.counts_every_win || own_us >= race_loses_after_us(&f))) {
-            race_earn(&allowance, RACE_WIN);
+            extra_add(allowance, RACE_REWARD);
             suspect_until = i + 60;
         }
         if (!hangs) {
             times[n_times++ % HISTORY] = own_us;
         }
-        race_earn(&allowance, RACE_ANSWER);
+        extra_earn(allowance);
         n_lost += served_us > 30 * S;
     }
     *ret_lost = (double)n_lost / CALLS;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/metrics.h"
 #include "node/pipeline/request/own_token.h"
 
 /* It lives in the request's arena. */
@@ -42,21 +43,46 @@ static struct best_error *best_error_set(struct call *call, enum best_error_kind
     return call->best_error;
 }
 
-/* A target that is paused after a 429 is not tried, so its error has to be supplied. */
+/* Returns the candidate other than @without whose pause or rate limit ends first, or NULL. */
+static const struct candidate *best_error_paused(const struct call *call,
+                                                 const struct candidate *without)
+{
+    const struct route_plan *p = &call->plan;
+    const struct candidate *first = NULL;
+
+    for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+        if (c != without && (first == NULL || c->ready_us < first->ready_us) &&
+            (c->standing == CANDIDATE_BLOCKED
+                 ? c->block == BLOCK_PAUSE || c->block == BLOCK_PERMIT || c->block == BLOCK_CROWD
+                 : c->way == HEALTH_COOLING && !c->is_tried)) {
+            first = c;
+        }
+    }
+    return first;
+}
+
+static int64_t best_error_wait_ms(const struct call *call, const struct candidate *c)
+{
+    return MAX(1,
+               ((int64_t)c->ready_us - (int64_t)loop_now_us(call->req->worker->loop) + 999) / 1000);
+}
+
+/* A target that is blocked is not called, so its error has to be supplied. */
 static void best_error_set_paused(struct call *call, const struct candidate *c)
 {
-    const uint64_t now_us = loop_now_us(call->req->worker->loop);
-    const uint64_t until_us = atomic_load(&c->health->cool_until_us);
     const struct req_error e = {
         .http = 429,
         .code = "upstream_rate_limited",
-        .message = arena_printf(call->req->arena,
-                                "The provider %.*s is cooling down after a rate limit, and no "
-                                "other can serve the request. Retry later.",
-                                SLICE_FMT(c->provider->name)),
-        .retry_after_s = until_us > now_us ? (int64_t)((until_us - now_us + 999999) / 1000000) : 1,
+        .message = arena_printf(
+            call->req->arena,
+            "The provider %.*s %s, and no other can serve the request. Retry later.",
+            SLICE_FMT(c->provider->name),
+            c->is_crowded ? "has not ended hundreds of this team's calls whose clients have left"
+                          : "is cooling down after a rate limit"),
+        .retry_after_s = (best_error_wait_ms(call, c) + 999) / 1000,
         .should_retry = 1};
 
+    call->retry_after_ms = best_error_wait_ms(call, c);
     best_error_set(call, BEST_ERROR_LIMITED, &e)->candidate = c;
 }
 
@@ -65,15 +91,27 @@ static bool best_error_is_among(const struct call *call, unsigned kinds)
     return call->best_error != NULL && (kinds >> call->best_error->kind & 1) != 0;
 }
 
+/* A timeout is different: the model may have run, which the client should know. */
+static bool best_error_is_outage(const struct attempt *a)
+{
+    return a != NULL && a->upstream.status >= 500 && !a->upstream.verdict.has_timed_out &&
+           a->upstream.claim != VERDICT_BLOCKED;
+}
+
 bool best_error_outranks(struct call *call, enum best_error_kind kind)
 {
-    const struct route_plan *p = &call->plan;
+    const struct candidate *paused = best_error_paused(call, call->schedule.current);
     const unsigned better = best_error_yields_to[kind];
 
-    if ((better & BEST_BIT(LIMITED)) != 0 && p->n < p->n_all &&
-        p->candidates[p->n].way == HEALTH_COOLING &&
+    /* A time to come back is worth more than the news of an outage, if SDKs heed it. */
+    if (paused != NULL && kind == BEST_ERROR_OTHER && best_error_is_outage(call->attempt) &&
+        best_error_wait_ms(call, paused) <= RETRY_AFTER_S_MAX * 1000) {
+        best_error_set_paused(call, paused);
+        return true;
+    }
+    if (paused != NULL && (better & BEST_BIT(LIMITED)) != 0 &&
         !best_error_is_among(call, BEST_HEALTHY | BEST_BIT(INVALID))) {
-        best_error_set_paused(call, &p->candidates[p->n]);
+        best_error_set_paused(call, paused);
     }
     return best_error_is_among(call, better);
 }
@@ -156,10 +194,19 @@ static void best_error_forward(struct call *call, struct best_error *best)
 
 const struct req_error *best_error_respond(struct call *call)
 {
-    struct best_error *best = call->best_error;
+    const struct candidate *paused = best_error_paused(call, NULL);
+    struct best_error *best;
     struct req_error *e;
 
-    ASSERT(best != NULL);
+    if (call->best_error == NULL) { /* Nothing was tried. */
+        ASSERT(paused != NULL);
+        metric_inc(METRIC_pause_refused_total);
+        best_error_set_paused(call, paused);
+    } else if (paused != NULL && call->retry_after_min_s > 0) {
+        call->retry_after_min_s =
+            MIN(call->retry_after_min_s, (best_error_wait_ms(call, paused) + 999) / 1000);
+    }
+    best = call->best_error;
     if (best->body.n > 0) {
         best_error_forward(call, best);
         return NULL;

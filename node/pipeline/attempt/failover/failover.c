@@ -1,422 +1,386 @@
 #include "node/pipeline/attempt/failover/failover.h"
 
-#include <limits.h>
 #include <string.h>
 
 #include "base/check.h"
-#include "base/http/status_lists.h"
 #include "base/metrics.h"
+#include "node/gov/lease/survey/risk.h"
+#include "node/pipeline/attempt/failover/best_error.h"
 #include "node/pipeline/attempt/failover/hedge.h"
-#include "node/pipeline/attempt/failover/rejection.h"
-#include "node/pipeline/attempt/failover/retry.h"
-#include "node/pipeline/call/backoff.h"
+#include "node/pipeline/attempt/money/rate_limit.h"
+#include "node/pipeline/attempt/phase.h"
+#include "node/pipeline/attempt/upstream/target_health.h"
 #include "node/pipeline/call/queue.h"
-#include "node/policy/routing/route_terms.h"
+#include "node/pipeline/call/skipped.h"
 
-/* --- choosing the next candidate --- */
+#define FAILOVER_LAST_WAIT_MS 2000 /* A last call waits so long for money that is on its way. */
 
-/* Retries of retries keep a failing provider down, so they are limited to a tenth of the requests.
- * A move to a healthy provider that has not been tried is free, if it is the request's first move
- * or the first attempt at a fallback. So is the move after a rejection, or else invalid
- * requests would use up the retries of the others. */
-static bool failover_is_free(const struct call *call, const struct candidate *c)
+static void failover_on_timer(struct timer *t);
+static bool failover_conclude(struct call *call, enum attempt_end end);
+
+static void failover_look_at(struct call *call, uint64_t until_us)
 {
-    struct route_tally t = route_tally(&call->plan, c, NULL);
+    struct call_queue *q = call_queue_of(call);
+    const uint64_t now_us = loop_now_us(call->req->worker->loop);
 
-    return call->last_error.unusable || t.all == 0 || rejection_is_current(call) ||
-           (c->way == HEALTH_FINE && !t.same_provider && (t.all == 1 || t.in_group == 0));
+    timer_stop(&q->timer);
+    timer_init(&q->timer, call->req->worker->loop, failover_on_timer);
+    timer_start(&q->timer, (until_us - MIN(until_us, now_us) + 999) / 1000);
 }
 
-static bool failover_is_open(const struct call *call, const struct candidate *c,
-                             const struct candidate *without)
-{
-    return route_is_within_limits(&call->plan, c, without) &&
-           (call->hedge == NULL || hedge_may_use(call, c));
-}
+/* --- SEND --- */
 
-static bool failover_affords(const struct call *call, const struct candidate *c)
+/* Incidents show where requests went instead, and so does the request's record. */
+static void failover_note_way(struct call *call, const struct candidate *to, bool is_leaving)
 {
-    return call->req->worker->retry_debt + RETRY_COST <= RETRY_BURST * RETRY_COST ||
-           failover_is_free(call, c);
-}
+    struct route_plan *p = &call->plan;
+    const struct candidate *from = is_leaving ? call->schedule.current : NULL;
 
-/* Returns the next candidate, or NULL. With @budgeted, the retry budget must cover it. */
-static struct candidate *failover_pick(const struct call *call, bool budgeted)
-{
-    const struct route_plan *p = &call->plan;
-    struct candidate *best = NULL;
-
-    for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        if ((best == NULL || (c->way == HEALTH_FINE &&
-                              rejection_likeness(call, c) < rejection_likeness(call, best))) &&
-            failover_is_open(call, c, NULL) && (!budgeted || failover_affords(call, c))) {
-            best = c;
-        }
+    if (call->schedule.current == NULL && to != &p->candidates[p->preferred]) {
+        from = &p->candidates[p->preferred];
+        call_note_avoided(call, from);
+        from = from->way != HEALTH_FINE ? from : NULL;
     }
-    return best;
-}
-
-bool failover_has_next(const struct call *call)
-{
-    const struct route_plan *p = &call->plan;
-
-    for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        if (failover_is_open(call, c, &p->candidates[call->candidate_index])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool failover_next_is_out(const struct call *call)
-{
-    const struct candidate *next = failover_pick(call, false);
-
-    return next != NULL && next->way > HEALTH_PROBE;
-}
-
-bool failover_next_is_worse(const struct call *call)
-{
-    return call->plan.candidates[call->candidate_index].way <= HEALTH_PROBE &&
-           failover_next_is_out(call);
-}
-
-static struct health_record *failover_health_of(const struct call *call, const struct candidate *c)
-{
-    struct health *h = gov_health(call->req->worker->gov);
-
-    return c->health != NULL ? c->health
-                             : health_find_variant(h, c->provider->name, c->model,
-                                                   route_variant_of(c), health_has_room(h));
-}
-
-/* The request leaves its current candidate for @next, which may be NULL. */
-static void failover_divert(const struct call *call, const struct candidate *next)
-{
-    const struct candidate *left = &call->plan.candidates[call->candidate_index];
-    struct health_record *from, *to;
-
-    if (next == NULL || left->provider->spec.dialect == SPEC_DIALECT_SIM) {
-        return;
-    }
-    from = failover_health_of(call, left);
-    to = failover_health_of(call, next);
-    if (from != NULL && to != NULL && from != to) {
-        health_divert(from, to, loop_now_us(call->req->worker->loop));
+    if (from != NULL && !to->is_tried) {
+        route_note_diversion(gov_health(call->req->worker->gov), from, to,
+                             loop_now_us(call->req->worker->loop));
     }
 }
 
-void failover_note_diversion(const struct attempt *a)
+static enum step_result failover_send(struct call *call, struct schedule_move *m)
 {
-    failover_divert(a->call, failover_pick(a->call, false));
+    struct req *r = call->req;
+    struct schedule *s = &call->schedule;
+    enum step_result next;
+
+    if (m->to->is_tried && s->again == NULL) { /* The delays that were named have passed. */
+        call->retry_after_min_s = -1;
+        call->retry_after_ms = 0;
+    }
+    if (s->again == NULL || call->money_until_ms == 0) {
+        const uint64_t ms = r->timeout_ms > 1 ? MIN(r->timeout_ms / 2, RISK_WAIT_MS) : RISK_WAIT_MS;
+
+        call->money_until_ms =
+            loop_now_ms(r->worker->loop) + (s->is_closed ? MIN(ms, FAILOVER_LAST_WAIT_MS) : ms);
+    }
+    if (s->again == NULL && call->queue != NULL) {
+        (void)call_queue_end_turn(call);
+    }
+    schedule_commit(s, m, &r->worker->rng, loop_now_us(r->worker->loop));
+    call->candidate_index = (unsigned)(m->to - call->plan.candidates);
+    if (call->hedge != NULL) {
+        hedge_on_send(call);
+    }
+    next = attempt_start(call, *m->to);
+    if (next == STEP_REFUSED) {
+        (void)failover_conclude(call, failover_allows_next(&call->last_error) ? ATTEMPT_FAILED
+                                                                              : ATTEMPT_REFUSED);
+        return STEP_AGAIN;
+    }
+    if (next == STEP_RESPONDED) {
+        (void)failover_conclude(call, ATTEMPT_OK);
+    }
+    return next;
 }
 
-bool failover_may_retry(const struct call *call)
+/* --- FAIL --- */
+
+static void failover_note_obstacle(struct call *call, const struct schedule_move *m)
 {
-    return failover_pick(call, true) != NULL;
-}
-
-/* Returns the omitted candidate whose short pause ends first, or NULL. A client's list of statuses
- * has not been applied to such candidates. */
-static struct candidate *failover_pick_paused(const struct call *call, uint64_t *ret_us)
-{
-    const struct route_plan *p = &call->plan;
-    struct candidate *best = NULL;
-
-    *ret_us = UINT64_MAX;
-    if (call->hedge != NULL || !backoff_has_tries(call, UINT_MAX)) {
-        return NULL;
+    if (m->obstacle == SCHEDULE_NO_TIME) {
+        record_why(call->req->record, "A retry would have had to wait too long.");
+    } else if (m->obstacle != SCHEDULE_NOTHING) {
+        metric_inc(METRIC_retries_refused_total);
+        record_why(call->req->record, "%s: retries are limited to 10%% of requests.",
+                   m->obstacle == SCHEDULE_NO_MOVE ? "No other target was tried"
+                                                   : "It was not retried");
     }
-    for (struct candidate *c = p->candidates + p->n; c < p->candidates + p->n_all; c++) {
-        const uint64_t us = route_short_pause_us(p, c, loop_now_us(call->req->worker->loop));
-        struct candidate later = *c;
-
-        later.way = HEALTH_FINE;
-        if (us < *ret_us && route_is_within_limits(p, c, NULL) && failover_affords(call, &later) &&
-            (p->n_statuses == 0 || c->entry == p->candidates[call->candidate_index].entry)) {
-            *ret_us = us;
-            best = c;
-        }
-    }
-    return best;
 }
 
 void failover_give_up(struct call *call)
 {
-    if (failover_pick(call, false) != NULL && !failover_may_retry(call)) {
-        metric_inc(METRIC_retries_refused_total);
-        record_why(call->req->record,
-                   "No other target was tried: retries are limited to 10%% of requests.");
-    }
+    const struct schedule_move m = failover_decide(call, &(struct schedule_calls){});
+
+    failover_note_obstacle(call, &m);
 }
 
-/* A client that lists statuses wants its other models only after one of them. Candidates behind one
- * that may follow stay open, because the status of that one decides about them. */
-static void failover_apply_statuses(struct call *call, int status)
+static enum step_result failover_fail(struct call *call)
 {
-    const struct route_plan *p = &call->plan;
-    uint8_t entry = p->candidates[call->candidate_index].entry;
+    const struct req_error *e;
 
-    for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        if (c->standing != CANDIDATE_OPEN) {
-            continue;
+    (void)call_queue_end_turn(call);
+    e = best_error_respond(call);
+    if (e == NULL) {
+        return STEP_RESPONDED;
+    }
+    call->req->error = *e;
+    return STEP_REFUSED;
+}
+
+/* --- WAIT --- */
+
+static enum step_result failover_wait(struct call *call, struct schedule_move *m)
+{
+    struct req *r = call->req;
+    enum req_wait_reason reason = m->is_queued ? REQ_WAIT_QUEUE : REQ_WAIT_RETRY;
+    struct req_error full;
+
+    if (!call_queue_enter(call, 0, m->is_queued ? &full : NULL)) {
+        record_why(r->record, "%s", full.message);
+        return failover_fail(call);
+    }
+    (void)call_queue_end_turn(call);
+    schedule_commit(&call->schedule, m, &r->worker->rng, loop_now_us(r->worker->loop));
+    /* A keep-alive would send status 200, and the client would not get the final error's. */
+    call->keepalive.is_admitted = false;
+    for (size_t i = 0; m->to == NULL && i < call->plan.n; i++) {
+        const struct candidate *c = &call->plan.candidates[i];
+
+        reason =
+            c->standing == CANDIDATE_BLOCKED && c->block == BLOCK_MONEY ? REQ_WAIT_BUDGET : reason;
+    }
+    failover_look_at(call, m->until_us);
+    return req_wait(r, reason);
+}
+
+static enum step_result failover_run(struct req *r)
+{
+    struct call *call = call_of(r);
+    const struct record_call *last = r->record->calls;
+    struct schedule_calls open;
+    struct schedule_move m;
+    enum step_result next;
+
+    if (call->queue != NULL && call->queue->is_stale &&
+        (next = call_queue_resume(call)) != STEP_NEXT) {
+        return next;
+    }
+    hedge_describe(call, &open);
+    m = failover_decide(call, &open);
+    switch (m.kind) {
+    case SCHEDULE_SEND:
+        failover_note_way(call, m.to, !call->schedule.was_refused && last != NULL && last->failed);
+        return failover_send(call, &m);
+    case SCHEDULE_WAIT:
+        return failover_wait(call, &m);
+    case SCHEDULE_FAIL:
+        break;
+    }
+    failover_note_obstacle(call, &m);
+    return failover_fail(call);
+}
+
+/* --- beside the current attempt --- */
+
+/* Whether @a waits for a limit, a budget or another request's call. */
+static bool failover_is_in_line(const struct attempt *a)
+{
+    const enum req_wait_reason reason = a->req->log.waits.current;
+
+    return a->sm.state == ATTEMPT_RESERVING &&
+           (reason == REQ_WAIT_BUDGET || reason == REQ_WAIT_QUEUE || a->race.joined_us != 0);
+}
+
+/* Makes @m in place of @a, which has sent nothing. */
+static void failover_withdraw(struct attempt *a, struct schedule_move *m)
+{
+    struct call *call = a->call;
+    struct req *r = a->req;
+
+    record_why(r->record, "It stopped waiting for %.*s, because %s.",
+               SLICE_FMT(a->candidate.provider->name),
+               a->race.joined_us != 0 ? "the call that it had joined was late"
+                                      : "another target had become better");
+    failover_note_way(call, m->to, true);
+    call->schedule.queued_us = a->permits.since_us;
+    call->attempt = NULL;
+    attempt_lose(a);
+    req_wait_end(r);
+    call_queue_leave(call);
+    schedule_on_withdrawal(&call->schedule);
+    call->queue->is_again = true;
+    req_resume(r, failover_send(call, m));
+}
+
+static void failover_look_at_line(struct attempt *a)
+{
+    struct call *call = a->call;
+    struct schedule_calls open;
+    struct schedule_move m;
+
+    hedge_describe(call, &open);
+    if (a->race.joined_us == 0) {
+        open.latest = (struct schedule_call){.phase = a->req->log.waits.current == REQ_WAIT_BUDGET
+                                                          ? SCHEDULE_FOR_MONEY
+                                                          : SCHEDULE_FOR_PERMIT,
+                                             .target = target_health_of(a),
+                                             .is_last = a->permits.queues == QUEUES_ALL};
+    } else if (!hedge_describe_latest(a, &open)) {
+        return;
+    }
+    m = failover_decide(call, &open);
+    /* A repair is for its own target. */
+    if (m.kind == SCHEDULE_SEND && a->translation.plan == NULL) {
+        failover_withdraw(a, &m);
+        return;
+    }
+    if (a->terms.rival_may_answer) { /* It is of use for as long as that call is open. */
+        call->money_until_ms = loop_now_ms(a->worker->loop) + RISK_WAIT_MS;
+    }
+    a->terms = failover_terms(call);
+    failover_look_at(call, MAX(m.until_us, loop_now_us(a->worker->loop) + SCHEDULE_STEP_US));
+}
+
+static void failover_on_timer(struct timer *t)
+{
+    struct call *call = CONTAINER_OF(t, struct call_queue, timer)->call;
+    struct req *r = call->req;
+
+    if (borrow_postpones_timer(r, t)) {
+        return;
+    }
+    if (call->attempt != NULL) {
+        if (failover_is_in_line(call->attempt)) {
+            failover_look_at_line(call->attempt);
         }
-        if (!status_lists_allow(p->statuses, p->n_statuses, entry, c->entry, status)) {
-            c->standing = CANDIDATE_SKIPPED;
-        } else if (c == failover_pick(call, true)) {
-            return;
-        }
+        return;
+    }
+    if (!r->head_sent && call->hedge == NULL) {
+        call->keepalive.output_ms = loop_now_ms(r->worker->loop);
+    }
+    call_queue_leave(call);
+    call->queue->is_stale = true;
+    req_resume(r, STEP_AGAIN);
+}
+
+void failover_on_wait(struct attempt *a)
+{
+    struct call *call = a->call;
+
+    if (!failover_is_in_line(a)) {
+        call_queue_leave(call);
+        return;
+    }
+    if (a->req->log.waits.current == REQ_WAIT_BUDGET) {
+        attempt_limits_return(a);
+        a->race.has_waited = true;
+    }
+    phase_check(a, PHASE_WAITING);
+    if (call->queue != NULL && timer_is_running(&call->queue->timer)) {
+        return;
+    }
+    (void)call_queue_enter(call, a->arena.used_bytes + a->translation.own_body.n_bytes, NULL);
+    /* Only now is it worth finding out how long a call takes. */
+    call->schedule.current->usual_us = target_health_of(a).p80_us;
+    a->terms = failover_terms(call);
+    permit_hold_leave_by(&a->permits, a->terms.queue_until_us);
+    failover_look_at(call, loop_now_us(a->worker->loop) + SCHEDULE_STEP_US);
+}
+
+void failover_on_tick(struct attempt *a)
+{
+    struct call *call = a->call;
+    struct schedule_calls open;
+    struct schedule_move m;
+
+    hedge_describe(call, &open);
+    if (!hedge_describe_latest(a, &open)) {
+        return;
+    }
+    m = failover_decide(call, &open);
+    if (m.kind == SCHEDULE_SEND && hedge_is_safe(a)) {
+        failover_note_way(call, m.to, true);
+        hedge_begin(a, &m);
+        req_resume(call->req, failover_send(call, &m));
     }
 }
 
-bool failover_after_error(struct attempt *a)
-{
-    uint64_t pause_us;
+/* --- the end of an attempt --- */
 
-    if (a->req == NULL) {
-        return false;
+void failover_repeat(struct call *call, bool is_last)
+{
+    call->schedule.again = call->schedule.current;
+    call->money_until_ms = 0;
+    if (is_last) {
+        schedule_close(&call->schedule);
     }
-    failover_rule_out(a);
-    if (a->upstream.status >= 300) {
-        failover_apply_statuses(a->call, a->upstream.status);
-    }
-    return failover_may_retry(a->call) || retry_consider(a) ||
-           failover_pick_paused(a->call, &pause_us) != NULL;
 }
 
-/* --- the step --- */
-
-bool failover_allows_next(const struct req_error *refusal)
+/* The budget's refusal stays the best error, unless its cheaper route has a more useful one. */
+static void failover_take_cheaper(struct call *call)
 {
-    return refusal->try_next || (refusal->http >= 500 && !refusal->is_final);
-}
+    struct schedule *s = &call->schedule;
 
-/* Returns false if @c is NULL. */
-static bool failover_move(struct call *call, const struct candidate *c)
-{
-    if (c != NULL) {
-        call->candidate_index = (unsigned)(c - call->plan.candidates);
-    }
-    return c != NULL;
-}
-
-/* Moves to the cheaper route of the budget that has refused an attempt, if it has one. That refusal
- * stays the best error, unless the route has a more useful one. */
-static bool failover_move_cheaper(struct call *call)
-{
-    if (call->cheaper == NULL) {
-        return false;
-    }
     call->plan = *call->cheaper;
     call->cheaper = NULL;
     if (call->queue != NULL) {
         call->queue->plan_view = NULL;
     }
     call->candidate_index = 0;
-    call->retry = NULL;
     call->rejection = NULL;
+    s->current = s->last_failed = s->again = NULL;
+}
+
+/* Returns whether the request needs another move. */
+static bool failover_conclude(struct call *call, enum attempt_end end)
+{
+    struct schedule *s = &call->schedule;
+    const struct req_error *e = &call->last_error;
+    const bool has_failed = end == ATTEMPT_FAILED || end == ATTEMPT_REFUSED;
+
+    call->attempt = NULL;
+    if (call->queue != NULL) {
+        call_queue_leave(call);
+        (void)call_queue_end_turn(call);
+    }
+    /* The refusal of a response is final, unlike that of sending the request there. */
+    if (call->hedge != NULL && (!has_failed || (end == ATTEMPT_REFUSED && !s->was_refused))) {
+        hedge_end(call);
+    }
+    if (!has_failed) {
+        return false; /* The request ends when its exchange closes. */
+    }
+    best_error_offer_last(call, !s->was_refused);
+    if (e->code != NULL && e->retry_after_s >= 0 &&
+        (call->retry_after_min_s < 0 || e->retry_after_s < call->retry_after_min_s)) {
+        call->retry_after_min_s = e->retry_after_s;
+    }
+    schedule_on_failure(s, BLOCK_NEVER, 0, loop_now_us(call->req->worker->loop));
+    if (call->cheaper != NULL) {
+        failover_take_cheaper(call);
+    } else if (end == ATTEMPT_REFUSED && call->hedge == NULL) {
+        s->again = NULL;
+        schedule_close(s);
+    } else if (call->repairs != NULL) {
+        failover_repeat(call, false);
+    } else if (s->was_refused && call->hedge != NULL) {
+        hedge_on_refusal(call);
+    } else if (!s->was_refused && e->http == 504 && strcmp(e->code, "upstream_timeout") == 0) {
+        failover_apply_statuses(call, FAILOVER_STATUS_TIMEOUT);
+    }
     return true;
 }
 
-static void failover_note_retry_after(struct call *call)
+void failover_on_attempt_end(struct call *call, enum attempt_end end)
 {
-    if (call->last_error.code != NULL && call->last_error.retry_after_s >= 0 &&
-        (call->retry_after_min_s < 0 || call->last_error.retry_after_s < call->retry_after_min_s)) {
-        call->retry_after_min_s = call->last_error.retry_after_s;
+    if (failover_conclude(call, end)) {
+        req_resume(call->req, STEP_AGAIN);
     }
 }
 
-/* The target may have been paused while the call waited for it. */
-static enum step_result failover_after_queue(struct call *call)
-{
-    const struct candidate *c = &call->plan.candidates[call->candidate_index];
-    const enum step_result next = call_queue_resume(call);
-    const int64_t ms =
-        next == STEP_NEXT && !failover_has_next(call) ? call_queue_pause_ms(call, c) : -1;
+/* --- the step --- */
 
-    return ms >= 0 && call_queue_sleep(call, call_queue_ms(call, c->provider, true), ms) ? STEP_WAIT
-                                                                                         : next;
-}
-
-static enum step_result failover_run(struct req *r)
-{
-    struct call *call = call_of(r);
-    const struct req_error *error;
-    enum step_result next;
-    struct candidate *c;
-
-    ASSERT(call->candidate_index < call->plan.n);
-    if (call->queue != NULL && call->queue->is_stale &&
-        (next = failover_after_queue(call)) != STEP_NEXT) {
-        return next;
-    }
-    /* Health can put a fallback for one kind of error first. */
-    if (call->plan.candidates[call->candidate_index].standing != CANDIDATE_OPEN) {
-        (void)failover_move(call, failover_pick(call, false));
-    }
-    c = &call->plan.candidates[call->candidate_index];
-    c->standing = CANDIDATE_TRIED;
-    if (c->target != NULL || call->facts->stream) { /* No other request is retried. */
-        retry_earn(c);
-    }
-    next = attempt_start(call, *c);
-    if (next == STEP_RESPONDED && call->hedge != NULL) {
-        hedge_end(call);
-    }
-    if (next != STEP_REFUSED) {
-        return next;
-    }
-    c->standing = CANDIDATE_SKIPPED; /* Nothing was sent, so this does not count as a retry. */
-    (void)call_queue_end_turn(call);
-    failover_note_retry_after(call);
-    best_error_offer_last(call, false);
-    if (call->hedge != NULL) {
-        hedge_on_refused(call);
-    }
-    if (failover_move_cheaper(call) || (failover_allows_next(&call->last_error) &&
-                                        failover_move(call, failover_pick(call, false)))) {
-        return STEP_AGAIN;
-    }
-    if (failover_allows_next(&call->last_error) && retry_start(call)) {
-        return STEP_WAIT;
-    }
-    if (call->hedge != NULL) {
-        return hedge_wait(call);
-    }
-    error = best_error_respond(call);
-    if (error == NULL) {
-        return STEP_RESPONDED;
-    }
-    r->error = *error;
-    return STEP_REFUSED;
-}
-
-/* A detached attempt settles by itself, and the request's row waits for that. */
+/* A detached attempt settles by itself. */
 static void failover_cancel(struct req *r)
 {
     struct call *call = call_of(r);
     struct attempt *a = call->attempt;
 
     call->attempt = NULL;
-    backoff_cancel(r);
+    call_queue_cancel(call);
     attempt_on_cancel(r, a);
     if (call->hedge != NULL) {
         hedge_end(call);
-    }
-}
-
-static void failover_fail(struct call *call)
-{
-    const struct req_error *e;
-
-    if (call->hedge != NULL) {
-        (void)hedge_wait(call);
-        return;
-    }
-    e = best_error_respond(call);
-    if (e != NULL) {
-        req_fail_now(call->req, e);
-    }
-}
-
-/* With @is_retry, the retry budget pays for the move. */
-static void failover_go(struct call *call, const struct candidate *c, bool is_retry)
-{
-    call->req->worker->retry_debt += is_retry && !failover_is_free(call, c) ? RETRY_COST : 0;
-    (void)failover_move(call, c);
-}
-
-bool failover_try_next(struct call *call, bool is_retry)
-{
-    const struct candidate *next = failover_pick(call, is_retry);
-
-    if (next == NULL) {
-        return false;
-    }
-    failover_go(call, next, is_retry);
-    req_resume(call->req, STEP_AGAIN);
-    return true;
-}
-
-/* The last resort is a target that was paused when the request arrived, and is about to be back. */
-static bool failover_outwaits(struct call *call)
-{
-    uint64_t us;
-    struct candidate *c = failover_pick_paused(call, &us);
-    const int64_t ms = c != NULL ? backoff_delay_ms(call, (int64_t)(us / 1000) + 1) : -1;
-
-    if (ms < 0) {
-        return false;
-    }
-    failover_go(call, route_admit(&call->plan, c), true);
-    (void)backoff_wait(call, ms);
-    return true;
-}
-
-static void failover_next(struct call *call)
-{
-    struct req *r = call->req;
-    const struct record_call *last = r->record->calls;
-    bool skipped = call->plan.candidates[call->candidate_index].standing == CANDIDATE_SKIPPED;
-
-    if (call->repairs) { /* This is no retry: the same target gets a different request. */
-        call->plan.candidates[call->candidate_index].standing = CANDIDATE_OPEN;
-        req_resume(r, STEP_AGAIN);
-        return;
-    }
-    failover_note_retry_after(call);
-    if (!skipped && call->last_error.http == 504 &&
-        strcmp(call->last_error.code, "upstream_timeout") == 0) {
-        failover_apply_statuses(call, FAILOVER_STATUS_TIMEOUT);
-    }
-    if (failover_next_is_worse(call) && retry_outwaits(call)) {
-        return;
-    }
-    if (last != NULL && last->failed && last->number == r->record->attempts) {
-        failover_divert(call, failover_pick(call, !skipped));
-    }
-    if (!failover_try_next(call, !skipped) && !retry_start(call) &&
-        (skipped || !failover_outwaits(call))) {
-        failover_give_up(call);
-        failover_fail(call);
-    }
-}
-
-void failover_on_attempt_end(struct call *call, enum attempt_end end)
-{
-    call->attempt = NULL;
-    if (call->queue != NULL) {
-        (void)call_queue_end_turn(call);
-    }
-    if (end == ATTEMPT_FAILED || end == ATTEMPT_REFUSED) {
-        best_error_offer_last(call, call->plan.candidates[call->candidate_index].standing ==
-                                        CANDIDATE_TRIED);
-    }
-    if (call->hedge != NULL) {
-        const struct candidate *c = &call->plan.candidates[call->candidate_index];
-
-        /* The refusal of a response is final, unlike that of sending the request there. */
-        if (end == ATTEMPT_OK || end == ATTEMPT_CUT ||
-            (end == ATTEMPT_REFUSED && c->standing == CANDIDATE_TRIED)) {
-            hedge_end(call);
-        } else if (c->standing == CANDIDATE_SKIPPED) {
-            hedge_on_refused(call);
-        }
-    }
-    if (failover_move_cheaper(call)) {
-        req_resume(call->req, STEP_AGAIN);
-        return;
-    }
-    switch (end) {
-    case ATTEMPT_OK:
-    case ATTEMPT_CUT:
-        break; /* The request ends when its exchange closes. */
-    case ATTEMPT_FAILED:
-        failover_next(call);
-        break;
-    case ATTEMPT_REFUSED:
-        failover_fail(call);
-        break;
     }
 }
 

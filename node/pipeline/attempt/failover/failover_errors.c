@@ -1,8 +1,11 @@
-/* What a provider's refusal means for the other targets of the call. */
+/* What a refusal or a failure means for its own target, and for the others of the call. */
+#include "base/http/status_lists.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/failover/failover.h"
+#include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/failover/rejection.h"
+#include "node/pipeline/call/queue.h"
 
 #define FILTERED_LOOK_BYTES (16u << 10)
 
@@ -94,25 +97,134 @@ static bool failover_may_help(const struct attempt *a, const struct candidate *c
     return claim != VERDICT_TOO_LONG || failover_is_larger(a, c);
 }
 
-void failover_rule_out(const struct attempt *a)
+static void failover_rule_out(const struct attempt *a)
 {
     const enum verdict_outcome claim = a->upstream.claim;
     const struct route_plan *p = &a->call->plan;
+    bool has_live = false;
 
-    /* Those that are cooling down may yet be readmitted. */
-    for (struct candidate *c = p->candidates; c < p->candidates + p->n_all; c++) {
+    for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
         if ((c->standing == CANDIDATE_IF_TOO_LONG && claim == VERDICT_TOO_LONG) ||
             (c->standing == CANDIDATE_IF_FILTERED && claim == VERDICT_BLOCKED)) {
             c->standing =
-                a->upstream.evidence == EVIDENCE_TOOLS_RAN ? CANDIDATE_SKIPPED : CANDIDATE_OPEN;
-        } else if (c->standing == CANDIDATE_OPEN && !failover_may_help(a, c)) {
-            c->standing = CANDIDATE_SKIPPED;
+                a->upstream.evidence == EVIDENCE_TOOLS_RAN ? CANDIDATE_CLOSED : CANDIDATE_OPEN;
+        } else if (candidate_is_live(c) && !failover_may_help(a, c)) {
+            c->standing = CANDIDATE_CLOSED;
+        }
+        has_live |= candidate_is_live(c);
+    }
+    if (claim == VERDICT_BLOCKED && !has_live) {
+        schedule_close(&a->call->schedule);
+    }
+}
+
+/* Candidates behind one that may follow stay open, because the status of that one decides. */
+void failover_apply_statuses(struct call *call, int status)
+{
+    const struct route_plan *p = &call->plan;
+
+    for (struct candidate *c = p->candidates; p->n_statuses > 0 && c < p->candidates + p->n; c++) {
+        if (!candidate_is_live(c) || c->is_tried) {
+            continue;
+        }
+        if (!status_lists_allow(p->statuses, p->n_statuses, call->schedule.current->entry, c->entry,
+                                status)) {
+            c->standing = CANDIDATE_CLOSED;
+        } else if (c->standing == CANDIDATE_OPEN && schedule_allows(p, c, NULL, 0)) {
+            return;
         }
     }
-    /* A missing feature uses up no retry, but a client's own limit counts every call. */
-    if (a->upstream.evidence == EVIDENCE_FEATURE && p->attempts_max == 0) {
-        p->candidates[a->call->candidate_index].standing = CANDIDATE_SKIPPED;
+}
+
+/* --- the target itself --- */
+
+bool failover_allows_next(const struct req_error *refusal)
+{
+    return refusal->try_next || (refusal->http >= 500 && !refusal->is_final);
+}
+
+/* Beside an open call, whatever may pass is asked again. Otherwise only a target's rate limit is
+ * worth a second look. */
+void failover_on_refusal(struct attempt *a)
+{
+    struct call *call = a->call;
+    const struct req_error *e = &call->last_error;
+    const struct candidate *c = call->schedule.current;
+    enum candidate_block why = BLOCK_NEVER;
+    uint64_t after_us = 0;
+
+    if (e->unusable) {
+        why = BLOCK_NEVER;
+    } else if (call->hedge != NULL && (e->budget != NULL || a->race.has_waited)) {
+        why = BLOCK_MONEY;
+    } else if (call->hedge != NULL && (e->http == 429 || e->http == 503)) {
+        why = BLOCK_PERMIT;
+    } else if (e->http == 429 && e->try_next && e->budget == NULL) {
+        const bool may_queue = a->permits.queues == QUEUES_OF_CALLER && c->block != BLOCK_SPILL &&
+                               !c->is_out && c->provider->spec.queue_ms > 0;
+
+        why = may_queue ? BLOCK_SPILL : BLOCK_PERMIT;
+        after_us = (uint64_t)MAX(e->retry_after_s, 1) * 1000000;
     }
+    schedule_on_refusal(&call->schedule, why, after_us, loop_now_us(a->worker->loop));
+}
+
+/* A wrong address also returns such a 404, so something must suggest that the target works. */
+static bool failover_is_lost(const struct attempt *a)
+{
+    const struct health_record *r = a->candidate.health;
+
+    return rejection_is_lost(a) && a->upstream.evidence == EVIDENCE_NONE &&
+           (a->upstream.on_confirmed != NULL ||
+            (r != NULL && health_is_serving(r, loop_now_us(a->worker->loop))));
+}
+
+void failover_on_failure(struct attempt *a)
+{
+    const struct attempt_upstream *u = &a->upstream;
+    const struct route_plan *p = &a->call->plan;
+    const int64_t after_ms =
+        u->status != 0 ? provider_retry_after_ms(&u->headers, loop_wall_ms(a->worker->loop)) : 0;
+    /* A provider checks its rate limits before the model runs. */
+    const bool has_acted =
+        (u->sent || u->status != 0) && u->status != 429 && rejection_has_acting_tools(a);
+    enum candidate_block why = BLOCK_NEVER;
+
+    /* Under a hard budget, the resend on a stale connection needs its own reservation. */
+    if (u->was_stale ? !has_acted : failover_is_lost(a)) {
+        why = BLOCK_LOST;
+    } else if (u->verdict.may_retry && !has_acted) {
+        why = u->claim == VERDICT_RATE_LIMITED ? BLOCK_PAUSE : BLOCK_BACKOFF;
+    }
+    for (struct candidate *c = p->candidates; has_acted && c < p->candidates + p->n; c++) {
+        if (c->is_tried && candidate_is_live(c)) {
+            c->standing = CANDIDATE_CLOSED;
+        }
+    }
+    schedule_on_failure(&a->call->schedule, why, (uint64_t)MAX(after_ms, 0) * 1000,
+                        loop_now_us(a->worker->loop));
+}
+
+bool failover_after_error(struct attempt *a)
+{
+    struct call *call = a->call;
+    struct schedule_calls open;
+
+    if (a->req == NULL) {
+        return false;
+    }
+    failover_rule_out(a);
+    if (a->upstream.status >= 300) {
+        failover_apply_statuses(call, a->upstream.status);
+    }
+    /* A missing feature uses up no retry, but a client's own limit counts every call. */
+    if (a->upstream.evidence == EVIDENCE_FEATURE && call->plan.attempts_max == 0) {
+        schedule_on_refusal(&call->schedule, BLOCK_NEVER, 0, loop_now_us(a->worker->loop));
+    } else {
+        failover_on_failure(a);
+    }
+    hedge_describe(call, &open);
+    return failover_decide(call, &open).kind != SCHEDULE_FAIL;
 }
 
 bool failover_after_content_filter(struct attempt *a)

@@ -3,24 +3,17 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/http/status_lists.h"
 #include "base/metrics.h"
 #include "node/pipeline/attempt/failover/failover.h"
 #include "node/pipeline/attempt/failover/issuer.h"
 #include "node/pipeline/attempt/failover/rejection.h"
-#include "node/pipeline/attempt/failover/retry.h"
 #include "node/pipeline/attempt/upstream/target_health.h"
 #include "node/pipeline/attempt/upstream/upstream_health.h"
-#include "node/pipeline/call/backoff.h"
+#include "node/pipeline/call/queue.h"
 #include "node/pipeline/request/record/held_row.h"
-#include "node/policy/routing/race.h"
 #include "node/policy/routing/route_terms.h"
 
-/* An idle call asks again after a pause that grows by the first, up to the second. */
-#define HEDGE_PAUSE_MS     250
-#define HEDGE_PAUSE_MS_MAX 3000
-#define HEDGE_LOAN_MS      2
-#define HEDGE_SLOTS        16384
+#define HEDGE_LOAN_MS 2
 
 /* What the request says about its latest attempt, and the next one overwrites. */
 struct hedge_latest {
@@ -47,58 +40,50 @@ struct standby {
 struct hedge {
     struct call *call;
     struct list standbys;
-    uint8_t entry;      /* That of the first standby's candidate. */
-    struct timer timer; /* Runs exactly while the call is idle. */
-    uint64_t pause_ms;
-    uint64_t refused; /* A bit for each candidate whose refusal may pass. */
+    const struct candidate *first;
     bool has_waited;
-    /* Who has paid for the latest race, or NULL, and the request's calls when that began. */
-    struct race_allowance *payer;
+    /* Who has paid for the latest race, if anybody, and the request's calls when that began. */
+    struct extra_allowance payer;
     const struct record_call *calls;
     /* The record and the error before the latest try, which leaves no trace if it is refused. */
     struct record before;
     struct req_error error_before;
 };
-static_assert(ROUTE_PLAN_MAX <= 64, "each candidate has a bit");
 
-/* One for each team at each target, so that nobody's long jobs use up the races of others. Those
- * whose hashes collide share one. */
-static struct race_allowance hedge_allowances[HEDGE_SLOTS];
-
-static struct race_allowance *hedge_allowance(const struct attempt *a)
+static struct extra_allowance hedge_allowance(struct call *call)
 {
-    const struct view_target *t = a->candidate.target;
-
-    return &hedge_allowances[((t != NULL ? t->hash : 0) ^ a->call->plan.caller) % HEDGE_SLOTS];
+    return schedule_allowance(&call->schedule, EXTRA_RACE, call->schedule.current);
 }
 
-/* --- the next attempt --- */
+/* --- what the scheduler knows of open calls --- */
 
 /* Another target would lack the state, or do the work a second time. */
-static bool hedge_is_safe(const struct attempt *a)
+bool hedge_is_safe(struct attempt *a)
 {
     const struct call *call = a->call;
     const struct chat_facts *f = call->facts;
 
-    return !f->state && !f->thread && !f->begins_thread && call->object == NULL &&
-           call->previous_response.n == 0 &&
-           (call->issuer == NULL || call->issuer->needed.n == 0) && !f->background &&
-           !a->must_drain && !attempt_is_passthrough(a) && !rejection_has_acting_tools(a);
+    a->race.must_wait = f->state || f->thread || f->begins_thread || call->object != NULL ||
+                        call->previous_response.n > 0 ||
+                        (call->issuer != NULL && call->issuer->needed.n > 0) || f->background ||
+                        a->must_drain || attempt_is_passthrough(a) || rejection_has_acting_tools(a);
+    if (a->race.must_wait) {
+        record_why(a->req->record, "It was not hedged, because it has state at the provider, runs "
+                                   "in the background or has hosted tools that act.");
+    }
+    return !a->race.must_wait;
 }
 
-/* Without a route, backoff_limit() allows that only once keep-alives have begun, which keep the
- * client from timing out and trying again by itself. */
-static bool hedge_may_repeat_directly(const struct attempt *a)
-{
-    return a->candidate.route == NULL && a->candidate.outer == NULL && a->call->plan.n == 1;
-}
-
-/* Images, audio and jobs are too dear to make twice, and their times vary too much. */
+/* Images, audio and jobs are too dear to make twice, and their times vary too much. Without a
+ * route, a call can only be repeated, and only once keep-alives keep its client from doing so. */
 static bool hedge_applies(const struct attempt *a)
 {
+    const struct candidate *c = &a->candidate;
+
     return (a->api->output == CALL_OUTPUT_TEXT || a->api->output == CALL_OUTPUT_EMBEDDINGS) &&
-           a->reservation.billing != BILLING_FIXED &&
-           (route_hedges(&a->candidate) || hedge_may_repeat_directly(a));
+           a->reservation.billing != BILLING_FIXED && !a->race.must_wait &&
+           (route_hedge(c) != SPEC_HEDGE_NEVER ||
+            (c->route == NULL && c->outer == NULL && a->call->plan.n == 1));
 }
 
 static bool hedge_has_no_output(const struct attempt *a)
@@ -110,25 +95,53 @@ static bool hedge_has_no_output(const struct attempt *a)
            chat_answer_output_bytes(parser) == 0;
 }
 
-static struct target_health hedge_health_of(const struct call *call, const struct candidate *c)
+static struct schedule_call hedge_call_of(const struct attempt *a)
 {
-    return c->health != NULL
-               ? health_of_target(c->health, call_health_scope(call), route_ignores_silence(c),
-                                  loop_now_us(call->req->worker->loop))
-               : (struct target_health){0};
+    const struct view_provider *p = a->candidate.provider;
+    const struct target_health t = target_health_of(a);
+    const uint64_t sent_us =
+        a->sm.state == ATTEMPT_RESERVING ? a->race.joined_us : a->upstream.sent_us;
+
+    return (struct schedule_call){.phase = SCHEDULE_SENT,
+                                  .sent_us = sent_us,
+                                  .target = t,
+                                  .is_silent = t.answered_us < sent_us,
+                                  .is_shielded = (p->is_own_server && p->biller == NULL) ||
+                                                 a->race.is_guarded ||
+                                                 route_sets_guardrail(&a->candidate)};
 }
 
-static bool hedge_may_follow(const struct call *call, uint8_t entry, const struct candidate *c)
+void hedge_describe(const struct call *call, struct schedule_calls *ret)
 {
-    const struct route_plan *p = &call->plan;
+    *ret = (struct schedule_calls){};
+    if (call->hedge == NULL) {
+        return;
+    }
+    ret->races_any = route_hedge(call->hedge->first) == SPEC_HEDGE_ANY;
+    LIST_EACH (it, &call->hedge->standbys) {
+        const struct attempt *a = LIST_ENTRY(it, struct standby, link)->attempt;
 
-    return !hedge_health_of(call, c).has_failing_probes &&
-           status_lists_allow(p->statuses, p->n_statuses, entry, c->entry, FAILOVER_STATUS_TIMEOUT);
+        ret->n_raced++; /* One that has ended counts until the call learns of that. */
+        if (a != NULL && ret->first.phase == SCHEDULE_NO_CALL) {
+            ret->first = hedge_call_of(a);
+        }
+    }
 }
 
-bool hedge_may_use(const struct call *call, const struct candidate *c)
+bool hedge_describe_latest(const struct attempt *a, struct schedule_calls *open)
 {
-    return hedge_may_follow(call, call->hedge->entry, c);
+    if (!hedge_applies(a)) {
+        return false;
+    }
+    open->latest = hedge_call_of(a);
+    open->n_races = extra_left(hedge_allowance(a->call));
+    open->races_any |= route_hedge(&a->candidate) == SPEC_HEDGE_ANY;
+    return true;
+}
+
+const struct candidate *hedge_first_candidate(const struct call *call)
+{
+    return call->hedge->first;
 }
 
 bool hedge_may_be_answered(const struct call *call)
@@ -143,61 +156,7 @@ bool hedge_may_be_answered(const struct call *call)
     return false;
 }
 
-static enum race_next hedge_next(const struct attempt *a)
-{
-    const struct call *call = a->call;
-    const struct route_plan *p = &call->plan;
-    const uint8_t entry = call->hedge != NULL ? call->hedge->entry : a->candidate.entry;
-
-    for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        if (route_is_within_limits(p, c, NULL) && hedge_may_follow(call, entry, c)) {
-            return hedge_health_of(call, c).is_out ? RACE_TO_OUT : RACE_TO_WELL;
-        }
-    }
-    return RACE_TO_SAME;
-}
-
-/* Returns a target that has failed the request earlier and may be retried now, or NULL. */
-static const struct candidate *hedge_way_back(const struct attempt *a)
-{
-    const struct call *call = a->call;
-    const struct candidate *c = retry_overdue(call);
-    const uint8_t entry = call->hedge != NULL ? call->hedge->entry : a->candidate.entry;
-
-    return c != NULL && !hedge_health_of(call, c).is_out && hedge_may_follow(call, entry, c) ? c
-                                                                                             : NULL;
-}
-
-/* Otherwise it would take the money that calls which hang have just released, and hang too. */
-bool hedge_skips(struct attempt *a)
-{
-    const struct target_health t = target_health_of(a);
-
-    if (!t.is_out || t.is_trial || !hedge_applies(a) || hedge_next(a) != RACE_TO_WELL ||
-        !hedge_is_safe(a)) {
-        return false;
-    }
-    attempt_upstream_error(a, 502, "no_healthy_upstream",
-                           "its outage was confirmed while the request waited for a budget");
-    a->call->last_error.try_next = true;
-    failover_note_diversion(a);
-    return true;
-}
-
-/* The allowance takes the place of the retry budget. */
-static void hedge_try(struct hedge *h)
-{
-    h->before = *h->call->req->record;
-    h->error_before = h->call->last_error;
-    if (!failover_try_next(h->call, false) && !retry_start(h->call)) {
-        (void)hedge_wait(h->call);
-    }
-}
-
-static void hedge_on_timer(struct timer *t)
-{
-    hedge_try(CONTAINER_OF(t, struct hedge, timer));
-}
+/* --- the start of a race --- */
 
 static void hedge_on_end_timer(struct timer *t)
 {
@@ -211,9 +170,8 @@ static struct hedge *hedge_of(struct attempt *a)
     if (call->hedge == NULL) {
         call->hedge = arena_zalloc(a->req->arena, sizeof *call->hedge);
         call->hedge->call = call;
-        call->hedge->entry = a->candidate.entry;
+        call->hedge->first = call->schedule.current;
         list_init(&call->hedge->standbys);
-        timer_init(&call->hedge->timer, a->worker->loop, hedge_on_timer);
     }
     return call->hedge;
 }
@@ -227,9 +185,7 @@ static void hedge_record(struct attempt *a, const char *what)
     a->upstream.code = a->upstream.reason = NULL;
 }
 
-/* @again is the target to call a second time, or NULL for the next one. */
-static void hedge_begin(struct attempt *a, const struct race_facts *f, enum race_move move,
-                        const struct candidate *again)
+void hedge_begin(struct attempt *a, const struct schedule_move *m)
 {
     struct call *call = a->call;
     struct req *r = a->req;
@@ -238,9 +194,11 @@ static void hedge_begin(struct attempt *a, const struct race_facts *f, enum race
 
     ASSERT(call->attempt == a && !borrow_is_pending(r) && !r->responded);
     metric_inc(METRIC_upstream_hedges_total);
+    r->record->marks |= call->hedge != NULL ? MARK_REPEATED : 0;
     hedge_record(a, "so the request was hedged");
-    a->race.allowance = hedge_allowance(a);
-    a->race.loses_us = a->upstream.sent_us + race_loses_after_us(f);
+    a->race.allowance = hedge_allowance(call);
+    a->race.loses_us = m->loses_us;
+    a->race.wins_within_us = m->wins_within_us;
     *s = (struct standby){.call = call,
                           .attempt = a,
                           .latest = {call->candidate_index, r->body.version, *r->record, r->log,
@@ -249,40 +207,10 @@ static void hedge_begin(struct attempt *a, const struct race_facts *f, enum race
     hedge_note_error(s, 502, "upstream_bad_response", "its response has no content");
     timer_init(&s->end_timer, a->worker->loop, hedge_on_end_timer);
     list_push_back(&hedge_of(a)->standbys, &s->link);
-    failover_note_diversion(a);
+    call->hedge->payer = m->price == EXTRA_RACE ? a->race.allowance : (struct extra_allowance){};
     call->attempt = NULL;
-    call->retry = NULL;
-    permit_hold_free_slots(&a->permits); /* The client still has only one request open. */
     attempt_stand_by(a, s);
-    call->hedge->payer = move != RACE_FREE ? a->race.allowance : NULL;
     call->hedge->calls = r->record->calls;
-    if (again != NULL) {
-        retry_at_once(call, again);
-    }
-    hedge_try(call->hedge);
-}
-
-static struct race_facts hedge_facts(const struct attempt *a)
-{
-    const struct view_provider *p = a->candidate.provider;
-    const struct target_health t = target_health_of(a);
-    struct race_facts f = {.waited_us = loop_now_us(a->worker->loop) - a->upstream.sent_us,
-                           .target = t,
-                           .is_silent = t.answered_us < a->upstream.sent_us,
-                           .is_shielded = (p->is_own_server && p->biller == NULL) ||
-                                          a->race.is_guarded || route_sets_guardrail(&a->candidate),
-                           .next = hedge_next(a)};
-
-    if (a->call->hedge != NULL) {
-        LIST_EACH (it, &a->call->hedge->standbys) {
-            const struct attempt *earlier = LIST_ENTRY(it, struct standby, link)->attempt;
-
-            if (earlier != NULL && f.n_earlier++ == 0) {
-                f.first_is_suspect = target_health_is_suspect(earlier);
-            }
-        }
-    }
-    return f;
 }
 
 /* @a may have lost a race, which counts once it is late too. */
@@ -290,55 +218,28 @@ static void hedge_judge_loser(struct attempt *a)
 {
     if (a->race.has_lost && loop_now_us(a->worker->loop) >= a->race.loses_us) {
         a->race.has_lost = false;
-        race_earn(a->race.allowance, RACE_WIN);
+        extra_add(a->race.allowance, RACE_REWARD);
         attempt_health_on_race_lost(a);
     }
 }
 
 void hedge_on_tick(struct attempt *a)
 {
-    struct call *call = a->call;
-    const struct candidate *again = NULL;
-    struct race_facts f;
-    enum race_move move;
-
     if (!a->upstream.sent || !hedge_has_no_output(a)) {
         return;
     }
     hedge_judge_loser(a);
-    if (call == NULL || a->race.must_wait || borrow_is_pending(a->req) || !hedge_applies(a)) {
-        return;
-    }
-    route_readmit(&call->plan, loop_now_us(a->worker->loop));
-    f = hedge_facts(a);
-    if (f.next == RACE_TO_SAME && (again = hedge_way_back(a)) != NULL) {
-        f.next = RACE_TO_WELL;
-    } else if (f.next == RACE_TO_SAME) {
-        again = &call->plan.candidates[call->candidate_index];
-    }
-    move = race_decide(&f);
-    if (move == RACE_WAIT ||
-        (f.next == RACE_TO_SAME && !backoff_has_tries(call, backoff_limit(call, &a->candidate)))) {
-        return;
-    }
-    if (!hedge_is_safe(a)) {
-        a->race.must_wait = true;
-        record_why(a->req->record, "It was not hedged, because it has state at the provider, runs "
-                                   "in the background or has hosted tools that act.");
-    } else if (race_pay(hedge_allowance(a), move)) {
-        hedge_begin(a, &f, move, again);
+    if (a->call != NULL && !borrow_is_pending(a->req)) {
+        failover_on_tick(a);
     }
 }
 
-/* --- when nothing can be sent --- */
+/* --- tries that are refused --- */
 
-void hedge_on_refused(struct call *call)
+void hedge_on_send(struct call *call)
 {
-    const struct req_error *e = &call->last_error;
-
-    if (!e->unusable && (e->budget != NULL || e->http == 429 || e->http == 503)) {
-        call->hedge->refused |= 1ull << call->candidate_index;
-    }
+    call->hedge->before = *call->req->record;
+    call->hedge->error_before = call->last_error;
 }
 
 static void hedge_restore_target(struct record *rec, const struct record *was)
@@ -378,29 +279,12 @@ static void hedge_forget_try(struct hedge *h)
     call->last_error = h->error_before;
 }
 
-static void hedge_reopen(struct hedge *h)
+void hedge_on_refusal(struct call *call)
 {
-    for (size_t i = 0; i < h->call->plan.n; i++) {
-        if ((h->refused >> i & 1) != 0) {
-            h->call->plan.candidates[i].standing = CANDIDATE_OPEN;
-        }
+    if (call->schedule.current->standing == CANDIDATE_BLOCKED &&
+        call->req->record->calls == call->hedge->before.calls) {
+        hedge_forget_try(call->hedge);
     }
-    h->refused = 0;
-}
-
-enum step_result hedge_wait(struct call *call)
-{
-    struct hedge *h = call->hedge;
-    const bool is_for_budget = h->refused != 0 && call->last_error.budget != NULL;
-
-    ASSERT(call->attempt == NULL && !list_empty(&h->standbys));
-    if (h->refused != 0 && call->req->record->calls == h->before.calls) {
-        hedge_forget_try(h);
-    }
-    hedge_reopen(h);
-    h->pause_ms = (uint64_t)i128_min(h->pause_ms + HEDGE_PAUSE_MS, HEDGE_PAUSE_MS_MAX);
-    timer_start(&h->timer, h->pause_ms);
-    return req_wait(call->req, is_for_budget ? REQ_WAIT_BUDGET : REQ_WAIT_RETRY);
 }
 
 /* --- the end of the race --- */
@@ -409,12 +293,13 @@ void hedge_end(struct call *call)
 {
     struct hedge *h = call->hedge;
 
-    if (h->payer != NULL && call->req->record->calls == h->calls &&
-        (call->attempt == NULL || call->attempt->sm.state == ATTEMPT_RESERVING)) {
-        race_earn(h->payer, RACE_PRICE); /* Nothing was sent. */
+    if (call->req->record->calls != h->calls ||
+        (call->attempt != NULL && call->attempt->sm.state != ATTEMPT_RESERVING)) {
+        call->req->record->marks |= MARK_REPEATED;
+    } else if (h->payer.gained != NULL) {
+        extra_add(h->payer, 1); /* Nothing was sent. */
     }
     call->hedge = NULL;
-    timer_stop(&h->timer);
     while (!list_empty(&h->standbys)) {
         struct standby *s = LIST_FIRST(&h->standbys, struct standby, link);
 
@@ -436,7 +321,8 @@ static void hedge_judge(struct hedge *h, struct attempt *a)
             break;
         }
         if (earlier != NULL) {
-            earlier->race.has_lost = true;
+            earlier->race.has_lost =
+                loop_now_us(a->worker->loop) - a->upstream.sent_us <= earlier->race.wins_within_us;
             hedge_judge_loser(earlier);
         }
     }
@@ -450,9 +336,9 @@ void hedge_on_win(struct attempt *a)
         hedge_judge(a->call->hedge, a);
         hedge_end(a->call);
     }
-    if (a->candidate.target != NULL && !a->race.has_earned) {
+    if (!a->race.has_earned) {
         a->race.has_earned = true;
-        race_earn(hedge_allowance(a), RACE_ANSWER);
+        extra_earn(hedge_allowance(a->call));
     }
 }
 
@@ -475,7 +361,8 @@ static void hedge_restore(const struct standby *s, const char *code)
     }
     hedge_restore_target(r->record, &was->record);
     s->call->candidate_index = was->candidate_index;
-    s->call->plan.candidates[was->candidate_index].standing = CANDIDATE_TRIED;
+    schedule_on_race_end(&s->call->schedule, &s->call->plan.candidates[was->candidate_index]);
+    call_queue_leave(s->call);
     r->budgets = was->budgets;
     r->limits = was->limits;
     r->caller.attribution.listed = was->listed;
@@ -529,21 +416,18 @@ static void hedge_take_over(struct standby *s)
         hedge_forget_try(call->hedge);
     }
     list_remove(&s->link);
-    hedge_reopen(call->hedge);
     hedge_end(call);
-    backoff_cancel(call->req);
+    call_queue_cancel(call);
     call->attempt = NULL;
-    call->retry = NULL;
     call->repairs = NULL;
     call->rejection = NULL;
     if (loser != NULL && loser->sm.state == ATTEMPT_RESERVING) {
-        call->plan.candidates[call->candidate_index].standing = CANDIDATE_OPEN;
+        schedule_on_withdrawal(&call->schedule);
     }
     if (loser != NULL && loser->upstream.sent) {
         hedge_record(loser, "and lost the race");
     }
     if (loser != NULL) {
-        permit_hold_free_slots(&loser->permits);
         attempt_lose(loser);
     }
     hedge_retake_slots(&a->permits, &s->latest.limits);
@@ -586,7 +470,7 @@ void hedge_on_error(struct attempt *a)
     (void)attempt_read_error(a);
     /* The request may be sent again, so it must not have lost this target's redactions. */
     if (call->req->body.version == s->latest.body_version
-            ? failover_is_blocked(a) || timer_is_running(&call->hedge->timer)
+            ? failover_is_blocked(a) || call->attempt == NULL
             : failover_is_blocked(a) && !a->race.is_guarded) {
         hedge_take_over(s);
     }
@@ -603,7 +487,7 @@ void hedge_on_standby_end(struct standby *s)
 {
     struct call *call = s->call;
     struct hedge *h = call->hedge;
-    const bool is_idle = timer_is_running(&h->timer);
+    const bool is_idle = call->attempt == NULL;
     struct slice provider;
 
     s->attempt = NULL;
@@ -612,11 +496,15 @@ void hedge_on_standby_end(struct standby *s)
         return;
     }
     list_remove(&s->link);
+    if (s->latest.candidate_index != call->candidate_index) {
+        call->plan.candidates[s->latest.candidate_index].standing = CANDIDATE_CLOSED;
+    }
     if (!list_empty(&h->standbys)) {
         return;
     }
     hedge_end(call);
     if (!is_idle) {
+        call->attempt->terms = failover_terms(call);
         return;
     }
     hedge_restore(s, call->last_error.code);

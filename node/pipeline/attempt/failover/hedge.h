@@ -1,5 +1,5 @@
-/* Hedging: a request whose call is late also goes to the route's next target, and the first attempt
- * with output serves the client. node/policy/routing/race.h decides when.
+/* The calls of a race. The scheduler decides when a late call's request also goes to another
+ * target (node/policy/routing/race.h), and the first attempt with output serves the client.
  *
  * A call still has one current attempt. The late one becomes a standby: it is detached as if
  * its client had left, except that it holds its response back. So it shares nothing with the
@@ -10,8 +10,6 @@
  *                                 |----- another has output, or the request ends ---> drained
  *                                 '----- it fails ---> settled
  *
- * While there is a standby, failover does not give up. If it has nothing to send, the call is idle,
- * and asks again for what a budget or a limit has refused.
  * Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_FAILOVER_HEDGE_H_
 #define NODE_PIPELINE_ATTEMPT_FAILOVER_HEDGE_H_
@@ -22,20 +20,26 @@
 void hedge_on_tick(struct attempt *a);
 /* The current attempt @a serves the client, so the standbys have lost. */
 void hedge_on_win(struct attempt *a);
-/* Whether @a, which has waited for money, should leave it to the next target, because its own has
- * begun to fail meanwhile. If so, its error is set. */
-bool hedge_skips(struct attempt *a);
+
+/* Sets @ret to the standbys of @call, if it has any. */
+void hedge_describe(const struct call *call, struct schedule_calls *ret);
+/* Adds the current attempt @a, which has no output. Returns false if it is never raced. */
+bool hedge_describe_latest(const struct attempt *a, struct schedule_calls *open);
+/* Whether a second call could do no harm. If not, the record says so. */
+bool hedge_is_safe(struct attempt *a);
+/* Makes @a a standby, so that @m can be made. */
+void hedge_begin(struct attempt *a, const struct schedule_move *m);
 
 /* --- only while call->hedge is set --- */
 
-/* Whether the request may also go to @c. */
-bool hedge_may_use(const struct call *call, const struct candidate *c);
+/* Returns the candidate of the call that was raced first. */
+const struct candidate *hedge_first_candidate(const struct call *call);
 /* Whether a standby waits at a target that is not ejected, and so may be only slow. */
 bool hedge_may_be_answered(const struct call *call);
-/* The current candidate was refused with call->last_error, and nothing was sent. */
-void hedge_on_refused(struct call *call);
-/* Makes the call idle, and returns STEP_WAIT. */
-enum step_result hedge_wait(struct call *call);
+/* An attempt is about to start. */
+void hedge_on_send(struct call *call);
+/* It was refused with call->last_error. */
+void hedge_on_refusal(struct call *call);
 /* The request needs its standbys no longer. */
 void hedge_end(struct call *call);
 

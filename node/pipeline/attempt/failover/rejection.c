@@ -28,7 +28,7 @@ static bool rejection_has_next_entry(const struct attempt *a)
     const struct route_plan *p = &a->call->plan;
 
     for (const struct candidate *c = p->candidates; p->any_error && c < p->candidates + p->n; c++) {
-        if (c->standing == CANDIDATE_OPEN && c->entry != a->candidate.entry) {
+        if (candidate_is_live(c) && !c->is_tried && c->entry != a->candidate.entry) {
             return true;
         }
     }
@@ -258,7 +258,7 @@ static bool rejection_needs_probe(struct attempt *a)
     }
     /* At the last target, the result still decides about health, retries and the client's error. */
     return u->evidence == EVIDENCE_NONE &&
-           (upstream_is_suspect(u) || (rejection_is_lost(a) && a->call->backoff != NULL) ||
+           (upstream_is_suspect(u) || (rejection_is_lost(a) && a->call->schedule.n_retries > 0) ||
             rejection_has_alternative(a) ||
             (best_error_outranks(a->call, BEST_ERROR_CLOSED) &&
              !best_error_outranks(a->call, BEST_ERROR_INVALID)));

@@ -10,7 +10,6 @@
 #include "node/gov/permit/permit_class.h"
 #include "node/gov/view/view_permits.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/attempt/failover/failover.h"
 #include "node/pipeline/attempt/money/headline.h"
 #include "node/pipeline/attempt/money/rate_bound.h"
 #include "node/pipeline/call/queue.h"
@@ -29,9 +28,8 @@ static void attempt_after_queue(struct attempt *a)
     if (validity_of(a->req, now).state == VALIDITY_ENDED) {
         attempt_error(a, 401, "key_revoked", VALIDITY_ENDED_WAITING);
         attempt_resume(a, STEP_REFUSED);
-    } else if (call->hedge == NULL && a->translation.plan == NULL &&
-               (now != a->req->view ||
-                (!failover_has_next(call) && call_queue_pause_ms(call, &a->candidate) >= 0))) {
+    } else if (!a->terms.is_race && a->translation.plan == NULL &&
+               (now != a->req->view || call_queue_is_paused(call, &a->candidate))) {
         attempt_withdraw(a);
     } else {
         attempt_resume(a, STEP_NEXT);
@@ -45,8 +43,8 @@ static void attempt_permitted(void *owner, const struct permit_refusal *why)
 
     attempt_limits_unpark(&a->permits);
     call_queue_leave(a->call);
-    if (h->lined_ms > 0) { /* A wait that ends in an overflow sets no deadline for what follows. */
-        call_queue_note(a->call, h->since_us, why == NULL ? h->lined_ms : 0);
+    if (h->lined_ms > 0 && a->call->schedule.queued_us == 0) {
+        a->call->schedule.queued_us = h->since_us;
     }
     if (why != NULL) {
         attempt_limits_refuse(a, why);
@@ -124,16 +122,13 @@ static void attempt_limits_queue(struct attempt *a)
 {
     struct call *call = a->call;
     struct permit_hold *h = &a->permits;
-    const bool is_last =
-        call->plan.n == 1 || !failover_has_next(call) || failover_next_is_worse(call);
 
-    h->queue_ms = call_queue_ms(call, a->candidate.provider, is_last);
-    h->queues = is_last ? QUEUES_ALL : QUEUES_OF_CALLER;
+    h->queue_ms = call_queue_ms(call, a->candidate.provider, a->terms.is_last);
+    h->queues = a->terms.is_last ? QUEUES_ALL : QUEUES_OF_CALLER;
     h->team = attempt_limits_team(a->req);
-    if (call->queue != NULL) {
-        h->since_us = call->queue->since_us;
-        h->turn = call->queue->turn;
-    }
+    h->since_us = call->schedule.queued_us;
+    h->leaves_us = a->terms.queue_until_us;
+    h->turn = call->queue != NULL ? call->queue->turn : NULL;
 }
 
 /* Others cannot fill the queue against a guarantee. */
@@ -144,9 +139,8 @@ static enum step_result attempt_limits_wait(struct attempt *a)
     if (!permit_hold_may_queue(&a->permits)) {
         return req_wait(a->req, REQ_WAIT_RATE_LIMIT);
     }
-    if (body_memory_queue(a->req, &call_queue_of(a->call)->memory,
-                          a->arena.used_bytes + a->translation.own_body.n_bytes,
-                          permit_hold_is_guaranteed(&a->permits) ? NULL : &full)) {
+    if (call_queue_enter(a->call, a->arena.used_bytes + a->translation.own_body.n_bytes,
+                         permit_hold_is_guaranteed(&a->permits) ? NULL : &full)) {
         return req_wait(a->req, REQ_WAIT_QUEUE);
     }
     permit_hold_cancel(&a->permits);
@@ -193,10 +187,16 @@ static bool attempt_classify(struct attempt *a, struct permit_path *ret)
     return true;
 }
 
+static uint64_t attempt_park_ms(const struct attempt *a)
+{
+    const uint64_t ms = gov_leader_wait_ms(a->worker->gov);
+
+    return a->req->timeout_ms > 0 ? MIN(ms, a->req->timeout_ms) : ms;
+}
+
 static enum step_result attempt_limits(struct attempt *a)
 {
     struct req *r = a->req;
-    uint64_t park_ms;
     struct permit_path classed, *path = &r->limits;
     struct permit_refusal why;
     enum permit_taken taken;
@@ -222,11 +222,8 @@ static enum step_result attempt_limits(struct attempt *a)
         const struct gov_reserve q = attempt_reserve_request(a);
         gov_join(a->worker->gov, &q, &r->caller.attribution, &r->limits, &bound);
     }
-    park_ms = gov_leader_wait_ms(a->worker->gov);
-    if (r->timeout_ms > 0 && r->timeout_ms < park_ms) {
-        park_ms = r->timeout_ms;
-    }
-    taken = permit_hold_take(gov_permits(a->worker->gov), &a->permits, path, &bound, park_ms, &why);
+    taken = permit_hold_take(gov_permits(a->worker->gov), &a->permits, path, &bound,
+                             attempt_park_ms(a), &why);
     if (a->call->queue != NULL) {
         (void)call_queue_end_turn(a->call);
     }
@@ -242,7 +239,7 @@ static enum step_result attempt_limits(struct attempt *a)
     UNREACHABLE();
 }
 
-static void attempt_limits_cancel(struct attempt *a)
+void attempt_limits_cancel(struct attempt *a)
 {
     if (a->permits.step == HOLD_PARKED) { /* Otherwise it waits for its bound. */
         permit_hold_cancel(&a->permits);
@@ -253,6 +250,46 @@ static void attempt_limits_cancel(struct attempt *a)
 
 const struct attempt_step attempt_limits_step = {"limits", .run = attempt_limits,
                                                  .cancel = attempt_limits_cancel};
+
+/* --- during a wait for money --- */
+
+void attempt_limits_return(struct attempt *a)
+{
+    a->permits.is_returned |= a->permits.step == HOLD_TAKEN;
+    permit_hold_end(&a->permits, NULL);
+}
+
+static void attempt_on_retaken(void *owner, const struct permit_refusal *why)
+{
+    struct attempt *a = owner;
+
+    attempt_limits_unpark(&a->permits);
+    a->is_withdrawn = why != NULL;
+    attempt_resume(a, why != NULL ? STEP_REFUSED : STEP_AGAIN);
+}
+
+/* It has had its turn, so it passes the queues. If others have the permits now, it must not wait
+ * for them in the budget's line, and begins anew. */
+enum step_result attempt_limits_retake(struct attempt *a)
+{
+    struct permit_hold *h = &a->permits;
+    struct permit_refusal why;
+    enum permit_taken taken;
+
+    h->is_returned = false;
+    h->cb = attempt_on_retaken;
+    h->queues = QUEUES_NONE;
+    h->queue_ms = 0;
+    h->turn = NULL;
+    taken = permit_hold_ask(h, attempt_park_ms(a), &why);
+    if (taken == PERMIT_PARKED) {
+        return req_wait(a->req, REQ_WAIT_RATE_LIMIT);
+    }
+    a->is_withdrawn = taken == PERMIT_REFUSED;
+    return a->is_withdrawn ? STEP_REFUSED : STEP_NEXT;
+}
+
+/* --- errors --- */
 
 static void attempt_limit_extra(struct req *r, const struct permit_refusal *why,
                                 struct req_error *e)
@@ -434,7 +471,7 @@ void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why)
         }
         if (why->of_class != NULL) {
             atomic_fetch_add(
-                failover_has_next(a->call) ? &why->of_class->spilled : &why->of_class->rejected, 1);
+                a->terms.has_fallback ? &why->of_class->spilled : &why->of_class->rejected, 1);
         }
         refusal_set(a, &e);
     }

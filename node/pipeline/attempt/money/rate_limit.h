@@ -12,6 +12,12 @@ extern const struct attempt_step attempt_limits_step;
 
 /* Sets call->last_error for a limit that has been reached. */
 void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why);
+/* Ends any wait for permits. */
+void attempt_limits_cancel(struct attempt *a);
+/* The attempt waits for money, so others may use its permits. */
+void attempt_limits_return(struct attempt *a);
+/* Takes them again, if permits.is_returned. After STEP_WAIT the current step runs again. */
+enum step_result attempt_limits_retake(struct attempt *a);
 /* After a wait, in which the permits may have expired. Returns STEP_NEXT or STEP_REFUSED. */
 enum step_result attempt_limits_renew(struct attempt *a);
 /* Corrects what the attempt took to @cost, which is only an upper bound unless it is the usage. */

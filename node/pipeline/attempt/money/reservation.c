@@ -241,6 +241,9 @@ static enum step_result attempt_reserve(struct attempt *a)
 
     attempt_meter_begin(a);
     next = a->admission.hard ? sizing_run(a) : STEP_NEXT;
+    if (next == STEP_NEXT && a->permits.is_returned) {
+        next = attempt_limits_retake(a);
+    }
     if (next != STEP_NEXT) {
         return next;
     }
@@ -262,6 +265,7 @@ static enum step_result attempt_reserve(struct attempt *a)
 
 static void attempt_reserve_cancel(struct attempt *a)
 {
+    attempt_limits_cancel(a);
     if (a->reservation.pending != NULL) {
         gov_cancel(a->worker->gov, a->reservation.pending);
         a->reservation.pending = NULL;

@@ -350,9 +350,10 @@ void repair_on_end(const struct attempt *a)
     if (!a->translation.plan->may_be_blocked || repair_was_judged(&a->upstream)) {
         return;
     }
-    for (struct candidate *c = p->candidates; c < p->candidates + p->n_all; c++) {
-        if (c->standing == CANDIDATE_OPEN && !(p->any_error && c->entry != a->candidate.entry)) {
-            c->standing = CANDIDATE_SKIPPED;
+    for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+        if (candidate_is_live(c) && c != a->call->schedule.current &&
+            !(p->any_error && c->entry != a->candidate.entry)) {
+            c->standing = CANDIDATE_CLOSED;
         }
     }
 }

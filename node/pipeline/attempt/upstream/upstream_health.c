@@ -204,8 +204,8 @@ void attempt_health_sponsor(struct attempt *a)
     const struct route_plan *plan = &a->call->plan;
 
     for (const struct candidate *c = plan->candidates; c < plan->candidates + plan->n; c++) {
-        if (c->health != NULL && atomic_load(&c->health->wants_probe) &&
-            c->standing != CANDIDATE_SKIPPED) {
+        if (c->health != NULL && atomic_load(&c->health->wants_probe) && c->way != HEALTH_COOLING &&
+            (c->standing != CANDIDATE_CLOSED || c->is_tried)) {
             (void)health_probe_if_due(a, c, HEALTH_NO_PROBE);
         }
     }
