@@ -8,7 +8,7 @@ all:
     quorate:
       vars:
         ansible_become: true
-        quorate_package: "{{ playbook_dir }}/../build/package/quorate_0.8.0+deb12_amd64.deb"
+        quorate_package: "{{ playbook_dir }}/../build/package/quorate_0.9.0~dev+deb12_amd64.deb"
         quorate_raft_preset: wan
         quorate_metrics_port: 8083
         quorate_settings:

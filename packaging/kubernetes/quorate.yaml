@@ -121,7 +121,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: quorate}
       containers:
         - name: quorated
-          image: quorate:0.8.0
+          image: quorate:0.9.0-dev
           args: [--config, /etc/quorate/nodes/$(POD_NAME).yaml]
           env:
             - name: POD_NAME

@@ -58,10 +58,10 @@ const vendor = http.createServer(async (q, r) => {
   return reply(tail === 'input_items' ? { object: 'list', data: [], has_more: false } : stored.get(id));
 });
 
-async function startCluster(env) {
-  cluster = await Cluster.start({ nodes: 1, env });
+async function startCluster() {
+  cluster = await Cluster.start({ nodes: 1 });
   url = cluster.gatewayUrl(cluster.nodes[0]);
-  if (!env) await allFeatures(cluster);
+  await allFeatures(cluster);
   const base = `http://127.0.0.1:${vendor.address().port}`, api_key = { value: 'k' };
   const route = (name, cache, provider = 'openai') => ({ kind: 'route', name, spec: { targets: [{ provider, model: 'm' }], cache } });
   const webhook = (model, on) => ({ kind: 'guardrail', name: model,
@@ -327,18 +327,4 @@ test('content reaches no log, and only the records of a team that records it', a
   const log = fs.readFileSync(path.join(cluster.dir, 'n1.log'), 'utf8');
   assert.match(log, /The messages are invalid/);
   assert.doesNotMatch(log, /bluehorse/);
-});
-
-test("what a user has stored before the upgrade is final stays the team's", async () => {
-  await cluster.stop();
-  await startCluster({ QUORATE_HOLD_LEVEL: '12' });
-  const kinds = ['file', 'batch', 'response', 'translated response', 'conversation', 'thread'].map((kind) => THINGS[kind]);
-  const earlier = await Promise.all(kinds.map((kind) => kind.make(callers.owner)));
-  assert.equal((await cluster.finalize()).code, 0);
-  await allFeatures(cluster);
-  await Promise.all(kinds.map(async (kind, i) => {
-    const use = kind.continue ?? kind.get;
-    assert.deepEqual([await use(callers.owner, earlier[i]), await use(callers.colleague, earlier[i]), await use(callers['other team'], earlier[i])], [true, true, false]);
-    assert.equal(await use(callers.colleague, await kind.make(callers.owner)), false);
-  }));
 });

@@ -64,7 +64,7 @@ test('an issuer without HTTPS loses only its own logins, and doctor says so', as
 
 test('single sign-on', async (t) => {
   const [main, sibling, partner] = await Promise.all([startIssuer(t), startIssuer(t), startIssuer(t)]);
-  const oidc = { issuer: main.url, client_id: 'quorate', audiences: ['api://default'], groups: 'groups, realm_access.roles', userinfo: true, require_https: true,
+  const oidc = { issuer: main.url, client_id: 'quorate', audiences: ['api://default'], groups: 'groups, realm_access.roles', userinfo: true,
     admin_group: 'platform', analyst_group: '*',
     issuers: [{ issuer: sibling.url, audiences: ['api://gateway'], groups: 'roles' }, { issuer: partner.url, audiences: ['quorate'], group_prefix: 'partner:' }] };
   const c = await Cluster.start({ nodes: 1, more: `oidc: ${JSON.stringify(oidc)}` });

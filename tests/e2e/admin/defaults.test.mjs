@@ -119,8 +119,8 @@ test('a repeated import changes a window that has got the reporting zone', async
   }
 });
 
-test('teams from before the upgrade keep the text of their spans, and guardrails redact it', async (t) => {
-  const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '12' } }), { ctl, file, specOf } = toolsOf(c);
+test('teams with protect_records: false keep the text of their spans, and guardrails redact it', async (t) => {
+  const c = await Cluster.start({ nodes: 1 }), { ctl } = toolsOf(c);
   t.after(() => c.stop());
   const keys = {};
   const addTeam = async (name, spec) => {
@@ -128,7 +128,7 @@ test('teams from before the upgrade keep the text of their spans, and guardrails
     keys[name] = (await c.key({ team: name })).secret;
     await keyIsKnown(c, keys[name]);
   };
-  await addTeam('old', { responses_keep: '1h', blocked: false });
+  await addTeam('old', { protect_records: false });
   await addTeam('chosen', { protect_records: true });
   await c.apply({ kind: 'guardrail', name: 'pii', spec: { checks: [{ type: 'pii', action: 'redact' }] } });
   const send = async (team, attributes = [{ key: 'input.value', value: { stringValue: `Pay with ${CARD}` } }]) => {
@@ -149,23 +149,9 @@ test('teams from before the upgrade keep the text of their spans, and guardrails
       assert.match(text, /did not have record_content/);
     }
   };
-  const old = await specOf('teams/old');
-  assert.equal(old.protect_records, undefined);
+  await addTeam('young', {});
   await keepsText('old');
   await saysWhy('chosen');
-
-  await c.finalize();
-  await allFeatures(c);
-  await addTeam('young', {});
-  const teams = file({ kind: 'team', name: 'old', spec: old }, { kind: 'team', name: 'chosen' });
-  await ctl('diff', '-f', teams);
-  await ctl('apply', '-f', teams);
-  await c.kill(c.nodes[0]);
-  c.run(c.nodes[0]);
-  await c.ready();
-  assert.deepEqual(await Promise.all(['old', 'chosen', 'young'].map((name) => specOf(`teams/${name}`))),
-    [{ ...old, protect_records: false }, { protect_records: true }, {}]);
-  await keepsText('old');
   await saysWhy('young');
   assert.equal((await send('young', [])).content_dropped, undefined);
   const stripped = await send('young', [{ key: 'search.query', value: { stringValue: 'my question' } }]);

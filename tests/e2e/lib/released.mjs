@@ -1,5 +1,4 @@
-// The last release, which tests/suites/released.sh builds. With QUORATE_HOLD_LEVEL or QUORATE_COMPATIBILITY_LEVEL, its new
-// cluster is like one that an earlier version began.
+// The last release, which tests/suites/released.sh builds. QUORATE_HOLD_LEVEL holds its new cluster at the level before.
 import path from 'node:path';
 import { binary, Cluster } from './cluster.mjs';
 import { here } from './here.mjs';

@@ -20,7 +20,6 @@ function namesOf(schema, indent) {
 
 test('the chart knows the same settings as the node', () => {
   const node = JSON.parse(execFileSync(quoratectl, ['schema', 'node'], { encoding: 'utf8' }));
-  node.properties.oidc.properties.require_https = {}; // A node accepts it, although HTTPS is always required.
   const stored = fs.readFileSync(file, 'utf8'), start = stored.lastIndexOf('\n    "settings": ');
   const expected = `${stored.slice(0, start)}\n    "settings": {"type": "object", ${namesOf(node, '    ').slice(1)}\n  }\n}\n`;
   if (process.env.UPDATE) fs.writeFileSync(file, expected);

@@ -20,8 +20,7 @@ const CONTROLS = {
   'none': { fails: [] },
   'lost-calls-estimated': { fails: [CHECKS.exceeded], amend: { budget: { lost_calls: 'estimate' } } },
   'no-races': { fails: [CHECKS.served], amend: { route: { hedge: 'never' } } },
-  // The last release is 0.7.0. A later one should pass.
-  'released': { fails: [CHECKS.lockedOut, CHECKS.invented], isPlain: true,
+  'released': { fails: [], isPlain: true,
     env: { QUORATED: released, QUORATECTL: path.join(path.dirname(released), 'quoratectl') } },
 };
 const WEEKS = [...SEEDS, ...Object.keys(CONTROLS)];

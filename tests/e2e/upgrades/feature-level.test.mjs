@@ -27,7 +27,7 @@ test('a new cluster is at the current level from its first change', async (t) =>
 });
 
 test('a new cluster ignores a hold at a level where it would not serve', async (t) => {
-  const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '11' } });
+  const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '12' } });
   t.after(() => c.stop());
   const status = await c.admin('GET', 'cluster');
   assert.deepEqual(levels(status), { level: status.feature_level_known, hold: null });
@@ -35,7 +35,7 @@ test('a new cluster ignores a hold at a level where it would not serve', async (
 });
 
 test('a hold outlasts the variable that set it, and one command ends it', async (t) => {
-  const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '12' } });
+  const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '13' } });
   t.after(() => c.stop());
   const [n] = c.nodes;
   const restart = async (env) => {
@@ -51,13 +51,13 @@ test('a hold outlasts the variable that set it, and one command ends it', async 
   await restart({});
   const { applied_index: before } = await c.admin('GET', 'cluster');
   await c.until('the leader has had time to raise the level', async () => (await c.admin('GET', 'cluster')).applied_index >= before + 2);
-  assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: 12, hold: 12 });
-  assert.match((await c.ctl('cluster', 'status')).out, new RegExp(`^feature level 12 of ${known}, held at 12 `, 'm'));
+  assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: 13, hold: 13 });
+  assert.match((await c.ctl('cluster', 'status')).out, new RegExp(`^feature level 13 of ${known}, held at 13 `, 'm'));
 
   assert.equal((await c.finalize()).out, `the cluster is at feature level ${known}, without a hold\n`);
   const last = (await c.admin('GET', 'audit')).changes.at(-1);
-  assert.deepEqual([last.what, last.before, last.after], ['finalize', { level: 12 }, { level: known }]);
-  await restart({ QUORATE_HOLD_LEVEL: '12' }); // A unit file may still have it.
+  assert.deepEqual([last.what, last.before, last.after], ['finalize', { level: 13 }, { level: known }]);
+  await restart({ QUORATE_HOLD_LEVEL: '13' }); // A unit file may still have it.
   assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: known, hold: null });
   await c.until('the node warns that the variable has no effect', async () => /QUORATE_HOLD_LEVEL has no effect/.test(c.log(n.name)));
 
@@ -68,7 +68,7 @@ test('a hold outlasts the variable that set it, and one command ends it', async 
   assert.match(c.log(n.name), /QUORATE_HOLD_LEVEL: expected a feature level/);
 });
 
-for (const [when, env] of [['during a hold', { QUORATE_HOLD_LEVEL: '12' }], ['in a new cluster', {}]]) {
+for (const [when, env] of [['during a hold', { QUORATE_HOLD_LEVEL: '13' }], ['in a new cluster', {}]]) {
   test(`the setting compatibility is not shown, and takes only level 2, ${when}`, async (t) => {
     const c = await Cluster.start({ nodes: 1, env }), file = path.join(c.dir, 'export.yaml');
     t.after(() => c.stop());

@@ -16,11 +16,9 @@ import { released } from '../lib/released.mjs';
 import { FIXTURES, rise, unpack } from '../lib/stored.mjs';
 
 // The lines of examples that are not run, each with words that an upgrade step in the changelog must have. A release empties it.
-const EXCEPTIONS = [
-  { line: /^quoratectl recommend\b.*$/gm, step: 'recommend' },
-];
+const EXCEPTIONS = [];
 // The fields that an upgrade step removes from users' files.
-const REMOVED_FIELDS = ['broken_streams', 'lost_calls'];
+const REMOVED_FIELDS = [];
 
 const root = path.resolve(here, '../..'), options = { skip, timeout: 480000 };
 const [commit, version] = fs.readFileSync(path.join(FIXTURES, 'interface.txt'), 'utf8').split(/\s/, 2);
@@ -68,7 +66,7 @@ function exportAsReleased(c, ...flags) {
   const file = path.join(c.dir, `exported${flags.length}.yaml`);
   const text = execFileSync(path.join(path.dirname(released), 'quoratectl'), ['export', ...flags,
     '--endpoint', `http://127.0.0.1:${c.nodes[0].admin}`, '--token-file', path.join(c.dir, 'admin.token')], { stdio: 'pipe', encoding: 'utf8' });
-  fs.writeFileSync(file, text.replace(new RegExp(`^ +(${REMOVED_FIELDS.join('|')}): .*\n`, 'gm'), ''));
+  fs.writeFileSync(file, REMOVED_FIELDS.reduce((rest, field) => rest.replace(new RegExp(`^ +${field}: .*\n`, 'gm'), ''), text));
   return file;
 }
 

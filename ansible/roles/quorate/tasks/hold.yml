@@ -6,10 +6,10 @@
 
 - name: The cluster is new enough for a rolling upgrade
   ansible.builtin.assert:
-    that: status.feature_level >= 12 and status.compatibility_level == 2
+    that: status.feature_level >= 13
     fail_msg: >-
-      A rolling upgrade starts from version 0.7.0. Upgrade to it with its playbooks, run its finalize.yml, and then
-      `quoratectl set setting compatibility level=2`. Or stop all nodes for the upgrade, as docs/guides/upgrading.md describes.
+      A rolling upgrade starts from version 0.8.0. Upgrade to it with its playbooks, and run its finalize.yml.
+      Or stop all nodes for the upgrade, as docs/guides/upgrading.md describes.
     quiet: true
   vars:
     status: "{{ quorate_status.stdout | from_json }}"
