@@ -1,5 +1,5 @@
 # Quorate: a distributed gateway for LLM providers. See README.md; presets in CMakePresets.json.
-cmake_minimum_required(VERSION 3.22...4.4)
+cmake_minimum_required(VERSION 4.4)
 project(quorate LANGUAGES C)
 
 file(STRINGS base/version/version.h Q_VERSION REGEX "^#define QUORATE_VERSION ")
@@ -19,6 +19,23 @@ include(CMakeDependentOption)
 cmake_dependent_option(Q_UNITY "compile each directory as one unit (cmake/Unity.cmake)" ON "NOT Q_CLIENT_ONLY" OFF)
 set(Q_PORTABLE "" CACHE PATH "link statically, with the libraries in this folder; set by script/portable")
 
+# script/toolchain has the same numbers, and says why the cross compiler may be older.
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_CROSSCOMPILING_EMULATOR)
+    set(Q_COMPILER_MIN 15)
+elseif(CMAKE_C_COMPILER_ID STREQUAL "GNU")
+    set(Q_COMPILER_MIN 16)
+elseif(CMAKE_C_COMPILER_ID STREQUAL "AppleClang")
+    set(Q_COMPILER_MIN 17) # It is based on Clang 19, the first with constexpr.
+elseif(Q_CLIENT_ONLY)
+    set(Q_COMPILER_MIN 19)
+else()
+    set(Q_COMPILER_MIN 22)
+endif()
+if(CMAKE_C_COMPILER_VERSION VERSION_LESS Q_COMPILER_MIN)
+    message(FATAL_ERROR "${CMAKE_C_COMPILER} is version ${CMAKE_C_COMPILER_VERSION}, and the build needs ${Q_COMPILER_MIN}. "
+                        "Run `PATH=$(script/toolchain)`, and configure a new directory.")
+endif()
+
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
@@ -28,6 +45,7 @@ include(CheckPIESupported)
 check_pie_supported(LANGUAGES C)
 
 include(cmake/Libraries.cmake)
+include(cmake/Hot.cmake)
 include(cmake/Unity.cmake)
 include(cmake/Quorate.cmake)
 if(Q_PORTABLE)

@@ -5,14 +5,22 @@
 #   run      The default: one node that creates its own certificates and keys. compose.yaml starts it.
 ARG BASE=debian:13
 
+FROM docker.io/mambaorg/micromamba:2 AS conda
+
+# The libraries are Debian's. The compiler, CMake, Python and Node.js come from conda-forge.
 FROM ${BASE} AS tools
 ENV LANG=C.UTF-8
-COPY script/setup /usr/local/lib/quorate/setup
-RUN /usr/local/lib/quorate/setup build && apt-get clean
+COPY script/setup /usr/local/lib/quorate/script/
+RUN /usr/local/lib/quorate/script/setup build && apt-get clean
+COPY --from=conda /bin/micromamba /usr/local/bin/
+COPY script/toolchain /usr/local/lib/quorate/script/
+COPY .python-version /usr/local/lib/quorate/
+RUN /usr/local/lib/quorate/script/toolchain node && micromamba clean --all --yes --quiet && \
+    ln -s /usr/local/lib/quorate/build/toolchain/bin/* /usr/local/bin/
 
 FROM tools AS dev
 ARG PACKAGES=test
-RUN /usr/local/lib/quorate/setup ${PACKAGES} && apt-get update && \
+RUN /usr/local/lib/quorate/script/setup ${PACKAGES} && apt-get update && \
     apt-get install -qy --no-install-recommends socat sudo && apt-get clean
 # With the user ID of the checkout's owner, what the build writes there belongs to that owner.
 ARG USER_ID=1000
@@ -28,7 +36,7 @@ RUN chmod 755 /usr/local/bin/certify
 
 FROM tools AS build
 WORKDIR /src
-COPY CMakeLists.txt ./
+COPY CMakeLists.txt .python-version ./
 COPY cmake cmake
 COPY packaging/man packaging/man
 COPY base base

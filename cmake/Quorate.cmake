@@ -66,7 +66,7 @@ elseif(Q_MODE STREQUAL "fuzz")
     set(Q_LINK_FLAGS -fsanitize=address,undefined -fprofile-instr-generate)
 elseif(Q_MODE STREQUAL "release")
     set(Q_OPTIMIZE -O2 CACHE STRING "optimisation of the release build")
-    set(Q_FLAGS ${Q_OPTIMIZE} ${Q_DEBUG_INFO} -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
+    set(Q_FLAGS ${Q_OPTIMIZE} ${Q_DEBUG_INFO} -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3
                 -fstack-protector-strong -fstack-clash-protection -fno-plt -fno-semantic-interposition)
     set(Q_LINK_FLAGS -Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack -Wl,--as-needed)
     if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
@@ -92,14 +92,12 @@ endif()
 string(COMPARE NOTEQUAL ${Q_MODE} release Q_FOR_TESTS)
 option(Q_WERROR "make GCC's warnings errors, as the presets do" ${Q_FOR_TESTS})
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
-    if(CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 13 AND Q_OPTIMIZE MATCHES "-O[23]")
+    if(Q_OPTIMIZE MATCHES "-O[23]")
         # It takes yyjson's checks for NULL as a sign that an object's members are at address zero.
         list(APPEND Q_FLAGS --param=min-pagesize=0)
     endif()
-    if(CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
-        # Otherwise an initializer may clear only the first member of a union.
-        list(APPEND Q_FLAGS -fzero-init-padding-bits=unions)
-    endif()
+    # Otherwise an initializer may clear only the first member of a union.
+    list(APPEND Q_FLAGS -fzero-init-padding-bits=unions)
     if(Q_WERROR)
         list(APPEND Q_FLAGS -Werror)
     endif()

@@ -14,11 +14,14 @@ jobs:
     container: debian:12
     timeout-minutes: 15
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git python3
+      - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: script/release.d/outdated.py
+      - uses: mamba-org/setup-micromamba@v2 # script/toolchain gets GCC, CMake, Python and Node.js with it.
+        with:
+          init-shell: none
+      - run: PATH=$(script/toolchain) && script/release.d/outdated.py
 
   long:
     runs-on: ubuntu-24.04
@@ -38,13 +41,13 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
       - run: apt-get install -y --no-install-recommends bzip2
-      - uses: mamba-org/setup-micromamba@v2 # Vault, SeaweedFS and llama.cpp come from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2 # The toolchain, Vault, SeaweedFS and llama.cpp come from conda-forge.
         with:
           init-shell: none
       - if: matrix.part != 'fuzzers'
         run: script/test --all --shard ${{ matrix.part }}/9
       - if: matrix.part == 'fuzzers'
-        run: script/setup fuzz && script/fuzz --minutes 3
+        run: script/setup fuzz && PATH=$(script/toolchain) && script/fuzz --minutes 3
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

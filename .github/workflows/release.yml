@@ -28,13 +28,14 @@ jobs:
           fetch-depth: 0 # The upgrade tests build the previous release.
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
-      - uses: mamba-org/setup-micromamba@v2 # The tools that test the chart come from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2 # The toolchain and the tools that test the chart come from conda-forge.
         with:
           init-shell: none
       - name: Check that the tag is the version
         run: grep -Fx "#define QUORATE_VERSION \"${GITHUB_REF_NAME#v}\"" base/version/version.h
       # A skipped step would count as a success, so what the steps need is fetched here, where it must succeed.
-      - run: script/setup release && tests/suites/release.sh tools && script/sysroot amd64 && script/sysroot arm64
+      - run: script/setup release && script/toolchain node arm64 | cut -d: -f1 >>"$GITHUB_PATH"
+      - run: tests/suites/release.sh tools && script/sysroot amd64 && script/sysroot arm64
       - run: script/test --release
       - run: script/test --only release-twice --only release-instructions
       - name: Sign

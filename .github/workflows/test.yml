@@ -21,12 +21,15 @@ jobs:
       options: --privileged --init # The tests create network and mount namespaces.
     timeout-minutes: 180
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The upgrade tests and the gate build earlier commits.
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v2 # script/toolchain gets GCC, CMake, Python and Node.js with it.
+        with:
+          init-shell: none
       - run: .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4

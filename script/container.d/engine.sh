@@ -9,8 +9,13 @@ explain_missing_engine() {
     system=$(sed -n 's/^PRETTY_NAME="\(.*\)"/\1/p' /etc/os-release 2>/dev/null) || system=$(uname -s)
     version=$(sed -n 's/^#define QUORATE_VERSION "\(.*\)"/\1/p' "$root/base/version/version.h")
     arch=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')
-    die "Quorate is compiled on Debian 12 or 13 or in a container, and this is $system.
-Install and start Docker or Podman, and run the command again:
+    local problem="Quorate is compiled on Debian 12 or 13 or in a container, and this is $system.
+Install"
+    ! "$root/script/setup" --supported ||
+        problem="Quorate needs GCC 16, CMake 4.4, Python $(<"$root/.python-version") and, for its tests, Node.js 26. $system has older ones.
+Put them on your PATH, or install micromamba or conda, with which this command fetches them.
+Or install"
+    die "$problem and start Docker or Podman, and run the command again:
 
     sudo apt install podman                                    # Ubuntu and Debian
     sudo dnf install podman                                    # Fedora and RHEL

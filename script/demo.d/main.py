@@ -11,7 +11,6 @@ from collections import Counter
 from collections.abc import Callable
 from decimal import Decimal
 from pathlib import Path
-from typing import TypeVar
 
 from clients import BROKEN, MESSAGES, REFUSED, SERVED, USERS, Clients
 from cluster import Cluster, Failure, Node
@@ -20,13 +19,12 @@ from provider import Provider
 LIMIT = Decimal(5)
 PROMPT_USD = Decimal("0.001")  # More than one prompt costs, and a tenth of a response.
 PATIENCE_SECONDS = 90
-T = TypeVar("T")
 
 # Signals are only noted, so that they cannot interrupt a node's start or the cleanup.
 signals: list[int] = []
 
 
-def wait_for(what: str, condition: Callable[[], T | None]) -> T:
+def wait_for[T](what: str, condition: Callable[[], T | None]) -> T:
     deadline = time.monotonic() + PATIENCE_SECONDS
     while not signals:
         if value := condition():

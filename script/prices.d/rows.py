@@ -22,8 +22,8 @@ class Model:
     context: int = 0
     output: int = 0
     bounded: bool = False  # The output limit also covers hidden reasoning tokens.
-    later: "tuple[str, Model] | None" = None  # A future price and the date it takes effect.
-    tiers: "dict[str, Model]" = field(default_factory=dict)  # The prices that a list states for each service tier.
+    later: tuple[str, Model] | None = None  # A future price and the date it takes effect.
+    tiers: dict[str, Model] = field(default_factory=dict)  # The prices that a list states for each service tier.
     router: bool = False
     peak: str = ""  # The hours outside which the tier off_peak applies.
 

@@ -25,7 +25,7 @@ DATA_PACKAGES = ("ca-certificates", "tzdata", "tzdata-legacy")
 # Trivy ignores Debian's packages without this component, and Grype takes the distribution from it.
 SYSTEM = {"type": "operating-system", "bom-ref": "debian", "name": "debian", "version": "13",
           "description": "The distribution that the libraries come from. The programs need only a Linux kernel."}
-TOOLS = ("cmake", "esbuild", "libharfbuzz-bin", "dpkg", "tar", "gzip")
+TOOLS = ("esbuild", "libharfbuzz-bin", "dpkg", "tar", "gzip")
 
 
 @dataclass(frozen=True, order=True)
@@ -105,10 +105,13 @@ def dashboard(build: Path) -> set[Package]:
     return installed_owners({file for file in files if not file.is_relative_to(ROOT)}) | {installed("fonts-inter-variable")}
 
 
-def build_tools(build: Path) -> set[Package]:
+def build_tools(build: Path) -> list[dict[str, str]]:
+    """The compiler, its linker and CMake need not be Debian's, so they are asked for their versions."""
     compiler = json.loads((build / "compile_commands.json").read_text())[0]["command"].split()[0]
-    linker = compiler.removesuffix("gcc") + "ld"
-    return installed_owners({Path(compiler), Path(linker)}) | {installed(name) for name in TOOLS}
+    programs = {"gcc": compiler, "ld": output(compiler, "-print-prog-name=ld").strip(), "cmake": "cmake"}
+    own = [{"name": name, "version": output(path, "--version").splitlines()[0].split()[-1]} for name, path in programs.items()]
+    debian = [{"name": tool.name, "version": tool.version, "purl": tool.purl} for tool in map(installed, TOOLS)]
+    return [{"type": "application"} | tool for tool in own + debian]
 
 
 def component(package: Package) -> dict[str, Any]:
@@ -147,10 +150,9 @@ def sbom(build: Path, version: str, arch: str, contents: dict[str, set[Package]]
     properties = [{"name": "quorate:architecture", "value": arch}]
     if (ROOT / ".git").exists():
         properties.append({"name": "quorate:commit", "value": output("git", "rev-parse", "HEAD").strip()})
-    tools = [{"type": "application", "name": t.name, "version": t.version, "purl": t.purl} for t in sorted(build_tools(build))]
     metadata: dict[str, Any] = {
         "component": own | {"bom-ref": "quorate", "name": "quorate", "properties": properties},
-        "tools": {"components": tools},
+        "tools": {"components": build_tools(build)},
     }
     if "SOURCE_DATE_EPOCH" in os.environ:
         metadata["timestamp"] = datetime.fromtimestamp(int(os.environ["SOURCE_DATE_EPOCH"]), UTC).strftime("%FT%TZ")

@@ -18,7 +18,7 @@ def make_sbom(openssl: str = "3.5.1-1") -> dict[str, Any]:
         contents.Package("curl", "8.14.1-2", "source", "curl", "8.14.1-2", "2" * 64, Path()),
         contents.Package("node-react-dom", "18.1.0-2", "all", "node-react", "18.1.0-2", "", Path()),
     }
-    with tempfile.TemporaryDirectory() as folder, mock.patch.object(contents, "build_tools", return_value=set()):
+    with tempfile.TemporaryDirectory() as folder, mock.patch.object(contents, "build_tools", return_value=[]):
         Path(folder, "bin").mkdir()
         for program in contents.PROGRAMS:
             Path(folder, "bin", program).touch()

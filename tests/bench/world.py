@@ -26,7 +26,7 @@ Resource = tuple[str, str, dict[str, Any]]  # The kind, the name and the spec.
 
 class Row(NamedTuple):
     name: str
-    run: Callable[["World", int], object]  # All of it is timed, or what follows World.begin().
+    run: Callable[[World, int], object]  # All of it is timed, or what follows World.begin().
     flat: bool = False  # Its job is the same at both sizes.
     once: bool = False  # It changes the scene, or takes long.
     n: int = 0  # Its usual size and that size's unit, if they are not the scene's.
@@ -37,7 +37,7 @@ class Scene(NamedTuple):
     name: str
     n: int  # The usual size.
     unit: str
-    fill: Callable[["World", int], object]
+    fill: Callable[[World, int], object]
     rows: tuple[Row, ...]
     needs_chdb: bool = False
 

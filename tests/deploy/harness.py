@@ -8,13 +8,12 @@ import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(os.environ.get("QUORATE_BUILD", ROOT / "build/dev")) / "bin"
 UNAVAILABLE = 77
 
-T = TypeVar("T")
 results: list[bool] = []
 began = time.monotonic()
 
@@ -38,7 +37,7 @@ def run(*command: object, **options: Any) -> str:
     return done.stdout
 
 
-def until(what: str, attempt: Callable[[], T], seconds: float = 180) -> T:
+def until[T](what: str, attempt: Callable[[], T], seconds: float = 180) -> T:
     """Repeats `attempt` until it returns something true. An OSError counts as false."""
     end, last = time.monotonic() + seconds, None
     while time.monotonic() < end:

@@ -254,9 +254,8 @@ test('a command line that is wrong is refused', async (t) => {
   }
 });
 
-test('without quoratectl, the keys of the three best-known vendors still become providers', { timeout: 120000 }, async (t) => {
-  const dir = await folder(t), variables = { QUORATED: quorated, QUORATECTL: '/bin/false', OPENAI_API_KEY: 'o', GEMINI_API_KEY: 'qk-of-a-run' };
+test('without quoratectl, the cluster starts, and the script says that keys were left out', { timeout: 120000 }, async (t) => {
+  const dir = await folder(t), variables = { QUORATED: quorated, QUORATECTL: '/bin/false', OPENAI_API_KEY: 'o' };
   const { stderr } = await server(dir, ['--nodes', '1', '--base-port', `${await freeBase()}`, '--detach'], variables);
-  assert.match(stderr, /without a current quoratectl/);
-  assert.deepEqual((await ctl(dir, 'get', 'provider')).map(({ name }) => name).filter((name) => name !== 'sim'), ['openai']);
+  assert.match(stderr, /not all keys in the environment became providers/);
 });

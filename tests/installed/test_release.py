@@ -51,7 +51,7 @@ class Node:
         self.root, self.bin, self.state, self.env = root, bin_dir, state, env
         self.enter = [CHROOT, f"--userspec={NOBODY}:{NOBODY}", str(root), *emulator]
 
-    def __enter__(self) -> "Node":
+    def __enter__(self) -> Node:
         state = self.root / self.state[1:]
         state.mkdir(exist_ok=True)
         os.chown(state, NOBODY, NOBODY)

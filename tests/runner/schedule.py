@@ -37,7 +37,7 @@ def run_all(
     review: Callable[[Outcome], Outcome],
     on_quiet: Callable[[list[Execution], list[Step]], None],
     deadline: float = math.inf,
-) -> Generator[Outcome, None, None]:
+) -> Generator[Outcome]:
     """Yields each outcome as its step ends. `sizes` says how many steps of a pool may run at once.
 
     Each step must come after its prerequisites. None starts after the deadline, and no test just before midnight.

@@ -32,10 +32,13 @@ class CommandTest(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copytree(ROOT / "tests/runner", self.root / "tests/runner")
         for file, text in {"tests/steps.toml": textwrap.dedent(TABLE), ".gitignore": "build\n__pycache__\n",
-                           "script/setup": "#!/bin/sh\n", ".ci/run": "", "tests/last-release": "released",
+                           "script/setup": "#!/bin/sh\n", "script/toolchain": '#!/bin/sh\n[ "$1" = --check ] || echo "$PATH"\n',
+                           ".python-version": (ROOT / ".python-version").read_text(), ".ci/run": "",
+                           "tests/last-release": "released",
                            "old/file": "", "recent/file": "", "edited/file": ""}.items():
             self.write(file, text)
-        (self.root / "script/setup").chmod(0o755)
+        for script in ("script/setup", "script/toolchain"):
+            (self.root / script).chmod(0o755)
         for script in ("script/test", ".ci/run"):
             shutil.copy(ROOT / script, self.root / script)
         self.git("init")

@@ -23,7 +23,7 @@ if grep -E 'Q_(rocksdb|raft|uv|hs)_' "$out/native/CMakeCache.txt"; then
 fi
 
 mkdir -p "$out/include"
-cp -r /usr/include/{openssl,msgpack,unistring,{msgpack,unistr,unitypes,uniwidth,yaml,yyjson,zconf,zlib,zstd,zstd_errors}.h} "/usr/include/$(gcc -dumpmachine)"/{curl,openssl} "$out/include"
+cp -r /usr/include/{openssl,msgpack,unistring,{msgpack,unistr,unitypes,uniwidth,yaml,yyjson,zconf,zlib,zstd,zstd_errors}.h} "/usr/include/$(uname -m)-linux-gnu"/{curl,openssl} "$out/include"
 nm -D -u "$out/native/bin/quoratectl" | awk '$2 !~ /@GLIBC|^_/ { sub(/@.*/, "", $2); print "void " $2 "(void) {}" }' >"$out/libraries.c"
 
 cross() { # zig's target, CMake's system, CMake option...

@@ -4,11 +4,12 @@
 #   tests/suites/neon.sh
 set -euo pipefail
 cd "${QUORATE_ROOT:?}"
+PATH=$(script/toolchain arm64)
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 
 build() {
-    aarch64-linux-gnu-gcc -std=gnu2x -O2 -static -I. -Wall -Wextra -Wconversion -Werror -D_GNU_SOURCE \
+    aarch64-linux-gnu-gcc -std=gnu23 -O2 -static -I. -Wall -Wextra -Wconversion -Werror -D_GNU_SOURCE \
         -ffunction-sections -Wl,--gc-sections "$@"
 }
 build -o "$dir/nh" base/keys/nh.c tests/unit/base/test_nh.c

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a command with a Podman whose images are in build/container. No registry is used.
 #
-#   podman.sh images       makes a base image with mmdebstrap, and builds the Dockerfile of HEAD from a git URL
+#   podman.sh images       makes the base images from mmdebstrap and micromamba, and builds the Dockerfile of HEAD from a git URL
 #   podman.sh images dev   the same for the stage `dev` alone, which compiles nothing
 #   podman.sh COMMAND...   runs it in build/container/checkout, the clone of HEAD that `images` made
 set -euo pipefail
@@ -29,9 +29,15 @@ fi
 
 script/setup container
 if ! podman image exists $QUORATE_BASE_IMAGE; then
-    mmdebstrap --quiet --variant=minbase trixie "$home/base.tar"
+    # A proxy between this machine and conda-forge may have a certificate authority of its own.
+    mmdebstrap --quiet --variant=minbase trixie "$home/base.tar" \
+        --customize-hook='[ ! -d /usr/local/share/ca-certificates ] || cp -rL /usr/local/share/ca-certificates "$1/usr/local/share/"'
     podman import --quiet --change 'ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin' "$home/base.tar" $QUORATE_BASE_IMAGE
     rm "$home/base.tar"
+fi
+conda=$(sed -n 's/^FROM \(.*\) AS conda$/\1/p' "$root/Dockerfile")
+if ! podman image exists "$conda"; then
+    tar -C "$(dirname "$(command -v micromamba)")" --dereference --transform 's|^|bin/|' -c micromamba | podman import --quiet - "$conda"
 fi
 # The clone stays, so that its builds are incremental.
 git init --quiet "$home/checkout"

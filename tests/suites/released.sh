@@ -20,7 +20,7 @@ mkdir -p "$dir/source" "$dir/bin"
 git -C "$QUORATE_ROOT" archive "$commit" | tar -x -C "$dir/source"
 cd "$dir/source"
 script/setup build # An old release may need packages that this one does not.
-cmake --preset release -DCMAKE_C_COMPILER=/usr/bin/gcc # Releases are built with Debian's.
+cmake --preset release
 cmake --build --preset release -j"$(nproc)" --target quorated quoratectl
 if [ "${1:-}" = --package ]; then
     cmake --build --preset release --target man

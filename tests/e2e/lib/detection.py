@@ -66,7 +66,7 @@ class Cat(pydantic.BaseModel):
 
 class Dog(pydantic.BaseModel):
     kind: Literal["dog"] = "dog"
-    friends: list["Dog"] = []
+    friends: list[Dog] = []
 
 
 def models() -> list[dict[str, Any]]:

@@ -16,13 +16,20 @@ function scratch(t) {
 }
 
 // The PATH has only basic tools and what the test puts into @dir, so no engine of this machine is found.
-function runOn([name, id, codename], dir, script) {
+function runOn([name, id, codename], dir, script, checkout = root) {
   for (const tool of ['bash', 'dirname', 'false', 'mount', 'sed', 'tail', 'uname', 'unshare']) fs.symlinkSync(`/usr/bin/${tool}`, path.join(dir, tool));
   fs.writeFileSync(path.join(dir, 'os-release'), `PRETTY_NAME="${name}"\nID=${id}\nVERSION_CODENAME=${codename}\n`);
-  const { status, stderr } = spawnSync('unshare', ['--mount', 'bash', '-c', 'mount --bind os-release /etc/os-release && exec "$0"', path.join(root, script)],
+  const { status, stderr } = spawnSync('unshare', ['--mount', 'bash', '-c', 'mount --bind os-release /etc/os-release && exec "$0"', path.join(checkout, script)],
     { cwd: dir, env: { PATH: dir }, encoding: 'utf8', timeout: 60000 });
   assert.equal(status, 1, stderr);
   return stderr;
+}
+
+// This checkout may have a toolchain in build/.
+function copyOfScripts(t) {
+  const dir = scratch(t);
+  for (const part of ['script', '.python-version', 'base/version']) fs.cpSync(path.join(root, part), path.join(dir, part), { recursive: true });
+  return dir;
 }
 
 const systems = [['Fedora 42', 'fedora', ''], ['Ubuntu 24.04', 'ubuntu', 'noble'], ['Debian 11', 'debian', 'bullseye']];
@@ -35,6 +42,13 @@ for (const system of systems) {
     }
   });
 }
+
+test('on Debian with neither the compiler, a conda client nor an engine, one message names all three', { skip }, (t) => {
+  for (const script of ['script/demo', 'script/server', 'script/test']) {
+    const said = runOn(['Debian 13', 'debian', 'trixie'], scratch(t), script, copyOfScripts(t));
+    assert.match(said, /^Quorate needs GCC 16, .*\n.*micromamba or conda.*\nOr install and start Docker or Podman/);
+  }
+});
 
 test('an engine that does not respond is named with its error', { skip }, (t) => {
   const dir = scratch(t);
