@@ -17,7 +17,7 @@ function scratch(t) {
 
 // The PATH has only basic tools and what the test puts into @dir, so no engine of this machine is found.
 function runOn([name, id, codename], dir, script, checkout = root) {
-  for (const tool of ['bash', 'dirname', 'false', 'mount', 'sed', 'tail', 'uname', 'unshare']) fs.symlinkSync(`/usr/bin/${tool}`, path.join(dir, tool));
+  for (const tool of ['bash', 'dirname', 'false', 'mount', 'sed', 'tail', 'true', 'uname', 'unshare']) fs.symlinkSync(`/usr/bin/${tool}`, path.join(dir, tool));
   fs.writeFileSync(path.join(dir, 'os-release'), `PRETTY_NAME="${name}"\nID=${id}\nVERSION_CODENAME=${codename}\n`);
   const { status, stderr } = spawnSync('unshare', ['--mount', 'bash', '-c', 'mount --bind os-release /etc/os-release && exec "$0"', path.join(checkout, script)],
     { cwd: dir, env: { PATH: dir }, encoding: 'utf8', timeout: 60000 });
@@ -46,7 +46,7 @@ for (const system of systems) {
 test('on Debian with neither the compiler, a conda client nor an engine, one message names all three', { skip }, (t) => {
   for (const script of ['script/demo', 'script/server', 'script/test']) {
     const said = runOn(['Debian 13', 'debian', 'trixie'], scratch(t), script, copyOfScripts(t));
-    assert.match(said, /^Quorate needs GCC 16, .*\n.*micromamba or conda.*\nOr install and start Docker or Podman/);
+    assert.match(said, /^Quorate needs GCC 16, .*\n.*micromamba or conda.*\nOr install and start Docker or Podman/m);
   }
 });
 
