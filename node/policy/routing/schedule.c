@@ -10,7 +10,10 @@ enum schedule_grade {
     GRADE_SPILLED,
     GRADE_OUT,
     GRADE_FAILED_LAST,
-    GRADE_FAILED_EARLIER
+    GRADE_FAILED_EARLIER,
+    GRADE_SILENT,
+    GRADE_OUT_FAILED_LAST,
+    GRADE_OUT_FAILED_EARLIER
 };
 
 struct schedule_offer {
@@ -26,6 +29,7 @@ struct schedule_choice {
     bool spares_same; /* No other model may answer. */
     bool needs_other;
     bool needs_well;
+    const struct candidate *without; /* It counts as not tried. */
 };
 
 /* --- limits on attempts --- */
@@ -117,18 +121,24 @@ static enum schedule_grade schedule_grade(const struct schedule *s, const struct
     if (why == BLOCK_SPILL) {
         return GRADE_SPILLED;
     }
-    if (why == BLOCK_PERMIT || why == BLOCK_MONEY ||
-        (c->is_tried && (why != BLOCK_PAUSE || c->is_out))) {
+    if (c->is_out && c->is_tried) {
+        return c == s->last_failed ? GRADE_OUT_FAILED_LAST : GRADE_OUT_FAILED_EARLIER;
+    }
+    if (c->is_out && c->has_failing_probes) {
+        return GRADE_SILENT;
+    }
+    if (why == BLOCK_PERMIT || why == BLOCK_MONEY || (c->is_tried && why != BLOCK_PAUSE)) {
         return c == s->last_failed ? GRADE_FAILED_LAST : GRADE_FAILED_EARLIER;
     }
     return c->is_out ? GRADE_OUT : GRADE_WELL;
 }
 
 /* Whether the request may call @c at all, which may depend on its queue. */
-static bool schedule_may_call(const struct schedule *s, const struct candidate *c, bool is_queued)
+static bool schedule_may_call(const struct schedule *s, const struct candidate *without,
+                              const struct candidate *c, bool is_queued)
 {
     if (!c->is_tried) {
-        return schedule_allows(s->plan, c, NULL, s->n_retries + s->n_queued);
+        return schedule_allows(s->plan, c, without, s->n_retries + s->n_queued);
     }
     return schedule_has_tries(s) &&
            (is_queued || s->n_retries < (c->block == BLOCK_LOST ? SCHEDULE_LOST_MAX
@@ -182,7 +192,8 @@ static struct schedule_offer schedule_offer(const struct schedule *s,
         m->last_us = MIN(m->is_queued ? queue_end_us : schedule_patience_us(s, c, now_us),
                          schedule_last_us(s, c));
     }
-    if (!schedule_may_call(s, c, m->is_queued) || (m->until_us > now_us && how->is_now)) {
+    if (!schedule_may_call(s, how->without, c, m->is_queued) ||
+        (m->until_us > now_us && how->is_now)) {
         return o;
     }
     if (m->until_us > now_us && m->until_us > m->last_us) {
@@ -352,9 +363,13 @@ static struct schedule_move schedule_leave_line(const struct schedule *s,
     const struct schedule_choice how = {.is_now = true,
                                         .is_beside = true,
                                         .spares_same = schedule_spares_same(s, open, now_us),
-                                        .needs_well = true};
-    const struct schedule_offer o = schedule_choose(s, &how, now_us);
+                                        .needs_well = true,
+                                        .without = s->was_tried ? NULL : s->current};
+    struct schedule withdrawn = *s;
+    struct schedule_offer o;
 
+    withdrawn.n_retries -= s->counted == &s->n_retries;
+    o = schedule_choose(&withdrawn, &how, now_us);
     if (o.move.kind == SCHEDULE_SEND && !call->target.is_trial &&
         (call->target.is_out ||
          (call->phase == SCHEDULE_FOR_MONEY ? call->target.is_suspect && o.move.to->is_tried

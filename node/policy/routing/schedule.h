@@ -24,7 +24,8 @@
  *   CROWD       too many abandoned calls are there  when one ends      30 s in all
  *
  * Candidates rank in this order: a trial or a repeat; well ones; one that has spilled; ejected
- * ones; the one that failed last; those that failed earlier. The moves follow from what is open:
+ * ones; those that have failed this request; those whose probes fail; ejected ones that have failed
+ * it. Of those that have failed, the last comes first. The moves follow from what is open:
  *
  *   nothing              SEND to the best candidate, or WAIT for it. A better one is worth 5 s
  *                        more, or its queue. Of equal ones the first to be ready wins. Else FAIL.

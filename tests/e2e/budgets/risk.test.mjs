@@ -232,11 +232,11 @@ test('a request goes back to a target that gave an error, rather than wait for o
   await cluster.apply(route('both', [t, rich]), route('once', [t, rich], { retries: { last_target: 1 } }));
   await takeDown(rich);
   const before = await waits();
-  for (const [to, tried] of [['once', [t, rich, t]], ['both', [t, t]]]) { // After one loss, the budget bars the fallback.
+  for (const to of ['once', 'both']) {
     Object.assign(errs, { name: t.name, times: 1 });
     asked.length = 0;
     assert.equal((await t.ask(a, 'flaky', { to })).status, 200);
-    assert.deepEqual(asked.map((q) => q.url.split('/')[1]), tried.map(({ name }) => name));
+    assert.deepEqual(asked.map((q) => q.url.split('/')[1]), [t.name, t.name]);
   }
   assert.equal(await waits(), before);
 });
@@ -261,9 +261,9 @@ test("the wait at a barred fallback counts towards the first target's Retry-Afte
 
 test('a request goes back from any place in the line at a barred fallback', async (context) => {
   const t = await withBarredFallback(context), before = await waits();
-  const first = t.ask(a, 'break', { to: 'lone', headers: { 'x-quorate-timeout-ms': '15000' } });
+  const first = t.ask(a, 'break', { to: 'lone', headers: { 'x-quorate-timeout-ms': '40000' } });
   await cluster.until('it waits', async () => await waits() > before);
-  Object.assign(errs, { name: t.name, times: 1, seconds: 1 });
+  Object.assign(errs, { name: t.name, times: 1, seconds: 7 }); // It does not wait that long beside a fallback.
   assert.equal((await Promise.race([first, t.ask(a, 'flaky', { to: 'both' })])).status, 200);
   await first;
 });

@@ -37,7 +37,9 @@ static const struct state {
               {{BLOCKED(LOST, 0), .is_tried = true}, 3, 0, true},
               {{BLOCKED(PERMIT, 0)}, 3, 0, false},
               {{BLOCKED(PERMIT, 2)}, 3, 0, false},
-              {{BLOCKED(MONEY, 0), .refused_after = 1}, -1, 0, false},
+              {{.standing = CANDIDATE_OPEN, .is_out = true, .has_failing_probes = true}, 4, 0, false},
+    {{BLOCKED(BACKOFF, 1), .is_tried = true, .is_out = true}, 5, 30, true},
+    {{BLOCKED(MONEY, 0), .refused_after = 1}, -1, 0, false},
               {{.standing = CANDIDATE_CLOSED, .is_tried = true}, -1, 0, false},
               {{.standing = CANDIDATE_IF_TOO_LONG}, -1, 0, false}};
 
