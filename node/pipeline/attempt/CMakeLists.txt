@@ -9,7 +9,7 @@ q_library(node_attempt
     money/delivery.c money/earlier_turn.c money/estimate.c money/exposure.c money/fees.c money/first_lease.c money/fixed_charge.c
     money/headline.c money/margin.c money/meter.c money/off_peak.c money/rate_bound.c money/rate_limit.c money/rating.c
     money/partial_usage.c money/recount.c money/refusal.c money/refusal_advice.c
-    money/reservation.c money/settle.c money/sizing.c money/sizing_prompt.c money/unknown_usage.c money/worst.c
+    money/reservation.c money/settle.c money/sizing.c money/sizing_path.c money/sizing_prompt.c money/unknown_usage.c money/worst.c
     prepare/betas.c prepare/fitting.c prepare/lessons.c prepare/memory.c prepare/output_limit.c prepare/parameters.c
     prepare/prompt_cache.c prepare/reasoning.c prepare/repair.c prepare/translation.c
     relay/document.c relay/error_screen.c relay/hide_cost_text.c relay/relay.c relay/relay_borrow.c relay/relay_error.c

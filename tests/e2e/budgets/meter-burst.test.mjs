@@ -15,7 +15,7 @@ for (const journal of ['watermark', 'strict']) {
     const mock = await provider(t, { '/chat/completions': ({ body }) => onRequest?.() ?? burst(Number(body.messages[0].content)) });
     const { cluster, url, secret } = await world(t, { p: { dialect: 'openai', base_url: `${mock.url}/v1`, cancel: 'bounded', reasoning_bounded: true } },
       { journal: (n) => { disks.attach(n); return journal; } });
-    const budget = (name, match, limit) => ({ kind: 'budget', name, spec: { match, unit: 'usd', limit, window: { every: 'once' } } });
+    const budget = (name, match, limit) => ({ kind: 'budget', name, spec: { match, unit: 'usd', limit, clamp: false, window: { every: 'once' } } });
     await cluster.apply(budget('large', { team: 'a' }, 100), budget('small', { team: 'a', user: 'poor' }, 0.2), budget('stalled', { team: 'a', user: 'stalled' }, 100),
       { kind: 'model', name: 'p/m', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 10, max_input_tokens: 1000000, max_output_tokens: 128000 } });
     await cluster.caughtUp();

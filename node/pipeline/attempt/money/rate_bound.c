@@ -95,7 +95,7 @@ static void rate_on_survey(void *owner, const struct survey_result *result)
 /* Each remedy is tried once, and only if those before it have left a need. */
 static bool rate_tighten(struct attempt *a)
 {
-    struct attempt_sizing *s = sizing_for_limits(a);
+    struct attempt_sizing *s = sizing_of(a);
     const struct prefixes *prefixes;
 
     if (!sizing_prompt_read(s)) {

@@ -5,18 +5,12 @@
 #include "base/net/wakeup.h"
 #include "node/gov/lease/overdraft.h"
 #include "node/gov/lease/refused.h"
-#include "node/gov/view/view_child.h"
 #include "node/pipeline/attempt/money/rate_bound.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/upstream/health_probe.h"
 
 /* Above this part, it does not overtake requests that wait. */
-#define SIZING_IN_LINE 64
-/* Above this part, the prompt's count is remembered, because a later turn may need it. */
-#define SIZING_NOTABLE 1024
-/* Below this part, it is a trifle: over a thousand would have to hang to fill a stake. */
-#define SIZING_TRIFLE       16384
-#define SIZING_LARGER_PART  4 /* A repeat is worth it if it gets this part more. */
+#define SIZING_IN_LINE      64
 #define SIZING_RACES_MAX    4
 #define SIZING_REFUSALS_MAX 64
 /* A worker asks the other nodes this often a second only to describe an exhausted budget. */
@@ -33,14 +27,9 @@
 /* While other members hold its pool, it asks the leader this often, who recalls what is idle. */
 #define SIZING_RECALL_MS 3000
 
-static i128 sizing_need_of(const struct attempt_sizing *s, const struct view_budget *b)
-{
-    return admission_need(&s->attempt->admission, &b->spec);
-}
-
 static i128 sizing_need(const struct attempt_sizing *s)
 {
-    return sizing_need_of(s, s->budget);
+    return admission_need(&s->attempt->admission, &s->budget->spec);
 }
 
 /* --- start and end --- */
@@ -98,7 +87,7 @@ static void sizing_wake(struct survey_waiter *x)
     }
 }
 
-static struct attempt_sizing *sizing_of(struct attempt *a)
+struct attempt_sizing *sizing_of(struct attempt *a)
 {
     static const struct prefixes unread;
     struct attempt_sizing *s = a->reservation.sizing;
@@ -114,11 +103,6 @@ static struct attempt_sizing *sizing_of(struct attempt *a)
         timer_init(&s->timer, a->worker->loop, sizing_on_pause);
     }
     return s;
-}
-
-struct attempt_sizing *sizing_for_limits(struct attempt *a)
-{
-    return sizing_of(a);
 }
 
 /* What was given up for another budget stays given up. */
@@ -137,58 +121,6 @@ static void sizing_aim_at(struct attempt_sizing *s, const struct view_budget *b,
 static bool sizing_is_hopeless(const struct attempt *a, const struct view_budget *b, i128 left)
 {
     return admission_is_smallest(&a->admission) && admission_need(&a->admission, &b->spec) > left;
-}
-
-/* Whether the request is above the part @n of what @b has room for. */
-static bool sizing_is_above(const struct attempt *a, const struct view_budget *b, int64_t n)
-{
-    const i128 need = admission_need(&a->admission, &b->spec);
-
-    return need > 0 && need * n > survey_room(a->worker->gov, b);
-}
-
-static bool sizing_may_lower(const struct attempt *a, const struct view_budget *b)
-{
-    return clamp_is_allowed(&a->admission, b) && admission_can_shrink(&a->admission, b);
-}
-
-bool sizing_expects_limit(const struct attempt *a)
-{
-    const struct view_path *path = &a->req->budgets;
-
-    for (size_t i = 0; i < path->n; i++) {
-        if (sizing_may_lower(a, path->budgets[i]) &&
-            (admission_adds_limit(&a->admission) ||
-             sizing_is_above(a, path->budgets[i], RISK_WHOLE_PART))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-int64_t sizing_larger_output(const struct attempt *a)
-{
-    const struct view_path *path = &a->req->budgets;
-    const struct admission *x = &a->admission;
-    int64_t larger = x->facts.output + x->facts.output / SIZING_LARGER_PART;
-    struct survey_result known;
-
-    if (x->lowered_for == NULL || a->reservation.sizing == NULL) {
-        return 0;
-    }
-    larger = MIN(larger, a->reservation.sizing->asked_output);
-    for (size_t i = 0; i < path->n; i++) {
-        const struct view_budget *b = path->budgets[i];
-        const i128 need = admission_need_for(x, &b->spec, x->facts.prompt, larger);
-
-        survey_guess(a->worker->gov, b, b->acct, NULL, 0, &known);
-        if (admission_can_shrink(x, b) &&
-            (need > survey_room(a->worker->gov, b) ||
-             need * (a->terms.has_fallback ? 2 : 1) > known.left - admission_need(x, &b->spec))) {
-            return 0;
-        }
-    }
-    return larger;
 }
 
 void sizing_on_reserved(struct attempt *a)
@@ -245,51 +177,6 @@ void sizing_end(struct attempt *a)
     }
 }
 
-/* A limit that is lowered anyway, or whose child key asks for that, is made to fit every budget. */
-static bool sizing_clamps_all(const struct attempt *a)
-{
-    const struct view_path *path = &a->req->budgets;
-    const struct view_child *child = a->req->caller.key->child;
-
-    for (size_t i = 0; i < path->n; i++) {
-        const struct view_budget *b = path->budgets[i];
-        if (b->spec.clamp && path->n > 1 &&
-            ((child != NULL && b == child->budget) ||
-             (admission_can_shrink(&a->admission, b) && sizing_is_above(a, b, 1)))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Finds the budgets for which the rule matters. Most requests have none. */
-static void sizing_begin(struct attempt *a)
-{
-    const struct view_path *path = &a->req->budgets;
-    const struct admission *x = &a->admission;
-    const bool is_failing = target_health_is_suspect(a) && target_health_of(a).has_failing_probes;
-    const bool spares_rate =
-        x->in.is_open_ended && admission_adds_limit(x) && rate_bound_added_output(a) > 0;
-
-    for (size_t i = 0; i < path->n; i++) {
-        const struct view_budget *b = path->budgets[i];
-        const i128 need = b->spec.mode == SPEC_MODE_HARD && b->spec.unit != UNIT_REQUESTS
-                              ? admission_need(x, &b->spec)
-                              : 0;
-        const i128 room = need > 0 ? survey_room(a->worker->gov, b) : 0;
-        struct attempt_sizing *s;
-
-        if (need == 0 || (need * SIZING_TRIFLE <= room && !is_failing && !spares_rate) ||
-            (need > room && (!admission_can_shrink(x, b) || admission_is_smallest(x)))) {
-            continue; /* The ledger refuses the latter, unless this node's figure is old. */
-        }
-        s = sizing_of(a);
-        exposure_add(&s->exposure, a, b, room);
-        s->is_notable =
-            s->is_notable || (need * SIZING_NOTABLE > room && admission_can_shrink(x, b));
-    }
-}
-
 /* Aims at the tightest budget that has not had its turn. Returns false if there is none. */
 static bool sizing_aim_at_next(struct attempt_sizing *s)
 {
@@ -299,9 +186,10 @@ static bool sizing_aim_at_next(struct attempt_sizing *s)
 
     for (size_t i = 0; i < e->n_parts; i++) {
         struct exposure_part *p = &e->parts[i];
-        const double share = (double)sizing_need_of(s, p->budget) / (double)i128_max(1, p->room);
+        const i128 need = admission_need(&s->attempt->admission, &p->budget->spec);
+        const double share = (double)need / (double)i128_max(1, p->room);
 
-        if (!p->is_sized && p->own < sizing_need_of(s, p->budget) && share > most) {
+        if (!p->is_sized && p->own < need && share > most) {
             most = share;
             tightest = p;
         }
@@ -376,7 +264,8 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
     struct risk_case *c = &room.risk;
     i128 more;
 
-    /* After a refusal of what seemed free, the request asks for no more than the floor. */
+    /* After a refusal of what seemed free, the request asks for no more than the floor. That
+     * says nothing against its target, so it is no reason for a fallback. */
     c->target = (struct risk_target){.p80_ms = (int64_t)((health.p80_us + 999) / 1000),
                                      .is_suspect = health.is_suspect || s->races > 0,
                                      .has_failing_probes = health.has_failing_probes,
@@ -394,7 +283,7 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
         .most = sizing_left(s),
         .loss_ms = lost_ms > 0 ? loop_cluster_ms(a->worker->loop) - lost_ms : RISK_NO_LOSS};
     c->call = (struct risk_call){.wait = wait,
-                                 .has_fallback = a->terms.has_fallback,
+                                 .has_fallback = a->terms.has_fallback && s->races == 0,
                                  .is_rescue = a->terms.is_race || health.is_trial,
                                  .takes_all = a->admission.takes_all && s->races == 0};
     return room;
@@ -626,27 +515,6 @@ static void sizing_on_fitted(struct attempt_sizing *s)
     s->has_fitted = true;
 }
 
-/* Whether a budget cannot pay even the lowest limit, so that no wait at this one helps. */
-static bool sizing_is_doomed(const struct attempt_sizing *s)
-{
-    const struct attempt *a = s->attempt;
-    const struct admission *x = &a->admission;
-    const struct view_path *path = &a->req->budgets;
-
-    for (size_t i = 0; i < path->n; i++) {
-        const struct view_budget *b = path->budgets[i];
-        const bool is_other = b != s->budget && b->spec.mode == SPEC_MODE_HARD;
-        const i128 room = is_other ? i128_max(0, survey_room(a->worker->gov, b)) : 0;
-
-        if (is_other && sizing_need_of(s, b) > room &&
-            (!sizing_may_lower(a, b) ||
-             admission_need_for(x, &b->spec, x->facts.prompt, clamp_useful(x)) > room)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns STEP_AGAIN once the request fits this budget. */
 static enum step_result sizing_decide(struct attempt_sizing *s)
 {
@@ -700,7 +568,6 @@ enum step_result sizing_run(struct attempt *a)
     enum step_result next = STEP_AGAIN;
 
     if (s == NULL || !s->has_begun) {
-        a->admission.clamps_all = sizing_clamps_all(a);
         sizing_begin(a);
         s = a->reservation.sizing;
     }

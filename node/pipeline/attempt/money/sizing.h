@@ -89,10 +89,8 @@ struct attempt_sizing {
 
 /* --- sizing.c --- */
 
-/* Returns the state for rate_bound.c, which tightens the prompt before sizing_run(). */
-struct attempt_sizing *sizing_for_limits(struct attempt *a);
-/* Whether a budget is likely to add an output limit to a request that has none. */
-bool sizing_expects_limit(const struct attempt *a);
+/* Returns the attempt's state, which the first call creates. */
+struct attempt_sizing *sizing_of(struct attempt *a);
 /* Returns STEP_NEXT when the bound should be reserved. After STEP_WAIT, the current step is run
  * again. */
 enum step_result sizing_run(struct attempt *a);
@@ -100,13 +98,22 @@ enum step_result sizing_run(struct attempt *a);
 enum step_result sizing_after_refusal(struct attempt *a, const struct gov_refusal *why);
 /* The reservation has been granted. Only for an attempt that has a struct attempt_sizing. */
 void sizing_on_reserved(struct attempt *a);
-/* For a response that a lowered limit has cut off, and that is not settled yet. Returns a clearly
- * larger limit that all budgets could then pay, or 0. */
-int64_t sizing_larger_output(const struct attempt *a);
 /* Says whether the attempt's stream seems to have stalled. The request may be gone. */
 void sizing_set_stalled(struct attempt *a, bool is_stalled);
 /* Cancels whatever is pending, and stops counting the attempt as a seeker or holder. */
 void sizing_end(struct attempt *a);
+
+/* --- sizing_path.c --- */
+
+/* Finds the budgets for which the rule matters. Most requests have none, and get no state. */
+void sizing_begin(struct attempt *a);
+/* Whether another budget cannot pay even the lowest limit, so that no wait at s->budget helps. */
+bool sizing_is_doomed(const struct attempt_sizing *s);
+/* Whether a budget is likely to add an output limit to a request that has none. */
+bool sizing_expects_limit(const struct attempt *a);
+/* For a response that a lowered limit has cut off, and that is not settled yet. Returns a clearly
+ * larger limit that all budgets could then pay, or 0. */
+int64_t sizing_larger_output(const struct attempt *a);
 
 /* --- sizing_prompt.c --- */
 
