@@ -79,7 +79,7 @@ static const struct part {
      {.faults = {{FAULT_CUT, 3 * HOUR}}, .gap_ms = 20000, .traits = BUSY, ALONE}},
     {"drain", MEASURE_FROZEN, 45, 5,
      {.faults = {{FAULT_CUT, 60, .percent = 10}}, .gap_ms = 300, .traits = DAY_BUSY}},
-    {"blame", MEASURE_LOST, 17, 2,
+    {"blame", MEASURE_LOST, 5, 2,
      {.faults = {{FAULT_ERROR, 180, .percent = 30}, {FAULT_CUT, 180, .hits_fallback = true}},
       .gap_ms = 1000, .traits = BUSY}},
     {"room", MEASURE_LOST, 10, 5,
