@@ -6,6 +6,7 @@
 #include "node/policy/cache/disk_cache.h"
 #include "node/policy/cache/semantic_index.h"
 #include "node/policy/guardrails/clean_cache.h"
+#include "node/policy/singleflight/unread.h"
 
 #define CACHES_PAUSE_MS 100 /* Only for responses, which memory serves in the meantime. */
 
@@ -41,6 +42,7 @@ void caches_start(struct node *n)
         .disk = caches_start_disk(n, "items", n->cfg.responses_disk_bytes_max, true)};
 
     n->items = item_store_new(&items);
+    n->unread = unread_table_new(n->cfg.bodies_bytes_max / 4);
     n->seen = clean_cache_new();
     n->prefixes = prefix_memo_new();
     if (n->cfg.cache_bytes_max > 0) {

@@ -76,6 +76,7 @@
 #include "node/policy/cache/semantic_index.h"
 #include "node/policy/guardrails/clean_cache.h"
 #include "node/policy/ranker/ranker.h"
+#include "node/policy/singleflight/unread.h"
 #include "node/prices/feeds.h"
 #include "node/prices/watch.h"
 #include "node/secrets/master_key_survey.h"
@@ -702,6 +703,7 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
     }
     offload_free(n->bodies.parsers);
     watchdog_free(n->watchdog);
+    unread_table_free(n->unread);
     quota_meters_free(n->bodies.meters);
     hooks_free(n->hooks);
     access_log_free(n->access_log);

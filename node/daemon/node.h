@@ -83,6 +83,7 @@ struct node {
     struct pipeline pipeline;
     struct req_bodies bodies;
     struct claims *claims;         /* Which node fills what. */
+    struct unread_table *unread;   /* Responses that wait for a retry. */
     struct semantic_index *nearby; /* Questions that were answered. */
     struct cache *cache;
     struct item_store *items;

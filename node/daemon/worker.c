@@ -352,6 +352,7 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
     crypto_derive(gov_seal_key(n->gov), "quorate prompt pairing v1", w->req.prompt_key);
     w->req.node = slice_str(n->cfg.name);
     w->req.flights.cache = n->cache;
+    w->req.flights.unread = n->unread;
     w->req.flights.mailbox = w->mailbox;
     w->req.flights.claims = n->claims;
     w->req.flights.name = slice_str(n->cfg.name);

@@ -45,7 +45,7 @@ static void cache_record_hit(struct cache_state *c, const struct cache_source *s
     }
 }
 
-static void cache_count_permits(struct attempt *a)
+void cache_count_permits(struct attempt *a)
 {
     struct bound one = {.amount = {0}};
 

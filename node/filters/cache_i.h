@@ -29,8 +29,13 @@ struct cache_state {
     int64_t age_s;      /* The Age header. */
 };
 
+/* Counts one request and no tokens towards the attempt's rate limits. */
+void cache_count_permits(struct attempt *a);
+
 /* --- cache_request.c --- */
 
+/* Whether the client and its team's residency allow this node to keep the response. */
+bool cache_request_may_store(const struct req *r);
 /* Whether the response depends on nothing but the request, and this node may store it. */
 bool cache_request_is_cacheable(const struct call *call);
 /* Computes the key of the attempt's request. With @rest, its body without the question, that is the

@@ -260,7 +260,7 @@ bool cache_request_key(struct attempt *a, const struct slice *rest, uint8_t key[
     return fit;
 }
 
-static bool cache_may_store(const struct req *r)
+bool cache_request_may_store(const struct req *r)
 {
     const struct view_team *team = view_team_find(r->view, r->caller.key);
     struct slice control = headers_get(&exchange_request(r->exchange)->headers, "cache-control");
@@ -278,6 +278,7 @@ bool cache_request_is_cacheable(const struct call *call)
     const struct chat_facts *f = call->facts;
 
     return !call_is_passthrough(call) && !call->include_cost && call->api->stream_type == NULL &&
-           !f->refers && !f->state && !f->hosted_tools && !f->media && cache_may_store(call->req) &&
+           !f->refers && !f->state && !f->hosted_tools && !f->media &&
+           cache_request_may_store(call->req) &&
            !chat_tools_hosted(call->scan, &call->req->body.data);
 }

@@ -214,6 +214,8 @@ struct view_member { /* Another node, or this one. */
 };
 /* The one after @after, or the first; NULL: that was the last. */
 const struct view_member *view_member_next(const struct view *v, const struct view_member *after);
+/* The same, but gateway-only nodes follow the servers. */
+const struct view_member *view_node_next(const struct view *v, const struct view_member *after);
 const struct view_member *view_member_find(const struct view *v, struct slice name);
 /* Whether more than one node is in @region. */
 bool view_has_members(const struct view *v, struct slice region);

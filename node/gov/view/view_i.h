@@ -197,7 +197,7 @@ struct view_table {
     size_t n_changing;           /* Routes that change requests. */
     size_t n_caching;            /* Routes with a response cache. */
     struct view_member *members; /* One after the other. */
-    size_t n_members;
+    size_t n_members, n_nodes;   /* The servers come first, and then the gateway-only nodes. */
     const struct view_authorizer *first_authorizer;              /* Authorizers only. */
     struct table people, provisioned, mcp_logins, ended_secrets; /* Logouts only: clones. */
     bool requires_provisioning;

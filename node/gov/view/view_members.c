@@ -10,7 +10,7 @@ uint64_t view_members_stamp(const struct fsm *f)
 {
     uint64_t stamp = 0;
 
-    for (const struct member *m = fsm_member_next(f, NULL); m != NULL; m = fsm_member_next(f, m)) {
+    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
         stamp += slice_hash(m->name, slice_hash(m->gateway_addr, slice_hash(m->region, 1)));
     }
     return stamp;
@@ -38,23 +38,40 @@ static void member_url(const struct member *m, struct url *ret)
     }
 }
 
+static void members_add(struct view_table *t, const struct fsm *f, bool gateways)
+{
+    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
+        struct view_member *one = &t->members[t->n_nodes];
+
+        if (m->gateway == gateways) {
+            one->name = arena_slice(&t->arena, m->name);
+            one->region = arena_slice(&t->arena, m->region);
+            member_url(m, &one->url);
+            t->n_nodes += one->url.host[0] != 0;
+        }
+    }
+}
+
 struct view_table *view_build_members(const struct fsm *f, uint64_t stamp)
 {
     struct view_table *t = view_table_new(stamp);
     size_t n = 0;
 
-    for (const struct member *m = fsm_member_next(f, NULL); m != NULL; m = fsm_member_next(f, m)) {
+    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
         n++;
     }
     t->members = arena_zalloc(&t->arena, (n + 1) * sizeof *t->members);
-    for (const struct member *m = fsm_member_next(f, NULL); m != NULL; m = fsm_member_next(f, m)) {
-        struct view_member *one = &t->members[t->n_members];
-        one->name = arena_slice(&t->arena, m->name);
-        one->region = arena_slice(&t->arena, m->region);
-        member_url(m, &one->url);
-        t->n_members += one->url.host[0] != 0;
-    }
+    members_add(t, f, false);
+    t->n_members = t->n_nodes;
+    members_add(t, f, true);
     return t;
+}
+
+const struct view_member *view_node_next(const struct view *v, const struct view_member *after)
+{
+    const struct view_member *next = after == NULL ? v->members->members : after + 1;
+
+    return next < v->members->members + v->members->n_nodes ? next : NULL;
 }
 
 const struct view_member *view_member_next(const struct view *v, const struct view_member *after)

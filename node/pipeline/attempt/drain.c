@@ -190,6 +190,17 @@ static void drain_keep_facts(struct attempt *a)
     }
 }
 
+static void drain_tell_filters(struct attempt *a)
+{
+    const struct pipeline *p = a->worker->pipeline;
+
+    for (size_t i = 0; i < p->n_filters; i++) {
+        if (p->filters[i]->abandon != NULL) {
+            p->filters[i]->abandon(a);
+        }
+    }
+}
+
 void attempt_detach(struct attempt *a)
 {
     const struct record_call *calls = a->req->record->calls;
@@ -241,6 +252,9 @@ void attempt_detach(struct attempt *a)
     if (a->reservation.open != NULL && a->reservation.sizing != NULL && !attempt_is_free(a) &&
         !chat_answer_content_sent(a->relay.parser)) {
         recount_begin(a);
+    }
+    if (!unsent && !a->relay.discards && !a->upstream.has_rival) {
+        drain_tell_filters(a);
     }
     a->req = NULL;
     a->call = NULL;

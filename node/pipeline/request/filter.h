@@ -65,6 +65,9 @@ struct filter {
     struct attempt_step permitted;
     /* The request is about to be sent. The filter may add a response filter or a chat observer. */
     void (*send)(struct attempt *a);
+    /* The client has left a call that was sent for it. The attempt still has its request, and the
+     * filter may add a response filter. */
+    void (*abandon)(struct attempt *a);
 
     /* --- hooks that are called only after filter_attach(), with the state that it returned --- */
 

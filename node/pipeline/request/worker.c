@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "node/pipeline/request/readiness.h"
+#include "node/pipeline/request/record/origin.h"
 #include "node/pipeline/request/req.h"
 #include "node/policy/authorizer/authorizer.h"
 #include "node/policy/guardrails/rules.h"
@@ -11,6 +12,11 @@
 static void req_on_singleflight_idle(void *arg)
 {
     req_worker_check_idle(arg);
+}
+
+static uint64_t req_last_erasure(void *w, struct slice team)
+{
+    return origin_last_erasure(w, team);
 }
 
 void req_worker_init(struct req_worker *w, const struct pipeline *pipeline, struct loop *l,
@@ -27,8 +33,12 @@ void req_worker_init(struct req_worker *w, const struct pipeline *pipeline, stru
     w->body_bytes_max = body_bytes_max;
     w->join_until_ms = loop_now_ms(l) + JOIN_WAIT_MS;
     rng_init_system(&w->rng);
-    w->flights = (struct singleflight_worker){
-        .loop = l, .upstream = u, .gov = gov, .on_idle = req_on_singleflight_idle, .arg = w};
+    w->flights = (struct singleflight_worker){.loop = l,
+                                              .upstream = u,
+                                              .gov = gov,
+                                              .on_idle = req_on_singleflight_idle,
+                                              .arg = w,
+                                              .last_erasure = req_last_erasure};
     w->key_memo = key_memo_new();
     record_ring_init(&w->records);
     records_out_init(&w->rows, l);
@@ -41,6 +51,9 @@ void req_worker_deinit(struct req_worker *w)
 {
     ASSERT(w->n_open == 0);
     timer_stop(&w->trim_timer);
+    if (timer_is_running(&w->flights.sweep)) {
+        timer_stop(&w->flights.sweep);
+    }
     for (size_t i = 0; i < DIALECT_N_; i++) {
         while (w->scans[i].n > 0) {
             chat_scan_free(req_spares_take(&w->scans[i]));

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
-#include "node/policy/singleflight/singleflight.h"
+#include "node/policy/singleflight/unread.h"
 
 #define SINGLEFLIGHT_PATH "/quorate/flight/"
 
@@ -128,8 +128,8 @@ static bool serve_is_authentic(struct exchange *e, struct singleflight_worker *w
     struct view *v = gov_view(w->gov);
     uint8_t mac[SHA256_BYTES], theirs[SHA256_BYTES];
 
-    if (v == NULL || w->claims == NULL || w->cache == NULL || node.n == 0 ||
-        header.n != 2 * SHA256_BYTES || hex_decode(header, theirs, sizeof theirs) != 0) {
+    if (v == NULL || node.n == 0 || header.n != 2 * SHA256_BYTES ||
+        hex_decode(header, theirs, sizeof theirs) != 0) {
         return false;
     }
     view_flight_mac(v, key, node, mac);
@@ -153,9 +153,11 @@ bool singleflight_serve(struct exchange *e, struct singleflight_worker *w)
     if (hex.n != 2 * CACHE_KEY_BYTES || hex_decode(hex, key, sizeof key) != 0 ||
         !serve_is_authentic(e, w, key, node)) {
         serve_reply(e, 404, NULL);
-    } else if (slice_starts(q->query, SLICE("ask"))) {
+    } else if (slice_eq(q->query, SLICE("take"))) {
+        unread_serve(e, w, key);
+    } else if (w->cache != NULL && slice_starts(q->query, SLICE("ask"))) {
         serve_lookup(e, w, key, node, failed);
-    } else if (!serve_entry(e, w, key, false)) {
+    } else if (w->cache == NULL || !serve_entry(e, w, key, false)) {
         serve_reply(e, 404, NULL);
     }
     return true;

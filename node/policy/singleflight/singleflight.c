@@ -247,34 +247,45 @@ static void singleflight_on_timer(struct timer *t)
     }
 }
 
-static void singleflight_get(struct singleflight *f, const struct view_member *m)
+struct fetch *singleflight_fetch(const struct singleflight_worker *w, const struct view *v,
+                                 const struct singleflight_query *query,
+                                 const struct fetch_ops *ops, void *owner)
 {
-    struct fetch_request q = {.method = SLICE("GET")};
+    const struct url *url = &query->peer->url;
+    struct fetch_request q = {.method = SLICE("GET"), .timeouts = query->timeouts};
     char key[2 * CACHE_KEY_BYTES + 1], mac[2 * SHA256_BYTES + 1];
+    SCOPED(arena_deinit) struct arena a = {};
     uint8_t bytes[SHA256_BYTES];
     struct headers h;
-    struct arena a;
 
-    arena_init(&a, loop_arena_pool(f->worker->loop));
-    view_flight_mac(f->view, f->key, f->worker->name, bytes);
-    hex_encode(f->key, sizeof f->key, key);
+    arena_init(&a, loop_arena_pool(w->loop));
+    view_flight_mac(v, query->key, w->name, bytes);
+    hex_encode(query->key, CACHE_KEY_BYTES, key);
     hex_encode(bytes, sizeof bytes, mac);
     headers_init(&h, &a);
-    headers_add(&h, SLICE("x-quorate-node"), f->worker->name);
+    headers_add(&h, SLICE("x-quorate-node"), w->name);
     headers_add_str(&h, "x-quorate-flight", mac);
-    q.origin = (struct origin){.https = m->url.https,
-                               .host = m->url.host,
-                               .port = m->url.port,
+    q.origin = (struct origin){.https = url->https,
+                               .host = url->host,
+                               .port = url->port,
                                .allow_private = true,
                                .proxy = ""};
-    q.target = slice_str(arena_printf(&a, "/quorate/flight/%s?%s&%s", key,
-                                      f->holder[0] != 0 ? "read" : "ask", f->failed));
+    q.target = slice_str(arena_printf(&a, "/quorate/flight/%s?%s", key, query->query));
     q.headers = &h;
+    return fetch_start(w->upstream, &q, ops, owner);
+}
+
+static void singleflight_get(struct singleflight *f, const struct view_member *m)
+{
+    char query[sizeof "read&" + sizeof f->failed];
+
+    (void)stpcpy(stpcpy(query, f->holder[0] != 0 ? "read&" : "ask&"), f->failed);
     (void)slice_copy_str(m->name, f->peer, sizeof f->peer);
     f->status = 0;
     timer_start(&f->timer, PLANTED(patient) ? 10000 : PEER_TIMEOUT_MS);
-    f->fetch = fetch_start(f->worker->upstream, &q, &singleflight_ops, f);
-    arena_deinit(&a);
+    f->fetch = singleflight_fetch(
+        f->worker, f->view, &(struct singleflight_query){.peer = m, .key = f->key, .query = query},
+        &singleflight_ops, f);
 }
 
 /* Queries the next node. Returns false if this node should fill the entry. */

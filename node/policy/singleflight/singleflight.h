@@ -32,7 +32,23 @@ struct singleflight_worker {
     struct {
         uint64_t hash, until_ms;
     } unreachable[8]; /* Nodes that recently failed to reply. */
+
+    /* See unread.h. */
+    struct unread_table *unread; /* Shared by the node. */
+    uint64_t (*last_erasure)(void *arg, struct slice team);
+    struct timer sweep; /* Whoever ends the worker stops it, if it runs. */
 };
+
+/* An authenticated request to another node. */
+struct singleflight_query {
+    const struct view_member *peer;
+    const uint8_t *key; /* CACHE_KEY_BYTES */
+    const char *query;
+    struct fetch_timeouts timeouts;
+};
+struct fetch *singleflight_fetch(const struct singleflight_worker *w, const struct view *v,
+                                 const struct singleflight_query *query,
+                                 const struct fetch_ops *ops, void *owner);
 
 struct singleflight;
 /* Finds out which node should fill @fill. Returns NULL if it is the caller. Otherwise @decided is

@@ -578,7 +578,7 @@ void attempt_send_now(struct attempt *a)
 
 /* Observers see each event in the order in which they are added. The cost comes last, so that the
  * others see the provider's own events. */
-static void attempt_prepare_response(struct attempt *a)
+void attempt_prepare_response(struct attempt *a)
 {
     const struct pipeline *p = a->worker->pipeline;
 

@@ -123,7 +123,9 @@ extern const struct attempt_step attempt_write_step;
 extern const struct attempt_step attempt_write_again_step;
 /* Discards that body, if it has not been sent. */
 void attempt_drop_early(struct attempt *a);
-/* Sets up the response parser and the response filters, and sends the request. */
+/* Sets up the response parser and the response filters. */
+void attempt_prepare_response(struct attempt *a);
+/* Does that, and sends the request. */
 extern const struct attempt_step attempt_send_step;
 /* Sends the request, for the first time or again. */
 void attempt_send_now(struct attempt *a);

@@ -324,7 +324,7 @@ void attempt_record_call(struct attempt *a)
     struct arena *arena = a->req->arena;
     struct record_call call;
 
-    if (u->status == 0 && !u->sent && !failed) {
+    if ((u->status == 0 || (rec->marks & MARK_REJOINED) != 0) && !u->sent && !failed) {
         return;
     }
     if (rec->attempts == 1 && u->code == NULL && !failed && u->late == NULL) {

@@ -163,9 +163,9 @@ void origin_write(const struct req *r, struct buf *out)
     row_add(out, &row);
 }
 
-static struct erasures *origin_erasures(const struct req *r)
+static struct erasures *origin_erasures(const struct req_worker *w)
 {
-    const struct cluster_query_env *env = r->worker->finder;
+    const struct cluster_query_env *env = w->finder;
 
     return env != NULL && env->authored != NULL ? authored_erasures(env->authored) : NULL;
 }
@@ -187,16 +187,22 @@ struct slice origin_unless_erased(const struct req *r, struct slice stored, uint
     *ret_customer = SLICE("");
     if (row_next(&stored, &bytes) != 1 || row_read(bytes, &row) != 0 ||
         (now_ms > keep_ms && row.seen_us / 1000 < now_ms - keep_ms) ||
-        row.seen_us / 1000 < origin_team_since_ms(r) || erasures_cover(origin_erasures(r), &row)) {
+        row.seen_us / 1000 < origin_team_since_ms(r) ||
+        erasures_cover(origin_erasures(r->worker), &row)) {
         return SLICE("");
     }
     *ret_customer = row.name;
     return stored;
 }
 
+uint64_t origin_last_erasure(const struct req_worker *w, struct slice team)
+{
+    return erasures_last_of(origin_erasures(w), team);
+}
+
 uint64_t origin_epoch(const struct req *r, bool of_any_team)
 {
-    return erasures_last_of(origin_erasures(r),
-                            of_any_team ? SLICE(ERASURE_ALL_TEAMS) : r->caller.key->spec.team) +
+    return origin_last_erasure(r->worker,
+                               of_any_team ? SLICE(ERASURE_ALL_TEAMS) : r->caller.key->spec.team) +
            (of_any_team ? 0 : origin_team_since_ms(r));
 }

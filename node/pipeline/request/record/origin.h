@@ -26,6 +26,8 @@ void origin_write(const struct req *r, struct buf *out);
  * the team. The caller must check @ret_customer, a part of @stored, with spec_object_is_for(). */
 struct slice origin_unless_erased(const struct req *r, struct slice stored, uint64_t keep_ms,
                                   struct slice *ret_customer);
+/* Returns a number that changes with each erasure in @team. */
+uint64_t origin_last_erasure(const struct req_worker *w, struct slice team);
 /* Returns a number that changes with each erasure in the request's team, or in any team, and when
  * its team is created again. It is 0 if neither has happened. */
 uint64_t origin_epoch(const struct req *r, bool of_any_team);

@@ -1,0 +1,27 @@
+/* What the files of the rejoin filter share. node/policy/singleflight/unread.h keeps responses.
+ *
+ * A kept response is the provider's own, before translation and guardrails. Lines precede its body:
+ *
+ *     the id of the request that made the call, and bears its cost
+ *     the account of the credential
+ *     the form of the response, from rejoin_form()
+ *     the status
+ *     NAME:VALUE for each header, and then an empty line */
+#ifndef NODE_FILTERS_REJOIN_I_H_
+#define NODE_FILTERS_REJOIN_I_H_
+
+#include "node/pipeline/attempt/attempt.h"
+#include "node/policy/singleflight/unread.h"
+
+/* Returns the id that a request shares with its retries. It reads all of the body. */
+struct hint_id rejoin_request_id(struct call *call);
+uint64_t rejoin_target(const struct candidate *c);
+/* Only an attempt with the same form can use the response. */
+const char *rejoin_form(struct attempt *a);
+/* Its slices are valid as long as the request. */
+struct unread_owner rejoin_owner(const struct req *r);
+
+/* The filter's abandon() hook. */
+void rejoin_keep(struct attempt *a);
+
+#endif /* NODE_FILTERS_REJOIN_I_H_ */
