@@ -24,7 +24,7 @@ q_library(client
         cmd/edit/budget_facts.c
         cmd/records/cmd_cache_misses.c cmd/records/cmd_comment.c cmd/records/cmd_dataset.c cmd/records/cmd_erase.c
         cmd/records/cmd_experiment.c cmd/records/cmd_parts.c cmd/records/cmd_query.c cmd/records/cmd_requests.c
-        cmd/records/cmd_top.c
+        cmd/records/cmd_protections.c cmd/records/cmd_top.c
         connect/files.c
         doctor/checks.c doctor/checks_coverage.c doctor/checks_node.c doctor/checks_resources.c doctor/facts.c doctor/unpriced.c
         doctor/redact.c

@@ -43,6 +43,7 @@
     X(CLEAR, "--clear", false)                   \
     X(FOLLOW, "--follow", false)                 \
     X(NO_SPANS, "--no-spans", false)             \
+    X(PROTECTIONS, "--protections", false)       \
     X(CUSTOMER, "--customer", true)              \
     X(WITH_COST, "--with-cost", false)           \
     X(ID, "--id", true)                          \

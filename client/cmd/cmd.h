@@ -120,6 +120,10 @@ int cmd_events(struct cli *cli);
 int cmd_usage(struct cli *cli);
 /* `usage --by part` and `--by turn`. @period has the parameters `since` and `until`. */
 int cmd_parts(struct cli *cli, struct slice period);
+/* Returns --filter, which must be given, as a text of the query language. */
+const char *cmd_parts_filter(struct cli *cli);
+/* `usage --protections`, grouped @by fields of requests. */
+int cmd_protections(struct cli *cli, const struct table_column *by, unsigned n_by);
 int cmd_query(struct cli *cli);
 int cmd_query_fields(struct cli *cli);
 int cmd_trace(struct cli *cli);

@@ -497,9 +497,22 @@ static int usage_pages(struct cli *cli, struct usage_by *by, const struct buf *q
     return rc;
 }
 
+static int usage_protections(struct cli *cli, const struct usage_by *by, struct buf *period)
+{
+    struct table_column columns[USAGE_BY_MAX];
+    int rc = usage_add_period(cli, period); /* It refuses the flags that need the ledger. */
+
+    for (unsigned i = 0; i < by->n; i++) {
+        columns[i] = (struct table_column){by->key[i], by->title[i], false};
+    }
+    rc = rc ? rc : cmd_protections(cli, columns, by->n);
+    return rc ? rc : usage_note_records(cli);
+}
+
 int cmd_usage(struct cli *cli)
 {
-    const char *by_text = cli_opt(cli, OPT_BY) ? cli_opt(cli, OPT_BY) : USAGE_BY_DEFAULT;
+    const char *by_default = cli_opt(cli, OPT_PROTECTIONS) ? "team,user" : USAGE_BY_DEFAULT;
+    const char *by_text = cli_opt(cli, OPT_BY) ? cli_opt(cli, OPT_BY) : by_default;
     struct usage_by by = {.n = 0};
     struct buf *question = owned_buf(cli, CLI_PATH_BYTES_MAX);
     int rc;
@@ -511,7 +524,9 @@ int cmd_usage(struct cli *cli)
     if (cli_opt(cli, OPT_UNTIL) && named_period_is(slice_str(cli_opt(cli, OPT_UNTIL)))) {
         (void)cli_fail(CLI_OK, "note: the report ends before %s begins", cli_opt(cli, OPT_UNTIL));
     }
-    if (usage_names(by_text, "part") || usage_names(by_text, "turn")) {
+    if (cli_opt(cli, OPT_PROTECTIONS)) {
+        rc = usage_protections(cli, &by, question);
+    } else if (usage_names(by_text, "part") || usage_names(by_text, "turn")) {
         rc = usage_add_period(cli, question);
         rc = rc ? rc : cmd_parts(cli, buf_slice(question));
         rc = rc ? rc : usage_note_records(cli);

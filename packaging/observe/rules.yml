@@ -219,6 +219,17 @@ groups:
             Callers get a 5xx status or a provider's 429, and no retry or fallback helps. Refusals by keys, budgets and the callers'
             own rate limits do not count. `quoratectl requests --since 10m --filter errors=1` shows the codes, and `quoratectl health`
             the failing providers. Replace a rejected credential, or add a [fallback](docs/guides/failover.md).
+      - alert: QuorateResponsesCutOff
+        expr: sum by (namespace, cluster, gateway_cluster, team) (increase(quorate_protected_requests_total{action="cut_off"}[1h])) >= 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The gateway's output limits cut off responses of team {{ $labels.team }}. Run `quoratectl usage --protections`.
+          runbook: docs/reference/runbook.md#quorateresponsescutoff
+          description: |
+            Five or more responses in an hour ended at an output limit that a budget, a key or a team had set.
+            `quoratectl usage --protections --since 1h` shows whose they were. See
+            [A response is cut off](docs/guides/troubleshooting.md#a-response-is-cut-off).
       - alert: QuorateOverloaded
         expr: sum by (namespace, cluster, gateway_cluster) (rate(quorate_overload_refused_total[2m])) > 0 or sum by (namespace, cluster, gateway_cluster) (rate(quorate_sessions_refused_total[2m])) > 0
         for: 5m

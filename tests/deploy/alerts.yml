@@ -572,6 +572,20 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorateCallsFailing"}', value: 1}
           - {labels: '{alertname="QuorateOverloaded"}', value: 1}
+  - name: responses are cut off, and others only repeated
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x200}
+      - {series: 'quorate_protected_requests_total{job="quorate",instance="a",team="t",action="cut_off"}', values: 0x20 0+1x20}
+      - {series: 'quorate_protected_requests_total{job="quorate",instance="a",team="t",action="repeated"}', values: 0+1x40}
+    promql_expr_test:
+      - expr: *named
+        eval_time: 20m
+        exp_samples: []
+      - expr: *named
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="QuorateResponsesCutOff"}', value: 1}
   - name: a credential is missing, and credit is suspended after a restore
     interval: 1m
     input_series:

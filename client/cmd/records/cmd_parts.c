@@ -61,9 +61,9 @@ static void parts_add_group(struct parts_report *r, struct buf *path)
 }
 
 /* A value is quoted, so that it may have spaces. A pattern cannot be. */
-static void parts_add_filter(struct cli *cli, const char *list, struct buf *path)
+const char *cmd_parts_filter(struct cli *cli)
 {
-    struct slice rest = slice_str(list);
+    struct slice rest = slice_str(cli_opt(cli, OPT_FILTER));
     struct filter_entry e;
     struct buf *text = owned_buf(cli, SIZE_MAX / 2);
     struct jsonw w;
@@ -79,8 +79,7 @@ static void parts_add_filter(struct cli *cli, const char *list, struct buf *path
         buf_add_u8(text, ')');
     }
     buf_add_u8(text, 0);
-    buf_add_str(path, "&filter=");
-    http_add_query(path, text->p);
+    return text->p;
 }
 
 /* --- the report --- */
@@ -257,7 +256,8 @@ int cmd_parts(struct cli *cli, struct slice period)
     buf_printf(path, "/admin/v1/usage/parts?limit=%d%.*s", PARTS_GROUPS_MAX, SLICE_FMT(period));
     parts_add_group(&r, path);
     if (cli_opt(cli, OPT_FILTER) != NULL) {
-        parts_add_filter(cli, cli_opt(cli, OPT_FILTER), path);
+        buf_add_str(path, "&filter=");
+        http_add_query(path, cmd_parts_filter(cli));
     }
     buf_add_u8(path, 0);
     if (r.by_turn && (r.n_keys > 0 || cli_opt(cli, OPT_FILTER) == NULL)) {

@@ -8,6 +8,7 @@
 #include "base/metrics.h"
 #include "base/money.h"
 #include "base/strmap.h"
+#include "node/telemetry/store/marks.h"
 #include "node/telemetry/store/row.h"
 
 #define SERIES_KEY_BYTES   2048
@@ -18,6 +19,10 @@ struct series_sum {
     uint64_t requests, input, output;
     i128 cost_pusd;
 };
+struct series_marks {
+    uint64_t n[MARK_N_];
+    i128 twice_pusd;
+};
 struct series_histogram {
     uint64_t buckets[SERIES_BUCKETS + 1], n, sum_us;
 };
@@ -27,6 +32,7 @@ struct request_metrics {
     struct strmap sums;   /* Keyed by the label text. */
     struct strmap models; /* Each value is SERIES_KINDS histograms. */
     struct strmap waits;  /* The same by provider, share and reason, for SERIES_WAIT. */
+    struct strmap marks;  /* By team. */
 };
 static const struct {
     const char *name, *help;
@@ -63,6 +69,7 @@ struct request_metrics *request_metrics_new(void)
     strmap_init(&t->sums);
     strmap_init(&t->models);
     strmap_init(&t->waits);
+    strmap_init(&t->marks);
     return t;
 }
 
@@ -82,6 +89,7 @@ void request_metrics_free(struct request_metrics *t)
         series_free_map(&t->sums);
         series_free_map(&t->models);
         series_free_map(&t->waits);
+        series_free_map(&t->marks);
         (void)pthread_mutex_destroy(&t->lock);
         mem_free(t);
     }
@@ -203,6 +211,19 @@ static void series_wait(struct request_metrics *t, const struct row *r, struct b
     series_time(&times[SERIES_WAIT], SERIES_WAIT, r->wait_us);
 }
 
+static void series_mark(struct request_metrics *t, const struct row *r, struct buf *key)
+{
+    struct series_marks *m;
+
+    buf_clear(key);
+    series_label(key, SLICE("team=\""), r->team);
+    m = series_get(&t->marks, buf_slice(key), "team=\"other\"", REQUEST_MODELS_MAX, sizeof *m);
+    for (unsigned bit = 0; bit < MARK_N_; bit++) {
+        m->n[bit] += r->marks >> bit & 1;
+    }
+    m->twice_pusd += row_paid_twice(r);
+}
+
 bool request_metrics_add(struct request_metrics *t, struct slice rows)
 {
     struct series_ref at = {.sum = NULL};
@@ -223,6 +244,9 @@ bool request_metrics_add(struct request_metrics *t, struct slice rows)
         series_row(&r, &at);
         if (r.wait_us > 0) {
             series_wait(t, &r, &key);
+        }
+        if ((r.marks | r.twice_pusd) != 0) {
+            series_mark(t, &r, &key);
         }
         content |= r.input.n | r.output.n;
     }
@@ -254,6 +278,28 @@ static void series_print_sums(struct request_metrics *t, struct buf *out, unsign
         const i128 v[] = {s->requests, s->input, s->output, s->cost_pusd};
         buf_printf(out, "quorate_%s{%.*s} %s\n", heads[what][0], (int)e->key_n, e->key,
                    amount_text(v[what], what == 3 ? 12 : 0, text));
+    }
+}
+
+static void series_print_marks(struct request_metrics *t, struct buf *out)
+{
+    char text[AMOUNT_TEXT_BYTES];
+    struct strmap_entry *e;
+
+    series_head(out, "protected_requests_total", "counter",
+                "Requests that were cut_off, repeated, delayed, moved or rejoined, as in queries.");
+    for (size_t at = 0; (e = strmap_next(&t->marks, &at)) != NULL;) {
+        for (unsigned bit = 0; bit < MARK_N_; bit++) {
+            buf_printf(out, "quorate_protected_requests_total{%.*s,action=\"%s\"} %llu\n",
+                       (int)e->key_n, e->key, mark_name(bit),
+                       (unsigned long long)((const struct series_marks *)e->value)->n[bit]);
+        }
+    }
+    series_head(out, "paid_twice_usd_total", "counter",
+                "Cost of calls that another call has replaced, in US dollars.");
+    for (size_t at = 0; (e = strmap_next(&t->marks, &at)) != NULL;) {
+        buf_printf(out, "quorate_paid_twice_usd_total{%.*s} %s\n", (int)e->key_n, e->key,
+                   amount_text(((const struct series_marks *)e->value)->twice_pusd, 12, text));
     }
 }
 
@@ -292,6 +338,7 @@ void request_metrics_print(struct request_metrics *t, struct buf *out)
     for (unsigned i = 0; i < 4; i++) {
         series_print_sums(t, out, i);
     }
+    series_print_marks(t, out);
     for (unsigned i = 0; i < SERIES_KINDS; i++) {
         series_print_times(t, out, i);
     }

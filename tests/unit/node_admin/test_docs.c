@@ -65,6 +65,7 @@ static void scrape(struct buf *out)
                                 .team = SLICE("t"),
                                 .status = 200,
                                 .wait_us = 1,
+                                .marks = 1,
                                 .first_byte_us = 1};
     struct share_row share = {.pool = SLICE(""), .name = SLICE("s"), .is_listed = true};
     struct request_metrics *tally = request_metrics_new();

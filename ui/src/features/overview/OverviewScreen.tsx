@@ -11,6 +11,7 @@ import { Attention, BudgetsCard, ClusterCard, EventsCard } from './cards';
 import { ErrorsChart, LatencyChart, RequestsChart, SpendChart, useTraffic } from './charts';
 import { Headline, TOTALS } from './Headline';
 import { LossNotice } from './LossNotice';
+import { ProtectionsNotice } from './ProtectionsNotice';
 import {
   Alert,
   alertProblems,
@@ -107,6 +108,7 @@ export function OverviewScreen(): JSX.Element {
           <Headline period={period} charted={charted} totals={totals} usage={isExact ? undefined : usage} />
           <OwnCalls query={{ from: 'requests', ...during(period), filter: [userFilter()] }} period={period} />
           <LossNotice period={period} totals={totals.data?.groups[0]} />
+          <ProtectionsNotice period={period} />
           <div className="overview-grid">
             <SpendChart period={charted} />
             {seesManagement() && <BudgetsCard budgets={budgets} />}

@@ -140,6 +140,7 @@ const callColumns = (name: Column<Row>): Column<Row>[] => [
   elapsed('first_byte', 'First token', (row) => row.first_byte_us, { hidden: true, width: 116 }),
   elapsed('wait', 'Wait', (row) => row.wait_us ?? 0, HIDDEN),
   text('diverted_from', 'Diverted from', (row) => row.diverted_from, HIDDEN),
+  text('finish_reason', 'Finish reason', (row) => row.finish_reason, HIDDEN),
   text('wait_reason', 'Wait reason', (row) => row.wait_reason, HIDDEN),
   text('share', 'Share', (row) => row.share, HIDDEN),
   ...tokenDetails,

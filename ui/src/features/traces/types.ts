@@ -56,6 +56,9 @@ export interface Row {
   chosen?: string;
   diverted_from?: string;
   diverted_reason?: string;
+  finish_reason?: string;
+  cut_off?: boolean;
+  paid_twice_usd?: string;
   attempts: number;
   targets?: Target[];
   findings?: Finding[];

@@ -53,6 +53,8 @@ export function DetailsTab({ row }: { row: Row }): JSX.Element {
       ['Trace', linkTo('traces', row.trace, { team, span: row.id })],
       ['Requested model', row.model_asked],
       ['Served by', servedBy(row)],
+      ['Finish reason', row.cut_off ? 'Cut off by the gateway’s output limit' : row.finish_reason],
+      ['Paid twice', row.paid_twice_usd && <Money value={row.paid_twice_usd} />],
       ['Cache savings', row.cache_savings_usd && <Money value={row.cache_savings_usd} />],
       ['Routing', row.chosen],
       ['Diverted from', row.diverted_from && `${row.diverted_from}: ${failureOf(row.diverted_reason ?? '')}`],
