@@ -79,6 +79,7 @@ static void pipeline_build_attempt(struct pipeline *p)
     STEP(p->attempt_steps, attempt_yield_step);
     STEP(p->attempt_steps, attempt_credential_step);
     STEP(p->attempt_steps, attempt_bound_step);
+    STEP(p->attempt_steps, cutoff_step);
     STEP(p->attempt_steps, attempt_write_step);
     STEP(p->attempt_steps, attempt_yield_step);
     STEP(p->attempt_steps, attempt_limits_step);

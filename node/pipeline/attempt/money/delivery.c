@@ -94,7 +94,7 @@ void delivery_settle(struct attempt *a, struct gov_actual *actual)
 
 void delivery_post(struct attempt *a, struct reservation *r, const struct gov_actual *actual)
 {
-    if ((a->filters != NULL || a->translation.translator != NULL) && !actual->error &&
+    if ((a->filters != NULL || a->translation.translator != NULL || a->delivery.is_tentative) && !actual->error &&
         attempt_holds_document(a) && gov_is_for_customer(r)) {
         const struct delivery_due due = {r, *actual};
         a->delivery.due = arena_dup(&a->arena, &due, sizeof due);
@@ -118,4 +118,42 @@ void delivery_end(struct attempt *a, bool is_error)
                                                 .is_unpriced = due->actual.is_unpriced});
     }
     gov_settle(a->worker->gov, due->reservation, &due->actual);
+}
+
+/* --- repeats --- */
+
+/* It is no error in a team's usage, but only a failed call can be forgiven. */
+void delivery_discard(struct attempt *a)
+{
+    a->delivery.text_bytes = 0;
+    a->delivery.has_media = false;
+    attempt_settle(a, attempt_end_charge(a), gov_is_for_customer(a->reservation.open));
+}
+
+struct delivery_due *delivery_set_aside(struct attempt *a)
+{
+    struct delivery_due *due = a->delivery.due;
+
+    if (due == nullptr) {
+        return nullptr;
+    }
+    a->delivery.due = nullptr;
+    due = arena_dup(a->req->arena, due, sizeof *due);
+    due->actual.priced_as = arena_slice(a->req->arena, due->actual.priced_as);
+    gov_actual_forgive(&due->actual, 0);
+    a->req->record->markup_pusd -= due->actual.forgiven_pusd;
+    return due;
+}
+
+void delivery_resolve(struct req *r, struct delivery_due *due, bool is_paid)
+{
+    if (due == nullptr) {
+        return;
+    }
+    if (is_paid) {
+        r->record->markup_pusd += due->actual.forgiven_pusd;
+        due->actual.forgiven_pusd = 0;
+    }
+    due->actual.error = !is_paid;
+    gov_settle(r->worker->gov, due->reservation, &due->actual);
 }

@@ -10,6 +10,7 @@
 #include "node/gov/gov.h"
 
 struct attempt;
+struct req;
 
 struct attempt_delivery {
     /* The output so far. The relay counts it only for customers. */
@@ -17,6 +18,7 @@ struct attempt_delivery {
     bool has_media;
     bool is_counted;
     bool is_stopped; /* A guardrail or a budget has ended the response. */
+    bool is_tentative; /* A repeat may take the place of this JSON response. */
     struct chat_answer
         *reader;              /* Of what the client gets, if that is not what the provider sent. */
     struct delivery_due *due; /* See delivery_post(). */
@@ -32,5 +34,15 @@ void delivery_settle(struct attempt *a, struct gov_actual *actual);
 void delivery_post(struct attempt *a, struct reservation *r, const struct gov_actual *actual);
 /* It is now known whether the response ends with an error. Further calls do nothing. */
 void delivery_end(struct attempt *a, bool is_error);
+
+/* A customer pays for one response of a call that the gateway repeats. */
+
+/* Settles a complete stream that its repeat replaces. */
+void delivery_discard(struct attempt *a);
+/* Moves the charge for a tentative response to its request, which does not count it yet. Returns
+ * NULL unless there is a customer. */
+struct delivery_due *delivery_set_aside(struct attempt *a);
+/* Settles such a charge, which may be NULL. */
+void delivery_resolve(struct req *r, struct delivery_due *due, bool is_paid);
 
 #endif /* NODE_PIPELINE_ATTEMPT_MONEY_DELIVERY_H_ */

@@ -7,6 +7,7 @@
  * they share one tree of it, a->relay.document. */
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/relay/cutoff.h"
 
 /* --- sending --- */
 
@@ -32,6 +33,10 @@ void attempt_send_document(struct attempt *a)
                                            .next = document_on_edited};
     bool has_work;
 
+    if (a->delivery.is_tentative) {
+        cutoff_keep(a);
+        return;
+    }
     delivery_end(a, false);
     attempt_show_last_output(a, &a->relay.hold);
     /* Even freeing a large tree is too much for the worker. */

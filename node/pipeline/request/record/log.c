@@ -484,7 +484,7 @@ static void row_write(struct req *r, struct list *late)
     if (rec->finish_reason != NULL) {
         row.finish_reason = slice_str(rec->finish_reason);
     }
-    if (rec->attempts > 1) {
+    if (rec->twice_pusd != 0) {
         row.twice_pusd = (uint64_t)(rec->twice_pusd + rec->twice_markup_pusd);
         row.twice_markup_pusd = (uint64_t)rec->twice_markup_pusd;
     }
