@@ -171,7 +171,7 @@ for (const [what, plan, options, served] of [['a repeat', { writes: LONG }, {}, 
 
 test('guardrails check the kept response and its repeat, and only the whole one is cached', async () => {
   const t = await team('chat', { route: { cache: { ttl: '1h' } },
-    more: (name) => [{ kind: 'guardrail', name, spec: { match: { team: name }, on: ['output'], checks: [{ words: ['Part 3'], action: 'redact' }] } }] });
+    more: (name) => [{ kind: 'guardrail', name, spec: { match: { team: name }, on: ['output'], checks: [{ type: 'regex', deny: ['Part 3'], action: 'redact' }] } }] });
   const whole = await t.send({ writes: LONG }), kept = await t.send({ id: 2, writes: LONG, repeat: { status: 400 } });
   for (const { text } of [whole, kept]) assert.deepEqual([text.includes('Part 2.'), text.includes('Part 3.')], [true, false], text);
   const again = await t.send({ writes: LONG });
