@@ -10,6 +10,7 @@
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/prepare/memory.h"
 #include "node/pipeline/attempt/prepare/parameters.h"
+#include "node/pipeline/attempt/relay/cutoff.h"
 #include "node/pipeline/request/offload/borrow.h"
 
 /* STEP() appends one of the pipeline's own steps to @list. PHASE() appends the step of each filter

@@ -12,6 +12,7 @@ q_library(node_attempt
     money/reservation.c money/settle.c money/sizing.c money/sizing_path.c money/sizing_prompt.c money/unknown_usage.c money/worst.c
     prepare/betas.c prepare/fitting.c prepare/lessons.c prepare/memory.c prepare/output_limit.c prepare/parameters.c
     prepare/prompt_cache.c prepare/reasoning.c prepare/repair.c prepare/translation.c
+    relay/cutoff.c relay/cutoff_note.c
     relay/document.c relay/error_screen.c relay/hide_cost_text.c relay/relay.c relay/relay_borrow.c relay/relay_error.c
     relay/relay_empty.c relay/relay_parse.c relay/response_id.c relay/restart.c
     upstream/affinity.c upstream/credential.c upstream/late_outcome.c upstream/health_probe.c upstream/upstream.c

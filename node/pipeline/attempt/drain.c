@@ -9,6 +9,7 @@
 #include "node/pipeline/attempt/part_facts.h"
 #include "node/pipeline/attempt/phase.h"
 #include "node/pipeline/attempt/prepare/memory.h"
+#include "node/pipeline/attempt/relay/cutoff.h"
 #include "node/pipeline/attempt/upstream/late_outcome.h"
 #include "node/pipeline/attempt/upstream/upstream_health.h"
 #include "node/pipeline/request/offload/pure_job.h"
@@ -270,6 +271,7 @@ void attempt_on_cancel(struct req *r, struct attempt *a)
 {
     late_outcome_on_cancel(r, a);
     if (a != NULL) {
+        cutoff_on_leave(a);
         attempt_health_on_left(a);
         attempt_detach(a);
     }

@@ -22,7 +22,7 @@ const CODEX = { program: programs['Codex over HTTP'], vendor: 'openai', model: '
 
 // Each of these takes a request, and returns the vendor's plan for it.
 const question = (plan) => () => ({ text: ANSWER, ...plan });
-const file = ({ messages }, home) => (JSON.stringify(messages).includes('tool_result') ? { text: ANSWER }
+const file = (body, home) => (fs.existsSync(path.join(home, 'book.txt')) ? { text: ANSWER }
   : { writes: 20000, calls: [{ name: 'Write', input: { file_path: path.join(home, 'book.txt'), content: 'A long file.' } }], ...QUICK });
 function subagents({ messages, tools }) {
   if (!JSON.stringify(messages[0]).includes(TASK)) return { writes: 8000, ...PACE };
@@ -52,8 +52,8 @@ describe('long answers for a coding agent', { skip: agentsMissing, concurrency: 
     [cluster, vendor] = await Promise.all([Cluster.start({ nodes: 3 }), startWritingVendor({ after: (end) => endings.push(end) })]);
     root = fs.mkdtempSync(path.join(os.tmpdir(), 'agents-'));
     vendor.prices = (model) => PRICES[model] ?? PRICES['gpt-6.3-astra'];
-    vendor.plan = (text, { account }, given) => {
-      const body = JSON.parse(text), isJob = plans.has(account) && body.tools?.length > 0 && (text.includes(TASK) || text.includes(SUBTASK));
+    vendor.plan = (text, { account }, given) => { // An agent's asides have no tools.
+      const body = JSON.parse(text), isJob = plans.has(account) && /"tools":\[{/.test(text) && (text.includes(TASK) || text.includes(SUBTASK));
       return isJob ? { id: 'job', ...plans.get(account)(body, path.join(root, account)) } : given;
     };
     await allFeatures(cluster);
@@ -77,7 +77,7 @@ describe('long answers for a coding agent', { skip: agentsMissing, concurrency: 
   async function developer(name, node, agent, limit) {
     await cluster.apply({ kind: 'provider', name, spec: { behaves_as: agent.vendor, api_key: { value: 'mock-credential' }, base_url: vendor.url(name) + agent.base } });
     assert.equal((await cluster.ctl('team', 'create', name, '--budget', `${limit}usd/day`)).code, 0);
-    const { secret: key } = await cluster.key({ team: name }), writes = limit / 2 / 10 / 40e-6;
+    const { secret: key } = await cluster.key({ team: name }), writes = Math.round(limit / 2 / 10 / 40e-6);
     await cluster.caughtUp();
     for (let i = 0; i < 10; i++) {
       const { status, text } = await post(node.gateway, '/v1/chat/completions', { authorization: `Bearer ${key}` },

@@ -27,7 +27,7 @@ async function team(api, { speaks = api, limit = 5, route = {}, spec = {}, more 
   const name = `t${teams++}`;
   await cluster.apply(...vendor.resources(name, speaks), ...vendor.resources(`${name}-spare`, 'chat', 'weak'), { kind: 'team', name, spec },
     { kind: 'route', name, spec: { targets: [{ provider: name, model: 'm' }], ...route } },
-    { kind: 'budget', name, spec: { match: { team: name }, limit, window: 'day' } }, ...more(name));
+    { kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', limit, window: 'day' } }, ...more(name));
   const { secret: key } = await cluster.key({ team: name });
   await cluster.caughtUp();
   const calls = () => vendor.log.filter((entry) => entry.account === name && entry.id !== undefined);
@@ -39,8 +39,10 @@ async function team(api, { speaks = api, limit = 5, route = {}, spec = {}, more 
     const { items } = await cluster.admin('POST', 'query', { from: 'requests', filter: `team=${name} not name=*`, sort: 'start' });
     return items.length >= n && items;
   });
-  const settled = () => cluster.until('the ledger has the bill', async () =>
-    Math.abs((await cluster.admin('GET', `budgets/${name}/status`)).spent - vendor.bill(name)) < 1e-6);
+  const settled = () => cluster.until('the ledger has the bill', async () => { // A team does not pay for every probe.
+    const { spent } = await cluster.admin('GET', `budgets/${name}/status`);
+    return spent > calls().reduce((usd, call) => usd + call.usd, 0) - 1e-6 && spent < vendor.bill(name) + 1e-6;
+  });
   return { name, key, ask, send, calls, records, settled };
 }
 
@@ -120,7 +122,7 @@ for (const [api, headers] of Object.entries(AGENTS)) {
 test('nothing is repeated if a hosted tool could act twice, or the budget cannot pay more, or the client has no time', async () => {
   const acting = await team('responses'), poor = await team('chat', { limit: 0.2 }), hasty = await team('chat');
   const tools = [{ type: 'mcp', server_label: 'shop', server_url: `${vendor.url('unused')}/mcp`, require_approval: 'never' }];
-  await cluster.apply({ kind: 'budget', name: acting.name, spec: { match: { team: acting.name }, limit: 5, window: 'day', hosted_tool_allowance: 0.1 } });
+  await cluster.apply({ kind: 'budget', name: acting.name, spec: { match: { team: acting.name }, unit: 'usd', limit: 5, window: 'day', hosted_tool_allowance: 0.1 } });
   await cluster.caughtUp();
   assert.equal((await acting.ask({ writes: LONG }, { more: { tools } })).finish, 'length');
   const { headers, text } = await poor.send({ writes: LONG });
@@ -195,8 +197,8 @@ test('usage, metrics and alerts count them by team and person', async () => {
   const { out, err } = await cluster.ctl('usage', '--protections', '--team', t.name, '-o', 'json');
   assert.deepEqual(JSON.parse(out || err).map((row) => [row.team, row.user, row.cut_off, row.repeated, row.delayed, row.moved, Number(row.paid_twice_usd).toFixed(6)]),
     [[t.name, 'bob', 1, 0, 0, 0, '0.000000'], [t.name, 'ada', 0, 1, 0, 0, t.calls()[0].usd.toFixed(6)]]);
-  const metrics = await (await fetch(`http://127.0.0.1:${cluster.nodes[0].admin}/metrics`, { headers: { authorization: `Bearer ${cluster.token}` } })).text();
-  for (const action of ['cut_off', 'repeated']) assert.ok(metrics.includes(`quorate_protected_requests_total{team="${t.name}",action="${action}"} 1\n`), metrics);
+  const metrics = await (await fetch(`http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/metrics`, { headers: { authorization: `Bearer ${cluster.token}` } })).text();
+  for (const action of ['cut_off', 'repeated']) assert.ok(metrics.includes(`quorate_protected_requests_total{team="${t.name}",action="${action}"} 1\n`), metrics.match(/^quorate_protected.*/gm)?.slice(-20).join('\n'));
   near(new RegExp(`quorate_paid_twice_usd_total{team="${t.name}"} (.*)`).exec(metrics)[1], t.calls()[0].usd);
   await cluster.until('the alert fires for that person', async () => JSON.stringify(await cluster.admin('GET', 'status/alerts')).includes('bob'));
 });

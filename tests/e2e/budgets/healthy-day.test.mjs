@@ -80,7 +80,7 @@ test('a client gets what it would get directly, and every difference is recorded
   await Promise.all(teams.map(async (team) => {
     team.results = await play(team.api, team.day, (id) => ({ url: cluster.gatewayUrl(cluster.nodes[id % 3]), key: team.key, model: team.name }));
   }));
-  await cluster.until('the vendor is idle', () => vendor.open === 0);
+  await cluster.until('the vendor is idle', async () => vendor.open === 0);
 
   const faults = [], sums = new Map(BUDGETS.map((limit) => [limit, { jobs: 0, differ: 0, repeated: 0, delayed: 0, long: 0, whole: 0 }]));
   for (const { name, limit, results, direct } of teams) {

@@ -9,9 +9,11 @@
 #include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/phase.h"
+#include "node/pipeline/attempt/relay/cutoff.h"
 #include "node/pipeline/attempt/upstream/target_health.h"
 #include "node/pipeline/call/queue.h"
 #include "node/pipeline/call/skipped.h"
+#include "node/pipeline/request/offload/pure_job.h"
 
 #define FAILOVER_LAST_WAIT_MS 2000 /* A last call waits so long for money that is on its way. */
 
@@ -109,7 +111,7 @@ static enum step_result failover_fail(struct call *call)
     const struct req_error *e;
 
     (void)call_queue_end_turn(call);
-    e = best_error_respond(call);
+    e = cutoff_serve_kept(call, false) ? NULL : best_error_respond(call);
     if (e == NULL) {
         return STEP_RESPONDED;
     }
@@ -398,6 +400,14 @@ static bool failover_on_deadline(struct req *r, const struct req_error *e)
 {
     struct call *call = call_of(r);
 
+    if (!r->responded && cutoff_has_kept(call)) {
+        pure_job_cancel_read(r);
+        borrow_cancel(r);
+        failover_cancel(r);
+        (void)cutoff_serve_kept(call, true);
+        req_resume(r, STEP_RESPONDED);
+        return true;
+    }
     if (call->attempt == NULL || !r->responded) {
         return false;
     }

@@ -6,6 +6,13 @@
 
 #include "node/pipeline/attempt/attempt.h"
 
+/* Another call takes the place of all that the request has paid for so far. */
+static inline void cost_replace_calls(struct record *rec)
+{
+    rec->twice_pusd = i128_to_i64_sat(rec->cost_pusd);
+    rec->twice_markup_pusd = i128_to_i64_sat(rec->markup_pusd);
+}
+
 /* Whether @u says enough to be priced. */
 bool cost_is_reported(const struct attempt *a, const struct chat_usage *u);
 /* Also sets @ret->is_unpriced, and @ret->is_estimate if a part of the cost is an estimate. */

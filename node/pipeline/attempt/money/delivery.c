@@ -94,8 +94,8 @@ void delivery_settle(struct attempt *a, struct gov_actual *actual)
 
 void delivery_post(struct attempt *a, struct reservation *r, const struct gov_actual *actual)
 {
-    if ((a->filters != NULL || a->translation.translator != NULL || a->delivery.is_tentative) && !actual->error &&
-        attempt_holds_document(a) && gov_is_for_customer(r)) {
+    if ((a->filters != NULL || a->translation.translator != NULL || a->delivery.is_tentative) &&
+        !actual->error && attempt_holds_document(a) && gov_is_for_customer(r)) {
         const struct delivery_due due = {r, *actual};
         a->delivery.due = arena_dup(&a->arena, &due, sizeof due);
     } else {

@@ -17,7 +17,7 @@ struct attempt_delivery {
     uint64_t text_bytes, audio_bytes;
     bool has_media;
     bool is_counted;
-    bool is_stopped; /* A guardrail or a budget has ended the response. */
+    bool is_stopped;   /* A guardrail or a budget has ended the response. */
     bool is_tentative; /* A repeat may take the place of this JSON response. */
     struct chat_answer
         *reader;              /* Of what the client gets, if that is not what the provider sent. */

@@ -321,11 +321,8 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
         exported_note_usage(a->req, u);
     }
     if (a->req != NULL) {
-        struct record *rec = a->req->record;
-
-        if (rec->attempts > 1 && !cost.is_twice) { /* It has replaced all earlier calls. */
-            rec->twice_pusd = i128_to_i64_sat(rec->cost_pusd);
-            rec->twice_markup_pusd = i128_to_i64_sat(rec->markup_pusd);
+        if (a->req->record->attempts > 1 && !cost.is_twice) {
+            cost_replace_calls(a->req->record);
         }
         req_add_cost(a->req, &cost);
         if (cost.is_unpriced && cost.markup_pusd == 0) {

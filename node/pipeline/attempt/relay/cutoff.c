@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 #include "node/pipeline/attempt/failover/failover.h"
+#include "node/pipeline/attempt/failover/hedge.h"
+#include "node/pipeline/attempt/money/cost.h"
 #include "node/pipeline/attempt/money/sizing.h"
 #include "node/pipeline/attempt/relay/cutoff_note.h"
 #include "node/pipeline/attempt/relay/response_id.h"
@@ -129,7 +131,7 @@ static bool cutoff_may_invite(const struct attempt *a)
 static void cutoff_repeat(struct attempt *a)
 {
     a->req->record->marks |= MARK_REPEATED;
-    failover_repeat(a->call);
+    failover_repeat(a->call, !a->stream);
     attempt_done(a, CHARGE_NOTHING, ATTEMPT_FAILED); /* It has already been settled. */
 }
 
@@ -151,12 +153,36 @@ static void cutoff_invite(struct attempt *a)
 
     attempt_settle(a, attempt_end_charge(a), true);
     rec->finish_reason = finish_name(FINISH_LENGTH);
-    rec->twice_pusd = i128_to_i64_sat(rec->cost_pusd);
-    rec->twice_markup_pusd = i128_to_i64_sat(rec->markup_pusd);
-    restart_invite(a, CUTOFF_CODE,
-                   arena_printf(&a->arena, "%s A retry gets a higher limit.",
-                                cutoff_note_text(a, &a->arena)));
+    cost_replace_calls(rec);
+    restart_invite(
+        a, CUTOFF_CODE,
+        arena_printf(&a->arena, "%s A retry gets a higher limit.", cutoff_note_text(a, &a->arena)));
     attempt_done(a, CHARGE_NOTHING, ATTEMPT_CUT);
+}
+
+static void cutoff_accept(struct attempt *a, int64_t larger)
+{
+    a->req->record->marks |= MARK_CUT_OFF;
+    if (larger > 0) {
+        cutoff_leave_hint(a->call, (uint64_t)a->admission.facts.output);
+    }
+}
+
+void cutoff_on_leave(struct attempt *a)
+{
+    struct record *rec = a->req->record;
+
+    if (a->sm.state != ATTEMPT_RELAYING || !call_generates_text(a->call)) {
+        return;
+    }
+    if (rec->attempts > 1 && a->reservation.open != nullptr) {
+        cost_replace_calls(rec); /* Its own cost will arrive as a late one. */
+    }
+    rec->finish_reason = finish_name(chat_answer_finish(a->relay.parser));
+    if ((rec->marks & MARK_CUT_OFF) == 0 && cutoff_note_is_due(a)) {
+        cutoff_accept(a, sizing_larger_output(a));
+        record_why(rec, "%s", cutoff_note_text(a, &a->arena));
+    }
 }
 
 bool cutoff_on_end(struct attempt *a)
@@ -168,7 +194,7 @@ bool cutoff_on_end(struct attempt *a)
         return false;
     }
     c = cutoff_of(a->req);
-    larger = a->admission.lowered_for != nullptr ? sizing_larger_output(a) : 0;
+    larger = sizing_larger_output(a);
     cutoff_note_prepare(a);
     if (larger > 0 && c->least_output == 0 && cutoff_may_repeat(a)) {
         c->least_output = larger;
@@ -179,10 +205,7 @@ bool cutoff_on_end(struct attempt *a)
         cutoff_repeat_stream(a);
         return true;
     }
-    a->req->record->marks |= MARK_CUT_OFF;
-    if (larger > 0) {
-        cutoff_leave_hint(a->call, (uint64_t)a->admission.facts.output);
-    }
+    cutoff_accept(a, larger);
     /* A request that had all that was free is not invited again, so no agent pays in a loop. */
     if (larger > 0 && !a->admission.takes_all && cutoff_may_invite(a)) {
         cutoff_invite(a);

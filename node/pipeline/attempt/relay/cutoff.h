@@ -21,6 +21,9 @@ extern const struct attempt_step cutoff_step;
 void cutoff_on_head(struct attempt *a);
 /* A response has ended with FINISH_LENGTH. Returns true if that has freed the attempt. */
 bool cutoff_on_end(struct attempt *a);
+/* The client is leaving. SDKs do so after a stream's last event, which can be before the provider
+ * has ended its response. */
+void cutoff_on_leave(struct attempt *a);
 /* Keeps the reviewed JSON response of an attempt with delivery.is_tentative, frees the attempt, and
  * has the call repeated. */
 void cutoff_keep(struct attempt *a);

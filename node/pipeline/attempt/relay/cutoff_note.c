@@ -34,8 +34,8 @@ const char *cutoff_note_text(const struct attempt *a, struct arena *arena)
     const long long limit = a->req->record->lowered_output;
 
     if (b == nullptr) {
-        return arena_printf(arena, "The gateway's output limit of %lld tokens cut off the response.",
-                            limit);
+        return arena_printf(
+            arena, "The gateway's output limit of %lld tokens cut off the response.", limit);
     }
     return arena_printf(
         arena, "The response was cut off at %lld tokens, the gateway's limit for the budget %.*s.",

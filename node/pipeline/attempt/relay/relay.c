@@ -9,6 +9,7 @@
 #include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/money/cost.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
+#include "node/pipeline/attempt/relay/cutoff.h"
 #include "node/pipeline/attempt/relay/response_id.h"
 #include "node/pipeline/attempt/relay/restart.h"
 #include "node/pipeline/request/own_token.h"
@@ -87,6 +88,23 @@ static void attempt_fixed_cost_headers(struct attempt *a, struct headers *h)
     rec->markup_pusd -= price->to_charged;
 }
 
+void attempt_own_headers(struct attempt *a, struct headers *h)
+{
+    provider_response_headers(&a->upstream.headers, attempt_secret(a), h);
+    if (a->own_token) {
+        own_token_add_plan(a->req, &a->upstream.headers, h);
+    }
+    if (a->stream && a->upstream.status < 300) {
+        attempt_stream_headers(a->call, h);
+    } else if (!headers_has(h, "content-type")) {
+        headers_add_static(h, SLICE("content-type"), SLICE("application/json"));
+    }
+    if (a->translation.translator != NULL || a->translation.reasoning_removed ||
+        a->translation.fitted != NULL) {
+        attempt_report_ignored(a, h);
+    }
+}
+
 void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
 {
     struct req *r = a->req;
@@ -96,15 +114,7 @@ void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
     struct headers h = {.arena = r->arena, .v = room, .alloc = ARRAY_LEN(room)};
 
     ASSERT(!r->responded);
-    provider_response_headers(&a->upstream.headers, attempt_secret(a), &h);
-    if (a->own_token) {
-        own_token_add_plan(r, &a->upstream.headers, &h);
-    }
-    if (a->stream && a->upstream.status < 300) {
-        attempt_stream_headers(a->call, &h);
-    } else if (!headers_has(&h, "content-type")) {
-        headers_add_static(&h, SLICE("content-type"), SLICE("application/json"));
-    }
+    attempt_own_headers(a, &h);
     /* The provider's time lasts until now: its first event or its body may come long after its
      * headers, and its fetch is gone if the response is complete. Work on it is the gateway's. */
     if (a->upstream.sent_us > 0) {
@@ -112,10 +122,6 @@ void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
         r->log.sent_us = 0;
     }
     req_response_headers(r, &h);
-    if (a->translation.translator != NULL || a->translation.reasoning_removed ||
-        a->translation.fitted != NULL) {
-        attempt_report_ignored(a, &h);
-    }
     if (with_cost) {
         req_cost_headers(r, &h);
     } else if (a->reservation.billing == BILLING_FIXED && a->upstream.status / 100 == 2) {
@@ -318,6 +324,9 @@ void attempt_on_head(struct attempt *a, int status, const struct headers *h)
     attempt_limits_learn(a);
     cost_on_head(a);
     cache_facts_on_head(a);
+    if (a->admission.lowered_for != NULL) {
+        cutoff_on_head(a);
+    }
     if (a->sm.state == ATTEMPT_SENDING) {
         sm_move(&a->sm, ATTEMPT_PEEKING);
     }
@@ -729,6 +738,9 @@ void attempt_on_parsed_end(struct attempt *a, const struct response_error *e)
     }
     if (a->sm.state == ATTEMPT_PEEKING && failover_after_content_filter(a)) {
         attempt_on_filtered(a);
+        return;
+    }
+    if (chat_answer_finish(a->relay.parser) == FINISH_LENGTH && cutoff_on_end(a)) {
         return;
     }
     if (attempt_holds_document(a)) {

@@ -94,6 +94,8 @@ void attempt_review_done(struct attempt *a);
 /* Aborts a response that has begun, after an error event if it is a stream. */
 void attempt_abort(struct attempt *a, int http, const char *code, const char *message);
 
+/* Adds the headers that follow from the attempt, rather than from its request. */
+void attempt_own_headers(struct attempt *a, struct headers *h);
 /* Sends the head of the response. A negative @length means that it is unknown. */
 void attempt_respond(struct attempt *a, int64_t length, bool with_cost);
 /* Notes in the record what the client's dialect could not carry. */

@@ -9,6 +9,7 @@
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover/failover.h"
 #include "node/pipeline/attempt/failover/rejection.h"
+#include "node/pipeline/attempt/relay/cutoff.h"
 
 /* The events of the Responses API repeat the request's instructions and tools three times. */
 #define EMPTY_BYTES_MAX (256u << 10)
@@ -129,8 +130,8 @@ bool attempt_on_empty(struct attempt *a)
     }
     attempt_conclude(a, VERDICT_END_EMPTY, NULL);
     /* After an error, the client's SDK would repeat the tools too. */
-    if (rejection_has_acting_tools(a) ||
-        (kind != EMPTY_VOID && !failover_may_retry(a->call) && a->call->hedge == NULL)) {
+    if (rejection_has_acting_tools(a) || (kind != EMPTY_VOID && !failover_may_retry(a->call) &&
+                                          a->call->hedge == NULL && !cutoff_has_kept(a->call))) {
         record_why(a->req->record, "%.*s: " EMPTY_REASON, SLICE_FMT(a->candidate.provider->name));
         (void)slice_copy_str(SLICE("upstream_empty_response"), a->req->record->code,
                              sizeof a->req->record->code);

@@ -11,6 +11,7 @@
 #include "node/pipeline/attempt/money/added_limit.h"
 #include "node/pipeline/attempt/prepare/output_limit.h"
 #include "node/pipeline/attempt/prepare/repair.h"
+#include "node/pipeline/attempt/relay/cutoff.h"
 
 /* Sends the provider's own error to the client. @status is the one that the provider returned. */
 static void attempt_forward_error(struct attempt *a, int status, struct slice body)
@@ -42,7 +43,7 @@ static void attempt_forward_error(struct attempt *a, int status, struct slice bo
 
 static bool attempt_may_forward(const struct attempt *a)
 {
-    return a->req != NULL && a->upstream.claim != VERDICT_PAGE &&
+    return a->req != NULL && a->upstream.claim != VERDICT_PAGE && !cutoff_has_kept(a->call) &&
            (a->byok || !verdict_has(a->upstream.claim, VERDICT_IS_PRIVATE));
 }
 
