@@ -99,7 +99,8 @@ struct attempt_sizing *sizing_of(struct attempt *a)
         s->waiter.wake = sizing_wake;
         s->waiter.arrived_us = a->req->record->started_us;
         s->prompt.prefixes = &unread;
-        s->began_ms = loop_now_ms(a->worker->loop);
+        s->began_ms =
+            loop_now_ms(a->worker->loop) - a->req->log.waits.us[REQ_WAIT_BUDGET - 1] / 1000;
         timer_init(&s->timer, a->worker->loop, sizing_on_pause);
     }
     return s;

@@ -75,7 +75,7 @@ struct attempt_sizing {
     const struct view_budget *wanted_for;
     struct survey_waiter waiter;
     bool has_waited;
-    uint64_t began_ms;
+    uint64_t began_ms; /* Its waits for budgets at earlier targets count too. */
     bool is_watching; /* Its last survey left watches, and none has woken it yet. */
     struct timer timer;
 
