@@ -404,14 +404,17 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
     }),
 
     t.test('a hedge takes the rest of a budget only once the first target is ejected', async () => {
-      // The first call reserves about 0.0023 USD, which leaves the hedge less than half of its tokens.
+      // Another call holds most of the budget. The half that the first call leaves is too little for the hedge's 1,000 tokens.
       async function raced(name) {
-        const w = await slow(name);
+        const w = await slow(name), held = await world(`${name}-held`, alone);
+        held.a.passesProbes = true;
         await c.apply({ kind: 'team', name: `${name}-other`, spec: {} },
-          { kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', limit: (w.warm + 0.0035).toFixed(6), window: { every: 'once' } } });
+          { kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', limit: (w.warm + 0.0078).toFixed(6), window: { every: 'once' } } });
         const { secret } = await c.key({ team: `${name}-other` });
         await c.caughtUp();
-        const job = await w.begin(n1, { max_tokens: 1000 });
+        w.ask(n1, { model: `${name}-held-a/m`, max_tokens: 2000 }).catch(() => {});
+        const holder = await held.job('a'), job = await w.begin(n1, { max_tokens: 1000 });
+        job.result.then(() => holder.answer());
         await c.until('the hedge waits', async () => (await c.admin('GET', `budgets/${name}/status`)).refusing_reason);
         return { w, job, secret };
       }
