@@ -1,6 +1,7 @@
 #include "storage/shelf.h"
 
 #include <rocksdb/c.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -535,7 +536,9 @@ static void shelf_skip_damage(rocksdb_iterator_t *it, uint64_t at)
             return;
         }
         bad = good;
-        good = step < UINT64_MAX - good ? good + step : UINT64_MAX;
+        if (ckd_add(&good, good, step)) {
+            good = UINT64_MAX;
+        }
     }
     while (good - bad > 1) {
         const uint64_t middle = bad + (good - bad) / 2;

@@ -137,7 +137,7 @@ bool focus_row_has_service(const struct csv_stream_row *row, struct slice servic
         names[i] = focus_row_lower(row->cells[FOCUS_ROW_SERVICE + i], spaces[i]);
     }
     while (split_next_trimmed(&services, ',', &pattern)) {
-        const bool excludes = pattern.p[0] == '!';
+        const bool excludes = slice_starts(pattern, SLICE("!"));
 
         pattern = focus_row_lower(slice_of(pattern.p + excludes, pattern.n - excludes), space);
         for (size_t i = 0; i < FOCUS_ROW_SERVICE_NAMES; i++) {

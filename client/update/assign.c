@@ -441,7 +441,8 @@ int assign_apply(const struct assign *a, const struct field_table *table, yyjson
 
     /* window=month stands for window.every=month, and keeps the time zone. */
     if (rv == 0 && path.n == 0 && a->op == ASSIGN_SET && p.field != NULL &&
-        p.field->table != NULL && p.field->table->whole != NULL && a->value.p[0] != '{') {
+        p.field->table != NULL && p.field->table->whole != NULL &&
+        !slice_starts(a->value, SLICE("{"))) {
         path = slice_str(p.field->table->whole);
     }
     for (unsigned depth = 1; rv == 0 && path.n > 0; depth++) {

@@ -60,7 +60,7 @@ static bool profile_set_bits(const char *words, struct slice value, unsigned *se
     }
     while (value.n > 0) {
         const struct slice entry = split_next(&value, ',');
-        const size_t sign = entry.p[0] == '+' || entry.p[0] == '-';
+        const size_t sign = entry.n > 0 && (entry.p[0] == '+' || entry.p[0] == '-');
         int bit = profile_position(words, slice_of(entry.p + sign, entry.n - sign));
         if (bit < 0) {
             return false;

@@ -72,7 +72,7 @@ static bool dispatch_fits(struct slice pattern, struct slice path, struct dispat
     size_t slash = slice_find(path, '/'), star;
 
     *ret = (struct dispatch_match){.name = SLICE("")};
-    if (pattern.p[0] == '@') {
+    if (slice_starts(pattern, SLICE("@"))) {
         if (kind_parse(slice_of(path.p, slash), &ret->kind) != 0) {
             return false;
         }

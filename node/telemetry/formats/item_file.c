@@ -220,7 +220,8 @@ static void item_file_split_messages(struct row *item, struct arena *a)
     struct jsonw w;
     size_t i, n;
 
-    if (item->input.p[0] != '[' || json_parse_raw_numbers(item->input, &doc, NULL) != 0) {
+    if (!slice_starts(item->input, SLICE("[")) ||
+        json_parse_raw_numbers(item->input, &doc, NULL) != 0) {
         return;
     }
     messages = yyjson_doc_get_root(doc);

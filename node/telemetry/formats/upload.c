@@ -250,7 +250,8 @@ static struct slice upload_cell_json(struct upload_reader *r, struct slice text)
     struct jsonw w;
 
     text = csv_guard_remove(text, r->arena);
-    if ((text.p[0] == '{' || text.p[0] == '[') && json_parse_raw_numbers(text, &doc, NULL) == 0) {
+    if (text.n > 0 && (text.p[0] == '{' || text.p[0] == '[') &&
+        json_parse_raw_numbers(text, &doc, NULL) == 0) {
         size_t n;
         char *json = yyjson_write(doc, 0, &n);
 

@@ -62,7 +62,7 @@ static struct slice uri_resolve(struct arena *a, struct slice base, struct slice
 
     if (uri_scheme_end(ref) > 0) {
         keep = 0;
-    } else if (ref.p[0] == '/') {
+    } else if (slice_starts(ref, SLICE("/"))) {
         keep = slice_starts(ref, SLICE("//")) ? uri_scheme_end(base) : path;
     } else if (keep == path && path > uri_scheme_end(base)) { /* A host without a path. */
         ref = slice_str(arena_join(a, SLICE("/"), ref));

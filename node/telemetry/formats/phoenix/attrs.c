@@ -364,7 +364,7 @@ struct attrs attrs_at(struct attrs all, struct slice path, struct arena *a)
             found.v = found.n++ == 0 ? &all.v[i] : found.v;
         } else if (found.n > 0) {
             break;
-        } else if (attrs_is_below(path, key) && all.v[i].json.p[0] == '{') {
+        } else if (attrs_is_below(path, key) && slice_starts(all.v[i].json, SLICE("{"))) {
             attrs_begin(&b, a);
             attrs_add_object(&b, all.v[i].json);
             return attrs_at(attrs_end(&b), attrs_after(path, key.n + 1), a);
