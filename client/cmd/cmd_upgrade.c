@@ -51,14 +51,10 @@ int cmd_cluster_hold(struct cli *cli)
 
     if (rc == CLI_OK && level < LEVEL_SERVED) {
         return cli_fail(CLI_REFUSED,
-                        "a rolling upgrade starts from 0.7.0, and the cluster is at feature level "
-                        "%u. First upgrade to 0.7.0 and run 'quoratectl cluster finalize', or stop "
+                        "a rolling upgrade starts from 0.8.0, and the cluster is at feature level "
+                        "%u. First upgrade to 0.8.0 and run 'quoratectl cluster finalize', or stop "
                         "all nodes for the upgrade",
                         level);
-    }
-    if (rc == CLI_OK && strcmp(cli_text(doc, "compatibility_level", ""), "2") != 0) {
-        return cli_fail(CLI_REFUSED, "a rolling upgrade needs compatibility level 2. First run "
-                                     "'quoratectl set setting compatibility level=2'");
     }
     doc = NULL;
     rc = rc ? rc : cli_post(cli, "/admin/v1/cluster/hold", "{}", &doc);

@@ -249,7 +249,6 @@ static int usage_add_question(const struct cli *cli, const char *by, struct buf 
     }
     buf_add_str(path, cli_opt(cli, OPT_NO_SPANS) ? "&spans=false" : "");
     buf_add_str(path, cli_is_brief(cli) ? "&total=true" : "");
-    buf_add_str(path, "&corrections=true"); /* It is not the default of version 0.7.0. */
     rc = usage_add_time(path, "from", OPT_SINCE, since);
     if (rc == CLI_OK && cli_opt(cli, OPT_UNTIL)) {
         rc = usage_add_time(path, "to", OPT_UNTIL, cli_opt(cli, OPT_UNTIL));

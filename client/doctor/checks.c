@@ -189,19 +189,16 @@ static void checks_presumed(struct checks *c, yyjson_val *item)
     }
 }
 
-/* An older node ignores the parameter, and lists what is presumed. */
 static void checks_node_doubt(struct checks *c, yyjson_val *item)
 {
-    const char *name = cli_text(item, "node", "?"), *usd = cli_text(item, "doubt_usd", NULL);
+    const char *name = cli_text(item, "node", "?"), *usd = cli_text(item, "doubt_usd", "0");
     const size_t n = yyjson_arr_size(yyjson_obj_get(item, "budgets"));
     char text[AMOUNT_TEXT_BYTES];
 
-    if (usd != NULL) {
-        checks_report(c, CHECKS_WARNING,
-                      "A failure of %s has left %s USD of doubt in %zu budget%s. If providers have "
-                      "not billed it, run 'cluster settle %s --spent none'.",
-                      name, rounded_usd_text(usd, text), n, n == 1 ? "" : "s", name);
-    }
+    checks_report(c, CHECKS_WARNING,
+                  "A failure of %s has left %s USD of doubt in %zu budget%s. If providers have "
+                  "not billed it, run 'cluster settle %s --spent none'.",
+                  name, rounded_usd_text(usd, text), n, n == 1 ? "" : "s", name);
 }
 
 static void checks_member(struct checks *c, yyjson_val *member)

@@ -246,8 +246,7 @@ static struct slice dev_add_passing(struct dev *d, const struct resource *key)
             key_secrets_add(&valid, secret.mac, secret.until_ms);
         }
     }
-    if (valid.n >= key_secrets_max(fsm_level(consensus_fsm(d->node->consensus))) ||
-        json_parse_raw_numbers(key->spec, &doc, NULL) != 0) {
+    if (valid.n >= KEY_SECRETS_MAX || json_parse_raw_numbers(key->spec, &doc, NULL) != 0) {
         return SLICE("");
     }
     gov_key_make(gov_pepper(d->node->gov), d->key_id, d->passing, secret.mac);

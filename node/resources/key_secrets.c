@@ -78,11 +78,6 @@ struct key_secrets key_secrets_listed(const struct spec_key *was, const struct k
     return is;
 }
 
-size_t key_secrets_max(uint32_t level)
-{
-    return level >= LEVEL_FINAL_ACCESS ? KEY_SECRETS_MAX : 2;
-}
-
 static void secrets_write_one(const struct spec_key_secret *s, const char *mac, const char *until,
                               struct jsonw *w)
 {

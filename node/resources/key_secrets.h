@@ -24,8 +24,6 @@ struct key_secrets key_secrets_rotated(const struct spec_key *was, const uint8_t
  * deadlines, and a generated secret, which no file can list, gets the default one. */
 struct key_secrets key_secrets_listed(const struct spec_key *was, const struct key_secrets *listed,
                                       int64_t now_ms);
-/* Returns how many secrets a key can have at the feature @level. */
-size_t key_secrets_max(uint32_t level);
 /* Writes the members of a spec that hold them. */
 void key_secrets_write(const struct key_secrets *s, struct jsonw *w);
 

@@ -14,7 +14,7 @@ struct master_key_node {
     struct master_key_survey *survey;
     struct slice name;
     bool is_reachable, has_keys;
-    bool has_details; /* Older versions do not report the following. */
+    bool has_details; /* The node has answered, so the following are set. */
     uint64_t n_clear, n_wrapped;
     struct slice kms_error; /* Of its last probe, or "". */
 };

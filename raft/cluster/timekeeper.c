@@ -38,14 +38,12 @@ static int timekeeper_compare(const void *a, const void *b)
     return (*x > *y) - (*x < *y);
 }
 
-/* A node of an older version reports its clock only when it connects. */
 static bool timekeeper_offset_of(struct consensus *c, raft_id id, int64_t *ret)
 {
     const struct peer *p = peers_find(&c->peers, id);
     const uint64_t now_ms = loop_now_ms(c->loop);
 
-    if (p == NULL || p->wall_at_ms == 0 ||
-        (now_ms - p->wall_at_ms > TIME_STALE_MS && now_ms - p->heard_ms > TIME_STALE_MS)) {
+    if (p == NULL || p->wall_at_ms == 0 || now_ms - p->wall_at_ms > TIME_STALE_MS) {
         return false;
     }
     *ret = p->wall_ahead_ms;
@@ -281,7 +279,7 @@ int64_t timekeeper_leader_ms(struct consensus *c)
 
 /* --- reporting --- */
 
-/* The report is a repeated hello, which older versions ignore. */
+/* The report is a repeated hello. */
 static void timekeeper_report(struct consensus *c, const struct reading *r)
 {
     struct timekeeper *k = &c->time;

@@ -1,8 +1,4 @@
-/* What nodes and the leader say to each other about permits, as frames.
- *
- * Older programs neither send nor read the last fields: an array of claims or allotments for each
- * pool that may have classes, and then what a node uses of each pool, or the leader's index.
- * Release times follow those, and then the teams within classes. */
+/* What nodes and the leader say to each other about permits, as frames. */
 #include "base/check.h"
 #include "raft/link/wire.h"
 #include "raft/link/wire_i.h"
@@ -211,37 +207,29 @@ int wire_read_permit(struct slice body, struct arena *a, struct permit_ask *ret)
         ret->wishes[i].want = permit_read_count(&list);
     }
     read_end(&f.r, &list);
-    if (f.r.i < f.r.n) {
-        list = read_array(&f.r, PERMIT_WISHES_MAX);
-        for (size_t i = 0; i < ret->n; i++) {
-            permit_read_claims(&list, a, &ret->wishes[i]);
-        }
-        read_end(&f.r, &list);
+    list = read_array(&f.r, PERMIT_WISHES_MAX);
+    for (size_t i = 0; i < ret->n; i++) {
+        permit_read_claims(&list, a, &ret->wishes[i]);
     }
-    if (f.r.i < f.r.n) {
-        list = read_array(&f.r, PERMIT_WISHES_MAX * USE_FIELDS);
-        for (struct permit_wish *w = ret->wishes; w < ret->wishes + ret->n; w++) {
-            w->used = permit_read_amount(&list);
-            w->need = permit_read_amount(&list);
-            w->size = permit_read_amount(&list);
-            w->pressure = (enum permit_pressure)read_u64(&list, PERMIT_QUEUEING);
-        }
-        read_end(&f.r, &list);
+    read_end(&f.r, &list);
+    list = read_array(&f.r, PERMIT_WISHES_MAX * USE_FIELDS);
+    for (struct permit_wish *w = ret->wishes; w < ret->wishes + ret->n; w++) {
+        w->used = permit_read_amount(&list);
+        w->need = permit_read_amount(&list);
+        w->size = permit_read_amount(&list);
+        w->pressure = (enum permit_pressure)read_u64(&list, PERMIT_QUEUEING);
     }
-    if (f.r.i < f.r.n) {
-        list = read_array(&f.r, PERMIT_WISHES_MAX);
-        for (size_t i = 0; i < ret->n; i++) {
-            permit_read_releases(&list, a, &ret->wishes[i]);
-        }
-        read_end(&f.r, &list);
+    read_end(&f.r, &list);
+    list = read_array(&f.r, PERMIT_WISHES_MAX);
+    for (size_t i = 0; i < ret->n; i++) {
+        permit_read_releases(&list, a, &ret->wishes[i]);
     }
-    if (f.r.i < f.r.n) {
-        list = read_array(&f.r, PERMIT_WISHES_MAX);
-        for (size_t i = 0; i < ret->n; i++) {
-            ret->wishes[i].teams = permit_read_teams(&list, a, &ret->wishes[i].n_teams);
-        }
-        read_end(&f.r, &list);
+    read_end(&f.r, &list);
+    list = read_array(&f.r, PERMIT_WISHES_MAX);
+    for (size_t i = 0; i < ret->n; i++) {
+        ret->wishes[i].teams = permit_read_teams(&list, a, &ret->wishes[i].n_teams);
     }
+    read_end(&f.r, &list);
     return frame_close(&f);
 }
 
@@ -300,27 +288,21 @@ int wire_read_permit_answer(struct slice body, struct arena *a, struct permit_an
         g->elsewhere = permit_read_count(&list);
     }
     read_end(&f.r, &list);
-    if (f.r.i < f.r.n) {
-        list = read_array(&f.r, PERMIT_WISHES_MAX);
-        for (size_t i = 0; i < ret->n; i++) {
-            permit_read_allotments(&list, a, &ret->grants[i]);
-        }
-        read_end(&f.r, &list);
+    list = read_array(&f.r, PERMIT_WISHES_MAX);
+    for (size_t i = 0; i < ret->n; i++) {
+        permit_read_allotments(&list, a, &ret->grants[i]);
     }
-    ret->applied = f.r.i < f.r.n ? read_u64(&f.r, UINT64_MAX) : 0;
-    if (f.r.i < f.r.n) {
-        list = read_array(&f.r, PERMIT_WISHES_MAX * RELEASE_FIELDS);
-        for (size_t i = 0; i < ret->n; i++) {
-            ret->grants[i].next = permit_read_release(&list);
-        }
-        read_end(&f.r, &list);
+    read_end(&f.r, &list);
+    ret->applied = read_u64(&f.r, UINT64_MAX);
+    list = read_array(&f.r, PERMIT_WISHES_MAX * RELEASE_FIELDS);
+    for (size_t i = 0; i < ret->n; i++) {
+        ret->grants[i].next = permit_read_release(&list);
     }
-    if (f.r.i < f.r.n) {
-        list = read_array(&f.r, PERMIT_WISHES_MAX);
-        for (size_t i = 0; i < ret->n; i++) {
-            ret->grants[i].teams = permit_read_teams(&list, a, &ret->grants[i].n_teams);
-        }
-        read_end(&f.r, &list);
+    read_end(&f.r, &list);
+    list = read_array(&f.r, PERMIT_WISHES_MAX);
+    for (size_t i = 0; i < ret->n; i++) {
+        ret->grants[i].teams = permit_read_teams(&list, a, &ret->grants[i].n_teams);
     }
+    read_end(&f.r, &list);
     return frame_close(&f);
 }

@@ -147,7 +147,7 @@ void wire_sync(struct buf *out, const struct sync_req *m)
         pack_u64(&k, m->tickets[i].acct);
         pack_i128(&k, m->tickets[i].w);
     }
-    pack_array(&k, (uint32_t)m->n_items * 2); /* Earlier versions leave it out, and ignore it. */
+    pack_array(&k, (uint32_t)m->n_items * 2);
     for (size_t i = 0; i < m->n_items; i++) {
         pack_i128(&k, m->items[i].unsure);
     }
@@ -199,20 +199,13 @@ static void wire_read_cell(struct reader *r, struct arena *a, struct sync_cell *
     c->sums.cost_pusd = read_i128(r);
 }
 
-/* Earlier versions do not send this field. */
 static void wire_read_unsure(struct reader *r, struct sync_req *ret)
 {
-    struct reader list;
+    struct reader list = read_array(r, SYNC_ITEMS_MAX * 2);
 
     for (size_t i = 0; i < ret->n_items; i++) {
-        ret->items[i].unsure = ret->items[i].doubt = 0;
-    }
-    if (r->bad || r->i == r->n) {
-        return;
-    }
-    list = read_array(r, SYNC_ITEMS_MAX * 2);
-    for (size_t i = 0; i < ret->n_items; i++) {
         ret->items[i].unsure = read_i128(&list);
+        ret->items[i].doubt = 0;
     }
     read_end(r, &list);
 }

@@ -180,7 +180,6 @@ void permit_note_wish(struct permit_demand *d, const struct permit_wish *w, uint
     if (w->need == 0 || d->asked_ms == 0) {
         d->asked_ms = w->need > 0 ? now_ms : 0;
     }
-    d->is_older = w->pressure == PERMIT_UNREPORTED;
     permit_note_claims(d, w);
     permit_note_releases(d, w->releases, w->n_releases);
 }
@@ -240,7 +239,7 @@ static int64_t permit_unused_by_others(const struct permit_policy *p,
 
     LIST_EACH (it, &dp->demands) {
         const struct permit_demand *d = LIST_ENTRY(it, struct permit_demand, link);
-        if (d != of && !d->is_older && permit_is_active(p, d, now_ms)) {
+        if (d != of && permit_is_active(p, d, now_ms)) {
             sum += permit_size(permit_share_get(p->f, dp->key, d->node, d->inc)) - d->used;
         }
     }
@@ -319,9 +318,6 @@ void permit_tell(struct permit_policy *p, struct permit_demand_pool *dp, struct 
 
     g.cap = cap;
     g.due = due;
-    if (d->is_older) { /* It refuses without asking until it is told a higher amount. */
-        g.due = !dp->has_classes && d->fair < d->want ? d->due : PERMIT_MAX;
-    }
     if (due == PERMIT_POLL && d->polled_ms == 0) {
         d->polled_ms = now_ms;
     }

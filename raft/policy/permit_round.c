@@ -165,18 +165,15 @@ static void permit_find_holders(struct permit_round *r)
     }
 }
 
-/* Fills in what an older program does not report, and drops what a silent node has reported. */
+/* Drops what a silent node has reported. */
 static void permit_assume(struct permit_demand *d, uint64_t now_ms)
 {
-    if (d->is_older) {
-        d->used = d->has < d->want ? d->has : d->want;
-        d->pressure = d->want > d->has ? PERMIT_REFUSING : PERMIT_CALM;
-    } else if (now_ms - d->wished_ms > PERMIT_FRESH_MS) {
+    if (now_ms - d->wished_ms > PERMIT_FRESH_MS) {
         d->need = 0;
         d->asked_ms = 0;
         d->pressure = PERMIT_CALM;
     }
-    if (!d->is_older && d->polled_ms != 0 && now_ms - d->polled_ms > PERMIT_POLL_MS) {
+    if (d->polled_ms != 0 && now_ms - d->polled_ms > PERMIT_POLL_MS) {
         d->used = d->has;
     }
 }
@@ -208,8 +205,7 @@ static void permit_announce(struct permit_round *r, struct permit_demand *d, int
         permit_tell(r->p, r->dp, d, cap > 0 ? cap : 0, PERMIT_POLL, r->now_ms);
     } else if (is_recalled && (!was_capped || d->cap < before || is_due)) {
         permit_tell(r->p, r->dp, d, d->cap, PERMIT_POLL, r->now_ms);
-    } else if (is_capped != was_capped ||
-               (is_due && (is_capped || (d->is_older && d->want > d->has + d->grant)))) {
+    } else if (is_capped != was_capped || (is_due && is_capped)) {
         permit_tell(r->p, r->dp, d, d->cap, PERMIT_UNDECIDED, r->now_ms);
     }
 }

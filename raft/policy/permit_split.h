@@ -20,7 +20,6 @@ struct permit_demand { /* What one node has and wants of one pool. */
     enum permit_pressure pressure;
     struct permit_release *releases;
     size_t n_releases;
-    bool is_older; /* Its program reports only `want`. */
     /* Times; 0: it is not so. */
     uint64_t since_ms;  /* It has been short since then, which is its place in the line. */
     uint64_t asked_ms;  /* Its requests have waited for a decision since then. */

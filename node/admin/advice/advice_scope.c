@@ -145,14 +145,7 @@ bool advice_concerns_key(struct slice spec)
 
 static void scope_empty_list(struct advice *a, const char *who, const char *field, const char *what)
 {
-    if (fsm_level(a->f) >= LEVEL_FINAL_ACCESS) {
-        advice_sayf(a, "%s%s: [] allows no %s; to allow all, remove the field", who, field, what);
-    } else {
-        advice_sayf(a,
-                    "%s%s: [] allows every %s, but none if it is applied after the upgrade is "
-                    "finalized; remove the field, or set disabled: true",
-                    who, field, what);
-    }
+    advice_sayf(a, "%s%s: [] allows no %s; to allow all, remove the field", who, field, what);
 }
 
 static void scope_key(struct advice *a, const char *who, const struct spec_key *k)

@@ -129,7 +129,6 @@ static const char *spending_override_text(struct slice name, struct ledger_overr
 static void spending_overrides(const struct fsm *f, const struct cmd_resource_op *op, size_t *room,
                                const char **texts, size_t *n, struct arena *a)
 {
-    const bool is_new = fsm_level(f) >= LEVEL_GRANTS;
     struct account_view v = {.acct = 0};
     struct ledger_override whole;
     struct ledger_account own;
@@ -140,16 +139,15 @@ static void spending_overrides(const struct fsm *f, const struct cmd_resource_op
     if (op->kind != KIND_BUDGET || spec_is_child(op->name) ||
         !fsm_get(f, KIND_BUDGET, op->name, &old) || slice_eq(old.spec, op->spec) ||
         spec_parse(KIND_BUDGET, op->name, old.spec, a, &was, NULL) != 0 ||
-        (op->is_delete
-             ? !is_new
-             : spec_parse(KIND_BUDGET, op->name, op->spec, a, &is, NULL) != 0 ||
-                   (is.budget.limit == was.budget.limit && !match_is_each_team(is.budget.each)))) {
+        (!op->is_delete &&
+         (spec_parse(KIND_BUDGET, op->name, op->spec, a, &is, NULL) != 0 ||
+          (is.budget.limit == was.budget.limit && !match_is_each_team(is.budget.each))))) {
         return;
     }
     whole = ledger_raise_of(f, op->name, &was.budget);
     if (whole.until_ms > 0 && (*n)++ < SPENDING_WARNINGS_MAX) {
         const bool ends = op->is_delete ||
-                          (is_new && ledger_raise_ends(whole, was.budget.limit, is.budget.limit)) ||
+                          ledger_raise_ends(whole, was.budget.limit, is.budget.limit) ||
                           (was.budget.each.n > 0 && whole.limit <= is.budget.limit);
 
         texts[*n - 1] = spending_override_text(op->name, whole, was.budget.unit, ends, a);

@@ -145,13 +145,6 @@ static void adjust_run(struct call *c)
     struct cmd cmd = {.type = CMD_ADJUST};
     struct account_view v;
 
-    if ((a->what == CMD_ADJUST_GRANT || a->what == CMD_ADJUST_TRANSFER) &&
-        fsm_level(consensus_fsm(k)) < LEVEL_GRANTS) {
-        call_error(c, 409, "conflict",
-                   "Grants and transfers are available once all nodes have been upgraded "
-                   "(after `quoratectl cluster finalize`, if the feature level is held).");
-        return;
-    }
     if (a->what == CMD_ADJUST_TRANSFER && fsm_account_by_budget(consensus_fsm(k), a->to, &v) != 0) {
         budgets_not_found(c, a->to);
         return;

@@ -151,7 +151,6 @@ static int declare_read_hashes(struct call *c, struct declare_import *d, yyjson_
 static int declare_choose_secrets(struct call *c, struct declare_import *d, struct slice *stored,
                                   struct errmsg *err)
 {
-    const size_t max = key_secrets_max(fsm_level(plan_fsm(c)));
     struct key_secrets s = d->listed;
 
     if (d->was == NULL && s.n == 0 && c->adapter != NULL) {
@@ -183,9 +182,8 @@ static int declare_choose_secrets(struct call *c, struct declare_import *d, stru
     if (d->was != NULL) {
         s = key_secrets_listed(d->was, &d->listed, clock_expiry_ms(clock_system()));
     }
-    if (s.n > max) {
-        errmsg_set(err, "a key can have only %zu valid secrets%s", max,
-                   max < KEY_SECRETS_MAX ? " until the upgrade is finalized" : "");
+    if (s.n > KEY_SECRETS_MAX) {
+        errmsg_set(err, "a key can have only %d valid secrets", KEY_SECRETS_MAX);
         return Q_EINVAL;
     }
     *stored = declare_stored(c, &s, false);

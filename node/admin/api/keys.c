@@ -80,7 +80,6 @@ static bool key_rotate(struct call *c, const struct key_edit *e, const struct re
                        struct key_secrets *ret)
 {
     const int64_t now_ms = (int64_t)consensus_now_ledger_ms(c->api->cfg.consensus);
-    const size_t max = key_secrets_max(fsm_level(consensus_fsm(c->api->cfg.consensus)));
     char until[CIVIL_TEXT_BYTES];
     int64_t last_ms = 0;
     struct spec was;
@@ -91,12 +90,11 @@ static bool key_rotate(struct call *c, const struct key_edit *e, const struct re
         return false;
     }
     *ret = key_secrets_rotated(&was.key, e->mac, now_ms, (int64_t)e->overlap_ms);
-    if (ret->n > max) {
+    if (ret->n > KEY_SECRETS_MAX) {
         call_error(c, 409, "conflict",
-                   "The key %.*s can have only %zu valid secrets%s. Wait until an earlier one has "
+                   "The key %.*s can have only %d valid secrets. Wait until an earlier one has "
                    "expired, or end them all with an overlap of 0.",
-                   SLICE_FMT(e->id), max,
-                   max < KEY_SECRETS_MAX ? " until the upgrade is finalized" : "");
+                   SLICE_FMT(e->id), KEY_SECRETS_MAX);
         return false;
     }
     for (size_t i = 2; i < ret->n; i++) {

@@ -429,42 +429,6 @@ void resources_find_faults(struct call *c, const bool *is_invalid)
     fsm_find_faults(plan_fsm(c), &cmd, is_invalid, resource_on_state_fault, c);
 }
 
-/* A budget of 0.7.0 has `broken_streams` until the upgrade is final, and an edit of another field
- * carries it along. Returns the spec to check: @op's, without that field if it is as @stored. */
-static struct slice resource_to_check(struct call *c, const struct cmd_resource_op *op,
-                                      struct slice stored)
-{
-    static const char gone[] = "broken_streams";
-    struct slice checked = op->spec;
-    yyjson_doc *was, *is;
-
-    if (op->kind != KIND_BUDGET || slice_search(stored, SLICE(gone)) == stored.n ||
-        json_parse_raw_numbers(stored, &was, NULL) != 0) {
-        return checked;
-    }
-    if (json_parse_raw_numbers(op->spec, &is, NULL) == 0) {
-        yyjson_val *spec = yyjson_doc_get_root(is), *name, *value;
-        struct jsonw_object out;
-        size_t i, n;
-
-        if (yyjson_equals(yyjson_obj_get(yyjson_doc_get_root(was), gone),
-                          yyjson_obj_get(spec, gone))) {
-            (void)jsonw_begin(&out);
-            yyjson_obj_foreach(spec, i, n, name, value)
-            {
-                if (!yyjson_equals_str(name, gone)) {
-                    jsonw_key_slice(&out.w, json_slice(name));
-                    spec_write(&out.w, value);
-                }
-            }
-            checked = jsonw_finish(&out, &c->arena);
-        }
-        yyjson_doc_free(is);
-    }
-    yyjson_doc_free(was);
-    return checked;
-}
-
 /* Seals secrets, keeps what "sealed:..." stands for, and checks the form. Returns false if it has
  * added to change.faults. */
 static bool resource_check_form(struct call *c, struct cmd_resource_op *op)
@@ -497,7 +461,7 @@ static bool resource_check_form(struct call *c, struct cmd_resource_op *op)
                              &sealed, &err);
     if (rv == 0) {
         op->spec = arena_slice(&c->arena, buf_slice(&sealed));
-        checked = resource_to_check(c, op, stored);
+        checked = op->spec;
         resource_warn_sorted(c, op, written);
         rv = spec_parse_new(op->kind, op->name, checked, &c->arena, &spec, &err);
         rv = rv != 0 ? rv : resource_check(c, op->name, &spec, &err);
@@ -526,14 +490,8 @@ bool resources_prepare(struct call *c, struct cmd_resource_op *op)
     return true;
 }
 
-/* Older members could not decode a command that names a kind above the cluster's level. */
 static bool resource_may_delete(struct call *c, const struct cmd_resource_op *op)
 {
-    if ((int)fsm_level(plan_fsm(c)) < kind_table(op->kind)->level) {
-        call_error(c, 404, "not_found", "%s %.*s does not exist", kind_name(op->kind),
-                   SLICE_FMT(op->name));
-        return false;
-    }
     if (fsm_compatibility_is_setting(op->kind, op->name)) {
         call_error(c, 400, "invalid_request", "The setting compatibility cannot be deleted.");
         return false;

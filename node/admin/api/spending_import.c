@@ -45,10 +45,6 @@ static void spending_run(struct call *c)
     struct errmsg err = {{0}};
 
     for (const struct cmd_import *it = s->items; it < s->items + s->n; it++) {
-        if (it->has_carry && fsm_level(f) < LEVEL_GRANTS) {
-            call_error(c, 409, "conflict", "carry: available once all nodes have been upgraded.");
-            return;
-        }
         if (it->value.n > 0 &&
             account_memory_admit_value(f, SLICE(""), it->value, false, &err) != 0) {
             call_error(c, 409, "conflict",

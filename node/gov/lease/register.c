@@ -185,7 +185,7 @@ static int register_encode_some(struct gov *g, struct arena *arena, struct cmd *
 
 static enum cmd_lost register_lost(const struct gov *g)
 {
-    if (fsm_level(consensus_fsm(g->consensus)) < LEVEL_NODE_DOUBT || g->past.meta.token == 0) {
+    if (g->past.meta.token == 0) {
         return CMD_LOST_NOTHING;
     }
     if (!g->past.is_exact) {

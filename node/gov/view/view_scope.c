@@ -360,9 +360,6 @@ static void scope_key(struct view_follow *s, struct slice id, const struct resou
 
     arena_init(&arena, &s->pool);
     is_here = is != NULL && view_parse(&arena, is, &spec);
-    if (is_here) {
-        spec_key_at_level(&spec.key, fsm_level(s->f));
-    }
     if (was_here) {
         scope_touch(s, old->pub.spec.team);
         scope_macs(s, &old->pub, false);
@@ -427,10 +424,6 @@ static struct view_team_entry *scope_team_new(struct view_follow *s, const struc
 
     arena_init(&arena, &s->pool);
     if (view_parse(&arena, r, &spec)) {
-        /* The default is true only from the entry that writes false into the existing teams. */
-        spec.team.protect_records &=
-            fsm_level(s->f) >= LEVEL_ONE_BEHAVIOR ||
-            body_is_given(body_get(body_of_text(r->spec), "protect_records"));
         e = view_team_pack(r->name, &spec.team);
         e->pub.since_ms = (uint64_t)team_since_ms(s->f, r->name);
     }

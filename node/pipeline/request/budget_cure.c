@@ -171,7 +171,7 @@ static struct slice cure_customer(const struct req *r, const struct view_budget 
 static const char *cure_override(const struct req *r, const struct view_budget *b,
                                  const struct gov_refusal *why, i128 limit)
 {
-    const bool grants = why->limit > 0 && view_feature_level(r->view) >= LEVEL_GRANTS;
+    const bool grants = why->limit > 0;
     char reset[CIVIL_TEXT_BYTES];
     const char *until = "30d";
 

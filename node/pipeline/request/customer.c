@@ -52,8 +52,7 @@ struct slice customer_of(const struct req *r)
     const struct view_customer by = view_customer(r->view, r->caller.key, &r->caller.attribution);
     /* A customer's objects are also reached through the backend that names the customer. */
     const bool is_owners = !(by.user && r->caller.attribution.user.n > 0) &&
-                           (team == NULL || team->object_owner != SPEC_OWNER_TEAM) &&
-                           view_feature_level(r->view) >= LEVEL_OWN_DATA;
+                           (team == NULL || team->object_owner != SPEC_OWNER_TEAM);
     const struct slice owner = is_owners ? customer_owner(r) : SLICE("");
 
     return owner.n > 0 || by.key || by.user || by.session || by.tags != 0

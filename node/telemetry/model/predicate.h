@@ -50,7 +50,7 @@ struct predicate_reader {
     /* If set, it finds the fields, which are then not those of fields.def. */
     bool (*find)(struct predicate_reader *r, struct slice name, struct operand *ret);
     bool is_plain; /* The filter is from predicate_write(), so `model` is only the model served. */
-    bool has_aliases; /* Nodes of an earlier version would misread or refuse it. */
+    bool names_model; /* It has a term that is_plain would change. */
     size_t n_terms;
     const struct predicate *anys[PREDICATE_ANY_MAX];
     size_t n_anys;

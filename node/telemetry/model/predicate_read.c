@@ -318,9 +318,8 @@ struct predicate *predicate_term(struct predicate_reader *r, const struct operan
         return NULL;
     }
     p->operand.name = predicate_field_name(o->name, source);
-    r->has_aliases =
-        r->has_aliases || !slice_eq(p->operand.name, o->name) || o->field->tag == QUERY_TAG_model;
     if (slice_eq(o->name, SLICE("model")) && (source & FROM_CALLS) != 0 && !r->is_plain) {
+        r->names_model = true;
         p = term_add_asked(r, p, found);
     }
     if (!found->negates) {

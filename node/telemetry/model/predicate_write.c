@@ -1,4 +1,4 @@
-/* Writes a filter as a tree that means the same to every version since feature level 7. */
+/* Writes a filter as a tree. */
 #include "base/jsonw.h"
 #include "node/telemetry/model/predicate.h"
 

@@ -249,23 +249,27 @@ static void statement_bound_arrival(struct statement *s, const struct predicate 
     }
 }
 
-static void statement_write_plain(struct statement *s, const struct predicate *filter)
+struct slice statement_for_old_node(struct statement *s)
 {
     yyjson_val *root = yyjson_doc_get_root(s->doc), *key, *v;
     struct jsonw_object plain;
-    struct jsonw *w = jsonw_begin(&plain);
+    struct jsonw *w;
     size_t i, n;
 
+    if (!s->needs.names_model) {
+        return s->json;
+    }
+    w = jsonw_begin(&plain);
     yyjson_obj_foreach(root, i, n, key, v)
     {
         jsonw_key_slice(w, json_slice(key));
         if (slice_eq(json_slice(key), SLICE("filter"))) {
-            predicate_write(filter, w);
+            predicate_write(s->filter, w);
         } else {
             jsonw_val(w, v);
         }
     }
-    s->plain = jsonw_finish(&plain, &s->arena);
+    return jsonw_finish(&plain, &s->arena);
 }
 
 static bool statement_filter(struct statement *s)
@@ -273,9 +277,7 @@ static bool statement_filter(struct statement *s)
     yyjson_val *v = statement_member(s, "filter");
     struct predicate *root = v != NULL ? predicate_read(&s->needs, v, s->source, 0) : NULL;
 
-    if (root != NULL && s->needs.has_aliases && !s->needs.is_plain) {
-        statement_write_plain(s, root);
-    }
+    s->filter = root;
     if (s->kind == ROW_ATTEMPT && (v == NULL || root != NULL)) {
         root = statement_only_attempts(s, root);
     }
@@ -541,7 +543,7 @@ int statement_read_as(struct statement *s, struct slice json, uint64_t now_us, u
     *s = (struct statement){.calendar.now_us = now_us,
                             .until_us = UINT64_MAX,
                             .received_until_us = UINT64_MAX,
-                            .plain = json};
+                            .json = json};
     arena_init(&s->arena, NULL);
     s->needs = (struct predicate_reader){.arena = &s->arena,
                                          .calendar = &s->calendar,

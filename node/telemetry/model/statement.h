@@ -49,7 +49,8 @@ struct statement {
     struct calendar calendar;
     uint64_t since_us, until_us;
     uint64_t received_since_us, received_until_us; /* What the filter demands of `received`. */
-    struct slice plain; /* The same query for other nodes, which may run an earlier version. */
+    struct slice json;                             /* As it was given. */
+    const struct predicate *filter;
     /* The terms that must all match. Those that predicate_is_local() come first. */
     const struct predicate **terms;
     size_t n_terms, n_local;
@@ -73,10 +74,13 @@ struct statement {
 
 /* Ages count from @now_us. Call statement_end() whether or not this returns Q_EINVAL. */
 int statement_read(struct statement *s, struct slice json, uint64_t now_us, struct errmsg *err);
-#define STATEMENT_PLAIN   1u /* It is another node's statement.plain. */
+#define STATEMENT_PLAIN   1u /* It is from statement_for_old_node(). */
 #define STATEMENT_CHARGED 2u /* Every cost in it and in its result is the amount charged. */
 int statement_read_as(struct statement *s, struct slice json, uint64_t now_us, unsigned flags,
                       struct errmsg *err);
+/* Below LEVEL_HEALTHY_DAY, a node takes `model` in another node's filter for the model served.
+ * Returns the query with such terms spelled out. */
+struct slice statement_for_old_node(struct statement *s);
 void statement_end(struct statement *s);
 bool statement_source(struct slice name, enum query_source *ret, enum row_kind *ret_kind);
 /* Turns a query for a page into one that counts all its items. */

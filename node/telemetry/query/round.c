@@ -286,7 +286,12 @@ void round_begin(struct query_run *r, const struct scan_request *request,
     r->round.request.flags |= r->all_teams ? SCAN_ALL_TEAMS : 0;
     r->round.request.flags |= r->statement.needs.as_charged ? SCAN_CHARGED : 0;
     r->round.request.team = r->team;
-    r->round.request.statement = r->statement.plain;
+    if (fsm_level(consensus_fsm(r->by->consensus)) >= LEVEL_HEALTHY_DAY) {
+        r->round.request.flags |= SCAN_AS_GIVEN;
+        r->round.request.statement = r->statement.json;
+    } else {
+        r->round.request.statement = statement_for_old_node(&r->statement);
+    }
     r->round.request.now_us = r->now_us;
     for (struct shard *s = r->shards; s < r->shards + r->n_shards; s++) {
         if (s->left.n > 0 && s->has_failed) {

@@ -47,7 +47,7 @@ struct scan *scan_new(struct slice request)
         return NULL;
     }
     if (statement_read_as(&c->statement, c->request.statement, c->request.now_us,
-                          STATEMENT_PLAIN |
+                          ((c->request.flags & SCAN_AS_GIVEN) != 0 ? 0 : STATEMENT_PLAIN) |
                               ((c->request.flags & SCAN_CHARGED) != 0 ? STATEMENT_CHARGED : 0),
                           NULL) != 0 ||
         (c->statement.has_groups && (c->request.flags & (SCAN_COUNT | SCAN_RANKED)) != 0)) {

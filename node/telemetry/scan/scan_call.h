@@ -31,10 +31,11 @@ enum scan_op {
 /* Joined rows stand for the traces with spans. `keys` then has, for each segment, its id and a text
  * with its marks: the current joined rows, and the requests in them. `tangle` has the traces and
  * requests to leave out, because the query has read them. */
-#define SCAN_JOINED  128u
-#define SCAN_AS_SPAN 256u
-#define SCAN_CHARGED 512u       /* As STATEMENT_CHARGED. */
-#define SCAN_SCORES  (1u << 16) /* A last part is a column of model/score_index.h. */
+#define SCAN_JOINED   128u
+#define SCAN_AS_SPAN  256u
+#define SCAN_CHARGED  512u       /* As STATEMENT_CHARGED. */
+#define SCAN_AS_GIVEN 1024u      /* Not STATEMENT_PLAIN. It needs LEVEL_HEALTHY_DAY. */
+#define SCAN_SCORES   (1u << 16) /* A last part is a column of model/score_index.h. */
 /* These select other notes, after an erasure. */
 #define SCAN_PRESENT (1u << 17) /* NOTE_ERASED, and NOTE_PRESENT for all rows. */
 #define SCAN_STALE   (1u << 18) /* With that, only the blocks whose cache is stale are read. */

@@ -13,7 +13,7 @@
 #define BLOOM_HAS_PARENTS  0x40u /* Flag: parents and permanent rows are indexed. */
 #define BLOOM_PARENT       3     /* The tag in row.def. No field has the next one. */
 #define BLOOM_PERMANENT    127
-#define BLOOM_HAS_OUTCOMES 0x20u /* Flag: kinds, statuses, errors and pairs are indexed. */
+#define BLOOM_HAS_OUTCOMES 0x20u /* Flag: kinds and pairs are indexed. */
 /* Values that occur in most blocks are also indexed together with their team. */
 #define BLOOM_PAIRED                                                              \
     (QUERY_BIT(name) | QUERY_BIT(model) | QUERY_BIT(provider) | QUERY_BIT(code) | \
@@ -79,11 +79,6 @@ void bloom_add(struct bloom *s, const struct row *r)
         }
     }
     bloom_note_pair(s, team, bloom_number(QUERY_TAG_kind, r->kind));
-    /* After a rollback, the earlier version relies on the status and the code. */
-    bloom_note_pair(s, team, bloom_number(QUERY_TAG_status, r->status));
-    if (r->code.n > 0) {
-        bloom_note_pair(s, team, bloom_number(QUERY_TAG_code, 1));
-    }
     if (r->owners.n > 0) {
         bloom_add_owners(s, r);
     }

@@ -9,7 +9,7 @@
 
 #define HEAD_TEAMS        (1ull << 63)
 #define HEAD_SEGMENT      (1ull << 62)
-#define HEAD_TEAM_NUMBERS 5
+#define HEAD_TEAM_NUMBERS 5 /* The last two are unused. */
 
 void head_write(const struct head *h, struct buf *out)
 {
@@ -80,14 +80,13 @@ bool head_next_team(struct slice *teams, struct head_team *ret)
     if (row_next(teams, &one) != 1 || !row_numbers(&one, v, ARRAY_LEN(v))) {
         return false;
     }
-    *ret = (struct head_team){one, v[0], v[1], v[2], v[3], v[4]};
+    *ret = (struct head_team){one, v[0], v[1], v[2]};
     return true;
 }
 
 static void head_write_team(const struct head_team *t, struct buf *out)
 {
-    const uint64_t v[HEAD_TEAM_NUMBERS] = {t->bytes, t->oldest_us, t->content_us, t->total_us,
-                                           t->cost_pusd};
+    const uint64_t v[HEAD_TEAM_NUMBERS] = {t->bytes, t->oldest_us, t->content_us};
 
     buf_add_u32le(out, (uint32_t)(sizeof v + t->name.n));
     for (size_t i = 0; i < ARRAY_LEN(v); i++) {
@@ -114,8 +113,6 @@ static void head_count(struct strmap *teams, struct arena *a, const struct row *
     t->bytes += bytes;
     CONTAINER_OF(t, struct head_tally, team)->outside += sharing_added_bytes(r);
     t->oldest_us = r->seen_us < t->oldest_us ? r->seen_us : t->oldest_us;
-    t->total_us = r->total_us > t->total_us ? r->total_us : t->total_us;
-    t->cost_pusd = r->cost_pusd > t->cost_pusd ? r->cost_pusd : t->cost_pusd;
     if (row_has_content(r) && r->seen_us < t->content_us) {
         t->content_us = r->seen_us;
     }

@@ -21,7 +21,6 @@ struct head_team { /* Summarizes a team's rows in the block, except permanent on
     struct slice name;
     uint64_t bytes;                 /* Its share of the block's size on disk. */
     uint64_t oldest_us, content_us; /* Its oldest row, and the oldest with content. */
-    uint64_t total_us, cost_pusd;   /* The maximum values, for earlier versions. */
 };
 
 /* Builds the header of a block of @rows that takes @bytes on disk. */

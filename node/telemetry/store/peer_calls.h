@@ -11,7 +11,7 @@
 #define RECORDS_CALL_APPEND  6
 #define RECORDS_CALL_FETCH   7
 #define RECORDS_CALL_LOOKUP  8
-#define RECORDS_CALL_USAGE   9  /* See usage_read.h. It needs LEVEL_USAGE_HOOK. */
+#define RECORDS_CALL_USAGE   9  /* See usage_read.h. */
 #define RECORDS_CALL_ABANDON 10 /* A member may leave although records are lost with it. */
 /* Earlier versions send copies with 1 and 4, and ask for sums with 3. These are refused.
  * node/gov/confirm.h uses 12 and node/gov/renew.h uses 16. */

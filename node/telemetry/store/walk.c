@@ -229,7 +229,7 @@ static uint64_t walk_unarchived_us(struct store *s)
     return first_us;
 }
 
-/* The first number tells earlier versions not to let the archive aggregate. */
+/* The first number is unused. */
 void walk_write_coverage(struct store *s, bool with_backlog, struct buf *out)
 {
     buf_add_u64le(out, 0);

@@ -294,14 +294,15 @@ static void check_owners(struct slice input)
     owners_deinit(&second);
 }
 
-/* Other nodes get the plain form, which must select the same rows. */
-static void check_plain(const struct statement *s)
+/* Old nodes get the plain form, which must select the same rows. */
+static void check_plain(struct statement *s)
 {
     struct entity e = {
         .item.row = {.model = SLICE("a"), .model_asked = SLICE("b"), .total_us = 1000}};
     struct statement plain;
 
-    ASSERT(statement_read_as(&plain, s->plain, FUZZ_NOW_US, STATEMENT_PLAIN, NULL) == 0);
+    ASSERT(statement_read_as(&plain, statement_for_old_node(s), FUZZ_NOW_US, STATEMENT_PLAIN,
+                             NULL) == 0);
     ASSERT(plain.needs.tags == s->needs.tags);
     ASSERT(statement_matches(&plain, &e) == statement_matches(s, &e));
     statement_end(&plain);

@@ -261,22 +261,13 @@ static void test_classes_and_use_travel_in_optional_fields(void **state)
     struct permit_grant grants[] = {
         {.pool = SLICE("a")}, {.pool = SLICE("b"), .allotments = &allotment, .n_allotments = 1}};
     struct permit_answer answer = {.grants = grants, .n = 2};
-    struct permit_ask ask = {.node = SLICE("n"), .wishes = wishes, .n = 1}, older;
+    struct permit_ask ask = {.node = SLICE("n"), .wishes = wishes, .n = 2};
     struct arena arena;
     struct buf b;
 
     (void)state;
     arena_init(&arena, NULL);
     buf_init(&b, 4096);
-    wire_permit(&b, &ask);
-    b.p[WIRE_HEAD_BYTES] = (char)0x94; /* Four fields, as in earlier releases. */
-    b.n -= 12;
-    assert_int_equal(
-        wire_read_permit(slice_of(b.p + WIRE_HEAD_BYTES, b.n - WIRE_HEAD_BYTES), &arena, &older),
-        0);
-    assert_true(older.wishes[0].want == 9 && older.wishes[0].pressure == PERMIT_UNREPORTED);
-    buf_clear(&b);
-    ask.n = 2;
     wishes[1].teams = grants[1].teams = &team;
     wishes[1].n_teams = grants[1].n_teams = 1;
     wire_permit(&b, &ask);

@@ -415,10 +415,18 @@ static void wish(struct bench *b, unsigned node, struct permit_wish w)
     bench_settle(b);
 }
 
-/* As an earlier release does, which reports no use. */
+/* The node uses what it has, up to @n, and refuses requests for the rest. */
 static void want(struct bench *b, unsigned node, int64_t n, int64_t R)
 {
-    wish(b, node, (struct permit_wish){.R = R, .want = n});
+    const char name[] = {'n', (char)('0' + node)};
+    const struct permit_share *s = permit_share_get(b->k.f, rpm(), slice_of(name, sizeof name), 1);
+    const int64_t has = s != NULL ? s->G - R : 0;
+
+    wish(b, node,
+         (struct permit_wish){.R = R,
+                              .want = n,
+                              .used = MIN(has, n),
+                              .pressure = n > has ? PERMIT_REFUSING : PERMIT_CALM});
 }
 
 /* One request of @need waits, unless that is 0. */

@@ -9,8 +9,7 @@ yyjson_val *allowed_stored(struct call *c, const struct adapter_object *o)
 {
     yyjson_val *list = litellm_at(o->spec, "models");
 
-    return o->kind == KIND_KEY && yyjson_is_arr(list) && yyjson_arr_size(list) == 0 &&
-                   fsm_level(listing_fsm(c)) >= LEVEL_FINAL_ACCESS
+    return o->kind == KIND_KEY && yyjson_is_arr(list) && yyjson_arr_size(list) == 0
                ? adapter_parse(c, SLICE("[\"" LITELLM_NO_MODELS "\"]"))
                : list;
 }

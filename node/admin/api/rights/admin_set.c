@@ -254,8 +254,8 @@ static bool admin_set_by_team(struct call *c, struct cmd_resource_op *op,
     const struct key_limits set = admin_set_limits(c, old, &c->arena);
     const struct key_limits was = key_limits_read(old->spec, &c->arena);
     const struct key_limits is = key_limits_read(op->spec, &c->arena);
-    const struct spec_key bound = key_limits_parse(&set, fsm_level(admin_set_fsm(c)), &c->arena);
-    const struct spec_key key = key_limits_parse(&is, fsm_level(admin_set_fsm(c)), &c->arena);
+    const struct spec_key bound = key_limits_parse(&set, &c->arena);
+    const struct spec_key key = key_limits_parse(&is, &c->arena);
 
     for (enum key_limit i = 0; i < KEY_LIMIT_N_; i++) {
         const bool unbinds = i == KEY_LIMIT_USER && is.has_end_users && !was.has_end_users;

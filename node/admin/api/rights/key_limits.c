@@ -92,14 +92,13 @@ const char *key_limits_show(const struct key_limits *l, enum key_limit field, st
     return arena_printf(a, "%.*s%s", (int)n, value.p, n < value.n ? "..." : "");
 }
 
-struct spec_key key_limits_parse(const struct key_limits *l, uint32_t level, struct arena *a)
+struct spec_key key_limits_parse(const struct key_limits *l, struct arena *a)
 {
     struct spec s;
 
     if (spec_parse(KIND_KEY, SLICE("key"), key_limits_write(l, true, a), a, &s, NULL) != 0) {
         return (struct spec_key){.disabled = true};
     }
-    spec_key_at_level(&s.key, level);
     return s.key;
 }
 

@@ -35,7 +35,7 @@ struct slice key_limits_text(const struct key_limits *l, struct arena *a);
 const char *key_limits_show(const struct key_limits *l, enum key_limit field, struct arena *a);
 /* Returns a key that has only these limits, with `user` as its owner. If they are not valid
  * together, it is disabled. */
-struct spec_key key_limits_parse(const struct key_limits *l, uint32_t level, struct arena *a);
+struct spec_key key_limits_parse(const struct key_limits *l, struct arena *a);
 /* Whether the @field of @key allows nothing that the same field of @bound forbids. */
 bool key_limits_within(const struct spec_key *key, const struct spec_key *bound,
                        enum key_limit field);

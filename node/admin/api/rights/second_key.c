@@ -137,8 +137,7 @@ static size_t second_key_list_sources(struct second_key *s, bool revoked)
             last = is_free ? &s->sources : last; /* No other source matters then. */
             *last = arena_dup(
                 a,
-                &(struct second_key_source){NULL, arena_slice(a, id), l,
-                                            key_limits_parse(&l, fsm_level(second_key_fsm(s)), a)},
+                &(struct second_key_source){NULL, arena_slice(a, id), l, key_limits_parse(&l, a)},
                 sizeof **last);
             (void)strmap_put(&seen, text, *last);
             last = &(*last)->next;
@@ -221,7 +220,7 @@ bool second_key_create(struct second_key *s, struct cmd_resource_op *op, struct 
 {
     struct call *c = s->call;
     const struct key_limits stated = key_limits_read(op->spec, &c->arena);
-    const struct spec_key key = key_limits_parse(&stated, fsm_level(plan_fsm(c)), &c->arena);
+    const struct spec_key key = key_limits_parse(&stated, &c->arena);
     const struct second_key_source *best = NULL, *missed = NULL;
     enum key_limit field = KEY_LIMIT_MODELS;
     int fewest = KEY_LIMIT_N_;
