@@ -178,7 +178,6 @@ static const struct field authorizer_rows[] = {
 static const struct field_table authorizer_table = {
     .doc = "Your own HTTP service, which decides each request before it is admitted.",
     FIELD_ROWS(authorizer_rows),
-    .level = LEVEL_AUTHORIZER,
     .check = authorizer_check};
 #endif
 

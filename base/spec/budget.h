@@ -529,7 +529,7 @@ static const struct field budget_rows[] = {
      .doc = "Selects the requests that count against this budget. Optional with `each: team`, "
             "and absent in a pool."},
     {"each", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_budget, each), NAME_BYTES_MAX + 4,
-     .values = "team, user, key, session or tag.<k>", .level = LEVEL_EACH_TEAM, .newer = "team",
+     .values = "team, user, key, session or tag.<k>",
      .doc = "Gives each team, user, key, session or tag value its own budget instead of a shared "
             "one."},
     EXCEPTIONS_ROW(spec_budget,
@@ -559,10 +559,10 @@ static const struct field budget_rows[] = {
      .doc = "The amount that may be spent in one window."},
     {"window", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_budget, window), .table = &window_table,
      .unless = "prepaid", .doc = "The budget period: when spending resets to zero."},
-    {"rollover", FIELD_OBJECT, .table = &budget_rollover_table, .level = LEVEL_GRANTS,
+    {"rollover", FIELD_OBJECT, .table = &budget_rollover_table,
      .doc = "Carries what a window leaves unused of its limit and carry into the next one. With "
             "`each`, a value earns from its first request on."},
-    {"grants", FIELD_LIST, .read = budget_read_grants, .item = &budget_grant, .level = LEVEL_GRANTS,
+    {"grants", FIELD_LIST, .read = budget_read_grants, .item = &budget_grant,
      .values = "a list of at most 32 grants",
      .doc = "Dated amounts on top of the limit, such as for a project. With `each`, every value "
             "gets them. Only an admin can set them."},
@@ -570,11 +570,10 @@ static const struct field budget_rows[] = {
      .otherwise = "hard",
      .doc = "hard rejects requests that could exceed the limit. soft only reports when the limit "
             "is exceeded. shadow is like soft, for trying out a limit."},
-    {"pool", FIELD_BOOL, FIELD_AT(spec_budget, is_pool), .otherwise = "false", .level = LEVEL_POOLS,
+    {"pool", FIELD_BOOL, FIELD_AT(spec_budget, is_pool), .otherwise = "false",
      .doc = "Makes the budget a shared pool. It has no `match`, and counts only what other budgets "
             "`borrow` from it."},
     {"borrow", FIELD_OBJECT, FIELD_AT(spec_budget, borrow), .table = &budget_borrow_table,
-     .level = LEVEL_POOLS,
      .doc = "Lets a hard budget go on at a pool's expense once its own amount is used. Only an "
             "admin can set it."},
     {"clamp", FIELD_BOOL, FIELD_ELSEWHERE, FIELD_AT(spec_budget, clamp), .otherwise = "true",

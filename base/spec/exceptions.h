@@ -28,7 +28,6 @@ void exceptions_check(struct field_reader *r, const struct field_at *at,
      FIELD_PATCHES,                                                          \
      FIELD_AT(type, excepted),                                               \
      .read = exceptions_read,                                                \
-     .level = LEVEL_EACH_TEAM,                                               \
      .values = "at most 500 teams, each with the fields that differ for it", \
      .doc = (text)}
 

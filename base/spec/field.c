@@ -347,9 +347,8 @@ void field_check_level(struct field_reader *r, const struct field_at *at,
         struct field_at here = {at, f->name, 0};
         yyjson_val *v = yyjson_obj_get(obj, f->name), *item;
         size_t k, n;
-        if ((v != NULL && f->level > level &&
-             (f->newer == NULL || field_is_word(f->newer, json_slice(v)))) ||
-            ((f->flags & FIELD_SEVERAL) != 0 && yyjson_is_arr(v) && level < LEVEL_EACH_TEAM)) {
+        if (v != NULL && f->level > level &&
+            (f->newer == NULL || field_is_word(f->newer, json_slice(v)))) {
             field_fail(r, &here, FIELD_TOO_NEW);
         }
         if (f->table != NULL && yyjson_is_obj(v)) {

@@ -116,15 +116,6 @@ static inline bool spec_key_limits_ips(const struct spec_key *k)
     return k->allowed_ips.n > 0 || k->allows_no_ip;
 }
 
-/* Empty lists allow everything until the entry that removes the stored ones. Call this before
- * judging access by a key that was parsed at the feature @level. */
-static inline void spec_key_at_level(struct spec_key *k, uint32_t level)
-{
-    if (level < LEVEL_FINAL_ACCESS) {
-        k->allows_no_model = k->allows_no_ip = false;
-    }
-}
-
 static inline bool spec_is_owner_id(struct slice id)
 {
     return id.n > 0 && id.n <= NAME_BYTES_MAX && slice_find(id, 0) == id.n;
@@ -460,7 +451,7 @@ static const struct field key_rows[] = {
     {"old_mac", FIELD_HEX, FIELD_HIDDEN, FIELD_AT(spec_key, old.mac)},
     {"old_until", FIELD_TIME, FIELD_HIDDEN, FIELD_AT(spec_key, old.until_ms)},
     {"older", FIELD_LIST, FIELD_HIDDEN, .read = key_read_older, .item = &key_older,
-     .values = "a list of secrets", .level = LEVEL_FINAL_ACCESS},
+     .values = "a list of secrets"},
     FIELD_INSTEAD("priority", "give the key a share in the provider's `shares` instead"),
     FIELD_INSTEAD("org", "set org on the key's team instead"),
     ADMIN_SET_ROW,

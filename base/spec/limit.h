@@ -39,7 +39,7 @@ static const struct field limit_rows[] = {
      .unless = "each",
      .doc = "Selects the requests that count against this limit. Optional with `each: team`."},
     {"each", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_limit, each), NAME_BYTES_MAX + 4,
-     .values = "team, user, key, session or tag.<k>", .level = LEVEL_EACH_TEAM, .newer = "team",
+     .values = "team, user, key, session or tag.<k>",
      .doc =
          "Gives each team, user, key, session or tag value its own limit instead of a shared one."},
     EXCEPTIONS_ROW(spec_limit,
@@ -58,7 +58,6 @@ static const struct field limit_rows[] = {
      .doc = "Tokens that the provider reads from its prompt cache do not count against token "
             "rates. A request still takes its whole prompt until the provider reports them."},
     {"queue", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_limit, queue_ms), QUEUE_MS_MAX,
-     .level = LEVEL_ONE_QUEUE,
      .doc = "How long a request may queue when this limit is reached. By default it is rejected "
             "at once."},
     FIELD_INSTEAD("priority", "set priorities in the provider's `shares` instead"),

@@ -408,7 +408,7 @@ static const struct field provider_rows[] = {
      .doc = "Several credentials instead of api_key. Requests use them in turn (round robin), but "
             "a conversation keeps the one that holds its prompt cache. A rejected one cools down."},
     {"api_key_header", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_provider, api_key_header), 64,
-     PROVIDER_OUTSIDE, .level = LEVEL_KEY_HEADER,
+     PROVIDER_OUTSIDE,
      .doc = "The header in which an API key is sent as it is. By default the vendor or the "
             "dialect decides."},
     {"identity", FIELD_WORD, FIELD_AT(spec_provider, identity), PROVIDER_OUTSIDE,

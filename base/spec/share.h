@@ -189,7 +189,6 @@ static const struct field share_rows[] = {
      .doc = "The order in which shares get capacity beyond their guarantees: 1 is first and 9 is "
             "last. Shares of equal priority get equal amounts."},
     {"queue", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_share, queue_ms), QUEUE_MS_MAX,
-     .level = LEVEL_ONE_QUEUE,
      .doc = "How long a request of this share queues before it goes to the route's next target. "
             "At the last target, the provider's `queue` applies if it is longer."},
 };

@@ -113,10 +113,7 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
     " route.target_changed audit route.target_rejecting budget.running_out price.unknown" \
     " incident.opened incident.closed key.expiring budget.doubt usage"
 
-static_assert(LEVEL_USAGE_HOOK == LEVEL_LOST_CALLS, "the newer words have one level");
-static const struct field webhook_event = {"", FIELD_WORD, .values = WEBHOOK_EVENTS,
-                                           .level = LEVEL_LOST_CALLS,
-                                           .newer = "budget.doubt usage"};
+static const struct field webhook_event = {"", FIELD_WORD, .values = WEBHOOK_EVENTS};
 
 static const struct field webhook_rows[] = {
     {"url", FIELD_URL, FIELD_REQUIRED, FIELD_AT(spec_webhook, url), .unless = "format",

@@ -144,7 +144,7 @@ struct permit_team { /* What a team gets of the class @id. */
 };
 
 enum permit_pressure {
-    PERMIT_UNREPORTED, /* An older program, which reports only what it wants. */
+    PERMIT_UNREPORTED, /* No node sends it. */
     PERMIT_CALM,
     PERMIT_REFUSING, /* It has been refusing requests for a while. */
     PERMIT_QUEUEING  /* Requests wait in a queue. */

@@ -234,19 +234,9 @@ static void reading_an_idle_or_new_value_changes_nothing(void **state)
 static void a_team_keeps_its_budget_until_it_is_deleted(void **state)
 {
     struct account_view a;
-    struct errmsg err;
     char name[16];
 
     (void)state;
-    assert_int_not_equal(spec_check_level(KIND_BUDGET, SLICE("b"), SLICE("{\"each\":\"team\"}"),
-                                          LEVEL_EACH_TEAM - 1, &err),
-                         0);
-    assert_int_not_equal(spec_check_level(KIND_LIMIT, SLICE("b"),
-                                          SLICE("{\"match\":{\"model\":[\"a\",\"b\"]}}"),
-                                          LEVEL_EACH_TEAM - 1, &err),
-                         0);
-    assert_int_equal(
-        spec_check_level(KIND_BUDGET, SLICE("b"), SLICE(DEVS), LEVEL_EACH_TEAM - 1, &err), 0);
     for (int i = 0; i < EACH_SLICE_MAX; i++) {
         (void)snprintf(name, sizeof name, "u%04d", i);
         assert_int_equal(kit_put(&kit, KIND_TEAM, name, "{}"), 0);
