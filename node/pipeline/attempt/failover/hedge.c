@@ -476,6 +476,11 @@ void hedge_on_error(struct attempt *a)
     }
 }
 
+const struct call *hedge_idle_call(const struct standby *s)
+{
+    return !borrow_is_pending(s->call->req) && s->call->attempt == NULL ? s->call : NULL;
+}
+
 void hedge_note_error(struct standby *s, int http, const char *code, const char *text)
 {
     s->http = http;

@@ -50,6 +50,8 @@ void hedge_end(struct call *call);
 bool hedge_on_output(struct attempt *a, const struct relay_step *again);
 /* @a has read an error response, and becomes the current attempt if that decides the request. */
 void hedge_on_error(struct attempt *a);
+/* Returns its call if that waits for nothing but standbys, and otherwise NULL. */
+const struct call *hedge_idle_call(const struct standby *s);
 /* Keeps its error, which the client gets if no other attempt is left. */
 void hedge_note_error(struct standby *s, int http, const char *code, const char *text);
 /* Its attempt has ended or has been abandoned. */

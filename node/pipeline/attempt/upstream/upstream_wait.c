@@ -3,6 +3,7 @@
  * ever. The client's own timeout counts the gateway's keep-alives, so it is applied here. */
 #include "node/gov/health/blame.h"
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/failover/hedge.h"
 #include "node/pipeline/attempt/money/closing.h"
 #include "node/pipeline/attempt/money/recount.h"
 #include "node/pipeline/attempt/relay/restart.h"
@@ -130,10 +131,10 @@ void attempt_wait_begin(struct attempt *a)
 /* Returns how long the client would wait for the provider's next byte without the gateway, or 0 if
  * that is not known. Most SDKs that declare no read timeout apply theirs only to the head. Claude
  * Code declares twice what it waits. */
-static uint64_t wait_patience_ms(const struct attempt *a)
+static uint64_t wait_patience_ms(const struct attempt *a, const struct req *r)
 {
-    const struct headers *h = &exchange_request(a->req->exchange)->headers;
-    const bool is_claude = agent_is(a->req, AGENT_CLAUDE_CODE);
+    const struct headers *h = &exchange_request(r->exchange)->headers;
+    const bool is_claude = agent_is(r, AGENT_CLAUDE_CODE);
     const uint64_t ms = declared_timeout_ms(h);
     const uint64_t body_ms = MAX(is_claude ? ms / 2 : ms, WAIT_SILENT_BODY_MS);
 
@@ -190,21 +191,23 @@ bool attempt_wait_on_tick(struct attempt *a, bool is_up_to_provider)
                                                .stage = FETCH_STREAMING,
                                                .maybe_processed = true,
                                                .why = "its stream stalled, and it was ejected"};
+    const struct call *call = a->standby != NULL ? hedge_idle_call(a->standby) : a->call;
     struct attempt_upstream *u = &a->upstream;
     uint64_t ms;
 
     u->silent_ticks = is_up_to_provider ? u->silent_ticks + 1 : 0;
-    if (!is_up_to_provider || !a->stream || a->call == NULL || upstream_has_error(u) ||
+    if (!is_up_to_provider || !a->stream || call == NULL || upstream_has_error(u) ||
         chat_answer_terminal_seen(a->relay.parser) || attempt_stream_has_failed(a)) {
         return false;
     }
-    if (wait_is_stalled(a, loop_now_us(a->worker->loop))) {
+    if (a->call != NULL && wait_is_stalled(a, loop_now_us(a->worker->loop))) {
         attempt_wait_on_late(a, &stall);
         return true;
     }
     /* The first tick may come just after a byte. Before the head, the client times out itself. */
-    if (u->silent_ticks < 2 || !(a->req->head_sent || a->req->responded) ||
-        (ms = wait_patience_ms(a)) == 0 || (u->silent_ticks - 1) * (uint64_t)HEALTH_TICK_MS < ms) {
+    if (u->silent_ticks < 2 || !(call->req->head_sent || call->req->responded) ||
+        (ms = wait_patience_ms(a, call->req)) == 0 ||
+        (u->silent_ticks - 1) * (uint64_t)HEALTH_TICK_MS < ms) {
         return false;
     }
     wait_on_client_impatient(a);
